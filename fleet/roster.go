@@ -1,0 +1,94 @@
+package fleet
+
+import (
+	"net/http"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+)
+
+// The kinds of documents that people sign.
+const (
+	RulesDocument     = "rules"     // a Prometheus rule file
+	ReceiversDocument = "receivers" // who is told of alerts; sealed to the controllers
+	StorageDocument   = "storage"   // retention and remote storage; sealed to the controllers
+	SilenceDocument   = "silence"   // a silence, a maintenance window or an acknowledgement
+	SearchDocument    = "search"    // a saved search
+	ReportDocument    = "report"    // a report that is sent on a schedule
+)
+
+// A controller's node says in these headers who asks. It drops what the caller
+// put there.
+const (
+	// CallerHeader is the NodeID of the machine that a request comes from.
+	CallerHeader = "Warren-Caller"
+	// UnfilteredHeader is set where the caller may read everything although no
+	// technician asks: another controller, or a program that an ip grant lets in.
+	UnfilteredHeader = "Warren-Unfiltered"
+)
+
+// Roster is a fleetv1.Roster in which machines and readers can be looked up. It is
+// immutable.
+type Roster struct {
+	*fleetv1.Roster
+	machines map[string]*fleetv1.Machine
+	scopes   map[string]Scope
+}
+
+// NewRoster indexes r, which may be nil and must not change afterwards.
+func NewRoster(r *fleetv1.Roster) *Roster {
+	out := &Roster{Roster: r, machines: make(map[string]*fleetv1.Machine, len(r.GetMachines())), scopes: map[string]Scope{}}
+	for _, m := range r.GetMachines() {
+		out.machines[m.GetId()] = m
+	}
+	for _, reader := range r.GetReaders() {
+		s := Scope{Name: reader.GetName(), Admin: reader.GetAdmin(), All: reader.GetAll(), machines: map[string]bool{}}
+		for _, id := range reader.GetMachines() {
+			s.machines[id] = true
+		}
+		out.scopes[reader.GetNode()] = s
+	}
+	return out
+}
+
+// Machine is the machine with a NodeID, or nil.
+func (r *Roster) Machine(id string) *fleetv1.Machine { return r.machines[id] }
+
+// OfKind lists the documents of one kind.
+func (r *Roster) OfKind(kind string) []*fleetv1.Document {
+	var out []*fleetv1.Document
+	for _, d := range r.GetDocuments() {
+		if d.GetKind() == kind {
+			out = append(out, d)
+		}
+	}
+	return out
+}
+
+// Scope is what the sender of a request with these headers may read.
+func (r *Roster) Scope(h http.Header) Scope {
+	if h.Get(UnfilteredHeader) != "" {
+		return Scope{All: true}
+	}
+	return r.scopes[h.Get(CallerHeader)]
+}
+
+// ScopeOf is what the technician of that name may read.
+func (r *Roster) ScopeOf(name string) Scope {
+	for _, s := range r.scopes {
+		if s.Name == name {
+			return s
+		}
+	}
+	return Scope{}
+}
+
+// Scope is the machines that somebody may read. The zero value has none.
+type Scope struct {
+	// Name is the technician's; empty where none asks.
+	Name       string
+	Admin, All bool
+	machines   map[string]bool
+}
+
+// Has tells whether the machine with a NodeID is among them.
+func (s Scope) Has(id string) bool { return s.All || s.machines[id] }
