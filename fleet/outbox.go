@@ -7,6 +7,7 @@ type Lane string
 const (
 	Samples   Lane = "samples"
 	Inventory Lane = "inventory"
+	Packages  Lane = "packages"
 	Events    Lane = "events"
 	Results   Lane = "results"
 )
