@@ -1,0 +1,166 @@
+package series
+
+import "slices"
+
+// Metric describes the series of one name. All are gauges.
+type Metric struct {
+	// number stands for the name on disk and on the wire. It is 0 for what no
+	// machine may say of itself.
+	number uint64
+	Name   string
+	Unit   Unit
+	// Label is the name of the label whose value is Sample.Thing; empty for a
+	// metric with one series.
+	Label string
+	Help  string
+}
+
+// Unit is what a metric is measured in.
+type Unit string
+
+// The units.
+const (
+	Count          Unit = ""
+	Boolean        Unit = "boolean"
+	Ratio          Unit = "ratio"
+	Bytes          Unit = "bytes"
+	BytesPerSecond Unit = "bytes_per_second"
+	PerSecond      Unit = "per_second"
+	Seconds        Unit = "seconds"
+	Celsius        Unit = "celsius"
+)
+
+// What package metrics measures. Rates are means since the previous reading.
+const (
+	CPUUsed         = "warren_cpu_used_ratio"
+	CPUIOWait       = "warren_cpu_iowait_ratio"
+	CPUSteal        = "warren_cpu_steal_ratio"
+	CPUCores        = "warren_cpu_cores"
+	Load1           = "warren_load1"
+	Load5           = "warren_load5"
+	Load15          = "warren_load15"
+	MemoryTotal     = "warren_memory_total_bytes"
+	MemoryAvailable = "warren_memory_available_bytes"
+	MemoryUsed      = "warren_memory_used_ratio"
+	SwapTotal       = "warren_swap_total_bytes"
+	SwapUsed        = "warren_swap_used_bytes"
+	DiskSize        = "warren_disk_size_bytes"
+	DiskFree        = "warren_disk_free_bytes"
+	DiskUsed        = "warren_disk_used_ratio"
+	DiskInodesUsed  = "warren_disk_inodes_used_ratio"
+	DiskRead        = "warren_disk_read_bytes_per_second"
+	DiskWritten     = "warren_disk_written_bytes_per_second"
+	DiskBusy        = "warren_disk_busy_ratio"
+	NetworkReceived = "warren_network_received_bytes_per_second"
+	NetworkSent     = "warren_network_sent_bytes_per_second"
+	NetworkErrors   = "warren_network_errors_per_second"
+	TCPConnections  = "warren_tcp_connections"
+	Processes       = "warren_processes"
+	Threads         = "warren_threads"
+	OpenFiles       = "warren_open_files"
+	Uptime          = "warren_uptime_seconds"
+	Temperature     = "warren_temperature_celsius"
+	Time            = "warren_time_seconds"
+)
+
+// What package inventory finds out.
+const (
+	UpdatesPending         = "warren_updates_pending"
+	UpdatesSecurityPending = "warren_updates_security_pending"
+	RebootRequired         = "warren_reboot_required"
+	ServicesFailed         = "warren_services_failed"
+	ServiceFailed          = "warren_service_failed"
+	DiskFailing            = "warren_disk_failing"
+	UsersLoggedIn          = "warren_users_logged_in"
+	LoginsLastHour         = "warren_logins_last_hour"
+	LoginsFailedLastHour   = "warren_logins_failed_last_hour"
+	AdminNew               = "warren_admin_new"
+	ListenerNew            = "warren_listener_new"
+	FirewallEnabled        = "warren_firewall_enabled"
+	VirusFindings          = "warren_virus_findings"
+	VirusSignaturesAge     = "warren_virus_signatures_age_seconds"
+	CertificateRemaining   = "warren_certificate_remaining_seconds"
+	BackupAge              = "warren_backup_age_seconds"
+)
+
+// What controllers work out.
+const (
+	Up          = "warren_up"
+	ClockOffset = "warren_clock_offset_seconds"
+)
+
+// table has every metric. A number is never changed or used again.
+//
+//nolint:gochecknoglobals // never written
+var table = [...]Metric{
+	{1, CPUUsed, Ratio, "", "Share of processor time spent working, over all cores."},
+	{2, CPUIOWait, Ratio, "", "Share of processor time spent idle while waiting for a disk."},
+	{3, CPUSteal, Ratio, "", "Share of processor time that the hypervisor gave to other guests."},
+	{4, CPUCores, Count, "", "Logical processors."},
+	{5, Load1, Count, "", "Load average over 1 minute."},
+	{6, Load5, Count, "", "Load average over 5 minutes."},
+	{7, Load15, Count, "", "Load average over 15 minutes."},
+	{8, MemoryTotal, Bytes, "", "Usable memory."},
+	{9, MemoryAvailable, Bytes, "", "Memory that programs can get without swapping."},
+	{10, MemoryUsed, Ratio, "", "Share of memory that is not available."},
+	{11, SwapTotal, Bytes, "", "Swap space."},
+	{12, SwapUsed, Bytes, "", "Swap space in use."},
+	{13, DiskSize, Bytes, "mount", "Size of the file system."},
+	{14, DiskFree, Bytes, "mount", "Space that ordinary users can still fill."},
+	{15, DiskUsed, Ratio, "mount", "Share of the file system in use, as df counts it."},
+	{16, DiskInodesUsed, Ratio, "mount", "Share of inodes in use."},
+	{17, DiskRead, BytesPerSecond, "", "Rate of reading from all disks."},
+	{18, DiskWritten, BytesPerSecond, "", "Rate of writing to all disks."},
+	{19, DiskBusy, Ratio, "", "Share of time in which the busiest disk had work."},
+	{20, NetworkReceived, BytesPerSecond, "", "Rate of incoming traffic."},
+	{21, NetworkSent, BytesPerSecond, "", "Rate of outgoing traffic."},
+	{22, NetworkErrors, PerSecond, "", "Rate of receive and transmit errors."},
+	{23, TCPConnections, Count, "", "Established TCP connections."},
+	{24, Processes, Count, "", "Processes."},
+	{25, Threads, Count, "", "Threads of all processes."},
+	{26, OpenFiles, Count, "", "Open file handles of all processes."},
+	{27, Uptime, Seconds, "", "Time since boot."},
+	{28, Temperature, Celsius, "", "Reading of the hottest sensor."},
+	{29, Time, Seconds, "", "The machine's clock, as Unix time."},
+	{30, UpdatesPending, Count, "", "Updates that are waiting to be installed."},
+	{31, UpdatesSecurityPending, Count, "", "Security updates that are waiting to be installed."},
+	{32, RebootRequired, Boolean, "", "1 if an installed update needs a reboot."},
+	{33, ServicesFailed, Count, "", "Services that have failed."},
+	{34, ServiceFailed, Boolean, "service", "1 for each service that has failed."},
+	{35, DiskFailing, Boolean, "disk", "1 if SMART reports that the disk is failing."},
+	{36, UsersLoggedIn, Count, "", "Users who are logged in."},
+	{37, LoginsLastHour, Count, "", "Successful logins in the last hour."},
+	{38, LoginsFailedLastHour, Count, "", "Failed logins in the last hour."},
+	{39, AdminNew, Boolean, "user", "1 for a day after an account became an administrator."},
+	{40, ListenerNew, Boolean, "listener", "1 for a day after a listening port appeared."},
+	{41, FirewallEnabled, Boolean, "", "1 if a firewall filters incoming traffic."},
+	{42, VirusFindings, Count, "", "Findings of the virus scanner."},
+	{43, VirusSignaturesAge, Seconds, "", "Age of the virus scanner's signatures."},
+	{44, CertificateRemaining, Seconds, "certificate", "Time until the certificate expires; negative afterwards."},
+	{45, BackupAge, Seconds, "backup", "Time since the last backup."},
+	{0, Up, Boolean, "", "1 if the machine is online, 0 if it is offline."},
+	{0, ClockOffset, Seconds, "", "How far the machine's clock is ahead of the controller's."},
+}
+
+// All lists every metric.
+func All() []Metric { return slices.Clone(table[:]) }
+
+// Lookup finds a metric by its full name.
+func Lookup(name string) (Metric, bool) {
+	if i := byName(name); i >= 0 {
+		return table[i], true
+	}
+	return Metric{}, false
+}
+
+// byName and byNumber give an index into table, or -1.
+func byName(name string) int {
+	return slices.IndexFunc(table[:], func(m Metric) bool { return m.Name == name })
+}
+
+func byNumber(number uint64) int {
+	if number == 0 {
+		return -1
+	}
+	return slices.IndexFunc(table[:], func(m Metric) bool { return m.number == number })
+}
