@@ -216,6 +216,7 @@ linters:
             - "${config-path}/consensus/trust/**"
             - "${config-path}/consensus/audit/*.go"
             - "${config-path}/consensus/invite/**"
+            - "${config-path}/consensus/document/**"
             - "${config-path}/node/plan/**"
             - "${config-path}/mesh/identity/**"
             - "${config-path}/mesh/filter/**"
@@ -347,8 +348,8 @@ linters:
         text: Error return value of .*(Deadline|RemoveAll|Kill|Copy). is not checked
       - linters: [forbidigo]
         text: a pure package
-        path-except: ^(consensus/(state|command|policy|trust|invite|audit)|node/plan|mesh/(identity|filter))/
-      # Keys and secrets are made in identity and invite.
+        path-except: ^(consensus/(state|command|policy|trust|invite|document|audit)|node/plan|mesh/(identity|filter))/
+      # Keys and secrets are made in identity, invite and document.
       - linters: [forbidigo]
         text: apply and plan give the same
         path-except: ^(consensus/(state|command|policy|trust|audit)|node/plan|mesh/filter)/

@@ -29,7 +29,7 @@ var (
 // else.
 type Kind uint32
 
-// The kinds of warren.v1 (command.proto, audit.proto).
+// The kinds of warren.v1 (command.proto, audit.proto, document.proto).
 const (
 	MeshFounded     Kind = 1
 	EntriesAppended Kind = 2
@@ -41,6 +41,7 @@ const (
 	FormatRaised    Kind = 8
 	AuditNoted      Kind = 12
 	MembersChanged  Kind = 13
+	DocumentChanged Kind = 14
 )
 
 // Newest is the newest format of commands that this version knows. A format is a
@@ -52,7 +53,8 @@ const (
 //	3: the same; a device's notes are counted, may tell what happened within a
 //	   session, and the state is bounded
 //	4: and 13
-const Newest = 4
+//	5: and 14
+const Newest = 5
 
 // Format is the first format that has the kind.
 func (k Kind) Format() uint32 {
@@ -61,8 +63,10 @@ func (k Kind) Format() uint32 {
 		return 1
 	case k <= AuditNoted:
 		return 2
-	default:
+	case k <= MembersChanged:
 		return 4
+	default:
+		return 5
 	}
 }
 
@@ -106,6 +110,8 @@ func (k Kind) body() proto.Message {
 		return &warrenv1.AuditNoted{}
 	case MembersChanged:
 		return &warrenv1.MembersChanged{}
+	case DocumentChanged:
+		return &warrenv1.DocumentChanged{}
 	default:
 		return nil
 	}
@@ -133,6 +139,8 @@ func kindOf(body proto.Message) Kind {
 		return AuditNoted
 	case *warrenv1.MembersChanged:
 		return MembersChanged
+	case *warrenv1.DocumentChanged:
+		return DocumentChanged
 	default:
 		return 0
 	}

@@ -48,6 +48,10 @@ func samples() map[string]proto.Message {
 		"8-v1-format-raised":    &warrenv1.FormatRaised{Format: 2},
 		"12-v1-audit-noted":     &warrenv1.AuditNoted{Notes: []*warrenv1.Statement{statement("note"), statement("note")}},
 		"13-v1-members-changed": &warrenv1.MembersChanged{Changes: []*warrenv1.Statement{statement("change")}},
+		"14-v1-document-changed": &warrenv1.DocumentChanged{Change: &warrenv1.DocumentChanged_Document{
+			Document: &warrenv1.SignedDocument{Header: statement("document"), Body: []byte("body"), Sealed: []byte("sealed")},
+		}},
+		"14-v1-document-key": &warrenv1.DocumentChanged{Change: &warrenv1.DocumentChanged_Key{Key: statement("document-key")}},
 	}
 }
 

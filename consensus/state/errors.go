@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"warren/consensus/audit"
+	"warren/consensus/document"
 	"warren/consensus/invite"
 	"warren/consensus/trust"
 	"warren/mesh/identity"
@@ -65,6 +66,10 @@ func refusal(err error) error {
 		{trust.ErrFull, ErrFull},
 		{trust.ErrInvalid, ErrInvalid},
 		{invite.ErrInvalid, ErrInvalid},
+		{document.ErrDenied, ErrDenied},
+		{document.ErrStale, ErrStale},
+		{document.ErrFull, ErrFull},
+		{document.ErrOften, ErrOften},
 		{audit.ErrAstray, ErrStale},
 		{audit.ErrNote, ErrInvalid},
 		{identity.ErrStatement, ErrInvalid},

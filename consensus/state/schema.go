@@ -8,6 +8,7 @@ import (
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/audit"
+	"warren/consensus/document"
 	"warren/consensus/invite"
 	"warren/consensus/trust"
 	"warren/mesh/identity"
@@ -36,6 +37,8 @@ type (
 		revision uint64
 		format   uint32 // of commands; 0 is 1
 		audit    audit.Log
+
+		documents document.Set
 
 		invites, claims, pending, chains int
 		rows                             int // their weight, in bytes

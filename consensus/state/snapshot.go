@@ -10,6 +10,7 @@ import (
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/command"
+	"warren/consensus/document"
 	"warren/consensus/invite"
 	"warren/consensus/trust"
 	"warren/mesh/identity"
@@ -53,7 +54,7 @@ func (v View) Marshal() ([]byte, error) {
 			State: warrenv1.ClaimState(row.State), Rejection: row.rejection,
 		})
 	}
-	m.Audit = v.marshalAudit(txn)
+	m.Audit, m.Documents = v.marshalAudit(txn), v.meta.documents.Snapshot()
 	raw, err := proto.MarshalOptions{Deterministic: true}.Marshal(m)
 	if err != nil {
 		return nil, fmt.Errorf("encode snapshot: %w", err)
@@ -135,6 +136,9 @@ func (ch *change) restore(m *warrenv1.Snapshot) error {
 		if err := ch.restoreClaim(c); err != nil {
 			return fmt.Errorf("claim %d: %w", i, err)
 		}
+	}
+	if ch.meta.documents, err = document.Restore(m.GetDocuments(), log); err != nil {
+		return err
 	}
 	return ch.restoreAudit(m.GetAudit())
 }

@@ -137,6 +137,8 @@ func (ch *change) apply(c command.Command) error {
 		return ch.takeNotes(body)
 	case *warrenv1.MembersChanged:
 		return ch.amend(body)
+	case *warrenv1.DocumentChanged:
+		return ch.changeDocument(body)
 	default:
 		return fmt.Errorf("%w: a body of %T", ErrInvalid, c.Body)
 	}

@@ -40,6 +40,9 @@ const (
 	TypeCheckpoint Type = "warren/checkpoint/v1"
 	TypeChange     Type = "warren/change/v1"
 	TypeResumed    Type = "warren/resumed/v1"
+
+	TypeDocument    Type = "warren/document/v1"
+	TypeDocumentKey Type = "warren/document-key/v1"
 )
 
 // ErrStatement is what every refusal of a statement wraps.

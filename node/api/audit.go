@@ -77,7 +77,7 @@ func (s auditService) List(ctx context.Context, req *warrenv1.ListAuditRequest) 
 				return fault.New(fault.Conflict, "%s sent a record %d that is not valid: %w", out.GetController(), c.First+uint64(i), err). //nolint:gosec // few
 																				Try("warren audit verify")
 			}
-			out.Records = append(out.Records, record)
+			out.Records = append(out.Records, audit.Shown(record))
 		}
 		return nil
 	})

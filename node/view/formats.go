@@ -6,6 +6,7 @@ import (
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/command"
 	"warren/mesh/identity"
 )
 
@@ -85,9 +86,15 @@ func (c *Cache) mergeFormats(list []*warrenv1.MemberFormat) {
 	}
 }
 
-// Older are the names of members in the mesh that read no more than an older
-// format, as far as this machine was told; of controllers only, or of all.
-func (c *Cache) Older(controllers bool) []string {
+// Older are the names of members in the mesh that cannot read changes of records,
+// as far as this machine was told; of controllers only, or of all.
+func (c *Cache) Older(controllers bool) []string { return c.before(changesSince, controllers) }
+
+// WithoutDocuments are the names of the controllers that are too old for signed
+// documents. Other members are never sent any, and hold nothing back.
+func (c *Cache) WithoutDocuments() []string { return c.before(command.DocumentChanged.Format(), true) }
+
+func (c *Cache) before(format uint32, controllers bool) []string {
 	log := c.Now().Log
 	if log == nil {
 		return nil
@@ -96,7 +103,7 @@ func (c *Cache) Older(controllers bool) []string {
 	c.formats.mu.Lock()
 	defer c.formats.mu.Unlock()
 	for id, s := range c.formats.said {
-		if d, ok := log.Device(id); ok && !d.Revoked && s.format < Format && (!controllers || log.IsController(id)) {
+		if d, ok := log.Device(id); ok && !d.Revoked && s.format < format && (!controllers || log.IsController(id)) {
 			out = append(out, d.Name)
 		}
 	}
@@ -104,11 +111,11 @@ func (c *Cache) Older(controllers bool) []string {
 	return out
 }
 
-// Reads reports whether a member reads this version's format, as far as this
+// Reads reports whether a member reads changes of records, as far as this
 // machine was told.
 func (c *Cache) Reads(id identity.NodeID) bool {
 	c.formats.mu.Lock()
 	defer c.formats.mu.Unlock()
 	s, known := c.formats.said[id]
-	return !known || s.format >= Format
+	return !known || s.format >= changesSince
 }

@@ -618,7 +618,9 @@ type Snapshot struct {
 	// From format 2 on.
 	Audit *AuditSnapshot `protobuf:"bytes,20,opt,name=audit,proto3" json:"audit,omitempty"`
 	// Changes of members' records; from commands of format 4 on.
-	Changes       []*Statement `protobuf:"bytes,21,rep,name=changes,proto3" json:"changes,omitempty"`
+	Changes []*Statement `protobuf:"bytes,21,rep,name=changes,proto3" json:"changes,omitempty"`
+	// From commands of format 5 on.
+	Documents     *DocumentSnapshot `protobuf:"bytes,22,opt,name=documents,proto3" json:"documents,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -733,6 +735,13 @@ func (x *Snapshot) GetAudit() *AuditSnapshot {
 func (x *Snapshot) GetChanges() []*Statement {
 	if x != nil {
 		return x.Changes
+	}
+	return nil
+}
+
+func (x *Snapshot) GetDocuments() *DocumentSnapshot {
+	if x != nil {
+		return x.Documents
 	}
 	return nil
 }
@@ -899,7 +908,7 @@ var File_warren_v1_command_proto protoreflect.FileDescriptor
 
 const file_warren_v1_command_proto_rawDesc = "" +
 	"\n" +
-	"\x17warren/v1/command.proto\x12\twarren.v1\x1a\x15warren/v1/audit.proto\x1a\x19warren/v1/statement.proto\"_\n" +
+	"\x17warren/v1/command.proto\x12\twarren.v1\x1a\x15warren/v1/audit.proto\x1a\x18warren/v1/document.proto\x1a\x19warren/v1/statement.proto\"_\n" +
 	"\aCommand\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\rR\x04kind\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\rR\aversion\x12\x12\n" +
@@ -931,7 +940,7 @@ const file_warren_v1_command_proto_rawDesc = "" +
 	"\fFormatRaised\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\"@\n" +
 	"\x0eMembersChanged\x12.\n" +
-	"\achanges\x18\x01 \x03(\v2\x14.warren.v1.StatementR\achanges\"\xf1\x03\n" +
+	"\achanges\x18\x01 \x03(\v2\x14.warren.v1.StatementR\achanges\"\xac\x04\n" +
 	"\bSnapshot\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12.\n" +
 	"\aentries\x18\x02 \x03(\v2\x14.warren.v1.StatementR\aentries\x126\n" +
@@ -944,7 +953,8 @@ const file_warren_v1_command_proto_rawDesc = "" +
 	"\bcommands\x18\t \x01(\rR\bcommands\x12!\n" +
 	"\finvite_times\x18\x10 \x03(\x03R\vinviteTimes\x12.\n" +
 	"\x05audit\x18\x14 \x01(\v2\x18.warren.v1.AuditSnapshotR\x05audit\x12.\n" +
-	"\achanges\x18\x15 \x03(\v2\x14.warren.v1.StatementR\achanges\"y\n" +
+	"\achanges\x18\x15 \x03(\v2\x14.warren.v1.StatementR\achanges\x129\n" +
+	"\tdocuments\x18\x16 \x01(\v2\x1b.warren.v1.DocumentSnapshotR\tdocuments\"y\n" +
 	"\rRefusedClaims\x12\x16\n" +
 	"\x06invite\x18\x01 \x01(\fR\x06invite\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\rR\x05count\x12\x12\n" +
@@ -979,22 +989,23 @@ func file_warren_v1_command_proto_rawDescGZIP() []byte {
 var file_warren_v1_command_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
 var file_warren_v1_command_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_warren_v1_command_proto_goTypes = []any{
-	(ClaimState)(0),         // 0: warren.v1.ClaimState
-	(*Command)(nil),         // 1: warren.v1.Command
-	(*MeshFounded)(nil),     // 2: warren.v1.MeshFounded
-	(*EntriesAppended)(nil), // 3: warren.v1.EntriesAppended
-	(*PolicyReplaced)(nil),  // 4: warren.v1.PolicyReplaced
-	(*InviteMade)(nil),      // 5: warren.v1.InviteMade
-	(*InviteClaimed)(nil),   // 6: warren.v1.InviteClaimed
-	(*ClaimRejected)(nil),   // 7: warren.v1.ClaimRejected
-	(*Revoked)(nil),         // 8: warren.v1.Revoked
-	(*FormatRaised)(nil),    // 9: warren.v1.FormatRaised
-	(*MembersChanged)(nil),  // 10: warren.v1.MembersChanged
-	(*Snapshot)(nil),        // 11: warren.v1.Snapshot
-	(*RefusedClaims)(nil),   // 12: warren.v1.RefusedClaims
-	(*StoredClaim)(nil),     // 13: warren.v1.StoredClaim
-	(*Statement)(nil),       // 14: warren.v1.Statement
-	(*AuditSnapshot)(nil),   // 15: warren.v1.AuditSnapshot
+	(ClaimState)(0),          // 0: warren.v1.ClaimState
+	(*Command)(nil),          // 1: warren.v1.Command
+	(*MeshFounded)(nil),      // 2: warren.v1.MeshFounded
+	(*EntriesAppended)(nil),  // 3: warren.v1.EntriesAppended
+	(*PolicyReplaced)(nil),   // 4: warren.v1.PolicyReplaced
+	(*InviteMade)(nil),       // 5: warren.v1.InviteMade
+	(*InviteClaimed)(nil),    // 6: warren.v1.InviteClaimed
+	(*ClaimRejected)(nil),    // 7: warren.v1.ClaimRejected
+	(*Revoked)(nil),          // 8: warren.v1.Revoked
+	(*FormatRaised)(nil),     // 9: warren.v1.FormatRaised
+	(*MembersChanged)(nil),   // 10: warren.v1.MembersChanged
+	(*Snapshot)(nil),         // 11: warren.v1.Snapshot
+	(*RefusedClaims)(nil),    // 12: warren.v1.RefusedClaims
+	(*StoredClaim)(nil),      // 13: warren.v1.StoredClaim
+	(*Statement)(nil),        // 14: warren.v1.Statement
+	(*AuditSnapshot)(nil),    // 15: warren.v1.AuditSnapshot
+	(*DocumentSnapshot)(nil), // 16: warren.v1.DocumentSnapshot
 }
 var file_warren_v1_command_proto_depIdxs = []int32{
 	14, // 0: warren.v1.MeshFounded.entries:type_name -> warren.v1.Statement
@@ -1012,14 +1023,15 @@ var file_warren_v1_command_proto_depIdxs = []int32{
 	12, // 12: warren.v1.Snapshot.refused:type_name -> warren.v1.RefusedClaims
 	15, // 13: warren.v1.Snapshot.audit:type_name -> warren.v1.AuditSnapshot
 	14, // 14: warren.v1.Snapshot.changes:type_name -> warren.v1.Statement
-	14, // 15: warren.v1.StoredClaim.claim:type_name -> warren.v1.Statement
-	0,  // 16: warren.v1.StoredClaim.state:type_name -> warren.v1.ClaimState
-	14, // 17: warren.v1.StoredClaim.rejection:type_name -> warren.v1.Statement
-	18, // [18:18] is the sub-list for method output_type
-	18, // [18:18] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	16, // 15: warren.v1.Snapshot.documents:type_name -> warren.v1.DocumentSnapshot
+	14, // 16: warren.v1.StoredClaim.claim:type_name -> warren.v1.Statement
+	0,  // 17: warren.v1.StoredClaim.state:type_name -> warren.v1.ClaimState
+	14, // 18: warren.v1.StoredClaim.rejection:type_name -> warren.v1.Statement
+	19, // [19:19] is the sub-list for method output_type
+	19, // [19:19] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_warren_v1_command_proto_init() }
@@ -1028,6 +1040,7 @@ func file_warren_v1_command_proto_init() {
 		return
 	}
 	file_warren_v1_audit_proto_init()
+	file_warren_v1_document_proto_init()
 	file_warren_v1_statement_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -12,6 +12,7 @@ import (
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/audit"
 	"warren/consensus/command"
+	"warren/consensus/document"
 	"warren/consensus/invite"
 	"warren/consensus/state"
 	"warren/consensus/trust"
@@ -295,3 +296,32 @@ func (b *NoteChain) Note(log *trust.Log, change ...func(*warrenv1.Note)) *warren
 
 // Skip makes the next note one that nobody ever sees.
 func (b *NoteChain) Skip(log *trust.Log) { b.Note(log) }
+
+// Document signs d as the next revision after those in set.
+func (m *Mesh) Document(log *trust.Log, set document.Set, d document.Draft, key ed25519.PrivateKey) *warrenv1.DocumentChanged {
+	m.TB.Helper()
+	d.Revision, d.Seen = 1, set.Sequence()
+	if h := set.History(d.Kind, d.Name); len(h) > 0 {
+		d.Revision = h[0].Revision + 1
+	}
+	signed, err := d.Sign(log, key)
+	m.must(err)
+	return &warrenv1.DocumentChanged{Change: &warrenv1.DocumentChanged_Document{Document: signed}}
+}
+
+// Controller admits a machine and names it a controller.
+func (m *Mesh) Controller(log *trust.Log, machine int) *warrenv1.EntriesAppended {
+	m.TB.Helper()
+	node := m.Machine(machine)
+	return m.Append(log, m.record(log, node, fmt.Sprintf("machine-%d", machine), trust.RoleController), &warrenv1.ControllerRecord{Key: node.Public()})
+}
+
+// Technician admits a machine and a technician who works from it and is no admin.
+// The technician's key is Key(name).
+func (m *Mesh) Technician(log *trust.Log, name string, machine int) *warrenv1.EntriesAppended {
+	m.TB.Helper()
+	node := m.Machine(machine)
+	id := node.ID()
+	return m.Append(log, m.record(log, node, fmt.Sprintf("machine-%d", machine), trust.RoleDevice),
+		&warrenv1.TechnicianRecord{Name: name, Key: public(m.Key(name)), Node: id[:], NotBefore: Epoch.Unix()})
+}

@@ -1,0 +1,179 @@
+package document
+
+import (
+	"bytes"
+	"crypto/ed25519"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/trust"
+	"warren/mesh/identity"
+)
+
+// Why a document is refused. Errors of packages trust and identity pass through.
+var (
+	ErrInvalid = errors.New("document not acceptable")
+	ErrDenied  = errors.New("not the signer's to change")
+	ErrStale   = errors.New("not the next revision")
+	ErrFull    = errors.New("no room for the document")
+	ErrOften   = errors.New("too many changes of documents")
+)
+
+// maxHeader bounds a header without keys, and so what a deletion can add to a set.
+const maxHeader = 256
+
+// Draft is a document before it is signed.
+type Draft struct {
+	Kind, Name string
+	// Revision is one more than the newest, and Seen the Sequence of the set in
+	// which the author looked that up.
+	Revision, Seen uint64
+	// Expires is zero for never.
+	Expires time.Time
+	Deleted bool
+	Body    []byte
+	// Secret is the whole text of a sealed kind; Body is then what may be shown.
+	Secret []byte
+}
+
+// Sign signs d, and seals it to the controllers in log where its kind asks for that.
+func (d Draft) Sign(log *trust.Log, key ed25519.PrivateKey) (*warrenv1.SignedDocument, error) {
+	mesh := log.Mesh()
+	h := &warrenv1.DocumentHeader{
+		Mesh: mesh[:], Kind: d.Kind, Name: d.Name, Revision: d.Revision, Seen: d.Seen, Deleted: d.Deleted, BodyHash: hash(d.Body),
+	}
+	if !d.Expires.IsZero() {
+		h.Expires = d.Expires.UnixMilli()
+	}
+	out := &warrenv1.SignedDocument{Body: d.Body}
+	var err error
+	if kind, _ := KindOf(d.Kind); kind.Sealed && !d.Deleted {
+		if out.Sealed, err = seal(h, d.Secret, log); err != nil {
+			return nil, fmt.Errorf("seal %s: %w", d.Kind, err)
+		}
+	}
+	out.Header, err = identity.Sign(identity.TypeDocument, h, key)
+	return out, err
+}
+
+// Version is one verified revision of a document. It is immutable.
+type Version struct {
+	*warrenv1.DocumentHeader
+	// Hash is that of the header's statement.
+	Hash [32]byte
+	// Author is the technician's name.
+	Author string
+	// Time is the leader's clock when the version was ordered.
+	Time time.Time
+	Body []byte
+
+	kind   Kind
+	signer ed25519.PublicKey
+	stored *warrenv1.StoredDocument
+	size   int // of stored
+	passed []passedKey
+}
+
+// Open verifies what stays true of a version: its author may have been revoked
+// since. The sealed part may be left out.
+func Open(m *warrenv1.StoredDocument, log *trust.Log) (*Version, error) {
+	doc, h := m.GetDocument(), &warrenv1.DocumentHeader{}
+	signers, err := identity.Open(doc.GetHeader(), identity.TypeDocument, h)
+	if err != nil {
+		return nil, err
+	}
+	v := &Version{
+		DocumentHeader: h, Hash: identity.HashOf(doc.GetHeader()), Time: time.UnixMilli(m.GetTime()).UTC(),
+		Body: doc.GetBody(), signer: signers[0], stored: m, size: proto.Size(m),
+	}
+	v.kind, _ = KindOf(h.GetKind())
+	if flaw := v.flaw(log.Mesh()); flaw != "" {
+		return nil, fmt.Errorf("%w: %.80q %s", ErrInvalid, v.Title(), flaw)
+	}
+	t, ok := log.Technician(v.signer)
+	if !ok || v.kind.Admin && !t.Admin {
+		return nil, fmt.Errorf("%w: %s", ErrDenied, v.Title())
+	}
+	v.Author = t.Name
+	for _, s := range m.GetKeys() {
+		k, err := openKey(s)
+		if err != nil {
+			return nil, err
+		}
+		if _, member := log.Device(k.from); !member || k.document != v.Hash {
+			return nil, fmt.Errorf("%w: %s has a key that does not belong to it", ErrInvalid, v.Title())
+		}
+		v.passed = append(v.passed, k)
+	}
+	return v, nil
+}
+
+// flaw says what is wrong with the form of v; empty is nothing.
+func (v *Version) flaw(mesh identity.MeshID) string {
+	doc := v.stored.GetDocument()
+	switch {
+	case v.kind == Kind{}:
+		return "is of an unknown kind"
+	case !bytes.Equal(v.Mesh, mesh[:]):
+		return "is of another mesh"
+	case len(doc.GetHeader().GetSignatures()) != 1:
+		return "has more than one signature"
+	case !v.Sealed() && len(doc.GetHeader().GetPayload()) > maxHeader:
+		return "has an oversized header"
+	case v.kind.Named && !identity.ValidName(v.Name), !v.kind.Named && v.Name != "":
+		return "cannot have that name"
+	case v.Revision == 0 || v.Expires < 0 || v.stored.GetTime() < 0:
+		return "has an impossible revision or time"
+	case len(v.Body) > v.kind.MaxBody || len(doc.GetSealed()) > v.kind.MaxBody+sealOverhead:
+		return fmt.Sprintf("is over %d bytes", v.kind.MaxBody)
+	case v.Deleted && len(v.Body) > 0:
+		return "is deleted but has a body"
+	case !bytes.Equal(v.BodyHash, hash(v.Body)), len(doc.GetSealed()) > 0 && !bytes.Equal(v.SealedHash, hash(doc.GetSealed())):
+		return "is not what was signed"
+	case !v.Sealed() && len(v.SealedHash)+len(v.KeyHash)+len(v.Keys)+len(v.stored.GetKeys()) > 0:
+		return "cannot be sealed"
+	case v.Sealed() && (len(v.KeyHash) != sha256.Size || len(v.stored.GetKeys()) > maxPassed || slices.ContainsFunc(v.Keys, malformed)):
+		return "is not properly sealed"
+	}
+	return ""
+}
+
+// Title is the kind, followed by the name if there is one.
+func (v *Version) Title() string { return strings.TrimSpace(v.Kind + " " + v.Name) }
+
+// Sealed tells whether the version has secrets.
+func (v *Version) Sealed() bool { return v.kind.Sealed && !v.Deleted }
+
+// InForce tells whether the version, if it is the newest, counts at that time.
+func (v *Version) InForce(now time.Time) bool {
+	return !v.Deleted && (v.Expires == 0 || now.UnixMilli() < v.Expires)
+}
+
+// Public is the version without its sealed part, for Open on another machine.
+func (v *Version) Public() *warrenv1.StoredDocument {
+	return &warrenv1.StoredDocument{
+		Document: &warrenv1.SignedDocument{Header: v.stored.GetDocument().GetHeader(), Body: v.Body},
+		Time:     v.stored.GetTime(), Keys: v.stored.GetKeys(),
+	}
+}
+
+// superseded is v as the history keeps it: old secrets are of no use to anybody.
+func (v *Version) superseded() *Version {
+	old := *v
+	old.stored = v.Public()
+	old.stored.Keys, old.passed = nil, nil
+	old.size = proto.Size(old.stored)
+	return &old
+}
+
+func hash(b []byte) []byte {
+	sum := sha256.Sum256(b)
+	return sum[:]
+}

@@ -1,0 +1,67 @@
+package state_test
+
+import (
+	"bytes"
+	"errors"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/audit"
+	"warren/consensus/document"
+	"warren/consensus/state"
+	"warren/consensus/state/statetest"
+)
+
+func TestDocuments(t *testing.T) {
+	m, s := statetest.New(t, "acme"), state.New()
+	apply := func(body proto.Message, want error) uint64 {
+		t.Helper()
+		r := s.Apply(s.Revision()+1, m.Command(body, time.Minute))
+		if !errors.Is(r.Err, want) {
+			t.Fatalf("%T: %v, want %v", body, r.Err, want)
+		}
+		return r.Revision
+	}
+	rules := func(text, who string) proto.Message {
+		return m.Document(m.Log(), document.Set{}, document.Draft{Kind: "rules", Body: []byte(text)}, m.Key(who))
+	}
+	founding := m.Founding()
+	founding.Format = 4
+	apply(founding, nil)
+	apply(rules("a", "founder"), state.ErrEarly)
+	apply(&warrenv1.FormatRaised{Format: 5}, nil)
+	apply(&warrenv1.DocumentChanged{}, state.ErrInvalid)
+	apply(rules("a", "stranger"), state.ErrDenied)
+	if first, second := apply(rules("a", "founder"), nil), apply(rules("a", "founder"), nil); first != second {
+		t.Error("the same document again changed the state")
+	}
+	apply(rules("b", "founder"), state.ErrStale)
+
+	raw, err := s.Marshal()
+	again := state.New()
+	if err := errors.Join(err, again.Unmarshal(raw)); err != nil {
+		t.Fatal(err)
+	}
+	if twice, _ := again.Marshal(); !bytes.Equal(raw, twice) || len(again.Snapshot().Documents().History("rules", "")) != 1 {
+		t.Error("the snapshot does not give the same state")
+	}
+
+	log := s.Snapshot().Audit()
+	whole := audit.Copy{Checkpoint: audit.Checkpoint{Size: log.Size(), Root: log.Root()}}
+	for n := range log.Size() {
+		whole.Records = append(whole.Records, log.Record(n))
+	}
+	if found := audit.Verify(whole, audit.Held{Mesh: s.Log().Mesh(), Log: s.Log(), Revision: s.Revision()}).Findings; len(found) > 0 {
+		t.Errorf("audit verify: %v", found)
+	}
+	r, err := audit.Decode(log.Record(log.Size() - 1))
+	if err != nil || r.GetAct() != warrenv1.AuditAct_AUDIT_ACT_POLICY_REPLACED {
+		t.Fatalf("not an act that the oldest version knows: %v, %v", r, err)
+	}
+	if r = audit.Shown(r); audit.Word(r.GetAct()) != "document changed" || r.GetTarget().GetName() != "rules" || r.GetActors()[0].GetName() != "owner" {
+		t.Errorf("shown as %v", r)
+	}
+}
