@@ -1,0 +1,205 @@
+package notify
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"maps"
+	"os"
+	"slices"
+	"sync"
+	"time"
+)
+
+// journal holds the last thing that each receiver was told on each subject. Two
+// journals that have seen the same entries, in any order, agree. On disk it is a
+// file of JSON lines that is appended to, and rewritten when it is mostly history.
+type journal struct {
+	path string
+
+	mu      sync.Mutex
+	entries map[string]map[string]*entry // by receiver and subject
+	version uint64                       // counts changes
+	failure error                        // of the last save
+
+	saving sync.Mutex
+	saved  uint64 // the version on disk
+	room   int    // how many lines may be appended before the file is rewritten
+}
+
+// entry is immutable once it is in a journal.
+type entry struct {
+	Receiver string `json:"receiver"`
+	// Subject is an alert's id, a report's, or outcomeSubject.
+	Subject string `json:"subject"`
+	// Sequence rises with each entry on one subject.
+	Sequence uint64 `json:"sequence"`
+	// Author is the controller that made the entry.
+	Author string `json:"author"`
+	// Time is when it did, by the clock of the controller that holds the entry.
+	Time time.Time `json:"time"`
+
+	// Message is the id of the message that carries Alert, until it is delivered.
+	Message string `json:"message,omitempty"`
+	// Alert is nil once its end has been delivered.
+	Alert   *notice  `json:"alert,omitempty"`
+	Outcome *outcome `json:"outcome,omitempty"`
+
+	version uint64
+}
+
+// outcome is how the last attempt to reach a receiver went.
+type outcome struct {
+	// Revision is that of the receivers file.
+	Revision    uint64 `json:"revision"`
+	Error       string `json:"error,omitempty"`
+	LastSuccess int64  `json:"last_success,omitempty"`
+}
+
+const (
+	outcomeSubject = "outcome"
+	// retention is how long an entry is kept that nothing more will follow from.
+	retention = 7 * 24 * time.Hour
+)
+
+// openJournal skips lines that it cannot read: at worst a message is repeated.
+func openJournal(path string) (*journal, error) {
+	j := &journal{path: path, entries: map[string]map[string]*entry{}}
+	text, err := os.ReadFile(path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	for line := range bytes.Lines(text) {
+		var e entry
+		if json.Unmarshal(line, &e) == nil {
+			j.merge(e)
+		}
+	}
+	j.saved = j.version
+	return j, nil
+}
+
+// get is the entry on a subject; its Sequence is 0 where there is none.
+func (j *journal) get(receiver, subject string) entry {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if e := j.entries[receiver][subject]; e != nil {
+		return *e
+	}
+	return entry{Receiver: receiver, Subject: subject}
+}
+
+// open lists a receiver's entries of alerts whose end it has not had.
+func (j *journal) open(receiver string) []*entry {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	var out []*entry
+	for _, e := range j.entries[receiver] {
+		if e.Alert != nil {
+			out = append(out, e)
+		}
+	}
+	return out
+}
+
+// merge takes the entries that are newer than the journal's.
+func (j *journal) merge(entries ...entry) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	for _, e := range entries {
+		if old := j.entries[e.Receiver][e.Subject]; old != nil && cmp.Or(cmp.Compare(e.Sequence, old.Sequence), cmp.Compare(e.Author, old.Author)) <= 0 {
+			continue
+		}
+		if j.entries[e.Receiver] == nil {
+			j.entries[e.Receiver] = map[string]*entry{}
+		}
+		j.version++
+		e.version = j.version
+		j.entries[e.Receiver][e.Subject] = &e
+	}
+}
+
+// since lists the entries merged after a version, oldest first.
+func (j *journal) since(version uint64) []*entry {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if version == j.version {
+		return nil
+	}
+	var out []*entry
+	for _, subjects := range j.entries {
+		for _, e := range subjects {
+			if e.version > version {
+				out = append(out, e)
+			}
+		}
+	}
+	slices.SortFunc(out, func(a, b *entry) int { return cmp.Compare(a.version, b.version) })
+	return out
+}
+
+// expire drops old entries that are settled, or whose receiver is gone.
+func (j *journal) expire(s *settings, now time.Time) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	for name, subjects := range j.entries {
+		gone := s.receiver(name) == nil
+		maps.DeleteFunc(subjects, func(_ string, e *entry) bool {
+			return now.Sub(e.Time) > retention && (gone || e.Alert == nil && e.Outcome == nil)
+		})
+	}
+}
+
+// save writes what has changed. A full disk must not keep anybody from being
+// notified, so a failure is only noted, and the next call tries again.
+func (j *journal) save() {
+	j.saving.Lock()
+	defer j.saving.Unlock()
+	entries := j.since(j.saved)
+	if len(entries) == 0 {
+		return
+	}
+	newest := entries[len(entries)-1].version
+	var err error
+	if j.room -= len(entries); j.room >= 0 {
+		err = writeEntries(j.path, os.O_APPEND, entries)
+	} else {
+		entries = j.since(0)
+		j.room = 1000 + 2*len(entries)
+		if err = writeEntries(j.path+".new", os.O_CREATE|os.O_TRUNC, entries); err == nil {
+			err = os.Rename(j.path+".new", j.path)
+		}
+	}
+	if err == nil {
+		j.saved = newest
+	} else {
+		j.room = 0 // the file may end in half a line
+	}
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.failure = err
+}
+
+func (j *journal) problem() error {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.failure
+}
+
+func writeEntries(path string, flags int, entries []*entry) error {
+	var lines bytes.Buffer
+	enc := json.NewEncoder(&lines)
+	for _, e := range entries {
+		if err := enc.Encode(e); err != nil {
+			return err
+		}
+	}
+	f, err := os.OpenFile(path, os.O_WRONLY|flags, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(lines.Bytes())
+	return cmp.Or(err, f.Sync(), f.Close())
+}

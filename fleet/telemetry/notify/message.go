@@ -1,0 +1,178 @@
+package notify
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+)
+
+// message is one notification: alerts that fire, or alerts that have ended.
+type message struct {
+	id, mesh, receiver string
+	alerts             []*notice // at least one, the most severe first
+}
+
+// notice is an alert as a receiver is told of it. It is immutable.
+type notice struct {
+	ID          string            `json:"id"`
+	Labels      map[string]string `json:"labels"`
+	Annotations map[string]string `json:"annotations"`
+	Start       time.Time         `json:"start"`
+	End         time.Time         `json:"end,omitzero"`
+	// Nodes are the machines it is about, or the first of a large group.
+	Nodes []string `json:"nodes,omitempty"`
+}
+
+const (
+	maxNamed = 20
+	// maxPairs bounds a notice's own labels, and its annotations, in bytes.
+	maxPairs = 2 << 10
+	// testAlert is the id of the alert in a test notification.
+	testAlert = "0000000000000000"
+)
+
+func newNotice(a *fleetv1.Alert) *notice {
+	n := &notice{ID: a.GetId(), Start: time.UnixMilli(a.GetSince()).UTC()}
+	if a.GetNode() != "" {
+		n.Nodes = []string{a.GetNode()}
+	}
+	var names []string
+	for i, m := range a.GetMachines() {
+		if i == maxNamed {
+			names = append(names, fmt.Sprintf("and %d more", len(a.GetMachines())-i))
+			break
+		}
+		names, n.Nodes = append(names, m.GetDevice()), append(n.Nodes, m.GetNode())
+	}
+	n.Labels = bounded(a.GetLabels(), map[string]string{
+		"alertname": a.GetName(), "severity": a.GetSeverity(), "device": a.GetDevice(), "site": a.GetSite(), "customer": a.GetCustomer(),
+	})
+	n.Annotations = bounded(a.GetAnnotations(), map[string]string{
+		"summary": a.GetSummary(), "action": a.GetAction(), "machines": strings.Join(names, ", "),
+	})
+	return n
+}
+
+// bounded is the standard pairs that have a value, and as many of a rule's own as fit.
+func bounded(own, standard map[string]string) map[string]string {
+	out, room := map[string]string{}, maxPairs
+	for _, k := range slices.Sorted(maps.Keys(own)) {
+		if v := clip(own[k], maxPairs/2); len(k)+len(v) <= room {
+			out[k], room = v, room-len(k)-len(v)
+		}
+	}
+	for k, v := range standard {
+		if v != "" {
+			out[k] = clip(v, maxPairs/2)
+		}
+	}
+	return out
+}
+
+func (n *notice) firing() bool { return n != nil && n.End.IsZero() }
+
+func (n notice) ended(at time.Time) *notice {
+	n.End = at.UTC()
+	return &n
+}
+
+func (n *notice) title() string {
+	if device := n.Labels["device"]; device != "" {
+		return n.Labels["alertname"] + " on " + device
+	}
+	return n.Labels["alertname"]
+}
+
+func bySeverity(a, b *notice) int {
+	rank := func(n *notice) int {
+		return slices.Index([]string{"info", "warning", "critical"}, n.Labels["severity"])
+	}
+	return cmp.Or(rank(b)-rank(a), cmp.Compare(a.Labels["alertname"], b.Labels["alertname"]),
+		cmp.Compare(a.Labels["device"], b.Labels["device"]), cmp.Compare(a.ID, b.ID))
+}
+
+func (m *message) status() string {
+	if m.alerts[0].firing() {
+		return firing
+	}
+	return resolved
+}
+
+func (m *message) subject() string {
+	what := m.alerts[0].title()
+	if len(m.alerts) > 1 {
+		var names []string
+		for _, a := range m.alerts {
+			names = append(names, a.Labels["alertname"])
+		}
+		what = fmt.Sprintf("%d alerts (%s)", len(m.alerts), clip(strings.Join(slices.Compact(names), ", "), 80))
+	}
+	return oneLine(fmt.Sprintf("[%s] %s: %s", m.mesh, strings.ToUpper(m.status()), what), 160)
+}
+
+// text describes as many alerts as fit into about limit bytes, and counts the rest.
+func (m *message) text(limit int) string {
+	var b strings.Builder
+	for i, a := range m.alerts {
+		paragraph := a.text()
+		if i > 0 && b.Len()+len(paragraph) > limit {
+			fmt.Fprintf(&b, "And %d more; see them all with: warren alerts\n\n", len(m.alerts)-i)
+			break
+		}
+		b.WriteString(paragraph + "\n")
+	}
+	return b.String() + "Notification " + m.id + "\n"
+}
+
+func (n *notice) text() string {
+	const layout = "2006-01-02 15:04 MST"
+	var b strings.Builder
+	line := func(label, value string) {
+		if value != "" {
+			b.WriteString(label + oneLine(value, 400) + "\n")
+		}
+	}
+	line("", n.title()+" ("+n.Labels["severity"]+")")
+	if n.firing() {
+		line("", n.Annotations["summary"])
+	} else {
+		line("Was: ", n.Annotations["summary"])
+	}
+	line("Machines: ", n.Annotations["machines"])
+	line("Site: ", n.Labels["site"])
+	line("Customer: ", n.Labels["customer"])
+	line("Started: ", n.Start.Format(layout))
+	if !n.firing() {
+		line("Ended: ", n.End.Format(layout))
+	} else if n.ID != testAlert {
+		line("Escalated: ", n.Annotations["escalated"])
+		line("What to do: ", n.Annotations["action"])
+		line("Acknowledge: warren alerts ack ", n.ID)
+	}
+	return b.String()
+}
+
+func clip(s string, limit int) string {
+	if len(s) > limit {
+		s = s[:limit] + "…"
+	}
+	return strings.ToValidUTF8(s, "")
+}
+
+// oneLine keeps what a device or a server wrote from passing for lines of ours.
+func oneLine(s string, limit int) string {
+	return strings.Join(strings.FieldsFunc(clip(s, limit), func(r rune) bool { return r == ' ' || !unicode.IsGraphic(r) }), " ")
+}
+
+func digest(parts ...string) string {
+	sum := sha256.Sum256([]byte(strings.Join(parts, "\x00")))
+	return hex.EncodeToString(sum[:12])
+}

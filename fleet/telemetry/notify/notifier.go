@@ -1,0 +1,258 @@
+package notify
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"fmt"
+	"log/slog"
+	"maps"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet"
+)
+
+// Config is what a Notifier needs.
+type Config struct {
+	// Dir is where the journal is kept. It is created if need be.
+	Dir string
+	// Peers reaches the Notifier of another controller at http://NODEID/peer/notify/.
+	Peers *http.Client
+	// Log may be nil.
+	Log *slog.Logger
+}
+
+// Notifier is one controller's part in sending notifications. Its methods are safe
+// for concurrent use.
+type Notifier struct {
+	client  *http.Client
+	log     *slog.Logger
+	journal *journal
+	process string
+	started time.Time
+	wake    chan struct{}
+
+	mu         sync.Mutex
+	roster     *fleet.Roster
+	peers      map[string]*peer
+	settings   *settings // nil until a receivers file has been applied
+	revision   uint64
+	unreadable string // why that revision is not in use
+	alerts     map[string]*fleetv1.Alert
+	returned   map[string]int64 // when a grouped alert about each machine ended
+	evaluated  time.Time
+	queues     map[string]*queue
+	busy       map[string]bool // the queues that are being sent from
+	nextBeat   time.Time
+}
+
+const (
+	// evaluationOverdue is when a controller whose rules have stalled stops sending,
+	// heartbeats included.
+	evaluationOverdue = 2 * time.Minute
+	// heartbeatQueue is no valid name of a receiver.
+	heartbeatQueue = "/heartbeat"
+)
+
+// New opens the journal. It starts nothing.
+func New(cfg Config) (*Notifier, error) {
+	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
+		return nil, fmt.Errorf("open the notification journal: %w", err)
+	}
+	j, err := openJournal(filepath.Join(cfg.Dir, "notifications.jsonl"))
+	if err != nil {
+		return nil, fmt.Errorf("open the notification journal: %w", err)
+	}
+	return &Notifier{
+		client: cfg.Peers, log: cmp.Or(cfg.Log, slog.New(slog.DiscardHandler)).With("part", "notify"),
+		journal: j, process: rand.Text(), started: time.Now(), wake: make(chan struct{}, 1),
+		roster: fleet.NewRoster(nil), peers: map[string]*peer{}, busy: map[string]bool{},
+	}, nil
+}
+
+// Apply takes the controllers, the leader and the receivers file from a roster.
+func (n *Notifier) Apply(r *fleet.Roster) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.roster = r
+	maps.DeleteFunc(n.peers, func(id string, _ *peer) bool { return !slices.Contains(r.GetControllers(), id) })
+	for _, id := range r.GetControllers() {
+		if id != r.GetSelf() && n.peers[id] == nil {
+			n.peers[id] = &peer{id: id, turn: make(chan struct{}, 1)}
+		}
+	}
+	docs := r.OfKind(fleet.ReceiversDocument)
+	if len(docs) == 0 {
+		n.settings, n.revision, n.unreadable = nil, 0, ""
+		return
+	}
+	if n.settings != nil && docs[0].GetRevision() == n.revision {
+		return
+	}
+	s, result := parse(docs[0].GetBody())
+	n.settings, n.revision, n.unreadable = s, docs[0].GetRevision(), ""
+	if s == nil {
+		n.unreadable = result.GetErrors()[0].GetMessage()
+		return
+	}
+	n.journal.expire(s, time.Now())
+	n.queues, n.nextBeat = map[string]*queue{}, time.Time{}
+	for _, r := range s.receivers {
+		n.queues[r.name] = &queue{}
+	}
+	n.poke()
+}
+
+// Notify takes all current alerts after an evaluation, also when there are none. It
+// waits for no receiver. The alerts must not change afterwards.
+func (n *Notifier) Notify(alerts []*fleetv1.Alert) {
+	byID, returned := make(map[string]*fleetv1.Alert, len(alerts)), map[string]int64{}
+	for _, a := range alerts {
+		byID[a.GetId()] = a
+		for _, m := range a.GetMachines() {
+			returned[m.GetNode()] = max(returned[m.GetNode()], a.GetResolvedAt())
+		}
+	}
+	n.mu.Lock()
+	n.alerts, n.returned, n.evaluated = byID, returned, time.Now()
+	n.mu.Unlock()
+	n.poke()
+}
+
+func (n *Notifier) poke() {
+	select {
+	case n.wake <- struct{}{}:
+	default:
+	}
+}
+
+// Run sends notifications until ctx ends.
+func (n *Notifier) Run(ctx context.Context) error {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() { n.maintain(ctx) })
+	for ctx.Err() == nil {
+		select {
+		case <-time.After(n.dispatch(ctx, &wg)):
+		case <-n.wake:
+		case <-ctx.Done():
+		}
+	}
+	return nil
+}
+
+// maintain keeps the journal short and in step with the other controllers'.
+func (n *Notifier) maintain(ctx context.Context) {
+	for {
+		select {
+		case <-time.After(exchangeEvery):
+		case <-ctx.Done():
+			return
+		}
+		n.mu.Lock()
+		s := n.settings
+		n.mu.Unlock()
+		if s != nil {
+			n.journal.expire(s, time.Now())
+			n.shareWith(ctx, func(*peer) bool { return true })
+			n.poke()
+		}
+	}
+}
+
+// dispatch starts the deliveries that are due, and says when to look again.
+func (n *Notifier) dispatch(ctx context.Context, wg *sync.WaitGroup) time.Duration {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	now, pause := time.Now(), time.Minute
+	if !n.status(now).Ready {
+		return pause
+	}
+	start := func(name string, work func()) {
+		n.busy[name] = true
+		wg.Go(func() {
+			defer n.release(name)
+			work()
+		})
+	}
+	for _, r := range n.settings.receivers {
+		if n.busy[r.name] {
+			continue
+		}
+		q := n.queues[r.name]
+		if waiting, due := n.due(r, q, now); due {
+			start(r.name, func() { n.deliver(ctx, r, q) })
+		} else if waiting {
+			pause = time.Second
+		}
+	}
+	if target, revision := n.settings.heartbeat, n.revision; target != nil && !n.busy[heartbeatQueue] && n.elected(now) {
+		if !now.Before(n.nextBeat) {
+			n.nextBeat = now.Add(n.settings.heartbeatEvery)
+			start(heartbeatQueue, func() { n.beat(ctx, target, revision) })
+		}
+		pause = min(pause, n.nextBeat.Sub(now))
+	}
+	return pause
+}
+
+func (n *Notifier) release(queue string) {
+	n.mu.Lock()
+	delete(n.busy, queue)
+	n.mu.Unlock()
+	n.poke()
+}
+
+func (n *Notifier) beat(ctx context.Context, target sender, revision uint64) {
+	err := target.send(ctx, nil)
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	// One more success is not worth a write on every controller.
+	if ctx.Err() == nil && (err != nil || n.state(heartbeatQueue, "").GetError() != "") {
+		n.record(heartbeatQueue, revision, err)
+	}
+}
+
+// state needs the mutex.
+func (n *Notifier) state(name, kind string) *fleetv1.ReceiverState {
+	s := &fleetv1.ReceiverState{Name: name, Kind: kind}
+	if e := n.journal.get(name, outcomeSubject); e.Outcome != nil {
+		s.LastSuccess = e.Outcome.LastSuccess
+		// An attempt under an earlier file says nothing of this one.
+		if e.Outcome.Revision == n.revision {
+			s.LastAttempt, s.Error = e.Time.UnixMilli(), e.Outcome.Error
+		}
+	}
+	return s
+}
+
+// Problems lists what keeps people from being notified, each as a sentence.
+func (n *Notifier) Problems() []string {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.unreadable != "" {
+		return []string{fmt.Sprintf("this controller sends no notifications, as it cannot read the receivers file (%s); upgrade it, or apply the file again", n.unreadable)}
+	}
+	if n.settings == nil {
+		return nil
+	}
+	var out []string
+	for _, r := range n.settings.receivers {
+		if reason := n.state(r.name, r.kind).GetError(); reason != "" {
+			out = append(out, fmt.Sprintf("notifications to %q fail: %s; once that is fixed, run warren alerts notify test", r.name, reason))
+		}
+	}
+	if reason := n.state(heartbeatQueue, "").GetError(); reason != "" {
+		out = append(out, "the heartbeat fails: "+reason+"; check its URL in the receivers file")
+	}
+	if err := n.journal.problem(); err != nil {
+		out = append(out, fmt.Sprintf("notifications may be repeated after a restart, as their journal cannot be saved: %v; check this controller's disk", err))
+	}
+	return out
+}

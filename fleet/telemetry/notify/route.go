@@ -1,0 +1,158 @@
+package notify
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"go.yaml.in/yaml/v3"
+	"google.golang.org/protobuf/proto"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+)
+
+// route selects alerts for a receiver. An empty condition holds for all.
+type route struct {
+	alerts, severities, sites, customers []string
+	// after makes it an escalation: how long an alert must have fired unacknowledged.
+	after time.Duration
+	// zone is nil where the route is always open.
+	zone *time.Location
+	days []time.Weekday
+	// from and until are minutes of the day. Hours that pass midnight belong to the
+	// day on which they start.
+	from, until int
+}
+
+const minutesPerDay = 24 * 60
+
+// route reads a route and adds it to the receivers that it names.
+func (p *parser) route(n *yaml.Node, s *settings, zone *time.Location) {
+	f := p.fields(n, "to", "severity", "site", "customer", "alert", "days", "hours", "timezone", "after")
+	r := route{
+		alerts: p.texts(f["alert"]), severities: p.texts(f["severity"]),
+		sites: p.texts(f["site"]), customers: p.texts(f["customer"]),
+		days: p.days(f["days"]), until: minutesPerDay,
+	}
+	for _, severity := range r.severities {
+		if !allows([]string{"critical", "warning", "info"}, severity) {
+			p.warn("line %d: no default rule has the severity %q; they use critical, warning and info", f["severity"].Line, severity)
+		}
+	}
+	if f["after"] != nil {
+		r.after = p.duration(f["after"])
+	}
+	if f["hours"] != nil {
+		r.from, r.until = p.hours(f["hours"])
+	}
+	if f["timezone"] != nil {
+		zone = p.zone(f["timezone"])
+	}
+	if f["hours"] != nil || f["days"] != nil {
+		if r.zone = zone; zone == nil {
+			p.fail(n.Line, `days and hours need a time zone; add a line such as "timezone: Europe/Berlin"`)
+		}
+	}
+	to := p.require(n, f, "to")
+	for _, name := range p.texts(to) {
+		if receiver := s.receiver(name); receiver != nil {
+			receiver.routes = append(receiver.routes, r)
+		} else {
+			p.fail(to.Line, `there is no receiver named %q; add it under "receivers"`, name)
+		}
+	}
+}
+
+func (p *parser) hours(n *yaml.Node) (from, until int) {
+	minutes := func(s string) int {
+		if s = strings.TrimSpace(s); s == "24:00" {
+			return minutesPerDay
+		}
+		t, err := time.Parse("15:04", s)
+		if err != nil {
+			p.fail(n.Line, "expected hours such as 08:00-18:00 or 22:00-06:00")
+		}
+		return t.Hour()*60 + t.Minute()
+	}
+	first, last, _ := strings.Cut(p.text(n), "-")
+	return minutes(first), minutes(last)
+}
+
+func (p *parser) days(n *yaml.Node) []time.Weekday {
+	weekday := func(s string) time.Weekday {
+		for d := range time.Weekday(7) {
+			if allows([]string{d.String(), d.String()[:3]}, strings.TrimSpace(s)) {
+				return d
+			}
+		}
+		p.fail(n.Line, "expected days such as mon-fri or [sat, sun]")
+		return 0
+	}
+	var out []time.Weekday
+	for _, span := range p.texts(n) {
+		first, last, isRange := strings.Cut(span, "-")
+		if !isRange {
+			last = first
+		}
+		end := weekday(last)
+		for d := weekday(first); d != end; d = (d + 1) % 7 {
+			out = append(out, d)
+		}
+		out = append(out, end)
+	}
+	return out
+}
+
+func allows(condition []string, value string) bool {
+	return len(condition) == 0 || slices.ContainsFunc(condition, func(s string) bool { return strings.EqualFold(s, value) })
+}
+
+func (r route) open(now time.Time) bool {
+	if r.zone == nil {
+		return true
+	}
+	now = now.In(r.zone)
+	day, minute := now.Weekday(), now.Hour()*60+now.Minute()
+	overnight := r.until <= r.from
+	switch {
+	case overnight && minute < r.until:
+		day = (day + 6) % 7
+	case minute < r.from, !overnight && minute >= r.until:
+		return false
+	}
+	return len(r.days) == 0 || slices.Contains(r.days, day)
+}
+
+func (r route) covers(site, customer string) bool {
+	return allows(r.sites, site) && allows(r.customers, customer)
+}
+
+func (r route) matches(a *fleetv1.Alert, now time.Time) bool {
+	if r.after > 0 && (a.GetAcknowledgedBy() != "" || now.Sub(time.UnixMilli(a.GetFiredAt())) < r.after) {
+		return false
+	}
+	if !allows(r.alerts, a.GetName()) || !allows(r.severities, a.GetSeverity()) || !r.open(now) {
+		return false
+	}
+	return r.covers(a.GetSite(), a.GetCustomer()) ||
+		slices.ContainsFunc(a.GetMachines(), func(m *fleetv1.AlertMachine) bool { return r.covers(m.GetSite(), m.GetCustomer()) })
+}
+
+// narrow cuts a grouped alert down to the machines that the routes cover, so that
+// one customer is not told the names of another's.
+func narrow(a *fleetv1.Alert, routes []route) *fleetv1.Alert {
+	machines := slices.DeleteFunc(slices.Clone(a.GetMachines()), func(m *fleetv1.AlertMachine) bool {
+		return !slices.ContainsFunc(routes, func(r route) bool { return r.covers(m.GetSite(), m.GetCustomer()) })
+	})
+	if len(machines) == len(a.GetMachines()) {
+		return a
+	}
+	a = proto.CloneOf(a)
+	a.Machines, a.Labels, a.Annotations = machines, nil, nil
+	a.Summary = fmt.Sprintf("%d machines are down", len(machines))
+	if len(machines) == 1 {
+		a.Summary = machines[0].GetDevice() + " is down"
+	}
+	return a
+}

@@ -1,0 +1,170 @@
+package notify
+
+import (
+	"context"
+	"crypto/rand"
+	"net/http"
+	"sync"
+	"time"
+
+	"connectrpc.com/connect"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/api/warren/fleet/v1/fleetv1connect"
+	"warren/fleet"
+)
+
+// service answers NotifyService.
+type service struct{ *Notifier }
+
+const (
+	maxRequest    = 16 << 20
+	reportTimeout = 2 * time.Minute
+)
+
+// Register adds NotifyService, and what other controllers call, to mux.
+func (n *Notifier) Register(mux *http.ServeMux) {
+	mux.Handle(fleetv1connect.NewNotifyServiceHandler(service{n}, connect.WithReadMaxBytes(maxRequest)))
+	mux.HandleFunc(http.MethodPost+" "+exchangePath, n.serveExchange)
+}
+
+// scope is what the caller may read.
+func (s service) scope(ctx context.Context) fleet.Scope {
+	call, ok := connect.CallInfoForHandlerContext(ctx)
+	if !ok {
+		return fleet.Scope{}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.roster.Scope(call.RequestHeader())
+}
+
+// find is the receiver of that name, or all for an empty name, with the file's revision.
+func (s service) find(name string) ([]*receiver, uint64, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case s.settings == nil || len(s.settings.receivers) == 0:
+		return nil, 0, fleet.Refuse(connect.CodeNotFound, "warren alerts notify apply FILE", "there are no receivers yet")
+	case name == "":
+		return s.settings.receivers, s.revision, nil
+	case s.settings.receiver(name) == nil:
+		return nil, 0, fleet.Refuse(connect.CodeNotFound, "warren alerts notify show", "there is no receiver named %q", name)
+	}
+	return []*receiver{s.settings.receiver(name)}, s.revision, nil
+}
+
+func (service) Check(_ context.Context, req *fleetv1.CheckReceiversRequest) (*fleetv1.CheckReceiversResponse, error) {
+	_, result := parse(req.GetText())
+	return result, nil
+}
+
+func (s service) ListReceivers(ctx context.Context, _ *fleetv1.ListReceiversRequest) (*fleetv1.ReceiverList, error) {
+	if scope := s.scope(ctx); scope.Name == "" && !scope.All {
+		return nil, fleet.Refuse(connect.CodePermissionDenied, "again on a technician's machine", "only technicians may list the receivers")
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	out := &fleetv1.ReceiverList{}
+	if s.settings != nil {
+		for _, r := range s.settings.receivers {
+			out.Receivers = append(out.Receivers, s.state(r.name, r.kind))
+		}
+	}
+	return out, nil
+}
+
+func (s service) Test(ctx context.Context, req *fleetv1.TestReceiversRequest) (*fleetv1.ReceiverList, error) {
+	scope := s.scope(ctx)
+	if !scope.Admin {
+		return nil, fleet.Refuse(connect.CodePermissionDenied, "ask an admin", "only admins may send test notifications")
+	}
+	receivers, revision, err := s.find(req.GetReceiver())
+	if err != nil {
+		return nil, err
+	}
+	alert := newNotice(&fleetv1.Alert{
+		Id: testAlert, Name: "TestNotification", Severity: "info", Since: time.Now().UnixMilli(),
+		Summary: "This is a test sent by " + scope.Name + ". No action is needed.",
+	})
+	s.mu.Lock()
+	mesh := s.roster.GetMesh()
+	s.mu.Unlock()
+	out := &fleetv1.ReceiverList{Receivers: make([]*fleetv1.ReceiverState, len(receivers))}
+	var wg sync.WaitGroup
+	for i, r := range receivers {
+		wg.Go(func() {
+			err := r.attempt(ctx, &message{id: digest(rand.Text()), mesh: mesh, receiver: r.name, alerts: []*notice{alert}})
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			if ctx.Err() == nil {
+				s.record(r.name, revision, err)
+			}
+			if out.Receivers[i] = s.state(r.name, r.kind); err != nil {
+				out.Receivers[i].Error = err.Error()
+			}
+		})
+	}
+	wg.Wait()
+	return out, nil
+}
+
+func (s service) Mail(ctx context.Context, req *fleetv1.MailReportRequest) (*fleetv1.MailReportResponse, error) {
+	if scope := s.scope(ctx); scope.Name != "" || !scope.All {
+		return nil, fleet.Refuse(connect.CodePermissionDenied, "warren report schedule --help", "only controllers send reports by mail")
+	}
+	name, subject := req.GetReceiver(), "report/"+req.GetId()
+	if s.journal.get(name, subject).Sequence > 0 {
+		return &fleetv1.MailReportResponse{Sent: true}, nil
+	}
+	receivers, revision, err := s.find(name)
+	if err != nil {
+		return nil, err
+	}
+	mailer, ok := receivers[0].sender.(*mailer)
+	if !ok || name == "" {
+		return nil, fleet.Refuse(connect.CodeInvalidArgument, "warren alerts notify show", "%q is not a mail receiver", name)
+	}
+	// Reports have a queue of their own, so that a large one holds up no alert.
+	queue := name + "/reports"
+	if !s.claim(queue) {
+		return &fleetv1.MailReportResponse{}, nil
+	}
+	defer s.release(queue)
+	s.share(ctx)
+	s.mu.Lock()
+	e := s.journal.get(name, subject)
+	due := e.Sequence == 0 && s.elected(time.Now()) && !s.contested(queue, time.Now())
+	s.mu.Unlock()
+	if !due || req.GetDryRun() {
+		return &fleetv1.MailReportResponse{Sent: e.Sequence > 0, Due: due}, nil
+	}
+
+	sending, cancel := context.WithTimeout(ctx, reportTimeout)
+	defer cancel()
+	err = mailer.mail(sending, letter{
+		id: digest(name, subject), subject: req.GetSubject(), text: req.GetText(),
+		filename: req.GetFilename(), contentType: req.GetContentType(), content: req.GetContent(),
+	})
+	s.mu.Lock()
+	s.record(name, revision, err)
+	e = s.next(e, nil, time.Now())
+	s.mu.Unlock()
+	if !delivered(err) {
+		return nil, fleet.Refuse(connect.CodeUnavailable, "warren alerts notify test", "mail to %q failed: %v", name, err)
+	}
+	s.journal.merge(e)
+	s.share(ctx)
+	return &fleetv1.MailReportResponse{Sent: true}, nil
+}
+
+// claim marks a queue busy, if it is idle and this controller is the one that sends.
+func (s service) claim(queue string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.busy[queue] || !s.elected(time.Now()) {
+		return false
+	}
+	s.busy[queue] = true
+	return true
+}

@@ -1,0 +1,150 @@
+package notify
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"go.yaml.in/yaml/v3"
+)
+
+// endpoint is an HTTP address. All of it but the host counts as secret.
+type endpoint struct {
+	url, token string
+}
+
+func (p *parser) endpoint(n *yaml.Node) *endpoint {
+	e := &endpoint{url: strings.TrimSpace(p.secret(n))}
+	u, err := url.Parse(e.url)
+	switch {
+	case err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "":
+		p.fail(n.Line, "expected a URL that starts with https:// or http://")
+	case strings.TrimSuffix(e.url, "/") == u.Scheme+"://"+u.Host:
+		p.secrets[n] = e.url
+	default:
+		p.secrets[n] = u.Scheme + "://" + u.Host + "/" + hidden
+	}
+	return e
+}
+
+// newClient keeps no connections, as messages are rare, and follows no redirect,
+// which would turn a POST into a GET that seems to succeed.
+func newClient() *http.Client {
+	return &http.Client{
+		Transport:     &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true},
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+		Timeout:       sendTimeout,
+	}
+}
+
+func (e *endpoint) request(ctx context.Context, method string, header http.Header, body []byte) error {
+	req, err := http.NewRequestWithContext(ctx, method, e.url, bytes.NewReader(body))
+	if err != nil {
+		return scrub(err)
+	}
+	maps.Copy(req.Header, header)
+	req.Header.Set("User-Agent", "warren")
+	if e.token != "" {
+		req.Header.Set("Authorization", "Bearer "+e.token)
+	}
+	resp, err := newClient().Do(req)
+	if err != nil {
+		return scrub(err, e.token)
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode/100 != 2 {
+		return fmt.Errorf("%s answered %d %s", req.URL.Host, resp.StatusCode, http.StatusText(resp.StatusCode))
+	}
+	return nil
+}
+
+func (e *endpoint) post(ctx context.Context, id string, body any) error {
+	encoded, err := json.Marshal(body)
+	if err != nil {
+		return err
+	}
+	return e.request(ctx, http.MethodPost, http.Header{"Content-Type": {"application/json"}, "Idempotency-Key": {id}}, encoded)
+}
+
+// webhook posts version 4 of Alertmanager's webhook body, with ids added.
+type webhook struct{ *endpoint }
+
+type webhookBody struct {
+	ID                string            `json:"id"`
+	Version           string            `json:"version"`
+	GroupKey          string            `json:"groupKey"`
+	TruncatedAlerts   int               `json:"truncatedAlerts"`
+	Status            string            `json:"status"`
+	Receiver          string            `json:"receiver"`
+	GroupLabels       map[string]string `json:"groupLabels"`
+	CommonLabels      map[string]string `json:"commonLabels"`
+	CommonAnnotations map[string]string `json:"commonAnnotations"`
+	ExternalURL       string            `json:"externalURL"`
+	Alerts            []webhookAlert    `json:"alerts"`
+}
+
+type webhookAlert struct {
+	ID           string            `json:"id"`
+	Status       string            `json:"status"`
+	Labels       map[string]string `json:"labels"`
+	Annotations  map[string]string `json:"annotations"`
+	StartsAt     time.Time         `json:"startsAt"`
+	EndsAt       time.Time         `json:"endsAt"`
+	GeneratorURL string            `json:"generatorURL"`
+	Fingerprint  string            `json:"fingerprint"`
+}
+
+const maxWebhookAlerts = 500
+
+func (w webhook) send(ctx context.Context, m *message) error {
+	body := webhookBody{
+		ID: m.id, Version: "4", Status: m.status(), Receiver: m.receiver, GroupLabels: map[string]string{},
+		CommonLabels: maps.Clone(m.alerts[0].Labels), CommonAnnotations: maps.Clone(m.alerts[0].Annotations),
+	}
+	var ids []string
+	for _, a := range m.alerts {
+		ids = append(ids, a.ID)
+		maps.DeleteFunc(body.CommonLabels, func(k, v string) bool { return a.Labels[k] != v })
+		maps.DeleteFunc(body.CommonAnnotations, func(k, v string) bool { return a.Annotations[k] != v })
+		if len(body.Alerts) == maxWebhookAlerts {
+			body.TruncatedAlerts++
+			continue
+		}
+		body.Alerts = append(body.Alerts, webhookAlert{
+			ID: a.ID, Fingerprint: a.ID, Status: m.status(),
+			Labels: a.Labels, Annotations: a.Annotations, StartsAt: a.Start, EndsAt: a.End,
+		})
+	}
+	body.GroupKey = digest(ids...)
+	return w.post(ctx, m.id, body)
+}
+
+// teams posts an Adaptive Card to a Microsoft Teams workflow. shoutrrr knows only
+// the older Office 365 connectors.
+type teams struct{ *endpoint }
+
+func (t teams) send(ctx context.Context, m *message) error {
+	type object = map[string]any
+	var blocks []object
+	for line := range strings.FieldsFuncSeq(m.subject()+"\n"+m.text(maxChatText), func(r rune) bool { return r == '\n' }) {
+		// A TextRun, unlike a TextBlock, is not read as Markdown.
+		blocks = append(blocks, object{"type": "RichTextBlock", "inlines": []object{{"type": "TextRun", "text": line}}})
+	}
+	return t.post(ctx, m.id, object{"type": "message", "attachments": []object{{
+		"contentType": "application/vnd.microsoft.card.adaptive",
+		"content":     object{"type": "AdaptiveCard", "version": "1.2", "body": blocks},
+	}}})
+}
+
+// ping is the heartbeat's sender: the request is all there is to say.
+type ping struct{ *endpoint }
+
+func (p ping) send(ctx context.Context, _ *message) error {
+	return p.request(ctx, http.MethodGet, nil, nil)
+}
