@@ -5,7 +5,7 @@ version: "2"
 
 run:
   timeout: 15m
-  relative-path-mode: gomod
+  relative-path-mode: cfg
   modules-download-mode: readonly
 
 linters:
@@ -78,7 +78,7 @@ linters:
       rules:
         templates:
           list-mode: lax
-          files: ["$all", "!$test"]
+          files: ["$all", "!$test", "!${config-path}/fleet/telemetry/**"]
           deny:
             - pkg: text/template
               desc: it calls methods by name, so that the linker keeps all there are; 13 MB of binary, 20 MB of memory
@@ -358,7 +358,7 @@ linters:
         path: ^(cmd|scripts)/
       - linters: [forbidigo]
         text: only main ends the process
-        path: ^(cmd/warren|scripts/[a-z-]+)/main\.go$
+        path: ^(cmd/warren|fleet/telemetry|scripts/[a-z-]+)/main\.go$
       # Tests wait, print, keep tables, and may die.
       - path: (_test\.go$|/[a-z]+test/|/testdata/)
         linters: [containedctx, forbidigo, gochecknoglobals, noctx]

@@ -28,7 +28,11 @@ PAGE_SOURCES := $(shell find web/app -type d \( -name node_modules -o -name gen 
 HELPER := session/screen/codec/built/$(shell go env GOARCH)/helper.zst
 HELPER_SOURCES := $(wildcard session/screen/codec/sandbox/* scripts/codec/*.go /var/lib/dpkg/status)
 
-.PHONY: help setup packages build pages codec dist reproduce e2e check test cross demo bench bench-desktop fuzz generate baseline lab lab-systemd soak clean
+# The telemetry program that controllers run: a module of its own.
+TELEMETRY := node/monitor/built/$(shell go env GOARCH)/telemetry.zst
+TELEMETRY_SOURCES := $(shell find fleet api/warren/fleet scripts/telemetry -type f -not -name '*_test.go' -not -name '*.md' -not -path '*/testdata/*')
+
+.PHONY: help setup packages build pages codec telemetry bench-fleet dist reproduce e2e check test cross demo bench bench-desktop fuzz generate baseline lab lab-systemd soak clean
 
 help: ## show this list
 	@sed -n 's/^\([a-z0-9-]*\):.*## /\1\t/p' Makefile | expand -t 12
@@ -49,7 +53,7 @@ $(NODE_MODULES): web/app/package.json web/app/package-lock.json
 	@touch $@
 
 # Their client is written from the schemas that the binary speaks.
-$(PAGES): $(NODE_MODULES) $(PAGE_SOURCES) $(wildcard api/warren/v1/*.pb.go scripts/tsgen/*.go)
+$(PAGES): $(NODE_MODULES) $(PAGE_SOURCES) $(wildcard api/warren/v1/*.pb.go api/warren/fleet/v1/*.pb.go scripts/tsgen/*.go)
 	go run ./scripts/tsgen web/app/src/gen
 	cd web/app && npm run --silent build
 	@touch $@
@@ -62,7 +66,13 @@ session/screen/codec/built/%/helper.zst: $(HELPER_SOURCES)
 
 codec: $(HELPER) ## the video codecs, which the binary carries where it can
 
-build: pages codec ## bin/warren, static and stripped
+node/monitor/built/%/telemetry.zst: $(TELEMETRY_SOURCES)
+	cd fleet/telemetry && GOOS=linux GOARCH=$* $(GOBUILD) -o $(CURDIR)/bin/telemetry/$* .
+	@go run ./scripts/telemetry bin/telemetry/$* $@
+
+telemetry: $(TELEMETRY) ## the controllers' time series and alerts, which the binary carries
+
+build: pages codec telemetry ## bin/warren, static and stripped
 	$(GOBUILD) -o bin/warren ./cmd/warren
 
 # What is made depends on the commit, its time, and Go's release alone.
@@ -73,7 +83,7 @@ SOURCE_DATE_EPOCH ?= $(shell git log -1 --format=%ct 2>/dev/null)
 	cd tools/pack && GOBIN=$(CURDIR)/.bin go install -trimpath tool
 	@touch $@
 
-dist: pages session/screen/codec/built/amd64/helper.zst session/screen/codec/built/arm64/helper.zst .bin/nfpm ## deb, rpm and tarballs for amd64 and arm64, SBOM, sums: in dist/
+dist: pages $(foreach arch,amd64 arm64,session/screen/codec/built/$(arch)/helper.zst node/monitor/built/$(arch)/telemetry.zst) .bin/nfpm ## deb, rpm and tarballs for amd64 and arm64, SBOM, sums: in dist/
 	@for arch in amd64 arm64; do \
 		GOOS=linux GOARCH=$$arch $(GOBUILD) -o bin/dist/$$arch/warren ./cmd/warren; \
 	done
@@ -90,8 +100,8 @@ check: $(TOOLS) ## format, vet, lint, schemas, shape
 # network, a package manager.
 .PHONY: prepare
 prepare:
-	@scripts/setup.sh base codec e2e
-	@$(MAKE) --no-print-directory -j 3 $(TOOLS) pages codec
+	@scripts/setup.sh base codec e2e fleet
+	@$(MAKE) --no-print-directory -j 3 $(TOOLS) pages codec telemetry
 
 # The summary of every package is kept for .ci/run to repeat at the end. The
 # large fleets of mesh/gossip run without the race detector: see mostRaced.
@@ -109,6 +119,7 @@ test: prepare check ## everything that needs no more than this machine
 	cd web/app && npm run --silent test
 	$(GOTEST) -race $$(go list ./... | grep -vxE '$(PURE)') 2>&1 | tee bin/test.log
 	$(GOTEST) ./mesh/gossip $$(go list ./... | grep -xE '$(PURE)') 2>&1 | tee -a bin/test.log
+	(cd fleet/telemetry && $(GOTEST) -race ./...) 2>&1 | tee -a bin/test.log
 	$(MAKE) --no-print-directory build
 	bin/warren version
 	@stories=; for of in chromium:first firefox-esr:firefox; do \
@@ -135,6 +146,10 @@ bench: build ## measure beside OpenSSH and wireguard-go, write docs/benchmarks.m
 bench-desktop: build ## the desktop beside VNC servers with noVNC, write docs/benchmarks-desktop.md
 	@scripts/setup.sh base e2e desktop-bench
 	go run ./scripts/bench-desktop $(BENCH)
+
+bench-fleet: build ## telemetry beside Prometheus and VictoriaMetrics, write docs/benchmarks-fleet.md
+	@scripts/setup.sh base fleet
+	go run ./scripts/bench-fleet $(BENCH)
 
 fuzz: ## run every fuzz target for FUZZTIME (20s)
 	@FUZZTIME=$(FUZZTIME) scripts/fuzz.sh
@@ -163,4 +178,4 @@ e2e: packages build ## the console in Debian's Chromium and Firefox, against a d
 
 clean: ## remove what was built
 	rm -rf bin dist .bin web/app/node_modules web/app/src/gen
-	find web/dist session/screen/codec/built -type f -not -name .keep -delete
+	find web/dist session/screen/codec/built node/monitor/built -type f -not -name .keep -delete

@@ -69,6 +69,9 @@ creates one, provided it runs in a terminal or with --console.`,
 	f.StringVar(&given.Console, "console", platform.DefaultConsole, "address of the console, on this machine only")
 	f.BoolVar(&given.HostFiles, "host-files", false, "let terminals see all files even if the service manager restricts the node")
 	f.StringVar(&given.DesktopUser, "desktop-user", "", "user that virtual displays run as, if the machine has no display; without root only your own")
+	f.IntVar(&given.SampleSeconds, "sample-seconds", 60, "seconds between two readings of this machine's series, 5 to 60")
+	f.StringArrayVar(&given.WatchCertificates, "watch-certificates", nil, "report when the certificates in these files expire: a path or pattern; repeatable")
+	f.StringArrayVar(&given.WatchBackups, "watch-backups", nil, "report how old the newest of these files is: a path or pattern; repeatable")
 	f.BoolVar(&debug, "debug", false, "log more")
 	return cmd
 }
@@ -96,6 +99,15 @@ func overlay(cmd *cobra.Command, up *platform.Config, given platform.Config) {
 	}
 	if f.Changed("desktop-user") {
 		up.DesktopUser = given.DesktopUser
+	}
+	if f.Changed("sample-seconds") {
+		up.SampleSeconds = given.SampleSeconds
+	}
+	if f.Changed("watch-certificates") {
+		up.WatchCertificates = given.WatchCertificates
+	}
+	if f.Changed("watch-backups") {
+		up.WatchBackups = given.WatchBackups
 	}
 	if f.Changed("console") {
 		up.Console = given.Console

@@ -4,13 +4,16 @@ import (
 	"context"
 	"net"
 	"net/http"
+	"net/url"
 	"os"
+	"strings"
 
 	"connectrpc.com/connect"
 
 	"warren/api/warren/v1/warrenv1connect"
 	"warren/node/client"
 	"warren/node/fault"
+	"warren/node/monitor"
 	"warren/node/peertls"
 	"warren/node/platform"
 )
@@ -56,6 +59,9 @@ func (l *Local) services() []service {
 	opts := l.options()
 	var out []service
 	add := func(path string, h http.Handler) { out = append(out, service{path, h}) }
+	for _, name := range passedOn() {
+		add("/"+name+"/", l.toController())
+	}
 	add(warrenv1connect.NewNodeServiceHandler(nodeService{l}, opts...))
 	add(warrenv1connect.NewInviteServiceHandler(inviteService{l}, opts...))
 	add(warrenv1connect.NewPolicyServiceHandler(policyService{l}, opts...))
@@ -78,6 +84,10 @@ func (l *Local) Services() http.Handler {
 	for _, s := range l.services() {
 		mux.Handle(s.path, s.handler)
 	}
+	for _, path := range monitor.PrometheusPaths() {
+		mux.Handle(path, l.toController())
+	}
+	mux.HandleFunc("GET /metrics", l.ownMetrics)
 	return l.known(mux)
 }
 
@@ -96,12 +106,22 @@ func LocalServer(l *Local) *http.Server {
 // programs.
 func fromHere(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Host != client.SocketHost || r.Header.Get("Origin") != "" || r.Header.Get("Referer") != "" {
+		if !addressed(r) || r.Header.Get("Origin") != "" || r.Header.Get("Referer") != "" {
 			http.Error(w, "this socket is for programs of this machine", http.StatusForbidden)
 			return
 		}
 		next.ServeHTTP(w, r)
 	})
+}
+
+// addressed tells that a request names the socket as its host. Prometheus' tools
+// name what they like: for them any host will do that is no name in the DNS.
+func addressed(r *http.Request) bool {
+	if r.Host == client.SocketHost {
+		return true
+	}
+	host := (&url.URL{Host: r.Host}).Hostname()
+	return !strings.HasPrefix(r.URL.Path, "/warren.") && (!strings.Contains(host, ".") || net.ParseIP(host).IsLoopback())
 }
 
 // known lets strangers among the local users ask for the status only.

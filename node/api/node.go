@@ -6,8 +6,10 @@ import (
 	"errors"
 	"io/fs"
 	"log/slog"
+	"net/http"
 	"time"
 
+	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 
 	warrenv1 "warren/api/warren/v1"
@@ -47,6 +49,9 @@ type Member struct {
 	Opened      *Opened
 	SharedReads *SharedReads
 	Audit       Audit
+	// Fleet reaches any controller that answers; Metrics are this machine's own.
+	Fleet   connect.HTTPClient
+	Metrics http.Handler
 	// Controllers tells how the controllers are, as seen from here.
 	Controllers func(ctx context.Context) []Controller
 	// Contact is when a controller was heard last; zero is not since the start.

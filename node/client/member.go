@@ -30,8 +30,8 @@ type Controller struct {
 func NewController(key identity.NodeKey, id identity.NodeID, addresses []string) *Controller {
 	hc, t := over(key, id, peertls.Node, addresses)
 	return &Controller{
-		ControllerServiceClient: warrenv1connect.NewControllerServiceClient(hc, "http://controller", options()...),
-		Council:                 warrenv1connect.NewCouncilServiceClient(hc, "http://controller", options()...),
+		ControllerServiceClient: warrenv1connect.NewControllerServiceClient(hc, "http://controller", Options()...),
+		Council:                 warrenv1connect.NewCouncilServiceClient(hc, "http://controller", Options()...),
 		transport:               t,
 	}
 }
@@ -49,7 +49,7 @@ type Witness struct {
 func NewWitness(key identity.NodeKey, id identity.NodeID, addresses []string) *Witness {
 	hc, t := over(key, id, peertls.Node, addresses)
 	return &Witness{
-		WitnessServiceClient: warrenv1connect.NewWitnessServiceClient(hc, "http://controller", options()...),
+		WitnessServiceClient: warrenv1connect.NewWitnessServiceClient(hc, "http://controller", Options()...),
 		transport:            t,
 	}
 }
@@ -67,7 +67,7 @@ type Enrol struct {
 func NewEnrol(key identity.NodeKey, id identity.NodeID, addresses []string) *Enrol {
 	hc, t := over(key, id, peertls.Enrol, addresses)
 	return &Enrol{
-		EnrolServiceClient: warrenv1connect.NewEnrolServiceClient(hc, "http://controller", options()...),
+		EnrolServiceClient: warrenv1connect.NewEnrolServiceClient(hc, "http://controller", Options()...),
 		transport:          t,
 	}
 }
@@ -79,25 +79,30 @@ func (e *Enrol) Close() { e.transport.CloseIdleConnections() }
 // its peer port. The tunnel has proven who answers.
 func NewPeer(dial func(context.Context) (net.Conn, error)) (warrenv1connect.PeerServiceClient, func()) {
 	t := peertls.Transport(dial)
-	return warrenv1connect.NewPeerServiceClient(&http.Client{Transport: t}, "http://peer", options()...), t.CloseIdleConnections
+	return warrenv1connect.NewPeerServiceClient(&http.Client{Transport: t}, "http://peer", Options()...), t.CloseIdleConnections
 }
 
 // NewNews speaks to a member as NewPeer does, of what all agree on.
 func NewNews(dial func(context.Context) (net.Conn, error)) (warrenv1connect.NewsServiceClient, func()) {
 	t := peertls.Transport(dial)
-	return warrenv1connect.NewNewsServiceClient(&http.Client{Transport: t}, "http://peer", options()...), t.CloseIdleConnections
+	return warrenv1connect.NewNewsServiceClient(&http.Client{Transport: t}, "http://peer", Options()...), t.CloseIdleConnections
 }
 
 func over(key identity.NodeKey, id identity.NodeID, protocol string, addresses []string) (*http.Client, *http.Transport) {
-	t := peertls.Transport(func(ctx context.Context) (net.Conn, error) {
-		c, err := peertls.DialAny(ctx, key, id, protocol, addresses)
+	t := Transport(key, id, protocol, func() []string { return addresses })
+	return &http.Client{Transport: t}, t
+}
+
+// Transport is the way to the controller id, wherever it is when it is dialled.
+func Transport(key identity.NodeKey, id identity.NodeID, protocol string, addresses func() []string) *http.Transport {
+	return peertls.Transport(func(ctx context.Context) (net.Conn, error) {
+		c, err := peertls.DialAny(ctx, key, id, protocol, addresses())
 		if err != nil {
 			return nil, fault.New(fault.Unavailable, "controller %s does not answer: %w", id.Short(), err).
 				Because(Unreached).Try("warren up there; this machine must be able to reach its address")
 		}
 		return c, nil
 	})
-	return &http.Client{Transport: t}, t
 }
 
 // Unanswered is for people, where none of the controllers answered; last is
@@ -119,7 +124,8 @@ func Unanswered(last error) error {
 // large mesh.
 const maxMessage = 64 << 20
 
-func options() []connect.ClientOption {
+// Options are those of every client of another machine.
+func Options() []connect.ClientOption {
 	return []connect.ClientOption{
 		connect.WithInterceptors(fault.Interceptor()),
 		connect.WithReadMaxBytes(maxMessage),

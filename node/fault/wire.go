@@ -11,6 +11,7 @@ import (
 	"connectrpc.com/connect"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/fleet"
 )
 
 // Wire gives err the form in which it crosses the API: a *connect.Error with
@@ -72,7 +73,7 @@ func (e *Error) readWire(c *connect.Error) {
 		e.Message = strings.Replace(e.Message, c.Error(), "the connection broke off", 1)
 		return
 	}
-	e.Kind = kind(c.Code())
+	e.Kind, e.Hint = kind(c.Code()), c.Meta().Get(fleet.HintHeader)
 	// The code's word is for programs; the kind says the same.
 	e.Message = strings.Replace(e.Message, c.Error(), first(c.Message(), e.Kind.String()), 1)
 	for _, d := range c.Details() {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -36,6 +37,11 @@ type Config struct {
 	HostFiles bool
 	// DesktopUser is as whom virtual displays run, where the node is root.
 	DesktopUser string
+	// SampleSeconds is the time between two readings of this machine's series.
+	SampleSeconds int
+	// WatchCertificates and WatchBackups are paths or patterns of files whose expiry
+	// and age are reported.
+	WatchCertificates, WatchBackups []string
 }
 
 // option is one key of the file and flag of up.
@@ -55,6 +61,9 @@ func (c *Config) options() []option {
 		{"console", text(&c.Console), func() error { return checkConsole(c.Console) }},
 		{"host-files", truth(&c.HostFiles), func() error { return nil }},
 		{"desktop-user", text(&c.DesktopUser), func() error { return checkUser(c.DesktopUser) }},
+		{"sample-seconds", number(&c.SampleSeconds), func() error { return checkSampleSeconds(c.SampleSeconds) }},
+		{"watch-certificates", texts(&c.WatchCertificates), func() error { return checkPatterns(c.WatchCertificates) }},
+		{"watch-backups", texts(&c.WatchBackups), func() error { return checkPatterns(c.WatchBackups) }},
 	}
 }
 
@@ -85,7 +94,28 @@ func (c Config) Given() map[string]any {
 	set("console", c.Console != "", c.Console)
 	set("host-files", c.HostFiles, c.HostFiles)
 	set("desktop-user", c.DesktopUser != "", c.DesktopUser)
+	set("sample-seconds", c.SampleSeconds != 0, c.SampleSeconds)
+	set("watch-certificates", len(c.WatchCertificates) > 0, c.WatchCertificates)
+	set("watch-backups", len(c.WatchBackups) > 0, c.WatchBackups)
 	return out
+}
+
+// checkSampleSeconds allows no longer pause than rules and charts expect.
+func checkSampleSeconds(n int) error {
+	const least, most = 5, 60
+	if n != 0 && (n < least || n > most) {
+		return fmt.Errorf("%d is not between %d and %d", n, least, most)
+	}
+	return nil
+}
+
+func checkPatterns(all []string) error {
+	for _, pattern := range all {
+		if _, err := filepath.Match(pattern, ""); err != nil || !filepath.IsAbs(pattern) {
+			return fmt.Errorf("%.80q: want an absolute path, in which * stands for any text", pattern)
+		}
+	}
+	return nil
 }
 
 // checkUser takes any name that a system might have but root's: whoever works

@@ -38,6 +38,10 @@ func (d Dir) Config() string { return d.Path("warren.yaml") }
 // Raft is a controller's folder for its log and snapshots.
 func (d Dir) Raft() string { return d.Path("raft") }
 
+// Fleet is a place in the folder of what this machine reports and, on a controller,
+// of what all have reported.
+func (d Dir) Fleet(name ...string) string { return d.Path(append([]string{"fleet"}, name...)...) }
+
 // Held is a folder that says what technicians hold down on this machine's
 // displays.
 func (d Dir) Held() string { return d.Path("held") }

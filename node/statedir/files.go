@@ -218,7 +218,7 @@ func (f Files) Leave() error {
 			return fmt.Errorf("remove %s: %w", path, err)
 		}
 	}
-	return platform.RemoveAll(f.dir.Raft())
+	return errors.Join(platform.RemoveAll(f.dir.Raft()), platform.RemoveAll(f.dir.Fleet()))
 }
 
 func (f Files) read(path string) ([]byte, error) {

@@ -1,0 +1,160 @@
+package monitor
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+
+	"warren/mesh/identity"
+	"warren/node/client"
+	"warren/node/fault"
+)
+
+const (
+	// maxRequest bounds what is passed on to a controller, in bytes.
+	maxRequest = 16 << 20
+	// A controller that cannot answer just now says so by this header, and by this
+	// reason: the next one is asked.
+	notReadyHeader, notReady = "Warren-Not-Ready", "not-ready"
+)
+
+// Links are this machine's connections to the controllers, one to each.
+type Links struct {
+	// Controllers lists them, the most promising first; this machine too if it is one.
+	Controllers func() []identity.NodeID
+	// Connect prepares the way to one.
+	Connect func(identity.NodeID) *http.Transport
+
+	mu       sync.Mutex
+	open     map[identity.NodeID]*http.Transport
+	answered identity.NodeID // the last one that did
+}
+
+func (l *Links) to(id identity.NodeID) *http.Transport {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.open == nil {
+		l.open = map[identity.NodeID]*http.Transport{}
+	}
+	if l.open[id] == nil {
+		l.open[id] = l.Connect(id)
+	}
+	return l.open[id]
+}
+
+// Each runs work for every controller, as long as it is one, until ctx ends.
+// changed gives a channel that is closed when there may be others.
+func (l *Links) Each(ctx context.Context, changed func() <-chan struct{}, work func(context.Context, *http.Client)) {
+	var running sync.WaitGroup
+	defer running.Wait()
+	ends := map[identity.NodeID]context.CancelFunc{}
+	for {
+		next, all := changed(), l.Controllers()
+		for _, id := range all {
+			if ends[id] == nil {
+				one, end := context.WithCancel(ctx)
+				ends[id] = end
+				running.Go(func() {
+					defer l.to(id).CloseIdleConnections()
+					work(one, &http.Client{Transport: l.to(id)})
+				})
+			}
+		}
+		for id, end := range ends {
+			if !slices.Contains(all, id) {
+				end()
+				delete(ends, id)
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-next:
+		}
+	}
+}
+
+// RoundTrip sends a request to the controller whose NodeID is its host.
+func (l *Links) RoundTrip(r *http.Request) (*http.Response, error) {
+	id, err := identity.ParseNodeID(r.URL.Host)
+	if err != nil || !slices.Contains(l.Controllers(), id) {
+		return nil, fault.New(fault.NotFound, "%.40q is not a controller", r.URL.Host)
+	}
+	return l.to(id).RoundTrip(r)
+}
+
+// Do sends a request to the first controller that answers it. It stays with that
+// one, so that a person reads what they have just written.
+func (l *Links) Do(r *http.Request) (*http.Response, error) {
+	body, err := bodyOf(r)
+	if err != nil {
+		return nil, err
+	}
+	var silent, refusal error
+	for _, id := range l.order() {
+		again := r.Clone(r.Context())
+		again.Body, again.ContentLength, again.GetBody = io.NopCloser(bytes.NewReader(body)), int64(len(body)), nil
+		res, err := l.to(id).RoundTrip(again)
+		if err != nil {
+			silent = err
+			continue
+		}
+		if err := unable(res); err != nil {
+			refusal = err
+			_ = res.Body.Close()
+			continue
+		}
+		l.mu.Lock()
+		l.answered = id
+		l.mu.Unlock()
+		return res, nil
+	}
+	l.mu.Lock()
+	l.answered = identity.NodeID{}
+	l.mu.Unlock()
+	if refusal != nil {
+		return nil, refusal
+	}
+	return nil, client.Unanswered(silent)
+}
+
+func (l *Links) order() []identity.NodeID {
+	all := l.Controllers()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if i := slices.Index(all, l.answered); i > 0 {
+		return slices.Concat(all[i:i+1], all[:i], all[i+1:])
+	}
+	return all
+}
+
+func bodyOf(r *http.Request) ([]byte, error) {
+	if r.Body == nil {
+		return nil, nil
+	}
+	defer r.Body.Close()
+	body, err := io.ReadAll(io.LimitReader(r.Body, maxRequest+1))
+	if len(body) > maxRequest {
+		return nil, fault.New(fault.Invalid, "the request is larger than %d MiB", maxRequest>>20).Try("several smaller ones")
+	}
+	return body, err
+}
+
+// unable is why a controller did not deal with a request, where another one might.
+func unable(res *http.Response) error {
+	switch {
+	case res.Header.Get(notReadyHeader) != "":
+		said, _, _ := strings.Cut(fault.Of(refusalIn(res)).Message, "; try: ")
+		return fault.New(fault.Unavailable, "%s", said).Try("again in a moment, then warren status on a controller")
+	case res.Header.Get(servedHeader) != "":
+		return nil
+	case res.StatusCode == http.StatusNotFound:
+		return fault.New(fault.Unavailable, "the controllers run a version of warren without monitoring").Try("again once one of them is upgraded")
+	default:
+		return fault.New(fault.Unavailable, "no controller is ready to answer").Try("warren status")
+	}
+}
