@@ -1,0 +1,134 @@
+package catalog
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"strings"
+	"unicode"
+
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet"
+)
+
+const (
+	// maxBody bounds an entry, in bytes.
+	maxBody = 2 << 20
+	// maxValues bounds the fields and list entries in it. Two bytes on the wire can
+	// be a hundred in memory.
+	maxValues = 100_000
+	// maxText is where a string is cut, in bytes.
+	maxText = 256
+	// maxTime is the end of the year 9999, after which RFC 3339 has no dates.
+	maxTime = 253402300799000
+)
+
+var errMalformed = errors.New("it is malformed")
+
+func decodeInventory(lane fleet.Lane, body []byte) (*fleetv1.Inventory, error) {
+	inv, list := &fleetv1.Inventory{}, &fleetv1.PackageList{}
+	var into proto.Message = inv
+	if lane == fleet.Packages {
+		into = list
+	}
+	if err := decode(body, into); err != nil {
+		return nil, err
+	}
+	inv.Packages = list.GetPackages()
+	return inv, nil
+}
+
+// decode reads what a device sent, within the bounds.
+func decode(body []byte, into proto.Message) error {
+	if len(body) > maxBody {
+		return fmt.Errorf("it has %d bytes, but may have at most %d", len(body), maxBody)
+	}
+	if n := countValues(body, into.ProtoReflect().Descriptor()); n > maxValues {
+		return fmt.Errorf("it has %d values, but may have at most %d", n, maxValues)
+	}
+	if (proto.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(body, into) != nil {
+		return errMalformed
+	}
+	sanitise(into.ProtoReflect())
+	return nil
+}
+
+// countValues counts up to the first malformed field.
+func countValues(body []byte, schema protoreflect.MessageDescriptor) (count int) {
+	for ; len(body) > 0; count++ {
+		number, kind, size := protowire.ConsumeField(body)
+		if size < 0 {
+			break
+		}
+		if f := schema.Fields().ByNumber(number); f != nil && f.Message() != nil && kind == protowire.BytesType {
+			_, _, tag := protowire.ConsumeTag(body)
+			inner, _ := protowire.ConsumeBytes(body[tag:])
+			count += countValues(inner, f.Message())
+		}
+		body = body[size:]
+	}
+	return count
+}
+
+// sanitise makes text short and free of control characters, and numbers fit for
+// expressions. In these schemas only times are signed.
+func sanitise(m protoreflect.Message) {
+	m.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
+		m.Set(f, sanitised(v))
+		return true
+	})
+}
+
+func sanitised(v protoreflect.Value) protoreflect.Value {
+	switch x := v.Interface().(type) {
+	case protoreflect.Message:
+		sanitise(x)
+	case protoreflect.List:
+		for i := range x.Len() {
+			x.Set(i, sanitised(x.Get(i)))
+		}
+	case string:
+		return protoreflect.ValueOfString(shortText(x))
+	case uint64:
+		return protoreflect.ValueOfUint64(min(x, math.MaxInt64))
+	case int64:
+		return protoreflect.ValueOfInt64(min(max(x, 0), maxTime))
+	}
+	return v
+}
+
+func shortText(s string) string {
+	const ellipsis = "…"
+	if len(s) > maxText {
+		s = strings.ToValidUTF8(s[:maxText-len(ellipsis)], "") + ellipsis
+	}
+	return strings.Map(func(r rune) rune {
+		if unicode.IsControl(r) || r > unicode.MaxLatin1 && unicode.Is(unicode.Bidi_Control, r) {
+			return ' '
+		}
+		return r
+	}, s)
+}
+
+// permitted is what may be kept of an inventory, which may be nil. The signed record
+// says whether a machine is private, not the machine.
+func permitted(inv *fleetv1.Inventory, private bool) *fleetv1.Inventory {
+	switch {
+	case inv == nil:
+		return nil
+	case !private:
+		inv.Sharing = fleetv1.Sharing_SHARING_UNSPECIFIED
+		return inv
+	case inv.GetSharing() != fleetv1.Sharing_SHARING_ON:
+		return &fleetv1.Inventory{Sharing: fleetv1.Sharing_SHARING_OFF}
+	}
+	os := inv.GetOs()
+	return &fleetv1.Inventory{
+		Sharing: fleetv1.Sharing_SHARING_ON, AgentVersion: inv.GetAgentVersion(), DiskEncrypted: inv.DiskEncrypted, ScreenLock: inv.ScreenLock,
+		Os: &fleetv1.OperatingSystem{Name: os.GetName(), Version: os.GetVersion(), PrettyName: os.GetPrettyName(), Kernel: os.GetKernel()},
+	}
+}

@@ -1,0 +1,169 @@
+package catalog
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"net/http"
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet"
+)
+
+const (
+	fillEvery = 10 * time.Second
+	saveEvery = 5 * time.Minute
+	// seenStep is how far "last seen" may lag for a machine that is online and silent.
+	seenStep = 90 * time.Second
+	// keepGone is how long the files of a machine outlast its membership. The roster
+	// of a controller that is catching up lacks machines too.
+	keepGone = 30 * 24 * time.Hour
+)
+
+// Config is what a Catalog needs.
+type Config struct {
+	// Dir is the catalogue's own directory. It is made when there is something to store.
+	Dir string
+	// Peers reaches other controllers as http://NODEID.
+	Peers *http.Client
+	Log   *slog.Logger
+}
+
+// Catalog is one controller's catalogue. It is safe for concurrent use.
+type Catalog struct {
+	dir   string
+	peers *http.Client
+	log   *slog.Logger
+	wake  chan struct{} // the controllers have changed
+	scans chan struct{} // a place for each running Match
+
+	mu       sync.Mutex
+	roster   *fleet.Roster
+	machines map[string]*machine
+	version  uint64
+	writeErr error // of the last write
+}
+
+// machine is what is kept in memory of one machine.
+type machine struct {
+	// salt is random. Summed over a set of machines it names that set in this run.
+	salt uint64
+	// files is held while one of its files is read, changed and replaced.
+	files sync.Mutex
+
+	// Catalog.mu guards the rest. Summary and marks are replaced, never changed.
+	summary *fleetv1.DeviceSummary
+	marks   map[string]*fleetv1.CatalogMark
+	version uint64
+}
+
+// New reads what is in cfg.Dir. A damaged file counts as missing.
+func New(cfg Config) (*Catalog, error) {
+	c := &Catalog{
+		dir: cfg.Dir, peers: cfg.Peers, log: cfg.Log.With("part", "catalog"),
+		wake: make(chan struct{}, 1), scans: make(chan struct{}, 2),
+		roster: fleet.NewRoster(nil), machines: map[string]*machine{},
+	}
+	if err := c.load(); err != nil {
+		return nil, fmt.Errorf("open the catalogue: %w", err)
+	}
+	return c, nil
+}
+
+// Apply replaces the roster. It does not block.
+func (c *Catalog) Apply(r *fleet.Roster) {
+	now := time.Now().UnixMilli()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(r.GetControllers()) > len(c.roster.GetControllers()) {
+		select {
+		case c.wake <- struct{}{}:
+		default:
+		}
+	}
+	c.roster = r
+	for _, listed := range r.GetMachines() {
+		m := c.ensure(listed.GetId())
+		if listed.GetPresence() == fleetv1.Presence_PRESENCE_ONLINE && now-m.summary.GetLastSeen() > seenStep.Milliseconds() {
+			c.revise(m).LastSeen = now
+		}
+	}
+}
+
+// Run copies from the other controllers and saves readings until ctx ends.
+func (c *Catalog) Run(ctx context.Context) error {
+	fill, save := time.NewTicker(fillEvery), time.NewTicker(saveEvery)
+	defer fill.Stop()
+	defer save.Stop()
+	defer c.saveReadings()
+	cursors := map[string]*fleetv1.CatalogCursor{}
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-c.wake:
+			c.fill(ctx, cursors)
+		case <-fill.C:
+			c.fill(ctx, cursors)
+		case <-save.C:
+			c.forget()
+			c.saveReadings()
+		}
+	}
+}
+
+// Problems are what is wrong just now, each a sentence for people.
+func (c *Catalog) Problems() []string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.writeErr == nil {
+		return nil
+	}
+	return []string{fmt.Sprintf("inventories and events cannot be stored: %v", c.writeErr)}
+}
+
+// ensure gives the machine with a NodeID, new if need be. The caller holds c.mu.
+func (c *Catalog) ensure(id string) *machine {
+	m := c.machines[id]
+	if m == nil {
+		c.version++
+		m = &machine{salt: rand.Uint64(), summary: &fleetv1.DeviceSummary{Node: id}, version: c.version}
+		c.machines[id] = m
+	}
+	return m
+}
+
+// revise gives m a copy of its summary, to be changed before c.mu is released.
+func (c *Catalog) revise(m *machine) *fleetv1.DeviceSummary {
+	c.version++
+	m.summary, m.version = proto.CloneOf(m.summary), c.version
+	return m.summary
+}
+
+// member finds a machine of the roster; both are nil for any other.
+func (c *Catalog) member(id string) (*machine, *fleetv1.Machine) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if listed := c.roster.Machine(id); listed != nil {
+		return c.machines[id], listed
+	}
+	return nil, nil
+}
+
+// mark is how far a lane of m has come; nil where nothing is held.
+func (c *Catalog) mark(m *machine, lane fleet.Lane) *fleetv1.CatalogMark {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return m.marks[string(lane)]
+}
+
+func (c *Catalog) currentRoster() *fleet.Roster {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.roster
+}

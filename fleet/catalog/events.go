@@ -1,0 +1,127 @@
+package catalog
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"hash/fnv"
+	"slices"
+	"strings"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet"
+)
+
+const (
+	// keepEvents is how many events of a machine are kept about packages, and how
+	// many about all else: an upgrade must not push out the admin who appeared.
+	keepEvents = 1000
+	// Events in one answer.
+	defaultEvents, maxEvents = 100, 10_000
+)
+
+// decodeEvents leaves out the entries that are bad.
+func decodeEvents(stream uint64, entries []*fleetv1.Entry, now int64) []*fleetv1.CatalogEvent {
+	var out []*fleetv1.CatalogEvent
+	for _, entry := range entries[max(0, len(entries)-maxEvents):] {
+		if e := (&fleetv1.Event{}); decode(entry.GetBody(), e) == nil && e.GetKind() != "" {
+			out = append(out, &fleetv1.CatalogEvent{Stream: stream, Sequence: entry.GetSequence(), Time: dated(entry, now), Event: e})
+		}
+	}
+	return out
+}
+
+// addEvents stores those that are new, and completes mark. The caller holds m.files.
+func (c *Catalog) addEvents(m *machine, id string, mark *fleetv1.CatalogMark, more []*fleetv1.CatalogEvent) error {
+	held, err := c.read(id, fleet.Events)
+	if err != nil {
+		return err
+	}
+	events := mergeEvents(held.GetEvents(), more)
+	mark.Digest = 0
+	for _, e := range events {
+		h := fnv.New64a()
+		h.Write(binary.BigEndian.AppendUint64(binary.LittleEndian.AppendUint64(nil, e.GetSequence()), e.GetStream()))
+		mark.Digest, mark.Time = mark.GetDigest()+h.Sum64(), max(mark.GetTime(), e.GetTime())
+	}
+	if proto.Equal(mark, held.GetMark()) {
+		return nil
+	}
+	return c.store(m, id, fleet.Events, &fleetv1.CatalogLane{Mark: mark, Events: events})
+}
+
+// mergeEvents gives the newest of both lists, each once, the oldest first.
+func mergeEvents(held, more []*fleetv1.CatalogEvent) []*fleetv1.CatalogEvent {
+	order := func(a, b *fleetv1.CatalogEvent) int {
+		return cmp.Or(cmp.Compare(b.GetStream(), a.GetStream()), cmp.Compare(b.GetSequence(), a.GetSequence()))
+	}
+	all := slices.Concat(held, more)
+	slices.SortStableFunc(all, order)
+	all = slices.CompactFunc(all, func(a, b *fleetv1.CatalogEvent) bool { return order(a, b) == 0 })
+	// Dates are off by the time a batch was under way; sequence numbers are exact. The
+	// later event gives way, so that a device cannot redate what it has reported.
+	for i := len(all) - 2; i >= 0; i-- {
+		if all[i].GetStream() == all[i+1].GetStream() {
+			all[i].Time = max(all[i].GetTime(), all[i+1].GetTime())
+		}
+	}
+	slices.SortStableFunc(all, func(a, b *fleetv1.CatalogEvent) int { return cmp.Compare(b.GetTime(), a.GetTime()) })
+	var out []*fleetv1.CatalogEvent
+	kept := map[bool]int{}
+	for _, e := range all {
+		if class := strings.HasPrefix(e.GetEvent().GetKind(), "package."); kept[class] < keepEvents {
+			out = append(out, e)
+			kept[class]++
+		}
+	}
+	slices.Reverse(out)
+	return out
+}
+
+// Events implements CatalogService.
+func (s service) Events(ctx context.Context, req *fleetv1.EventsRequest) (*fleetv1.EventsResponse, error) {
+	if req.GetLimit() > maxEvents {
+		return nil, fleet.Refuse(connect.CodeInvalidArgument, "a lower limit", "at most %d events are given at once", maxEvents)
+	}
+	limit, since := int(cmp.Or(req.GetLimit(), defaultEvents)), req.GetSince()
+	out := &fleetv1.EventsResponse{}
+	trim := func() {
+		slices.SortStableFunc(out.Events, func(a, b *fleetv1.DeviceEvent) int { return cmp.Compare(b.GetTime(), a.GetTime()) })
+		if len(out.Events) > limit {
+			out.Events, out.More, since = out.Events[:limit], true, out.Events[limit-1].GetTime()
+		}
+	}
+	ids, scope := slices.Clone(req.GetNodes()), s.scope(ctx)
+	if len(ids) == 0 {
+		for _, listed := range s.currentRoster().GetMachines() {
+			ids = append(ids, listed.GetId())
+		}
+	}
+	slices.Sort(ids)
+	for _, id := range slices.Compact(ids) {
+		m, listed := s.member(id)
+		if m == nil || !scope.Has(id) {
+			continue
+		}
+		if mark := s.mark(m, fleet.Events); mark == nil || mark.GetTime() < since {
+			continue
+		}
+		held, err := s.read(id, fleet.Events)
+		if err = cmp.Or(err, ctx.Err()); err != nil {
+			return nil, err
+		}
+		for _, e := range slices.Backward(held.GetEvents()) {
+			if e.GetTime() >= since {
+				out.Events = append(out.Events, &fleetv1.DeviceEvent{Node: id, Device: listed.GetName(), Time: e.GetTime(), Event: e.GetEvent()})
+			}
+		}
+		if len(out.Events) > 2*limit {
+			trim()
+		}
+	}
+	trim()
+	return out, nil
+}

@@ -1,0 +1,146 @@
+package catalog
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"slices"
+
+	"connectrpc.com/connect"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/api/warren/fleet/v1/fleetv1connect"
+	"warren/fleet"
+	"warren/fleet/search"
+)
+
+const (
+	// MaxMatch bounds the records of one call of Match.
+	MaxMatch = 200
+	// pageSize bounds the machines in one answer.
+	pageSize   = 1000
+	maxMessage = 8 << 20
+)
+
+// service answers technicians.
+type service struct{ *Catalog }
+
+// Handler serves CatalogService, and other controllers below /peer/catalog.
+func (c *Catalog) Handler() http.Handler {
+	options := connect.WithHandlerOptions(connect.WithReadMaxBytes(maxMessage), connect.WithCompressMinBytes(32<<10))
+	mux := http.NewServeMux()
+	mux.Handle(fleetv1connect.NewCatalogServiceHandler(service{c}, options))
+	path, peers := fleetv1connect.NewCatalogPeerServiceHandler(peerService{c}, options)
+	mux.Handle(peerPrefix+path, http.StripPrefix(peerPrefix, peers))
+	return mux
+}
+
+func (s service) scope(ctx context.Context) fleet.Scope {
+	call, ok := connect.CallInfoForHandlerContext(ctx)
+	if !ok {
+		return fleet.Scope{}
+	}
+	return s.currentRoster().Scope(call.RequestHeader())
+}
+
+// Summaries implements CatalogService.
+func (s service) Summaries(ctx context.Context, req *fleetv1.SummariesRequest) (*fleetv1.SummariesResponse, error) {
+	scope := s.scope(ctx)
+	out := &fleetv1.SummariesResponse{All: scope.All}
+	out.Cursor, out.More = s.changed(scope, req.GetAfter(), func(m *machine) { out.Summaries = append(out.Summaries, m.summary) })
+	return out, nil
+}
+
+// changed shows a page of the machines in scope that changed after a cursor. It
+// holds c.mu meanwhile.
+func (c *Catalog) changed(scope fleet.Scope, after *fleetv1.CatalogCursor, show func(*machine)) (next *fleetv1.CatalogCursor, more bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	next = &fleetv1.CatalogCursor{Version: c.version}
+	var page []*machine
+	for _, listed := range c.roster.GetMachines() {
+		if id := listed.GetId(); scope.Has(id) {
+			m := c.machines[id]
+			page, next.Epoch = append(page, m), next.GetEpoch()+m.salt
+		}
+	}
+	if after.GetEpoch() == next.GetEpoch() {
+		page = slices.DeleteFunc(page, func(m *machine) bool { return m.version <= after.GetVersion() })
+	}
+	if more = len(page) > pageSize; more {
+		slices.SortFunc(page, func(a, b *machine) int { return cmp.Compare(a.version, b.version) })
+		page, next.Version = page[:pageSize], page[pageSize-1].version
+	}
+	for _, m := range page {
+		show(m)
+	}
+	return next, more
+}
+
+// Inventory implements CatalogService.
+func (s service) Inventory(ctx context.Context, req *fleetv1.InventoryRequest) (*fleetv1.InventoryResponse, error) {
+	if !s.scope(ctx).Has(req.GetNode()) {
+		return nil, fleet.Refuse(connect.CodePermissionDenied, "ask an admin for any right on it other than ping", "the policy does not let you read this machine's inventory")
+	}
+	d, err := s.device(req.GetNode(), search.Packages)
+	if err != nil {
+		return nil, err
+	}
+	return &fleetv1.InventoryResponse{Summary: d.Summary, Inventory: d.Inventory}, nil
+}
+
+// device is what is held of a machine, with its packages if depth asks for them.
+func (c *Catalog) device(id string, depth search.Depth) (d search.Device, err error) {
+	m, _ := c.member(id)
+	if m == nil {
+		return d, nil
+	}
+	c.mu.Lock()
+	d.Summary = m.summary
+	c.mu.Unlock()
+	held, err := c.read(id, fleet.Inventory)
+	if d.Inventory = held.GetInventory(); d.Inventory == nil || depth < search.Packages {
+		return d, err
+	}
+	held, err = c.read(id, fleet.Packages)
+	d.Inventory.Packages = held.GetInventory().GetPackages()
+	d.Inventory.Unread = append(d.Inventory.Unread, held.GetInventory().GetUnread()...)
+	return d, err
+}
+
+// Match implements CatalogService.
+func (s service) Match(ctx context.Context, req *fleetv1.MatchRequest) (*fleetv1.MatchResponse, error) {
+	if len(req.GetRecords()) > MaxMatch {
+		return nil, fleet.Refuse(connect.CodeInvalidArgument, "several requests", "at most %d machines are matched at once", MaxMatch)
+	}
+	select {
+	case s.scans <- struct{}{}:
+		defer func() { <-s.scans }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	q, err := search.Compile(req.GetExpression())
+	if err != nil {
+		return nil, err
+	}
+	out, scope := &fleetv1.MatchResponse{}, s.scope(ctx)
+	for _, record := range req.GetRecords() {
+		var d search.Device
+		if scope.Has(record.GetId()) {
+			d, err = s.device(record.GetId(), q.Reads)
+		}
+		if err = cmp.Or(err, ctx.Err()); err != nil {
+			return nil, err
+		}
+		d.Record = record
+		switch verdict, err := q.Match(&d); {
+		case err != nil:
+			return nil, err
+		case verdict == search.Yes:
+			out.Matching = append(out.Matching, record.GetId())
+		case verdict == search.Undecided:
+			out.Undecided = append(out.Undecided, record.GetId())
+		}
+	}
+	return out, nil
+}

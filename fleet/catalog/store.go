@@ -1,0 +1,167 @@
+package catalog
+
+import (
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet"
+)
+
+const readingsFile = "readings"
+
+// storedLanes are those that have a file.
+func storedLanes() []fleet.Lane { return []fleet.Lane{fleet.Inventory, fleet.Packages, fleet.Events} }
+
+// load runs before anybody else has c.
+func (c *Catalog) load() error {
+	entries, err := os.ReadDir(c.dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	for _, entry := range entries {
+		if !entry.IsDir() {
+			continue
+		}
+		m := c.ensure(entry.Name())
+		for _, lane := range storedLanes() {
+			held, err := c.read(entry.Name(), lane)
+			if err != nil {
+				return err
+			}
+			c.index(m, lane, held)
+		}
+	}
+	saved := &fleetv1.CatalogIndex{}
+	if err := c.readFile(filepath.Join(c.dir, readingsFile), saved); err != nil {
+		return err
+	}
+	for _, entry := range saved.GetMachines() {
+		c.observe(c.ensure(entry.GetNode()), entry.GetLastSeen(), entry.GetReadings(), 0)
+	}
+	return nil
+}
+
+// read gives a lane's file, empty where there is none.
+func (c *Catalog) read(id string, lane fleet.Lane) (*fleetv1.CatalogLane, error) {
+	held := &fleetv1.CatalogLane{}
+	return held, c.readFile(filepath.Join(c.dir, id, string(lane)), held)
+}
+
+// store replaces a lane's file. The caller holds m.files.
+func (c *Catalog) store(m *machine, id string, lane fleet.Lane, held *fleetv1.CatalogLane) error {
+	if err := c.writeFile(filepath.Join(c.dir, id, string(lane)), held); err != nil {
+		return err
+	}
+	c.index(m, lane, held)
+	return nil
+}
+
+// index brings memory into line with a lane's file.
+func (c *Catalog) index(m *machine, lane fleet.Lane, held *fleetv1.CatalogLane) {
+	if held.GetMark() == nil {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	marks := map[string]*fleetv1.CatalogMark{}
+	maps.Copy(marks, m.marks)
+	marks[string(lane)] = held.GetMark()
+	m.marks = marks
+	s := c.revise(m)
+	s.LastSeen = max(s.GetLastSeen(), held.GetMark().GetTime())
+	if lane == fleet.Inventory && held.GetInventory() != nil {
+		summarise(s, held.GetInventory(), held.GetMark().GetTime())
+	}
+}
+
+func (c *Catalog) saveReadings() {
+	saved := &fleetv1.CatalogIndex{}
+	c.mu.Lock()
+	for id, m := range c.machines {
+		saved.Machines = append(saved.Machines, &fleetv1.CatalogIndexEntry{Node: id, LastSeen: m.summary.GetLastSeen(), Readings: m.summary.GetReadings()})
+	}
+	c.mu.Unlock()
+	if _, err := os.Stat(c.dir); err != nil {
+		return // nobody has reported, or this machine has left the mesh and its files are gone
+	}
+	if err := c.writeFile(filepath.Join(c.dir, readingsFile), saved); err != nil {
+		c.log.Warn("could not save the latest readings", "err", err)
+	}
+}
+
+// forget deletes the machines that left long ago.
+func (c *Catalog) forget() {
+	var gone []string
+	c.mu.Lock()
+	for id, m := range c.machines {
+		if len(c.roster.GetMachines()) > 0 && c.roster.Machine(id) == nil && time.Since(time.UnixMilli(m.summary.GetLastSeen())) > keepGone {
+			gone = append(gone, id)
+			delete(c.machines, id)
+		}
+	}
+	c.mu.Unlock()
+	for _, id := range gone {
+		if err := os.RemoveAll(filepath.Join(c.dir, id)); err != nil {
+			c.log.Warn("could not delete a former member's inventory", "err", err)
+		}
+	}
+}
+
+// readFile leaves into empty where the file is missing or damaged. A file is a
+// message followed by its CRC-32.
+func (c *Catalog) readFile(path string, into proto.Message) error {
+	data, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	end := len(data) - crc32.Size
+	if end < 0 || binary.BigEndian.Uint32(data[end:]) != crc32.ChecksumIEEE(data[:end]) || proto.Unmarshal(data[:end], into) != nil {
+		proto.Reset(into)
+		c.log.Warn("skipped a damaged file", "path", path)
+	}
+	return nil
+}
+
+func (c *Catalog) writeFile(path string, m proto.Message) error {
+	data, err := proto.Marshal(m)
+	if err != nil {
+		return fmt.Errorf("encode %s: %w", path, err)
+	}
+	err = replace(path, binary.BigEndian.AppendUint32(data, crc32.ChecksumIEEE(data)))
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.writeErr = err
+	return err
+}
+
+// replace leaves the old contents or the new, whenever the machine stops. If a power
+// cut undoes the rename, the receipt goes back with it and the device sends again.
+func replace(path string, data []byte) error {
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return err
+	}
+	f, err := os.OpenFile(path+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(data)
+	if err = cmp.Or(err, f.Sync(), f.Close()); err != nil {
+		_ = os.Remove(f.Name())
+		return err
+	}
+	return os.Rename(f.Name(), path)
+}

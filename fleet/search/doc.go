@@ -1,0 +1,15 @@
+// Package search selects and counts machines by CEL expressions and free text.
+//
+// One table of fields says what a path such as os.version means. Expressions,
+// counts, completion and the JSON of an inventory all read it, so they agree.
+//
+//	controller's catalogue ── summaries that changed ──> Mirror ─┐
+//	signed records, this node's sight ───────────────────────────┴─> Query
+//
+// A field that a machine has not reported is unknown, not zero. A query whose
+// result depends on such a field is Undecided for that machine, and so is its
+// negation. Lists (packages, services, listeners) are not in summaries: a query
+// that needs them is evaluated on a controller.
+//
+// Nothing here checks who may read what.
+package search

@@ -1,0 +1,216 @@
+package search
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"cel.dev/cel-go/cel"
+	"cel.dev/cel-go/common/ast"
+	"cel.dev/cel-go/common/operators"
+	"cel.dev/cel-go/common/types"
+	"cel.dev/cel-go/common/types/ref"
+)
+
+const (
+	// maxCost bounds the steps of an expression with a loop, for one machine.
+	maxCost = 100_000
+
+	exampleHint = `device.role == "device"`
+	fieldsHint  = "device.FIELD as in warren devices --fields"
+)
+
+// expression evaluates CEL. To CEL, device is a nested map. Building that for each
+// machine is slow, so every path that is written out becomes a variable of its own.
+type expression struct {
+	fields    []field
+	units     map[string]types.Int
+	variables []variable
+	needs     Depth
+	loops     bool
+	// missing are the errors of looking up a package or service that a machine lacks.
+	missing []string
+
+	program cel.Program
+	unknown ref.Val
+	device  *Device
+}
+
+type variable struct {
+	name string
+	get  func(*Device) ref.Val
+	// value is the present machine's, once read: a loop must not build a list anew.
+	value ref.Val
+}
+
+func compileExpression(text string) (*Query, error) {
+	e := &expression{fields: fields(), unknown: types.NewUnknown(0, nil), units: map[string]types.Int{
+		"KB": 1e3, "MB": 1e6, "GB": 1e9, "TB": 1e12, "KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30, "TiB": 1 << 40,
+	}}
+	env, err := cel.NewEnv(versionFunction())
+	if err != nil {
+		return nil, fmt.Errorf("prepare expressions: %w", err)
+	}
+	parsed, issues := env.Parse(text)
+	if issues.Err() != nil {
+		return nil, mistake(issues)
+	}
+	e.rewrite(ast.NavigateAST(parsed.NativeRep()))
+	now := timestamp(time.Now().UnixMilli())
+	e.variables = append(e.variables, variable{name: "device", get: e.tree}, variable{name: "now", get: func(*Device) ref.Val { return now }})
+	var declared []cel.EnvOption
+	for _, v := range e.variables {
+		declared = append(declared, cel.Variable(v.name, cel.DynType))
+	}
+	for name, size := range e.units {
+		declared = append(declared, cel.Constant(name, cel.IntType, size))
+	}
+	if env, err = env.Extend(declared...); err != nil {
+		return nil, fmt.Errorf("prepare expressions: %w", err)
+	}
+	checked, issues := env.Check(parsed)
+	if issues.Err() != nil {
+		return nil, mistake(issues)
+	}
+	options := []cel.ProgramOption{cel.EvalOptions(cel.OptOptimize)}
+	if e.loops { // counting steps triples the time, and without a loop the text's length bounds them
+		options = append(options, cel.CostLimit(maxCost))
+	}
+	if e.program, err = env.Program(checked, options...); err != nil {
+		return nil, invalid(exampleHint, "mistake in the expression: %w", err)
+	}
+	return &Query{Needs: e.needs, Reads: e.needs, Match: e.match}, nil
+}
+
+func mistake(issues *cel.Issues) error {
+	first := issues.Errors()[0] // the library's own text draws a picture over several lines
+	return invalid(exampleHint, "mistake in the expression: %s, at character %d", first.Message, first.Location.Column()+1)
+}
+
+// rewrite replaces paths by variables, and notes what the expression needs.
+func (e *expression) rewrite(x ast.NavigableExpr) {
+	if path, ok := pathOf(x); ok && !shadowed(x) {
+		for _, f := range e.fields {
+			switch full := "device." + f.path; {
+			case path == full:
+				e.bind(x, f)
+				return
+			case f.kind == "map" && strings.HasPrefix(path, full+"."):
+				e.missing = append(e.missing, "no such key: "+path[len(full)+1:])
+			case path != "device" && strings.HasPrefix(full, path+"."):
+				e.needs = max(e.needs, Summary)
+			}
+		}
+	}
+	e.loops = e.loops || x.Kind() == ast.ComprehensionKind
+	if args := operands(x, operators.Multiply); args != nil {
+		// CEL multiplies no double by an int, but people write 1.5 * GB.
+		unit, isUnit := e.units[args[1].AsIdent()]
+		if n, ok := args[0].AsLiteral().(types.Double); ok && isUnit {
+			x.SetKindCase(ast.NewExprFactory().NewLiteral(0, n*types.Double(unit)))
+			return
+		}
+	}
+	for _, child := range x.Children() {
+		e.rewrite(child)
+	}
+}
+
+// bind makes x, which names a field or asks has() of it, a variable.
+func (e *expression) bind(x ast.Expr, f field) {
+	v := variable{name: fmt.Sprintf("@%d", len(e.variables)), get: f.get}
+	if x.Kind() == ast.SelectKind && x.AsSelect().IsTestOnly() {
+		v.get = func(d *Device) ref.Val { return types.Bool(f.get(d) != nil) }
+	}
+	e.variables, e.needs = append(e.variables, v), max(e.needs, f.depth)
+	x.SetKindCase(ast.NewExprFactory().NewIdent(0, v.name))
+}
+
+// pathOf reads device.a.b and device["a"]["b"] as "device.a.b".
+func pathOf(x ast.Expr) (string, bool) {
+	switch args := operands(x, operators.Index); {
+	case x.Kind() == ast.SelectKind:
+		path, ok := pathOf(x.AsSelect().Operand())
+		return path + "." + x.AsSelect().FieldName(), ok
+	case args != nil:
+		path, ok := pathOf(args[0])
+		key, constant := args[1].AsLiteral().(types.String)
+		return path + "." + string(key), ok && constant
+	}
+	return "device", x.AsIdent() == "device"
+}
+
+// operands are those of x if it applies operator, else nil.
+func operands(x ast.Expr, operator string) []ast.Expr {
+	if x.Kind() != ast.CallKind || x.AsCall().FunctionName() != operator {
+		return nil
+	}
+	return x.AsCall().Args()
+}
+
+// shadowed tells whether x lies in a loop whose own variable is called device.
+func shadowed(x ast.NavigableExpr) bool {
+	parent, ok := x.Parent()
+	if !ok {
+		return false
+	}
+	loop := parent.AsComprehension()
+	return parent.Kind() == ast.ComprehensionKind && loop.IterVar() == "device" && loop.IterRange().ID() != x.ID() || shadowed(parent)
+}
+
+// tree is device as a whole, for what names no field: a key that is computed or mistyped.
+func (e *expression) tree(d *Device) ref.Val {
+	root := map[string]any{}
+	for _, f := range e.fields {
+		if f.depth <= min(e.needs, Summary) {
+			in, key := branch(root, f.path)
+			if v := f.get(d); v != nil {
+				in[key] = v
+			}
+		}
+	}
+	return types.NewStringInterfaceMap(types.DefaultTypeAdapter, root)
+}
+
+// ResolveName implements cel.Activation.
+func (e *expression) ResolveName(name string) (any, bool) {
+	for i := range e.variables {
+		v := &e.variables[i]
+		if v.name != name {
+			continue
+		}
+		if v.value == nil {
+			v.value = v.get(e.device)
+		}
+		if v.value == nil {
+			v.value = e.unknown
+		}
+		return v.value, true
+	}
+	return nil, false
+}
+
+// Parent implements cel.Activation.
+func (*expression) Parent() cel.Activation { return nil }
+
+func (e *expression) match(d *Device) (Verdict, error) {
+	e.device = d
+	for i := range e.variables {
+		e.variables[i].value = nil
+	}
+	out, _, err := e.program.Eval(e)
+	switch {
+	case err != nil && slices.Contains(e.missing, err.Error()):
+		return No, nil
+	case err != nil:
+		return No, invalid(fieldsHint, "mistake in the expression, found at device %q: %w", d.Record.GetName(), err)
+	case types.IsUnknown(out):
+		return Undecided, nil
+	}
+	match, ok := out.(types.Bool)
+	if !ok {
+		return No, invalid(exampleHint, "the expression must be true or false, but gives %s", out.Type().TypeName())
+	}
+	return verdict(bool(match)), nil
+}

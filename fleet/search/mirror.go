@@ -1,0 +1,51 @@
+package search
+
+import (
+	"context"
+	"maps"
+	"sync/atomic"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/api/warren/fleet/v1/fleetv1connect"
+)
+
+// Mirror keeps the summaries that one reader may see, so that a search fetches only
+// those that changed. The zero value is ready, and safe for concurrent use.
+type Mirror struct{ last atomic.Pointer[Summaries] }
+
+// Summaries are a controller's at one moment. They are immutable.
+type Summaries struct {
+	// ByNode has every machine that the reader may see.
+	ByNode map[string]*fleetv1.DeviceSummary
+	// All tells that this goes for machines that the controller does not know yet, too.
+	All    bool
+	cursor *fleetv1.CatalogCursor
+}
+
+// Fetch brings the mirror up to date. It gives nothing unless the controller
+// answers, but keeps what it has got for the next call.
+func (m *Mirror) Fetch(ctx context.Context, from fleetv1connect.CatalogServiceClient) (*Summaries, error) {
+	next := &Summaries{}
+	if last := m.last.Load(); last != nil {
+		*next = *last
+	}
+	defer m.last.Store(next)
+	for shared := true; ; {
+		page, err := from.Summaries(ctx, &fleetv1.SummariesRequest{After: next.cursor})
+		switch {
+		case err != nil:
+			return nil, err
+		case next.cursor == nil || page.GetCursor().GetEpoch() != next.cursor.GetEpoch():
+			next.ByNode, shared = map[string]*fleetv1.DeviceSummary{}, false
+		case shared && len(page.GetSummaries()) > 0:
+			next.ByNode, shared = maps.Clone(next.ByNode), false
+		}
+		for _, s := range page.GetSummaries() {
+			next.ByNode[s.GetNode()] = s
+		}
+		next.cursor, next.All = page.GetCursor(), page.GetAll()
+		if !page.GetMore() {
+			return next, nil
+		}
+	}
+}

@@ -1,0 +1,139 @@
+package search
+
+import (
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"connectrpc.com/connect"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet"
+	"warren/mesh/identity"
+)
+
+// maxQuery bounds a query, in bytes.
+const maxQuery = 4 << 10
+
+// Query is a compiled expression or free text. It is not safe for concurrent use.
+type Query struct {
+	// Needs is what must be known of machines for the query to make sense. It makes
+	// use of up to Reads: free text finds names without any inventory.
+	Needs, Reads Depth
+	// Match judges one machine. An error is a mistake in the expression.
+	Match func(*Device) (Verdict, error)
+}
+
+// Verdict is whether a machine matches.
+type Verdict int
+
+// The verdicts, ordered so that min is "and" and max is "or".
+const (
+	No        Verdict = iota
+	Undecided         // it depends on something that is unknown
+	Yes
+)
+
+func verdict(match bool) Verdict {
+	if match {
+		return Yes
+	}
+	return No
+}
+
+// Compile reads a CEL expression or, unless IsExpression, free text. An empty one
+// matches all.
+func Compile(text string) (*Query, error) {
+	if len(text) > maxQuery {
+		return nil, invalid("several shorter ones", "the expression has %d bytes, but may have at most %d", len(text), maxQuery)
+	}
+	if IsExpression(text) {
+		return compileExpression(text)
+	}
+	return compileText(strings.TrimSpace(text)), nil
+}
+
+// IsExpression tells CEL from free text: it has an operator, a bracket or a double
+// quote, names a field, or is true or false.
+func IsExpression(text string) bool {
+	text = strings.TrimSpace(text)
+	return text == "true" || text == "false" || strings.ContainsAny(text, `=<>!"()[]{}`) ||
+		strings.Contains(text, "&&") || strings.Contains(text, "||") ||
+		slices.ContainsFunc(strings.Fields(text), func(word string) bool { return strings.HasPrefix(word, "device.") })
+}
+
+// Group reads tag:T, site:S or customer:C. It gives nil for any other word.
+func Group(word string) func(*fleetv1.DeviceRecord) bool {
+	switch kind, name, ok := strings.Cut(word, ":"); {
+	case ok && kind == "tag":
+		return func(r *fleetv1.DeviceRecord) bool { return slices.Contains(r.GetTags(), name) }
+	case ok && kind == "site":
+		return func(r *fleetv1.DeviceRecord) bool { return r.GetSite() == name }
+	case ok && kind == "customer":
+		return func(r *fleetv1.DeviceRecord) bool { return r.GetCustomer() == name }
+	}
+	return nil
+}
+
+// compileText matches machines in which every word occurs.
+func compileText(text string) *Query {
+	q := &Query{}
+	var groups []func(*fleetv1.DeviceRecord) bool
+	var words []string
+	for word := range strings.FieldsSeq(text) {
+		if in := Group(word); in != nil {
+			groups = append(groups, in)
+		} else {
+			words, q.Reads = append(words, strings.ToLower(word)), Summary
+		}
+	}
+	whole := Group(text) // "site:New York"
+	q.Match = func(d *Device) (Verdict, error) {
+		if whole != nil && whole(d.Record) {
+			return Yes, nil
+		}
+		for _, in := range groups {
+			if !in(d.Record) {
+				return No, nil
+			}
+		}
+		return verdict(!slices.ContainsFunc(words, func(word string) bool { return !mentions(d, word) })), nil
+	}
+	return q
+}
+
+// mentions tells whether a word in lower case occurs in what describes a machine.
+func mentions(d *Device, word string) bool {
+	in := func(texts ...string) bool {
+		return slices.ContainsFunc(texts, func(text string) bool { return containsFold(text, word) })
+	}
+	r, inv := d.Record, d.Summary.GetInventory()
+	os, hw := inv.GetOs(), inv.GetHardware()
+	// Short words such as "db" or "12" occur in addresses and IDs by chance.
+	address := strings.ContainsAny(word, ".:")
+	return in(r.GetName(), r.GetSite(), r.GetCustomer(), r.GetOwner()) || in(r.GetTags()...) ||
+		word == r.GetRole() || word == r.GetState() || word == r.GetOwnership() ||
+		in(inv.GetHostname(), os.GetName(), os.GetVersion(), os.GetPrettyName(), hw.GetVendor(), hw.GetModel(), hw.GetSerial()) ||
+		in(d.Summary.GetUsers()...) ||
+		address && (in(r.GetAddresses()...) || in(d.Summary.GetIps()...) || in(d.Summary.GetMacs()...)) ||
+		len(word) >= identity.MinNodePrefix && strings.HasPrefix(r.GetId(), word)
+}
+
+// containsFold looks for a word in lower case, without allocating unless it starts
+// with a letter outside ASCII.
+func containsFold(text, word string) bool {
+	if word[0] >= utf8.RuneSelf {
+		return strings.Contains(strings.ToLower(text), word)
+	}
+	const lower = 'a' - 'A'
+	for i := range len(text) - len(word) + 1 {
+		if text[i]|lower == word[0]|lower && strings.EqualFold(text[i:i+len(word)], word) {
+			return true
+		}
+	}
+	return false
+}
+
+func invalid(hint, format string, args ...any) error {
+	return fleet.Refuse(connect.CodeInvalidArgument, hint, format, args...)
+}
