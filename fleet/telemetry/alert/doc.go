@@ -1,0 +1,18 @@
+// Package alert evaluates the rules in force on one controller and keeps the state
+// of their alerts.
+//
+//	roster ──> rules, silences, presence ─┐
+//	series ──> one goroutine per group ───┴─> state ──> Config.Notify, AlertService
+//	                                            └─────> state.json
+//
+// Controllers do not compare alerts. They arrive at the same ones because they
+// hold the same series, evaluate at the same clock times, and derive an alert's id
+// from its rule, machine and thing alone.
+//
+// It differs from Prometheus where it knows more about machines: missing readings
+// resolve nothing, machines that go down together are one alert, and a controller
+// that loses everybody reports itself. A rule that fails keeps its alerts as they
+// are and is listed by Engine.Problems.
+//
+// It tells nobody: that is the work of package notify.
+package alert

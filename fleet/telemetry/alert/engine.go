@@ -1,0 +1,294 @@
+package alert
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/prometheus/promql"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet"
+	"warren/fleet/telemetry/alert/rule"
+)
+
+const (
+	// publishEvery is the longest time between two calls of Config.Notify.
+	publishEvery = 15 * time.Second
+	// publishDelay gathers the results of groups that were due together.
+	publishDelay = 100 * time.Millisecond
+	// saveEvery is how often values and texts are saved while no alert changes state.
+	saveEvery = 10 * time.Minute
+)
+
+// Config is what an Engine works with.
+type Config struct {
+	// Dir holds the state of alerts. It is made when needed.
+	Dir   string
+	Query promql.QueryEngine
+	// Storage has the series of all machines, and takes recorded ones.
+	Storage rule.Storage
+	// Notify is given all alerts after each evaluation, from one goroutine. It
+	// must neither block nor change them. It may be nil.
+	Notify func([]*fleetv1.Alert)
+	// Log may be nil.
+	Log *slog.Logger
+}
+
+// Engine evaluates rules, and answers AlertService.
+type Engine struct {
+	cfg      Config
+	log      *slog.Logger
+	defaults *rule.File
+	wake     signal
+	testing  chan struct{} // held while unit tests run
+
+	published atomic.Pointer[snapshot]
+
+	mu          sync.Mutex
+	mesh        *mesh
+	rules       *ruleSet // nil before the first roster
+	state       state
+	evaluatedAt time.Time
+	rulesErr    error // why the applied file is not in force
+	saveErr     error
+}
+
+// snapshot is all alerts at one time. It is immutable.
+type snapshot struct {
+	alerts      []*fleetv1.Alert
+	evaluatedAt time.Time
+}
+
+// ruleSet is a rule file in force. Engine.mu guards document, unevaluated and failures.
+type ruleSet struct {
+	*rule.File
+	document    *fleetv1.Document // nil for the default rules
+	isDefault   map[string]bool   // by key, with an entry for each alerting rule
+	presence    map[*rule.Group]signal
+	unevaluated map[*rule.Group]bool
+	failures    map[*rule.Rule]string
+}
+
+// signal wakes one goroutine, and never blocks the sender.
+type signal chan struct{}
+
+func (s signal) send() {
+	select {
+	case s <- struct{}{}:
+	default:
+	}
+}
+
+// New loads the state that cfg.Dir holds. If that is damaged it starts afresh.
+func New(cfg Config) (*Engine, error) {
+	if cfg.Dir == "" || cfg.Query == nil || cfg.Storage == nil {
+		return nil, errors.New("alerts need a directory, a query engine and storage")
+	}
+	defaults, err := rule.Parse([]byte(rule.Defaults))
+	if err != nil {
+		return nil, fmt.Errorf("read the default rules: %w", err)
+	}
+	e := &Engine{
+		cfg: cfg, log: cmp.Or(cfg.Log, slog.New(slog.DiscardHandler)).With("part", "alerts"),
+		defaults: defaults, wake: make(signal, 1), testing: make(chan struct{}, 1),
+		mesh: &mesh{Roster: fleet.NewRoster(nil)},
+	}
+	e.published.Store(&snapshot{})
+	if e.state, err = loadState(e.statePath()); err != nil {
+		e.log.Warn("saved alerts were unreadable and were discarded", "err", err)
+	}
+	return e, nil
+}
+
+func (e *Engine) statePath() string { return filepath.Join(e.cfg.Dir, "state.json") }
+
+// Apply takes a new roster, whose presence has to be in the series warren_up
+// already. Calls must not overlap.
+func (e *Engine) Apply(roster *fleet.Roster) {
+	now := time.Now()
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	before := e.mesh
+	e.mesh = before.next(roster, now)
+	var document *fleetv1.Document
+	if all := roster.OfKind(fleet.RulesDocument); len(all) > 0 {
+		document = all[0]
+	}
+	e.adopt(document)
+	e.state.watchContact(e.mesh, now)
+	if e.mesh.presenceDiffers(before) {
+		for _, s := range e.rules.presence {
+			s.send()
+		}
+	}
+	e.wake.send()
+}
+
+// adopt puts a document's rules in force, or the default ones if it is nil.
+func (e *Engine) adopt(document *fleetv1.Document) {
+	e.rulesErr = nil
+	if e.rules != nil && bytes.Equal(e.rules.document.GetBody(), document.GetBody()) {
+		e.rules.document = document
+		return
+	}
+	file := e.defaults
+	if document != nil {
+		if file, e.rulesErr = rule.Parse(document.GetBody()); e.rulesErr != nil {
+			if e.rules != nil {
+				return
+			}
+			file, document = e.defaults, nil
+		}
+	}
+	set := &ruleSet{
+		File: file, document: document, isDefault: map[string]bool{}, presence: map[*rule.Group]signal{},
+		unevaluated: map[*rule.Group]bool{}, failures: map[*rule.Rule]string{},
+	}
+	for _, g := range file.Groups {
+		set.unevaluated[g] = true
+		if slices.ContainsFunc(g.Rules, (*rule.Rule).ReadsPresence) {
+			set.presence[g] = make(signal, 1)
+		}
+	}
+	for _, r := range file.Rules {
+		if r.Alert != "" {
+			set.isDefault[r.Key] = slices.ContainsFunc(e.defaults.Rules, func(d *rule.Rule) bool { return reflect.DeepEqual(d.Rule, r.Rule) })
+		}
+	}
+	e.rules = set
+	// A changed threshold is judged by the reading at hand.
+	for in := range e.state.instances {
+		in.reading = time.Time{}
+	}
+}
+
+// Run evaluates rules from the first roster on, until ctx ends.
+func (e *Engine) Run(ctx context.Context) error {
+	for ctx.Err() == nil {
+		e.runRules(ctx, e.inForce())
+	}
+	e.save(time.Now(), 0)
+	return nil
+}
+
+func (e *Engine) inForce() *ruleSet {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.rules
+}
+
+// runRules works until ctx ends or other rules come into force.
+func (e *Engine) runRules(ctx context.Context, set *ruleSet) {
+	if set == nil {
+		sleep(ctx, publishEvery, e.wake)
+		return
+	}
+	var groups sync.WaitGroup
+	defer groups.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	for _, g := range set.Groups {
+		groups.Go(func() { e.newRunner(set, g).run(ctx) })
+	}
+	for sleep(ctx, publishDelay, nil) && e.inForce() == set {
+		select {
+		case <-e.wake:
+		default:
+		}
+		wait := e.publish(time.Now())
+		e.save(time.Now(), saveEvery)
+		if e.inForce() == set {
+			sleep(ctx, wait-publishDelay, e.wake)
+		}
+	}
+}
+
+// sleep waits for d or for wake, and tells whether ctx is still alive.
+func sleep(ctx context.Context, d time.Duration, wake signal) bool {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	case <-wake:
+	}
+	return ctx.Err() == nil
+}
+
+// publish hands out all alerts, and tells when to do so again at the latest.
+func (e *Engine) publish(now time.Time) time.Duration {
+	e.mu.Lock()
+	if len(e.rules.Groups) == 0 {
+		e.evaluatedAt = now
+	}
+	e.state.prune(e.mesh, e.rules, now)
+	e.state.watchContact(e.mesh, now)
+	e.state.groupOutages(e.mesh, now)
+	next := &snapshot{e.state.alerts(e.mesh, now), e.evaluatedAt}
+	wait := publishEvery
+	if c := e.state.CutOff; c != nil && !c.firing() {
+		wait = time.Second
+	}
+	e.mu.Unlock()
+	slices.SortFunc(next.alerts, byUrgency)
+	e.published.Store(next)
+	if e.cfg.Notify != nil && !next.evaluatedAt.IsZero() {
+		e.cfg.Notify(next.alerts)
+	}
+	return wait
+}
+
+// save writes the state if an alert has changed state, or if the file is older than age.
+func (e *Engine) save(now time.Time, age time.Duration) {
+	e.mu.Lock()
+	if !e.state.changed && e.saveErr == nil && (len(e.state.Active) == 0 || now.Sub(e.state.saved) < age) {
+		e.mu.Unlock()
+		return
+	}
+	content, err := json.Marshal(&e.state)
+	e.state.changed, e.state.saved = false, now
+	e.mu.Unlock()
+	if err == nil {
+		err = replaceFile(e.statePath(), content)
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.saveErr = err
+}
+
+// Problems lists what keeps alerts from being right, each a sentence for people.
+// It names no series, so that anybody may read it.
+func (e *Engine) Problems() []string { return e.problems(false) }
+
+func (e *Engine) problems(withCauses bool) []string {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	var out []string
+	if e.rulesErr != nil {
+		out = append(out, fmt.Sprintf("the alert rules that were applied last are not in force on this controller: %v", e.rulesErr))
+	}
+	if e.saveErr != nil {
+		out = append(out, fmt.Sprintf("the state of alerts cannot be saved, so a restart would lose it: %v", e.saveErr))
+	}
+	if e.rules == nil {
+		return out
+	}
+	for _, r := range slices.SortedFunc(maps.Keys(e.rules.failures), func(a, b *rule.Rule) int { return cmp.Compare(a.Key, b.Key) }) {
+		cause := `"warren alerts" shows an admin why`
+		if withCauses {
+			cause = e.rules.failures[r]
+		}
+		out = append(out, fmt.Sprintf("rule %q fails: %s", r.Name(), cause))
+	}
+	return out
+}

@@ -1,0 +1,238 @@
+package alert
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
+	"math"
+	"strings"
+	"time"
+
+	"github.com/prometheus/common/model"
+	"github.com/prometheus/prometheus/model/labels"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet/telemetry/alert/rule"
+)
+
+const (
+	// freshFor is how long a reading speaks for its machine: one may be missed.
+	freshFor = 150 * time.Second
+	// unmeasuredFor is how long an alert outlives a series that fresh readings lack.
+	// A machine that has just started does not know its updates or disks yet.
+	unmeasuredFor = 15 * time.Minute
+	// timerSlack keeps a late timer from costing an alert a whole interval.
+	timerSlack = 500 * time.Millisecond
+	// A machine is reported down once no other has gone offline for settleFor, so
+	// that an outage is seen whole. That delays it by maxSettle at most.
+	settleFor = 5 * time.Second
+	maxSettle = 8 * time.Second
+)
+
+// instance is one rule holding for one machine and thing.
+type instance struct {
+	period
+	ID, Rule, Node, Thing string
+	Labels, Annotations   map[string]string
+	Value                 float64
+	DefaultRule           bool `json:",omitzero"`
+	// PendingFrom is where "for" counts from.
+	PendingFrom time.Time
+	// Matched is when the rule last held.
+	Matched time.Time
+	// Cleared is since when fresh readings have not matched.
+	Cleared time.Time `json:",omitzero"`
+	Stale   bool      `json:",omitzero"`
+	// Published is set once it has been listed as firing on its own.
+	Published bool `json:",omitzero"`
+	// Down is set where it says that its machine is down.
+	Down bool `json:",omitzero"`
+	// Outage is the id of the alert that stands for it.
+	Outage string `json:",omitzero"`
+	// Straggler is set where it has outlasted an outage.
+	Straggler bool `json:",omitzero"`
+
+	reading time.Time // the newest that matched
+	due     time.Time // when it will fire if nothing changes
+}
+
+// evaluation is the outcome of one alerting rule at one time.
+type evaluation struct {
+	rule      *rule.Rule
+	isDefault bool
+	now       time.Time
+	matches   []rule.Match
+	// For the machines that had an alert already: the time of the last reading,
+	// and of the last sample of the rule's evidence.
+	readings, measured map[string]time.Time
+}
+
+func alertID(parts ...string) string {
+	sum := sha256.Sum256([]byte(strings.Join(parts, "\xff")))
+	return hex.EncodeToString(sum[:8])
+}
+
+// identify leaves out of an alert's id all that can change about a machine.
+func identify(r *rule.Rule, machine *fleetv1.Machine, series labels.Labels) (id, thing string) {
+	parts := []string{r.Key, machine.GetId()}
+	var things []string
+	series.Range(func(l labels.Label) {
+		ofMachine := l.Name == "node" || l.Name == "device" || l.Name == "site" || l.Name == "customer" || l.Name == "tags"
+		if l.Name != model.MetricNameLabel && (machine == nil || !ofMachine) {
+			parts = append(parts, l.Name, l.Value)
+			things = append(things, l.Value)
+		}
+	})
+	return alertID(parts...), strings.Join(things, ", ")
+}
+
+// update moves a rule's instances on by one evaluation.
+func (s *state) update(m *mesh, ev evaluation) {
+	active := s.Active[ev.rule.Key]
+	if active == nil {
+		active = map[string]*instance{}
+		s.Active[ev.rule.Key] = active
+	}
+	matched := make(map[string]bool, len(ev.matches))
+	for _, match := range ev.matches {
+		machine, revoked := m.machineOf(match.Series)
+		down := machine != nil && ev.rule.ReadsPresence() && match.Value == 0
+		if revoked || machine.GetPrivate() || down && personal(machine) {
+			continue
+		}
+		id, thing := identify(ev.rule, machine, match.Series)
+		matched[id] = true
+		in := active[id]
+		isNew := in == nil
+		if isNew {
+			since := ev.now
+			if down && offline(machine) && machine.GetSince() > 0 {
+				since = time.UnixMilli(min(machine.GetSince(), since.UnixMilli()))
+			}
+			in = &instance{period: s.begin(id, since), ID: id, Rule: ev.rule.Key, Node: machine.GetId(), Thing: thing, PendingFrom: ev.now}
+			active[id] = in
+		}
+		in.Labels, in.Annotations, in.Value = match.Labels, match.Annotations, finite(match.Value)
+		in.Down, in.DefaultRule = down, ev.isDefault
+		in.Matched, in.Cleared, in.reading = ev.now, time.Time{}, ev.readings[in.Node]
+		in.Stale = !isNew && !ev.fresh(machine)
+		if !in.firing() && s.ready(m, in, ev) {
+			in.Fired, s.changed = ev.now, true
+		}
+	}
+	for id, in := range active {
+		if !matched[id] && in.over(m.Machine(in.Node), ev) {
+			s.end(m, in, ev.now)
+		}
+	}
+}
+
+// finite is the nearest number that JSON can carry.
+func finite(v float64) float64 {
+	if math.IsNaN(v) {
+		return 0
+	}
+	return max(-math.MaxFloat64, min(v, math.MaxFloat64))
+}
+
+// fresh tells whether the evaluation says anything about a machine as it is now.
+func (ev evaluation) fresh(machine *fleetv1.Machine) bool {
+	switch {
+	case machine == nil:
+		return true
+	case ev.rule.ReadsPresence():
+		return online(machine) || offline(machine) && !ev.measured[machine.GetId()].IsZero()
+	case ev.rule.ReadsSamples():
+		return !offline(machine) && ev.now.Sub(ev.readings[machine.GetId()]) <= freshFor
+	}
+	return online(machine)
+}
+
+// ready tells whether a pending instance that still matches is to fire.
+func (s *state) ready(m *mesh, in *instance, ev evaluation) bool {
+	machine := in.machine(m)
+	if end := m.maintenanceEnd(machine, ev.now); !end.IsZero() {
+		// What happened in a window has to pass out of the rule's sight first.
+		in.due = end.Add(min(ev.rule.Range, maxAftermath))
+		if ev.now.Before(in.due) || in.Node != "" && ev.rule.ReadsSamples() && !in.reading.After(end) {
+			in.PendingFrom = ev.now
+			return false
+		}
+		in.PendingFrom = later(in.PendingFrom, in.due)
+	}
+	in.due = in.PendingFrom.Add(time.Duration(ev.rule.For))
+	if in.Down {
+		if s.CutOff != nil || !online(machine) && !offline(machine) {
+			return false
+		}
+		if wait := m.lastLoss.Add(settleFor).Sub(in.due); wait > 0 {
+			in.due = in.due.Add(min(wait, maxSettle))
+		}
+		in.due = later(in.due, s.reconnected.Add(reconnectGrace))
+	}
+	return !ev.now.Add(timerSlack).Before(in.due)
+}
+
+// over tells whether an instance that no longer matches has ended.
+func (in *instance) over(machine *fleetv1.Machine, ev evaluation) bool {
+	if in.Stale = !ev.fresh(machine); in.Stale {
+		in.Cleared = time.Time{}
+		// A wait of days goes on over a night; one of minutes does not.
+		return !in.firing() && ev.now.Sub(in.Matched) >= time.Duration(ev.rule.For)
+	}
+	var keep time.Duration
+	if in.firing() {
+		keep = time.Duration(ev.rule.KeepFiringFor)
+	}
+	if machine != nil && ev.rule.ReadsSamples() {
+		if in.firing() && !ev.readings[in.Node].After(in.reading) {
+			return false
+		}
+		if in.Stale = ev.measured[in.Node].IsZero(); in.Stale {
+			keep = max(keep, unmeasuredFor)
+		}
+	}
+	if in.Cleared.IsZero() {
+		in.Cleared = ev.now
+	}
+	return ev.now.Add(timerSlack).Sub(in.Cleared) >= keep
+}
+
+// machine is the instance's machine, or else what its labels say of one.
+func (in *instance) machine(m *mesh) *fleetv1.Machine {
+	if machine := m.Machine(in.Node); machine != nil {
+		return machine
+	}
+	return &fleetv1.Machine{Id: in.Node, Name: in.Labels["device"], Site: in.Labels["site"], Customer: in.Labels["customer"]}
+}
+
+func (in *instance) alert(m *mesh, now time.Time) *fleetv1.Alert {
+	machine := in.machine(m)
+	a := in.period.alert(in.ID, in.Labels)
+	a.Node, a.Device, a.Site, a.Customer = in.Node, machine.GetName(), machine.GetSite(), machine.GetCustomer()
+	a.Thing, a.Value, a.Stale, a.DefaultRule = in.Thing, in.Value, in.Stale, in.DefaultRule
+	a.Annotations, a.Action = in.Annotations, in.Annotations["action"]
+	a.Summary = strings.TrimSpace(cmp.Or(in.Annotations["summary"], in.Annotations["description"]))
+	if a.Summary == "" {
+		a.Summary = a.Name
+		if a.Device != "" {
+			a.Summary += " on " + a.Device
+		}
+		if a.Thing != "" {
+			a.Summary += ": " + a.Thing
+		}
+	}
+	m.markSilenced(a, in.period, now, machine)
+	return a
+}
+
+func (p period) alert(id string, labels map[string]string) *fleetv1.Alert {
+	a := &fleetv1.Alert{
+		Id: id, Name: labels[model.AlertNameLabel], Severity: cmp.Or(labels["severity"], "warning"),
+		Labels: labels, State: pending, Since: p.Since.UnixMilli(),
+	}
+	if p.firing() {
+		a.State, a.FiredAt = firing, p.Fired.UnixMilli()
+	}
+	return a
+}

@@ -1,0 +1,231 @@
+package alert
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+)
+
+const (
+	// together is the longest gap between machines that start an outage.
+	together = 2 * time.Minute
+	// recoveryTime is how long an outage goes on once half of its machines are back.
+	// If it waited for the last, one broken machine would hide all later failures.
+	recoveryTime   = 5 * time.Minute
+	namedInSummary = 5
+)
+
+// outage is one alert for the machines of a place that went down together.
+type outage struct {
+	period
+	ID, Rule    string
+	Place       place
+	Labels      map[string]string // those that its first machines shared
+	DefaultRule bool
+	Members     map[string]*fleetv1.AlertMachine // all that ever joined, by NodeID
+	Recovering  time.Time                        `json:",omitzero"`
+
+	down []string // NodeIDs
+}
+
+// place is a customer's site or a public address.
+type place struct{ Address, Customer, Site string }
+
+func placesOf(m *fleetv1.Machine) []place {
+	var out []place
+	if m.GetSite() != "" {
+		out = append(out, place{Customer: m.GetCustomer(), Site: m.GetSite()})
+	}
+	address, _ := netip.ParseAddr(m.GetAddress()) // invalid where unknown
+	switch address = address.Unmap(); {
+	case !address.IsGlobalUnicast() || address.IsPrivate():
+	case address.Is4():
+		out = append(out, place{Address: address.String()})
+	default: // without NAT, what machines share is the network's prefix
+		out = append(out, place{Address: netip.PrefixFrom(address, 64).Masked().String()})
+	}
+	return out
+}
+
+// groupOutages starts, extends and ends outages.
+func (s *state) groupOutages(m *mesh, now time.Time) {
+	for key := range s.Active {
+		s.groupRule(m, key, now)
+	}
+	members := map[string][]*instance{}
+	for in := range s.instances {
+		if in.Outage != "" {
+			members[in.Outage] = append(members[in.Outage], in)
+		}
+	}
+	for id, o := range s.Outages {
+		o.down = nil
+		for _, in := range members[id] {
+			o.down = append(o.down, in.Node)
+		}
+		if 2*len(o.down) > len(o.Members) {
+			o.Recovering = time.Time{}
+			continue
+		}
+		if o.Recovering.IsZero() {
+			o.Recovering = now
+		}
+		if len(o.down) > 0 && now.Sub(o.Recovering) < recoveryTime {
+			continue
+		}
+		for _, in := range members[id] {
+			in.Outage, in.Straggler = "", true
+		}
+		s.resolve(o.alert(m, slices.Collect(maps.Keys(o.Members)), now), now)
+		delete(s.Outages, id)
+	}
+}
+
+func (s *state) groupRule(m *mesh, key string, now time.Time) {
+	loose := map[place][]*instance{}
+	for _, in := range s.Active[key] {
+		if !in.Down || in.Outage != "" || in.Straggler || s.unsure(now) && !in.firing() {
+			continue
+		}
+		if machine := m.Machine(in.Node); offline(machine) && m.longestSilence(in.ID, machine, now).end == 0 {
+			for _, p := range placesOf(machine) {
+				loose[p] = append(loose[p], in)
+			}
+		}
+	}
+	if len(loose) == 0 {
+		return
+	}
+	// An outage reaches as far as its own place and those of its machines.
+	open := map[place]*outage{}
+	extend := func(o *outage, node string) {
+		for _, p := range placesOf(m.Machine(node)) {
+			open[p] = cmp.Or(open[p], o)
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(s.Outages)) {
+		if o := s.Outages[id]; o.Rule == key {
+			open[o.Place] = o
+			for node := range o.Members {
+				extend(o, node)
+			}
+		}
+	}
+	join := func(in *instance) {
+		machine := m.Machine(in.Node)
+		for _, p := range placesOf(machine) {
+			if o := open[p]; o != nil && in.Outage == "" && o.Since.Sub(in.Since) <= together {
+				in.Outage, s.changed = o.ID, true
+				o.Members[in.Node] = member(machine, in.Since.UnixMilli())
+				extend(o, in.Node)
+			}
+		}
+	}
+	// Sites come before addresses, and the order is the same on every controller.
+	for _, p := range slices.SortedFunc(maps.Keys(loose), func(a, b place) int {
+		return cmp.Or(cmp.Compare(a.Address, b.Address), cmp.Compare(a.Customer, b.Customer), cmp.Compare(a.Site, b.Site))
+	}) {
+		for _, in := range loose[p] {
+			join(in)
+		}
+		if open[p] == nil {
+			open[p] = s.startOutage(p, loose[p], now)
+		}
+		for _, in := range loose[p] {
+			join(in)
+		}
+	}
+}
+
+// startOutage starts one if two of a place's machines went down together and one
+// of them fires. It has no members yet.
+func (s *state) startOutage(p place, candidates []*instance, now time.Time) *outage {
+	candidates = slices.DeleteFunc(slices.Clone(candidates), func(in *instance) bool { return in.Outage != "" })
+	slices.SortFunc(candidates, func(a, b *instance) int { return a.Since.Compare(b.Since) })
+	for i := 1; i < len(candidates); i++ {
+		first, second := candidates[i-1], candidates[i]
+		if second.Since.Sub(first.Since) > together || !first.firing() && !second.firing() {
+			continue
+		}
+		id := alertID(first.Rule, "outage", p.Address, p.Customer, p.Site)
+		if s.Resolved[id].GetResolvedAt() > first.Since.Add(together).UnixMilli() {
+			continue // they were down before the last outage ended, and could not join
+		}
+		o := &outage{
+			period: s.begin(id, first.Since), ID: id, Rule: first.Rule, Place: p, DefaultRule: first.DefaultRule,
+			Labels: maps.Clone(first.Labels), Members: map[string]*fleetv1.AlertMachine{},
+		}
+		o.Fired = now
+		maps.DeleteFunc(o.Labels, func(name, value string) bool {
+			return name == "site" || name == "customer" || name == "tags" || name != "severity" && second.Labels[name] != value
+		})
+		s.Outages[id] = o
+		return o
+	}
+	return nil
+}
+
+func member(m *fleetv1.Machine, since int64) *fleetv1.AlertMachine {
+	return &fleetv1.AlertMachine{Node: m.GetId(), Device: m.GetName(), Site: m.GetSite(), Customer: m.GetCustomer(), Since: since}
+}
+
+// alert shows the outage with some of its members.
+func (o *outage) alert(m *mesh, nodes []string, now time.Time) *fleetv1.Alert {
+	a := o.period.alert(o.ID, maps.Clone(o.Labels))
+	a.Thing, a.DefaultRule = o.Place.Address, o.DefaultRule
+	a.Action = "Check power and the internet connection there."
+	var machines []*fleetv1.Machine
+	for _, node := range nodes {
+		if machine := m.Machine(node); machine != nil {
+			machines = append(machines, machine)
+			o.Members[node] = member(machine, o.Members[node].GetSince())
+		}
+		a.Machines = append(a.Machines, o.Members[node])
+	}
+	slices.SortFunc(a.Machines, func(a, b *fleetv1.AlertMachine) int { return cmp.Compare(a.GetDevice(), b.GetDevice()) })
+	describeOutage(a)
+	m.markSilenced(a, o.period, now, machines...)
+	return a
+}
+
+// describeOutage fills in all that follows from a grouped alert's machines.
+func describeOutage(a *fleetv1.Alert) {
+	var names []string
+	sites, customers := map[string]bool{}, map[string]bool{}
+	for _, m := range a.GetMachines() {
+		names = append(names, m.GetDevice())
+		sites[m.GetSite()], customers[m.GetCustomer()] = true, true
+	}
+	shared := func(label string, values map[string]bool) string {
+		delete(values, "")
+		delete(a.Labels, label)
+		for value := range values {
+			if len(values) == 1 {
+				a.Labels[label] = value
+			}
+		}
+		return a.Labels[label]
+	}
+	a.Site, a.Customer = shared("site", sites), shared("customer", customers)
+	where := ""
+	if a.Site != "" {
+		where = " at " + a.Site
+	} else if a.Thing != "" {
+		where = " behind " + a.Thing
+	}
+	list := strings.Join(names[:min(len(names), namedInSummary)], ", ")
+	if len(names) > namedInSummary {
+		list += fmt.Sprintf(" and %d more", len(names)-namedInSummary)
+	}
+	a.Summary = fmt.Sprintf("%d machines%s are down: %s", len(names), where, list)
+	if len(names) == 1 {
+		a.Summary = list + where + " is down"
+	}
+	a.Annotations = map[string]string{"summary": a.Summary, "action": a.Action}
+}

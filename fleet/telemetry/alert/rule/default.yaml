@@ -1,0 +1,277 @@
+# warren's default alert rules, in Prometheus' format.
+# A file that you apply replaces all of them, so start from a copy:
+#   warren alerts rules show > rules.yaml
+groups:
+  - name: presence
+    interval: 30s
+    rules:
+      # Tag machines "intermittent" if they are switched off in normal use.
+      - alert: MachineDown
+        expr: warren_up{tags!~".*,intermittent,.*"} == 0
+        for: 10s
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $labels.device }} is down'
+          action: 'Check power and the network connection.'
+
+  - name: health
+    interval: 30s
+    rules:
+      # Fires above 95% and ends at 93%, so that it does not flap.
+      - alert: DiskFull
+        expr: |
+          warren_disk_used_ratio > 0.95
+          or (warren_disk_used_ratio > 0.93
+            and on (node, mount) ALERTS{alertname="DiskFull", alertstate="firing"})
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $labels.mount }} on {{ $labels.device }} is {{ $value | humanizePercentage }} full'
+          action: 'Delete files or enlarge the file system.'
+
+      - alert: DiskFailing
+        expr: warren_disk_failing == 1
+        labels:
+          severity: critical
+        annotations:
+          summary: 'Disk {{ $labels.disk }} of {{ $labels.device }} is failing'
+          action: 'Check the backup, then replace the disk.'
+
+      - alert: ServiceFailed
+        expr: warren_service_failed == 1
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.service }} has failed on {{ $labels.device }}'
+          action: 'Read the log of the service, then restart it.'
+
+      - alert: VirusFound
+        expr: warren_virus_findings > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: 'The virus scanner found malware on {{ $labels.device }}'
+          action: 'Read the log of the scanner, remove the files and scan again.'
+
+      - alert: NewAdmin
+        expr: warren_admin_new == 1
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.user }} became an administrator of {{ $labels.device }}'
+          action: 'Confirm that this was intended.'
+
+  - name: sustained
+    interval: 1m
+    rules:
+      - alert: InodesLow
+        expr: warren_disk_inodes_used_ratio > 0.95
+        for: 5m
+        keep_firing_for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.mount }} on {{ $labels.device }} has used {{ $value | humanizePercentage }} of its inodes'
+          action: 'Look for a directory with very many small files.'
+
+      - alert: MemoryLow
+        expr: warren_memory_used_ratio > 0.95
+        for: 15m
+        keep_firing_for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.device }} is using {{ $value | humanizePercentage }} of its memory'
+          action: 'Find the largest process: warren top {{ $labels.device }}'
+
+      - alert: LoadHigh
+        expr: warren_load5 / warren_cpu_cores > 2
+        for: 30m
+        keep_firing_for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.device }} has a load of {{ printf "%.1f" $value }} per core'
+          action: 'Find the busiest process: warren top {{ $labels.device }}'
+
+      - alert: ClockOff
+        expr: abs(warren_clock_offset_seconds) > 60
+        for: 10m
+        keep_firing_for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The clock of {{ $labels.device }} is off by {{ $value | humanizeDuration }}'
+          action: 'Check time synchronisation there, or on the controllers if all machines are affected.'
+
+      - alert: NewListener
+        expr: warren_listener_new == 1
+        for: 15m
+        labels:
+          severity: info
+        annotations:
+          summary: '{{ $labels.device }} started listening on {{ $labels.listener }}'
+          action: 'Confirm that the program should accept connections.'
+
+      # A server on the internet sees failed logins all day: that level is learnt.
+      - alert: FailedLogins
+        expr: |
+          warren_logins_failed_last_hour >= 30
+          unless warren_logins_failed_last_hour < 3 * last_over_time(warren:logins_failed:usual[2h])
+        keep_firing_for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.device }} had {{ printf "%.0f" $value }} failed logins in the last hour'
+          action: 'Find their source in the authentication log and block it.'
+
+      # Only for machines that had a firewall within four weeks.
+      - alert: FirewallOff
+        expr: |
+          warren_firewall_enabled == 0
+          and (max_over_time(warren_firewall_enabled[1h]) == 1
+            or last_over_time(warren:firewall_enabled:max4w[2h]) == 1)
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The firewall of {{ $labels.device }} was switched off'
+          action: 'Switch it back on, and find out what stopped it.'
+
+      - alert: CertificateExpiring
+        expr: warren_certificate_remaining_seconds / 86400 < 14
+        labels:
+          severity: warning
+        annotations:
+          summary: 'Certificate {{ $labels.certificate }} on {{ $labels.device }} {{ if le $value 0.0 }}has expired{{ else if lt $value 2.0 }}expires within two days{{ else }}expires in {{ printf "%.0f" $value }} days{{ end }}'
+          action: 'Renew it and reload the services that use it.'
+
+  - name: upkeep
+    interval: 2m
+    rules:
+      # The value is the hours left. Each of the last three hours has to point to a
+      # full disk within a day: one large copy is no trend, nor is a daily cycle.
+      - alert: DiskFillingUp
+        expr: |
+          3 * warren_disk_free_bytes / (warren_disk_free_bytes offset 3h - warren_disk_free_bytes)
+          and warren_disk_free_bytes < 24 * (warren_disk_free_bytes offset 1h - warren_disk_free_bytes)
+          and warren_disk_free_bytes < 24 * (warren_disk_free_bytes offset 2h - warren_disk_free_bytes offset 1h)
+          and warren_disk_free_bytes < 24 * (warren_disk_free_bytes offset 3h - warren_disk_free_bytes offset 2h)
+          unless warren_disk_free_bytes offset 1d < 1.05 * warren_disk_free_bytes
+        for: 30m
+        keep_firing_for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.mount }} on {{ $labels.device }} will be full in about {{ printf "%.0f" $value }} h'
+          action: 'Find what is growing, or enlarge the file system.'
+
+      # Two days give automatic updates their turn.
+      - alert: SecurityUpdatesPending
+        expr: warren_updates_security_pending > 0
+        for: 2d
+        labels:
+          severity: warning
+        annotations:
+          summary: 'Security updates are waiting on {{ $labels.device }}: {{ printf "%.0f" $value }}'
+          action: 'Install them.'
+
+      - alert: RebootPending
+        expr: warren_reboot_required == 1
+        for: 3d
+        labels:
+          severity: info
+        annotations:
+          summary: '{{ $labels.device }} needs a reboot to finish an update'
+          action: 'Reboot it at a convenient time.'
+
+      # Two hours let a machine that was switched off catch up.
+      - alert: VirusScannerOutdated
+        expr: warren_virus_signatures_age_seconds / 86400 > 3
+        for: 2h
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The virus signatures on {{ $labels.device }} are {{ printf "%.0f" $value }} days old'
+          action: 'Check that the updater of the scanner is running.'
+
+      - alert: BackupMissing
+        expr: warren_backup_age_seconds / 3600 > 48
+        for: 2h
+        labels:
+          severity: warning
+        annotations:
+          summary: 'Backup {{ $labels.backup }} of {{ $labels.device }} has not run for over two days'
+          action: 'Read the log of the backup job, then run it.'
+
+  # An hour is unusual if its mean is high enough to matter, three times the 98th
+  # percentile of the last four weeks, and twice what that time of the week saw one
+  # and two weeks ago. A machine needs a week of history first.
+  - name: hourly
+    interval: 1h
+    rules:
+      - record: warren:firewall_enabled:max1h
+        expr: max_over_time(warren_firewall_enabled[1h])
+
+      - record: warren:firewall_enabled:max4w
+        expr: max_over_time(warren:firewall_enabled:max1h[4w])
+
+      - record: warren:logins_failed:sum1h
+        expr: warren_logins_failed_last_hour
+
+      - record: warren:logins_failed:usual
+        expr: quantile_over_time(0.9, warren:logins_failed:sum1h[1w] offset 12h)
+
+      - record: warren:load_per_core:mean1h
+        expr: |
+          avg_over_time(warren_load5[1h]) / warren_cpu_cores
+          and warren_load5 offset 55m
+
+      - alert: UnusualLoad
+        expr: |
+          warren:load_per_core:mean1h > 0.75
+          and warren:load_per_core:mean1h > 3 * quantile_over_time(0.98, warren:load_per_core:mean1h[4w] offset 1d)
+          and last_over_time(warren:load_per_core:mean1h[1w] offset 1w)
+          unless warren:load_per_core:mean1h < 2 * max_over_time(warren:load_per_core:mean1h[5h] offset 6d22h)
+          unless warren:load_per_core:mean1h < 2 * max_over_time(warren:load_per_core:mean1h[5h] offset 13d22h)
+        labels:
+          severity: info
+        annotations:
+          summary: 'The load on {{ $labels.device }} is far above its usual level'
+          action: 'See what is running: warren top {{ $labels.device }}'
+
+      - record: warren:network_bytes_per_second:mean1h
+        expr: |
+          avg_over_time(warren_network_received_bytes_per_second[1h])
+          + avg_over_time(warren_network_sent_bytes_per_second[1h])
+          and warren_network_sent_bytes_per_second offset 55m
+
+      - alert: UnusualTraffic
+        expr: |
+          warren:network_bytes_per_second:mean1h > 2e6
+          and warren:network_bytes_per_second:mean1h > 3 * quantile_over_time(0.98, warren:network_bytes_per_second:mean1h[4w] offset 1d)
+          and last_over_time(warren:network_bytes_per_second:mean1h[1w] offset 1w)
+          unless warren:network_bytes_per_second:mean1h < 2 * max_over_time(warren:network_bytes_per_second:mean1h[5h] offset 6d22h)
+          unless warren:network_bytes_per_second:mean1h < 2 * max_over_time(warren:network_bytes_per_second:mean1h[5h] offset 13d22h)
+        labels:
+          severity: info
+        annotations:
+          summary: '{{ $labels.device }} averaged {{ $value | humanize }}B/s of traffic for an hour, far above its usual level'
+          action: 'See what is running: warren top {{ $labels.device }}'
+
+      - record: warren:logins:sum1h
+        expr: warren_logins_last_hour
+
+      - alert: UnusualLogins
+        expr: |
+          warren:logins:sum1h > 20
+          and warren:logins:sum1h > 3 * quantile_over_time(0.98, warren:logins:sum1h[4w] offset 1d)
+          and last_over_time(warren:logins:sum1h[1w] offset 1w)
+          unless warren:logins:sum1h < 2 * max_over_time(warren:logins:sum1h[5h] offset 6d22h)
+          unless warren:logins:sum1h < 2 * max_over_time(warren:logins:sum1h[5h] offset 13d22h)
+        labels:
+          severity: info
+        annotations:
+          summary: '{{ $labels.device }} had {{ printf "%.0f" $value }} logins in an hour, far more than usual'
+          action: 'See who is logged in: warren device {{ $labels.device }}'

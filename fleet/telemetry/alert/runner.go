@@ -1,0 +1,165 @@
+package alert
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/prometheus/prometheus/promql"
+
+	"warren/fleet/series"
+	"warren/fleet/telemetry/alert/rule"
+)
+
+const (
+	ruleTimeout = 2 * time.Minute
+	// presencePause limits how often changes of presence cause an evaluation.
+	presencePause = time.Second
+	// maxNamedNodes is where selecting all machines gets cheaper than naming some.
+	maxNamedNodes = 200
+)
+
+// runner evaluates one group. Each has its own goroutine, so that a slow rule
+// delays no other group.
+type runner struct {
+	engine    *Engine
+	set       *ruleSet
+	group     *rule.Group
+	evaluator rule.Evaluator
+}
+
+func (e *Engine) newRunner(set *ruleSet, g *rule.Group) *runner {
+	return &runner{e, set, g, rule.Evaluator{Engine: e.cfg.Query, Storage: e.cfg.Storage}}
+}
+
+// run evaluates at once, and then at multiples of the interval, as the other
+// controllers do. Rules about presence are also evaluated when it changes, and
+// when one of their alerts is due to fire.
+func (r *runner) run(ctx context.Context) {
+	var last time.Time
+	for ctx.Err() == nil {
+		now := time.Now()
+		tick := now.Truncate(r.group.Interval)
+		next := r.evaluate(ctx, now, tick.Equal(last))
+		last = tick
+		if r.set.presence[r.group] != nil {
+			sleep(ctx, presencePause, nil)
+		}
+		sleep(ctx, time.Until(next), r.set.presence[r.group])
+	}
+}
+
+// evaluate goes through the group once, and tells when it is next due.
+func (r *runner) evaluate(ctx context.Context, now time.Time, presenceOnly bool) time.Time {
+	e := r.engine
+	failures := map[*rule.Rule]error{}
+	for _, each := range r.group.Rules {
+		if !presenceOnly || each.ReadsPresence() {
+			failures[each] = r.evaluateRule(ctx, each, now)
+		}
+	}
+	next := now.Truncate(r.group.Interval).Add(r.group.Interval)
+	if ctx.Err() != nil {
+		return next
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for each, err := range failures {
+		if err != nil {
+			r.set.failures[each] = strings.ToValidUTF8(fmt.Sprintf("%.500v", err), "\ufffd")
+			continue
+		}
+		delete(r.set.failures, each)
+		if !each.ReadsPresence() {
+			continue
+		}
+		for _, in := range e.state.Active[each.Key] {
+			if !in.firing() && in.due.After(now) && in.due.Before(next) {
+				next = in.due
+			}
+		}
+	}
+	if delete(r.set.unevaluated, r.group); len(r.set.unevaluated) == 0 {
+		e.evaluatedAt = now
+	}
+	e.wake.send()
+	return next
+}
+
+func (r *runner) evaluateRule(ctx context.Context, each *rule.Rule, now time.Time) error {
+	ctx, cancel := context.WithTimeout(ctx, ruleTimeout)
+	defer cancel()
+	if each.Record != "" {
+		return r.evaluator.Record(ctx, each, now)
+	}
+	e := r.engine
+	nodes := map[string]bool{}
+	e.mu.Lock()
+	for _, in := range e.state.Active[each.Key] {
+		if in.Node != "" {
+			nodes[in.Node] = true
+		}
+	}
+	e.mu.Unlock()
+
+	// Readings are looked up first: one that arrives meanwhile must not count as
+	// seen by the rule.
+	result := evaluation{rule: each, isDefault: r.set.isDefault[each.Key], now: now}
+	var err error
+	if each.ReadsSamples() {
+		if result.readings, err = r.newest(ctx, series.Uptime, nodes, now); err != nil {
+			return err
+		}
+	}
+	if each.ReadsSamples() || each.ReadsPresence() {
+		if result.measured, err = r.newest(ctx, evidence(each), nodes, now); err != nil {
+			return err
+		}
+	}
+	if result.matches, err = r.evaluator.Matches(ctx, each, now); err != nil {
+		return err
+	}
+
+	var samples promql.Vector
+	e.mu.Lock()
+	if e.rules == r.set {
+		e.state.update(e.mesh, result)
+	}
+	for _, in := range e.state.Active[each.Key] {
+		samples = append(samples, rule.AlertSample(in.Labels, in.firing()))
+	}
+	e.mu.Unlock()
+	return r.evaluator.Write(ctx, each, samples, now)
+}
+
+// evidence names a series that a machine has whenever it has measured what the
+// rule is about. Some series exist only while something is wrong.
+func evidence(r *rule.Rule) string {
+	name := r.Metrics[0]
+	switch _, ours := series.Lookup(name); {
+	case name == series.ServiceFailed:
+		return series.ServicesFailed
+	case name == series.AdminNew, name == series.ListenerNew, !ours:
+		return series.Uptime
+	}
+	return name
+}
+
+// newest gives the time of a metric's current sample for those nodes that have one.
+func (r *runner) newest(ctx context.Context, metric string, nodes map[string]bool, now time.Time) (map[string]time.Time, error) {
+	out := map[string]time.Time{}
+	if len(nodes) == 0 {
+		return out, nil
+	}
+	if len(nodes) <= maxNamedNodes {
+		metric += fmt.Sprintf("{node=~%q}", strings.Join(slices.Collect(maps.Keys(nodes)), "|"))
+	}
+	vector, err := r.evaluator.Query(ctx, "max by (node) (timestamp("+metric+"))", now)
+	for _, sample := range vector {
+		out[sample.Metric.Get("node")] = time.UnixMilli(int64(sample.F * 1000))
+	}
+	return out, err
+}

@@ -1,0 +1,162 @@
+package alert
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet"
+	"warren/fleet/telemetry/alert/rule"
+	"warren/fleet/telemetry/alert/unittest"
+)
+
+const (
+	testTimeout  = time.Minute
+	maxRuleFiles = 100
+)
+
+// scope is what the caller may read.
+func (e *Engine) scope(ctx context.Context) fleet.Scope {
+	call, ok := connect.CallInfoForHandlerContext(ctx)
+	if !ok {
+		return fleet.Scope{}
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.mesh.Scope(call.RequestHeader())
+}
+
+// List gives the alerts of the machines that the caller may read.
+func (e *Engine) List(ctx context.Context, req *fleetv1.ListAlertsRequest) (*fleetv1.ListAlertsResponse, error) {
+	scope, current := e.scope(ctx), e.published.Load()
+	out := &fleetv1.ListAlertsResponse{Problems: e.problems(scope.All || scope.Admin)}
+	if !current.evaluatedAt.IsZero() {
+		out.EvaluatedAt = current.evaluatedAt.UnixMilli()
+	}
+	for _, a := range current.alerts {
+		if a = visible(a, scope); a == nil || !strings.HasPrefix(a.GetId(), req.GetId()) || req.GetNode() != "" && !concerns(a, req.GetNode()) {
+			continue
+		}
+		switch a.GetState() {
+		case firing:
+			out.Firing++
+		case pending:
+			out.Pending++
+		case resolved:
+			out.Resolved++
+		}
+		if req.GetLimit() == 0 || uint32(len(out.Alerts)) < req.GetLimit() {
+			out.Alerts = append(out.Alerts, a)
+		}
+	}
+	return out, nil
+}
+
+// visible is as much of an alert as lies within a scope, or nil. An alert about no
+// machine may be computed from any, and needs them all.
+func visible(a *fleetv1.Alert, scope fleet.Scope) *fleetv1.Alert {
+	if scope.Has(a.GetNode()) {
+		return a
+	}
+	if !slices.ContainsFunc(a.GetMachines(), func(m *fleetv1.AlertMachine) bool { return scope.Has(m.GetNode()) }) {
+		return nil
+	}
+	a = proto.CloneOf(a)
+	a.Machines = slices.DeleteFunc(a.Machines, func(m *fleetv1.AlertMachine) bool { return !scope.Has(m.GetNode()) })
+	describeOutage(a)
+	return a
+}
+
+func concerns(a *fleetv1.Alert, node string) bool {
+	return a.GetNode() == node || slices.ContainsFunc(a.GetMachines(), func(m *fleetv1.AlertMachine) bool { return m.GetNode() == node })
+}
+
+// GetRules gives the rule file in force, or the default one.
+func (e *Engine) GetRules(_ context.Context, req *fleetv1.GetRulesRequest) (*fleetv1.GetRulesResponse, error) {
+	if req.GetDefaults() {
+		return &fleetv1.GetRulesResponse{Text: e.defaults.Text}, nil
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.rules == nil {
+		return nil, fleet.Refuse(connect.CodeUnavailable, "again in a few seconds", "the controller has not loaded its rules yet")
+	}
+	d := e.rules.document
+	return &fleetv1.GetRulesResponse{Text: e.rules.Text, Revision: d.GetRevision(), Author: d.GetAuthor(), Time: d.GetTime()}, nil
+}
+
+const rulesHint = "warren alerts rules show, for a valid file to compare with"
+
+// CheckRules reads a rule file without putting it in force.
+func (e *Engine) CheckRules(_ context.Context, req *fleetv1.CheckRulesRequest) (*fleetv1.CheckRulesResponse, error) {
+	file, err := rule.Parse(req.GetContent())
+	if err != nil {
+		return nil, fleet.Refuse(connect.CodeInvalidArgument, rulesHint, "%w", err)
+	}
+	out := &fleetv1.CheckRulesResponse{Groups: uint32(len(file.Groups)), Warnings: file.Warnings()}
+	for _, r := range file.Rules {
+		if r.Alert != "" {
+			out.AlertingRules++
+		} else {
+			out.RecordingRules++
+		}
+	}
+	return out, nil
+}
+
+// TestRules runs unit tests, one file at a time. It is for admins, since a template
+// is a program that cannot be interrupted.
+func (e *Engine) TestRules(ctx context.Context, req *fleetv1.TestRulesRequest) (*fleetv1.TestRulesResponse, error) {
+	const hint = "a test file in promtool's format, as docs/alerts.md shows"
+	if !e.scope(ctx).Admin {
+		return nil, fleet.Refuse(connect.CodePermissionDenied, "promtool test rules FILE, or ask an admin", "only an admin may run rule tests on a controller")
+	}
+	tests, err := unittest.Parse(req.GetContent())
+	if err != nil {
+		return nil, fleet.Refuse(connect.CodeInvalidArgument, hint, "%w", err)
+	}
+	groups, err := e.groupsToTest(tests, req.GetRuleFiles())
+	if err != nil {
+		return nil, err
+	}
+	select {
+	case e.testing <- struct{}{}:
+		defer func() { <-e.testing }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	ctx, cancel := context.WithTimeout(ctx, testTimeout)
+	defer cancel()
+	failures, err := tests.Run(ctx, groups)
+	if ctx.Err() != nil {
+		return nil, fleet.Refuse(connect.CodeInvalidArgument, "a longer evaluation_interval, or fewer tests in one file", "the tests did not finish in time")
+	} else if err != nil {
+		return nil, fleet.Refuse(connect.CodeInvalidArgument, hint, "%w", err)
+	}
+	return &fleetv1.TestRulesResponse{Checks: uint32(tests.Checks()), Failures: failures}, nil
+}
+
+func (e *Engine) groupsToTest(tests *unittest.File, files []*fleetv1.NamedRuleFile) ([]*rule.Group, error) {
+	switch {
+	case len(files) > maxRuleFiles:
+		return nil, fleet.Refuse(connect.CodeInvalidArgument, "a narrower pattern", "rule_files names more than %d files", maxRuleFiles)
+	case len(files) == 0 && len(tests.RuleFiles) > 0:
+		return nil, fleet.Refuse(connect.CodeInvalidArgument, "paths relative to the test file", "rule_files matches no file")
+	case len(files) == 0:
+		return e.inForce().Groups, nil
+	}
+	var groups []*rule.Group
+	for _, named := range files {
+		file, err := rule.Parse(named.GetContent())
+		if err != nil {
+			return nil, fleet.Refuse(connect.CodeInvalidArgument, rulesHint, "%s: %w", named.GetName(), err)
+		}
+		groups = append(groups, file.Groups...)
+	}
+	return groups, nil
+}

@@ -1,0 +1,176 @@
+package alert
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+)
+
+// The states of an alert.
+//
+//	the rule holds ──> pending ──"for" is over──> firing ──a fresh reading──> resolved
+const (
+	pending  = "pending"
+	firing   = "firing"
+	resolved = "resolved"
+)
+
+// Resolved alerts are listed for a day, or only briefly while there are very many.
+const (
+	keepResolved     = 24 * time.Hour
+	manyResolved     = 5000
+	keepManyResolved = 15 * time.Minute
+)
+
+// state is all that is known of alerts. Exported fields, here and below, are the
+// format of the state file.
+type state struct {
+	Active   map[string]map[string]*instance // by rule key and id
+	Outages  map[string]*outage              // by id
+	Resolved map[string]*fleetv1.Alert       // by id
+	CutOff   *instance
+
+	reconnected time.Time // when CutOff last ended
+	changed     bool
+	saved       time.Time
+}
+
+// period is one occurrence of an alert.
+type period struct {
+	Since time.Time
+	Fired time.Time `json:",omitzero"`
+	// PreviousEnd is when the alert with this id last resolved, if that is known.
+	PreviousEnd time.Time `json:",omitzero"`
+}
+
+func (p period) firing() bool { return !p.Fired.IsZero() }
+
+// begin starts an occurrence of the alert with an id.
+func (s *state) begin(id string, since time.Time) period {
+	s.changed = true
+	var end time.Time
+	if previous := s.Resolved[id]; previous != nil {
+		end = time.UnixMilli(previous.GetResolvedAt())
+	}
+	return period{Since: later(since, end), PreviousEnd: end}
+}
+
+// resolve ends an occurrence. It takes over a.
+func (s *state) resolve(a *fleetv1.Alert, now time.Time) {
+	a.State, a.ResolvedAt, a.Stale = resolved, now.UnixMilli(), false
+	s.Resolved[a.GetId()] = a
+	s.changed = true
+}
+
+// end removes an instance. Whoever saw it fire sees it resolve.
+func (s *state) end(m *mesh, in *instance, now time.Time) {
+	if in.Published {
+		s.resolve(in.alert(m, now), now)
+	}
+	delete(s.Active[in.Rule], in.ID)
+	s.changed = true
+}
+
+func (s *state) instances(yield func(*instance) bool) {
+	for _, ofRule := range s.Active {
+		for _, in := range ofRule {
+			if !yield(in) {
+				return
+			}
+		}
+	}
+}
+
+// prune ends the alerts of rules and machines that are gone, and forgets old ones.
+func (s *state) prune(m *mesh, rules *ruleSet, now time.Time) {
+	for in := range s.instances {
+		machine := m.Machine(in.Node)
+		if _, inForce := rules.isDefault[in.Rule]; !inForce || in.Node != "" && (machine == nil || machine.GetPrivate()) {
+			s.end(m, in, now)
+		}
+	}
+	maps.DeleteFunc(s.Active, func(_ string, ofRule map[string]*instance) bool { return len(ofRule) == 0 })
+	keep := keepResolved
+	if len(s.Resolved) > manyResolved {
+		keep = keepManyResolved
+	}
+	maps.DeleteFunc(s.Resolved, func(_ string, a *fleetv1.Alert) bool { return a.GetResolvedAt() < now.Add(-keep).UnixMilli() })
+}
+
+// alerts lists what is to be published, one alert for each id.
+func (s *state) alerts(m *mesh, now time.Time) []*fleetv1.Alert {
+	all := maps.Clone(s.Resolved)
+	add := func(in *instance) {
+		all[in.ID] = in.alert(m, now)
+		in.Published = in.firing()
+	}
+	for in := range s.instances {
+		if in.Outage == "" && (in.firing() || !in.Down || s.CutOff == nil) {
+			add(in)
+		} else if in.Published {
+			delete(all, in.ID) // the end of an earlier occurrence would pass for this one's
+		}
+	}
+	if s.CutOff != nil {
+		add(s.CutOff)
+	}
+	for id, o := range s.Outages {
+		all[id] = o.alert(m, o.down, now)
+	}
+	return slices.Collect(maps.Values(all))
+}
+
+func byUrgency(a, b *fleetv1.Alert) int {
+	states := []string{resolved, pending, firing}
+	severities := []string{"info", "warning", "critical"}
+	return cmp.Or(
+		cmp.Compare(slices.Index(states, b.GetState()), slices.Index(states, a.GetState())),
+		cmp.Compare(slices.Index(severities, b.GetSeverity()), slices.Index(severities, a.GetSeverity())),
+		cmp.Compare(b.GetSince(), a.GetSince()),
+		cmp.Compare(a.GetDevice(), b.GetDevice()),
+		cmp.Compare(a.GetId(), b.GetId()),
+	)
+}
+
+func emptyState() state {
+	return state{Active: map[string]map[string]*instance{}, Outages: map[string]*outage{}, Resolved: map[string]*fleetv1.Alert{}}
+}
+
+// loadState gives an empty state along with any error.
+func loadState(path string) (state, error) {
+	s := emptyState()
+	content, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return s, nil
+	} else if err != nil {
+		return s, err
+	}
+	if err := json.Unmarshal(content, &s); err != nil {
+		return emptyState(), err
+	}
+	return s, nil
+}
+
+// replaceFile leaves either the old content or the new, whenever the machine stops.
+func replaceFile(path string, content []byte) error {
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return err
+	}
+	f, err := os.OpenFile(path+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(content)
+	if err := cmp.Or(err, f.Sync(), f.Close()); err != nil {
+		return errors.Join(err, os.Remove(f.Name()))
+	}
+	return os.Rename(f.Name(), path)
+}
