@@ -10,6 +10,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/api/warren/v1/warrenv1connect"
 	"warren/node/client"
 	"warren/node/fault"
@@ -72,6 +73,7 @@ func (l *Local) services() []service {
 	add(warrenv1connect.NewControllersServiceHandler(controllersService{l}, opts...))
 	add(warrenv1connect.NewConsoleServiceHandler(consoleService{l}, opts...))
 	add(warrenv1connect.NewRecordServiceHandler(recordService{l}, opts...))
+	add(fleetv1connect.NewDocumentServiceHandler(documentService{l}, opts...))
 	return out
 }
 

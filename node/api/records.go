@@ -144,6 +144,13 @@ func (m *Member) older() []problem.Problem {
 			Hint:    "upgrade " + names[0],
 		}}
 	}
+	if names := m.View.WithoutDocuments(); len(names) > 0 {
+		return []problem.Problem{{
+			Code: problem.OlderMonitoring, Severity: problem.Info, Args: []string{strings.Join(names, ", ")},
+			Summary: needsDocuments + ", but " + runOlder(names),
+			Hint:    "upgrade " + names[0],
+		}}
+	}
 	return nil
 }
 

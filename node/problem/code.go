@@ -30,6 +30,7 @@ const (
 	// Machines of an older version, which hold a feature back.
 	OlderControllers Code = "older-controllers" // names
 	OlderMembers     Code = "older-members"     // names
+	OlderMonitoring  Code = "older-monitoring"  // names of controllers
 )
 
 // Of this machine.
@@ -59,6 +60,8 @@ const (
 	NoAdmin           Code = "no-admin"
 	AdminOnController Code = "admin-on-controller" // name, controller
 	OneAdmin          Code = "one-admin"           // name
+	SecretsUnreadable Code = "secrets-unreadable"  // the command that applies them
+	SecretsExposed    Code = "secrets-exposed"     // former controllers, the command that applies them
 )
 
 // Of the audit log.

@@ -1,0 +1,81 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"connectrpc.com/connect"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/api/warren/fleet/v1/fleetv1connect"
+	"warren/fleet"
+	"warren/node/fault"
+)
+
+// The kinds of documents that people write as files.
+const (
+	Rules     = fleet.RulesDocument
+	Receivers = fleet.ReceiversDocument
+	Storage   = fleet.StorageDocument
+)
+
+// NoDocument is the reason of the error for a document that is not in force.
+const NoDocument = "no-document"
+
+// Checker has files checked by a telemetry program.
+type Checker struct {
+	Alerts fleetv1connect.AlertServiceClient
+	Notify fleetv1connect.NotifyServiceClient
+	Query  fleetv1connect.QueryServiceClient
+}
+
+// NewChecker asks the program that hc reaches at base.
+func NewChecker(hc connect.HTTPClient, base string, opts ...connect.ClientOption) Checker {
+	return Checker{
+		Alerts: fleetv1connect.NewAlertServiceClient(hc, base, opts...),
+		Notify: fleetv1connect.NewNotifyServiceClient(hc, base, opts...),
+		Query:  fleetv1connect.NewQueryServiceClient(hc, base, opts...),
+	}
+}
+
+// Checked is what a valid file comes to.
+type Checked struct {
+	// Shown is the text without its secrets.
+	Shown string
+	// Summary says what the file holds, Warnings what is probably not meant.
+	Summary, Warnings []string
+}
+
+// Check refuses a text that could not be applied, as fault.Invalid.
+func (c Checker) Check(ctx context.Context, kind string, text []byte) (Checked, error) {
+	switch kind {
+	case Rules:
+		r, err := c.Alerts.CheckRules(ctx, &fleetv1.CheckRulesRequest{Content: text})
+		summary := fmt.Sprintf("Alerting rules: %d. Recording rules: %d.", r.GetAlertingRules(), r.GetRecordingRules())
+		return Checked{string(text), []string{summary}, r.GetWarnings()}, err
+	case Receivers:
+		r, err := c.Notify.Check(ctx, &fleetv1.CheckReceiversRequest{Text: text})
+		if len(r.GetErrors()) > 0 {
+			return Checked{}, mistakes(r.GetErrors())
+		}
+		summary := fmt.Sprintf("Receivers: %d. Routes: %d.", len(r.GetReceivers()), r.GetRoutes())
+		return Checked{r.GetRedacted(), []string{summary}, r.GetWarnings()}, err
+	case Storage:
+		r, err := c.Query.CheckStorage(ctx, &fleetv1.CheckStorageRequest{Body: text})
+		return Checked{Shown: r.GetRedacted(), Summary: r.GetSummary()}, err
+	}
+	return Checked{}, fault.New(fault.Invalid, "documents of kind %.40q are not written as files", kind).Try("rules, receivers or storage")
+}
+
+func mistakes(list []*fleetv1.ReceiversError) error {
+	var parts []string
+	for _, e := range list {
+		text := e.GetMessage()
+		if e.GetLine() > 0 {
+			text = fmt.Sprintf("line %d: %s", e.GetLine(), text)
+		}
+		parts = append(parts, text)
+	}
+	return fault.New(fault.Invalid, "%s", strings.Join(parts, "; "))
+}

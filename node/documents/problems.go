@@ -1,0 +1,51 @@
+package documents
+
+import (
+	"strings"
+
+	"warren/consensus/document"
+	"warren/consensus/trust"
+	"warren/fleet"
+	"warren/node/problem"
+)
+
+// ExposedTo names the former controllers that could read a version's secrets.
+func ExposedTo(v *document.Version, log *trust.Log) []string {
+	var names []string
+	for _, id := range v.Holders() {
+		if d, ok := log.Device(id); ok && !log.IsController(id) {
+			names = append(names, d.Name)
+		}
+	}
+	return names
+}
+
+// Problems tells of secrets that this controller cannot read, or that a former one can.
+func (k *Keeper) Problems() []problem.Problem {
+	h, log := k.now(), k.cfg.Trust()
+	if log == nil {
+		return nil
+	}
+	var out []problem.Problem
+	for _, v := range h.sealed {
+		what, apply := "alert receivers", "warren alerts notify apply FILE"
+		if v.Kind == fleet.StorageDocument {
+			what, apply = "storage settings", "warren storage apply FILE"
+		}
+		if h.opened[v.Hash] == nil {
+			out = append(out, problem.Problem{
+				Code: problem.SecretsUnreadable, Severity: problem.Warning, Args: []string{apply},
+				Summary: "this controller cannot read the " + what + " until another controller passes it their key",
+				Hint:    "start the other controllers, or " + apply,
+			})
+		}
+		if names := strings.Join(ExposedTo(v, log), ", "); names != "" {
+			out = append(out, problem.Problem{
+				Code: problem.SecretsExposed, Severity: problem.Warning, Args: []string{names, apply},
+				Summary: "any passwords and tokens in the " + what + " are known to former controllers: " + names,
+				Hint:    "change them, then " + apply,
+			})
+		}
+	}
+	return out
+}

@@ -1,0 +1,109 @@
+package documents
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/consensus/document"
+	"warren/fleet"
+	"warren/node/fault"
+)
+
+// maxAwait bounds how long a caller may wait for this controller to catch up.
+const maxAwait = 10 * time.Second
+
+// Service answers technicians' machines. Its errors need fault.Interceptor.
+type Service struct {
+	Keeper *Keeper
+	Roster func() *fleet.Roster
+}
+
+// Read implements DocumentStoreService.
+func (s Service) Read(ctx context.Context, req *fleetv1.ReadDocumentsRequest) (*fleetv1.ReadDocumentsResponse, error) {
+	var scope fleet.Scope
+	roster := s.Roster()
+	if call, ok := connect.CallInfoForHandlerContext(ctx); ok {
+		scope = roster.Scope(call.RequestHeader())
+	}
+	if err := mayRead(scope, req.GetKind()); err != nil {
+		return nil, err
+	}
+	set, now := s.Keeper.now(), time.Now()
+	versions := set.History(req.GetKind(), req.GetName())
+	if req.Name == nil {
+		versions = slices.DeleteFunc(slices.Collect(set.Newest()), func(v *document.Version) bool {
+			return v.Kind != req.GetKind() || !v.InForce(now)
+		})
+	}
+	out := &fleetv1.ReadDocumentsResponse{Sequence: set.Sequence(), Now: now.UnixMilli()}
+	for _, v := range versions {
+		if v.Kind == fleet.SilenceDocument && !concerns(v, scope, roster) {
+			continue
+		}
+		raw, err := proto.Marshal(v.Public())
+		if err != nil {
+			return nil, err
+		}
+		out.Versions = append(out.Versions, raw)
+	}
+	return out, nil
+}
+
+// mayRead keeps to admins what names customers and their addresses.
+func mayRead(scope fleet.Scope, kind string) error {
+	rules, known := document.KindOf(kind)
+	switch {
+	case !known:
+		return fault.New(fault.Invalid, "there are no documents of kind %.40q", kind).Try("rules, receivers, storage, silence, search or report")
+	case scope.Name == "" && !scope.All:
+		return fault.New(fault.Denied, "no technician works from this machine").Try("again on a technician's machine").Says(fault.NoTechnician)
+	case scope.Name != "" && !scope.Admin && rules.Admin && kind != fleet.RulesDocument:
+		return fault.New(fault.Denied, "technician %q is not an admin", scope.Name).
+			Try("again on an admin's machine; warren technicians lists them").Says(fault.NotAdmin)
+	}
+	return nil
+}
+
+// concerns tells whether a silence is the reader's own, or covers a machine that
+// both its author and the reader may read.
+func concerns(v *document.Version, reader fleet.Scope, roster *fleet.Roster) bool {
+	if reader.Admin || reader.All || reader.Name == v.Author || v.Deleted {
+		return true
+	}
+	var s fleetv1.Silence
+	if proto.Unmarshal(v.Body, &s) != nil {
+		return false
+	}
+	author := roster.ScopeOf(v.Author)
+	shared := func(id string) bool { return reader.Has(id) && author.Has(id) }
+	if slices.ContainsFunc(s.GetMachines(), shared) {
+		return true
+	}
+	return s.GetKind() == fleetv1.SilenceKind_SILENCE_KIND_MAINTENANCE && slices.ContainsFunc(roster.GetMachines(), func(m *fleetv1.Machine) bool {
+		return shared(m.GetId()) && (slices.Contains(s.GetSites(), m.GetSite()) || slices.Contains(s.GetCustomers(), m.GetCustomer()) ||
+			slices.ContainsFunc(m.GetTags(), func(tag string) bool { return slices.Contains(s.GetTags(), tag) }))
+	})
+}
+
+// Await implements DocumentStoreService.
+func (s Service) Await(ctx context.Context, req *fleetv1.AwaitDocumentsRequest) (*fleetv1.AwaitDocumentsResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, maxAwait)
+	defer cancel()
+	for {
+		replica := s.Keeper.cfg.State()
+		changed := replica.Watch()
+		if replica.Revision() >= req.GetRevision() {
+			return &fleetv1.AwaitDocumentsResponse{}, nil
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return nil, fault.New(fault.Unavailable, "this controller is behind the others").Try("warren controllers")
+		}
+	}
+}
