@@ -1,0 +1,7 @@
+// Package query answers PromQL: as Prometheus' HTTP API and /federate for other
+// programs, and as QueryService for charts.
+//
+// It filters nothing itself. Each request reads the store through the caller's
+// scope, so no function or endpoint can see past it. Requests are bounded in
+// length, time, samples and how many run at once.
+package query

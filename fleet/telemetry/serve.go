@@ -1,0 +1,97 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"net/http"
+	"path/filepath"
+	"sync"
+
+	"connectrpc.com/connect"
+	"golang.org/x/sync/errgroup"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/api/warren/fleet/v1/fleetv1connect"
+	"warren/fleet"
+	"warren/fleet/telemetry/query"
+	"warren/fleet/telemetry/store"
+)
+
+// part is what the store, the alert engine and the notifier have in common.
+type part interface {
+	Apply(*fleet.Roster)
+	Run(context.Context) error
+	Problems() []string
+}
+
+// serve runs all parts until ctx ends or one of them fails.
+func serve(ctx context.Context, listener net.Listener, dir string, peers *http.Client, log *slog.Logger) (err error) {
+	series, err := store.Open(store.Config{Dir: filepath.Join(dir, "series"), Peers: peers, Log: log})
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, series.Close()) }()
+	engine := query.NewEngine()
+	parts := []part{series}
+
+	mux, small := http.NewServeMux(), connect.WithCompressMinBytes(16<<10)
+	mux.Handle(fleetv1connect.NewRosterServiceHandler(&rosterService{parts: parts}, small))
+	mux.Handle(fleetv1connect.NewDeliveryServiceHandler(series, small))
+	series.Register(mux)
+	query.Register(mux, series, engine)
+
+	g, ctx := errgroup.WithContext(ctx)
+	for _, p := range parts {
+		g.Go(func() error { return p.Run(ctx) })
+	}
+	g.Go(func() error { return serveHTTP(ctx, listener, mux, log) })
+	if err := g.Wait(); !errors.Is(err, context.Canceled) {
+		return err
+	}
+	return nil
+}
+
+// serveHTTP returns once ctx has ended and no handler runs any more.
+func serveHTTP(ctx context.Context, listener net.Listener, handler http.Handler, log *slog.Logger) error {
+	var serving sync.RWMutex
+	server := &http.Server{
+		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if !serving.TryRLock() {
+				panic(http.ErrAbortHandler)
+			}
+			defer serving.RUnlock()
+			handler.ServeHTTP(w, r)
+		}),
+		Protocols:   new(http.Protocols),
+		BaseContext: func(net.Listener) context.Context { return ctx },
+		ErrorLog:    slog.NewLogLogger(log.Handler(), slog.LevelWarn),
+	}
+	server.Protocols.SetHTTP1(true)
+	server.Protocols.SetUnencryptedHTTP2(true)
+	defer context.AfterFunc(ctx, func() { server.Close() })()
+	err := server.Serve(listener)
+	serving.Lock()
+	if errors.Is(err, http.ErrServerClosed) {
+		return nil
+	}
+	return err
+}
+
+// rosterService gives each roster to all parts, in their order.
+type rosterService struct {
+	mu    sync.Mutex
+	parts []part
+}
+
+func (s *rosterService) Apply(_ context.Context, r *fleetv1.Roster) (*fleetv1.ApplyRosterResponse, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	roster, out := fleet.NewRoster(r), &fleetv1.ApplyRosterResponse{}
+	for _, p := range s.parts {
+		p.Apply(roster)
+		out.Problems = append(out.Problems, p.Problems()...)
+	}
+	return out, nil
+}

@@ -1,0 +1,75 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/prometheus/prometheus/model/labels"
+	"github.com/prometheus/prometheus/storage"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet/series"
+)
+
+// presence is a machine's newest sample of warren_up.
+type presence struct {
+	at int64
+	up float64
+}
+
+// writePresence samples warren_up where it has changed, and once in each minute.
+func (s *Store) writePresence(v *view) {
+	now, next := s.now(), make(map[string]presence, len(v.ids))
+	err := s.update(context.Background(), derivedReserve, func(tx *transaction) error {
+		for _, id := range v.ids {
+			p := presence{at: now}
+			switch v.Machine(id).GetPresence() {
+			case fleetv1.Presence_PRESENCE_ONLINE:
+				p.up = 1
+			case fleetv1.Presence_PRESENCE_OFFLINE:
+			default:
+				continue
+			}
+			last := s.presence[id]
+			if last.up == p.up && last.at/minute == now/minute {
+				next[id] = last
+				continue
+			}
+			p.at = after(last.at, now, now)
+			next[id] = p
+			if _, err := tx.Append(0, labels.FromStrings(nameLabel, series.Up, nodeLabel, id), p.at, p.up); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if err == nil {
+		s.presence = next
+	} else if !errors.Is(err, errDiskFull) {
+		s.cfg.Log.Warn("presence was not stored", "error", err)
+	}
+}
+
+// after is t, moved just past last if that keeps a series in order. A last in the
+// future means that the clock was set back, and does not count.
+func after(last, t, now int64) int64 {
+	if last > now+second {
+		return t
+	}
+	return max(t, last+1)
+}
+
+// Appender takes the results of recording rules, labelled as queries give them.
+func (s *Store) Appender(ctx context.Context) storage.Appender {
+	return recorder{s.begin(ctx, derivedReserve)}
+}
+
+type recorder struct{ *transaction }
+
+func (r recorder) Append(_ storage.SeriesRef, l labels.Labels, t int64, v float64) (storage.SeriesRef, error) {
+	if name := l.Get(nameLabel); inReading(name) || name == series.Up {
+		return 0, fmt.Errorf("%s is a built-in metric, which no rule may record", name)
+	}
+	return r.transaction.Append(0, stored(l, recordedOwner), t, v)
+}

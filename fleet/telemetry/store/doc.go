@@ -1,0 +1,16 @@
+// Package store keeps a controller's time series in Prometheus' tsdb.
+//
+//	outboxes ───── Deliver ──┐          ┌── Queryable ──> PromQL
+//	the roster ─── Apply ────┤          │
+//	rules ──────── Appender ─┼─> tsdb ──┼── fill ───────> other controllers
+//	remote write ─ Write ────┘          └── forward ────> remote storage
+//
+// A machine's series are stored under its NodeID alone. Name, site, customer and
+// tags are attached from the roster when they are read, so a rename starts no new
+// series.
+//
+// Every reading is committed with one sample of a hidden series, the ledger, that
+// holds its sequence number. Receipts are read from the ledger, so they are
+// exactly as durable as the samples. Controllers date a reading differently by a
+// few milliseconds; they compare ledgers, not times, to see what one of them lacks.
+package store

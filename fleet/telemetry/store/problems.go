@@ -1,0 +1,59 @@
+package store
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+)
+
+// problems is what went wrong in the background, until it next goes right.
+type problems struct {
+	mu        sync.Mutex
+	sentences map[string]string
+}
+
+// set reports what, or withdraws it if err is nil.
+func (p *problems) set(what string, err error, advice string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if err == nil {
+		delete(p.sentences, what)
+		return
+	}
+	if p.sentences == nil {
+		p.sentences = map[string]string{}
+	}
+	p.sentences[what] = fmt.Sprintf("%s: %v. %s", what, err, advice)
+}
+
+func (p *problems) list() []string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.Sorted(maps.Values(p.sentences))
+}
+
+// complaint is the last time that a machine ran into a limit.
+type complaint struct {
+	at   int64
+	what string
+}
+
+// complaints names the first few machines that ran into a limit lately.
+func (s *Store) complaints() []string {
+	const named = 3
+	v, since := s.view.Load(), s.now()-10*minute
+	s.sourcesMu.Lock()
+	defer s.sourcesMu.Unlock()
+	var out []string
+	for id, src := range s.sources {
+		if c := src.complaint.Load(); c != nil && c.at > since {
+			out = append(out, fmt.Sprintf("%s %s. Check that machine, or revoke it.", v.Machine(id).GetName(), c.what))
+		}
+	}
+	slices.Sort(out)
+	if len(out) > named+1 {
+		return append(out[:named], fmt.Sprintf("%d more machines send samples that are not stored.", len(out)-named))
+	}
+	return out
+}

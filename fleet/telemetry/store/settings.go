@@ -1,0 +1,199 @@
+package store
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/alecthomas/units"
+	"github.com/prometheus/common/model"
+	"go.yaml.in/yaml/v3"
+	encoding "golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+)
+
+const (
+	maxSettingsBytes = 64 << 10
+	hiddenSecret     = "<secret>"
+)
+
+// Settings is the storage document.
+type Settings struct {
+	Retention model.Duration `yaml:"retention"`
+	// MaxSize is the size past which the oldest samples are deleted early.
+	MaxSize units.Base2Bytes `yaml:"max_size,omitempty"`
+	Remote  Remote           `yaml:"remote,omitempty"`
+}
+
+func defaultSettings() Settings { return Settings{Retention: model.Duration(30 * 24 * time.Hour)} }
+
+// ParseSettings reads a storage document. An empty one gives the defaults.
+func ParseSettings(body []byte) (Settings, error) {
+	root, err := parseYAML(body)
+	s := defaultSettings()
+	if err != nil || len(root.Content) == 0 {
+		return s, err
+	}
+	r := &s.Remote
+	err = fields{
+		"retention": scalar(s.setRetention),
+		"max_size":  scalar(s.setMaxSize),
+		"remote": fields{
+			"write": address(&r.Write), "query": address(&r.Query), "tenant": text(&r.Tenant),
+			"username": text(&r.Username), "password": text(&r.Password), "bearer_token": text(&r.BearerToken),
+		}.read,
+	}.read(root.Content[0])
+	return s, cmp.Or(err, r.check())
+}
+
+func parseYAML(body []byte) (root yaml.Node, err error) {
+	if len(body) > maxSettingsBytes {
+		return root, fmt.Errorf("the file is larger than %d KiB", maxSettingsBytes>>10)
+	}
+	if body, _, err = transform.Bytes(encoding.BOMOverride(transform.Nop), body); err != nil {
+		return root, err
+	}
+	lines := bytes.Split(body, []byte("\n"))
+	for i, line := range lines {
+		lines[i] = bytes.TrimRight(line, " \t\r")
+		if bytes.HasPrefix(bytes.TrimLeft(lines[i], " "), []byte("\t")) {
+			return root, fmt.Errorf("line %d is indented with a tab, and YAML allows only spaces", i+1)
+		}
+	}
+	d := yaml.NewDecoder(bytes.NewReader(bytes.Join(lines, []byte("\n"))))
+	if err := d.Decode(&root); err != nil && !errors.Is(err, io.EOF) {
+		return root, err
+	}
+	var more any
+	if err := d.Decode(&more); more != nil || err != nil && !errors.Is(err, io.EOF) {
+		return root, errors.New("the file holds more than one YAML document")
+	}
+	return root, nil
+}
+
+// fields reads a YAML mapping, with errors that name lines and no Go types.
+type fields map[string]func(*yaml.Node) error
+
+func (f fields) read(n *yaml.Node) error {
+	known := strings.Join(slices.Sorted(maps.Keys(f)), ", ")
+	if n.Kind != yaml.MappingNode && n.Tag != "!!null" || len(n.Content)%2 != 0 {
+		return fmt.Errorf("line %d: expected lines of the form \"key: value\", with the keys %s", n.Line, known)
+	}
+	seen := map[string]bool{}
+	for pair := range slices.Chunk(n.Content, 2) {
+		key := pair[0]
+		if f[key.Value] == nil {
+			return fmt.Errorf("line %d: unknown key %.40q; the keys here are %s", key.Line, key.Value, known)
+		}
+		if seen[key.Value] {
+			return fmt.Errorf("line %d: %s is set twice", key.Line, key.Value)
+		}
+		seen[key.Value] = true
+		if err := f[key.Value](cmp.Or(pair[1].Alias, pair[1])); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func scalar(set func(string) error) func(*yaml.Node) error {
+	return func(n *yaml.Node) (err error) {
+		switch v := strings.TrimSuffix(n.Value, "\n"); {
+		case n.Tag == "!!null":
+		case n.Kind != yaml.ScalarNode, strings.ContainsFunc(v, unicode.IsControl):
+			err = errors.New("expected one value on one line")
+		case strings.Contains(v, hiddenSecret):
+			err = errors.New(hiddenSecret + " stands for a hidden secret; put the real one there")
+		default:
+			err = set(v)
+		}
+		if err != nil {
+			return fmt.Errorf("line %d: %w", n.Line, err)
+		}
+		return nil
+	}
+}
+
+func text(to *string) func(*yaml.Node) error {
+	return scalar(func(v string) error { *to = v; return nil })
+}
+
+func address(to *string) func(*yaml.Node) error {
+	return scalar(func(v string) error {
+		switch u, err := url.Parse(v); {
+		case err != nil, u.Scheme != "http" && u.Scheme != "https", u.Hostname() == "":
+			return errors.New("expected a URL that begins with http:// or https://")
+		case u.User != nil:
+			return errors.New("credentials belong in username and password, not in the URL")
+		case isMetadataAddress(u.Hostname()):
+			return errMetadataAddress
+		}
+		*to = v
+		return nil
+	})
+}
+
+func (s *Settings) setRetention(v string) (err error) {
+	s.Retention, err = model.ParseDuration(v)
+	if ms := time.Duration(s.Retention).Milliseconds(); err != nil || ms < day || ms > 10*365*day {
+		return fmt.Errorf("retention %.40q is not a duration between 1d and 10y, such as 90d", v)
+	}
+	return nil
+}
+
+func (s *Settings) setMaxSize(v string) (err error) {
+	if s.MaxSize, err = units.ParseBase2Bytes(strings.ReplaceAll(v, " ", "")); err != nil || s.MaxSize < 256*units.MiB {
+		return fmt.Errorf("max_size %.40q is not a size of at least 256MiB, such as 20GiB", v)
+	}
+	return nil
+}
+
+func (r Remote) check() error {
+	switch {
+	case r != Remote{} && r.Write == "" && r.Query == "":
+		return errors.New("remote needs a URL in write, in query or in both")
+	case r.Password != "" && r.Username == "":
+		return errors.New("remote has a password but no username")
+	case r.Username != "" && r.BearerToken != "":
+		return errors.New("remote has both a username and a bearer_token; keep one")
+	case strings.Contains(r.Query, "/api/v1/query"), strings.ContainsAny(r.Query, "?#"):
+		return errors.New("query is the URL before /api/v1/query, without parameters")
+	}
+	return nil
+}
+
+// Describe says what the settings do, and writes them as YAML. Neither has secrets.
+func (s Settings) Describe() (summary []string, redacted string, err error) {
+	for _, secret := range []*string{&s.Remote.Password, &s.Remote.BearerToken} {
+		if *secret != "" {
+			*secret = hiddenSecret
+		}
+	}
+	if base, _, ok := strings.Cut(s.Remote.Write, "?"); ok {
+		s.Remote.Write = base + "?" + hiddenSecret
+	}
+	size := fmt.Sprintf("%d %% of its disk", diskPercent)
+	if s.MaxSize != 0 {
+		size = s.MaxSize.String()
+	}
+	summary = []string{fmt.Sprintf("Each controller keeps samples for %s, in at most %s.", s.Retention, size)}
+	if s.Remote.Write != "" {
+		summary = append(summary, fmt.Sprintf("New samples are also sent to %s.", s.Remote.Write))
+	}
+	if s.Remote.Query != "" {
+		summary = append(summary, fmt.Sprintf("Queries read older samples from %s.", s.Remote.Query))
+	}
+	var out strings.Builder
+	e := yaml.NewEncoder(&out)
+	e.SetIndent(2)
+	err = errors.Join(e.Encode(s), e.Close())
+	return summary, out.String(), err
+}

@@ -1,0 +1,42 @@
+package store
+
+import (
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+)
+
+// These files say what need not be sent again. Losing one costs only traffic.
+const (
+	fillFile    = "filled.json"
+	forwardFile = "forwarded.json"
+)
+
+func loadState[T any](s *Store, name string) T {
+	var state, none T
+	b, err := os.ReadFile(filepath.Join(s.cfg.Dir, name))
+	if err == nil {
+		err = json.Unmarshal(b, &state)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		s.cfg.Log.Warn("progress was not read", "error", err)
+		return none
+	}
+	return state
+}
+
+func (s *Store) saveState(name string, state any) {
+	path := filepath.Join(s.cfg.Dir, name)
+	b, err := json.Marshal(state)
+	if err == nil {
+		err = os.WriteFile(path+".new", b, 0o600)
+	}
+	if err == nil {
+		err = os.Rename(path+".new", path)
+	}
+	if err != nil {
+		s.cfg.Log.Warn("progress was not saved", "error", err)
+	}
+}

@@ -1,0 +1,120 @@
+package store
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/prometheus/prometheus/model/labels"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet"
+	"warren/fleet/series"
+)
+
+// Every stored series has an owner in its node label: a machine, or one of two
+// names that readers never see.
+const (
+	nameLabel = "__name__"
+	nodeLabel = "node"
+
+	writtenOwner  = "-written"  // came by remote write
+	recordedOwner = "-recorded" // recorded by a rule, and about no single machine
+)
+
+func isMachine(owner string) bool { return owner != writtenOwner && owner != recordedOwner }
+
+// fromRoster tells whether a label of a machine's series is the roster's to give.
+func fromRoster(label string) bool {
+	switch label {
+	case nodeLabel, "device", "site", "customer", "tags":
+		return true
+	}
+	return false
+}
+
+// inReading tells whether a metric is delivered by machines. All others of a
+// machine are derived: each controller works them out for itself.
+func inReading(name string) bool {
+	_, known := series.Lookup(name)
+	return known && name != series.Up || name == ledgerName
+}
+
+// view is a roster as the store uses it. It is immutable.
+type view struct {
+	*fleet.Roster
+	settings Settings
+	ids      []string                 // of the machines that have series
+	labels   map[string]labels.Labels // of each of them
+	peers    []string                 // the other controllers, unless offline
+}
+
+func newView(r *fleet.Roster, settings Settings) *view {
+	v := &view{Roster: r, settings: settings, labels: make(map[string]labels.Labels, len(r.GetMachines()))}
+	b := labels.NewBuilder(labels.EmptyLabels())
+	for _, m := range r.GetMachines() {
+		if m.GetPrivate() {
+			continue
+		}
+		b.Reset(labels.EmptyLabels())
+		b.Set(nodeLabel, m.GetId()).Set("device", m.GetName()).Set("site", m.GetSite()).Set("customer", m.GetCustomer())
+		if len(m.GetTags()) > 0 {
+			b.Set("tags", ","+strings.Join(m.GetTags(), ",")+",")
+		}
+		v.ids = append(v.ids, m.GetId())
+		v.labels[m.GetId()] = b.Labels()
+	}
+	for _, id := range r.GetControllers() {
+		if id != r.GetSelf() && r.Machine(id).GetPresence() != fleetv1.Presence_PRESENCE_OFFLINE {
+			v.peers = append(v.peers, id)
+		}
+	}
+	return v
+}
+
+func (v *view) has(id string) bool {
+	_, ok := v.labels[id]
+	return ok
+}
+
+func (v *view) samePeers(old *view) bool { return slices.Equal(v.peers, old.peers) }
+
+// ownersWith lists some machines, and the owners that are none.
+func ownersWith(machines []string) []string {
+	return slices.Concat(machines, []string{recordedOwner, writtenOwner})
+}
+
+// shown turns stored labels into those that readers see.
+func (v *view) shown(b *labels.ScratchBuilder, stored labels.Labels) labels.Labels {
+	b.Reset()
+	stored.Range(func(l labels.Label) {
+		if l.Name != nodeLabel {
+			b.Add(l.Name, l.Value)
+			return
+		}
+		v.labels[l.Value].Range(func(l labels.Label) { b.Add(l.Name, l.Value) })
+	})
+	b.Sort()
+	return b.Labels()
+}
+
+// stored is the reverse of shown. A series without a node label goes to owner.
+func stored(shown labels.Labels, owner string) labels.Labels {
+	b := labels.NewBuilder(shown)
+	if id := shown.Get(nodeLabel); id != "" {
+		owner = id
+		shown.Range(func(l labels.Label) {
+			if fromRoster(l.Name) {
+				b.Del(l.Name)
+			}
+		})
+	}
+	return b.Set(nodeLabel, owner).Labels()
+}
+
+func equal(label, value string) *labels.Matcher {
+	return labels.MustNewMatcher(labels.MatchEqual, label, value)
+}
+
+func matches(l labels.Labels, matchers []*labels.Matcher) bool {
+	return !slices.ContainsFunc(matchers, func(m *labels.Matcher) bool { return !m.Matches(l.Get(m.Name)) })
+}
