@@ -1,0 +1,139 @@
+package report
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+)
+
+// uptime is what the controllers saw of one machine.
+type uptime struct {
+	observed, up time.Duration
+	outages      uint32
+}
+
+// pointsPerQuery keeps one query well within the memory that a controller allows it.
+const pointsPerQuery = 1_000_000
+
+func (src Source) availability(ctx context.Context, s subject) (*table, error) {
+	t := &table{
+		title: "Availability report", period: s.period(),
+		note: "Availability is the time up out of the time up or down. Unknown is time after joining for which the controllers " +
+			"have no record; it counts as neither. Maintenance counts as down. Private machines are not measured.",
+		columns: []column{
+			{"availability_percent", "Availability", true},
+			{"up_seconds", "Up", true},
+			{"down_seconds", "Down", true},
+			{"unknown_seconds", "Unknown", true},
+			{"outages", "Outages", true},
+		},
+	}
+	measured := slices.DeleteFunc(slices.Clone(s.machines), private)
+	uptimes, warnings, err := src.uptimes(ctx, measured, s)
+	if err != nil {
+		return nil, err
+	}
+	var total uptime
+	var unknown time.Duration
+	for _, hit := range measured {
+		u := uptimes[hit.GetRecord().GetId()]
+		gap := max(0, s.membership(hit)-u.observed)
+		t.add(hit, u.share(), duration(u.up), duration(u.observed-u.up), duration(gap), integer(u.outages).when(u.observed > 0))
+		// Means, since the sum over a large fleet does not fit a Duration.
+		n := time.Duration(len(measured))
+		total.observed, total.up, total.outages, unknown = total.observed+u.observed/n, total.up+u.up/n, total.outages+u.outages, unknown+gap/n
+	}
+	t.summary = "Nothing was recorded of " + count(len(s.machines), "machine") + " in this period."
+	if total.observed > 0 {
+		t.summary = fmt.Sprintf("%s availability across %s, with %s.", total.share().shown, count(len(measured), "machine"), count(int(total.outages), "outage"))
+		if share := float64(unknown) / float64(unknown+total.observed); share >= 0.01 {
+			t.summary += " There is no record of " + percent(share).shown + " of the time."
+		}
+	}
+	for _, warning := range warnings {
+		t.summary += " Warning: " + strings.TrimSuffix(warning, ".") + "."
+	}
+	return t, nil
+}
+
+// membership is how much of the period lies after a machine joined.
+func (s subject) membership(hit *fleetv1.SearchHit) time.Duration {
+	return min(s.until.Sub(s.since), s.until.Sub(time.UnixMilli(hit.GetRecord().GetJoined())))
+}
+
+// uptimes reads warren_up on an even grid. Counting its samples would not do: there
+// is one each minute, but also one at each change.
+func (src Source) uptimes(ctx context.Context, machines []*fleetv1.SearchHit, s subject) (map[string]uptime, []string, error) {
+	period := time.Second
+	for _, hit := range machines {
+		period = max(period, s.membership(hit))
+	}
+	step := min(max(period/10_000, time.Second), time.Minute).Truncate(time.Second)
+	out := map[string]uptime{}
+	var warnings []string
+	for batch := range slices.Chunk(machines, min(100, pointsPerQuery/int(period/step))) {
+		up := fmt.Sprintf(`warren_up{node=~"%s"}`, strings.Join(ids(batch), "|"))
+		grid := fmt.Sprintf("(max by (node) (last_over_time(%s[90s])))[%ds:%ds]", up, period/time.Second, step/time.Second)
+		answer, err := src.Query.Query(ctx, &fleetv1.QueryRequest{End: s.until.UnixMilli(), Limit: uint32(len(batch)), Expressions: []string{
+			"count_over_time(" + grid + ")",
+			"sum_over_time(" + grid + ")",
+			fmt.Sprintf("sum by (node) (resets(%s[%ds]))", up, period/time.Second),
+		}})
+		if err != nil {
+			return nil, nil, err
+		}
+		for i, result := range answer.GetResults() {
+			warnings = append(warnings, result.GetWarnings()...)
+			for _, series := range result.GetSeries() {
+				node, values := series.GetLabels()["node"], series.GetValues()
+				if len(values) == 0 || math.IsNaN(values[0]) {
+					continue
+				}
+				u := out[node]
+				switch i {
+				case 0:
+					u.observed = time.Duration(values[0] * float64(step))
+				case 1:
+					u.up = time.Duration(values[0] * float64(step))
+				default:
+					u.outages = uint32(values[0])
+				}
+				out[node] = u
+			}
+		}
+	}
+	for node, u := range out {
+		if u.up < u.observed && u.outages == 0 { // it was down when the record begins
+			u.outages = 1
+			out[node] = u
+		}
+	}
+	slices.Sort(warnings)
+	return out, slices.Compact(warnings), nil
+}
+
+// share rounds down, so that only a machine that was never down has 100%.
+func (u uptime) share() cell {
+	return number(math.Floor(10_000*(float64(u.up)/float64(u.observed))+1e-6)/100, 2, "%").when(u.observed > 0)
+}
+
+func duration(d time.Duration) cell {
+	d = d.Truncate(time.Second)
+	c := number(d.Seconds(), 0, " s")
+	switch {
+	case d == 0:
+		c.shown = "0"
+	case d >= day:
+		c.shown = fmt.Sprintf("%d d %d h", d/day, d%day/time.Hour)
+	case d >= time.Hour:
+		c.shown = fmt.Sprintf("%d h %d min", d/time.Hour, d%time.Hour/time.Minute)
+	case d >= time.Minute:
+		c.shown = fmt.Sprintf("%d min", d/time.Minute)
+	}
+	return c
+}

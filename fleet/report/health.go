@@ -1,0 +1,95 @@
+package report
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+)
+
+// staleAfter is the age, at the last evaluation of the rules, from which a reading
+// vouches for nothing.
+const staleAfter = 10 * time.Minute
+
+func (src Source) health(ctx context.Context, s subject) (*table, error) {
+	list, err := src.Alerts.List(ctx, &fleetv1.ListAlertsRequest{})
+	if err != nil {
+		return nil, err
+	}
+	firing := map[string][]*fleetv1.Alert{}
+	for _, a := range list.GetAlerts() {
+		if a.GetState() != "firing" {
+			continue
+		}
+		firing[a.GetNode()] = append(firing[a.GetNode()], a)
+		for _, m := range a.GetMachines() {
+			// Its own summary may name machines that this report is not about.
+			firing[m.GetNode()] = append(firing[m.GetNode()], &fleetv1.Alert{Severity: a.GetSeverity(), Summary: "Went down together with other machines"})
+		}
+	}
+	t := &table{
+		title: "Health report",
+		note:  "Readings are each machine's latest, and Disk is its fullest file system. A dash stands for none or unknown.",
+		columns: []column{
+			{"health", "Health", false},
+			{"alerts", "Alerts", false},
+			{"cpu_percent", "CPU", true},
+			{"memory_percent", "Memory", true},
+			{"disk_percent", "Disk", true},
+			{"disk_mount", "", false},
+			{"updates", "Updates", true},
+			{"security_updates", "Security updates", true},
+			{"failed_services", "Failed services", true},
+			{"reboot_required", "Reboot required", false},
+			{"last_seen_utc", "Last seen", false},
+		},
+	}
+	tally := map[string]int{}
+	for _, hit := range s.machines {
+		summary := cmp.Or(hit.GetSummary(), &fleetv1.DeviceSummary{})
+		readings := cmp.Or(summary.GetReadings(), &fleetv1.LatestReadings{})
+		inventory := cmp.Or(summary.GetInventory(), &fleetv1.Inventory{})
+		alerts, disk, updates := firing[hit.GetRecord().GetId()], readings.GetFullestDisk(), inventory.GetUpdates()
+		var wrong []string
+		for _, a := range alerts {
+			wrong = append(wrong, cmp.Or(strings.TrimSuffix(a.GetSummary(), "."), a.GetName()))
+		}
+		health := verdict(hit, alerts, list.GetEvaluatedAt())
+		tally[health]++
+		t.add(hit, cell{value: health, class: health}, text(strings.Join(wrong, ". ")),
+			optional(readings.CpuUsed, percent), optional(readings.MemoryUsed, percent),
+			percent(disk.GetUsed()).when(disk != nil), text(disk.GetMount()),
+			integer(updates.GetPending()).when(updates != nil), integer(updates.GetSecurity()).when(updates != nil),
+			optional(summary.ServicesFailed, integer), optional(inventory.RebootRequired, yesNo),
+			moment(summary.GetLastSeen(), s.until.Location()).when(!private(hit)))
+	}
+	var parts []string
+	for _, health := range []string{"offline", "critical", "warning", "ok", "unknown", "private"} {
+		if tally[health] > 0 {
+			parts = append(parts, fmt.Sprintf("%d %s", tally[health], health))
+		}
+	}
+	t.summary = count(len(s.machines), "machine") + ": " + strings.Join(parts, ", ") + "."
+	return t, nil
+}
+
+// verdict is a machine's health in one word.
+func verdict(hit *fleetv1.SearchHit, firing []*fleetv1.Alert, evaluated int64) string {
+	switch {
+	case private(hit):
+		return "private"
+	case hit.GetRecord().GetState() == "offline":
+		return "offline"
+	case slices.ContainsFunc(firing, func(a *fleetv1.Alert) bool { return a.GetSeverity() == "critical" }):
+		return "critical"
+	case slices.ContainsFunc(firing, func(a *fleetv1.Alert) bool { return a.GetSeverity() != "info" }):
+		return "warning"
+	case evaluated == 0, evaluated-hit.GetSummary().GetReadings().GetTime() > staleAfter.Milliseconds():
+		return "unknown"
+	}
+	return "ok"
+}

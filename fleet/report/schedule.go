@@ -1,0 +1,62 @@
+package report
+
+import (
+	"slices"
+	"time"
+
+	"connectrpc.com/connect"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet"
+)
+
+// Schedule says when a report is due.
+type Schedule struct {
+	every        string
+	hour, minute int
+	zone         *time.Location
+}
+
+// NewSchedule checks all of s but its name, its selector and whether its receivers exist.
+func NewSchedule(s *fleetv1.ReportSchedule) (Schedule, error) {
+	_, zone, err := options(s.GetReport(), s.GetFormat(), s.GetTimezone())
+	if err != nil {
+		return Schedule{}, err
+	}
+	at, err := time.Parse("15:04", s.GetAt())
+	switch {
+	case err != nil:
+		err = fleet.Refuse(connect.CodeInvalidArgument, "--at 07:00", "%q is not a time of day", s.GetAt())
+	case s.GetTimezone() == "Local":
+		err = fleet.Refuse(connect.CodeInvalidArgument, "a name such as Europe/Berlin or UTC", "the time zone Local can differ between controllers")
+	case !slices.Contains([]string{"day", "week", "month"}, s.GetEvery()):
+		err = fleet.Refuse(connect.CodeInvalidArgument, "--every day, week or month", "a report cannot be sent every %q", s.GetEvery())
+	case len(s.GetTo()) == 0:
+		err = fleet.Refuse(connect.CodeInvalidArgument, "--to RECEIVER, with a mail receiver from warren alerts notify show", "the report has no receiver")
+	}
+	return Schedule{every: s.GetEvery(), hour: at.Hour(), minute: at.Minute(), zone: zone}, err
+}
+
+// Next is the first time after now at which the report is due.
+func (s Schedule) Next(now time.Time) time.Time { return s.due(now, 1) }
+
+// due counts from the last time, up to now, at which the report was due.
+func (s Schedule) due(now time.Time, offset int) time.Time {
+	now = now.In(s.zone)
+	nth := func(n int) time.Time {
+		year, month, date := now.Date()
+		switch s.every {
+		case "month":
+			month, date = month+time.Month(n), 1
+		case "week":
+			date += 7*n - int(now.Weekday()+6)%7
+		default:
+			date += n
+		}
+		return time.Date(year, month, date, s.hour, s.minute, 0, 0, s.zone)
+	}
+	if nth(0).After(now) {
+		offset--
+	}
+	return nth(offset)
+}

@@ -1,0 +1,200 @@
+package report
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/api/warren/fleet/v1/fleetv1connect"
+	"warren/fleet"
+)
+
+// SchedulerConfig is what a Scheduler needs of the controller that it runs on.
+type SchedulerConfig struct {
+	// Roster gives the newest one.
+	Roster func() *fleet.Roster
+	// Controller reaches this controller's services at any host name, and leaves the
+	// headers that say who asks as they are.
+	Controller connect.HTTPClient
+	// Search selects machines with the rights that the client has.
+	Search func(context.Context, fleetv1connect.CatalogServiceClient, *fleetv1.SearchRequest) (*fleetv1.SearchResponse, error)
+}
+
+// Scheduler mails the reports that are due.
+type Scheduler struct {
+	cfg      SchedulerConfig
+	problems atomic.Pointer[[]string]
+}
+
+// progress is how far one issue of a schedule has come.
+type progress struct {
+	sent     bool
+	err      error
+	failures int
+	retry    time.Time
+}
+
+const (
+	checkEvery = 30 * time.Second
+	// maxLate must stay below the week for which NotifyService remembers what it sent.
+	maxLate      = 3 * day
+	issueTimeout = 30 * time.Minute
+	// maxAttachment stays under the common limit of 10 MB a mail once it is encoded.
+	maxAttachment = 7_000_000
+	controllerURL = "http://controller"
+)
+
+// NewScheduler starts nothing.
+func NewScheduler(cfg SchedulerConfig) *Scheduler {
+	s := &Scheduler{cfg: cfg}
+	s.problems.Store(new([]string))
+	return s
+}
+
+// Problems lists the schedules whose latest report was not sent, each as a sentence.
+func (s *Scheduler) Problems() []string { return slices.Clone(*s.problems.Load()) }
+
+// Run works until ctx ends.
+func (s *Scheduler) Run(ctx context.Context) error {
+	var issues map[string]progress
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(checkEvery):
+			issues = s.check(ctx, issues)
+		}
+	}
+}
+
+// check advances the latest issue of each schedule.
+func (s *Scheduler) check(ctx context.Context, before map[string]progress) map[string]progress {
+	roster, after := s.cfg.Roster(), map[string]progress{}
+	var problems []string
+	for _, doc := range roster.OfKind(fleet.ReportDocument) {
+		now := time.Now()
+		i, err := latestIssue(doc, now)
+		if err == nil && i.until.UnixMilli() > doc.GetTime() {
+			p := before[i.id]
+			if !p.sent && !now.Before(p.retry) && now.Sub(i.until) < maxLate {
+				if p.sent, p.err = s.send(ctx, roster, i); p.err != nil {
+					p.retry = now.Add(time.Minute << min(p.failures, 6))
+					p.failures++
+				}
+			}
+			after[i.id], err = p, p.err
+		}
+		if err != nil {
+			reason := err.Error()
+			if refusal, ok := errors.AsType[*connect.Error](err); ok {
+				reason = refusal.Message()
+			}
+			problems = append(problems, fmt.Sprintf("the scheduled report %q was not sent: %s; see warren report schedules", doc.GetName(), reason))
+		}
+	}
+	s.problems.Store(&problems)
+	return after
+}
+
+// issue is a schedule's report for one period.
+type issue struct {
+	*fleetv1.ReportSchedule
+	id           string
+	since, until time.Time
+}
+
+func latestIssue(doc *fleetv1.Document, now time.Time) (issue, error) {
+	i := issue{ReportSchedule: &fleetv1.ReportSchedule{}}
+	if err := proto.Unmarshal(doc.GetBody(), i.ReportSchedule); err != nil {
+		return i, err
+	}
+	schedule, err := NewSchedule(i.ReportSchedule)
+	if err != nil {
+		return i, err
+	}
+	i.Name, i.Author = doc.GetName(), doc.GetAuthor()
+	i.since, i.until = schedule.due(now, -1), schedule.due(now, 0)
+	i.id = fmt.Sprintf("%s/%d", i.GetName(), i.until.Unix())
+	return i, nil
+}
+
+// send mails an issue where it is due from this controller, and tells whether
+// every receiver has it now.
+func (s *Scheduler) send(ctx context.Context, roster *fleet.Roster, i issue) (sent bool, failure error) {
+	ctx, cancel := context.WithTimeout(ctx, issueTimeout)
+	defer cancel()
+	notifier := fleetv1connect.NewNotifyServiceClient(withHeader{s.cfg.Controller, fleet.UnfilteredHeader, "1"}, controllerURL)
+	var mail *fleetv1.MailReportRequest
+	sent = true
+	for _, receiver := range i.GetTo() {
+		answer, err := notifier.Mail(ctx, &fleetv1.MailReportRequest{Id: i.id, Receiver: receiver, DryRun: true})
+		if answer.GetDue() {
+			if mail == nil {
+				if mail, err = s.compose(ctx, roster, i); err != nil {
+					return false, err
+				}
+			}
+			mail.Receiver = receiver
+			answer, err = notifier.Mail(ctx, mail)
+		}
+		sent, failure = sent && answer.GetSent(), cmp.Or(failure, err)
+	}
+	return sent, failure
+}
+
+// compose makes the report with the rights that its author has today.
+func (s *Scheduler) compose(ctx context.Context, roster *fleet.Roster, i issue) (*fleetv1.MailReportRequest, error) {
+	at := slices.IndexFunc(roster.GetReaders(), func(r *fleetv1.Reader) bool { return r.GetName() == i.GetAuthor() })
+	if at < 0 {
+		return nil, fmt.Errorf("its author %s is no longer a technician, so another admin must schedule it again", i.GetAuthor())
+	}
+	author := withHeader{s.cfg.Controller, fleet.CallerHeader, roster.GetReaders()[at].GetNode()}
+	catalog := fleetv1connect.NewCatalogServiceClient(author, controllerURL)
+	report, err := render(ctx, Source{
+		Mesh: roster.GetMesh(), Catalog: catalog,
+		Query:  fleetv1connect.NewQueryServiceClient(author, controllerURL),
+		Alerts: fleetv1connect.NewAlertServiceClient(author, controllerURL),
+		Search: func(ctx context.Context, req *fleetv1.SearchRequest) (*fleetv1.SearchResponse, error) {
+			return s.cfg.Search(ctx, catalog, req)
+		},
+	}, &fleetv1.RenderReportRequest{
+		Report: i.GetReport(), Selector: i.GetSelector(), Format: i.GetFormat(),
+		Since: i.since.UnixMilli(), Timezone: i.until.Location().String(),
+	}, i.until, time.Now())
+	if err != nil {
+		return nil, err
+	}
+	often := map[string]string{"day": "Daily", "week": "Weekly", "month": "Monthly"}[i.GetEvery()]
+	mail := &fleetv1.MailReportRequest{
+		Id:      i.id,
+		Subject: fmt.Sprintf("[%s] %s %s report of %s: %s", roster.GetMesh(), often, i.GetReport(), i.until.Format(time.DateOnly), selection(i.GetSelector())),
+	}
+	where := "The report is too large to attach. A technician can save it with: warren report " + i.GetReport()
+	if len(report.GetContent()) <= maxAttachment {
+		where = "The report is attached."
+		mail.Filename, mail.ContentType, mail.Content = report.GetFilename(), report.GetContentType(), report.GetContent()
+	}
+	mail.Text = fmt.Sprintf("%s\n\n%s\n\nScheduled by %s as %q.\n", report.GetSummary(), where, i.GetAuthor(), i.GetName())
+	return mail, nil
+}
+
+// withHeader adds a header to every request.
+type withHeader struct {
+	next        connect.HTTPClient
+	name, value string
+}
+
+func (c withHeader) Do(r *http.Request) (*http.Response, error) {
+	r = r.Clone(r.Context())
+	r.Header.Set(c.name, c.value)
+	return c.next.Do(r)
+}

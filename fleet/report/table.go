@@ -1,0 +1,132 @@
+package report
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/csv"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+)
+
+// table is a report before it is given a format.
+type table struct {
+	title, summary string
+	period         string // empty for a report of how things are now
+	note           string
+	columns        []column
+	rows           []row
+}
+
+// column is one of those after the machine's name, site and customer.
+type column struct {
+	// key heads it in CSV, and label on the page; without a label it is not on the page.
+	key, label string
+	numeric    bool
+}
+
+type row struct {
+	machine *fleetv1.DeviceRecord
+	cells   []cell
+}
+
+// cell is unknown when it is the zero value.
+type cell struct {
+	value string
+	shown string // on the page, where that differs
+	class string // of the style sheet
+}
+
+const minuteLayout = "2006-01-02 15:04"
+
+func (t *table) add(hit *fleetv1.SearchHit, cells ...cell) {
+	t.rows = append(t.rows, row{hit.GetRecord(), cells})
+}
+
+func text(s string) cell { return cell{value: s} }
+
+func number(v float64, decimals int, unit string) cell {
+	s := strconv.FormatFloat(v, 'f', decimals, 64)
+	return cell{value: s, shown: s + unit}
+}
+
+func integer(n uint32) cell { return number(float64(n), 0, "") }
+
+func percent(ratio float64) cell { return number(100*ratio, 0, "%") }
+
+func gibibytes(n float64) cell { return number(n/(1<<30), 1, " GiB").when(n > 0) }
+
+func yesNo(b bool) cell {
+	if b {
+		return text("yes")
+	}
+	return text("no")
+}
+
+// moment is in UTC for spreadsheets, which have no time zones.
+func moment(millis int64, zone *time.Location) cell {
+	t := time.UnixMilli(millis)
+	return cell{value: t.UTC().Format(time.DateTime), shown: t.In(zone).Format(minuteLayout), class: "time"}.when(millis != 0)
+}
+
+func (c cell) when(known bool) cell {
+	if !known {
+		return cell{}
+	}
+	return c
+}
+
+func optional[T any](v *T, format func(T) cell) cell {
+	if v == nil {
+		return cell{}
+	}
+	return format(*v)
+}
+
+// csv is RFC 4180 with a byte-order mark, without which Excel does not assume UTF-8.
+func (t *table) csv() ([]byte, error) {
+	records := [][]string{{"device", "site", "customer"}}
+	for _, c := range t.columns {
+		records[0] = append(records[0], c.key)
+	}
+	// A spreadsheet set to split at semicolons starts a cell after each.
+	formula := regexp.MustCompile(`(^|;)([\pZ"]*[-=+@－＝＋＠])`)
+	// These would lose digits as numbers: 0042, 1.20, 12E4, a long serial number.
+	lossy := regexp.MustCompile(`^(0\d+|\d+\.\d*0|\d+[eE]\d+|\d{12,})$`)
+	literal := func(s string) string {
+		if s = printable(s); lossy.MatchString(s) {
+			return "'" + s
+		}
+		return formula.ReplaceAllString(s, "$1'$2")
+	}
+	for _, r := range t.rows {
+		record := []string{literal(r.machine.GetName()), literal(r.machine.GetSite()), literal(r.machine.GetCustomer())}
+		for i, c := range r.cells {
+			if !t.columns[i].numeric {
+				c.value = literal(c.value)
+			}
+			record = append(record, c.value)
+		}
+		records = append(records, record)
+	}
+	b := bytes.NewBufferString("\ufeff")
+	w := csv.NewWriter(b)
+	w.UseCRLF = true
+	err := w.WriteAll(records)
+	return b.Bytes(), err
+}
+
+func printable(s string) string {
+	return strings.Map(func(r rune) rune {
+		if unicode.IsGraphic(r) {
+			return r
+		}
+		return ' '
+	}, s)
+}
+
+func (c cell) onPage() string { return cmp.Or(c.shown, c.value, "–") }
