@@ -15,6 +15,8 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/fleet"
+	"warren/fleet/telemetry/alert"
+	"warren/fleet/telemetry/notify"
 	"warren/fleet/telemetry/query"
 	"warren/fleet/telemetry/store"
 )
@@ -34,11 +36,22 @@ func serve(ctx context.Context, listener net.Listener, dir string, peers *http.C
 	}
 	defer func() { err = errors.Join(err, series.Close()) }()
 	engine := query.NewEngine()
-	parts := []part{series}
+	notifier, err := notify.New(notify.Config{Dir: filepath.Join(dir, "notify"), Peers: peers, Log: log})
+	if err != nil {
+		return err
+	}
+	alerts, err := alert.New(alert.Config{Dir: filepath.Join(dir, "alerts"), Query: engine, Storage: series, Notify: notifier.Notify, Log: log})
+	if err != nil {
+		return err
+	}
+	// A roster sets off an evaluation, which needs its warren_up and its receivers.
+	parts := []part{series, notifier, alerts}
 
 	mux, small := http.NewServeMux(), connect.WithCompressMinBytes(16<<10)
 	mux.Handle(fleetv1connect.NewRosterServiceHandler(&rosterService{parts: parts}, small))
 	mux.Handle(fleetv1connect.NewDeliveryServiceHandler(series, small))
+	mux.Handle(fleetv1connect.NewAlertServiceHandler(alerts, small))
+	notifier.Register(mux)
 	series.Register(mux)
 	query.Register(mux, series, engine)
 
