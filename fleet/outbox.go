@@ -16,7 +16,8 @@ const (
 type Outbox interface {
 	// Put returns once the entry is on disk; from then on it arrives, each
 	// controller counts it once, and within its lane in order. It does not wait
-	// for a controller. Where the lane is full its oldest entries make room. Safe
-	// for concurrent use; the caller may reuse entry.
+	// for a controller. Where the lane is full its oldest entries make room; the
+	// inventory and packages lanes keep only the newest. While the disk fails, entries
+	// wait in memory. Safe for concurrent use; the caller may reuse entry.
 	Put(lane Lane, entry []byte) error
 }

@@ -1,0 +1,87 @@
+package outbox
+
+import (
+	"cmp"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+
+	"warren/fleet"
+)
+
+// MaxEntry is the size of the largest entry, in bytes.
+const MaxEntry = 3 << 20
+
+// Config is what an Outbox needs.
+type Config struct {
+	// Dir is a folder for this Outbox alone. It is created when needed.
+	Dir string
+	// Log may be nil.
+	Log *slog.Logger
+}
+
+// Outbox implements fleet.Outbox. It keeps no file open.
+type Outbox struct{ lanes []*lane }
+
+// Open takes up whatever can be read in cfg.Dir.
+func Open(cfg Config) *Outbox { return open(cfg, systemClock()) }
+
+func open(cfg Config, c clock) *Outbox {
+	const minutesInWeek = 7 * 24 * 60
+	o := &Outbox{lanes: []*lane{
+		{name: fleet.Samples, maxEntries: minutesInWeek, maxBytes: 32 << 20},
+		{name: fleet.Inventory, maxEntries: 1, maxBytes: MaxEntry},
+		{name: fleet.Packages, maxEntries: 1, maxBytes: MaxEntry},
+		{name: fleet.Events, maxEntries: 20_000, maxBytes: 8 << 20},
+		{name: fleet.Results, maxEntries: 20_000, maxBytes: 16 << 20},
+	}}
+	log := cmp.Or(cfg.Log, slog.New(slog.DiscardHandler)).With("part", "outbox")
+	times := &timeline{clock: c}
+	for _, l := range o.lanes {
+		l.dir, l.times, l.log = filepath.Join(cfg.Dir, string(l.name)), times, log.With("lane", l.name)
+		l.load()
+	}
+	times.start()
+	return o
+}
+
+// Put implements fleet.Outbox. A disk that takes no writes is no error: see Err.
+func (o *Outbox) Put(name fleet.Lane, entry []byte) error {
+	l, err := o.lane(name)
+	if err != nil {
+		return err
+	}
+	if len(entry) > MaxEntry {
+		return fmt.Errorf("an entry of %d bytes is too large for the outbox, which takes %d", len(entry), MaxEntry)
+	}
+	l.put(entry)
+	return nil
+}
+
+// Clear empties a lane, so that no controller gets its entries any more.
+func (o *Outbox) Clear(name fleet.Lane) error {
+	l, err := o.lane(name)
+	if err != nil {
+		return err
+	}
+	return l.clear()
+}
+
+// Err tells why some entries are in memory only. It is nil when all are on disk.
+func (o *Outbox) Err() error {
+	for _, l := range o.lanes {
+		if err := l.failure.Load(); err != nil {
+			return *err
+		}
+	}
+	return nil
+}
+
+func (o *Outbox) lane(name fleet.Lane) (*lane, error) {
+	for _, l := range o.lanes {
+		if l.name == name {
+			return l, nil
+		}
+	}
+	return nil, fmt.Errorf("the outbox has no lane %q", name)
+}

@@ -1,0 +1,139 @@
+package outbox
+
+import (
+	"encoding/binary"
+	"errors"
+	"hash/crc32"
+	"os"
+	"path/filepath"
+)
+
+// segment is one file of a lane, small enough to be read and sent whole. The file
+// is a run of records, little endian:
+//
+//	uint32  CRC-32 of the rest of the record
+//	uint32  length of the body
+//	uint64  stream, sequence number, boot, uptime, time of day
+//	        body
+type segment struct {
+	path        string
+	last        uint64 // its highest sequence number
+	count, size int
+
+	// data is the content, held while the segment grows or is not saved.
+	data []byte
+	// saved is the size of the file, where that is the beginning of data; else 0.
+	saved       int
+	failedReads int
+}
+
+const (
+	headerSize = 48
+	// A segment takes no more records once it has so many bytes.
+	segmentSize = 32 << 10
+
+	segmentSuffix = ".seg"
+	tempSuffix    = ".tmp"
+)
+
+type record struct {
+	stream, sequence uint64
+	at               stamp
+	body             []byte
+}
+
+func (r record) appendTo(b []byte) []byte {
+	le, start := binary.LittleEndian, len(b)
+	b = le.AppendUint32(le.AppendUint32(b, 0), uint32(len(r.body)))
+	for _, n := range [...]uint64{r.stream, r.sequence, r.at.boot, uint64(r.at.uptime), uint64(r.at.wall)} {
+		b = le.AppendUint64(b, n)
+	}
+	b = append(b, r.body...)
+	le.PutUint32(b[start:], crc32.ChecksumIEEE(b[start+4:]))
+	return b
+}
+
+// parse gives the records before the first damaged one, and their size. Their
+// bodies point into b.
+func parse(b []byte) (records []record, size int) {
+	le := binary.LittleEndian
+	for len(b) >= headerSize && uint64(le.Uint32(b[4:])) <= uint64(len(b)-headerSize) {
+		end := headerSize + int(le.Uint32(b[4:]))
+		if crc32.ChecksumIEEE(b[4:end]) != le.Uint32(b) {
+			break
+		}
+		records = append(records, record{
+			stream: le.Uint64(b[8:]), sequence: le.Uint64(b[16:]),
+			at:   stamp{boot: le.Uint64(b[24:]), uptime: int64(le.Uint64(b[32:])), wall: int64(le.Uint64(b[40:]))},
+			body: b[headerSize:end:end],
+		})
+		b, size = b[end:], size+end
+	}
+	return records, size
+}
+
+func (s *segment) add(r record) {
+	s.data = r.appendTo(s.data)
+	s.last, s.count, s.size = r.sequence, s.count+1, len(s.data)
+}
+
+func (s *segment) records() ([]record, error) {
+	data := s.data
+	if data == nil {
+		var err error
+		if data, err = os.ReadFile(s.path); err != nil {
+			s.failedReads++
+			return nil, err
+		}
+		s.failedReads = 0
+	}
+	records, _ := parse(data)
+	return records, nil
+}
+
+// save brings the file up to date.
+func (s *segment) save() error {
+	if s.data == nil || s.saved == s.size {
+		return nil
+	}
+	if s.saved == 0 || write(s.path, os.O_APPEND, s.data[s.saved:]) != nil {
+		s.saved = 0
+		if err := replace(s.path, s.data); err != nil {
+			return err
+		}
+	}
+	s.saved = s.size
+	return nil
+}
+
+func write(path string, flags int, data []byte) error {
+	f, err := os.OpenFile(path, os.O_WRONLY|flags, 0o600)
+	if err != nil {
+		return err
+	}
+	if _, err = f.Write(data); err == nil {
+		err = f.Sync()
+	}
+	return errors.Join(err, f.Close())
+}
+
+// replace leaves the old file or the new one, whenever it is interrupted.
+func replace(path string, data []byte) error {
+	dir, temp := filepath.Dir(path), path+tempSuffix
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	err := write(temp, os.O_CREATE|os.O_TRUNC, data)
+	if err == nil {
+		err = os.Rename(temp, path)
+	}
+	if err != nil {
+		_ = os.Remove(temp) // else the next start does
+		return err
+	}
+	if d, err := os.Open(dir); err == nil {
+		defer d.Close()
+		_ = d.Sync() // not every system can sync a folder
+	}
+	return nil
+}

@@ -1,0 +1,113 @@
+package outbox
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/api/warren/fleet/v1/fleetv1connect"
+)
+
+const (
+	// A backlog goes out with a pause after each batch: pace, and yield times as
+	// long as the batch took. A busy controller or a thin link so gets less.
+	pace  = time.Second
+	yield = 4
+	// recheck is how often a quiet lane asks whether the controller still has all.
+	recheck = 2 * time.Minute
+
+	minBackoff = 500 * time.Millisecond
+	maxBackoff = 30 * time.Second
+
+	// A call may take callTimeout, and as long as its bytes need at slowestLink
+	// bytes a second.
+	callTimeout = 30 * time.Second
+	slowestLink = 4 << 10
+)
+
+var errNotStored = errors.New("the controller stored nothing of the batch")
+
+// Send feeds one controller until ctx ends, and then returns nil. It retries
+// whatever fails. Run it once for each controller.
+func (o *Outbox) Send(ctx context.Context, to fleetv1connect.DeliveryServiceClient) error {
+	var wg sync.WaitGroup
+	for _, l := range o.lanes {
+		wg.Go(func() { l.send(ctx, to) })
+	}
+	wg.Wait()
+	return nil
+}
+
+func (l *lane) send(ctx context.Context, to fleetv1connect.DeliveryServiceClient) {
+	backoff := minBackoff
+	for ctx.Err() == nil {
+		filled, changed := l.poll()
+		if !filled {
+			pause(ctx, recheck, changed)
+			continue
+		}
+		started := time.Now()
+		switch more, err := l.sendNext(ctx, to); {
+		case connect.CodeOf(err) == connect.CodeUnimplemented: // until it is upgraded
+			pause(ctx, recheck, nil)
+		case err != nil:
+			l.log.Debug("delivery failed", "error", err)
+			pause(ctx, backoff, nil)
+			backoff = min(2*backoff, maxBackoff)
+		case more:
+			backoff = minBackoff
+			pause(ctx, min(pace+yield*time.Since(started), recheck), nil)
+		default:
+			backoff = minBackoff
+			pause(ctx, recheck, changed)
+		}
+	}
+}
+
+// sendNext sends the first batch that the controller lacks. It asks every time:
+// a controller that has lost entries in a crash would take the next one for the
+// end of a gap, and its receipt would hide the loss.
+func (l *lane) sendNext(ctx context.Context, to fleetv1connect.DeliveryServiceClient) (more bool, err error) {
+	had, err := l.deliver(ctx, to, nil)
+	if err != nil {
+		return false, err
+	}
+	entries, more, err := l.after(had)
+	if len(entries) == 0 {
+		return false, err
+	}
+	has, err := l.deliver(ctx, to, entries)
+	if err != nil {
+		return false, err
+	}
+	if has <= had {
+		return false, errNotStored
+	}
+	return more || has != entries[len(entries)-1].GetSequence(), nil
+}
+
+func (l *lane) deliver(ctx context.Context, to fleetv1connect.DeliveryServiceClient, entries []*fleetv1.Entry) (uint64, error) {
+	batch := &fleetv1.Batch{Lane: string(l.name), Stream: l.stream, Entries: entries}
+	ctx, cancel := context.WithTimeout(ctx, callTimeout+time.Duration(proto.Size(batch)/slowestLink)*time.Second)
+	defer cancel()
+	receipt, err := to.Deliver(ctx, batch)
+	if err != nil {
+		return 0, err
+	}
+	return receipt.GetSequence(), l.acknowledge(receipt.GetSequence())
+}
+
+// pause waits for d, give or take a quarter, or until wake is closed.
+func pause(ctx context.Context, d time.Duration, wake <-chan struct{}) {
+	select {
+	case <-ctx.Done():
+	case <-wake:
+	case <-time.After(d*3/4 + rand.N(d/2)):
+	}
+}
