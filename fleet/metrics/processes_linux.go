@@ -1,0 +1,112 @@
+package metrics
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/user"
+	"strconv"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+// readProcesses reads one file of each process.
+func readProcesses(context.Context) []process {
+	all, users := pids(), map[uint32]string{}
+	out := make([]process, 0, len(all))
+	for _, pid := range all {
+		var dir unix.Stat_t
+		p, ok := parseStat(readText("/proc/" + pid + "/stat"))
+		if !ok || unix.Stat("/proc/"+pid, &dir) != nil {
+			continue // it has just ended
+		}
+		if users[dir.Uid] == "" {
+			users[dir.Uid] = userName(dir.Uid)
+		}
+		p.user = users[dir.Uid]
+		out = append(out, p)
+	}
+	return out
+}
+
+func userName(uid uint32) string {
+	number := strconv.FormatUint(uint64(uid), 10)
+	if u, err := user.LookupId(number); err == nil {
+		return u.Username
+	}
+	return number
+}
+
+// parseStat reads the format of proc_pid_stat(5). A process chooses its own name,
+// brackets and line breaks included.
+func parseStat(stat string) (process, bool) {
+	const (
+		state, utime, stime, threads, started, rss = 3, 14, 15, 20, 22, 24 // the manual's numbers
+
+		ticksPerSecond = 100 // USER_HZ
+	)
+	head, rest, _ := strings.Cut(stat, " (")
+	pid, err := strconv.ParseUint(head, 10, 32)
+	end := strings.LastIndex(rest, ") ")
+	if err != nil || end < 0 {
+		return process{}, false
+	}
+	var fields [rss + 1]string
+	for i, tail := state, rest[end+2:]; i <= rss; i++ {
+		fields[i], tail, _ = strings.Cut(tail, " ")
+	}
+	number := func(i int) uint64 {
+		n, _ := strconv.ParseUint(fields[i], 10, 64)
+		return n
+	}
+	return process{
+		id: processID{uint32(pid), number(started)}, name: rest[:end], state: stateName(fields[state]),
+		cpuSeconds: float64(number(utime)+number(stime)) / ticksPerSecond,
+		threads:    uint32(number(threads)), memory: number(rss) * uint64(os.Getpagesize()),
+	}, fields[rss] != ""
+}
+
+func stateName(letter string) string {
+	switch letter {
+	case "R":
+		return "running"
+	case "D":
+		return "waiting"
+	case "T", "t":
+		return "stopped"
+	case "Z", "X":
+		return "zombie"
+	}
+	return "sleeping"
+}
+
+// countDescriptors reads the links and follows none, so no file system is asked.
+// Of very many it reads an even sample, and estimates the sockets' share.
+func countDescriptors(pid uint32) (sockets, files uint32, ok bool) {
+	const prefix = "socket:"
+	dir, err := os.Open(fmt.Sprintf("/proc/%d/fd", pid))
+	if err != nil {
+		return 0, 0, false
+	}
+	defer dir.Close()
+	names, err := dir.Readdirnames(0)
+	if err != nil {
+		return 0, 0, false
+	}
+	var link [len(prefix)]byte
+	fd, step := int(dir.Fd()), 1+len(names)/descriptorBudget
+	for i := 0; i < len(names); i += step {
+		n, err := unix.Readlinkat(fd, names[i], link[:])
+		switch weight := uint32(min(step, len(names)-i)); {
+		case os.IsPermission(err):
+			return 0, 0, false
+		case err != nil: // closed meanwhile
+		case string(link[:n]) == prefix:
+			sockets += weight
+		default:
+			files += weight
+		}
+	}
+	return sockets, files, true
+}

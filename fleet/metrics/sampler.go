@@ -1,0 +1,156 @@
+package metrics
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"net/http"
+	"sync/atomic"
+	"time"
+
+	"github.com/shirou/gopsutil/v4/host"
+	"github.com/shirou/gopsutil/v4/load"
+	"github.com/shirou/gopsutil/v4/mem"
+
+	"warren/fleet"
+	"warren/fleet/series"
+)
+
+// Config is what a Sampler needs.
+type Config struct {
+	Outbox fleet.Outbox
+	// More gives samples to add to each reading. It must not block, and may be nil.
+	More func() []fleet.Sample
+	// Every is the time between readings; zero is a minute.
+	Every time.Duration
+	// Log may be nil.
+	Log *slog.Logger
+}
+
+// Sampler takes readings of this machine, and serves the latest to Prometheus.
+type Sampler struct {
+	cfg         Config
+	filesystems filesystems
+	latest      atomic.Pointer[reading]
+	ready       chan struct{} // closed once there is a latest
+}
+
+// New starts nothing.
+func New(cfg Config) *Sampler {
+	cfg.Every = cmp.Or(cfg.Every, time.Minute)
+	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler)).With("part", "metrics")
+	return &Sampler{cfg: cfg, filesystems: filesystems{usage: usage}, ready: make(chan struct{})}
+}
+
+// Run puts a reading into the outbox after a second, then one each interval,
+// until ctx ends. It may be called again after it has returned.
+func (s *Sampler) Run(ctx context.Context) error {
+	before := readCounters(ctx)
+	next := time.NewTimer(min(time.Second, s.cfg.Every))
+	defer next.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-next.C:
+			next.Reset(s.cfg.Every)
+		}
+		now := readCounters(ctx)
+		r := s.read(ctx, now.since(before))
+		if ctx.Err() != nil {
+			return nil // the reading may be incomplete
+		}
+		before = now
+		if s.latest.Swap(&r) == nil {
+			close(s.ready)
+		}
+		if err := s.cfg.Outbox.Put(fleet.Samples, series.Encode(r)); err != nil {
+			s.cfg.Log.Warn("reading was not queued", "error", err)
+		}
+	}
+}
+
+// ServeHTTP answers with the latest reading. Just after the start it waits for
+// the first.
+func (s *Sampler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	const patience = 8 * time.Second // Prometheus gives up after 10
+	if r.Method != http.MethodGet && r.Method != http.MethodHead {
+		w.Header().Set("Allow", "GET, HEAD")
+		http.Error(w, "metrics can only be read; use GET", http.StatusMethodNotAllowed)
+		return
+	}
+	select {
+	case <-s.ready:
+		w.Header().Set("Content-Type", series.TextContentType)
+		_, _ = w.Write(series.Text(*s.latest.Load())) // fails where the caller has left
+	case <-time.After(patience):
+		http.Error(w, "there is no reading yet; try again in a moment", http.StatusServiceUnavailable)
+	case <-r.Context().Done():
+	}
+}
+
+// reading is the samples of one moment.
+type reading []fleet.Sample
+
+func (r *reading) add(name string, value float64) { r.addOf(name, "", value) }
+
+func (r *reading) addOf(name, thing string, value float64) {
+	*r = append(*r, fleet.Sample{Name: name, Thing: thing, Value: value})
+}
+
+func (s *Sampler) read(ctx context.Context, a activity) reading {
+	r := make(reading, 0, 64)
+	r.addActivity(a)
+	if l, err := load.AvgWithContext(ctx); err == nil {
+		r.add(series.Load1, round(l.Load1))
+		r.add(series.Load5, round(l.Load5))
+		r.add(series.Load15, round(l.Load15))
+	}
+	if m, err := mem.VirtualMemoryWithContext(ctx); err == nil && m.Total > 0 {
+		r.add(series.MemoryTotal, float64(m.Total))
+		r.add(series.MemoryAvailable, float64(m.Available))
+		r.add(series.MemoryUsed, ratio(float64(m.Total)-float64(m.Available), float64(m.Total)))
+	}
+	if m, err := mem.SwapMemoryWithContext(ctx); err == nil {
+		r.add(series.SwapTotal, float64(m.Total))
+		r.add(series.SwapUsed, float64(m.Used))
+	}
+	if seconds, err := host.UptimeWithContext(ctx); err == nil {
+		r.add(series.Uptime, float64(seconds))
+	}
+	r.addSystem(ctx)
+	r = append(r, s.filesystems.read(ctx, mountPoints(ctx))...)
+	if s.cfg.More != nil {
+		r = append(r, s.cfg.More()...)
+	}
+	// Last, since controllers compare it with the moment of Put.
+	r.add(series.Time, float64(time.Now().UnixMilli())/1000)
+	return r
+}
+
+func (r *reading) addActivity(a activity) {
+	if len(a.cores) > 0 {
+		r.add(series.CPUUsed, a.used)
+		r.add(series.CPUIOWait, a.iowait)
+		r.add(series.CPUSteal, a.steal)
+		r.add(series.CPUCores, float64(len(a.cores)))
+	}
+	if len(a.disks) > 0 {
+		var read, written, busy float64
+		for _, d := range a.disks {
+			read, written, busy = read+d.GetReadRate(), written+d.GetWriteRate(), max(busy, d.GetBusy())
+		}
+		r.add(series.DiskRead, read)
+		r.add(series.DiskWritten, written)
+		r.add(series.DiskBusy, busy)
+	}
+	if len(a.interfaces) > 0 {
+		var received, sent float64
+		for _, n := range a.interfaces {
+			received, sent = received+n.GetReceiveRate(), sent+n.GetSendRate()
+		}
+		r.add(series.NetworkReceived, received)
+		r.add(series.NetworkSent, sent)
+		r.add(series.NetworkErrors, round(a.networkErrors))
+	}
+}
