@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/pluginpb"
 
+	fleetv1 "warren/api/warren/fleet/v1"
 	warrenv1 "warren/api/warren/v1"
 )
 
@@ -41,6 +42,14 @@ func generate(folder string) error {
 		warrenv1.File_warren_v1_meaning_proto,
 		warrenv1.File_warren_v1_records_proto,
 		warrenv1.File_warren_v1_screen_proto,
+		fleetv1.File_warren_fleet_v1_alert_proto,
+		fleetv1.File_warren_fleet_v1_catalog_proto,
+		fleetv1.File_warren_fleet_v1_document_proto,
+		fleetv1.File_warren_fleet_v1_inventory_proto,
+		fleetv1.File_warren_fleet_v1_live_proto,
+		fleetv1.File_warren_fleet_v1_notify_proto,
+		fleetv1.File_warren_fleet_v1_query_proto,
+		fleetv1.File_warren_fleet_v1_report_proto,
 	}
 	req := &pluginpb.CodeGeneratorRequest{Parameter: proto.String("target=ts,import_extension=none")}
 	seen := map[string]bool{}
@@ -84,6 +93,9 @@ func write(folder string, files []*pluginpb.CodeGeneratorResponse_File) error {
 	fresh := map[string]bool{}
 	for _, f := range files {
 		path := filepath.Join(folder, filepath.Base(f.GetName()))
+		if fresh[path] {
+			return fmt.Errorf("two schemas would be written to %s: rename one", path)
+		}
 		fresh[path] = true
 		if old, err := os.ReadFile(path); err == nil && string(old) == f.GetContent() {
 			continue

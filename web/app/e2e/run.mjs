@@ -15,6 +15,7 @@ import { clips } from "./stories/clips.mjs";
 import { desktop } from "./stories/desktop.mjs";
 import { edges } from "./stories/edges.mjs";
 import { firefox } from "./stories/firefox.mjs";
+import { fleet } from "./stories/fleet.mjs";
 import { german } from "./stories/german.mjs";
 import { govern } from "./stories/govern.mjs";
 import { hands } from "./stories/hands.mjs";
@@ -28,7 +29,7 @@ import { oneBrowser, Story } from "./story.mjs";
 
 // A mesh in namespaces, where machines cannot meet directly: scripts/lab.
 const elsewhere = { via };
-const stories = { ...look, ...work, ...desktop, ...clips, ...hands, ...harm, ...sights, ...govern, ...honest, ...mates, ...edges, ...begin, ...german, ...firefox };
+const stories = { ...look, ...work, ...desktop, ...clips, ...hands, ...harm, ...sights, ...govern, ...honest, ...mates, ...edges, ...begin, ...german, ...firefox, ...fleet };
 
 const bin = resolve(process.env.WARREN_BIN ?? "../../bin/warren");
 const only = process.argv.slice(2);
@@ -38,7 +39,7 @@ if (unknown.length > 0) {
 	console.error(`e2e: there is no story ${unknown.join(", ")}; these there are: ${Object.keys(known).sort().join(", ")}`);
 	process.exit(2);
 }
-const limit = 12 * 60_000;
+const limit = 18 * 60_000;
 const children = [];
 
 function end() {

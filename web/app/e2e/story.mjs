@@ -1,7 +1,7 @@
 // What a story has at hand: a page that is let in, the command line, axe, and
 // pictures in both themes at two widths.
 import { spawn, spawnSync } from "node:child_process";
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
@@ -90,6 +90,13 @@ export class Story {
 		const dir = mkdtempSync(join(tmpdir(), "warren-e2e-state-"));
 		this.folders.push(dir);
 		return join(dir, "state");
+	}
+
+	/** A file with this text, until the story ends. */
+	file(text) {
+		const path = `${this.folder()}.yaml`;
+		writeFileSync(path, text);
+		return path;
 	}
 
 	/** A node of its own, until the story ends. */
@@ -279,6 +286,19 @@ export async function until(what, ask, ms = 20_000) {
 
 /** Waits until a text is to be seen. */
 export const visible = (page, text) => page.getByText(text, { exact: false }).first().waitFor();
+
+/** Waits until the overview names something as wrong: in its first line, or behind what is worse on this machine. */
+export const finding = (page, text, ms = 60_000) =>
+	until(
+		`the overview says ${text}`,
+		async () => {
+			for (const more of await page.locator(".findings + footer button").all()) {
+				await more.click();
+			}
+			return (await page.locator(".health h1, .findings").getByText(text).count()) > 0;
+		},
+		ms,
+	);
 
 /** The lines of the terminal that is shown. */
 export const rows = (page) => page.locator(".xterm-rows");

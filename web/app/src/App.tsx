@@ -18,6 +18,9 @@ import { Overview } from "./pages/Overview";
 const pages: Record<string, React.ComponentType<{ args: string[] }>> = {
 	overview: Overview,
 	devices: Devices,
+	alerts: lazy(() => import("./pages/Alerts")),
+	compare: lazy(() => import("./pages/Compare")),
+	reports: lazy(() => import("./pages/Reports")),
 	terminal: lazy(() => import("./pages/Terminal")),
 	invites: lazy(() => import("./pages/Invites")),
 	sessions: lazy(() => import("./pages/Sessions")),

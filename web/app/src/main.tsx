@@ -19,6 +19,9 @@ import "./styles/desktop.css";
 import "./styles/invites.css";
 import "./styles/network.css";
 import "./styles/access.css";
+import "./styles/fleet.css";
+import "./styles/charts.css";
+import "./styles/search.css";
 
 const root = document.getElementById("root");
 if (root === null) {

@@ -59,16 +59,25 @@ export const begin = {
 		await page.keyboard.type("echo first-mi''nute\n");
 		await until("the first terminal answers", async () => /first-minute/.test(await rows(page).innerText()));
 
+		// The machine that plays this may have a full disk or a failed service of its own.
+		const rules = "groups:\n  - name: presence\n    rules:\n      - alert: Down\n        expr: warren_up == 0\n        for: 5m\n";
+		s.warrenIn(state, "alerts", "rules", "apply", s.file(rules));
+
 		// The overview is not content while the key is on this machine.
 		await s.go(page, "#/");
 		const headline = page.locator(".health h1");
-		await headline.getByText("The recovery key is still on this machine").waitFor();
+		await headline.getByText("The recovery key is still on this machine").waitFor({ timeout: 90_000 });
 		await visible(page, /^The other \d checks passed$/);
 		await s.show(page, "overview-key");
 		rmSync(file);
 		await page.reload();
-		await headline.getByText("Everything is working").waitFor();
+		await headline.getByText("Everything is working").waitFor({ timeout: 90_000 });
 		await visible(page, /^All \d checks passed$/);
+
+		// Nor while it cannot ask for alerts.
+		await page.route("**/warren.fleet.v1.AlertService/List", (r) => r.abort());
+		await headline.getByText("Alerts cannot be checked").waitFor({ timeout: 60_000 });
+		await page.unrouteAll();
 
 		// A tab that is opened from here is signed in; one that is not has to sign in.
 		await s.go(page, "#/devices");
@@ -103,6 +112,13 @@ export const begin = {
 		for (const blame of ["You have no access to this machine", "No grant in the policy"]) {
 			assert((await desk.getByText(blame).count()) === 0, `a private machine is blamed on the policy: ${blame}`);
 		}
+		const details = page.getByRole("region", { name: /system details/i });
+		await details.getByRole("button", { name: "Stop sharing" }).click();
+		await desk.getByText("The owner does not share system details").waitFor({ timeout: 60_000 });
+		await details.getByRole("button", { name: "Share", exact: true }).click();
+		const shared = desk.getByRole("region", { name: "Shared by the owner" }).locator("dl");
+		await until("both see the same list", async () => (await shared.innerText()) === (await details.locator("dl").innerText()), 60_000);
+		assert((await desk.getByRole("tab", { name: /Charts|Live|Changes/ }).count()) === 0, "a private machine offers readings");
 		await s.show(desk, "device-private");
 		await desk.keyboard.press("Control+k");
 		await desk.getByRole("combobox").fill("annas-laptop");

@@ -1,6 +1,6 @@
 // The console says what is so: what is wrong first, and a green tick only where nothing is.
 import { joined } from "../screen.mjs";
-import { assert, desktop, phone, until, visible } from "../story.mjs";
+import { assert, desktop, finding, phone, until, visible } from "../story.mjs";
 
 const headline = (page) => page.locator(".health h1");
 const problems = (s) => JSON.parse(s.warren("status", "--json")).problems;
@@ -54,7 +54,12 @@ export const honest = {
 			assert(problems(s)[0]?.code === "no-controller", "status does not say it first");
 			await visible(page, /^The other \d checks passed$/);
 			await visible(page, "Last updated");
+			await finding(page, "Alerts cannot be checked");
 			await s.show(page, "overview-outage");
+			await s.go(page, "#/devices/kiosk-1");
+			await visible(page, "Inventory and history are not available");
+			await page.getByRole("tab", { name: "Live" }).click();
+			await page.locator(".grid-row").first().waitFor();
 
 			await s.go(page, "#/mesh");
 			await page.getByRole("cell", { name: "hq-1" }).first().waitFor();
@@ -117,6 +122,7 @@ export const honest = {
 		await s.go(page, "#/devices/kiosk-1");
 		await visible(page, "You have no access to this machine");
 		await page.locator(".note-box .command code").getByText("kiosk-1").waitFor();
+		await visible(page, "You cannot see this machine's inventory");
 		await s.show(page, "device-no-access");
 		s.warren("revoke", "ines-pc", "--reason", "the story ends", "--yes");
 	},
@@ -152,7 +158,7 @@ export const honest = {
 		assert((await began(1)) === before, "a session has several rows");
 		await s.show(page, "history", (p) => p.locator(".grid-row").first().waitFor());
 
-		await s.go(page, "#/devices/kiosk-1");
+		await s.go(page, "#/devices/kiosk-1/facts");
 		await page.getByText(/^until \d+ \w+ 20\d\d/).waitFor();
 	},
 };

@@ -1,12 +1,20 @@
 import { Code, ConnectError, createClient, type Interceptor, type Transport } from "@connectrpc/connect";
 import { createConnectTransport } from "@connectrpc/connect-web";
+import { AlertService } from "../gen/alert_pb";
 import { AuditService } from "../gen/audit_pb";
 import { CareService } from "../gen/care_pb";
+import { SearchService } from "../gen/catalog_pb";
 import { ConsoleService, FoundService } from "../gen/console_pb";
 import { ControllersService } from "../gen/controllers_pb";
+import { SilenceService } from "../gen/document_pb";
+import { SharingService } from "../gen/inventory_pb";
+import { LiveService } from "../gen/live_pb";
 import { InviteService, NodeService, PolicyService, SessionService } from "../gen/local_pb";
 import { MeaningService } from "../gen/meaning_pb";
+import { NotifyService } from "../gen/notify_pb";
+import { QueryService } from "../gen/query_pb";
 import { RecordService } from "../gen/records_pb";
+import { ReportService } from "../gen/report_pb";
 import { currentBearer, expire } from "./bearer";
 
 const authorize: Interceptor = (next) => async (req) => {
@@ -42,6 +50,14 @@ function clientsOver(t: Transport) {
 		console: createClient(ConsoleService, t),
 		records: createClient(RecordService, t),
 		found: createClient(FoundService, t),
+		alerts: createClient(AlertService, t),
+		silences: createClient(SilenceService, t),
+		notify: createClient(NotifyService, t),
+		search: createClient(SearchService, t),
+		query: createClient(QueryService, t),
+		live: createClient(LiveService, t),
+		reports: createClient(ReportService, t),
+		sharing: createClient(SharingService, t),
 	};
 }
 

@@ -62,7 +62,8 @@ async function listen(cache: QueryClient, stop: AbortSignal): Promise<void> {
 	}
 }
 
-function pause(ms: number, stop: AbortSignal): Promise<void> {
+/** Waits, but no longer than until told to stop or the network is back. */
+export function pause(ms: number, stop: AbortSignal): Promise<void> {
 	return new Promise((done) => {
 		const over = (): void => {
 			clearTimeout(timer);

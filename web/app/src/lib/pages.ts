@@ -1,9 +1,23 @@
 import type { WhoamiResponse } from "../gen/console_pb";
 
-export type PageName = "overview" | "devices" | "terminal" | "invites" | "network" | "access" | "sessions" | "audit" | "mesh" | "owner";
+export type PageName =
+	| "overview"
+	| "devices"
+	| "terminal"
+	| "sessions"
+	| "alerts"
+	| "compare"
+	| "reports"
+	| "invites"
+	| "access"
+	| "network"
+	| "audit"
+	| "mesh"
+	| "owner";
 
 const groups: PageName[][] = [
 	["overview", "devices", "terminal", "sessions"],
+	["alerts", "compare", "reports"],
 	["invites", "access", "network"],
 	["audit", "mesh"],
 ];

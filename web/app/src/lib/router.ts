@@ -51,3 +51,9 @@ function subscribe(heard: () => void): () => void {
 export function useRoute(): Route {
 	return useSyncExternalStore(subscribe, current);
 }
+
+/** The address of a page with a query; what is undefined is left out. */
+export function hrefWith(page: string, query: Record<string, string | undefined>): string {
+	const text = String(new URLSearchParams(Object.entries(query).flatMap(([key, value]) => (value === undefined ? [] : [[key, value]]))));
+	return text === "" ? href(page) : `${href(page)}?${text}`;
+}

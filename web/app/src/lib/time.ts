@@ -1,6 +1,6 @@
 import type { Language } from "./settings";
 
-const locale = (l: Language): string => (l === "de" ? "de-DE" : "en-GB");
+export const locale = (l: Language): string => (l === "de" ? "de-DE" : "en-GB");
 
 /** 0 and less are "no time" everywhere in the schemas. */
 export function whenMs(ms: number, l: Language): string {

@@ -3,6 +3,12 @@ import { type ReactElement, useEffect, useState } from "react";
 import { api } from "../api/clients";
 import { cache, useDevices, useMine, usePeers, useSessions, useWhoami } from "../api/queries";
 import { prepareWorker } from "../desk/spare";
+import { Changes } from "../device/Changes";
+import { Health } from "../device/Health";
+import { History } from "../device/History";
+import { InventoryView } from "../device/InventoryView";
+import { Live } from "../device/Live";
+import { Reported } from "../device/Reported";
 import type { Device as DeviceRow, Path } from "../gen/local_pb";
 import { useAct } from "../lib/act";
 import { deviceOf } from "../lib/named";
@@ -21,11 +27,20 @@ import { NoAccess } from "../ui/NoAccess";
 import { PathBadge } from "../ui/Path";
 import { SessionTable } from "../ui/SessionTable";
 import { Await, Badge, Button, Card, Copy, Dot, Empty, Fault, Name, Note, PageHead, Time } from "../ui/parts";
+import { TabList } from "../ui/TabList";
 import { UserField } from "../ui/UserField";
 import { say } from "../ui/toast";
 import { Desktop } from "./later";
 
 const tabs = ["facts", "path", "sessions", "terminal", "desktop"];
+
+/** The tabs with what a machine reports. A private one has no series and no events. */
+function monitoringTabs(d: DeviceRow, technician: boolean): ("health" | "charts" | "live" | "inventory" | "changes")[] {
+	if (!technician || d.revoked) {
+		return [];
+	}
+	return d.ownership === "byod" || stateOf(d) === "no-access" ? ["health"] : ["health", "charts", "live", "inventory", "changes"];
+}
 
 export default function Device({ args }: { args: string[] }): ReactElement {
 	const t = useText();
@@ -38,20 +53,22 @@ export default function Device({ args }: { args: string[] }): ReactElement {
 						{t.device.notFoundHint}
 					</Empty>
 				) : (
-					<Page device={device} tab={tabs.find((tab) => tab === args[1]) ?? "facts"} />
+					<Page device={device} wanted={args[1]} />
 				);
 			}}
 		</Await>
 	);
 }
 
-function Page({ device: d, tab }: { device: DeviceRow; tab: string }): ReactElement {
+function Page({ device: d, wanted }: { device: DeviceRow; wanted: string | undefined }): ReactElement {
 	const t = useText();
 	const who = useWhoami().data;
 	const [revoking, setRevoking] = useState(false);
 	const [editing, setEditing] = useState(false);
 	const self = d.id === who?.node;
 	const works = who?.technician !== "";
+	const monitoring = monitoringTabs(d, works);
+	const tab = [...monitoring, ...tabs].find((name) => name === wanted) ?? monitoring[0] ?? "facts";
 	const places = useMine().data?.places;
 	const mineKnown = places !== undefined;
 	const mine = places?.find((p) => p.device === d.id);
@@ -112,13 +129,33 @@ function Page({ device: d, tab }: { device: DeviceRow; tab: string }): ReactElem
 			/>
 			{works && !self && !d.revoked && (d.ownership === "byod" || (mineKnown && !shell && !screen)) && <NoAccess device={d} />}
 			<Tabs.Root value={tab} onValueChange={(v) => go(href("devices", d.id, v))} className="stack">
-				<Tabs.List className="tabs" aria-label={d.name}>
+				<TabList label={d.name} selected={tab}>
+					{monitoring.map((name) => (
+						<Tabs.Trigger key={name} value={name}>
+							{name === "health" ? t.fleet.health : t[name].title}
+						</Tabs.Trigger>
+					))}
 					<Tabs.Trigger value="facts">{t.device.facts}</Tabs.Trigger>
 					<Tabs.Trigger value="path">{t.device.path}</Tabs.Trigger>
 					<Tabs.Trigger value="sessions">{t.device.sessions}</Tabs.Trigger>
 					{!self && d.ownership !== "byod" && <Tabs.Trigger value="terminal">{t.device.terminal}</Tabs.Trigger>}
 					{!self && <Tabs.Trigger value="desktop">{t.desk.title}</Tabs.Trigger>}
-				</Tabs.List>
+				</TabList>
+				<Tabs.Content value="health">
+					<Health device={d} />
+				</Tabs.Content>
+				<Tabs.Content value="charts">
+					<Reported id={d.id}>{(_, summary) => <History device={d} summary={summary} />}</Reported>
+				</Tabs.Content>
+				<Tabs.Content value="live">
+					<Live device={d} />
+				</Tabs.Content>
+				<Tabs.Content value="inventory">
+					<Reported id={d.id}>{(inventory, summary) => <InventoryView inventory={inventory} reported={Number(summary.reported)} />}</Reported>
+				</Tabs.Content>
+				<Tabs.Content value="changes">
+					<Reported id={d.id}>{() => <Changes id={d.id} name={d.name} />}</Reported>
+				</Tabs.Content>
 				<Tabs.Content value="facts">
 					<Facts device={d} />
 				</Tabs.Content>

@@ -1,54 +1,40 @@
-import { type ReactElement, useCallback, useDeferredValue, useMemo, useState } from "react";
+import { type ReactElement, useCallback, useMemo, useState } from "react";
+import { isFiring, nodesOf, toneOfSeverity } from "../alerts/state";
+import { useAlerts } from "../api/fleet";
 import { useDevices, useShells, useWhoami } from "../api/queries";
+import { mostLines } from "../chart/panels";
 import type { Device } from "../gen/local_pb";
-import { Haystack } from "../lib/filter";
-import { type State, stateOf, toneOf } from "../lib/state";
+import { stateOf, toneOf } from "../lib/state";
 import { useNarrow } from "../lib/narrow";
 import { go, href } from "../lib/router";
 import { millis } from "../lib/time";
+import { useFilters } from "../search/address";
+import { useMatches } from "../search/matches";
+import { Remarks } from "../search/Remarks";
+import { Saved } from "../search/Saved";
+import { SearchBox } from "../search/SearchBox";
 import { openTerminal } from "../term/tabs";
 import { roleWord, useText } from "../text";
 import { EditDevices } from "../ui/EditDevices";
+import { Icon } from "../ui/Icon";
 import { PathBadge } from "../ui/Path";
-import { Await, Badge, Button, Dot, Empty, Name, PageHead, Search } from "../ui/parts";
+import { Await, Badge, Button, Dot, Empty, Loading, Name, PageHead } from "../ui/parts";
 import { type Column, VirtualTable } from "../ui/VirtualTable";
-
-const words = new Haystack<Device>((d) =>
-	[
-		d.name,
-		d.role,
-		d.os,
-		d.site,
-		d.customer,
-		d.ownership,
-		d.owner,
-		stateOf(d).replace("-", " "),
-		d.path?.kind ?? "",
-		d.path?.via ?? "",
-		d.id,
-		...d.addresses,
-		...d.tags.map((t) => `tag:${t}`),
-	].join("\n"),
-);
 
 export function Devices(): ReactElement {
 	return <Await query={useDevices()}>{(devices) => <Table devices={devices} />}</Await>;
 }
 
-type Shown = "all" | State;
-
 function Table({ devices }: { devices: Device[] }): ReactElement {
 	const t = useText();
 	const narrow = useNarrow();
 	const who = useWhoami().data;
-	const [filter, setFilter] = useState("");
-	const [state, setState] = useState<Shown>("all");
-	const wanted = useDeferredValue(filter);
+	const [filters, setFilters] = useFilters();
+	const { q = "", state = "all" } = filters;
+	const search = (text: string): void => setFilters({ ...filters, q: text || undefined });
+	const matches = useMatches(filters);
+	const { keep } = matches;
 	const members = useMemo(() => devices.filter((d) => !d.revoked), [devices]);
-	const keep = useMemo(() => {
-		const match = words.matcher(wanted);
-		return (d: Device): boolean => (state === "all" || stateOf(d) === state) && match(d);
-	}, [wanted, state]);
 	const there = useMemo(() => new Set(members.map(stateOf)), [members]);
 	const choices = (["all", "online", "offline", "no-access", "not-asked", "unknown"] as const).filter(
 		(s) => s === "all" || s === "online" || s === "offline" || s === state || there.has(s),
@@ -68,7 +54,7 @@ function Table({ devices }: { devices: Device[] }): ReactElement {
 		<div className="page tall">
 			<PageHead
 				title={t.devices.title}
-				sub={t.devices.shown(count, members.length)}
+				sub={t.devices.shown(matches.open ? members.length : count, members.length)}
 				actions={
 					who?.technician !== "" && (
 						<Button look="main" icon="plus" onClick={() => go("#/invites?make")}>
@@ -78,21 +64,28 @@ function Table({ devices }: { devices: Device[] }): ReactElement {
 				}
 			/>
 			<div className="bar">
-				<Search value={filter} set={setFilter} label={t.devices.filter} />
+				<SearchBox value={q} set={search} />
 				<div className="segments" role="group" aria-label={t.common.state}>
 					{choices.map((s) => (
-						<button key={s} type="button" aria-pressed={state === s} onClick={() => setState(s)}>
+						<button key={s} type="button" aria-pressed={state === s} onClick={() => setFilters({ ...filters, state: s === "all" ? undefined : s })}>
 							{s === "all" ? t.common.all : capital(t.state[s])}
 						</button>
 					))}
 				</div>
 			</div>
+			{who?.technician !== "" && <Saved text={q} set={search} />}
+			<Remarks filters={filters} set={setFilters} matches={matches} />
 			{chosen.size > 0 && (
 				<div className="bar chosen" role="status">
 					<strong>{t.edit.selected(chosen.size)}</strong>
 					<Button slim look="main" onClick={() => setEditing(true)}>
 						{t.edit.open}
 					</Button>
+					{chosen.size > 1 && chosen.size <= mostLines && (
+						<Button slim onClick={() => go(href("compare", ...chosen))}>
+							{t.nav.compare}
+						</Button>
+					)}
 					{count > chosen.size && (
 						<Button slim onClick={() => setChosen(new Set(members.filter(keep).map((d) => d.id)))}>
 							{t.edit.all(count)}
@@ -127,11 +120,13 @@ function Table({ devices }: { devices: Device[] }): ReactElement {
 							<Empty icon="devices" title={t.devices.empty}>
 								{t.devices.emptyHint}
 							</Empty>
+						) : matches.open ? (
+							matches.error === undefined && <Loading />
 						) : (
 							<Empty
 								icon="search"
 								title={t.common.noMatch}
-								action={<Button onClick={() => (setFilter(""), setState("all"))}>{t.common.clear}</Button>}
+								action={<Button onClick={() => setFilters({})}>{t.common.clear}</Button>}
 							>
 								{t.common.noMatchHint}
 							</Empty>
@@ -144,6 +139,25 @@ function Table({ devices }: { devices: Device[] }): ReactElement {
 }
 
 const capital = (s: string): string => s.charAt(0).toUpperCase() + s.slice(1);
+
+/** How many alerts fire on a machine, in the colour of the worst, which is listed first. */
+function AlertsBadge({ id }: { id: string }): ReactElement | null {
+	const t = useText();
+	const all = useAlerts().data?.alerts;
+	const own = useMemo(() => all?.filter((a) => isFiring(a) && nodesOf(a).includes(id)) ?? [], [all, id]);
+	if (own[0] === undefined) {
+		return null;
+	}
+	const label = `${t.nav.alerts}: ${own.length}`;
+	return (
+		<span className="alerts-badge" role="img" aria-label={label} title={label}>
+			<Badge tone={toneOfSeverity(own[0].severity)}>
+				<Icon name="alerts" size={12} />
+				{own.length}
+			</Badge>
+		</span>
+	);
+}
 
 function useColumns(self: string, shells: ReadonlySet<string>, chosen: ReadonlySet<string> | undefined, choose: (id: string) => void): Column<Device>[] {
 	const t = useText();
@@ -163,6 +177,7 @@ function useColumns(self: string, shells: ReadonlySet<string>, chosen: ReadonlyS
 						<a href={href("devices", d.id)} className="name" title={d.name}>
 							<bdi>{d.name}</bdi>
 						</a>
+						<AlertsBadge id={d.id} />
 						{d.id === self && <Badge tone="accent">{t.devices.thisOne}</Badge>}
 					</span>
 				),

@@ -1,12 +1,16 @@
 import { useQuery } from "@tanstack/react-query";
-import type { ReactElement, ReactNode } from "react";
+import type { ReactElement } from "react";
+import { isChecked } from "../alerts/state";
 import { api } from "../api/clients";
+import { useAlerts, useIsTechnician, useReceivers } from "../api/fleet";
 import { useAudit, useDevices, usePeers, usePending, useSessions, useStatus, useWhoami } from "../api/queries";
 import type { Device, StatusResponse } from "../gen/local_pb";
-import { line } from "../api/watch";
 import { outageIn } from "../lib/outage";
 import { href } from "../lib/router";
-import { useStore } from "../lib/store";
+import { isWrong } from "../overview/findings";
+import { Groups } from "../overview/Groups";
+import { Headline } from "../overview/Headline";
+import { Rankings } from "../overview/Rankings";
 import { openTerminal } from "../term/tabs";
 import { roleWord, useText } from "../text";
 import { problemWords } from "../text/problem";
@@ -14,8 +18,8 @@ import { AuditLines } from "../ui/AuditLines";
 import { Icon, type IconName } from "../ui/Icon";
 import { isDirect, isThroughMember } from "../ui/Path";
 import { Mine } from "../ui/Mine";
-import { isWrong, Problems, said } from "../ui/Problems";
-import { Await, Badge, Card, Dot, Name, Note, Time } from "../ui/parts";
+import { Await, Badge, Card, Dot, Name, Note } from "../ui/parts";
+import { Tile } from "../ui/Tile";
 
 export function Overview(): ReactElement {
 	const query = useStatus();
@@ -25,12 +29,19 @@ export function Overview(): ReactElement {
 function Loaded({ status, at }: { status: StatusResponse; at: number }): ReactElement {
 	const who = useWhoami().data;
 	const works = who?.technician !== "";
-	const [, ...more] = status.problems.filter(isWrong);
 	return (
 		<div className="page">
-			<Health status={status} at={at} />
-			{more.length > 0 && <Problems list={more} />}
+			<Headline status={status} at={at} />
 			<Tiles status={status} />
+			{works && (
+				<>
+					<div className="cards">
+						<Groups by="site" />
+						<Groups by="customer" />
+					</div>
+					<Rankings />
+				</>
+			)}
 			<div className="halves">
 				<div>
 					{works && !who?.admin && <Mine />}
@@ -55,45 +66,6 @@ function Lately(): ReactElement {
 	);
 }
 
-/** The worst that was found when the node looked last, and a green tick only where it found nothing. */
-function Health({ status, at }: { status: StatusResponse; at: number }): ReactElement {
-	const t = useText();
-	const admin = useWhoami().data?.admin ?? false;
-	const lost = useStore(line) === "lost";
-	const worst = status.problems.find(isWrong);
-	const told = worst && said(worst, admin, t);
-	const tone = lost ? "off" : worst?.severity === "critical" ? "bad" : worst !== undefined || !status.ready ? "warn" : "ok";
-	const title = lost ? t.overview.notKnown : (told?.what ?? (status.ready ? t.overview.healthy : t.overview.notReady));
-	return (
-		<div className="health" role="status">
-			<div className={`sign ${tone}`}>
-				<Icon name={tone === "ok" ? "check" : "warn"} size={24} />
-			</div>
-			<div>
-				<h1>
-					<bdi>{title}</bdi>
-				</h1>
-				<p>
-					{lost ? t.overview.asItWas : (told?.next ?? t.overview.healthySub(status.peersOnline + 1, status.peersTotal + 1))}{" "}
-					<span className="small nowrap">
-						{t.overview.checked} <Time ms={at} />
-					</span>
-				</p>
-			</div>
-		</div>
-	);
-}
-
-function Tile(props: { to: string; what: string; big: ReactNode; more?: ReactNode; call?: boolean }): ReactElement {
-	return (
-		<a className={`card tile ${props.call ? "call" : ""}`} href={props.to}>
-			<span className="what">{props.what}</span>
-			<span className="big">{props.big}</span>
-			<span className="more">{props.more}</span>
-		</a>
-	);
-}
-
 /** Counts this machine too, as the list of devices does. */
 function Tiles({ status }: { status: StatusResponse }): ReactElement {
 	const t = useText();
@@ -104,6 +76,9 @@ function Tiles({ status }: { status: StatusResponse }): ReactElement {
 	const peers = usePeers().data ?? [];
 	const direct = peers.filter((p) => isDirect(p.path?.kind ?? "")).length;
 	const through = peers.filter((p) => isThroughMember(p.path?.kind ?? "")).length;
+	const technician = useIsTechnician();
+	const alerts = useAlerts();
+	const checked = isChecked(alerts);
 	const up = status.controllers.filter((c) => c.reachable).length;
 	return (
 		<div className="tiles">
@@ -117,6 +92,14 @@ function Tiles({ status }: { status: StatusResponse }): ReactElement {
 				}
 				more={`${t.overview.direct}: ${direct}${through > 0 ? ` · ${t.overview.viaMember(through)}` : ""}`}
 			/>
+			{technician && (
+				<Tile
+					to={href("alerts")}
+					what={t.nav.alerts}
+					big={alerts.data?.firing || (checked ? 0 : "–")}
+					more={checked ? t.alerts.pendingCount(alerts.data?.pending ?? 0) : t.state["not-asked"]}
+				/>
+			)}
 			<Tile
 				to={href("mesh")}
 				what={t.overview.controllersUp}
@@ -155,6 +138,7 @@ function useTodos(status: StatusResponse): Todo[] {
 	const who = useWhoami().data;
 	const pending = usePending().data?.length ?? 0;
 	const devices = useDevices().data ?? [];
+	const receivers = useReceivers(who?.admin ?? false).data;
 	const todos: Todo[] = [];
 	if (pending > 0 && who?.admin) {
 		const [title, hint] = [t.overview.approveThem(pending), t.overview.approveHint];
@@ -180,6 +164,9 @@ function useTodos(status: StatusResponse): Todo[] {
 			hint: t.overview.openHint(first.name),
 			click: () => openTerminal(first.id, first.name),
 		});
+	}
+	if (others.length > 0 && receivers?.length === 0) {
+		todos.push({ key: "notify", icon: "alerts", to: href("alerts", "receivers"), title: t.receivers.add, hint: t.receivers.noneHint });
 	}
 	for (const p of who?.admin ? status.problems.filter((x) => !isWrong(x)) : []) {
 		const [title, hint = ""] = problemWords(p, t);

@@ -4,6 +4,7 @@ import { api } from "../api/clients";
 import { problemOf } from "../api/fault";
 import { cache, useAudit, useSessions, useWhoami } from "../api/queries";
 import { left } from "../api/watch";
+import { SharingCard } from "../device/SharingCard";
 import { AuditAct } from "../gen/audit_pb";
 import type { Right } from "../gen/meaning_pb";
 import { useStore } from "../lib/store";
@@ -62,6 +63,7 @@ export default function Owner(): ReactElement {
 			</Card>
 			<div className="halves even">
 				<div>
+					<SharingCard />
 					<Card title={t.owner.who} flush>
 						<Rights />
 					</Card>

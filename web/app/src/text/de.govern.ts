@@ -140,8 +140,10 @@ export const audit: Text["audit"] = {
 		"Controller entfernt",
 		"Ereignis in einer Sitzung",
 		"Gerät bearbeitet",
+		"Dokument geändert",
 	],
 	values: {
+		deleted: "Gelöscht",
 		admin: "Admin",
 		approval: "Genehmigung",
 		cause: "Ursache",

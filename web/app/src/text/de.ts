@@ -1,7 +1,10 @@
 import type { Text } from ".";
+import { alerts, fleet, receivers, reports, search } from "./de.fleet";
 import { access, audit, mesh, sessions } from "./de.govern";
+import { changes, charts, compare, inventory, live, sharing } from "./de.machine";
 import { e, en } from "./de.plural";
 import { problems } from "./de.problem";
+import { rules } from "./de.rules";
 import { said, why } from "./de.said";
 import { desk, terminal } from "./de.work";
 
@@ -80,6 +83,9 @@ export const de: Text = {
 	nav: {
 		overview: "Übersicht",
 		devices: "Geräte",
+		alerts: "Alarme",
+		compare: "Vergleichen",
+		reports: "Berichte",
 		terminal: "Terminal",
 		invites: "Einladungen",
 		network: "Netzwerk",
@@ -211,7 +217,7 @@ export const de: Text = {
 	},
 	devices: {
 		title: "Geräte",
-		filter: "Name, Tag, Standort, Adresse, Status…",
+		filter: "Name, Tag, Seriennummer, Ausdruck…",
 		empty: "Noch keine Geräte",
 		emptyHint: "Laden Sie ein Gerät ein. Es erscheint hier, sobald es beigetreten ist.",
 		invite: "Einladung erstellen",
@@ -275,6 +281,18 @@ export const de: Text = {
 	},
 	terminal,
 	desk,
+	fleet,
+	alerts,
+	rules,
+	receivers,
+	search,
+	reports,
+	inventory,
+	changes,
+	charts,
+	compare,
+	live,
+	sharing,
 	invites: {
 		title: "Einladungen",
 		sub: "Öffnen Sie einen Einladungslink auf dem neuen Gerät, und vergleichen Sie dann sechs Wörter.",

@@ -140,8 +140,10 @@ export const audit = {
 		"controller removed",
 		"session event",
 		"machine edited",
+		"document changed",
 	] as string[],
 	values: {
+		deleted: "Deleted",
 		admin: "Admin",
 		approval: "Approval",
 		cause: "Cause",

@@ -1,6 +1,9 @@
+import { alerts, fleet, receivers, reports, search } from "./en.fleet";
 import { access, audit, mesh, sessions } from "./en.govern";
+import { changes, charts, compare, inventory, live, sharing } from "./en.machine";
 import { s } from "./en.plural";
 import { type Problems, problems } from "./en.problem";
+import { rules } from "./en.rules";
 import { type Said, said, type Why, why } from "./en.said";
 import { desk, terminal } from "./en.work";
 
@@ -77,6 +80,9 @@ export const en = {
 	nav: {
 		overview: "Overview",
 		devices: "Devices",
+		alerts: "Alerts",
+		compare: "Compare",
+		reports: "Reports",
 		terminal: "Terminal",
 		invites: "Invites",
 		network: "Network",
@@ -208,7 +214,7 @@ export const en = {
 	},
 	devices: {
 		title: "Devices",
-		filter: "Filter by name, tag, site, address, status…",
+		filter: "Name, tag, serial number or expression…",
 		empty: "No devices yet",
 		emptyHint: "Invite a machine. It appears here once it has joined.",
 		invite: "Create invite",
@@ -274,6 +280,18 @@ export const en = {
 	},
 	terminal,
 	desk,
+	fleet,
+	alerts,
+	rules,
+	receivers,
+	search,
+	reports,
+	inventory,
+	changes,
+	charts,
+	compare,
+	live,
+	sharing,
 	invites: {
 		title: "Invites",
 		sub: "Open an invite link on the new machine, then compare six words to approve it.",

@@ -1,5 +1,7 @@
 import { Dialog } from "radix-ui";
 import { type ReactElement, type ReactNode, useEffect, useState } from "react";
+import { isFiring, isSilenced } from "../alerts/state";
+import { useAlerts } from "../api/fleet";
 import { useDevices, usePending, useSessions, useWhoami } from "../api/queries";
 import { left, line } from "../api/watch";
 import type { WhoamiResponse } from "../gen/console_pb";
@@ -131,6 +133,8 @@ function Count({ page }: { page: PageName }): ReactElement | null {
 	switch (page) {
 		case "devices":
 			return <DevicesCount />;
+		case "alerts":
+			return <AlertsCount />;
 		case "invites":
 			return <PendingCount />;
 		case "sessions":
@@ -154,6 +158,13 @@ function SessionsCount(): ReactElement | null {
 
 function TerminalsCount(): ReactElement | null {
 	return plain(useStore(terminals).length);
+}
+
+/** It stands out while there is one that nobody has seen to. */
+function AlertsCount(): ReactElement | null {
+	const firing = useAlerts().data?.alerts.filter(isFiring) ?? [];
+	const open = firing.some((a) => a.acknowledgedBy === "" && !isSilenced(a));
+	return open ? <span className="count call">{firing.length}</span> : plain(firing.length);
 }
 
 function PendingCount(): ReactElement | null {

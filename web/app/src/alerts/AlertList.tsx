@@ -1,0 +1,114 @@
+import { type ReactElement, useState } from "react";
+import { api } from "../api/clients";
+import { refresh } from "../api/polled";
+import type { Alert } from "../gen/alert_pb";
+import { useAct } from "../lib/act";
+import { href, hrefWith } from "../lib/router";
+import { useLanguage } from "../lib/settings";
+import { dayAndMinute } from "../lib/time";
+import { useText } from "../text";
+import { alertWords } from "../text/alert";
+import { word } from "../text/word";
+import { Icon } from "../ui/Icon";
+import { More } from "../ui/More";
+import { Badge, Button, Fault, Name, Time } from "../ui/parts";
+import { say } from "../ui/toast";
+import { SilenceDialog } from "./dialogs";
+import { isFiring, isSilenced, toneOfSeverity } from "./state";
+
+/** Alerts with what can be done about them. here: on the page of their machine. */
+export function AlertList({ alerts, here }: { alerts: Alert[]; here?: boolean }): ReactElement {
+	const [silencing, setSilencing] = useState<Alert>();
+	return (
+		<>
+			<More rows={alerts} first={here ? 5 : 50}>
+				{(rows) => (
+					<ul className="todo alerts">
+						{rows.map((a) => (
+							<Item key={`${a.id} ${a.resolvedAt}`} alert={a} here={here} silence={() => setSilencing(a)} />
+						))}
+					</ul>
+				)}
+			</More>
+			{silencing && <SilenceDialog alert={silencing} close={() => setSilencing(undefined)} />}
+		</>
+	);
+}
+
+function Item({ alert: a, here, silence }: { alert: Alert; here?: boolean; silence: () => void }): ReactElement {
+	const t = useText();
+	const w = t.alerts;
+	const { busy, error, run } = useAct();
+	const [what, next] = alertWords(a, t);
+	const resolved = a.state === "resolved";
+	const tone = isFiring(a) && !isSilenced(a) ? toneOfSeverity(a.severity) : "off";
+	const acknowledge = async (): Promise<void> => {
+		const { id } = await api.silences.acknowledge({ alert: a.id });
+		say(w.acknowledged, { word: t.edit.undo, act: () => api.silences.end({ id }).then(() => refresh("alerts")) });
+		await refresh("alerts");
+	};
+	return (
+		<li className="still">
+			<span className={`tag ${tone}`}>
+				<Icon name={resolved ? "check" : isFiring(a) ? "warn" : "sessions"} />
+			</span>
+			<div>
+				<strong>
+					<bdi>{what}</bdi>
+				</strong>
+				{!resolved && (
+					<p className="dim small">
+						<bdi>{next}</bdi>
+					</p>
+				)}
+				<p className="bar dim small">
+					<Badge tone={tone}>{word(w.severities, a.severity)}</Badge>
+					{a.node !== "" && !here && (
+						<a href={href("devices", a.node)}>
+							<Name>{a.device}</Name>
+						</a>
+					)}
+					{a.machines.length > 0 && <a href={hrefWith("devices", { alerts: a.id })}>{t.devices.shown(a.machines.length, a.machines.length)}</a>}
+					{!here && a.site + a.customer !== "" && <Name>{[a.site, a.customer].filter(Boolean).join(" · ")}</Name>}
+					<Course alert={a} />
+				</p>
+				{error !== null && <Fault error={error} />}
+			</div>
+			<span className="bar">
+				{isFiring(a) && a.acknowledgedBy === "" && (
+					<Button slim disabled={busy} onClick={() => void run(acknowledge)}>
+						{w.acknowledge}
+					</Button>
+				)}
+				{!resolved && !isSilenced(a) && (
+					<Button slim onClick={silence}>
+						{w.silence}
+					</Button>
+				)}
+			</span>
+		</li>
+	);
+}
+
+/** When it started and ended, and who has seen to it. */
+function Course({ alert: a }: { alert: Alert }): ReactElement {
+	const w = useText().alerts;
+	const language = useLanguage();
+	return (
+		<>
+			<span>
+				{w.started} <Time ms={Number(a.since)} />
+			</span>
+			{a.resolvedAt > 0n && (
+				<span>
+					{w.tabs.resolved} <Time ms={Number(a.resolvedAt)} />
+				</span>
+			)}
+			{a.state === "pending" && <Badge>{w.pending}</Badge>}
+			{a.stale && <Badge>{w.stale}</Badge>}
+			{a.acknowledgedBy !== "" && <bdi className="handled">{w.acknowledgedBy(a.acknowledgedBy)}</bdi>}
+			{isSilenced(a) && <bdi className="handled">{w.silencedBy(a.silencedBy, dayAndMinute(Number(a.silencedUntil), language))}</bdi>}
+			{a.reason !== "" && <Name className="whole">{a.reason}</Name>}
+		</>
+	);
+}

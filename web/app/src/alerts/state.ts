@@ -1,0 +1,29 @@
+import type { Polled } from "../api/polled";
+import type { Alert, ListAlertsResponse } from "../gen/alert_pb";
+
+/** The machines that an alert is about. */
+export const nodesOf = (a: Alert): string[] => (a.node === "" ? a.machines.map((m) => m.node) : [a.node]);
+
+export const isFiring = (a: Alert): boolean => a.state === "firing";
+export const isSilenced = (a: Alert): boolean => a.silencedUntil > 0n;
+
+/** A severity of a rule's own counts as a warning. */
+export const toneOfSeverity = (severity: string): "bad" | "warn" | "off" => (severity === "critical" ? "bad" : severity === "info" ? "off" : "warn");
+
+const overdue = 10 * 60_000;
+
+/** Why a list without alerts would prove nothing; undefined where it would. */
+export function doubtOf({ data, at, error }: Polled<ListAlertsResponse>): "waiting" | "unanswered" | "overdue" | "incomplete" | undefined {
+	if (error !== undefined) {
+		return "unanswered";
+	}
+	if (data?.problems.length) {
+		return "incomplete";
+	}
+	if (data === undefined || data.evaluatedAt === 0n) {
+		return "waiting";
+	}
+	return at - Number(data.evaluatedAt) > overdue ? "overdue" : undefined;
+}
+
+export const isChecked = (alerts: Polled<ListAlertsResponse>): boolean => doubtOf(alerts) === undefined;

@@ -1,0 +1,33 @@
+import type { ListAlertsResponse } from "../gen/alert_pb";
+import { type DescribeResponse, type EventsResponse, InventoryState, type SavedSearch } from "../gen/catalog_pb";
+import { api } from "./clients";
+import { type Polled, usePolled } from "./polled";
+import { useWhoami } from "./queries";
+
+/** Controllers tell only technicians about the fleet. */
+export const useIsTechnician = (): boolean => Boolean(useWhoami().data?.technician);
+
+export const useAlerts = (): Polled<ListAlertsResponse> =>
+	usePolled(["alerts", "list"], (call) => api.alerts.list({}, call), {
+		every: (list) => (list.alerts.length > 500 ? 30_000 : 5000),
+		enabled: useIsTechnician(),
+	});
+
+export const useDescription = (device: string): Polled<DescribeResponse> =>
+	usePolled(["device", device], (call) => api.search.describe({ device }, call), {
+		every: (d) => (d.hit?.inventoryState === InventoryState.REPORTED ? 15_000 : 5000),
+	});
+
+export const useEvents = (device: string, limit: number): Polled<EventsResponse> =>
+	usePolled(["events", device, limit], (call) => api.search.events({ nodes: [device], limit }, call), { every: 30_000 });
+
+export const useSavedSearches = (): Polled<SavedSearch[]> =>
+	usePolled(["searches"], async (call) => (await api.search.savedSearches({}, call)).searches, {
+		every: 30_000,
+		enabled: useIsTechnician(),
+	});
+
+export const useReceivers = (enabled = true) =>
+	usePolled(["receivers"], async (call) => (await api.notify.listReceivers({}, call)).receivers, { every: 15_000, enabled });
+
+export const useSchedules = () => usePolled(["schedules"], async (call) => (await api.reports.listSchedules({}, call)).schedules, { every: 60_000 });

@@ -1,0 +1,89 @@
+import type { QueryResponse } from "../gen/query_pb";
+import type { Unit } from "../lib/units";
+import type { Text } from "../text";
+import { lengths, type Period, shortest, showsPeaks } from "./period";
+
+/** One chart, and the series (without "warren_") that it draws. */
+export interface Panel {
+	name: keyof Text["charts"]["panels"];
+	unit: Unit;
+	metrics: (keyof Text["charts"]["metrics"])[];
+	/** How a comparison makes one line of a machine's metrics: the first alone, unless they add up. */
+	adds?: boolean;
+}
+
+export const panels: Panel[] = [
+	{ name: "cpu", unit: "ratio", metrics: ["cpu_used_ratio", "cpu_iowait_ratio"] },
+	{ name: "memory", unit: "ratio", metrics: ["memory_used_ratio"] },
+	{ name: "space", unit: "ratio", metrics: ["disk_used_ratio"] },
+	{ name: "load", unit: "number", metrics: ["load1", "cpu_cores"] },
+	{ name: "network", unit: "rate", metrics: ["network_received_bytes_per_second", "network_sent_bytes_per_second"], adds: true },
+	{ name: "disk", unit: "rate", metrics: ["disk_read_bytes_per_second", "disk_written_bytes_per_second"], adds: true },
+	{ name: "processes", unit: "number", metrics: ["processes"] },
+	{ name: "connections", unit: "number", metrics: ["tcp_connections"] },
+	{ name: "swap", unit: "bytes", metrics: ["swap_used_bytes"] },
+	{ name: "temperature", unit: "celsius", metrics: ["temperature_celsius"] },
+];
+
+/** As many lines as can be told apart. */
+export const mostLines = 8;
+
+export interface Machine {
+	id: string;
+	name: string;
+}
+
+/** The PromQL of a panel: an expression a metric for one machine, a single one for several. */
+export function expressionsOf(panel: Panel, machines: Machine[], period: Period): string[] {
+	const over = showsPeaks(period) ? "max_over_time" : "last_over_time";
+	const each = panel.metrics.map((m) => `${over}(warren_${m}{node=~"${machines.map((d) => d.id).join("|")}"}[$step])`);
+	if (machines.length === 1) {
+		return each.map((e) => `max by (mount) (${e})`);
+	}
+	return [(panel.adds ? each : each.slice(0, 1)).map((e) => `max by (node) (${e})`).join(" + ")];
+}
+
+export interface Line {
+	label: string;
+	/** null is a gap. */
+	values: (number | null)[];
+}
+
+export interface Plot {
+	panel: Panel;
+	times: number[];
+	lines: Line[];
+}
+
+export const lastOf = (line: Line): number | null => line.values.findLast((v) => v !== null) ?? null;
+
+/**
+ * The answer to the expressions of these panels, as plots; those without a
+ * reading are left out. A machine has the same place, and so the same colour,
+ * in every plot of a comparison.
+ */
+export function plotsOf(answer: QueryResponse, shown: Panel[], machines: Machine[], t: Text): Plot[] {
+	const times = Array.from({ length: answer.points }, (_, i) => Number(answer.start) + i * Number(answer.stepMs));
+	const line = (label: string, values: number[] = []): Line => ({
+		label,
+		values: times.map((_, i) => (Number.isFinite(values[i]) ? (values[i] ?? null) : null)),
+	});
+	const results = answer.results.map((r) => r.series);
+	const linesOf = (panel: Panel): Line[] => {
+		if (machines.length > 1) {
+			const series = results.shift();
+			return machines.map((d) => line(d.name, series?.find((s) => s.labels.node === d.id)?.values));
+		}
+		const all = panel.metrics.flatMap((m) => results.shift()?.map((s) => line(s.labels.mount ?? t.charts.metrics[m], s.values)) ?? []);
+		const highest = all.toSorted((a, b) => (lastOf(b) ?? 0) - (lastOf(a) ?? 0)).slice(0, mostLines);
+		return all.filter((l) => highest.includes(l));
+	};
+	return shown.map((panel) => ({ panel, times, lines: linesOf(panel) })).filter((p) => p.lines.some((l) => lastOf(l) !== null));
+}
+
+/** Where the time axis starts. A new machine's first readings would be a sliver of the last hour, so that starts with them. */
+export function startOf(plots: Plot[], period: Period, joined: number): number {
+	const times = plots[0]?.times ?? [];
+	const [start = 0, end = 0] = [times[0], times.at(-1)];
+	return period.end === 0 && period.length === lengths.hour ? Math.max(start, Math.min(joined, end - shortest)) : start;
+}

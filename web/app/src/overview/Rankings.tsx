@@ -1,0 +1,63 @@
+import type { ReactElement } from "react";
+import { api } from "../api/clients";
+import { usePolled } from "../api/polled";
+import { useDevices } from "../api/queries";
+import type { QuerySeries } from "../gen/query_pb";
+import { deviceOf } from "../lib/named";
+import { href, hrefWith } from "../lib/router";
+import { figure } from "../lib/units";
+import { pastLimit, type Usage, usageNames, usages } from "../search/usage";
+import { useText } from "../text";
+import { Answer } from "../ui/Answer";
+import { Meter } from "../ui/Meter";
+import { Card, Name } from "../ui/parts";
+
+const expressions = usageNames.flatMap((u) => [`${usages[u].first}(5, ${usages[u].value})`, `count(${pastLimit(u)})`]);
+
+/** The hottest, fullest and idlest machines; nothing until there are readings. */
+export function Rankings(): ReactElement {
+	const answer = usePolled(["rankings"], (call) => api.query.query({ expressions }, call), {
+		every: (a) => (a.results[0]?.total ? 30_000 : 5000),
+	});
+	return (
+		<Answer of={answer}>
+			{({ results }) =>
+				results.some((r) => r.total > 0) && (
+					<div className="cards thirds">
+						{usageNames.map((u, i) => (
+							<Ranking key={u} usage={u} series={results[2 * i]?.series ?? []} past={results[2 * i + 1]?.series[0]?.values[0] ?? 0} />
+						))}
+					</div>
+				)
+			}
+		</Answer>
+	);
+}
+
+function Ranking({ usage, series, past }: { usage: Usage; series: QuerySeries[]; past: number }): ReactElement {
+	const t = useText();
+	const w = t.fleet.usages[usage];
+	const devices = useDevices().data ?? [];
+	const rows = series
+		.flatMap((s) => {
+			const d = deviceOf(devices, s.labels.node);
+			return d === undefined ? [] : [{ id: d.id, name: d.name, ratio: s.values[0] ?? 0 }];
+		})
+		.sort((a, b) => (usage === "idle" ? a.ratio - b.ratio : b.ratio - a.ratio) || a.name.localeCompare(b.name));
+	return (
+		<Card title={w.title} actions={rows.length > 1 && <a href={href("compare", ...rows.map((r) => r.id))}>{t.nav.compare}</a>} flush>
+			<ul className="ranking">
+				{rows.map((r) => (
+					<li key={r.id}>
+						<a href={href("devices", r.id, "charts")}>
+							<Name>{r.name}</Name>
+							<Meter ratio={r.ratio} />
+							<span className="num right">{figure(r.ratio, "ratio", t.common.decimal)}</span>
+						</a>
+					</li>
+				))}
+			</ul>
+			<footer>{past > 0 ? <a href={hrefWith("devices", { usage })}>{`${w.limit}: ${past}`}</a> : `${w.limit}: 0`}</footer>
+		</Card>
+	);
+}

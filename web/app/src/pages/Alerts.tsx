@@ -1,0 +1,119 @@
+import { Tabs } from "radix-ui";
+import { type ReactElement, useState } from "react";
+import { AlertList } from "../alerts/AlertList";
+import { MaintenanceDialog } from "../alerts/dialogs";
+import { HowToChange, Receivers } from "../alerts/Receivers";
+import { Silences } from "../alerts/Silences";
+import { doubtOf, isChecked } from "../alerts/state";
+import { api } from "../api/clients";
+import { useAlerts, useIsTechnician } from "../api/fleet";
+import { usePolled } from "../api/polled";
+import type { Alert } from "../gen/alert_pb";
+import { Haystack } from "../lib/filter";
+import { go, href, hrefWith, useRoute } from "../lib/router";
+import { useText } from "../text";
+import { alertWords } from "../text/alert";
+import { word } from "../text/word";
+import { Answer } from "../ui/Answer";
+import { Button, Card, Empty, Note, PageHead, Search } from "../ui/parts";
+import { TabList } from "../ui/TabList";
+
+const tabs = ["active", "resolved", "silences", "receivers", "rules"] as const;
+
+export default function Alerts({ args }: { args: string[] }): ReactElement {
+	const t = useText();
+	const w = t.alerts;
+	const { query } = useRoute();
+	const alerts = useAlerts();
+	const maintenance = query.get("maintenance");
+	const tab = maintenance !== null ? "silences" : (tabs.find((name) => name === args[0]) ?? "active");
+	const first = query.get("q") ?? "";
+	if (!useIsTechnician()) {
+		return <Empty icon="alerts" title={t.fleet.techniciansOnly} />;
+	}
+	return (
+		<div className="page">
+			<PageHead
+				title={t.nav.alerts}
+				sub={alerts.data && isChecked(alerts) ? w.count(alerts.data.firing, alerts.data.pending) : t.fleet.notAllChecked}
+				actions={<Button onClick={() => go(hrefWith("alerts", { maintenance: "" }))}>{w.plan}</Button>}
+			/>
+			<Tabs.Root value={tab} onValueChange={(v) => go(href("alerts", v))} className="stack">
+				<TabList label={t.nav.alerts} selected={tab}>
+					{tabs.map((name) => (
+						<Tabs.Trigger key={name} value={name}>
+							{w.tabs[name]}
+						</Tabs.Trigger>
+					))}
+				</TabList>
+				<Tabs.Content value={tab}>
+					{(tab === "active" || tab === "resolved") && <Filtered key={first} first={first} resolved={tab === "resolved"} />}
+					{tab === "silences" && <Silences />}
+					{tab === "receivers" && <Receivers />}
+					{tab === "rules" && <Rules />}
+				</Tabs.Content>
+			</Tabs.Root>
+			{maintenance !== null && <MaintenanceDialog of={maintenance} close={() => location.replace(href("alerts", "silences"))} />}
+		</div>
+	);
+}
+
+function Filtered({ first, resolved }: { first: string; resolved: boolean }): ReactElement {
+	const t = useText();
+	const w = t.alerts;
+	const alerts = useAlerts();
+	const [filter, setFilter] = useState(first);
+	const words = new Haystack<Alert>((a) =>
+		[a.id, a.name, alertWords(a, t)[0], word(w.severities, a.severity), ...[a, ...a.machines].flatMap((m) => [m.device, m.site, m.customer])].join("\n"),
+	);
+	const all = alerts.data?.alerts.filter((a) => (a.state === "resolved") === resolved) ?? [];
+	const shown = all.filter(words.matcher(filter));
+	const doubt = doubtOf(alerts);
+	return (
+		<div className="stack">
+			{[...(alerts.data?.problems ?? []), ...(doubt === "overdue" ? [t.fleet.overdue] : [])].map((p) => (
+				<Note key={p} tone="warn">
+					<bdi>{p}</bdi>
+				</Note>
+			))}
+			{all.length > 0 && (
+				<div className="bar">
+					<Search value={filter} set={setFilter} label={w.filter} />
+				</div>
+			)}
+			<Card flush>
+				<Answer of={alerts}>
+					{() =>
+						shown.length > 0 ? (
+							<AlertList alerts={shown} />
+						) : all.length > 0 ? (
+							<Empty icon="search" title={t.common.noMatch} action={<Button onClick={() => setFilter("")}>{t.common.clear}</Button>} />
+						) : doubt !== undefined ? (
+							<Empty icon="alerts" title={doubt === "waiting" ? t.fleet.checking : t.fleet.notAllChecked} />
+						) : (
+							<Empty icon="check" title={resolved ? w.noneResolved : w.none}>
+								{w.noneHint}
+							</Empty>
+						)
+					}
+				</Answer>
+			</Card>
+		</div>
+	);
+}
+
+function Rules(): ReactElement {
+	const w = useText().alerts;
+	return (
+		<Answer of={usePolled(["rules"], (call) => api.alerts.getRules({}, call), { every: 60_000 })}>
+			{(rules) => (
+				<Card title={rules.revision === 0n ? w.defaultRules : w.ownRules(Number(rules.revision), rules.author)} flush>
+					<pre className="rules" tabIndex={0}>
+						<code>{rules.text}</code>
+					</pre>
+					<HowToChange command="warren alerts rules apply FILE" />
+				</Card>
+			)}
+		</Answer>
+	);
+}

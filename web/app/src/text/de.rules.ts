@@ -1,0 +1,31 @@
+import type { Rules } from "./en.rules";
+
+const { round } = Math;
+const look = "Sehen Sie in der Live-Ansicht nach, was dort läuft.";
+const expiry = (days: number): string => (days <= 0 ? "ist abgelaufen" : days < 2 ? "läuft binnen zwei Tagen ab" : `läuft in ${round(days)} Tagen ab`);
+
+export const rules: Rules = {
+	MachineDown: (device) => [`${device} ist offline`, "Prüfen Sie, ob es eingeschaltet und mit dem Netzwerk verbunden ist."],
+	ControllerCutOff: (device) => [`Controller ${device} erreicht kein anderes Gerät mehr`, "Prüfen Sie seine Netzwerkverbindung und seine Firewall."],
+	DiskFull: (device, mount, used) => [`${mount} auf ${device} ist zu ${round(used * 100)} % belegt`, "Löschen Sie Dateien, oder vergrößern Sie das Dateisystem."],
+	DiskFillingUp: (device, mount, hours) => [`${mount} auf ${device} ist in etwa ${round(hours)} Std. voll`, "Finden Sie heraus, was wächst, oder vergrößern Sie das Dateisystem."],
+	DiskFailing: (device, disk) => [`Datenträger ${disk} von ${device} droht auszufallen`, "Prüfen Sie die Sicherung, und tauschen Sie ihn dann aus."],
+	InodesLow: (device, mount, used) => [`${mount} auf ${device} hat ${round(used * 100)} % seiner Inodes belegt`, "Suchen Sie ein Verzeichnis mit sehr vielen kleinen Dateien."],
+	ServiceFailed: (device, service) => [`${service} ist auf ${device} fehlgeschlagen`, "Lesen Sie das Protokoll des Dienstes, und starten Sie ihn dann neu."],
+	MemoryLow: (device, _, used) => [`Der Arbeitsspeicher von ${device} ist zu ${round(used * 100)} % belegt`, look],
+	LoadHigh: (device, _, load) => [`${device} hat eine Last von ${String(round(load * 10) / 10).replace(".", ",")} je Kern`, look],
+	ClockOff: (device, _, seconds) => [`Die Uhr von ${device} geht um ${round(seconds / 60)} Min. falsch`, "Prüfen Sie dort den Zeitabgleich, oder auf den Controllern, wenn es alle Geräte betrifft."],
+	VirusFound: (device) => [`Der Virenscanner hat auf ${device} Schadsoftware gefunden`, "Lesen Sie sein Protokoll, entfernen Sie die Dateien, und prüfen Sie erneut."],
+	VirusScannerOutdated: (device, _, days) => [`Die Virensignaturen auf ${device} sind ${round(days)} Tage alt`, "Prüfen Sie, ob die Aktualisierung des Scanners läuft."],
+	NewAdmin: (device, user) => [`${user} ist jetzt Administrator von ${device}`, "Klären Sie, ob das beabsichtigt war."],
+	NewListener: (device, listener) => [`${device} nimmt jetzt auf ${listener} Verbindungen an`, "Klären Sie, ob das beabsichtigt ist."],
+	FailedLogins: (device, _, n) => [`Auf ${device} sind in der letzten Stunde ${round(n)} Anmeldungen fehlgeschlagen`, "Suchen Sie die Quelle im Anmeldeprotokoll, und sperren Sie sie."],
+	FirewallOff: (device) => [`Die Firewall von ${device} wurde ausgeschaltet`, "Schalten Sie sie wieder ein, und klären Sie die Ursache."],
+	CertificateExpiring: (device, file, days) => [`Das Zertifikat ${file} auf ${device} ${expiry(days)}`, "Erneuern Sie es, und laden Sie die Dienste neu, die es verwenden."],
+	SecurityUpdatesPending: (device, _, n) => [`Auf ${device} stehen Sicherheitsupdates aus: ${round(n)}`, "Installieren Sie sie."],
+	RebootPending: (device) => [`${device} braucht einen Neustart, um ein Update abzuschließen`, "Starten Sie das Gerät bei Gelegenheit neu."],
+	BackupMissing: (device, backup) => [`Die Sicherung ${backup} von ${device} ist seit über zwei Tagen nicht gelaufen`, "Lesen Sie ihr Protokoll, und starten Sie sie dann."],
+	UnusualLoad: (device) => [`Die Last auf ${device} ist weit höher als üblich`, look],
+	UnusualTraffic: (device) => [`Der Netzwerkverkehr von ${device} ist weit höher als üblich`, look],
+	UnusualLogins: (device, _, n) => [`Auf ${device} gab es ${round(n)} Anmeldungen in einer Stunde, weit mehr als üblich`, "Sehen Sie nach, wer angemeldet ist."],
+};

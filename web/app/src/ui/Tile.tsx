@@ -1,0 +1,14 @@
+import type { ReactElement, ReactNode } from "react";
+import { Meter } from "./Meter";
+
+/** A figure that leads to what is behind it. */
+export function Tile(props: { to: string; what: string; big: ReactNode; ratio?: number; more?: ReactNode; call?: boolean }): ReactElement {
+	return (
+		<a className={`card tile ${props.call ? "call" : ""}`} href={props.to}>
+			<span className="what">{props.what}</span>
+			<span className="big">{props.big}</span>
+			{props.ratio !== undefined && <Meter ratio={props.ratio} />}
+			<span className="more">{props.more}</span>
+		</a>
+	);
+}

@@ -1,0 +1,87 @@
+import { readFileSync } from "node:fs";
+import { create, type MessageInitShape } from "@bufbuild/protobuf";
+import { describe, expect, it } from "vitest";
+import { isChecked } from "../src/alerts/state";
+import { type Alert, AlertSchema, ListAlertsResponseSchema } from "../src/gen/alert_pb";
+import { DeviceSchema, type Problem, ProblemSchema } from "../src/gen/local_pb";
+import { findingsOf } from "../src/overview/findings";
+import { tally } from "../src/overview/tally";
+import { alertWords } from "../src/text/alert";
+import { de } from "../src/text/de";
+import { en } from "../src/text/en";
+
+const now = 1_800_000_000_000;
+const usual = { state: "firing", severity: "warning", node: "a1", device: "till-1" };
+const alert = (name: string, more: Omit<MessageInitShape<typeof AlertSchema>, "$typeName"> = {}): Alert => create(AlertSchema, { ...usual, name, summary: name, ...more });
+const listed = (alerts: Alert[], evaluated = now, problems: string[] = []) => ({
+	data: create(ListAlertsResponseSchema, { alerts, problems, evaluatedAt: BigInt(evaluated) }),
+	at: now,
+	error: undefined,
+});
+const problem = (code: string, arg: string, severity = "warning"): Problem => create(ProblemSchema, { code, severity, target: arg, args: [arg] });
+const lines = (problems: Problem[], alerts: Parameters<typeof findingsOf>[1]): string[] => findingsOf(problems, alerts, true, en).map((f) => `${f.tone}: ${f.what}`);
+
+describe("the overview's findings", () => {
+	it("are none for advice, and for alerts that do not fire", () => {
+		const alerts = listed([alert("A", { state: "pending" }), alert("B", { state: "resolved" })]);
+		expect(lines([problem("one-admin", "kim", "info")], alerts)).toEqual([]);
+		expect(isChecked(alerts)).toBe(true);
+	});
+	it("put the worst first, and acknowledged alerts behind their equals", () => {
+		const alerts = [alert("Seen", { acknowledgedBy: "kim" }), alert("Note", { severity: "info" }), alert("Own", { severity: "page" }), alert("Worst", { severity: "critical" })];
+		expect(lines([problem("device-offline", "wall-1")], listed(alerts))).toEqual(["bad: Worst", "warn: wall-1 is offline", "warn: Own", "warn: Seen", "off: Note"]);
+	});
+	it("name a machine that is down once", () => {
+		const offline = ["till-1", "till-2"].map((name) => problem("device-offline", name));
+		const down = alert("MachineDown", { severity: "critical", defaultRule: true });
+		expect(lines(offline, listed([down]))).toEqual(["bad: till-1 is offline", "warn: till-2 is offline"]);
+		const both = listed([alert("MachineDown", { node: "", machines: [{ device: "till-1" }, { device: "till-2", since: 5n }] })]);
+		expect(lines(offline, both)).toEqual(["warn: 2 machines are offline: till-2, till-1"]);
+		expect(lines([problem("devices-offline", "9")], both)).toContain("warn: 9 machines are offline");
+	});
+	it("make one line of a rule that matches everything", () => {
+		const all = listed(Array.from({ length: 10_000 }, () => alert("DiskFull")));
+		expect(findingsOf([], all, true, en)).toMatchObject([{ what: "DiskFull (and 9999 more like it)", to: "#/alerts?q=DiskFull" }]);
+	});
+	it("do not take silenced for well", () => {
+		expect(lines([], listed([alert("A", { silencedUntil: 1n })]))).toEqual(["off: 1 alert is silenced"]);
+	});
+	it.each([
+		["no answer yet", { data: undefined, at: 0, error: undefined }, []],
+		["no evaluation yet", listed([], 0), []],
+		["a failure after a good answer", { ...listed([]), error: new Error("gone") }, ["warn: Alerts cannot be checked"]],
+		["an old evaluation", listed([], now - 3_600_000), ["warn: Not all alert rules have been checked"]],
+		["a broken rule", listed([], now, ["rule A fails"]), ["warn: Not all alert rules have been checked"]],
+	])("leave no green tick after %s", (_, alerts, want) => {
+		expect(isChecked(alerts)).toBe(false);
+		expect(lines([], alerts)).toEqual(want);
+	});
+});
+
+describe("the words of an alert", () => {
+	it("are German for every default rule", () => {
+		const names = [...readFileSync("../../fleet/telemetry/alert/rule/default.yaml", "utf8").matchAll(/- alert: (\w+)/g)].map((m) => m[1] ?? "");
+		expect(Object.keys(de.rules).sort()).toEqual([...names, "ControllerCutOff"].sort());
+		for (const name of names) {
+			expect(alertWords(alert(name, { defaultRule: true }), de)[0]).toContain("till-1");
+		}
+	});
+	it("are the author's where the rule was changed, and turn nothing around", () => {
+		expect(alertWords(alert("DiskFull", { summary: "a\u202eb", action: "call Kim" }), de)).toEqual(["a b", "call Kim"]);
+	});
+});
+
+it("counts machines by site, leaving out what cannot be known", () => {
+	const devices = [
+		{ id: "1", site: "Bonn", online: true },
+		{ id: "2", site: "Bonn", state: "not-asked" },
+		{ id: "3", site: "Ulm", state: "offline" },
+		{ id: "4", site: "Ulm", revoked: true },
+		{ id: "5", site: "Kiel", state: "no-access" },
+	].map((d) => create(DeviceSchema, d));
+	expect(tally(devices, "site", new Set(["3", "4"]))).toMatchObject([
+		{ name: "Ulm", machines: 1, online: 0, offline: 1, alerting: 1 },
+		{ name: "Bonn", machines: 2, online: 1, offline: 0, alerting: 0 },
+	]);
+	expect(tally(devices, "customer", new Set())).toEqual([]);
+});

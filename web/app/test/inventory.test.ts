@@ -1,0 +1,32 @@
+import { create } from "@bufbuild/protobuf";
+import { expect, it } from "vitest";
+import { sectionsOf } from "../src/device/sections";
+import { EventSchema, InventorySchema } from "../src/gen/inventory_pb";
+import { de } from "../src/text/de";
+import { en } from "../src/text/en";
+import { eventWords } from "../src/text/event";
+
+it("lists what has failed first, and filters every list at once", () => {
+	const inventory = create(InventorySchema, {
+		services: [
+			{ name: "cron", state: "constructor" },
+			{ name: "nginx", state: "failed" },
+		],
+		packages: [{ name: "nginx", version: "1.24" }],
+		accounts: [{ name: "eve", admin: true }],
+	});
+	const shown = (filter: string): string[] => sectionsOf(inventory, filter, en, "en").map((s) => `${s.name}: ${s.rows.map((r) => r.cells.join(" ")).join(", ")}`);
+	expect(shown("")[0]).toBe("services: nginx failed, cron constructor");
+	expect(shown(" NGINX")).toEqual(["services: nginx failed", "packages: nginx 1.24"]);
+});
+
+it.each([
+	[{ kind: "package.changed", subject: "nginx", before: "1.22", after: "1.24" }, "Paket nginx: 1.22 → 1.24"],
+	[{ kind: "service.changed", subject: "cups", before: "running", after: "failed" }, "Dienst cups: läuft → fehlgeschlagen"],
+	[{ kind: "account.added", subject: "e\u202eve" }, "Konto e ve ist hinzugekommen"],
+	[{ kind: "boot.changed", before: "1", after: "2" }, "Das Gerät wurde neu gestartet"],
+	[{ kind: "toString.added", summary: "as it came" }, "as it came"],
+	[{ kind: "package.held", summary: "as it came" }, "as it came"],
+])("says the change %j in the page's language", (event, want) => {
+	expect(eventWords(create(EventSchema, event), de)).toBe(want);
+});
