@@ -114,6 +114,7 @@ func (s *state) update(m *mesh, ev evaluation) {
 		}
 		in.Labels, in.Annotations, in.Value = match.Labels, match.Annotations, finite(match.Value)
 		in.Down, in.DefaultRule = down, ev.isDefault
+		s.changed = s.changed || !in.Cleared.IsZero()
 		in.Matched, in.Cleared, in.reading = ev.now, time.Time{}, ev.readings[in.Node]
 		in.Stale = !isNew && !ev.fresh(machine)
 		if !in.firing() && s.ready(m, in, ev) {
@@ -121,9 +122,11 @@ func (s *state) update(m *mesh, ev evaluation) {
 		}
 	}
 	for id, in := range active {
+		cleared := in.Cleared
 		if !matched[id] && in.over(m.Machine(in.Node), ev) {
 			s.end(m, in, ev.now)
 		}
+		s.changed = s.changed || !cleared.Equal(in.Cleared)
 	}
 }
 
@@ -151,16 +154,15 @@ func (ev evaluation) fresh(machine *fleetv1.Machine) bool {
 // ready tells whether a pending instance that still matches is to fire.
 func (s *state) ready(m *mesh, in *instance, ev evaluation) bool {
 	machine := in.machine(m)
+	hold := time.Duration(ev.rule.For)
+	in.due = in.PendingFrom.Add(hold)
 	if end := m.maintenanceEnd(machine, ev.now); !end.IsZero() {
 		// What happened in a window has to pass out of the rule's sight first.
-		in.due = end.Add(min(ev.rule.Range, maxAftermath))
-		if ev.now.Before(in.due) || in.Node != "" && ev.rule.ReadsSamples() && !in.reading.After(end) {
-			in.PendingFrom = ev.now
+		in.due = later(in.due, end.Add(min(ev.rule.Range+hold, maxAftermath)))
+		if in.Node != "" && ev.rule.ReadsSamples() && !in.reading.After(end) {
 			return false
 		}
-		in.PendingFrom = later(in.PendingFrom, in.due)
 	}
-	in.due = in.PendingFrom.Add(time.Duration(ev.rule.For))
 	if in.Down {
 		if s.CutOff != nil || !online(machine) && !offline(machine) {
 			return false
@@ -185,7 +187,7 @@ func (in *instance) over(machine *fleetv1.Machine, ev evaluation) bool {
 		keep = time.Duration(ev.rule.KeepFiringFor)
 	}
 	if machine != nil && ev.rule.ReadsSamples() {
-		if in.firing() && !ev.readings[in.Node].After(in.reading) {
+		if in.firing() && ev.readings[in.Node].Equal(in.reading) {
 			return false
 		}
 		if in.Stale = ev.measured[in.Node].IsZero(); in.Stale {

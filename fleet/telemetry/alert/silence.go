@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// maxAftermath is the longest that a rule over a range of time is held back
-	// after a maintenance window.
+	// maxAftermath is the longest that an alert is held back after a maintenance
+	// window. Without a bound, nightly windows would defeat "for: 2d".
 	maxAftermath = time.Hour
 	// controllerLag is how much later than another a controller may see an alert begin.
 	controllerLag = 2 * time.Minute

@@ -62,6 +62,14 @@ groups:
           summary: '{{ $labels.user }} became an administrator of {{ $labels.device }}'
           action: 'Confirm that this was intended.'
 
+      - alert: CertificateExpiring
+        expr: warren_certificate_remaining_seconds / 86400 < 14
+        labels:
+          severity: warning
+        annotations:
+          summary: 'Certificate {{ $labels.certificate }} on {{ $labels.device }} {{ if le $value 0.0 }}has expired{{ else if lt $value 2.0 }}expires within two days{{ else }}expires in {{ printf "%.0f" $value }} days{{ end }}'
+          action: 'Renew it and reload the services that use it.'
+
   - name: sustained
     interval: 1m
     rules:
@@ -139,26 +147,20 @@ groups:
           summary: 'The firewall of {{ $labels.device }} was switched off'
           action: 'Switch it back on, and find out what stopped it.'
 
-      - alert: CertificateExpiring
-        expr: warren_certificate_remaining_seconds / 86400 < 14
-        labels:
-          severity: warning
-        annotations:
-          summary: 'Certificate {{ $labels.certificate }} on {{ $labels.device }} {{ if le $value 0.0 }}has expired{{ else if lt $value 2.0 }}expires within two days{{ else }}expires in {{ printf "%.0f" $value }} days{{ end }}'
-          action: 'Renew it and reload the services that use it.'
-
   - name: upkeep
-    interval: 2m
+    interval: 5m
     rules:
       # The value is the hours left. Each of the last three hours has to point to a
-      # full disk within a day: one large copy is no trend, nor is a daily cycle.
+      # full disk within a day: one large copy is no trend. Nor is a fall that
+      # happened yesterday too, if another such day leaves room.
       - alert: DiskFillingUp
         expr: |
           3 * warren_disk_free_bytes / (warren_disk_free_bytes offset 3h - warren_disk_free_bytes)
           and warren_disk_free_bytes < 24 * (warren_disk_free_bytes offset 1h - warren_disk_free_bytes)
           and warren_disk_free_bytes < 24 * (warren_disk_free_bytes offset 2h - warren_disk_free_bytes offset 1h)
           and warren_disk_free_bytes < 24 * (warren_disk_free_bytes offset 3h - warren_disk_free_bytes offset 2h)
-          unless warren_disk_free_bytes offset 1d < 1.05 * warren_disk_free_bytes
+          unless (warren_disk_free_bytes offset 1d < 2 * warren_disk_free_bytes
+            and warren_disk_free_bytes < 16 * (warren_disk_free_bytes offset 27h - warren_disk_free_bytes offset 1d))
         for: 30m
         keep_firing_for: 1h
         labels:

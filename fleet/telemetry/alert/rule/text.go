@@ -62,19 +62,24 @@ func Unmarshal(text string, v any) error {
 }
 
 var (
-	unknownKey = regexp.MustCompile(`field (.*) not found in type \S+`)
-	wrongType  = regexp.MustCompile(`cannot unmarshal !!\w+ (.*)into (\S+)`)
+	badDuration = regexp.MustCompile(`duration( string:)? ".*"$`)
+	unknownKey  = regexp.MustCompile(`field (.*) not found in type \S+`)
+	wrongType   = regexp.MustCompile(`cannot unmarshal !!\w+ (.*)into (\S+)`)
 )
 
 func explain(text string, err error) error {
 	var mismatch *yaml.TypeError
 	wellFormed := errors.As(err, &mismatch)
+	_, duration, _ := strings.Cut(badDuration.FindString(err.Error()), `"`)
+	duration = strings.TrimSuffix(duration, `"`)
 	for i, line := range strings.Split(text, "\n") {
 		switch rest := strings.TrimLeft(line, " "); {
 		case strings.HasPrefix(rest, "\t") && !wellFormed:
 			return fmt.Errorf("line %d is indented with a tab; YAML needs spaces", i+1)
 		case strings.HasPrefix(rest, "\u00a0"):
 			return fmt.Errorf("line %d is indented with non-breaking spaces; YAML needs plain ones", i+1)
+		case duration != "" && strings.HasSuffix(strings.TrimSpace(rest), ": "+duration):
+			return fmt.Errorf("line %d: %w; write it like 90s, 5m, 2h or 1d", i+1, err)
 		}
 	}
 	if !wellFormed {

@@ -74,6 +74,9 @@ func Parse(content []byte) (*File, error) {
 	}
 	f := &File{}
 	if err := rule.Unmarshal(text, f); err != nil {
+		if strings.Contains("\n"+text, "\ngroups:") {
+			return nil, errors.New("this is a rule file; a test file names it under rule_files")
+		}
 		return nil, err
 	}
 	if f.Checks() == 0 {

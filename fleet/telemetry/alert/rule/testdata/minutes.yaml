@@ -1,0 +1,216 @@
+# Default rules that take minutes. Only the machine "web" has a fault.
+rule_files: [../default.yaml]
+evaluation_interval: 1m
+tests:
+  - name: down
+    interval: 1m
+    input_series:
+      - series: warren_up{node="web", device="web"}
+        values: 1 0 0 1
+      - series: warren_up{node="laptop", device="laptop", tags=",intermittent,"}
+        values: 1 0 0 0
+    alert_rule_test:
+      - {eval_time: 0m, alertname: MachineDown}
+      - {eval_time: 3m, alertname: MachineDown}
+      - eval_time: 2m
+        alertname: MachineDown
+        exp_alerts:
+          - exp_labels: {severity: critical, node: web, device: web}
+            exp_annotations:
+              summary: 'web is down'
+              action: 'Check power and the network connection.'
+
+  - name: a full disk does not flap
+    interval: 1m
+    input_series:
+      - series: warren_disk_used_ratio{node="web", device="web", mount="/var"}
+        values: 0.94 0.96 0.94 0.92
+    alert_rule_test:
+      - {eval_time: 0m, alertname: DiskFull}
+      - {eval_time: 3m, alertname: DiskFull}
+      - eval_time: 2m
+        alertname: DiskFull
+        exp_alerts:
+          - exp_labels: {severity: critical, node: web, device: web, mount: /var}
+            exp_annotations:
+              summary: '/var on web is 94% full'
+              action: 'Delete files or enlarge the file system.'
+
+  - name: failing disk
+    interval: 1m
+    input_series:
+      - series: warren_disk_failing{node="web", device="web", disk="sda"}
+        values: 0 1
+    alert_rule_test:
+      - {eval_time: 0m, alertname: DiskFailing}
+      - eval_time: 1m
+        alertname: DiskFailing
+        exp_alerts:
+          - exp_labels: {severity: critical, node: web, device: web, disk: sda}
+            exp_annotations:
+              summary: 'Disk sda of web is failing'
+              action: 'Check the backup, then replace the disk.'
+
+  - name: failed service
+    interval: 1m
+    input_series:
+      - series: warren_service_failed{node="web", device="web", service="nginx"}
+        values: _ 1 stale
+    alert_rule_test:
+      - {eval_time: 0m, alertname: ServiceFailed}
+      - {eval_time: 2m, alertname: ServiceFailed}
+      - eval_time: 1m
+        alertname: ServiceFailed
+        exp_alerts:
+          - exp_labels: {severity: warning, node: web, device: web, service: nginx}
+            exp_annotations:
+              summary: 'nginx has failed on web'
+              action: 'Read the log of the service, then restart it.'
+
+  - name: virus
+    interval: 1m
+    input_series:
+      - series: warren_virus_findings{node="web", device="web"}
+        values: 0 2
+    alert_rule_test:
+      - {eval_time: 0m, alertname: VirusFound}
+      - eval_time: 1m
+        alertname: VirusFound
+        exp_alerts:
+          - exp_labels: {severity: critical, node: web, device: web}
+            exp_annotations:
+              summary: 'The virus scanner found malware on web'
+              action: 'Read the log of the scanner, remove the files and scan again.'
+
+  - name: new admin
+    interval: 1m
+    input_series:
+      - series: warren_admin_new{node="web", device="web", user="eve"}
+        values: _ 1
+    alert_rule_test:
+      - {eval_time: 0m, alertname: NewAdmin}
+      - eval_time: 1m
+        alertname: NewAdmin
+        exp_alerts:
+          - exp_labels: {severity: warning, node: web, device: web, user: eve}
+            exp_annotations:
+              summary: 'eve became an administrator of web'
+              action: 'Confirm that this was intended.'
+
+  - name: expiring certificate
+    interval: 1m
+    input_series:
+      - series: warren_certificate_remaining_seconds{node="web", device="web", certificate="shop"}
+        values: 1300000 864000
+    alert_rule_test:
+      - {eval_time: 0m, alertname: CertificateExpiring}
+      - eval_time: 1m
+        alertname: CertificateExpiring
+        exp_alerts:
+          - exp_labels: {severity: warning, node: web, device: web, certificate: shop}
+            exp_annotations:
+              summary: 'Certificate shop on web expires in 10 days'
+              action: 'Renew it and reload the services that use it.'
+
+  - name: expired certificate
+    interval: 1m
+    input_series:
+      - series: warren_certificate_remaining_seconds{node="web", device="web", certificate="shop"}
+        values: -60 7776000
+    alert_rule_test:
+      - {eval_time: 1m, alertname: CertificateExpiring}
+      - eval_time: 0m
+        alertname: CertificateExpiring
+        exp_alerts:
+          - exp_labels: {severity: warning, node: web, device: web, certificate: shop}
+            exp_annotations:
+              summary: 'Certificate shop on web has expired'
+              action: 'Renew it and reload the services that use it.'
+
+  - name: inodes
+    interval: 1m
+    input_series:
+      - series: warren_disk_inodes_used_ratio{node="web", device="web", mount="/var"}
+        values: 0.99x5
+    alert_rule_test:
+      - {eval_time: 4m, alertname: InodesLow}
+      - eval_time: 5m
+        alertname: InodesLow
+        exp_alerts:
+          - exp_labels: {severity: warning, node: web, device: web, mount: /var}
+            exp_annotations:
+              summary: '/var on web has used 99% of its inodes'
+              action: 'Look for a directory with very many small files.'
+
+  - name: memory, which keeps firing for ten minutes
+    interval: 1m
+    input_series:
+      - series: warren_memory_used_ratio{node="web", device="web"}
+        values: 0.97x15 0.5x15
+      - series: warren_memory_used_ratio{node="peak", device="peak"}
+        values: 0.99x10 0.5x20
+    alert_rule_test:
+      - {eval_time: 14m, alertname: MemoryLow}
+      - {eval_time: 26m, alertname: MemoryLow}
+      - eval_time: 25m
+        alertname: MemoryLow
+        exp_alerts:
+          - exp_labels: {severity: warning, node: web, device: web}
+            exp_annotations:
+              summary: 'web is using 97% of its memory'
+              action: 'Find the largest process: warren top web'
+
+  - name: load counts per core
+    interval: 1m
+    input_series:
+      - series: warren_load5{node="web", device="web"}
+        values: 9x30
+      - series: warren_cpu_cores{node="web", device="web"}
+        values: 2x30
+      - series: warren_load5{node="big", device="big"}
+        values: 9x30
+      - series: warren_cpu_cores{node="big", device="big"}
+        values: 8x30
+    alert_rule_test:
+      - {eval_time: 29m, alertname: LoadHigh}
+      - eval_time: 30m
+        alertname: LoadHigh
+        exp_alerts:
+          - exp_labels: {severity: warning, node: web, device: web}
+            exp_annotations:
+              summary: 'web has a load of 4.5 per core'
+              action: 'Find the busiest process: warren top web'
+
+  - name: clock
+    interval: 1m
+    input_series:
+      - series: warren_clock_offset_seconds{node="web", device="web"}
+        values: -300x10
+      - series: warren_clock_offset_seconds{node="near", device="near"}
+        values: 20x10
+    alert_rule_test:
+      - {eval_time: 9m, alertname: ClockOff}
+      - eval_time: 10m
+        alertname: ClockOff
+        exp_alerts:
+          - exp_labels: {severity: warning, node: web, device: web}
+            exp_annotations:
+              summary: 'The clock of web is off by 5m 0s'
+              action: 'Check time synchronisation there, or on the controllers if all machines are affected.'
+
+  - name: new listener
+    interval: 1m
+    input_series:
+      - series: warren_listener_new{node="web", device="web", listener="tcp/23"}
+        values: 1x15
+      - series: warren_listener_new{node="brief", device="brief", listener="tcp/23"}
+        values: 1x5 stale
+    alert_rule_test:
+      - {eval_time: 14m, alertname: NewListener}
+      - eval_time: 15m
+        alertname: NewListener
+        exp_alerts:
+          - exp_labels: {severity: info, node: web, device: web, listener: tcp/23}
+            exp_annotations:
+              summary: 'web started listening on tcp/23'
+              action: 'Confirm that the program should accept connections.'
