@@ -48,6 +48,7 @@ type entry struct {
 	Outcome *outcome `json:"outcome,omitempty"`
 
 	version uint64
+	source  string // the process that it came from; empty for this one
 }
 
 // outcome is how the last attempt to reach a receiver went.

@@ -80,6 +80,9 @@ func New(cfg Config) (*Notifier, error) {
 func (n *Notifier) Apply(r *fleet.Roster) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	if r.GetLeader() != n.roster.GetLeader() {
+		n.poke()
+	}
 	n.roster = r
 	maps.DeleteFunc(n.peers, func(id string, _ *peer) bool { return !slices.Contains(r.GetControllers(), id) })
 	for _, id := range r.GetControllers() {

@@ -43,6 +43,8 @@ type cursor struct {
 
 // exchange is both the request and the response by which journals are merged.
 type exchange struct {
+	// From is the sender's process.
+	From string `json:"from"`
 	// Now is the sender's clock, by which the entries' times are converted.
 	Now     time.Time `json:"now"`
 	Entries []entry   `json:"entries"`
@@ -91,7 +93,7 @@ func (n *Notifier) elected(now time.Time) bool {
 		case !n.counts(p, now):
 		case p.status == nil:
 			return false
-		case !p.status.Ready:
+		case !p.status.Ready, own.Leader && !p.failingSince.IsZero():
 		case p.status.Leader && !own.Leader, p.status.Leader == own.Leader && p.id < n.roster.GetSelf():
 			return false
 		}
@@ -154,13 +156,13 @@ func (n *Notifier) reconcile(ctx context.Context, p *peer) {
 // catchUp exchanges pages of entries until neither side has more.
 func (n *Notifier) catchUp(ctx context.Context, p *peer) (*status, error) {
 	for {
-		entries, version := n.page(p.pushed)
-		answer, err := n.call(ctx, p.id, exchange{Now: time.Now(), Entries: entries, Cursor: p.pulled})
+		entries, version := n.page(p.pushed, p.pulled.Process)
+		answer, err := n.call(ctx, p.id, exchange{From: n.process, Now: time.Now(), Entries: entries, Cursor: p.pulled})
 		if err != nil {
 			return nil, err
 		}
 		n.take(answer)
-		restarted := answer.Cursor.Process != p.pulled.Process && p.pushed > 0
+		restarted := p.pulled.Process != "" && answer.From != p.pulled.Process
 		p.pulled, p.pushed = answer.Cursor, version
 		if restarted {
 			p.pushed = 0
@@ -170,12 +172,17 @@ func (n *Notifier) catchUp(ctx context.Context, p *peer) (*status, error) {
 	}
 }
 
-// page is the next entries after a version, and the version that they lead to.
-func (n *Notifier) page(version uint64) ([]entry, uint64) {
+// page is the next entries after a version, and the version that they lead to. It
+// leaves out those that came from the process it is for.
+func (n *Notifier) page(version uint64, process string) ([]entry, uint64) {
 	var out []entry
-	all := n.journal.since(version)
-	for _, e := range all[:min(len(all), exchangeEntries)] {
-		out, version = append(out, *e), e.version
+	for _, e := range n.journal.since(version) {
+		if len(out) == exchangeEntries {
+			break
+		}
+		if version = e.version; e.source == "" || e.source != process {
+			out = append(out, *e)
+		}
 	}
 	return out, version
 }
@@ -183,7 +190,7 @@ func (n *Notifier) page(version uint64) ([]entry, uint64) {
 func (n *Notifier) take(x exchange) {
 	offset := time.Since(x.Now)
 	for i := range x.Entries {
-		x.Entries[i].Time = x.Entries[i].Time.Add(offset)
+		x.Entries[i].Time, x.Entries[i].source = x.Entries[i].Time.Add(offset), x.From
 	}
 	n.journal.merge(x.Entries...)
 }
@@ -219,7 +226,7 @@ func (n *Notifier) serveExchange(w http.ResponseWriter, r *http.Request) {
 	}
 	n.take(request)
 	n.journal.save()
-	answer := exchange{Now: time.Now(), Cursor: request.Cursor}
+	answer := exchange{From: n.process, Now: time.Now(), Cursor: request.Cursor}
 	if answer.Cursor.Process != n.process {
 		answer.Cursor = cursor{Process: n.process}
 	}
@@ -227,6 +234,6 @@ func (n *Notifier) serveExchange(w http.ResponseWriter, r *http.Request) {
 	n.mu.Lock()
 	answer.Status = n.status(answer.Now)
 	n.mu.Unlock()
-	answer.Entries, answer.Cursor.Version = n.page(answer.Cursor.Version)
+	answer.Entries, answer.Cursor.Version = n.page(answer.Cursor.Version, request.From)
 	_ = json.NewEncoder(w).Encode(answer) // the peer asks again
 }

@@ -63,17 +63,18 @@ func (n *Notifier) responsible(elected bool, name string, nodes ...string) bool 
 // overrules tells whether a change that this controller saw at a time is newer
 // than an entry, rather than a sign that it lags behind the entry's author.
 func (n *Notifier) overrules(e *entry, a *fleetv1.Alert, changed int64, now time.Time) bool {
-	if e.Sequence == 0 || e.Author == n.roster.GetSelf() || changed > e.Time.UnixMilli() {
+	own := e.Author == n.roster.GetSelf() && e.Time.After(n.started)
+	if e.Sequence == 0 || own || changed > e.Time.UnixMilli() {
 		return true
 	}
-	return now.Sub(e.Time) > lagLimit && now.Sub(n.started) > lagLimit && !a.GetStale() && n.online(a.GetNode(), a.GetState() == firing)
+	current := !a.GetStale() && (a.GetState() == firing || n.online(a.GetNode()))
+	return current && now.Sub(e.Time) > lagLimit && now.Sub(n.started) > lagLimit
 }
 
-// online tells whether a machine is online, or no longer a member. With orOffline
-// it is enough that its presence is known.
-func (n *Notifier) online(node string, orOffline bool) bool {
+// online tells whether a machine is online, or no longer a member.
+func (n *Notifier) online(node string) bool {
 	m := n.roster.Machine(node)
-	return m == nil || m.GetPresence() == fleetv1.Presence_PRESENCE_ONLINE || orOffline && m.GetPresence() == fleetv1.Presence_PRESENCE_OFFLINE
+	return m == nil || m.GetPresence() == fleetv1.Presence_PRESENCE_ONLINE
 }
 
 // next is the entry that follows e.
@@ -104,7 +105,7 @@ func (n *Notifier) news(r *receiver, q *queue, now time.Time) (started, ended []
 			alert := newNotice(narrow(a, r.routes))
 			alert.Start = e.Alert.Start
 			ended = append(ended, n.next(*e, alert.ended(time.UnixMilli(a.GetResolvedAt())), now))
-		case a == nil && !slices.ContainsFunc(e.Alert.Nodes, func(id string) bool { return !n.online(id, false) }):
+		case a == nil && !slices.ContainsFunc(e.Alert.Nodes, func(id string) bool { return !n.online(id) }):
 			// It became part of a grouped alert, or ended while this controller was away.
 			missing[e.Subject] = cmp.Or(q.missing[e.Subject], now)
 			groupEnded := len(e.Alert.Nodes) == 1 && n.returned[e.Alert.Nodes[0]] > e.Time.UnixMilli()
@@ -230,7 +231,7 @@ func (n *Notifier) deliver(ctx context.Context, r *receiver, q *queue) {
 		q.failures, q.retry = 0, time.Time{}
 		for _, e := range entries {
 			done := *e
-			done.Sequence, done.Message = e.Sequence+1, ""
+			done.Sequence, done.Message, done.source = e.Sequence+1, "", ""
 			if !e.Alert.firing() {
 				done.Alert = nil
 			}

@@ -1,0 +1,149 @@
+package report
+
+import (
+	"context"
+	"encoding/csv"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"connectrpc.com/connect"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/api/warren/fleet/v1/fleetv1connect"
+)
+
+var noon = time.Date(2026, 3, 2, 12, 0, 0, 0, time.UTC)
+
+// fakeFleet is what a controller would answer.
+type fakeFleet struct {
+	fleetv1connect.UnimplementedCatalogServiceHandler
+	fleetv1connect.UnimplementedAlertServiceHandler
+	found  fleetv1.SearchResponse
+	alerts []*fleetv1.Alert
+	events []*fleetv1.DeviceEvent
+}
+
+func (f *fakeFleet) List(context.Context, *fleetv1.ListAlertsRequest) (*fleetv1.ListAlertsResponse, error) {
+	return &fleetv1.ListAlertsResponse{Alerts: f.alerts, EvaluatedAt: noon.UnixMilli()}, nil
+}
+
+func (f *fakeFleet) Events(_ context.Context, req *fleetv1.EventsRequest) (*fleetv1.EventsResponse, error) {
+	events := slices.DeleteFunc(slices.Clone(f.events), func(e *fleetv1.DeviceEvent) bool {
+		return e.GetTime() < req.GetSince() || !slices.Contains(req.GetNodes(), e.GetNode())
+	})
+	limit := min(len(events), int(req.GetLimit()))
+	return &fleetv1.EventsResponse{Events: events[:limit], More: limit < len(events)}, nil
+}
+
+func (f *fakeFleet) add(name string) *fleetv1.SearchHit {
+	hit := &fleetv1.SearchHit{
+		Record:         &fleetv1.DeviceRecord{Id: name, Name: name, Site: "köln", Customer: "acme", State: "online"},
+		InventoryState: fleetv1.InventoryState_INVENTORY_STATE_REPORTED,
+		Summary: &fleetv1.DeviceSummary{
+			LastSeen:  noon.UnixMilli(),
+			Inventory: &fleetv1.Inventory{Updates: &fleetv1.Updates{Pending: 3}},
+			Readings:  &fleetv1.LatestReadings{Time: noon.UnixMilli(), CpuUsed: new(0.25)},
+		},
+	}
+	f.found.Hits = append(f.found.Hits, hit)
+	return hit
+}
+
+func (f *fakeFleet) render(ctx context.Context, req *fleetv1.RenderReportRequest) (*fleetv1.RenderedReport, error) {
+	search := func(context.Context, *fleetv1.SearchRequest) (*fleetv1.SearchResponse, error) { return &f.found, nil }
+	return Render(ctx, Source{Mesh: "home", Catalog: f, Alerts: f, Search: search}, req, noon)
+}
+
+func (f *fakeFleet) text(t *testing.T, report, format string) string {
+	t.Helper()
+	r, err := f.render(t.Context(), &fleetv1.RenderReportRequest{Report: report, Format: format, Timezone: "Europe/Berlin"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(r.GetContent())
+}
+
+func contains(t *testing.T, text string, parts ...string) {
+	t.Helper()
+	for _, part := range parts {
+		if !strings.Contains(text, part) {
+			t.Errorf("no %q in:\n%.4000s", part, text)
+		}
+	}
+}
+
+func TestHealthIsOKOnlyWhereItIsKnown(t *testing.T) {
+	f := &fakeFleet{alerts: []*fleetv1.Alert{
+		{Node: "full", State: "firing", Severity: "critical", Summary: "/ is full"},
+		{Node: "fine", State: "resolved", Severity: "critical", Summary: "/ was full"},
+		{Machines: []*fleetv1.AlertMachine{{Node: "off"}, {Node: "theirs"}}, State: "firing", Summary: "off and theirs are down"},
+	}}
+	f.add("full")
+	f.add("fine")
+	f.add("off").Record.State = "offline"
+	f.add("silent").Summary = nil
+	f.add("stale").Summary.Readings.Time = noon.Add(-time.Hour).UnixMilli()
+	f.add("laptop").Record.Ownership = "byod"
+	f.add("theirs").InventoryState = fleetv1.InventoryState_INVENTORY_STATE_NO_ACCESS
+	sheet, page := f.text(t, "health", "csv"), f.text(t, "health", "html")
+	contains(t, sheet, "\ufeffdevice,site,customer,health,", "\r\nsilent,köln,acme,unknown,,,,,,,,,,\r\n",
+		"\r\nfine,köln,acme,ok,,25,,,,3,0,,,2026-03-02 12:00:00\r\nfull,köln,acme,critical,/ is full,")
+	contains(t, page, "6 machines: 1 offline, 1 critical, 1 ok, 2 unknown, 1 private. Left out for lack of access: 1 machine.", ">2026-03-02 13:00<", "acme · köln")
+	if strings.Contains(sheet+page, "theirs") {
+		t.Error("the report names a machine that the reader may not read")
+	}
+}
+
+func TestDevicesTextStaysText(t *testing.T) {
+	f := &fakeFleet{}
+	inventory := f.add("web").Summary.Inventory
+	for hostname, want := range map[string]string{
+		"=cmd": "'=cmd", "+1": "'+1", "-1": "'-1", "@A1": "'@A1", "\t=1": "' =1", "a;=1": "a;'=1", "a\r\n=1": "a  =1",
+		"0042": "'0042", "12.10": "'12.10", "12E4": "'12E4", "12.5": "12.5", `a,"b"`: `a,"b"`, "web-1": "web-1",
+	} {
+		inventory.Hostname = hostname
+		records, err := csv.NewReader(strings.NewReader(f.text(t, "inventory", "csv"))).ReadAll()
+		if err != nil || records[1][slices.Index(records[0], "hostname")] != want {
+			t.Errorf("%q gives %q, %v", hostname, records, err)
+		}
+	}
+	inventory.Hostname = "<b>%s\u202e"
+	contains(t, f.text(t, "inventory", "html"), "<td>&lt;b&gt;%s </td>")
+}
+
+func TestChangesBeyondOneAnswer(t *testing.T) {
+	f := &fakeFleet{}
+	change := func(node string, n int, age time.Duration) {
+		f.add(node)
+		e := &fleetv1.DeviceEvent{Node: node, Time: noon.Add(-age).UnixMilli(), Event: &fleetv1.Event{Summary: "nginx 1.22 -> 1.24"}}
+		f.events = append(f.events, slices.Repeat([]*fleetv1.DeviceEvent{e}, n)...)
+	}
+	contains(t, f.text(t, "changes", "html"), "No machine matches.")
+	change("a", 1, 31*day)
+	contains(t, f.text(t, "changes", "html"), "No changes were reported by 1 machine.")
+	change("b", eventsPerCall+1, day)
+	change("c", 2, day)
+	contains(t, f.text(t, "changes", "html"), "10002 changes on 2 machines. The oldest changes of 1 machine did not fit.", "nginx 1.22 -&gt; 1.24")
+}
+
+func TestRefusals(t *testing.T) {
+	f := &fakeFleet{}
+	f.add("theirs").InventoryState = fleetv1.InventoryState_INVENTORY_STATE_NO_ACCESS
+	for want, req := range map[string]*fleetv1.RenderReportRequest{
+		"invalid_argument: there is no report": {Report: "uptime"},
+		"invalid_argument: there is no format": {Report: "health", Format: "pdf"},
+		"invalid_argument: unknown time zone":  {Report: "health", Timezone: "Berlin"},
+		"invalid_argument: a report's period":  {Report: "changes", Since: noon.Add(day).UnixMilli()},
+		"permission_denied":                    {Report: "health"},
+	} {
+		_, err := f.render(t.Context(), req)
+		contains(t, fmt.Sprint(err), want)
+	}
+	f.found.NoInventory = "no controller answers"
+	if _, err := f.render(t.Context(), &fleetv1.RenderReportRequest{Report: "inventory"}); connect.CodeOf(err) != connect.CodeUnavailable {
+		t.Errorf("without a controller: %v", err)
+	}
+}

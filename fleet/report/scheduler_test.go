@@ -1,0 +1,130 @@
+package report
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+	_ "time/tzdata"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/api/warren/fleet/v1/fleetv1connect"
+	"warren/fleet"
+)
+
+func TestNextDue(t *testing.T) {
+	for _, c := range [][3]string{ // in UTC; summer time starts on Sunday, 29 March
+		{"day", "2026-03-28 05:59", "2026-03-28 06:00"},
+		{"day", "2026-03-28 06:00", "2026-03-29 05:00"},
+		{"week", "2026-03-29 12:00", "2026-03-30 05:00"},
+		{"week", "2026-03-30 05:00", "2026-04-06 05:00"},
+		{"month", "2026-01-31 12:00", "2026-02-01 06:00"},
+		{"month", "2026-12-31 23:30", "2027-01-01 06:00"},
+	} {
+		s, err := NewSchedule(&fleetv1.ReportSchedule{Report: "health", To: []string{"desk"}, Every: c[0], At: "7:00", Timezone: "Europe/Berlin"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		now, _ := time.Parse(minuteLayout, c[1])
+		if got := s.Next(now).UTC().Format(minuteLayout); got != c[2] {
+			t.Errorf("%q: got %s", c, got)
+		}
+	}
+}
+
+// fakeController is a controller's services without a network.
+type fakeController struct {
+	fleetv1connect.UnimplementedNotifyServiceHandler
+	fleet fakeFleet
+
+	mu             sync.Mutex
+	roster         *fleetv1.Roster
+	follower, down bool
+	mails          []*fleetv1.MailReportRequest
+	callers        []string
+}
+
+func (c *fakeController) Do(r *http.Request) (*http.Response, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	_, handler := fleetv1connect.NewNotifyServiceHandler(c)
+	if r.Header.Get(fleet.UnfilteredHeader) == "" {
+		c.callers = append(c.callers, r.Header.Get(fleet.CallerHeader))
+		_, handler = fleetv1connect.NewCatalogServiceHandler(&c.fleet)
+	}
+	w := httptest.NewRecorder()
+	handler.ServeHTTP(w, r)
+	return w.Result(), nil
+}
+
+func (c *fakeController) Mail(_ context.Context, req *fleetv1.MailReportRequest) (*fleetv1.MailReportResponse, error) {
+	switch {
+	case req.GetDryRun():
+		return &fleetv1.MailReportResponse{Due: !c.follower}, nil
+	case c.down:
+		return nil, fleet.Refuse(connect.CodeUnavailable, "later", "the mail server is down")
+	}
+	c.mails = append(c.mails, req)
+	return &fleetv1.MailReportResponse{Sent: true}, nil
+}
+
+func TestScheduledReportIsSentOnceAsItsAuthor(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) { // from midnight on 1 January 2000
+		body, _ := proto.Marshal(&fleetv1.ReportSchedule{Report: "changes", Selector: []string{"customer:acme"}, To: []string{"desk"}, Every: "day", At: "07:00"})
+		c := &fakeController{roster: &fleetv1.Roster{
+			Mesh: "home", Readers: []*fleetv1.Reader{{Name: "bob", Node: "bobs"}, {Name: "ann", Node: "anns"}},
+			Documents: []*fleetv1.Document{{Kind: fleet.ReportDocument, Name: "daily", Author: "ann", Time: time.Now().UnixMilli(), Body: body}},
+		}}
+		c.fleet.add("web")
+		s := NewScheduler(SchedulerConfig{
+			Controller: c,
+			Roster: func() *fleet.Roster {
+				c.mu.Lock()
+				defer c.mu.Unlock()
+				return fleet.NewRoster(proto.CloneOf(c.roster))
+			},
+			Search: func(context.Context, fleetv1connect.CatalogServiceClient, *fleetv1.SearchRequest) (*fleetv1.SearchResponse, error) {
+				return &c.fleet.found, nil
+			},
+		})
+		go func() {
+			if err := s.Run(t.Context()); err != nil {
+				t.Error(err)
+			}
+		}()
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		expect := func(d time.Duration, mails int, problems string) {
+			t.Helper()
+			c.mu.Unlock()
+			time.Sleep(d)
+			synctest.Wait()
+			c.mu.Lock()
+			if contains(t, fmt.Sprint(s.Problems()), problems); len(c.mails) != mails {
+				t.Fatalf("%d mails by %v, want %d", len(c.mails), time.Now().UTC(), mails)
+			}
+		}
+
+		expect(6*time.Hour, 0, "[]")
+		c.follower = true
+		expect(70*time.Minute, 0, "[]")
+		c.follower = false
+		expect(time.Hour, 1, "[]")
+		contains(t, fmt.Sprint(c.callers), "[anns]")
+		contains(t, c.mails[0].GetSubject(), "[home] Daily changes report of 2000-01-01: customer:acme")
+		contains(t, string(c.mails[0].GetContent()), "1999-12-31 07:00 to 2000-01-01 07:00")
+		c.down = true
+		expect(day, 1, `"daily" was not sent: the mail server is down`)
+		c.down = false
+		expect(2*time.Hour, 2, "[]")
+		c.roster.Readers = nil
+		expect(day, 2, "ann is no longer a technician")
+	})
+}
