@@ -14,6 +14,6 @@ export function alertWords(a: Alert, t: Text): Told {
 		const names = newest.map((m) => plain(m.device)).join(", ") + (a.machines.length > named ? ", …" : "");
 		return [t.alerts.outage(a.machines.length, names), t.alerts.outageHint];
 	}
-	const sentence = a.defaultRule && Object.hasOwn(t.rules, a.name) ? t.rules[a.name] : undefined;
+	const sentence = a.defaultRule ? t.rule(a.name) : undefined;
 	return sentence?.(plain(a.machines[0]?.device ?? a.device), plain(a.thing), a.value) ?? [plain(a.summary), plain(a.action)];
 }

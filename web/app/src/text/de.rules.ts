@@ -1,10 +1,10 @@
-import type { Rules } from "./en.rules";
+import type { RuleSentence } from "./en.rules";
 
 const { round } = Math;
 const look = "Sehen Sie in der Live-Ansicht nach, was dort läuft.";
 const expiry = (days: number): string => (days <= 0 ? "ist abgelaufen" : days < 2 ? "läuft binnen zwei Tagen ab" : `läuft in ${round(days)} Tagen ab`);
 
-export const rules: Rules = {
+const sentences: Record<string, RuleSentence> = {
 	MachineDown: (device) => [`${device} ist offline`, "Prüfen Sie, ob es eingeschaltet und mit dem Netzwerk verbunden ist."],
 	ControllerCutOff: (device) => [`Controller ${device} erreicht kein anderes Gerät mehr`, "Prüfen Sie seine Netzwerkverbindung und seine Firewall."],
 	DiskFull: (device, mount, used) => [`${mount} auf ${device} ist zu ${round(used * 100)} % belegt`, "Löschen Sie Dateien, oder vergrößern Sie das Dateisystem."],
@@ -29,3 +29,5 @@ export const rules: Rules = {
 	UnusualTraffic: (device) => [`Der Netzwerkverkehr von ${device} ist weit höher als üblich`, look],
 	UnusualLogins: (device, _, n) => [`Auf ${device} gab es ${round(n)} Anmeldungen in einer Stunde, weit mehr als üblich`, "Sehen Sie nach, wer angemeldet ist."],
 };
+
+export const rule = (name: string): RuleSentence | undefined => (Object.hasOwn(sentences, name) ? sentences[name] : undefined);

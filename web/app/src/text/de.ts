@@ -4,7 +4,7 @@ import { access, audit, mesh, sessions } from "./de.govern";
 import { changes, charts, compare, inventory, live, sharing } from "./de.machine";
 import { e, en } from "./de.plural";
 import { problems } from "./de.problem";
-import { rules } from "./de.rules";
+import { rule } from "./de.rules";
 import { said, why } from "./de.said";
 import { desk, terminal } from "./de.work";
 
@@ -283,7 +283,7 @@ export const de: Text = {
 	desk,
 	fleet,
 	alerts,
-	rules,
+	rule,
 	receivers,
 	search,
 	reports,

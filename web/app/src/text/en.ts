@@ -3,7 +3,7 @@ import { access, audit, mesh, sessions } from "./en.govern";
 import { changes, charts, compare, inventory, live, sharing } from "./en.machine";
 import { s } from "./en.plural";
 import { type Problems, problems } from "./en.problem";
-import { rules } from "./en.rules";
+import { rule } from "./en.rules";
 import { type Said, said, type Why, why } from "./en.said";
 import { desk, terminal } from "./en.work";
 
@@ -282,7 +282,7 @@ export const en = {
 	desk,
 	fleet,
 	alerts,
-	rules,
+	rule,
 	receivers,
 	search,
 	reports,
