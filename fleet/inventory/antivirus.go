@@ -1,0 +1,131 @@
+package inventory
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet/series"
+)
+
+const (
+	clamSignatures = "/var/lib/clamav"
+	clamLogs       = "/var/log/clamav/*.log"
+	// clamTail is how much of the end of a log is read.
+	clamTail    = 8 << 20
+	maxFindings = 100
+)
+
+// antivirus reads ClamAV's files and starts no scan. A finding counts while a log
+// names it and the file exists, and for a day if the file is gone: somebody should
+// hear of what was moved to quarantine.
+func (m machine) antivirus(ctx context.Context, req request) (reading, error) {
+	infected := factsOf("virus")
+	if m.command(ctx, "clamscan") == nil && m.command(ctx, "clamd") == nil {
+		return found(&fleetv1.Inventory{}, infected), nil
+	}
+	av := &fleetv1.Antivirus{Name: "ClamAV", Running: m.has("/run/clamav/clamd.ctl") || m.has("/run/clamd.scan/clamd.sock")}
+	r := found(&fleetv1.Inventory{Antivirus: av})
+	if version, built := m.signatures(); built > 0 {
+		av.SignaturesVersion, av.SignaturesTime = version, built*1000
+		r.Gauges = append(r.Gauges, gauge{Name: series.VirusSignaturesAge, Time: time.Unix(built, 0)})
+	}
+	logged, err := m.loggedFindings()
+	if err != nil {
+		return pick(causeOf(err) == denied, r, reading{}), err
+	}
+	r.Seen = map[string]time.Time{}
+	for _, path := range slices.Sorted(maps.Keys(logged)) {
+		f := logged[path]
+		key := tidyText(f.Signature + " " + path)
+		seen := cmp.Or(req.last.Seen[key], time.UnixMilli(f.Time))
+		r.Seen[key], f.Time = seen, seen.UnixMilli()
+		if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) && req.now.Sub(seen) >= newFor {
+			continue
+		}
+		infected.values[path] = f.Signature
+		if len(av.Findings) < maxFindings {
+			av.Findings = append(av.Findings, f)
+		}
+	}
+	r.facts, r.Gauges = []facts{infected}, append(r.Gauges, count(series.VirusFindings, len(infected.values)))
+	return r, nil
+}
+
+// signatures reads the header of the daily database, whose third field is its
+// version and whose ninth is when it was built, in Unix seconds.
+func (m machine) signatures() (version uint32, built int64) {
+	for _, name := range []string{"/daily.cvd", "/daily.cld"} {
+		header := make([]byte, 512)
+		err := m.parseFile(clamSignatures+name, func(r io.Reader) error {
+			_, err := io.ReadFull(r, header)
+			return err
+		})
+		f := strings.Split(strings.TrimRight(string(header), " \n\x00"), ":")
+		if err == nil && len(f) >= 9 && f[0] == "ClamAV-VDB" && number(f[8]) > built {
+			version, built = uint32(number(f[2])), number(f[8])
+		}
+	}
+	return version, built
+}
+
+// loggedFindings are by path, each dated by its log.
+func (m machine) loggedFindings() (map[string]*fleetv1.VirusFinding, error) {
+	if _, err := m.names("/var/log/clamav"); errors.Is(err, fs.ErrPermission) {
+		return nil, err
+	}
+	logs := map[string]fs.FileInfo{}
+	for _, path := range slices.Concat(m.glob(clamLogs), m.glob(clamLogs+".1"), m.glob("/var/log/clamd.scan")) {
+		if info, err := os.Lstat(path); err == nil && info.Mode().IsRegular() && !strings.HasPrefix(info.Name(), "freshclam") {
+			logs[path] = info
+		}
+	}
+	findings := map[string]*fleetv1.VirusFinding{}
+	oldest := func(a, b string) int { return cmp.Or(logs[a].ModTime().Compare(logs[b].ModTime()), cmp.Compare(b, a)) }
+	for _, log := range slices.SortedFunc(maps.Keys(logs), oldest) {
+		f, err := os.Open(log)
+		if err != nil {
+			return nil, err
+		}
+		err = lines(func(line []byte) {
+			if path, signature := parseScanLine(line); signature == "" {
+				delete(findings, path)
+			} else if len(findings) < maxList {
+				findings[path] = &fleetv1.VirusFinding{Path: path, Signature: signature, Time: logs[log].ModTime().UnixMilli()}
+			}
+		})(io.NewSectionReader(f, max(0, logs[log].Size()-clamTail), clamTail))
+		if err := errors.Join(err, f.Close()); err != nil {
+			return nil, err
+		}
+	}
+	return findings, nil
+}
+
+// parseScanLine reads "PATH: SIGNATURE FOUND" and "PATH: OK". clamd puts "TIME -> "
+// before them, and "(HASH:SIZE)" after the signature.
+func parseScanLine(line []byte) (path, signature string) {
+	verdict, infected := bytes.CutSuffix(line, []byte(" FOUND"))
+	i := bytes.LastIndex(verdict, []byte(": "))
+	if i < 0 || !infected && string(verdict[i:]) != ": OK" {
+		return "", ""
+	}
+	path = string(verdict[:i])
+	if _, rest, dated := strings.Cut(path, " -> "); dated && !strings.HasPrefix(path, "/") {
+		path = rest
+	}
+	if infected {
+		signature, _, _ = strings.Cut(string(verdict[i+2:]), "(")
+	} else if !strings.HasPrefix(path, "/") {
+		return "", "" // a stream's name is used again for other data
+	}
+	return path, signature
+}

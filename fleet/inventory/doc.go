@@ -1,0 +1,21 @@
+// Package inventory finds out what a machine is, and reports what changes on it.
+//
+//	files, programs ──> sources ──> readings ─┬─> Inventory, PackageList ──> outbox
+//	                                          ├─> facts, compared ─> Events ──> outbox
+//	                                          └─> Samples
+//
+// Each section of the inventory has a source, which is read again when one of its
+// files has changed or its interval has passed. A source that fails or hangs is
+// named in Inventory.Unread and holds up no other.
+//
+// Events come from comparing facts with those of the last successful reading,
+// which are kept on disk. So changes made while the node was down are reported,
+// while the first reading of a section and a failed one report none. A crash
+// between reporting and saving repeats an event rather than losing it. If the disk
+// takes no writes, the collector works from memory.
+//
+// A private machine uses none of the sources: private.go has all that it reads.
+//
+// The package changes nothing on the machine and uses no network. On systems other
+// than Linux it reports only names and network interfaces.
+package inventory

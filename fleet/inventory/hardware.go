@@ -1,0 +1,107 @@
+package inventory
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"strconv"
+	"strings"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+)
+
+func (m machine) hardware(context.Context, request) (reading, error) {
+	const dmi, tree = "/sys/class/dmi/id/", "/sys/firmware/devicetree/base/"
+	cpus, err := os.ReadFile(m.path("/proc/cpuinfo"))
+	if err != nil {
+		return reading{}, err
+	}
+	cpu := "\n" + string(cpus)
+	serial, err := os.ReadFile(m.path(dmi + "product_serial"))
+	h := &fleetv1.Hardware{
+		Vendor:      filledIn(m.text(dmi + "sys_vendor")),
+		Model:       cmp.Or(filledIn(m.text(dmi+"product_name")), filledIn(m.text(dmi+"board_name")), m.text(tree+"model")),
+		Serial:      cmp.Or(filledIn(string(serial)), m.text(tree+"serial-number")),
+		Firmware:    words(m.text(dmi+"bios_vendor"), m.text(dmi+"bios_version")),
+		Cpu:         words(cmp.Or(setting(cpu, "model name", ":"), setting(cpu, "Hardware", ":"))),
+		Cores:       uint32(strings.Count(cpu, "\nprocessor")),
+		MemoryBytes: uint64(number(strings.TrimSuffix(setting(m.text("/proc/meminfo"), "MemTotal", ":"), " kB"))) << 10,
+		Virtual:     strings.Contains(setting(cpu, "flags", ":"), "hypervisor"),
+	}
+	// Usable memory is no fact: it moves with each kernel, and in a guest at any time.
+	r := found(&fleetv1.Inventory{Hardware: h}, facts{"hardware", map[string]string{
+		"model": words(h.Vendor, h.Model), "firmware": h.Firmware, "processor": h.Cpu, "cores": strconv.Itoa(int(h.Cores)),
+	}})
+	if errors.Is(err, fs.ErrPermission) {
+		return r, obstacle{denied, "only root can read the serial number"}
+	}
+	return r, nil
+}
+
+// filledIn drops what makers leave in fields that they do not use.
+func filledIn(s string) string {
+	s = strings.TrimSpace(s)
+	switch strings.ToLower(s) {
+	case "to be filled by o.e.m.", "default string", "not specified", "unknown", "none", "system manufacturer", "system product name", "system serial number":
+		return ""
+	}
+	return s
+}
+
+func (m machine) memoryModules(context.Context, request) (reading, error) {
+	table, err := os.ReadFile(m.path("/sys/firmware/dmi/tables/DMI"))
+	if errors.Is(err, fs.ErrNotExist) {
+		return reading{}, lacking("the firmware has no SMBIOS table")
+	}
+	if err != nil {
+		return reading{}, err
+	}
+	modules := parseSMBIOS(table)
+	var total uint64
+	for _, module := range modules {
+		total += module.GetSizeBytes()
+	}
+	return found(&fleetv1.Inventory{Hardware: &fleetv1.Hardware{MemoryModules: modules}}, fact("memory", fmt.Sprintf("%g GiB", float64(total)/(1<<30)))), nil
+}
+
+// parseSMBIOS finds the occupied slots among the structures of type 17, "Memory
+// Device" (DMTF DSP0134). A structure is its fields, then strings that they refer
+// to by number, then two zero bytes.
+func parseSMBIOS(table []byte) (modules []*fleetv1.MemoryModule) {
+	for len(table) >= 4 && table[1] >= 4 && int(table[1]) <= len(table) {
+		var fields [0x20]byte // older versions have fewer, which read as 0
+		copy(fields[:], table[:table[1]])
+		var texts []byte
+		texts, table, _ = bytes.Cut(table[table[1]:], []byte{0, 0})
+		size := uint64(binary.LittleEndian.Uint16(fields[0x0c:]))
+		switch {
+		case fields[0] != 17 || size == 0:
+			continue
+		case size == 0xffff: // unknown
+			size = 0
+		case size == 0x7fff:
+			size = uint64(binary.LittleEndian.Uint32(fields[0x1c:])) << 20
+		case size&0x8000 != 0:
+			size = size & 0x7fff << 10
+		default:
+			size <<= 20
+		}
+		text := func(offset int) string {
+			if all, n := strings.Split(string(texts), "\x00"), int(fields[offset]); n > 0 && n <= len(all) {
+				return filledIn(all[n-1])
+			}
+			return ""
+		}
+		types := map[byte]string{0x12: "DDR", 0x13: "DDR2", 0x18: "DDR3", 0x1a: "DDR4", 0x1d: "LPDDR3", 0x1e: "LPDDR4", 0x22: "DDR5", 0x23: "LPDDR5"}
+		modules = append(modules, &fleetv1.MemoryModule{
+			Slot: text(0x10), SizeBytes: size, Type: types[fields[0x12]],
+			Speed: uint32(binary.LittleEndian.Uint16(fields[0x15:])), Vendor: text(0x17), Part: text(0x1a),
+		})
+	}
+	return modules
+}

@@ -1,0 +1,68 @@
+package inventory
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"os/exec"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// startGently starts a program at low priority, which its disk access inherits.
+// Cancelling it ends its children too.
+func startGently(cmd *exec.Cmd) error {
+	cmd.SysProcAttr = cmp.Or(cmd.SysProcAttr, &syscall.SysProcAttr{})
+	cmd.SysProcAttr.Setpgid = true
+	cmd.Cancel = func() error { return unix.Kill(-cmd.Process.Pid, unix.SIGKILL) }
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+	_ = unix.Setpriority(unix.PRIO_PGRP, cmd.Process.Pid, 10) // it may have ended already
+	return nil
+}
+
+func runAs(cmd *exec.Cmd, uid, gid uint32) {
+	if int(uid) != os.Geteuid() {
+		cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: uid, Gid: gid}}
+	}
+}
+
+// takeTurn keeps the nodes of one machine from doing the same costly work at the
+// same time. Anybody can hold such a lock, so it stops waiting after a while.
+func takeTurn(ctx context.Context, dir string) (done func()) {
+	f, err := os.Open(dir)
+	if err != nil {
+		return func() {}
+	}
+	ctx, cancel := context.WithTimeout(ctx, readLimit/2)
+	defer cancel()
+	for ctx.Err() == nil && errors.Is(unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB), unix.EWOULDBLOCK) {
+		select {
+		case <-ctx.Done():
+		case <-time.After(time.Second):
+		}
+	}
+	return func() { f.Close() }
+}
+
+// changeTime, unlike the time of modification, is not carried over from a package.
+func changeTime(info fs.FileInfo) time.Time {
+	if s, ok := info.Sys().(*syscall.Stat_t); ok {
+		return time.Unix(s.Ctim.Unix())
+	}
+	return info.ModTime()
+}
+
+// space gives bytes, and zeros where the file system does not tell.
+func space(mount string) (size, free uint64) {
+	var s unix.Statfs_t
+	if unix.Statfs(mount, &s) != nil {
+		return 0, 0
+	}
+	return s.Blocks * uint64(s.Frsize), s.Bavail * uint64(s.Frsize)
+}

@@ -1,0 +1,70 @@
+package inventory
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"warren/fleet"
+	"warren/fleet/series"
+)
+
+// Samples gives the inventory's series as of the last reading. It reads nothing
+// and is safe for concurrent use. A private machine has none.
+func (c *Collector) Samples() []fleet.Sample { return c.samples(time.Now()) }
+
+func (c *Collector) samples(now time.Time) []fleet.Sample {
+	gauges := c.gauges.Load()
+	if gauges == nil {
+		return nil
+	}
+	out := make([]fleet.Sample, 0, len(*gauges))
+	for _, g := range *gauges {
+		switch age := now.Sub(g.Time).Truncate(time.Second); g.Name {
+		case series.AdminNew, series.ListenerNew:
+			if age.Abs() >= newFor {
+				continue
+			}
+		case series.BackupAge, series.VirusSignaturesAge:
+			g.Value = max(0, age.Seconds())
+		case series.CertificateRemaining:
+			g.Value = -age.Seconds()
+		}
+		if i := len(out) - series.MaxPerMetric; i < 0 || out[i].Name != g.Name {
+			out = append(out, fleet.Sample{Name: g.Name, Thing: g.Thing, Value: g.Value})
+		}
+	}
+	return out
+}
+
+// gauge is a sample, or the time that its value is counted from.
+type gauge struct {
+	Name  string    `json:"name"`
+	Thing string    `json:"thing,omitempty"`
+	Value float64   `json:"value,omitempty"`
+	Time  time.Time `json:"time,omitzero"`
+}
+
+func count(name string, n int) gauge { return gauge{Name: name, Value: float64(n)} }
+
+func boolean(name, thing string, holds bool) gauge {
+	return gauge{Name: name, Thing: thing, Value: pick(holds, 1.0, 0)}
+}
+
+func (c *Collector) updateGauges() {
+	var all []gauge
+	for _, s := range c.sources {
+		all = append(all, c.state.Readings[s.section].Gauges...)
+	}
+	for user, since := range c.state.NewAdmins {
+		all = append(all, gauge{series.AdminNew, user, 1, since})
+	}
+	for listener, since := range c.state.NewListeners {
+		all = append(all, gauge{series.ListenerNew, listener, 1, since})
+	}
+	// The worst first, since the series of one metric are limited.
+	slices.SortFunc(all, func(a, b gauge) int {
+		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(b.Value, a.Value), a.Time.Compare(b.Time), cmp.Compare(a.Thing, b.Thing))
+	})
+	c.gauges.Store(&all)
+}

@@ -1,0 +1,182 @@
+package inventory
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"runtime"
+	"strings"
+	"time"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+)
+
+// source reads one section of the inventory.
+type source struct {
+	section string
+	read    reader
+	// It is read when a file that matches watch has changed, and after every.
+	watch []string
+	every time.Duration
+	// A costly source waits until the node has settled, and rests for a minute
+	// between readings. The changes of a minor one may be sent late.
+	costly, minor bool
+	// portable tells that it works on all systems.
+	portable bool
+	// merge adds its part to the inventory; nil is proto.Merge.
+	merge func(inv, part *fleetv1.Inventory)
+
+	began    time.Time
+	stamp    uint64
+	result   chan result // nil unless read is running
+	unread   *fleetv1.UnreadSection
+	failures int // in a row
+}
+
+// reader runs on a goroutine of its own, one call at a time. With an error it may
+// still give what it could read.
+type reader func(context.Context, request) (reading, error)
+
+type request struct {
+	now time.Time
+	// last may be of an earlier run, or empty. It must not be changed.
+	last reading
+}
+
+// reading is what a source found. The exported fields outlast a restart.
+type reading struct {
+	Part   part    `json:"part"`
+	Gauges []gauge `json:"gauges,omitempty"`
+	// Seen is when the source first saw things that carry no time of their own.
+	Seen map[string]time.Time `json:"seen,omitempty"`
+
+	facts    []facts
+	packages *fleetv1.PackageList
+}
+
+func found(inv *fleetv1.Inventory, f ...facts) reading { return reading{Part: part{inv}, facts: f} }
+
+type result struct {
+	reading
+	err error
+}
+
+const (
+	// readLimit bounds one reading.
+	readLimit = 10 * time.Minute
+	// A source that fails keeps its last reading through tolerated failures, and is
+	// tried again within retry after each of them.
+	tolerated = 3
+	retry     = 5 * time.Minute
+)
+
+func (m machine) sources(cfg Config) []*source {
+	const day = 24 * time.Hour
+	manager := m.packageManager()
+	all := []*source{
+		{section: "os", read: m.system(cfg.Version), every: 5 * time.Minute, portable: true, watch: []string{"/etc/os-release", "/etc/hostname", rebootFlag, "/boot"}},
+		{section: "hardware", read: m.hardware, every: time.Hour},
+		{section: "memory_modules", read: m.memoryModules, every: day},
+		{section: "disks", read: m.disks, every: 5 * time.Minute},
+		{section: "disk_health", read: m.diskHealth, every: 30 * time.Minute, costly: true, merge: mergeHealth},
+		{section: "filesystems", read: m.filesystems, every: 5 * time.Minute, minor: true},
+		{section: "interfaces", read: interfaces, every: 5 * time.Minute, minor: true, portable: true},
+		{section: "packages", read: packages(manager), every: day, watch: manager.database()},
+		{section: "updates", read: updates(manager), every: day, costly: true, watch: append(manager.database(), manager.lists()...)},
+		// systemd keeps a link in this folder for each active unit.
+		{section: "services", read: m.services, every: 2 * time.Minute, minor: true, watch: []string{"/run/systemd/units"}},
+		{section: "listeners", read: (&sockets{machine: m}).read, every: time.Minute, minor: true},
+		{section: "accounts", read: m.accounts, every: day, watch: []string{"/etc/passwd", "/etc/group", "/etc/sudoers", "/etc/sudoers.d/*"}},
+		{section: "logins", read: m.logins, every: 10 * time.Minute, minor: true, watch: []string{utmpFile, sessionsDir}},
+		{section: "login_history", read: m.loginHistory, every: 2 * time.Minute, watch: []string{wtmpFile, btmpFile}},
+		{section: "firewall", read: m.firewall, every: time.Minute},
+		{section: "antivirus", read: m.antivirus, every: 5 * time.Minute, watch: []string{clamSignatures, clamLogs}},
+		{section: "certificates", read: certificates(cfg.Certificates), every: 5 * time.Minute, portable: true},
+		{section: "backups", read: backups(cfg.Backups), every: 5 * time.Minute, minor: true, portable: true},
+	}
+	for _, s := range all {
+		s.unread = &fleetv1.UnreadSection{Section: s.section, Cause: pending, Reason: "the node has just started"}
+		if runtime.GOOS != "linux" && !s.portable {
+			s.read, s.watch, s.costly = linuxOnly, nil, false
+		}
+	}
+	return all
+}
+
+func linuxOnly(context.Context, request) (reading, error) {
+	return reading{}, lacking("warren reads this on Linux only")
+}
+
+// poll starts a reading if one is due and waits for it as long as patience. A
+// slower one is given by a later call.
+func (s *source) poll(ctx context.Context, m machine, req request, patience time.Duration) (result, bool) {
+	age := req.now.Sub(s.began)
+	if s.result != nil {
+		select {
+		case r := <-s.result:
+			s.result = nil
+			return r, true
+		default:
+			return result{err: errors.New("reading it does not finish")}, age > readLimit
+		}
+	}
+	every := s.every
+	if s.failures > 0 && s.failures <= tolerated {
+		every = min(every, retry)
+	}
+	stamp := m.stamp(s.watch)
+	if age < every && (stamp == s.stamp || s.costly && age < time.Minute) {
+		return result{}, false
+	}
+	done := make(chan result, 1)
+	s.began, s.stamp, s.result = req.now, stamp, done
+	go func() { // a system call on a dying disk or a dead mount cannot be interrupted
+		ctx, cancel := context.WithTimeout(ctx, readLimit)
+		defer cancel()
+		r, err := s.read(ctx, req)
+		done <- result{r, errors.Join(err, r.tidy())}
+	}()
+	select {
+	case r := <-done:
+		s.result = nil
+		return r, true
+	case <-time.After(patience):
+	case <-ctx.Done():
+	}
+	return result{}, false
+}
+
+// The causes of an UnreadSection.
+const (
+	pending     = "pending"
+	unsupported = "unsupported"
+	denied      = "denied"
+	failed      = "failed"
+)
+
+// obstacle is a lasting reason why something cannot be read.
+type obstacle struct{ cause, reason string }
+
+func (o obstacle) Error() string { return o.reason }
+
+func lacking(format string, args ...any) error {
+	return obstacle{unsupported, fmt.Sprintf(format, args...)}
+}
+
+func causeOf(err error) string {
+	if o, ok := errors.AsType[obstacle](err); ok {
+		return o.cause
+	}
+	if errors.Is(err, fs.ErrPermission) {
+		return denied
+	}
+	return failed
+}
+
+func unreadSection(section string, err error) *fleetv1.UnreadSection {
+	if err == nil {
+		return nil
+	}
+	return &fleetv1.UnreadSection{Section: section, Cause: causeOf(err), Reason: tidyText(strings.ReplaceAll(err.Error(), "\n", "; "))}
+}

@@ -1,0 +1,68 @@
+package inventory
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+
+	"google.golang.org/protobuf/proto"
+)
+
+// store is the collector's folder. What is set stays in memory until a flush
+// succeeds.
+type store struct {
+	dir       string
+	unwritten map[string][]byte
+}
+
+const (
+	stateFile    = "state.json"
+	packagesFile = "packages" // a PackageList
+	sentFile     = "sent"     // a SharingStatus with only its log
+)
+
+// get gives nil for what cannot be read: the collector then starts afresh.
+func (s store) get(name string) []byte {
+	if data, ok := s.unwritten[name]; ok {
+		return data
+	}
+	data, _ := os.ReadFile(filepath.Join(s.dir, name))
+	return data
+}
+
+func (s store) set(name string, data []byte) { s.unwritten[name] = data }
+
+func (s store) message(name string, into proto.Message) bool {
+	data := s.get(name)
+	return len(data) > 0 && proto.Unmarshal(data, into) == nil
+}
+
+func (s store) setMessage(name string, m proto.Message) {
+	data, _ := proto.Marshal(m) // fails only on text that was not tidied
+	s.set(name, data)
+}
+
+func (s store) flush() error {
+	for name, data := range s.unwritten {
+		if err := os.MkdirAll(s.dir, 0o700); err != nil {
+			return err
+		}
+		if err := replace(filepath.Join(s.dir, name), data); err != nil {
+			return err
+		}
+		delete(s.unwritten, name)
+	}
+	return nil
+}
+
+func replace(path string, data []byte) error {
+	f, err := os.OpenFile(path+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(data)
+	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
+		return errors.Join(err, os.Remove(f.Name()))
+	}
+	return os.Rename(f.Name(), path)
+}
