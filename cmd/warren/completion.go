@@ -80,7 +80,8 @@ func verbWords() map[string][]words {
 	targets := both(devices, after("tag:", tags), oneOf("role:controller", "role:gateway", "role:device", "role:technician"))
 	return map[string][]words{
 		"warren ping": {devices}, "warren device": {devices}, "warren shell": {devices}, "warren desktop": {devices},
-		"warren revoke": {both(devices, technicians)}, "warren technicians remove": {technicians},
+		"warren sharing": {oneOf("on", "off")},
+		"warren revoke":  {both(devices, technicians)}, "warren technicians remove": {technicians},
 		"warren controllers add": {devices}, "warren controllers remove": {devices},
 		"warren policy explain": {sources, targets, oneOf("shell", "view", "control", "files", "forward", "run", "ping", "tcp:22", "udp:53", "icmp")},
 	}

@@ -32,7 +32,7 @@ type joinJSON struct {
 
 func newJoin(a *app) *cobra.Command {
 	var name, person string
-	var noWait bool
+	var noWait, noSharing bool
 	cmd := &cobra.Command{
 		Use:   "join LINK",
 		Short: "Join a mesh with an invite link",
@@ -65,6 +65,11 @@ Next: start the node with warren up.`,
 			m, err := h.Member()
 			switch {
 			case err == nil && m.Pending != nil && m.Mesh == link.Mesh.String() && string(m.Pending.Invite) == string(link.ID[:]):
+				if _, answered := h.Sharing(); answered && noSharing {
+					if err := h.SaveSharing(false, time.Now()); err != nil {
+						return err
+					}
+				}
 				if m, err = ask(cmd.Context(), h, m); err != nil {
 					return err
 				}
@@ -72,7 +77,7 @@ Next: start the node with warren up.`,
 					a.say("This machine has already used the link and is waiting for approval.")
 				}
 			case err == nil || errors.Is(err, fs.ErrNotExist):
-				if m, err = a.apply(cmd.Context(), h, text, name, person); err != nil {
+				if m, err = a.apply(cmd.Context(), h, text, name, person, !noSharing); err != nil {
 					return err
 				}
 			default:
@@ -84,6 +89,7 @@ Next: start the node with warren up.`,
 	cmd.Flags().StringVar(&name, "name", "", "name of this machine in the mesh (default: its host name)")
 	cmd.Flags().StringVar(&person, "person", "", "your own name in the mesh, if you join as a technician (default: your user name)")
 	cmd.Flags().BoolVar(&noWait, "no-wait", false, "return at once; warren up completes the process after approval")
+	cmd.Flags().BoolVar(&noSharing, "no-sharing", false, "on a private machine: report no inventory (see warren sharing)")
 	return cmd
 }
 
@@ -112,7 +118,7 @@ func linkArgs(cmd *cobra.Command, args []string) error {
 }
 
 // apply shows what the link leads to, asks, and hands the claim in.
-func (a *app) apply(ctx context.Context, h statedir.Files, text, name, person string) (statedir.Member, error) {
+func (a *app) apply(ctx context.Context, h statedir.Files, text, name, person string, sharing bool) (statedir.Member, error) {
 	link, err := enrol.ParseLink(text)
 	if err != nil {
 		return statedir.Member{}, err
@@ -126,6 +132,10 @@ func (a *app) apply(ctx context.Context, h statedir.Files, text, name, person st
 		name, app.AnyName = hostName(), true
 	}
 	inv := app.Invite
+	if !sharing && inv.Ownership != warrenv1.Ownership_OWNERSHIP_BYOD {
+		return statedir.Member{}, fault.New(fault.Invalid, "this link is for a managed machine, which always reports its inventory").
+			Try("again without --no-sharing, or ask for a link from warren invite --owner-device")
+	}
 	said := facts()
 	if inv.Role == "technician" {
 		if person == "" {
@@ -160,9 +170,17 @@ func (a *app) apply(ctx context.Context, h statedir.Files, text, name, person st
 	if inv.Ownership == warrenv1.Ownership_OWNERSHIP_BYOD {
 		a.say("Ownership  stays yours: others get no terminals or files, and see your screen only if you agree")
 		a.say("Others see name, system, version, addresses; never files or other programs")
+		app.Sharing = &sharing
+		if sharing {
+			a.say("Reports    versions of the system and of warren, whether disk encryption and screen lock are on")
+			a.say("           (to decline: join with --no-sharing, or later warren sharing off)")
+		} else {
+			a.say("Reports    only that you declined to share its inventory")
+		}
 	} else {
 		a.say("Ownership  managed: people named in the policy may open terminals and use the screen")
 		a.say("Others see name, system, version, addresses")
+		a.say("Reports    hardware, software, accounts, logins, running programs and usage")
 	}
 	if err := a.confirm("Join?"); err != nil {
 		return statedir.Member{}, err

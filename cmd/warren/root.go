@@ -84,7 +84,7 @@ Start here:
 		root.AddCommand(verbs...)
 	}
 	group("This machine",
-		newInit(a), newJoin(a), newUp(a), newDown(a), newLeave(a), newInstall(a), newUninstall(a),
+		newInit(a), newJoin(a), newUp(a), newDown(a), newLeave(a), newSharing(a), newInstall(a), newUninstall(a),
 		newStatus(a), newPeers(a), newPing(a), newDoctor(a), newBundle(a))
 	group("Members",
 		newInvite(a), newInvites(a), newPending(a), newApprove(a), newReject(a),

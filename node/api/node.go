@@ -14,6 +14,7 @@ import (
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/trust"
+	"warren/fleet/inventory"
 	"warren/mesh/engine"
 	"warren/mesh/gossip"
 	"warren/mesh/identity"
@@ -46,6 +47,7 @@ type Member struct {
 	Gossip      Gossip
 	Hub         *broker.Hub
 	Broker      *broker.Broker
+	Inventory   *inventory.Collector
 	Opened      *Opened
 	SharedReads *SharedReads
 	Audit       Audit

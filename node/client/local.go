@@ -7,6 +7,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/api/warren/v1/warrenv1connect"
 	"warren/node/fault"
 	"warren/node/peertls"
@@ -24,6 +25,7 @@ type Local struct {
 	Sessions warrenv1connect.SessionServiceClient
 	Audit    warrenv1connect.AuditServiceClient
 	Meaning  warrenv1connect.MeaningServiceClient
+	Sharing  fleetv1connect.SharingServiceClient
 	Care     warrenv1connect.CareServiceClient
 
 	Controllers warrenv1connect.ControllersServiceClient
@@ -47,6 +49,7 @@ func NewLocal(d platform.Dir) *Local {
 		Sessions: warrenv1connect.NewSessionServiceClient(hc, base, opts),
 		Audit:    warrenv1connect.NewAuditServiceClient(hc, base, opts, connect.WithReadMaxBytes(maxMessage)),
 		Meaning:  warrenv1connect.NewMeaningServiceClient(hc, base, opts),
+		Sharing:  fleetv1connect.NewSharingServiceClient(hc, base, opts),
 		Care:     warrenv1connect.NewCareServiceClient(hc, base, opts),
 
 		Controllers: warrenv1connect.NewControllersServiceClient(hc, base, opts),

@@ -31,6 +31,9 @@ type Application struct {
 	Mesh   *trust.Vouched
 	// AnyName lets Claim take the next free name where another machine has this.
 	AnyName bool
+	// Sharing is the answer of a private machine's owner to whether it may report
+	// its inventory; nil where they were not asked.
+	Sharing *bool
 
 	files  statedir.Files
 	link   invite.Link
@@ -201,6 +204,11 @@ func (a *Application) claim(ctx context.Context, name string, facts map[string]s
 	statement, err := invite.SignClaim(claim, a.link.Secret, a.key, person)
 	if err != nil {
 		return statedir.Member{}, err
+	}
+	if a.Sharing != nil {
+		if err := a.files.SaveSharing(*a.Sharing, now); err != nil {
+			return statedir.Member{}, err
+		}
 	}
 	if _, err := a.server.Claim(ctx, &warrenv1.ClaimRequest{Claim: statement}); err != nil {
 		return statedir.Member{}, err

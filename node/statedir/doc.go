@@ -9,6 +9,7 @@
 //	notebook        signed notes of sessions that no controller has yet
 //	checkpoints     what this machine remembers of the audit log
 //	console.key     by which the console knows the browsers it let in
+//	sharing         whether the owner of a private machine lets it report
 //
 // The file member is written last when a mesh is founded or joined: without
 // it the folder belongs to no mesh, whatever else a crash left behind, and

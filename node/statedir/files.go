@@ -208,7 +208,7 @@ func (f Files) EnsureConsoleKey() ([]byte, error) {
 
 // Files are the paths of the state files there may be, the marker first.
 func (f Files) Files() []string {
-	return []string{f.memberPath(), f.dir.NodeKey(), f.tunnelPath(), f.dir.TechnicianKey(), f.dir.View(), f.auditQueuePath(), f.checkpointsPath(), f.consolePath()}
+	return []string{f.memberPath(), f.dir.NodeKey(), f.tunnelPath(), f.dir.TechnicianKey(), f.dir.View(), f.auditQueuePath(), f.checkpointsPath(), f.consolePath(), f.sharingPath()}
 }
 
 // Leave removes every trace of membership, keys included, the marker first.
