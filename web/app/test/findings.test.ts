@@ -40,7 +40,7 @@ describe("the overview's findings", () => {
 		expect(lines([problem("devices-offline", "9")], both)).toContain("warn: 9 machines are offline");
 	});
 	it("make one line of a rule that matches everything", () => {
-		const all = listed(Array.from({ length: 10_000 }, () => alert("DiskFull")));
+		const all = listed(new Array<Alert>(10_000).fill(alert("DiskFull")));
 		expect(findingsOf([], all, true, en)).toMatchObject([{ what: "DiskFull (and 9999 more like it)", to: "#/alerts?q=DiskFull" }]);
 	});
 	it("do not take silenced for well", () => {

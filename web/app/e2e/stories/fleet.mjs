@@ -170,15 +170,32 @@ async function receivers(s, page) {
 	const server = createServer((_, answer) => answer.writeHead(status, { connection: "close" }).end());
 	await once(server.listen(0, "127.0.0.1"), "listening");
 	s.endings.push(() => server.close());
-	const text = `receivers:\n  - name: helpdesk\n    webhook: http://127.0.0.1:${server.address().port}/\nroutes:\n  - to: [helpdesk]\n`;
+	const address = `127.0.0.1:${server.address().port}`;
+	const text = JSON.stringify({
+		smtp: { server: address, from: "warren@example.com", tls: "none" }, // no mail is due while the story lasts
+		receivers: [
+			{ name: "helpdesk", webhook: `http://${address}/` },
+			{ name: "office", mail: ["office@example.com"] },
+		],
+		routes: [{ to: ["helpdesk"] }],
+	});
 	s.warren("alerts", "notify", "apply", s.file(text));
 	await s.go(page, "#/alerts/receivers");
-	await button(page, "Send test").click();
+	const row = page.getByRole("listitem").filter({ hasText: "helpdesk" });
+	await button(row, "Send test").click();
 	await visible(page, "Test notification delivered to helpdesk");
 	status = 500;
-	await button(page, "Send test").click();
-	await page.getByRole("listitem").filter({ hasText: /failing.*500/ }).waitFor();
+	await button(row, "Send test").click();
+	await row.filter({ hasText: /failing.*500/ }).waitFor();
 	await s.show(page, "receivers");
+
+	await s.go(page, "#/reports");
+	await button(page, "Send on a schedule").click();
+	await sign(page);
+	await card(page, "Scheduled reports").getByText("Every Monday, 07:00").waitFor();
+	await button(page, "Delete: health").click();
+	await button(page, "Delete").click();
+	await visible(page, "No scheduled reports");
 }
 
 async function switchedOff(s, page) {

@@ -33,6 +33,8 @@ function browserTransport(): Transport {
 	return createConnectTransport({
 		baseUrl: location.origin,
 		useBinaryFormat: true,
+		// Some answers are a controller's, which must not send the call and its bearer on to another procedure.
+		fetch: (input, init) => fetch(input, { ...init, redirect: "error" }),
 		interceptors: [authorize],
 	});
 }

@@ -5,9 +5,8 @@ import { href } from "../lib/router";
 import { stateOf } from "../lib/state";
 import { figure } from "../lib/units";
 import { useText } from "../text";
-import { isTooOld } from "../ui/Answer";
 import { Meter } from "../ui/Meter";
-import { Button, Card, Empty, Fault, Loading, Name, Note, Search, Time } from "../ui/parts";
+import { Button, Card, Empty, Fault, Loading, Name, Search, Time } from "../ui/parts";
 import { useFrames } from "./frames";
 import { Processes } from "./Processes";
 
@@ -28,7 +27,7 @@ export function Live({ device: d }: { device: Device }): ReactElement {
 		);
 	}
 	if (error !== undefined) {
-		return isTooOld(error) ? <Note tone="warn">{t.live.old}</Note> : <Fault error={error} />;
+		return <Fault error={error} />;
 	}
 	if (frame === undefined) {
 		return <Loading />;

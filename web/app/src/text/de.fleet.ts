@@ -9,7 +9,6 @@ export const fleet: Text["fleet"] = {
 	notAllChecked: "Nicht alle Alarmregeln wurden geprüft",
 	overdue: "Die letzte Prüfung ist über zehn Minuten her, oder eine Uhr geht falsch. Führen Sie warren doctor auf den Controllern aus.",
 	unavailable: "Die Überwachung ist nicht verfügbar",
-	oldControllers: "Auf den Controllern läuft eine Version von warren ohne Überwachung. Aktualisieren Sie sie.",
 	connected: "Dieses Gerät ist verbunden",
 	techniciansOnly: "Nur Techniker können Alarme sehen",
 	silenced: (n) => `${n} Alarm${e(n)} ${n === 1 ? "ist" : "sind"} stummgeschaltet`,

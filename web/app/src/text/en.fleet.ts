@@ -8,7 +8,6 @@ export const fleet = {
 	notAllChecked: "Not all alert rules have been checked",
 	overdue: "The last check was more than ten minutes ago, or a clock is wrong. Run warren doctor on the controllers.",
 	unavailable: "Monitoring is not available",
-	oldControllers: "The controllers run a version of warren without monitoring. Update them to see this.",
 	connected: "This machine is connected",
 	techniciansOnly: "Only technicians can see alerts",
 	silenced: (n: number) => `${n} alert${s(n)} ${n === 1 ? "is" : "are"} silenced`,

@@ -6,18 +6,15 @@ import { word } from "./word";
 /** A change on a machine in the page's language; in English where its kind is a later version's. */
 export function eventWords(e: Pick<Event, "kind" | "subject" | "before" | "after" | "summary">, t: Text): string {
 	const [noun = "", verb = ""] = e.kind.split(".");
-	const { nouns, added, removed, whole } = t.changes;
-	if (Object.hasOwn(whole, e.kind)) {
-		return word(whole, e.kind);
+	const { nouns, kinds } = t.changes;
+	const [before, after] = [e.before, e.after].map((value) => word(t.inventory.states, plain(value)));
+	const detail = verb !== "changed" && (after || before) ? ` (${after || before})` : "";
+	if (Object.hasOwn(kinds, e.kind)) {
+		return kinds[e.kind]?.(plain(e.subject)) + detail;
 	}
-	if (!Object.hasOwn(nouns, noun) || !["added", "removed", "changed"].includes(verb)) {
+	if (!Object.hasOwn(nouns, noun) || (verb !== "added" && verb !== "removed" && verb !== "changed")) {
 		return plain(e.summary);
 	}
 	const what = `${word(nouns, noun)} ${plain(e.subject)}`.trim();
-	const [before, after] = [e.before, e.after].map((value) => word(t.inventory.states, plain(value)));
-	if (verb === "changed") {
-		return `${what}: ${before || "–"} → ${after || "–"}`;
-	}
-	const detail = after || before;
-	return (verb === "added" ? added : removed)(what) + (detail ? ` (${detail})` : "");
+	return verb === "changed" ? `${what}: ${before || "–"} → ${after || "–"}` : t.changes[verb](what) + detail;
 }

@@ -1,12 +1,8 @@
-import { Code, ConnectError } from "@connectrpc/connect";
 import type { ReactElement, ReactNode } from "react";
 import { problemOf } from "../api/fault";
 import type { Polled } from "../api/polled";
 import { useText } from "../text";
 import { Fault, Loading, Note, Time } from "./parts";
-
-/** Whoever was asked runs a version of warren that does not know the question. */
-export const isTooOld = (error: unknown): boolean => error instanceof ConnectError && error.code === Code.Unimplemented;
 
 /** Shows what controllers answered; while they do not, the last answer with its age. */
 export function Answer<T>(props: { of: Polled<T>; rows?: number; children: (data: T) => ReactNode }): ReactElement {
@@ -26,9 +22,6 @@ export function Answer<T>(props: { of: Polled<T>; rows?: number; children: (data
 function Unanswered({ error, at }: { error: unknown; at: number }): ReactElement {
 	const t = useText();
 	const problem = problemOf(error);
-	if (isTooOld(error)) {
-		return <Note tone="warn">{t.fleet.oldControllers}</Note>;
-	}
 	if (problem.kind !== "unavailable") {
 		return <Fault error={error} />;
 	}
