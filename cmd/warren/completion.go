@@ -93,7 +93,7 @@ func flagWords() map[string]map[string]words {
 			"role": oneOf("device", "gateway", "controller", "technician"), "tag": tags,
 		},
 		"warren up":      {"tun": oneOf("auto", "kernel", "userspace")},
-		"warren devices": {"count-by": oneOf("role", "site", "customer", "ownership", "owner", "tags", "online", "revoked")},
+		"warren devices": {"count-by": countableFields},
 	}
 }
 

@@ -41,19 +41,24 @@ func newDeviceSet(a *app) *cobra.Command {
 	var tags []string
 	var undo, dry bool
 	cmd := &cobra.Command{
-		Use:   "set DEVICE...",
+		Use:   "set SELECTOR...",
 		Short: "Change a machine's name, tags, site, customer or owner",
 		Long: `Change the name, tags, site, customer or owner of one or more machines. The
 command shows the changes and who gains or loses access because of them, then
 asks. The machines keep their keys, addresses, and all sessions that are still
 allowed.
 
+SELECTOR is a device, tag:T, site:S, customer:C, a saved search or a CEL
+expression. Several of them add up.
+
 An empty value removes the old one: --site "". --undo reverts the last change of
 each machine; a second --undo restores it. Only admins can change machines.`,
 		Example: `  warren device set web-1 web-2 --tag +prod,-staging
   warren device set box-7 --name till-3 --site Zürich
+  warren device set site:Bern --customer acme
   warren device set web-1 --undo`,
-		Args: upTo(math.MaxInt, "DEVICE"),
+		Args:              upTo(math.MaxInt, "DEVICE"),
+		ValidArgsFunction: a.completeSelector,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			given := func(flag string, value *string) *string {
 				if !cmd.Flags().Changed(flag) {

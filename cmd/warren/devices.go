@@ -1,16 +1,16 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
-	"sort"
 	"strings"
 
 	"github.com/spf13/cobra"
 
-	warrenv1 "warren/api/warren/v1"
+	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/node/client"
-	"warren/node/fault"
 )
 
 type deviceJSON struct {
@@ -28,142 +28,144 @@ type deviceJSON struct {
 	Joined    string   `json:"joined"`
 	Expires   string   `json:"expires"`
 	State     string   `json:"state"`
+
+	Inventory      json.RawMessage `json:"inventory"`
+	InventoryState string          `json:"inventory_state"`
 }
 
-func deviceOf(d *warrenv1.Device) deviceJSON {
+func deviceOf(hit *fleetv1.SearchHit) deviceJSON {
+	d := hit.GetRecord()
 	return deviceJSON{
 		ID: d.GetId(), Name: d.GetName(), Role: d.GetRole(), Addresses: nonNil(d.GetAddresses()),
 		Tags: nonNil(d.GetTags()), Site: d.GetSite(), Customer: d.GetCustomer(),
 		Ownership: d.GetOwnership(), Owner: d.GetOwner(), Online: d.GetOnline(), Revoked: d.GetRevoked(),
-		Joined: stamp(seconds(d.GetJoined())), Expires: stamp(seconds(d.GetExpires())),
-		State: d.GetState(),
+		Joined: stamp(millis(d.GetJoined())), Expires: stamp(millis(d.GetExpires())),
+		State: d.GetState(), Inventory: json.RawMessage(cmp.Or(hit.GetInventoryJson(), "null")), InventoryState: inventoryState(hit, "-"),
 	}
+}
+
+// inventoryState is "not-asked" for INVENTORY_STATE_NOT_ASKED, with a dash as separator.
+func inventoryState(hit *fleetv1.SearchHit, separator string) string {
+	return strings.ToLower(strings.ReplaceAll(strings.TrimPrefix(hit.GetInventoryState().String(), "INVENTORY_STATE_"), "_", separator))
 }
 
 func newDevices(a *app) *cobra.Command {
 	var countBy string
+	var health, fields bool
 	cmd := &cobra.Command{
-		Use:   "devices [EXPRESSION]",
-		Short: "List the machines in the mesh",
-		Long: `List the machines in the mesh. EXPRESSION selects some of them: a CEL expression
-over device, which has the fields that --json prints.`,
-		Example: "  warren devices\n  warren devices 'device.online && \"server\" in device.tags'\n  warren devices --count-by role",
-		Args:    upTo(1),
-		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
-			r, err := c.Node.Devices(ctx, &warrenv1.DevicesRequest{Filter: strings.Join(args, "")})
-			if err != nil {
-				return err
+		Use:   "devices [QUERY]",
+		Short: "List, search and count the machines in the mesh",
+		Long: `List the machines in the mesh. QUERY selects some of them. It is free text, the
+name of a saved search, or a CEL expression over device; --fields lists what
+device has. Sizes are bytes, so write 10 * GB. Compare versions with version().
+
+A machine does not match if the answer depends on a field that is unknown for it.
+The command says how many were left out for that reason.`,
+		Example: `  warren devices --health
+  warren devices 'thinkpad berlin'
+  warren devices 'device.disk.free < 10 * GB && "pos" in device.tags'
+  warren devices 'version(device.packages.openssl) < version("3.0.15")'
+  warren devices --count-by os.version`,
+		Args:              upTo(1),
+		ValidArgsFunction: a.completeQuery(0),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if fields {
+				return a.printSearchFields()
 			}
-			if countBy != "" {
-				return a.countDevices(r.GetDevices(), countBy)
-			}
-			if a.json {
-				out := []deviceJSON{}
-				for _, d := range r.GetDevices() {
-					out = append(out, deviceOf(d))
-				}
-				return a.printJSON(out)
-			}
-			var rows [][]string
-			for _, d := range r.GetDevices() {
-				rows = append(rows, []string{
-					d.GetName(), d.GetRole(), stateWords(d), shortest(d.GetAddresses()), dash(strings.Join(d.GetTags(), ",")),
-					dash(d.GetSite()), d.GetOwnership(),
-				})
-			}
-			if len(rows) == 0 {
-				a.say("No machine matches.")
-				return nil
-			}
-			return a.table([]string{"NAME", "ROLE", "STATE", "ADDRESS", "TAGS", "SITE", "OWNERSHIP"}, rows)
-		}),
+			req := &fleetv1.SearchRequest{Query: strings.Join(args, ""), CountBy: countBy, Json: a.json, RecordsOnly: !a.json && !health}
+			return a.asking(func(ctx context.Context, c *client.Local, _ []string) error { return a.searchDevices(ctx, c, req) })(cmd, args)
+		},
 	}
-	cmd.Flags().StringVar(&countBy, "count-by", "", "count machines by role, site, customer, ownership, owner, tags, online or revoked")
+	cmd.Flags().StringVar(&countBy, "count-by", "", "count machines by a field, such as site, tags or os.version")
+	cmd.Flags().BoolVar(&health, "health", false, "show system, CPU, memory, fullest disk and updates")
+	cmd.Flags().BoolVar(&fields, "fields", false, "list the fields that expressions can use")
 	return cmd
 }
 
-func (a *app) countDevices(devices []*warrenv1.Device, field string) error {
-	counts := map[string]int{}
-	for _, d := range devices {
-		switch field {
-		case "role":
-			counts[d.GetRole()]++
-		case "site":
-			counts[d.GetSite()]++
-		case "customer":
-			counts[d.GetCustomer()]++
-		case "ownership":
-			counts[d.GetOwnership()]++
-		case "owner":
-			counts[d.GetOwner()]++
-		case "tags":
-			for _, t := range d.GetTags() {
-				counts[t]++
-			}
-		case "online":
-			counts[fmt.Sprint(d.GetOnline())]++
-		case "revoked":
-			counts[fmt.Sprint(d.GetRevoked())]++
-		default:
-			return fault.New(fault.Invalid, "cannot count by %q", field).
-				Try("--count-by role, site, customer, ownership, owner, tags, online or revoked")
+func (a *app) searchDevices(ctx context.Context, c *client.Local, req *fleetv1.SearchRequest) error {
+	r, err := c.Search.Search(ctx, req)
+	if err != nil {
+		return err
+	}
+	if n := r.GetUndecided(); n > 0 {
+		defer a.say("Left out %s for which a field of the search is unknown.", count(uint64(n), "machine"))
+	}
+	if why := r.GetNoInventory(); why != "" && !a.json {
+		defer a.say("Without inventories: %s.", printable(why))
+	}
+	switch {
+	case req.GetCountBy() != "":
+		return a.printDeviceCounts(req.GetCountBy(), r.GetCounts())
+	case a.json:
+		out := []deviceJSON{}
+		for _, hit := range r.GetHits() {
+			out = append(out, deviceOf(hit))
 		}
+		return a.printJSON(out)
+	case len(r.GetHits()) == 0:
+		a.say("No machine matches.")
+		return nil
+	case req.GetRecordsOnly():
+		return a.printDeviceRecords(r.GetHits())
+	}
+	return a.printDeviceHealth(r.GetHits())
+}
+
+func (a *app) printDeviceRecords(hits []*fleetv1.SearchHit) error {
+	var rows [][]string
+	for _, hit := range hits {
+		d := hit.GetRecord()
+		rows = append(rows, []string{
+			d.GetName(), d.GetRole(), stateWords(d), shortest(d.GetAddresses()), strings.Join(d.GetTags(), ","), d.GetSite(), d.GetOwnership(),
+		})
+	}
+	return a.table([]string{"NAME", "ROLE", "STATE", "ADDRESS", "TAGS", "SITE", "OWNERSHIP"}, dashed(rows))
+}
+
+func (a *app) printDeviceHealth(hits []*fleetv1.SearchHit) error {
+	var rows [][]string
+	for _, hit := range hits {
+		inv, now := hit.GetSummary().GetInventory(), cmp.Or(hit.GetSummary().GetReadings(), &fleetv1.LatestReadings{})
+		system := strings.TrimSpace(inv.GetOs().GetName() + " " + inv.GetOs().GetVersion())
+		if hit.GetInventoryState() != fleetv1.InventoryState_INVENTORY_STATE_REPORTED {
+			system = "(" + inventoryState(hit, " ") + ")"
+		}
+		rows = append(rows, []string{
+			hit.GetRecord().GetName(), stateWords(hit.GetRecord()), system,
+			onlyIf(now.CpuUsed != nil, usedShare(now.GetCpuUsed())), onlyIf(now.MemoryUsed != nil, usedShare(now.GetMemoryUsed())),
+			onlyIf(now.FullestDisk != nil, usedShare(now.GetFullestDisk().GetUsed())),
+			updateWords(inv.GetUpdates()), clock(millis(hit.GetSummary().GetLastSeen())),
+		})
+	}
+	return a.table([]string{"NAME", "STATE", "SYSTEM", "CPU", "MEMORY", "DISK", "UPDATES", "LAST SEEN"}, dashed(rows))
+}
+
+func (a *app) printDeviceCounts(field string, counts []*fleetv1.SearchCount) error {
+	out, rows := map[string]uint32{}, [][]string{}
+	for _, c := range counts {
+		out[c.GetValue()], rows = c.GetCount(), append(rows, []string{dash(c.GetValue()), fmt.Sprint(c.GetCount())})
 	}
 	if a.json {
-		return a.printJSON(counts)
-	}
-	var values []string
-	for v := range counts {
-		values = append(values, v)
-	}
-	sort.Strings(values)
-	var rows [][]string
-	for _, v := range values {
-		rows = append(rows, []string{dash(v), fmt.Sprint(counts[v])})
+		return a.printJSON(out)
 	}
 	return a.table([]string{strings.ToUpper(field), "DEVICES"}, rows)
 }
 
-func newDevice(a *app) *cobra.Command {
-	cmd := &cobra.Command{
-		Use:     "device DEVICE",
-		Short:   "Show one machine",
-		Example: "  warren device web-1\n  warren device set web-1 --tag +prod",
-		Args:    exactArgs("DEVICE"),
-		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
-			r, err := c.Node.Device(ctx, &warrenv1.DeviceRequest{Device: args[0]})
-			if err != nil {
-				return err
-			}
-			d := deviceOf(r.GetDevice())
-			if a.json {
-				return a.printJSON(d)
-			}
-			for _, row := range [][2]string{
-				{"name", d.Name},
-				{"id", d.ID},
-				{"role", d.Role},
-				{"state", stateWords(r.GetDevice())},
-				{"addresses", strings.Join(d.Addresses, ", ")},
-				{"tags", dash(strings.Join(d.Tags, ", "))},
-				{"site", dash(d.Site)},
-				{"customer", dash(d.Customer)},
-				{"ownership", d.Ownership},
-				{"owner", dash(d.Owner)},
-				{"joined", dash(clock(seconds(r.GetDevice().GetJoined())))},
-				{"expires", dash(clock(seconds(r.GetDevice().GetExpires())))},
-			} {
-				fmt.Fprintf(a.out, "%-10s  %s\n", row[0], printable(row[1]))
-			}
-			return nil
-		}),
+func (a *app) printSearchFields() error {
+	var out []map[string]string
+	var rows [][]string
+	for _, f := range client.SearchFields() {
+		out = append(out, map[string]string{"field": f.GetPath(), "type": f.GetType(), "meaning": f.GetHelp()})
+		rows = append(rows, []string{f.GetPath(), f.GetType(), f.GetHelp()})
 	}
-	cmd.AddCommand(newDeviceSet(a))
-	return cmd
+	if a.json {
+		return a.printJSON(out)
+	}
+	return a.table([]string{"FIELD", "TYPE", "MEANING"}, rows)
 }
 
 // stateWords say how a machine is; a node of an older version knows two states.
-func stateWords(d *warrenv1.Device) string {
+func stateWords(d *fleetv1.DeviceRecord) string {
 	switch {
 	case d.GetRevoked():
 		return "revoked"

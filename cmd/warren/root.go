@@ -88,7 +88,7 @@ Start here:
 		newStatus(a), newPeers(a), newPing(a), newDoctor(a), newBundle(a))
 	group("Members",
 		newInvite(a), newInvites(a), newPending(a), newApprove(a), newReject(a),
-		newDevices(a), newDevice(a), newTechnicians(a), newRevoke(a))
+		newDevices(a), newDevice(a), newSearches(a), newTechnicians(a), newRevoke(a))
 	group("Mesh", newPolicy(a), newAudit(a), newControllers(a), newBackup(a), newRestore(a))
 	group("Sessions", newShell(a), newDesktop(a), newSessions(a), newConsole(a))
 	group("Other", newDemo(a), newVersion(a), newCompletion(a), newManual(a))

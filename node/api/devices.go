@@ -11,27 +11,21 @@ import (
 
 // Devices implements NodeService.
 func (s nodeService) Devices(ctx context.Context, req *warrenv1.DevicesRequest) (*warrenv1.DevicesResponse, error) {
-	m, err := s.joined()
+	f, err := s.finder(ctx)
 	if err != nil {
 		return nil, err
 	}
-	match, err := compileFilter(req.GetFilter())
+	matching, err := f.filter(ctx, req.GetFilter(), f.all(ctx))
 	if err != nil {
 		return nil, err
 	}
-	m.Presence.first(ctx)
-	seen := m.sight()
-	out := &warrenv1.DevicesResponse{}
-	log := m.log()
-	for d := range log.Devices() {
-		dev := m.deviceNow(log, d, seen)
-		ok, err := match(dev)
-		if err != nil {
-			return nil, err
-		}
-		if ok {
-			out.Devices = append(out.Devices, dev)
-		}
+	devices, err := f.trusted(matching)
+	if err != nil {
+		return nil, err
+	}
+	out, log, seen := &warrenv1.DevicesResponse{}, f.member.log(), f.member.sight()
+	for _, d := range devices {
+		out.Devices = append(out.Devices, f.member.deviceNow(log, d, seen))
 	}
 	return out, nil
 }

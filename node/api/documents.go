@@ -49,6 +49,11 @@ func (l *Local) readDocuments(ctx context.Context, kind string, name *string) (s
 	if err != nil {
 		return storedVersions{}, err
 	}
+	return m.readDocuments(ctx, kind, name)
+}
+
+// readDocuments is Local's, without a look at who asks.
+func (m *Member) readDocuments(ctx context.Context, kind string, name *string) (storedVersions, error) {
 	r, err := m.documentStore().Read(ctx, &fleetv1.ReadDocumentsRequest{Kind: kind, Name: name})
 	if err != nil {
 		return storedVersions{}, err

@@ -7,7 +7,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	warrenv1 "warren/api/warren/v1"
 	"warren/node/fault"
 	"warren/scripts/waittest"
 )
@@ -71,79 +70,6 @@ func TestFindDevice(t *testing.T) {
 	if _, err := FindDevice(w.log(), common); fault.KindOf(err) != fault.Conflict {
 		t.Errorf("one of two was revoked: %v", err)
 	}
-}
-
-func TestExpressions(t *testing.T) {
-	t.Parallel()
-	d := &warrenv1.Device{
-		Id: "aa", Name: "cam", Role: "device", Tags: []string{"lobby"}, Ownership: "managed", Online: true,
-		Joined: time.Date(2026, 11, 23, 0, 0, 0, 0, time.UTC).Unix(),
-	}
-	for text, want := range map[string]bool{
-		"":                                 true,
-		`device.name == "cam"`:             true,
-		`"lobby" in device.tags`:           true,
-		`"hall" in device.tags`:            false,
-		`device.online && !device.revoked`: true,
-		`device.name.matches("^c.m$")`:     true,
-		`device.joined < timestamp("2026-11-24T00:00:00Z")`: true,
-		`has(device.colour)`:                        false,
-		`device.site == ""`:                         true,
-		`device.tags.exists(t, t.startsWith("lo"))`: true,
-	} {
-		match, err := compileFilter(text)
-		if err != nil {
-			t.Errorf("%s: %v", text, err)
-			continue
-		}
-		if got, err := match(d); got != want || err != nil {
-			t.Errorf("%s: %v, %v; want %v", text, got, err, want)
-		}
-	}
-	for text, want := range map[string]string{
-		`device.name ==`:                        "mistake in the expression: ",
-		`devices.name == "x"`:                   "mistake in the expression: ",
-		`device.name = "x"`:                     "mistake in the expression: ",
-		`"text"`:                                "the expression must be true or false, but gives string",
-		`device.colour == "red"`:                `mistake in the expression, found at device "cam": no such key: colour`,
-		`device.name + 1 == 2`:                  `mistake in the expression, found at device "cam": `,
-		`device.name.matches("(")`:              `mistake in the expression, found at device "cam": `,
-		strings.Repeat("!", maxFilter) + "true": "the expression has 4100 bytes, but may have at most 4096",
-		// Three thousand million steps.
-		`[1,2,3,4,5,6,7,8,9,10].all(a, [1,2,3,4,5,6,7,8,9,10].all(b, [1,2,3,4,5,6,7,8,9,10].all(c, [1,2,3,4,5,6,7,8,9,10].all(d,
-			[1,2,3,4,5,6,7,8,9,10].all(e, [1,2,3,4,5,6,7,8,9,10].all(f, [1,2,3,4,5,6,7,8,9,10].all(g, a+b+c+d+e+f+g > 0)))))))`: "mistake in the expression, found at device \"cam\": ",
-	} {
-		match, err := compileFilter(text)
-		if err == nil {
-			_, err = match(d)
-		}
-		if fault.KindOf(err) != fault.Invalid || !strings.HasPrefix(err.Error(), want) {
-			t.Errorf("%.60s: %v (%s), want %s", text, err, fault.KindOf(err), want)
-		}
-		if line := fault.Format(err); strings.Contains(line, "\n") {
-			t.Errorf("%.60s: more than one line: %s", text, line)
-		}
-	}
-}
-
-// FuzzExpression: what people type must not hang or crash the node.
-func FuzzExpression(f *testing.F) {
-	for _, s := range []string{"", "true", `device.name == "cam"`, `device.tags.exists(t, t == "x")`, `((((`, `device["name"]`, `1/0 == 1`} {
-		f.Add(s)
-	}
-	d := &warrenv1.Device{Name: "cam", Tags: []string{"lobby"}}
-	f.Fuzz(func(t *testing.T, text string) {
-		match, err := compileFilter(text)
-		if err != nil {
-			if fault.KindOf(err) != fault.Invalid {
-				t.Errorf("%v is not the caller's mistake", err)
-			}
-			return
-		}
-		if _, err := match(d); err != nil && fault.KindOf(err) != fault.Invalid {
-			t.Errorf("%v is not the caller's mistake", err)
-		}
-	})
 }
 
 func TestWhatASessionStandsOn(t *testing.T) {

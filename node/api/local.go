@@ -64,6 +64,7 @@ func (l *Local) services() []service {
 		add("/"+name+"/", l.toController())
 	}
 	add(warrenv1connect.NewNodeServiceHandler(nodeService{l}, opts...))
+	add(fleetv1connect.NewSearchServiceHandler(searchService{l}, opts...))
 	add(warrenv1connect.NewInviteServiceHandler(inviteService{l}, opts...))
 	add(warrenv1connect.NewPolicyServiceHandler(policyService{l}, opts...))
 	add(warrenv1connect.NewSessionServiceHandler(sessionService{l}, opts...))

@@ -15,6 +15,7 @@ import (
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/trust"
 	"warren/fleet/inventory"
+	"warren/fleet/search"
 	"warren/mesh/engine"
 	"warren/mesh/gossip"
 	"warren/mesh/identity"
@@ -65,6 +66,9 @@ type Member struct {
 	// Problems are what the other parts of the node find wrong just now.
 	Problems func() []problem.Problem
 	Log      *slog.Logger
+
+	// summaries are the catalogue's as of the last search.
+	summaries search.Mirror
 }
 
 // Gossip is what this machine hears from its peers and tells them. What it says

@@ -32,12 +32,16 @@ const maxEdited = 1000
 type recordService struct{ *Local }
 
 // Preview implements RecordService.
-func (s recordService) Preview(_ context.Context, req *warrenv1.PreviewRecordsRequest) (*warrenv1.PreviewRecordsResponse, error) {
+func (s recordService) Preview(ctx context.Context, req *warrenv1.PreviewRecordsRequest) (*warrenv1.PreviewRecordsResponse, error) {
 	m, err := s.joined()
 	if err != nil {
 		return nil, err
 	}
-	_, effect, err := m.edited(m.View.Now(), req.GetEdit())
+	edit, err := s.resolved(ctx, req.GetEdit())
+	if err != nil {
+		return nil, err
+	}
+	_, effect, err := m.edited(m.View.Now(), edit)
 	if err != nil {
 		return nil, err
 	}
@@ -55,6 +59,10 @@ func (s recordService) Change(ctx context.Context, req *warrenv1.ChangeRecordsRe
 	if err != nil {
 		return nil, err
 	}
+	edit, err := s.resolved(ctx, req.GetEdit())
+	if err != nil {
+		return nil, err
+	}
 	const tries = 10
 	var last [32]byte
 	var unheard uint64
@@ -67,7 +75,7 @@ func (s recordService) Change(ctx context.Context, req *warrenv1.ChangeRecordsRe
 		} else {
 			last, unheard = head, 0
 		}
-		changes, effect, err := m.edited(now, req.GetEdit())
+		changes, effect, err := m.edited(now, edit)
 		if err != nil {
 			return nil, err
 		}

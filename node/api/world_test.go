@@ -18,6 +18,7 @@ import (
 	"warren/mesh/gossip"
 	"warren/mesh/identity"
 	"warren/node/enrol"
+	"warren/node/monitor"
 	"warren/node/plan"
 	"warren/node/platform"
 	"warren/node/statedir"
@@ -77,6 +78,7 @@ func (w *world) member() *Member {
 	now := func() plan.Plan { return w.plan }
 	return &Member{
 		Self: key.ID(), Files: w.home, View: w.view, Plan: now, Presence: NewPresence(nil, now), Proposer: fakeProposer{w}, Gossip: w,
+		Fleet:       &monitor.Links{Controllers: func() []identity.NodeID { return nil }},
 		Controllers: func(context.Context) []Controller { return nil }, Log: slog.New(slog.DiscardHandler),
 	}
 }

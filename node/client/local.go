@@ -20,6 +20,7 @@ const SocketHost = "warren.sock"
 // Local speaks to the node of one state folder.
 type Local struct {
 	Node     warrenv1connect.NodeServiceClient
+	Search   fleetv1connect.SearchServiceClient
 	Invites  warrenv1connect.InviteServiceClient
 	Policy   warrenv1connect.PolicyServiceClient
 	Sessions warrenv1connect.SessionServiceClient
@@ -44,6 +45,7 @@ func NewLocal(d platform.Dir) *Local {
 	base := "http://" + SocketHost
 	return &Local{
 		Node:     warrenv1connect.NewNodeServiceClient(hc, base, opts),
+		Search:   newSearchClient(hc, base, opts),
 		Invites:  warrenv1connect.NewInviteServiceClient(hc, base, opts),
 		Policy:   warrenv1connect.NewPolicyServiceClient(hc, base, opts),
 		Sessions: warrenv1connect.NewSessionServiceClient(hc, base, opts),

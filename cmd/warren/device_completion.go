@@ -1,0 +1,70 @@
+package main
+
+import (
+	"context"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	warrenv1 "warren/api/warren/v1"
+	"warren/node/client"
+)
+
+func countableFields(*warrenv1.NamesResponse) (out []string) {
+	for _, f := range client.SearchFields() {
+		if f.GetCountable() {
+			out = append(out, f.GetPath())
+		}
+	}
+	return out
+}
+
+// completeField completes the field that an expression ends in.
+func completeField(typed string) (out []string) {
+	before := strings.TrimRight(typed, "abcdefghijklmnopqrstuvwxyz_.")
+	for _, f := range client.SearchFields() {
+		if whole := before + "device." + f.GetPath(); strings.HasPrefix(whole, typed) {
+			out = append(out, cobra.CompletionWithDesc(whole, f.GetHelp()))
+		}
+	}
+	return out
+}
+
+// completeQuery completes the argument at place with fields and saved searches.
+func (a *app) completeQuery(place int) cobra.CompletionFunc {
+	return func(cmd *cobra.Command, given []string, typed string) (out []string, _ cobra.ShellCompDirective) {
+		if len(given) == place {
+			out = completeField(typed)
+		}
+		if len(given) == 0 && !strings.Contains(typed, ".") {
+			out = append(out, a.savedNames(cmd.Context())...)
+		}
+		return out, cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveNoSpace
+	}
+}
+
+// completeSelector completes any word of a SELECTOR.
+func (a *app) completeSelector(cmd *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
+	if strings.Contains(typed, "device.") {
+		return completeField(typed), cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveNoSpace
+	}
+	names := both(devices, after("tag:", tags))(a.names(cmd.Context()))
+	return append(names, a.savedNames(cmd.Context())...), cobra.ShellCompDirectiveNoFileComp
+}
+
+// savedNames are those of the saved searches; none unless the answer is quick.
+func (a *app) savedNames(ctx context.Context) (out []string) {
+	c, err := a.local()
+	if err != nil {
+		return nil
+	}
+	defer c.Close()
+	ctx, cancel := context.WithTimeout(ctx, namesWait)
+	defer cancel()
+	r, _ := c.Search.SavedSearches(ctx, &fleetv1.SavedSearchesRequest{})
+	for _, s := range r.GetSearches() {
+		out = append(out, s.GetName())
+	}
+	return out
+}

@@ -1,0 +1,235 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/node/client"
+	"warren/node/fault"
+)
+
+// Events that are shown at a glance, and when they are asked for.
+const recentEvents, allEvents = 5, 10_000
+
+type describedJSON struct {
+	deviceJSON
+	Events []deviceEventJSON `json:"events"`
+}
+
+type deviceEventJSON struct {
+	Time    string `json:"time"`
+	Kind    string `json:"kind"`
+	Subject string `json:"subject"`
+	Before  string `json:"before"`
+	After   string `json:"after"`
+	Summary string `json:"summary"`
+}
+
+// description is all that is known of one machine.
+type description struct {
+	*fleetv1.DescribeResponse
+	events *fleetv1.EventsResponse
+}
+
+func newDevice(a *app) *cobra.Command {
+	lists := deviceLists()
+	cmd := &cobra.Command{
+		Use:   "device DEVICE",
+		Short: "Show one machine",
+		Long: `Show what a machine is, how it is doing and what changed on it lately. The flags
+print lists instead, and --json prints everything. The inventory comes from the
+controllers, so it is there while the machine is off.`,
+		Example: "  warren device web-1\n  warren device web-1 --updates --services\n  warren device set web-1 --tag +prod",
+		Args:    exactArgs("DEVICE"),
+		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
+			wanted := slices.DeleteFunc(slices.Clone(lists), func(l deviceList) bool { return !l.wanted })
+			d, err := a.describe(ctx, c, args[0], a.json || len(wanted) > 0)
+			switch {
+			case err != nil:
+				return err
+			case a.json:
+				return a.printJSON(d.json())
+			case len(wanted) == 0:
+				return a.printDescription(d)
+			}
+			return a.printDeviceLists(d, wanted)
+		}),
+	}
+	for i, l := range lists {
+		cmd.Flags().BoolVar(&lists[i].wanted, l.flag, false, "list "+l.help)
+	}
+	cmd.AddCommand(newDeviceSet(a))
+	return cmd
+}
+
+func (a *app) describe(ctx context.Context, c *client.Local, device string, everyEvent bool) (d description, err error) {
+	d.DescribeResponse, err = c.Search.Describe(ctx, &fleetv1.DescribeRequest{Device: device, Json: a.json})
+	if err != nil || d.GetInventory() == nil {
+		return d, err
+	}
+	req := &fleetv1.EventsRequest{Nodes: []string{d.GetHit().GetRecord().GetId()}, Limit: recentEvents}
+	if everyEvent {
+		req.Limit = allEvents
+	}
+	d.events, err = c.Search.Events(ctx, req)
+	return d, err
+}
+
+func (d description) json() describedJSON {
+	out := describedJSON{deviceOf(d.GetHit()), []deviceEventJSON{}}
+	for _, dated := range d.events.GetEvents() {
+		e := dated.GetEvent()
+		out.Events = append(out.Events, deviceEventJSON{stamp(millis(dated.GetTime())), e.GetKind(), e.GetSubject(), e.GetBefore(), e.GetAfter(), e.GetSummary()})
+	}
+	return out
+}
+
+// missing says why there is no inventory; nil where there is one.
+func (d description) missing() *fault.Error {
+	switch d.GetHit().GetInventoryState() {
+	case fleetv1.InventoryState_INVENTORY_STATE_REPORTED:
+		return nil
+	case fleetv1.InventoryState_INVENTORY_STATE_NOT_ASKED:
+		return fault.New(fault.Denied, "not asked: the owner of this private machine has yet to agree").Try("ask the owner to run warren sharing")
+	case fleetv1.InventoryState_INVENTORY_STATE_NOT_SHARED:
+		return fault.New(fault.Denied, "not shared: the owner of this private machine has declined").Try("ask the owner")
+	case fleetv1.InventoryState_INVENTORY_STATE_NO_ACCESS:
+		return fault.New(fault.Denied, "no access: %s", cmp.Or(d.GetNoInventory(), "the machine was revoked")).Try("ask an admin")
+	case fleetv1.InventoryState_INVENTORY_STATE_NO_CONTROLLER:
+		return fault.New(fault.Unavailable, "unknown: %s", d.GetNoInventory()).Try("warren status")
+	default:
+		return fault.New(fault.Unavailable, "nothing yet: the machine has only just joined, or runs an older version of warren").Try("again in a minute")
+	}
+}
+
+func (a *app) printDescription(d description) error {
+	r := d.GetHit().GetRecord()
+	blocks := [][][2]string{{
+		{"name", r.GetName()},
+		{"id", r.GetId()},
+		{"role", r.GetRole()},
+		{"state", stateWords(r)},
+		{"last seen", clock(millis(d.GetHit().GetSummary().GetLastSeen()))},
+		{"addresses", strings.Join(r.GetAddresses(), ", ")},
+		{"tags", dash(strings.Join(r.GetTags(), ", "))},
+		{"site", dash(r.GetSite())},
+		{"customer", dash(r.GetCustomer())},
+		{"ownership", r.GetOwnership()},
+		{"owner", dash(r.GetOwner())},
+		{"joined", dash(clock(millis(r.GetJoined())))},
+		{"expires", dash(clock(millis(r.GetExpires())))},
+	}}
+	if why := d.missing(); why != nil {
+		blocks = append(blocks, [][2]string{{"inventory", why.Message}})
+	} else {
+		blocks = append(blocks, d.identity(), d.condition(), d.changes())
+	}
+	var lines []string
+	for _, block := range blocks {
+		block = slices.DeleteFunc(block, func(row [2]string) bool { return row[1] == "" })
+		if len(block) > 0 && len(lines) > 0 {
+			lines = append(lines, "")
+		}
+		for _, row := range block {
+			lines = append(lines, fmt.Sprintf("%-10s  %s", row[0], printable(row[1])))
+		}
+	}
+	return writeLines(a.out, lines)
+}
+
+// identity is what the machine is. Here and below, rows without a value are not shown.
+func (d description) identity() [][2]string {
+	inv := d.GetInventory()
+	os, hw := inv.GetOs(), inv.GetHardware()
+	return [][2]string{
+		{"system", commas(os.GetPrettyName(), prefixed("version ", os.GetVersion()), prefixed("kernel ", os.GetKernel()), os.GetArch())},
+		{"hostname", inv.GetHostname()},
+		{"hardware", commas(strings.TrimSpace(hw.GetVendor()+" "+hw.GetModel()), onlyIf(hw.GetVirtual(), "virtual"),
+			prefixed("serial ", hw.GetSerial()), prefixed("firmware ", hw.GetFirmware()))},
+		{"network", some(d.GetHit().GetSummary().GetIps(), 0)},
+		{"booted", clock(millis(inv.GetBootTime()))},
+		{"warren", inv.GetAgentVersion()},
+	}
+}
+
+// condition is how the machine is doing.
+func (d description) condition() [][2]string {
+	inv, summary := d.GetInventory(), d.GetHit().GetSummary()
+	hw, now, scanner := inv.GetHardware(), cmp.Or(summary.GetReadings(), &fleetv1.LatestReadings{}), inv.GetAntivirus()
+	failed := mention(inv.GetServices(), func(s *fleetv1.SystemService) string { return onlyIf(s.GetState() == "failed", s.GetName()) })
+	return [][2]string{
+		{"measured", clock(millis(now.GetTime()))},
+		{"cpu", commas(onlyIf(now.CpuUsed != nil, usedShare(now.GetCpuUsed())+" used"), onlyIf(hw.GetCores() > 0, count(uint64(hw.GetCores()), "core")), hw.GetCpu())},
+		{"memory", commas(onlyIf(now.MemoryUsed != nil, usedShare(now.GetMemoryUsed())+" used"), onlyIf(hw.GetMemoryBytes() > 0, size(hw.GetMemoryBytes())+" in all"))},
+		{"disk", diskWords(now.GetDisk())},
+		{"", onlyIf(now.GetFullestDisk().GetUsed() > now.GetDisk().GetUsed(), diskWords(now.GetFullestDisk()))},
+		{"SMART", mention(inv.GetDisks(), func(k *fleetv1.Disk) string { return prefixed(k.GetName()+" ", k.GetHealth()) })},
+		{"packages", onlyIf(inv.GetPackageCount() > 0, fmt.Sprintf("%d installed", inv.GetPackageCount()))},
+		{"updates", commas(updateWords(inv.GetUpdates()), onlyIf(inv.GetRebootRequired(), "reboot required"))},
+		{"services", onlyIf(len(inv.GetServices()) > 0, cmp.Or(prefixed("failed: ", failed), "none failed"))},
+		{"listening", mention(inv.GetListeners(), func(l *fleetv1.Listener) string {
+			return onlyIf(!l.GetLoopback(), fmt.Sprintf("%s/%d%s", l.GetProtocol(), l.GetPort(), prefixed(" ", l.GetProgram())))
+		})},
+		{"admins", mention(inv.GetAccounts(), func(u *fleetv1.Account) string { return onlyIf(u.GetAdmin(), u.GetName()) })},
+		{"logged in", some(summary.GetUsers(), 0)},
+		{"security", commas(
+			onlyIf(inv.GetFirewall() != nil, "firewall "+onOff(inv.GetFirewall().GetEnabled())),
+			onlyIf(inv.DiskEncrypted != nil, "disk encryption "+onOff(inv.GetDiskEncrypted())),
+			onlyIf(inv.ScreenLock != nil, "screen lock "+onOff(inv.GetScreenLock())),
+			onlyIf(scanner != nil, scanner.GetName()+" with "+count(uint64(len(scanner.GetFindings())), "finding")))},
+		{"not read", mention(inv.GetUnread(), func(u *fleetv1.UnreadSection) string {
+			return strings.ReplaceAll(u.GetSection(), "_", " ") + " (" + u.GetCause() + ")"
+		})},
+	}
+}
+
+func (d description) changes() (rows [][2]string) {
+	for i, e := range d.events.GetEvents() {
+		rows = append(rows, [2]string{onlyIf(i == 0, "changes"), clock(millis(e.GetTime())) + "  " + e.GetEvent().GetSummary()})
+	}
+	return append(rows, [2]string{"", onlyIf(d.events.GetMore(), "--events lists older ones")})
+}
+
+func diskWords(d *fleetv1.DiskReading) string {
+	return onlyIf(d != nil, fmt.Sprintf("%s used, %s of %s free on %s", usedShare(d.GetUsed()), size(uint64(d.GetFree())), size(uint64(d.GetSize())), d.GetMount()))
+}
+
+func updateWords(u *fleetv1.Updates) string {
+	return onlyIf(u != nil, fmt.Sprintf("%d pending", u.GetPending())) + onlyIf(u.GetSecurity() > 0, fmt.Sprintf(" (%d security)", u.GetSecurity()))
+}
+
+func usedShare(ratio float64) string { return fmt.Sprintf("%.0f%%", 100*ratio) }
+
+func onOff(on bool) string { return cmp.Or(onlyIf(on, "on"), "off") }
+
+func onlyIf(shown bool, text string) string {
+	if !shown {
+		return ""
+	}
+	return text
+}
+
+func prefixed(prefix, text string) string { return onlyIf(text != "", prefix+text) }
+
+// commas joins the parts that are not empty.
+func commas(parts ...string) string {
+	return strings.Join(slices.DeleteFunc(parts, func(p string) bool { return p == "" }), ", ")
+}
+
+// mention gives the first few different words that entries of a list have.
+func mention[T any](list []T, word func(T) string) string {
+	var words []string
+	seen := map[string]bool{"": true}
+	for _, entry := range list {
+		if w := word(entry); !seen[w] {
+			words, seen[w] = append(words, w), true
+		}
+	}
+	return some(words, 0)
+}

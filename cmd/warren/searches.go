@@ -1,0 +1,115 @@
+package main
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/node/client"
+)
+
+type savedSearchJSON struct {
+	Name   string `json:"name"`
+	Query  string `json:"query"`
+	Author string `json:"author"`
+	Saved  string `json:"saved"`
+}
+
+func savedSearchOf(s *fleetv1.SavedSearch) savedSearchJSON {
+	return savedSearchJSON{s.GetName(), s.GetQuery(), s.GetAuthor(), stamp(millis(s.GetTime()))}
+}
+
+func newSearches(a *app) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "searches",
+		Short: "List saved searches",
+		Long: `List saved searches. The name of one stands for the machines that match it at
+that moment, in "warren devices" and wherever a command takes a SELECTOR.`,
+		Example: "  warren searches\n  warren devices low-disk",
+		Args:    noArgs,
+		RunE: a.asking(func(ctx context.Context, c *client.Local, _ []string) error {
+			r, err := c.Search.SavedSearches(ctx, &fleetv1.SavedSearchesRequest{})
+			if err != nil {
+				return err
+			}
+			out, rows := []savedSearchJSON{}, [][]string{}
+			for _, s := range r.GetSearches() {
+				out, rows = append(out, savedSearchOf(s)), append(rows, []string{s.GetName(), s.GetAuthor(), s.GetQuery()})
+			}
+			switch {
+			case a.json:
+				return a.printJSON(out)
+			case len(rows) == 0:
+				a.say("No saved searches. To add one: warren searches save NAME QUERY")
+				return nil
+			}
+			return a.table([]string{"NAME", "AUTHOR", "QUERY"}, rows)
+		}),
+	}
+	cmd.AddCommand(newSearchesSave(a), newSearchesRemove(a))
+	return cmd
+}
+
+func newSearchesSave(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use:   "save NAME QUERY",
+		Short: "Save a search under a name",
+		Long: `Save a CEL expression or free text under a name. All technicians can use it; only
+you and admins can replace or remove it.`,
+		Example:           "  warren searches save low-disk 'device.disk.free < 10 * GB'",
+		Args:              exactArgs("NAME", "QUERY"),
+		ValidArgsFunction: a.completeQuery(1),
+		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
+			s, err := c.Search.SaveSearch(ctx, &fleetv1.SaveSearchRequest{Name: args[0], Query: args[1]})
+			if err != nil {
+				return err
+			}
+			if a.json {
+				return a.printJSON(savedSearchOf(s))
+			}
+			a.say("Saved. To list its machines: warren devices %s", s.GetName())
+			return nil
+		}),
+	}
+}
+
+func newSearchesRemove(a *app) *cobra.Command {
+	var dry bool
+	cmd := &cobra.Command{
+		Use:     "remove NAME",
+		Short:   "Remove a saved search",
+		Example: "  warren searches remove low-disk",
+		Args:    exactArgs("NAME"),
+		ValidArgsFunction: func(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
+			return a.savedNames(cmd.Context()), cobra.ShellCompDirectiveNoFileComp
+		},
+		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
+			s, err := c.Search.RemoveSearch(ctx, &fleetv1.RemoveSearchRequest{Name: args[0], DryRun: true})
+			if err != nil {
+				return err
+			}
+			did, what := "Would remove", fmt.Sprintf("the search %s (%s)", s.GetName(), printable(s.GetQuery()))
+			if !dry {
+				if err := a.confirm("Remove " + what + "?"); err != nil {
+					return err
+				}
+				if _, err := c.Search.RemoveSearch(ctx, &fleetv1.RemoveSearchRequest{Name: args[0]}); err != nil {
+					return err
+				}
+				did = "Removed"
+			}
+			if a.json {
+				return a.printJSON(struct {
+					savedSearchJSON
+					DryRun bool `json:"dry_run"`
+				}{savedSearchOf(s), dry})
+			}
+			a.say("%s %s.", did, what)
+			return nil
+		}),
+	}
+	cmd.Flags().BoolVar(&dry, "dry-run", false, "show what would be removed, remove nothing")
+	return cmd
+}

@@ -1,0 +1,150 @@
+package api
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/trust"
+	"warren/fleet"
+	"warren/fleet/search"
+	"warren/mesh/identity"
+	"warren/node/fault"
+)
+
+// maxSelector bounds the words of a selector.
+const maxSelector = 1000
+
+// selectDevices gives, by name, the machines that any word of a selector stands for:
+// a device, tag:T, site:S, customer:C, a saved search or an expression. No words
+// stand for all. Revoked machines are left out.
+func (l *Local) selectDevices(ctx context.Context, selector []string) ([]trust.Device, error) {
+	f, err := l.finder(ctx)
+	if err != nil {
+		return nil, err
+	}
+	devices, err := f.selected(ctx, selector, f.all(ctx))
+	if err != nil {
+		return nil, err
+	}
+	return f.trusted(devices)
+}
+
+// trusted are the entries of devices in the trust log.
+func (f *finder) trusted(devices []search.Device) (out []trust.Device, err error) {
+	out = make([]trust.Device, len(devices))
+	for i, d := range devices {
+		if out[i], err = FindDevice(f.member.log(), d.Record.GetId()); err != nil {
+			return nil, err
+		}
+	}
+	return out, nil
+}
+
+func (f *finder) selected(ctx context.Context, selector []string, devices []search.Device) ([]search.Device, error) {
+	devices = slices.DeleteFunc(devices, func(d search.Device) bool { return d.Record.GetRevoked() })
+	switch n := len(selector); {
+	case n == 0:
+		return devices, nil
+	case n > maxSelector:
+		return nil, fault.New(fault.Invalid, "the selector has %d words, but may have at most %d", n, maxSelector).Try("a tag or an expression")
+	}
+	union := make([]search.Verdict, len(devices))
+	for _, word := range selector {
+		verdicts, err := f.judgeWord(ctx, strings.TrimSpace(word), devices)
+		if err != nil {
+			return nil, err
+		}
+		for i, v := range verdicts {
+			union[i] = max(union[i], v)
+		}
+	}
+	return f.keep(devices, union), nil
+}
+
+// judgeWord never takes a word for free text: a mistyped name must select nothing.
+func (f *finder) judgeWord(ctx context.Context, word string, devices []search.Device) ([]search.Verdict, error) {
+	if in := search.Group(word); in != nil {
+		if strings.Index(word, ":") == len(word)-1 { // as from "site:$UNSET"
+			return nil, fault.New(fault.Invalid, "the name after %q is missing", word).Try("%sNAME", word)
+		}
+		return judgeRecords(devices, in), nil
+	}
+	if search.IsExpression(word) {
+		return f.judge(ctx, word, devices)
+	}
+	named, noDevice := f.member.device(word)
+	switch saved, err := f.savedQuery(ctx, word, noDevice != nil); {
+	case err != nil:
+		return nil, err
+	case saved != "":
+		if err := f.summarise(ctx, devices, true); err != nil { // free text would find fewer without
+			return nil, err
+		}
+		return f.judge(ctx, saved, devices)
+	case fault.KindOf(noDevice) == fault.NotFound && identity.ValidName(word) && fault.KindOf(f.blind) == fault.Unavailable:
+		return nil, f.refusal(fmt.Sprintf("no device %q in this mesh; it may be a saved search", word))
+	case noDevice != nil:
+		return nil, noDevice
+	}
+	id := named.ID.String()
+	return judgeRecords(devices, func(r *fleetv1.DeviceRecord) bool { return r.GetId() == id }), nil
+}
+
+func judgeRecords(devices []search.Device, in func(*fleetv1.DeviceRecord) bool) []search.Verdict {
+	out := make([]search.Verdict, len(devices))
+	for i, d := range devices {
+		if in(d.Record) {
+			out[i] = search.Yes
+		}
+	}
+	return out
+}
+
+// savedQuery is the query saved under the name word; empty where there is none, or
+// no controller tells.
+func (f *finder) savedQuery(ctx context.Context, word string, required bool) (string, error) {
+	if !identity.ValidName(word) || search.IsExpression(word) {
+		return "", nil
+	}
+	if f.saved == nil {
+		f.saved = map[string]string{}
+		f.ask(ctx, required, func(ctx context.Context) error {
+			stored, err := f.member.readDocuments(ctx, fleet.SearchDocument, nil)
+			for _, v := range stored.versions {
+				f.saved[v.GetName()] = string(v.GetBody())
+			}
+			return err
+		})
+	}
+	if d, err := f.member.device(word); err == nil && f.saved[word] != "" {
+		return "", fault.New(fault.Invalid, "%q is both a device and a saved search", word).
+			Try("%s for the device, or save the search under another name", d.ID.String()[:2*identity.MinNodePrefix])
+	}
+	return f.saved[word], nil
+}
+
+// resolved is an edit with NodeIDs in place of its selector.
+func (l *Local) resolved(ctx context.Context, e *warrenv1.RecordEdit) (*warrenv1.RecordEdit, error) {
+	if err := editShape(e); err != nil {
+		return nil, err
+	}
+	devices, err := l.selectDevices(ctx, e.GetDevices())
+	if err != nil {
+		return nil, err
+	}
+	if len(devices) == 0 {
+		return nil, fault.New(fault.NotFound, "no machine matches %.200s", strings.Join(e.GetDevices(), " ")).Try("warren devices")
+	}
+	e = proto.CloneOf(e)
+	e.Devices = nil
+	for _, d := range devices {
+		e.Devices = append(e.Devices, d.ID.String())
+	}
+	return e, nil
+}

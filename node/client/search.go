@@ -1,0 +1,84 @@
+package client
+
+import (
+	"context"
+
+	"connectrpc.com/connect"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/api/warren/fleet/v1/fleetv1connect"
+	warrenv1 "warren/api/warren/v1"
+	"warren/api/warren/v1/warrenv1connect"
+	"warren/fleet/search"
+)
+
+// SearchFields lists the fields of expressions. It needs no node.
+func SearchFields() []*fleetv1.SearchField { return search.Fields() }
+
+// DeviceRecord is a device as searches have it.
+func DeviceRecord(d *warrenv1.Device) *fleetv1.DeviceRecord {
+	return &fleetv1.DeviceRecord{
+		Id: d.GetId(), Name: d.GetName(), Role: d.GetRole(), Addresses: d.GetAddresses(), Tags: d.GetTags(),
+		Site: d.GetSite(), Customer: d.GetCustomer(), Ownership: d.GetOwnership(), Owner: d.GetOwner(),
+		Online: d.GetOnline(), Revoked: d.GetRevoked(), Joined: d.GetJoined() * 1000, Expires: d.GetExpires() * 1000, State: d.GetState(),
+	}
+}
+
+const olderNode = "the running node is an older version of warren"
+
+// searchClient lists machines also where the node has no SearchService, as between
+// an upgrade and the node's restart.
+type searchClient struct {
+	fleetv1connect.SearchServiceClient
+	node warrenv1connect.NodeServiceClient
+}
+
+func newSearchClient(hc connect.HTTPClient, base string, opts connect.ClientOption) searchClient {
+	return searchClient{fleetv1connect.NewSearchServiceClient(hc, base, opts), warrenv1connect.NewNodeServiceClient(hc, base, opts)}
+}
+
+func (c searchClient) Search(ctx context.Context, req *fleetv1.SearchRequest) (*fleetv1.SearchResponse, error) {
+	out, unanswered := c.SearchServiceClient.Search(ctx, req)
+	if connect.CodeOf(unanswered) != connect.CodeUnimplemented || len(req.GetSelector()) > 0 {
+		return out, unanswered
+	}
+	r, err := c.node.Devices(ctx, &warrenv1.DevicesRequest{Filter: req.GetQuery()})
+	if err != nil {
+		return nil, err
+	}
+	out = &fleetv1.SearchResponse{Total: uint32(len(r.GetDevices())), NoInventory: olderNode}
+	if req.GetCountBy() == "" {
+		for _, d := range r.GetDevices() {
+			out.Hits = append(out.Hits, recordOnly(d))
+		}
+		return out, nil
+	}
+	counter, err := search.NewCounter(req.GetCountBy())
+	if err != nil {
+		return nil, err
+	}
+	if counter.Needs() > search.Record {
+		return nil, unanswered
+	}
+	for _, d := range r.GetDevices() {
+		counter.Add(&search.Device{Record: DeviceRecord(d)})
+	}
+	out.Counts = counter.Counts()
+	return out, nil
+}
+
+func (c searchClient) Describe(ctx context.Context, req *fleetv1.DescribeRequest) (*fleetv1.DescribeResponse, error) {
+	out, err := c.SearchServiceClient.Describe(ctx, req)
+	if connect.CodeOf(err) != connect.CodeUnimplemented {
+		return out, err
+	}
+	r, err := c.node.Device(ctx, &warrenv1.DeviceRequest{Device: req.GetDevice()})
+	if err != nil {
+		return nil, err
+	}
+	return &fleetv1.DescribeResponse{Hit: recordOnly(r.GetDevice()), NoInventory: olderNode}, nil
+}
+
+func recordOnly(d *warrenv1.Device) *fleetv1.SearchHit {
+	return &fleetv1.SearchHit{Record: DeviceRecord(d), InventoryState: fleetv1.InventoryState_INVENTORY_STATE_NO_CONTROLLER}
+}
