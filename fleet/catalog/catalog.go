@@ -46,7 +46,7 @@ type Catalog struct {
 	roster   *fleet.Roster
 	machines map[string]*machine
 	version  uint64
-	writeErr error // of the last write
+	diskErr  error // of the last write, or before any, of reading the directory
 }
 
 // machine is what is kept in memory of one machine.
@@ -62,17 +62,16 @@ type machine struct {
 	version uint64
 }
 
-// New reads what is in cfg.Dir. A damaged file counts as missing.
-func New(cfg Config) (*Catalog, error) {
+// New reads what is in cfg.Dir. A damaged file counts as missing; one that cannot be
+// read is among the Problems.
+func New(cfg Config) *Catalog {
 	c := &Catalog{
 		dir: cfg.Dir, peers: cfg.Peers, log: cfg.Log.With("part", "catalog"),
 		wake: make(chan struct{}, 1), scans: make(chan struct{}, 2),
 		roster: fleet.NewRoster(nil), machines: map[string]*machine{},
 	}
-	if err := c.load(); err != nil {
-		return nil, fmt.Errorf("open the catalogue: %w", err)
-	}
-	return c, nil
+	c.diskErr = c.load()
+	return c
 }
 
 // Apply replaces the roster. It does not block.
@@ -117,14 +116,24 @@ func (c *Catalog) Run(ctx context.Context) error {
 	}
 }
 
+// LastSeen is when a controller last heard of a machine; zero if never.
+func (c *Catalog) LastSeen(node string) time.Time {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if m := c.machines[node]; m != nil && m.summary.GetLastSeen() != 0 {
+		return time.UnixMilli(m.summary.GetLastSeen())
+	}
+	return time.Time{}
+}
+
 // Problems are what is wrong just now, each a sentence for people.
 func (c *Catalog) Problems() []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.writeErr == nil {
+	if c.diskErr == nil {
 		return nil
 	}
-	return []string{fmt.Sprintf("inventories and events cannot be stored: %v", c.writeErr)}
+	return []string{fmt.Sprintf("inventories and events cannot be stored: %v", c.diskErr)}
 }
 
 // ensure gives the machine with a NodeID, new if need be. The caller holds c.mu.

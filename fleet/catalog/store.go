@@ -23,8 +23,8 @@ const readingsFile = "readings"
 // storedLanes are those that have a file.
 func storedLanes() []fleet.Lane { return []fleet.Lane{fleet.Inventory, fleet.Packages, fleet.Events} }
 
-// load runs before anybody else has c.
-func (c *Catalog) load() error {
+// load reads what it can, before anybody else has c.
+func (c *Catalog) load() (first error) {
 	entries, err := os.ReadDir(c.dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -36,20 +36,16 @@ func (c *Catalog) load() error {
 		m := c.ensure(entry.Name())
 		for _, lane := range storedLanes() {
 			held, err := c.read(entry.Name(), lane)
-			if err != nil {
-				return err
-			}
+			first = cmp.Or(first, err)
 			c.index(m, lane, held)
 		}
 	}
 	saved := &fleetv1.CatalogIndex{}
-	if err := c.readFile(filepath.Join(c.dir, readingsFile), saved); err != nil {
-		return err
-	}
+	first = cmp.Or(first, c.readFile(filepath.Join(c.dir, readingsFile), saved))
 	for _, entry := range saved.GetMachines() {
 		c.observe(c.ensure(entry.GetNode()), entry.GetLastSeen(), entry.GetReadings(), 0)
 	}
-	return nil
+	return first
 }
 
 // read gives a lane's file, empty where there is none.
@@ -144,7 +140,7 @@ func (c *Catalog) writeFile(path string, m proto.Message) error {
 	err = replace(path, binary.BigEndian.AppendUint32(data, crc32.ChecksumIEEE(data)))
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.writeErr = err
+	c.diskErr = err
 	return err
 }
 
