@@ -76,8 +76,10 @@ func explain(text string, err error) error {
 		switch rest := strings.TrimLeft(line, " "); {
 		case strings.HasPrefix(rest, "\t") && !wellFormed:
 			return fmt.Errorf("line %d is indented with a tab; YAML needs spaces", i+1)
-		case strings.HasPrefix(rest, "\u00a0"):
-			return fmt.Errorf("line %d is indented with non-breaking spaces; YAML needs plain ones", i+1)
+		case strings.HasPrefix(rest, "\u00a0"), strings.HasPrefix(rest, "-\u00a0"), strings.Contains(rest, ":\u00a0"):
+			return fmt.Errorf("line %d has a non-breaking space; YAML needs plain ones", i+1)
+		case strings.HasPrefix(line, "```"):
+			return fmt.Errorf("line %d is a Markdown code fence; remove it", i+1)
 		case duration != "" && strings.HasSuffix(strings.TrimSpace(rest), ": "+duration):
 			return fmt.Errorf("line %d: %w; write it like 90s, 5m, 2h or 1d", i+1, err)
 		}

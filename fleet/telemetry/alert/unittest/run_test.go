@@ -61,6 +61,17 @@ func TestPromtoolPassesTheDefaultRules(t *testing.T) {
 	}
 }
 
+func TestTheManualsExamplePasses(t *testing.T) {
+	_, section, _ := strings.Cut(string(must(os.ReadFile("../../../../docs/alerts.md"))), "## Your own rules")
+	block := func(n int) []byte {
+		text, _, _ := strings.Cut(strings.Split(section, "```yaml\n")[n], "```")
+		return []byte(text)
+	}
+	for _, failure := range must(must(Parse(block(2))).Run(t.Context(), must(rule.Parse(block(1))).Groups)) {
+		t.Error(failure)
+	}
+}
+
 const (
 	someRules = `groups:
 - name: a
