@@ -1,0 +1,112 @@
+package metrics
+
+import (
+	"slices"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/shirou/gopsutil/v4/cpu"
+	"github.com/shirou/gopsutil/v4/disk"
+	"github.com/shirou/gopsutil/v4/net"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet/series"
+)
+
+func (r reading) values() map[string]float64 {
+	out := map[string]float64{}
+	for _, s := range r {
+		out[s.Name+s.Thing] = s.Value
+	}
+	return out
+}
+
+func TestRatesIgnoreNewDevicesAndResets(t *testing.T) {
+	before := counters{
+		at:         time.Unix(0, 0),
+		cores:      []cpu.TimesStat{{CPU: "0", User: 100}, {CPU: "2"}},
+		disks:      map[string]disk.IOCountersStat{"sda": {ReadBytes: 1000}},
+		interfaces: []net.IOCountersStat{{Name: "eth0", BytesRecv: 1e9}},
+	}
+	now := counters{
+		at:         time.Unix(10, 0),
+		cores:      []cpu.TimesStat{{CPU: "0", User: 108, Guest: 8, System: 2}, {CPU: "1", User: 999}, {CPU: "2", Idle: 4, Iowait: 4, Steal: 2}},
+		disks:      map[string]disk.IOCountersStat{"sda": {ReadBytes: 3000, WriteBytes: 50, IoTime: 2500}, "sdb": {ReadBytes: 1e12}},
+		interfaces: []net.IOCountersStat{{Name: "eth0", BytesRecv: 5, BytesSent: 70, Errin: 1}, {Name: "eth1", BytesSent: 1e12}},
+	}
+	var r reading
+	r.addActivity(now.since(counters{at: before.at}))
+	if len(r) > 0 {
+		t.Errorf("with nothing to compare: %v", r)
+	}
+	r.addActivity(now.since(before))
+	if diff := cmp.Diff(map[string]float64{
+		series.CPUUsed: 0.5, series.CPUIOWait: 0.2, series.CPUSteal: 0.1, series.CPUCores: 2,
+		series.DiskRead: 200, series.DiskWritten: 5, series.DiskBusy: 0.25,
+		series.NetworkReceived: 0, series.NetworkSent: 7, series.NetworkErrors: 0.1,
+	}, r.values()); diff != "" {
+		t.Error(diff)
+	}
+}
+
+func TestHangingMountHoldsNothingUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var asked atomic.Int32
+		back, mounts, began := make(chan struct{}), []string{"/nfs", "/"}, time.Now()
+		f := filesystems{usage: func(mount string) *disk.UsageStat {
+			if mount == "/nfs" {
+				asked.Add(1)
+				<-back
+			}
+			return &disk.UsageStat{Total: 100, Used: 60, Free: 20}
+		}}
+		want := map[string]float64{series.DiskSize + "/": 100, series.DiskFree + "/": 20, series.DiskUsed + "/": 0.75}
+		for range 3 {
+			if diff := cmp.Diff(want, f.read(t.Context(), mounts).values()); diff != "" {
+				t.Error(diff)
+			}
+		}
+		if asked.Load() != 1 || time.Since(began) != mountTimeout {
+			t.Errorf("asked %d times, waited %v", asked.Load(), time.Since(began))
+		}
+		close(back)
+		synctest.Wait()
+		if got := f.read(t.Context(), mounts); len(got) != 2*len(want) {
+			t.Errorf("after it is back: %v", got)
+		}
+	})
+}
+
+func TestProcessTable(t *testing.T) {
+	table := processTable{count: func(uint32) (uint32, uint32, bool) { return descriptorBudget, 0, true }}
+	rows := table.update(time.Unix(10, 0), []process{{id: processID{1, 1}, cpuSeconds: 50}, {id: processID{2, 1}, cpuSeconds: 50}})
+	if rows[0].Sockets == nil || rows[1].Sockets != nil {
+		t.Errorf("the budget is for one process: %v", rows)
+	}
+	rows = leading(table.update(time.Unix(12, 0), []process{{id: processID{1, 1}, cpuSeconds: 53}, {id: processID{2, 9}, cpuSeconds: 1, name: "a\xff"}}), 2)
+	if rows[0].GetCpu() != 1.5 || rows[1].GetCpu() != 0.5 || rows[0].Sockets == nil || rows[1].Sockets == nil || rows[1].GetName() != "a\uFFFD" {
+		t.Errorf("two seconds later, with pid 2 used again: %v", rows)
+	}
+}
+
+func TestFrameHasTheFirstByEachColumn(t *testing.T) {
+	var got []uint32
+	for _, r := range leading([]*fleetv1.LiveProcess{
+		{Pid: 1},
+		{Pid: 2, Memory: 1},
+		{Pid: 3, Memory: 9},
+		{Pid: 4, Cpu: 1},
+		{Pid: 5, Threads: 9},
+		{Pid: 6, Sockets: new(uint32(9))},
+		{Pid: 7, Files: new(uint32(9))},
+		{Pid: 8},
+	}, 1) {
+		got = append(got, r.GetPid())
+	}
+	if want := []uint32{4, 3, 1, 5, 6, 7}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
