@@ -177,7 +177,7 @@ func (m *member) problems() []problem.Problem {
 // peerPort answers peers inside the overlay.
 func (m *member) peerPort() service {
 	return service{
-		server: api.PeerServer(m.broker, api.NewNewsService(m.view), m.peerAt),
+		server: api.PeerServer(m.broker, api.NewNewsService(m.view), api.NewLiveSource(m.view, m.now), m.peerAt),
 		listen: func(ctx context.Context) (net.Listener, error) {
 			return m.engine.Listen(ctx, netip.AddrPortFrom(m.mesh.Address(m.key.ID()), mesh.PeerPort))
 		},

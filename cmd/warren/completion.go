@@ -79,7 +79,7 @@ func verbWords() map[string][]words {
 	sources := both(technicians, devices, after("group:", groups), after("tag:", tags), oneOf("role:admin"))
 	targets := both(devices, after("tag:", tags), oneOf("role:controller", "role:gateway", "role:device", "role:technician"))
 	return map[string][]words{
-		"warren ping": {devices}, "warren device": {devices}, "warren shell": {devices}, "warren desktop": {devices},
+		"warren ping": {devices}, "warren device": {devices}, "warren shell": {devices}, "warren desktop": {devices}, "warren top": {devices},
 		"warren sharing": {oneOf("on", "off")},
 		"warren revoke":  {both(devices, technicians)}, "warren technicians remove": {technicians},
 		"warren controllers add": {devices}, "warren controllers remove": {devices},
@@ -89,6 +89,7 @@ func verbWords() map[string][]words {
 
 func flagWords() map[string]map[string]words {
 	return map[string]map[string]words{
+		"warren top": {"sort": oneOf(topOrders()...)},
 		"warren invite": {
 			"role": oneOf("device", "gateway", "controller", "technician"), "tag": tags,
 		},

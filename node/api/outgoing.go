@@ -116,21 +116,30 @@ func (m *Member) signal(ctx context.Context, d trust.Device) (broker.Signal, *wa
 	if d.ID == m.Self {
 		return self{m.Broker, m.Self}, &warrenv1.Path{Kind: "lan", Endpoint: "this machine"}, func() {}, nil
 	}
-	ask, cancel := context.WithTimeout(ctx, openTime/2)
-	defer cancel()
-	p, err := m.reach(ask, d)
+	p, err := m.reachOnline(ctx, d)
 	if err != nil {
 		return nil, nil, nil, err
-	}
-	if !p.Online {
-		return nil, nil, nil, fault.New(fault.Unavailable, "device %q is offline: %s", d.Name, p.Reason).Try("check that it is on and connected, then run warren doctor there").
-			Says(fault.DeviceOffline, append([]string{d.Name, string(p.Said.Code)}, p.Said.Args...)...)
 	}
 	at := netip.AddrPortFrom(m.log().Mesh().Address(d.ID), mesh.PeerPort)
 	c, done := client.NewPeer(func(ctx context.Context) (net.Conn, error) {
 		return m.Engine.Dial(ctx, "tcp", at)
 	})
 	return c, pathOf(p), done, nil
+}
+
+// reachOnline is the path to another machine, or a fault where it is offline.
+func (m *Member) reachOnline(ctx context.Context, d trust.Device) (Path, error) {
+	ask, cancel := context.WithTimeout(ctx, openTime/2)
+	defer cancel()
+	p, err := m.reach(ask, d)
+	if err != nil {
+		return p, err
+	}
+	if !p.Online {
+		return p, fault.New(fault.Unavailable, "device %q is offline: %s", d.Name, p.Reason).Try("check that it is on and connected, then run warren doctor there").
+			Says(fault.DeviceOffline, append([]string{d.Name, string(p.Said.Code)}, p.Said.Args...)...)
+	}
+	return p, nil
 }
 
 // endedBy is the fault of a session that ended before its time: what ended ctx,

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/netip"
 
+	"warren/api/warren/fleet/v1/fleetv1connect"
 	warrenv1 "warren/api/warren/v1"
 	"warren/api/warren/v1/warrenv1connect"
 	"warren/mesh/identity"
@@ -18,12 +19,13 @@ import (
 
 // PeerServer serves members inside the overlay. The tunnel has proven the
 // source address, and the address names the node; peerAt says who has it.
-func PeerServer(b *broker.Broker, news NewsService, peerAt func(netip.Addr) (identity.NodeID, bool)) *http.Server {
+func PeerServer(b *broker.Broker, news NewsService, live *LiveSource, peerAt func(netip.Addr) (identity.NodeID, bool)) *http.Server {
 	const maxOffer = 128 << 10
 	mux := http.NewServeMux()
 	opts := far(maxOffer)
 	mux.Handle(warrenv1connect.NewPeerServiceHandler(PeerService{b}, opts...))
 	mux.Handle(warrenv1connect.NewNewsServiceHandler(news, opts...))
+	mux.Handle(fleetv1connect.NewLiveServiceHandler(live, opts...))
 	return peertls.Server(mux, func(ctx context.Context, c net.Conn) context.Context {
 		from, err := netip.ParseAddrPort(c.RemoteAddr().String())
 		if err != nil {

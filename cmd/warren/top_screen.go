@@ -1,0 +1,128 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/signal"
+	"strings"
+	"time"
+	"unicode"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/node/fault"
+)
+
+// topScreen shows what next gives on the whole terminal, until the person quits.
+// The caller ends ctx afterwards.
+func (a *app) topScreen(ctx context.Context, next func() (*fleetv1.LiveFrame, error), o topOptions) error {
+	const (
+		// The alternate screen, without a cursor and without line wrap.
+		enter, leave = "\x1b[?1049h\x1b[?25l\x1b[?7l", "\x1b[?7h\x1b[?25h\x1b[?1049l"
+		ctrlC, ctrlD = 3, 4
+	)
+	frame, err := next() // a refusal leaves the terminal alone
+	if err != nil {
+		return err
+	}
+	ends, resizes := make(chan os.Signal, 1), make(chan os.Signal, 1)
+	notifyEnds(ends)
+	defer signal.Stop(ends)
+	notifyResize(resizes)
+	defer signal.Stop(resizes)
+	t := &terminal{app: a}
+	if err := t.takeOver(); err != nil {
+		return fault.New(fault.Internal, "cannot set up the terminal: %w", err).Try("--count 1")
+	}
+	defer t.restore()
+	fmt.Fprint(a.out, enter)
+	defer fmt.Fprint(a.out, leave)
+
+	frames, lost := pumped(ctx, next)
+	typed, hungUp := pumped(ctx, func() (string, error) {
+		buf := make([]byte, 64)
+		n, err := a.in.Read(buf)
+		return string(buf[:n]), err
+	})
+	for {
+		w := a.window()
+		fmt.Fprint(a.out, topPicture(frame, o, int(w.GetColumns()), int(w.GetRows()), time.Now()))
+		select {
+		case frame = <-frames:
+		case <-resizes:
+		case <-time.After(2 * time.Second): // to show that the frame is getting old
+		case keys := <-typed:
+			keys, _, _ = strings.Cut(keys, "\x1b") // arrow keys end in letters
+			for _, key := range keys {
+				if key = unicode.ToLower(key); key == 'q' || key == ctrlC || key == ctrlD {
+					return nil
+				}
+				for _, order := range topOrders() {
+					if rune(order[0]) == key {
+						o.sort = order
+					}
+				}
+			}
+		case err := <-lost:
+			return err
+		case <-hungUp:
+			return nil
+		case <-ends:
+			return nil
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// pumped turns a blocking call into channels. Its goroutine ends with the process
+// at the latest: a read from the terminal cannot be called back.
+func pumped[T any](ctx context.Context, next func() (T, error)) (<-chan T, <-chan error) {
+	values, failed := make(chan T), make(chan error, 1)
+	go func() {
+		for {
+			v, err := next()
+			if err != nil {
+				failed <- err
+				return
+			}
+			select {
+			case values <- v:
+			case <-ctx.Done():
+				return
+			}
+		}
+	}()
+	return values, failed
+}
+
+// topPicture draws every row of the screen. The terminal cuts lines that are too long.
+func topPicture(f *fleetv1.LiveFrame, o topOptions, width, height int, now time.Time) string {
+	const bold, inverse, regular = "\x1b[1m", "\x1b[7m", "\x1b[m"
+	table := topTable(f, o)
+	table[0] = fmt.Sprintf(inverse+"%-*s", width, table[0])
+	lines := append(append(topSummary(f, width, max(height/10, 1)), ""), table...)
+	lines[0] = bold + lines[0]
+
+	footer := "q quits; first letter sorts:"
+	for _, order := range topOrders() {
+		if order == o.sort {
+			order = bold + "[" + order + "]" + regular
+		}
+		footer += " " + order
+	}
+	if age := now.Sub(millis(f.GetTime())); age > 3*time.Second {
+		footer = fmt.Sprintf(inverse+"No reading for %.0f seconds. Waiting for the device; q quits.", age.Seconds())
+	}
+	var b strings.Builder
+	for row := range height {
+		line := ""
+		if row == height-1 {
+			line = footer
+		} else if row < len(lines) {
+			line = lines[row]
+		}
+		fmt.Fprintf(&b, "\x1b[%d;1H\x1b[K%s"+regular, row+1, line)
+	}
+	return b.String()
+}
