@@ -159,14 +159,6 @@ func (l *lane) trim() {
 	}
 }
 
-func (l *lane) clear() error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.segments = nil
-	l.failure.Store(nil)
-	return os.RemoveAll(l.dir)
-}
-
 // poll gives a failed disk another try, and tells whether there are entries. The
 // channel is closed at the next put.
 func (l *lane) poll() (filled bool, changed <-chan struct{}) {

@@ -58,15 +58,6 @@ func (o *Outbox) Put(name fleet.Lane, entry []byte) error {
 	return nil
 }
 
-// Clear empties a lane, so that no controller gets its entries any more.
-func (o *Outbox) Clear(name fleet.Lane) error {
-	l, err := o.lane(name)
-	if err != nil {
-		return err
-	}
-	return l.clear()
-}
-
 // Err tells why some entries are in memory only. It is nil when all are on disk.
 func (o *Outbox) Err() error {
 	for _, l := range o.lanes {
