@@ -91,7 +91,7 @@ func newCollector(cfg Config, m machine) *Collector {
 	}
 	c := &Collector{
 		cfg: cfg, log: cfg.Log.With("part", "inventory"), machine: m, store: store{dir: cfg.Dir, unwritten: map[string][]byte{}},
-		sharing: make(chan struct{}, 1), patience: 250 * time.Millisecond,
+		sharing: make(chan struct{}, 1), patience: time.Second,
 	}
 	if !cfg.Private {
 		c.sources = m.sources(cfg)

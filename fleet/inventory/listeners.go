@@ -76,9 +76,9 @@ func (s *sockets) read(ctx context.Context, _ request) (reading, error) {
 		}
 		return false
 	})
-	complete := s.findOwners(ctx, wanted, pick(last == nil, firstSearch, math.MaxInt))
+	s.findOwners(ctx, wanted, pick(last == nil, firstSearch, math.MaxInt))
 
-	inv, open := &fleetv1.Inventory{}, factsOf("listener")
+	inv, open, complete := &fleetv1.Inventory{}, factsOf("listener"), true
 	for _, k := range all {
 		o, ip := s.owners[k.inode], k.address.Addr()
 		inv.Listeners = append(inv.Listeners, &fleetv1.Listener{
@@ -89,6 +89,8 @@ func (s *sockets) read(ctx context.Context, _ request) (reading, error) {
 		case ip.IsLoopback() || ip.IsMulticast() || o.pid == s.pid || client(k) || dhcp:
 		case !dynamic(k):
 			open.values[fmt.Sprintf("%s/%d", k.protocol, k.address.Port())] = o.program
+		case !o.searched:
+			complete = false
 		case o.program != "":
 			open.values[anyPort+o.program] = o.program
 		}
@@ -144,12 +146,11 @@ func parseSockets(r io.Reader, protocol string) (all []socket, err error) {
 	return all, scanner.Err()
 }
 
-// findOwners looks for inodes among at most budget open files, and tells whether
-// that was enough. Of processes that share a socket the oldest owns it, but init
-// only if no other does.
-func (s *sockets) findOwners(ctx context.Context, wanted map[string]bool, budget int) bool {
+// findOwners looks for inodes among at most budget open files. Of processes that
+// share a socket the oldest owns it, but init only if no other does.
+func (s *sockets) findOwners(ctx context.Context, wanted map[string]bool, budget int) {
 	if len(wanted) == 0 {
-		return true
+		return
 	}
 	pids, _ := s.names("/proc")
 	pids = slices.DeleteFunc(pids, func(name string) bool { return number(name) <= 1 })
@@ -158,14 +159,14 @@ func (s *sockets) findOwners(ctx context.Context, wanted map[string]bool, budget
 		dir := "/proc/" + pid
 		files, _ := s.names(dir + "/fd") // gone, or another user's
 		if budget -= len(files); budget < 0 || ctx.Err() != nil {
-			return false
+			return
 		}
 		for _, fd := range files {
 			target, _ := os.Readlink(s.path(dir + "/fd/" + fd))
 			if inode, ok := strings.CutPrefix(strings.TrimSuffix(target, "]"), "socket:["); ok && wanted[inode] {
 				s.owners[inode] = owner{true, int(number(pid)), s.text(dir + "/comm")}
 				if delete(wanted, inode); len(wanted) == 0 {
-					return true
+					return
 				}
 			}
 		}
@@ -173,5 +174,4 @@ func (s *sockets) findOwners(ctx context.Context, wanted map[string]bool, budget
 	for inode := range wanted {
 		s.owners[inode] = owner{searched: true}
 	}
-	return true
 }
