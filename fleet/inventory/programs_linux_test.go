@@ -116,7 +116,7 @@ func TestFirewallWithRealNftables(t *testing.T) {
 func ataSession(failing, sleeping bool) string {
 	var out strings.Builder
 	answer := func(command string, status int, bytes map[int]byte) {
-		fmt.Fprintf(&out, "REPORT-IOCTL: Device=sda Command=%s%s\n", command, pick(strings.HasSuffix(command, "THRESHOLDS"), " InputParameter=1", ""))
+		fmt.Fprintf(&out, "REPORT-IOCTL: Device=sda Command=%s\n", command)
 		fmt.Fprintf(&out, "REPORT-IOCTL: Device=sda Command=%s returned %d\n", command, status)
 		if bytes == nil {
 			return

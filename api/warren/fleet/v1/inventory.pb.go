@@ -322,7 +322,7 @@ func (x *Inventory) GetUnread() []*UnreadSection {
 	return nil
 }
 
-// UnreadSection says why a section is missing or incomplete.
+// UnreadSection says why a section is missing, incomplete or out of date.
 type UnreadSection struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// os, hardware, memory_modules, disks, disk_health, filesystems, interfaces,
@@ -765,7 +765,7 @@ type Filesystem struct {
 	Device    string                 `protobuf:"bytes,2,opt,name=device,proto3" json:"device,omitempty"`
 	Type      string                 `protobuf:"bytes,3,opt,name=type,proto3" json:"type,omitempty"`
 	SizeBytes uint64                 `protobuf:"varint,4,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
-	// Available to ordinary users when this was sent. The series
+	// Available to ordinary users, to within 2 % of the size. The series
 	// warren_disk_free_bytes is fresher.
 	FreeBytes     uint64 `protobuf:"varint,5,opt,name=free_bytes,json=freeBytes,proto3" json:"free_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1747,8 +1747,8 @@ func (x *WatchedBackup) GetTime() int64 {
 type Event struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// NOUN.added, NOUN.removed or NOUN.changed, for the nouns os, kernel, agent,
-	// hostname, boot, hardware, disk, disk_health, package, service, listener,
-	// account, admin, firewall, firewall_rules and virus.
+	// hostname, boot, hardware, memory, disk, disk_health, package, service,
+	// listener, account, admin, firewall, firewall_rules and virus.
 	Kind string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
 	// "nginx", "eve", "tcp/8080"; empty where a machine has only one.
 	Subject string `protobuf:"bytes,2,opt,name=subject,proto3" json:"subject,omitempty"`
