@@ -89,6 +89,7 @@ Start here:
 	group("Members",
 		newInvite(a), newInvites(a), newPending(a), newApprove(a), newReject(a),
 		newDevices(a), newDevice(a), newSearches(a), newTechnicians(a), newRevoke(a))
+	group("Monitoring", newReport(a))
 	group("Mesh", newPolicy(a), newAudit(a), newControllers(a), newBackup(a), newRestore(a))
 	group("Monitoring", newTop(a))
 	group("Sessions", newShell(a), newDesktop(a), newSessions(a), newConsole(a))

@@ -74,6 +74,7 @@ func (l *Local) services() []service {
 	add(warrenv1connect.NewCareServiceHandler(diagnosticsService{l}, opts...))
 	add(warrenv1connect.NewControllersServiceHandler(controllersService{l}, opts...))
 	add(warrenv1connect.NewConsoleServiceHandler(consoleService{l}, opts...))
+	add(fleetv1connect.NewReportServiceHandler(reportService{l}, opts...))
 	add(fleetv1connect.NewSharingServiceHandler(sharingService{l}, opts...))
 	add(warrenv1connect.NewRecordServiceHandler(recordService{l}, opts...))
 	add(fleetv1connect.NewDocumentServiceHandler(documentService{l}, opts...))

@@ -43,8 +43,8 @@ func (l *Local) finder(ctx context.Context) (*finder, error) {
 	return f, nil
 }
 
-// searchThrough searches what c may read, where no local person asks.
-func (m *Member) searchThrough(ctx context.Context, c fleetv1connect.CatalogServiceClient, req *fleetv1.SearchRequest) (*fleetv1.SearchResponse, error) {
+// SearchThrough searches what c may read, where no local person asks.
+func (m *Member) SearchThrough(ctx context.Context, c fleetv1connect.CatalogServiceClient, req *fleetv1.SearchRequest) (*fleetv1.SearchResponse, error) {
 	return (&finder{member: m, catalog: c, mirror: &search.Mirror{}}).search(ctx, req)
 }
 

@@ -27,6 +27,7 @@ type Local struct {
 	Live     fleetv1connect.LiveServiceClient
 	Audit    warrenv1connect.AuditServiceClient
 	Meaning  warrenv1connect.MeaningServiceClient
+	Reports  fleetv1connect.ReportServiceClient
 	Sharing  fleetv1connect.SharingServiceClient
 	Care     warrenv1connect.CareServiceClient
 
@@ -53,6 +54,7 @@ func NewLocal(d platform.Dir) *Local {
 		Live:     fleetv1connect.NewLiveServiceClient(hc, base, opts),
 		Audit:    warrenv1connect.NewAuditServiceClient(hc, base, opts, connect.WithReadMaxBytes(maxMessage)),
 		Meaning:  warrenv1connect.NewMeaningServiceClient(hc, base, opts),
+		Reports:  fleetv1connect.NewReportServiceClient(hc, base, opts),
 		Sharing:  fleetv1connect.NewSharingServiceClient(hc, base, opts),
 		Care:     warrenv1connect.NewCareServiceClient(hc, base, opts),
 

@@ -1,0 +1,225 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+	"math"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/node/client"
+	"warren/node/fault"
+)
+
+type reportJSON struct {
+	Report   string `json:"report"`
+	Format   string `json:"format"`
+	Machines uint32 `json:"machines"`
+	Summary  string `json:"summary"`
+	File     string `json:"file"`
+	Content  string `json:"content"`
+}
+
+func newReport(a *app) *cobra.Command {
+	req := &fleetv1.RenderReportRequest{}
+	var file, since string
+	cmd := &cobra.Command{
+		Use:   "report NAME [SELECTOR...]",
+		Short: "Make a report to print or to open in a spreadsheet",
+		Long: `Make a report as HTML to print, or as CSV for a spreadsheet. NAME is one of:
+
+  health        alerts, latest readings and pending updates
+  availability  time up, down and unknown
+  inventory     hardware and operating systems
+  changes       packages, accounts, services and more that have changed
+
+SELECTOR is a device, tag:T, site:S, customer:C, a saved search or an expression.
+Without one, the report covers every machine that you have access to.`,
+		Example: `  warren report health --out health.html
+  warren report availability customer:acme --since 7d --out acme.html
+  warren report inventory site:berlin --format csv > berlin.csv`,
+		Args: upTo(math.MaxInt, "NAME (health, availability, inventory or changes)"),
+		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) (err error) {
+			if req.Since, err = sinceOf(since, time.Now()); err != nil {
+				return err
+			}
+			implied := "html"
+			if strings.EqualFold(filepath.Ext(file), ".csv") {
+				implied = "csv"
+			}
+			req.Report, req.Selector, req.Format = args[0], args[1:], cmp.Or(strings.ToLower(req.GetFormat()), implied)
+			r, err := c.Reports.Render(ctx, req)
+			if err != nil {
+				return err
+			}
+			out := reportJSON{Report: args[0], Format: req.GetFormat(), Machines: r.GetMachines(), Summary: r.GetSummary()}
+			switch {
+			case file != "" && file != "-":
+				out.File, err = file, saveReport(file, r.GetContent())
+			case a.json:
+				out.Content = string(r.GetContent())
+			default:
+				_, err = a.out.Write(r.GetContent())
+			}
+			if err != nil {
+				return err
+			}
+			if a.json {
+				return a.printJSON(out)
+			}
+			a.say("%s", printable(r.GetSummary()))
+			if out.File != "" {
+				a.say("Saved as %s.", file)
+			}
+			return nil
+		}),
+	}
+	f := cmd.Flags()
+	f.StringVar(&req.Format, "format", "", "html or csv (default: csv if --out ends in .csv, else html)")
+	f.StringVar(&file, "out", "", "file to write, replacing it (default: standard output)")
+	f.StringVar(&since, "since", "30d", "start of the period for availability and changes: a duration ago or a time")
+	f.StringVar(&req.Timezone, "timezone", "", "time zone of an HTML report, such as Europe/Berlin (default: this machine's)")
+	cmd.AddCommand(newReportSchedule(a), newReportSchedules(a), newReportUnschedule(a))
+	return cmd
+}
+
+func saveReport(file string, content []byte) error {
+	switch err := os.WriteFile(file, content, 0o666); {
+	case errors.Is(err, fs.ErrNotExist):
+		return fault.New(fault.NotFound, "the folder of %s does not exist", file).Try("another folder")
+	case errors.Is(err, fs.ErrPermission):
+		return fault.New(fault.Denied, "you may not write %s", file).Try("another folder")
+	case err != nil:
+		return fault.New(fault.Invalid, "cannot write %s: %w", file, errors.Unwrap(err)).Try("another file")
+	}
+	return nil
+}
+
+type scheduleJSON struct {
+	Name     string   `json:"name"`
+	Report   string   `json:"report"`
+	Selector []string `json:"selector"`
+	Format   string   `json:"format"`
+	To       []string `json:"to"`
+	Every    string   `json:"every"`
+	At       string   `json:"at"`
+	Timezone string   `json:"timezone"`
+	Author   string   `json:"author"`
+	Next     string   `json:"next"`
+}
+
+func scheduleOf(s *fleetv1.ReportSchedule) scheduleJSON {
+	return scheduleJSON{
+		Name: s.GetName(), Report: s.GetReport(), Selector: nonNil(s.GetSelector()), Format: s.GetFormat(), To: nonNil(s.GetTo()),
+		Every: s.GetEvery(), At: s.GetAt(), Timezone: s.GetTimezone(), Author: s.GetAuthor(), Next: stamp(millis(s.GetNext())),
+	}
+}
+
+func newReportSchedule(a *app) *cobra.Command {
+	req := &fleetv1.ReportSchedule{}
+	cmd := &cobra.Command{
+		Use:   "schedule SCHEDULE NAME [SELECTOR...]",
+		Short: "Send a report by mail every day, week or month",
+		Long: `Send the report NAME by mail every day, every Monday, or on the first of every
+month. SCHEDULE is a name of your choice; using it again replaces that schedule.
+The controllers send the report, of the machines that you have access to at that
+time. Only admins can schedule reports.`,
+		Example: `  warren report schedule monday health --to desk
+  warren report schedule acme availability customer:acme --to acme --every month`,
+		Args: upTo(math.MaxInt, "SCHEDULE", "NAME (health, availability, inventory or changes)"),
+		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
+			req.Name, req.Report, req.Selector = args[0], args[1], args[2:]
+			s, err := c.Reports.PutSchedule(ctx, req)
+			if err != nil {
+				return err
+			}
+			if a.json {
+				return a.printJSON(scheduleOf(s))
+			}
+			a.say("Scheduled %s. The first report is due %s.", s.GetName(), clock(millis(s.GetNext())))
+			return nil
+		}),
+	}
+	f := cmd.Flags()
+	f.StringSliceVar(&req.To, "to", nil, "mail receiver from warren alerts notify show; repeatable")
+	f.StringVar(&req.Every, "every", "week", "day, week or month")
+	f.StringVar(&req.At, "at", "07:00", "time of day")
+	f.StringVar(&req.Timezone, "timezone", "UTC", "time zone, such as Europe/Berlin")
+	f.StringVar(&req.Format, "format", "html", "html or csv")
+	return cmd
+}
+
+func newReportSchedules(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use:     "schedules",
+		Short:   "List the reports that are sent by mail",
+		Example: "  warren report schedules",
+		Args:    noArgs,
+		RunE: a.asking(func(ctx context.Context, c *client.Local, _ []string) error {
+			r, err := c.Reports.ListSchedules(ctx, &fleetv1.ListReportSchedulesRequest{})
+			if err != nil {
+				return err
+			}
+			out := []scheduleJSON{}
+			var rows [][]string
+			for _, s := range r.GetSchedules() {
+				out = append(out, scheduleOf(s))
+				rows = append(rows, []string{
+					s.GetName(), s.GetReport(), cmp.Or(strings.Join(s.GetSelector(), " "), "all"), strings.Join(s.GetTo(), ", "),
+					s.GetEvery(), clock(millis(s.GetNext())), s.GetAuthor(),
+				})
+			}
+			if a.json {
+				return a.printJSON(out)
+			}
+			if len(rows) == 0 {
+				a.say("No reports are scheduled. To add one: %s report schedule monday health --to RECEIVER", a.self())
+				return nil
+			}
+			return a.table([]string{"SCHEDULE", "REPORT", "MACHINES", "TO", "EVERY", "NEXT", "BY"}, rows)
+		}),
+	}
+}
+
+func newReportUnschedule(a *app) *cobra.Command {
+	var dry bool
+	cmd := &cobra.Command{
+		Use:     "unschedule SCHEDULE",
+		Short:   "Stop sending a report by mail",
+		Example: "  warren report unschedule monday",
+		Args:    exactArgs("SCHEDULE"),
+		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
+			s, err := c.Reports.DeleteSchedule(ctx, &fleetv1.DeleteReportScheduleRequest{Name: args[0], DryRun: true})
+			if err != nil {
+				return err
+			}
+			what := printable("sending the " + s.GetReport() + " report to " + strings.Join(s.GetTo(), ", "))
+			if !dry {
+				if err := a.confirm("Stop " + what + "?"); err != nil {
+					return err
+				}
+				if s, err = c.Reports.DeleteSchedule(ctx, &fleetv1.DeleteReportScheduleRequest{Name: args[0]}); err != nil {
+					return err
+				}
+			}
+			switch {
+			case a.json:
+				return a.printJSON(scheduleOf(s))
+			case dry:
+				a.say("Would stop %s.", what)
+			default:
+				a.say("Stopped %s.", what)
+			}
+			return nil
+		}),
+	}
+	cmd.Flags().BoolVar(&dry, "dry-run", false, "show the schedule, change nothing")
+	return cmd
+}
