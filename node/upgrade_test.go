@@ -83,6 +83,7 @@ func deeds() []deedOnTheWay {
 		{"a newcomer, and its revocation", (*upgrade).letsInAndRevokes},
 		{"a change of policy", (*upgrade).changesPolicy},
 		{"a change of records", (*upgrade).changesRecords},
+		{"a signed document", (*upgrade).signsDocument},
 	}
 }
 
@@ -180,6 +181,29 @@ func (u *upgrade) changesRecords() {
 	if older := !u.runs(web); older != strings.Contains(u.anna.must("status"), web.name+" runs an older one") {
 		u.t.Errorf("an older member is there: %t; anna's status says %s", older, u.anna.must("status"))
 	}
+	u.opensShells()
+}
+
+// signsDocument is refused until all controllers run this build, and says which to
+// upgrade. Older devices hold nothing back.
+func (u *upgrade) signsDocument() {
+	u.t.Helper()
+	if !u.runs(u.anna) {
+		return
+	}
+	window := []string{"alerts", "maintenance", u.devices[1].name, "--reason", "upgrade"}
+	if slices.ContainsFunc(u.controllers, func(o *daemon) bool { return !u.runs(o) }) {
+		until(u.t, patience, "anna is told which controller to upgrade", func() bool {
+			r := u.anna.run(window...)
+			return r.code == 6 && strings.Contains(r.err, "try: upgrade hq")
+		})
+		return
+	}
+	until(u.t, patience, "the controllers take documents", func() bool { return u.anna.run(window...).code == 0 })
+	if list := u.anna.must("alerts", "silences"); !strings.Contains(list, "upgrade") {
+		u.t.Errorf("the window is not listed: %s", list)
+	}
+	u.anna.must("audit", "verify")
 	u.opensShells()
 }
 

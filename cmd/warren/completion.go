@@ -97,6 +97,7 @@ func flagWords() map[string]map[string]words {
 		"warren invite": {
 			"role": oneOf("device", "gateway", "controller", "technician"), "tag": tags,
 		},
+		"warren alerts":  {"device": devices},
 		"warren up":      {"tun": oneOf("auto", "kernel", "userspace")},
 		"warren devices": {"count-by": countableFields},
 	}

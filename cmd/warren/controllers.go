@@ -142,6 +142,7 @@ it from there too.`,
 			}
 			a.say("%s %s.", name, word)
 			a.sayVoters(r.GetVoters())
+			a.warnOfExposedSecrets(ctx, c)
 			return nil
 		}),
 	}

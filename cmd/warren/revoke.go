@@ -120,6 +120,8 @@ func (a *app) revoke(cmd *cobra.Command, req *warrenv1.RevokeRequest, dry bool) 
 	a.say("%s %s %s (%.8s).", word, r.GetKind(), printable(r.GetName()), r.GetId())
 	if r.GetOutcome() == "spreading" {
 		a.say("No controller answers. The revocation applies on this machine and is spreading from machine to machine; the controllers record it when they are back.")
+	} else if !dry {
+		a.warnOfExposedSecrets(cmd.Context(), c)
 	}
 	return nil
 }

@@ -89,9 +89,8 @@ Start here:
 	group("Members",
 		newInvite(a), newInvites(a), newPending(a), newApprove(a), newReject(a),
 		newDevices(a), newDevice(a), newSearches(a), newTechnicians(a), newRevoke(a))
-	group("Monitoring", newReport(a))
 	group("Mesh", newPolicy(a), newAudit(a), newControllers(a), newBackup(a), newRestore(a))
-	group("Monitoring", newTop(a))
+	group("Monitoring", newAlerts(a), newTop(a), newReport(a), newStorage(a))
 	group("Sessions", newShell(a), newDesktop(a), newSessions(a), newConsole(a))
 	group("Other", newDemo(a), newVersion(a), newCompletion(a), newManual(a))
 	root.SetHelpCommandGroupID("Other")

@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -147,9 +146,6 @@ func (s documentService) Put(ctx context.Context, req *fleetv1.PutDocumentReques
 	w, err := s.documentWriter(ctx, document.Draft{Kind: req.GetKind(), Body: text})
 	if err != nil {
 		return nil, err
-	}
-	if strings.TrimSpace(string(text)) == "" {
-		return nil, fault.New(fault.Invalid, "the file is empty").Try("reset instead of apply, to go back to the defaults")
 	}
 	checked, err := client.NewChecker(w.member.Fleet, monitor.URL, client.Options()...).Check(ctx, req.GetKind(), text)
 	if err != nil {

@@ -78,6 +78,7 @@ func (l *Local) services() []service {
 	add(fleetv1connect.NewSharingServiceHandler(sharingService{l}, opts...))
 	add(warrenv1connect.NewRecordServiceHandler(recordService{l}, opts...))
 	add(fleetv1connect.NewDocumentServiceHandler(documentService{l}, opts...))
+	add(fleetv1connect.NewSilenceServiceHandler(silenceService{l}, opts...))
 	return out
 }
 

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"strings"
@@ -49,6 +50,9 @@ type Checked struct {
 
 // Check refuses a text that could not be applied, as fault.Invalid.
 func (c Checker) Check(ctx context.Context, kind string, text []byte) (Checked, error) {
+	if len(bytes.TrimSpace(text)) == 0 { // what a failed "show > FILE" leaves behind
+		return Checked{}, fault.New(fault.Invalid, "the file is empty").Try("another file; reset goes back to the defaults")
+	}
 	switch kind {
 	case Rules:
 		r, err := c.Alerts.CheckRules(ctx, &fleetv1.CheckRulesRequest{Content: text})

@@ -35,6 +35,10 @@ type Local struct {
 	Console     warrenv1connect.ConsoleServiceClient
 	Records     warrenv1connect.RecordServiceClient
 
+	Checker
+	Documents fleetv1connect.DocumentServiceClient
+	Silences  fleetv1connect.SilenceServiceClient
+
 	transport *http.Transport
 }
 
@@ -61,6 +65,10 @@ func NewLocal(d platform.Dir) *Local {
 		Controllers: warrenv1connect.NewControllersServiceClient(hc, base, opts),
 		Console:     warrenv1connect.NewConsoleServiceClient(hc, base, opts),
 		Records:     warrenv1connect.NewRecordServiceClient(hc, base, opts),
+
+		Checker:   NewChecker(hc, base, opts),
+		Documents: fleetv1connect.NewDocumentServiceClient(hc, base, opts),
+		Silences:  fleetv1connect.NewSilenceServiceClient(hc, base, opts),
 
 		transport: t,
 	}

@@ -56,6 +56,21 @@ func TestFormatsOfMembers(t *testing.T) {
 	}
 }
 
+// Format 4 reads all that members are sent: only a controller of it holds anything back.
+func TestOnlyControllersHoldDocumentsBack(t *testing.T) {
+	t.Parallel()
+	m := founded(t, "one")
+	m.device("cam", "device")
+	c := openOn(t, m, &disk{})
+	merge(t, c, m.whole(0))
+	for _, name := range []string{"hub", "cam"} {
+		c.Heard(node(t, name).ID(), 4, time.Now())
+	}
+	if got := c.WithoutDocuments(); !slices.Equal(got, []string{"hub"}) || c.Older(false) != nil || !c.Reads(node(t, "cam").ID()) {
+		t.Errorf("without documents are %q, older %q", got, c.Older(false))
+	}
+}
+
 // A member was upgraded, and who still holds it for older is put right: by a
 // controller that never heard of an older version, too.
 func TestUpgradeIsNotMissed(t *testing.T) {

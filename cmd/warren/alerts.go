@@ -1,0 +1,148 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	warrenv1 "warren/api/warren/v1"
+	"warren/node/client"
+)
+
+type alertJSON struct {
+	ID             string            `json:"id"`
+	Name           string            `json:"name"`
+	Device         string            `json:"device"`
+	Severity       string            `json:"severity"`
+	State          string            `json:"state"`
+	Since          string            `json:"since"`
+	Summary        string            `json:"summary"`
+	AcknowledgedBy string            `json:"acknowledged_by"`
+	Devices        []string          `json:"devices"`
+	Action         string            `json:"action"`
+	Labels         map[string]string `json:"labels"`
+	SilencedBy     string            `json:"silenced_by"`
+	SilencedUntil  string            `json:"silenced_until"`
+	Reason         string            `json:"reason"`
+	ResolvedAt     string            `json:"resolved_at"`
+	Stale          bool              `json:"stale"`
+}
+
+func newAlerts(a *app) *cobra.Command {
+	var device string
+	var active bool
+	cmd := &cobra.Command{
+		Use:   "alerts",
+		Short: "List alerts; set rules, receivers and silences",
+		Long: `List the alerts of the machines you have access to: those that are firing, those
+that will fire if the condition lasts, and those resolved in the last day.`,
+		Example: "  warren alerts\n  warren alerts --active --device web-1\n  warren alerts ack 3f9a12c4",
+		Args:    noArgs,
+		RunE: a.asking(func(ctx context.Context, c *client.Local, _ []string) error {
+			req := &fleetv1.ListAlertsRequest{}
+			if device != "" {
+				d, err := c.Node.Device(ctx, &warrenv1.DeviceRequest{Device: device})
+				if err != nil {
+					return err
+				}
+				req.Node = d.GetDevice().GetId()
+			}
+			r, err := c.Alerts.List(ctx, req)
+			if err != nil {
+				return err
+			}
+			r.Alerts = slices.DeleteFunc(r.Alerts, func(one *fleetv1.Alert) bool { return active && one.GetState() == "resolved" })
+			return a.printAlerts(r)
+		}),
+	}
+	cmd.Flags().StringVar(&device, "device", "", "only the alerts of this device")
+	cmd.Flags().BoolVar(&active, "active", false, "leave out resolved alerts")
+	cmd.AddCommand(newAlertsAck(a), newAlertsSilence(a), newAlertsMaintenance(a), newAlertsSilences(a), newAlertsRules(a), newAlertsNotify(a))
+	return cmd
+}
+
+func (a *app) printAlerts(r *fleetv1.ListAlertsResponse) error {
+	for _, p := range r.GetProblems() {
+		a.say("warning: %s", printable(p))
+	}
+	out := []alertJSON{}
+	var rows [][]string
+	for _, one := range r.GetAlerts() {
+		out = append(out, alertOf(one))
+		where := one.GetDevice()
+		if n := len(one.GetMachines()); n > 0 {
+			where = cmp.Or(where, count(uint64(n), "machine"))
+		}
+		rows = append(rows, []string{
+			one.GetId(), alertState(one), one.GetSeverity(), one.GetName(), dash(where), clock(millis(one.GetSince())), dash(one.GetSummary()),
+		})
+	}
+	switch {
+	case a.json:
+		return a.printJSON(out)
+	case len(rows) > 0:
+		return a.table([]string{"ID", "STATE", "SEVERITY", "ALERT", "DEVICE", "SINCE", "SUMMARY"}, rows)
+	case r.GetEvaluatedAt() == 0:
+		a.say("The controller has just started and has not evaluated the rules yet.")
+	default:
+		a.say("There are no alerts.")
+	}
+	return nil
+}
+
+func alertState(one *fleetv1.Alert) string {
+	switch state := one.GetState(); {
+	case state == "resolved":
+		return state
+	case one.GetSilencedUntil() != 0:
+		return state + ", silenced by " + one.GetSilencedBy()
+	case one.GetAcknowledgedBy() != "":
+		return state + ", acknowledged by " + one.GetAcknowledgedBy()
+	case one.GetStale():
+		return state + ", no fresh reading"
+	default:
+		return state
+	}
+}
+
+func alertOf(one *fleetv1.Alert) alertJSON {
+	out := alertJSON{
+		ID: one.GetId(), Name: one.GetName(), Device: one.GetDevice(), Severity: one.GetSeverity(), State: one.GetState(),
+		Since: stamp(millis(one.GetSince())), Summary: one.GetSummary(), AcknowledgedBy: one.GetAcknowledgedBy(),
+		Devices: []string{}, Action: one.GetAction(), Labels: one.GetLabels(),
+		SilencedBy: one.GetSilencedBy(), SilencedUntil: stamp(millis(one.GetSilencedUntil())), Reason: one.GetReason(),
+		ResolvedAt: stamp(millis(one.GetResolvedAt())), Stale: one.GetStale(),
+	}
+	for _, m := range one.GetMachines() {
+		out.Devices = append(out.Devices, m.GetDevice())
+	}
+	if len(out.Devices) == 0 && out.Device != "" {
+		out.Devices = []string{out.Device}
+	}
+	return out
+}
+
+// completing completes the only argument of a verb with what the node lists.
+func (a *app) completing(list func(context.Context, *client.Local) []string) cobra.CompletionFunc {
+	return func(cmd *cobra.Command, given []string, _ string) ([]string, cobra.ShellCompDirective) {
+		c, err := a.local()
+		if err != nil || len(given) > 0 {
+			return nil, cobra.ShellCompDirectiveNoFileComp
+		}
+		defer c.Close()
+		ctx, cancel := context.WithTimeout(cmd.Context(), namesWait)
+		defer cancel()
+		return list(ctx, c), cobra.ShellCompDirectiveNoFileComp
+	}
+}
+
+func alertIDs(ctx context.Context, c *client.Local) (ids []string) {
+	r, _ := c.Alerts.List(ctx, &fleetv1.ListAlertsRequest{Limit: 200})
+	for _, one := range r.GetAlerts() {
+		ids = append(ids, cobra.CompletionWithDesc(one.GetId(), printable(one.GetName()+" "+one.GetDevice())))
+	}
+	return ids
+}

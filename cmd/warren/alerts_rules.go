@@ -1,0 +1,147 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"go.yaml.in/yaml/v3"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/node/client"
+	"warren/node/fault"
+)
+
+// maxRuleFiles bounds the rule files of one test file.
+const maxRuleFiles = 32
+
+func newAlertsRules(a *app) *cobra.Command {
+	rules := settingsFile{
+		app: a, kind: client.Rules, verb: "alerts rules", what: "alert rules", afterReset: "The default rules then apply again.",
+		defaults: func(ctx context.Context, c *client.Local) (text string, err error) {
+			err = withChecker(ctx, c, func(ctx context.Context, by client.Checker) error {
+				r, err := by.Alerts.GetRules(ctx, &fleetv1.GetRulesRequest{Defaults: true})
+				text = r.GetText()
+				return err
+			})
+			return text, err
+		},
+	}
+	return rules.addTo(&cobra.Command{
+		Use:   "rules",
+		Short: "Show, test and change the rules that raise alerts",
+		Long: `Show, test and change the rules that raise alerts. They are one Prometheus rule
+file. Applying a file replaces all rules, the defaults too, so start from what
+show prints. check and test need no running node.`,
+		Example: "  warren alerts rules show > rules.yaml\n  warren alerts rules check rules.yaml\n  warren alerts rules apply rules.yaml",
+	}, newRulesTest(a))
+}
+
+func newRulesTest(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use:   "test FILE",
+		Short: "Run unit tests of alert rules, written as for promtool",
+		Long: `Run unit tests of alert rules, written as for promtool test rules. The paths in
+rule_files are relative to the test file. Without rule_files the rules in force
+are tested, which needs a controller.`,
+		Example: "  warren alerts rules test rules_test.yaml",
+		Args:    exactArgs("FILE"),
+		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
+			req, standalone, err := a.readRuleTests(args[0])
+			if err != nil {
+				return err
+			}
+			var r *fleetv1.TestRulesResponse
+			test := func(ctx context.Context, by client.Checker) (err error) {
+				r, err = by.Alerts.TestRules(ctx, req)
+				return err
+			}
+			if standalone {
+				err = withChecker(ctx, c, test)
+			} else {
+				err = test(ctx, c.Checker)
+			}
+			if err != nil {
+				return inFile(args[0], err)
+			}
+			return a.printRuleTests(args[0], r)
+		}),
+	}
+}
+
+// readRuleTests reads a test file and the rule files that it names. It is standalone
+// where the outcome does not depend on the rules in force.
+func (a *app) readRuleTests(file string) (req *fleetv1.TestRulesRequest, standalone bool, err error) {
+	req = &fleetv1.TestRulesRequest{}
+	if req.Content, err = a.readSettings(file); err != nil {
+		return nil, false, err
+	}
+	var head struct {
+		RuleFiles []string    `yaml:"rule_files"`
+		Tests     []yaml.Node `yaml:"tests"`
+	}
+	// Mistakes are left to the telemetry program, which explains them better.
+	faulty := yaml.Unmarshal(req.GetContent(), &head) != nil || len(head.Tests) == 0
+	for _, pattern := range head.RuleFiles {
+		paths := ruleFilePaths(filepath.Dir(file), pattern)
+		if len(paths) == 0 {
+			return nil, false, fault.New(fault.Invalid, "%s: no file matches %q in rule_files", file, pattern).Try("a path relative to the test file")
+		}
+		for _, path := range paths {
+			if slices.ContainsFunc(req.GetRuleFiles(), func(f *fleetv1.NamedRuleFile) bool { return f.GetName() == printable(path) }) {
+				continue
+			}
+			if len(req.GetRuleFiles()) == maxRuleFiles {
+				return nil, false, fault.New(fault.Invalid, "%s names more than %d rule files", file, maxRuleFiles).Try("several test files")
+			}
+			text, err := a.readSettings(path)
+			if err != nil {
+				return nil, false, err
+			}
+			req.RuleFiles = append(req.RuleFiles, &fleetv1.NamedRuleFile{Name: printable(path), Content: text})
+		}
+	}
+	return req, faulty || len(req.GetRuleFiles()) > 0, nil
+}
+
+// ruleFilePaths expands an entry of rule_files. A file of that very name comes
+// first, as a folder's name may look like a pattern.
+func ruleFilePaths(dir, pattern string) []string {
+	if !filepath.IsAbs(pattern) {
+		pattern = filepath.Join(dir, pattern)
+	}
+	if _, err := os.Stat(pattern); err == nil {
+		return []string{pattern}
+	}
+	paths, _ := filepath.Glob(pattern) // a malformed pattern matches nothing
+	return paths
+}
+
+func (a *app) printRuleTests(file string, r *fleetv1.TestRulesResponse) error {
+	failures, checks := r.GetFailures(), count(uint64(r.GetChecks()), "check")
+	switch {
+	case a.json:
+		err := a.printJSON(struct {
+			OK       bool     `json:"ok"`
+			Checks   uint32   `json:"checks"`
+			Failures []string `json:"failures"`
+		}{len(failures) == 0, r.GetChecks(), nonNil(failures)})
+		if err != nil {
+			return err
+		}
+	case len(failures) == 0:
+		a.say("%s: %s passed.", file, checks)
+	default:
+		for line := range strings.SplitSeq(strings.Join(failures, "\n\n"), "\n") {
+			fmt.Fprintln(a.out, printable(line))
+		}
+	}
+	if len(failures) > 0 {
+		return fault.New(fault.Invalid, "%s: %d of %s failed", file, len(failures), checks).Try("again after correcting the rules or the tests")
+	}
+	return nil
+}

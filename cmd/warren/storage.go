@@ -1,0 +1,39 @@
+package main
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/node/client"
+)
+
+func storageSettings(a *app) settingsFile {
+	return settingsFile{
+		app: a, kind: client.Storage, verb: "storage", what: "storage settings",
+		question:   "Samples older than the retention are deleted. Apply these settings?",
+		afterReset: "Samples older than the default retention are then deleted.",
+		defaults: func(ctx context.Context, c *client.Local) (string, error) {
+			r, err := c.Query.CheckStorage(ctx, &fleetv1.CheckStorageRequest{})
+			return r.GetRedacted(), err
+		},
+	}
+}
+
+func newStorage(a *app) *cobra.Command {
+	return storageSettings(a).addTo(&cobra.Command{
+		Use:   "storage",
+		Short: "Show and change how long and where metrics are kept",
+		Long: `Show and change how long the controllers keep metrics, and whether they also
+write them to a remote store. The settings are one YAML file:
+
+  retention: 90d
+  remote:
+    write: http://metrics.example.com:8428/api/v1/write
+    query: http://metrics.example.com:8428
+
+Only the controllers can read passwords and tokens in it; show hides them.`,
+		Example: "  warren storage show\n  warren storage apply storage.yaml",
+	})
+}
