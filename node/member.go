@@ -36,16 +36,19 @@ const saveEvery = 200 * time.Millisecond
 // member is a member at work: its parts, and what joins them.
 type member struct {
 	*daemon
-	view     *view.Cache
-	engine   *engine.Engine
-	hub      *broker.Hub
-	broker   *broker.Broker
-	gossip   *gossiper
-	auditor  *auditor
-	port     *peertls.Listener
-	presence *api.Presence
-	proposer proposer.Proposer
-	follower *follower
+	view      *view.Cache
+	engine    *engine.Engine
+	hub       *broker.Hub
+	broker    *broker.Broker
+	gossip    *gossiper
+	auditor   *auditor
+	port      *peertls.Listener
+	presence  *api.Presence
+	proposer  proposer.Proposer
+	follower  *follower
+	reporting *reporting
+	// monitoring is nil but on controllers.
+	monitoring *monitoring
 	// On controllers: their way to the leader, and their copy of the log once it
 	// is open.
 	cluster *proposer.Cluster
@@ -114,6 +117,10 @@ func (m *member) runParts(ctx context.Context, listeners []net.Listener) error {
 	}
 	if err := m.openGossip(ctx); err != nil {
 		return err
+	}
+	m.reporting = m.openReporting()
+	if m.cluster != nil {
+		m.monitoring = m.openMonitoring()
 	}
 	m.active = m.parts(listeners)
 	if err := m.converge(); err != nil {
@@ -317,6 +324,7 @@ func (m *member) api() *api.Member {
 		Engine: m.engine, Presence: m.presence, Gossip: m.gossip, Hub: m.hub, Broker: m.broker, Opened: api.NewOpened(), SharedReads: api.NewSharedReads(m.key.ID(), runtime.GOOS),
 		Controllers: m.controllerStates, Contact: m.follower.contact, Clocks: m.clocks, Audit: m.auditor.api(),
 		Backup: m.backup, Problems: m.problems,
+		Fleet: m.reporting.links, Metrics: m.reporting.metrics, Inventory: m.reporting.inventory,
 		Log: m.log.With("part", "api"),
 	}
 }

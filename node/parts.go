@@ -76,6 +76,7 @@ func (m *member) parts(listeners []net.Listener) []part {
 		{name: "local discovery", run: m.discover, optional: true},
 		{name: "public names", run: func(ctx context.Context) error { return m.public.run(ctx, m.engine.Refresh) }, optional: true},
 	}
+	all = append(all, m.reporting.parts...)
 	if m.relay != nil {
 		all = append(all, part{
 			name: "relay", run: m.runRelay,
@@ -85,6 +86,7 @@ func (m *member) parts(listeners []net.Listener) []part {
 	if m.cluster == nil {
 		return append(all, part{name: "follower", run: m.follower.run})
 	}
+	all = append(all, m.monitoring.parts...)
 	return append(all, part{
 		name: "controller", run: m.runController,
 		apply:    always(func() { m.replica.Load().recheck() }),
@@ -191,5 +193,5 @@ func (m *member) memberServer(r *replica) *http.Server {
 		Rates: api.NewRates(), Spread: m.gossip.Say, Resumed: m.auditor.resumed,
 	}
 	controllers := api.ClusterService{ControllerService: members, Cluster: r.cluster}
-	return api.ControllerServer(controllers, m.auditor.service(api.Caller))
+	return api.ControllerServer(controllers, m.auditor.service(api.Caller), m.monitoring)
 }

@@ -51,6 +51,12 @@ export DEBIAN_FRONTEND=noninteractive
 apt-get update -q </dev/null
 apt-get install -q -y --no-install-recommends "${missing[@]}" </dev/null
 # Nor at the next boot.
-if [[ " ${missing[*]} " == *" openssh-server "* ]] && command -v systemctl >/dev/null; then
-	systemctl -q disable ssh.service ssh.socket || true
-fi
+command -v systemctl >/dev/null || exit 0
+for package in "${missing[@]}"; do
+	case $package in
+	openssh-server) systemctl -q disable ssh.service ssh.socket || true ;;
+	prometheus | victoria-metrics | smartmontools) systemctl -q disable "$package.service" || true ;;
+	dnf) systemctl -q disable dnf-makecache.timer || true ;;
+	clamav) systemctl -q disable clamav-freshclam.service || true ;;
+	esac
+done

@@ -144,6 +144,14 @@ func (a *app) tryThis(s demo.Status) {
 		a.say("  # view its desktop")
 	}
 	a.say("  %s desktop %s", exe, one)
+	a.say("  # see what it is, and what it is doing")
+	a.say("  %s device %s; %s top %s", exe, one, exe, one)
+	if other != demo.TechnicianNode {
+		a.say("  # see what is wrong: a certificate on %s expires soon", one)
+		a.say("  %s alerts", exe)
+		a.say("  # cause another alert, which takes about half a minute (start ends it)")
+		a.say("  %s demo stop %s%s", exe, one, folder)
+	}
 	a.say("  # stop all controllers, then open a shell on %s: it needs none", other)
 	a.say("  %s demo stop controllers%s", exe, folder)
 	a.say("")

@@ -21,8 +21,9 @@ import (
 )
 
 // ControllerServer serves members on the node port of a controller.
-func ControllerServer(s ClusterService, w WitnessService) *http.Server {
+func ControllerServer(s ClusterService, w WitnessService, monitoring http.Handler) *http.Server {
 	mux := http.NewServeMux()
+	mux.Handle("/", monitoring)
 	opts := far(maxLocal)
 	mux.Handle(warrenv1connect.NewControllerServiceHandler(s.ControllerService, opts...))
 	mux.Handle(warrenv1connect.NewCouncilServiceHandler(s, opts...))

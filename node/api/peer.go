@@ -26,7 +26,13 @@ func PeerServer(b *broker.Broker, news NewsService, live *LiveSource, peerAt fun
 	mux.Handle(warrenv1connect.NewPeerServiceHandler(PeerService{b}, opts...))
 	mux.Handle(warrenv1connect.NewNewsServiceHandler(news, opts...))
 	mux.Handle(fleetv1connect.NewLiveServiceHandler(live, opts...))
-	return peertls.Server(mux, func(ctx context.Context, c net.Conn) context.Context {
+	return peertls.Server(mux, OverlayPeer(peerAt))
+}
+
+// OverlayPeer puts the peer that a connection inside the overlay comes from into its
+// context.
+func OverlayPeer(peerAt func(netip.Addr) (identity.NodeID, bool)) func(context.Context, net.Conn) context.Context {
+	return func(ctx context.Context, c net.Conn) context.Context {
 		from, err := netip.ParseAddrPort(c.RemoteAddr().String())
 		if err != nil {
 			return ctx
@@ -36,7 +42,7 @@ func PeerServer(b *broker.Broker, news NewsService, live *LiveSource, peerAt fun
 			return ctx
 		}
 		return peertls.WithPeer(ctx, peertls.Peer{ID: id, Address: from})
-	})
+	}
 }
 
 // PeerService answers members inside the overlay.

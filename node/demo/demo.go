@@ -220,6 +220,13 @@ func (d *Demo) build(ctx context.Context) error {
 		}
 		for i := range d.cfg.Devices {
 			p := add(fmt.Sprintf("kiosk-%d", i+1), "device")
+			if i == 0 { // the one to look at: its charts fill quickly, and it has an alert
+				certificate := filepath.Join(d.cfg.Dir, "shop.pem")
+				if err := expiringCertificate(certificate); err != nil {
+					return err
+				}
+				p.flags = []string{"--sample-seconds", "5", "--watch-certificates", certificate}
+			}
 			d.cfg.Say("Inviting %s ...", p.name)
 			if err := let(p, link); err != nil {
 				return err

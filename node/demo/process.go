@@ -32,6 +32,8 @@ type process struct {
 	port int
 	// console is a port, 0 for none.
 	console int
+	// flags are further ones of up.
+	flags []string
 
 	cmd  *exec.Cmd
 	done chan struct{} // closed when the process has ended
@@ -88,6 +90,7 @@ func (p *process) start(ctx context.Context) error {
 		return fault.New(fault.Internal, "%w", err)
 	}
 	args := []string{"--state", p.dir, "up", "--loopback", "--listen", fmt.Sprintf(":%d", p.port)}
+	args = append(args, p.flags...)
 	if user := desktopUser(); user != "" {
 		args = append(args, "--desktop-user", user)
 	}

@@ -50,8 +50,9 @@ type Controller struct {
 	cfg       Config
 	telemetry *telemetry
 	routes    http.Handler
-	inside    *pipe
-	roster    atomic.Pointer[fleet.Roster]
+	// This machine asks through the one as any member does, through the other for somebody else.
+	inside, unguarded *pipe
+	roster            atomic.Pointer[fleet.Roster]
 	// addresses are where machines reported from last, by NodeID.
 	addresses sync.Map
 
@@ -61,10 +62,10 @@ type Controller struct {
 
 // NewController starts nothing.
 func NewController(cfg Config) *Controller {
-	c := &Controller{cfg: cfg, inside: newPipe(), rosters: rosters{self: cfg.Self, awaited: map[identity.NodeID]time.Time{}}}
+	c := &Controller{cfg: cfg, inside: newPipe(), unguarded: newPipe(), rosters: rosters{self: cfg.Self, awaited: map[identity.NodeID]time.Time{}}}
 	c.telemetry = &telemetry{roster: c.Roster, wake: make(chan struct{}, 1), changed: make(chan struct{})}
 	c.roster.Store(fleet.NewRoster(nil))
-	c.routes = c.route()
+	c.routes = c.route(c.guard)
 	return c
 }
 
@@ -75,6 +76,10 @@ func (c *Controller) Run(ctx context.Context) error {
 		return peertls.Serve(ctx, peertls.Server(c, func(ctx context.Context, _ net.Conn) context.Context {
 			return peertls.WithPeer(ctx, peertls.Peer{ID: c.cfg.Self})
 		}), c.inside)
+	})
+	g.Go(func() error {
+		open := c.route(func(_ access, next http.Handler) http.Handler { return next })
+		return peertls.Serve(ctx, peertls.Server(open, nil), c.unguarded)
 	})
 	for {
 		c.refresh()
@@ -94,6 +99,12 @@ func (c *Controller) RunProgram(ctx context.Context) error {
 
 // Dial connects this machine to itself.
 func (c *Controller) Dial(ctx context.Context) (net.Conn, error) { return c.inside.dial(ctx) }
+
+// Unguarded is for parts of this node that say by themselves, in fleet's headers, for
+// whom they ask.
+func (c *Controller) Unguarded() *http.Client {
+	return &http.Client{Transport: peertls.Transport(c.unguarded.dial)}
+}
 
 // Roster is the newest one.
 func (c *Controller) Roster() *fleet.Roster { return c.roster.Load() }

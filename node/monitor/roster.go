@@ -1,6 +1,7 @@
 package monitor
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -23,7 +24,9 @@ type Mesh struct {
 	View  view.Now
 	Heard []gossip.Member
 	// WasUp tells whether a machine has ever said where it is.
-	WasUp     func(identity.NodeID) bool
+	WasUp func(identity.NodeID) bool
+	// LastSeen is when a machine reported last; zero is never.
+	LastSeen  func(node string) time.Time
 	Documents []*fleetv1.Document
 }
 
@@ -67,19 +70,19 @@ func (r *rosters) next(m Mesh, address func(identity.NodeID) string, now time.Ti
 			Id: d.ID.String(), Name: d.Name, Role: d.Role(), Tags: d.Tags, Site: d.Site, Customer: d.Customer,
 			Private: d.Ownership == warrenv1.Ownership_OWNERSHIP_BYOD, Address: address(d.ID),
 		}
-		machine.Presence, machine.Since = r.presence(d.ID, heard[d.ID], m.WasUp, now)
+		machine.Presence, machine.Since = r.presence(d.ID, heard[d.ID], m, now)
 		out.Machines = append(out.Machines, machine)
 	}
 	return out
 }
 
-func (r *rosters) presence(id identity.NodeID, heard gossip.Member, wasUp func(identity.NodeID) bool, now time.Time) (_ fleetv1.Presence, since int64) {
+func (r *rosters) presence(id identity.NodeID, heard gossip.Member, m Mesh, now time.Time) (_ fleetv1.Presence, since int64) {
 	switch {
 	case heard.Online:
 		return fleetv1.Presence_PRESENCE_ONLINE, heard.Since.UnixMilli()
 	case !heard.Since.IsZero():
 		return fleetv1.Presence_PRESENCE_OFFLINE, heard.Since.UnixMilli()
-	case id != r.self && !wasUp(id):
+	case id != r.self && !m.WasUp(id):
 		return fleetv1.Presence_PRESENCE_UNSPECIFIED, 0
 	}
 	if _, ok := r.awaited[id]; !ok {
@@ -89,7 +92,7 @@ func (r *rosters) presence(id identity.NodeID, heard gossip.Member, wasUp func(i
 	case id == r.self:
 		return fleetv1.Presence_PRESENCE_ONLINE, from.UnixMilli()
 	case now.Sub(from) >= unheard:
-		return fleetv1.Presence_PRESENCE_OFFLINE, from.UnixMilli()
+		return fleetv1.Presence_PRESENCE_OFFLINE, cmp.Or(m.LastSeen(id.String()), from).UnixMilli()
 	}
 	return fleetv1.Presence_PRESENCE_UNSPECIFIED, 0
 }

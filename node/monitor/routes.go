@@ -34,26 +34,26 @@ func people(c caller) (admitted, unfiltered bool) { return c.technician || c.con
 // granted are those whom the packet filter has let through.
 func granted(c caller) (admitted, unfiltered bool) { return c.member, !c.technician }
 
-func (c *Controller) route() http.Handler {
+func (c *Controller) route(guard func(access, http.Handler) http.Handler) http.Handler {
 	program, catalog := Proxy(c.telemetry.Do), c.cfg.Catalog.Handler()
 	mux := http.NewServeMux()
 	path, deliveries := fleetv1connect.NewDeliveryServiceHandler(
 		delivery{c, fleetv1connect.NewDeliveryServiceClient(c.telemetry, URL)},
 		connect.WithInterceptors(fault.Interceptor()), connect.WithReadMaxBytes(maxBatch), connect.WithCompressMinBytes(maxBatch))
-	mux.Handle(path, c.guard(members, deliveries))
-	mux.Handle("/peer/", c.guard(controllers, program))
-	mux.Handle("/peer/catalog/", c.guard(controllers, catalog))
+	mux.Handle(path, guard(members, deliveries))
+	mux.Handle("/peer/", guard(controllers, program))
+	mux.Handle("/peer/catalog/", guard(controllers, catalog))
 	for service, handler := range map[string]http.Handler{
-		"warren.fleet.v1.CatalogService":       catalog,
-		"warren.fleet.v1.DocumentStoreService": c.cfg.Documents,
-		"warren.fleet.v1.QueryService":         program,
-		"warren.fleet.v1.AlertService":         program,
-		"warren.fleet.v1.NotifyService":        program,
+		fleetv1connect.CatalogServiceName:       catalog,
+		fleetv1connect.DocumentStoreServiceName: c.cfg.Documents,
+		fleetv1connect.QueryServiceName:         program,
+		fleetv1connect.AlertServiceName:         program,
+		fleetv1connect.NotifyServiceName:        program,
 	} {
-		mux.Handle("/"+service+"/", c.guard(people, handler))
+		mux.Handle("/"+service+"/", guard(people, handler))
 	}
 	for _, path := range PrometheusPaths() {
-		mux.Handle(path, c.guard(people, program))
+		mux.Handle(path, guard(people, program))
 	}
 	return mux
 }

@@ -35,21 +35,23 @@ const (
 
 // Of this machine.
 const (
-	WaitsForApproval  Code = "waits-for-approval"
-	Revoked           Code = "revoked"
-	TechnicianRevoked Code = "technician-revoked" // name
-	RecordTooEarly    Code = "record-too-early"   // day it begins
-	RecordEnds        Code = "record-ends"        // day it ends, day it leaves
-	RecordEnded       Code = "record-ended"       // day it ended
-	NoConsole         Code = "no-console"
-	DiskFull          Code = "disk-full" // why it takes no changes
-	DiskStopsLog      Code = "disk-stops-log"
-	ControllerIdle    Code = "controller-idle"
-	TunnelInUserspace Code = "tunnel-in-userspace" // why
-	TunnelBroken      Code = "tunnel-broken"       // why
-	RangeOfTailscale  Code = "range-of-tailscale"  // the mesh's IPv4 range
-	PartFailed        Code = "part-failed"         // part, why
-	RecoveryKey       Code = "recovery-key"        // file
+	WaitsForApproval   Code = "waits-for-approval"
+	Revoked            Code = "revoked"
+	TechnicianRevoked  Code = "technician-revoked" // name
+	RecordTooEarly     Code = "record-too-early"   // day it begins
+	RecordEnds         Code = "record-ends"        // day it ends, day it leaves
+	RecordEnded        Code = "record-ended"       // day it ended
+	NoConsole          Code = "no-console"
+	DiskFull           Code = "disk-full" // why it takes no changes
+	DiskStopsLog       Code = "disk-stops-log"
+	ControllerIdle     Code = "controller-idle"
+	TunnelInUserspace  Code = "tunnel-in-userspace" // why
+	TunnelBroken       Code = "tunnel-broken"       // why
+	RangeOfTailscale   Code = "range-of-tailscale"  // the mesh's IPv4 range
+	PartFailed         Code = "part-failed"         // part, why
+	MonitoringImpaired Code = "monitoring-impaired" // what is wrong
+	ReadingsUnsaved    Code = "readings-unsaved"
+	RecoveryKey        Code = "recovery-key" // file
 )
 
 // Of what all agree on.

@@ -32,11 +32,36 @@ const lock = "web/app/package-lock.json"
 // partsOf are the modules that the linker names in the binary, Go's own
 // library, and the packages that the pages are built from.
 func partsOf(binary string) ([]part, error) {
-	info, err := buildinfo.ReadFile(binary)
+	modules, err := goParts(binary, ".")
 	if err != nil {
-		return nil, fmt.Errorf("read what %s is made of: %w", binary, err)
+		return nil, err
 	}
-	dirs, err := moduleDirs(info.Deps)
+	npm, places, err := npmParts(lock)
+	if err != nil {
+		return nil, err
+	}
+	err = readLicences(npm, places)
+	return append(modules, npm...), err
+}
+
+// withTelemetry adds what only the telemetry program is made of, which the binary
+// carries packed.
+func withTelemetry(parts []part, arch string) ([]part, error) {
+	more, err := goParts(filepath.Join("bin", "telemetry", arch), filepath.Join("fleet", "telemetry"))
+	return append(parts, slices.DeleteFunc(more, func(p part) bool { return slices.Contains(parts, p) })...), err
+}
+
+// goParts are Go's own library and the modules of others in a program that was built
+// in the folder module.
+func goParts(program, module string) ([]part, error) {
+	info, err := buildinfo.ReadFile(program)
+	if err != nil {
+		return nil, fmt.Errorf("read what %s is made of: %w", program, err)
+	}
+	others := slices.DeleteFunc(info.Deps, func(m *debug.Module) bool {
+		return m.Replace != nil && strings.HasPrefix(m.Replace.Path, ".") // a folder of this tree
+	})
+	dirs, err := moduleDirs(module, others)
 	if err != nil {
 		return nil, err
 	}
@@ -46,29 +71,28 @@ func partsOf(binary string) ([]part, error) {
 	}
 	out := []part{{kind: "golang", name: "std", version: strings.TrimPrefix(info.GoVersion, "go")}}
 	places := []string{strings.TrimSpace(string(root))}
-	for _, m := range info.Deps {
+	for _, m := range others {
 		if m.Replace != nil {
 			m = m.Replace
 		}
 		out = append(out, part{kind: "golang", name: m.Path, version: m.Version, sum: m.Sum})
 		places = append(places, dirs[m.Path])
 	}
-	npm, npmPlaces, err := npmParts(lock)
-	if err != nil {
-		return nil, err
-	}
-	out, places = append(out, npm...), append(places, npmPlaces...)
-	for i := range out {
-		if err := out[i].readLicence(places[i]); err != nil {
-			return nil, err
+	return out, readLicences(out, places)
+}
+
+func readLicences(parts []part, places []string) error {
+	for i := range parts {
+		if err := parts[i].readLicence(places[i]); err != nil {
+			return err
 		}
 	}
-	return out, nil
+	return nil
 }
 
 // moduleDirs are where the modules' files lie.
-func moduleDirs(modules []*debug.Module) (map[string]string, error) {
-	args := []string{"list", "-m", "-json"}
+func moduleDirs(main string, modules []*debug.Module) (map[string]string, error) {
+	args := []string{"list", "-C", main, "-m", "-json"}
 	for _, m := range modules {
 		args = append(args, m.Path)
 	}

@@ -39,6 +39,9 @@ func (r release) make() error {
 	if err != nil {
 		return err
 	}
+	if parts, err = withTelemetry(parts, r.arch); err != nil {
+		return err
+	}
 	codecs, err := codecParts(binary, built, r.arch)
 	if err != nil {
 		return err

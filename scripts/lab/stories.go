@@ -20,6 +20,7 @@ func stories() []story {
 		lanMulticast(),
 		roaming(),
 		partition(),
+		metricsPort(),
 		benchTunnel(),
 		benchModes(),
 		benchKeys(),

@@ -1,0 +1,67 @@
+package monitor
+
+import (
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+
+	"warren/mesh/identity"
+	"warren/node/fault"
+	"warren/node/peertls"
+)
+
+// linksTo has a controller for each handler; nil is one that is down.
+func linksTo(t *testing.T, handlers ...http.HandlerFunc) *Links {
+	var ids []identity.NodeID
+	pipes := map[identity.NodeID]*pipe{}
+	for i, h := range handlers {
+		id, p := identity.NodeID{byte(i + 1)}, newPipe()
+		ids, pipes[id] = append(ids, id), p
+		if h == nil {
+			_ = p.Close()
+			continue
+		}
+		server := peertls.Server(h, nil)
+		go func() { _ = server.Serve(p) }()
+		t.Cleanup(func() { _ = server.Close() })
+	}
+	return &Links{
+		Controllers: func() []identity.NodeID { return ids },
+		Connect:     func(id identity.NodeID) *http.Transport { return peertls.Transport(pipes[id].dial) },
+	}
+}
+
+func TestTheFirstControllerThatCanAnswers(t *testing.T) {
+	older := http.NotFound
+	loading := func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set(servedHeader, "1")
+		Refuse(w, r, fault.New(fault.Unavailable, "still loading").Because(notReady))
+	}
+	echo := func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set(servedHeader, "1")
+		_, _ = io.Copy(w, r.Body)
+	}
+	for want, controllers := range map[string][]http.HandlerFunc{
+		"the question":          {nil, older, loading, echo},
+		"no controller answers": {nil, nil},
+		"without monitoring":    {older, nil},
+		"still loading":         {loading, nil},
+	} {
+		for _, path := range []string{"/api/v1/query", "/warren.fleet.v1.QueryService/Any"} {
+			r, _ := http.NewRequest(http.MethodPost, URL+path, strings.NewReader("the question"))
+			res, err := linksTo(t, controllers...).Do(r)
+			if err != nil {
+				if fault.KindOf(err) != fault.Unavailable || !strings.Contains(err.Error(), want) {
+					t.Errorf("%s: %v, want %q", path, err, want)
+				}
+				continue
+			}
+			got, _ := io.ReadAll(res.Body)
+			_ = res.Body.Close()
+			if string(got) != want {
+				t.Errorf("%s: %q, want %q", path, got, want)
+			}
+		}
+	}
+}
