@@ -78,10 +78,8 @@ func groups(n *warrenv1.NamesResponse) []string { return n.GetGroups() }
 func verbWords() map[string][]words {
 	sources := both(technicians, devices, after("group:", groups), after("tag:", tags), oneOf("role:admin"))
 	targets := both(devices, after("tag:", tags), oneOf("role:controller", "role:gateway", "role:device", "role:technician"))
-	reports, selectors := oneOf("health", "availability", "inventory", "changes"), both(devices, after("tag:", tags))
 	return map[string][]words{
 		"warren ping": {devices}, "warren device": {devices}, "warren shell": {devices}, "warren desktop": {devices}, "warren top": {devices},
-		"warren report": {reports, selectors}, "warren report schedule": {oneOf(), reports, selectors},
 		"warren sharing": {oneOf("on", "off")},
 		"warren revoke":  {both(devices, technicians)}, "warren technicians remove": {technicians},
 		"warren controllers add": {devices}, "warren controllers remove": {devices},

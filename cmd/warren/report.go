@@ -45,7 +45,8 @@ Without one, the report covers every machine that you have access to.`,
 		Example: `  warren report health --out health.html
   warren report availability customer:acme --since 7d --out acme.html
   warren report inventory site:berlin --format csv > berlin.csv`,
-		Args: upTo(math.MaxInt, "NAME (health, availability, inventory or changes)"),
+		ValidArgsFunction: a.completeReport,
+		Args:              upTo(math.MaxInt, "NAME (health, availability, inventory or changes)"),
 		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) (err error) {
 			if req.Since, err = sinceOf(since, time.Now()); err != nil {
 				return err
@@ -88,6 +89,13 @@ Without one, the report covers every machine that you have access to.`,
 	f.StringVar(&req.Timezone, "timezone", "", "time zone of an HTML report, such as Europe/Berlin (default: this machine's)")
 	cmd.AddCommand(newReportSchedule(a), newReportSchedules(a), newReportUnschedule(a))
 	return cmd
+}
+
+func (a *app) completeReport(cmd *cobra.Command, given []string, typed string) ([]string, cobra.ShellCompDirective) {
+	if len(given) == 0 {
+		return []string{"health", "availability", "inventory", "changes"}, cobra.ShellCompDirectiveNoFileComp
+	}
+	return a.completeSelector(cmd, given[1:], typed)
 }
 
 func saveReport(file string, content []byte) error {
@@ -133,6 +141,12 @@ The controllers send the report, of the machines that you have access to at that
 time. Only admins can schedule reports.`,
 		Example: `  warren report schedule monday health --to desk
   warren report schedule acme availability customer:acme --to acme --every month`,
+		ValidArgsFunction: func(cmd *cobra.Command, given []string, typed string) ([]string, cobra.ShellCompDirective) {
+			if len(given) == 0 {
+				return nil, cobra.ShellCompDirectiveNoFileComp
+			}
+			return a.completeReport(cmd, given[1:], typed)
+		},
 		Args: upTo(math.MaxInt, "SCHEDULE", "NAME (health, availability, inventory or changes)"),
 		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
 			req.Name, req.Report, req.Selector = args[0], args[1], args[2:]
