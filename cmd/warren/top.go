@@ -87,7 +87,8 @@ func (a *app) top(ctx context.Context, c *client.Local, device string, o topOpti
 
 func (a *app) printTop(f *fleetv1.LiveFrame, o topOptions) error {
 	if !a.json {
-		return writeLines(a.out, slices.Concat(topSummary(f, max(columns(a.out), 80), 0), []string{""}, topTable(f, o), []string{""}))
+		width := max(columns(a.out), 80)
+		return writeLines(a.out, slices.Concat(topSummary(f, width, 0), []string{""}, topTable(f, o, width), []string{""}))
 	}
 	err := json.NewEncoder(a.out).Encode(topOf(f, o))
 	if _, ok := errors.AsType[*json.UnsupportedValueError](err); ok {

@@ -96,23 +96,17 @@ func pumped[T any](ctx context.Context, next func() (T, error)) (<-chan T, <-cha
 	return values, failed
 }
 
-// topPicture draws every row of the screen. The terminal cuts lines that are too long.
+// topPicture draws every row of the screen.
 func topPicture(f *fleetv1.LiveFrame, o topOptions, width, height int, now time.Time) string {
 	const bold, inverse, regular = "\x1b[1m", "\x1b[7m", "\x1b[m"
-	table := topTable(f, o)
-	table[0] = fmt.Sprintf(inverse+"%-*s", width, table[0])
-	lines := append(append(topSummary(f, width, max(height/10, 1)), ""), table...)
-	lines[0] = bold + lines[0]
+	lines := append(topSummary(f, width, max(height/10, 1)), "")
+	styles := map[int]string{0: bold, len(lines): inverse}
+	lines = append(lines, topTable(f, o, width)...)
 
-	footer := "q quits; first letter sorts:"
-	for _, order := range topOrders() {
-		if order == o.sort {
-			order = bold + "[" + order + "]" + regular
-		}
-		footer += " " + order
-	}
+	footer := "q quits; first letter sorts: " + strings.Replace(strings.Join(topOrders(), " "), o.sort, "["+o.sort+"]", 1)
 	if age := now.Sub(millis(f.GetTime())); age > 3*time.Second {
-		footer = fmt.Sprintf(inverse+"No reading for %.0f seconds. Waiting for the device; q quits.", age.Seconds())
+		footer = fmt.Sprintf("No reading for %.0f seconds. Waiting for the device; q quits.", age.Seconds())
+		styles[height-1] = inverse
 	}
 	var b strings.Builder
 	for row := range height {
@@ -122,7 +116,7 @@ func topPicture(f *fleetv1.LiveFrame, o topOptions, width, height int, now time.
 		} else if row < len(lines) {
 			line = lines[row]
 		}
-		fmt.Fprintf(&b, "\x1b[%d;1H\x1b[K%s"+regular, row+1, line)
+		fmt.Fprintf(&b, "\x1b[%d;1H%s%-*.*s"+regular, row+1, styles[row], width, width, line)
 	}
 	return b.String()
 }

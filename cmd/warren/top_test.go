@@ -47,3 +47,10 @@ func TestTopDrawsWhateverADeviceSends(t *testing.T) {
 		t.Errorf("the process or the reading's age is missing: %q", got)
 	}
 }
+
+func TestTopKeepsNamesOnANarrowScreen(t *testing.T) {
+	f := &fleetv1.LiveFrame{Processes: []*fleetv1.LiveProcess{{Name: "systemd-journal", User: "root"}}}
+	if got := topPicture(f, topOptions{sort: "cpu", limit: 1}, 60, 12, time.Time{}); !strings.Contains(got, " systemd-jour\x1b") {
+		t.Errorf("the name is not cut at the edge: %q", got)
+	}
+}

@@ -40,9 +40,12 @@ func (o topOptions) processes(f *fleetv1.LiveFrame) []*fleetv1.LiveProcess {
 }
 
 // topTable is a heading and the processes. Its columns are fixed, so that they
-// stand still from second to second.
-func topTable(f *fleetv1.LiveFrame, o topOptions) []string {
-	const row = "%7v %-9.9s %-8.8s %6s %10s %7v %7v %5v %s"
+// stand still from second to second. On a narrow screen user and state give way.
+func topTable(f *fleetv1.LiveFrame, o topOptions, width int) []string {
+	row := "%7v %-9.9s %-8.8s %6s %10s %7v %7v %5v %s"
+	if width < 80 {
+		row = "%7v%.0s%.0s %6s %10s %7v %7v %5v %s"
+	}
 	count := func(n *uint32) any {
 		if n == nil {
 			return "-"
