@@ -1,14 +1,12 @@
-// Package fleet is the subsystem for what warren knows of the machines it manages
-// and does to many of them at once: inventory, metrics, alerts, jobs, patches,
-// reports.
+// Package fleet is the subsystem for what warren knows of the machines it manages:
+// inventory, metrics, search, alerts and reports.
 //
-//	device       inventory, metrics ──> Outbox ──> its controllers
-//	controllers  telemetry, catalog, alert, report <── what all outboxes brought
-//	device       job, patch <── signed manifests
+//	every machine  inventory, metrics ──> outbox ──> each controller
+//	controllers    catalog: inventories and events
+//	               telemetry, a program of its own: series, rules, notification
+//	technicians    search, report <── any one controller
 //
 // This package is its contract; sub-packages do the work. Like every subsystem it
-// imports no other but mesh/identity: node passes in the network, the signed
-// records and the clock. What only controllers need costs a device no memory.
-//
-// Nothing reports yet.
+// imports no other but mesh/identity: node passes in the network, and a Roster of
+// what people have signed. What only controllers need costs a device no memory.
 package fleet

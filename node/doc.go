@@ -9,9 +9,9 @@
 //	disk (at start)     --+                          -> session/broker
 //	                                                 -> node/peertls (who may connect)
 //
-// All that a member runs is a list of parts (parts.go). Others reach it at three
+// All that a member runs is a list of parts (parts.go). Others reach it at four
 // listeners: the local socket for programs of this machine, the node port for
-// other machines over TLS, and the peer port inside the overlay.
+// other machines over TLS, and the peer port and the metrics port inside the overlay.
 //
 // Run starts with what is on disk and needs nobody: a device without a
 // controller comes up, meets its peers where it last knew them, and enforces

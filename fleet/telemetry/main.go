@@ -22,7 +22,7 @@ func main() {
 	flag.Parse()
 	log := slog.New(slog.NewJSONHandler(os.Stderr, nil))
 	if err := run(*dir, *peers, log); err != nil {
-		log.Error("telemetry program failed", "error", err)
+		log.Error("telemetry program failed", "err", err)
 		os.Exit(1) //nolint:forbidigo // this is main
 	}
 }
@@ -35,6 +35,8 @@ func run(dir, peerSocket string, log *slog.Logger) error {
 	if err != nil {
 		return fmt.Errorf("take the socket from the node: %w", err)
 	}
+	// ps would show the number of the descriptor that it was started from.
+	_ = os.WriteFile("/proc/self/comm", []byte(os.Args[0]), 0)
 	// Most of the heap is series that stay; the default would double it.
 	debug.SetGCPercent(50)
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
