@@ -24,14 +24,15 @@ import (
 
 // The limits of a request.
 const (
-	timeout        = time.Minute
-	maxConcurrent  = 4
-	maxSamples     = 20_000_000 // in memory at once
-	maxLength      = 16 << 10   // of an expression
-	maxPoints      = 11_000     // of a series
-	maxExpressions = 32
-	maxValues      = 1_000_000 // in an answer for charts
-	maxMillis      = 1 << 43   // later times, past the year 2248, overflow in nanoseconds
+	timeout          = time.Minute
+	maxConcurrent    = 4
+	maxSamples       = 20_000_000 // in memory at once
+	maxLength        = 16 << 10   // of an expression
+	maxPoints        = 11_000     // of a series
+	maxSubquerySteps = 200_000
+	maxExpressions   = 32
+	maxValues        = 1_000_000 // in an answer for charts
+	maxMillis        = 1 << 43   // later times, past the year 2248, overflow in nanoseconds
 
 	lookback = 5 * time.Minute
 )
@@ -106,12 +107,37 @@ func (s *service) evaluate(ctx context.Context, from storage.Queryable, expr str
 		return invalidError{err}
 	}
 	defer q.Close()
+	if err := checkSubqueries(q.Statement(), p); err != nil {
+		return err
+	}
 	result := q.Exec(ctx)
 	if result.Err != nil {
 		return result.Err
 	}
 	warnings, _ := result.Warnings.AsStrings(expr, 10, 0)
 	return use(result.Value, warnings)
+}
+
+// checkSubqueries bounds their steps. The engine allocates room for all steps of a
+// series before it counts samples.
+func checkSubqueries(statement parser.Statement, p period) (err error) {
+	parser.Inspect(statement, func(node parser.Node, path []parser.Node) error {
+		sub, ok := node.(*parser.SubqueryExpr)
+		if !ok {
+			return nil
+		}
+		span := p.end - p.start + sub.Range.Milliseconds()
+		for _, outer := range path {
+			if outer, ok := outer.(*parser.SubqueryExpr); ok {
+				span += outer.Range.Milliseconds()
+			}
+		}
+		if span/cmp.Or(sub.Step.Milliseconds(), time.Minute.Milliseconds()) > maxSubquerySteps {
+			err = invalid("a subquery has more than %d steps; choose a longer step", maxSubquerySteps)
+		}
+		return err
+	})
+	return err
 }
 
 func (s *service) Query(ctx context.Context, req *fleetv1.QueryRequest) (*fleetv1.QueryResponse, error) {

@@ -1,0 +1,136 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"connectrpc.com/connect"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/api/warren/fleet/v1/fleetv1connect"
+	"warren/fleet"
+	"warren/fleet/series"
+	"warren/scripts/telemetrytest"
+	"warren/scripts/waittest"
+)
+
+func TestMain(m *testing.M) {
+	if len(os.Args) > 1 && os.Args[1] == "--dir" {
+		main()
+		return
+	}
+	os.Exit(m.Run())
+}
+
+// program is the real one, with the test in the place of its node.
+type program struct {
+	*telemetrytest.Server
+	t *testing.T
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func start(t *testing.T, dir string, wrapper ...string) program {
+	args := append(wrapper, os.Args[0])
+	s, err := telemetrytest.Program(waittest.Context(t), exec.Command(args[0], args[1:]...), dir)
+	must(t, err)
+	t.Cleanup(s.Kill)
+	p := program{s, t}
+	p.apply()
+	return p
+}
+
+// apply sends the roster, and gives the problems.
+func (p program) apply() string {
+	res, err := fleetv1connect.NewRosterServiceClient(p, p.URL).Apply(p.t.Context(), &fleetv1.Roster{
+		Self: "01", Leader: "01", Controllers: []string{"01"},
+		Machines: []*fleetv1.Machine{
+			{Id: "01", Name: "web", Presence: fleetv1.Presence_PRESENCE_ONLINE},
+			{Id: "02", Name: "vault", Customer: "bank", Presence: fleetv1.Presence_PRESENCE_ONLINE},
+		},
+		Readers: []*fleetv1.Reader{{Node: "0a", Name: "ann", Admin: true, All: true}, {Node: "0b", Name: "tom", Machines: []string{"01"}}},
+	})
+	must(p.t, err)
+	return strings.Join(res.GetProblems(), "\n")
+}
+
+// deliver sends some of the readings 1 to newest, which are a minute apart.
+func (p program) deliver(node string, first, last, newest uint64, more ...fleet.Sample) (uint64, error) {
+	batch := &fleetv1.Batch{Node: node, Lane: string(fleet.Samples), Stream: 1}
+	for i := first; i <= last; i++ {
+		body := series.Encode(append(more, fleet.Sample{Name: series.Load1, Value: float64(i)}))
+		batch.Entries = append(batch.Entries, &fleetv1.Entry{Sequence: i, AgeMs: (newest - i) * 60_000, Body: body})
+	}
+	receipt, err := fleetv1connect.NewDeliveryServiceClient(p, p.URL).Deliver(p.t.Context(), batch)
+	return receipt.GetSequence(), err
+}
+
+// want checks that the answer at a path, or its status and error, has some text.
+func (p program) want(path, part string) {
+	p.t.Helper()
+	if got := fmt.Sprint(p.Get(p.t.Context(), path)); !strings.Contains(got, part) {
+		p.t.Errorf("%.100s gave %s, want %s", path, got, part)
+	}
+}
+
+const loadCount = "/api/v1/query?query=count_over_time(warren_load1[5d]offset-1m)"
+
+func TestEverySampleOnceThroughKills(t *testing.T) {
+	const newest = 72 * 60
+	dir := t.TempDir()
+	var acknowledged uint64
+	for _, killAt := range []uint64{1000, 2500, newest - 30} {
+		p := start(t, dir)
+		held, err := p.deliver("01", 1, 0, newest)
+		if err != nil || held < acknowledged {
+			t.Fatalf("%d entries were acknowledged, %d are held: %v", acknowledged, held, err)
+		}
+		for err == nil {
+			if acknowledged = held; held >= killAt {
+				go p.Cmd.Process.Kill() // while the next batch is on its way
+			}
+			held, err = p.deliver("01", held+1, min(held+130, newest), newest)
+		}
+		p.Kill()
+	}
+	p := start(t, dir)
+	_, err := p.deliver("01", 1, newest, newest)
+	must(t, err)
+	p.want(loadCount, `"4320"`)
+	must(t, p.Stop())
+}
+
+func TestAFullDiskIsReportedAndOutlived(t *testing.T) {
+	waittest.Root(t)
+	dir := t.TempDir()
+	p := start(t, dir, "unshare", "--mount", "sh", "-c", `mount -t tmpfs -o size=24m tmpfs "$2" && exec "$0" "$@"`)
+	_, err := p.deliver("01", 1, 5, 10)
+	must(t, err)
+	ballast := fmt.Sprintf("/proc/%d/root%s/ballast", p.Cmd.Process.Pid, dir)
+	if os.WriteFile(ballast, make([]byte, 25<<20), 0o600) == nil {
+		t.Fatal("the disk did not fill")
+	}
+	if _, err := p.deliver("01", 6, 10, 10); connect.CodeOf(err) != connect.CodeUnavailable {
+		t.Errorf("delivery to a full disk gave %v", err)
+	}
+	if got := p.apply(); !strings.Contains(got, "is full, so no samples") {
+		t.Errorf("problems are %q", got)
+	}
+	p.want(loadCount, `"5"`)
+
+	must(t, os.Remove(ballast))
+	_, err = p.deliver("01", 6, 10, 10)
+	must(t, err)
+	p.want(loadCount, `"10"`)
+	if got := p.apply(); strings.Contains(got, "no samples") {
+		t.Errorf("problems are still %q", got)
+	}
+}

@@ -1,0 +1,46 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"warren/node/fault"
+)
+
+// Prometheus calls an endpoint below /api/v1/ of the Prometheus HTTP API, and gives
+// the data and the warnings of its answer.
+func (l *Local) Prometheus(ctx context.Context, endpoint string, form url.Values) (json.RawMessage, []string, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+SocketHost+"/api/v1/"+endpoint, strings.NewReader(form.Encode()))
+	if err != nil {
+		return nil, nil, err
+	}
+	req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	res, err := l.transport.RoundTrip(req)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer res.Body.Close()
+	var answer struct {
+		Data     json.RawMessage
+		Error    string
+		Warnings []string
+	}
+	if err := json.NewDecoder(res.Body).Decode(&answer); err != nil {
+		return nil, nil, fault.New(fault.Unavailable, "the controller's answer (%s) could not be read: %v", res.Status, err).Try("warren status")
+	}
+	kind, usualHint := fault.Unavailable, "fewer machines or a shorter range"
+	switch res.StatusCode {
+	case http.StatusOK:
+		return answer.Data, answer.Warnings, nil
+	case http.StatusBadRequest, http.StatusUnprocessableEntity:
+		kind, usualHint = fault.Invalid, "warren query --help"
+	case http.StatusForbidden:
+		kind, usualHint = fault.Denied, "again on a technician's machine"
+	}
+	message, hint, _ := strings.Cut(answer.Error, "; try: ")
+	return nil, nil, fault.New(kind, "%s", message).Try("%s", cmp.Or(hint, usualHint))
+}

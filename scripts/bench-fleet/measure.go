@@ -1,0 +1,171 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet/series"
+)
+
+const (
+	ingestMinutes = 5
+	senders       = 4
+	repeats       = 15
+
+	topk   = "topk(10, " + series.CPUUsed + ")"
+	bySite = "avg by (site) (" + series.CPUUsed + ")"
+)
+
+// result is the figures of one store. Times of queries are in milliseconds.
+type result struct {
+	options
+	name string
+
+	perSecond, perCPUSecond, ingestMB, topk, bySite float64
+	history                                         float64
+	backlogRate, cores, steadyMB, steadyTopk        float64
+}
+
+func (r *result) eachDevice(ctx context.Context, do func(device int) error) error {
+	g, failed := errgroup.WithContext(ctx)
+	g.SetLimit(senders)
+	for i := 0; i < r.devices && failed.Err() == nil; i++ {
+		g.Go(func() error { return do(i) })
+	}
+	return g.Wait()
+}
+
+// ingest sends some minutes of the fleet as fast as the store takes them.
+func (r *result) ingest(ctx context.Context, s *subject) (err error) {
+	if err := s.announce(ctx, r.devices, fleetv1.Presence_PRESENCE_ONLINE); err != nil {
+		return err
+	}
+	metrics, start, cpu := healthyMetrics(), time.Now(), s.cpu()
+	for ago := time.Duration(ingestMinutes); ago > 0; ago-- {
+		if err := r.eachDevice(ctx, func(i int) error { return s.send(ctx, i, metrics, start.Add(-ago*time.Minute), 1) }); err != nil {
+			return err
+		}
+	}
+	samples := float64(r.devices * seriesPerDevice * ingestMinutes)
+	r.perSecond = samples / time.Since(start).Seconds()
+	if err := s.holds(ctx, r.devices*ingestMinutes); err != nil {
+		return err
+	}
+	r.perCPUSecond, r.ingestMB = samples/(s.cpu()-cpu).Seconds(), s.peakMB()
+	at := fmt.Sprint("&time=", start.Unix()-30)
+	if r.topk, err = s.median(ctx, instant(topk)+at); err != nil {
+		return err
+	}
+	r.bySite, err = s.median(ctx, instant(bySite)+at)
+	return err
+}
+
+// month charts one metric of one device.
+func (r *result) month(ctx context.Context, s *subject) (err error) {
+	if err := s.announce(ctx, 1, fleetv1.Presence_PRESENCE_UNSPECIFIED); err != nil {
+		return err
+	}
+	minutes, end := r.days*24*60-10, time.Now().Add(-time.Minute)
+	if err := s.send(ctx, 0, healthyMetrics()[:1], end, minutes); err != nil {
+		return err
+	}
+	// The history is now written out as blocks.
+	for waited, cpu := 0, -time.Second; waited < 15 && s.cpu()-cpu > 20*time.Millisecond; waited++ {
+		cpu = s.cpu()
+		sleep(ctx, time.Second)
+	}
+	if err := s.holds(ctx, minutes); err != nil {
+		return err
+	}
+	expr := url.QueryEscape("max_over_time(" + series.CPUUsed + `{device="pos-0"}[2h])`)
+	r.history, err = s.median(ctx, fmt.Sprintf("/api/v1/query_range?query=%s&start=%d&end=%d&step=2h", expr, end.Unix()-int64(60*minutes), end.Unix()))
+	return err
+}
+
+// steady runs the fleet in real time, on a store that has been up for a while.
+func (r *result) steady(ctx context.Context, s *subject) (err error) {
+	// Until presence is known, the backlog is stored in order, as if it came live.
+	if err := s.announce(ctx, r.devices, fleetv1.Presence_PRESENCE_UNSPECIFIED); err != nil {
+		return err
+	}
+	const minutesPerRequest = 30
+	metrics, start := healthyMetrics(), time.Now()
+	for left := r.backlog; left > 0; left -= minutesPerRequest {
+		n := min(left, minutesPerRequest)
+		if err := r.eachDevice(ctx, func(i int) error { return s.send(ctx, i, metrics, start.Add(time.Duration(n-left)*time.Minute), n) }); err != nil {
+			return err
+		}
+	}
+	r.backlogRate = float64(r.devices*seriesPerDevice*r.backlog) / time.Since(start).Seconds()
+	start, cpu := time.Now(), s.cpu()
+	err = r.eachDevice(ctx, func(i int) error {
+		sleep(ctx, time.Until(start.Add(r.minute*time.Duration(i+1)/time.Duration(r.devices))))
+		if i%(r.devices/6+1) == 0 {
+			if err := s.announce(ctx, r.devices, fleetv1.Presence_PRESENCE_ONLINE); err != nil {
+				return err
+			}
+		}
+		return s.send(ctx, i, metrics, time.Now(), 1)
+	})
+	if err != nil {
+		return err
+	}
+	r.cores = (s.cpu() - cpu).Seconds() / time.Since(start).Seconds()
+	if r.steadyTopk, err = s.median(ctx, instant(topk)); err != nil {
+		return err
+	}
+	r.steadyMB = s.peakMB()
+	return s.holds(ctx, r.devices*(r.backlog+1))
+}
+
+func instant(expr string) string { return "/api/v1/query?query=" + url.QueryEscape(expr) }
+
+// holds waits until queries see exactly so many readings.
+func (s *subject) holds(ctx context.Context, readings int) (err error) {
+	var answer string
+	for range 30 {
+		if s.name == victoria {
+			if _, err := s.Get(ctx, "/internal/force_flush"); err != nil {
+				return err
+			}
+		}
+		answer, err = s.Get(ctx, instant("sum(count_over_time("+series.CPUUsed+"[31d]))"))
+		if err != nil || strings.Contains(answer, fmt.Sprintf(`"%d"]`, readings)) {
+			return err
+		}
+		sleep(ctx, time.Second)
+	}
+	return fmt.Errorf("%d readings were sent, but their count is %s", readings, answer)
+}
+
+// median is how many milliseconds a query takes.
+func (s *subject) median(ctx context.Context, path string) (float64, error) {
+	var took []float64
+	for range repeats {
+		start := time.Now()
+		answer, err := s.Get(ctx, path)
+		if err != nil {
+			return 0, err
+		}
+		if !strings.Contains(answer, `"metric"`) {
+			return 0, fmt.Errorf("%s found nothing", path)
+		}
+		took = append(took, time.Since(start).Seconds()*1000)
+	}
+	slices.Sort(took)
+	return took[repeats/2], nil
+}
+
+func sleep(ctx context.Context, d time.Duration) {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+}

@@ -1,0 +1,164 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/api/warren/fleet/v1/fleetv1connect"
+	"warren/fleet"
+	"warren/fleet/series"
+	"warren/scripts/telemetrytest"
+)
+
+const (
+	warren     = "warren"
+	prometheus = "prometheus"
+	victoria   = "victoria-metrics"
+
+	seriesPerDevice = 40
+)
+
+// subject is a running, empty store.
+type subject struct {
+	*telemetrytest.Server
+	name       string
+	deliveries fleetv1connect.DeliveryServiceClient
+}
+
+func withSubject(ctx context.Context, name, program string, use func(context.Context, *subject) error) error {
+	dir, err := os.MkdirTemp("", "bench-fleet")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = os.RemoveAll(dir) }()
+	s := &subject{name: name}
+	switch name {
+	case warren:
+		s.Server, err = telemetrytest.Program(ctx, exec.CommandContext(ctx, program), dir)
+	case prometheus:
+		s.Server, err = telemetrytest.Prometheus(ctx, dir, "")
+	case victoria:
+		s.Server, err = telemetrytest.VictoriaMetrics(ctx, dir)
+	}
+	if err != nil {
+		return err
+	}
+	defer s.Kill()
+	s.deliveries = fleetv1connect.NewDeliveryServiceClient(s, s.URL)
+	return use(ctx, s)
+}
+
+func machine(device int) *fleetv1.Machine {
+	return &fleetv1.Machine{
+		Id: fmt.Sprintf("%064x", device), Name: fmt.Sprint("pos-", device), Role: "device", Tags: []string{"pos"},
+		Site: fmt.Sprint("site-", device%200), Customer: fmt.Sprint("customer-", device%20),
+	}
+}
+
+// announce gives warren a roster of so many devices.
+func (s *subject) announce(ctx context.Context, devices int, presence fleetv1.Presence) error {
+	if s.name != warren {
+		return nil
+	}
+	self := machine(0).GetId()
+	roster := &fleetv1.Roster{Mesh: "bench", Self: self, Leader: self, Controllers: []string{self}}
+	for i := range devices {
+		m := machine(i)
+		m.Presence = presence
+		roster.Machines = append(roster.Machines, m)
+	}
+	_, err := fleetv1connect.NewRosterServiceClient(s, s.URL).Apply(ctx, roster)
+	return err
+}
+
+// healthyMetrics are those of a machine with nothing wrong, the processor's first.
+func healthyMetrics() []series.Metric {
+	return slices.DeleteFunc(series.All(), func(m series.Metric) bool {
+		return slices.Contains([]string{series.ServiceFailed, series.AdminNew, series.ListenerNew}, m.Name)
+	})[:seriesPerDevice]
+}
+
+func simulate(m series.Metric, at time.Time) fleet.Sample {
+	s := fleet.Sample{Name: m.Name}
+	if m.Label != "" {
+		s.Thing = "/"
+	}
+	switch {
+	case m.Name == series.Time, m.Name == series.Uptime:
+		s.Value = float64(at.Unix())
+	case m.Name == series.CPUCores, m.Name == series.FirewallEnabled:
+		s.Value = 1
+	case m.Unit == series.Ratio, strings.Contains(m.Name, "_load"):
+		s.Value = math.Round(rand.Float64()*5000) / 10_000
+	case m.Unit == series.Bytes:
+		s.Value = float64(1<<36 + rand.IntN(1<<20))
+	case m.Unit == series.BytesPerSecond:
+		s.Value = float64(rand.IntN(1 << 20))
+	}
+	return s
+}
+
+// send delivers a device's readings for some minutes up to last, in one request.
+func (s *subject) send(ctx context.Context, device int, metrics []series.Metric, last time.Time, minutes int) error {
+	m := machine(device)
+	batch := &fleetv1.Batch{Node: m.GetId(), Lane: string(fleet.Samples), Stream: 1}
+	var written []telemetrytest.Sample
+	for at := last.Add(time.Duration(1-minutes) * time.Minute); !at.After(last); at = at.Add(time.Minute) {
+		reading := make([]fleet.Sample, len(metrics))
+		for i, metric := range metrics {
+			reading[i] = simulate(metric, at)
+		}
+		if s.name == warren {
+			batch.Entries = append(batch.Entries, &fleetv1.Entry{
+				Sequence: uint64(at.UnixMilli()), AgeMs: uint64(time.Since(at).Milliseconds()), Body: series.Encode(reading),
+			})
+			continue
+		}
+		for i, sample := range reading {
+			labels := []string{"__name__", sample.Name, "customer", m.GetCustomer(), "device", m.GetName()}
+			if sample.Thing != "" {
+				labels = append(labels, metrics[i].Label, sample.Thing)
+			}
+			labels = append(labels, "node", m.GetId(), "site", m.GetSite(), "tags", ",pos,")
+			written = append(written, telemetrytest.Sample{Labels: labels, At: at, Value: sample.Value})
+		}
+	}
+	if s.name != warren {
+		return s.Write(ctx, telemetrytest.EncodeWrite(written...))
+	}
+	_, err := s.deliveries.Deliver(ctx, batch)
+	return err
+}
+
+// cpu is the processor time that the store has used.
+func (s *subject) cpu() time.Duration {
+	const tick = 10 * time.Millisecond
+	var user, system time.Duration
+	if fields := strings.Fields(textAfter(fmt.Sprintf("/proc/%d/stat", s.Cmd.Process.Pid), ")")); len(fields) > 12 {
+		_, _ = fmt.Sscan(fields[11]+" "+fields[12], &user, &system)
+	}
+	return (user + system) * tick
+}
+
+// peakMB is the most memory that the store has had resident.
+func (s *subject) peakMB() float64 {
+	kB, _ := strconv.ParseFloat(strings.TrimSuffix(textAfter(fmt.Sprintf("/proc/%d/status", s.Cmd.Process.Pid), "VmHWM"), " kB"), 64)
+	return kB * 1024 / 1e6
+}
+
+// textAfter is the rest of the first line of a file that has key.
+func textAfter(path, key string) string {
+	b, _ := os.ReadFile(path)
+	_, rest, _ := strings.Cut(string(b), key)
+	line, _, _ := strings.Cut(rest, "\n")
+	return strings.Trim(line, " \t:")
+}

@@ -1,0 +1,159 @@
+package telemetrytest
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"time"
+
+	"warren/fleet"
+)
+
+// Server is a process that answers the Prometheus HTTP API. It is also a
+// connect.HTTPClient.
+type Server struct {
+	URL string
+	Cmd *exec.Cmd
+	// Caller is the NodeID that asks. Empty may read everything.
+	Caller string
+
+	client *http.Client
+	input  io.Closer
+	output *bytes.Buffer
+	ended  chan struct{}
+}
+
+// Program starts cmd as the node starts the telemetry program.
+func Program(ctx context.Context, cmd *exec.Cmd, dir string) (*Server, error) {
+	l, err := listen()
+	if err != nil {
+		return nil, err
+	}
+	defer l.Close()
+	socket, err := l.File()
+	if err != nil {
+		return nil, err
+	}
+	defer socket.Close()
+	cmd.Args = append(cmd.Args, "--dir", dir, "--peers", filepath.Join(dir, "peers.sock"))
+	cmd.ExtraFiles = []*os.File{socket}
+	return start(ctx, cmd, l.Addr())
+}
+
+// Prometheus starts Prometheus with a configuration. It takes remote writes.
+func Prometheus(ctx context.Context, dir, config string) (*Server, error) {
+	file := filepath.Join(dir, "prometheus.yml")
+	if err := os.WriteFile(file, []byte(config), 0o600); err != nil {
+		return nil, err
+	}
+	return onFreePort(ctx, "prometheus", "--web.listen-address=", "--config.file="+file,
+		"--storage.tsdb.path="+dir, "--storage.tsdb.retention.time=31d", "--web.enable-remote-write-receiver")
+}
+
+// VictoriaMetrics starts VictoriaMetrics without its cache of answers.
+func VictoriaMetrics(ctx context.Context, dir string) (*Server, error) {
+	return onFreePort(ctx, "victoria-metrics", "-httpListenAddr=", "-storageDataPath="+dir,
+		"-retentionPeriod=2", "-search.disableCache", "-search.latencyOffset=1s")
+}
+
+func listen() (*net.TCPListener, error) {
+	return net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+}
+
+func onFreePort(ctx context.Context, name, listenFlag string, args ...string) (*Server, error) {
+	l, err := listen()
+	if err != nil {
+		return nil, err
+	}
+	l.Close()
+	return start(ctx, exec.Command(name, append(args, listenFlag+l.Addr().String())...), l.Addr())
+}
+
+func start(ctx context.Context, cmd *exec.Cmd, at net.Addr) (_ *Server, err error) {
+	s := &Server{
+		URL: "http://" + at.String(), Cmd: cmd, output: &bytes.Buffer{}, ended: make(chan struct{}),
+		client: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 16, DisableCompression: true}},
+	}
+	cmd.Stdout, cmd.Stderr = s.output, s.output
+	if s.input, err = cmd.StdinPipe(); err != nil {
+		return nil, err
+	}
+	if err := cmd.Start(); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	go func() { // Kill and Stop wait for it
+		defer close(s.ended)
+		defer cancel()
+		_ = cmd.Wait()
+	}()
+	for ; ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
+		if _, err := s.Get(ctx, "/api/v1/query?query=1"); err == nil {
+			return s, nil
+		}
+	}
+	s.Kill()
+	return nil, fmt.Errorf("%s did not start: %s", cmd.Path, s.output)
+}
+
+// Kill ends the process at once.
+func (s *Server) Kill() {
+	s.Cmd.Process.Kill()
+	<-s.ended
+	s.client.CloseIdleConnections()
+}
+
+// Stop asks the telemetry program to end, and fails unless it does so cleanly.
+func (s *Server) Stop() error {
+	s.input.Close()
+	if <-s.ended; !s.Cmd.ProcessState.Success() {
+		return fmt.Errorf("%s: %s", s.Cmd.ProcessState, s.output)
+	}
+	return nil
+}
+
+// RoundTrip sends a request with the headers that a node would add.
+func (s *Server) RoundTrip(r *http.Request) (*http.Response, error) {
+	r = r.Clone(r.Context())
+	if r.Header.Set(fleet.CallerHeader, s.Caller); s.Caller == "" {
+		r.Header.Set(fleet.UnfilteredHeader, "1")
+	}
+	return s.client.Transport.RoundTrip(r)
+}
+
+// Do is RoundTrip.
+func (s *Server) Do(r *http.Request) (*http.Response, error) { return s.RoundTrip(r) }
+
+// Get gives the answer at a path. An error has the status and the body.
+func (s *Server) Get(ctx context.Context, path string) (string, error) {
+	return s.call(ctx, http.MethodGet, path, nil)
+}
+
+// Write sends what EncodeWrite made.
+func (s *Server) Write(ctx context.Context, body []byte) error {
+	_, err := s.call(ctx, http.MethodPost, "/api/v1/write", body)
+	return err
+}
+
+func (s *Server) call(ctx context.Context, method, path string, body []byte) (string, error) {
+	req, err := http.NewRequestWithContext(ctx, method, s.URL+path, bytes.NewReader(body))
+	if err != nil {
+		return "", err
+	}
+	res, err := s.Do(req)
+	if err != nil {
+		return "", err
+	}
+	defer res.Body.Close()
+	answer, err := io.ReadAll(res.Body)
+	if res.StatusCode/100 != 2 {
+		return "", fmt.Errorf("%d %s", res.StatusCode, answer)
+	}
+	return string(answer), err
+}
