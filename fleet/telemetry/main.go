@@ -39,6 +39,7 @@ func run(dir, peerSocket string, log *slog.Logger) error {
 	_ = os.WriteFile("/proc/self/comm", []byte(os.Args[0]), 0)
 	// Most of the heap is series that stay; the default would double it.
 	debug.SetGCPercent(50)
+	http.DefaultClient.Timeout = time.Minute //nolint:forbidigo // shoutrrr sends with it, and takes no context
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	go func() { // a read cannot be cancelled; it ends with the process

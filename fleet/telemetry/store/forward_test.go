@@ -72,6 +72,23 @@ func TestForwardingSurvivesOutagesAndANewLeader(t *testing.T) {
 	}
 }
 
+func TestAHangingRemoteIsLeftAlone(t *testing.T) {
+	fakeRemote := httptest.NewUnstartedServer(nil)
+	defer fakeRemote.Close()
+	m := newMesh(t)
+	m.storage = fmt.Sprintf("remote: {query: 'http://%s'}", fakeRemote.Listener.Addr())
+	c := m.add()
+	c.outside.Timeout = time.Millisecond
+	c.deliver("01", minutes(1, 3)...)
+	for i, skipped := range []bool{false, true, false} {
+		got := c.eval(fleet.Scope{All: true}, loadCount)
+		if !strings.HasPrefix(got, "3; older samples") || strings.Contains(got, "a moment ago") != skipped {
+			t.Errorf("query %d gave %s", i, got)
+		}
+		m.pass(40 * time.Second)
+	}
+}
+
 func TestVictoriaMetricsKeepsWhatExpires(t *testing.T) {
 	if _, err := exec.LookPath("victoria-metrics"); err != nil {
 		t.Skip("victoria-metrics is missing: scripts/setup.sh fleet")

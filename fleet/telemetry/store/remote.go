@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
+	"os"
 	"slices"
 	"strings"
 	"syscall"
@@ -103,7 +104,14 @@ func (q *querier) older(ctx context.Context, sel selector, from, to int64) ([]st
 		}
 		matchers = append(matchers, fmt.Sprintf("%s=~%q", nodeLabel, ids))
 	}
+	// A storage that hangs must not hold up every chart of a page.
+	if ago := q.store.now() - q.store.hungAt.Load(); ago >= 0 && ago < minute {
+		return nil, errors.New("it did not answer in time a moment ago")
+	}
 	matrix, err := q.view.settings.Remote.read(ctx, q.store.outside, matchers, from, to)
+	if os.IsTimeout(err) && ctx.Err() == nil {
+		q.store.hungAt.Store(q.store.now())
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -51,6 +51,7 @@ type Store struct {
 	written  *writtenCount
 	view     atomic.Pointer[view]
 	failure  atomic.Pointer[error] // of a commit; nothing is written after it
+	hungAt   atomic.Int64          // when reading the remote storage last timed out
 	problems problems
 	changes  changes
 	progress progress

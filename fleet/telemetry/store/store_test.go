@@ -210,9 +210,13 @@ func TestRetention(t *testing.T) {
 	m := newMesh(t)
 	m.storage = "retention: 90d"
 	c := m.add()
-	load := fleet.Sample{Name: series.Load1, Value: 1}
-	c.deliver("01", entry(1, 91*24*time.Hour, load), entry(2, 40*24*time.Hour, load), entry(3, 3*time.Hour, load))
-	m.must(c.db.CompactOOOHead(t.Context()))
+	block := func(sequence uint64, days time.Duration) {
+		c.deliver("01", entry(sequence, days*24*time.Hour, fleet.Sample{Name: series.Load1}))
+		m.must(c.db.CompactOOOHead(t.Context()))
+	}
+	block(1, 91)
+	block(2, 40)
+	block(3, 2)
 	c.restart()
 	c.want("sum(count_over_time(warren_load1[1y]))", "2")
 
@@ -224,8 +228,8 @@ func TestRetention(t *testing.T) {
 	m.storage = ""
 	m.pass(0)
 	c.want("sum(count_over_time(warren_load1[1y]))", "1")
-	m.must(c.db.CompactOOOHead(t.Context()))
-	if n := len(c.db.Blocks()); n != 1 {
-		t.Errorf("%d blocks are on disk, want 1", n)
+	block(4, 1)
+	if days := (c.now() - c.db.BlockMetas()[0].MinTime) / day; days != 2 {
+		t.Errorf("the oldest block on disk is %d days old, want 2", days)
 	}
 }
