@@ -83,6 +83,7 @@ func verbWords() map[string][]words {
 		"warren sharing": {oneOf("on", "off")},
 		"warren revoke":  {both(devices, technicians)}, "warren technicians remove": {technicians},
 		"warren controllers add": {devices}, "warren controllers remove": {devices},
+		"warren query":          {oneOf(client.MetricNames()...)},
 		"warren policy explain": {sources, targets, oneOf("shell", "view", "control", "files", "forward", "run", "ping", "tcp:22", "udp:53", "icmp")},
 	}
 }

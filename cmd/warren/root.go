@@ -90,7 +90,7 @@ Start here:
 		newInvite(a), newInvites(a), newPending(a), newApprove(a), newReject(a),
 		newDevices(a), newDevice(a), newSearches(a), newTechnicians(a), newRevoke(a))
 	group("Mesh", newPolicy(a), newAudit(a), newControllers(a), newBackup(a), newRestore(a))
-	group("Monitoring", newAlerts(a), newTop(a), newReport(a), newStorage(a))
+	group("Monitoring", newQuery(a), newAlerts(a), newTop(a), newReport(a), newStorage(a))
 	group("Sessions", newShell(a), newDesktop(a), newSessions(a), newConsole(a))
 	group("Other", newDemo(a), newVersion(a), newCompletion(a), newManual(a))
 	root.SetHelpCommandGroupID("Other")

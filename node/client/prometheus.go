@@ -8,8 +8,19 @@ import (
 	"net/url"
 	"strings"
 
+	"warren/fleet/series"
 	"warren/node/fault"
 )
+
+// MetricNames lists the built-in metrics that can be queried.
+func MetricNames() (names []string) {
+	for _, m := range series.All() {
+		if m.Name != series.Time {
+			names = append(names, m.Name)
+		}
+	}
+	return names
+}
 
 // Prometheus calls an endpoint below /api/v1/ of the Prometheus HTTP API, and gives
 // the data and the warnings of its answer.
