@@ -1,5 +1,5 @@
 // Command bench-fleet measures the telemetry program with a simulated fleet, beside
-// Debian's Prometheus and VictoriaMetrics, and writes docs/benchmarks-fleet.md.
+// Debian's Prometheus and VictoriaMetrics, and writes a page of the manual.
 //
 //	make bench-fleet
 //	make bench-fleet BENCH='-devices 100 -out /tmp/fleet.md'

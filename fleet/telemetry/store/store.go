@@ -78,6 +78,8 @@ func Open(cfg Config) (*Store, error) {
 	opts.OutOfOrderTimeWindow = outOfOrderWindow
 	opts.MaxBlockDuration = 54 * hour
 	opts.WALCompression = compression.Snappy
+	// A query for the present decodes the whole newest chunk of each series.
+	opts.SamplesPerChunk = 30
 	// The defaults are made for servers with memory and disk to spare.
 	opts.MaxBlockChunkSegmentSize = 32 << 20
 	opts.HeadChunksWriteBufferSize = 256 << 10
