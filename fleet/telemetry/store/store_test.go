@@ -210,8 +210,8 @@ func TestRetention(t *testing.T) {
 	m := newMesh(t)
 	m.storage = "retention: 90d"
 	c := m.add()
-	block := func(sequence uint64, days time.Duration) {
-		c.deliver("01", entry(sequence, days*24*time.Hour, fleet.Sample{Name: series.Load1}))
+	block := func(sequence uint64, days int) {
+		c.deliver("01", entry(sequence, time.Duration(days)*24*time.Hour, fleet.Sample{Name: series.Load1}))
 		m.must(c.db.CompactOOOHead(t.Context()))
 	}
 	block(1, 91)
