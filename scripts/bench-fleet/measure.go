@@ -112,6 +112,10 @@ func (r *result) steady(ctx context.Context, s *subject) (err error) {
 				return err
 			}
 		}
+		// An outbox asks with an empty batch before it sends.
+		if err := s.send(ctx, i, metrics, time.Now(), 0); err != nil {
+			return err
+		}
 		return s.send(ctx, i, metrics, time.Now(), 1)
 	})
 	if err != nil {
