@@ -122,10 +122,17 @@ func (p *parser) document(text []byte) *yaml.Node {
 // explain names the likely cause of a syntax error.
 func (p *parser) explain(text []byte, err error) {
 	for i, line := range bytes.Split(text, []byte("\n")) {
-		if bytes.HasPrefix(bytes.TrimLeft(line, " \x00"), []byte("\t")) {
+		switch line := strings.TrimLeft(string(line), " \x00"); {
+		case strings.HasPrefix(line, "\t"):
 			p.fail(i+1, "this line is indented with a tab; YAML needs spaces")
-			return
+		case strings.HasPrefix(line, "```"):
+			p.fail(i+1, "this line is a Markdown code fence; remove it")
+		case strings.HasPrefix(line, "\u00a0"), strings.Contains(line, ":\u00a0"):
+			p.fail(i+1, "this line has a non-breaking space; replace it with an ordinary one")
+		default:
+			continue
 		}
+		return
 	}
 	line, reason := 0, err.Error()
 	if m := syntaxError.FindStringSubmatch(reason); m != nil {
