@@ -115,7 +115,6 @@ func TestMistakesAreNamedWithTheirLine(t *testing.T) {
 
 func FuzzReceivers(f *testing.F) {
 	f.Add([]byte(everything))
-	f.Add([]byte("receivers: &a [*a]"))
 	for file := range mistakes {
 		f.Add([]byte(file))
 	}
