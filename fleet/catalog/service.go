@@ -129,16 +129,16 @@ func (s service) Match(ctx context.Context, req *fleetv1.MatchRequest) (*fleetv1
 		if scope.Has(record.GetId()) {
 			d, err = s.device(record.GetId(), q.Reads)
 		}
-		if err = cmp.Or(err, ctx.Err()); err != nil {
+		if err != nil {
 			return nil, err
 		}
 		d.Record = record
-		switch verdict, err := q.Match(&d); {
+		switch verdicts, err := q.Match(ctx, d); {
 		case err != nil:
 			return nil, err
-		case verdict == search.Yes:
+		case verdicts[0] == search.Yes:
 			out.Matching = append(out.Matching, record.GetId())
-		case verdict == search.Undecided:
+		case verdicts[0] == search.Undecided:
 			out.Undecided = append(out.Undecided, record.GetId())
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"cel.dev/cel-go/common/operators"
 	"cel.dev/cel-go/common/types"
 	"cel.dev/cel-go/common/types/ref"
+	"cel.dev/cel-go/interpreter"
 )
 
 const (
@@ -58,7 +59,7 @@ func compileExpression(text string) (*Query, error) {
 	}
 	e.rewrite(ast.NavigateAST(parsed.NativeRep()))
 	now := timestamp(time.Now().UnixMilli())
-	e.variables = append(e.variables, variable{name: "device", get: e.tree}, variable{name: "now", get: func(*Device) ref.Val { return now }})
+	e.variables = append(e.variables, variable{name: "now", get: func(*Device) ref.Val { return now }}, variable{name: "device", get: e.tree})
 	var declared []cel.EnvOption
 	for _, v := range e.variables {
 		declared = append(declared, cel.Variable(v.name, cel.DynType))
@@ -80,7 +81,7 @@ func compileExpression(text string) (*Query, error) {
 	if e.program, err = env.Program(checked, options...); err != nil {
 		return nil, invalid(exampleHint, "mistake in the expression: %w", err)
 	}
-	return &Query{Needs: e.needs, Reads: e.needs, Match: e.match}, nil
+	return &Query{Needs: e.needs, Reads: e.needs, judge: e.judge}, nil
 }
 
 func mistake(issues *cel.Issues) error {
@@ -104,17 +105,30 @@ func (e *expression) rewrite(x ast.NavigableExpr) {
 		}
 	}
 	e.loops = e.loops || x.Kind() == ast.ComprehensionKind
-	if args := operands(x, operators.Multiply); args != nil {
-		// CEL multiplies no double by an int, but people write 1.5 * GB.
-		unit, isUnit := e.units[args[1].AsIdent()]
-		if n, ok := args[0].AsLiteral().(types.Double); ok && isUnit {
-			x.SetKindCase(ast.NewExprFactory().NewLiteral(0, n*types.Double(unit)))
-			return
-		}
+	if size := e.size(x); size != nil {
+		x.SetKindCase(ast.NewExprFactory().NewLiteral(0, size))
+		return
 	}
 	for _, child := range x.Children() {
 		e.rewrite(child)
 	}
+}
+
+// size is the value of x if it is a number times a unit, else nil. CEL would multiply
+// anew for each machine, and refuse 1.5 * GB.
+func (e *expression) size(x ast.Expr) ref.Val {
+	args := operands(x, operators.Multiply)
+	if args == nil {
+		return nil
+	}
+	unit, isUnit := e.units[args[1].AsIdent()]
+	if n, ok := args[0].AsLiteral().(types.Double); ok && isUnit {
+		return n * types.Double(unit)
+	}
+	if n, ok := args[0].AsLiteral().(types.Int); ok && isUnit && !types.IsError(n.Multiply(unit)) {
+		return n * unit
+	}
+	return nil
 }
 
 // bind makes x, which names a field or asks has() of it, a variable.
@@ -194,17 +208,40 @@ func (e *expression) ResolveName(name string) (any, bool) {
 // Parent implements cel.Activation.
 func (*expression) Parent() cel.Activation { return nil }
 
-func (e *expression) match(d *Device) (Verdict, error) {
-	e.device = d
-	for i := range e.variables {
-		e.variables[i].value = nil
+func (e *expression) judge(devices []Device, out []Verdict) (err error) {
+	var input any = e
+	if !e.loops { // a frame counts steps, so with loops each machine gets its own
+		frame, err := interpreter.NewExecutionFrame(e)
+		if err != nil {
+			return fmt.Errorf("prepare the expression: %w", err)
+		}
+		defer frame.Close()
+		input = frame
 	}
-	out, _, err := e.program.Eval(e)
+	// Every machine needs the first variable. Read in one go, their cache misses overlap.
+	var first [blockSize]ref.Val
+	for i := range devices {
+		first[i] = e.variables[0].get(&devices[i])
+	}
+	for i := range devices {
+		for v := range e.variables {
+			e.variables[v].value = nil
+		}
+		e.device, e.variables[0].value = &devices[i], first[i]
+		if out[i], err = e.evaluate(input); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (e *expression) evaluate(input any) (Verdict, error) {
+	out, _, err := e.program.Eval(input)
 	switch {
 	case err != nil && slices.Contains(e.missing, err.Error()):
 		return No, nil
 	case err != nil:
-		return No, invalid(fieldsHint, "mistake in the expression, found at device %q: %w", d.Record.GetName(), err)
+		return No, invalid(fieldsHint, "mistake in the expression, found at device %q: %w", e.device.Record.GetName(), err)
 	case types.IsUnknown(out):
 		return Undecided, nil
 	}

@@ -1,6 +1,8 @@
 package search
 
 import (
+	"cmp"
+	"context"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -20,12 +22,26 @@ type Query struct {
 	// Needs is what must be known of machines for the query to make sense. It makes
 	// use of up to Reads: free text finds names without any inventory.
 	Needs, Reads Depth
-	// Match judges one machine. An error is a mistake in the expression.
-	Match func(*Device) (Verdict, error)
+	// judge fills in a verdict for each of at most blockSize machines.
+	judge func([]Device, []Verdict) error
+}
+
+const blockSize = 64
+
+// Match gives a verdict for each machine. An error is that of ctx, or a mistake in
+// the expression.
+func (q *Query) Match(ctx context.Context, devices ...Device) ([]Verdict, error) {
+	out := make([]Verdict, len(devices))
+	for i := 0; i < len(devices); i += blockSize {
+		if err := cmp.Or(q.judge(devices[i:min(i+blockSize, len(devices))], out[i:]), ctx.Err()); err != nil {
+			return nil, err
+		}
+	}
+	return out, nil
 }
 
 // Verdict is whether a machine matches.
-type Verdict int
+type Verdict uint8
 
 // The verdicts, ordered so that min is "and" and max is "or".
 const (
@@ -88,16 +104,14 @@ func compileText(text string) *Query {
 		}
 	}
 	whole := Group(text) // "site:New York"
-	q.Match = func(d *Device) (Verdict, error) {
-		if whole != nil && whole(d.Record) {
-			return Yes, nil
+	q.judge = func(devices []Device, out []Verdict) error {
+		for i := range devices {
+			d := &devices[i]
+			outside := func(in func(*fleetv1.DeviceRecord) bool) bool { return !in(d.Record) }
+			lacking := func(word string) bool { return !mentions(d, word) }
+			out[i] = verdict(whole != nil && whole(d.Record) || !slices.ContainsFunc(groups, outside) && !slices.ContainsFunc(words, lacking))
 		}
-		for _, in := range groups {
-			if !in(d.Record) {
-				return No, nil
-			}
-		}
-		return verdict(!slices.ContainsFunc(words, func(word string) bool { return !mentions(d, word) })), nil
+		return nil
 	}
 	return q
 }

@@ -121,13 +121,7 @@ func (f *finder) judge(ctx context.Context, text string, devices []search.Device
 	if q.Needs > search.Summary {
 		return f.judgeOnController(ctx, text, devices)
 	}
-	out := make([]search.Verdict, len(devices))
-	for i := range devices {
-		if out[i], err = q.Match(&devices[i]); err != nil || ctx.Err() != nil {
-			return nil, cmp.Or(err, ctx.Err())
-		}
-	}
-	return out, nil
+	return q.Match(ctx, devices...)
 }
 
 func (f *finder) judgeOnController(ctx context.Context, text string, devices []search.Device) ([]search.Verdict, error) {
