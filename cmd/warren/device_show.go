@@ -102,7 +102,7 @@ func (d description) missing() *fault.Error {
 	case fleetv1.InventoryState_INVENTORY_STATE_NO_ACCESS:
 		return fault.New(fault.Denied, "no access: %s", cmp.Or(d.GetNoInventory(), "the machine was revoked")).Try("ask an admin")
 	case fleetv1.InventoryState_INVENTORY_STATE_NO_CONTROLLER:
-		return fault.New(fault.Unavailable, "unknown: %s", d.GetNoInventory()).Try("warren status")
+		return fault.New(fault.Unavailable, "%s", d.GetNoInventory()).Try("warren status")
 	default:
 		return fault.New(fault.Unavailable, "nothing yet: the machine has only just joined, or runs an older version of warren").Try("again in a minute")
 	}

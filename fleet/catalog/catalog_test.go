@@ -141,6 +141,7 @@ func TestEntriesCountOnceAndSurviveACrash(t *testing.T) {
 		c.send("web", fleet.Events, 7, admin(1, 72*time.Hour, "eve"))
 		c = c.open("a", c.dir)
 		same(t, "receipt", c.send("web", fleet.Inventory, 7, host(1, "old")), 5)
+		same(t, "receipt of events", c.send("web", fleet.Events, 7), 1)
 		same(t, "host", c.held("web").GetSummary().GetInventory().GetHostname(), "new")
 		c.send("web", fleet.Events, 7, admin(1, 0, "eve"), admin(2, time.Hour, "bob"))
 		same(t, "receipt of a new stream", c.send("web", fleet.Events, 8), 0)

@@ -12,7 +12,9 @@ import (
 	"path/filepath"
 	"time"
 
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/emptypb"
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet"
@@ -35,7 +37,7 @@ func (c *Catalog) load() (first error) {
 		}
 		m := c.ensure(entry.Name())
 		for _, lane := range storedLanes() {
-			held, err := c.read(entry.Name(), lane)
+			held, err := c.readForIndex(entry.Name(), lane)
 			first = cmp.Or(first, err)
 			c.index(m, lane, held)
 		}
@@ -52,6 +54,25 @@ func (c *Catalog) load() (first error) {
 func (c *Catalog) read(id string, lane fleet.Lane) (*fleetv1.CatalogLane, error) {
 	held := &fleetv1.CatalogLane{}
 	return held, c.readFile(filepath.Join(c.dir, id, string(lane)), held)
+}
+
+// readForIndex decodes of packages and events only the mark: a controller's start
+// waits for this.
+func (c *Catalog) readForIndex(id string, lane fleet.Lane) (*fleetv1.CatalogLane, error) {
+	if lane == fleet.Inventory {
+		return c.read(id, lane)
+	}
+	const markField = 1
+	raw, held := &emptypb.Empty{}, &fleetv1.CatalogLane{}
+	err := c.readFile(filepath.Join(c.dir, id, string(lane)), raw)
+	for fields := raw.ProtoReflect().GetUnknown(); len(fields) > 0; {
+		number, _, size := protowire.ConsumeField(fields)
+		if number == markField {
+			return held, proto.Unmarshal(fields[:size], held)
+		}
+		fields = fields[size:]
+	}
+	return held, err
 }
 
 // store replaces a lane's file. The caller holds m.files.

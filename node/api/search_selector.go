@@ -87,7 +87,7 @@ func (f *finder) judgeWord(ctx context.Context, word string, devices []search.De
 			return nil, err
 		}
 		return f.judge(ctx, saved, devices)
-	case fault.KindOf(noDevice) == fault.NotFound && identity.ValidName(word) && fault.KindOf(f.blind) == fault.Unavailable:
+	case fault.KindOf(noDevice) == fault.NotFound && isSearchName(word) && fault.KindOf(f.blind) == fault.Unavailable:
 		return nil, f.refusal(fmt.Sprintf("no device %q in this mesh; it may be a saved search", word))
 	case noDevice != nil:
 		return nil, noDevice
@@ -106,10 +106,17 @@ func judgeRecords(devices []search.Device, in func(*fleetv1.DeviceRecord) bool) 
 	return out
 }
 
+// isSearchName tells whether a search can be saved under word. A NodeID, by which
+// pages name machines, is never ambiguous.
+func isSearchName(word string) bool {
+	_, noID := identity.ParseNodeID(word)
+	return noID != nil && identity.ValidName(word) && !search.IsExpression(word)
+}
+
 // savedQuery is the query saved under the name word; empty where there is none, or
 // no controller tells.
 func (f *finder) savedQuery(ctx context.Context, word string, required bool) (string, error) {
-	if !identity.ValidName(word) || search.IsExpression(word) {
+	if !isSearchName(word) {
 		return "", nil
 	}
 	if f.saved == nil {
@@ -124,7 +131,7 @@ func (f *finder) savedQuery(ctx context.Context, word string, required bool) (st
 	}
 	if d, err := f.member.device(word); err == nil && f.saved[word] != "" {
 		return "", fault.New(fault.Invalid, "%q is both a device and a saved search", word).
-			Try("%s for the device, or save the search under another name", d.ID.String()[:2*identity.MinNodePrefix])
+			Try("%s for the device, or save the search under another name", d.ID)
 	}
 	return f.saved[word], nil
 }

@@ -91,7 +91,7 @@ func (s searchService) SaveSearch(ctx context.Context, req *fleetv1.SaveSearchRe
 	}
 	name, query := req.GetName(), strings.TrimSpace(req.GetQuery())
 	switch _, noDevice := f.member.device(name); {
-	case !identity.ValidName(name) || search.IsExpression(name):
+	case !isSearchName(name):
 		return nil, fault.New(fault.Invalid, "a search cannot be called %.70q", name).Try("1 to %d of a-z, 0-9 and -, such as low-disk", identity.MaxName)
 	case noDevice == nil:
 		return nil, fault.New(fault.Invalid, "%q is a device", name).Try("another name for the search")
