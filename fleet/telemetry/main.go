@@ -23,7 +23,7 @@ func main() {
 	log := slog.New(slog.NewJSONHandler(os.Stderr, nil))
 	if err := run(*dir, *peers, log); err != nil {
 		log.Error("telemetry program failed", "err", err)
-		os.Exit(1) //nolint:forbidigo // this is main
+		os.Exit(1)
 	}
 }
 

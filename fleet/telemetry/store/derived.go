@@ -47,7 +47,7 @@ func (s *Store) writePresence(v *view) {
 	if err == nil {
 		s.presence = next
 	} else if !errors.Is(err, errDiskFull) {
-		s.cfg.Log.Warn("presence was not stored", "error", err)
+		s.cfg.Log.Warn("presence was not stored", "err", err)
 	}
 }
 

@@ -52,7 +52,7 @@ func (s *Store) runFill(ctx context.Context) {
 		if last = v; err == nil {
 			wait, failures = fillEvery, 0
 		} else {
-			s.cfg.Log.Debug("history was not filled", "error", err)
+			s.cfg.Log.Debug("history was not filled", "err", err)
 			wait, failures = min(time.Second<<min(failures, 10), fillEvery), failures+1
 		}
 		if err == nil || wait == fillEvery {

@@ -30,7 +30,7 @@ func (s *Store) Register(mux *http.ServeMux) {
 	handle := func(path string, answer func(io.Writer, *http.Request) error) {
 		mux.HandleFunc("POST "+path, func(w http.ResponseWriter, r *http.Request) {
 			if err := answer(w, r); err != nil {
-				s.cfg.Log.Debug("controller was not answered", "error", err)
+				s.cfg.Log.Debug("controller was not answered", "err", err)
 				panic(http.ErrAbortHandler) // half of the answer may have gone out
 			}
 		})

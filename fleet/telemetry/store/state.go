@@ -21,7 +21,7 @@ func loadState[T any](s *Store, name string) T {
 		err = json.Unmarshal(b, &state)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		s.cfg.Log.Warn("progress was not read", "error", err)
+		s.cfg.Log.Warn("progress was not read", "err", err)
 		return none
 	}
 	return state
@@ -37,6 +37,6 @@ func (s *Store) saveState(name string, state any) {
 		err = os.Rename(path+".new", path)
 	}
 	if err != nil {
-		s.cfg.Log.Warn("progress was not saved", "error", err)
+		s.cfg.Log.Warn("progress was not saved", "err", err)
 	}
 }

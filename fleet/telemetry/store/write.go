@@ -133,7 +133,7 @@ func (s *Store) runRelay(ctx context.Context) {
 		case body := <-s.relays:
 			for _, peer := range s.view.Load().peers {
 				if err := s.ask(ctx, peer, writePath, body, 5*time.Second, discard); err != nil {
-					s.cfg.Log.Debug("remote write was not passed on", "peer", peer, "error", err)
+					s.cfg.Log.Debug("remote write was not passed on", "peer", peer, "err", err)
 				}
 			}
 		}
