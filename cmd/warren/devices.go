@@ -76,7 +76,7 @@ The command says how many were left out for that reason.`,
 			return a.asking(func(ctx context.Context, c *client.Local, _ []string) error { return a.searchDevices(ctx, c, req) })(cmd, args)
 		},
 	}
-	cmd.Flags().StringVar(&countBy, "count-by", "", "count machines by a field, such as site, tags or os.version")
+	cmd.Flags().StringVar(&countBy, "count-by", "", "count by a field, such as site or os.version")
 	cmd.Flags().BoolVar(&health, "health", false, "show system, CPU, memory, fullest disk and updates")
 	cmd.Flags().BoolVar(&fields, "fields", false, "list the fields that expressions can use")
 	return cmd
