@@ -67,6 +67,12 @@ func parseYAML(body []byte) (root yaml.Node, err error) {
 		if bytes.HasPrefix(bytes.TrimLeft(lines[i], " "), []byte("\t")) {
 			return root, fmt.Errorf("line %d is indented with a tab, and YAML allows only spaces", i+1)
 		}
+		if bytes.HasPrefix(line, []byte("```")) {
+			return root, fmt.Errorf("line %d is a Markdown code fence, not YAML", i+1)
+		}
+		if code, _, _ := bytes.Cut(line, []byte("#")); bytes.ContainsRune(code, '\u00a0') {
+			return root, fmt.Errorf("line %d has a no-break space where YAML needs a plain one", i+1)
+		}
 	}
 	d := yaml.NewDecoder(bytes.NewReader(bytes.Join(lines, []byte("\n"))))
 	if err := d.Decode(&root); err != nil && !errors.Is(err, io.EOF) {

@@ -34,6 +34,8 @@ func TestSettingsAreReadAsSavedAndShownWithoutSecrets(t *testing.T) {
 func TestBadSettings(t *testing.T) {
 	for file, want := range map[string]string{
 		"retention: 30":                            "such as 90d",
+		"```yaml":                                  "code fence",
+		"retention:\u00a01d":                       "no-break space",
 		"retention: 6m":                            "between 1d and 10y",
 		"retention: 1d\nretention: 2d":             "line 2: retention is set twice",
 		"retension: 1d":                            `unknown key "retension"`,
