@@ -36,6 +36,7 @@ func pure() []string {
 func skipped(dir string) bool {
 	base := path.Base(dir)
 	return dir == "tools" || dir == "bin" || dir == "dist" || base == "testdata" || base == "node_modules" ||
+		dir == "fleet/telemetry/omit/kubernetes/util" || // the name of a library that it stands in for
 		(strings.HasPrefix(base, ".") && base != ".")
 }
 
