@@ -9,6 +9,7 @@
 #   upgrade  an older deb and rpm, upgraded from within a terminal of their node
 #   begin    the deb on a machine in no mesh: a page founds one, the service takes over
 #   rpm      the rpm of dist/, by Debian's rpm: its scripts, run by rpm
+#   inventory  services, accounts and logins, as the confined service reads them
 #
 # LAB=NAME tells one alone. Ends with "systemd: all is well", or at what is not.
 set -euo pipefail
@@ -122,7 +123,7 @@ pong() { tech ping box; }
 # state is what systemd says of the service.
 state() { box systemctl "${1:-is-active}" warren 2>/dev/null || true; }
 
-for story in service return package upgrade begin rpm; do
+for story in service return package upgrade begin rpm inventory; do
 	[ -z "${LAB:-}" ] || [ "$LAB" = "$story" ] || continue
 	echo "systemd: $story"
 	power_on
