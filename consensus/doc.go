@@ -8,6 +8,7 @@
 //	policy    what the policy's text means              pure
 //	invite    links, invites, claims, phrases           pure
 //	trust     the signed, hash-chained log              pure
+//	document  signed rules, receivers and the like      pure
 //	command   the verbs, as bytes in the Raft log       pure
 //	state     the nouns, and Apply(command)             pure
 //	audit     the log of what was done                  pure

@@ -120,7 +120,7 @@ func (a *app) revoke(cmd *cobra.Command, req *warrenv1.RevokeRequest, dry bool) 
 	a.say("%s %s %s (%.8s).", word, r.GetKind(), printable(r.GetName()), r.GetId())
 	if r.GetOutcome() == "spreading" {
 		a.say("No controller answers. The revocation applies on this machine and is spreading from machine to machine; the controllers record it when they are back.")
-	} else if !dry {
+	} else if d, err := c.Node.Device(cmd.Context(), &warrenv1.DeviceRequest{Device: r.GetId()}); err == nil && d.GetDevice().GetRole() == "controller" {
 		a.warnOfExposedSecrets(cmd.Context(), c)
 	}
 	return nil

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"time"
 
 	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
@@ -102,7 +103,7 @@ func (s settingsFile) warnOfExposure(v *fleetv1.DocumentVersion) {
 // warnOfExposedSecrets follows the removal of a controller. Where no other answers
 // in time, warren status says it later.
 func (a *app) warnOfExposedSecrets(ctx context.Context, c *client.Local) {
-	ctx, cancel := context.WithTimeout(ctx, 4*namesWait)
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	for _, s := range []settingsFile{receiverSettings(a), storageSettings(a)} {
 		if v, err := c.Documents.Get(ctx, &fleetv1.GetDocumentRequest{Kind: s.kind}); err == nil {
