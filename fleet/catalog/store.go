@@ -18,6 +18,7 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet"
+	"warren/fleet/internal/durable"
 )
 
 const readingsFile = "readings"
@@ -158,27 +159,10 @@ func (c *Catalog) writeFile(path string, m proto.Message) error {
 	if err != nil {
 		return fmt.Errorf("encode %s: %w", path, err)
 	}
-	err = replace(path, binary.BigEndian.AppendUint32(data, crc32.ChecksumIEEE(data)))
+	// If a power cut undoes this, the receipt goes back with it and the device sends again.
+	err = durable.Replace(path, binary.BigEndian.AppendUint32(data, crc32.ChecksumIEEE(data)))
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.diskErr = err
 	return err
-}
-
-// replace leaves the old contents or the new, whenever the machine stops. If a power
-// cut undoes the rename, the receipt goes back with it and the device sends again.
-func replace(path string, data []byte) error {
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		return err
-	}
-	f, err := os.OpenFile(path+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(data)
-	if err = cmp.Or(err, f.Sync(), f.Close()); err != nil {
-		_ = os.Remove(f.Name())
-		return err
-	}
-	return os.Rename(f.Name(), path)
 }

@@ -14,6 +14,7 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet"
+	"warren/fleet/internal/durable"
 )
 
 const (
@@ -58,7 +59,7 @@ func (l *lane) load() {
 		switch path := filepath.Join(l.dir, f.Name()); filepath.Ext(path) {
 		case segmentSuffix:
 			l.loadSegment(path)
-		case tempSuffix:
+		case durable.TempSuffix:
 			_ = os.Remove(path) // else the next start does
 		}
 	}

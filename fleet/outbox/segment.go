@@ -2,10 +2,11 @@ package outbox
 
 import (
 	"encoding/binary"
-	"errors"
 	"hash/crc32"
 	"os"
 	"path/filepath"
+
+	"warren/fleet/internal/durable"
 )
 
 // segment is one file of a lane, small enough to be read and sent whole. The file
@@ -33,7 +34,6 @@ const (
 	segmentSize = 32 << 10
 
 	segmentSuffix = ".seg"
-	tempSuffix    = ".tmp"
 )
 
 type record struct {
@@ -96,44 +96,16 @@ func (s *segment) save() error {
 	if s.data == nil || s.saved == s.size {
 		return nil
 	}
-	if s.saved == 0 || write(s.path, os.O_APPEND, s.data[s.saved:]) != nil {
+	if s.saved == 0 || durable.Append(s.path, s.data[s.saved:]) != nil {
 		s.saved = 0
-		if err := replace(s.path, s.data); err != nil {
+		if err := durable.Replace(s.path, s.data); err != nil {
 			return err
+		}
+		if dir, err := os.Open(filepath.Dir(s.path)); err == nil {
+			defer dir.Close()
+			_ = dir.Sync() // not every system can sync a folder
 		}
 	}
 	s.saved = s.size
-	return nil
-}
-
-func write(path string, flags int, data []byte) error {
-	f, err := os.OpenFile(path, os.O_WRONLY|flags, 0o600)
-	if err != nil {
-		return err
-	}
-	if _, err = f.Write(data); err == nil {
-		err = f.Sync()
-	}
-	return errors.Join(err, f.Close())
-}
-
-// replace leaves the old file or the new one, whenever it is interrupted.
-func replace(path string, data []byte) error {
-	dir, temp := filepath.Dir(path), path+tempSuffix
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return err
-	}
-	err := write(temp, os.O_CREATE|os.O_TRUNC, data)
-	if err == nil {
-		err = os.Rename(temp, path)
-	}
-	if err != nil {
-		_ = os.Remove(temp) // else the next start does
-		return err
-	}
-	if d, err := os.Open(dir); err == nil {
-		defer d.Close()
-		_ = d.Sync() // not every system can sync a folder
-	}
 	return nil
 }

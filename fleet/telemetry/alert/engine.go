@@ -20,6 +20,7 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet"
+	"warren/fleet/internal/durable"
 	"warren/fleet/telemetry/alert/rule"
 )
 
@@ -259,7 +260,7 @@ func (e *Engine) save(now time.Time, age time.Duration) {
 	e.state.changed, e.state.saved = false, now
 	e.mu.Unlock()
 	if err == nil {
-		err = replaceFile(e.statePath(), content)
+		err = durable.Replace(e.statePath(), content)
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()

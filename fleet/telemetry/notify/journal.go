@@ -11,6 +11,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"warren/fleet/internal/durable"
 )
 
 // journal holds the last thing that each receiver was told on each subject. Two
@@ -165,13 +167,11 @@ func (j *journal) save() {
 	newest := entries[len(entries)-1].version
 	var err error
 	if j.room -= len(entries); j.room >= 0 {
-		err = writeEntries(j.path, os.O_APPEND, entries)
+		err = j.write(durable.Append, entries)
 	} else {
 		entries = j.since(0)
 		j.room = 1000 + 2*len(entries)
-		if err = writeEntries(j.path+".new", os.O_CREATE|os.O_TRUNC, entries); err == nil {
-			err = os.Rename(j.path+".new", j.path)
-		}
+		err = j.write(durable.Replace, entries)
 	}
 	if err == nil {
 		j.saved = newest
@@ -189,7 +189,7 @@ func (j *journal) problem() error {
 	return j.failure
 }
 
-func writeEntries(path string, flags int, entries []*entry) error {
+func (j *journal) write(put func(path string, data []byte) error, entries []*entry) error {
 	var lines bytes.Buffer
 	enc := json.NewEncoder(&lines)
 	for _, e := range entries {
@@ -197,10 +197,5 @@ func writeEntries(path string, flags int, entries []*entry) error {
 			return err
 		}
 	}
-	f, err := os.OpenFile(path, os.O_WRONLY|flags, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(lines.Bytes())
-	return cmp.Or(err, f.Sync(), f.Close())
+	return put(j.path, lines.Bytes())
 }
