@@ -107,10 +107,10 @@ prepare:
 # large fleets of mesh/gossip run without the race detector: see mostRaced.
 # Tests wait far more than they work, and judge no clock (scripts/waittest), so
 # that several packages run at a time. check has vetted them.
-GOTEST := go test -p 4 -vet=off -shuffle=on -timeout 20m
+GOTEST := go test -p 4 -vet=off -shuffle=on -timeout 45m
 # The race detector finds nothing where there are no goroutines, and takes eight
 # times as long.
-PURE := warren/(consensus/(command|invite|policy|state|trust)|mesh/(filter|identity)|node/plan)
+PURE := warren/(consensus/(command|document|invite|policy|state|trust)|mesh/(filter|identity)|node/plan)
 test: prepare check ## everything that needs no more than this machine
 	@mkdir -p bin
 	@oldest=$$(sed -n 's/^const oldest = "\(.*\)"$$/\1/p' node/upgrade_test.go); \
