@@ -125,20 +125,6 @@ func alertOf(one *fleetv1.Alert) alertJSON {
 	return out
 }
 
-// completing completes the only argument of a verb with what the node lists.
-func (a *app) completing(list func(context.Context, *client.Local) []string) cobra.CompletionFunc {
-	return func(cmd *cobra.Command, given []string, _ string) ([]string, cobra.ShellCompDirective) {
-		c, err := a.local()
-		if err != nil || len(given) > 0 {
-			return nil, cobra.ShellCompDirectiveNoFileComp
-		}
-		defer c.Close()
-		ctx, cancel := context.WithTimeout(cmd.Context(), namesWait)
-		defer cancel()
-		return list(ctx, c), cobra.ShellCompDirectiveNoFileComp
-	}
-}
-
 func alertIDs(ctx context.Context, c *client.Local) (ids []string) {
 	r, _ := c.Alerts.List(ctx, &fleetv1.ListAlertsRequest{Limit: 200})
 	for _, one := range r.GetAlerts() {

@@ -132,20 +132,33 @@ func (a *app) completes(root *cobra.Command) {
 // namesWait bounds how long somebody who pressed Tab waits.
 const namesWait = 500 * time.Millisecond
 
-// names asks the node for the names there are. Without an answer there are
-// none: nobody wants to read errors while typing.
-func (a *app) names(ctx context.Context) *warrenv1.NamesResponse {
-	d, err := a.dir()
+// askBriefly asks the node for completions. Without a quick answer there are none:
+// nobody wants to read errors while typing.
+func askBriefly[T any](ctx context.Context, a *app, ask func(context.Context, *client.Local) T) (none T) {
+	c, err := a.local()
 	if err != nil {
-		return nil
+		return none
 	}
+	defer c.Close()
 	ctx, cancel := context.WithTimeout(ctx, namesWait)
 	defer cancel()
-	c := client.NewLocal(d)
-	defer c.Close()
-	n, err := c.Care.Names(ctx, &warrenv1.NamesRequest{})
-	if err != nil {
-		return nil
+	return ask(ctx, c)
+}
+
+// completing completes the only argument of a verb with what the node lists.
+func (a *app) completing(list func(context.Context, *client.Local) []string) cobra.CompletionFunc {
+	return func(cmd *cobra.Command, given []string, _ string) ([]string, cobra.ShellCompDirective) {
+		if len(given) > 0 {
+			return nil, cobra.ShellCompDirectiveNoFileComp
+		}
+		return askBriefly(cmd.Context(), a, list), cobra.ShellCompDirectiveNoFileComp
 	}
-	return n
+}
+
+// names are those that the node knows, or nil.
+func (a *app) names(ctx context.Context) *warrenv1.NamesResponse {
+	return askBriefly(ctx, a, func(ctx context.Context, c *client.Local) *warrenv1.NamesResponse {
+		n, _ := c.Care.Names(ctx, &warrenv1.NamesRequest{})
+		return n
+	})
 }

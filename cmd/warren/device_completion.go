@@ -38,7 +38,7 @@ func (a *app) completeQuery(place int) cobra.CompletionFunc {
 			out = completeField(typed)
 		}
 		if len(given) == 0 && !strings.Contains(typed, ".") {
-			out = append(out, a.savedNames(cmd.Context())...)
+			out = append(out, askBriefly(cmd.Context(), a, savedSearchNames)...)
 		}
 		return out, cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveNoSpace
 	}
@@ -50,18 +50,10 @@ func (a *app) completeSelector(cmd *cobra.Command, _ []string, typed string) ([]
 		return completeField(typed), cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveNoSpace
 	}
 	names := both(devices, after("tag:", tags))(a.names(cmd.Context()))
-	return append(names, a.savedNames(cmd.Context())...), cobra.ShellCompDirectiveNoFileComp
+	return append(names, askBriefly(cmd.Context(), a, savedSearchNames)...), cobra.ShellCompDirectiveNoFileComp
 }
 
-// savedNames are those of the saved searches; none unless the answer is quick.
-func (a *app) savedNames(ctx context.Context) (out []string) {
-	c, err := a.local()
-	if err != nil {
-		return nil
-	}
-	defer c.Close()
-	ctx, cancel := context.WithTimeout(ctx, namesWait)
-	defer cancel()
+func savedSearchNames(ctx context.Context, c *client.Local) (out []string) {
 	r, _ := c.Search.SavedSearches(ctx, &fleetv1.SavedSearchesRequest{})
 	for _, s := range r.GetSearches() {
 		out = append(out, s.GetName())

@@ -78,13 +78,11 @@ you and admins can replace or remove it.`,
 func newSearchesRemove(a *app) *cobra.Command {
 	var dry bool
 	cmd := &cobra.Command{
-		Use:     "remove NAME",
-		Short:   "Remove a saved search",
-		Example: "  warren searches remove low-disk",
-		Args:    exactArgs("NAME"),
-		ValidArgsFunction: func(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
-			return a.savedNames(cmd.Context()), cobra.ShellCompDirectiveNoFileComp
-		},
+		Use:               "remove NAME",
+		Short:             "Remove a saved search",
+		Example:           "  warren searches remove low-disk",
+		Args:              exactArgs("NAME"),
+		ValidArgsFunction: a.completing(savedSearchNames),
 		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
 			s, err := c.Search.RemoveSearch(ctx, &fleetv1.RemoveSearchRequest{Name: args[0], DryRun: true})
 			if err != nil {
