@@ -1,11 +1,12 @@
 package inventory
 
 import (
-	"errors"
 	"os"
 	"path/filepath"
 
 	"google.golang.org/protobuf/proto"
+
+	"warren/fleet/internal/durable"
 )
 
 // store is the collector's folder. What is set stays in memory until a flush
@@ -44,25 +45,10 @@ func (s store) setMessage(name string, m proto.Message) {
 
 func (s store) flush() error {
 	for name, data := range s.unwritten {
-		if err := os.MkdirAll(s.dir, 0o700); err != nil {
-			return err
-		}
-		if err := replace(filepath.Join(s.dir, name), data); err != nil {
+		if err := durable.Replace(filepath.Join(s.dir, name), data); err != nil {
 			return err
 		}
 		delete(s.unwritten, name)
 	}
 	return nil
-}
-
-func replace(path string, data []byte) error {
-	f, err := os.OpenFile(path+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(data)
-	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return errors.Join(err, os.Remove(f.Name()))
-	}
-	return os.Rename(f.Name(), path)
 }
