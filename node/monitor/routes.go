@@ -89,16 +89,21 @@ func (c *Controller) guard(may access, next http.Handler) http.Handler {
 	})
 }
 
-// callerOf goes by a roster made just now, but for the many deliveries of machines
-// that it has already.
+// callerOf goes by a roster made just now where a person asks, or a machine that is
+// not in the last one. Deliveries are too many for that.
 func (c *Controller) callerOf(r *http.Request) caller {
-	id, roster := r.Header.Get(fleet.CallerHeader), c.Roster()
-	if r.URL.Path != fleetv1connect.DeliveryServiceDeliverProcedure || roster.Machine(id) == nil {
-		roster = c.refresh()
+	who := callerIn(c.Roster(), r.Header)
+	if person, _ := people(who); !who.member || person && r.URL.Path != fleetv1connect.DeliveryServiceDeliverProcedure {
+		return callerIn(c.refresh(), r.Header)
 	}
+	return who
+}
+
+func callerIn(roster *fleet.Roster, h http.Header) caller {
+	id := h.Get(fleet.CallerHeader)
 	return caller{
 		member:     roster.Machine(id) != nil,
-		technician: roster.Scope(r.Header).Name != "",
+		technician: roster.Scope(h).Name != "",
 		controller: slices.Contains(roster.GetControllers(), id),
 	}
 }
