@@ -29,7 +29,6 @@ func (o *daemon) apply(text string, verb ...string) {
 func (o *daemon) sees(query string, want ...string) {
 	o.mesh.t.Helper()
 	until(o.mesh.t, patience, o.name+" reads "+query+" of "+strings.Join(want, ", "), func() bool {
-		time.Sleep(200 * time.Millisecond)
 		var data struct {
 			Result []struct{ Metric struct{ Device string } }
 		}

@@ -21,10 +21,13 @@ func Context(t testing.TB) context.Context {
 // Until repeats a check until it holds.
 func Until(t testing.TB, what string, holds func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(Patience); !holds(); time.Sleep(5 * time.Millisecond) {
+	deadline := time.Now().Add(Patience)
+	for asked := time.Now(); !holds(); asked = time.Now() {
 		if time.Now().After(deadline) {
 			t.Fatalf("waited %s, and it never came about: %s", Patience, what)
 		}
+		// A check that starts a process must leave the processor to what it waits for.
+		time.Sleep(min(5*time.Millisecond+time.Since(asked), time.Second))
 	}
 }
 
