@@ -4,7 +4,7 @@
 version: "2"
 
 run:
-  timeout: 15m
+  timeout: 45m
   relative-path-mode: cfg
   modules-download-mode: readonly
 
