@@ -81,7 +81,7 @@ func compileExpression(text string) (*Query, error) {
 	if e.program, err = env.Program(checked, options...); err != nil {
 		return nil, invalid(exampleHint, "mistake in the expression: %w", err)
 	}
-	return &Query{Needs: e.needs, Reads: e.needs, judge: e.judge}, nil
+	return &Query{Needs: e.needs, Reads: e.needs, text: text, judge: e.judge}, nil
 }
 
 func mistake(issues *cel.Issues) error {

@@ -3,11 +3,13 @@ package search
 import (
 	"cmp"
 	"context"
+	"runtime"
 	"slices"
 	"strings"
 	"unicode/utf8"
 
 	"connectrpc.com/connect"
+	"golang.org/x/sync/errgroup"
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet"
@@ -22,22 +24,47 @@ type Query struct {
 	// Needs is what must be known of machines for the query to make sense. It makes
 	// use of up to Reads: free text finds names without any inventory.
 	Needs, Reads Depth
+
+	text string
 	// judge fills in a verdict for each of at most blockSize machines.
 	judge func([]Device, []Verdict) error
 }
 
-const blockSize = 64
+const (
+	blockSize = 64
+	// minShare is how many machines are worth another processor.
+	minShare = 5000
+)
 
 // Match gives a verdict for each machine. An error is that of ctx, or a mistake in
 // the expression.
 func (q *Query) Match(ctx context.Context, devices ...Device) ([]Verdict, error) {
 	out := make([]Verdict, len(devices))
+	shares := min(runtime.GOMAXPROCS(0), len(devices)/minShare)
+	if shares < 2 {
+		return out, q.judgeAll(ctx, devices, out)
+	}
+	g, ctx := errgroup.WithContext(ctx)
+	for i := range shares {
+		from, to := i*len(devices)/shares, (i+1)*len(devices)/shares
+		g.Go(func() error {
+			own, err := Compile(q.text)
+			if err != nil {
+				return err
+			}
+			return own.judgeAll(ctx, devices[from:to], out[from:to])
+		})
+	}
+	return out, g.Wait()
+}
+
+func (q *Query) judgeAll(ctx context.Context, devices []Device, out []Verdict) error {
 	for i := 0; i < len(devices); i += blockSize {
 		if err := cmp.Or(q.judge(devices[i:min(i+blockSize, len(devices))], out[i:]), ctx.Err()); err != nil {
-			return nil, err
+			return err
 		}
 	}
-	return out, nil
+	return nil
 }
 
 // Verdict is whether a machine matches.
@@ -93,7 +120,7 @@ func Group(word string) func(*fleetv1.DeviceRecord) bool {
 
 // compileText matches machines in which every word occurs.
 func compileText(text string) *Query {
-	q := &Query{}
+	q := &Query{text: text}
 	var groups []func(*fleetv1.DeviceRecord) bool
 	var words []string
 	for word := range strings.FieldsSeq(text) {

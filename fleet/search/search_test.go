@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -161,15 +162,15 @@ func TestEachOfManyMachinesGetsItsOwnVerdict(t *testing.T) {
 	t.Parallel()
 	var devices []Device
 	var want []Verdict
-	for range blockSize + 1 {
+	for range minShare + 1 {
 		devices, want = append(devices, *till("11"), *cam(), *till("12")), append(want, Yes, Undecided, No)
 	}
 	q, err := Compile(`device.disk.free > 0 && device.os.version == "11"`)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, err := q.Match(t.Context(), devices...); !cmp.Equal(got, want) {
-		t.Error(got, err)
+	if got, err := q.Match(t.Context(), devices...); !slices.Equal(got, want) {
+		t.Errorf("the verdicts differ (%v)", err)
 	}
 }
 
@@ -296,8 +297,8 @@ func FuzzExpression(f *testing.F) {
 	})
 }
 
-// BenchmarkSearch compiles a query, runs it over 100,000 summaries in memory on one
-// core, and counts the matches by os.version. A quarter have a low disk, half are tills.
+// BenchmarkSearch compiles a query, runs it over 100,000 summaries in memory,
+// and counts the matches by os.version. A quarter have a low disk, half are tills.
 func BenchmarkSearch(b *testing.B) {
 	devices := make([]Device, 100_000)
 	for i := range devices {
