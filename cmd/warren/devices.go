@@ -59,8 +59,8 @@ func newDevices(a *app) *cobra.Command {
 name of a saved search, or a CEL expression over device; --fields lists what
 device has. Sizes are bytes, so write 10 * GB. Compare versions with version().
 
-A machine does not match if the answer depends on a field that is unknown for it.
-The command says how many were left out for that reason.`,
+A machine does not match if the answer depends on a field that is unknown for
+it. The command says how many were left out for that reason.`,
 		Example: `  warren devices --health
   warren devices 'thinkpad berlin'
   warren devices 'device.disk.free < 10 * GB && "pos" in device.tags'

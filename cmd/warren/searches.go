@@ -56,8 +56,8 @@ func newSearchesSave(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "save NAME QUERY",
 		Short: "Save a search under a name",
-		Long: `Save a CEL expression or free text under a name. All technicians can use it; only
-you and admins can replace or remove it.`,
+		Long: `Save a CEL expression or free text under a name. All technicians can use it;
+only you and admins can replace or remove it.`,
 		Example:           "  warren searches save low-disk 'device.disk.free < 10 * GB'",
 		Args:              exactArgs("NAME", "QUERY"),
 		ValidArgsFunction: a.completeQuery(1),
