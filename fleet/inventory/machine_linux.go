@@ -22,7 +22,7 @@ func startGently(cmd *exec.Cmd) error {
 	if err := cmd.Start(); err != nil {
 		return err
 	}
-	_ = unix.Setpriority(unix.PRIO_PGRP, cmd.Process.Pid, 10) // it may have ended already
+	_ = unix.Setpriority(unix.PRIO_PGRP, cmd.Process.Pid, 19) // it may have ended already
 	return nil
 }
 
