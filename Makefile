@@ -107,19 +107,22 @@ prepare:
 # large fleets of mesh/gossip run without the race detector: see mostRaced.
 # Tests wait far more than they work, and judge no clock (scripts/waittest), so
 # that several packages run at a time. check has vetted them.
-GOTEST := go test -p 4 -vet=off -shuffle=on -timeout 45m
+GOTEST := APT_CONFIG=$(CURDIR)/scripts/testdata/apt.conf go test -p 4 -vet=off -shuffle=on -timeout 45m
 # The race detector finds nothing where there are no goroutines, and takes eight
 # times as long.
 PURE := warren/(consensus/(command|document|invite|policy|state|trust)|mesh/(filter|identity)|node/plan)
+# Nor in the arithmetic behind signatures, where nodes spend much of their time.
+# GOFLAGS reaches the programs that tests build, too.
+RACETEST := GOFLAGS="$(GOFLAGS) -gcflags=crypto/internal/fips140/edwards25519/...=-race=false" $(GOTEST) -race
 test: prepare check ## everything that needs no more than this machine
 	@mkdir -p bin
 	@oldest=$$(sed -n 's/^const oldest = "\(.*\)"$$/\1/p' node/upgrade_test.go); \
 	git cat-file -e "$$oldest^{commit}" 2>/dev/null || \
 		echo "test: this clone does not reach back to commit $$oldest, so no mesh of that build is upgraded; try: git fetch --unshallow"
 	cd web/app && npm run --silent test
-	$(GOTEST) -race $$(go list ./... | grep -vxE '$(PURE)') 2>&1 | tee bin/test.log
+	$(RACETEST) $$(go list ./... | grep -vxE '$(PURE)') 2>&1 | tee bin/test.log
 	$(GOTEST) ./mesh/gossip $$(go list ./... | grep -xE '$(PURE)') 2>&1 | tee -a bin/test.log
-	(cd fleet/telemetry && $(GOTEST) -race ./...) 2>&1 | tee -a bin/test.log
+	(cd fleet/telemetry && $(RACETEST) ./...) 2>&1 | tee -a bin/test.log
 	$(MAKE) --no-print-directory build
 	bin/warren version
 	@stories=; for of in chromium:first firefox-esr:firefox; do \

@@ -87,6 +87,7 @@ func setup(env *testscript.Env) error {
 	env.Values[storyKey{}] = s
 	env.Setenv("WARREN_STATE", filepath.Join(env.WorkDir, "hq"))
 	env.Setenv("GORACE", "atexit_sleep_ms=0")
+	env.Setenv("APT_CONFIG", os.Getenv("APT_CONFIG")) // see the Makefile
 	env.Setenv("HOME", env.WorkDir)
 	env.Setenv("LANG", "C.UTF-8")
 	me, err := user.Current()
