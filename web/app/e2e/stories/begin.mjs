@@ -95,7 +95,8 @@ export const begin = {
 
 	async owner(s) {
 		const x = await display(s);
-		const page = await s.enter({}, await ownMachine(s, "annas-laptop", x.name));
+		const state = await ownMachine(s, "annas-laptop", x.name);
+		const page = await s.enter({}, state);
 		await page.getByRole("heading", { name: "This device is yours" }).waitFor();
 		await visible(page, "Nobody is connected");
 		await page.getByRole("cell", { name: /desk/ }).first().waitFor();
@@ -115,6 +116,11 @@ export const begin = {
 		const details = page.getByRole("region", { name: /system details/i });
 		await details.getByRole("button", { name: "Stop sharing" }).click();
 		await desk.getByText("The owner does not share system details").waitFor({ timeout: 60_000 });
+		// Whoever joined before there was anything to share has given no answer, and is asked.
+		rmSync(join(state, "sharing"));
+		await page.reload();
+		await details.getByRole("button", { name: "Do not share" }).waitFor();
+		await s.show(page, "owner-asked");
 		await details.getByRole("button", { name: "Share", exact: true }).click();
 		const shared = desk.getByRole("region", { name: "Shared by the owner" }).locator("dl");
 		await until("both see the same list", async () => (await shared.innerText()) === (await details.locator("dl").innerText()), 60_000);

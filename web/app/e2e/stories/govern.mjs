@@ -127,6 +127,7 @@ export const govern = {
 		const device = (name) => JSON.parse(s.warren("devices", "--json")).find((d) => d.name === name);
 
 		const page = await s.enter();
+		const { site } = device("kiosk-3");
 		await s.go(page, "#/devices/kiosk-3");
 		const dialog = page.getByRole("dialog");
 		const sign = dialog.getByRole("button", { name: "Sign and save" });
@@ -165,7 +166,7 @@ export const govern = {
 		await dialog.getByRole("button", { name: "Undo last change" }).click();
 		await visible(page, "eva may no longer open shells on 1 machine");
 		await dialog.getByRole("button", { name: "Undo", exact: true }).click();
-		await until("the record is as it was", () => device("kiosk-3").site === "" && !device("kiosk-3").tags.includes("night"));
+		await until("the record is as it was", () => device("kiosk-3").site === site && !device("kiosk-3").tags.includes("night"));
 
 		await s.go(page, "#/audit");
 		const row = page.locator(".grid-row").filter({ hasText: "machine edited" }).filter({ hasText: "kiosk-3" });

@@ -16,12 +16,12 @@ import { say } from "../ui/toast";
 import { SilenceDialog } from "./dialogs";
 import { isFiring, isSilenced, toneOfSeverity } from "./state";
 
-/** Alerts with what can be done about them. here: on the page of their machine. */
+/** Alerts with what can be done about them. here: on the page of their machine, where pending ones fold away behind those that fire. */
 export function AlertList({ alerts, here }: { alerts: Alert[]; here?: boolean }): ReactElement {
 	const [silencing, setSilencing] = useState<Alert>();
 	return (
 		<>
-			<More rows={alerts} first={here ? 5 : 50}>
+			<More rows={alerts} first={here ? Math.min(alerts.filter(isFiring).length || 2, 5) : 50}>
 				{(rows) => (
 					<ul className="todo alerts">
 						{rows.map((a) => (

@@ -56,10 +56,8 @@ export function MaintenanceDialog({ of, close }: { of: string; close: () => void
 		<FormDialog title={w.plan} verb={t.edit.sign} close={close} submit={submit}>
 			<p>{w.planWhat}</p>
 			<SelectorField value={machines} set={setMachines} required />
-			<div className="two">
-				<TextField type="datetime-local" label={w.start} note={w.startNote} value={start} set={setStart} />
-				<Select label={w.duration} value={hours} set={setHours} options={Object.entries(w.hours)} />
-			</div>
+			<TextField type="datetime-local" label={w.start} note={w.startNote} value={start} set={setStart} />
+			<Select label={w.duration} value={hours} set={setHours} options={Object.entries(w.hours)} />
 			<TextField label={t.common.reason} value={reason} set={setReason} spellCheck />
 		</FormDialog>
 	);

@@ -49,7 +49,7 @@ export function optionsOf(s: Setting): uPlot.Options {
 			{
 				...axis,
 				size: 26,
-				space: (_u, _axis, min, max, width) => Math.max(60, (width * 59_000) / (max - min)), // no ticks within a minute
+				space: (_u, _axis, min, max, width) => Math.max(50, (width * 59_000) / (max - min)), // no ticks within a minute
 				values: (_u, ticks, _axis, _space, step) => ticks.map((at) => tick(at, step)),
 			},
 			{ ...axis, size: 64, values: (_u, ticks) => ticks.map((v) => figure(v, s.unit, s.decimal)) },

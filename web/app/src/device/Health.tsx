@@ -39,6 +39,7 @@ export function Health({ device: d }: { device: Device }): ReactElement {
 				{(inventory, summary) => (
 					<>
 						<Readings id={d.id} inventory={inventory} summary={summary} />
+						<History device={d} summary={summary} brief />
 						<div className="cards">
 							<Card title={t.inventory.condition} actions={<a href={hrefWith("alerts", { maintenance: d.name })}>{t.alerts.plan}</a>}>
 								<Facts list={conditionFacts(inventory, t)} />
@@ -47,7 +48,6 @@ export function Health({ device: d }: { device: Device }): ReactElement {
 								<Facts list={[...hardwareFacts(inventory, t).slice(0, 1), ...systemFacts(inventory, t)]} />
 							</Card>
 						</div>
-						<History device={d} summary={summary} brief />
 						<RecentChanges id={d.id} />
 					</>
 				)}
@@ -107,7 +107,7 @@ function Readings({ id, inventory, summary }: { id: string; inventory: Inventory
 		<div className="tiles">
 			<Tile what={t.charts.panels.cpu} {...gauge(r?.cpuUsed)} more={`${t.charts.panels.load}: ${figure(r?.load, "number", decimal)}`} />
 			<Tile what={t.charts.panels.memory} {...gauge(r?.memoryUsed)} more={free(r?.memoryAvailable)} />
-			<Tile what={t.inventory.fullestDisk} {...gauge(disk?.used)} more={disk && <Name>{`${free(disk.free)} · ${disk.mount}`}</Name>} />
+			<Tile what={t.inventory.fullestDisk} {...gauge(disk?.used)} more={disk && <Name>{t.inventory.freeOn(figure(disk.free, "bytes", decimal), disk.mount)}</Name>} />
 			<Tile
 				to={href("devices", id, "inventory")}
 				what={t.inventory.sections.updates}

@@ -45,6 +45,7 @@ export function conditionFacts(i: Inventory, t: Text): Fact[] {
 	const failed = i.services.filter((s) => s.state === "failed").length;
 	const failing = i.disks.filter((d) => d.health === "failing").length;
 	const healthy = i.disks.filter((d) => d.health === "ok").length;
+	const signed = Number(i.antivirus?.signaturesTime);
 	const found = i.antivirus?.findings.length ?? 0;
 	return [
 		[w.sections.services, failed > 0 ? <Badge tone="bad">{w.failed(failed)}</Badge> : unread("services") ? unknown : w.noneFailed],
@@ -52,7 +53,7 @@ export function conditionFacts(i: Inventory, t: Text): Fact[] {
 		[w.reboot, i.rebootRequired ? <Badge tone="warn">{t.common.yes}</Badge> : i.rebootRequired === undefined ? unknown : t.common.no],
 		[w.sections.firewall, i.firewall === undefined ? unknown : i.firewall.enabled ? joined(w.on, i.firewall.name) : <Badge tone="warn">{w.off}</Badge>],
 		[w.sections.antivirus, found > 0 ? <Badge tone="bad">{w.found(found)}</Badge> : i.antivirus?.name],
-		[w.signatures, i.antivirus && <Time ms={Number(i.antivirus.signaturesTime)} />],
+		[w.signatures, i.antivirus && (signed > 0 ? <Time ms={signed} /> : <Badge tone="warn">{t.common.never}</Badge>)],
 		[w.encrypted, i.diskEncrypted === undefined ? unknown : yesNo(i.diskEncrypted, t)],
 		[w.sections.logins, joined(...new Set(i.logins.map((l) => l.user))) || (unread("logins") ? unknown : w.nobody)],
 	];

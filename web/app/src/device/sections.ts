@@ -40,7 +40,7 @@ export function sectionsOf(i: Inventory, filter: string, t: Text, language: Lang
 			"disks",
 			[name, w.model, w.size, "SMART"],
 			i.disks,
-			(d) => [d.name, `${d.model}\n${d.serial}`, size(d.sizeBytes), d.health === "" ? t.state.unknown : `${word(w.states, d.health)}\n${d.healthDetail}`],
+			(d) => [d.name, d.serial === "" ? d.model : `${d.model}\nS/N ${d.serial}`, size(d.sizeBytes), d.health === "" ? t.state.unknown : `${word(w.states, d.health)}\n${d.healthDetail}`],
 			(d) => d.health === "failing",
 		),
 		section("memory_modules", [w.slot, w.size, w.type, w.model], i.hardware?.memoryModules, (m) => [

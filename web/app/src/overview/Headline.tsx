@@ -28,7 +28,7 @@ export function Headline({ status, at }: { status: StatusResponse; at: number })
 		if (!technician) {
 			return { tone: "off", what: t.fleet.connected, next: `${next} ${t.fleet.techniciansOnly}.` };
 		}
-		return isChecked(alerts) ? { tone: "ok", what: t.overview.healthy, next: `${t.alerts.none}. ${next}` } : { tone: "off", what: t.fleet.checking, next };
+		return isChecked(alerts) ? { tone: "ok", what: t.overview.healthy, next: `${t.alerts.noneOfYours} ${next}` } : { tone: "off", what: t.fleet.checking, next };
 	};
 	const v: Verdict = lost ? { tone: "off", what: t.overview.notKnown, next: t.overview.asItWas } : (findings.shift() ?? quiet());
 	const title = <bdi>{v.what}</bdi>;

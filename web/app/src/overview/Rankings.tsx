@@ -1,5 +1,6 @@
 import type { ReactElement } from "react";
 import { api } from "../api/clients";
+import { useAlerts } from "../api/fleet";
 import { usePolled } from "../api/polled";
 import { useDevices } from "../api/queries";
 import type { QuerySeries } from "../gen/query_pb";
@@ -15,10 +16,13 @@ import { Card, Name } from "../ui/parts";
 const expressions = usageNames.flatMap((u) => [`${usages[u].first}(5, ${usages[u].value})`, `count(${pastLimit(u)})`]);
 
 /** The hottest, fullest and idlest machines; nothing until there are readings. */
-export function Rankings(): ReactElement {
+export function Rankings(): ReactElement | null {
 	const answer = usePolled(["rankings"], (call) => api.query.query({ expressions }, call), {
 		every: (a) => (a.results[0]?.total ? 30_000 : 5000),
 	});
+	if (useAlerts().error !== undefined && answer.data === undefined) {
+		return null; // the findings above say why
+	}
 	return (
 		<Answer of={answer}>
 			{({ results }) =>
@@ -38,6 +42,7 @@ function Ranking({ usage, series, past }: { usage: Usage; series: QuerySeries[];
 	const t = useText();
 	const w = t.fleet.usages[usage];
 	const devices = useDevices().data ?? [];
+	const count = `${w.limit}: ${t.devices.shown(past, past)}`;
 	const rows = series
 		.flatMap((s) => {
 			const d = deviceOf(devices, s.labels.node);
@@ -57,7 +62,7 @@ function Ranking({ usage, series, past }: { usage: Usage; series: QuerySeries[];
 					</li>
 				))}
 			</ul>
-			<footer>{past > 0 ? <a href={hrefWith("devices", { usage })}>{`${w.limit}: ${past}`}</a> : `${w.limit}: 0`}</footer>
+			<footer>{past > 0 ? <a href={hrefWith("devices", { usage })}>{count}</a> : count}</footer>
 		</Card>
 	);
 }

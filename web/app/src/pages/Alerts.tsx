@@ -18,7 +18,7 @@ import { Answer } from "../ui/Answer";
 import { Button, Card, Empty, Note, PageHead, Search } from "../ui/parts";
 import { TabList } from "../ui/TabList";
 
-const tabs = ["active", "resolved", "silences", "receivers", "rules"] as const;
+const tabs = ["firing", "pending", "resolved", "silences", "receivers", "rules"] as const;
 
 export default function Alerts({ args }: { args: string[] }): ReactElement {
 	const t = useText();
@@ -26,7 +26,7 @@ export default function Alerts({ args }: { args: string[] }): ReactElement {
 	const { query } = useRoute();
 	const alerts = useAlerts();
 	const maintenance = query.get("maintenance");
-	const tab = maintenance !== null ? "silences" : (tabs.find((name) => name === args[0]) ?? "active");
+	const tab = maintenance !== null ? "silences" : (tabs.find((name) => name === args[0]) ?? "firing");
 	const first = query.get("q") ?? "";
 	if (!useIsTechnician()) {
 		return <Empty icon="alerts" title={t.fleet.techniciansOnly} />;
@@ -47,7 +47,7 @@ export default function Alerts({ args }: { args: string[] }): ReactElement {
 					))}
 				</TabList>
 				<Tabs.Content value={tab}>
-					{(tab === "active" || tab === "resolved") && <Filtered key={first} first={first} resolved={tab === "resolved"} />}
+					{(tab === "firing" || tab === "pending" || tab === "resolved") && <Filtered key={first} first={first} state={tab} />}
 					{tab === "silences" && <Silences />}
 					{tab === "receivers" && <Receivers />}
 					{tab === "rules" && <Rules />}
@@ -58,7 +58,7 @@ export default function Alerts({ args }: { args: string[] }): ReactElement {
 	);
 }
 
-function Filtered({ first, resolved }: { first: string; resolved: boolean }): ReactElement {
+function Filtered({ first, state }: { first: string; state: "firing" | "pending" | "resolved" }): ReactElement {
 	const t = useText();
 	const w = t.alerts;
 	const alerts = useAlerts();
@@ -66,7 +66,7 @@ function Filtered({ first, resolved }: { first: string; resolved: boolean }): Re
 	const words = new Haystack<Alert>((a) =>
 		[a.id, a.name, alertWords(a, t)[0], word(w.severities, a.severity), ...[a, ...a.machines].flatMap((m) => [m.device, m.site, m.customer])].join("\n"),
 	);
-	const all = alerts.data?.alerts.filter((a) => (a.state === "resolved") === resolved) ?? [];
+	const all = alerts.data?.alerts.filter((a) => a.state === state) ?? [];
 	const shown = all.filter(words.matcher(filter));
 	const doubt = doubtOf(alerts);
 	return (
@@ -91,7 +91,7 @@ function Filtered({ first, resolved }: { first: string; resolved: boolean }): Re
 						) : doubt !== undefined ? (
 							<Empty icon="alerts" title={doubt === "waiting" ? t.fleet.checking : t.fleet.notAllChecked} />
 						) : (
-							<Empty icon="check" title={resolved ? w.noneResolved : w.none}>
+							<Empty icon="check" title={{ firing: w.none, pending: w.nonePending, resolved: w.noneResolved }[state]}>
 								{w.noneHint}
 							</Empty>
 						)

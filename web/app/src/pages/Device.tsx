@@ -101,6 +101,7 @@ function Page({ device: d, wanted }: { device: DeviceRow; wanted: string | undef
 						{d.tags.map((tag) => (
 							<Badge key={tag}>{tag}</Badge>
 						))}
+						{d.site + d.customer !== "" && <Name>{[d.site, d.customer].filter(Boolean).join(" · ")}</Name>}
 					</span>
 				}
 				actions={

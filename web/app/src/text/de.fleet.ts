@@ -31,7 +31,7 @@ export const fleet: Text["fleet"] = {
 	usages: {
 		hot: {
 			title: "Höchste Auslastung",
-			limit: "CPU über 80 % im 15-Minuten-Mittel",
+			limit: "CPU über 80 % (15 Min.)",
 		},
 		full: {
 			title: "Vollste Datenträger",
@@ -39,14 +39,15 @@ export const fleet: Text["fleet"] = {
 		},
 		idle: {
 			title: "Geringste Auslastung",
-			limit: "CPU unter 5 % im Stundenmittel",
+			limit: "CPU unter 5 % (1 Std.)",
 		},
 	},
 };
 
 export const alerts: Text["alerts"] = {
 	tabs: {
-		active: "Aktiv",
+		firing: "Ausgelöst",
+		pending: "Unter Beobachtung",
 		resolved: "Behoben",
 		silences: "Stummschaltungen",
 		receivers: "Empfänger",
@@ -61,8 +62,10 @@ export const alerts: Text["alerts"] = {
 	pendingCount: (n) => `${n} unter Beobachtung`,
 	filter: "Gerät, Standort, Regel, Schweregrad…",
 	none: "Kein Alarm ist ausgelöst",
+	nonePending: "Nichts ist unter Beobachtung",
 	noneResolved: "In den letzten 24 Stunden wurde kein Alarm behoben",
 	noneHint: "Das gilt für die Geräte, auf die Sie Zugriff haben.",
+	noneOfYours: "Keine Alarme auf den Geräten, auf die Sie Zugriff haben.",
 	noneHere: "Keine Alarme auf diesem Gerät.",
 	outage: (n, names) => `${n} Geräte sind offline: ${names}`,
 	outageHint: "Sie stehen am selben Ort. Prüfen Sie dort Strom und Internetverbindung.",

@@ -30,7 +30,7 @@ export const fleet = {
 	usages: {
 		hot: {
 			title: "Busiest",
-			limit: "CPU over 80 %, 15-minute average",
+			limit: "CPU over 80 % (15 min)",
 		},
 		full: {
 			title: "Fullest disks",
@@ -38,14 +38,15 @@ export const fleet = {
 		},
 		idle: {
 			title: "Least busy",
-			limit: "CPU under 5 %, one-hour average",
+			limit: "CPU under 5 % (1 h)",
 		},
 	},
 };
 
 export const alerts = {
 	tabs: {
-		active: "Active",
+		firing: "Firing",
+		pending: "Pending",
 		resolved: "Resolved",
 		silences: "Silences",
 		receivers: "Receivers",
@@ -60,8 +61,10 @@ export const alerts = {
 	pendingCount: (n: number) => `${n} pending`,
 	filter: "Filter by machine, site, rule or severity…",
 	none: "No alerts are firing",
+	nonePending: "No alerts are pending",
 	noneResolved: "No alerts were resolved in the last 24 hours",
 	noneHint: "This covers the machines you have access to.",
+	noneOfYours: "No alerts on the machines you have access to.",
 	noneHere: "No alerts on this machine.",
 	outage: (n: number, names: string) => `${n} machines are offline: ${names}`,
 	outageHint: "They are in the same place. Check power and the internet connection there.",
