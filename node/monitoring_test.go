@@ -15,8 +15,8 @@ import (
 	"time"
 )
 
-// apply signs a text by a verb that takes a file.
-func (o *daemon) apply(text string, verb ...string) {
+// signs applies a text by a verb that takes a file.
+func (o *daemon) signs(text string, verb ...string) {
 	o.mesh.t.Helper()
 	file := filepath.Join(o.mesh.t.TempDir(), "file")
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
@@ -53,7 +53,7 @@ func TestTechniciansReadOnlyTheirMachines(t *testing.T) {
 	anna.sees("warren_load1")
 
 	const admins = `{"src": ["role:admin"], "dst": ["*"], "verbs": ["*"]}`
-	hq.apply(`{"grants": [`+admins+`,
+	hq.signs(`{"grants": [`+admins+`,
 		{"src": ["anna"], "dst": ["till"], "verbs": ["view"]},
 		{"src": ["anna"], "dst": ["hq"], "verbs": ["ping"]}]}`, "policy")
 	anna.sees("warren_load1", "till")
@@ -63,7 +63,7 @@ func TestTechniciansReadOnlyTheirMachines(t *testing.T) {
 	})
 	till.refused(3, "no technician works from this machine", "query", "warren_load1")
 
-	hq.apply(`{"grants": [`+admins+`]}`, "policy")
+	hq.signs(`{"grants": [`+admins+`]}`, "policy")
 	anna.sees("warren_load1")
 	hq.stop()
 	anna.refused(6, "no controller answers", "query", "warren_load1")
@@ -100,8 +100,8 @@ func TestHistoryAndAlertsOutliveTheLeader(t *testing.T) {
 	hook := &webhook{}
 	server := httptest.NewServer(hook)
 	defer server.Close()
-	hq.apply(`{groups: [{name: shop, rules: [{alert: TillDown, expr: 'warren_up{device="till"} == 0'}]}]}`, "alerts", "rules")
-	hq.apply("receivers:\n  - name: desk\n    webhook: "+server.URL+"\nroutes:\n  - to: [desk]\n", "alerts", "notify")
+	hq.signs(`{groups: [{name: shop, rules: [{alert: TillDown, expr: 'warren_up{device="till"} == 0'}]}]}`, "alerts", "rules")
+	hq.signs("receivers:\n  - name: desk\n    webhook: "+server.URL+"\nroutes:\n  - to: [desk]\n", "alerts", "notify")
 
 	// Controllers that come later get the history, and the sealed receivers.
 	others := m.grow(hq, "hq-2", "hq-3")

@@ -37,7 +37,7 @@ var binary = sync.OnceValues(func() (string, error) {
 	if exe := os.Getenv(builtBinary); exe != "" {
 		return exe, nil
 	}
-	args := []string{"build", "-o", filepath.Join(workspace, "warren")}
+	args := []string{"build", "-ldflags=-w", "-o", filepath.Join(workspace, "warren")}
 	if race {
 		args = append(args, "-race")
 	}
