@@ -6,24 +6,12 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/http/httptest"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 )
-
-// signs applies a text by a verb that takes a file.
-func (o *daemon) signs(text string, verb ...string) {
-	o.mesh.t.Helper()
-	file := filepath.Join(o.mesh.t.TempDir(), "file")
-	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-		o.mesh.t.Fatal(err)
-	}
-	o.must(append(verb, "apply", file, "--yes")...)
-}
 
 // sees waits until a query finds series of these machines and no others.
 func (o *daemon) sees(query string, want ...string) {
@@ -53,9 +41,9 @@ func TestTechniciansReadOnlyTheirMachines(t *testing.T) {
 	anna.sees("warren_load1")
 
 	const admins = `{"src": ["role:admin"], "dst": ["*"], "verbs": ["*"]}`
-	hq.signs(`{"grants": [`+admins+`,
+	hq.apply(`{"grants": [`+admins+`,
 		{"src": ["anna"], "dst": ["till"], "verbs": ["view"]},
-		{"src": ["anna"], "dst": ["hq"], "verbs": ["ping"]}]}`, "policy")
+		{"src": ["anna"], "dst": ["hq"], "verbs": ["ping"]}]}`)
 	anna.sees("warren_load1", "till")
 	until(t, patience, "anna finds the till by its inventory, and no other", func() bool {
 		found := read[[]struct{ Name string }](anna, "devices", `device.os.name != ""`)
@@ -63,7 +51,7 @@ func TestTechniciansReadOnlyTheirMachines(t *testing.T) {
 	})
 	till.refused(3, "no technician works from this machine", "query", "warren_load1")
 
-	hq.signs(`{"grants": [`+admins+`]}`, "policy")
+	hq.apply(`{"grants": [`+admins+`]}`)
 	anna.sees("warren_load1")
 	hq.stop()
 	anna.refused(6, "no controller answers", "query", "warren_load1")

@@ -31,13 +31,19 @@ const (
 	tagPolicy = `{"grants": [{"src": ["role:admin"], "dst": ["tag:open"], "verbs": ["*"], "users": ["*", "root"]}]}`
 )
 
-func (o *daemon) apply(policy string) {
+// signs applies a text by a verb that takes a file.
+func (o *daemon) signs(text string, verb ...string) {
 	o.mesh.t.Helper()
-	file := filepath.Join(o.mesh.dir, "policy.hujson")
-	if err := os.WriteFile(file, []byte(policy), 0o600); err != nil {
+	file := filepath.Join(o.mesh.dir, "signed")
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		o.mesh.t.Fatal(err)
 	}
-	o.must("policy", "apply", file)
+	o.must(append(verb, "apply", file)...)
+}
+
+func (o *daemon) apply(policy string) {
+	o.mesh.t.Helper()
+	o.signs(policy, "policy")
 }
 
 func (o *daemon) policyRevision() uint64 {
