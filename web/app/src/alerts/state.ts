@@ -27,3 +27,15 @@ export function doubtOf({ data, at, error }: Polled<ListAlertsResponse>): "waiti
 }
 
 export const isChecked = (alerts: Polled<ListAlertsResponse>): boolean => doubtOf(alerts) === undefined;
+
+/** For each machine that has alerts firing: how many, and the severity of the worst, which is listed first. */
+export function firingByNode(alerts: Alert[]): Map<string, { count: number; severity: string }> {
+	const by = new Map<string, { count: number; severity: string }>();
+	for (const a of alerts.filter(isFiring)) {
+		for (const node of nodesOf(a)) {
+			const { count = 0, severity = a.severity } = by.get(node) ?? {};
+			by.set(node, { count: count + 1, severity });
+		}
+	}
+	return by;
+}

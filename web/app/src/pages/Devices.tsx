@@ -1,5 +1,5 @@
 import { type ReactElement, useCallback, useMemo, useState } from "react";
-import { isFiring, nodesOf, toneOfSeverity } from "../alerts/state";
+import { firingByNode, toneOfSeverity } from "../alerts/state";
 import { useAlerts } from "../api/fleet";
 import { useDevices, useShells, useWhoami } from "../api/queries";
 import { mostLines } from "../chart/panels";
@@ -140,20 +140,13 @@ function Table({ devices }: { devices: Device[] }): ReactElement {
 
 const capital = (s: string): string => s.charAt(0).toUpperCase() + s.slice(1);
 
-/** How many alerts fire on a machine, in the colour of the worst, which is listed first. */
-function AlertsBadge({ id }: { id: string }): ReactElement | null {
-	const t = useText();
-	const all = useAlerts().data?.alerts;
-	const own = useMemo(() => all?.filter((a) => isFiring(a) && nodesOf(a).includes(id)) ?? [], [all, id]);
-	if (own[0] === undefined) {
-		return null;
-	}
-	const label = `${t.nav.alerts}: ${own.length}`;
+function AlertsBadge({ count, severity }: { count: number; severity: string }): ReactElement {
+	const label = `${useText().nav.alerts}: ${count}`;
 	return (
 		<span className="alerts-badge" role="img" aria-label={label} title={label}>
-			<Badge tone={toneOfSeverity(own[0].severity)}>
+			<Badge tone={toneOfSeverity(severity)}>
 				<Icon name="alerts" size={12} />
-				{own.length}
+				{count}
 			</Badge>
 		</span>
 	);
@@ -161,6 +154,8 @@ function AlertsBadge({ id }: { id: string }): ReactElement | null {
 
 function useColumns(self: string, shells: ReadonlySet<string>, chosen: ReadonlySet<string> | undefined, choose: (id: string) => void): Column<Device>[] {
 	const t = useText();
+	const alerts = useAlerts().data?.alerts;
+	const badges = useMemo(() => new Map([...firingByNode(alerts ?? [])].map(([id, firing]) => [id, <AlertsBadge key={id} {...firing} />])), [alerts]);
 	return useMemo(
 		(): Column<Device>[] => [
 			{
@@ -177,7 +172,7 @@ function useColumns(self: string, shells: ReadonlySet<string>, chosen: ReadonlyS
 						<a href={href("devices", d.id)} className="name" title={d.name}>
 							<bdi>{d.name}</bdi>
 						</a>
-						<AlertsBadge id={d.id} />
+						{badges.get(d.id)}
 						{d.id === self && <Badge tone="accent">{t.devices.thisOne}</Badge>}
 					</span>
 				),
@@ -266,6 +261,6 @@ function useColumns(self: string, shells: ReadonlySet<string>, chosen: ReadonlyS
 					) : null,
 			},
 		],
-		[t, self, shells, chosen, choose],
+		[t, self, shells, chosen, choose, badges],
 	);
 }

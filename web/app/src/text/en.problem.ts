@@ -44,7 +44,7 @@ export const problems = {
 	"tunnel-broken": (why) => [`New sessions to this machine fail: ${why}`, "Turn it on again, or restart the node, which then works without it."],
 	"range-of-tailscale": (range) => [`Tailscale on this machine drops packets from the mesh's IPv4 addresses (${range})`, "Terminals and desktops work. Other programs can use the mesh's IPv6 addresses."],
 	"part-failed": (part, why) => [`A part of this node has failed (${part}): ${why}`, "The node keeps restarting it. Run warren doctor for details."],
-	"monitoring-impaired": (what) => ["Monitoring does not work fully on this controller", what],
+	"monitoring-impaired": (what) => ["Monitoring does not work fully on this controller", `${what.replace(/\.$/, "")}.`],
 	"readings-unsaved": () => ["This machine cannot save its readings", "A restart loses those that no controller has yet. Free some disk space."],
 	"recovery-key": (file) => ["The recovery key is still on this machine", `Print it or write it down, then delete the file ${file}.`],
 
