@@ -134,9 +134,10 @@ func (a *app) printQuery(raw json.RawMessage, expr string) error {
 		return nil
 	}
 	names := queryColumns(found)
-	heading, rows := make([]string, len(names)), make([][]string, len(found))
-	for i, name := range names {
-		heading[i] = strings.ToUpper(strings.Replace(name, "__name__", "metric", 1))
+	var heading []string
+	rows := make([][]string, len(found))
+	for _, name := range names {
+		heading = append(heading, strings.ToUpper(strings.Replace(name, "__name__", "metric", 1)))
 		for j, s := range found {
 			rows[j] = append(rows[j], dash(s.Metric[name]))
 		}

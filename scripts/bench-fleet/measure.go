@@ -48,8 +48,8 @@ func (r *result) ingest(ctx context.Context, s *subject) (err error) {
 		return err
 	}
 	metrics, start, cpu := healthyMetrics(), time.Now(), s.cpu()
-	for ago := time.Duration(ingestMinutes); ago > 0; ago-- {
-		if err := r.eachDevice(ctx, func(i int) error { return s.send(ctx, i, metrics, start.Add(-ago*time.Minute), 1) }); err != nil {
+	for ago := ingestMinutes * time.Minute; ago > 0; ago -= time.Minute {
+		if err := r.eachDevice(ctx, func(i int) error { return s.send(ctx, i, metrics, start.Add(-ago), 1) }); err != nil {
 			return err
 		}
 	}

@@ -142,11 +142,11 @@ func (s *subject) send(ctx context.Context, device int, metrics []series.Metric,
 // cpu is the processor time that the store has used.
 func (s *subject) cpu() time.Duration {
 	const tick = 10 * time.Millisecond
-	var user, system time.Duration
+	var user, system int64
 	if fields := strings.Fields(textAfter(fmt.Sprintf("/proc/%d/stat", s.Cmd.Process.Pid), ")")); len(fields) > 12 {
 		_, _ = fmt.Sscan(fields[11]+" "+fields[12], &user, &system)
 	}
-	return (user + system) * tick
+	return time.Duration(user+system) * tick
 }
 
 // peakMB is the most memory that the store has had resident.
