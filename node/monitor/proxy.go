@@ -5,8 +5,10 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"maps"
 	"net/http"
 	"net/http/httputil"
+	"slices"
 	"strings"
 
 	"connectrpc.com/connect"
@@ -34,16 +36,23 @@ func Proxy(send func(*http.Request) (*http.Response, error)) http.Handler {
 			r.Out.Header.Del("Authorization")
 			r.Out.Header.Del("Cookie")
 		},
-		Transport: roundTripper(send),
-		ModifyResponse: func(res *http.Response) error {
-			if res.Header.Get(fleet.HintHeader) == "" {
-				return nil
-			}
-			return refusalIn(res)
-		},
-		ErrorHandler: Refuse,
-		ErrorLog:     slog.NewLogLogger(slog.DiscardHandler, slog.LevelDebug), // of callers that have gone
+		Transport:      roundTripper(send),
+		ModifyResponse: screen,
+		ErrorHandler:   Refuse,
+		ErrorLog:       slog.NewLogLogger(slog.DiscardHandler, slog.LevelDebug), // of callers that have gone
 	}
+}
+
+// screen passes on an answer's content alone. It may reach a browser as the console's
+// own, where no controller is to set cookies or send anybody elsewhere.
+func screen(res *http.Response) error {
+	if res.Header.Get(fleet.HintHeader) != "" {
+		return refusalIn(res)
+	}
+	maps.DeleteFunc(res.Header, func(name string, _ []string) bool {
+		return !slices.Contains([]string{"Content-Type", "Content-Length", "Content-Encoding", "Connect-Content-Encoding", "Retry-After"}, name)
+	})
+	return nil
 }
 
 // refusalIn reads an error that fleet.Refuse or Refuse made.
