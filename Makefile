@@ -32,7 +32,7 @@ HELPER_SOURCES := $(wildcard session/screen/codec/sandbox/* scripts/codec/*.go /
 TELEMETRY := node/monitor/built/$(shell go env GOARCH)/telemetry.zst
 TELEMETRY_SOURCES := $(shell find fleet api/warren/fleet scripts/telemetry -type f -not -name '*_test.go' -not -name '*.md' -not -path '*/testdata/*')
 
-.PHONY: help setup packages build pages codec telemetry bench-fleet dist reproduce e2e check test cross demo bench bench-desktop fuzz generate baseline lab lab-systemd soak clean
+.PHONY: help setup packages build pages codec telemetry bench-fleet dist reproduce e2e check test race cross demo bench bench-desktop fuzz generate baseline lab lab-systemd soak clean
 
 help: ## show this list
 	@sed -n 's/^\([a-z0-9-]*\):.*## /\1\t/p' Makefile | expand -t 12
@@ -114,14 +114,19 @@ PURE := warren/(consensus/(command|document|invite|policy|state|trust)|mesh/(fil
 # Nor in the arithmetic behind signatures, where nodes spend much of their time.
 # GOFLAGS reaches the programs that tests build, too.
 RACETEST := GOFLAGS="$(GOFLAGS) -gcflags=crypto/internal/fips140/edwards25519/...=-race=false" $(GOTEST) -race
+# The stories of package node run a dozen nodes at a time. Under the race detector,
+# beside other packages, they miss Raft's heartbeats on two slow cores. So one of
+# them runs under it here, alone, and all of them in make race.
+RACED_STORY := ^TestHistoryAndAlertsOutliveTheLeader$$
 test: prepare check ## everything that needs no more than this machine
 	@mkdir -p bin
 	@oldest=$$(sed -n 's/^const oldest = "\(.*\)"$$/\1/p' node/upgrade_test.go); \
 	git cat-file -e "$$oldest^{commit}" 2>/dev/null || \
 		echo "test: this clone does not reach back to commit $$oldest, so no mesh of that build is upgraded; try: git fetch --unshallow"
 	cd web/app && npm run --silent test
-	$(RACETEST) $$(go list ./... | grep -vxE '$(PURE)') 2>&1 | tee bin/test.log
-	$(GOTEST) ./mesh/gossip $$(go list ./... | grep -xE '$(PURE)') 2>&1 | tee -a bin/test.log
+	$(RACETEST) $$(go list ./... | grep -vxE '$(PURE)|warren/node') 2>&1 | tee bin/test.log
+	$(GOTEST) ./node ./mesh/gossip $$(go list ./... | grep -xE '$(PURE)') 2>&1 | tee -a bin/test.log
+	$(RACETEST) -run '$(RACED_STORY)' ./node 2>&1 | tee -a bin/test.log
 	(cd fleet/telemetry && $(RACETEST) ./...) 2>&1 | tee -a bin/test.log
 	$(MAKE) --no-print-directory build
 	bin/warren version
@@ -130,6 +135,9 @@ test: prepare check ## everything that needs no more than this machine
 		else echo "test: there is no $${of%:*}, so the story $${of#*:} is not played; try: sudo apt-get install $${of%:*}"; fi; \
 	done; \
 	if [ -n "$$stories" ]; then cd web/app && npm run --silent e2e -- $$stories; fi
+
+race: prepare ## all stories of whole meshes under the race detector, one at a time
+	$(RACETEST) -parallel 1 ./node
 
 cross: ## compile for the other systems
 	@for target in $(CROSS); do \
