@@ -41,7 +41,7 @@ func TestTechniciansReadOnlyTheirMachines(t *testing.T) {
 	anna.sees("warren_load1")
 
 	const admins = `{"src": ["role:admin"], "dst": ["*"], "verbs": ["*"]}`
-	hq.apply(`{"grants": [`+admins+`,
+	hq.apply(`{"grants": [` + admins + `,
 		{"src": ["anna"], "dst": ["till"], "verbs": ["view"]},
 		{"src": ["anna"], "dst": ["hq"], "verbs": ["ping"]}]}`)
 	anna.sees("warren_load1", "till")
@@ -51,7 +51,7 @@ func TestTechniciansReadOnlyTheirMachines(t *testing.T) {
 	})
 	till.refused(3, "no technician works from this machine", "query", "warren_load1")
 
-	hq.apply(`{"grants": [`+admins+`]}`)
+	hq.apply(`{"grants": [` + admins + `]}`)
 	anna.sees("warren_load1")
 	hq.stop()
 	anna.refused(6, "no controller answers", "query", "warren_load1")
