@@ -51,7 +51,7 @@ func (o *daemon) onDisk() {
 
 func (o *daemon) fill() {
 	o.mesh.t.Helper()
-	f, err := os.Create(filepath.Join(o.dir, "ballast"))
+	f, err := os.OpenFile(filepath.Join(o.dir, "ballast"), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 	if err != nil {
 		o.mesh.t.Fatal(err)
 	}
@@ -121,6 +121,7 @@ func TestStartsOnADiskThatTakesNothing(t *testing.T) {
 	works("with full disks")
 	for _, o := range []*daemon{kiosk, hq} {
 		o.crash()
+		o.fill() // what the node has freed since
 		o.up()
 		if !o.warns("no space left") {
 			t.Errorf("%s does not warn: %s", o.name, o.must("status"))

@@ -3,7 +3,9 @@ package node
 import (
 	"context"
 	"net/http"
+	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"connectrpc.com/connect"
@@ -57,7 +59,7 @@ func (m *member) openMonitoring() *monitoring {
 		{name: "documents", run: m.whileController(m.withReplica(signed.Run)), problems: signed.Problems, optional: true},
 		{name: "catalogue", run: m.whileController(inventories.Run), optional: true},
 		{name: "reports", run: m.whileController(reports.Run), optional: true},
-		{name: "telemetry", run: m.whileController(m.withReplica(c.RunProgram)), problems: impaired(c.Problems, inventories.Problems, reports.Problems), optional: true},
+		{name: "telemetry", run: m.whileController(m.whenWritable(c.RunProgram)), problems: impaired(c.Problems, inventories.Problems, reports.Problems), optional: true},
 	}
 	return c
 }
@@ -74,15 +76,37 @@ func (m *member) replicated() *state.State {
 // its start.
 func (m *member) withReplica(run func(context.Context) error) func(context.Context) error {
 	return func(ctx context.Context) error {
-		for m.replica.Load() == nil {
-			select {
-			case <-ctx.Done():
-				return nil
-			case <-time.After(thawEvery):
-			}
+		if !await(ctx, func() bool { return m.replica.Load() != nil }) {
+			return nil
 		}
 		return run(ctx)
 	}
+}
+
+// whenWritable is for a part that cannot work on a full or read-only disk. It starts
+// within seconds of the cure, and not after a back-off that has grown meanwhile.
+func (m *member) whenWritable(run func(context.Context) error) func(context.Context) error {
+	writable := func() bool { return m.cfg.Dir.Full() == nil }
+	return func(ctx context.Context) error {
+		for await(ctx, writable) {
+			if err := run(ctx); err == nil || writable() {
+				return err
+			}
+		}
+		return nil
+	}
+}
+
+// await tells whether ready came true before ctx ended.
+func await(ctx context.Context, ready func() bool) bool {
+	for !ready() {
+		select {
+		case <-ctx.Done():
+			return false
+		case <-time.After(thawEvery):
+		}
+	}
+	return true
 }
 
 // whileController ends run when this machine is a controller no more: it would go
@@ -107,14 +131,19 @@ func (m *member) whileController(run func(context.Context) error) func(context.C
 	}
 }
 
-// impaired makes one problem of the sentences that the fleet's parts say.
+// impaired makes one problem of the sentences that the fleet's parts say. Writes that
+// failed on a full or read-only disk are left out: problem.DiskFull says that once,
+// and ends with its cause.
 func impaired(sources ...func() []string) func() []problem.Problem {
 	return func() []problem.Problem {
 		var all []string
 		for _, source := range sources {
 			all = append(all, source()...)
 		}
-		if all == nil {
+		all = slices.DeleteFunc(all, func(s string) bool {
+			return strings.Contains(s, syscall.ENOSPC.Error()) || strings.Contains(s, syscall.EROFS.Error())
+		})
+		if len(all) == 0 {
 			return nil
 		}
 		said := strings.Join(all, "; ")

@@ -18,6 +18,7 @@ import (
 	"warren/node/fault"
 	"warren/node/monitor"
 	"warren/node/peertls"
+	"warren/node/platform"
 	"warren/node/problem"
 )
 
@@ -45,12 +46,12 @@ func (m *member) openReporting() *reporting {
 	}
 	unsaved := func() []problem.Problem {
 		err := box.Err()
-		if err == nil {
+		if err == nil || platform.Unwritable(err) { // which is a problem of its own
 			return nil
 		}
 		return []problem.Problem{{
 			Code: problem.ReadingsUnsaved, Severity: problem.Warning, Target: problem.Here,
-			Summary: fmt.Sprintf("this machine's readings cannot be saved (%v); a restart loses those that no controller has yet", err), Hint: "free some space",
+			Summary: fmt.Sprintf("this machine's readings cannot be saved (%v); a restart loses those that no controller has yet", err), Hint: "check the disk",
 		}}
 	}
 	r.parts = []part{

@@ -106,7 +106,7 @@ func (t *telemetry) Do(r *http.Request) (*http.Response, error) {
 		case <-r.Context().Done():
 			return nil, r.Context().Err()
 		case <-late.C:
-			return nil, unavailable("the controller is still loading its history")
+			return nil, unavailable("the controller is still loading its history, or its disk cannot be written to")
 		}
 	}
 }

@@ -41,7 +41,7 @@ export const problems: Problems = {
 	"range-of-tailscale": (range) => [`Tailscale verwirft auf diesem Gerät Pakete von den IPv4-Adressen des Mesh (${range})`, "Terminals und Desktops funktionieren. Andere Programme erreichen das Mesh über seine IPv6-Adressen."],
 	"part-failed": (part, why) => [`Ein Teil von warren ist auf diesem Gerät ausgefallen (${part}): ${why}`, "Er wird immer wieder neu gestartet. Einzelheiten zeigt warren doctor."],
 	"monitoring-impaired": (what) => ["Die Überwachung läuft auf diesem Controller nur eingeschränkt", `${what.replace(/\.$/, "")}.`],
-	"readings-unsaved": () => ["Dieses Gerät kann seine Messwerte nicht speichern", "Bei einem Neustart geht verloren, was noch kein Controller hat. Geben Sie Speicherplatz frei."],
+	"readings-unsaved": () => ["Dieses Gerät kann seine Messwerte nicht speichern", "Bei einem Neustart geht verloren, was noch kein Controller hat. Prüfen Sie den Datenträger."],
 	"recovery-key": (file) => ["Der Wiederherstellungsschlüssel liegt noch auf diesem Gerät", `Drucken Sie ihn aus, oder schreiben Sie ihn ab, und löschen Sie dann die Datei ${file}.`],
 
 	"no-policy": (revision) => [`Auf diesem Gerät ist nichts erlaubt, weil ihm Revision ${revision} der Richtlinie fehlt`, "Die Richtlinie kommt von einem Controller. Wenn einer online ist, aktualisieren Sie warren auf diesem Gerät."],

@@ -45,7 +45,7 @@ export const problems = {
 	"range-of-tailscale": (range) => [`Tailscale on this machine drops packets from the mesh's IPv4 addresses (${range})`, "Terminals and desktops work. Other programs can use the mesh's IPv6 addresses."],
 	"part-failed": (part, why) => [`A part of this node has failed (${part}): ${why}`, "The node keeps restarting it. Run warren doctor for details."],
 	"monitoring-impaired": (what) => ["Monitoring does not work fully on this controller", `${what.replace(/\.$/, "")}.`],
-	"readings-unsaved": () => ["This machine cannot save its readings", "A restart loses those that no controller has yet. Free some disk space."],
+	"readings-unsaved": () => ["This machine cannot save its readings", "A restart loses those that no controller has yet. Check its disk."],
 	"recovery-key": (file) => ["The recovery key is still on this machine", `Print it or write it down, then delete the file ${file}.`],
 
 	"no-policy": (revision) => [`Nothing is allowed on this machine, because it does not have policy revision ${revision}`, "It gets the policy from a controller. If one is online, update warren here."],
