@@ -151,7 +151,9 @@ func (l *lane) trim() {
 	var entries, size, held int // of the newer segments
 	for i := len(l.segments) - 1; i >= 0; i-- {
 		s := l.segments[i]
-		if entries >= l.maxEntries || size >= l.maxBytes || s.data != nil && held >= maxUnsaved {
+		// A file stays until what replaces it is on disk.
+		replaced := (entries >= l.maxEntries || size >= l.maxBytes) && (s.saved == 0 || l.failure.Load() == nil)
+		if replaced || s.data != nil && held >= maxUnsaved {
 			_ = os.Remove(s.path) // else the next start does
 			l.segments = slices.Delete(l.segments, i, i+1)
 			continue
