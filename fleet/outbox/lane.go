@@ -152,7 +152,8 @@ func (l *lane) trim() {
 	for i := len(l.segments) - 1; i >= 0; i-- {
 		s := l.segments[i]
 		// A file stays until what replaces it is on disk.
-		replaced := (entries >= l.maxEntries || size >= l.maxBytes) && (s.saved == 0 || l.failure.Load() == nil)
+		hasFile := s.data == nil || s.saved > 0
+		replaced := (entries >= l.maxEntries || size >= l.maxBytes) && (!hasFile || l.failure.Load() == nil)
 		if replaced || s.data != nil && held >= maxUnsaved {
 			_ = os.Remove(s.path) // else the next start does
 			l.segments = slices.Delete(l.segments, i, i+1)
