@@ -8,13 +8,15 @@ MAKEFLAGS += --no-builtin-rules
 VERSION := $(or $(VERSION),$(shell git describe --tags --always --dirty 2>/dev/null || echo dev))
 FUZZTIME ?= 20s
 
-# The product is one static file without paths of the machine that built it.
-LDFLAGS := -s -w -X main.version=$(VERSION)
-GOBUILD := CGO_ENABLED=0 go build -trimpath -buildvcs=false -ldflags "$(LDFLAGS)"
+# Without ts_omit_cloud the tunnel library asks cloud metadata services for hints.
+TAGS := -tags=ts_omit_cloud
 
-# Without ts_omit_cloud the tunnel library asks cloud metadata services for
-# hints. What is tested and linted is what is built.
-export GOFLAGS := $(strip $(filter-out -tags=ts_omit_cloud,$(GOFLAGS)) -tags=ts_omit_cloud)
+# The product is one static file without paths of the machine that built it. Tests,
+# linters and tools get the same flags, so that each package is compiled once.
+FLAGS := $(TAGS) -trimpath -buildvcs=false
+export GOFLAGS := $(strip $(filter-out $(FLAGS),$(GOFLAGS)) $(FLAGS))
+export CGO_ENABLED := 0
+GOBUILD := go build -ldflags "-s -w -X main.version=$(VERSION)"
 
 TOOLS := $(addprefix .bin/,buf gofumpt golangci-lint protoc-gen-connect-go protoc-gen-go)
 CROSS := linux/arm64 windows/amd64 darwin/arm64
@@ -45,7 +47,7 @@ packages:
 # Rebuilt where a tool is missing or older than the versions it is pinned to.
 $(TOOLS) &: tools/go.mod tools/go.sum
 	@echo "building the pinned tools into .bin (once, a few minutes)"
-	cd tools && GOBIN=$(CURDIR)/.bin go install -trimpath tool
+	cd tools && GOBIN=$(CURDIR)/.bin go install tool
 	@touch $(TOOLS)
 
 $(NODE_MODULES): web/app/package.json web/app/package-lock.json
@@ -80,7 +82,7 @@ SOURCE_DATE_EPOCH ?= $(shell git log -1 --format=%ct 2>/dev/null)
 
 # Apart from the other tools: only who makes packages builds it.
 .bin/nfpm: tools/pack/go.mod tools/pack/go.sum
-	cd tools/pack && GOBIN=$(CURDIR)/.bin go install -trimpath tool
+	cd tools/pack && GOBIN=$(CURDIR)/.bin go install tool
 	@touch $@
 
 dist: pages $(foreach arch,amd64 arm64,session/screen/codec/built/$(arch)/helper.zst node/monitor/built/$(arch)/telemetry.zst) .bin/nfpm ## deb, rpm and tarballs for amd64 and arm64, SBOM, sums: in dist/
@@ -103,31 +105,20 @@ prepare:
 	@scripts/setup.sh base codec e2e fleet
 	@$(MAKE) --no-print-directory -j 3 $(TOOLS) pages codec telemetry
 
-# The summary of every package is kept for .ci/run to repeat at the end. The
-# large fleets of mesh/gossip run without the race detector: see mostRaced.
 # Tests wait far more than they work, and judge no clock (scripts/waittest), so
-# that several packages run at a time. check has vetted them.
+# that several packages run at a time. check has vetted them. The summary of every
+# package is kept for .ci/run to repeat at the end.
 GOTEST := APT_CONFIG=$(CURDIR)/scripts/testdata/apt.conf go test -p 4 -vet=off -shuffle=on -timeout 45m
-# The race detector finds nothing where there are no goroutines, and takes eight
-# times as long.
-PURE := warren/(consensus/(command|document|invite|policy|state|trust)|mesh/(filter|identity)|node/plan)
-# Nor in the arithmetic behind signatures, where nodes spend much of their time.
-# GOFLAGS reaches the programs that tests build, too.
-RACETEST := GOFLAGS="$(GOFLAGS) -gcflags=crypto/internal/fips140/edwards25519/...=-race=false" $(GOTEST) -race
-# The stories of package node run a dozen nodes at a time. Under the race detector,
-# beside other packages, they miss Raft's heartbeats on two slow cores. So one of
-# them runs under it here, alone, and all of them in make race.
-RACED_STORY := ^TestHistoryAndAlertsOutliveTheLeader$$
+# These take longest, and so start first.
+LONGEST := ./node ./consensus/store ./cmd/warren
 test: prepare check ## everything that needs no more than this machine
 	@mkdir -p bin
 	@oldest=$$(sed -n 's/^const oldest = "\(.*\)"$$/\1/p' node/upgrade_test.go); \
 	git cat-file -e "$$oldest^{commit}" 2>/dev/null || \
 		echo "test: this clone does not reach back to commit $$oldest, so no mesh of that build is upgraded; try: git fetch --unshallow"
 	cd web/app && npm run --silent test
-	$(RACETEST) $$(go list ./... | grep -vxE '$(PURE)|warren/node') 2>&1 | tee bin/test.log
-	$(GOTEST) ./node ./mesh/gossip $$(go list ./... | grep -xE '$(PURE)') 2>&1 | tee -a bin/test.log
-	$(RACETEST) -run '$(RACED_STORY)' ./node 2>&1 | tee -a bin/test.log
-	(cd fleet/telemetry && $(RACETEST) ./...) 2>&1 | tee -a bin/test.log
+	$(GOTEST) $(LONGEST) ./... 2>&1 | tee bin/test.log
+	(cd fleet/telemetry && $(GOTEST) ./...) 2>&1 | tee -a bin/test.log
 	$(MAKE) --no-print-directory build
 	bin/warren version
 	@stories=; for of in chromium:first firefox-esr:firefox; do \
@@ -136,13 +127,25 @@ test: prepare check ## everything that needs no more than this machine
 	done; \
 	if [ -n "$$stories" ]; then cd web/app && npm run --silent e2e -- $$stories; fi
 
-race: prepare ## all stories of whole meshes under the race detector, one at a time
-	$(RACETEST) -parallel 1 ./node
+# The race detector finds nothing where there are no goroutines, and takes eight
+# times as long.
+PURE := warren/(consensus/(command|document|invite|policy|state|trust)|mesh/(filter|identity)|node/plan)
+# Nor in the arithmetic behind signatures, where nodes spend much of their time.
+# GOFLAGS reaches the programs that tests build, too.
+RACETEST := CGO_ENABLED=1 GOFLAGS="$(TAGS) -gcflags=crypto/internal/fips140/edwards25519/...=-race=false" $(GOTEST) -race
+# The stories of package node run a dozen nodes each. Under the race detector, beside
+# other tests, they miss Raft's heartbeats on two slow cores.
+STORIES ?= ^TestHistoryAndAlertsOutliveTheLeader$$
+race: prepare ## the Go tests under the race detector; STORIES=. for all of package node
+	@mkdir -p bin
+	$(RACETEST) $$(go list ./... | grep -vxE '$(PURE)|warren/node') 2>&1 | tee -a bin/test.log
+	$(RACETEST) -parallel 1 -run '$(STORIES)' ./node 2>&1 | tee -a bin/test.log
+	(cd fleet/telemetry && $(RACETEST) ./...) 2>&1 | tee -a bin/test.log
 
 cross: ## compile for the other systems
 	@for target in $(CROSS); do \
-		export CGO_ENABLED=0 GOOS=$${target%/*} GOARCH=$${target#*/}; \
-		go build -buildvcs=false ./...; \
+		export GOOS=$${target%/*} GOARCH=$${target#*/}; \
+		go build ./...; \
 		go vet ./...; \
 		echo "$$target compiles"; \
 	done

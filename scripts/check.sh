@@ -34,5 +34,4 @@ fi
 
 step "lint and vet" # govet is one of the linters
 golangci-lint run ./...
-# With the flags of its build, so that Prometheus is not compiled once more.
-(cd fleet/telemetry && CGO_ENABLED=0 GOFLAGS="${GOFLAGS:-} -trimpath" golangci-lint run ./...)
+(cd fleet/telemetry && golangci-lint run ./...)
