@@ -22,7 +22,7 @@ TOOLS := $(addprefix .bin/,buf gofumpt golangci-lint protoc-gen-connect-go proto
 CROSS := linux/arm64 windows/amd64 darwin/arm64
 
 # The pages of the console, and what they are made of.
-PAGES := web/dist/index.html
+PAGES := web/built/pages.zip
 NODE_MODULES := web/app/node_modules/.package-lock.json
 PAGE_SOURCES := $(shell find web/app -type d \( -name node_modules -o -name gen -o -name e2e -o -name test \) -prune -o -type f -print)
 
@@ -32,7 +32,7 @@ HELPER_SOURCES := $(wildcard session/screen/codec/sandbox/* scripts/codec/*.go /
 
 # The telemetry program that controllers run: a module of its own.
 TELEMETRY := node/monitor/built/$(shell go env GOARCH)/telemetry.zst
-TELEMETRY_SOURCES := $(shell find fleet api/warren/fleet scripts/telemetry -type f -not -name '*_test.go' -not -name '*.md' -not -path '*/testdata/*')
+TELEMETRY_SOURCES := $(shell find fleet api/warren/fleet scripts/pack -type f -not -name '*_test.go' -not -name '*.md' -not -path '*/testdata/*')
 
 .PHONY: help setup packages build pages codec telemetry bench-fleet dist reproduce e2e check test race cross demo bench bench-desktop fuzz generate baseline lab lab-systemd soak clean
 
@@ -58,7 +58,7 @@ $(NODE_MODULES): web/app/package.json web/app/package-lock.json
 $(PAGES): $(NODE_MODULES) $(PAGE_SOURCES) $(wildcard api/warren/v1/*.pb.go api/warren/fleet/v1/*.pb.go scripts/tsgen/*.go)
 	go run ./scripts/tsgen web/app/src/gen
 	cd web/app && npm run --silent build
-	@touch $@
+	@go run ./scripts/pack web/dist $@
 
 pages: $(PAGES) ## the console's pages, which the binary carries
 
@@ -70,7 +70,7 @@ codec: $(HELPER) ## the video codecs, which the binary carries where it can
 
 node/monitor/built/%/telemetry.zst: $(TELEMETRY_SOURCES)
 	cd fleet/telemetry && GOOS=linux GOARCH=$* $(GOBUILD) -o $(CURDIR)/bin/telemetry/$* .
-	@go run ./scripts/telemetry bin/telemetry/$* $@
+	@go run ./scripts/pack bin/telemetry/$* $@
 
 telemetry: $(TELEMETRY) ## the controllers' time series and alerts, which the binary carries
 
@@ -191,5 +191,5 @@ e2e: packages build ## the console in Debian's Chromium and Firefox, against a d
 	cd web/app && npm run --silent e2e
 
 clean: ## remove what was built
-	rm -rf bin dist .bin web/app/node_modules web/app/src/gen
-	find web/dist session/screen/codec/built node/monitor/built -type f -not -name .keep -delete
+	rm -rf bin dist .bin web/app/node_modules web/app/src/gen web/dist
+	find web/built session/screen/codec/built node/monitor/built -type f -not -name .keep -delete
