@@ -3,65 +3,21 @@
 package node_test
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
+
+	"warren/scripts/peer"
 )
 
 // oldest is the commit whose members, state folders, backups and links every
 // later build has to work with.
 const oldest = "1daef6043f718911199e51bcd227b9a32189b20e"
-
-// errNoHistory: the clone does not reach back to the oldest build.
-var errNoHistory = errors.New("this clone has no commit " + oldest + ", whose build the upgrade begins with; try: git fetch --unshallow")
-
-// oldBinary is the program as of the oldest commit. It is built once, and kept
-// in bin/ for the next time.
-var oldBinary = sync.OnceValues(func() (string, error) {
-	exe, err := filepath.Abs(filepath.Join("..", "bin", "old", oldest[:12], "warren"))
-	if err != nil {
-		return "", err
-	}
-	if _, err := os.Stat(exe); err == nil {
-		return exe, nil
-	}
-	if err := exec.Command("git", "cat-file", "-e", oldest+"^{commit}").Run(); err != nil {
-		return "", errNoHistory
-	}
-	source, err := os.MkdirTemp(workspace, "old")
-	if err != nil {
-		return "", err
-	}
-	defer os.RemoveAll(source)
-	archive := exec.Command("git", "archive", "--format=tar", oldest)
-	archive.Dir = ".." // in a subfolder it archives no more than that
-	unpack := exec.Command("tar", "-x", "-C", source)
-	if unpack.Stdin, err = archive.StdoutPipe(); err != nil {
-		return "", err
-	}
-	var said bytes.Buffer
-	archive.Stderr, unpack.Stderr = &said, io.Discard
-	if err := errors.Join(unpack.Start(), archive.Run(), unpack.Wait()); err != nil {
-		return "", fmt.Errorf("unpack %s: %w\n%s", oldest, err, said.String())
-	}
-	// Under another name first: what has the right one is whole. Console pages
-	// and codecs are not in the repository, and not needed here.
-	build := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-ldflags=-s -w", "-o", exe+".new", "./cmd/warren")
-	build.Dir, build.Env = source, append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("build %s: %w\n%s", oldest, err, out)
-	}
-	return exe, os.Rename(exe+".new", exe)
-})
 
 // upgrade is a mesh on the way from the oldest build to this one.
 type upgrade struct {
@@ -237,8 +193,8 @@ func (u *upgrade) to(o *daemon) {
 // backup.
 func TestRollingUpgrade(t *testing.T) {
 	t.Parallel()
-	exe, err := oldBinary()
-	if errors.Is(err, errNoHistory) && os.Getenv("CI") != "true" {
+	exe, err := peer.Earlier(t.Context(), "..", oldest)
+	if errors.Is(err, peer.ErrNoHistory) && os.Getenv("CI") != "true" {
 		t.Skip(err)
 	}
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"warren/scripts/benchmesh"
 	"warren/scripts/peer"
 )
 
@@ -49,7 +50,7 @@ func (r *run) story(ctx context.Context, id string, more ...string) (figures, er
 	args := append([]string{"-warren", r.warren, "-run", "^" + id + "$"}, more...)
 	cmd := exec.CommandContext(ctx, filepath.Join(r.tools, "lab"), args...) //nolint:gosec // built above
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
-	cmd.WaitDelay = stopTime
+	cmd.WaitDelay = benchmesh.StopTime
 	var out, errs bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &errs
 	cmd.Env = append(cmd.Environ(), "TMPDIR="+r.tools)

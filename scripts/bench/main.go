@@ -11,6 +11,8 @@ import (
 	"regexp"
 	"syscall"
 	"time"
+
+	"warren/scripts/benchmesh"
 )
 
 type options struct {
@@ -55,7 +57,7 @@ type run struct {
 	dir   string // on a disk, gone in the end
 	short string // with a path that sockets fit in, likewise
 	tools string // in dir
-	mesh  *mesh
+	mesh  *benchmesh.Mesh
 	small float64 // an idle device of it, in MB
 	sshd  *sshd
 	peers []string // with their versions
@@ -121,7 +123,7 @@ func (r *run) folders() (err error) {
 
 func (r *run) stop() error {
 	if r.mesh != nil {
-		r.mesh.stop()
+		r.mesh.Stop()
 	}
 	if r.sshd != nil {
 		r.sshd.stop()

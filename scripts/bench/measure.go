@@ -11,17 +11,22 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
+	"warren/scripts/benchmesh"
 	"warren/scripts/peer"
+)
+
+// device is the demo's machine that is measured; the other one stays idle.
+const (
+	device = "kiosk-1"
+	idler  = "kiosk-2"
 )
 
 // begin starts what the steps on loopback need.
 func begin(ctx context.Context, r *run, _ *report) error {
 	var failed, err error
-	if r.mesh, err = startMesh(ctx, r.warren, r.short, 2); err != nil {
+	if r.mesh, err = benchmesh.Start(ctx, r.warren, r.short, 2); err != nil {
 		failed = err
 	}
 	if r.sshd, err = startSSH(ctx, r.short); err != nil {
@@ -45,11 +50,11 @@ func commands(ctx context.Context, r *run, out *report) error {
 			into *sample
 			cmd  *exec.Cmd
 		}{
-			{&shell, r.mesh.command(ctx, "shell", device, "--", "true")},
+			{&shell, r.mesh.Command(ctx, "shell", device, "--", "true")},
 			{&ssh, r.sshd.command(ctx, "true")},
 		} {
 			began := time.Now()
-			if err := do(one.cmd, nil); err != nil {
+			if err := benchmesh.Do(one.cmd, nil); err != nil {
 				return err
 			}
 			one.into.add(time.Since(began))
@@ -68,7 +73,7 @@ func output(ctx context.Context, r *run, out *report) error {
 	}
 	want := make([]byte, outputSize)
 	_, _ = rand.Read(want)
-	file := filepath.Join(r.mesh.dir, "output")
+	file := filepath.Join(r.mesh.Dir, "output")
 	if err := os.WriteFile(file, want, 0o644); err != nil {
 		return err
 	}
@@ -78,7 +83,7 @@ func output(ctx context.Context, r *run, out *report) error {
 			into *sample
 			cmd  *exec.Cmd
 		}{
-			{&shell, r.mesh.command(ctx, "shell", device, "--", "cat", file)},
+			{&shell, r.mesh.Command(ctx, "shell", device, "--", "cat", file)},
 			{&ssh, r.sshd.command(ctx, "cat", file)},
 		} {
 			began := time.Now()
@@ -104,11 +109,12 @@ func joining(ctx context.Context, r *run, out *report) error {
 		return errNoDemo
 	}
 	var took sample
-	for range max(r.runs/8, 1) {
-		one, err := r.mesh.join(ctx)
+	for i := range max(r.runs/8, 1) {
+		node, one, err := r.mesh.Join(ctx, r.warren, fmt.Sprint("bench-", i))
 		if err != nil {
 			return err
 		}
+		benchmesh.End(node)
 		took.add(one)
 	}
 	out.add(rowJoin, took.String(), "", "at most 3 s", atMost(took.median().Seconds(), 3, "%.2f s"))
@@ -122,12 +128,12 @@ func idle(ctx context.Context, r *run, out *report) error {
 	if r.mesh == nil {
 		return errNoDemo
 	}
-	devices, err := r.mesh.devices(ctx)
+	devices, err := r.mesh.Devices(ctx)
 	if err != nil {
 		return err
 	}
 	pid := devices[idler]
-	before, err := processorTime(pid)
+	before, err := benchmesh.ProcessorTime(pid)
 	if err != nil {
 		return err
 	}
@@ -135,7 +141,7 @@ func idle(ctx context.Context, r *run, out *report) error {
 	if err != nil {
 		return err
 	}
-	after, err := processorTime(pid)
+	after, err := benchmesh.ProcessorTime(pid)
 	if err != nil {
 		return err
 	}
@@ -160,11 +166,11 @@ func (r *run) rest(ctx context.Context, pids ...int) ([]float64, error) {
 		case <-time.After(r.options.idle / looks):
 		}
 		for _, pid := range pids {
-			rss, err := resident(pid)
+			rss, _, err := benchmesh.Resident(pid)
 			if err != nil {
 				return nil, err
 			}
-			sizes = append(sizes, float64(rss)/mb)
+			sizes = append(sizes, rss)
 		}
 	}
 	return sizes[len(sizes)/4:], nil // what work has left behind is gone by then
@@ -178,12 +184,12 @@ func idleAmongMany(ctx context.Context, r *run, out *report) error {
 	if r.small == 0 {
 		return errors.New("no idle device of the demo was measured to compare with")
 	}
-	m, err := startMesh(ctx, r.warren, r.short, manyDevices)
+	m, err := benchmesh.Start(ctx, r.warren, r.short, manyDevices)
 	if err != nil {
 		return err
 	}
-	defer m.stop()
-	devices, err := m.devices(ctx)
+	defer m.Stop()
+	devices, err := m.Devices(ctx)
 	if err != nil {
 		return err
 	}
@@ -195,39 +201,6 @@ func idleAmongMany(ctx context.Context, r *run, out *report) error {
 	out.add(rowMemoryMany, fmt.Sprintf("%.1f MB (worst %.1f MB, %d devices)", median, at(sizes, 1), len(devices)), "",
 		"at most 3 MB more than in the demo", atMost(median-r.small, 3, "%+.1f MB"))
 	return nil
-}
-
-// processorTime reads user and system time of a process: proc(5), fields 14
-// and 15 of stat, in ticks of 10 ms.
-func processorTime(pid int) (time.Duration, error) {
-	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	if err != nil {
-		return 0, err
-	}
-	// The name in parentheses may hold spaces.
-	_, rest, _ := strings.Cut(string(stat), ") ")
-	fields := strings.Fields(rest)
-	if len(fields) < 13 {
-		return 0, fmt.Errorf("odd stat of process %d", pid)
-	}
-	user, err1 := strconv.Atoi(fields[11])
-	system, err2 := strconv.Atoi(fields[12])
-	return time.Duration(user+system) * 10 * time.Millisecond, errors.Join(err1, err2)
-}
-
-// resident reads a process's resident memory in bytes.
-func resident(pid int) (int64, error) {
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	if err != nil {
-		return 0, err
-	}
-	for line := range strings.Lines(string(status)) {
-		var kib int64
-		if n, _ := fmt.Sscanf(line, "VmRSS: %d kB", &kib); n == 1 {
-			return kib << 10, nil
-		}
-	}
-	return 0, fmt.Errorf("process %d tells no VmRSS", pid)
 }
 
 func binary(_ context.Context, r *run, out *report) error {

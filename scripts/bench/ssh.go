@@ -9,6 +9,7 @@ import (
 	"os/user"
 	"time"
 
+	"warren/scripts/benchmesh"
 	"warren/scripts/peer"
 )
 
@@ -23,7 +24,7 @@ func startSSH(ctx context.Context, dir string) (*sshd, error) {
 	if err != nil {
 		return nil, err
 	}
-	port, err := freePorts(1)
+	port, err := benchmesh.FreePorts(1)
 	if err != nil {
 		return nil, err
 	}
@@ -37,7 +38,7 @@ func startSSH(ctx context.Context, dir string) (*sshd, error) {
 	if err := s.server.Start(); err != nil {
 		return nil, err
 	}
-	err = within(ctx, 10*time.Second, func() error { return do(s.command(ctx, "true"), nil) })
+	err = benchmesh.Within(ctx, 10*time.Second, func() error { return benchmesh.Do(s.command(ctx, "true"), nil) })
 	if err != nil {
 		s.stop()
 		return nil, fmt.Errorf("sshd does not let us in: %w\n%s", err, said.String())

@@ -10,6 +10,8 @@ import (
 	"os/exec"
 	"strings"
 	"time"
+
+	"warren/scripts/benchmesh"
 )
 
 // tunnel compares the overlay with wireguard-go.
@@ -163,7 +165,7 @@ func slowestOf(text []byte) (kind string, slowest time.Duration) {
 func goTest(ctx context.Context, r *run, pkg string, args ...string) ([]byte, error) {
 	cmd := exec.CommandContext(ctx, "go", append([]string{"test", pkg, "-count=1"}, args...)...) //nolint:gosec // ours
 	cmd.Env = append(cmd.Environ(), "WARREN_BENCH=1", "TMPDIR="+r.dir)
-	cmd.WaitDelay = stopTime
+	cmd.WaitDelay = benchmesh.StopTime
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		return nil, fmt.Errorf("go test %s: %w: %s", pkg, err, last(out))
