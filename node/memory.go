@@ -79,12 +79,13 @@ func keepSmall(ctx context.Context) error {
 		return nil
 	case <-time.After(afterStart):
 	}
+	program := findProgramPages()
 	rest := func() {
 		debug.SetGCPercent(restPercent)
 		debug.FreeOSMemory()
 	}
 	rest()
-	dropProgram()
+	program.drop()
 	ran := collections(ctx)
 	look := time.NewTicker(calmTime)
 	defer look.Stop()
@@ -96,13 +97,13 @@ func keepSmall(ctx context.Context) error {
 		case <-look.C:
 			if calm.tidy(allocated()) {
 				debug.FreeOSMemory()
-				dropProgram()
+				program.drop()
 			}
 			continue
 		case <-ran:
 		}
 		if !busy(allocated()-was, time.Since(at)) {
-			dropProgram() // the collector has read tables of all that runs
+			program.drop() // the collector has read tables of all that runs
 			continue
 		}
 		debug.SetGCPercent(workPercent)

@@ -9,18 +9,28 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// dropProgram lets go of the pages of this program's file that starting has
+// programPages are the read-only mappings of this program's file in which this
+// process has no copies of its own.
+type programPages []struct{ from, size uintptr }
+
+// drop lets go of the pages that starting has
 // touched, most of them never to be used again. What is used comes back from
-// the file. Only what this process has no copies of its own of is let go; that
-// the file itself is not on the disk yet, as just after an upgrade, does not matter.
-func dropProgram() {
+// the file; that the file itself is not on the disk yet, as just after an upgrade,
+// does not matter.
+func (p programPages) drop() {
+	for _, span := range p {
+		_, _, _ = unix.Syscall(unix.SYS_MADVISE, span.from, span.size, unix.MADV_DONTNEED) // where it is refused the pages stay
+	}
+}
+
+func findProgramPages() (p programPages) {
 	self, err := os.Readlink("/proc/self/exe")
 	if err != nil {
-		return
+		return nil
 	}
 	f, err := os.Open("/proc/self/smaps")
 	if err != nil {
-		return
+		return nil
 	}
 	defer f.Close()
 	var from, to uintptr
@@ -36,7 +46,8 @@ func dropProgram() {
 			continue
 		}
 		if to > from && strings.Join(strings.Fields(line), " ") == "Anonymous: 0 kB" {
-			_, _, _ = unix.Syscall(unix.SYS_MADVISE, from, to-from, unix.MADV_DONTNEED) // where it is refused the pages stay
+			p = append(p, struct{ from, size uintptr }{from, to - from})
 		}
 	}
+	return p
 }

@@ -2,5 +2,9 @@
 
 package node
 
-// dropProgram leaves that to the system.
-func dropProgram() {}
+// programPages are left to the system.
+type programPages struct{}
+
+func findProgramPages() programPages { return programPages{} }
+
+func (programPages) drop() {}
