@@ -12,13 +12,16 @@ import (
 )
 
 type options struct {
-	program, out           string
-	devices, backlog, days int
-	minute                 time.Duration
+	warren, program, out, only string
+	devices, backlog, days     int
+	minute, idle               time.Duration
 }
 
 func main() {
 	var o options
+	flag.StringVar(&o.warren, "warren", "bin/warren", "the binary to measure")
+	flag.StringVar(&o.only, "only", "", "one part, printed and not written: stores, search or nodes")
+	flag.DurationVar(&o.idle, "idle", 4*time.Minute, "how long idle devices are watched")
 	flag.StringVar(&o.program, "program", "bin/telemetry/"+runtime.GOARCH, "the telemetry program, as make build leaves it")
 	flag.StringVar(&o.out, "out", "docs/benchmarks-fleet.md", "the page to write")
 	flag.IntVar(&o.devices, "devices", 10_000, "simulated devices")
@@ -38,22 +41,22 @@ func run(o options) error {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
-	var results []*result
-	for _, name := range []string{warren, prometheus, victoria} {
-		fmt.Println("measuring", name)
-		r := &result{options: o, name: name}
-		steps := []func(context.Context, *subject) error{r.ingest, r.month}
-		if name == warren {
-			steps = append(steps, r.steady)
+	p := newPage()
+	for _, part := range []struct {
+		name    string
+		measure func(context.Context, options, *page) error
+	}{{"stores", measureStores}, {"search", measureSearch}, {"nodes", measureNodes}} {
+		if o.only != "" && o.only != part.name {
+			continue
 		}
-		for _, step := range steps {
-			if err := withSubject(ctx, name, o.program, step); err != nil {
-				return fmt.Errorf("%s: %w", name, err)
-			}
+		if err := part.measure(ctx, o, p); err != nil {
+			fmt.Print(p)
+			return fmt.Errorf("%s: %w", part.name, err)
 		}
-		results = append(results, r)
 	}
-	page := report(ctx, results)
-	fmt.Print(page)
-	return os.WriteFile(o.out, []byte(page), 0o644)
+	fmt.Print(p)
+	if o.only != "" {
+		return nil
+	}
+	return os.WriteFile(o.out, []byte(p.String()), 0o644)
 }

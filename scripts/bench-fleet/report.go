@@ -3,54 +3,82 @@ package main
 import (
 	"context"
 	"fmt"
+	"os"
 	"os/exec"
 	"runtime"
 	"strings"
 	"time"
 )
 
-// report is the page. The first result is warren's.
-func report(ctx context.Context, results []*result) string {
-	var page strings.Builder
-	line := func(format string, args ...any) { fmt.Fprintf(&page, format+"\n", args...) }
-	target := func(what, format string, got, limit float64) {
-		verdict := "met"
-		if got >= limit {
-			verdict = "**missed**"
-		}
-		line("| %s | "+format+" | under "+format+" | %s |", what, got, limit, verdict)
+// page is the manual's page of the figures.
+type page struct{ strings.Builder }
+
+func newPage() *page {
+	cpus, _ := os.ReadFile("/proc/cpuinfo")
+	_, model, _ := strings.Cut(string(cpus), "model name\t: ")
+	model, _, _ = strings.Cut(model, "\n")
+	p := &page{}
+	p.line("# Fleet benchmarks\n\n`make bench-fleet` wrote this page on %s, on %d cores (%s) that the load generator shares.",
+		time.Now().Format(time.DateOnly), runtime.NumCPU(), model)
+	return p
+}
+
+func (p *page) line(format string, args ...any) { _, _ = fmt.Fprintf(p, format+"\n", args...) }
+
+// table begins a section of targets.
+func (p *page) table(title, method string) {
+	p.line("\n## %s\n\n%s\n\n| | measured | target | |\n|---|--:|--:|---|", title, method)
+}
+
+func (p *page) target(what, format string, got, limit float64) {
+	verdict := "met"
+	if got >= limit {
+		verdict = "**missed**"
 	}
+	p.line("| %s | "+format+" | under "+format+" | %s |", what, got, limit, verdict)
+}
+
+func (p *page) nodes(n *nodes) {
+	p.table("Real nodes", fmt.Sprintf("A demo with three controllers on loopback. %d devices of this build and %[1]d of commit %.7s, which has no monitoring, idle side by side for %s; their means are compared.", pairs, unmonitored, n.idle))
+	more := func(what, unit string, with, without, limit float64) {
+		p.target(fmt.Sprintf("%s (%.2f against %.2f)", what, with, without), "%+.2f "+unit, with-without, limit)
+	}
+	more("resident memory", "MB", n.with.memory, n.without.memory, 5)
+	more("processor, with the programs that it runs", "%% of a core", n.with.processor, n.without.processor, 0.1)
+	more("sent to each controller over TCP, with headers", "kB a minute", n.with.sent, n.without.sent, 2)
+	p.target(fmt.Sprintf("a new process to `warren top`, worst of %d", repeats), "%.2f s", n.live.Seconds(), 2)
+	p.target("a breach just after a reading to the webhook", "%.0f s", n.breach.Seconds(), 120)
+	p.target("`kill -9` of a device to the webhook", "%.0f s", n.dead.Seconds(), 45)
+	p.line("\nEach alert is timed once. The breached rule is evaluated every 30 seconds and has no `for`, like the default rule for a full disk. The daily check for updates falls outside the idle period.")
+}
+
+// stores expects warren's result first.
+func (p *page) stores(ctx context.Context, results []*result) {
 	w := results[0]
-	line("# Fleet benchmarks\n")
-	line("`make bench-fleet` wrote this page on %s, on %d cores (%s) that the load generator shares.\n",
-		time.Now().Format(time.DateOnly), runtime.NumCPU(), textAfter("/proc/cpuinfo", "model name"))
-	line("## One controller\n")
-	line("%d devices each report %d series, spread over %s of real time. The telemetry program holds %d minutes of history and evaluates the default rules.\n",
-		w.devices, seriesPerDevice, w.minute, w.backlog)
-	line("| | measured | target | |\n|---|--:|--:|---|")
-	target("processor", "%.2f cores", w.cores, 0.5)
-	target("peak resident memory", "%.0f MB", w.steadyMB, 1200)
-	target("`"+topk+"`", "%.1f ms", w.steadyTopk, 100)
-	target(fmt.Sprintf("%d days of one metric of one device", w.days), "%.1f ms", w.history, 50)
-	line("\nThe history was delivered as a backlog, at %.0f samples a second.\n", w.backlogRate)
-	line("## Beside Prometheus and VictoriaMetrics\n")
-	line("Each starts empty and gets %d minutes of the same fleet as fast as it takes them, one request for each reading, %d at a time. The rates include creating the series. Times are medians of %d queries.\n",
+	p.table("One controller", fmt.Sprintf("%d devices each report %d series, spread over %s of real time. The telemetry program holds %d minutes of history and evaluates the default rules.",
+		w.devices, seriesPerDevice, w.minute, w.backlog))
+	p.target("processor", "%.2f cores", w.cores, 0.5)
+	p.target("peak resident memory", "%.0f MB", w.steadyMB, 1200)
+	p.target("`"+topk+"`", "%.1f ms", w.steadyTopk, 100)
+	p.target(fmt.Sprintf("%d days of one metric of one device", w.days), "%.1f ms", w.history, 50)
+	p.line("\nThe history was delivered as a backlog, at %.0f samples a second.\n", w.backlogRate)
+	p.line("## Beside Prometheus and VictoriaMetrics\n")
+	p.line("Each starts empty and gets %d minutes of the same fleet as fast as it takes them, one request for each reading, %d at a time. The rates include creating the series. Times are medians of %d queries.\n",
 		ingestMinutes, senders, repeats)
-	line("| | samples a second | samples a processor second | peak memory | `topk` | `avg by (site)` | %d days of one metric |\n|---|--:|--:|--:|--:|--:|--:|", w.days)
+	p.line("| | samples a second | samples a processor second | peak memory | `topk` | `avg by (site)` | %d days of one metric |\n|---|--:|--:|--:|--:|--:|--:|", w.days)
 	for _, r := range results {
 		var version []byte
 		if r.name != warren {
 			version, _ = exec.CommandContext(ctx, "dpkg-query", "-W", "-f", " ${source:Upstream-Version}", r.name).Output()
 		}
-		line("| %s%s | %.0f | %.0f | %.0f MB | %.1f ms | %.1f ms | %.1f ms |", r.name, version, r.perSecond, r.perCPUSecond, r.ingestMB, r.topk, r.bySite, r.history)
+		p.line("| %s%s | %.0f | %.0f | %.0f MB | %.1f ms | %.1f ms | %.1f ms |", r.name, version, r.perSecond, r.perCPUSecond, r.ingestMB, r.topk, r.bySite, r.history)
 	}
-	line(`
-## What is simulated
+	p.line(`
+### What is simulated
 
 - One process plays all devices. About half of their values are random, the rest constant.
 - It talks to the telemetry program directly, over loopback. The controller's node, its TLS connections to devices and the exchange with other controllers are not measured.
 - warren gets its own compact format and evaluates its default rules. The others get remote write with all labels, which also costs the generator more, and have no rules. They are Debian's builds, older than the Prometheus library in warren, and would be faster with larger requests. VictoriaMetrics runs without its cache of answers.
 - The days of one metric are read from a store that holds nothing else, with warm caches.
 - The run does not cover the compaction that happens every two hours, or rules that read weeks of history. Both take more memory and processor time.`)
-	return page.String()
 }

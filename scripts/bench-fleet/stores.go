@@ -33,6 +33,26 @@ type result struct {
 	backlogRate, cores, steadyMB, steadyTopk        float64
 }
 
+func measureStores(ctx context.Context, o options, p *page) error {
+	var results []*result
+	for _, name := range []string{warren, prometheus, victoria} {
+		fmt.Println("measuring", name)
+		r := &result{options: o, name: name}
+		steps := []func(context.Context, *subject) error{r.ingest, r.month}
+		if name == warren {
+			steps = append(steps, r.steady)
+		}
+		for _, step := range steps {
+			if err := withSubject(ctx, name, o.program, step); err != nil {
+				return fmt.Errorf("%s: %w", name, err)
+			}
+		}
+		results = append(results, r)
+	}
+	p.stores(ctx, results)
+	return nil
+}
+
 func (r *result) eachDevice(ctx context.Context, do func(device int) error) error {
 	g, failed := errgroup.WithContext(ctx)
 	g.SetLimit(senders)

@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -16,6 +15,7 @@ import (
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/fleet"
 	"warren/fleet/series"
+	"warren/scripts/benchmesh"
 	"warren/scripts/telemetrytest"
 )
 
@@ -139,26 +139,15 @@ func (s *subject) send(ctx context.Context, device int, metrics []series.Metric,
 	return err
 }
 
-// cpu is the processor time that the store has used.
+// cpu is the processor time that the store has used. If it has died, the next request
+// says so.
 func (s *subject) cpu() time.Duration {
-	const tick = 10 * time.Millisecond
-	var user, system int64
-	if fields := strings.Fields(textAfter(fmt.Sprintf("/proc/%d/stat", s.Cmd.Process.Pid), ")")); len(fields) > 12 {
-		_, _ = fmt.Sscan(fields[11]+" "+fields[12], &user, &system)
-	}
-	return time.Duration(user+system) * tick
+	used, _ := benchmesh.ProcessorTime(s.Cmd.Process.Pid)
+	return used
 }
 
 // peakMB is the most memory that the store has had resident.
 func (s *subject) peakMB() float64 {
-	kB, _ := strconv.ParseFloat(strings.TrimSuffix(textAfter(fmt.Sprintf("/proc/%d/status", s.Cmd.Process.Pid), "VmHWM"), " kB"), 64)
-	return kB * 1024 / 1e6
-}
-
-// textAfter is the rest of the first line of a file that has key.
-func textAfter(path, key string) string {
-	b, _ := os.ReadFile(path)
-	_, rest, _ := strings.Cut(string(b), key)
-	line, _, _ := strings.Cut(rest, "\n")
-	return strings.Trim(line, " \t:")
+	_, peak, _ := benchmesh.Resident(s.Cmd.Process.Pid)
+	return peak
 }
