@@ -92,7 +92,7 @@ func (m machine) sources(cfg Config) []*source {
 		{section: "login_history", read: m.loginHistory, every: 2 * time.Minute, watch: []string{wtmpFile, btmpFile}},
 		{section: "firewall", read: m.firewall, every: time.Minute},
 		{section: "antivirus", read: m.antivirus, every: 5 * time.Minute, watch: []string{clamSignatures, clamLogs}},
-		{section: "certificates", read: certificates(cfg.Certificates), every: 5 * time.Minute, portable: true},
+		{section: "certificates", read: certificates(cfg.Certificates), every: 5 * time.Minute, portable: true, watch: cfg.Certificates},
 		{section: "backups", read: backups(cfg.Backups), every: 5 * time.Minute, minor: true, portable: true},
 	}
 	for _, s := range all {
