@@ -107,6 +107,7 @@ customer:C, a saved search or a CEL expression.`,
 			if err != nil {
 				return err
 			}
+			a.sayLeftOut(ctx, c, args)
 			return a.printSilence(e, "Maintenance of %s from %s until %s.\nTo end it earlier: %s alerts silences end %s",
 				silenced(e), clock(millis(e.GetStart())), silenceEnd(e), a.self(), e.GetId())
 		}),

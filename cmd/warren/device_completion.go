@@ -50,7 +50,20 @@ func (a *app) completeSelector(cmd *cobra.Command, _ []string, typed string) ([]
 		return completeField(typed), cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveNoSpace
 	}
 	names := both(devices, after("tag:", tags))(a.names(cmd.Context()))
+	names = append(names, askBriefly(cmd.Context(), a, sitesAndCustomers)...)
 	return append(names, askBriefly(cmd.Context(), a, savedSearchNames)...), cobra.ShellCompDirectiveNoFileComp
+}
+
+func sitesAndCustomers(ctx context.Context, c *client.Local) (out []string) {
+	for _, field := range []string{"site", "customer"} {
+		r, _ := c.Search.Search(ctx, &fleetv1.SearchRequest{Query: "!device.revoked", CountBy: field})
+		for _, one := range r.GetCounts() {
+			if one.GetValue() != "" {
+				out = append(out, field+":"+printable(one.GetValue()))
+			}
+		}
+	}
+	return out
 }
 
 func savedSearchNames(ctx context.Context, c *client.Local) (out []string) {

@@ -117,6 +117,7 @@ func (a *app) setDevices(ctx context.Context, c *client.Local, edit *warrenv1.Re
 	if !a.json {
 		a.printEffect(a.err, effect)
 	}
+	a.sayLeftOut(ctx, c, edit.GetDevices())
 	if n := len(effect.GetRecords()); n > 0 && !dry {
 		if err := a.confirmAsAdmin(ctx, c, fmt.Sprintf("Change %s?", count(uint64(n), "record"))); err != nil {
 			return err

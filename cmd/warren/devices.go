@@ -87,9 +87,7 @@ func (a *app) searchDevices(ctx context.Context, c *client.Local, req *fleetv1.S
 	if err != nil {
 		return err
 	}
-	if n := r.GetUndecided(); n > 0 {
-		defer a.say("Left out %s for which a field of the search is unknown.", count(uint64(n), "machine"))
-	}
+	defer a.sayUndecided(r)
 	if why := r.GetNoInventory(); why != "" && !a.json {
 		defer a.say("Without inventories: %s.", printable(why))
 	}
@@ -180,4 +178,17 @@ func dash(s string) string {
 		return "-"
 	}
 	return s
+}
+
+func (a *app) sayUndecided(r *fleetv1.SearchResponse) {
+	if n := r.GetUndecided(); n > 0 {
+		a.say("Left out %s for which a field of the search is unknown.", count(uint64(n), "machine"))
+	}
+}
+
+// sayLeftOut counts the machines that a selector could not judge. It only adds to
+// what a verb says, so an error is not worth a word.
+func (a *app) sayLeftOut(ctx context.Context, c *client.Local, selector []string) {
+	r, _ := c.Search.Search(ctx, &fleetv1.SearchRequest{Selector: selector, RecordsOnly: true, Limit: 1})
+	a.sayUndecided(r)
 }

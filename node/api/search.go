@@ -23,6 +23,9 @@ type finder struct {
 	member  *Member
 	catalog fleetv1connect.CatalogServiceClient
 	mirror  *search.Mirror
+	// expectsDevices makes an unknown word a missing device even where no controller
+	// tells whether it is a saved search.
+	expectsDevices bool
 
 	// blind is why controllers cannot be asked: the caller may not, or none answered.
 	blind     error

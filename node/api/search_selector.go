@@ -88,6 +88,10 @@ func (f *finder) judgeWord(ctx context.Context, word string, devices []search.De
 		}
 		return f.judge(ctx, saved, devices)
 	case fault.KindOf(noDevice) == fault.NotFound && isSearchName(word) && fault.KindOf(f.blind) == fault.Unavailable:
+		if f.expectsDevices {
+			why := fault.Of(noDevice)
+			return nil, fault.New(fault.NotFound, "%s, and no controller could be asked for saved searches", why.Message).Try("%s", why.Hint).Because(why.Reason)
+		}
 		return nil, f.refusal(fmt.Sprintf("no device %q in this mesh; it may be a saved search", word))
 	case noDevice != nil:
 		return nil, noDevice
@@ -141,17 +145,26 @@ func (l *Local) resolved(ctx context.Context, e *warrenv1.RecordEdit) (*warrenv1
 	if err := editShape(e); err != nil {
 		return nil, err
 	}
-	devices, err := l.selectDevices(ctx, e.GetDevices())
+	f, err := l.finder(ctx)
+	if err != nil {
+		return nil, err
+	}
+	f.expectsDevices = true
+	devices, err := f.selected(ctx, e.GetDevices(), f.all(ctx))
 	if err != nil {
 		return nil, err
 	}
 	if len(devices) == 0 {
-		return nil, fault.New(fault.NotFound, "no machine matches %.200s", strings.Join(e.GetDevices(), " ")).Try("warren devices")
+		message := fmt.Sprintf("no machine matches %.200s", strings.Join(e.GetDevices(), " "))
+		if f.undecided > 0 {
+			message += fmt.Sprintf("; left out %d for which a field of the search is unknown", f.undecided)
+		}
+		return nil, fault.New(fault.NotFound, "%s", message).Try("warren devices")
 	}
 	e = proto.CloneOf(e)
 	e.Devices = nil
 	for _, d := range devices {
-		e.Devices = append(e.Devices, d.ID.String())
+		e.Devices = append(e.Devices, d.Record.GetId())
 	}
 	return e, nil
 }
