@@ -3,12 +3,16 @@ package monitor
 import (
 	"bytes"
 	"context"
+	"errors"
 	"io"
 	"net/http"
+	"net/http/httptrace"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
+	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/mesh/identity"
 	"warren/node/client"
 	"warren/node/fault"
@@ -88,7 +92,8 @@ func (l *Links) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 // Do sends a request to the first controller that answers it. It stays with that
-// one, so that a person reads what they have just written.
+// one, so that a person reads what they have just written. A request that must not
+// take effect twice goes no further than the first that may have got it.
 func (l *Links) Do(r *http.Request) (*http.Response, error) {
 	body, err := bodyOf(r)
 	if err != nil {
@@ -98,7 +103,10 @@ func (l *Links) Do(r *http.Request) (*http.Response, error) {
 	for _, id := range l.order() {
 		again := r.Clone(r.Context())
 		again.Body, again.ContentLength, again.GetBody = io.NopCloser(bytes.NewReader(body)), int64(len(body)), nil
-		res, err := l.to(id).RoundTrip(again)
+		res, err := attempt(l.to(id), again)
+		if errors.Is(err, errInDoubt) {
+			return nil, inDoubt()
+		}
 		if err != nil {
 			silent = err
 			continue
@@ -120,6 +128,27 @@ func (l *Links) Do(r *http.Request) (*http.Response, error) {
 		return nil, refusal
 	}
 	return nil, client.Unanswered(silent)
+}
+
+var errInDoubt = errors.New("the connection to the controller broke, so the test notification may or may not have been sent")
+
+func inDoubt() error {
+	return fault.New(fault.Unavailable, "%v", errInDoubt).Try("again if it does not arrive")
+}
+
+// attempt sends r. It fails with errInDoubt where r may have arrived and must not be
+// repeated. That holds for a test notification alone: all else reads, or counts once.
+func attempt(way http.RoundTripper, r *http.Request) (*http.Response, error) {
+	if r.URL.Path != fleetv1connect.NotifyServiceTestProcedure {
+		return way.RoundTrip(r)
+	}
+	var connected atomic.Bool
+	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}
+	res, err := way.RoundTrip(r.WithContext(httptrace.WithClientTrace(r.Context(), trace)))
+	if err != nil && connected.Load() {
+		return nil, errInDoubt
+	}
+	return res, err
 }
 
 func (l *Links) order() []identity.NodeID {

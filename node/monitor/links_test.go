@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/mesh/identity"
 	"warren/node/fault"
 	"warren/node/peertls"
@@ -62,6 +63,30 @@ func TestTheFirstControllerThatCanAnswers(t *testing.T) {
 			if string(got) != want {
 				t.Errorf("%s: %q, want %q", path, got, want)
 			}
+		}
+	}
+}
+
+func TestATestNotificationIsNotSentTwice(t *testing.T) {
+	breaks := func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }
+	answers := func(w http.ResponseWriter, _ *http.Request) { w.Header().Set(servedHeader, "1") }
+	for i, c := range []struct {
+		path     string
+		first    http.HandlerFunc
+		passedOn bool
+	}{
+		{fleetv1connect.NotifyServiceTestProcedure, breaks, false},
+		{fleetv1connect.NotifyServiceTestProcedure, nil, true},
+		{fleetv1connect.NotifyServiceTestProcedure, http.NotFound, true},
+		{fleetv1connect.NotifyServiceListReceiversProcedure, breaks, true},
+	} {
+		r, _ := http.NewRequest(http.MethodPost, URL+c.path, strings.NewReader("desk"))
+		res, err := linksTo(t, c.first, answers).Do(r)
+		if err == nil {
+			_ = res.Body.Close()
+		}
+		if (err == nil) != c.passedOn || err != nil && fault.KindOf(err) != fault.Unavailable {
+			t.Errorf("case %d: %v", i, err)
 		}
 	}
 }

@@ -2,6 +2,7 @@ package monitor
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"sync"
 	"time"
@@ -95,7 +96,10 @@ func (t *telemetry) Do(r *http.Request) (*http.Response, error) {
 		case state.ended != nil:
 			return nil, unavailable("the controller keeps no history: %w", state.ended)
 		case state.told == wanted, state.told == t.roster():
-			res, err := state.way.RoundTrip(r)
+			res, err := attempt(state.way, r)
+			if errors.Is(err, errInDoubt) {
+				return nil, inDoubt()
+			}
 			if err != nil {
 				return nil, unavailable("the controller's telemetry program does not answer: %w", err)
 			}
