@@ -1,6 +1,7 @@
 package notify
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/url"
@@ -13,6 +14,8 @@ import (
 	"github.com/nicholas-fedor/shoutrrr/pkg/services/push/ntfy"
 	"github.com/nicholas-fedor/shoutrrr/pkg/types"
 	"go.yaml.in/yaml/v3"
+
+	"warren/fleet/telemetry/internal/outbound"
 )
 
 // chat sends plain text to a chat or push service, named by a shoutrrr URL.
@@ -53,7 +56,7 @@ func (p *parser) chat(n *yaml.Node) *chat {
 			_, err := c.open()
 			return err
 		})
-		if err != nil {
+		if err = cmp.Or(outbound.CheckHost(u.Hostname()), err); err != nil {
 			p.fail(n.Line, "not a valid %s URL: %v", scheme, err)
 		}
 	}

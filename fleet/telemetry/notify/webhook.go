@@ -7,11 +7,12 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
-	"net/url"
 	"strings"
 	"time"
 
 	"go.yaml.in/yaml/v3"
+
+	"warren/fleet/telemetry/internal/outbound"
 )
 
 // endpoint is an HTTP address. All of it but the host counts as secret.
@@ -21,10 +22,10 @@ type endpoint struct {
 
 func (p *parser) endpoint(n *yaml.Node) *endpoint {
 	e := &endpoint{url: strings.TrimSpace(p.secret(n))}
-	u, err := url.Parse(e.url)
+	u, err := outbound.ParseURL(e.url)
 	switch {
-	case err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "":
-		p.fail(n.Line, "expected a URL that starts with https:// or http://")
+	case err != nil:
+		p.fail(n.Line, "%v", err)
 	case strings.TrimSuffix(e.url, "/") == u.Scheme+"://"+u.Host:
 		p.secrets[n] = e.url
 	default:
@@ -33,15 +34,8 @@ func (p *parser) endpoint(n *yaml.Node) *endpoint {
 	return e
 }
 
-// newClient keeps no connections, as messages are rare, and follows no redirect,
-// which would turn a POST into a GET that seems to succeed.
-func newClient() *http.Client {
-	return &http.Client{
-		Transport:     &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true},
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-		Timeout:       sendTimeout,
-	}
-}
+// newClient keeps no connections, as messages are rare.
+func newClient() *http.Client { return outbound.Client(sendTimeout, 0) }
 
 func (e *endpoint) request(ctx context.Context, method string, header http.Header, body []byte) error {
 	req, err := http.NewRequestWithContext(ctx, method, e.url, bytes.NewReader(body))

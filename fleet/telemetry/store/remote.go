@@ -7,14 +7,11 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"net"
 	"net/http"
-	"net/netip"
 	"net/url"
 	"os"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/prometheus/common/model"
@@ -22,6 +19,8 @@ import (
 	"github.com/prometheus/prometheus/model/value"
 	"github.com/prometheus/prometheus/promql"
 	"github.com/prometheus/prometheus/storage"
+
+	"warren/fleet/telemetry/internal/outbound"
 )
 
 // Remote is a storage outside the mesh that speaks Prometheus' protocols.
@@ -140,32 +139,8 @@ func (q *querier) older(ctx context.Context, sel selector, from, to int64) ([]st
 	return out, nil
 }
 
-var errMetadataAddress = errors.New("link-local and cloud metadata addresses are refused")
-
-func isMetadataAddress(host string) bool {
-	ip, _ := netip.ParseAddr(host)
-	switch ip = ip.Unmap().WithZone(""); ip.String() {
-	case "fd00:ec2::254", "fd20:ce::254", "100.100.100.200", "168.63.129.16":
-		return true
-	}
-	return ip.IsLinkLocalUnicast()
-}
-
-// outsideClient reaches the remote storage. It follows no redirect, which would
-// turn a write into a GET that seems to succeed.
-func outsideClient() *http.Client {
-	dialer := &net.Dialer{Timeout: 5 * time.Second, Control: func(_, address string, _ syscall.RawConn) error {
-		if host, _, _ := net.SplitHostPort(address); isMetadataAddress(host) {
-			return errMetadataAddress
-		}
-		return nil
-	}}
-	return &http.Client{
-		Timeout:       20 * time.Second,
-		Transport:     &http.Transport{DialContext: dialer.DialContext, IdleConnTimeout: 2 * forwardEvery},
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-	}
-}
+// outsideClient reaches the remote storage.
+func outsideClient() *http.Client { return outbound.Client(20*time.Second, 2*forwardEvery) }
 
 // statusError is an answer other than success. It leaves out the body, which may
 // name series that not every reader may see.

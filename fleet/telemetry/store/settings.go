@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -18,6 +17,8 @@ import (
 	"go.yaml.in/yaml/v3"
 	encoding "golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
+
+	"warren/fleet/telemetry/internal/outbound"
 )
 
 const (
@@ -134,13 +135,11 @@ func text(to *string) func(*yaml.Node) error {
 
 func address(to *string) func(*yaml.Node) error {
 	return scalar(func(v string) error {
-		switch u, err := url.Parse(v); {
-		case err != nil, u.Scheme != "http" && u.Scheme != "https", u.Hostname() == "":
-			return errors.New("expected a URL that begins with http:// or https://")
+		switch u, err := outbound.ParseURL(v); {
+		case err != nil:
+			return err
 		case u.User != nil:
 			return errors.New("credentials belong in username and password, not in the URL")
-		case isMetadataAddress(u.Hostname()):
-			return errMetadataAddress
 		}
 		*to = v
 		return nil

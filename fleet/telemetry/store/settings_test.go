@@ -42,7 +42,7 @@ func TestBadSettings(t *testing.T) {
 		"max_size: 1MB":                            "at least 256MiB",
 		"remote:\n\twrite: x":                      "line 2 is indented with a tab",
 		"remote: http://a.example":                 "key: value",
-		"remote: {write: a.example}":               "http:// or https://",
+		"remote: {write: a.example}":               "https:// or http://",
 		"remote: {write: 'http://a:b@a.example'}":  "not in the URL",
 		"remote: {write: 'http://[fe80::1]/push'}": "link-local",
 		"remote: {password: <secret>}":             "put the real one",
