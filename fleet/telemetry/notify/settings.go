@@ -1,13 +1,10 @@
 package notify
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 	_ "time/tzdata" // every controller must know the zone that one of them accepted
@@ -15,6 +12,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet/telemetry/internal/yamlfile"
 )
 
 // settings is a receivers file that has been read. It is immutable.
@@ -42,10 +40,7 @@ const (
 	hidden = "<hidden>"
 )
 
-var (
-	plainWord   = regexp.MustCompile(`^[\pL\pN][\pL\pN ._-]{0,62}$`)
-	syntaxError = regexp.MustCompile(`^yaml: (?:line (\d+): )?(.*)`)
-)
+var plainWord = regexp.MustCompile(`^[\pL\pN][\pL\pN ._-]{0,62}$`)
 
 // parser walks a YAML tree by hand: decoding into structs would lose the lines,
 // and its errors quote values, which may be secrets.
@@ -92,61 +87,20 @@ func (p *parser) warn(format string, args ...any) {
 }
 
 // document is the root of the file's only YAML document, or nil.
-func (p *parser) document(text []byte) *yaml.Node {
-	if len(text) > maxFile {
-		p.fail(0, "the file has %d bytes; the limit is 64 KiB", len(text))
-		return nil
+func (p *parser) document(file []byte) (root *yaml.Node) {
+	text, err := yamlfile.Text(file, maxFile)
+	if err == nil {
+		root, err = yamlfile.Root(text)
 	}
-	var root *yaml.Node
-	for dec := yaml.NewDecoder(bytes.NewReader(text)); ; {
-		var doc yaml.Node
-		switch err := dec.Decode(&doc); {
-		case errors.Is(err, io.EOF):
-			if root == nil {
-				p.fail(0, `the file is empty; to notify nobody, write "receivers: []"`)
-			}
-			return root
-		case err != nil:
-			p.explain(text, err)
-			return nil
-		case len(doc.Content) == 0 || isNull(doc.Content[0]):
-		case root != nil:
-			p.fail(doc.Line, `a second YAML document starts here; remove the "---"`)
-			return nil
-		default:
-			root = doc.Content[0]
-		}
+	switch mistake, hasLine := errors.AsType[*yamlfile.Error](err); {
+	case hasLine:
+		p.fail(mistake.Line, "%s", mistake.Reason)
+	case errors.Is(err, yamlfile.ErrEmpty):
+		p.fail(0, `%v; to notify nobody, write "receivers: []"`, err)
+	case err != nil:
+		p.fail(0, "%v", err)
 	}
-}
-
-// explain names the likely cause of a syntax error.
-func (p *parser) explain(text []byte, err error) {
-	for i, line := range bytes.Split(text, []byte("\n")) {
-		switch line := strings.TrimLeft(string(line), " \x00"); {
-		case strings.HasPrefix(line, "\t"):
-			p.fail(i+1, "this line is indented with a tab; YAML needs spaces")
-		case strings.HasPrefix(line, "```"):
-			p.fail(i+1, "this line is a Markdown code fence; remove it")
-		case strings.HasPrefix(line, "\u00a0"), strings.Contains(line, ":\u00a0"):
-			p.fail(i+1, "this line has a non-breaking space; replace it with an ordinary one")
-		default:
-			continue
-		}
-		return
-	}
-	line, reason := 0, err.Error()
-	if m := syntaxError.FindStringSubmatch(reason); m != nil {
-		line, _ = strconv.Atoi(m[1])
-		reason = m[2]
-	}
-	switch {
-	case strings.Contains(reason, "unknown anchor"):
-		p.fail(line, "a value starts with * but names no anchor; put it in quotes")
-	case strings.Contains(reason, "UTF-"), strings.Contains(reason, "control characters"):
-		p.fail(line, "the file is not UTF-8 text; save it as UTF-8")
-	default:
-		p.fail(line, "not valid YAML: %s", reason)
-	}
+	return root
 }
 
 func (p *parser) settings(root *yaml.Node) *settings {

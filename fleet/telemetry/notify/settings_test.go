@@ -73,7 +73,7 @@ func TestFilesAsPeopleSaveThem(t *testing.T) {
 
 var mistakes = map[string]string{
 	"":                                "0: the file is empty",
-	strings.Repeat("#", maxFile+1):    "the limit is 64 KiB",
+	strings.Repeat("#", maxFile+1):    "larger than 64 KiB",
 	"receivers:\n\t- name: desk":      "2: this line is indented with a tab",
 	"receivers: B\xfcro":              "save it as UTF-8",
 	"```yaml\n" + deskOnly:            "1: this line is a Markdown code fence",

@@ -1,11 +1,9 @@
 package store
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -15,10 +13,9 @@ import (
 	"github.com/alecthomas/units"
 	"github.com/prometheus/common/model"
 	"go.yaml.in/yaml/v3"
-	encoding "golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
 
 	"warren/fleet/telemetry/internal/outbound"
+	"warren/fleet/telemetry/internal/yamlfile"
 )
 
 const (
@@ -38,9 +35,15 @@ func defaultSettings() Settings { return Settings{Retention: model.Duration(30 *
 
 // ParseSettings reads a storage document. An empty one gives the defaults.
 func ParseSettings(body []byte) (Settings, error) {
-	root, err := parseYAML(body)
 	s := defaultSettings()
-	if err != nil || len(root.Content) == 0 {
+	content, err := yamlfile.Text(body, maxSettingsBytes)
+	if err != nil {
+		return s, err
+	}
+	root, err := yamlfile.Root(content)
+	if errors.Is(err, yamlfile.ErrEmpty) {
+		return s, nil
+	} else if err != nil {
 		return s, err
 	}
 	r := &s.Remote
@@ -51,39 +54,11 @@ func ParseSettings(body []byte) (Settings, error) {
 			"write": address(&r.Write), "query": address(&r.Query), "tenant": text(&r.Tenant),
 			"username": text(&r.Username), "password": text(&r.Password), "bearer_token": text(&r.BearerToken),
 		}.read,
-	}.read(root.Content[0])
-	return s, cmp.Or(err, r.check())
-}
-
-func parseYAML(body []byte) (root yaml.Node, err error) {
-	if len(body) > maxSettingsBytes {
-		return root, fmt.Errorf("the file is larger than %d KiB", maxSettingsBytes>>10)
+	}.read(root)
+	if err != nil {
+		return s, yamlfile.Explain(content, err)
 	}
-	if body, _, err = transform.Bytes(encoding.BOMOverride(transform.Nop), body); err != nil {
-		return root, err
-	}
-	lines := bytes.Split(body, []byte("\n"))
-	for i, line := range lines {
-		lines[i] = bytes.TrimRight(line, " \t\r")
-		if bytes.HasPrefix(bytes.TrimLeft(lines[i], " "), []byte("\t")) {
-			return root, fmt.Errorf("line %d is indented with a tab, and YAML allows only spaces", i+1)
-		}
-		if bytes.HasPrefix(line, []byte("```")) {
-			return root, fmt.Errorf("line %d is a Markdown code fence, not YAML", i+1)
-		}
-		if code, _, _ := bytes.Cut(line, []byte("#")); bytes.ContainsRune(code, '\u00a0') {
-			return root, fmt.Errorf("line %d has a no-break space where YAML needs a plain one", i+1)
-		}
-	}
-	d := yaml.NewDecoder(bytes.NewReader(bytes.Join(lines, []byte("\n"))))
-	if err := d.Decode(&root); err != nil && !errors.Is(err, io.EOF) {
-		return root, err
-	}
-	var more any
-	if err := d.Decode(&more); more != nil || err != nil && !errors.Is(err, io.EOF) {
-		return root, errors.New("the file holds more than one YAML document")
-	}
-	return root, nil
+	return s, r.check()
 }
 
 // fields reads a YAML mapping, with errors that name lines and no Go types.
@@ -117,6 +92,8 @@ func scalar(set func(string) error) func(*yaml.Node) error {
 		case n.Tag == "!!null":
 		case n.Kind != yaml.ScalarNode, strings.ContainsFunc(v, unicode.IsControl):
 			err = errors.New("expected one value on one line")
+		case strings.ContainsRune(v, '\u00a0'):
+			err = errors.New("the value has a non-breaking space")
 		case strings.Contains(v, hiddenSecret):
 			err = errors.New(hiddenSecret + " stands for a hidden secret; put the real one there")
 		default:

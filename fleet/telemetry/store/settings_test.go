@@ -35,19 +35,20 @@ func TestBadSettings(t *testing.T) {
 	for file, want := range map[string]string{
 		"retention: 30":                            "such as 90d",
 		"```yaml":                                  "code fence",
-		"retention:\u00a01d":                       "no-break space",
+		"retention:\u00a01d":                       "non-breaking space",
 		"retention: 6m":                            "between 1d and 10y",
 		"retention: 1d\nretention: 2d":             "line 2: retention is set twice",
 		"retension: 1d":                            `unknown key "retension"`,
 		"max_size: 1MB":                            "at least 256MiB",
-		"remote:\n\twrite: x":                      "line 2 is indented with a tab",
+		"remote:\n\twrite: x":                      "line 2: this line is indented with a tab",
 		"remote: http://a.example":                 "key: value",
 		"remote: {write: a.example}":               "https:// or http://",
 		"remote: {write: 'http://a:b@a.example'}":  "not in the URL",
 		"remote: {write: 'http://[fe80::1]/push'}": "link-local",
 		"remote: {password: <secret>}":             "put the real one",
 		"remote: {tenant: a}":                      "needs a URL",
-		"retention: 1d\n---\nretention: 2d":        "more than one",
+		"retention: 1d\n---\nretention: 2d":        "line 2: a second YAML document",
+		"remote: {password: *sesame}":              "names no anchor",
 		strings.Repeat("#", 1<<20):                 "larger than 64 KiB",
 	} {
 		if _, err := ParseSettings([]byte(file)); err == nil || !strings.Contains(err.Error(), want) {

@@ -17,12 +17,16 @@ import (
 	"github.com/prometheus/prometheus/promql/parser"
 
 	"warren/fleet/series"
+	"warren/fleet/telemetry/internal/yamlfile"
 )
 
 // Defaults is the rule file that is in force until another is applied.
 //
 //go:embed default.yaml
 var Defaults string
+
+// MaxFileSize is the size in bytes of the largest rule file or test file.
+const MaxFileSize = 256 << 10
 
 const (
 	defaultInterval = 15 * time.Second
@@ -80,7 +84,7 @@ var position = regexp.MustCompile(`^(?:0:0: )*(?:(\d+):\d+: )?`)
 
 // Parse reads a rule file as it was saved. Its errors are for people.
 func Parse(content []byte) (*File, error) {
-	text, err := Text(content)
+	text, err := yamlfile.Text(content, MaxFileSize)
 	if err != nil {
 		return nil, err
 	}
@@ -129,7 +133,7 @@ func Parse(content []byte) (*File, error) {
 // expression is parsed.
 func checkShape(text string) error {
 	var file rulefmt.RuleGroups
-	if err := Unmarshal(text, &file); err != nil {
+	if err := yamlfile.Unmarshal(text, &file); err != nil {
 		return err
 	}
 	if file.Groups == nil {

@@ -15,6 +15,7 @@ import (
 
 	"warren/fleet/telemetry/alert/internal/memstore"
 	"warren/fleet/telemetry/alert/rule"
+	"warren/fleet/telemetry/internal/yamlfile"
 )
 
 const maxSteps = 100_000
@@ -68,12 +69,12 @@ var repetition = regexp.MustCompile(`x\s*(\d+)`)
 
 // Parse reads a test file as it was saved. Its errors are for people.
 func Parse(content []byte) (*File, error) {
-	text, err := rule.Text(content)
+	text, err := yamlfile.Text(content, rule.MaxFileSize)
 	if err != nil {
 		return nil, err
 	}
 	f := &File{}
-	if err := rule.Unmarshal(text, f); err != nil {
+	if err := yamlfile.Unmarshal(text, f); err != nil {
 		if strings.Contains("\n"+text, "\ngroups:") {
 			return nil, errors.New("this is a rule file; a test file names it under rule_files")
 		}
