@@ -3,9 +3,7 @@ package node
 import (
 	"context"
 	"net/http"
-	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"connectrpc.com/connect"
@@ -21,6 +19,7 @@ import (
 	"warren/node/documents"
 	"warren/node/fault"
 	"warren/node/monitor"
+	"warren/node/platform"
 	"warren/node/problem"
 )
 
@@ -54,12 +53,18 @@ func (m *member) openMonitoring() *monitoring {
 		},
 	})
 	reports := report.NewScheduler(report.SchedulerConfig{Roster: c.Roster, Controller: c.Unguarded(), Search: m.api().SearchThrough})
+	unstored := func() []string {
+		if err := inventories.Err(); err != nil && !platform.Unwritable(err) { // which is a problem of its own
+			return []string{"inventories and events cannot be stored: " + err.Error()}
+		}
+		return nil
+	}
 	c.parts = []part{
 		{name: "roster", run: c.Run},
 		{name: "documents", run: m.whileController(m.withReplica(signed.Run)), problems: signed.Problems, optional: true},
 		{name: "catalogue", run: m.whileController(inventories.Run), optional: true},
 		{name: "reports", run: m.whileController(reports.Run), optional: true},
-		{name: "telemetry", run: m.whileController(m.whenWritable(c.RunProgram)), problems: impaired(c.Problems, inventories.Problems, reports.Problems), optional: true},
+		{name: "telemetry", run: m.whileController(m.whenWritable(c.RunProgram)), problems: impaired(c.Problems, unstored, reports.Problems), optional: true},
 	}
 	return c
 }
@@ -131,18 +136,13 @@ func (m *member) whileController(run func(context.Context) error) func(context.C
 	}
 }
 
-// impaired makes one problem of the sentences that the fleet's parts say. Writes that
-// failed on a full or read-only disk are left out: problem.DiskFull says that once,
-// and ends with its cause.
+// impaired makes one problem of the sentences that the fleet's parts say.
 func impaired(sources ...func() []string) func() []problem.Problem {
 	return func() []problem.Problem {
 		var all []string
 		for _, source := range sources {
 			all = append(all, source()...)
 		}
-		all = slices.DeleteFunc(all, func(s string) bool {
-			return strings.Contains(s, syscall.ENOSPC.Error()) || strings.Contains(s, syscall.EROFS.Error())
-		})
 		if len(all) == 0 {
 			return nil
 		}

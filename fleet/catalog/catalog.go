@@ -2,7 +2,6 @@ package catalog
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"math/rand/v2"
 	"net/http"
@@ -126,14 +125,11 @@ func (c *Catalog) LastSeen(node string) time.Time {
 	return time.Time{}
 }
 
-// Problems are what is wrong just now, each a sentence for people.
-func (c *Catalog) Problems() []string {
+// Err is why the last write failed, or nil.
+func (c *Catalog) Err() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.diskErr == nil {
-		return nil
-	}
-	return []string{fmt.Sprintf("inventories and events cannot be stored: %v", c.diskErr)}
+	return c.diskErr
 }
 
 // ensure gives the machine with a NodeID, new if need be. The caller holds c.mu.

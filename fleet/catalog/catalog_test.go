@@ -24,6 +24,7 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/fleet"
+	"warren/fleet/internal/durable"
 	"warren/fleet/search"
 	"warren/fleet/series"
 )
@@ -261,11 +262,11 @@ func TestFullDiskRefusesAndRecovers(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err := c.Deliver(t.Context(), &fleetv1.Batch{Node: "web", Lane: string(fleet.Inventory), Stream: 1, Entries: []*fleetv1.Entry{host(2, "new")}})
-	if connect.CodeOf(err) != connect.CodeUnavailable || !strings.Contains(fmt.Sprint(c.Problems()), "no space") {
-		t.Errorf("%v; problems %q", err, c.Problems())
+	if connect.CodeOf(err) != connect.CodeUnavailable || !durable.Unwritable(c.Err()) {
+		t.Errorf("%v; the last write: %v", err, c.Err())
 	}
 	same(t, "while full", []any{c.send("web", fleet.Inventory, 1), c.held("web").GetInventory().GetHostname()}, []any{1, "old"})
-	same(t, "with room again", []int{c.send("web", fleet.Inventory, 1, host(2, "new")), len(c.Problems())}, []int{2, 0})
+	same(t, "with room again", []any{c.send("web", fleet.Inventory, 1, host(2, "new")), c.Err()}, []any{2, nil})
 }
 
 func TestDamagedFileIsAskedForAgain(t *testing.T) {
@@ -276,7 +277,7 @@ func TestDamagedFileIsAskedForAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	same(t, "receipt", c.open("a", c.dir).send("web", fleet.Inventory, 1), 0)
-	same(t, "problems with a file for a directory", len(c.open("a", path).Problems()), 1)
+	same(t, "an error with a file for a directory", c.open("a", path).Err() != nil, true)
 }
 
 func TestControllersFillEachOther(t *testing.T) {

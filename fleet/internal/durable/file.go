@@ -2,8 +2,10 @@ package durable
 
 import (
 	"cmp"
+	"errors"
 	"os"
 	"path/filepath"
+	"syscall"
 )
 
 // TempSuffix ends the name of the file that an interrupted Replace leaves behind.
@@ -40,4 +42,10 @@ func Append(path string, data []byte) error {
 func writeAndClose(f *os.File, data []byte) error {
 	_, err := f.Write(data)
 	return cmp.Or(err, f.Sync(), f.Close())
+}
+
+// Unwritable tells whether a write failed on a full or read-only disk. The node
+// reports that once, for all that it keeps, and for as long as it lasts.
+func Unwritable(err error) bool {
+	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EROFS) || errors.Is(err, syscall.EDQUOT)
 }

@@ -278,7 +278,7 @@ func (e *Engine) problems(withCauses bool) []string {
 	if e.rulesErr != nil {
 		out = append(out, fmt.Sprintf("the alert rules that were applied last are not in force on this controller: %v", e.rulesErr))
 	}
-	if e.saveErr != nil {
+	if e.saveErr != nil && (withCauses || !durable.Unwritable(e.saveErr)) {
 		out = append(out, fmt.Sprintf("the state of alerts cannot be saved, so a restart would lose it: %v", e.saveErr))
 	}
 	if e.rules == nil {

@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"sync"
+
+	"warren/fleet/internal/durable"
 )
 
 // problems is what went wrong in the background, until it next goes right.
@@ -13,11 +15,11 @@ type problems struct {
 	sentences map[string]string
 }
 
-// set reports what, or withdraws it if err is nil.
+// set reports what, or withdraws it if err is nil or the node reports it.
 func (p *problems) set(what string, err error, advice string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if err == nil {
+	if err == nil || durable.Unwritable(err) {
 		delete(p.sentences, what)
 		return
 	}
