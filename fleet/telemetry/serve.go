@@ -40,7 +40,7 @@ func serve(ctx context.Context, listener net.Listener, dir string, peers *http.C
 	if err != nil {
 		return err
 	}
-	alerts, err := alert.New(alert.Config{Dir: filepath.Join(dir, "alerts"), Query: engine, Storage: series, Notify: notifier.Notify, Log: log})
+	alerts, err := alert.New(alert.Config{Dir: filepath.Join(dir, "alerts"), Query: engine, Storage: series, Notify: notifier.Notify, Peers: peers, Log: log})
 	if err != nil {
 		return err
 	}
@@ -51,6 +51,7 @@ func serve(ctx context.Context, listener net.Listener, dir string, peers *http.C
 	mux.Handle(fleetv1connect.NewRosterServiceHandler(&rosterService{parts: parts}, small))
 	mux.Handle(fleetv1connect.NewDeliveryServiceHandler(series, small))
 	mux.Handle(fleetv1connect.NewAlertServiceHandler(alerts, small))
+	alerts.Register(mux)
 	notifier.Register(mux)
 	series.Register(mux)
 	query.Register(mux, series, engine)

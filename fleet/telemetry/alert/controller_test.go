@@ -41,6 +41,7 @@ type controller struct {
 	store    *store.Store
 	engine   *Engine
 	stop     func()
+	peers    *http.Client
 	roster   *fleetv1.Roster
 	readings map[string][]fleet.Sample // what each machine reports, by its first name
 	sequence uint64
@@ -75,7 +76,7 @@ func story(t *testing.T, test func(*testing.T, *controller)) {
 }
 
 func (c *controller) newEngine() {
-	c.engine = must(New(Config{Dir: c.dir, Query: query.NewEngine(), Storage: c.store, Notify: c.notify}))
+	c.engine = must(New(Config{Dir: c.dir, Query: query.NewEngine(), Storage: c.store, Notify: c.notify, Peers: c.peers}))
 }
 
 func (c *controller) start() {

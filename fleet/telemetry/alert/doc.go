@@ -5,9 +5,10 @@
 //	series ──> one goroutine per group ───┴─> state ──> Config.Notify, AlertService
 //	                                            └─────> state.json
 //
-// Controllers do not compare alerts. They arrive at the same ones because they
+// Controllers do not copy alerts. They arrive at the same ones because they
 // hold the same series, evaluate at the same clock times, and derive an alert's id
-// from its rule, machine and thing alone.
+// from its rule, machine and thing alone. One that sees an alert late asks the
+// others when it began.
 //
 // It differs from Prometheus where it knows more about machines: missing readings
 // resolve nothing, machines that go down together are one alert, and a controller

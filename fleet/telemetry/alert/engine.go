@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"net/http"
 	"path/filepath"
 	"reflect"
 	"slices"
@@ -43,6 +44,8 @@ type Config struct {
 	// Notify is given all alerts after each evaluation, from one goroutine. It
 	// must neither block nor change them. It may be nil.
 	Notify func([]*fleetv1.Alert)
+	// Peers reaches another controller at http://NODEID. It may be nil.
+	Peers *http.Client
 	// Log may be nil.
 	Log *slog.Logger
 }
@@ -52,6 +55,7 @@ type Engine struct {
 	cfg      Config
 	log      *slog.Logger
 	defaults *rule.File
+	started  time.Time
 	wake     signal
 	testing  chan struct{} // held while unit tests run
 
@@ -104,7 +108,7 @@ func New(cfg Config) (*Engine, error) {
 	e := &Engine{
 		cfg: cfg, log: cmp.Or(cfg.Log, slog.New(slog.DiscardHandler)).With("part", "alerts"),
 		defaults: defaults, wake: make(signal, 1), testing: make(chan struct{}, 1),
-		mesh: &mesh{Roster: fleet.NewRoster(nil)},
+		mesh: &mesh{Roster: fleet.NewRoster(nil)}, started: time.Now(),
 	}
 	e.published.Store(&snapshot{})
 	if e.state, err = loadState(e.statePath()); err != nil {
@@ -177,9 +181,14 @@ func (e *Engine) adopt(document *fleetv1.Document) {
 
 // Run evaluates rules from the first roster on, until ctx ends.
 func (e *Engine) Run(ctx context.Context) error {
+	var asking sync.WaitGroup
+	if e.cfg.Peers != nil {
+		asking.Go(func() { e.catchUp(ctx) })
+	}
 	for ctx.Err() == nil {
 		e.runRules(ctx, e.inForce())
 	}
+	asking.Wait()
 	e.save(time.Now(), 0)
 	return nil
 }

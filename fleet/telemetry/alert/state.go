@@ -48,6 +48,8 @@ type period struct {
 	Fired time.Time `json:",omitzero"`
 	// PreviousEnd is when the alert with this id last resolved, if that is known.
 	PreviousEnd time.Time `json:",omitzero"`
+
+	asked time.Time // when the other controllers were last asked for its onset
 }
 
 func (p period) firing() bool { return !p.Fired.IsZero() }
