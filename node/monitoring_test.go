@@ -3,14 +3,23 @@
 package node_test
 
 import (
+	"context"
 	"encoding/json"
+	"fmt"
+	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
 	"time"
+
+	"warren/scripts/waittest"
 )
 
 // sees waits until a query finds series of these machines and no others.
@@ -106,4 +115,119 @@ func TestHistoryAndAlertsOutliveTheLeader(t *testing.T) {
 	others[0].sees(history, "till")
 	till.up()
 	until(t, patience, "the webhook hears that it is back", func() bool { return strings.HasSuffix(hook.states(), "firing, resolved") })
+}
+
+// nextReading waits until the machine's own /metrics has a reading after the one
+// given. A reading is known by the uptime in it.
+func (o *daemon) nextReading(after float64) (uptime float64) {
+	o.mesh.t.Helper()
+	local := &http.Client{Transport: &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "unix", filepath.Join(o.dir, "warren.sock"))
+	}}}
+	defer local.CloseIdleConnections()
+	until(o.mesh.t, patience, o.name+" takes a reading", func() bool {
+		res, err := local.Get("http://warren.sock/metrics")
+		if err != nil {
+			return false
+		}
+		defer res.Body.Close()
+		text, _ := io.ReadAll(res.Body)
+		_, rest, _ := strings.Cut(string(text), "\nwarren_uptime_seconds ")
+		_, err = fmt.Sscan(rest, &uptime)
+		return err == nil && uptime > after
+	})
+	return uptime
+}
+
+// holdsOnce waits until a controller has these readings of the till, and checks that
+// it has none twice or out of order.
+func (o *daemon) holdsOnce(want ...float64) {
+	o.mesh.t.Helper()
+	var got []float64
+	until(o.mesh.t, patience, fmt.Sprint(o.name, " has the readings ", want), func() bool {
+		var data struct{ Result []struct{ Values [][2]any } }
+		err := json.Unmarshal([]byte(o.run("--json", "query", `warren_uptime_seconds{device="till"}[1h]`).out), &data)
+		got = nil
+		for _, series := range data.Result {
+			for _, point := range series.Values {
+				uptime, _ := strconv.ParseFloat(fmt.Sprint(point[1]), 64)
+				got = append(got, uptime)
+			}
+		}
+		return err == nil && !slices.ContainsFunc(want, func(uptime float64) bool { return !slices.Contains(got, uptime) })
+	})
+	if !slices.IsSorted(got) || len(slices.Compact(slices.Clone(got))) != len(got) {
+		o.mesh.t.Errorf("%s has the readings %v", o.name, got)
+	}
+}
+
+// prints waits until a verb's output has some words, and gives all of it.
+func (o *daemon) prints(words string, args ...string) (out string) {
+	o.mesh.t.Helper()
+	until(o.mesh.t, patience, fmt.Sprintf("%s: %q prints %q", o.name, args, words), func() bool {
+		out = o.run(args...).out
+		return strings.Contains(out, words)
+	})
+	return out
+}
+
+// tamperedMachine starts the program in namespaces with another admin and host name.
+const tamperedMachine = `#!/bin/sh -e
+{ cat /etc/passwd; echo eve:x:0:0::/:/bin/sh; } >"$0.passwd"
+exec unshare --mount --uts sh -ec '
+	mount --bind "$0.passwd" /etc/passwd
+	echo =cmd >/proc/sys/kernel/hostname
+	exec "$@"' "$0" '%s' "$@"
+`
+
+func TestWhatACutOffMachineSawReachesEveryControllerOnce(t *testing.T) {
+	t.Parallel()
+	waittest.Root(t)
+	m := newMesh(t)
+	write := func(path, text string, mode os.FileMode) {
+		if err := os.WriteFile(path, []byte(text), mode); err != nil {
+			t.Fatal(err)
+		}
+	}
+	tampered := filepath.Join(m.dir, "tampered")
+	write(tampered, fmt.Sprintf(tamperedMachine, m.exe), 0o700)
+	hq := m.found()
+	till := m.join(hq, "till")
+	hq.prints("root", "device", "till", "--accounts")
+	hq.sees(`warren_uptime_seconds{device="till"}`, "till")
+	before := till.nextReading(0)
+	till.stop()
+	hq.crash()
+
+	// With no controller to tell, the machine is changed, measures, and is killed.
+	write(filepath.Join(till.dir, "warren.yaml"), "sample-seconds: 5\n", 0o600)
+	till.exe = tampered
+	till.up()
+	cutOff := till.nextReading(before)
+	last := till.nextReading(cutOff) // so the one before is in the outbox
+	till.crash()
+	till.up()
+	restarted := till.nextReading(last)
+
+	knowsAll := func(o *daemon) {
+		t.Helper()
+		o.holdsOnce(before, cutOff, restarted)
+		const event = "admin user eve appeared"
+		if events := o.prints(event, "device", "till", "--events"); strings.Count(events, event) != 1 {
+			t.Errorf("%s has the events:\n%s", o.name, events)
+		}
+		o.prints("till", "devices", `device.accounts.exists(a, a.admin && a.name == "eve")`)
+		o.prints(",'=cmd,", "report", "inventory", "till", "--format", "csv")
+	}
+	hq.up()
+	knowsAll(hq)
+	hq.prints("NewAdmin", "alerts", "--device", "till")
+
+	// A controller answers from its own copy, which only hq can have filled.
+	till.crash()
+	hq.leads()
+	late := m.join(hq, "hq-2", "--role", "controller")
+	knowsAll(late)
+	hq.crash()
+	knowsAll(late)
 }

@@ -62,7 +62,7 @@ type machine struct {
 }
 
 // New reads what is in cfg.Dir. A damaged file counts as missing; one that cannot be
-// read is among the Problems.
+// read is reported by Err.
 func New(cfg Config) *Catalog {
 	c := &Catalog{
 		dir: cfg.Dir, peers: cfg.Peers, log: cfg.Log.With("part", "catalog"),
@@ -125,7 +125,7 @@ func (c *Catalog) LastSeen(node string) time.Time {
 	return time.Time{}
 }
 
-// Err is why the last write failed, or nil.
+// Err is what last went wrong with the disk; nil once a write succeeds.
 func (c *Catalog) Err() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
