@@ -40,7 +40,10 @@ func serve(ctx context.Context, listener net.Listener, dir string, peers *http.C
 	if err != nil {
 		return err
 	}
-	alerts, err := alert.New(alert.Config{Dir: filepath.Join(dir, "alerts"), Query: engine, Storage: series, Notify: notifier.Notify, Peers: peers, Log: log})
+	alerts, err := alert.New(alert.Config{
+		Dir: filepath.Join(dir, "alerts"), Query: engine, Storage: series, TakesSamples: series.TakesSamples,
+		Notify: notifier.Notify, Peers: peers, Log: log,
+	})
 	if err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -45,6 +46,7 @@ type controller struct {
 	roster   *fleetv1.Roster
 	readings map[string][]fleet.Sample // what each machine reports, by its first name
 	sequence uint64
+	diskFull atomic.Bool
 
 	mu     sync.Mutex
 	alerts []*fleetv1.Alert
@@ -76,7 +78,10 @@ func story(t *testing.T, test func(*testing.T, *controller)) {
 }
 
 func (c *controller) newEngine() {
-	c.engine = must(New(Config{Dir: c.dir, Query: query.NewEngine(), Storage: c.store, Notify: c.notify, Peers: c.peers}))
+	c.engine = must(New(Config{
+		Dir: c.dir, Query: query.NewEngine(), Storage: c.store, Notify: c.notify, Peers: c.peers,
+		TakesSamples: func() bool { return !c.diskFull.Load() },
+	}))
 }
 
 func (c *controller) start() {

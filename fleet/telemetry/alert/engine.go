@@ -41,6 +41,8 @@ type Config struct {
 	Query promql.QueryEngine
 	// Storage has the series of all machines, and takes recorded ones.
 	Storage rule.Storage
+	// TakesSamples tells whether readings still reach Storage. Nil is always.
+	TakesSamples func() bool
 	// Notify is given all alerts after each evaluation, from one goroutine. It
 	// must neither block nor change them. It may be nil.
 	Notify func([]*fleetv1.Alert)
@@ -237,12 +239,14 @@ func sleep(ctx context.Context, d time.Duration, wake signal) bool {
 
 // publish hands out all alerts, and tells when to do so again at the latest.
 func (e *Engine) publish(now time.Time) time.Duration {
+	storing := e.cfg.TakesSamples == nil || e.cfg.TakesSamples()
 	e.mu.Lock()
 	if len(e.rules.Groups) == 0 {
 		e.evaluatedAt = now
 	}
 	e.state.prune(e.mesh, e.rules, now)
 	e.state.watchContact(e.mesh, now)
+	e.state.watchStorage(e.mesh, storing, now)
 	e.state.groupOutages(e.mesh, now)
 	next := &snapshot{e.state.alerts(e.mesh, now), e.evaluatedAt}
 	wait := publishEvery

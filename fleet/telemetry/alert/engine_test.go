@@ -212,3 +212,16 @@ func TestAFailingRuleIsReportedAndKeepsItsAlerts(t *testing.T) {
 		}
 	})
 }
+
+func TestAControllerThatStoresNothingSaysSoOnce(t *testing.T) {
+	const summary = "Controller hq cannot store readings, so it misses alerts: its disk is full or failing"
+	story(t, func(_ *testing.T, c *controller) {
+		c.diskFull.Store(true)
+		c.pass(30*second, "firing: "+summary)
+		for _, full := range []bool{false, true, false} {
+			c.diskFull.Store(full)
+			c.pass(30 * second)
+		}
+		c.pass(minute, "resolved: "+summary)
+	})
+}

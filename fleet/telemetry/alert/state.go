@@ -35,7 +35,8 @@ type state struct {
 	Active   map[string]map[string]*instance // by rule key and id
 	Outages  map[string]*outage              // by id
 	Resolved map[string]*fleetv1.Alert       // by id
-	CutOff   *instance
+	// The alerts that a controller raises about itself.
+	CutOff, StorageFailing *instance
 
 	reconnected time.Time // when CutOff last ended
 	changed     bool
@@ -122,6 +123,9 @@ func (s *state) alerts(m *mesh, now time.Time) []*fleetv1.Alert {
 	}
 	if s.CutOff != nil {
 		add(s.CutOff)
+	}
+	if s.StorageFailing != nil {
+		add(s.StorageFailing)
 	}
 	for id, o := range s.Outages {
 		all[id] = o.alert(m, o.down, now)

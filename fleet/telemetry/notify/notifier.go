@@ -48,6 +48,7 @@ type Notifier struct {
 	alerts     map[string]*fleetv1.Alert
 	returned   map[string]int64 // when a grouped alert about each machine ended
 	evaluated  time.Time
+	behind     bool // see status
 	queues     map[string]*queue
 	busy       map[string]bool // the queues that are being sent from
 	nextBeat   time.Time
@@ -123,8 +124,9 @@ func (n *Notifier) Notify(alerts []*fleetv1.Alert) {
 			returned[m.GetNode()] = max(returned[m.GetNode()], a.GetResolvedAt())
 		}
 	}
+	behind := slices.ContainsFunc(alerts, func(a *fleetv1.Alert) bool { return a.GetName() == storageAlert && a.GetState() != resolved })
 	n.mu.Lock()
-	n.alerts, n.returned, n.evaluated = byID, returned, time.Now()
+	n.alerts, n.returned, n.behind, n.evaluated = byID, returned, behind, time.Now()
 	n.mu.Unlock()
 	n.poke()
 }

@@ -299,3 +299,15 @@ func contains(t *testing.T, text string, parts ...string) {
 		}
 	}
 }
+
+func TestLeaderWithAFullDiskLetsAnotherSend(t *testing.T) {
+	inCluster(t, deskOnly, func(c *cluster) {
+		own := func(a *fleetv1.Alert) { a.Name, a.Node = storageAlert, "b" }
+		c.see(fires("disk"))
+		c.alerts["b"] = []*fleetv1.Alert{fires("storage", own)} // and no reading of that disk
+		c.expect(time.Minute, "a to desk: firing disk", "b to desk: firing storage")
+		c.kill("a", "c")
+		c.alerts["b"] = append(c.alerts["b"], fires("down"))
+		c.expect(time.Minute, "b to desk: firing down")
+	})
+}

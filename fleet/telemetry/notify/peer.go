@@ -31,6 +31,8 @@ type status struct {
 	// Ready is set while it has the receivers and evaluates the rules.
 	Ready  bool `json:"ready"`
 	Leader bool `json:"leader"`
+	// Behind is set while it stores no readings. It then sends only if no other can.
+	Behind bool `json:"behind"`
 	// Busy names the queues that it is sending from.
 	Busy []string `json:"busy"`
 }
@@ -69,6 +71,7 @@ func (n *Notifier) status(now time.Time) status {
 	s := status{
 		Ready:  n.settings != nil && now.Sub(n.evaluated) < evaluationOverdue,
 		Leader: n.roster.GetLeader() == n.roster.GetSelf(),
+		Behind: n.behind,
 	}
 	for name := range n.busy {
 		s.Busy = append(s.Busy, name)
@@ -94,6 +97,10 @@ func (n *Notifier) elected(now time.Time) bool {
 		case p.status == nil:
 			return false
 		case !p.status.Ready, own.Leader && !p.failingSince.IsZero():
+		case p.status.Behind != own.Behind:
+			if own.Behind {
+				return false
+			}
 		case p.status.Leader && !own.Leader, p.status.Leader == own.Leader && p.id < n.roster.GetSelf():
 			return false
 		}

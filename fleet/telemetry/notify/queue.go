@@ -44,8 +44,9 @@ const (
 	// missingLimit is how long an alert must be unknown, with its machines online,
 	// to count as ended.
 	missingLimit = 15 * time.Minute
-	// cutOffAlert is known only to the controller that it is about.
-	cutOffAlert = "ControllerCutOff"
+	// These alerts are known only to the controller that they are about.
+	cutOffAlert  = "ControllerCutOff"
+	storageAlert = "ControllerStorageFailing"
 )
 
 func (q *queue) ripe(now time.Time) bool {
@@ -54,7 +55,7 @@ func (q *queue) ripe(now time.Time) bool {
 
 // responsible tells whether this controller sends an alert of that name about those machines.
 func (n *Notifier) responsible(elected bool, name string, nodes ...string) bool {
-	if name == cutOffAlert && len(nodes) == 1 && slices.Contains(n.roster.GetControllers(), nodes[0]) {
+	if (name == cutOffAlert || name == storageAlert) && len(nodes) == 1 && slices.Contains(n.roster.GetControllers(), nodes[0]) {
 		return nodes[0] == n.roster.GetSelf()
 	}
 	return elected

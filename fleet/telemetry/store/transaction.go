@@ -25,6 +25,9 @@ func (s *Store) hasRoom(reserve uint64) bool {
 	return err != nil || free >= reserve
 }
 
+// TakesSamples tells whether deliveries can be stored just now.
+func (s *Store) TakesSamples() bool { return s.writable(deliveryReserve) == nil }
+
 func (s *Store) writable(reserve uint64) error {
 	if !s.hasRoom(reserve) {
 		return errDiskFull
