@@ -70,6 +70,9 @@ type Engine struct {
 	evaluatedAt time.Time
 	rulesErr    error // why the applied file is not in force
 	saveErr     error
+	// silencesShown is closed once the last change of silences is published.
+	silencesShown   chan struct{}
+	silencesChanged bool // and no publication has begun since
 }
 
 // snapshot is all alerts at one time. It is immutable.
@@ -113,6 +116,8 @@ func New(cfg Config) (*Engine, error) {
 		mesh: &mesh{Roster: fleet.NewRoster(nil)}, started: time.Now(),
 	}
 	e.published.Store(&snapshot{})
+	e.silencesShown = make(chan struct{})
+	close(e.silencesShown)
 	if e.state, err = loadState(e.statePath()); err != nil {
 		e.log.Warn("saved alerts were unreadable and were discarded", "err", err)
 	}
@@ -134,6 +139,9 @@ func (e *Engine) Apply(roster *fleet.Roster) {
 		document = all[0]
 	}
 	e.adopt(document)
+	if !e.silencesChanged && e.mesh.silencesDiffer(before) {
+		e.silencesChanged, e.silencesShown = true, make(chan struct{})
+	}
 	e.state.watchContact(e.mesh, now)
 	if e.mesh.presenceDiffers(before) {
 		for _, s := range e.rules.presence {
@@ -249,6 +257,10 @@ func (e *Engine) publish(now time.Time) time.Duration {
 	e.state.watchStorage(e.mesh, storing, now)
 	e.state.groupOutages(e.mesh, now)
 	next := &snapshot{e.state.alerts(e.mesh, now), e.evaluatedAt}
+	if e.silencesChanged {
+		e.silencesChanged = false
+		defer close(e.silencesShown)
+	}
 	wait := publishEvery
 	if c := e.state.CutOff; c != nil && !c.firing() {
 		wait = time.Second

@@ -31,8 +31,17 @@ func (e *Engine) scope(ctx context.Context) fleet.Scope {
 	return e.mesh.Scope(call.RequestHeader())
 }
 
-// List gives the alerts of the machines that the caller may read.
+// List gives the alerts of the machines that the caller may read. A silence or an
+// acknowledgement that has just been made is in them.
 func (e *Engine) List(ctx context.Context, req *fleetv1.ListAlertsRequest) (*fleetv1.ListAlertsResponse, error) {
+	e.mu.Lock()
+	shown := e.silencesShown
+	e.mu.Unlock()
+	select {
+	case <-shown:
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
 	scope, current := e.scope(ctx), e.published.Load()
 	out := &fleetv1.ListAlertsResponse{Problems: e.problems(scope.All || scope.Admin)}
 	if !current.evaluatedAt.IsZero() {

@@ -62,6 +62,11 @@ func (m *mesh) readSilences(windowsBefore []silence, now time.Time) {
 	})
 }
 
+func (m *mesh) silencesDiffer(before *mesh) bool {
+	same := func(a, b *fleetv1.Document) bool { return proto.Equal(a, b) }
+	return !slices.EqualFunc(m.OfKind(fleet.SilenceDocument), before.OfKind(fleet.SilenceDocument), same)
+}
+
 func (s silence) active(now time.Time) bool {
 	return s.start <= now.UnixMilli() && now.UnixMilli() < s.end
 }

@@ -85,3 +85,15 @@ func TestNothingFiresLateAfterAMaintenanceWindow(t *testing.T) {
 		})
 	}
 }
+
+func TestAnAcknowledgementIsListedAtOnce(t *testing.T) {
+	story(t, func(t *testing.T, c *controller) {
+		c.down("db")
+		c.pass(15*second, "firing: db is down")
+		c.silence("ann", acknowledgement, 0, &fleetv1.Silence{Alert: c.only().Id, Since: c.only().Since})
+		c.apply()
+		if a := must(c.as("ann").List(t.Context(), &fleetv1.ListAlertsRequest{})).Alerts[0]; a.AcknowledgedBy != "ann" {
+			t.Error(a)
+		}
+	})
+}
