@@ -68,7 +68,8 @@ type Engine struct {
 	rules       *ruleSet // nil before the first roster
 	state       state
 	evaluatedAt time.Time
-	rulesErr    error // why the applied file is not in force
+	lastBlind   time.Time // when it last stored nothing, or was cut off
+	rulesErr    error     // why the applied file is not in force
 	saveErr     error
 	// silencesShown is closed once the last change of silences is published.
 	silencesShown   chan struct{}
@@ -255,6 +256,9 @@ func (e *Engine) publish(now time.Time) time.Duration {
 	e.state.prune(e.mesh, e.rules, now)
 	e.state.watchContact(e.mesh, now)
 	e.state.watchStorage(e.mesh, storing, now)
+	if !storing || e.state.CutOff != nil {
+		e.lastBlind = now
+	}
 	e.state.groupOutages(e.mesh, now)
 	next := &snapshot{e.state.alerts(e.mesh, now), e.evaluatedAt}
 	if e.silencesChanged {

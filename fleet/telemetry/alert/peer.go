@@ -29,7 +29,8 @@ const (
 
 // onsets answers a list of alerts' ids, by the clock of the controller that is asked.
 type onsets struct {
-	Now     time.Time        `json:"now"`
+	Now time.Time `json:"now"`
+	// Started is since when it has watched without a break.
 	Started time.Time        `json:"started"`
 	Alerts  map[string]onset `json:"alerts"`
 }
@@ -69,8 +70,8 @@ func (e *Engine) Register(mux *http.ServeMux) {
 			return
 		}
 		slices.Sort(ids)
-		answer := onsets{Now: time.Now(), Started: e.started, Alerts: map[string]onset{}}
 		e.mu.Lock()
+		answer := onsets{Now: time.Now(), Started: later(e.started, e.lastBlind), Alerts: map[string]onset{}}
 		for id, o := range e.state.occurrences {
 			if _, asked := slices.BinarySearch(ids, id); asked {
 				answer.Alerts[id] = onset{o.Since, *o.pendingFrom, o.PreviousEnd}

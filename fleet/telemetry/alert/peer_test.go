@@ -92,3 +92,19 @@ func TestAControllerThatWasAwayOrHasAWrongClockBackdatesNothing(t *testing.T) {
 		}
 	})
 }
+
+func TestAControllerWithAFullDiskBackdatesNothing(t *testing.T) {
+	story(t, func(t *testing.T, c *controller) {
+		c.down("db")
+		c.pass(minute, "firing: db is down")
+		late := c.colleague()
+		defer late.stop()
+		c.diskFull.Store(true) // and so it misses that db is back
+		late.pass(minute)
+		late.down("db")
+		late.pass(minute, "firing: db is down")
+		if a := late.only(); a.Since != late.machine("db").Since {
+			t.Error(a)
+		}
+	})
+}
