@@ -38,7 +38,7 @@ func run(dir, peerSocket string, log *slog.Logger) error {
 	// ps would show the number of the descriptor that it was started from.
 	_ = os.WriteFile("/proc/self/comm", []byte(os.Args[0]), 0)
 	// Most of the heap is series that stay; the default would double it.
-	debug.SetGCPercent(50)
+	debug.SetGCPercent(35)
 	http.DefaultClient.Timeout = time.Minute //nolint:forbidigo // shoutrrr sends with it, and takes no context
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()

@@ -35,7 +35,8 @@ const (
 	streamBurst  = 20
 	streamEvery  = 10 * time.Minute
 
-	entriesPerCommit = 64
+	// Each series keeps 8 bytes for good for each sample of its largest commit.
+	entriesPerCommit = 4
 )
 
 var errFlood = errors.New("this machine sends more samples than a controller takes")

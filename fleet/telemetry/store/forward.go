@@ -146,7 +146,7 @@ func (f *forwarder) forwardOwner(ctx context.Context, owner string) error {
 	b := labels.NewScratchBuilder(8)
 	add := func(r run) error {
 		if r.name() != ledgerName {
-			f.out.add(run{f.view.shown(&b, r.labels), r.samples})
+			f.out.add(run{shown(&b, r.labels, f.view.labels[r.labels.Get(nodeLabel)]), r.samples})
 		}
 		if isMachine(owner) {
 			return nil // its samples go in one request, so that a failure repeats none

@@ -91,20 +91,24 @@ func (q *querier) divide(matchers []*labels.Matcher) selector {
 // show gives a stored series as the reader sees it, or nil if the reader may not
 // see it or did not ask for it. Every series that is read passes through here.
 func (q *querier) show(b *labels.ScratchBuilder, sel selector, s storage.Series) storage.Series {
-	if owner := s.Labels().Get(nodeLabel); !q.scope.Has(owner) || isMachine(owner) && !q.view.has(owner) {
+	owner := s.Labels().Get(nodeLabel)
+	own, known := q.view.labels[owner]
+	if !q.scope.Has(owner) || isMachine(owner) && !known {
 		return nil
 	}
-	shown := q.view.shown(b, s.Labels())
-	if !matches(shown, sel.roster) {
-		return nil
+	if all := shown(b, s.Labels(), own); matches(all, sel.roster) {
+		return relabelled{s, all}
 	}
-	return relabelled{s, shown}
+	return nil
 }
 
 // each visits the matching series on this controller.
 func (q *querier) each(ctx context.Context, hints storage.SelectHints, sel selector, visit func(storage.Series) error) error {
 	hints.Limit = 0 // it would count series that are filtered out
-	if hints.Start = max(hints.Start, q.store.horizon()); hints.Start > hints.End {
+	horizon := q.store.horizon()
+	// A PromQL function skips the samples outside its range by itself.
+	hints.DisableTrimming = hints.Func != "" && hints.Start >= horizon
+	if hints.Start = max(hints.Start, horizon); hints.Start > hints.End {
 		return nil
 	}
 	var lookups [][]*labels.Matcher

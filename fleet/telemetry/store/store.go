@@ -83,6 +83,7 @@ func Open(cfg Config) (*Store, error) {
 	// The defaults are made for servers with memory and disk to spare.
 	opts.MaxBlockChunkSegmentSize = 32 << 20
 	opts.HeadChunksWriteBufferSize = 256 << 10
+	opts.BlockReloadInterval = 10 * time.Second // which also moves full chunks to disk
 	opts.StripeSize = 1 << 11
 	written := &writtenCount{}
 	opts.SeriesLifecycleCallback = written

@@ -83,15 +83,15 @@ func ownersWith(machines []string) []string {
 	return slices.Concat(machines, []string{recordedOwner, writtenOwner})
 }
 
-// shown turns stored labels into those that readers see.
-func (v *view) shown(b *labels.ScratchBuilder, stored labels.Labels) labels.Labels {
+// shown turns stored labels into those that readers see, with those of the owner.
+func shown(b *labels.ScratchBuilder, stored, owner labels.Labels) labels.Labels {
 	b.Reset()
 	stored.Range(func(l labels.Label) {
 		if l.Name != nodeLabel {
 			b.Add(l.Name, l.Value)
 			return
 		}
-		v.labels[l.Value].Range(func(l labels.Label) { b.Add(l.Name, l.Value) })
+		owner.Range(func(l labels.Label) { b.Add(l.Name, l.Value) })
 	})
 	b.Sort()
 	return b.Labels()
