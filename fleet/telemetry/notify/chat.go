@@ -4,15 +4,19 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"html"
 	"net/url"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/nicholas-fedor/shoutrrr/pkg/router"
 	"github.com/nicholas-fedor/shoutrrr/pkg/services/chat/matrix"
+	"github.com/nicholas-fedor/shoutrrr/pkg/services/chat/telegram"
 	"github.com/nicholas-fedor/shoutrrr/pkg/services/push/ntfy"
 	"github.com/nicholas-fedor/shoutrrr/pkg/types"
+	"github.com/nicholas-fedor/shoutrrr/pkg/util/jsonclient"
 	"go.yaml.in/yaml/v3"
 
 	"warren/fleet/telemetry/internal/outbound"
@@ -128,6 +132,9 @@ func (c *chat) send(ctx context.Context, m *message) error {
 			if err != nil {
 				return err
 			}
+			if s, ok := service.(*telegram.Service); ok {
+				return sendTelegram(s.Config, c.text(m))
+			}
 			return service.Send(c.text(m), &types.Params{})
 		})
 	}()
@@ -137,4 +144,28 @@ func (c *chat) send(ctx context.Context, m *message) error {
 	case <-ctx.Done():
 		return scrub(ctx.Err())
 	}
+}
+
+// sendTelegram stands in for shoutrrr's Send, which as of v0.13.2 reports success
+// whenever no answer in JSON arrives, so that an outage would lose the message.
+func sendTelegram(cfg *telegram.Config, text string) error {
+	body := telegram.SendMessagePayload{Text: text, DisablePreview: !cfg.Preview, DisableNotification: !cfg.Notification}
+	if cfg.Title != "" {
+		body.Text, body.ParseMode = "<b>"+html.EscapeString(cfg.Title)+"</b>\n"+html.EscapeString(text), "HTML"
+	}
+	for _, to := range cfg.Chats {
+		id, topic, _ := strings.Cut(to, ":")
+		body.ID, body.MessageThreadID = id, nil
+		if n, err := strconv.Atoi(topic); err == nil {
+			body.MessageThreadID = &n
+		}
+		var answer struct {
+			OK bool `json:"ok"`
+		}
+		err := jsonclient.Post("https://api.telegram.org/bot"+cfg.Token+"/sendMessage", body, &answer)
+		if !answer.OK {
+			return cmp.Or(telegram.GetErrorResponse(jsonclient.ErrorBody(err)), err, errors.New("the message was not accepted"))
+		}
+	}
+	return nil
 }
