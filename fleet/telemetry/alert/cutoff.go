@@ -5,10 +5,11 @@ import (
 	"time"
 
 	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet/telemetry/alert/rule"
 )
 
 const (
-	cutOffName = "ControllerCutOff"
+	cutOffName = rule.CutOff
 	cutOffFor  = 10 * time.Second
 	// lostAtOnce is how far apart a controller notices losses that have one cause.
 	lostAtOnce = 30 * time.Second

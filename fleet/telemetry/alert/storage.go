@@ -1,9 +1,13 @@
 package alert
 
-import "time"
+import (
+	"time"
+
+	"warren/fleet/telemetry/alert/rule"
+)
 
 const (
-	storageFailingName = "ControllerStorageFailing"
+	storageFailingName = rule.StorageFailing
 	storageFailingFor  = 10 * time.Second
 	// refillFor lets devices deliver what they kept, and a disk at its limit flap unheard.
 	refillFor = time.Minute

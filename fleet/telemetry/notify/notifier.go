@@ -100,7 +100,7 @@ func (n *Notifier) Apply(r *fleet.Roster) {
 	if n.settings != nil && docs[0].GetRevision() == n.revision {
 		return
 	}
-	s, result := parse(docs[0].GetBody())
+	s, result := parse(docs[0].GetBody(), vocabulary{})
 	n.settings, n.revision, n.unreadable = s, docs[0].GetRevision(), ""
 	if s == nil {
 		n.unreadable = result.GetErrors()[0].GetMessage()

@@ -35,11 +35,10 @@ func (p *parser) route(n *yaml.Node, s *settings, zone *time.Location) {
 		sites: p.texts(f["site"]), customers: p.texts(f["customer"]),
 		days: p.days(f["days"]), until: minutesPerDay,
 	}
-	for _, severity := range r.severities {
-		if !allows([]string{"critical", "warning", "info"}, severity) {
-			p.warn("line %d: no default rule has the severity %q; they use critical, warning and info", f["severity"].Line, severity)
-		}
-	}
+	p.warnOfUnknown(f["severity"], r.severities, []string{"critical", "warning", "info"}, "no default rule has the severity %q; they use critical, warning and info")
+	p.warnOfUnknown(f["alert"], r.alerts, p.known.alerts, "no rule is named %q; warren alerts rules show prints them")
+	p.warnOfUnknown(f["site"], r.sites, p.known.sites, "no machine has the site %q")
+	p.warnOfUnknown(f["customer"], r.customers, p.known.customers, "no machine has the customer %q")
 	if f["after"] != nil {
 		r.after = p.duration(f["after"])
 	}

@@ -54,8 +54,11 @@ func (s service) find(name string) ([]*receiver, uint64, error) {
 	return []*receiver{s.settings.receiver(name)}, s.revision, nil
 }
 
-func (service) Check(_ context.Context, req *fleetv1.CheckReceiversRequest) (*fleetv1.CheckReceiversResponse, error) {
-	_, result := parse(req.GetText())
+func (s service) Check(ctx context.Context, req *fleetv1.CheckReceiversRequest) (*fleetv1.CheckReceiversResponse, error) {
+	s.mu.Lock()
+	roster := s.roster
+	s.mu.Unlock()
+	_, result := parse(req.GetText(), vocabularyOf(roster, s.scope(ctx)))
 	return result, nil
 }
 

@@ -47,11 +47,12 @@ var plainWord = regexp.MustCompile(`^[\pL\pN][\pL\pN ._-]{0,62}$`)
 type parser struct {
 	result  *fleetv1.CheckReceiversResponse
 	secrets map[*yaml.Node]string // what is shown in place of each
+	known   vocabulary
 }
 
 // parse reads a receivers file. The settings are nil where the result has errors.
-func parse(text []byte) (*settings, *fleetv1.CheckReceiversResponse) {
-	p := &parser{result: &fleetv1.CheckReceiversResponse{}, secrets: map[*yaml.Node]string{}}
+func parse(text []byte, known vocabulary) (*settings, *fleetv1.CheckReceiversResponse) {
+	p := &parser{result: &fleetv1.CheckReceiversResponse{}, secrets: map[*yaml.Node]string{}, known: known}
 	root := p.document(text)
 	if root == nil {
 		return nil, p.result

@@ -34,7 +34,7 @@ routes:
 
 func mustParse(t *testing.T, file string) (*settings, *fleetv1.CheckReceiversResponse) {
 	t.Helper()
-	s, result := parse([]byte(file))
+	s, result := parse([]byte(file), vocabulary{})
 	if s == nil {
 		t.Fatal(result.GetErrors())
 	}
@@ -48,7 +48,7 @@ func TestSecretsAreHidden(t *testing.T) {
 	}
 	contains(t, result.GetRedacted(), "https://hook.invalid/<hidden>", "slack://<hidden>", "ann@example.com")
 	contains(t, fmt.Sprint(result.GetWarnings()), `no route leads to receiver "matrix"`)
-	s, again := parse([]byte(result.GetRedacted()))
+	s, again := parse([]byte(result.GetRedacted()), vocabulary{})
 	if s != nil {
 		t.Fatal("a file with hidden secrets was accepted")
 	}
@@ -107,7 +107,7 @@ var mistakes = map[string]string{
 
 func TestMistakesAreNamedWithTheirLine(t *testing.T) {
 	for file, want := range mistakes {
-		s, result := parse([]byte(file))
+		s, result := parse([]byte(file), vocabulary{})
 		if s != nil || strings.Contains(result.String(), "SECRET") {
 			t.Errorf("%.80q gives %v", file, result)
 			continue
@@ -122,7 +122,7 @@ func FuzzReceivers(f *testing.F) {
 		f.Add([]byte(file))
 	}
 	f.Fuzz(func(t *testing.T, file []byte) {
-		if s, result := parse(file); (s == nil) != (len(result.GetErrors()) > 0) || (s == nil) != (result.GetRedacted() == "") {
+		if s, result := parse(file, vocabulary{}); (s == nil) != (len(result.GetErrors()) > 0) || (s == nil) != (result.GetRedacted() == "") {
 			t.Errorf("settings %v with %v", s, result)
 		}
 	})

@@ -25,6 +25,12 @@ import (
 //go:embed default.yaml
 var Defaults string
 
+// The alerts that a controller raises about itself, whatever the rules say.
+const (
+	CutOff         = "ControllerCutOff"
+	StorageFailing = "ControllerStorageFailing"
+)
+
 // MaxFileSize is the size in bytes of the largest rule file or test file.
 const MaxFileSize = 256 << 10
 
@@ -205,6 +211,9 @@ func (f *File) Warnings() []string {
 	var out []string
 	watchesPresence := false
 	for _, r := range f.Rules {
+		if s := r.Labels["severity"]; r.Alert != "" && !strings.Contains(s, "{{") && !slices.Contains([]string{"", "critical", "warning", "info"}, s) {
+			out = append(out, fmt.Sprintf("rule %q has the severity %q; the usual ones are critical, warning and info", r.Name(), s))
+		}
 		for _, name := range r.Metrics {
 			if _, known := series.Lookup(name); !known && strings.HasPrefix(name, "warren_") {
 				out = append(out, fmt.Sprintf("rule %q reads %s, which no machine reports", r.Name(), name))

@@ -60,6 +60,10 @@ func TestFaultyFilesAreRefusedWithTheCause(t *testing.T) {
 func TestLikelyMistakesAreWarnedOf(t *testing.T) {
 	for file, want := range map[string][]string{
 		Defaults: nil,
+		"groups: [{name: a, rules: [{alert: Down, expr: warren_up, labels: {severity: '{{ $labels.site }}'}}]}]": nil,
+		"groups: [{name: a, rules: [{alert: Down, expr: warren_up, labels: {severity: critcal}}]}]": {
+			`rule "Down" has the severity "critcal"; the usual ones are critical, warning and info`,
+		},
 		strings.Replace(small, "warren_up", "warren_upp", 1): {
 			`rule "Down" reads warren_upp, which no machine reports`,
 			"no alert reads warren_up: this file replaces the default rules, so machines that are down will not be reported",
