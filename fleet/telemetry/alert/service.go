@@ -35,7 +35,7 @@ func (e *Engine) scope(ctx context.Context) fleet.Scope {
 // acknowledgement that has just been made is in them.
 func (e *Engine) List(ctx context.Context, req *fleetv1.ListAlertsRequest) (*fleetv1.ListAlertsResponse, error) {
 	e.mu.Lock()
-	shown := e.silencesShown
+	shown, machines := e.silencesShown, e.mesh.GetMachines()
 	e.mu.Unlock()
 	select {
 	case <-shown:
@@ -46,6 +46,11 @@ func (e *Engine) List(ctx context.Context, req *fleetv1.ListAlertsRequest) (*fle
 	out := &fleetv1.ListAlertsResponse{Problems: e.problems(scope.All || scope.Admin)}
 	if !current.evaluatedAt.IsZero() {
 		out.EvaluatedAt = current.evaluatedAt.UnixMilli()
+	}
+	for _, m := range machines {
+		if !scope.Has(m.GetId()) && !m.GetPrivate() && (req.GetNode() == "" || req.GetNode() == m.GetId()) {
+			out.Withheld++
+		}
 	}
 	for _, a := range current.alerts {
 		if a = visible(a, scope); a == nil || !strings.HasPrefix(a.GetId(), req.GetId()) || req.GetNode() != "" && !concerns(a, req.GetNode()) {

@@ -600,7 +600,10 @@ type ListAlertsResponse struct {
 	Pending  uint32 `protobuf:"varint,4,opt,name=pending,proto3" json:"pending,omitempty"`
 	Resolved uint32 `protobuf:"varint,5,opt,name=resolved,proto3" json:"resolved,omitempty"`
 	// Rules that cannot be evaluated, and the like; each a sentence for people.
-	Problems      []string `protobuf:"bytes,6,rep,name=problems,proto3" json:"problems,omitempty"`
+	Problems []string `protobuf:"bytes,6,rep,name=problems,proto3" json:"problems,omitempty"`
+	// How many of the machines asked about the caller may not read, whether or not
+	// they have alerts. Private machines, which have none, are not counted.
+	Withheld      uint32 `protobuf:"varint,7,opt,name=withheld,proto3" json:"withheld,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -675,6 +678,13 @@ func (x *ListAlertsResponse) GetProblems() []string {
 		return x.Problems
 	}
 	return nil
+}
+
+func (x *ListAlertsResponse) GetWithheld() uint32 {
+	if x != nil {
+		return x.Withheld
+	}
+	return 0
 }
 
 type GetRulesRequest struct {
@@ -1126,14 +1136,15 @@ const file_warren_fleet_v1_alert_proto_rawDesc = "" +
 	"\x11ListAlertsRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x14\n" +
-	"\x05limit\x18\x03 \x01(\rR\x05limit\"\xd1\x01\n" +
+	"\x05limit\x18\x03 \x01(\rR\x05limit\"\xed\x01\n" +
 	"\x12ListAlertsResponse\x12.\n" +
 	"\x06alerts\x18\x01 \x03(\v2\x16.warren.fleet.v1.AlertR\x06alerts\x12!\n" +
 	"\fevaluated_at\x18\x02 \x01(\x03R\vevaluatedAt\x12\x16\n" +
 	"\x06firing\x18\x03 \x01(\rR\x06firing\x12\x18\n" +
 	"\apending\x18\x04 \x01(\rR\apending\x12\x1a\n" +
 	"\bresolved\x18\x05 \x01(\rR\bresolved\x12\x1a\n" +
-	"\bproblems\x18\x06 \x03(\tR\bproblems\"-\n" +
+	"\bproblems\x18\x06 \x03(\tR\bproblems\x12\x1a\n" +
+	"\bwithheld\x18\a \x01(\rR\bwithheld\"-\n" +
 	"\x0fGetRulesRequest\x12\x1a\n" +
 	"\bdefaults\x18\x01 \x01(\bR\bdefaults\"n\n" +
 	"\x10GetRulesResponse\x12\x12\n" +
