@@ -63,6 +63,7 @@ func (s *state) occurrences(yield func(string, occurrence) bool) {
 
 // Register adds what other controllers call to mux.
 func (e *Engine) Register(mux *http.ServeMux) {
+	mux.HandleFunc(http.MethodPost+" "+stalePath, e.serveStale)
 	mux.HandleFunc(http.MethodPost+" "+onsetsPath, func(w http.ResponseWriter, r *http.Request) {
 		var ids []string
 		if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxOnsets)).Decode(&ids); err != nil {
@@ -82,16 +83,23 @@ func (e *Engine) Register(mux *http.ServeMux) {
 	})
 }
 
-// catchUp asks the other controllers about doubtful alerts until ctx ends.
+// catchUp asks the other controllers about doubtful and stale alerts until ctx ends.
 func (e *Engine) catchUp(ctx context.Context) {
+	answered := map[string]time.Time{} // when each last listed its stale alerts
 	for sleep(ctx, askEvery, nil) {
 		ids, m := e.doubtful(time.Now())
 		for _, peer := range m.GetControllers() {
-			if len(ids) == 0 || peer == m.GetSelf() || offline(m.Machine(peer)) {
+			if peer == m.GetSelf() || offline(m.Machine(peer)) {
 				continue
 			}
+			var stale staleAlerts
+			if time.Since(e.started) < catchUpFor && time.Since(answered[peer]) >= askAgain && e.ask(ctx, peer, stalePath, nil, &stale) == nil {
+				answered[peer] = time.Now()
+				e.adoptStale(stale, time.Now())
+			}
 			// Without an answer an alert stays unacknowledged, which errs on the side of telling.
-			if answer, err := e.ask(ctx, peer, ids); err == nil {
+			var answer onsets
+			if len(ids) > 0 && e.ask(ctx, peer, onsetsPath, ids, &answer) == nil {
 				e.backdate(answer, time.Now())
 			}
 		}
@@ -119,27 +127,26 @@ func (m *mesh) acknowledged(id string, p period, now time.Time) bool {
 	return slices.ContainsFunc(m.silences[id], func(s silence) bool { return s.acknowledges(p, now) })
 }
 
-func (e *Engine) ask(ctx context.Context, peer string, ids []string) (answer onsets, err error) {
+func (e *Engine) ask(ctx context.Context, peer, path string, ids []string, answer any) error {
 	ctx, cancel := context.WithTimeout(ctx, askEvery)
 	defer cancel()
 	body, err := json.Marshal(ids)
 	if err != nil {
-		return answer, err
+		return err
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+peer+onsetsPath, bytes.NewReader(body))
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+peer+path, bytes.NewReader(body))
 	if err != nil {
-		return answer, err
+		return err
 	}
 	resp, err := e.cfg.Peers.Do(req)
 	if err != nil {
-		return answer, err
+		return err
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		return answer, errors.New(resp.Status)
+		return errors.New(resp.Status)
 	}
-	err = json.NewDecoder(io.LimitReader(resp.Body, maxOnsets)).Decode(&answer)
-	return answer, err
+	return json.NewDecoder(io.LimitReader(resp.Body, maxOnsets)).Decode(answer)
 }
 
 // backdate takes over earlier onsets from a controller that knows better. One that

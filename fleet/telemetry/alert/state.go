@@ -39,6 +39,7 @@ type state struct {
 	CutOff, StorageFailing *instance
 
 	reconnected time.Time // when CutOff last ended
+	restored    bool      // it was read from a file, so this controller is not new
 	changed     bool
 	saved       time.Time
 }
@@ -161,5 +162,6 @@ func loadState(path string) (state, error) {
 	if err := json.Unmarshal(content, &s); err != nil {
 		return emptyState(), err
 	}
+	s.restored = true
 	return s, nil
 }
