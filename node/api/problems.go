@@ -62,7 +62,7 @@ func (m *Member) problems(ctx context.Context) []problem.Problem {
 	var out []problem.Problem
 	if self, _ := now.Log.Device(m.Self); !self.Revoked { // a revoked machine hears from nobody
 		if out = m.cutOff(ctx); out == nil {
-			out = append(m.controllersDown(ctx), m.peersDown(ctx)...)
+			out = append(controllersDown(m.listControllers(ctx), m.Contact()), m.peersDown(ctx)...)
 		}
 		out = append(append(out, m.voters()...), m.technicianOut()...)
 	}
@@ -136,11 +136,13 @@ func (m *Member) cutOff(ctx context.Context) []problem.Problem {
 
 // controllersDown says which controllers do not answer, and whether the others
 // can still decide.
-func (m *Member) controllersDown(ctx context.Context) []problem.Problem {
+func controllersDown(all []*warrenv1.ListedController, contact time.Time) []problem.Problem {
 	var down []problem.Problem
-	leads := false
-	all := m.listControllers(ctx)
+	leads, voters := false, 0
 	for _, c := range all {
+		if c.GetVoter() {
+			voters++
+		}
 		leads = leads || c.GetLeader()
 		if !c.GetReachable() {
 			down = append(down, problem.Problem{
@@ -151,22 +153,29 @@ func (m *Member) controllersDown(ctx context.Context) []problem.Problem {
 	}
 	const still = "nothing can be changed until %s, but tunnels and sessions keep working"
 	total := fmt.Sprint(len(all))
-	silent := "none of the " + total + " controllers answers"
+	silent := "none of the " + total + " controllers answers; while all are down"
+	enough := "one leads"
+	if voters > 1 {
+		enough = fmt.Sprintf("%d of the %d voters are up", voters/2+1, voters)
+	}
 	if len(all) == 1 {
-		silent = "the only controller, " + all[0].GetName() + ", does not answer"
+		silent, enough = "the only controller, "+all[0].GetName()+", does not answer; while it is down", "it is back"
 	}
 	switch {
 	case len(all) == 0 || leads:
 	case len(down) == len(all):
 		return []problem.Problem{{
-			Code: problem.NoController, Severity: problem.Critical, Since: m.Contact(), Args: []string{total},
-			Summary: silent + "; " + fmt.Sprintf(still, "one does"), Hint: "warren up, on the controllers",
+			Code: problem.NoController, Severity: problem.Critical, Since: contact, Args: []string{total},
+			Summary: silent + ", no alerts are raised or sent; " + fmt.Sprintf(still, enough), Hint: "warren up, on the controllers",
 		}}
 	default:
 		up := fmt.Sprint(len(all) - len(down))
+		if voters > 1 {
+			enough += " and elect a leader"
+		}
 		down = append(down, problem.Problem{
 			Code: problem.NoLeader, Severity: problem.Critical, Args: []string{up, total},
-			Summary: up + " of " + total + " controllers answer, and none leads; " + fmt.Sprintf(still, "one does"), Hint: "warren up, on the controllers that are down",
+			Summary: up + " of " + total + " controllers answer, and none leads; " + fmt.Sprintf(still, enough), Hint: "warren up, on the controllers that are down",
 		})
 	}
 	return down
