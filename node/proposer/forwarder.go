@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/proto"
+
+	warrenv1 "warren/api/warren/v1"
 )
 
 // leaderWait is how long a Forwarder waits for a leader to show: an election.
@@ -25,6 +27,14 @@ func (f Forwarder) Propose(ctx context.Context, body proto.Message) (uint64, err
 		return 0, leaderless(errors.New("this controller hears of none"))
 	}
 	return f.Cluster.Propose(ctx, body)
+}
+
+// Ledger implements Proposer.
+func (f Forwarder) Ledger(ctx context.Context) (*warrenv1.LedgerResponse, error) {
+	if f.caughtUp() && !f.led(ctx) {
+		return nil, leaderless(errors.New("this controller hears of none"))
+	}
+	return f.Cluster.Ledger(ctx)
 }
 
 // led waits until a leader is known.

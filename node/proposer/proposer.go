@@ -1,6 +1,7 @@
 package proposer
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -196,22 +197,29 @@ func (r Remote) within(ctx context.Context, limit time.Duration, ask func(contex
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	patience := time.After(Patience)
-	var last error
+	// That one controller knows no leader says more than that another is down.
+	var last, noLeader error
 	for wait := 100 * time.Millisecond; ; wait = min(2*wait, time.Second) {
 		for _, controller := range r.Controllers() {
 			at := client.NewController(r.Key, controller.Node, controller.Addresses)
 			err := asked(ctx, func(ctx context.Context) error { return ask(ctx, at) })
 			at.Close()
+			if noLeader != nil && err != nil && fault.Of(err).Reason == "late" { // its outcome stays unknown
+				return fault.New(fault.Unavailable, "%s; the last attempt got no answer in time", noLeader.Error()).Try("%s", fault.Of(err).Hint).Because("late")
+			}
 			if !again(err) {
 				return err
 			}
 			last = latest(ctx, last, err)
+			if fault.Of(err).Reason == "no-leader" {
+				noLeader = err
+			}
 		}
 		select {
 		case <-ctx.Done():
-			return client.Unanswered(last)
+			return cmp.Or(noLeader, client.Unanswered(last))
 		case <-patience:
-			return client.Unanswered(last)
+			return cmp.Or(noLeader, client.Unanswered(last))
 		case <-time.After(wait):
 		}
 	}

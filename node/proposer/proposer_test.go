@@ -288,6 +288,28 @@ func TestOnlyWhatWasNotBegunIsTriedAgain(t *testing.T) {
 			readable(t, err)
 		})
 	})
+	t.Run("one of three is up", func(t *testing.T) {
+		t.Parallel()
+		c := serve(t, &controller{answers: []error{store.ErrNoLeader}})
+		r := remote(t, dead(t), c.controller(), dead(t))
+		synctest.Test(t, func(t *testing.T) {
+			_, err := r.Propose(within(t, time.Second), some)
+			if fault.KindOf(err) != fault.Unavailable || !strings.HasPrefix(fault.Format(err), "warren: no controller leads") {
+				t.Error(err)
+			}
+		})
+	})
+	t.Run("no leader, then no answer in time", func(t *testing.T) {
+		t.Parallel()
+		late := fault.New(fault.Unavailable, "no answer").Try("check whether it took effect").Because("late")
+		c := serve(t, &controller{answers: []error{store.ErrNoLeader, late}})
+		synctest.Test(t, func(t *testing.T) {
+			_, err := remote(t, c.controller()).Propose(within(t, time.Second), some)
+			if got := fault.Format(err); !strings.Contains(got, "no controller leads") || !strings.Contains(got, late.Hint) {
+				t.Error(got)
+			}
+		})
+	})
 	t.Run("what is no command", func(t *testing.T) {
 		t.Parallel()
 		c := serve(t, &controller{})
@@ -342,6 +364,11 @@ func alone(t *testing.T) {
 	}
 
 	// Who can ask another controller is not kept waiting.
+	asked := time.Now()
+	_, err = proposer.Forwarder{Cluster: l}.Ledger(within(t, time.Hour))
+	if took := time.Since(asked); fault.Of(err).Reason != "no-leader" || took > proposer.Patience/2 {
+		t.Errorf("a ledger for a member: %v after %s", err, took)
+	}
 	began := time.Now()
 	_, err = proposer.Forwarder{Cluster: l}.Propose(within(t, proposer.Patience), m.Invite(m.Log(), 1))
 	if took := time.Since(began); fault.Of(err).Reason != "no-leader" || took > proposer.Patience/2 {
