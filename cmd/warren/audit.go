@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -64,7 +65,7 @@ Only admins can read the log.`,
 				}
 				return a.printJSON(out)
 			}
-			return a.printRecords(r.GetRecords())
+			return a.printRecords(r.GetRecords(), silenceTexts(ctx, c, r.GetRecords()))
 		}),
 	}
 	cmd.Flags().StringVar(&since, "since", "", "show records since a duration ago (2h) or a time (2026-11-27T08:00:00Z)")
@@ -124,12 +125,13 @@ func valuesOf(list []*warrenv1.AuditValue) map[string]string {
 	return out
 }
 
-func (a *app) printRecords(list []*warrenv1.AuditRecord) error {
+func (a *app) printRecords(list []*warrenv1.AuditRecord, silences map[silenceVersion]string) error {
 	if len(list) == 0 {
 		a.say("There are no records from that time.")
 		return nil
 	}
 	var rows [][]string
+	unexplained := false
 	for _, r := range list {
 		var actors []string
 		for _, p := range r.GetActors() {
@@ -139,12 +141,20 @@ func (a *app) printRecords(list []*warrenv1.AuditRecord) error {
 		if n := noteOf(r); n != nil {
 			at = millis(n.GetTime()) // when it happened, not when a controller heard of it
 		}
+		change := changeOf(r)
+		if v, ok := silenceVersionOf(r); ok {
+			change, unexplained = cmp.Or(silences[v], change), unexplained || silences[v] == ""
+		}
 		rows = append(rows, []string{
 			fmt.Sprint(r.GetSequence()), clock(at), dash(strings.Join(actors, "+")),
-			client.ActWord(r.GetAct()), shortParty(r.GetTarget()), changeOf(r),
+			client.ActWord(r.GetAct()), shortParty(r.GetTarget()), change,
 		})
 	}
-	return a.table([]string{"NO", "TIME", "WHO", "WHAT", "ON", "CHANGE"}, rows)
+	err := a.table([]string{"NO", "TIME", "WHO", "WHAT", "ON", "CHANGE"}, rows)
+	if unexplained {
+		a.say("note: the log has only the hash of a silence, acknowledgement or maintenance window; what it covers is shown while it is in force.")
+	}
+	return err
 }
 
 func shortParty(p *warrenv1.AuditParty) string {
