@@ -55,13 +55,28 @@ that will fire if the condition lasts, and those resolved in the last day.`,
 				return err
 			}
 			r.Alerts = slices.DeleteFunc(r.Alerts, func(one *fleetv1.Alert) bool { return active && one.GetState() == "resolved" })
-			return a.printAlerts(r)
+			if err := a.printAlerts(r); err != nil || a.json {
+				return err
+			}
+			if n := r.GetWithheld(); n > 0 {
+				a.say("Left out for lack of access: %s.", count(uint64(n), "machine"))
+			}
+			a.sayNoReceiver(ctx, c)
+			return nil
 		}),
 	}
 	cmd.Flags().StringVar(&device, "device", "", "only the alerts of this device")
 	cmd.Flags().BoolVar(&active, "active", false, "leave out resolved alerts")
 	cmd.AddCommand(newAlertsAck(a), newAlertsSilence(a), newAlertsMaintenance(a), newAlertsSilences(a), newAlertsRules(a), newAlertsNotify(a))
 	return cmd
+}
+
+// sayNoReceiver tells admins, who can change it, that alerts reach nobody.
+func (a *app) sayNoReceiver(ctx context.Context, c *client.Local) {
+	r, err := c.Notify.ListReceivers(ctx, &fleetv1.ListReceiversRequest{})
+	if err == nil && len(r.GetReceivers()) == 0 && helper(ctx, c) == "" {
+		a.say("note: no receiver is set up, so nobody is notified of alerts. For an example: warren alerts notify --help")
+	}
 }
 
 func (a *app) printAlerts(r *fleetv1.ListAlertsResponse) error {
@@ -87,6 +102,8 @@ func (a *app) printAlerts(r *fleetv1.ListAlertsResponse) error {
 		return a.table([]string{"ID", "STATE", "SEVERITY", "ALERT", "DEVICE", "SINCE", "SUMMARY"}, rows)
 	case r.GetEvaluatedAt() == 0:
 		a.say("The controller has just started and has not evaluated the rules yet.")
+	case r.GetWithheld() > 0:
+		a.say("The machines you have access to have no alerts.")
 	default:
 		a.say("There are no alerts.")
 	}
@@ -96,7 +113,7 @@ func (a *app) printAlerts(r *fleetv1.ListAlertsResponse) error {
 func alertState(one *fleetv1.Alert) string {
 	switch state := one.GetState(); {
 	case state == "resolved":
-		return state
+		return state + " at " + clock(millis(one.GetResolvedAt()))
 	case one.GetSilencedUntil() != 0:
 		return state + ", silenced by " + one.GetSilencedBy()
 	case one.GetAcknowledgedBy() != "":

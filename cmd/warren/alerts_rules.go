@@ -22,6 +22,7 @@ const maxRuleFiles = 32
 func newAlertsRules(a *app) *cobra.Command {
 	rules := settingsFile{
 		app: a, kind: client.Rules, verb: "alerts rules", what: "alert rules", afterReset: "The default rules then apply again.",
+		question: "This file replaces all alert rules, the defaults too. Apply it?",
 		defaults: func(ctx context.Context, c *client.Local) (text string, err error) {
 			err = withChecker(ctx, c, func(ctx context.Context, by client.Checker) error {
 				r, err := by.Alerts.GetRules(ctx, &fleetv1.GetRulesRequest{Defaults: true})
@@ -36,7 +37,8 @@ func newAlertsRules(a *app) *cobra.Command {
 		Short: "Show, test and change the rules that raise alerts",
 		Long: `Show, test and change the rules that raise alerts. They are one Prometheus rule
 file. Applying a file replaces all rules, the defaults too, so start from what
-show prints. check and test need no running node.`,
+show prints; reset brings the defaults back. A controller runs check and test.
+On Linux they also work without one, unless the rules in force are tested.`,
 		Example: "  warren alerts rules show > rules.yaml\n  warren alerts rules check rules.yaml\n  warren alerts rules apply rules.yaml",
 	}, newRulesTest(a))
 }

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	fleetv1 "warren/api/warren/fleet/v1"
 )
 
 func TestWindowStart(t *testing.T) {
@@ -34,5 +36,13 @@ func TestSettingsAsPeopleSaveThem(t *testing.T) {
 				t.Errorf("%d letters after %q: %d bytes, %v", n, mark, len(text), err)
 			}
 		}
+	}
+}
+
+func TestResolvedAlertsSayWhenTheyEnded(t *testing.T) {
+	t.Parallel()
+	end := time.Date(2027, 1, 8, 14, 30, 20, 0, time.Local)
+	if got := alertState(&fleetv1.Alert{State: "resolved", ResolvedAt: end.UnixMilli()}); got != "resolved at 2027-01-08 14:30:20" {
+		t.Error(got)
 	}
 }

@@ -195,7 +195,8 @@ func (s settingsFile) newApply() *cobra.Command {
 
 func (s settingsFile) apply(ctx context.Context, c *client.Local, file string, req *fleetv1.PutDocumentRequest) error {
 	// Where nobody can be asked, whoever wrote the command has decided.
-	if s.question != "" && s.interactive() && !req.GetDryRun() {
+	asks := s.question != "" && s.interactive() && !req.GetDryRun()
+	if asks {
 		checked, err := c.Check(ctx, s.kind, req.GetBody())
 		if err != nil {
 			return inFile(file, err)
@@ -217,11 +218,16 @@ func (s settingsFile) apply(ctx context.Context, c *client.Local, file string, r
 			DryRun   bool     `json:"dry_run"`
 		}{true, r.GetRevision(), nonNil(r.GetWarnings()), req.GetDryRun()})
 	}
-	s.sayChecked(client.Checked{Warnings: r.GetWarnings()})
+	if !asks {
+		s.sayChecked(client.Checked{Warnings: r.GetWarnings()})
+	}
 	if req.GetDryRun() {
 		s.say("%s would be in force.", file)
-	} else {
-		s.say("%s is in force (revision %d).", file, r.GetRevision())
+		return nil
+	}
+	s.say("%s is in force (revision %d).", file, r.GetRevision())
+	if s.defaults != nil {
+		s.say("It replaces the defaults. To go back to them: %s %s reset", s.self(), s.verb)
 	}
 	return nil
 }
