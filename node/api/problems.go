@@ -62,7 +62,7 @@ func (m *Member) problems(ctx context.Context) []problem.Problem {
 	var out []problem.Problem
 	if self, _ := now.Log.Device(m.Self); !self.Revoked { // a revoked machine hears from nobody
 		if out = m.cutOff(ctx); out == nil {
-			out = append(controllersDown(m.listControllers(ctx), m.Contact()), m.peersDown(ctx)...)
+			out = append(controllersDown(m.listControllers(ctx), m.Contact), m.peersDown(ctx)...)
 		}
 		out = append(append(out, m.voters()...), m.technicianOut()...)
 	}
@@ -136,7 +136,7 @@ func (m *Member) cutOff(ctx context.Context) []problem.Problem {
 
 // controllersDown says which controllers do not answer, and whether the others
 // can still decide.
-func controllersDown(all []*warrenv1.ListedController, contact time.Time) []problem.Problem {
+func controllersDown(all []*warrenv1.ListedController, contact func() time.Time) []problem.Problem {
 	var down []problem.Problem
 	leads, voters := false, 0
 	for _, c := range all {
@@ -165,7 +165,7 @@ func controllersDown(all []*warrenv1.ListedController, contact time.Time) []prob
 	case len(all) == 0 || leads:
 	case len(down) == len(all):
 		return []problem.Problem{{
-			Code: problem.NoController, Severity: problem.Critical, Since: contact, Args: []string{total},
+			Code: problem.NoController, Severity: problem.Critical, Since: contact(), Args: []string{total},
 			Summary: silent + ", no alerts are raised or sent; " + fmt.Sprintf(still, enough), Hint: "warren up, on the controllers",
 		}}
 	default:

@@ -17,7 +17,7 @@ func TestControllersDownSayWhatStopsAndHowManyAreNeeded(t *testing.T) {
 		"no alerts are raised or sent; nothing can be changed until 2 of the 3 voters are up":  {down, down, down, {}},
 		"none leads; nothing can be changed until 2 of the 3 voters are up and elect a leader": {up, down, down},
 	} {
-		found := controllersDown(all, time.Time{})
+		found := controllersDown(all, time.Now)
 		if got := found[len(found)-1].Summary; !strings.Contains(got, want) {
 			t.Errorf("got %q, want %q", got, want)
 		}
