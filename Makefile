@@ -18,6 +18,9 @@ export GOFLAGS := $(strip $(filter-out $(FLAGS),$(GOFLAGS)) $(FLAGS))
 export CGO_ENABLED := 0
 GOBUILD := go build -ldflags "-s -w -X main.version=$(VERSION)"
 
+# Many nodes on one machine would each ask apt for updates, for seconds.
+NO_UPDATES := APT_CONFIG=$(CURDIR)/scripts/testdata/apt.conf
+
 TOOLS := $(addprefix .bin/,buf gofumpt golangci-lint protoc-gen-connect-go protoc-gen-go)
 CROSS := linux/arm64 windows/amd64 darwin/arm64
 
@@ -108,7 +111,7 @@ prepare:
 # Tests wait far more than they work, and judge no clock (scripts/waittest), so
 # that several packages run at a time. check has vetted them. The summary of every
 # package is kept for .ci/run to repeat at the end.
-GOTEST := APT_CONFIG=$(CURDIR)/scripts/testdata/apt.conf go test -p 4 -vet=off -shuffle=on -timeout 45m
+GOTEST := $(NO_UPDATES) go test -p 4 -vet=off -shuffle=on -timeout 45m
 # These take longest, and so start first.
 LONGEST := ./node ./consensus/store ./cmd/warren
 test: prepare check ## everything that needs no more than this machine
@@ -155,7 +158,7 @@ demo: packages build ## a whole mesh on this machine, until Ctrl-C
 
 bench: build ## measure beside OpenSSH and wireguard-go, write docs/benchmarks.md
 	@scripts/setup.sh base bench
-	go run ./scripts/bench $(BENCH)
+	$(NO_UPDATES) go run ./scripts/bench $(BENCH)
 
 bench-desktop: build ## the desktop beside VNC servers with noVNC, write docs/benchmarks-desktop.md
 	@scripts/setup.sh base e2e desktop-bench
