@@ -29,3 +29,4 @@ echo "ok  a failed service and a new admin are events"
 
 until_true measured 'warren_updates_pending [0-9]*'
 same "no section failed or was denied" "$(reported '"cause": "\(failed\|denied\)"' || true)" ""
+same "smartctl may ask SATA disks" "$(box systemctl show warren -p CapabilityBoundingSet | grep -o cap_sys_rawio)" cap_sys_rawio

@@ -87,15 +87,15 @@ func quoted(path string) string {
 }
 
 // capabilities are those of root without what neither the node nor work in a
-// terminal needs: BPF programs, raw ports and memory, overriding mandatory
-// access control, turning accounting off. Packages that are installed there load
-// modules and AppArmor profiles.
+// terminal needs: BPF programs, overriding mandatory access control, turning
+// accounting off. Packages that are installed there load modules and AppArmor
+// profiles; smartctl needs raw I/O to ask SATA disks for their health.
 var capabilities = []string{ //nolint:gochecknoglobals // a list of words
 	"CAP_NET_ADMIN", "CAP_NET_BIND_SERVICE", "CAP_NET_RAW", "CAP_NET_BROADCAST",
 	"CAP_SETUID", "CAP_SETGID", "CAP_SETPCAP", "CAP_SETFCAP", "CAP_KILL",
 	"CAP_CHOWN", "CAP_FOWNER", "CAP_FSETID", "CAP_DAC_OVERRIDE", "CAP_DAC_READ_SEARCH", "CAP_LINUX_IMMUTABLE", "CAP_MKNOD",
 	"CAP_SYS_ADMIN", "CAP_SYS_CHROOT", "CAP_SYS_PTRACE", "CAP_SYS_NICE", "CAP_SYS_RESOURCE", "CAP_SYS_TIME", "CAP_SYS_TTY_CONFIG",
-	"CAP_SYS_MODULE", "CAP_MAC_ADMIN", "CAP_SYSLOG", "CAP_IPC_LOCK", "CAP_IPC_OWNER", "CAP_LEASE", "CAP_AUDIT_WRITE",
+	"CAP_SYS_MODULE", "CAP_SYS_RAWIO", "CAP_MAC_ADMIN", "CAP_SYSLOG", "CAP_IPC_LOCK", "CAP_IPC_OWNER", "CAP_LEASE", "CAP_AUDIT_WRITE",
 }
 
 const unit = `MARK
@@ -159,8 +159,7 @@ KeyringMode=private
 TasksMax=infinity
 LockPersonality=yes
 RestrictRealtime=yes
-# Without BPF programs, raw ports and memory. From a root terminal systemd-run
-# does those.
+# Without BPF programs. From a root terminal systemd-run loads those.
 CapabilityBoundingSet=CAPABILITIES
 
 [Install]
