@@ -35,15 +35,20 @@ func (m machine) antivirus(ctx context.Context, req request) (reading, error) {
 	}
 	av := &fleetv1.Antivirus{Name: "ClamAV", Running: m.has("/run/clamav/clamd.ctl") || m.has("/run/clamd.scan/clamd.sock")}
 	r := found(&fleetv1.Inventory{Antivirus: av})
-	if version, built := m.signatures(); built > 0 {
+	// Missing signatures go on ageing, from the last ones or from when they were first looked for.
+	r.Seen = map[string]time.Time{clamSignatures: cmp.Or(req.last.Seen[clamSignatures], req.now)}
+	version, built, forbidden := m.signatures()
+	if built > 0 {
 		av.SignaturesVersion, av.SignaturesTime = version, built*1000
-		r.Gauges = append(r.Gauges, gauge{Name: series.VirusSignaturesAge, Time: time.Unix(built, 0)})
+		r.Seen[clamSignatures] = time.Unix(built, 0)
+	}
+	if built > 0 || !forbidden {
+		r.Gauges = append(r.Gauges, gauge{Name: series.VirusSignaturesAge, Time: r.Seen[clamSignatures]})
 	}
 	logged, err := m.loggedFindings()
 	if err != nil {
 		return pick(causeOf(err) == denied, r, reading{}), err
 	}
-	r.Seen = map[string]time.Time{}
 	for _, path := range slices.Sorted(maps.Keys(logged)) {
 		f := logged[path]
 		key := tidyText(f.Signature + " " + path)
@@ -63,19 +68,20 @@ func (m machine) antivirus(ctx context.Context, req request) (reading, error) {
 
 // signatures reads the header of the daily database, whose third field is its
 // version and whose ninth is when it was built, in Unix seconds.
-func (m machine) signatures() (version uint32, built int64) {
+func (m machine) signatures() (version uint32, built int64, forbidden bool) {
 	for _, name := range []string{"/daily.cvd", "/daily.cld"} {
 		header := make([]byte, 512)
 		err := m.parseFile(clamSignatures+name, func(r io.Reader) error {
 			_, err := io.ReadFull(r, header)
 			return err
 		})
+		forbidden = forbidden || errors.Is(err, fs.ErrPermission)
 		f := strings.Split(strings.TrimRight(string(header), " \n\x00"), ":")
 		if err == nil && len(f) >= 9 && f[0] == "ClamAV-VDB" && number(f[8]) > built {
 			version, built = uint32(number(f[2])), number(f[8])
 		}
 	}
-	return version, built
+	return version, built, forbidden
 }
 
 // loggedFindings are by path, each dated by its log.

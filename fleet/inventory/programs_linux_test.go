@@ -200,6 +200,23 @@ func TestAntivirusWithRealClamAV(t *testing.T) {
 	f.expectSeries(series.VirusFindings, things{"": 0})
 }
 
+func TestMissingSignaturesAge(t *testing.T) {
+	f := newFakeMachine(t)
+	f.programs["clamscan"] = "exit 2"
+	f.start()
+	f.expectSeries(series.VirusSignaturesAge, things{"": 0})
+	f.after(time.Hour)
+	f.start()
+	f.expectSeries(series.VirusSignaturesAge, things{"": 3600})
+
+	f.write(clamSignatures+"/daily.cld", fmt.Sprintf("%-600s", fmt.Sprint("ClamAV-VDB::27000:1:90:X:X:me:", f.now.Unix())))
+	f.after(time.Minute)
+	f.expectSeries(series.VirusSignaturesAge, things{"": 60})
+	check(t, os.RemoveAll(f.path(clamSignatures)))
+	f.after(time.Minute)
+	f.expectSeries(series.VirusSignaturesAge, things{"": 120})
+}
+
 func TestLoginsFromRealUtmpRecords(t *testing.T) {
 	needs(t, "utmpdump")
 	f := newFakeMachine(t)
