@@ -32,6 +32,8 @@ type owner struct {
 	searched bool
 	pid      int
 	program  string
+	// sibling tells that it runs the same file as the node. A name could be anybody's.
+	sibling bool
 }
 
 type socket struct {
@@ -87,6 +89,7 @@ func (s *sockets) read(ctx context.Context, _ request) (reading, error) {
 		dhcp := k.protocol == "udp" && (k.address.Port() == 68 || k.address.Port() == 546)
 		switch {
 		case ip.IsLoopback() || ip.IsMulticast() || o.pid == s.pid || client(k) || dhcp:
+		case o.sibling && k.protocol == "udp": // another node's WireGuard and relay, as in the demo
 		case !dynamic(k):
 			open.values[fmt.Sprintf("%s/%d", k.protocol, k.address.Port())] = o.program
 		case !o.searched:
@@ -164,7 +167,7 @@ func (s *sockets) findOwners(ctx context.Context, wanted map[string]bool, budget
 		for _, fd := range files {
 			target, _ := os.Readlink(s.path(dir + "/fd/" + fd))
 			if inode, ok := strings.CutPrefix(strings.TrimSuffix(target, "]"), "socket:["); ok && wanted[inode] {
-				s.owners[inode] = owner{true, int(number(pid)), s.text(dir + "/comm")}
+				s.owners[inode] = owner{true, int(number(pid)), s.text(dir + "/comm"), s.runsOwnProgram(dir)}
 				if delete(wanted, inode); len(wanted) == 0 {
 					return
 				}
@@ -174,4 +177,11 @@ func (s *sockets) findOwners(ctx context.Context, wanted map[string]bool, budget
 	for inode := range wanted {
 		s.owners[inode] = owner{searched: true}
 	}
+}
+
+// runsOwnProgram takes a process's folder in /proc.
+func (s *sockets) runsOwnProgram(dir string) bool {
+	own, ownErr := os.Stat(s.path("/proc/self/exe"))
+	other, err := os.Stat(s.path(dir + "/exe"))
+	return ownErr == nil && err == nil && os.SameFile(own, other)
 }

@@ -220,6 +220,20 @@ func TestOnlyLastingReachableListenersAreNew(t *testing.T) {
 	f.expectSeries(series.ListenerNew, nil)
 }
 
+func TestAnotherNodesPortIsNoNewListener(t *testing.T) {
+	f := newFakeMachine(t)
+	f.write("/proc/net/tcp", "heading\n")
+	f.start()
+	f.sh(`mkdir -p proc/self proc/5/fd proc/6/fd; touch warren namesake; cd proc; echo warren | tee 5/comm >6/comm
+		ln -s ../../warren self/exe; ln -s ../../warren 5/exe; ln -s ../../namesake 6/exe
+		ln -s 'socket:[5000]' 5/fd/3; ln -s 'socket:[5001]' 5/fd/4; ln -s 'socket:[6000]' 6/fd/3`)
+	f.write("/proc/net/udp", "heading\n"+socketLine("00000000", 5000, "07")+socketLine("00000000", 6000, "07"))
+	f.write("/proc/net/tcp", "heading\n"+socketLine("00000000", 5001, "0A"))
+	f.after(time.Minute)
+	f.after(time.Minute)
+	f.expectSeries(series.ListenerNew, things{"tcp/5001": 1, "udp/6000": 1})
+}
+
 func TestCertificatesAsPeopleSaveThem(t *testing.T) {
 	f := newFakeMachine(t)
 	public, private, err := ed25519.GenerateKey(nil)
