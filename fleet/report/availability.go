@@ -21,6 +21,12 @@ type uptime struct {
 const pointsPerQuery = 1_000_000
 
 func (src Source) availability(ctx context.Context, s subject) (*table, error) {
+	measured := slices.DeleteFunc(slices.Clone(s.machines), private)
+	longest := s.longestMembership(measured)
+	shortened := len(measured) > 0 && longest < s.until.Sub(s.since)
+	if shortened {
+		s.since = s.until.Add(-longest)
+	}
 	t := &table{
 		title: "Availability report", period: s.period(),
 		note: "Availability is the time up out of the time up or down. Unknown is time after joining for which the controllers " +
@@ -33,7 +39,6 @@ func (src Source) availability(ctx context.Context, s subject) (*table, error) {
 			{"outages", "Outages", true},
 		},
 	}
-	measured := slices.DeleteFunc(slices.Clone(s.machines), private)
 	uptimes, warnings, err := src.uptimes(ctx, measured, s)
 	if err != nil {
 		return nil, err
@@ -55,6 +60,9 @@ func (src Source) availability(ctx context.Context, s subject) (*table, error) {
 			t.summary += " There is no record of " + percent(share).shown + " of the time."
 		}
 	}
+	if shortened {
+		t.summary += " The report covers only the " + duration(longest).shown + " since the first machine in it joined."
+	}
 	for _, warning := range warnings {
 		t.summary += " Warning: " + strings.TrimSuffix(warning, ".") + "."
 	}
@@ -66,13 +74,19 @@ func (s subject) membership(hit *fleetv1.SearchHit) time.Duration {
 	return min(s.until.Sub(s.since), s.until.Sub(time.UnixMilli(hit.GetRecord().GetJoined())))
 }
 
+// longestMembership is at least a second.
+func (s subject) longestMembership(machines []*fleetv1.SearchHit) time.Duration {
+	longest := time.Second
+	for _, hit := range machines {
+		longest = max(longest, s.membership(hit))
+	}
+	return longest
+}
+
 // uptimes reads warren_up on an even grid. Counting its samples would not do: there
 // is one each minute, but also one at each change.
 func (src Source) uptimes(ctx context.Context, machines []*fleetv1.SearchHit, s subject) (map[string]uptime, []string, error) {
-	period := time.Second
-	for _, hit := range machines {
-		period = max(period, s.membership(hit))
-	}
+	period := s.longestMembership(machines)
 	step := min(max(period/10_000, time.Second), time.Minute).Truncate(time.Second)
 	out := map[string]uptime{}
 	var warnings []string

@@ -38,6 +38,14 @@ func (f *fakeFleet) Events(_ context.Context, req *fleetv1.EventsRequest) (*flee
 	return &fleetv1.EventsResponse{Events: events[:limit], More: limit < len(events)}, nil
 }
 
+type noSeries struct {
+	fleetv1connect.QueryServiceClient
+}
+
+func (noSeries) Query(context.Context, *fleetv1.QueryRequest) (*fleetv1.QueryResponse, error) {
+	return &fleetv1.QueryResponse{}, nil
+}
+
 func (f *fakeFleet) add(name string) *fleetv1.SearchHit {
 	hit := &fleetv1.SearchHit{
 		Record:         &fleetv1.DeviceRecord{Id: name, Name: name, Site: "köln", Customer: "acme", State: "online"},
@@ -54,7 +62,7 @@ func (f *fakeFleet) add(name string) *fleetv1.SearchHit {
 
 func (f *fakeFleet) render(ctx context.Context, req *fleetv1.RenderReportRequest) (*fleetv1.RenderedReport, error) {
 	search := func(context.Context, *fleetv1.SearchRequest) (*fleetv1.SearchResponse, error) { return &f.found, nil }
-	return Render(ctx, Source{Mesh: "home", Catalog: f, Alerts: f, Search: search}, req, noon)
+	return Render(ctx, Source{Mesh: "home", Catalog: f, Alerts: f, Query: noSeries{}, Search: search}, req, noon)
 }
 
 func (f *fakeFleet) text(t *testing.T, report, format string) string {
@@ -95,6 +103,16 @@ func TestHealthIsOKOnlyWhereItIsKnown(t *testing.T) {
 	if strings.Contains(sheet+page, "theirs") {
 		t.Error("the report names a machine that the reader may not read")
 	}
+}
+
+func TestAvailabilityStartsWhenTheFirstMachineJoined(t *testing.T) {
+	f := &fakeFleet{}
+	f.add("new").Record.Joined = noon.Add(-time.Minute).UnixMilli()
+	f.add("first").Record.Joined = noon.Add(-5 * time.Minute).UnixMilli()
+	f.add("laptop").Record.Ownership = "byod"
+	contains(t, f.text(t, "availability", "html"), "2026-03-02 12:55 to 2026-03-02 13:00", "covers only the 5 min since")
+	f.add("old").Record.Joined = noon.Add(-40 * day).UnixMilli()
+	contains(t, f.text(t, "availability", "html"), "2026-01-31 13:00 to 2026-03-02 13:00", "in this period.</p>")
 }
 
 func TestDevicesTextStaysText(t *testing.T) {
