@@ -96,8 +96,8 @@ func render(ctx context.Context, src Source, req *fleetv1.RenderReportRequest, u
 	}
 	if req.GetFormat() == "csv" {
 		out.ContentType = "text/csv; charset=utf-8"
-		out.Content, err = t.csv()
-		return out, err
+		out.Content = t.csv()
+		return out, nil
 	}
 	out.ContentType, out.Content = "text/html; charset=utf-8", t.html(src.Mesh, selection(req.GetSelector()), now)
 	return out, nil

@@ -3,12 +3,13 @@ package report
 import (
 	"bytes"
 	"cmp"
-	"encoding/csv"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 	"unicode"
+	"unicode/utf8"
 
 	fleetv1 "warren/api/warren/fleet/v1"
 )
@@ -60,6 +61,8 @@ func percent(ratio float64) cell { return number(100*ratio, 0, "%") }
 
 func gibibytes(n float64) cell { return number(n/(1<<30), 1, " GiB").when(n > 0) }
 
+func gigabytes(n float64) cell { return number(n/1e9, 1, " GB").when(n > 0) }
+
 func yesNo(b bool) cell {
 	if b {
 		return text("yes")
@@ -88,7 +91,7 @@ func optional[T any](v *T, format func(T) cell) cell {
 }
 
 // csv is RFC 4180 with a byte-order mark, without which Excel does not assume UTF-8.
-func (t *table) csv() ([]byte, error) {
+func (t *table) csv() []byte {
 	records := [][]string{{"device", "site", "customer"}}
 	for _, c := range t.columns {
 		records[0] = append(records[0], c.key)
@@ -114,10 +117,24 @@ func (t *table) csv() ([]byte, error) {
 		records = append(records, record)
 	}
 	b := bytes.NewBufferString("\ufeff")
-	w := csv.NewWriter(b)
-	w.UseCRLF = true
-	err := w.WriteAll(records)
-	return b.Bytes(), err
+	for _, record := range records {
+		b.WriteString(csvLine(record))
+	}
+	return b.Bytes()
+}
+
+// csvLine also quotes a cell that follows a quoted one and starts with a sign, which
+// encoding/csv cannot. Gnumeric would take that sign for the file's separator.
+func csvLine(cells []string) string {
+	out, quoted := slices.Clone(cells), false
+	for i, c := range cells {
+		first, _ := utf8.DecodeRuneInString(c)
+		sign := c != "" && !unicode.IsLetter(first) && !unicode.IsDigit(first)
+		if quoted = quoted && sign || unicode.IsSpace(first) || strings.ContainsAny(c, ",\"\r\n"); quoted {
+			out[i] = `"` + strings.ReplaceAll(c, `"`, `""`) + `"`
+		}
+	}
+	return strings.Join(out, ",") + "\r\n"
 }
 
 func printable(s string) string {
