@@ -87,6 +87,7 @@ func (a *app) searchDevices(ctx context.Context, c *client.Local, req *fleetv1.S
 	if err != nil {
 		return err
 	}
+	defer a.warnOfQueries(req.GetQuery())
 	defer a.sayUndecided(r)
 	if why := r.GetNoInventory(); why != "" && !a.json {
 		defer a.say("Without inventories: %s.", printable(why))
@@ -180,6 +181,14 @@ func dash(s string) string {
 	return s
 }
 
+func (a *app) warnOfQueries(queries ...string) {
+	for _, query := range queries {
+		for _, warning := range client.SearchWarnings(query) {
+			a.say("warning: %s", printable(warning))
+		}
+	}
+}
+
 func (a *app) sayUndecided(r *fleetv1.SearchResponse) {
 	if n := r.GetUndecided(); n > 0 {
 		a.say("Left out %s for which a field of the search is unknown.", count(uint64(n), "machine"))
@@ -191,4 +200,5 @@ func (a *app) sayUndecided(r *fleetv1.SearchResponse) {
 func (a *app) sayLeftOut(ctx context.Context, c *client.Local, selector []string) {
 	r, _ := c.Search.Search(ctx, &fleetv1.SearchRequest{Selector: selector, RecordsOnly: true, Limit: 1})
 	a.sayUndecided(r)
+	a.warnOfQueries(selector...)
 }

@@ -55,7 +55,7 @@ func compileExpression(text string) (*Query, error) {
 	}
 	parsed, issues := env.Parse(text)
 	if issues.Err() != nil {
-		return nil, mistake(issues)
+		return nil, mistake(syntaxHint(env, text), issues)
 	}
 	e.rewrite(ast.NavigateAST(parsed.NativeRep()))
 	now := timestamp(time.Now().UnixMilli())
@@ -72,7 +72,7 @@ func compileExpression(text string) (*Query, error) {
 	}
 	checked, issues := env.Check(parsed)
 	if issues.Err() != nil {
-		return nil, mistake(issues)
+		return nil, mistake(exampleHint, issues)
 	}
 	options := []cel.ProgramOption{cel.EvalOptions(cel.OptOptimize)}
 	if e.loops { // counting steps triples the time, and without a loop the text's length bounds them
@@ -84,9 +84,9 @@ func compileExpression(text string) (*Query, error) {
 	return &Query{Needs: e.needs, Reads: e.needs, text: text, judge: e.judge}, nil
 }
 
-func mistake(issues *cel.Issues) error {
+func mistake(hint string, issues *cel.Issues) error {
 	first := issues.Errors()[0] // the library's own text draws a picture over several lines
-	return invalid(exampleHint, "mistake in the expression: %s, at character %d", first.Message, first.Location.Column()+1)
+	return invalid(hint, "mistake in the expression: %s, at character %d", first.Message, first.Location.Column()+1)
 }
 
 // rewrite replaces paths by variables, and notes what the expression needs.

@@ -15,6 +15,9 @@ import (
 // SearchFields lists the fields of expressions. It needs no node.
 func SearchFields() []*fleetv1.SearchField { return search.Fields() }
 
+// SearchWarnings names what is valid in a query but hardly meant. It needs no node.
+func SearchWarnings(query string) []string { return search.Warnings(query) }
+
 // DeviceRecord is a device as searches have it.
 func DeviceRecord(d *warrenv1.Device) *fleetv1.DeviceRecord {
 	return &fleetv1.DeviceRecord{
