@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -35,6 +36,8 @@ type deviceEventJSON struct {
 type description struct {
 	*fleetv1.DescribeResponse
 	events *fleetv1.EventsResponse
+	// alerts are lines for people.
+	alerts []string
 }
 
 func newDevice(a *app) *cobra.Command {
@@ -56,6 +59,7 @@ controllers, so it is there while the machine is off.`,
 			case a.json:
 				return a.printJSON(d.json())
 			case len(wanted) == 0:
+				d.alerts = firingAlerts(ctx, c, d.GetHit())
 				return a.printDescription(d)
 			}
 			return a.printDeviceLists(d, wanted)
@@ -79,6 +83,29 @@ func (a *app) describe(ctx context.Context, c *client.Local, device string, ever
 	}
 	d.events, err = c.Search.Events(ctx, req)
 	return d, err
+}
+
+// firingAlerts has a line for each, or one that says why there are none. The
+// inventory is worth showing also while alerts cannot be had.
+func firingAlerts(ctx context.Context, c *client.Local, hit *fleetv1.SearchHit) (lines []string) {
+	if s := hit.GetInventoryState(); s == fleetv1.InventoryState_INVENTORY_STATE_NO_ACCESS || s == fleetv1.InventoryState_INVENTORY_STATE_NO_CONTROLLER {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	r, err := c.Alerts.List(ctx, &fleetv1.ListAlertsRequest{Node: hit.GetRecord().GetId()})
+	for _, one := range r.GetAlerts() {
+		if one.GetState() == "firing" {
+			lines = append(lines, fmt.Sprintf("%s  %s (%s)", one.GetId(), cmp.Or(one.GetSummary(), one.GetName()), commas(one.GetSeverity(), alertState(one))))
+		}
+	}
+	switch {
+	case len(lines) > 0:
+		return lines
+	case err != nil || r.GetEvaluatedAt() == 0:
+		return []string{"unknown; try: warren alerts"}
+	}
+	return []string{"none firing"}
 }
 
 func (d description) json() describedJSON {
@@ -125,10 +152,11 @@ func (a *app) printDescription(d description) error {
 		{"joined", dash(clock(millis(r.GetJoined())))},
 		{"expires", dash(clock(millis(r.GetExpires())))},
 	}}
+	blocks = append(blocks, labelled("alerts", d.alerts))
 	if why := d.missing(); why != nil {
 		blocks = append(blocks, [][2]string{{"inventory", why.Message}})
 	} else {
-		blocks = append(blocks, d.identity(), d.condition(), d.changes())
+		blocks = append(blocks, d.identity(), d.condition(), d.watched(), d.changes())
 	}
 	var lines []string
 	for _, block := range blocks {
@@ -182,11 +210,38 @@ func (d description) condition() [][2]string {
 			onlyIf(inv.GetFirewall() != nil, "firewall "+onOff(inv.GetFirewall().GetEnabled())),
 			onlyIf(inv.DiskEncrypted != nil, "disk encryption "+onOff(inv.GetDiskEncrypted())),
 			onlyIf(inv.ScreenLock != nil, "screen lock "+onOff(inv.GetScreenLock())),
-			onlyIf(scanner != nil, scanner.GetName()+" with "+count(uint64(len(scanner.GetFindings())), "finding")))},
+			onlyIf(scanner != nil, scannerWords(scanner)))},
 		{"not read", mention(inv.GetUnread(), func(u *fleetv1.UnreadSection) string {
 			return strings.ReplaceAll(u.GetSection(), "_", " ") + " (" + u.GetCause() + ")"
 		})},
 	}
+}
+
+func scannerWords(s *fleetv1.Antivirus) string {
+	findings := count(uint64(len(s.GetFindings())), "finding")
+	if s.GetSignaturesTime() == 0 {
+		return s.GetName() + " without signatures (run freshclam)" + onlyIf(len(s.GetFindings()) > 0, ", "+findings)
+	}
+	return s.GetName() + " with " + findings + " and signatures of " + clock(millis(s.GetSignaturesTime()))
+}
+
+func (d description) watched() [][2]string {
+	var lines []string
+	for _, c := range d.GetInventory().GetCertificates() {
+		lines = append(lines, "certificate "+c.GetPath()+": "+commas(c.GetSubject(), "valid until "+clock(millis(c.GetNotAfter()))))
+	}
+	for _, b := range d.GetInventory().GetBackups() {
+		lines = append(lines, "backup "+b.GetPath()+": "+cmp.Or(prefixed("last written ", clock(millis(b.GetTime()))), "none found"))
+	}
+	return labelled("watched", lines)
+}
+
+// labelled puts label before the first line.
+func labelled(label string, lines []string) (rows [][2]string) {
+	for i, line := range lines {
+		rows = append(rows, [2]string{onlyIf(i == 0, label), line})
+	}
+	return rows
 }
 
 func (d description) changes() (rows [][2]string) {
@@ -197,7 +252,18 @@ func (d description) changes() (rows [][2]string) {
 }
 
 func diskWords(d *fleetv1.DiskReading) string {
-	return onlyIf(d != nil, fmt.Sprintf("%s used, %s of %s free on %s", usedShare(d.GetUsed()), size(uint64(d.GetFree())), size(uint64(d.GetSize())), d.GetMount()))
+	return onlyIf(d != nil, fmt.Sprintf("%s used, %s of %s free on %s", usedShare(d.GetUsed()), diskSize(uint64(d.GetFree())), diskSize(uint64(d.GetSize())), d.GetMount()))
+}
+
+// diskSize counts in powers of 1,000, as searches and the console do.
+func diskSize(n uint64) string {
+	switch {
+	case n < 1e9:
+		return fmt.Sprintf("%.1f MB", float64(n)/1e6)
+	case n < 1e12:
+		return fmt.Sprintf("%.1f GB", float64(n)/1e9)
+	}
+	return fmt.Sprintf("%.1f TB", float64(n)/1e12)
 }
 
 func updateWords(u *fleetv1.Updates) string {
