@@ -91,7 +91,7 @@ func folder(dir platform.Dir) Finding {
 }
 
 // enough is the space below which a node may soon be unable to write.
-const enough = 64 << 20
+const enough = 64_000_000
 
 func space(dir platform.Dir) Finding {
 	free, inodes, err := platform.Space(dir)
@@ -100,12 +100,18 @@ func space(dir platform.Dir) Finding {
 		return good("space", "not known on this system")
 	case err != nil:
 		return failure("space", err)
+	}
+	return judgeSpace(dir, free, inodes)
+}
+
+func judgeSpace(dir platform.Dir, free, inodes uint64) Finding {
+	switch {
 	case free < enough:
-		return wrong("space", "free some space", "%d MB are free where %s is; a node needs %d", free>>20, dir, enough>>20)
+		return wrong("space", "free some space", "%d MB are free where %s is; a node needs %d", free/1_000_000, dir, enough/1_000_000)
 	case inodes == 0:
 		return wrong("space", "remove some files", "no more files can be created where %s is", dir)
 	}
-	return good("space", "%.1f GB are free", float64(free)/(1<<30))
+	return good("space", "%.1f GB are free", float64(free)/1e9)
 }
 
 // files reads every state file, so that damage is found before it matters.
