@@ -38,7 +38,7 @@ func newPolicyDiff(a *app) *cobra.Command {
 		Short: "Preview what a policy file would allow and deny",
 		Long: `Preview what a policy file would newly allow and no longer allow. The command
 does not compare texts: it evaluates both policies for every technician,
-machine, verb, user and port, and for whoever joins later.
+machine, verb, user and port, and for members who join or change later.
 
 Next: put the file in force with warren policy apply.`,
 		Example: "  warren policy diff policy.hujson",
@@ -106,8 +106,8 @@ func (a *app) printDiff(w io.Writer, r *warrenv1.CompareResponse) {
 	}
 	section("newly allowed:", "+", r.GetAllowed(), false)
 	section("no longer allowed:", "-", r.GetDenied(), false)
-	section("newly allowed to whoever joins later:", "+", r.GetAllowed(), true)
-	section("no longer allowed to whoever joins later:", "-", r.GetDenied(), true)
+	section("newly allowed if members join or change later:", "+", r.GetAllowed(), true)
+	section("no longer allowed if members join or change later:", "-", r.GetDenied(), true)
 	fmt.Fprintln(w)
 }
 
