@@ -51,15 +51,15 @@ Without one, the report covers every machine that you have access to.`,
 			if req.Since, err = sinceOf(since, time.Now()); err != nil {
 				return err
 			}
-			implied := "html"
-			if strings.EqualFold(filepath.Ext(file), ".csv") {
-				implied = "csv"
+			if req.Format, err = reportFormat(req.GetFormat(), file); err != nil {
+				return err
 			}
-			req.Report, req.Selector, req.Format = args[0], args[1:], cmp.Or(strings.ToLower(req.GetFormat()), implied)
+			req.Report, req.Selector = args[0], args[1:]
 			r, err := c.Reports.Render(ctx, req)
 			if err != nil {
 				return err
 			}
+			a.warnOfQueries(req.GetSelector()...)
 			out := reportJSON{Report: args[0], Format: req.GetFormat(), Machines: r.GetMachines(), Summary: r.GetSummary()}
 			switch {
 			case file != "" && file != "-":
@@ -89,6 +89,22 @@ Without one, the report covers every machine that you have access to.`,
 	f.StringVar(&req.Timezone, "timezone", "", "time zone of an HTML report, such as Europe/Berlin (default: this machine's)")
 	cmd.AddCommand(newReportSchedule(a), newReportSchedules(a), newReportUnschedule(a))
 	return cmd
+}
+
+// reportFormat is the one given, else the one that the file's name promises.
+func reportFormat(given, file string) (string, error) {
+	if given != "" {
+		return strings.ToLower(given), nil
+	}
+	switch ext := strings.ToLower(filepath.Ext(file)); ext {
+	case ".csv":
+		return "csv", nil
+	case ".pdf":
+		return "", fault.New(fault.Invalid, "reports are HTML or CSV, not PDF").Try("a name that ends in .html, then print that file from a browser")
+	case ".xlsx", ".xls", ".ods":
+		return "", fault.New(fault.Invalid, "reports are HTML or CSV, not %s", ext).Try("a name that ends in .csv, which spreadsheets open")
+	}
+	return "html", nil
 }
 
 func (a *app) completeReport(cmd *cobra.Command, given []string, typed string) ([]string, cobra.ShellCompDirective) {
