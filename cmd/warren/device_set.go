@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	fleetv1 "warren/api/warren/fleet/v1"
 	warrenv1 "warren/api/warren/v1"
 	"warren/node/client"
 	"warren/node/fault"
@@ -117,6 +118,8 @@ func (a *app) setDevices(ctx context.Context, c *client.Local, edit *warrenv1.Re
 	if !a.json {
 		a.printEffect(a.err, effect)
 	}
+	a.warnOfSpelling(ctx, c, effect, "site", edit.GetSite())
+	a.warnOfSpelling(ctx, c, effect, "customer", edit.GetCustomer())
 	a.sayLeftOut(ctx, c, edit.GetDevices())
 	if n := len(effect.GetRecords()); n > 0 && !dry {
 		if err := a.confirmAsAdmin(ctx, c, fmt.Sprintf("Change %s?", count(uint64(n), "record"))); err != nil {
@@ -135,6 +138,28 @@ func (a *app) setDevices(ctx context.Context, c *client.Local, edit *warrenv1.Re
 		return a.printJSON(editedOf(effect, revision, dry))
 	}
 	return nil
+}
+
+// warnOfSpelling tells when other machines keep a site or customer that differs from
+// value only in case. It only adds to the preview, so an error is not worth a word.
+func (a *app) warnOfSpelling(ctx context.Context, c *client.Local, e *warrenv1.RecordEffect, field, value string) {
+	if value = strings.TrimSpace(value); value == "" {
+		return
+	}
+	leaving := map[string]uint32{}
+	for _, r := range e.GetRecords() {
+		for _, f := range r.GetFields() {
+			if f.GetField() == field {
+				leaving[f.GetBefore()]++
+			}
+		}
+	}
+	r, _ := c.Search.Search(ctx, &fleetv1.SearchRequest{Query: "!device.revoked", CountBy: field, RecordsOnly: true})
+	for _, group := range r.GetCounts() {
+		if other := group.GetValue(); other != value && strings.EqualFold(other, value) && group.GetCount() > leaving[other] {
+			a.say("warning: there is already a %s %q, and %q counts as a different one; try: --%[1]s %[2]q", field, other, value)
+		}
+	}
 }
 
 func editedOf(e *warrenv1.RecordEffect, revision uint64, dry bool) editedJSON {

@@ -62,12 +62,19 @@ only you and admins can replace or remove it.`,
 		Args:              exactArgs("NAME", "QUERY"),
 		ValidArgsFunction: a.completeQuery(1),
 		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
+			before, _ := c.Search.SavedSearches(ctx, &fleetv1.SavedSearchesRequest{}) // saving tells what is wrong
 			s, err := c.Search.SaveSearch(ctx, &fleetv1.SaveSearchRequest{Name: args[0], Query: args[1]})
 			if err != nil {
 				return err
 			}
+			a.warnOfQueries(s.GetQuery())
 			if a.json {
 				return a.printJSON(savedSearchOf(s))
+			}
+			for _, old := range before.GetSearches() {
+				if old.GetName() == s.GetName() && old.GetQuery() != s.GetQuery() {
+					a.say("This replaces the search %s, which was: %s", old.GetName(), printable(old.GetQuery()))
+				}
 			}
 			a.say("Saved. To list its machines: warren devices %s", s.GetName())
 			return nil
