@@ -32,7 +32,7 @@ describe("plots", () => {
 	const a = { id: "aa", name: "till-1" };
 	const b = { id: "bb", name: "till-2" };
 	const answer = (...results: { labels?: Record<string, string>; values: number[] }[][]) =>
-		create(QueryResponseSchema, { start: BigInt(now - hour), stepMs: BigInt(hour), points: 2, results: results.map((series) => ({ series })) });
+		create(QueryResponseSchema, { start: BigInt(now - hour), stepMs: BigInt(hour), points: 2, results: [[], ...results].map((series) => ({ series })) });
 	it("ask for series that machines send", () => {
 		const folder = "../../fleet/series";
 		const source = readdirSync(folder).flatMap((f) => (f.endsWith(".go") ? readFileSync(`${folder}/${f}`, "utf8") : [])).join();
@@ -44,15 +44,27 @@ describe("plots", () => {
 		]);
 	});
 	it("have gaps where readings are missing, and are left out where all are", () => {
-		const plots = plotsOf(answer([{ values: [Number.NaN, 0] }], [], [], [{ labels: { mount: "/srv" }, values: [0.5, Infinity] }]), panels.slice(0, 3), [a], en);
+		const plots = plotsOf(answer([{ values: [Number.NaN, 0] }], [], [], [{ labels: { mount: "/srv" }, values: [0.5, Infinity] }]), panels.slice(0, 3), [a], [], en);
 		expect(plots.map((p) => [p.panel.name, p.lines])).toEqual([
 			["cpu", [{ label: "Used", values: [null, 0] }]],
 			["space", [{ label: "/srv", values: [0.5, null] }]],
 		]);
 		expect([now - day, now - 1000].map((joined) => startOf(plots, lastHour, joined))).toEqual([now - hour, now - shortest]);
 	});
+	it.each([
+		["bridge the minute between readings", [5, 35, 5, 35, 65], [], [1, 1, 1, 1, 1]],
+		["end at the last reading of a machine that is offline", [5, 35, 5, 35, 65], [a], [1, 1, 1, null, null]],
+		["leave out all of an earlier stop", [5, 35, 65, 95, 125, 5, 35], [], [1, null, null, null, null, 1, 1]],
+		["keep a peak from early in a long step", [5, Number.NaN], [a], [1, 1]],
+	])("%s", (_, seconds, offline, want) => {
+		const results = [seconds.map((s) => s * 1000), seconds.map(() => 1)].map((values) => ({ series: [{ labels: { node: a.id }, values }] }));
+		const held = create(QueryResponseSchema, { stepMs: 30_000n, points: seconds.length, results });
+		for (const machines of [[a], [b, a]]) {
+			expect(plotsOf(held, panels, machines, offline, en)[0]?.lines.at(-1)?.values).toEqual(want);
+		}
+	});
 	it("keep a machine's place in a comparison", () => {
-		expect(plotsOf(answer([{ labels: { node: "bb" }, values: [1, 1] }]), panels, [a, b], en)[0]?.lines).toEqual([
+		expect(plotsOf(answer([{ labels: { node: "bb" }, values: [1, 1] }]), panels, [a, b], [], en)[0]?.lines).toEqual([
 			{ label: "till-1", values: [null, null] },
 			{ label: "till-2", values: [1, 1] },
 		]);

@@ -70,6 +70,7 @@ async function device(s, page) {
 
 async function charts(s, page) {
 	await s.go(page, "#/devices/kiosk-1/charts");
+	await visible(page, "Readings began less than an hour ago");
 	await s.show(page, "device-charts", drawn);
 	const legends = async () => String(await page.locator(".chart-legend").allInnerTexts());
 	const first = await legends();
@@ -207,6 +208,20 @@ async function switchedOff(s, page) {
 		await visible(page, "You see what it last reported");
 		await visible(page, certificate);
 		await s.show(page, "device-offline", drawn);
+		await tab(page, "Charts");
+		await visible(page, "kiosk-1 is offline. Lines end at the last reading.");
+		// Well within the two minutes for which PromQL repeats a reading.
+		await until("the line ends before the chart does", async () => {
+			const plot = card(page, "Memory").locator(".u-over");
+			await plot.hover({ position: { x: (await plot.boundingBox()).width - 2, y: 40 } });
+			return (await card(page, "Memory").locator(".chart-legend .num").innerText()) === "–";
+		});
+		await s.picture(page, "device-charts-offline");
+		const german = await s.enter({ locale: "de-DE" });
+		await s.go(german, "#/compare/kiosk-1/kiosk-2");
+		await visible(german, "kiosk-1 ist offline. Die Linien enden");
+		await visible(german, "seit weniger als einer Stunde");
+		await german.close();
 		await tab(page, "Live");
 		await visible(page, "The live view starts when it is back");
 	} finally {

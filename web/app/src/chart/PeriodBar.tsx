@@ -6,7 +6,7 @@ import { Button } from "../ui/parts";
 import { lengths, type Period, scaled, shifted, showsPeaks } from "./period";
 
 /** Chooses the period. Its buttons do for keys and fingers what dragging does for a mouse. */
-export function PeriodBar({ period, set, now }: { period: Period; set: (p: Period) => void; now: () => number }): ReactElement {
+export function PeriodBar({ period, set, now, shortened }: { period: Period; set: (p: Period) => void; now: () => number; shortened: boolean }): ReactElement {
 	const t = useText().charts;
 	const language = useLanguage();
 	const { end, length } = period;
@@ -26,6 +26,7 @@ export function PeriodBar({ period, set, now }: { period: Period; set: (p: Perio
 				<Button icon="right" aria-label={t.later} disabled={end === 0} onClick={() => set(shifted(period, 0.5, now()))} />
 			</div>
 			<span className="dim small" role="status">
+				{shortened && `${t.shortened} `}
 				{end === 0 ? <span className="hide-m">{t.drag}</span> : `${dayAndMinute(end - length, language)} – ${dayAndMinute(end, language)}.`}{" "}
 				{showsPeaks(period) && t.peaks}
 			</span>

@@ -33,10 +33,27 @@ export interface Machine {
 	name: string;
 }
 
+const selectorOf = (machines: Machine[]): string => `{node=~"${machines.map((d) => d.id).join("|")}"}`;
+
+/** The PromQL for the age of each machine's newest reading, in milliseconds. */
+export const agesOf = (machines: Machine[]): string => `(time() - max by (node) (timestamp(warren_memory_used_ratio${selectorOf(machines)}))) * 1000`;
+
+// Readings come every minute.
+const overdue = 2 * 60_000;
+
+/** For each point, whether it only repeats the last reading before the machine stopped: PromQL carries a reading forward. */
+function repeats(ages: number[], step: number, offline: boolean): boolean[] {
+	let stopped = offline;
+	return ages
+		.toReversed()
+		.map((age) => (stopped = age >= step && (stopped || age >= overdue)))
+		.reverse();
+}
+
 /** The PromQL of a panel: an expression a metric for one machine, a single one for several. */
 export function expressionsOf(panel: Panel, machines: Machine[], period: Period): string[] {
 	const over = showsPeaks(period) ? "max_over_time" : "last_over_time";
-	const each = panel.metrics.map((m) => `${over}(warren_${m}{node=~"${machines.map((d) => d.id).join("|")}"}[$step])`);
+	const each = panel.metrics.map((m) => `${over}(warren_${m}${selectorOf(machines)}[$step])`);
 	if (machines.length === 1) {
 		return each.map((e) => `max by (mount) (${e})`);
 	}
@@ -58,23 +75,24 @@ export interface Plot {
 export const lastOf = (line: Line): number | null => line.values.findLast((v) => v !== null) ?? null;
 
 /**
- * The answer to the expressions of these panels, as plots; those without a
- * reading are left out. A machine has the same place, and so the same colour,
- * in every plot of a comparison.
+ * The answer to agesOf and the expressions of these panels, as plots; those without
+ * a reading are left out. A machine has the same place, and so the same colour,
+ * in every plot of a comparison. offline are those that are off when the period ends.
  */
-export function plotsOf(answer: QueryResponse, shown: Panel[], machines: Machine[], t: Text): Plot[] {
+export function plotsOf(answer: QueryResponse, shown: Panel[], machines: Machine[], offline: Machine[], t: Text): Plot[] {
 	const times = Array.from({ length: answer.points }, (_, i) => Number(answer.start) + i * Number(answer.stepMs));
-	const line = (label: string, values: number[] = []): Line => ({
+	const [ages = [], ...results] = answer.results.map((r) => r.series);
+	const repeated = machines.map((d) => repeats(ages.find((s) => s.labels.node === d.id)?.values ?? [], Number(answer.stepMs), offline.includes(d)));
+	const line = (machine: number, label: string, values: number[] = []): Line => ({
 		label,
-		values: times.map((_, i) => (Number.isFinite(values[i]) ? (values[i] ?? null) : null)),
+		values: times.map((_, i) => (Number.isFinite(values[i]) && !repeated[machine]?.[i] ? (values[i] ?? null) : null)),
 	});
-	const results = answer.results.map((r) => r.series);
 	const linesOf = (panel: Panel): Line[] => {
 		if (machines.length > 1) {
 			const series = results.shift();
-			return machines.map((d) => line(d.name, series?.find((s) => s.labels.node === d.id)?.values));
+			return machines.map((d, i) => line(i, d.name, series?.find((s) => s.labels.node === d.id)?.values));
 		}
-		const all = panel.metrics.flatMap((m) => results.shift()?.map((s) => line(s.labels.mount ?? t.charts.metrics[m], s.values)) ?? []);
+		const all = panel.metrics.flatMap((m) => results.shift()?.map((s) => line(0, s.labels.mount ?? t.charts.metrics[m], s.values)) ?? []);
 		const highest = all.toSorted((a, b) => (lastOf(b) ?? 0) - (lastOf(a) ?? 0)).slice(0, mostLines);
 		return all.filter((l) => highest.includes(l));
 	};

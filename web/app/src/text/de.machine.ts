@@ -141,6 +141,8 @@ export const charts: Text["charts"] = {
 	zoomIn: "Vergrößern",
 	zoomOut: "Verkleinern",
 	drag: "Zum Vergrößern über ein Diagramm ziehen.",
+	shortened: "Messwerte gibt es seit weniger als einer Stunde.",
+	offline: (n, names) => `${names} ${n === 1 ? "ist" : "sind"} offline. Die Linien enden beim letzten Messwert.`,
 	peaks: "Die Linien zeigen Spitzenwerte.",
 	none: "Keine Messwerte in diesem Zeitraum",
 	noneHint: "Eingeschaltete Geräte senden jede Minute Messwerte. Versuchen Sie einen längeren Zeitraum.",

@@ -140,6 +140,8 @@ export const charts = {
 	zoomIn: "Zoom in",
 	zoomOut: "Zoom out",
 	drag: "Drag across a chart to zoom.",
+	shortened: "Readings began less than an hour ago.",
+	offline: (n: number, names: string) => `${names} ${n === 1 ? "is" : "are"} offline. Lines end at the last reading.`,
 	peaks: "Lines show peak values.",
 	none: "No readings in this period",
 	noneHint: "Machines send readings every minute while they are on. Try a longer period.",
