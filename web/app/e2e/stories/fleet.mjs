@@ -36,6 +36,8 @@ async function overview(s, page) {
 	await finding(page, certificate);
 	assert((await page.locator(".health .sign.ok").count()) === 0, "a green tick beside an alert");
 	await card(page, "Fullest disks").getByRole("listitem").first().waitFor();
+	const idle = await card(page, "Least busy").locator(".num").allInnerTexts();
+	assert(idle.every((share) => Number.parseFloat(share) <= 50), `among the least busy: ${idle}`);
 	await s.show(page, "overview");
 	await card(page, "Health by site").getByRole("row", { name: /Bremen/ }).getByRole("link").last().click();
 	await listed(page, "kiosk-1");
@@ -222,7 +224,17 @@ async function switchedOff(s, page) {
 		await visible(german, "kiosk-1 ist offline. Die Linien enden");
 		await visible(german, "seit weniger als einer Stunde");
 		await german.close();
-		await tab(page, "Live");
+
+		// All machines of the demo share a processor, so ask for every rank: the first five are chance.
+		const asked = page.waitForRequest((r) => r.postData()?.includes("bottomk"));
+		await s.go(page, "#/overview");
+		const averages = (await asked).postData().match(/max by \(node\) \(avg_over_time\S+( unless [^=]+== 0)?/g);
+		for (const average of new Set(averages)) {
+			const ranks = (name) => JSON.parse(s.warren("query", `warren_up{device="${name}"} and on (node) (${average})`, "--json")).result.length > 0;
+			assert(ranks("kiosk-2") && !ranks("kiosk-1"), `${average} ranks a machine that is off, or none`);
+		}
+		assert(averages.length > 0, "the overview ranks by something else");
+		await s.go(page, "#/devices/kiosk-1/live");
 		await visible(page, "The live view starts when it is back");
 	} finally {
 		s.warren("demo", "start", "kiosk-1", "--dir", s.mesh.dir);

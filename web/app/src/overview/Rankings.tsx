@@ -7,18 +7,18 @@ import type { QuerySeries } from "../gen/query_pb";
 import { deviceOf } from "../lib/named";
 import { href, hrefWith } from "../lib/router";
 import { figure } from "../lib/units";
-import { pastLimit, type Usage, usageNames, usages } from "../search/usage";
+import { pastLimit, ranked, type Usage, usageNames } from "../search/usage";
 import { useText } from "../text";
 import { Answer } from "../ui/Answer";
 import { Meter } from "../ui/Meter";
 import { Card, Name } from "../ui/parts";
 
-const expressions = usageNames.flatMap((u) => [`${usages[u].first}(5, ${usages[u].value})`, `count(${pastLimit(u)})`]);
+const expressions = usageNames.flatMap((u) => [ranked(u), `count(${pastLimit(u)})`]);
 
 /** The hottest, fullest and idlest machines; nothing until there are readings. */
 export function Rankings(): ReactElement | null {
 	const answer = usePolled(["rankings"], (call) => api.query.query({ expressions }, call), {
-		every: (a) => (a.results[0]?.total ? 30_000 : 5000),
+		every: (a) => (a.results[0]?.total ? 15_000 : 5000),
 	});
 	if (useAlerts().error !== undefined && answer.data === undefined) {
 		return null; // the findings above say why
@@ -51,6 +51,7 @@ function Ranking({ usage, series, past }: { usage: Usage; series: QuerySeries[];
 		.sort((a, b) => (usage === "idle" ? a.ratio - b.ratio : b.ratio - a.ratio) || a.name.localeCompare(b.name));
 	return (
 		<Card title={w.title} actions={rows.length > 1 && <a href={href("compare", ...rows.map((r) => r.id))}>{t.nav.compare}</a>} flush>
+			{rows.length === 0 && <p className="pad dim">{usage === "idle" ? t.fleet.noneIdle : t.charts.none}</p>}
 			<ul className="ranking">
 				{rows.map((r) => (
 					<li key={r.id}>

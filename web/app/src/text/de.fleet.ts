@@ -28,6 +28,7 @@ export const fleet: Text["fleet"] = {
 		site: "Ohne Standort",
 		customer: "Ohne Kunde",
 	},
+	noneIdle: "Kein erreichbares Gerät liegt im Mittel unter 50 % CPU.",
 	usages: {
 		hot: {
 			title: "Höchste Auslastung",

@@ -27,6 +27,7 @@ export const fleet = {
 		site: "No site",
 		customer: "No customer",
 	},
+	noneIdle: "No online machine averages under 50 % CPU.",
 	usages: {
 		hot: {
 			title: "Busiest",
