@@ -209,6 +209,7 @@ async function switchedOff(s, page) {
 		await page.reload();
 		await visible(page, "You see what it last reported");
 		await visible(page, certificate);
+		await visible(page, "no fresh reading");
 		await s.show(page, "device-offline", drawn);
 		await tab(page, "Charts");
 		await visible(page, "kiosk-1 is offline. Lines end at the last reading.");
@@ -223,6 +224,8 @@ async function switchedOff(s, page) {
 		await s.go(german, "#/compare/kiosk-1/kiosk-2");
 		await visible(german, "kiosk-1 ist offline. Die Linien enden");
 		await visible(german, "seit weniger als einer Stunde");
+		await s.go(german, "#/alerts");
+		await visible(german, "kein aktueller Messwert");
 		await german.close();
 
 		// All machines of the demo share a processor, so ask for every rank: the first five are chance.

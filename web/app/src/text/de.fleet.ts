@@ -72,7 +72,7 @@ export const alerts: Text["alerts"] = {
 	outageHint: "Sie stehen am selben Ort. Prüfen Sie dort Strom und Internetverbindung.",
 	started: "Beginn",
 	pending: "löst aus, wenn es anhält",
-	stale: "letzter bekannter Stand",
+	stale: "kein aktueller Messwert",
 	acknowledge: "Bestätigen",
 	acknowledged: "Alarm bestätigt. Er wird nicht eskaliert.",
 	acknowledgedBy: (name) => `Bestätigt von ${name}`,

@@ -71,7 +71,7 @@ export const alerts = {
 	outageHint: "They are in the same place. Check power and the internet connection there.",
 	started: "Started",
 	pending: "pending: fires if it lasts",
-	stale: "last known state",
+	stale: "no fresh reading",
 	acknowledge: "Acknowledge",
 	acknowledged: "Alert acknowledged. It will not be escalated.",
 	acknowledgedBy: (name: string) => `Acknowledged by ${name}`,
