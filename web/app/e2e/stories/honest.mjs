@@ -160,5 +160,13 @@ export const honest = {
 
 		await s.go(page, "#/devices/kiosk-1/facts");
 		await page.getByText(/^until \d+ \w+ 20\d\d/).waitFor();
+
+		for (const [locale, last] of [["en-GB", "Revoke"], ["de-DE", "Sperren"]]) {
+			const narrow = await s.enter({ locale, viewport: phone });
+			await s.go(narrow, "#/devices/kiosk-1/facts");
+			await narrow.getByRole("button", { name: last }).waitFor();
+			const all = await narrow.locator(".page-head button").evaluateAll((buttons) => buttons.map((b) => ({ name: b.innerText, top: b.offsetTop })));
+			assert(all[0].name === "Terminal" && all[3].name === last && all[0].top === all[1].top && all[2].top === all[3].top, `on a phone: ${JSON.stringify(all)}`);
+		}
 	},
 };

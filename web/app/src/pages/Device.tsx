@@ -108,20 +108,20 @@ function Page({ device: d, wanted }: { device: DeviceRow; wanted: string | undef
 					works &&
 					!d.revoked && (
 						<>
-							{who?.admin && !self && (
-								<Button look="danger" onClick={() => setRevoking(true)}>
-									{t.device.revoke}
+							{!self && d.ownership !== "byod" && (
+								<Button look="main" icon="terminal" disabled={!d.online || !shell} onClick={() => openTerminal(d.id, d.name)}>
+									{t.device.terminal}
 								</Button>
 							)}
-							{who?.admin && <Button onClick={() => setEditing(true)}>{t.edit.open}</Button>}
 							{!self && (
 								<Button icon="devices" disabled={!d.online || !screen} onClick={() => go(href("devices", d.id, "desktop"))}>
 									{t.desk.title}
 								</Button>
 							)}
-							{!self && d.ownership !== "byod" && (
-								<Button look="main" icon="terminal" disabled={!d.online || !shell} onClick={() => openTerminal(d.id, d.name)}>
-									{t.device.terminal}
+							{who?.admin && <Button onClick={() => setEditing(true)}>{t.edit.open}</Button>}
+							{who?.admin && !self && (
+								<Button look="danger" onClick={() => setRevoking(true)}>
+									{t.device.revoke}
 								</Button>
 							)}
 						</>
