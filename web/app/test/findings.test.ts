@@ -1,6 +1,7 @@
 import { readFileSync } from "node:fs";
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { describe, expect, it } from "vitest";
+import { caveatOf, coverageOf } from "../src/alerts/coverage";
 import { isChecked } from "../src/alerts/state";
 import { type Alert, AlertSchema, ListAlertsResponseSchema } from "../src/gen/alert_pb";
 import { DeviceSchema, type Problem, ProblemSchema } from "../src/gen/local_pb";
@@ -71,6 +72,15 @@ describe("the words of an alert", () => {
 	});
 });
 
+it.each([en, de])("gives no all-clear for machines that may not be read (%#)", (t) => {
+	const devices = [{ id: "1" }, { id: "2" }, { id: "3", revoked: true }, { id: "4", ownership: "byod" }].map((d) => create(DeviceSchema, d));
+	const caveat = (...verbs: string[]) => caveatOf(coverageOf(devices, verbs.map((v, i) => ({ device: `${i + 1}`, verbs: [v] }))), t);
+	expect(caveat("ping")).toEqual({ what: t.alerts.noAccess, next: t.alerts.hidden(2) });
+	expect(caveat("shell", "ping")).toEqual({ what: t.alerts.noneOfYours, next: t.alerts.hidden(1) });
+	expect(caveat("shell", "view by consent")).toBeUndefined();
+	expect(caveatOf(undefined, t)).toBeDefined();
+});
+
 it("counts machines by site, leaving out what cannot be known", () => {
 	const devices = [
 		{ id: "1", site: "Bonn", online: true },
@@ -79,9 +89,9 @@ it("counts machines by site, leaving out what cannot be known", () => {
 		{ id: "4", site: "Ulm", revoked: true },
 		{ id: "5", site: "Kiel", state: "no-access" },
 	].map((d) => create(DeviceSchema, d));
-	expect(tally(devices, "site", new Set(["3", "4"]))).toMatchObject([
+	expect(tally(devices, "site", new Set(["3", "4"]), new Set(["2"]))).toMatchObject([
 		{ name: "Ulm", machines: 1, online: 0, offline: 1, alerting: 1 },
-		{ name: "Bonn", machines: 2, online: 1, offline: 0, alerting: 0 },
+		{ name: "Bonn", machines: 2, online: 1, offline: 0, alerting: 0, hidden: 1 },
 	]);
-	expect(tally(devices, "customer", new Set())).toEqual([]);
+	expect(tally(devices, "customer", new Set(), new Set())).toEqual([]);
 });

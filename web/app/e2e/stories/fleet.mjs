@@ -8,6 +8,7 @@ import { release } from "node:os";
 import { assert, finding, until, visible } from "../story.mjs";
 
 const certificate = /Certificate .*shop\.pem on kiosk-1 expires in \d days/;
+const nobody = "Nobody is notified of alerts yet";
 const patient = { timeout: 150_000 };
 
 const button = (within, name) => within.getByRole("button", { name, exact: true });
@@ -38,6 +39,7 @@ async function overview(s, page) {
 	await card(page, "Fullest disks").getByRole("listitem").first().waitFor();
 	const idle = await card(page, "Least busy").locator(".num").allInnerTexts();
 	assert(idle.every((share) => Number.parseFloat(share) <= 50), `among the least busy: ${idle}`);
+	await visible(page, nobody);
 	await s.show(page, "overview");
 	await card(page, "Health by site").getByRole("row", { name: /Bremen/ }).getByRole("link").last().click();
 	await listed(page, "kiosk-1");
@@ -144,6 +146,7 @@ async function alerts(s, page) {
 	await s.go(page, "#/alerts");
 	const row = page.getByRole("listitem").filter({ hasText: certificate });
 	await row.waitFor();
+	await visible(page, nobody);
 	await s.show(page, "alerts");
 	await button(row, "Acknowledge").click();
 	await row.getByText("Acknowledged by desk").waitFor();
@@ -191,6 +194,9 @@ async function receivers(s, page) {
 	await button(row, "Send test").click();
 	await row.filter({ hasText: /failing.*500/ }).waitFor();
 	await s.show(page, "receivers");
+	await tab(page, "Firing");
+	await visible(page, certificate);
+	assert((await page.getByText(nobody).count()) === 0, "the warning outlasts the first receiver");
 
 	await s.go(page, "#/reports");
 	await button(page, "Send on a schedule").click();
@@ -226,6 +232,7 @@ async function switchedOff(s, page) {
 		await visible(german, "seit weniger als einer Stunde");
 		await s.go(german, "#/alerts");
 		await visible(german, "kein aktueller Messwert");
+		await visible(german, "Noch wird niemand über Alarme benachrichtigt");
 		await german.close();
 
 		// All machines of the demo share a processor, so ask for every rank: the first five are chance.

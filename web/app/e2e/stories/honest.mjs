@@ -109,7 +109,12 @@ export const honest = {
 		await page.locator("[data-link]").waitFor();
 		await page.getByRole("button", { name: "Done" }).click();
 		s.warren("reject", "till-8", "--yes");
+		await s.go(page, "#/alerts");
+		await visible(page, "You cannot see any machine's alerts");
+		await visible(page, /Not included: \d+ machines/);
 		await s.go(page, "#/overview");
+		await page.getByRole("link", { name: /Alerts.*no access/ }).waitFor();
+		assert((await page.locator(".health .sign.ok").count()) === 0, "a green tick for machines that may not be read");
 		await s.show(page, "overview-helper");
 
 		// What may not be reached is not "offline", and the grant that would change it is there.

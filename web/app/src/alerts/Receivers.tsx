@@ -5,9 +5,10 @@ import { refresh } from "../api/polled";
 import { useWhoami } from "../api/queries";
 import type { ReceiverState } from "../gen/notify_pb";
 import { useAct } from "../lib/act";
+import { href } from "../lib/router";
 import { useText } from "../text";
 import { Answer } from "../ui/Answer";
-import { Badge, Button, Card, Empty, Fault, Name, Time } from "../ui/parts";
+import { Badge, Button, Card, Empty, Fault, Name, Note, Time } from "../ui/parts";
 import { say } from "../ui/toast";
 
 /** Who is notified, and whether the last message got there. */
@@ -33,6 +34,17 @@ export function Receivers(): ReactElement {
 			<HowToChange command="warren alerts notify apply FILE" />
 		</Card>
 	);
+}
+
+/** Warns an admin while alerts would reach nobody. */
+export function NoReceivers(): ReactElement | null {
+	const w = useText().receivers;
+	const receivers = useReceivers(useWhoami().data?.admin ?? false).data;
+	return receivers?.length === 0 ? (
+		<Note tone="warn">
+			{w.none}. <a href={href("alerts", "receivers")}>{w.add}</a>
+		</Note>
+	) : null;
 }
 
 export function HowToChange({ command }: { command: string }): ReactElement {

@@ -1,8 +1,10 @@
+import { useMemo } from "react";
+import { type Coverage, coverageOf } from "../alerts/coverage";
 import type { ListAlertsResponse } from "../gen/alert_pb";
 import { type DescribeResponse, type EventsResponse, InventoryState, type SavedSearch } from "../gen/catalog_pb";
 import { api } from "./clients";
 import { type Polled, usePolled } from "./polled";
-import { useWhoami } from "./queries";
+import { useDevices, useMine, useWhoami } from "./queries";
 
 /** Controllers tell only technicians about the fleet. */
 export const useIsTechnician = (): boolean => Boolean(useWhoami().data?.technician);
@@ -12,6 +14,13 @@ export const useAlerts = (): Polled<ListAlertsResponse> =>
 		every: (list) => (list.alerts.length > 500 ? 30_000 : 5000),
 		enabled: useIsTechnician(),
 	});
+
+/** undefined until it is known. */
+export function useCoverage(): Coverage | undefined {
+	const devices = useDevices().data;
+	const places = useMine().data?.places;
+	return useMemo(() => devices && places && coverageOf(devices, places), [devices, places]);
+}
 
 export const useDescription = (device: string): Polled<DescribeResponse> =>
 	usePolled(["device", device], (call) => api.search.describe({ device }, call), {

@@ -1,6 +1,6 @@
 import type { ReactElement, ReactNode } from "react";
 import { isChecked, isFiring, nodesOf } from "../alerts/state";
-import { useAlerts } from "../api/fleet";
+import { useAlerts, useCoverage } from "../api/fleet";
 import { useDevices } from "../api/queries";
 import { hrefWith } from "../lib/router";
 import { useText } from "../text";
@@ -14,7 +14,9 @@ export function Groups({ by }: { by: "site" | "customer" }): ReactElement | null
 	const t = useText();
 	const w = t.fleet;
 	const alerts = useAlerts();
-	const groups = tally(useDevices().data ?? [], by, new Set(alerts.data?.alerts.filter(isFiring).flatMap(nodesOf)));
+	const devices = useDevices().data ?? [];
+	const coverage = useCoverage();
+	const groups = coverage === undefined ? [] : tally(devices, by, new Set(alerts.data?.alerts.filter(isFiring).flatMap(nodesOf)), coverage.hidden);
 	if (groups.length === 0) {
 		return null;
 	}
@@ -47,7 +49,7 @@ export function Groups({ by }: { by: "site" | "customer" }): ReactElement | null
 							{ header: w.offline, cell: (g) => count(g, g.offline, { state: "offline" }, "attention") },
 							{
 								header: w.alerting,
-								cell: (g) => (g.alerting === 0 && !isChecked(alerts) ? t.state.unknown : count(g, g.alerting, { alerts: "firing" }, "attention")),
+								cell: (g) => (g.alerting === 0 && (g.hidden > 0 || !isChecked(alerts)) ? t.state.unknown : count(g, g.alerting, { alerts: "firing" }, "attention")),
 							},
 						]}
 					/>

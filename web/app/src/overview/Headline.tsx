@@ -1,6 +1,7 @@
 import type { ReactElement } from "react";
+import { caveatOf } from "../alerts/coverage";
 import { isChecked } from "../alerts/state";
-import { useAlerts, useIsTechnician } from "../api/fleet";
+import { useAlerts, useCoverage, useIsTechnician } from "../api/fleet";
 import { useWhoami } from "../api/queries";
 import { line } from "../api/watch";
 import type { StatusResponse } from "../gen/local_pb";
@@ -13,11 +14,12 @@ import { type Finding, findingsOf } from "./findings";
 
 type Verdict = Omit<Finding, "key" | "tone"> & { tone: Finding["tone"] | "ok" };
 
-/** The worst that was found, then the rest. The tick is green only where the mesh and the alerts were both checked. */
+/** The worst that was found, then the rest. The tick is green only where the mesh and the alerts of all machines were checked. */
 export function Headline({ status, at }: { status: StatusResponse; at: number }): ReactElement {
 	const t = useText();
 	const alerts = useAlerts();
 	const technician = useIsTechnician();
+	const caveat = caveatOf(useCoverage(), t);
 	const lost = useStore(line) === "lost";
 	const findings = findingsOf(status.problems, alerts, useWhoami().data?.admin ?? false, t);
 	const quiet = (): Verdict => {
@@ -28,7 +30,10 @@ export function Headline({ status, at }: { status: StatusResponse; at: number })
 		if (!technician) {
 			return { tone: "off", what: t.fleet.connected, next: `${next} ${t.fleet.techniciansOnly}.` };
 		}
-		return isChecked(alerts) ? { tone: "ok", what: t.overview.healthy, next: `${t.alerts.noneOfYours} ${next}` } : { tone: "off", what: t.fleet.checking, next };
+		if (!isChecked(alerts)) {
+			return { tone: "off", what: t.fleet.checking, next };
+		}
+		return caveat ? { tone: "off", ...caveat } : { tone: "ok", what: t.overview.healthy, next: `${t.alerts.none}. ${next}` };
 	};
 	const v: Verdict = lost ? { tone: "off", what: t.overview.notKnown, next: t.overview.asItWas } : (findings.shift() ?? quiet());
 	const title = <bdi>{v.what}</bdi>;

@@ -11,19 +11,22 @@ export interface Tally {
 	alerting: number;
 	/** How many of them this technician can know anything about. */
 	accessible: number;
+	/** How many may have alerts that this technician does not get. */
+	hidden: number;
 }
 
 /** Counts members by site or customer, the worst off first; nothing where no machine has one. */
-export function tally(devices: Device[], by: "site" | "customer", alerting: ReadonlySet<string>): Tally[] {
+export function tally(devices: Device[], by: "site" | "customer", alerting: ReadonlySet<string>, hidden: ReadonlySet<string>): Tally[] {
 	const groups = new Map<string, Tally>();
 	for (const d of devices.filter((d) => !d.revoked)) {
-		const g = groups.get(d[by]) ?? { name: d[by], machines: 0, online: 0, offline: 0, alerting: 0, accessible: 0 };
+		const g = groups.get(d[by]) ?? { name: d[by], machines: 0, online: 0, offline: 0, alerting: 0, accessible: 0, hidden: 0 };
 		const state = stateOf(d);
 		g.machines++;
 		g.online += Number(state === "online");
 		g.offline += Number(state === "offline");
 		g.alerting += Number(alerting.has(d.id));
 		g.accessible += Number(state !== "no-access");
+		g.hidden += Number(hidden.has(d.id));
 		groups.set(g.name, g);
 	}
 	const all = [...groups.values()].filter((g) => g.accessible > 0);

@@ -1,12 +1,13 @@
 import { Tabs } from "radix-ui";
 import { type ReactElement, useState } from "react";
 import { AlertList } from "../alerts/AlertList";
+import { caveatOf } from "../alerts/coverage";
 import { MaintenanceDialog } from "../alerts/dialogs";
-import { HowToChange, Receivers } from "../alerts/Receivers";
+import { HowToChange, NoReceivers, Receivers } from "../alerts/Receivers";
 import { Silences } from "../alerts/Silences";
 import { doubtOf, isChecked } from "../alerts/state";
 import { api } from "../api/clients";
-import { useAlerts, useIsTechnician } from "../api/fleet";
+import { useAlerts, useCoverage, useIsTechnician } from "../api/fleet";
 import { usePolled } from "../api/polled";
 import type { Alert } from "../gen/alert_pb";
 import { Haystack } from "../lib/filter";
@@ -25,6 +26,7 @@ export default function Alerts({ args }: { args: string[] }): ReactElement {
 	const w = t.alerts;
 	const { query } = useRoute();
 	const alerts = useAlerts();
+	const noAccess = useCoverage()?.readable === 0;
 	const maintenance = query.get("maintenance");
 	const tab = maintenance !== null ? "silences" : (tabs.find((name) => name === args[0]) ?? "firing");
 	const first = query.get("q") ?? "";
@@ -35,7 +37,7 @@ export default function Alerts({ args }: { args: string[] }): ReactElement {
 		<div className="page">
 			<PageHead
 				title={t.nav.alerts}
-				sub={alerts.data && isChecked(alerts) ? w.count(alerts.data.firing, alerts.data.pending) : t.fleet.notAllChecked}
+				sub={noAccess ? undefined : alerts.data && isChecked(alerts) ? w.count(alerts.data.firing, alerts.data.pending) : t.fleet.notAllChecked}
 				actions={<Button onClick={() => go(hrefWith("alerts", { maintenance: "" }))}>{w.plan}</Button>}
 			/>
 			<Tabs.Root value={tab} onValueChange={(v) => go(href("alerts", v))} className="stack">
@@ -69,8 +71,11 @@ function Filtered({ first, state }: { first: string; state: "firing" | "pending"
 	const all = alerts.data?.alerts.filter((a) => a.state === state) ?? [];
 	const shown = all.filter(words.matcher(filter));
 	const doubt = doubtOf(alerts);
+	const caveat = caveatOf(useCoverage(), t);
 	return (
 		<div className="stack">
+			<NoReceivers />
+			{caveat?.next && <Note>{caveat.next}</Note>}
 			{[...(alerts.data?.problems ?? []), ...(doubt === "overdue" ? [t.fleet.overdue] : [])].map((p) => (
 				<Note key={p} tone="warn">
 					<bdi>{p}</bdi>
@@ -90,10 +95,10 @@ function Filtered({ first, state }: { first: string; state: "firing" | "pending"
 							<Empty icon="search" title={t.common.noMatch} action={<Button onClick={() => setFilter("")}>{t.common.clear}</Button>} />
 						) : doubt !== undefined ? (
 							<Empty icon="alerts" title={doubt === "waiting" ? t.fleet.checking : t.fleet.notAllChecked} />
+						) : caveat && state === "firing" ? (
+							<Empty icon="alerts" title={caveat.what} />
 						) : (
-							<Empty icon="check" title={{ firing: w.none, pending: w.nonePending, resolved: w.noneResolved }[state]}>
-								{w.noneHint}
-							</Empty>
+							<Empty icon={caveat ? "alerts" : "check"} title={{ firing: w.none, pending: w.nonePending, resolved: w.noneResolved }[state]} />
 						)
 					}
 				</Answer>

@@ -1,8 +1,9 @@
 import { useQuery } from "@tanstack/react-query";
 import type { ReactElement } from "react";
+import { NoReceivers } from "../alerts/Receivers";
 import { isChecked } from "../alerts/state";
 import { api } from "../api/clients";
-import { useAlerts, useIsTechnician, useReceivers } from "../api/fleet";
+import { useAlerts, useCoverage, useIsTechnician } from "../api/fleet";
 import { useAudit, useDevices, usePeers, usePending, useSessions, useStatus, useWhoami } from "../api/queries";
 import type { Device, StatusResponse } from "../gen/local_pb";
 import { outageIn } from "../lib/outage";
@@ -32,6 +33,7 @@ function Loaded({ status, at }: { status: StatusResponse; at: number }): ReactEl
 	return (
 		<div className="page">
 			<Headline status={status} at={at} />
+			<NoReceivers />
 			<Tiles status={status} />
 			{works && (
 				<>
@@ -78,7 +80,8 @@ function Tiles({ status }: { status: StatusResponse }): ReactElement {
 	const through = peers.filter((p) => isThroughMember(p.path?.kind ?? "")).length;
 	const technician = useIsTechnician();
 	const alerts = useAlerts();
-	const checked = isChecked(alerts);
+	const readable = useCoverage()?.readable;
+	const checked = isChecked(alerts) && Boolean(readable);
 	const up = status.controllers.filter((c) => c.reachable).length;
 	return (
 		<div className="tiles">
@@ -97,7 +100,7 @@ function Tiles({ status }: { status: StatusResponse }): ReactElement {
 					to={href("alerts")}
 					what={t.nav.alerts}
 					big={alerts.data?.firing || (checked ? 0 : "–")}
-					more={checked ? t.alerts.pendingCount(alerts.data?.pending ?? 0) : t.state["not-asked"]}
+					more={checked ? t.alerts.pendingCount(alerts.data?.pending ?? 0) : t.state[readable === 0 ? "no-access" : "not-asked"]}
 				/>
 			)}
 			<Tile
@@ -138,7 +141,6 @@ function useTodos(status: StatusResponse): Todo[] {
 	const who = useWhoami().data;
 	const pending = usePending().data?.length ?? 0;
 	const devices = useDevices().data ?? [];
-	const receivers = useReceivers(who?.admin ?? false).data;
 	const todos: Todo[] = [];
 	if (pending > 0 && who?.admin) {
 		const [title, hint] = [t.overview.approveThem(pending), t.overview.approveHint];
@@ -164,9 +166,6 @@ function useTodos(status: StatusResponse): Todo[] {
 			hint: t.overview.openHint(first.name),
 			click: () => openTerminal(first.id, first.name),
 		});
-	}
-	if (others.length > 0 && receivers?.length === 0) {
-		todos.push({ key: "notify", icon: "alerts", to: href("alerts", "receivers"), title: t.receivers.add, hint: t.receivers.noneHint });
 	}
 	for (const p of who?.admin ? status.problems.filter((x) => !isWrong(x)) : []) {
 		const [title, hint = ""] = problemWords(p, t);

@@ -65,8 +65,9 @@ export const alerts: Text["alerts"] = {
 	none: "Kein Alarm ist ausgelöst",
 	nonePending: "Nichts ist unter Beobachtung",
 	noneResolved: "In den letzten 24 Stunden wurde kein Alarm behoben",
-	noneHint: "Das gilt für die Geräte, auf die Sie Zugriff haben.",
-	noneOfYours: "Keine Alarme auf den Geräten, auf die Sie Zugriff haben.",
+	noAccess: "Sie haben keinen Zugriff auf Alarme",
+	hidden: (n) => `Nicht enthalten: ${n} ${n === 1 ? "Gerät, dessen" : "Geräte, deren"} Alarme Sie nicht sehen dürfen. Ein Admin kann Ihnen Zugriff geben.`,
+	noneOfYours: "Keine Alarme auf den Geräten, auf die Sie Zugriff haben",
 	noneHere: "Keine Alarme auf diesem Gerät.",
 	outage: (n, names) => `${n} Geräte sind offline: ${names}`,
 	outageHint: "Sie stehen am selben Ort. Prüfen Sie dort Strom und Internetverbindung.",
@@ -109,7 +110,7 @@ export const alerts: Text["alerts"] = {
 };
 
 export const receivers: Text["receivers"] = {
-	none: "Noch wird niemand benachrichtigt",
+	none: "Noch wird niemand über Alarme benachrichtigt",
 	noneHint: "Fügen Sie einen Empfänger hinzu, um Alarme per E-Mail, Chat oder Webhook zu erhalten.",
 	add: "Benachrichtigungen einrichten",
 	working: "funktioniert",

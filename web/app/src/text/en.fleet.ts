@@ -64,8 +64,9 @@ export const alerts = {
 	none: "No alerts are firing",
 	nonePending: "No alerts are pending",
 	noneResolved: "No alerts were resolved in the last 24 hours",
-	noneHint: "This covers the machines you have access to.",
-	noneOfYours: "No alerts on the machines you have access to.",
+	noAccess: "You cannot see any machine's alerts",
+	hidden: (n: number) => `Not included: ${n} machine${s(n)} whose alerts you may not read. An admin can give you access.`,
+	noneOfYours: "No alerts on the machines you have access to",
 	noneHere: "No alerts on this machine.",
 	outage: (n: number, names: string) => `${n} machines are offline: ${names}`,
 	outageHint: "They are in the same place. Check power and the internet connection there.",
@@ -108,7 +109,7 @@ export const alerts = {
 };
 
 export const receivers = {
-	none: "Nobody is notified yet",
+	none: "Nobody is notified of alerts yet",
 	noneHint: "Add a receiver to get alerts by mail, chat or webhook.",
 	add: "Set up notifications",
 	working: "working",

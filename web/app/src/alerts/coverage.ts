@@ -1,0 +1,27 @@
+import type { Device } from "../gen/local_pb";
+import type { Text } from "../text";
+
+/** Which machines' alerts a technician gets. An empty list says nothing about the others. */
+export interface Coverage {
+	readable: number;
+	hidden: ReadonlySet<string>;
+}
+
+/** Any verb but ping lets a technician read a machine. Private machines have no alerts. */
+export function coverageOf(devices: Device[], places: { device: string; verbs: string[] }[]): Coverage {
+	const granted = new Set(places.filter((p) => p.verbs.some((v) => v !== "ping")).map((p) => p.device));
+	const monitored = devices.filter((d) => !d.revoked && d.ownership !== "byod");
+	const hidden = new Set(monitored.filter((d) => !granted.has(d.id)).map((d) => d.id));
+	return { readable: monitored.length - hidden.size, hidden };
+}
+
+/** What to say in place of an all-clear; undefined where all machines are covered. */
+export function caveatOf(coverage: Coverage | undefined, t: Text): { what: string; next?: string } | undefined {
+	if (coverage === undefined) {
+		return { what: t.fleet.checking };
+	}
+	if (coverage.hidden.size === 0) {
+		return undefined;
+	}
+	return { what: coverage.readable === 0 ? t.alerts.noAccess : t.alerts.noneOfYours, next: t.alerts.hidden(coverage.hidden.size) };
+}
