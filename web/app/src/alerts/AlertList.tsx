@@ -1,5 +1,6 @@
 import { type ReactElement, useState } from "react";
 import { api } from "../api/clients";
+import { endSilence } from "../api/fleet";
 import { refresh } from "../api/polled";
 import type { Alert } from "../gen/alert_pb";
 import { useAct } from "../lib/act";
@@ -44,7 +45,7 @@ function Item({ alert: a, here, silence }: { alert: Alert; here?: boolean; silen
 	const tone = isFiring(a) && !isSilenced(a) ? toneOfSeverity(a.severity) : "off";
 	const acknowledge = async (): Promise<void> => {
 		const { id } = await api.silences.acknowledge({ alert: a.id });
-		say(w.acknowledged, { word: t.edit.undo, act: () => api.silences.end({ id }).then(() => refresh("alerts")) });
+		say(w.acknowledged, { word: t.edit.undo, act: () => endSilence(id) });
 		await refresh("alerts");
 	};
 	return (

@@ -1,6 +1,7 @@
 import type { ReactElement } from "react";
 import { api } from "../api/clients";
-import { refresh, usePolled } from "../api/polled";
+import { endSilence } from "../api/fleet";
+import { usePolled } from "../api/polled";
 import { useWhoami } from "../api/queries";
 import type { SilenceEntry } from "../gen/document_pb";
 import { useAct } from "../lib/act";
@@ -54,7 +55,7 @@ function Item({ entry: s }: { entry: SilenceEntry }): ReactElement {
 				{error !== null && <Fault error={error} />}
 			</div>
 			{(who?.admin || who?.technician === s.author) && (
-				<Button slim disabled={busy} onClick={() => void run(() => api.silences.end({ id: s.id }).then(() => refresh("alerts")))}>
+				<Button slim disabled={busy} onClick={() => void run(() => endSilence(s.id))}>
 					{w.end}
 				</Button>
 			)}

@@ -1,5 +1,6 @@
 import { type ReactElement, useState } from "react";
 import { api } from "../api/clients";
+import { endSilence } from "../api/fleet";
 import { refresh } from "../api/polled";
 import type { Alert } from "../gen/alert_pb";
 import { selectorOf } from "../search/query";
@@ -20,7 +21,7 @@ export function SilenceDialog({ alert, close }: { alert: Alert; close: () => voi
 	const [reason, setReason] = useState("");
 	const submit = async (): Promise<void> => {
 		const { id } = await api.silences.silence({ alert: alert.id, durationMs: millisOf(hours), reason: reason.trim() });
-		say(w.silenced, { word: t.edit.undo, act: () => api.silences.end({ id }).then(() => refresh("alerts")) });
+		say(w.silenced, { word: t.edit.undo, act: () => endSilence(id) });
 		await refresh("alerts");
 	};
 	return (

@@ -3,7 +3,7 @@ import { type Coverage, coverageOf } from "../alerts/coverage";
 import type { ListAlertsResponse } from "../gen/alert_pb";
 import { type DescribeResponse, type EventsResponse, InventoryState, type SavedSearch } from "../gen/catalog_pb";
 import { api } from "./clients";
-import { type Polled, usePolled } from "./polled";
+import { type Polled, refresh, usePolled } from "./polled";
 import { useDevices, useMine, useWhoami } from "./queries";
 
 /** Controllers tell only technicians about the fleet. */
@@ -21,6 +21,8 @@ export function useCoverage(): Coverage | undefined {
 	const places = useMine().data?.places;
 	return useMemo(() => devices && places && coverageOf(devices, places), [devices, places]);
 }
+
+export const endSilence = (id: string): Promise<void> => api.silences.end({ id }).then(() => refresh("alerts"));
 
 export const useDescription = (device: string): Polled<DescribeResponse> =>
 	usePolled(["device", device], (call) => api.search.describe({ device }, call), {

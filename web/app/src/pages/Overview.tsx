@@ -5,7 +5,7 @@ import { isChecked } from "../alerts/state";
 import { api } from "../api/clients";
 import { useAlerts, useCoverage, useIsTechnician } from "../api/fleet";
 import { useAudit, useDevices, usePeers, usePending, useSessions, useStatus, useWhoami } from "../api/queries";
-import type { Device, StatusResponse } from "../gen/local_pb";
+import type { StatusResponse } from "../gen/local_pb";
 import { outageIn } from "../lib/outage";
 import { href } from "../lib/router";
 import { isWrong } from "../overview/findings";
@@ -156,7 +156,7 @@ function useTodos(status: StatusResponse): Todo[] {
 			hint: t.overview.inviteHint,
 		});
 	}
-	const first = others.find((d: Device) => d.online);
+	const first = others.find((d) => d.online);
 	if (first !== undefined && who?.admin) {
 		todos.push({
 			key: "terminal",

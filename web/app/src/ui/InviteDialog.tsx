@@ -7,9 +7,9 @@ import { useText } from "../text";
 import { Dialog } from "./Dialog";
 import { Button, Command, Copy, Fault, Field, Note, TextField, Time } from "./parts";
 import { Qr } from "./Qr";
+import { Select } from "./Select";
 
 const roles = ["device", "gateway", "controller", "technician"];
-const lives = [3600, 28_800, 86_400, 604_800];
 
 /** Makes an invite, and shows its link once. */
 export function InviteDialog({ role, close }: { role: string; close: () => void }): ReactElement {
@@ -126,17 +126,7 @@ function Form({ role: first, made }: { role: string; made: (i: CreateInviteRespo
 						/>
 					)}
 				</Field>
-				<Field label={t.invites.expires}>
-					{(id) => (
-						<select id={id} className="input" value={life} onChange={(e) => setLife(Number(e.target.value))}>
-							{lives.map((s) => (
-								<option key={s} value={s}>
-									{t.invites.hours[s]}
-								</option>
-							))}
-						</select>
-					)}
-				</Field>
+				<Select label={t.invites.expires} value={String(life)} set={(s) => setLife(Number(s))} options={Object.entries(t.invites.hours)} />
 			</div>
 			{plain && !owner && noApproval && <Note tone="warn">{t.invites.noApprovalNote}</Note>}
 			{error !== null && <Fault error={error} />}
