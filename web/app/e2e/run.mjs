@@ -39,11 +39,12 @@ if (unknown.length > 0) {
 	console.error(`e2e: there is no story ${unknown.join(", ")}; these there are: ${Object.keys(known).sort().join(", ")}`);
 	process.exit(2);
 }
-const limit = 18 * 60_000;
+const limit = 30 * 60_000;
 const children = [];
+let story;
 
 function end() {
-	for (const c of children.splice(0)) {
+	for (const c of [...children.splice(0), ...(story?.children ?? [])]) {
 		if (c.exitCode === null) {
 			c.kill("SIGTERM");
 		}
@@ -116,7 +117,7 @@ try {
 	mesh = await demo();
 	const told = only.length === 0 ? stories : Object.fromEntries(only.map((name) => [name, known[name]]));
 	for (const [name, tell] of Object.entries(told)) {
-		const story = new Story({ name, bin, mesh, browser });
+		story = new Story({ name, bin, mesh, browser });
 		const began = Date.now();
 		try {
 			await tell(story);

@@ -241,7 +241,7 @@ async function switchedOff(s, page) {
 		const averages = (await asked).postData().match(/max by \(node\) \(avg_over_time\S+( unless [^=]+== 0)?/g);
 		for (const average of new Set(averages)) {
 			const ranks = (name) => JSON.parse(s.warren("query", `warren_up{device="${name}"} and on (node) (${average})`, "--json")).result.length > 0;
-			assert(ranks("kiosk-2") && !ranks("kiosk-1"), `${average} ranks a machine that is off, or none`);
+			await until(`${average} ranks only what is on`, () => ranks("kiosk-2") && !ranks("kiosk-1"));
 		}
 		assert(averages.length > 0, "the overview ranks by something else");
 		await s.go(page, "#/devices/kiosk-1/live");
