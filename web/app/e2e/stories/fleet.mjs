@@ -37,6 +37,7 @@ async function overview(s, page) {
 	await finding(page, certificate);
 	assert((await page.locator(".health .sign.ok").count()) === 0, "a green tick beside an alert");
 	await card(page, "Fullest disks").getByRole("listitem").first().waitFor();
+	await card(page, "Least busy").getByRole("listitem").or(page.getByText("No online machine averages under")).first().waitFor();
 	const idle = await card(page, "Least busy").locator(".num").allInnerTexts();
 	assert(idle.every((share) => Number.parseFloat(share) <= 50), `among the least busy: ${idle}`);
 	await visible(page, nobody);
@@ -239,11 +240,11 @@ async function switchedOff(s, page) {
 		const asked = page.waitForRequest((r) => r.postData()?.includes("bottomk"));
 		await s.go(page, "#/overview");
 		const averages = (await asked).postData().match(/max by \(node\) \(avg_over_time\S+( unless [^=]+== 0)?/g);
+		assert(averages !== null, "the overview ranks by something else");
 		for (const average of new Set(averages)) {
 			const ranks = (name) => JSON.parse(s.warren("query", `warren_up{device="${name}"} and on (node) (${average})`, "--json")).result.length > 0;
 			await until(`${average} ranks only what is on`, () => ranks("kiosk-2") && !ranks("kiosk-1"));
 		}
-		assert(averages.length > 0, "the overview ranks by something else");
 		await s.go(page, "#/devices/kiosk-1/live");
 		await visible(page, "The live view starts when it is back");
 	} finally {

@@ -26,7 +26,7 @@ export const access: Text["access"] = {
 	sameMeaning: "Der Text ist anders, aber am Zugriff ändert sich nichts.",
 	newly: "Neu erlaubt",
 	noLonger: "Nicht mehr erlaubt",
-	later: "wer später beitritt",
+	later: "falls Mitglieder später beitreten oder sich ändern",
 	on: "auf",
 	asUser: "als",
 	anyUser: "jeder Benutzer außer root",

@@ -26,7 +26,7 @@ export const access = {
 	sameMeaning: "The text is different, but nobody's access changes.",
 	newly: "Newly allowed",
 	noLonger: "No longer allowed",
-	later: "whoever joins later",
+	later: "if members join or change later",
 	on: "on",
 	asUser: "as",
 	anyUser: "any user except root",
