@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -139,24 +140,37 @@ func byReplica(v *warrenv1.View) {
 
 // all follows every other controller, as long as this one is one itself.
 func (f *follower) all(ctx context.Context) {
-	var running sync.WaitGroup
-	defer running.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	f.member.withEach(ctx, f.keep, func() (others []identity.NodeID) {
+		if !f.member.isController() {
+			cancel()
+			return nil
+		}
+		for _, controller := range f.member.knownControllers() {
+			others = append(others, controller.Node)
+		}
+		return others
+	})
+}
+
+// withEach runs work for each machine as long as it is listed, until ctx ends. It
+// asks for the list again whenever the view changes.
+func (m *member) withEach(ctx context.Context, work func(context.Context, identity.NodeID), list func() []identity.NodeID) {
+	var running sync.WaitGroup
+	defer running.Wait()
 	ends := map[identity.NodeID]context.CancelFunc{}
-	for f.member.isController() {
-		seen, controllers := f.member.view.Watch(), f.member.knownControllers()
-		there := map[identity.NodeID]bool{}
-		for _, controller := range controllers {
-			there[controller.Node] = true
-			if ends[controller.Node] == nil {
+	for {
+		changed, listed := m.view.Watch(), list()
+		for _, id := range listed {
+			if ends[id] == nil {
 				one, end := context.WithCancel(ctx)
-				ends[controller.Node] = end
-				running.Go(func() { f.keep(one, controller.Node) })
+				ends[id] = end
+				running.Go(func() { work(one, id) })
 			}
 		}
 		for id, end := range ends {
-			if !there[id] {
+			if !slices.Contains(listed, id) {
 				end()
 				delete(ends, id)
 			}
@@ -164,7 +178,7 @@ func (f *follower) all(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-seen:
+		case <-changed:
 		}
 	}
 }

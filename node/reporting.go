@@ -41,7 +41,9 @@ func (m *member) openReporting() *reporting {
 			Certificates: m.cfg.Up.WatchCertificates, Backups: m.cfg.Up.WatchBackups,
 		}),
 	}
-	send := func(ctx context.Context, to *http.Client) {
+	send := func(ctx context.Context, id identity.NodeID) {
+		to := &http.Client{Transport: r.links.To(id)}
+		defer to.CloseIdleConnections()
 		_ = box.Send(ctx, fleetv1connect.NewDeliveryServiceClient(to, monitor.URL)) // ends with ctx alone
 	}
 	unsaved := func() []problem.Problem {
@@ -56,7 +58,7 @@ func (m *member) openReporting() *reporting {
 	}
 	r.parts = []part{
 		{name: "inventory", run: r.inventory.Run, optional: true},
-		{name: "outbox", run: func(ctx context.Context) error { r.links.Each(ctx, m.view.Watch, send); return nil }, problems: unsaved},
+		{name: "outbox", run: func(ctx context.Context) error { m.withEach(ctx, send, m.nearestControllers); return nil }, problems: unsaved},
 	}
 	if m.owned() {
 		r.metrics = http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {

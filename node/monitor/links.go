@@ -2,7 +2,6 @@ package monitor
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"io"
 	"net/http"
@@ -38,7 +37,8 @@ type Links struct {
 	answered identity.NodeID // the last one that did
 }
 
-func (l *Links) to(id identity.NodeID) *http.Transport {
+// To is the way to one controller.
+func (l *Links) To(id identity.NodeID) *http.Transport {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.open == nil {
@@ -50,45 +50,13 @@ func (l *Links) to(id identity.NodeID) *http.Transport {
 	return l.open[id]
 }
 
-// Each runs work for every controller, as long as it is one, until ctx ends.
-// changed gives a channel that is closed when there may be others.
-func (l *Links) Each(ctx context.Context, changed func() <-chan struct{}, work func(context.Context, *http.Client)) {
-	var running sync.WaitGroup
-	defer running.Wait()
-	ends := map[identity.NodeID]context.CancelFunc{}
-	for {
-		next, all := changed(), l.Controllers()
-		for _, id := range all {
-			if ends[id] == nil {
-				one, end := context.WithCancel(ctx)
-				ends[id] = end
-				running.Go(func() {
-					defer l.to(id).CloseIdleConnections()
-					work(one, &http.Client{Transport: l.to(id)})
-				})
-			}
-		}
-		for id, end := range ends {
-			if !slices.Contains(all, id) {
-				end()
-				delete(ends, id)
-			}
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-next:
-		}
-	}
-}
-
 // RoundTrip sends a request to the controller whose NodeID is its host.
 func (l *Links) RoundTrip(r *http.Request) (*http.Response, error) {
 	id, err := identity.ParseNodeID(r.URL.Host)
 	if err != nil || !slices.Contains(l.Controllers(), id) {
 		return nil, fault.New(fault.NotFound, "%.40q is not a controller", r.URL.Host)
 	}
-	return l.to(id).RoundTrip(r)
+	return l.To(id).RoundTrip(r)
 }
 
 // Do sends a request to the first controller that answers it. It stays with that
@@ -103,9 +71,9 @@ func (l *Links) Do(r *http.Request) (*http.Response, error) {
 	for _, id := range l.order() {
 		again := r.Clone(r.Context())
 		again.Body, again.ContentLength, again.GetBody = io.NopCloser(bytes.NewReader(body)), int64(len(body)), nil
-		res, err := attempt(l.to(id), again)
+		res, err := attempt(l.To(id), again)
 		if errors.Is(err, errInDoubt) {
-			return nil, inDoubt()
+			return nil, err
 		}
 		if err != nil {
 			silent = err
@@ -132,10 +100,6 @@ func (l *Links) Do(r *http.Request) (*http.Response, error) {
 
 var errInDoubt = errors.New("the connection to the controller broke, so the test notification may or may not have been sent")
 
-func inDoubt() error {
-	return fault.New(fault.Unavailable, "%v", errInDoubt).Try("again if it does not arrive")
-}
-
 // attempt sends r. It fails with errInDoubt where r may have arrived and must not be
 // repeated. That holds for a test notification alone: all else reads, or counts once.
 func attempt(way http.RoundTripper, r *http.Request) (*http.Response, error) {
@@ -146,7 +110,7 @@ func attempt(way http.RoundTripper, r *http.Request) (*http.Response, error) {
 	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}
 	res, err := way.RoundTrip(r.WithContext(httptrace.WithClientTrace(r.Context(), trace)))
 	if err != nil && connected.Load() {
-		return nil, errInDoubt
+		return nil, fault.New(fault.Unavailable, "%w", errInDoubt).Try("again if it does not arrive")
 	}
 	return res, err
 }

@@ -98,7 +98,7 @@ func (t *telemetry) Do(r *http.Request) (*http.Response, error) {
 		case state.told == wanted, state.told == t.roster():
 			res, err := attempt(state.way, r)
 			if errors.Is(err, errInDoubt) {
-				return nil, inDoubt()
+				return nil, err
 			}
 			if err != nil {
 				return nil, unavailable("the controller's telemetry program does not answer: %w", err)
