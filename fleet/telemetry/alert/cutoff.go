@@ -9,8 +9,7 @@ import (
 )
 
 const (
-	cutOffName = rule.CutOff
-	cutOffFor  = 10 * time.Second
+	cutOffFor = 10 * time.Second
 	// lostAtOnce is how far apart a controller notices losses that have one cause.
 	lostAtOnce = 30 * time.Second
 	// reconnectGrace lets the other machines be seen again after the first.
@@ -27,10 +26,10 @@ func (s *state) watchContact(m *mesh, now time.Time) {
 		if connected || !lostEverybody(m, self, now) {
 			return
 		}
-		id := alertID(cutOffName, "controller", self.GetId())
+		id := alertID(rule.CutOff, "controller", self.GetId())
 		s.CutOff = &instance{
 			period: s.begin(id, now), ID: id, Node: self.GetId(), DefaultRule: true,
-			Labels: map[string]string{"alertname": cutOffName, "severity": "critical", "node": self.GetId(), "device": self.GetName()},
+			Labels: map[string]string{"alertname": rule.CutOff, "severity": "critical", "node": self.GetId(), "device": self.GetName()},
 			Annotations: map[string]string{
 				"summary": "Controller " + self.GetName() + " is cut off: it has lost contact with every other machine",
 				"action":  "Check the network connection and the firewall of the controller.",

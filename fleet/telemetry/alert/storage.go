@@ -7,8 +7,7 @@ import (
 )
 
 const (
-	storageFailingName = rule.StorageFailing
-	storageFailingFor  = 10 * time.Second
+	storageFailingFor = 10 * time.Second
 	// refillFor lets devices deliver what they kept, and a disk at its limit flap unheard.
 	refillFor = time.Minute
 )
@@ -20,10 +19,10 @@ func (s *state) watchStorage(m *mesh, working bool, now time.Time) {
 	switch {
 	case in == nil && (working || self == nil):
 	case in == nil:
-		id := alertID(storageFailingName, "controller", self.GetId())
+		id := alertID(rule.StorageFailing, "controller", self.GetId())
 		s.StorageFailing = &instance{
 			period: s.begin(id, now), ID: id, Node: self.GetId(), Matched: now,
-			Labels: map[string]string{"alertname": storageFailingName, "severity": "critical", "node": self.GetId(), "device": self.GetName()},
+			Labels: map[string]string{"alertname": rule.StorageFailing, "severity": "critical", "node": self.GetId(), "device": self.GetName()},
 			Annotations: map[string]string{
 				"summary": "Controller " + self.GetName() + " cannot store readings, so it misses alerts: its disk is full or failing",
 				"action":  "Free space on the disk of its state folder. Devices keep their readings meanwhile.",

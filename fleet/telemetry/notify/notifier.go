@@ -17,6 +17,7 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet"
 	"warren/fleet/internal/durable"
+	"warren/fleet/telemetry/alert/rule"
 )
 
 // Config is what a Notifier needs.
@@ -124,7 +125,7 @@ func (n *Notifier) Notify(alerts []*fleetv1.Alert) {
 			returned[m.GetNode()] = max(returned[m.GetNode()], a.GetResolvedAt())
 		}
 	}
-	behind := slices.ContainsFunc(alerts, func(a *fleetv1.Alert) bool { return a.GetName() == storageAlert && a.GetState() != resolved })
+	behind := slices.ContainsFunc(alerts, func(a *fleetv1.Alert) bool { return a.GetName() == rule.StorageFailing && a.GetState() != resolved })
 	n.mu.Lock()
 	n.alerts, n.returned, n.behind, n.evaluated = byID, returned, behind, time.Now()
 	n.mu.Unlock()

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet/telemetry/alert/rule"
 )
 
 const soon = 5 * time.Second
@@ -125,7 +126,7 @@ func TestRestartOfAllControllersRepeatsNothing(t *testing.T) {
 
 func TestCutOffControllerReportsItself(t *testing.T) {
 	inCluster(t, deskOnly, func(c *cluster) {
-		cutOff := func(a *fleetv1.Alert) { a.Name, a.Node = cutOffAlert, "c" }
+		cutOff := func(a *fleetv1.Alert) { a.Name, a.Node = rule.CutOff, "c" }
 		c.locked(func() { c.isolated = "c" })
 		c.alerts["c"] = []*fleetv1.Alert{fires("cut", cutOff)}
 		c.expect(30*time.Second, "c to desk: firing cut")
@@ -302,7 +303,7 @@ func contains(t *testing.T, text string, parts ...string) {
 
 func TestLeaderWithAFullDiskLetsAnotherSend(t *testing.T) {
 	inCluster(t, deskOnly, func(c *cluster) {
-		own := func(a *fleetv1.Alert) { a.Name, a.Node = storageAlert, "b" }
+		own := func(a *fleetv1.Alert) { a.Name, a.Node = rule.StorageFailing, "b" }
 		c.see(fires("disk"))
 		c.alerts["b"] = []*fleetv1.Alert{fires("storage", own)} // and no reading of that disk
 		c.expect(time.Minute, "a to desk: firing disk", "b to desk: firing storage")

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet/telemetry/alert/rule"
 )
 
 // queue is the timing of one receiver's messages. The messages themselves are in
@@ -44,9 +45,6 @@ const (
 	// missingLimit is how long an alert must be unknown, with its machines online,
 	// to count as ended.
 	missingLimit = 15 * time.Minute
-	// These alerts are known only to the controller that they are about.
-	cutOffAlert  = "ControllerCutOff"
-	storageAlert = "ControllerStorageFailing"
 )
 
 func (q *queue) ripe(now time.Time) bool {
@@ -55,7 +53,8 @@ func (q *queue) ripe(now time.Time) bool {
 
 // responsible tells whether this controller sends an alert of that name about those machines.
 func (n *Notifier) responsible(elected bool, name string, nodes ...string) bool {
-	if (name == cutOffAlert || name == storageAlert) && len(nodes) == 1 && slices.Contains(n.roster.GetControllers(), nodes[0]) {
+	// These alerts are known only to the controller that they are about.
+	if (name == rule.CutOff || name == rule.StorageFailing) && len(nodes) == 1 && slices.Contains(n.roster.GetControllers(), nodes[0]) {
 		return nodes[0] == n.roster.GetSelf()
 	}
 	return elected
