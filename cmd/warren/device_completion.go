@@ -56,14 +56,19 @@ func (a *app) completeSelector(cmd *cobra.Command, _ []string, typed string) ([]
 
 func sitesAndCustomers(ctx context.Context, c *client.Local) (out []string) {
 	for _, field := range []string{"site", "customer"} {
-		r, _ := c.Search.Search(ctx, &fleetv1.SearchRequest{Query: "!device.revoked", CountBy: field})
-		for _, one := range r.GetCounts() {
+		for _, one := range countedBy(ctx, c, field).GetCounts() {
 			if one.GetValue() != "" {
 				out = append(out, field+":"+printable(one.GetValue()))
 			}
 		}
 	}
 	return out
+}
+
+// countedBy counts the members by a field of their records; nil where that fails.
+func countedBy(ctx context.Context, c *client.Local, field string) *fleetv1.SearchResponse {
+	r, _ := c.Search.Search(ctx, &fleetv1.SearchRequest{Query: "!device.revoked", CountBy: field, RecordsOnly: true})
+	return r
 }
 
 func savedSearchNames(ctx context.Context, c *client.Local) (out []string) {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	fleetv1 "warren/api/warren/fleet/v1"
 	warrenv1 "warren/api/warren/v1"
 	"warren/node/client"
 	"warren/node/fault"
@@ -154,8 +153,7 @@ func (a *app) warnOfSpelling(ctx context.Context, c *client.Local, e *warrenv1.R
 			}
 		}
 	}
-	r, _ := c.Search.Search(ctx, &fleetv1.SearchRequest{Query: "!device.revoked", CountBy: field, RecordsOnly: true})
-	for _, group := range r.GetCounts() {
+	for _, group := range countedBy(ctx, c, field).GetCounts() {
 		if other := group.GetValue(); other != value && strings.EqualFold(other, value) && group.GetCount() > leaving[other] {
 			a.say("warning: there is already a %s %q, and %q counts as a different one; try: --%[1]s %[2]q", field, other, value)
 		}
