@@ -135,7 +135,7 @@ test: prepare check ## everything that needs no more than this machine
 PURE := warren/(consensus/(command|document|invite|policy|state|trust)|mesh/(filter|identity)|node/plan)
 # Nor in the arithmetic behind signatures, where nodes spend much of their time.
 # GOFLAGS reaches the programs that tests build, too.
-RACETEST := CGO_ENABLED=1 GOFLAGS="$(TAGS) -gcflags=crypto/internal/fips140/edwards25519/...=-race=false" $(GOTEST) -race
+RACETEST := CGO_ENABLED=1 GOFLAGS="$(filter-out $(FLAGS),$(GOFLAGS)) $(TAGS) -gcflags=crypto/internal/fips140/edwards25519/...=-race=false" $(GOTEST) -race
 # The stories of package node run a dozen nodes each. Under the race detector, beside
 # other tests, they miss Raft's heartbeats on two slow cores.
 STORIES ?= ^TestHistoryAndAlertsOutliveTheLeader$$

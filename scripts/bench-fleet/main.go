@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/signal"
 	"runtime"
+	"slices"
 	"time"
 )
 
@@ -38,6 +39,9 @@ func main() {
 func run(o options) error {
 	if min(o.devices, o.backlog, o.days) < 1 || o.days > 30 {
 		return errors.New("-devices and -backlog must be positive, and -days between 1 and 30")
+	}
+	if !slices.Contains([]string{"", "stores", "search", "nodes"}, o.only) {
+		return errors.New("-only must be stores, search or nodes")
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
