@@ -241,7 +241,8 @@ export const firefox = {
 		const { page } = hand;
 		await hand.goto(s.warren("console", "--no-open"));
 		const pages = {
-			overview: "Recent activity", devices: "kiosk-4", "devices/kiosk-1": "Membership", "devices/kiosk-1/path": "Endpoint", sessions: "Sessions",
+			overview: "Recent activity", devices: "kiosk-4", "devices/kiosk-1": "At a glance", "devices/kiosk-1/path": "Endpoint", sessions: "Sessions",
+			"devices/kiosk-1/facts": "Membership",
 			invites: "Invites", access: "No changes.", network: "kiosk-4", audit: "machine joined", mesh: "hq-3",
 		};
 		for (const [at, says] of Object.entries(pages)) {
