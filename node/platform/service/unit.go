@@ -25,7 +25,11 @@ const PackageProgram = "/usr/bin/warren"
 // node restarts it.
 const (
 	RestartFile = "/etc/needrestart/conf.d/warren.conf"
-	RestartText = "# Terminals, in which packages are installed, end with the node.\n$nrconf{override_rc}{qr(^warren\\.service$)} = 0;\n"
+	RestartText = `# Terminals, in which packages are installed, end with the node.
+$nrconf{override_rc}{qr(^warren\.service$)} = 0;
+# The programs that the node carries run from memory, and would always look outdated.
+push @{$nrconf{blacklist}}, qr(^/memfd:warren-);
+`
 )
 
 // mark is how a unit of ours begins, packageMark how that of a package does.
