@@ -115,7 +115,14 @@ func setup(env *testscript.Env) error {
 			return err
 		}
 	}
-	env.Defer(s.endAll)
+	env.Defer(func() {
+		s.endAll()
+		if t, ok := env.T().(testing.TB); ok && t.Failed() {
+			for dir, n := range s.nodes {
+				t.Logf("%s said:\n%s", filepath.Base(dir), n.text())
+			}
+		}
+	})
 	return nil
 }
 
