@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/pion/datachannel"
@@ -66,6 +67,9 @@ type link struct {
 
 	channel *webrtc.DataChannel
 	raw     datachannel.ReadWriteCloserDeadliner
+	// unaccepted is set on the device until it has read that the other side has the
+	// channel.
+	unaccepted atomic.Bool
 
 	opened chan *webrtc.DataChannel // the technician's side gets it here
 	lost   chan struct{}            // closed when ICE gives up
@@ -251,6 +255,10 @@ func (l *link) open(ctx context.Context, r role) error {
 		return unreachable("channel", err)
 	}
 	l.raw = raw
+	if own, ok := raw.(*datachannel.DataChannel); ok && r == roleDevice {
+		l.unaccepted.Store(true)
+		own.OnOpen(func() { l.unaccepted.Store(false) })
+	}
 	return nil
 }
 

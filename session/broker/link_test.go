@@ -5,6 +5,9 @@ import (
 	"net"
 	"net/netip"
 	"testing"
+	"time"
+
+	"github.com/pion/webrtc/v4"
 
 	"warren/scripts/waittest"
 	"warren/session"
@@ -65,7 +68,10 @@ func newHalf(t testing.TB, h *Hub) half {
 }
 
 func linkPair(t testing.TB, th, dh *Hub) (tech, dev *stream) {
-	a, b := newHalf(t, th), newHalf(t, dh)
+	return connected(t, newHalf(t, th), newHalf(t, dh))
+}
+
+func connected(t testing.TB, a, b half) (tech, dev *stream) {
 	ctx, cancel := context.WithTimeout(context.Background(), waittest.Patience)
 	defer cancel()
 	done := make(chan error, 1)
@@ -99,6 +105,38 @@ func TestLink(t *testing.T) {
 			waittest.Next(t, "the device's side to close", dev.closed)
 		})
 	}
+}
+
+// A first channel holds up the goroutine that accepts them, as a busy machine can.
+// The session is on a second one.
+func TestDeviceIsDoneBeforeItsChannelIsAccepted(t *testing.T) {
+	ctx, a, b := waittest.Context(t), newHalf(t, newTestHub(t)), newHalf(t, newTestHub(t))
+	defer a.link.close()
+	resume := make(chan struct{})
+	a.link.sctp.OnDataChannelOpened(func(*webrtc.DataChannel) { <-resume })
+	connected(t, a, b)
+	if err := b.link.open(ctx, roleDevice); err != nil {
+		t.Fatal(err)
+	}
+	dev := newStream(b.link)
+	if err := dev.Send(ctx, []byte("done")); err != nil {
+		t.Fatal(err)
+	}
+	go dev.Close()
+	select {
+	case <-dev.closed:
+		t.Error("the device has hung up")
+	case <-time.After(farewell / 5):
+	}
+	close(resume)
+	if err := a.link.open(ctx, roleTechnician); err != nil {
+		t.Fatal(err)
+	}
+	if m, err := newStream(a.link).Receive(ctx); err != nil || string(m) != "done" {
+		t.Errorf("got %q, %v", m, err)
+	}
+	a.link.close()
+	waittest.Next(t, "the device's side to close", dev.closed)
 }
 
 func BenchmarkLink(b *testing.B) {

@@ -181,14 +181,16 @@ func (s *stream) part(reason string, most time.Duration) {
 }
 
 // flush waits until the other side has acknowledged all that was sent, for as
-// long as it goes on doing so and for most at the longest.
+// long as it goes on doing so and for most at the longest. It also waits until the
+// channel is accepted: SCTP acknowledges data before that, and pion accepts no
+// channel of an association that has ended.
 func (s *stream) flush(most time.Duration) {
 	end := time.NewTimer(most)
 	defer end.Stop()
 	poll := time.NewTicker(time.Millisecond)
 	defer poll.Stop()
 	left, since := s.link.channel.BufferedAmount(), time.Now()
-	for left > 0 && time.Since(since) < farewell {
+	for (left > 0 || s.link.unaccepted.Load()) && time.Since(since) < farewell {
 		select {
 		case <-poll.C:
 		case <-s.over:
