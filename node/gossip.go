@@ -127,7 +127,7 @@ func (g *gossiper) Say(s *warrenv1.Statement) {
 	if g == nil {
 		return
 	}
-	g.lastWord(s)
+	g.lastWord(s, g.pool.TellAndWait)
 	if err := g.pool.Broadcast(s); err != nil {
 		g.node.log.Warn("statement does not travel", "part", "gossip", "err", err)
 	}
@@ -142,7 +142,7 @@ func (g *gossiper) member(id identity.NodeID) bool {
 func (g *gossiper) merge(s *warrenv1.Statement) (news bool, err error) {
 	switch identity.Type(s.GetType()) {
 	case identity.TypeRevocation:
-		g.lastWord(s)
+		g.lastWord(s, g.pool.Tell)
 		return g.node.view.Revoke(s)
 	case identity.TypeCheckpoint:
 		return g.node.auditor.hear(s)
@@ -163,14 +163,14 @@ func (g *gossiper) facts() []*warrenv1.Statement {
 
 // lastWord lets a machine that a revocation puts out hear of it while the
 // tunnel to it still stands, so that it ends its sessions by itself.
-func (g *gossiper) lastWord(s *warrenv1.Statement) {
+func (g *gossiper) lastWord(s *warrenv1.Statement, tell func(identity.NodeID, *warrenv1.Statement)) {
 	var m warrenv1.Revocation
 	log := g.node.view.Now().Log
 	if next, err := log.Revoke(s); err != nil || next == log {
 		return
 	}
 	if err := proto.Unmarshal(s.GetPayload(), &m); err == nil && m.GetKind() == warrenv1.RevocationKind_REVOCATION_KIND_NODE {
-		g.pool.Tell(identity.NodeID(m.GetTarget()), s) // its length was checked with the rest
+		tell(identity.NodeID(m.GetTarget()), s) // its length was checked with the rest
 	}
 }
 

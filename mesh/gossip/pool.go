@@ -31,6 +31,7 @@ type Pool struct {
 
 	applying sync.Mutex // one Apply at a time
 	state    atomic.Pointer[held]
+	list     atomic.Pointer[memberlist.Memberlist] // nil until Run
 
 	queue    memberlist.TransmitLimitedQueue
 	leaves   leafQueue
@@ -179,6 +180,7 @@ func (p *Pool) Run(ctx context.Context) error {
 		_ = t.Shutdown()
 		return errors.Join(fmt.Errorf("gossip: %w", err), <-sockets)
 	}
+	p.list.Store(list)
 	work, stop := context.WithCancel(ctx)
 	defer stop()
 	g, work := errgroup.WithContext(work)
