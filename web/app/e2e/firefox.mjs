@@ -3,7 +3,7 @@
 import puppeteer from "puppeteer-core";
 import { keycodes, strokes } from "./keyboard.mjs";
 import { ask, display, on } from "./screen.mjs";
-import { installed } from "./story.mjs";
+import { installed, patience } from "./story.mjs";
 
 /** A technician with Firefox, which has these preferences. */
 export async function technician(s, preferences = {}) {
@@ -23,7 +23,7 @@ export async function technician(s, preferences = {}) {
 	});
 	s.contexts.push({ pages: () => [page], close: () => browser.close() });
 	const [page] = await browser.pages();
-	page.setDefaultTimeout(20_000);
+	page.setDefaultTimeout(patience);
 	page.on("console", (m) => {
 		if (m.type() === "error") {
 			s.wrong.push(m.text().slice(0, 300));

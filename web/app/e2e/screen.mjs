@@ -5,7 +5,7 @@ import { existsSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { crc32, deflateSync } from "node:zlib";
-import { assert, until } from "./story.mjs";
+import { assert, patience, until } from "./story.mjs";
 
 /** A display of its own, whose memory lies in a file. */
 export async function display(s, size = "1280x720") {
@@ -182,7 +182,7 @@ export async function desk(s, name, x, options = {}, more = "", first = undefine
 	if (first !== undefined) {
 		await page.addInitScript(first);
 	}
-	page.setDefaultTimeout(20_000);
+	page.setDefaultTimeout(patience);
 	await page.goto(deskAt(s, name, x, more));
 	return page;
 }

@@ -147,7 +147,7 @@ export class Story {
 	async enter(options = {}, state = this.mesh.state) {
 		const context = await this.context(options);
 		const page = await context.newPage();
-		page.setDefaultTimeout(20_000);
+		page.setDefaultTimeout(patience);
 		await page.goto(this.warrenIn(state, "console", "--no-open"));
 		await page.waitForFunction(() => !location.hash.includes("t="));
 		return page;
@@ -267,8 +267,11 @@ export function assert(condition, message) {
 	}
 }
 
+/** How long a story waits, in milliseconds: as long as Go tests do, since others share the machine. */
+export const patience = 120_000;
+
 /** Asks again until it is so. */
-export async function until(what, ask, ms = 20_000) {
+export async function until(what, ask, ms = patience) {
 	const end = Date.now() + ms;
 	let last;
 	while (Date.now() < end) {
