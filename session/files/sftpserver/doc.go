@@ -1,0 +1,8 @@
+// Package sftpserver serves the files of the calling process over SFTP version 3,
+// with OpenSSH's extensions posix-rename, hardlink and statvfs.
+//
+// It differs from OpenSSH's sftp-server in two deliberate ways: it opens regular
+// files and folders only, and it never gives a file a setuid or setgid bit.
+// Everything else is left to the kernel, so the caller must run as the user whose
+// rights apply. Symbolic links are followed, as SFTP clients expect.
+package sftpserver
