@@ -6,98 +6,25 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"os/user"
 	"strconv"
 	"strings"
 	"testing"
 
-	"github.com/google/go-cmp/cmp"
 	"golang.org/x/sys/unix"
 
 	"warren/scripts/waittest"
 	"warren/session"
+	"warren/session/account"
 )
 
 func ask(user string) session.Request {
 	return session.Request{Verb: Verb, OSUser: user, ID: session.NewID(), Technician: "tess"}
 }
 
-func TestAccounts(t *testing.T) {
-	nobody, err := user.Lookup("nobody")
-	if err != nil {
-		t.Skip("this machine has no user nobody")
-	}
-	number, err := strconv.Atoi(nobody.Uid)
-	if err != nil {
-		t.Fatal(err)
-	}
-	refusal := func(cause session.Cause, user, offered string) *session.Refusal {
-		return &session.Refusal{Cause: cause, Verb: Verb, User: user, Offered: offered}
-	}
-	for _, test := range []struct {
-		name string
-		uid  int // the node's
-		user string
-		want *session.Refusal
-	}{
-		{name: "root as root", user: "root"},
-		{name: "no such user", user: "warren-nobody-has-this", want: refusal(session.CauseNoUser, "warren-nobody-has-this", "")},
-		{name: "a number is no name", user: "0", want: refusal(session.CauseNoUser, "0", "")},
-		{name: "an option is no name", user: "--help", want: refusal(session.CauseNoUser, "--help", "")},
-		{name: "nologin", user: "nobody", want: refusal(session.CauseNoLogin, "nobody", "")},
-		{name: "root of a node without root", uid: number, user: "root", want: refusal(session.CauseOtherUser, "root", "nobody")},
-		{name: "own user that may not log in", uid: number, user: "nobody", want: refusal(session.CauseNoLogin, "nobody", "")},
-	} {
-		t.Run(test.name, func(t *testing.T) {
-			k := New()
-			k.uid = func() int { return test.uid }
-			err := k.Admit(ask(test.user))
-			var got *session.Refusal
-			if err != nil && !errors.As(err, &got) {
-				t.Fatalf("got %v, want a refusal", err)
-			}
-			if diff := cmp.Diff(test.want, got); diff != "" {
-				t.Error(diff)
-			}
-			if err != nil && !errors.Is(err, session.ErrDenied) {
-				t.Errorf("%v is not ErrDenied", err)
-			}
-		})
-	}
-}
-
-// TestRootByAnotherName: a grant for any user but root must not lead there.
-func TestRootByAnotherName(t *testing.T) {
-	k := New()
-	k.uid = func() int { return 0 }
-	k.lookup = func(name string) (*user.User, error) {
-		return &user.User{Username: name, Uid: "0", Gid: "0", HomeDir: "/"}, nil
-	}
-	var refusal *session.Refusal
-	if err := k.Admit(ask("toor")); !errors.As(err, &refusal) || refusal.Cause != session.CauseNoLogin {
-		t.Errorf("got %v", err)
-	}
-	k.lookup = func(string) (*user.User, error) { return user.Lookup("root") } // a directory that folds names
-	if err := k.Admit(ask("ROOT")); !errors.As(err, &refusal) {
-		t.Errorf("got %v", err)
-	}
-}
-
-func TestLoginShells(t *testing.T) {
-	for shell, want := range map[string]bool{
-		"/bin/bash": true, "/bin/sh": true, "/usr/bin/zsh": true,
-		"/usr/sbin/nologin": false, "/sbin/nologin": false, "/bin/false": false, "/bin/sync": false,
-	} {
-		if mayLogIn(shell) != want {
-			t.Errorf("%s: %v", shell, !want)
-		}
-	}
-}
-
 // output runs argv as the account and gives what it prints.
-func output(t *testing.T, as account, terminal bool, argv ...string) string {
+func output(t *testing.T, as runAs, terminal bool, argv ...string) string {
 	t.Helper()
-	p, err := start(request{argv: argv, terminal: terminal, term: "xterm", columns: 80, rows: 24}, as, ask(as.name))
+	p, err := start(request{argv: argv, terminal: terminal, term: "xterm", columns: 80, rows: 24}, as, ask(as.Name))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -120,10 +47,10 @@ func output(t *testing.T, as account, terminal bool, argv ...string) string {
 // TestOtherUser changes users for real; it needs root.
 func TestOtherUser(t *testing.T) {
 	waittest.Root(t)
-	as := account{
-		name: "guest", uid: 54321, gid: 54322, groups: []uint32{54322, 54323},
-		home: "/nonexistent", shell: "/bin/sh", change: true,
-	}
+	as := runAs{Account: account.Account{
+		Name: "guest", UID: 54321, GID: 54322, Groups: []uint32{54322, 54323},
+		Home: "/nonexistent", Shell: "/bin/sh", Change: true,
+	}}
 	if got, want := output(t, as, false, "id", "-u"), "54321\n"; got != want {
 		t.Errorf("uid %q", got)
 	}
@@ -140,8 +67,8 @@ func TestOtherUser(t *testing.T) {
 		t.Errorf("without a home it starts in %q", got)
 	}
 	locked := as
-	locked.home = "/root" // exists, and is nothing for guests
-	if info, err := os.Stat(locked.home); err == nil && info.Mode().Perm()&0o001 == 0 {
+	locked.Home = "/root" // exists, and is nothing for guests
+	if info, err := os.Stat(locked.Home); err == nil && info.Mode().Perm()&0o001 == 0 {
 		if got := output(t, locked, false, "pwd"); got != "/\n" {
 			t.Errorf("with a locked home it starts in %q", got)
 		}
@@ -168,7 +95,7 @@ func TestNoFileIsInherited(t *testing.T) {
 	for _, f := range []*os.File{read, write} {
 		leave(t, f)
 	}
-	own := account{name: "root", home: "/", shell: "/bin/sh"}
+	own := runAs{Account: account.Account{Name: "root", Home: "/", Shell: "/bin/sh"}}
 	for _, terminal := range []bool{false, true} {
 		got := output(t, own, terminal, "sh", "-c", "ls /proc/$$/fd")
 		for _, fd := range strings.Fields(got) {
@@ -191,7 +118,7 @@ func TestNoSignalIsIgnored(t *testing.T) {
 		}
 		return
 	}
-	own := account{name: "root", home: "/", shell: "/bin/sh"}
+	own := runAs{Account: account.Account{Name: "root", Home: "/", Shell: "/bin/sh"}}
 	got := output(t, own, false, "grep", "SigIgn", "/proc/self/status")
 	var ignored uint64
 	if _, err := fmt.Sscanf(got, "SigIgn:\t%x", &ignored); err != nil || ignored&(1<<31-1) != 0 { // above are those of libraries
@@ -201,7 +128,7 @@ func TestNoSignalIsIgnored(t *testing.T) {
 
 // TestStartMakesASession: the child must lead its own session and group.
 func TestStartMakesASession(t *testing.T) {
-	own := account{name: "root", home: "/", shell: "/bin/sh"}
+	own := runAs{Account: account.Account{Name: "root", Home: "/", Shell: "/bin/sh"}}
 	for _, terminal := range []bool{false, true} {
 		fields := strings.Fields(output(t, own, terminal, "cat", "/proc/self/stat"))
 		if len(fields) < 7 || fields[0] != fields[4] || fields[0] != fields[5] {

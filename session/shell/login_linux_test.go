@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"warren/session/account"
 )
 
 // TestLoginFiles: what this machine gives every login is there, also for finding
@@ -20,7 +22,7 @@ func TestLoginFiles(t *testing.T) {
 		return path
 	}
 	write("tell", "#!/bin/sh\necho $LANG $LC_TIME $LC_PAPER $http_proxy; test -n \"$WARREN_SESSION\"\n", 0o755)
-	as := account{name: "root", home: "/", shell: "/bin/sh", files: [][]string{
+	as := runAs{Account: account.Account{Name: "root", Home: "/", Shell: "/bin/sh"}, files: [][]string{
 		{write("environment", "PATH="+dir+":/usr/bin:/bin\nhttp_proxy=http://proxy\nWARREN_SESSION=\n", 0o644)},
 		{filepath.Join(dir, "missing"), write("locale", "LANG=de_DE.UTF-8\nLC_TIME=C\n", 0o644), write("never", "LANG=C", 0o644)},
 	}}
@@ -42,7 +44,7 @@ func TestLoginFiles(t *testing.T) {
 // TestLoginShellIsMissing: the person is told whose it is, and what to type.
 func TestLoginShellIsMissing(t *testing.T) {
 	for name, typed := range map[string]string{"anna": "anna", `ACME\anna`: `'ACME\anna'`} {
-		as := account{name: name, home: "/", shell: "/bin/tcsh-of-anna", device: "web-1"}
+		as := runAs{Account: account.Account{Name: name, Home: "/", Shell: "/bin/tcsh-of-anna"}, device: "web-1"}
 		_, err := start(request{}, as, ask(name))
 		want := fmt.Sprintf("/bin/tcsh-of-anna: the login shell of %q is not installed on this device; try: warren shell web-1 --user %s -t -- sh", name, typed)
 		if err == nil || !strings.Contains(err.Error(), want) {

@@ -15,11 +15,11 @@ import (
 // environment is all a child gets, nothing of the node's own: what sshd and PAM
 // would give a login, in their order. What the technician's side sends comes
 // first, so this machine's files have the last word, also on the language.
-func (a account) environment(asked request, r session.Request) login.Variables {
+func (a runAs) environment(asked request, r session.Request) login.Variables {
 	v := login.Variables{}
 	v.Set(asked.environment...)
-	v.Account(a.name, a.home, a.uid)
-	v.Set("SHELL=" + a.shell)
+	v.Account(a.Name, a.Home, a.UID)
+	v.Set("SHELL=" + a.Shell)
 	if asked.terminal {
 		v.Set("TERM=" + asked.term)
 	}
@@ -31,13 +31,13 @@ func (a account) environment(asked request, r session.Request) login.Variables {
 
 // runtime names the folder and the bus of the account's own services, where
 // they run: systemctl --user asks for them, and pam_systemd tells them.
-func (a account) runtime() []string {
-	folder := filepath.Join("/run/user", strconv.FormatUint(uint64(a.uid), 10))
+func (a runAs) runtime() []string {
+	folder := filepath.Join("/run/user", strconv.FormatUint(uint64(a.UID), 10))
 	info, err := os.Lstat(folder)
 	if err != nil || !info.IsDir() {
 		return nil
 	}
-	if owner, ok := info.Sys().(*syscall.Stat_t); !ok || owner.Uid != a.uid {
+	if owner, ok := info.Sys().(*syscall.Stat_t); !ok || owner.Uid != a.UID {
 		return nil
 	}
 	named := []string{"XDG_RUNTIME_DIR=" + folder}

@@ -9,7 +9,6 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"os/signal"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -20,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"warren/session"
+	"warren/session/account"
 )
 
 // What a process has to save its work: until SIGTERM, and from the beginning
@@ -52,9 +52,9 @@ type startError struct {
 func (e *startError) Error() string { return fmt.Sprintf("%.200s: %s", e.command, e.why) }
 
 // start runs what was asked for as the account.
-func start(asked request, as account, r session.Request) (*process, error) {
+func start(asked request, as runAs, r session.Request) (*process, error) {
 	environment := as.environment(asked, r)
-	path, argv := as.shell, []string{"-" + filepath.Base(as.shell)}
+	path, argv := as.Shell, []string{"-" + filepath.Base(as.Shell)}
 	if len(asked.argv) > 0 {
 		argv = asked.argv
 		found, err := lookPath(argv[0], environment["PATH"])
@@ -62,10 +62,6 @@ func start(asked request, as account, r session.Request) (*process, error) {
 			return nil, err
 		}
 		path = found
-	}
-	attributes := &os.ProcAttr{
-		Env: environment.List(),
-		Sys: &syscall.SysProcAttr{Setsid: true, Credential: as.credential()},
 	}
 	p := &process{}
 	child, err := p.wire(asked, as)
@@ -78,19 +74,15 @@ func start(asked request, as account, r session.Request) (*process, error) {
 			_ = f.Close()
 		}
 	}()
-	attributes.Files = child
-	attributes.Sys.Setctty = asked.terminal // on file 0
-	if p.terminal != nil {
-		attributes.Files = []*os.File{child[0], child[0], child[0]}
+	command := account.Command{Path: path, Argv: argv, Env: environment.List(), Files: child, Terminal: asked.terminal}
+	if asked.terminal {
+		command.Files = []*os.File{child[0], child[0], child[0]}
 	}
-	keepFiles()
-	resetSignals()
-	attributes.Dir = as.directory()
-	p.child, err = launch(path, argv, attributes)
+	p.child, err = launch(as.Account, command)
 	if err != nil {
 		p.close()
-		if len(asked.argv) == 0 && !exists(as.shell) {
-			return nil, &startError{as.shell, 127, fmt.Sprintf("the login shell of %q is not installed on this device%s", as.name, as.try("-t -- sh"))}
+		if len(asked.argv) == 0 && !exists(as.Shell) {
+			return nil, &startError{as.Shell, 127, fmt.Sprintf("the login shell of %q is not installed on this device%s", as.Name, as.try("-t -- sh"))}
 		}
 		return nil, startFailure(argv[0], err)
 	}
@@ -98,31 +90,14 @@ func start(asked request, as account, r session.Request) (*process, error) {
 }
 
 // launch starts the program of a session; every session's goes through here.
-func launch(path string, argv []string, attributes *os.ProcAttr) (*os.Process, error) {
-	for {
-		child, err := os.StartProcess(path, argv, attributes)
-		switch {
-		case errors.Is(err, unix.ENOEXEC) && path != defaultShell && isText(path, attributes.Dir):
-			// As execvp(3) and every shell have it, a script without #! is sh's.
-			path, argv = defaultShell, append([]string{"sh", "--", path}, argv[1:]...)
-		case err != nil && attributes.Dir != "/" && filepath.IsAbs(path):
-			// A home that the user cannot enter is no reason to refuse.
-			attributes.Dir = "/"
-		default:
-			return child, err
-		}
+func launch(as account.Account, c account.Command) (*os.Process, error) {
+	child, err := as.Start(c)
+	if errors.Is(err, unix.ENOEXEC) && isText(c.Path, as.Directory()) {
+		// As execvp(3) and every shell have it, a script without #! is sh's.
+		c.Path, c.Argv = "/bin/sh", append([]string{"sh", "--", c.Path}, c.Argv[1:]...)
+		return as.Start(c)
 	}
-}
-
-// resetSignals makes sure that no child ignores a signal because whoever started
-// the node had it do so: nohup, and a script's &. What the node hears is the
-// default again in its children.
-func resetSignals() {
-	for _, s := range []os.Signal{unix.SIGHUP, unix.SIGINT} {
-		if signal.Ignored(s) {
-			signal.Notify(make(chan os.Signal, 1), s) // and nobody listens
-		}
-	}
+	return child, err
 }
 
 // isText tells a script from a program of another kind of machine, which no
@@ -142,7 +117,7 @@ func isText(path, dir string) bool {
 }
 
 // wire makes the process's terminal or pipes and gives the child's ends.
-func (p *process) wire(asked request, as account) (child []*os.File, err error) {
+func (p *process) wire(asked request, as runAs) (child []*os.File, err error) {
 	if asked.terminal {
 		master, slave, err := openTerminal()
 		if err != nil {
@@ -153,7 +128,7 @@ func (p *process) wire(asked request, as account) (child []*os.File, err error) 
 			return []*os.File{slave}, err
 		}
 		prepareTerminal(slave)
-		return []*os.File{slave}, as.own(slave)
+		return []*os.File{slave}, as.OwnTerminal(slave)
 	}
 	ours := []**os.File{&p.stdin, &p.stdout, &p.stderr}
 	for i, mine := range ours {
@@ -301,7 +276,7 @@ func (p *process) close() {
 
 // asLine is what to type where the name of a program is a line for a shell; it is
 // empty where it is not.
-func (a account) asLine(argv []string) string {
+func (a runAs) asLine(argv []string) string {
 	if len(argv) != 1 || len(argv[0]) > 1000 || !strings.ContainsAny(argv[0], " \t\n;&|<>$`*?") {
 		return ""
 	}
@@ -309,8 +284,8 @@ func (a account) asLine(argv []string) string {
 }
 
 // try is the end of a message that says what to type.
-func (a account) try(words string) string {
-	return fmt.Sprintf("; try: warren shell %s --user %s %s", a.device, quoted(a.name), words)
+func (a runAs) try(words string) string {
+	return fmt.Sprintf("; try: warren shell %s --user %s %s", a.device, quoted(a.Name), words)
 }
 
 // quoted is a word as a shell takes it: names of a domain's users have

@@ -4,7 +4,6 @@ package shell
 
 import (
 	"context"
-	"os/user"
 
 	"warren/session"
 )
@@ -16,5 +15,3 @@ func (*Kind) Admit(r session.Request) error {
 
 // Serve refuses as Admit does.
 func (k *Kind) Serve(_ context.Context, _ session.Stream, r session.Request) error { return k.Admit(r) }
-
-func lookupUser(name string) (*user.User, error) { return user.Lookup(name) }

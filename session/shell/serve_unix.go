@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"warren/session"
+	"warren/session/account"
 	"warren/session/detach"
 	"warren/session/login"
 )
@@ -27,11 +28,11 @@ func (k *Kind) Serve(ctx context.Context, s session.Stream, r session.Request) e
 	if err != nil {
 		return err
 	}
-	as, err := k.account(r)
+	user, err := account.Find(r)
 	if err != nil {
 		return err
 	}
-	as.device, as.files = k.device(), login.Files()
+	as := runAs{Account: user, device: k.device(), files: login.Files()}
 	var p *process
 	run := func() (err error) {
 		p, err = start(asked, as, r)

@@ -1,17 +1,10 @@
 package shell
 
-import (
-	"os"
-	"os/user"
-)
-
 // Verb is what grants and offers call this kind.
 const Verb = "shell"
 
 // Kind serves shells on this device.
 type Kind struct {
-	uid       func() int // the node's effective user
-	lookup    func(name string) (*user.User, error)
 	hostFiles bool
 	device    func() string
 }
@@ -28,7 +21,7 @@ func Named(name func() string) Option { return func(k *Kind) { k.device = name }
 
 // New makes the kind.
 func New(options ...Option) *Kind {
-	k := &Kind{uid: os.Geteuid, lookup: lookupUser, device: func() string { return "DEVICE" }}
+	k := &Kind{device: func() string { return "DEVICE" }}
 	for _, o := range options {
 		o(k)
 	}

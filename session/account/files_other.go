@@ -1,6 +1,6 @@
 //go:build unix && !linux
 
-package shell
+package account
 
 import (
 	"os"
@@ -23,11 +23,3 @@ func keepFiles() {
 		}
 	}
 }
-
-// prepareTerminal leaves the system's settings.
-func prepareTerminal(*os.File) {}
-
-const getTermios = unix.TIOCGETA
-
-// unread is not to be had here: the end is typed again now and then.
-func unread(*os.File) bool { return false }
