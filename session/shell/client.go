@@ -163,6 +163,12 @@ func (c *Client) CloseStdin(ctx context.Context) error {
 	return c.send(ctx, frame{kind: frameStdinEnd, offset: c.stdin.total()}.encode())
 }
 
+// CloseStdout tells that nobody reads stdout any more: a process without a
+// terminal gets SIGPIPE at its next write. An older device ends the session.
+func (c *Client) CloseStdout(ctx context.Context) error {
+	return c.send(ctx, frame{kind: frameStdoutEnd}.encode())
+}
+
 // Resize tells the terminal's new size.
 func (c *Client) Resize(ctx context.Context, columns, rows int) error {
 	return c.send(ctx, frame{kind: frameResize, columns: side(columns), rows: side(rows)}.encode())

@@ -24,6 +24,8 @@ const (
 	frameSignal   frameKind = 6 // name
 	frameAck      frameKind = 7 // channel 1, offset 8: all before it is consumed
 	frameExit     frameKind = 8 // code 4, stdout 8, stderr 8, name of the signal
+	// Older members know none of those below.
+	frameStdoutEnd frameKind = 9 // nobody reads stdout any more
 )
 
 const (
@@ -122,6 +124,8 @@ func (f *frame) read(body []byte) (ok bool) {
 		if ok = len(body) > 8; ok {
 			f.channel, f.offset, f.data = Channel(f.kind), binary.BigEndian.Uint64(body), body[8:]
 		}
+	case frameStdoutEnd:
+		ok = len(body) == 0
 	case frameStdinEnd:
 		if ok = len(body) == 8; ok {
 			f.offset = binary.BigEndian.Uint64(body)

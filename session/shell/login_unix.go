@@ -25,6 +25,9 @@ func (a runAs) environment(asked request, r session.Request) login.Variables {
 	}
 	v.Set(a.runtime()...)
 	v.Machine(a.files)
+	if asked.agentSocket != "" {
+		v.Set("SSH_AUTH_SOCK=" + asked.agentSocket)
+	}
 	v.Set("WARREN_SESSION="+r.ID.String(), "WARREN_TECHNICIAN="+r.Technician)
 	return v
 }

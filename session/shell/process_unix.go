@@ -55,6 +55,9 @@ func (e *startError) Error() string { return fmt.Sprintf("%.200s: %s", e.command
 func start(asked request, as runAs, r session.Request) (*process, error) {
 	environment := as.environment(asked, r)
 	path, argv := as.Shell, []string{"-" + filepath.Base(as.Shell)}
+	if asked.command != "" {
+		argv = []string{filepath.Base(as.Shell), "-c", asked.command}
+	}
 	if len(asked.argv) > 0 {
 		argv = asked.argv
 		found, err := lookPath(argv[0], environment["PATH"])
@@ -138,6 +141,9 @@ func (p *process) wire(asked request, as runAs) (child []*os.File, err error) {
 				_ = f.Close()
 			}
 			return nil, err
+		}
+		if as.Change { // so that /dev/stdout can be opened
+			_ = read.Chown(int(as.UID), int(as.GID))
 		}
 		if i == 0 {
 			*mine, child = write, append(child, read)

@@ -34,13 +34,20 @@ type request struct {
 	columns     uint16
 	rows        uint16
 	environment []string // "NAME=value", sorted, allowed names only
+
+	command       string // for the login shell's -c
+	modes         map[uint32]uint32
+	agentListener bool
+	agentSocket   string
+	hold          bool
+	resume        *warrenv1.ShellResume
 }
 
 // decodeRequest reads an offer's request; what it refuses is ErrInvalid.
 func decodeRequest(b []byte) (request, error) {
 	var m warrenv1.ShellRequest
 	if len(b) > maxRequest {
-		return request{}, invalid("request of %d bytes", len(b))
+		return request{}, invalid("the command and its environment take %d bytes, and the limit is %d", len(b), maxRequest)
 	}
 	if err := (proto.UnmarshalOptions{RecursionLimit: 4}).Unmarshal(b, &m); err != nil {
 		return request{}, fmt.Errorf("decode shell request: %w", errors.Join(session.ErrInvalid, err))
@@ -51,8 +58,16 @@ func decodeRequest(b []byte) (request, error) {
 	r := request{
 		argv: m.GetArgv(), terminal: m.GetTerminal(), term: m.GetTerm(),
 		columns: side(int(min(m.GetColumns(), maxSide))), rows: side(int(min(m.GetRows(), maxSide))),
+		command: string(m.GetCommand()), modes: m.GetModes(), agentListener: m.GetAgentListener(), agentSocket: m.GetAgentSocket(),
+		hold: m.GetHold(), resume: m.GetResume(),
 	}
 	switch {
+	case r.command != "" && len(r.argv) > 0:
+		return request{}, invalid("both a command line and arguments")
+	case strings.ContainsRune(r.command+r.agentSocket, 0):
+		return request{}, invalid("the command line or the agent's socket holds a zero byte")
+	case (r.hold || r.resume != nil) && !r.terminal:
+		return request{}, invalid("only a terminal can be held or resumed")
 	case len(r.argv) > maxArguments:
 		return request{}, invalid("%d arguments, want at most %d", len(r.argv), maxArguments)
 	case len(r.argv) > 0 && r.argv[0] == "":
@@ -110,7 +125,7 @@ func allowedVariable(name, value string) bool {
 	if len(value) > maxVariable || strings.ContainsRune(value, 0) {
 		return false
 	}
-	if name == "LANG" || name == "COLORTERM" {
+	if name == "LANG" || name == "COLORTERM" || name == "GIT_PROTOCOL" {
 		return true
 	}
 	category, ok := strings.CutPrefix(name, "LC_")

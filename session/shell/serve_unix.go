@@ -198,6 +198,10 @@ func (v *serving) take(_ context.Context, message []byte) error {
 		return v.input.add(f)
 	case frameStdinEnd:
 		return v.input.finish(f.offset)
+	case frameStdoutEnd:
+		if v.process.terminal == nil {
+			_ = v.process.stdout.Close()
+		}
 	case frameResize:
 		v.process.resize(f.columns, f.rows)
 	case frameSignal:

@@ -2909,6 +2909,7 @@ type ShellInput struct {
 	//	*ShellInput_Window
 	//	*ShellInput_Signal
 	//	*ShellInput_Acked
+	//	*ShellInput_HangUp
 	Input         isShellInput_Input `protobuf_oneof:"input"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3005,6 +3006,15 @@ func (x *ShellInput) GetAcked() uint64 {
 	return 0
 }
 
+func (x *ShellInput) GetHangUp() bool {
+	if x != nil {
+		if x, ok := x.Input.(*ShellInput_HangUp); ok {
+			return x.HangUp
+		}
+	}
+	return false
+}
+
 type isShellInput_Input interface {
 	isShellInput_Input()
 }
@@ -3035,6 +3045,11 @@ type ShellInput_Acked struct {
 	Acked uint64 `protobuf:"varint,6,opt,name=acked,proto3,oneof"`
 }
 
+type ShellInput_HangUp struct {
+	// Ends a held terminal. A program that just leaves detaches from it.
+	HangUp bool `protobuf:"varint,7,opt,name=hang_up,json=hangUp,proto3,oneof"`
+}
+
 func (*ShellInput_Open) isShellInput_Input() {}
 
 func (*ShellInput_Stdin) isShellInput_Input() {}
@@ -3047,16 +3062,22 @@ func (*ShellInput_Signal) isShellInput_Input() {}
 
 func (*ShellInput_Acked) isShellInput_Input() {}
 
+func (*ShellInput_HangUp) isShellInput_Input() {}
+
 type ShellOpen struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Device        string                 `protobuf:"bytes,1,opt,name=device,proto3" json:"device,omitempty"`
-	User          string                 `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"`
-	Argv          []string               `protobuf:"bytes,3,rep,name=argv,proto3" json:"argv,omitempty"`
-	Terminal      bool                   `protobuf:"varint,4,opt,name=terminal,proto3" json:"terminal,omitempty"`
-	Term          string                 `protobuf:"bytes,5,opt,name=term,proto3" json:"term,omitempty"`
-	Window        *WindowSize            `protobuf:"bytes,6,opt,name=window,proto3" json:"window,omitempty"`
-	Environment   map[string]string      `protobuf:"bytes,7,rep,name=environment,proto3" json:"environment,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	Reason        string                 `protobuf:"bytes,8,opt,name=reason,proto3" json:"reason,omitempty"`
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Device      string                 `protobuf:"bytes,1,opt,name=device,proto3" json:"device,omitempty"`
+	User        string                 `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"`
+	Argv        []string               `protobuf:"bytes,3,rep,name=argv,proto3" json:"argv,omitempty"`
+	Terminal    bool                   `protobuf:"varint,4,opt,name=terminal,proto3" json:"terminal,omitempty"`
+	Term        string                 `protobuf:"bytes,5,opt,name=term,proto3" json:"term,omitempty"`
+	Window      *WindowSize            `protobuf:"bytes,6,opt,name=window,proto3" json:"window,omitempty"`
+	Environment map[string]string      `protobuf:"bytes,7,rep,name=environment,proto3" json:"environment,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Reason      string                 `protobuf:"bytes,8,opt,name=reason,proto3" json:"reason,omitempty"`
+	// The terminal outlives the session, if the device can hold it.
+	Hold bool `protobuf:"varint,9,opt,name=hold,proto3" json:"hold,omitempty"`
+	// Attaches to a held terminal; user must be the one it runs as.
+	Resume        *ShellResume `protobuf:"bytes,10,opt,name=resume,proto3" json:"resume,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3145,6 +3166,20 @@ func (x *ShellOpen) GetReason() string {
 		return x.Reason
 	}
 	return ""
+}
+
+func (x *ShellOpen) GetHold() bool {
+	if x != nil {
+		return x.Hold
+	}
+	return false
+}
+
+func (x *ShellOpen) GetResume() *ShellResume {
+	if x != nil {
+		return x.Resume
+	}
+	return nil
 }
 
 type WindowSize struct {
@@ -3348,10 +3383,12 @@ func (*ShellOutput_Acked) isShellOutput_Output() {}
 func (*ShellOutput_Path) isShellOutput_Output() {}
 
 type ShellOpened struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Session       string                 `protobuf:"bytes,1,opt,name=session,proto3" json:"session,omitempty"`
-	Path          *Path                  `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
-	OsUser        string                 `protobuf:"bytes,3,opt,name=os_user,json=osUser,proto3" json:"os_user,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Session string                 `protobuf:"bytes,1,opt,name=session,proto3" json:"session,omitempty"`
+	Path    *Path                  `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
+	OsUser  string                 `protobuf:"bytes,3,opt,name=os_user,json=osUser,proto3" json:"os_user,omitempty"`
+	// Unset where the terminal cannot be resumed.
+	Attached      *ShellAttached `protobuf:"bytes,4,opt,name=attached,proto3" json:"attached,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3405,6 +3442,13 @@ func (x *ShellOpened) GetOsUser() string {
 		return x.OsUser
 	}
 	return ""
+}
+
+func (x *ShellOpened) GetAttached() *ShellAttached {
+	if x != nil {
+		return x.Attached
+	}
+	return nil
 }
 
 type ShellExit struct {
@@ -3730,7 +3774,7 @@ var File_warren_v1_local_proto protoreflect.FileDescriptor
 
 const file_warren_v1_local_proto_rawDesc = "" +
 	"\n" +
-	"\x15warren/v1/local.proto\x12\twarren.v1\x1a\x14warren/v1/said.proto\"\x0f\n" +
+	"\x15warren/v1/local.proto\x12\twarren.v1\x1a\x14warren/v1/said.proto\x1a\x18warren/v1/terminal.proto\"\x0f\n" +
 	"\rStatusRequest\"\x9c\x03\n" +
 	"\x0eStatusResponse\x12\x12\n" +
 	"\x04mesh\x18\x01 \x01(\tR\x04mesh\x12\x17\n" +
@@ -3950,7 +3994,7 @@ const file_warren_v1_local_proto_rawDesc = "" +
 	"\rGrantResponse\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x12\n" +
-	"\x04held\x18\x03 \x01(\bR\x04held\"\xdb\x01\n" +
+	"\x04held\x18\x03 \x01(\bR\x04held\"\xf6\x01\n" +
 	"\n" +
 	"ShellInput\x12*\n" +
 	"\x04open\x18\x01 \x01(\v2\x14.warren.v1.ShellOpenH\x00R\x04open\x12\x16\n" +
@@ -3958,8 +4002,9 @@ const file_warren_v1_local_proto_rawDesc = "" +
 	"\tstdin_end\x18\x03 \x01(\bH\x00R\bstdinEnd\x12/\n" +
 	"\x06window\x18\x04 \x01(\v2\x15.warren.v1.WindowSizeH\x00R\x06window\x12\x18\n" +
 	"\x06signal\x18\x05 \x01(\tH\x00R\x06signal\x12\x16\n" +
-	"\x05acked\x18\x06 \x01(\x04H\x00R\x05ackedB\a\n" +
-	"\x05input\"\xcb\x02\n" +
+	"\x05acked\x18\x06 \x01(\x04H\x00R\x05acked\x12\x19\n" +
+	"\ahang_up\x18\a \x01(\bH\x00R\x06hangUpB\a\n" +
+	"\x05input\"\x8f\x03\n" +
 	"\tShellOpen\x12\x16\n" +
 	"\x06device\x18\x01 \x01(\tR\x06device\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x12\n" +
@@ -3968,7 +4013,10 @@ const file_warren_v1_local_proto_rawDesc = "" +
 	"\x04term\x18\x05 \x01(\tR\x04term\x12-\n" +
 	"\x06window\x18\x06 \x01(\v2\x15.warren.v1.WindowSizeR\x06window\x12G\n" +
 	"\venvironment\x18\a \x03(\v2%.warren.v1.ShellOpen.EnvironmentEntryR\venvironment\x12\x16\n" +
-	"\x06reason\x18\b \x01(\tR\x06reason\x1a>\n" +
+	"\x06reason\x18\b \x01(\tR\x06reason\x12\x12\n" +
+	"\x04hold\x18\t \x01(\bR\x04hold\x12.\n" +
+	"\x06resume\x18\n" +
+	" \x01(\v2\x16.warren.v1.ShellResumeR\x06resume\x1a>\n" +
 	"\x10EnvironmentEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\":\n" +
@@ -3983,11 +4031,12 @@ const file_warren_v1_local_proto_rawDesc = "" +
 	"\x04exit\x18\x04 \x01(\v2\x14.warren.v1.ShellExitH\x00R\x04exit\x12\x16\n" +
 	"\x05acked\x18\x05 \x01(\x04H\x00R\x05acked\x12%\n" +
 	"\x04path\x18\x06 \x01(\v2\x0f.warren.v1.PathH\x00R\x04pathB\b\n" +
-	"\x06output\"e\n" +
+	"\x06output\"\x9b\x01\n" +
 	"\vShellOpened\x12\x18\n" +
 	"\asession\x18\x01 \x01(\tR\asession\x12#\n" +
 	"\x04path\x18\x02 \x01(\v2\x0f.warren.v1.PathR\x04path\x12\x17\n" +
-	"\aos_user\x18\x03 \x01(\tR\x06osUser\"7\n" +
+	"\aos_user\x18\x03 \x01(\tR\x06osUser\x124\n" +
+	"\battached\x18\x04 \x01(\v2\x18.warren.v1.ShellAttachedR\battached\"7\n" +
 	"\tShellExit\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\x05R\x04code\x12\x16\n" +
 	"\x06signal\x18\x02 \x01(\tR\x06signal\"\x15\n" +
@@ -4104,6 +4153,8 @@ var file_warren_v1_local_proto_goTypes = []any{
 	nil,                          // 54: warren.v1.PendingClaim.FactsEntry
 	nil,                          // 55: warren.v1.ShellOpen.EnvironmentEntry
 	(*Said)(nil),                 // 56: warren.v1.Said
+	(*ShellResume)(nil),          // 57: warren.v1.ShellResume
+	(*ShellAttached)(nil),        // 58: warren.v1.ShellAttached
 }
 var file_warren_v1_local_proto_depIdxs = []int32{
 	3,  // 0: warren.v1.StatusResponse.node:type_name -> warren.v1.Node
@@ -4126,57 +4177,59 @@ var file_warren_v1_local_proto_depIdxs = []int32{
 	45, // 17: warren.v1.ShellInput.window:type_name -> warren.v1.WindowSize
 	45, // 18: warren.v1.ShellOpen.window:type_name -> warren.v1.WindowSize
 	55, // 19: warren.v1.ShellOpen.environment:type_name -> warren.v1.ShellOpen.EnvironmentEntry
-	47, // 20: warren.v1.ShellOutput.opened:type_name -> warren.v1.ShellOpened
-	48, // 21: warren.v1.ShellOutput.exit:type_name -> warren.v1.ShellExit
-	10, // 22: warren.v1.ShellOutput.path:type_name -> warren.v1.Path
-	10, // 23: warren.v1.ShellOpened.path:type_name -> warren.v1.Path
-	51, // 24: warren.v1.ListSessionsResponse.sessions:type_name -> warren.v1.Session
-	10, // 25: warren.v1.Session.path:type_name -> warren.v1.Path
-	0,  // 26: warren.v1.NodeService.Status:input_type -> warren.v1.StatusRequest
-	5,  // 27: warren.v1.NodeService.Down:input_type -> warren.v1.DownRequest
-	7,  // 28: warren.v1.NodeService.Peers:input_type -> warren.v1.PeersRequest
-	11, // 29: warren.v1.NodeService.Ping:input_type -> warren.v1.PingRequest
-	13, // 30: warren.v1.NodeService.Devices:input_type -> warren.v1.DevicesRequest
-	15, // 31: warren.v1.NodeService.Device:input_type -> warren.v1.DeviceRequest
-	18, // 32: warren.v1.NodeService.Revoke:input_type -> warren.v1.RevokeRequest
-	20, // 33: warren.v1.NodeService.Technicians:input_type -> warren.v1.TechniciansRequest
-	23, // 34: warren.v1.InviteService.Create:input_type -> warren.v1.CreateInviteRequest
-	25, // 35: warren.v1.InviteService.List:input_type -> warren.v1.ListInvitesRequest
-	28, // 36: warren.v1.InviteService.Revoke:input_type -> warren.v1.RevokeInviteRequest
-	30, // 37: warren.v1.InviteService.Pending:input_type -> warren.v1.PendingRequest
-	33, // 38: warren.v1.InviteService.Approve:input_type -> warren.v1.ApproveRequest
-	35, // 39: warren.v1.InviteService.Reject:input_type -> warren.v1.RejectRequest
-	37, // 40: warren.v1.PolicyService.Get:input_type -> warren.v1.GetPolicyRequest
-	39, // 41: warren.v1.PolicyService.Apply:input_type -> warren.v1.ApplyPolicyRequest
-	41, // 42: warren.v1.PolicyService.Grant:input_type -> warren.v1.GrantRequest
-	43, // 43: warren.v1.SessionService.Shell:input_type -> warren.v1.ShellInput
-	49, // 44: warren.v1.SessionService.List:input_type -> warren.v1.ListSessionsRequest
-	52, // 45: warren.v1.SessionService.End:input_type -> warren.v1.EndSessionRequest
-	1,  // 46: warren.v1.NodeService.Status:output_type -> warren.v1.StatusResponse
-	6,  // 47: warren.v1.NodeService.Down:output_type -> warren.v1.DownResponse
-	8,  // 48: warren.v1.NodeService.Peers:output_type -> warren.v1.PeersResponse
-	12, // 49: warren.v1.NodeService.Ping:output_type -> warren.v1.PingResponse
-	14, // 50: warren.v1.NodeService.Devices:output_type -> warren.v1.DevicesResponse
-	16, // 51: warren.v1.NodeService.Device:output_type -> warren.v1.DeviceResponse
-	19, // 52: warren.v1.NodeService.Revoke:output_type -> warren.v1.RevokeResponse
-	21, // 53: warren.v1.NodeService.Technicians:output_type -> warren.v1.TechniciansResponse
-	24, // 54: warren.v1.InviteService.Create:output_type -> warren.v1.CreateInviteResponse
-	26, // 55: warren.v1.InviteService.List:output_type -> warren.v1.ListInvitesResponse
-	29, // 56: warren.v1.InviteService.Revoke:output_type -> warren.v1.RevokeInviteResponse
-	31, // 57: warren.v1.InviteService.Pending:output_type -> warren.v1.PendingResponse
-	34, // 58: warren.v1.InviteService.Approve:output_type -> warren.v1.ApproveResponse
-	36, // 59: warren.v1.InviteService.Reject:output_type -> warren.v1.RejectResponse
-	38, // 60: warren.v1.PolicyService.Get:output_type -> warren.v1.GetPolicyResponse
-	40, // 61: warren.v1.PolicyService.Apply:output_type -> warren.v1.ApplyPolicyResponse
-	42, // 62: warren.v1.PolicyService.Grant:output_type -> warren.v1.GrantResponse
-	46, // 63: warren.v1.SessionService.Shell:output_type -> warren.v1.ShellOutput
-	50, // 64: warren.v1.SessionService.List:output_type -> warren.v1.ListSessionsResponse
-	53, // 65: warren.v1.SessionService.End:output_type -> warren.v1.EndSessionResponse
-	46, // [46:66] is the sub-list for method output_type
-	26, // [26:46] is the sub-list for method input_type
-	26, // [26:26] is the sub-list for extension type_name
-	26, // [26:26] is the sub-list for extension extendee
-	0,  // [0:26] is the sub-list for field type_name
+	57, // 20: warren.v1.ShellOpen.resume:type_name -> warren.v1.ShellResume
+	47, // 21: warren.v1.ShellOutput.opened:type_name -> warren.v1.ShellOpened
+	48, // 22: warren.v1.ShellOutput.exit:type_name -> warren.v1.ShellExit
+	10, // 23: warren.v1.ShellOutput.path:type_name -> warren.v1.Path
+	10, // 24: warren.v1.ShellOpened.path:type_name -> warren.v1.Path
+	58, // 25: warren.v1.ShellOpened.attached:type_name -> warren.v1.ShellAttached
+	51, // 26: warren.v1.ListSessionsResponse.sessions:type_name -> warren.v1.Session
+	10, // 27: warren.v1.Session.path:type_name -> warren.v1.Path
+	0,  // 28: warren.v1.NodeService.Status:input_type -> warren.v1.StatusRequest
+	5,  // 29: warren.v1.NodeService.Down:input_type -> warren.v1.DownRequest
+	7,  // 30: warren.v1.NodeService.Peers:input_type -> warren.v1.PeersRequest
+	11, // 31: warren.v1.NodeService.Ping:input_type -> warren.v1.PingRequest
+	13, // 32: warren.v1.NodeService.Devices:input_type -> warren.v1.DevicesRequest
+	15, // 33: warren.v1.NodeService.Device:input_type -> warren.v1.DeviceRequest
+	18, // 34: warren.v1.NodeService.Revoke:input_type -> warren.v1.RevokeRequest
+	20, // 35: warren.v1.NodeService.Technicians:input_type -> warren.v1.TechniciansRequest
+	23, // 36: warren.v1.InviteService.Create:input_type -> warren.v1.CreateInviteRequest
+	25, // 37: warren.v1.InviteService.List:input_type -> warren.v1.ListInvitesRequest
+	28, // 38: warren.v1.InviteService.Revoke:input_type -> warren.v1.RevokeInviteRequest
+	30, // 39: warren.v1.InviteService.Pending:input_type -> warren.v1.PendingRequest
+	33, // 40: warren.v1.InviteService.Approve:input_type -> warren.v1.ApproveRequest
+	35, // 41: warren.v1.InviteService.Reject:input_type -> warren.v1.RejectRequest
+	37, // 42: warren.v1.PolicyService.Get:input_type -> warren.v1.GetPolicyRequest
+	39, // 43: warren.v1.PolicyService.Apply:input_type -> warren.v1.ApplyPolicyRequest
+	41, // 44: warren.v1.PolicyService.Grant:input_type -> warren.v1.GrantRequest
+	43, // 45: warren.v1.SessionService.Shell:input_type -> warren.v1.ShellInput
+	49, // 46: warren.v1.SessionService.List:input_type -> warren.v1.ListSessionsRequest
+	52, // 47: warren.v1.SessionService.End:input_type -> warren.v1.EndSessionRequest
+	1,  // 48: warren.v1.NodeService.Status:output_type -> warren.v1.StatusResponse
+	6,  // 49: warren.v1.NodeService.Down:output_type -> warren.v1.DownResponse
+	8,  // 50: warren.v1.NodeService.Peers:output_type -> warren.v1.PeersResponse
+	12, // 51: warren.v1.NodeService.Ping:output_type -> warren.v1.PingResponse
+	14, // 52: warren.v1.NodeService.Devices:output_type -> warren.v1.DevicesResponse
+	16, // 53: warren.v1.NodeService.Device:output_type -> warren.v1.DeviceResponse
+	19, // 54: warren.v1.NodeService.Revoke:output_type -> warren.v1.RevokeResponse
+	21, // 55: warren.v1.NodeService.Technicians:output_type -> warren.v1.TechniciansResponse
+	24, // 56: warren.v1.InviteService.Create:output_type -> warren.v1.CreateInviteResponse
+	26, // 57: warren.v1.InviteService.List:output_type -> warren.v1.ListInvitesResponse
+	29, // 58: warren.v1.InviteService.Revoke:output_type -> warren.v1.RevokeInviteResponse
+	31, // 59: warren.v1.InviteService.Pending:output_type -> warren.v1.PendingResponse
+	34, // 60: warren.v1.InviteService.Approve:output_type -> warren.v1.ApproveResponse
+	36, // 61: warren.v1.InviteService.Reject:output_type -> warren.v1.RejectResponse
+	38, // 62: warren.v1.PolicyService.Get:output_type -> warren.v1.GetPolicyResponse
+	40, // 63: warren.v1.PolicyService.Apply:output_type -> warren.v1.ApplyPolicyResponse
+	42, // 64: warren.v1.PolicyService.Grant:output_type -> warren.v1.GrantResponse
+	46, // 65: warren.v1.SessionService.Shell:output_type -> warren.v1.ShellOutput
+	50, // 66: warren.v1.SessionService.List:output_type -> warren.v1.ListSessionsResponse
+	53, // 67: warren.v1.SessionService.End:output_type -> warren.v1.EndSessionResponse
+	48, // [48:68] is the sub-list for method output_type
+	28, // [28:48] is the sub-list for method input_type
+	28, // [28:28] is the sub-list for extension type_name
+	28, // [28:28] is the sub-list for extension extendee
+	0,  // [0:28] is the sub-list for field type_name
 }
 
 func init() { file_warren_v1_local_proto_init() }
@@ -4185,6 +4238,7 @@ func file_warren_v1_local_proto_init() {
 		return
 	}
 	file_warren_v1_said_proto_init()
+	file_warren_v1_terminal_proto_init()
 	file_warren_v1_local_proto_msgTypes[43].OneofWrappers = []any{
 		(*ShellInput_Open)(nil),
 		(*ShellInput_Stdin)(nil),
@@ -4192,6 +4246,7 @@ func file_warren_v1_local_proto_init() {
 		(*ShellInput_Window)(nil),
 		(*ShellInput_Signal)(nil),
 		(*ShellInput_Acked)(nil),
+		(*ShellInput_HangUp)(nil),
 	}
 	file_warren_v1_local_proto_msgTypes[46].OneofWrappers = []any{
 		(*ShellOutput_Opened)(nil),

@@ -290,8 +290,20 @@ type ShellRequest struct {
 	Term    string `protobuf:"bytes,3,opt,name=term,proto3" json:"term,omitempty"`
 	Columns uint32 `protobuf:"varint,4,opt,name=columns,proto3" json:"columns,omitempty"`
 	Rows    uint32 `protobuf:"varint,5,opt,name=rows,proto3" json:"rows,omitempty"`
-	// Allowed names only: LANG, LC_*, COLORTERM.
-	Environment   map[string]string `protobuf:"bytes,6,rep,name=environment,proto3" json:"environment,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Allowed names only: LANG, LC_*, COLORTERM, GIT_PROTOCOL.
+	Environment map[string]string `protobuf:"bytes,6,rep,name=environment,proto3" json:"environment,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// A command line for the login shell's -c, instead of argv.
+	Command []byte `protobuf:"bytes,7,opt,name=command,proto3" json:"command,omitempty"`
+	// Terminal modes by opcode (RFC 4254, section 8). Unknown ones are skipped.
+	Modes map[uint32]uint32 `protobuf:"bytes,8,rep,name=modes,proto3" json:"modes,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// Runs nothing: the session listens as the socket of a forwarded SSH agent.
+	AgentListener bool `protobuf:"varint,9,opt,name=agent_listener,json=agentListener,proto3" json:"agent_listener,omitempty"`
+	// The path that such a session gave; it becomes SSH_AUTH_SOCK.
+	AgentSocket string `protobuf:"bytes,10,opt,name=agent_socket,json=agentSocket,proto3" json:"agent_socket,omitempty"`
+	// The terminal outlives the session, and can be resumed.
+	Hold bool `protobuf:"varint,11,opt,name=hold,proto3" json:"hold,omitempty"`
+	// Runs nothing new: attaches to a held terminal.
+	Resume        *ShellResume `protobuf:"bytes,12,opt,name=resume,proto3" json:"resume,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -368,11 +380,53 @@ func (x *ShellRequest) GetEnvironment() map[string]string {
 	return nil
 }
 
+func (x *ShellRequest) GetCommand() []byte {
+	if x != nil {
+		return x.Command
+	}
+	return nil
+}
+
+func (x *ShellRequest) GetModes() map[uint32]uint32 {
+	if x != nil {
+		return x.Modes
+	}
+	return nil
+}
+
+func (x *ShellRequest) GetAgentListener() bool {
+	if x != nil {
+		return x.AgentListener
+	}
+	return false
+}
+
+func (x *ShellRequest) GetAgentSocket() string {
+	if x != nil {
+		return x.AgentSocket
+	}
+	return ""
+}
+
+func (x *ShellRequest) GetHold() bool {
+	if x != nil {
+		return x.Hold
+	}
+	return false
+}
+
+func (x *ShellRequest) GetResume() *ShellResume {
+	if x != nil {
+		return x.Resume
+	}
+	return nil
+}
+
 var File_warren_v1_peer_proto protoreflect.FileDescriptor
 
 const file_warren_v1_peer_proto_rawDesc = "" +
 	"\n" +
-	"\x14warren/v1/peer.proto\x12\twarren.v1\x1a\x19warren/v1/statement.proto\".\n" +
+	"\x14warren/v1/peer.proto\x12\twarren.v1\x1a\x19warren/v1/statement.proto\x1a\x18warren/v1/terminal.proto\".\n" +
 	"\fHelloRequest\x12\x1e\n" +
 	"\n" +
 	"technician\x18\x01 \x01(\fR\n" +
@@ -390,17 +444,28 @@ const file_warren_v1_peer_proto_rawDesc = "" +
 	"\ttransport\x18\x02 \x01(\v2\x14.warren.v1.TransportR\ttransport\"p\n" +
 	"\fOpenResponse\x12,\n" +
 	"\x06answer\x18\x01 \x01(\v2\x14.warren.v1.StatementR\x06answer\x122\n" +
-	"\ttransport\x18\x02 \x01(\v2\x14.warren.v1.TransportR\ttransport\"\x8c\x02\n" +
+	"\ttransport\x18\x02 \x01(\v2\x14.warren.v1.TransportR\ttransport\"\xa8\x04\n" +
 	"\fShellRequest\x12\x12\n" +
 	"\x04argv\x18\x01 \x03(\tR\x04argv\x12\x1a\n" +
 	"\bterminal\x18\x02 \x01(\bR\bterminal\x12\x12\n" +
 	"\x04term\x18\x03 \x01(\tR\x04term\x12\x18\n" +
 	"\acolumns\x18\x04 \x01(\rR\acolumns\x12\x12\n" +
 	"\x04rows\x18\x05 \x01(\rR\x04rows\x12J\n" +
-	"\venvironment\x18\x06 \x03(\v2(.warren.v1.ShellRequest.EnvironmentEntryR\venvironment\x1a>\n" +
+	"\venvironment\x18\x06 \x03(\v2(.warren.v1.ShellRequest.EnvironmentEntryR\venvironment\x12\x18\n" +
+	"\acommand\x18\a \x01(\fR\acommand\x128\n" +
+	"\x05modes\x18\b \x03(\v2\".warren.v1.ShellRequest.ModesEntryR\x05modes\x12%\n" +
+	"\x0eagent_listener\x18\t \x01(\bR\ragentListener\x12!\n" +
+	"\fagent_socket\x18\n" +
+	" \x01(\tR\vagentSocket\x12\x12\n" +
+	"\x04hold\x18\v \x01(\bR\x04hold\x12.\n" +
+	"\x06resume\x18\f \x01(\v2\x16.warren.v1.ShellResumeR\x06resume\x1a>\n" +
 	"\x10EnvironmentEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x012\x82\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a8\n" +
+	"\n" +
+	"ModesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x012\x82\x01\n" +
 	"\vPeerService\x12:\n" +
 	"\x05Hello\x12\x17.warren.v1.HelloRequest\x1a\x18.warren.v1.HelloResponse\x127\n" +
 	"\x04Open\x12\x16.warren.v1.OpenRequest\x1a\x17.warren.v1.OpenResponseB\x1fZ\x1dwarren/api/warren/v1;warrenv1b\x06proto3"
@@ -417,7 +482,7 @@ func file_warren_v1_peer_proto_rawDescGZIP() []byte {
 	return file_warren_v1_peer_proto_rawDescData
 }
 
-var file_warren_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_warren_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_warren_v1_peer_proto_goTypes = []any{
 	(*HelloRequest)(nil),  // 0: warren.v1.HelloRequest
 	(*HelloResponse)(nil), // 1: warren.v1.HelloResponse
@@ -426,23 +491,27 @@ var file_warren_v1_peer_proto_goTypes = []any{
 	(*OpenResponse)(nil),  // 4: warren.v1.OpenResponse
 	(*ShellRequest)(nil),  // 5: warren.v1.ShellRequest
 	nil,                   // 6: warren.v1.ShellRequest.EnvironmentEntry
-	(*Statement)(nil),     // 7: warren.v1.Statement
+	nil,                   // 7: warren.v1.ShellRequest.ModesEntry
+	(*Statement)(nil),     // 8: warren.v1.Statement
+	(*ShellResume)(nil),   // 9: warren.v1.ShellResume
 }
 var file_warren_v1_peer_proto_depIdxs = []int32{
-	7, // 0: warren.v1.OpenRequest.offer:type_name -> warren.v1.Statement
+	8, // 0: warren.v1.OpenRequest.offer:type_name -> warren.v1.Statement
 	2, // 1: warren.v1.OpenRequest.transport:type_name -> warren.v1.Transport
-	7, // 2: warren.v1.OpenResponse.answer:type_name -> warren.v1.Statement
+	8, // 2: warren.v1.OpenResponse.answer:type_name -> warren.v1.Statement
 	2, // 3: warren.v1.OpenResponse.transport:type_name -> warren.v1.Transport
 	6, // 4: warren.v1.ShellRequest.environment:type_name -> warren.v1.ShellRequest.EnvironmentEntry
-	0, // 5: warren.v1.PeerService.Hello:input_type -> warren.v1.HelloRequest
-	3, // 6: warren.v1.PeerService.Open:input_type -> warren.v1.OpenRequest
-	1, // 7: warren.v1.PeerService.Hello:output_type -> warren.v1.HelloResponse
-	4, // 8: warren.v1.PeerService.Open:output_type -> warren.v1.OpenResponse
-	7, // [7:9] is the sub-list for method output_type
-	5, // [5:7] is the sub-list for method input_type
-	5, // [5:5] is the sub-list for extension type_name
-	5, // [5:5] is the sub-list for extension extendee
-	0, // [0:5] is the sub-list for field type_name
+	7, // 5: warren.v1.ShellRequest.modes:type_name -> warren.v1.ShellRequest.ModesEntry
+	9, // 6: warren.v1.ShellRequest.resume:type_name -> warren.v1.ShellResume
+	0, // 7: warren.v1.PeerService.Hello:input_type -> warren.v1.HelloRequest
+	3, // 8: warren.v1.PeerService.Open:input_type -> warren.v1.OpenRequest
+	1, // 9: warren.v1.PeerService.Hello:output_type -> warren.v1.HelloResponse
+	4, // 10: warren.v1.PeerService.Open:output_type -> warren.v1.OpenResponse
+	9, // [9:11] is the sub-list for method output_type
+	7, // [7:9] is the sub-list for method input_type
+	7, // [7:7] is the sub-list for extension type_name
+	7, // [7:7] is the sub-list for extension extendee
+	0, // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_warren_v1_peer_proto_init() }
@@ -451,13 +520,14 @@ func file_warren_v1_peer_proto_init() {
 		return
 	}
 	file_warren_v1_statement_proto_init()
+	file_warren_v1_terminal_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_v1_peer_proto_rawDesc), len(file_warren_v1_peer_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   7,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
