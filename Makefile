@@ -105,7 +105,7 @@ check: $(TOOLS) ## format, vet, lint, schemas, shape
 # network, a package manager.
 .PHONY: prepare
 prepare:
-	@scripts/setup.sh base codec e2e fleet
+	@scripts/setup.sh base codec e2e fleet sessions
 	@$(MAKE) --no-print-directory -j 3 $(TOOLS) pages codec telemetry
 
 # Tests wait far more than they work, and judge no clock (scripts/waittest), so

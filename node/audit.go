@@ -87,7 +87,7 @@ func (a *auditor) note(e broker.Event) {
 	case broker.SessionOpened:
 		n.Kind = warrenv1.NoteKind_NOTE_KIND_OPENED
 	case broker.SessionEnded:
-		n.Kind = warrenv1.NoteKind_NOTE_KIND_ENDED
+		n.Kind, n.Cause = warrenv1.NoteKind_NOTE_KIND_ENDED, e.What
 	case broker.OfferRefused:
 		n.Kind = warrenv1.NoteKind_NOTE_KIND_REFUSED
 	case broker.SessionNoted:
@@ -97,6 +97,9 @@ func (a *auditor) note(e broker.Event) {
 	}
 	if e.Err != nil {
 		n.Cause = e.Err.Error()
+		if e.What != "" {
+			n.Cause += "; " + e.What
+		}
 	}
 	a.queue.Add(n)
 }

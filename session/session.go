@@ -2,6 +2,7 @@ package session
 
 import (
 	"context"
+	"crypto/ed25519"
 	"crypto/rand"
 	"encoding/hex"
 	"fmt"
@@ -47,6 +48,7 @@ type Request struct {
 	Verb           string
 	OSUser         string
 	Technician     string
+	TechnicianKey  ed25519.PublicKey
 	TechnicianNode identity.NodeID
 	Reason         string
 	// Rights are what the device's own Plan says of how.
@@ -54,8 +56,15 @@ type Request struct {
 	// Note tells the device's audit log what happens in the session, in a short
 	// sentence for people; it does not block. Nil is nobody.
 	Note func(what string)
+	// Summary sets what the audit log says with the end of the session. Call it
+	// before Serve returns. Nil is nobody.
+	Summary func(what string)
 	// Payload is what the verb's kind reads: for a shell a ShellRequest.
 	Payload []byte
+	// Accept waits for a side connection: a TCP connection of its own that the
+	// technician's side has opened, with a label, and that is reset when the session
+	// ends. It is nil over WebRTC, and in Admit.
+	Accept func(ctx context.Context) (c Conn, label []byte, err error)
 }
 
 // Stream is one ordered, reliable stream of messages. One goroutine may send
@@ -63,7 +72,7 @@ type Request struct {
 type Stream interface {
 	// Send queues one message of 1 to MaxMessage bytes and blocks while too
 	// much is queued already. The slice is the caller's again on return. After
-	// the end it gives the error that Receive gives.
+	// the end it gives ErrLost, or the error that Receive gives.
 	Send(ctx context.Context, message []byte) error
 	// Receive blocks for the next message; the slice is the caller's. At the
 	// orderly end it gives io.EOF, or an *EndError where the other side gave a

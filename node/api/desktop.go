@@ -8,8 +8,8 @@ import (
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/node/client"
 	"warren/node/fault"
-	"warren/session/broker"
 	"warren/session/screen"
 )
 
@@ -65,7 +65,7 @@ func (l *Local) Desktop(ctx context.Context, open DesktopOpen, viewer Viewer) er
 	if err != nil {
 		return fault.New(fault.Invalid, "the request is not valid: %w", err)
 	}
-	ctx, own, err := m.begin(ctx, d, broker.DialConfig{Verb: open.Verb, Reason: open.Reason, Payload: payload})
+	ctx, own, err := m.begin(ctx, d, client.SessionRequest{Verb: open.Verb, Reason: open.Reason, Payload: payload})
 	if err != nil {
 		return err
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"net"
 	"net/http"
-	"net/netip"
 	"time"
 
 	"connectrpc.com/connect"
@@ -15,7 +14,6 @@ import (
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/consensus/trust"
 	"warren/fleet/metrics"
-	"warren/mesh"
 	"warren/node/fault"
 	"warren/node/peertls"
 )
@@ -71,8 +69,7 @@ func (m *Member) watchLive(ctx context.Context, d trust.Device, req *fleetv1.Liv
 	if _, err := m.reachOnline(ctx, d); err != nil {
 		return err
 	}
-	at := netip.AddrPortFrom(m.log().Mesh().Address(d.ID), mesh.PeerPort)
-	dial := func(ctx context.Context) (net.Conn, error) { return m.Engine.Dial(ctx, "tcp", at) }
+	dial := func(ctx context.Context) (net.Conn, error) { return m.dialPeer(ctx, d) }
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return m.lapse(ctx, d) })
 	g.Go(func() error { return relayLive(ctx, dial, d.Name, req, send) })

@@ -100,7 +100,7 @@ func (l *Local) Services() http.Handler {
 
 // LocalServer serves the local socket.
 func LocalServer(l *Local) *http.Server {
-	return peertls.Server(fromHere(l.Services()), func(ctx context.Context, c net.Conn) context.Context {
+	return peertls.Server(fromHere(l.withStreams(l.Services())), func(ctx context.Context, c net.Conn) context.Context {
 		uid, _, _, err := platform.PeerUID(c)
 		if err != nil {
 			uid = nobody

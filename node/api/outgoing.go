@@ -9,10 +9,12 @@ import (
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/policy"
 	"warren/consensus/trust"
 	"warren/mesh"
 	"warren/node/client"
 	"warren/node/fault"
+	"warren/node/rawconn"
 	"warren/session"
 	"warren/session/broker"
 )
@@ -32,14 +34,14 @@ type outgoing struct {
 
 // begin opens on d what ask says, as the technician of ctx. The context it gives
 // ends with the session, and its cause says why. Close the session.
-func (m *Member) begin(ctx context.Context, d trust.Device, ask broker.DialConfig) (context.Context, *outgoing, error) {
+func (m *Member) begin(ctx context.Context, d trust.Device, ask client.SessionRequest) (context.Context, *outgoing, error) {
 	ctx, end := context.WithCancelCause(ctx)
-	conn, path, err := m.openSession(ctx, d, ask)
+	conn, path, err := m.openSession(ctx, d, broker.DialConfig{Verb: ask.Verb, OSUser: ask.User, Reason: ask.Reason, Payload: ask.Payload})
 	if err != nil {
 		end(nil)
 		return nil, nil, err
 	}
-	own := m.Opened.add(m.opened(ctx, conn.ID(), d, ask.Verb, ask.OSUser, path), conn.ID(), end)
+	own := m.Opened.add(m.opened(ctx, conn.ID(), d, ask, path), conn, end)
 	return ctx, &outgoing{Conn: conn, opened: own, member: m, device: d, path: path}, nil
 }
 
@@ -86,6 +88,9 @@ func (m *Member) openSession(ctx context.Context, d trust.Device, ask broker.Dia
 	defer done()
 	ask.Key, ask.Node, ask.Mesh, ask.Device, ask.DeviceKey = key, m.Self, m.log().Mesh(), d.ID, d.Key
 	ask.Hub, ask.Signal = m.Hub, signal
+	if !policy.Verb(ask.Verb).Watches() {
+		ask.Attach = m.attacher(d)
+	}
 	conn, err := broker.Dial(ctx, ask)
 	if err != nil {
 		err = explained(sessionFault(err), t.Name, d.Name, ask)
@@ -106,6 +111,8 @@ func explained(err error, technician, device string, ask broker.DialConfig) erro
 		return f.Try("%s", why)
 	case fault.NoGrantUser:
 		return f.Try("--user NAME, or %s --user %s", why, ask.OSUser)
+	case fault.NotOffered:
+		return f.Try("upgrade warren on %s", device)
 	default:
 		return err
 	}
@@ -120,11 +127,26 @@ func (m *Member) signal(ctx context.Context, d trust.Device) (broker.Signal, *wa
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	at := netip.AddrPortFrom(m.log().Mesh().Address(d.ID), mesh.PeerPort)
-	c, done := client.NewPeer(func(ctx context.Context) (net.Conn, error) {
-		return m.Engine.Dial(ctx, "tcp", at)
-	})
+	c, done := client.NewPeer(func(ctx context.Context) (net.Conn, error) { return m.dialPeer(ctx, d) })
 	return c, pathOf(p), done, nil
+}
+
+// attacher opens the TCP connections of sessions on d.
+func (m *Member) attacher(d trust.Device) broker.Attacher {
+	if d.ID == m.Self {
+		return m.Broker.Loopback(m.Self)
+	}
+	return func(ctx context.Context, r *warrenv1.AttachRequest) (session.Conn, error) {
+		conn, err := m.dialPeer(ctx, d)
+		if err != nil {
+			return nil, err
+		}
+		return rawconn.Dial(ctx, conn, "peer", client.AttachPath, r)
+	}
+}
+
+func (m *Member) dialPeer(ctx context.Context, d trust.Device) (net.Conn, error) {
+	return m.Engine.Dial(ctx, "tcp", netip.AddrPortFrom(m.log().Mesh().Address(d.ID), mesh.PeerPort))
 }
 
 // reachOnline is the path to another machine, or a fault where it is offline.

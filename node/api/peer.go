@@ -11,8 +11,10 @@ import (
 	warrenv1 "warren/api/warren/v1"
 	"warren/api/warren/v1/warrenv1connect"
 	"warren/mesh/identity"
+	"warren/node/client"
 	"warren/node/fault"
 	"warren/node/peertls"
+	"warren/node/rawconn"
 	"warren/session"
 	"warren/session/broker"
 )
@@ -24,6 +26,7 @@ func PeerServer(b *broker.Broker, news NewsService, live *LiveSource, peerAt fun
 	mux := http.NewServeMux()
 	opts := far(maxOffer)
 	mux.Handle(warrenv1connect.NewPeerServiceHandler(PeerService{b}, opts...))
+	mux.Handle("POST "+client.AttachPath, rawconn.Handler(PeerService{b}.attach))
 	mux.Handle(warrenv1connect.NewNewsServiceHandler(news, opts...))
 	mux.Handle(fleetv1connect.NewLiveServiceHandler(live, opts...))
 	return peertls.Server(mux, OverlayPeer(peerAt))
@@ -66,6 +69,14 @@ func (s PeerService) Open(ctx context.Context, req *warrenv1.OpenRequest) (*warr
 	}
 	out, err := s.broker.Open(ctx, p.ID, req)
 	return out, sessionFault(err)
+}
+
+func (s PeerService) attach(ctx context.Context, req *warrenv1.AttachRequest, take rawconn.Take) error {
+	p, ok := peertls.PeerFrom(ctx)
+	if !ok {
+		return fault.New(fault.Denied, "the caller is not a peer")
+	}
+	return sessionFault(s.broker.Attach(ctx, p.ID, req, take))
 }
 
 // self signals to this very machine: a technician may work on the machine he

@@ -12,8 +12,10 @@ import (
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/trust"
+	"warren/node/client"
 	"warren/node/fault"
 	"warren/session"
+	"warren/session/broker"
 )
 
 // Opened are the live sessions that this node opened. A nil one remembers
@@ -29,7 +31,7 @@ func NewOpened() *Opened { return &Opened{live: map[session.ID]*opened{}} }
 // opened is one of them; its info is guarded by the list's mutex.
 type opened struct {
 	list *Opened
-	id   session.ID
+	conn *broker.Conn
 	info *warrenv1.Session // replaced whole, never changed
 	end  context.CancelCauseFunc
 }
@@ -37,12 +39,12 @@ type opened struct {
 // errEndedHere ends a session of this node at a person's word.
 var errEndedHere = fault.New(fault.Denied, "the session was ended from this machine").Says(fault.EndedHere)
 
-func (o *Opened) add(info *warrenv1.Session, id session.ID, end context.CancelCauseFunc) *opened {
-	own := &opened{list: o, id: id, info: info, end: end}
+func (o *Opened) add(info *warrenv1.Session, conn *broker.Conn, end context.CancelCauseFunc) *opened {
+	own := &opened{list: o, conn: conn, info: info, end: end}
 	if o != nil {
 		o.mu.Lock()
 		defer o.mu.Unlock()
-		o.live[id] = own
+		o.live[conn.ID()] = own
 	}
 	return own
 }
@@ -51,7 +53,7 @@ func (o *opened) remove() {
 	if o.list != nil {
 		o.list.mu.Lock()
 		defer o.list.mu.Unlock()
-		delete(o.list.live, o.id)
+		delete(o.list.live, o.conn.ID())
 	}
 }
 
@@ -89,13 +91,13 @@ func (o *Opened) list() (out []*warrenv1.Session) {
 	return out
 }
 
-func (o *Opened) has(id session.ID) bool {
+func (o *Opened) find(id session.ID) *opened {
 	if o == nil {
-		return false
+		return nil
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return o.live[id] != nil
+	return o.live[id]
 }
 
 // stop ends the one that id names.
@@ -113,10 +115,10 @@ func (o *Opened) stop(id session.ID) bool {
 }
 
 // opened is a session of this node as lists show it.
-func (m *Member) opened(ctx context.Context, id session.ID, d trust.Device, verb, osUser string, path *warrenv1.Path) *warrenv1.Session {
+func (m *Member) opened(ctx context.Context, id session.ID, d trust.Device, ask client.SessionRequest, path *warrenv1.Path) *warrenv1.Session {
 	out := &warrenv1.Session{
-		Id: id.String(), Verb: verb, Device: d.Name, OsUser: osUser, Since: time.Now().UnixMilli(),
-		Path: path, Direction: "out",
+		Id: id.String(), Verb: ask.Verb, Device: d.Name, OsUser: ask.User, Since: time.Now().UnixMilli(),
+		Path: path, Direction: "out", Detail: ask.Detail,
 	}
 	if t, _, err := m.person(ctx); err == nil {
 		out.Technician = t.Name
@@ -176,7 +178,7 @@ func (m *Member) sessions() []*warrenv1.Session {
 	if m.Broker != nil {
 		self, _ := m.log().Device(m.Self)
 		for _, in := range m.Broker.Sessions() {
-			if in.Ending || m.Opened.has(in.ID) {
+			if in.Ending || m.Opened.find(in.ID) != nil {
 				continue // over, or of the technician who sits at this very machine
 			}
 			out = append(out, &warrenv1.Session{

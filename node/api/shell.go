@@ -10,8 +10,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/node/client"
 	"warren/node/fault"
-	"warren/session/broker"
 	"warren/session/shell"
 )
 
@@ -78,15 +78,15 @@ func (l *Local) Shell(ctx context.Context, program Program) error {
 }
 
 // askShell is what a device is asked for where a program wants a shell.
-func askShell(open *warrenv1.ShellOpen) (broker.DialConfig, error) {
+func askShell(open *warrenv1.ShellOpen) (client.SessionRequest, error) {
 	payload, err := proto.Marshal(&warrenv1.ShellRequest{
 		Argv: open.GetArgv(), Terminal: open.GetTerminal(), Term: open.GetTerm(),
 		Columns: open.GetWindow().GetColumns(), Rows: open.GetWindow().GetRows(), Environment: shell.Portable(open.GetEnvironment()),
 	})
 	if err != nil {
-		return broker.DialConfig{}, fault.New(fault.Invalid, "the command: %w", err)
+		return client.SessionRequest{}, fault.New(fault.Invalid, "the command: %w", err)
 	}
-	return broker.DialConfig{Verb: shell.Verb, OSUser: open.GetUser(), Reason: open.GetReason(), Payload: payload}, nil
+	return client.SessionRequest{Verb: shell.Verb, User: open.GetUser(), Reason: open.GetReason(), Payload: payload}, nil
 }
 
 // bridge copies between a local program and a session.

@@ -9,6 +9,7 @@ import (
 	"unicode"
 
 	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/fleet"
@@ -23,11 +24,43 @@ func Wire(err error) error {
 	}
 	f := Of(err)
 	out := connect.NewError(code(f.Kind), errors.New(valid(f.Error())))
-	detail, derr := connect.NewErrorDetail(&warrenv1.Fault{Kind: f.Kind.String(), Hint: valid(f.Hint), Reason: valid(f.Reason), Id: valid(f.ID), Said: f.Said.Wire()})
+	detail, derr := connect.NewErrorDetail(f.detail())
 	if derr != nil {
 		return errors.Join(out, derr)
 	}
 	out.AddDetail(detail)
+	return out
+}
+
+func (e *Error) detail() *warrenv1.Fault {
+	return &warrenv1.Fault{Kind: e.Kind.String(), Hint: valid(e.Hint), Reason: valid(e.Reason), Id: valid(e.ID), Said: e.Said.Wire()}
+}
+
+func (e *Error) readDetail(f *warrenv1.Fault) {
+	if k, ok := kindNamed(f.GetKind()); ok {
+		e.Kind = k
+	}
+	e.Hint, e.Reason, e.ID = f.GetHint(), f.GetReason(), f.GetId()
+	e.Said = Said{Code(f.GetSaid().GetCode()), f.GetSaid().GetArgs()}
+}
+
+// Marshal gives err the form in which it crosses a plain connection.
+func Marshal(err error) []byte {
+	f := Of(err)
+	detail := f.detail()
+	detail.Message = valid(f.Error())
+	b, _ := proto.Marshal(detail) // all its text is valid
+	return b
+}
+
+// Unmarshal gives the error that Marshal was given.
+func Unmarshal(b []byte) error {
+	var detail warrenv1.Fault
+	if err := proto.Unmarshal(b, &detail); err != nil {
+		return New(Internal, "the answer cannot be read: %w", err)
+	}
+	out := New(Internal, "%s", detail.GetMessage())
+	out.readDetail(&detail)
 	return out
 }
 
@@ -81,16 +114,10 @@ func (e *Error) readWire(c *connect.Error) {
 		if err != nil {
 			continue
 		}
-		f, ok := v.(*warrenv1.Fault)
-		if !ok {
-			continue
+		if f, ok := v.(*warrenv1.Fault); ok {
+			e.readDetail(f)
+			return
 		}
-		if k, ok := kindNamed(f.GetKind()); ok {
-			e.Kind = k
-		}
-		e.Hint, e.Reason, e.ID = f.GetHint(), f.GetReason(), f.GetId()
-		e.Said = Said{Code(f.GetSaid().GetCode()), f.GetSaid().GetArgs()}
-		return
 	}
 }
 

@@ -36,7 +36,6 @@ func BenchmarkCommand(b *testing.B) {
 	p := sessiontest.NewPair(b, shell.New())
 	request, me := payload(b, &warrenv1.ShellRequest{Argv: []string{"true"}}), self(b)
 	var all []time.Duration
-	phases := map[string][]time.Duration{}
 	for b.Loop() {
 		start := time.Now()
 		c, err := p.Dial(b.Context(), shell.Verb, me, request)
@@ -48,17 +47,7 @@ func BenchmarkCommand(b *testing.B) {
 			b.Fatal(exit, err)
 		}
 		all = append(all, time.Since(start))
-		t := c.Timing()
-		for name, d := range map[string]time.Duration{
-			"hello": t.Hello, "offer": t.Offer, "ice": t.ICE, "dtls": t.DTLS, "sctp": t.SCTP, "channel": t.Channel,
-		} {
-			phases[name] = append(phases[name], d)
-		}
 		c.Close()
-	}
-	for name, took := range phases {
-		slices.Sort(took)
-		b.ReportMetric(float64(took[len(took)/2].Microseconds())/1000, name+"-ms")
 	}
 	report(b, all)
 }

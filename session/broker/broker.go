@@ -184,5 +184,5 @@ func (b *Broker) Hello(_ context.Context, from identity.NodeID, r *warrenv1.Hell
 		return nil, session.ErrBusy
 	}
 	value := b.nonces.issue(from, technician, now)
-	return &warrenv1.HelloResponse{Nonce: value[:]}, nil
+	return &warrenv1.HelloResponse{Nonce: value[:], Tcp: true}, nil
 }

@@ -5,6 +5,7 @@ import (
 	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/sha256"
+	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"fmt"
@@ -62,5 +63,8 @@ func newCertificate() (certificate, error) {
 	if err != nil {
 		return certificate{}, fmt.Errorf("make session certificate: %w", err)
 	}
-	return certificate{webrtc: webrtc.CertificateFromX509(key, parsed), fingerprint: sha256.Sum256(der)}, nil
+	return certificate{
+		webrtc: webrtc.CertificateFromX509(key, parsed), fingerprint: sha256.Sum256(der),
+		tls: tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key, Leaf: parsed},
+	}, nil
 }

@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"crypto/ed25519"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"time"
@@ -10,6 +11,7 @@ import (
 	warrenv1 "warren/api/warren/v1"
 	"warren/mesh/identity"
 	"warren/session"
+	"warren/session/framed"
 )
 
 // Signal carries hello and offer to the device. Nothing that passes through it
@@ -37,6 +39,8 @@ type DialConfig struct {
 	Hub *Hub
 	// Signal reaches the device.
 	Signal Signal
+	// Attach makes the session take TCP where the device can; nil is WebRTC.
+	Attach Attacher
 	// Now is the clock; nil is time.Now.
 	Now func() time.Time
 }
@@ -44,15 +48,16 @@ type DialConfig struct {
 // Conn is the technician's side of a session. Close it.
 type Conn struct {
 	id     session.ID
-	stream *stream
-	timing Timing
+	stream channel
+
+	// Over TCP only.
+	attach Attacher
+	token  []byte
+	sides  session.Conns
 }
 
 // ID names the session.
 func (c *Conn) ID() session.ID { return c.id }
-
-// Timing is how long opening the session took.
-func (c *Conn) Timing() Timing { return c.timing }
 
 // Stream is the session's channel.
 func (c *Conn) Stream() session.Stream { return c.stream }
@@ -60,8 +65,34 @@ func (c *Conn) Stream() session.Stream { return c.stream }
 // Close ends the session in order. It waits half a second at most for input
 // that is still on its way.
 func (c *Conn) Close() error {
-	c.stream.closeWith("", haste)
+	endWithin(haste, c.stream, "")
+	c.sides.Reset()
 	return nil
+}
+
+// Drop makes the device take a session over TCP for lost, so that it keeps what
+// can be resumed. Close it all the same.
+func (c *Conn) Drop() {
+	if s, ok := c.stream.(*framed.Stream); ok {
+		s.Drop()
+	}
+}
+
+// Connect opens a side connection, which the device's kind accepts with label.
+func (c *Conn) Connect(ctx context.Context, label []byte) (session.Conn, error) {
+	switch {
+	case c.attach == nil:
+		return nil, fmt.Errorf("a session over WebRTC has no side connections: %w", session.ErrInvalid)
+	case len(label) > session.MaxLabel:
+		return nil, fmt.Errorf("label of %d bytes: %w", len(label), session.ErrInvalid)
+	}
+	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
+	defer cancel()
+	conn, err := c.attach(ctx, &warrenv1.AttachRequest{Session: c.id[:], Token: c.token, Label: label})
+	if err != nil {
+		return nil, unreachable("tcp", err)
+	}
+	return c.sides.Add(conn), nil
 }
 
 // Dial opens a session on a device: hello, offer, answer, connection. ctx
@@ -78,26 +109,56 @@ func Dial(ctx context.Context, cfg DialConfig) (*Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	p, err := cfg.Hub.open()
+	technician, _ := cfg.Key.Public().(ed25519.PublicKey)
+	hello, err := cfg.Signal.Hello(ctx, &warrenv1.HelloRequest{Technician: technician})
 	if err != nil {
 		return nil, err
 	}
-	own := newCredentials(p)
-	l, err := newLink(p, own, cert)
+	o, err := cfg.offer(hello, cert)
 	if err != nil {
-		_ = p.Close()
 		return nil, err
 	}
-	id, remote, timing, err := cfg.exchange(ctx, own, cert)
+	if cfg.Attach != nil && hello.GetTcp() {
+		return cfg.overTCP(ctx, o, cert)
+	}
+	return cfg.overWebRTC(ctx, o, cert)
+}
+
+func (cfg DialConfig) overTCP(ctx context.Context, o offer, cert certificate) (*Conn, error) {
+	signed, _, err := cfg.exchange(ctx, o, &warrenv1.Transport{Tcp: true})
+	if err != nil {
+		return nil, err
+	}
+	conn, err := cfg.Attach(ctx, &warrenv1.AttachRequest{Session: o.session[:]})
+	if err != nil {
+		return nil, unreachable("tcp", err)
+	}
+	s, token, err := secure(ctx, conn, roleTechnician, cert, signed, cfg.Hub.cfg.Silence)
+	if err != nil {
+		return nil, err
+	}
+	return &Conn{id: o.session, stream: s, attach: cfg.Attach, token: token}, nil
+}
+
+func (cfg DialConfig) overWebRTC(ctx context.Context, o offer, cert certificate) (*Conn, error) {
+	l, own, err := cfg.Hub.link(cert)
+	if err != nil {
+		return nil, err
+	}
+	signed, transport, err := cfg.exchange(ctx, o, own.encode())
 	if err != nil {
 		l.close()
 		return nil, err
 	}
-	if err := l.establish(ctx, roleTechnician, remote); err != nil {
+	remote, err := decodeTransport(transport, cfg.Hub.cfg.AllowCandidate)
+	if err != nil {
+		l.close()
+		return nil, errors.Join(session.ErrNoAnswer, err)
+	}
+	if err := l.establish(ctx, roleTechnician, peer{remote, signed}); err != nil {
 		return nil, err
 	}
-	l.timing.Hello, l.timing.Offer = timing.Hello, timing.Offer
-	return &Conn{id: id, stream: newStream(l), timing: l.timing}, nil
+	return &Conn{id: o.session, stream: newStream(l)}, nil
 }
 
 func (cfg DialConfig) check() error {
@@ -110,40 +171,25 @@ func (cfg DialConfig) check() error {
 	return nil
 }
 
-// exchange trades a signed offer for a verified answer.
-func (cfg DialConfig) exchange(ctx context.Context, own credentials, cert certificate) (id session.ID, remote peer, timing Timing, err error) {
-	at := time.Now()
-	o, err := cfg.ask(ctx, cert)
+// exchange trades a signed offer for the fingerprint that the device has signed,
+// and its part of the transport.
+func (cfg DialConfig) exchange(ctx context.Context, o offer, own *warrenv1.Transport) (signed [sha256.Size]byte, _ *warrenv1.Transport, err error) {
+	answer, err := cfg.Signal.Open(ctx, &warrenv1.OpenRequest{Offer: o.statement, Transport: own})
 	if err != nil {
-		return id, remote, timing, err
+		return signed, nil, err
 	}
-	timing.Hello = lap(&at)
-	answer, err := cfg.Signal.Open(ctx, &warrenv1.OpenRequest{Offer: o.statement, Transport: own.encode()})
-	if err != nil {
-		return id, remote, timing, err
-	}
-	if remote.fingerprint, err = openAnswer(answer.GetAnswer(), o, cfg.DeviceKey); err != nil {
-		return id, remote, timing, err
-	}
-	if remote.credentials, err = decodeTransport(answer.GetTransport(), cfg.Hub.cfg.AllowCandidate); err != nil {
-		return id, remote, timing, errors.Join(session.ErrNoAnswer, err)
-	}
-	timing.Offer = lap(&at)
-	return o.session, remote, timing, nil
+	signed, err = openAnswer(answer.GetAnswer(), o, cfg.DeviceKey)
+	return signed, answer.GetTransport(), err
 }
 
-// ask gets a nonce and signs an offer with it.
-func (cfg DialConfig) ask(ctx context.Context, cert certificate) (offer, error) {
+// offer signs what is asked for, with the device's nonce.
+func (cfg DialConfig) offer(hello *warrenv1.HelloResponse, cert certificate) (o offer, err error) {
 	technician, _ := cfg.Key.Public().(ed25519.PublicKey)
 	now := time.Now
 	if cfg.Now != nil {
 		now = cfg.Now
 	}
-	hello, err := cfg.Signal.Hello(ctx, &warrenv1.HelloRequest{Technician: technician})
-	if err != nil {
-		return offer{}, err
-	}
-	o := offer{
+	o = offer{
 		mesh: cfg.Mesh, session: session.NewID(), technician: technician, node: cfg.Node, device: cfg.Device,
 		fingerprint: cert.fingerprint, verb: cfg.Verb, user: cfg.OSUser, reason: cfg.Reason,
 		request: cfg.Payload, time: now(),

@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"crypto/rand"
+	"crypto/tls"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -270,5 +271,6 @@ func (h *Hub) certificate() (certificate, error) { return h.certs.current(h.cfg.
 // certificate is a DTLS certificate and the SHA-256 of its DER form.
 type certificate struct {
 	webrtc      webrtc.Certificate
+	tls         tls.Certificate
 	fingerprint [32]byte
 }

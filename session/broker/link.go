@@ -42,6 +42,8 @@ const (
 	channelLabel = "warren"
 )
 
+var errCertificate = errors.New("the certificate shown is not the one that was signed")
+
 // role says which half of a link a node plays. The device is the first to know
 // that ICE has settled, so it is the DTLS client and opens the channel: no
 // flight is spent waiting.
@@ -63,8 +65,6 @@ type link struct {
 	dtls     *webrtc.DTLSTransport
 	sctp     *webrtc.SCTPTransport
 
-	timing Timing
-
 	channel *webrtc.DataChannel
 	raw     datachannel.ReadWriteCloserDeadliner
 	// unaccepted is set on the device until it has read that the other side has the
@@ -80,29 +80,6 @@ type link struct {
 
 	mu   sync.Mutex
 	wake func() // called once when the peer is lost
-}
-
-// Timing is how long the phases of opening a session took.
-type Timing struct {
-	// Hello and Offer are round trips to the device, signatures included; the
-	// device has none of them.
-	Hello, Offer time.Duration
-	ICE, DTLS    time.Duration
-	SCTP         time.Duration
-	Channel      time.Duration
-}
-
-// String is for logs.
-func (t Timing) String() string {
-	return fmt.Sprintf("hello %s offer %s ice %s dtls %s sctp %s channel %s", t.Hello, t.Offer, t.ICE, t.DTLS, t.SCTP, t.Channel)
-}
-
-// lap gives the time since *at and moves it to now.
-func lap(at *time.Time) time.Duration {
-	now := time.Now()
-	d := now.Sub(*at)
-	*at = now
-	return d
 }
 
 // peer is what a side knows of the other: the unsigned transport and the
@@ -186,7 +163,6 @@ func (l *link) establish(ctx context.Context, r role, p peer) (err error) {
 }
 
 func (l *link) connect(ctx context.Context, r role, p peer) error {
-	at := time.Now()
 	l.path.aim(p.tag)
 	if err := l.gatherer.Gather(); err != nil {
 		return fmt.Errorf("start link: %w", err)
@@ -208,7 +184,6 @@ func (l *link) connect(ctx context.Context, r role, p peer) error {
 	if err := l.ice.StartContext(ctx, nil, remote, &iceRole); err != nil {
 		return unreachable("ice", err)
 	}
-	l.timing.ICE = lap(&at)
 	if err := l.dtls.StartContext(ctx, webrtc.DTLSParameters{
 		Role:         dtlsRole, // the other side's
 		Fingerprints: []webrtc.DTLSFingerprint{{Algorithm: "sha-256", Value: colons(p.fingerprint)}},
@@ -217,16 +192,12 @@ func (l *link) connect(ctx context.Context, r role, p peer) error {
 	}
 	shown := sha256.Sum256(l.dtls.GetRemoteCertificate())
 	if subtle.ConstantTimeCompare(shown[:], p.fingerprint[:]) != 1 {
-		return unreachable("dtls", errors.New("the certificate shown is not the one that was signed"))
+		return unreachable("dtls", errCertificate)
 	}
-	l.timing.DTLS = lap(&at)
 	if err := l.sctp.StartContext(ctx, webrtc.SCTPCapabilities{MaxMessageSize: session.MaxMessage}); err != nil {
 		return unreachable("sctp", err)
 	}
-	l.timing.SCTP = lap(&at)
-	err := l.open(ctx, r)
-	l.timing.Channel = lap(&at)
-	return err
+	return l.open(ctx, r)
 }
 
 // open gives the link its one channel. The device opens it and may write at

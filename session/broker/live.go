@@ -21,11 +21,11 @@ type live struct {
 	offer   offer
 	kind    session.Kind
 	request session.Request
-	link    *link
-	peer    peer
+	carrier carrier
 	from    identity.NodeID
 
-	info session.Info // Connected is guarded by Broker.mu
+	info    session.Info // Connected is guarded by Broker.mu
+	summary string       // by the kind
 
 	once   sync.Once
 	reason string        // written before quit closes
@@ -51,21 +51,20 @@ func (b *Broker) serve(ctx context.Context, l *live) {
 		select {
 		case <-l.quit:
 			cancel(&session.EndError{Reason: l.reason})
-		case <-l.link.lost:
-			cancel(session.ErrLost)
 		case <-ctx.Done():
 		}
 	}()
 	err := b.work(ctx, l)
+	l.carrier.close()
 	cancel(nil)
 	<-watched
-	b.audit(Event{Kind: SessionEnded, From: l.from, Err: err}.about(l.offer))
+	b.audit(Event{Kind: SessionEnded, From: l.from, What: l.summary, Err: err}.about(l.offer))
 }
 
 // work connects, serves and closes. It gives nil for an end in order.
 func (b *Broker) work(ctx context.Context, l *live) error {
 	connecting, done := context.WithTimeout(ctx, connectTimeout)
-	err := l.link.establish(connecting, roleDevice, l.peer)
+	s, err := l.carrier.connect(connecting)
 	done()
 	if err != nil {
 		if ctx.Err() != nil {
@@ -76,15 +75,24 @@ func (b *Broker) work(ctx context.Context, l *live) error {
 	b.mu.Lock()
 	l.info.Connected = true
 	b.mu.Unlock()
-	s := newStream(l.link)
-	b.cfg.Log.Debug("session connected", "session", l.info.ID.String(), "timing", l.link.timing.String())
+	ctx, cancel := context.WithCancelCause(ctx)
+	var watch sync.WaitGroup
+	defer watch.Wait()
+	defer cancel(nil)
+	watch.Go(func() {
+		select {
+		case <-s.Lost():
+			cancel(session.ErrLost)
+		case <-ctx.Done():
+		}
+	})
 	b.audit(Event{Kind: SessionOpened, From: l.from}.about(l.offer))
 
 	// A session that the device ends is cut at once, while its kind cleans up.
 	cut := make(chan struct{})
 	stop := context.AfterFunc(ctx, func() {
 		defer close(cut)
-		s.closeWith(reasonOf(context.Cause(ctx)), haste)
+		endWithin(haste, s, reasonOf(context.Cause(ctx)))
 	})
 	err = served(ctx, l, s, func(what string) { b.audit(Event{Kind: SessionNoted, From: l.from, What: what}.about(l.offer)) })
 	if !stop() {
@@ -92,15 +100,16 @@ func (b *Broker) work(ctx context.Context, l *live) error {
 		return context.Cause(ctx)
 	}
 	var end *session.EndError
+	reason := ""
 	switch {
 	case errors.Is(err, io.EOF):
 		err = nil
 	case errors.As(err, &end):
-		s.closeWith(words(end), patience)
+		reason = words(end)
 	case err != nil && !errors.Is(err, session.ErrLost):
-		s.closeWith(session.ReasonFailed, patience)
+		reason = session.ReasonFailed
 	}
-	s.closeWith("", patience)
+	endWith(ctx, s, reason)
 	return err
 }
 
@@ -112,7 +121,7 @@ func served(ctx context.Context, l *live, s session.Stream, note func(string)) (
 		}
 	}()
 	r := l.request
-	r.Note = note
+	r.Note, r.Summary = note, func(what string) { l.summary = what }
 	return l.kind.Serve(ctx, s, r)
 }
 
@@ -152,7 +161,7 @@ type Event struct {
 	Verb       string
 	OSUser     string
 	Reason     string
-	// What happened, of SessionNoted.
+	// What happened, of SessionNoted and SessionEnded.
 	What string
 	// Err is the exact reason of a refusal or of an end out of order.
 	Err error

@@ -93,7 +93,7 @@ func (b *Broker) accept(ctx context.Context, from identity.NodeID, o offer, t *w
 		return nil, &session.Refusal{Cause: session.CauseNoVerb, Verb: o.verb, User: o.user}
 	}
 	request := session.Request{
-		ID: o.session, Verb: o.verb, OSUser: o.user, Technician: technician.Name, TechnicianNode: o.node,
+		ID: o.session, Verb: o.verb, OSUser: o.user, Technician: technician.Name, TechnicianKey: o.technician, TechnicianNode: o.node,
 		Reason: printable([]byte(o.reason)), Payload: o.request, Rights: rights,
 	}
 	if admitter, ok := kind.(session.Admitter); ok {
@@ -101,16 +101,12 @@ func (b *Broker) accept(ctx context.Context, from identity.NodeID, o offer, t *w
 			return nil, err
 		}
 	}
-	remote, err := decodeTransport(t, b.cfg.Hub.cfg.AllowCandidate)
-	if err != nil {
-		return nil, err
-	}
-	return b.start(ctx, from, o, kind, request, peer{remote, o.fingerprint})
+	return b.start(ctx, from, o, kind, request, t)
 }
 
 // start makes the device's half of the link, signs the answer and enters the
 // session among the live ones.
-func (b *Broker) start(ctx context.Context, from identity.NodeID, o offer, kind session.Kind, request session.Request, remote peer) (*warrenv1.OpenResponse, error) {
+func (b *Broker) start(ctx context.Context, from identity.NodeID, o offer, kind session.Kind, request session.Request, t *warrenv1.Transport) (*warrenv1.OpenResponse, error) {
 	cert, err := b.cfg.Hub.certificate()
 	if err != nil {
 		return nil, err
@@ -119,28 +115,25 @@ func (b *Broker) start(ctx context.Context, from identity.NodeID, o offer, kind 
 	if err != nil {
 		return nil, err
 	}
-	p, err := b.cfg.Hub.open()
+	c, own, err := b.carrierFor(o, t, cert)
 	if err != nil {
 		return nil, err
 	}
-	own := newCredentials(p)
-	l, err := newLink(p, own, cert)
-	if err != nil {
-		_ = p.Close()
-		return nil, err
+	if tcp, ok := c.(*tcpCarrier); ok {
+		request.Accept = tcp.accept
 	}
 	s := &live{
-		offer: o, kind: kind, request: request, link: l, peer: remote, from: from,
+		offer: o, kind: kind, request: request, carrier: c, from: from,
 		quit: make(chan struct{}), info: session.Info{
 			ID: o.session, Verb: o.verb, OSUser: o.user, Technician: request.Technician,
 			TechnicianNode: o.node, Reason: request.Reason, Since: b.cfg.Now(),
 		},
 	}
 	if err := b.enter(ctx, s); err != nil {
-		l.close()
+		c.close()
 		return nil, err
 	}
-	return &warrenv1.OpenResponse{Answer: answer, Transport: own.encode()}, nil
+	return &warrenv1.OpenResponse{Answer: answer, Transport: own}, nil
 }
 
 // enter makes s live and gives it to Run. The plan is asked again under the

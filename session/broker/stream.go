@@ -150,17 +150,19 @@ func (s *stream) Receive(ctx context.Context) ([]byte, error) {
 
 // Close implements session.Stream.
 func (s *stream) Close() error {
-	s.closeWith("", patience)
+	endWithin(patience, s, "")
 	return nil
 }
 
-// closeWith ends the stream and tells the other side why. For most it waits
-// until what was sent has got through.
-func (s *stream) closeWith(reason string, most time.Duration) {
+// Lost implements channel.
+func (s *stream) Lost() <-chan struct{} { return s.link.lost }
+
+// End implements channel.
+func (s *stream) End(ctx context.Context, words []byte) {
 	s.once.Do(func() {
 		defer close(s.closed)
 		if s.ended() == nil {
-			s.part(reason, most)
+			s.part(ctx, words)
 		}
 		s.end(io.EOF)
 		s.link.close()
@@ -170,23 +172,21 @@ func (s *stream) closeWith(reason string, most time.Duration) {
 
 // part sends the end mark behind all that was sent and waits until the
 // other side has it.
-func (s *stream) part(reason string, most time.Duration) {
+func (s *stream) part(ctx context.Context, words []byte) {
 	s.sending.Lock()
-	_, err := s.link.raw.WriteDataChannel([]byte(endMark+cut(reason, session.MaxReason)), true)
+	_, err := s.link.raw.WriteDataChannel(words, true)
 	s.sending.Unlock()
 	if err != nil {
 		return
 	}
-	s.flush(most)
+	s.flush(ctx)
 }
 
 // flush waits until the other side has acknowledged all that was sent, for as
-// long as it goes on doing so and for most at the longest. It also waits until the
+// long as it goes on doing so and ctx lasts. It also waits until the
 // channel is accepted: SCTP acknowledges data before that, and pion accepts no
 // channel of an association that has ended.
-func (s *stream) flush(most time.Duration) {
-	end := time.NewTimer(most)
-	defer end.Stop()
+func (s *stream) flush(ctx context.Context) {
 	poll := time.NewTicker(time.Millisecond)
 	defer poll.Stop()
 	left, since := s.link.channel.BufferedAmount(), time.Now()
@@ -199,7 +199,7 @@ func (s *stream) flush(most time.Duration) {
 			return
 		case <-s.link.gone:
 			return
-		case <-end.C:
+		case <-ctx.Done():
 			return
 		}
 		if now := s.link.channel.BufferedAmount(); now < left {

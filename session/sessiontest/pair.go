@@ -26,6 +26,8 @@ type Pair struct {
 	Broker         *broker.Broker
 	// TechnicianHub and DeviceHub are the two sockets.
 	TechnicianHub, DeviceHub *broker.Hub
+	// TCP makes sessions take TCP instead of WebRTC.
+	TCP bool
 
 	mu     sync.Mutex
 	events []broker.Event
@@ -83,11 +85,15 @@ func (p *Pair) Plan() session.Plan {
 
 // Config is what the technician's node dials with.
 func (p *Pair) Config(verb, user string, payload []byte) broker.DialConfig {
-	return broker.DialConfig{
+	cfg := broker.DialConfig{
 		Key: p.TechnicianKey, Node: p.TechnicianNode, Mesh: p.Mesh,
 		Device: p.DeviceKey.ID(), DeviceKey: p.DeviceKey.Public(),
 		Verb: verb, OSUser: user, Reason: "test", Payload: payload, Hub: p.TechnicianHub, Signal: p,
 	}
+	if p.TCP {
+		cfg.Attach = p.Broker.Loopback(p.TechnicianNode)
+	}
+	return cfg
 }
 
 // Dial opens a session.

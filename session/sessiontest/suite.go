@@ -29,6 +29,8 @@ type Factory struct {
 	Flood *session.Request
 	// Senseless are payloads that the kind must refuse.
 	Senseless [][]byte
+	// TCP is for a kind that takes TCP between nodes.
+	TCP bool
 }
 
 // Run holds a kind to the contract.
@@ -101,6 +103,7 @@ func (f Factory) inMemory(t *testing.T) {
 func (f Factory) overBroker(t *testing.T) {
 	NoLeaks(t)
 	p := NewPair(t, f.Kind())
+	p.TCP = f.TCP
 	results := make(chan error)
 	for range 3 {
 		go func() { results <- f.once(t.Context(), p) }()
@@ -213,6 +216,7 @@ func (f Factory) revoked(t *testing.T) {
 func (f Factory) revoke(t *testing.T) time.Duration {
 	t.Helper()
 	p := NewPair(t, f.Kind())
+	p.TCP = f.TCP
 	c, err := p.Dial(t.Context(), f.Lasting.Verb, f.Lasting.OSUser, f.Lasting.Payload)
 	if err != nil {
 		t.Fatal(err)

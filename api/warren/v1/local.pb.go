@@ -3599,7 +3599,9 @@ type Session struct {
 	// How it travels; unset where this node serves it.
 	Path *Path `protobuf:"bytes,7,opt,name=path,proto3" json:"path,omitempty"`
 	// "out" where this node opened it, "in" where this node serves it.
-	Direction     string `protobuf:"bytes,8,opt,name=direction,proto3" json:"direction,omitempty"`
+	Direction string `protobuf:"bytes,8,opt,name=direction,proto3" json:"direction,omitempty"`
+	// What it copies or forwards, for people; empty where the verb says all.
+	Detail        string `protobuf:"bytes,9,opt,name=detail,proto3" json:"detail,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3686,6 +3688,13 @@ func (x *Session) GetPath() *Path {
 func (x *Session) GetDirection() string {
 	if x != nil {
 		return x.Direction
+	}
+	return ""
+}
+
+func (x *Session) GetDetail() string {
+	if x != nil {
+		return x.Detail
 	}
 	return ""
 }
@@ -4042,7 +4051,7 @@ const file_warren_v1_local_proto_rawDesc = "" +
 	"\x06signal\x18\x02 \x01(\tR\x06signal\"\x15\n" +
 	"\x13ListSessionsRequest\"F\n" +
 	"\x14ListSessionsResponse\x12.\n" +
-	"\bsessions\x18\x01 \x03(\v2\x12.warren.v1.SessionR\bsessions\"\xd7\x01\n" +
+	"\bsessions\x18\x01 \x03(\v2\x12.warren.v1.SessionR\bsessions\"\xef\x01\n" +
 	"\aSession\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04verb\x18\x02 \x01(\tR\x04verb\x12\x1e\n" +
@@ -4053,7 +4062,8 @@ const file_warren_v1_local_proto_rawDesc = "" +
 	"\aos_user\x18\x05 \x01(\tR\x06osUser\x12\x14\n" +
 	"\x05since\x18\x06 \x01(\x03R\x05since\x12#\n" +
 	"\x04path\x18\a \x01(\v2\x0f.warren.v1.PathR\x04path\x12\x1c\n" +
-	"\tdirection\x18\b \x01(\tR\tdirection\"#\n" +
+	"\tdirection\x18\b \x01(\tR\tdirection\x12\x16\n" +
+	"\x06detail\x18\t \x01(\tR\x06detail\"#\n" +
 	"\x11EndSessionRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"\x14\n" +
 	"\x12EndSessionResponse2\x8a\x04\n" +

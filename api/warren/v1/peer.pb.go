@@ -71,7 +71,9 @@ func (x *HelloRequest) GetTechnician() []byte {
 type HelloResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// 32 bytes, good once and for 60 s.
-	Nonce         []byte `protobuf:"bytes,1,opt,name=nonce,proto3" json:"nonce,omitempty"`
+	Nonce []byte `protobuf:"bytes,1,opt,name=nonce,proto3" json:"nonce,omitempty"`
+	// The device also carries sessions over TCP.
+	Tcp           bool `protobuf:"varint,2,opt,name=tcp,proto3" json:"tcp,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -113,6 +115,13 @@ func (x *HelloResponse) GetNonce() []byte {
 	return nil
 }
 
+func (x *HelloResponse) GetTcp() bool {
+	if x != nil {
+		return x.Tcp
+	}
+	return false
+}
+
 // Transport is the unsigned part of offer and answer: it can break a
 // connection, never redirect it.
 type Transport struct {
@@ -120,7 +129,9 @@ type Transport struct {
 	Ufrag    string                 `protobuf:"bytes,1,opt,name=ufrag,proto3" json:"ufrag,omitempty"`
 	Password string                 `protobuf:"bytes,2,opt,name=password,proto3" json:"password,omitempty"`
 	// "IP:port" of the sender's session socket, overlay first, at most 8.
-	Candidates    []string `protobuf:"bytes,3,rep,name=candidates,proto3" json:"candidates,omitempty"`
+	Candidates []string `protobuf:"bytes,3,rep,name=candidates,proto3" json:"candidates,omitempty"`
+	// Instead of all that: a connection to the peer port follows (AttachRequest).
+	Tcp           bool `protobuf:"varint,4,opt,name=tcp,proto3" json:"tcp,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -174,6 +185,13 @@ func (x *Transport) GetCandidates() []string {
 		return x.Candidates
 	}
 	return nil
+}
+
+func (x *Transport) GetTcp() bool {
+	if x != nil {
+		return x.Tcp
+	}
+	return false
 }
 
 type OpenRequest struct {
@@ -430,15 +448,17 @@ const file_warren_v1_peer_proto_rawDesc = "" +
 	"\fHelloRequest\x12\x1e\n" +
 	"\n" +
 	"technician\x18\x01 \x01(\fR\n" +
-	"technician\"%\n" +
+	"technician\"7\n" +
 	"\rHelloResponse\x12\x14\n" +
-	"\x05nonce\x18\x01 \x01(\fR\x05nonce\"]\n" +
+	"\x05nonce\x18\x01 \x01(\fR\x05nonce\x12\x10\n" +
+	"\x03tcp\x18\x02 \x01(\bR\x03tcp\"o\n" +
 	"\tTransport\x12\x14\n" +
 	"\x05ufrag\x18\x01 \x01(\tR\x05ufrag\x12\x1a\n" +
 	"\bpassword\x18\x02 \x01(\tR\bpassword\x12\x1e\n" +
 	"\n" +
 	"candidates\x18\x03 \x03(\tR\n" +
-	"candidates\"m\n" +
+	"candidates\x12\x10\n" +
+	"\x03tcp\x18\x04 \x01(\bR\x03tcp\"m\n" +
 	"\vOpenRequest\x12*\n" +
 	"\x05offer\x18\x01 \x01(\v2\x14.warren.v1.StatementR\x05offer\x122\n" +
 	"\ttransport\x18\x02 \x01(\v2\x14.warren.v1.TransportR\ttransport\"p\n" +

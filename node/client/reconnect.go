@@ -1,0 +1,43 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"time"
+
+	"warren/node/fault"
+	"warren/session"
+)
+
+// Pauses between two attempts to reconnect.
+const (
+	firstPause = 100 * time.Millisecond
+	lastPause  = 2 * time.Second
+)
+
+// Interrupted tells whether opening a session again may help after err: it was
+// lost, the device is offline, or either node has stopped. What was refused,
+// revoked or ended by somebody is not to be opened again.
+func Interrupted(err error) bool {
+	if err == nil || errors.Is(err, context.Canceled) {
+		return false
+	}
+	return errors.Is(err, session.ErrLost) || fault.KindOf(err) == fault.Unavailable
+}
+
+// Reconnect repeats attempt while its error is Interrupted, for patience from the
+// first failure, or for ever where that is 0. It gives the last error.
+func Reconnect(ctx context.Context, patience time.Duration, attempt func(context.Context) error) error {
+	err := attempt(ctx)
+	since := time.Now()
+	for pause := firstPause; Interrupted(err) && (patience == 0 || time.Since(since) < patience); pause = min(2*pause, lastPause) {
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-time.After(pause/2 + rand.N(pause/2)):
+		}
+		err = attempt(ctx)
+	}
+	return err
+}
