@@ -46,11 +46,14 @@ type Rights struct {
 	Consent bool
 	// ClipboardIn is from the technician to the device, ClipboardOut back.
 	ClipboardIn, ClipboardOut bool
+	// Ports are those that a forward may connect to or listen on.
+	Ports Ports
 }
 
 // Within reports whether r allows nothing that o does not.
 func (r Rights) Within(o Rights) bool {
-	return (r.Consent || !o.Consent) && (!r.ClipboardIn || o.ClipboardIn) && (!r.ClipboardOut || o.ClipboardOut)
+	return (r.Consent || !o.Consent) && (!r.ClipboardIn || o.ClipboardIn) && (!r.ClipboardOut || o.ClipboardOut) &&
+		r.Ports.Within(o.Ports)
 }
 
 // Technician finds the technician of a key.
@@ -85,6 +88,7 @@ func (p Plan) Authorise(key []byte, verb, osUser string) (Rights, error) {
 			sum.Consent = sum.Consent && g.Consent
 			sum.ClipboardIn = sum.ClipboardIn || g.ClipboardIn
 			sum.ClipboardOut = sum.ClipboardOut || g.ClipboardOut
+			sum.Ports = append(sum.Ports, g.Ports...)
 		}
 	}
 	if granted {

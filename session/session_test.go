@@ -3,6 +3,7 @@ package session_test
 import (
 	"crypto/ed25519"
 	"errors"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -70,12 +71,12 @@ func TestRightsAddUp(t *testing.T) {
 	}
 	asked := session.Rights{Consent: true, ClipboardIn: true}
 	plan := session.Plan{Technicians: []session.Technician{{Key: tess}}, Grants: []session.Grant{grant("view", session.Rights{}), grant("control", asked)}}
-	if got, err := plan.Authorise(tess, "control", ""); err != nil || got != asked {
+	if got, err := plan.Authorise(tess, "control", ""); err != nil || !reflect.DeepEqual(got, asked) {
 		t.Errorf("one grant: %+v, %v", got, err)
 	}
 	plan.Grants = append(plan.Grants, grant("control", session.Rights{Consent: true, ClipboardOut: true}))
 	both, err := plan.Authorise(tess, "control", "")
-	if want := (session.Rights{Consent: true, ClipboardIn: true, ClipboardOut: true}); err != nil || both != want {
+	if want := (session.Rights{Consent: true, ClipboardIn: true, ClipboardOut: true}); err != nil || !reflect.DeepEqual(both, want) {
 		t.Errorf("two grants: %+v, %v", both, err)
 	}
 	plan.Grants = append(plan.Grants, grant("control", session.Rights{}))

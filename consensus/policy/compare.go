@@ -15,7 +15,8 @@ type Change struct {
 	// for whoever joins under them.
 	Who, On []string
 	// Verbs are a policy's, and what it says of them: "view by consent", "view
-	// unattended" where only that it need no consent changes, "clipboard in".
+	// unattended" where only that it need no consent changes, "clipboard in",
+	// "forward tcp:80 udp:53" where it is not every port.
 	// Users are as whom, where a verb takes one; "*" is any but root and those in
 	// Except.
 	Verbs         []string

@@ -23,6 +23,7 @@ type compiled struct {
 	nodes   set // their machines
 	senders set // machines that may send, where there is IP
 	targets set
+	forward []Ports // what Forward is limited to
 }
 
 // Compile looks up every selector of p. A nil p allows nothing.
@@ -44,6 +45,9 @@ func compileOn(p *Policy, x *index) *Compiled {
 		}
 		for _, v := range g.Verbs {
 			g.verbs |= v.bit()
+		}
+		if g.forward = g.forwardPorts(); len(g.forward) == 0 {
+			g.verbs &^= Forward.bit()
 		}
 		for _, s := range g.Src {
 			if g.verbs != 0 {
@@ -117,7 +121,8 @@ func (c *Compiled) verb(t, d int, verb Verb, user string) Decision {
 			}
 			continue
 		}
-		return Decision{Allowed: true, Grant: i, Reason: fmt.Sprintf("%s lets %s use %s on %s", c.name(i), who, verb, where) + c.clipboardWords(t, d, verb)}
+		limits := c.clipboardWords(t, d, verb) + c.forwardWords(t, d, verb)
+		return Decision{Allowed: true, Grant: i, Reason: fmt.Sprintf("%s lets %s use %s on %s", c.name(i), who, verb, where) + limits}
 	}
 	if asked >= 0 {
 		return Decision{

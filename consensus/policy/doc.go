@@ -12,7 +12,8 @@
 //
 // A grant has two halves. "verbs" are what technicians may do on machines
 // through sessions, as the OS users in "users". "ip" is which packets machines
-// may send to each other; a technician stands for their node there. Words:
+// may send to each other; a technician stands for their node there. In a
+// grant that has both, "ip" also limits the verb forward to its ports. Words:
 //
 //	src    technician | group:NAME | role:admin | tag:NAME | device | *
 //	dst    device | tag:NAME | role:controller|gateway|device|technician | *

@@ -204,6 +204,8 @@ func (e *explainer) near(s, d int) {
 			e.deny("%s gives %s on %s, not on %s", c.name(i), what, join(g.Dst, Selector.String), where)
 		case !from && has && to:
 			e.deny("%s gives %s on %s to %s", c.name(i), what, where, join(g.Src, Selector.String))
+		case !has && to && slices.Contains(g.Verbs, e.test.Verb):
+			e.deny(`%s lists %s, but its "ip" has no TCP or UDP port`, c.name(i), what)
 		case from && !has && to:
 			e.deny("%s gives %s on %s, not %s", c.name(i), g.gives(e.test), where, what)
 		}

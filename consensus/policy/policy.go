@@ -56,7 +56,8 @@ type Grant struct {
 	Consent bool
 	// Clipboard is in which directions copies travel while Control is used.
 	Clipboard Clipboard
-	// IP is what machines in Src may send to machines in Dst.
+	// IP is what machines in Src may send to machines in Dst. It also limits
+	// Forward to its ports.
 	IP []Ports
 	Place
 }

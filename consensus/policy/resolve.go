@@ -19,6 +19,8 @@ type SessionGrant struct {
 	// user, that user is always asked.
 	Consent   bool
 	Clipboard Clipboard
+	// Forward are the ports of TCP and UDP to which that verb is limited.
+	Forward []Ports
 }
 
 // Sessions gives what technicians may do on device, by technician as in the
@@ -45,7 +47,7 @@ func (c *Compiled) Sessions(device identity.NodeID) []SessionGrant {
 			users = nil
 		}
 		for t := range g.people.all() {
-			out = append(out, SessionGrant{i, &c.x.dir.Technicians[t], list, users, g.Consent || byod, g.Clipboard})
+			out = append(out, SessionGrant{i, &c.x.dir.Technicians[t], list, users, g.Consent || byod, g.Clipboard, g.forward})
 		}
 	}
 	at := func(g SessionGrant) int { return c.x.technicians[g.Technician.Name] }

@@ -11,7 +11,7 @@ import (
 type right struct {
 	verb Verb   // empty for packets
 	user string // empty for verbs without one; otherUser is whom no grant names
-	ip   Ports
+	ip   Ports  // of packets, and of Forward
 	// Of a verb that Watches: that nobody is asked.
 	unattended bool
 	// Of Control: one direction.
@@ -28,12 +28,12 @@ type rights struct {
 	gives []set // by place in product.grants
 }
 
-func newRights(list []right, grants []compiled, given func(g *Grant, one right) bool) rights {
+func newRights(list []right, grants []compiled, given func(g *compiled, one right) bool) rights {
 	r := rights{list: list, gives: make([]set, len(grants))}
-	for i, g := range grants {
+	for i := range grants {
 		r.gives[i] = newSet(len(list))
 		for n, one := range list {
-			if given(g.Grant, one) {
+			if given(&grants[i], one) {
 				r.gives[i].add(n)
 			}
 		}
@@ -53,6 +53,10 @@ func sessionRights(grants []compiled) rights {
 	slices.Sort(named[1:])
 	var list []right
 	for _, v := range Verbs() {
+		if v == Forward {
+			list = append(list, portRights(v, grants, func(g compiled) []Ports { return g.forward })...)
+			continue
+		}
 		if !v.TakesUser() {
 			list = append(list, right{verb: v})
 			if v.Watches() {
@@ -68,20 +72,23 @@ func sessionRights(grants []compiled) rights {
 			list = append(list, right{verb: v, user: u})
 		}
 	}
-	return newRights(list, grants, func(g *Grant, one right) bool {
+	return newRights(list, grants, func(g *compiled, one right) bool {
+		if one.verb == Forward {
+			return one.among(g.forward)
+		}
 		// allowsUser takes otherUser for what it is: any user but root.
 		return slices.Contains(g.Verbs, one.verb) && (one.user == "" || allowsUser(g.Users, one.user)) &&
 			(!one.unattended || !g.Consent) && g.Clipboard&one.clipboard == one.clipboard
 	})
 }
 
-// packetRights cuts the ports where any rule begins or ends.
-func packetRights(grants []compiled) rights {
+// portRights cuts the ports where any rule begins or ends.
+func portRights(verb Verb, grants []compiled, rules func(compiled) []Ports) []right {
 	var list []right
 	for _, proto := range []Protocol{TCP, UDP} {
 		starts := []int{0}
 		for _, g := range grants {
-			for _, p := range g.IP {
+			for _, p := range rules(g) {
 				if p.Protocol == proto {
 					starts = append(starts, int(p.First), int(p.Last)+1)
 				}
@@ -95,14 +102,22 @@ func packetRights(grants []compiled) rights {
 				last = starts[i+1] - 1
 			}
 			if first <= last {
-				list = append(list, right{ip: Ports{proto, uint16(first), uint16(last)}}) //nolint:gosec // at most 65535
+				list = append(list, right{verb: verb, ip: Ports{proto, uint16(first), uint16(last)}}) //nolint:gosec // at most 65535
 			}
 		}
 	}
+	return list
+}
+
+func packetRights(grants []compiled) rights {
+	list := portRights("", grants, func(g compiled) []Ports { return g.IP })
 	list = append(list, right{ip: Ports{Protocol: ICMP}})
-	return newRights(list, grants, func(g *Grant, one right) bool {
-		return slices.ContainsFunc(g.IP, func(p Ports) bool { return p.contains(one.ip.Protocol, one.ip.First) })
-	})
+	return newRights(list, grants, func(g *compiled, one right) bool { return one.among(g.IP) })
+}
+
+// among reports whether one of the rules has the right's ports.
+func (r right) among(rules []Ports) bool {
+	return slices.ContainsFunc(rules, func(p Ports) bool { return p.contains(r.ip.Protocol, r.ip.First) })
 }
 
 // keep removes from s what does not fit.
@@ -116,14 +131,19 @@ func (r rights) keep(s set, fits func(right) bool) {
 
 // words tells a set of rights of one kind as changes without Who and On.
 func (r rights) words(s set) []Change {
-	var ip []Ports
+	var forward []Ports
 	var out []Change
 	users := map[Verb][]string{}
 	for i := range s.all() {
 		one := r.list[i]
 		switch {
 		case one.verb == "":
-			ip = appendPorts(ip, one.ip)
+			return []Change{{IP: wholePorts(r.ports(s, ""))}}
+		case one.verb == Forward:
+			if forward == nil {
+				forward = r.ports(s, Forward)
+				out = joinVerb(out, forwardRight(forward), nil, nil)
+			}
 		case one.unattended && s.has(i-1): // told with the verb itself
 		case one.user == "":
 			out = joinVerb(out, r.word(s, i), nil, nil)
@@ -136,8 +156,15 @@ func (r rights) words(s set) []Change {
 			out = joinVerb(out, string(v), as, r.except(v, as))
 		}
 	}
-	if ip != nil {
-		out = append(out, Change{IP: wholePorts(ip)})
+	return out
+}
+
+// ports are those of the rights in s that have the verb.
+func (r rights) ports(s set, verb Verb) (out []Ports) {
+	for i := range s.all() {
+		if r.list[i].verb == verb {
+			out = appendPorts(out, r.list[i].ip)
+		}
 	}
 	return out
 }
@@ -186,8 +213,8 @@ func joinVerb(list []Change, v string, users, except []string) []Change {
 
 // appendPorts adds ports that come in rising order, joined where they touch.
 func appendPorts(list []Ports, p Ports) []Ports {
-	if n := len(list) - 1; n >= 0 && list[n].Protocol == p.Protocol && p.First > 0 && list[n].Last == p.First-1 {
-		list[n].Last = p.Last
+	if n := len(list) - 1; n >= 0 && list[n].Protocol == p.Protocol && int(p.First) <= int(list[n].Last)+1 {
+		list[n].Last = max(list[n].Last, p.Last)
 		return list
 	}
 	return append(list, p)
@@ -195,8 +222,7 @@ func appendPorts(list []Ports, p Ports) []Ports {
 
 // wholePorts says "*" where that is what the ports are.
 func wholePorts(list []Ports) []Ports {
-	all := []Ports{{TCP, 0, 65535}, {UDP, 0, 65535}, {Protocol: ICMP}}
-	if slices.Equal(list, all) {
+	if slices.Equal(list, append(allPorts(), Ports{Protocol: ICMP})) {
 		return []Ports{{Protocol: Any}}
 	}
 	return list

@@ -1,6 +1,8 @@
 package plan
 
 import (
+	"slices"
+
 	"warren/consensus/policy"
 	"warren/mesh/identity"
 	"warren/session"
@@ -56,7 +58,17 @@ func grants(g policy.SessionGrant) []session.Grant {
 		}})
 	}
 	if without != nil {
-		out = append(out, session.Grant{Technician: g.Technician.Key, Verbs: without, Users: anybody})
+		out = append(out, session.Grant{Technician: g.Technician.Key, Verbs: without, Users: anybody, Rights: session.Rights{Ports: forwardPorts(g)}})
+	}
+	return out
+}
+
+func forwardPorts(g policy.SessionGrant) (out session.Ports) {
+	if !slices.Contains(g.Verbs, policy.Forward) {
+		return nil
+	}
+	for _, p := range g.Forward {
+		out = append(out, session.PortRange{UDP: p.Protocol == policy.UDP, First: p.First, Last: p.Last})
 	}
 	return out
 }
