@@ -1,0 +1,117 @@
+package forwards
+
+import (
+	"context"
+	"errors"
+	"io"
+
+	"warren/node/client"
+	"warren/node/fault"
+	"warren/session"
+	"warren/session/forward"
+)
+
+// thisMachine stands in messages where a device's name would.
+const thisMachine = "this machine"
+
+// Tunnel is one session of the verb forward. It does not reconnect.
+type Tunnel struct {
+	*forward.Client
+	session client.Session
+	device  string
+}
+
+// OpenDialer opens a tunnel that can Dial any TCP destination that the policy
+// allows. detail is for the list of sessions. The tunnel ends with ctx.
+func OpenDialer(ctx context.Context, o client.Opener, device, detail string) (*Tunnel, error) {
+	return open(ctx, o, device, client.SessionRequest{Device: device, Detail: detail}, forward.Request{})
+}
+
+// OpenListener makes the device listen on a TCP port, whose connections Serve
+// hands out. The tunnel ends with ctx.
+func OpenListener(ctx context.Context, o client.Opener, device, detail string, at forward.Address) (*Tunnel, error) {
+	return open(ctx, o, device, client.SessionRequest{Device: device, Detail: detail}, forward.Request{Listen: true, Address: at})
+}
+
+// open opens a tunnel to the device that messages call name.
+func open(ctx context.Context, o client.Opener, name string, ask client.SessionRequest, r forward.Request) (*Tunnel, error) {
+	payload, err := r.Payload()
+	if err != nil {
+		return nil, fault.New(fault.Invalid, "%w", err)
+	}
+	ask.Verb, ask.Payload = forward.Verb, payload
+	s, err := o.OpenSession(ctx, ask)
+	if err != nil {
+		return nil, err
+	}
+	c, err := forward.Start(ctx, s, r)
+	if err != nil {
+		_ = s.Close()
+		if r.Listen {
+			return nil, listenFault(name, r.Address, err)
+		}
+		return nil, dialFault(name, r.Address, err)
+	}
+	return &Tunnel{Client: c, session: s, device: name}, nil
+}
+
+// Dial connects to a destination through the device; ctx bounds only that.
+// forward.FailureOf classifies the error.
+func (t *Tunnel) Dial(ctx context.Context, to forward.Address) (session.Conn, error) {
+	if !to.ValidTarget() {
+		return nil, fault.New(fault.Invalid, "%.80q is not a valid destination", to)
+	}
+	c, err := t.Client.Dial(ctx, to)
+	if err != nil {
+		return nil, dialFault(t.device, to, err)
+	}
+	return c, nil
+}
+
+// Close ends the session and its connections.
+func (t *Tunnel) Close() error { return t.session.Close() }
+
+func dialFault(machine string, to forward.Address, err error) error {
+	return explain(machine, "connect to", to, err)
+}
+
+func listenFault(machine string, at forward.Address, err error) error {
+	return explain(machine, "listen on", at, err)
+}
+
+func explain(machine, action string, a forward.Address, err error) error {
+	var failure forward.Failure
+	if !errors.As(err, &failure) {
+		return sessionFault(machine, err)
+	}
+	kind, hint := fault.Unavailable, "check the address, and that the service is running"
+	switch failure {
+	case forward.NotGranted:
+		kind, hint = fault.Denied, "warren policy explain TECHNICIAN "+machine+" forward"
+	case forward.Reserved:
+		kind, hint = fault.Denied, "another port"
+	case forward.Privileged:
+		kind, hint = fault.Denied, "a port from 1024 up"
+	case forward.InUse:
+		kind, hint = fault.Conflict, "another port, or 0 for any free one"
+	case forward.NotLocal:
+		kind, hint = fault.Invalid, "localhost, * or one of its addresses"
+	case forward.TooMany:
+		hint = "close some, or start a second forward"
+	default:
+	}
+	return fault.New(kind, "%s cannot %s %s: %w", machine, action, a, failure).Try("%s", hint)
+}
+
+// sessionFault makes a fault of those ends of a session that are none yet.
+func sessionFault(device string, err error) error {
+	var known *fault.Error
+	switch {
+	case errors.As(err, &known):
+	case errors.Is(err, forward.ErrProtocol):
+		return fault.New(fault.Unavailable, "%s: %w", device, err).Try("the same version of warren on both machines")
+	case errors.Is(err, io.EOF), errors.Is(err, session.ErrLost), errors.Is(err, context.DeadlineExceeded):
+		return fault.New(fault.Unavailable, "%s: %w", device, session.ErrLost).Try("warren ping %s", device).Says(fault.ConnectionLost)
+	}
+	return err
+}

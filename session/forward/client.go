@@ -1,0 +1,142 @@
+package forward
+
+import (
+	"context"
+	"errors"
+	"io"
+	"math"
+	"net/netip"
+
+	"golang.org/x/sync/errgroup"
+	"google.golang.org/protobuf/proto"
+
+	warrenv1 "warren/api/warren/v1"
+	"warren/session"
+)
+
+const (
+	// version is the first byte of each message on the stream.
+	version = 1
+	// answerTimeout bounds each wait for the other side, which may be dialling.
+	answerTimeout = 2 * dialTimeout
+	// maxSideConnections bounds what the other side can ask for. It leaves room for
+	// connections that have ended there but not yet here.
+	maxSideConnections = MaxConnections + 64
+)
+
+// ErrProtocol means that the device sent something that no forward sends.
+var ErrProtocol = errors.New("the device sent an invalid message")
+
+// Session is the technician's end of a session with side connections.
+type Session interface {
+	session.Stream
+	Connect(ctx context.Context, label []byte) (session.Conn, error)
+}
+
+// Client is the technician's half of one forward. Dial may be called
+// concurrently, beside one call of Wait or Serve.
+type Client struct {
+	session Session
+	port    uint16
+}
+
+// Start waits until the device has accepted r, with which s was opened. A refusal
+// is a Failure.
+func Start(ctx context.Context, s Session, r Request) (*Client, error) {
+	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+	defer cancel()
+	c := &Client{session: s, port: r.Address.Port}
+	var reply warrenv1.ForwardReply
+	switch err := c.receive(ctx, &reply); {
+	case err != nil:
+		return nil, err
+	case reply.GetFailure() > math.MaxUint8 || reply.GetPort() > math.MaxUint16:
+		return nil, ErrProtocol
+	case reply.GetFailure() != 0:
+		return nil, Failure(reply.GetFailure())
+	case c.port == 0:
+		c.port = uint16(reply.GetPort())
+	}
+	return c, nil
+}
+
+func (c *Client) receive(ctx context.Context, into proto.Message) error {
+	message, err := c.session.Receive(ctx)
+	if err == nil && (len(message) == 0 || message[0] != version || proto.Unmarshal(message[1:], into) != nil) {
+		return ErrProtocol
+	}
+	return err
+}
+
+// Port is the port on which the device listens.
+func (c *Client) Port() uint16 { return c.port }
+
+// Dial connects to a destination through the device; ctx bounds only that. If the
+// device could not, the error is a Failure.
+func (c *Client) Dial(ctx context.Context, to Address) (session.Conn, error) {
+	if !to.ValidTarget() {
+		return nil, UnknownHost
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, answerTimeout, TimedOut)
+	defer cancel()
+	side, err := c.session.Connect(ctx, []byte(to.String()))
+	if err != nil {
+		return nil, err
+	}
+	stop := context.AfterFunc(ctx, func() { _ = side.Close() })
+	var status [1]byte
+	switch _, err = io.ReadFull(side, status[:]); {
+	case !stop():
+		err = context.Cause(ctx)
+	case err != nil:
+		err = session.ErrLost
+	case status[0] == 0:
+		return side, nil
+	default:
+		err = Failure(status[0])
+	}
+	_ = side.Close()
+	return nil, err
+}
+
+// Wait blocks until a session that dials has ended, and tells why.
+func (c *Client) Wait(ctx context.Context) error {
+	if _, err := c.session.Receive(ctx); err != nil {
+		return err
+	}
+	return ErrProtocol
+}
+
+// Serve hands out the connections of the device's listener, each on a goroutine of
+// its own, until the session has ended, and tells why. A handler's ctx ends with
+// the session, and its connection is closed when it returns. from is only what the
+// device claims.
+func (c *Client) Serve(ctx context.Context, handle func(ctx context.Context, side session.Conn, from netip.AddrPort)) error {
+	ctx, cancel := context.WithCancel(ctx)
+	var handlers errgroup.Group
+	handlers.SetLimit(maxSideConnections)
+	defer func() {
+		cancel()
+		_ = handlers.Wait() // none fails
+	}()
+	for {
+		var incoming warrenv1.ForwardIncoming
+		if err := c.receive(ctx, &incoming); err != nil {
+			return err
+		}
+		from, err := netip.ParseAddrPort(incoming.GetFrom())
+		if err != nil {
+			return ErrProtocol
+		}
+		from = netip.AddrPortFrom(from.Addr().WithZone(""), from.Port()) // a zone is free text
+		// The device resets a connection that is not taken.
+		handlers.TryGo(func() error {
+			if side, err := c.session.Connect(ctx, incoming.GetLabel()); err == nil {
+				defer side.Close()
+				defer context.AfterFunc(ctx, func() { Reset(side) })()
+				handle(ctx, side, from)
+			}
+			return nil
+		})
+	}
+}

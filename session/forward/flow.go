@@ -1,0 +1,185 @@
+package forward
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"io"
+	"math"
+	"net"
+	"net/netip"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// MaxFlows bounds the UDP flows of one forward. A new source displaces the one
+	// that has been silent longest, since resolvers use a new port for every query.
+	MaxFlows = 256
+	// flowIdle ends a flow without datagrams (RFC 4787, REQ-5).
+	flowIdle = 2 * time.Minute
+
+	maxDatagram = math.MaxUint16
+	lengthSize  = 2
+	// What a source may have waiting; more is dropped, as by a full socket.
+	queueLength, queueBytes = 512, 256 << 10
+)
+
+// flow is the datagrams of one pair of ports as a stream of frames, each a length
+// and a datagram, so that it can be joined with a side connection.
+type flow struct {
+	receive func() ([]byte, error) // valid until the next call
+	send    func([]byte)           // may lose the datagram
+	end     func()                 // wakes receive
+
+	idle    *time.Timer
+	used    atomic.Int64 // Unix nanoseconds
+	in, out bytes.Buffer
+}
+
+func newFlow(receive func() ([]byte, error), send func([]byte), end func()) *flow {
+	end = sync.OnceFunc(end)
+	f := &flow{receive: receive, send: send, end: end, idle: time.AfterFunc(flowIdle, end)}
+	f.touch()
+	return f
+}
+
+func (f *flow) touch() {
+	f.idle.Reset(flowIdle)
+	f.used.Store(time.Now().UnixNano())
+}
+
+func (f *flow) Read(p []byte) (int, error) {
+	if f.in.Len() == 0 {
+		datagram, err := f.receive()
+		if err != nil {
+			return 0, err
+		}
+		f.touch()
+		f.in.Write(binary.BigEndian.AppendUint16(f.in.AvailableBuffer(), uint16(len(datagram))))
+		f.in.Write(datagram)
+	}
+	return f.in.Read(p)
+}
+
+func (f *flow) Write(p []byte) (int, error) {
+	f.out.Write(p)
+	for f.out.Len() >= lengthSize {
+		size := lengthSize + int(binary.BigEndian.Uint16(f.out.Bytes()))
+		if f.out.Len() < size {
+			break
+		}
+		f.touch()
+		f.send(f.out.Next(size)[lengthSize:])
+	}
+	return len(p), nil
+}
+
+// CloseWrite ends the flow: UDP has no half-close.
+func (f *flow) CloseWrite() error { return f.Close() }
+
+func (f *flow) Close() error {
+	f.idle.Stop()
+	f.end()
+	return nil
+}
+
+// connectedFlow is the flow of a connected socket. Such a socket reports at the
+// next call that an earlier datagram found the port closed; the flow goes on.
+func connectedFlow(c net.Conn) io.ReadWriteCloser {
+	buffer := make([]byte, maxDatagram)
+	receive := func() ([]byte, error) {
+		for {
+			if n, err := c.Read(buffer); !errors.Is(err, errRefused) {
+				return buffer[:n], err
+			}
+		}
+	}
+	send := func(datagram []byte) {
+		if _, err := c.Write(datagram); errors.Is(err, errRefused) {
+			_, _ = c.Write(datagram)
+		}
+	}
+	return newFlow(receive, send, func() { _ = c.Close() })
+}
+
+// flowTable sorts the datagrams that a Listener receives by their source.
+type flowTable struct {
+	start Handler // of a new flow; does not block
+
+	mu      sync.Mutex
+	sources map[netip.AddrPort]*source
+}
+
+// source is a flow and the datagrams that wait for it.
+type source struct {
+	*flow
+	queue  chan []byte
+	queued atomic.Int64 // bytes
+}
+
+// receive reads one datagram and queues it for its flow.
+func (t *flowTable) receive(socket *net.UDPConn, buffer []byte) error {
+	n, from, err := socket.ReadFromUDPAddrPort(buffer)
+	if err != nil {
+		return err
+	}
+	t.mu.Lock()
+	s := t.sources[from]
+	t.mu.Unlock()
+	if s == nil {
+		if stalest := t.surplus(); stalest != nil {
+			_ = stalest.Close()
+		}
+		s = t.add(socket, from)
+		t.start(s, from)
+	}
+	if s.queued.Load()+int64(n) <= queueBytes {
+		select {
+		case s.queue <- bytes.Clone(buffer[:n]):
+			s.queued.Add(int64(n))
+		default:
+		}
+	}
+	return nil
+}
+
+// surplus is the flow that has to make room for a new one, or nil.
+func (t *flowTable) surplus() (stalest *source) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if len(t.sources) < MaxFlows {
+		return nil
+	}
+	for _, s := range t.sources {
+		if stalest == nil || s.used.Load() < stalest.used.Load() {
+			stalest = s
+		}
+	}
+	return stalest
+}
+
+func (t *flowTable) add(socket *net.UDPConn, from netip.AddrPort) *source {
+	s, ended := &source{queue: make(chan []byte, queueLength)}, make(chan struct{})
+	receive := func() ([]byte, error) {
+		select {
+		case datagram := <-s.queue:
+			s.queued.Add(-int64(len(datagram)))
+			return datagram, nil
+		case <-ended:
+			return nil, net.ErrClosed
+		}
+	}
+	send := func(datagram []byte) { _, _ = socket.WriteToUDPAddrPort(datagram, from) }
+	s.flow = newFlow(receive, send, func() {
+		close(ended)
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		delete(t.sources, from)
+	})
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.sources[from] = s
+	return s
+}

@@ -1,0 +1,144 @@
+package forward
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
+	"google.golang.org/protobuf/proto"
+
+	warrenv1 "warren/api/warren/v1"
+	"warren/session"
+)
+
+// Kind serves forwards on a device.
+type Kind struct {
+	network Network
+
+	mu        sync.Mutex
+	listeners map[listenerKey]*Listener
+}
+
+// New makes the kind for a device with that network.
+func New(network Network) *Kind {
+	return &Kind{network: network, listeners: map[listenerKey]*Listener{}}
+}
+
+// Verb implements session.Kind.
+func (*Kind) Verb() string { return Verb }
+
+// Admit implements session.Admitter.
+func (*Kind) Admit(r session.Request) error {
+	_, err := parseRequest(r.Payload)
+	return err
+}
+
+// served is one forward on the device.
+type served struct {
+	Request
+	kind    *Kind
+	granted session.Request
+	audit   *audit
+
+	sending sync.Mutex
+	stream  session.Stream
+}
+
+// Serve implements session.Kind.
+func (k *Kind) Serve(ctx context.Context, stream session.Stream, r session.Request) error {
+	request, err := parseRequest(r.Payload)
+	if err != nil {
+		return err
+	}
+	if r.Accept == nil {
+		return &session.EndError{Reason: "forwards need a session over TCP"}
+	}
+	s := &served{Request: request, kind: k, granted: r, stream: stream, audit: newAudit(r.Note, request.UDP)}
+	defer s.audit.summarise()
+	work := session.Work{Run: s.dialAll, Take: func(context.Context, []byte) error {
+		return fmt.Errorf("%w: a forward takes no messages", session.ErrInvalid)
+	}}
+	if s.Listen {
+		work.Run = s.listen
+	}
+	return work.Serve(ctx, stream)
+}
+
+func (s *served) send(ctx context.Context, m proto.Message) error {
+	// A stream has no empty messages, so a version goes first.
+	message, err := proto.MarshalOptions{}.MarshalAppend([]byte{version}, m)
+	if err != nil {
+		return err
+	}
+	s.sending.Lock()
+	defer s.sending.Unlock()
+	return s.stream.Send(ctx, message)
+}
+
+// refuse answers a request that cannot be served.
+func (s *served) refuse(ctx context.Context, why error) error {
+	s.audit.refused(s.Address, why)
+	return s.send(ctx, &warrenv1.ForwardReply{Failure: uint32(FailureOf(why))})
+}
+
+// accept serves side connections until the session ends.
+func (s *served) accept(ctx context.Context, handle func(side session.Conn, label string)) error {
+	var handlers errgroup.Group
+	handlers.SetLimit(maxSideConnections)
+	for {
+		side, label, err := s.granted.Accept(ctx)
+		if err != nil {
+			<-ctx.Done() // the stream tells why the session has ended
+			return handlers.Wait()
+		}
+		if !handlers.TryGo(func() error { handle(side, string(label)); return nil }) {
+			_, _ = side.Write([]byte{byte(TooMany)})
+			_ = side.Close()
+		}
+	}
+}
+
+// permits checks a destination as far as that takes no lookup.
+func (s *served) permits(to Address) error {
+	if !s.granted.Rights.Ports.Contains(s.UDP, to.Port) {
+		return NotGranted
+	}
+	return s.kind.network.Check(s.UDP, to)
+}
+
+// dialAll connects each side connection to its destination.
+func (s *served) dialAll(ctx context.Context) error {
+	if !s.dynamic() {
+		if err := s.permits(s.Address); err != nil {
+			return s.refuse(ctx, err)
+		}
+		s.audit.destination(s.Address)
+	}
+	if err := s.send(ctx, &warrenv1.ForwardReply{}); err != nil {
+		return err
+	}
+	return s.accept(ctx, func(side session.Conn, label string) {
+		defer side.Close()
+		target, err := s.dial(ctx, label)
+		s.audit.count(err)
+		_, _ = side.Write([]byte{byte(FailureOf(err))}) // Relay notices a broken connection
+		if err == nil {
+			Relay(ctx, target, side)
+		}
+	})
+}
+
+func (s *served) dial(ctx context.Context, label string) (io.ReadWriteCloser, error) {
+	to, ok := parseTarget(label)
+	if !ok || !s.dynamic() && to != s.Address {
+		return nil, NotGranted
+	}
+	if err := s.permits(to); err != nil {
+		s.audit.refused(to, err)
+		return nil, err
+	}
+	s.audit.destination(to)
+	return s.kind.network.Dial(ctx, s.UDP, to)
+}

@@ -1,0 +1,165 @@
+package forward
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"net/netip"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// MaxConnections bounds the open TCP connections of one forward.
+	MaxConnections = 1024
+	// freePortAttempts bounds the search for a port that is free in both families.
+	freePortAttempts = 16
+	// acceptPause follows an error that may pass, such as too many open files.
+	acceptPause = 100 * time.Millisecond
+)
+
+// Handler serves a TCP connection or a UDP flow on a goroutine of its own. c is
+// closed when it returns.
+type Handler func(c io.ReadWriteCloser, from netip.AddrPort)
+
+// Listener is one TCP or UDP port, on one address or on both of Localhost.
+type Listener struct {
+	port uint16
+	tcp  []*net.TCPListener
+	udp  []*net.UDPConn
+	open atomic.Int32
+}
+
+// Listen takes a port; 0 is any free one. Whether the person may have a
+// privileged port is for the caller to decide. Its errors are Failures.
+func (n Network) Listen(udp bool, at Address) (*Listener, error) {
+	if n.Check(udp, at) != nil {
+		return nil, InUse // by the console, now or when it starts
+	}
+	for attempt := 1; ; attempt++ {
+		l := &Listener{port: at.Port}
+		failure := FailureOf(l.bindHost(udp, at.Host))
+		if failure == 0 {
+			return l, nil
+		}
+		l.Close()
+		if failure != InUse || at.Port != 0 || attempt == freePortAttempts {
+			return nil, failure
+		}
+	}
+}
+
+func (l *Listener) bindHost(udp bool, host string) error {
+	switch host {
+	case AllAddresses:
+		return l.bind(udp, netip.Addr{})
+	case Localhost:
+		if err := l.bind(udp, netip.AddrFrom4([4]byte{127, 0, 0, 1})); err != nil {
+			return err
+		}
+		if err := l.bind(udp, netip.IPv6Loopback()); errors.Is(err, errInUse) {
+			return err
+		}
+		return nil // with or without IPv6
+	}
+	ip, err := netip.ParseAddr(host)
+	if err != nil {
+		return NotLocal
+	}
+	return l.bind(udp, ip.Unmap())
+}
+
+func (l *Listener) bind(udp bool, ip netip.Addr) error {
+	network, at := Protocol(udp), netip.AddrPortFrom(ip, l.port)
+	if ip.Is4() {
+		network += "4" // or 0.0.0.0 would include IPv6
+	}
+	if udp {
+		socket, err := net.ListenUDP(network, net.UDPAddrFromAddrPort(at))
+		if err == nil {
+			l.udp, l.port = append(l.udp, socket), addrPort(socket.LocalAddr()).Port()
+		}
+		return err
+	}
+	socket, err := net.ListenTCP(network, net.TCPAddrFromAddrPort(at))
+	if err == nil {
+		l.tcp, l.port = append(l.tcp, socket), addrPort(socket.Addr()).Port()
+	}
+	return err
+}
+
+func addrPort(a net.Addr) netip.AddrPort {
+	at, _ := netip.ParseAddrPort(a.String()) // of a TCP or UDP socket
+	return at
+}
+
+// Port is the port that l listens on.
+func (l *Listener) Port() uint16 { return l.port }
+
+// Close frees the port.
+func (l *Listener) Close() {
+	for _, socket := range l.tcp {
+		_ = socket.Close()
+	}
+	for _, socket := range l.udp {
+		_ = socket.Close()
+	}
+}
+
+// Serve hands out connections until ctx ends. It then resets them, closes l and
+// waits for the handlers. A connection beyond MaxConnections is reset, and full is
+// called.
+func (l *Listener) Serve(ctx context.Context, handle Handler, full func()) {
+	var running sync.WaitGroup
+	start := func(c io.ReadWriteCloser, from netip.AddrPort) {
+		if l.open.Add(1) > MaxConnections {
+			l.open.Add(-1)
+			full()
+			Reset(c)
+			return
+		}
+		running.Go(func() {
+			defer l.open.Add(-1)
+			defer c.Close()
+			defer context.AfterFunc(ctx, func() { Reset(c) })()
+			handle(c, from)
+		})
+	}
+	for _, socket := range l.tcp {
+		running.Go(func() {
+			untilClosed(ctx, func() error {
+				c, err := socket.Accept()
+				if err == nil {
+					start(c, addrPort(c.RemoteAddr()))
+				}
+				return err
+			})
+		})
+	}
+	flows := &flowTable{start: start, sources: map[netip.AddrPort]*source{}}
+	for _, socket := range l.udp {
+		buffer := make([]byte, maxDatagram)
+		running.Go(func() { untilClosed(ctx, func() error { return flows.receive(socket, buffer) }) })
+	}
+	<-ctx.Done()
+	l.Close()
+	running.Wait()
+}
+
+// untilClosed repeats a step on a socket until that is closed.
+func untilClosed(ctx context.Context, step func() error) {
+	for {
+		switch err := step(); {
+		case errors.Is(err, net.ErrClosed):
+			return
+		case err != nil:
+			select {
+			case <-ctx.Done():
+				return
+			case <-time.After(acceptPause):
+			}
+		}
+	}
+}

@@ -1,0 +1,107 @@
+package forward
+
+import (
+	"context"
+	"io"
+	"net"
+	"net/netip"
+	"slices"
+	"syscall"
+	"time"
+
+	"warren/session"
+)
+
+// dialTimeout bounds resolving a name and connecting to it.
+const dialTimeout = 15 * time.Second
+
+// Network is a machine's network as forwards may use it. A forward connects as
+// the node, so it is kept from the ports that trust the node's address or user.
+// The zero Network has no overlay and reserves nothing.
+type Network struct {
+	// InOverlay tells the mesh's addresses, which DialOverlay connects to.
+	InOverlay   func(netip.Addr) bool
+	DialOverlay func(ctx context.Context, network string, to netip.AddrPort) (net.Conn, error)
+	// MeshPorts are reserved on every overlay address, ConsolePort on loopback.
+	MeshPorts   []uint16
+	ConsolePort uint16
+}
+
+func (n Network) inOverlay(a netip.Addr) bool { return n.InOverlay != nil && n.InOverlay(a) }
+
+func (n Network) reserved(udp bool, ip netip.Addr, port uint16) bool {
+	ip = ip.Unmap().WithZone("")
+	if ip.IsLoopback() || ip.IsUnspecified() { // connecting to either reaches this machine
+		return !udp && port != 0 && port == n.ConsolePort
+	}
+	return slices.Contains(n.MeshPorts, port) && n.inOverlay(ip)
+}
+
+// Check gives Reserved if that can be told of a without resolving a name.
+func (n Network) Check(udp bool, a Address) error {
+	ip, _ := netip.ParseAddr(a.Host)
+	if a.Host == Localhost || a.Host == AllAddresses {
+		ip = netip.IPv6Loopback()
+	}
+	if ip.IsValid() && n.reserved(udp, ip, a.Port) {
+		return Reserved
+	}
+	return nil
+}
+
+// Dial connects to a target. With udp it gives a flow of framed datagrams. Its
+// errors are Failures.
+func (n Network) Dial(ctx context.Context, udp bool, to Address) (io.ReadWriteCloser, error) {
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	c, err := n.dial(ctx, udp, to)
+	switch {
+	case err != nil:
+		return nil, FailureOf(err)
+	case udp:
+		return connectedFlow(c), nil
+	}
+	return c, nil
+}
+
+func (n Network) dial(ctx context.Context, udp bool, to Address) (net.Conn, error) {
+	if err := n.Check(udp, to); err != nil {
+		return nil, err
+	}
+	if ip, err := netip.ParseAddr(to.Host); err == nil && n.inOverlay(ip.Unmap()) {
+		return n.DialOverlay(ctx, Protocol(udp), netip.AddrPortFrom(ip, to.Port))
+	}
+	// Control sees each address that the name resolves to, just before it is used.
+	d := net.Dialer{Control: func(_, address string, _ syscall.RawConn) error {
+		at, err := netip.ParseAddrPort(address)
+		if err != nil || n.reserved(udp, at.Addr(), at.Port()) {
+			return Reserved
+		}
+		return nil
+	}}
+	if udp {
+		// UDP cannot tell on which address a server listens, and IPv4 is the likelier.
+		if c, err := d.DialContext(ctx, "udp4", to.String()); err == nil {
+			return c, nil
+		}
+	}
+	return d.DialContext(ctx, Protocol(udp), to.String())
+}
+
+// Relay joins a connection of this machine with a side connection until both
+// directions have ended. If ctx ends first, it resets them.
+func Relay(ctx context.Context, local io.ReadWriteCloser, side session.Conn) {
+	defer context.AfterFunc(ctx, func() {
+		Reset(local)
+		Reset(side)
+	})()
+	_ = session.Join(local, side) // the programs at both ends learn of it
+}
+
+// Reset closes c so that its peer sees an error, not the end of the data.
+func Reset(c io.Closer) {
+	if tcp, ok := c.(interface{ SetLinger(int) error }); ok {
+		_ = tcp.SetLinger(0)
+	}
+	_ = c.Close()
+}
