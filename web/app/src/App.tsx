@@ -1,7 +1,8 @@
-import { lazy, type ReactElement, Suspense, useEffect } from "react";
+import { type ReactElement, useEffect } from "react";
 import { access } from "./api/bearer";
 import { useWhoami } from "./api/queries";
 import { line } from "./api/watch";
+import { later } from "./lib/later";
 import { pageOf, useRoute } from "./lib/router";
 import { useStore } from "./lib/store";
 import { useText } from "./text";
@@ -10,6 +11,7 @@ import { Frame } from "./ui/Frame";
 import { Gate, GateDialog } from "./ui/Gate";
 import { Fault, Loading } from "./ui/parts";
 import { Toasts } from "./ui/toast";
+import { Waiting } from "./ui/Waiting";
 import { Devices } from "./pages/Devices";
 import { Desktop } from "./pages/later";
 import { Overview } from "./pages/Overview";
@@ -18,20 +20,20 @@ import { Overview } from "./pages/Overview";
 const pages: Record<string, React.ComponentType<{ args: string[] }>> = {
 	overview: Overview,
 	devices: Devices,
-	alerts: lazy(() => import("./pages/Alerts")),
-	compare: lazy(() => import("./pages/Compare")),
-	reports: lazy(() => import("./pages/Reports")),
-	terminal: lazy(() => import("./pages/Terminal")),
-	invites: lazy(() => import("./pages/Invites")),
-	sessions: lazy(() => import("./pages/Sessions")),
-	audit: lazy(() => import("./pages/Audit")),
-	network: lazy(() => import("./pages/Network")),
-	mesh: lazy(() => import("./pages/Mesh")),
-	access: lazy(() => import("./pages/Access")),
-	owner: lazy(() => import("./pages/Owner")),
+	alerts: later(() => import("./pages/Alerts"), Waiting),
+	compare: later(() => import("./pages/Compare"), Waiting),
+	reports: later(() => import("./pages/Reports"), Waiting),
+	terminal: later(() => import("./pages/Terminal"), Waiting),
+	invites: later(() => import("./pages/Invites"), Waiting),
+	sessions: later(() => import("./pages/Sessions"), Waiting),
+	audit: later(() => import("./pages/Audit"), Waiting),
+	network: later(() => import("./pages/Network"), Waiting),
+	mesh: later(() => import("./pages/Mesh"), Waiting),
+	access: later(() => import("./pages/Access"), Waiting),
+	owner: later(() => import("./pages/Owner"), Waiting),
 };
-const Device = lazy(() => import("./pages/Device"));
-const First = lazy(() => import("./pages/First"));
+const Device = later(() => import("./pages/Device"), Waiting);
+const First = later(() => import("./pages/First"), Waiting);
 
 export function App(): ReactElement {
 	const way = useStore(access);
@@ -61,19 +63,13 @@ function Inside(): ReactElement {
 		);
 	}
 	if (!who.data.founded || route.page === "first") {
-		return (
-			<Suspense fallback={<Loading />}>
-				<First who={who.data} />
-			</Suspense>
-		);
+		return <First who={who.data} />;
 	}
 	const one = route.args[1] === "desktop" ? Desktop : Device;
 	const Page = page === "devices" && route.args.length > 0 ? one : (pages[page] ?? Overview);
 	return (
 		<Frame who={who.data}>
-			<Suspense fallback={<Loading rows={6} />}>
-				<Page key={page === "devices" ? route.args[0] : page} args={route.args} />
-			</Suspense>
+			<Page key={page === "devices" ? route.args[0] : page} args={route.args} />
 		</Frame>
 	);
 }

@@ -1,23 +1,28 @@
-import { type ComponentType, lazy, type LazyExoticComponent, type ReactElement, useState } from "react";
-
-type Page = ComponentType<{ args: string[] }>;
+import { type ComponentType, type ReactElement, useLayoutEffect, useSyncExternalStore } from "react";
+import { createStore } from "./store";
 
 /**
- * A page whose code comes when it is looked at; or ahead, and then it is there
- * at once. React's lazy alone shows its fallback even for what was fetched, and
- * keeps a fallback for 300 ms.
+ * A component whose code is fetched when it is first shown, or ahead of that.
+ * React's lazy keeps a fallback for 300 ms, retries at a priority that any other
+ * update can starve, and unmounts the whole console when a fetch fails.
  */
-export function later(load: () => Promise<{ default: Page }>): Page & { ahead(): Promise<unknown> } {
-	let here: Page | undefined;
-	const ahead = async (): Promise<{ default: Page }> => {
-		const m = await load();
-		here = m.default;
-		return m;
-	};
-	const Late = lazy(ahead);
-	const Later = ({ args }: { args: string[] }): ReactElement => {
-		const [Now] = useState<Page | LazyExoticComponent<Page>>(() => here ?? Late);
-		return <Now args={args} />;
+export function later<P extends object>(
+	load: () => Promise<{ default: ComponentType<P> }>,
+	Waiting: ComponentType<{ failed: boolean }>,
+): ComponentType<P> & { ahead(): Promise<void> } {
+	const code = createStore<ComponentType<P> | "loading" | "failed">("loading");
+	const ahead = (): Promise<void> =>
+		load().then(
+			(m) => code.set(m.default),
+			(e: unknown) => {
+				console.warn(e);
+				code.set("failed");
+			},
+		);
+	const Later = (props: P): ReactElement => {
+		const Loaded = useSyncExternalStore(code.subscribe, code.get, code.get);
+		useLayoutEffect(() => void ahead(), []);
+		return typeof Loaded === "string" ? <Waiting failed={Loaded === "failed"} /> : <Loaded {...props} />;
 	};
 	return Object.assign(Later, { ahead });
 }

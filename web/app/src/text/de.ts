@@ -144,6 +144,9 @@ export const de: Text = {
 		connecting: "Verbindung wird hergestellt…",
 		lost: "Der warren-Dienst antwortet nicht. Ihre Eingaben bleiben erhalten, und die Seite macht weiter, sobald er wieder läuft.",
 		live: "verbunden",
+		notLoaded: "Dieser Teil der Konsole konnte nicht geladen werden",
+		notLoadedHint: "Möglicherweise wurde der warren-Dienst angehalten oder aktualisiert. Laden Sie die Seite neu, sobald er läuft.",
+		reload: "Neu laden",
 	},
 	gate: {
 		title: "Anmelden",

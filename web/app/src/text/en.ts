@@ -141,6 +141,9 @@ export const en = {
 		connecting: "Connecting to the node…",
 		lost: "The node is not responding. Nothing you typed is lost, and the page continues when the node is back.",
 		live: "connected",
+		notLoaded: "This part of the console could not be loaded",
+		notLoadedHint: "The node may have been stopped or upgraded. Reload the page once it is running.",
+		reload: "Reload",
 	},
 	gate: {
 		title: "Sign in to the console",
