@@ -1,0 +1,22 @@
+// Package filecopy is the protocol of `warren cp`: a sender walks files, a
+// receiver writes them, and the technician's Copy joins the two. Either end, or
+// both, may be a device that runs Serve.
+//
+//	sender --- offers, then contents ---> receiver
+//	   ^                                     |
+//	   +--- answers --- Copy <--- answers, progress, failures
+//
+// Offers run ahead of contents, so no file waits for a round trip. The receiver
+// answers each with the length and digest of what it already has. The sender
+// compares that with its own file and sends the rest. That is all there is to
+// resuming: the only state is the partial file next to the target.
+//
+// Promises: a file gets its name only when it is complete and its digest matches.
+// The receiver does not trust the sender: it accepts single path elements only, at
+// the top only those that were asked for, follows no link below the target, and
+// creates nothing but files, folders and links, without setuid or setgid bits.
+// Memory does not grow with the size of a tree.
+//
+// It does not sync to disk, and does not copy owners, hard links, ACLs or extended
+// attributes.
+package filecopy

@@ -1,0 +1,144 @@
+package filecopy
+
+import (
+	"errors"
+	"io/fs"
+	"syscall"
+)
+
+// maxListed bounds each list of a Result.
+const maxListed = 100
+
+// Result is the outcome of one attempt. Its texts may come from a device.
+type Result struct {
+	Status
+	// Failures and Warnings list the first hundred of each; Failed and Warned count all.
+	Failures, Warnings []Failure
+	Failed, Warned     int64
+}
+
+func (r *Result) add(f Failure) {
+	list, count := &r.Failures, &r.Failed
+	if f.Cause == Warning {
+		list, count = &r.Warnings, &r.Warned
+	}
+	*count++
+	if len(*list) < maxListed {
+		*list = append(*list, f)
+	}
+}
+
+// Status is how far the receiver has come.
+type Status struct {
+	// Files, Folders and Links count what is complete.
+	Files, Folders, Links int64
+	// Bytes includes the file in progress. Reused of them were already there.
+	Bytes, Reused int64
+	// TotalFiles and TotalBytes are zero without Job.Count.
+	TotalFiles, TotalBytes int64
+}
+
+// Plus adds two statuses.
+func (s Status) Plus(other Status) Status {
+	addends := other.fields()
+	for i, n := range s.fields() {
+		*n += *addends[i]
+	}
+	return s
+}
+
+func (s *Status) fields() []*int64 {
+	return []*int64{&s.Files, &s.Folders, &s.Links, &s.Bytes, &s.Reused, &s.TotalFiles, &s.TotalBytes}
+}
+
+func (s Status) write(w *frameWriter) {
+	w.begin(frameStatus)
+	for _, n := range s.fields() {
+		w.number(*n)
+	}
+	w.end()
+}
+
+func readStatus(r *frameReader) (s Status) {
+	for _, n := range s.fields() {
+		*n = r.count()
+	}
+	return s
+}
+
+// Cause classifies a Failure.
+type Cause int64
+
+// The causes. Their numbers are part of the protocol.
+const (
+	Other Cause = iota
+	Missing
+	Denied
+	Invalid
+	NotRecursive
+	InTheWay // the target is of another type
+	Changed  // while it was read
+	Full
+	Warning // the copy still counts as complete
+)
+
+// Failure is something that was not copied.
+type Failure struct {
+	Cause Cause
+	// AtTarget tells which end Path belongs to.
+	AtTarget      bool
+	Path, Message string
+}
+
+func (f Failure) write(w *frameWriter) {
+	w.begin(frameFailure).number(int64(f.Cause)).flag(f.AtTarget).text(clipped(f.Path)).text(clipped(f.Message)).end()
+}
+
+func readFailure(r *frameReader) Failure {
+	return Failure{Cause(r.count()), r.flag(), r.text(), r.text()}
+}
+
+// causeError is an error that does not come from the system.
+type causeError struct {
+	cause Cause
+	text  string
+}
+
+func (e causeError) Error() string { return e.text }
+
+var (
+	errNotRecursive = causeError{NotRecursive, "is a folder"}
+	errNotFolder    = causeError{Invalid, "is not a folder"}
+	errSpecial      = causeError{Invalid, "is not a regular file, a folder or a link"}
+	errTooDeep      = causeError{Invalid, "is nested more than 256 folders deep"}
+	errSameName     = causeError{Invalid, "has the same name as an earlier source"}
+	errNoFolder     = causeError{Missing, "no such folder"}
+	errFolderThere  = causeError{InTheWay, "cannot replace a folder with a file"}
+	errFileThere    = causeError{InTheWay, "cannot replace a file with a folder"}
+	errSpecialThere = causeError{InTheWay, "cannot replace a device, a pipe or a socket"}
+	errChanged      = causeError{Changed, "changed while it was being copied"}
+	errCorrupt      = causeError{Other, "the checksum does not match the source's"}
+	errSkipped      = causeError{Warning, "skipped: not a regular file, a folder or a link"}
+	errGrew         = causeError{Warning, "grew during the copy; what was added was not copied"}
+)
+
+func failureOf(path string, err error) Failure {
+	f := Failure{Path: path, Message: err.Error()}
+	if errno, ok := errors.AsType[syscall.Errno](err); ok {
+		f.Message = errno.Error()
+	}
+	own, isOwn := errors.AsType[causeError](err)
+	switch {
+	case isOwn:
+		f.Cause = own.cause
+	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR):
+		f.Cause = Missing
+	case errors.Is(err, fs.ErrPermission), errors.Is(err, syscall.EROFS):
+		f.Cause = Denied
+	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
+		f.Cause = Full
+	case errors.Is(err, syscall.ENAMETOOLONG):
+		f.Cause = Invalid
+	}
+	return f
+}
