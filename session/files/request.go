@@ -20,9 +20,9 @@ const (
 // session.Bytes.
 func SFTPRequest() []byte { return []byte(protocolSFTP) }
 
-// CopyRequest is the payload of a session for one end of a copy. Sessions that
-// resume it repeat the id: the device then ends the earlier one, whose loss it
-// may not have noticed yet.
+// CopyRequest is the payload of a session for one end of a copy, which then
+// runs over one side connection. Sessions that resume it repeat the id: the device
+// then ends the earlier one, whose loss it may not have noticed yet.
 func CopyRequest(id session.ID) []byte { return []byte(protocolCopy + " " + id.String()) }
 
 // protocolOf validates a payload.
