@@ -2,6 +2,7 @@ package node
 
 import (
 	"warren/session"
+	"warren/session/files"
 	"warren/session/screen"
 	"warren/session/screen/virtual"
 	"warren/session/screen/x11"
@@ -10,7 +11,12 @@ import (
 
 // RunHelper is main for what a node has started its own program anew for, or its
 // service manager; else ours is false. Call it first.
-func RunHelper(args []string) (code int, ours bool) { return x11.RunHelper(args) }
+func RunHelper(args []string) (code int, ours bool) {
+	if code, ours := files.RunHelper(args); ours {
+		return code, true
+	}
+	return x11.RunHelper(args)
+}
 
 // kinds are the sessions this machine serves.
 func (m *member) kinds() []session.Kind {
@@ -20,7 +26,8 @@ func (m *member) kinds() []session.Kind {
 	}
 	log := m.log.With("part", "screen")
 	backend := virtual.New(virtual.Config{Inner: x11.New(x11.Config{Folder: m.cfg.Dir.Held(), Helper: m.cfg.Helper}), User: m.cfg.Up.DesktopUser, HostFiles: m.cfg.Up.HostFiles, Log: log})
-	return append(screen.Kinds(screen.Config{Backend: backend, Mesh: m.membership().MeshName, Log: log}), shell.New(options...))
+	return append(screen.Kinds(screen.Config{Backend: backend, Mesh: m.membership().MeshName, Log: log}), shell.New(options...),
+		files.New(files.Config{Helper: m.cfg.Helper, HostFiles: m.cfg.Up.HostFiles}))
 }
 
 // name is what this machine is called in the mesh.

@@ -91,7 +91,7 @@ Start here:
 		newDevices(a), newDevice(a), newSearches(a), newTechnicians(a), newRevoke(a))
 	group("Mesh", newPolicy(a), newAudit(a), newControllers(a), newBackup(a), newRestore(a))
 	group("Monitoring", newQuery(a), newAlerts(a), newTop(a), newReport(a), newStorage(a))
-	group("Sessions", newShell(a), newDesktop(a), newSessions(a), newConsole(a))
+	group("Sessions", newShell(a), newDesktop(a), newCp(a), newSessions(a), newConsole(a))
 	group("Other", newDemo(a), newVersion(a), newCompletion(a), newManual(a))
 	root.SetHelpCommandGroupID("Other")
 	a.completes(root)
@@ -117,7 +117,7 @@ func otherWords() map[string]string {
 		"ssh": "shell", "exec": "shell", "connect": "shell", "terminal": "shell", "vnc": "desktop", "rdp": "desktop", "screen": "desktop",
 		"ls": "devices", "list": "devices", "machines": "devices", "nodes": "devices", "users": "technicians", "start": "up", "stop": "down",
 		"logs": "audit", "log": "audit", "acl": "policy", "rm": "revoke", "remove": "revoke", "delete": "revoke", "accept": "approve",
-		"deny": "reject", "web": "console", "ui": "console", "logout": "leave", "add": "invite",
+		"deny": "reject", "web": "console", "ui": "console", "logout": "leave", "add": "invite", "scp": "cp", "copy": "cp",
 	}
 }
 

@@ -1,0 +1,83 @@
+package transfer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"warren/node/client"
+	"warren/node/fault"
+	"warren/session"
+	"warren/session/files"
+	"warren/session/files/filecopy"
+)
+
+// patience is how long an interrupted copy tries without progress: enough for a
+// device to reboot.
+const patience = 10 * time.Minute
+
+// endpoint is a user on a device, or this machine if device is empty.
+type endpoint struct{ device, user string }
+
+// leg is a copy from one machine to another.
+type leg struct {
+	from, to     endpoint
+	fromID, toID session.ID
+	reason       string
+	copy         filecopy.Copy
+
+	attempts int             // that got as far as copying
+	outcome  filecopy.Result // of the last of them
+}
+
+func (l *leg) run(ctx context.Context, opener client.Opener, o Observer) (filecopy.Result, error) {
+	l.fromID, l.toID = session.NewID(), session.NewID()
+	err := l.attempt(ctx, opener)
+	var furthest int64
+	for l.attempts > 0 && client.Interrupted(err) && ctx.Err() == nil {
+		o.Interrupted(cmp.Or(l.to.device, l.from.device), err)
+		furthest = max(furthest, l.reached())
+		gaveUp := client.Reconnect(ctx, patience, func(ctx context.Context) error {
+			if err = l.attempt(ctx, opener); l.reached() > furthest {
+				return nil // patience starts over
+			}
+			return err
+		})
+		if client.Interrupted(gaveUp) {
+			return l.outcome, fault.Of(gaveUp).Try("the same command again later: it resumes")
+		}
+	}
+	return l.outcome, err
+}
+
+func (l *leg) reached() int64 { return l.outcome.Bytes + l.outcome.Files }
+
+func (l *leg) attempt(ctx context.Context, opener client.Opener) error {
+	open := func(e endpoint, id session.ID, direction, path string) (*connection, error) {
+		if e.device == "" {
+			return nil, nil
+		}
+		return connect(ctx, opener, client.SessionRequest{
+			Device: e.device, User: e.user, Verb: files.Verb, Reason: l.reason,
+			Payload: files.CopyRequest(id), Detail: fmt.Sprintf("cp %s %.60s", direction, path),
+		})
+	}
+	from, err := open(l.from, l.fromID, "from", l.copy.Sources[0])
+	if err != nil {
+		return err
+	}
+	defer from.close()
+	to, err := open(l.to, l.toID, "to", l.copy.Target)
+	if err != nil {
+		return err
+	}
+	defer to.close()
+	l.attempts++
+	l.outcome, err = l.copy.Run(ctx, from.stream(), to.stream())
+	if err == nil || errors.Is(err, filecopy.ErrProtocol) {
+		return err
+	}
+	return whyBroken(fault.New(fault.Unavailable, "%w", session.ErrLost), from, to)
+}

@@ -1,0 +1,95 @@
+package transfer
+
+import (
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"warren/fleet/search"
+	"warren/node/fault"
+)
+
+// Location is an operand: a local path, or [user@]device[,device...]:path.
+type Location struct {
+	User string
+	// Devices are names, addresses or groups such as tag:web. It is nil for a local path.
+	Devices []string
+	// Path uses slashes. On a device, a relative one starts at the user's home.
+	Path string
+}
+
+// Remote reports whether l is on a device.
+func (l Location) Remote() bool { return l.Devices != nil }
+
+// Many reports whether l is a selector rather than one device.
+func (l Location) Many() bool { return len(l.Devices) > 1 || l.Remote() && isGroup(l.Devices[0]) }
+
+func isGroup(word string) bool { return search.Group(word) != nil }
+
+// ParseSource is Parse, except that a local file with a colon in its name is that
+// file, as it must be when the shell has expanded a *.
+func ParseSource(operand string) (Location, error) {
+	if _, err := os.Lstat(operand); err == nil {
+		return Location{Path: filepath.ToSlash(operand)}, nil
+	}
+	l, err := Parse(operand)
+	if err == nil && l.Many() {
+		err = fault.New(fault.Invalid, "the source %q must be on a single device", operand).Try("one warren cp for each device")
+	}
+	return l, err
+}
+
+// Parse reads an operand as scp does: it is remote if a colon comes before any slash.
+func Parse(operand string) (Location, error) {
+	if operand == "" {
+		return Location{}, fault.New(fault.Invalid, "a path is empty").Try(". for the current folder")
+	}
+	local := filepath.ToSlash(operand)
+	head, _, colon := strings.Cut(local, ":")
+	if !colon || head == "" || strings.Contains(head, "/") || filepath.VolumeName(operand) != "" {
+		return Location{Path: local}, nil
+	}
+	var l Location
+	at := strings.LastIndex(head, "@")
+	l.User = head[:max(at, 0)]
+	rest := "," + operand[at+1:]
+	for strings.HasPrefix(rest, ",") {
+		var device string
+		device, rest = cutDevice(rest[1:])
+		l.Devices = append(l.Devices, device)
+	}
+	if at == 0 || slices.Contains(l.Devices, "") || !strings.HasPrefix(rest, ":") {
+		return Location{}, fault.New(fault.Invalid, "%.200q is not of the form [USER@]DEVICE:PATH", operand).Try("./ in front of a local name")
+	}
+	l.Path = rest[1:]
+	if l.Path == "~" || strings.HasPrefix(l.Path, "~/") {
+		l.Path = strings.TrimLeft(l.Path[1:], "/")
+	}
+	if l.Path == "" {
+		l.Path = "."
+	}
+	return l, nil
+}
+
+// cutDevice splits off the first device of a list; it is empty if there is none.
+func cutDevice(s string) (device, rest string) {
+	if inside, ok := strings.CutPrefix(s, "["); ok {
+		address, rest, _ := strings.Cut(inside, "]")
+		if _, err := netip.ParseAddr(address); err != nil {
+			return "", ""
+		}
+		return address, rest
+	}
+	end := strings.IndexAny(s, ",:")
+	if end < 0 {
+		return "", ""
+	}
+	// A device may itself be called "site": a group needs a second colon.
+	if value, _, ok := strings.Cut(s[end+1:], ":"); ok && isGroup(s[:end+1]) && !strings.HasPrefix(value, "/") {
+		value, _, _ = strings.Cut(value, ",")
+		end += 1 + len(value)
+	}
+	return s[:end], s[end:]
+}

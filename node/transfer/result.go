@@ -1,0 +1,84 @@
+package transfer
+
+import (
+	"strconv"
+
+	"warren/node/fault"
+	"warren/session/files/filecopy"
+)
+
+// Result is what arrived at one target.
+type Result struct {
+	// Device is empty for this machine.
+	Device string
+	Status
+	Reconnects int
+	// Errors and Warnings list the first of each; Failed and Warned count all. An
+	// error that ended the copy comes first.
+	Errors         []*fault.Error
+	Warnings       []string
+	Failed, Warned int64
+}
+
+// Err is the error that decides the exit code, or nil.
+func (r Result) Err() error {
+	if len(r.Errors) == 0 {
+		return nil
+	}
+	return r.Errors[0]
+}
+
+func (r *Result) add(l *leg, outcome filecopy.Result, err error) {
+	r.Status = r.Plus(outcome.Status)
+	r.Reconnects += max(l.attempts-1, 0)
+	r.Failed += outcome.Failed
+	r.Warned += outcome.Warned
+	if err != nil {
+		r.Errors = append(r.Errors, fault.Of(err))
+		r.Failed++
+	}
+	for _, f := range outcome.Failures {
+		r.Errors = append(r.Errors, l.explain(f))
+	}
+	for _, f := range outcome.Warnings {
+		r.Warnings = append(r.Warnings, l.explain(f).Message)
+	}
+}
+
+func (l *leg) explain(f filecopy.Failure) *fault.Error {
+	at, where := l.from, f.Path
+	if f.AtTarget {
+		at = l.to
+	}
+	if quoted := strconv.Quote(where); quoted != `"`+where+`"` {
+		where = quoted
+	}
+	if at.device != "" {
+		where = at.device + ":" + where
+	}
+	kind, hint := fault.Internal, "the same command again"
+	switch f.Cause {
+	case filecopy.Missing:
+		kind, hint = fault.NotFound, "check the path"
+		if f.AtTarget {
+			hint = "create the folder first"
+		}
+	case filecopy.Denied:
+		kind, hint = fault.Denied, "check its permissions and those of its folder"
+		if at.device != "" {
+			hint = "another path, or --user with another user than " + at.user
+		}
+	case filecopy.Invalid:
+		kind, hint = fault.Invalid, "warren cp --help"
+	case filecopy.NotRecursive:
+		kind, hint = fault.Invalid, "-r to copy folders"
+	case filecopy.InTheWay:
+		kind, hint = fault.Conflict, "move it away, or choose another target"
+	case filecopy.Changed:
+		kind, hint = fault.Conflict, "again when nothing is writing to it"
+	case filecopy.Full:
+		hint = "free some space there, then run the same command again"
+	case filecopy.Other, filecopy.Warning:
+	}
+	return fault.New(kind, "%s: %s", where, f.Message).Try("%s", hint)
+}

@@ -1,0 +1,93 @@
+package transfer
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"warren/node/client"
+	"warren/node/fault"
+	"warren/session/files/filecopy"
+)
+
+// Status is how far a copy has come.
+type Status = filecopy.Status
+
+// Transfer is one command line.
+type Transfer struct {
+	Sources []Location
+	// Target's Devices must be single devices: the caller resolves groups.
+	Target Location
+	// User applies where a Location names none.
+	User, Reason string
+	// Recursive, Follow and Count are those of filecopy.Job.
+	Recursive, Follow, Count bool
+	// Parallel bounds how many targets are served at once.
+	Parallel int
+}
+
+// Observer follows a Transfer. Calls for different targets may be concurrent.
+type Observer interface {
+	Progress(target string, s Status)
+	// Interrupted is called when a copy loses its connection and starts to wait.
+	Interrupted(device string, why error)
+}
+
+// Validate refuses what can never work, without a node.
+func (t Transfer) Validate() error {
+	for _, l := range t.legs("") {
+		if l.from.device == "" && !t.Target.Remote() {
+			return fault.New(fault.Invalid, "%.200q and %.200q are both on this machine", l.copy.Sources[0], t.Target.Path).
+				Try("a colon after the device's name, as in: warren cp report.pdf web-1:")
+		}
+		if err := l.copy.Validate(); err != nil {
+			return fault.New(fault.Invalid, "%w", err)
+		}
+	}
+	return nil
+}
+
+// Run returns a result for each target, in order.
+func (t Transfer) Run(ctx context.Context, opener client.Opener, o Observer) []Result {
+	targets := t.Target.Devices
+	if !t.Target.Remote() {
+		targets = []string{""}
+	}
+	results := make([]Result, len(targets))
+	var group errgroup.Group
+	group.SetLimit(max(t.Parallel, 1))
+	for i, device := range targets {
+		group.Go(func() error {
+			r := &results[i]
+			r.Device = device
+			for _, l := range t.legs(device) {
+				l.copy.Progress = func(s Status) { o.Progress(device, r.Plus(s)) }
+				outcome, err := l.run(ctx, opener, o)
+				r.add(l, outcome, err)
+			}
+			return nil
+		})
+	}
+	_ = group.Wait() // errors are in the results
+	return results
+}
+
+// legs groups the sources by where they are.
+func (t Transfer) legs(target string) (legs []*leg) {
+	for _, s := range t.Sources {
+		var from endpoint
+		if s.Remote() {
+			from = endpoint{s.Devices[0], cmp.Or(s.User, t.User)}
+		}
+		i := slices.IndexFunc(legs, func(l *leg) bool { return l.from == from })
+		if i < 0 {
+			i = len(legs)
+			job := filecopy.Job{Target: t.Target.Path, Recursive: t.Recursive, Follow: t.Follow, Count: t.Count, IntoFolder: len(t.Sources) > 1}
+			legs = append(legs, &leg{from: from, to: endpoint{target, cmp.Or(t.Target.User, t.User)}, reason: t.Reason, copy: filecopy.Copy{Job: job}})
+		}
+		legs[i].copy.Sources = append(legs[i].copy.Sources, s.Path)
+	}
+	return legs
+}
