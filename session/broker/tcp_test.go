@@ -1,0 +1,43 @@
+package broker
+
+import (
+	"errors"
+	"testing"
+
+	"warren/session"
+)
+
+// Each side refuses a peer that does not hold the certificate that was signed.
+func TestTCPTakesTheSignedCertificateOnly(t *testing.T) {
+	var certs [3]certificate
+	for i := range certs {
+		var err error
+		if certs[i], err = newCertificate(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	own, signed, stranger := certs[0], certs[1], certs[2]
+	for _, r := range []role{roleTechnician, roleDevice} {
+		for shown, want := range map[*certificate]error{&signed: nil, &stranger: errCertificate} {
+			near, far, err := session.ConnPair(t.Context())
+			if err != nil {
+				t.Fatal(err)
+			}
+			done := make(chan struct{})
+			go func() {
+				defer close(done)
+				if s, _, err := secure(t.Context(), far, 1-r, *shown, own.fingerprint, 0); err == nil {
+					s.Close()
+				}
+			}()
+			s, _, err := secure(t.Context(), near, r, own, signed.fingerprint, 0)
+			if !errors.Is(err, want) {
+				t.Errorf("role %d: got %v, want %v", r, err, want)
+			}
+			if err == nil {
+				s.Close()
+			}
+			<-done
+		}
+	}
+}
