@@ -58,7 +58,7 @@ func (s *Conns) Add(c Conn) Conn {
 	ended := s.ended
 	s.mu.Unlock()
 	if ended {
-		reset(side)
+		Reset(side)
 	}
 	return side
 }
@@ -70,7 +70,7 @@ func (s *Conns) Reset() {
 	s.open, s.ended = nil, true
 	s.mu.Unlock()
 	for side := range open {
-		reset(side)
+		Reset(side)
 	}
 }
 
@@ -98,8 +98,8 @@ func bare(c io.ReadWriteCloser) (io.ReadWriteCloser, <-chan struct{}) {
 	return c, nil
 }
 
-// reset closes c so that its peer does not take what it has got for all.
-func reset(c io.ReadWriteCloser) {
+// Reset closes c so that its peer does not take what it has got for all.
+func Reset(c io.ReadWriteCloser) {
 	socket, _ := bare(c)
 	if tcp, ok := socket.(interface{ SetLinger(int) error }); ok {
 		_ = tcp.SetLinger(0)
@@ -125,8 +125,8 @@ func Join(a, b io.ReadWriteCloser) error {
 		case <-closedB:
 		}
 		if err != nil {
-			reset(a)
-			reset(b)
+			Reset(a)
+			Reset(b)
 			return err
 		}
 	}

@@ -9,6 +9,8 @@ import (
 
 	"gvisor.dev/gvisor/pkg/tcpip"
 	"gvisor.dev/gvisor/pkg/tcpip/adapters/gonet"
+	"gvisor.dev/gvisor/pkg/tcpip/header"
+	gstack "gvisor.dev/gvisor/pkg/tcpip/stack"
 )
 
 // The sockets of gVisor say things in words of their own. These speak as
@@ -17,6 +19,7 @@ import (
 
 type userListener struct {
 	*gonet.TCPListener
+	ip     *gstack.Stack
 	closed atomic.Bool
 }
 
@@ -29,7 +32,7 @@ func (l *userListener) Accept() (net.Conn, error) {
 	if !ok {
 		return c, nil
 	}
-	return &userConn{TCPConn: tcp}, nil
+	return &userConn{TCPConn: tcp, ip: l.ip}, nil
 }
 
 func (l *userListener) Close() error {
@@ -42,7 +45,32 @@ func (l *userListener) Close() error {
 
 type userConn struct {
 	*gonet.TCPConn
+	ip     *gstack.Stack
 	closed atomic.Bool
+	resets atomic.Bool
+}
+
+// SetLinger with 0 makes Close reset the connection.
+func (c *userConn) SetLinger(seconds int) error {
+	c.resets.Store(seconds == 0)
+	return nil
+}
+
+// abort sends a reset. gonet hides its endpoint, so that is looked up.
+func (c *userConn) abort() {
+	local, _ := c.LocalAddr().(*net.TCPAddr)
+	remote, _ := c.RemoteAddr().(*net.TCPAddr)
+	if local == nil || remote == nil {
+		return
+	}
+	near, far := fullAddress(local.AddrPort()), fullAddress(remote.AddrPort())
+	id := gstack.TransportEndpointID{LocalAddress: near.Addr, LocalPort: near.Port, RemoteAddress: far.Addr, RemotePort: far.Port}
+	found := c.ip.FindTransportEndpoint(protocolOf(local.AddrPort().Addr()), header.TCPProtocolNumber, id, nic)
+	if ep, ok := found.(tcpip.Endpoint); ok {
+		if _, err := ep.GetRemoteAddress(); err == nil { // else it is the port's listener
+			ep.Abort()
+		}
+	}
 }
 
 func (c *userConn) Read(b []byte) (int, error) {
@@ -58,6 +86,9 @@ func (c *userConn) Write(b []byte) (int, error) {
 func (c *userConn) Close() error {
 	if c.closed.Swap(true) {
 		return nil
+	}
+	if c.resets.Load() {
+		c.abort()
 	}
 	return c.TCPConn.Close()
 }

@@ -125,7 +125,7 @@ func (s *userStack) listen(_ context.Context, at netip.AddrPort) (net.Listener, 
 	if err != nil {
 		return nil, fmt.Errorf("listen on tcp %s: %w", at, err)
 	}
-	return &userListener{TCPListener: l}, nil
+	return &userListener{TCPListener: l, ip: s.ip}, nil
 }
 
 func (s *userStack) dial(ctx context.Context, network string, to netip.AddrPort) (net.Conn, error) {
@@ -136,7 +136,7 @@ func (s *userStack) dial(ctx context.Context, network string, to netip.AddrPort)
 		if err != nil {
 			return nil, fmt.Errorf("dial tcp %s: %w", to, translate("dial", "tcp", new(atomic.Bool), err))
 		}
-		return &userConn{TCPConn: c}, nil
+		return &userConn{TCPConn: c, ip: s.ip}, nil
 	case "udp", "udp4", "udp6":
 		c, err := gonet.DialUDP(s.ip, nil, &remote, proto)
 		if err != nil {
