@@ -3,6 +3,7 @@ package node
 import (
 	"warren/session"
 	"warren/session/files"
+	"warren/session/forward"
 	"warren/session/screen"
 	"warren/session/screen/virtual"
 	"warren/session/screen/x11"
@@ -26,7 +27,7 @@ func (m *member) kinds() []session.Kind {
 	}
 	log := m.log.With("part", "screen")
 	backend := virtual.New(virtual.Config{Inner: x11.New(x11.Config{Folder: m.cfg.Dir.Held(), Helper: m.cfg.Helper}), User: m.cfg.Up.DesktopUser, HostFiles: m.cfg.Up.HostFiles, Log: log})
-	return append(screen.Kinds(screen.Config{Backend: backend, Mesh: m.membership().MeshName, Log: log}), shell.New(options...),
+	return append(screen.Kinds(screen.Config{Backend: backend, Mesh: m.membership().MeshName, Log: log}), shell.New(options...), forward.New(m.forwardNetwork()),
 		files.New(files.Config{Helper: m.cfg.Helper, HostFiles: m.cfg.Up.HostFiles}))
 }
 

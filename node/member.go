@@ -22,6 +22,7 @@ import (
 	"warren/node/api"
 	"warren/node/clone"
 	"warren/node/fault"
+	"warren/node/forwards"
 	"warren/node/peertls"
 	"warren/node/plan"
 	"warren/node/platform"
@@ -47,6 +48,7 @@ type member struct {
 	proposer  proposer.Proposer
 	follower  *follower
 	reporting *reporting
+	forwards  *forwards.Table
 	// monitoring is nil but on controllers.
 	monitoring *monitoring
 	// On controllers: their way to the leader, and their copy of the log once it
@@ -119,6 +121,7 @@ func (m *member) runParts(ctx context.Context, listeners []net.Listener) error {
 		return err
 	}
 	m.reporting = m.openReporting()
+	m.forwards = m.openForwards()
 	if m.cluster != nil {
 		m.monitoring = m.openMonitoring()
 	}
@@ -323,7 +326,7 @@ func (m *member) api() *api.Member {
 		Self: m.key.ID(), Files: m.files, View: m.view, Plan: m.now, Proposer: m.proposer,
 		Engine: m.engine, Presence: m.presence, Gossip: m.gossip, Hub: m.hub, Broker: m.broker, Opened: api.NewOpened(), SharedReads: api.NewSharedReads(m.key.ID(), runtime.GOOS),
 		Controllers: m.controllerStates, Contact: m.follower.contact, Clocks: m.clocks, Audit: m.auditor.api(),
-		Backup: m.backup, Problems: m.problems,
+		Backup: m.backup, Problems: m.problems, Forwards: m.forwards,
 		Fleet: m.reporting.links, Metrics: m.reporting.metrics, Inventory: m.reporting.inventory,
 		Log: m.log.With("part", "api"),
 	}

@@ -67,6 +67,7 @@ func (m *member) parts(listeners []net.Listener) []part {
 			apply: func(now view.Now, p plan.Plan) error { m.gossip.apply(now, p); return nil },
 		},
 		{name: "view", run: func(ctx context.Context) error { return m.view.Run(ctx, saveEvery) }, problems: func() []problem.Problem { return m.now().Problems }},
+		m.forwardsPart(),
 		{name: "plan", run: m.watch},
 		{name: "own statements", run: m.announce},
 		{name: "clones", run: m.watchClones, problems: m.cloneProblems},

@@ -19,6 +19,7 @@ type sessionJSON struct {
 	OSUser     string `json:"os_user"`
 	Since      string `json:"since"`
 	Direction  string `json:"direction"`
+	Detail     string `json:"detail"`
 }
 
 func newSessions(a *app) *cobra.Command {
@@ -40,9 +41,9 @@ opened from here. For past sessions, see warren audit.`,
 				since := millis(s.GetSince())
 				out = append(out, sessionJSON{
 					ID: s.GetId(), Verb: s.GetVerb(), Technician: s.GetTechnician(), Device: s.GetDevice(), OSUser: s.GetOsUser(),
-					Since: fine(since), Direction: s.GetDirection(),
+					Since: fine(since), Direction: s.GetDirection(), Detail: s.GetDetail(),
 				})
-				rows = append(rows, []string{short(s.GetId()), s.GetDirection(), s.GetVerb(), dash(s.GetTechnician()), s.GetDevice(), dash(s.GetOsUser()), clock(since)})
+				rows = append(rows, []string{short(s.GetId()), s.GetDirection(), s.GetVerb(), dash(s.GetTechnician()), s.GetDevice(), dash(s.GetOsUser()), clock(since), dash(s.GetDetail())})
 			}
 			if a.json {
 				return a.printJSON(out)
@@ -51,14 +52,15 @@ opened from here. For past sessions, see warren audit.`,
 				a.say("There are no open sessions.")
 				return nil
 			}
-			return a.table([]string{"ID", "DIRECTION", "VERB", "WHO", "ON", "AS", "SINCE"}, rows)
+			return a.table([]string{"ID", "DIRECTION", "VERB", "WHO", "ON", "AS", "SINCE", "DETAIL"}, rows)
 		}),
 	}
 	cmd.AddCommand(&cobra.Command{
 		Use:   "kill ID",
 		Short: "End a session",
 		Long: `End a session on this machine, or one opened from here. This needs neither a
-controller nor the network. The beginning of the ID is enough.`,
+controller nor the network. The beginning of the ID is enough. A forward that
+is ended this way does not reconnect, even if it was started with --keep.`,
 		Example: "  warren sessions kill 1a2b3c4d",
 		Args:    exactArgs("ID"),
 		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {

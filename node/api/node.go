@@ -20,6 +20,7 @@ import (
 	"warren/mesh/gossip"
 	"warren/mesh/identity"
 	"warren/node/fault"
+	"warren/node/forwards"
 	"warren/node/plan"
 	"warren/node/problem"
 	"warren/node/proposer"
@@ -50,6 +51,7 @@ type Member struct {
 	Broker      *broker.Broker
 	Inventory   *inventory.Collector
 	Opened      *Opened
+	Forwards    *forwards.Table
 	SharedReads *SharedReads
 	Audit       Audit
 	// Fleet reaches any controller that answers; Metrics are this machine's own.

@@ -204,6 +204,12 @@ func (s sessionService) End(_ context.Context, req *warrenv1.EndSessionRequest) 
 	if err != nil {
 		return nil, fault.New(fault.Invalid, "%.40q is not the ID of a session", req.GetId()).Try("warren sessions")
 	}
+	if m.Forwards != nil {
+		// A kept forward is forgotten before the answer, whatever happens next.
+		if _, err := m.Forwards.End(id.String()); fault.KindOf(err) != fault.NotFound {
+			return &warrenv1.EndSessionResponse{}, err
+		}
+	}
 	out := m.Opened.stop(id)
 	in := m.Broker != nil && m.Broker.End(id, session.ReasonEnded)
 	if !out && !in {

@@ -24,6 +24,7 @@ type Local struct {
 	Invites  warrenv1connect.InviteServiceClient
 	Policy   warrenv1connect.PolicyServiceClient
 	Sessions warrenv1connect.SessionServiceClient
+	Forwards warrenv1connect.ForwardServiceClient
 	Live     fleetv1connect.LiveServiceClient
 	Audit    warrenv1connect.AuditServiceClient
 	Meaning  warrenv1connect.MeaningServiceClient
@@ -55,6 +56,7 @@ func NewLocal(d platform.Dir) *Local {
 		Invites:  warrenv1connect.NewInviteServiceClient(hc, base, opts),
 		Policy:   warrenv1connect.NewPolicyServiceClient(hc, base, opts),
 		Sessions: warrenv1connect.NewSessionServiceClient(hc, base, opts),
+		Forwards: warrenv1connect.NewForwardServiceClient(hc, base, opts),
 		Live:     fleetv1connect.NewLiveServiceClient(hc, base, opts),
 		Audit:    warrenv1connect.NewAuditServiceClient(hc, base, opts, connect.WithReadMaxBytes(maxMessage)),
 		Meaning:  warrenv1connect.NewMeaningServiceClient(hc, base, opts),

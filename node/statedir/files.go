@@ -208,7 +208,12 @@ func (f Files) EnsureConsoleKey() ([]byte, error) {
 
 // Files are the paths of the state files there may be, the marker first.
 func (f Files) Files() []string {
-	return []string{f.memberPath(), f.dir.NodeKey(), f.tunnelPath(), f.dir.TechnicianKey(), f.dir.View(), f.auditQueuePath(), f.checkpointsPath(), f.consolePath(), f.sharingPath()}
+	return []string{f.memberPath(), f.dir.NodeKey(), f.tunnelPath(), f.dir.TechnicianKey(), f.dir.View(), f.auditQueuePath(), f.checkpointsPath(), f.consolePath(), f.sharingPath(), f.ForwardsPath()}
+}
+
+// ForwardsPath is the state file of the forwards that are kept.
+func (f Files) ForwardsPath() string {
+	return f.dir.Path("forwards")
 }
 
 // Leave removes every trace of membership, keys included, the marker first.

@@ -57,14 +57,11 @@ func (a *audit) count(err error) {
 	}
 }
 
-// summarise is called when all connections have ended.
-func (a *audit) summarise() {
-	if a.connections == 0 {
-		return
-	}
+// summary is called when all connections have ended.
+func (a *audit) summary() string {
 	what := fmt.Sprintf("connections: %d, failed: %d", a.connections, a.failed)
 	if a.unlisted > 0 {
 		what += fmt.Sprintf(", to destinations not listed: %d", a.unlisted)
 	}
-	a.note(what)
+	return what
 }

@@ -133,7 +133,7 @@ func (c *Client) Serve(ctx context.Context, handle func(ctx context.Context, sid
 		handlers.TryGo(func() error {
 			if side, err := c.session.Connect(ctx, incoming.GetLabel()); err == nil {
 				defer side.Close()
-				defer context.AfterFunc(ctx, func() { Reset(side) })()
+				defer context.AfterFunc(ctx, func() { session.Reset(side) })()
 				handle(ctx, side, from)
 			}
 			return nil

@@ -56,7 +56,9 @@ func (k *Kind) Serve(ctx context.Context, stream session.Stream, r session.Reque
 		return &session.EndError{Reason: "forwards need a session over TCP"}
 	}
 	s := &served{Request: request, kind: k, granted: r, stream: stream, audit: newAudit(r.Note, request.UDP)}
-	defer s.audit.summarise()
+	if r.Summary != nil {
+		defer func() { r.Summary(s.audit.summary()) }()
+	}
 	work := session.Work{Run: s.dialAll, Take: func(context.Context, []byte) error {
 		return fmt.Errorf("%w: a forward takes no messages", session.ErrInvalid)
 	}}
@@ -121,11 +123,12 @@ func (s *served) dialAll(ctx context.Context) error {
 	}
 	return s.accept(ctx, func(side session.Conn, label string) {
 		defer side.Close()
+		defer context.AfterFunc(ctx, func() { session.Reset(side) })()
 		target, err := s.dial(ctx, label)
 		s.audit.count(err)
-		_, _ = side.Write([]byte{byte(FailureOf(err))}) // Relay notices a broken connection
+		_, _ = side.Write([]byte{byte(FailureOf(err))}) // Join notices a broken connection
 		if err == nil {
-			Relay(ctx, target, side)
+			_ = session.Join(target, side)
 		}
 	})
 }

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"warren/session"
 )
 
 const (
@@ -117,13 +119,13 @@ func (l *Listener) Serve(ctx context.Context, handle Handler, full func()) {
 		if l.open.Add(1) > MaxConnections {
 			l.open.Add(-1)
 			full()
-			Reset(c)
+			session.Reset(c)
 			return
 		}
 		running.Go(func() {
 			defer l.open.Add(-1)
 			defer c.Close()
-			defer context.AfterFunc(ctx, func() { Reset(c) })()
+			defer context.AfterFunc(ctx, func() { session.Reset(c) })()
 			handle(c, from)
 		})
 	}

@@ -8,8 +8,6 @@ import (
 	"slices"
 	"syscall"
 	"time"
-
-	"warren/session"
 )
 
 // dialTimeout bounds resolving a name and connecting to it.
@@ -86,22 +84,4 @@ func (n Network) dial(ctx context.Context, udp bool, to Address) (net.Conn, erro
 		}
 	}
 	return d.DialContext(ctx, Protocol(udp), to.String())
-}
-
-// Relay joins a connection of this machine with a side connection until both
-// directions have ended. If ctx ends first, it resets them.
-func Relay(ctx context.Context, local io.ReadWriteCloser, side session.Conn) {
-	defer context.AfterFunc(ctx, func() {
-		Reset(local)
-		Reset(side)
-	})()
-	_ = session.Join(local, side) // the programs at both ends learn of it
-}
-
-// Reset closes c so that its peer sees an error, not the end of the data.
-func Reset(c io.Closer) {
-	if tcp, ok := c.(interface{ SetLinger(int) error }); ok {
-		_ = tcp.SetLinger(0)
-	}
-	_ = c.Close()
 }

@@ -41,10 +41,11 @@ func (s *served) listen(ctx context.Context) error {
 			})
 			s.audit.count(err)
 			if err != nil {
-				Reset(c)
+				session.Reset(c)
 				return
 			}
-			Relay(ctx, c, side)
+			defer context.AfterFunc(ctx, func() { session.Reset(side) })()
+			_ = session.Join(c, side)
 		}, func() { s.audit.count(TooMany) })
 	})
 	return s.accept(ctx, waiting.deliver)
@@ -112,7 +113,7 @@ func (a *announced) deliver(side session.Conn, label string) {
 		arrived <- side
 		return
 	}
-	Reset(side)
+	session.Reset(side)
 }
 
 func (a *announced) take(label string) chan session.Conn {

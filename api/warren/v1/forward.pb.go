@@ -89,7 +89,7 @@ type Forward struct {
 	Lifetime string `protobuf:"bytes,10,opt,name=lifetime,proto3" json:"lifetime,omitempty"`
 	// "active" or "waiting".
 	State string `protobuf:"bytes,11,opt,name=state,proto3" json:"state,omitempty"`
-	// Why it waits.
+	// Why it waits, or why its latest connection failed.
 	Error string `protobuf:"bytes,12,opt,name=error,proto3" json:"error,omitempty"`
 	Fault *Fault `protobuf:"bytes,13,opt,name=fault,proto3" json:"fault,omitempty"`
 	// The ID of its session while it is active.

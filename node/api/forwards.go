@@ -1,0 +1,90 @@
+package api
+
+import (
+	"cmp"
+	"context"
+
+	"connectrpc.com/connect"
+
+	warrenv1 "warren/api/warren/v1"
+	"warren/node/forwards"
+	"warren/session/forward"
+)
+
+// forwardService starts, lists and ends the forwards of this node.
+type forwardService struct{ *Local }
+
+// prepare checks that the caller is the technician, and looks up the devices.
+func (s forwardService) prepare(ctx context.Context, list ...*warrenv1.Forward) (*forwards.Table, error) {
+	m, err := s.joined()
+	if err != nil {
+		return nil, err
+	}
+	if _, _, err := m.person(ctx); err != nil {
+		return nil, err
+	}
+	for _, f := range list {
+		d, err := m.device(cmp.Or(f.GetDeviceId(), f.GetDevice()))
+		if err != nil {
+			return nil, err
+		}
+		f.Device, f.DeviceId = d.Name, d.ID.String()
+	}
+	return m.Forwards, nil
+}
+
+// Run implements ForwardService.
+func (s forwardService) Run(ctx context.Context, req *warrenv1.ForwardList, events *connect.ServerStream[warrenv1.ForwardEvent]) error {
+	table, err := s.prepare(ctx, req.GetForwards()...)
+	if err != nil {
+		return err
+	}
+	return table.Hold(ctx, callerOf(ctx), req.GetForwards(), events.Send)
+}
+
+// Keep implements ForwardService.
+func (s forwardService) Keep(ctx context.Context, req *warrenv1.ForwardList) (*warrenv1.ForwardList, error) {
+	table, err := s.prepare(ctx, req.GetForwards()...)
+	if err != nil {
+		return nil, err
+	}
+	kept, err := table.Keep(ctx, callerOf(ctx), req.GetForwards())
+	return &warrenv1.ForwardList{Forwards: kept}, err
+}
+
+// OpenPage implements ForwardService.
+func (s forwardService) OpenPage(ctx context.Context, req *warrenv1.OpenPageRequest) (*warrenv1.Forward, error) {
+	f := &warrenv1.Forward{
+		Device: req.GetDevice(), Kind: forwards.Local, Bind: cmp.Or(req.GetBind(), forward.Localhost),
+		Host: cmp.Or(req.GetHost(), forward.Localhost), HostPort: req.GetPort(),
+	}
+	table, err := s.prepare(ctx, f)
+	if err != nil {
+		return nil, err
+	}
+	return table.OpenPage(ctx, callerOf(ctx), f)
+}
+
+// List implements ForwardService.
+func (s forwardService) List(context.Context, *warrenv1.ListForwardsRequest) (*warrenv1.ForwardList, error) {
+	m, err := s.joined()
+	if err != nil {
+		return nil, err
+	}
+	list := m.Forwards.List()
+	for _, f := range list {
+		if d, err := m.device(f.GetDeviceId()); err == nil {
+			f.Device = d.Name // it may have been renamed
+		}
+	}
+	return &warrenv1.ForwardList{Forwards: list}, nil
+}
+
+// End implements ForwardService. As with sessions, it takes no technician.
+func (s forwardService) End(_ context.Context, req *warrenv1.EndForwardRequest) (*warrenv1.Forward, error) {
+	m, err := s.joined()
+	if err != nil {
+		return nil, err
+	}
+	return m.Forwards.End(req.GetId())
+}
