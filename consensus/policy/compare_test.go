@@ -38,9 +38,17 @@ func (n naive) everything() (all, pings map[may]bool) {
 					all[may{t.Name, word, d.Name}] = true
 				}
 			}
+			for _, g := range n.p.Grants {
+				alone := naive{&policy.Policy{Groups: n.p.Groups, Grants: []policy.Grant{g}}, n.dir}
+				if ok, _ := alone.verb(t, d, policy.Forward, ""); ok {
+					for _, what := range forwarded(g.IP) {
+						all[may{t.Name, what, d.Name}] = true
+					}
+				}
+			}
 			for _, v := range policy.Verbs() {
 				for _, u := range users {
-					if ok, _ := n.verb(t, d, v, u); ok {
+					if ok, _ := n.verb(t, d, v, u); ok && v != policy.Forward {
 						if !v.TakesUser() {
 							u = ""
 						}
@@ -64,6 +72,34 @@ func (n naive) everything() (all, pings map[may]bool) {
 		}
 	}
 	return all, pings
+}
+
+// forwarded are the tried ports that a forward with these limits reaches.
+func forwarded(limits []policy.Ports) (out []string) {
+	for _, proto := range []policy.Protocol{policy.TCP, policy.UDP} {
+		for _, port := range tried[proto] {
+			if limits == nil || slices.ContainsFunc(limits, func(p policy.Ports) bool {
+				return p.Protocol == policy.Any || p.Protocol == proto && p.First <= port && port <= p.Last
+			}) {
+				out = append(out, "forward "+policy.Ports{Protocol: proto, First: port, Last: port}.String())
+			}
+		}
+	}
+	return out
+}
+
+func readPorts(words []string) (out []policy.Ports) {
+	for _, word := range words {
+		p := policy.Ports{Protocol: policy.TCP, Last: 65535}
+		if strings.HasPrefix(word, "udp:") {
+			p.Protocol = policy.UDP
+		}
+		if n, _ := fmt.Sscanf(word[len("tcp:"):], "%d-%d", &p.First, &p.Last); n == 1 {
+			p.Last = p.First
+		}
+		out = append(out, p)
+	}
+	return out
 }
 
 // gained is what is allowed by now and was not before, by grant or as a peer.
@@ -97,6 +133,11 @@ func told(changes []policy.Change) map[may]bool {
 		for _, v := range c.Verbs {
 			verb, consent := strings.CutSuffix(v, " by consent")
 			switch {
+			case strings.HasPrefix(verb, "forward"):
+				for _, what := range forwarded(readPorts(strings.Fields(verb)[1:])) {
+					add(c, what)
+				}
+				continue
 			case strings.Contains(verb, " "): // "view unattended", "clipboard in"
 				add(c, verb)
 				continue

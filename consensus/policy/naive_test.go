@@ -81,6 +81,9 @@ func (n naive) verb(t policy.Technician, d policy.Device, v policy.Verb, user st
 		if !who || !where || !as || !slices.Contains(g.Verbs, v) {
 			continue
 		}
+		if v == policy.Forward && g.IP != nil && !slices.ContainsFunc(g.IP, func(p policy.Ports) bool { return p.Protocol != policy.ICMP }) {
+			continue
+		}
 		if !screen || !byod && !g.Consent {
 			return true, i
 		}

@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/node/forwards"
@@ -31,6 +32,25 @@ func (s forwardService) prepare(ctx context.Context, list ...*warrenv1.Forward) 
 		f.Device, f.DeviceId = d.Name, d.ID.String()
 	}
 	return m.Forwards, nil
+}
+
+// withForwards brings the details of sessions up to date: a device may have chosen
+// a forward's port after its session was opened.
+func (m *Member) withForwards(sessions []*warrenv1.Session) []*warrenv1.Session {
+	if m.Forwards == nil {
+		return sessions
+	}
+	details := map[string]string{}
+	for _, f := range m.Forwards.List() {
+		details[f.GetSession()] = forwards.Describe(f)
+	}
+	for i, s := range sessions {
+		if detail, ok := details[s.GetId()]; ok {
+			sessions[i] = proto.CloneOf(s)
+			sessions[i].Detail = detail
+		}
+	}
+	return sessions
 }
 
 // Run implements ForwardService.

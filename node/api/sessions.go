@@ -174,7 +174,7 @@ func (s sessionService) List(context.Context, *warrenv1.ListSessionsRequest) (*w
 
 // sessions are those this node opened and those it serves, the oldest first.
 func (m *Member) sessions() []*warrenv1.Session {
-	out := m.Opened.list()
+	out := m.withForwards(m.Opened.list())
 	if m.Broker != nil {
 		self, _ := m.log().Device(m.Self)
 		for _, in := range m.Broker.Sessions() {
