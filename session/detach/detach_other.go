@@ -17,3 +17,6 @@ type Programs struct {
 
 // Leave does nothing: no service manager here ends more than the node.
 func (Programs) Leave() error { return nil }
+
+// Self does nothing, as Leave.
+func Self(string) error { return nil }

@@ -7,11 +7,12 @@
 //	          |       |
 //	          |       v
 //	          +-- warren-shell-ID.scope  the programs, moved there by Leave
+//	          +-- warren-holder-PID.scope  the holder of terminals, moved there by Self
 //
 // So a program can save its work wherever its user may, and what somebody has
 // left to run, tmux or a daemon, lives on when the service restarts, as under
 // sshd. Scopes are made for what runs longer than a moment. Where there is no
-// systemd, or the node is no service, both functions leave programs where they
+// systemd, or the node is no service, these functions leave programs where they
 // are: other service managers end the node alone.
 //
 // Writable is for the node itself, which sees its state folder through a mount of

@@ -71,6 +71,28 @@ func (p Programs) Leave() error {
 	return nil
 }
 
+// ownScope starts the name of the scope that Self makes.
+const ownScope = "warren-holder-"
+
+// Self moves this process out of its service as Leave moves programs, and waits
+// for that. Leave then moves programs out of the new scope.
+func Self(says string) error {
+	before := serviceGroup()
+	if before == "" || os.Geteuid() != 0 {
+		return nil
+	}
+	pid := os.Getpid()
+	if err := startScope(ownScope+strconv.Itoa(pid)+".scope", says, []uint32{uint32(pid)}); err != nil {
+		return err
+	}
+	for began := time.Now(); serviceGroup() == before; <-time.After(settle / 20) {
+		if time.Since(began) > patience {
+			return errors.New("systemd has not moved this process")
+		}
+	}
+	return nil
+}
+
 // among gives those of the numbers that are of the programs.
 func (p Programs) among(numbers []string) (out []uint32) {
 	for _, number := range numbers {
@@ -96,7 +118,7 @@ func (p Programs) among(numbers []string) (out []uint32) {
 }
 
 // serviceGroup is the file that lists the processes in the control group of
-// this process's service; empty where it is none.
+// this process's service, or of the scope that Self made; else it is empty.
 func serviceGroup() string {
 	text, err := os.ReadFile("/proc/self/cgroup")
 	if err != nil {
@@ -104,7 +126,8 @@ func serviceGroup() string {
 	}
 	for _, root := range []string{"/sys/fs/cgroup", "/sys/fs/cgroup/systemd", "/sys/fs/cgroup/unified"} {
 		file := path.Join(root, groupOf(string(text)), "cgroup.procs")
-		if _, err := os.Stat(file); err == nil && strings.HasSuffix(path.Dir(file), ".service") {
+		unit := path.Base(path.Dir(file))
+		if _, err := os.Stat(file); err == nil && (strings.HasSuffix(unit, ".service") || strings.HasPrefix(unit, ownScope)) {
 			return file
 		}
 	}

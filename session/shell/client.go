@@ -55,14 +55,7 @@ func NewClient(s session.Stream, out Output) *Client {
 func (c *Client) Run(ctx context.Context) (Exit, error) {
 	defer close(c.done)
 	for {
-		message, err := c.stream.Receive(ctx)
-		if errors.Is(err, io.EOF) {
-			return Exit{}, fmt.Errorf("the device ended the session without an exit code: %w", session.ErrLost)
-		}
-		if err != nil {
-			return Exit{}, err
-		}
-		f, err := decode(message)
+		f, err := c.receive(ctx)
 		if err != nil {
 			return Exit{}, err
 		}
@@ -83,6 +76,26 @@ func (c *Client) Run(ctx context.Context) (Exit, error) {
 		if err != nil {
 			return Exit{}, err
 		}
+	}
+}
+
+// receive gives the next frame, or why there is none.
+func (c *Client) receive(ctx context.Context) (frame, error) {
+	message, err := c.stream.Receive(ctx)
+	if errors.Is(err, io.EOF) {
+		return frame{}, fmt.Errorf("the device ended the session without an exit code: %w", session.ErrLost)
+	}
+	if err != nil {
+		return frame{}, err
+	}
+	f, err := decode(message)
+	switch f.kind {
+	case frameGone:
+		return f, ErrGone
+	case frameTaken:
+		return f, ErrTaken
+	default:
+		return f, err
 	}
 }
 

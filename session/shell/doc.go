@@ -14,14 +14,22 @@
 //
 // Each frame is one message of the stream: a type byte, then fixed fields, then
 // bytes. Data frames carry the 64-bit offset of their first byte, so that a
-// broken session can be picked up at the exact byte one day. What the final
+// terminal can be resumed at the exact byte. What the final
 // consumer has not acknowledged is bounded: a program that prints faster than
 // it is read is made to wait, and Ctrl-C is felt at once.
+//
+// A terminal that is to be held runs in the holder (session/holder) instead, and
+// the node only passes frames on:
+//
+//	Client <--> Kind.Serve <--> holder: held <--> serving <--> PTY
+//
+// It outlives its session and the node, until it is hung up, Terminals finds it no
+// longer granted, or it has been detached for KeepDetached.
 //
 // Promises: output arrives whole, in order and before the exit code, however
 // slowly it is read, also what comes from the background after the end; a
 // process that ends is reported even where it left daemons, or children on its
-// terminal; when the session ends, the process group gets
+// terminal; when the session ends, or a held terminal is hung up, the group gets
 // SIGHUP, a moment later SIGTERM, and SIGKILL within a second.
 //
 // It does not record, does not run PAM modules or write utmp, and does not

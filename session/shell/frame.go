@@ -25,7 +25,11 @@ const (
 	frameAck      frameKind = 7 // channel 1, offset 8: all before it is consumed
 	frameExit     frameKind = 8 // code 4, stdout 8, stderr 8, name of the signal
 	// Older members know none of those below.
-	frameStdoutEnd frameKind = 9 // nobody reads stdout any more
+	frameStdoutEnd frameKind = 9  // nobody reads stdout any more
+	frameAttached  frameKind = 10 // a ShellAttached; first, where hold or resume was asked for
+	frameHangUp    frameKind = 11 // ends a held terminal
+	frameGone      frameKind = 12 // last: ErrGone
+	frameTaken     frameKind = 13 // last: ErrTaken
 )
 
 const (
@@ -101,8 +105,11 @@ func (f frame) encode() []byte {
 		b = binary.BigEndian.AppendUint64(b, f.stdout)
 		b = binary.BigEndian.AppendUint64(b, f.stderr)
 		return append(b, f.name...)
+	case frameAttached:
+		return append(b, f.data...)
+	default:
+		return b
 	}
-	return b
 }
 
 // decode reads one message. Its data stays in b.
@@ -124,7 +131,9 @@ func (f *frame) read(body []byte) (ok bool) {
 		if ok = len(body) > 8; ok {
 			f.channel, f.offset, f.data = Channel(f.kind), binary.BigEndian.Uint64(body), body[8:]
 		}
-	case frameStdoutEnd:
+	case frameAttached:
+		f.data, ok = body, true
+	case frameStdoutEnd, frameHangUp, frameGone, frameTaken:
 		ok = len(body) == 0
 	case frameStdinEnd:
 		if ok = len(body) == 8; ok {

@@ -61,7 +61,7 @@ func TestFramesRefused(t *testing.T) {
 // and windows.
 func TestWindows(t *testing.T) {
 	s := newSender()
-	if _, n, err := s.reserve(t.Context(), nil, window+1); n != window || err != nil {
+	if _, n, err := s.reserve(t.Context(), nil, Window+1); n != Window || err != nil {
 		t.Fatalf("reserved %d, %v", n, err)
 	}
 	done := make(chan struct{})
@@ -69,7 +69,7 @@ func TestWindows(t *testing.T) {
 	if _, _, err := s.reserve(t.Context(), done, 1); err == nil {
 		t.Error("a full window gave room")
 	}
-	if err := s.ack(window + 1); !errors.Is(err, errFrame) {
+	if err := s.ack(Window + 1); !errors.Is(err, errFrame) {
 		t.Errorf("acknowledging more than was sent gave %v", err)
 	}
 	if err := s.ack(10); err != nil {
@@ -78,7 +78,7 @@ func TestWindows(t *testing.T) {
 	if err := s.ack(5); err != nil { // late, and nothing new
 		t.Fatal(err)
 	}
-	if at, n, err := s.reserve(t.Context(), nil, 100); at != window || n != 10 || err != nil {
+	if at, n, err := s.reserve(t.Context(), nil, 100); at != Window || n != 10 || err != nil {
 		t.Errorf("got %d bytes at %d, %v", n, at, err)
 	}
 
@@ -90,7 +90,7 @@ func TestWindows(t *testing.T) {
 		offset uint64
 		n      int
 		ok     bool
-	}{{0, 10, true}, {0, 10, false}, {11, 1, false}, {10, window - 10, true}, {window, 1, false}} {
+	}{{0, 10, true}, {0, 10, false}, {11, 1, false}, {10, Window - 10, true}, {Window, 1, false}} {
 		if err := data(step.offset, step.n); (err == nil) != step.ok {
 			t.Errorf("%d bytes at %d gave %v", step.n, step.offset, err)
 		}
@@ -98,7 +98,7 @@ func TestWindows(t *testing.T) {
 	if _, due := r.consume(ackEvery - 1); due {
 		t.Error("an acknowledgement came early")
 	}
-	if at, due := r.consume(1 << 30); !due || at != window { // no more than there was
+	if at, due := r.consume(1 << 30); !due || at != Window { // no more than there was
 		t.Errorf("acknowledges %d, %v", at, due)
 	}
 }

@@ -19,28 +19,31 @@ const (
 // endInput tells the process that no input follows. A pipe is closed and stays
 // at its end. A terminal knows no such end: Ctrl-D (VEOF) ends one read, behind
 // half a line it only hands that over, and the next program reads on. So it is
-// typed again whenever somebody has taken the last one, until gone closes.
-func (p *process) endInput(gone <-chan struct{}) {
+// typed again whenever somebody has taken the last one, until gone closes or
+// input is reopened, which it reports.
+func (p *process) endInput(gone, reopened <-chan struct{}) bool {
 	if p.terminal == nil {
 		_ = p.stdin.Close()
-		return
+		return false
 	}
 	var before lineMode
 	for wait := endSoon; ; wait = min(2*wait, endSeldom) {
 		mode, err := lineModeOf(p.terminal)
 		if err != nil {
-			return // closed
+			return false // closed
 		}
 		// A program that reads single keys is told once: it takes them for commands.
 		if !unread(p.terminal) && (mode.lines || mode != before) {
 			if _, err := p.terminal.Write([]byte{mode.end}); err != nil {
-				return
+				return false
 			}
 			before, wait = mode, endSoon
 		}
 		select {
 		case <-gone:
-			return
+			return false
+		case <-reopened:
+			return true
 		case <-time.After(wait):
 		}
 	}

@@ -130,7 +130,7 @@ func (p *process) wire(asked request, as runAs) (child []*os.File, err error) {
 		if err := setSize(master, asked.columns, asked.rows); err != nil {
 			return []*os.File{slave}, err
 		}
-		prepareTerminal(slave)
+		prepareTerminal(slave, asked.modes)
 		return []*os.File{slave}, as.OwnTerminal(slave)
 	}
 	ours := []**os.File{&p.stdin, &p.stdout, &p.stderr}

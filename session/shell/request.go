@@ -26,6 +26,12 @@ const (
 	defaultRows    = 24
 )
 
+// unknownFields is how every version refuses a request of a newer one.
+const unknownFields = "the device's version does not know all that was asked for"
+
+// TooNew reports whether a device refused a request for fields it does not know.
+func TooNew(err error) bool { return err != nil && strings.Contains(err.Error(), unknownFields) }
+
 // request is a checked ShellRequest.
 type request struct {
 	argv        []string // empty: the login shell
@@ -33,6 +39,7 @@ type request struct {
 	term        string
 	columns     uint16
 	rows        uint16
+	sized       bool     // columns and rows are no defaults
 	environment []string // "NAME=value", sorted, allowed names only
 
 	command       string // for the login shell's -c
@@ -53,7 +60,7 @@ func decodeRequest(b []byte) (request, error) {
 		return request{}, fmt.Errorf("decode shell request: %w", errors.Join(session.ErrInvalid, err))
 	}
 	if len(m.ProtoReflect().GetUnknown()) > 0 {
-		return request{}, invalid("the device's version does not know all that was asked for")
+		return request{}, invalid(unknownFields)
 	}
 	r := request{
 		argv: m.GetArgv(), terminal: m.GetTerminal(), term: m.GetTerm(),
@@ -90,7 +97,7 @@ func decodeRequest(b []byte) (request, error) {
 	if r.term == "" {
 		r.term = defaultTerm
 	}
-	if r.columns == 0 || r.rows == 0 {
+	if r.sized = r.columns > 0 && r.rows > 0; !r.sized {
 		r.columns, r.rows = defaultColumns, defaultRows
 	}
 	return r, nil

@@ -5,6 +5,7 @@ package shell
 import (
 	"context"
 
+	holderv1 "warren/api/warren/holder/v1"
 	"warren/session"
 )
 
@@ -15,3 +16,11 @@ func (*Kind) Admit(r session.Request) error {
 
 // Serve refuses as Admit does.
 func (k *Kind) Serve(_ context.Context, _ session.Stream, r session.Request) error { return k.Admit(r) }
+
+// RunHelper is for other systems.
+func RunHelper([]string) (code int, ours bool) { return 0, false }
+
+// ask finds no holder on this system.
+func (*Terminals) ask(context.Context, *holderv1.Request) (*holderv1.Reply, error) {
+	return &holderv1.Reply{}, nil
+}

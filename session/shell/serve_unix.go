@@ -9,6 +9,7 @@ import (
 	"os"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -22,6 +23,9 @@ import (
 // readSize is what is read from a PTY or pipe at a time: two full messages.
 const readSize = 2 * maxData
 
+// bulk is the size of a read from which more output is likely to be waiting.
+const bulk = 512
+
 // Serve implements session.Kind.
 func (k *Kind) Serve(ctx context.Context, s session.Stream, r session.Request) error {
 	asked, err := decodeRequest(r.Payload)
@@ -31,6 +35,18 @@ func (k *Kind) Serve(ctx context.Context, s session.Stream, r session.Request) e
 	user, err := account.Find(r)
 	if err != nil {
 		return err
+	}
+	if asked.hold || asked.resume != nil {
+		if err := k.terminals.serve(ctx, s, r, asked, user); !errors.Is(err, errNotHeld) {
+			return err
+		}
+		if asked.resume != nil {
+			return s.Send(ctx, frame{kind: frameGone}.encode())
+		}
+		// Better a terminal that ends with its session than none.
+		if err := s.Send(ctx, attachedFrame(nil)); err != nil {
+			return err
+		}
 	}
 	as := runAs{Account: user, device: k.device(), files: login.Files()}
 	var p *process
@@ -52,10 +68,7 @@ func (k *Kind) Serve(ctx context.Context, s session.Stream, r session.Request) e
 		return err
 	}
 	leaveService(p, r)
-	v := &serving{
-		stream: s, process: p, exited: make(chan struct{}), input: newInbox(),
-		sent: map[Channel]*sender{Stdout: newSender(), Stderr: newSender()},
-	}
+	v := newServing(s, p)
 	return session.Work{Take: v.take, Run: v.run}.Serve(ctx, s)
 }
 
@@ -77,15 +90,27 @@ func report(ctx context.Context, s session.Stream, terminal bool, failed *startE
 	return s.Send(ctx, f.encode())
 }
 
+// outlet takes the frames for the technician: a session.Stream, or a held terminal.
+type outlet interface {
+	Send(ctx context.Context, message []byte) error
+}
+
 // serving is one running process and its stream.
 type serving struct {
-	stream  session.Stream
+	stream  outlet
 	process *process
 	sent    map[Channel]*sender
 	input   *inbox
 	exited  chan struct{}
 	// abandoned tells that output was given up which may not have been all.
 	abandoned atomic.Bool
+}
+
+func newServing(to outlet, p *process) *serving {
+	return &serving{
+		stream: to, process: p, exited: make(chan struct{}), input: newInbox(p.stdin),
+		sent: map[Channel]*sender{Stdout: newSender(), Stderr: newSender()},
+	}
 }
 
 // run moves bytes until the process has ended and its output is sent, or until
@@ -167,6 +192,10 @@ func (v *serving) pump(ctx context.Context, c Channel, file *os.File) error {
 		}
 		began := time.Now()
 		n, err := file.Read(buffer)
+		// A PTY gives 4 KiB at a time. Fewer, fuller messages are cheaper all the way.
+		for more := n; more > 0 && n >= bulk && n < len(buffer); n += more {
+			more = withoutWaiting(file, syscall.Read, buffer[n:])
+		}
 		if after != nil {
 			after.read(n, time.Since(began))
 		}
@@ -222,84 +251,18 @@ func (v *serving) take(_ context.Context, message []byte) error {
 // away, but acknowledged, so that nobody waits for it.
 func (v *serving) feed(ctx context.Context) {
 	for {
-		data, ended := v.input.next(ctx)
+		data, direct, ended := v.input.next(ctx)
 		if len(data) > 0 {
 			v.process.write(data)
-			if offset, due := v.input.received.consume(len(data)); due {
+			if offset, due := v.input.received.consume(direct + len(data)); due {
 				if v.stream.Send(ctx, frame{kind: frameAck, channel: Stdin, offset: offset}.encode()) != nil {
 					return
 				}
 			}
 			continue
 		}
-		if ended {
-			v.process.endInput(v.exited)
+		if !ended || !v.process.endInput(v.exited, v.input.reopened) {
 			return
-		}
-		if ctx.Err() != nil {
-			return
-		}
-	}
-}
-
-// inbox holds input that the process has not taken yet, at most a window.
-type inbox struct {
-	received *receiver
-	ready    chan struct{}
-
-	mu    sync.Mutex
-	data  []byte
-	ended bool
-}
-
-func newInbox() *inbox { return &inbox{received: &receiver{}, ready: make(chan struct{}, 1)} }
-
-func (i *inbox) add(f frame) error {
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	if i.ended {
-		return fmt.Errorf("input after its end: %w", errFrame)
-	}
-	if err := i.received.take(f); err != nil {
-		return err
-	}
-	i.data = append(i.data, f.data...)
-	i.wake()
-	return nil
-}
-
-func (i *inbox) finish(total uint64) error {
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	if i.received.total() != total {
-		return fmt.Errorf("input ends at %d, got %d: %w", total, i.received.total(), errFrame)
-	}
-	i.ended = true
-	i.wake()
-	return nil
-}
-
-func (i *inbox) wake() {
-	select {
-	case i.ready <- struct{}{}:
-	default:
-	}
-}
-
-// next waits for input; after the last of it, it gives none and ended.
-func (i *inbox) next(ctx context.Context) (data []byte, ended bool) {
-	for {
-		i.mu.Lock()
-		data, i.data = i.data, nil
-		ended = i.ended
-		i.mu.Unlock()
-		if len(data) > 0 || ended {
-			return data, ended
-		}
-		select {
-		case <-i.ready:
-		case <-ctx.Done():
-			return nil, false
 		}
 	}
 }

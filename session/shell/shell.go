@@ -6,6 +6,7 @@ const Verb = "shell"
 // Kind serves shells on this device.
 type Kind struct {
 	hostFiles bool
+	terminals *Terminals
 	device    func() string
 }
 
@@ -18,6 +19,9 @@ func HostFiles(k *Kind) { k.hostFiles = true }
 
 // Named tells what this machine is called in the mesh, for hints.
 func Named(name func() string) Option { return func(k *Kind) { k.device = name } }
+
+// Holding lets terminals outlive their sessions, where that is asked for.
+func Holding(ts *Terminals) Option { return func(k *Kind) { k.terminals = ts } }
 
 // New makes the kind.
 func New(options ...Option) *Kind {

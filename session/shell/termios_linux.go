@@ -6,8 +6,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// prepareTerminal makes erasing in line mode erase whole UTF-8 characters.
-func prepareTerminal(slave *os.File) {
+// prepareTerminal makes erasing in line mode erase whole UTF-8 characters, and
+// sets the modes that were asked for.
+func prepareTerminal(slave *os.File, modes map[uint32]uint32) {
 	raw, err := slave.SyscallConn()
 	if err != nil {
 		return
@@ -15,6 +16,7 @@ func prepareTerminal(slave *os.File) {
 	_ = raw.Control(func(fd uintptr) {
 		if t, err := unix.IoctlGetTermios(int(fd), unix.TCGETS); err == nil {
 			t.Iflag |= unix.IUTF8
+			setModes(t, modes)
 			_ = unix.IoctlSetTermios(int(fd), unix.TCSETS, t)
 		}
 	})

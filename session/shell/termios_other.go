@@ -9,7 +9,7 @@ import (
 )
 
 // prepareTerminal leaves the system's settings.
-func prepareTerminal(*os.File) {}
+func prepareTerminal(*os.File, map[uint32]uint32) {}
 
 const getTermios = unix.TIOCGETA
 

@@ -8,10 +8,10 @@ import (
 )
 
 const (
-	// window is how much of a channel may be sent and not yet consumed.
-	window = 256 << 10
+	// Window is how much of a channel may be sent and not yet consumed.
+	Window = 256 << 10
 	// ackEvery is how much is consumed between two acknowledgements.
-	ackEvery = window / 4
+	ackEvery = Window / 4
 )
 
 // sender counts what of a channel was sent and consumed.
@@ -34,7 +34,7 @@ func (s *sender) reserve(ctx context.Context, done <-chan struct{}, n int) (uint
 		default:
 		}
 		s.mu.Lock()
-		offset, room, moved := s.sent, window-int(s.sent-s.acked), s.moved
+		offset, room, moved := s.sent, Window-int(s.sent-s.acked), s.moved
 		if room > 0 {
 			n = min(n, room)
 			s.sent += uint64(n)
@@ -67,6 +67,17 @@ func (s *sender) ack(offset uint64) error {
 	return nil
 }
 
+// rewind takes everything from offset as not acknowledged, but no more than a
+// window, and gives the offset at which that starts.
+func (s *sender) rewind(offset uint64) uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.acked = max(offset, s.sent-min(s.sent, Window))
+	close(s.moved)
+	s.moved = make(chan struct{})
+	return s.acked
+}
+
 // total is how much was sent.
 func (s *sender) total() uint64 {
 	s.mu.Lock()
@@ -89,7 +100,7 @@ func (r *receiver) take(f frame) error {
 	if f.offset != r.received {
 		return fmt.Errorf("%s at %d where %d is due: %w", f.channel, f.offset, r.received, errFrame)
 	}
-	if r.received-r.consumed+uint64(len(f.data)) > window {
+	if r.received-r.consumed+uint64(len(f.data)) > Window {
 		return fmt.Errorf("%s beyond the window: %w", f.channel, errFrame)
 	}
 	r.received += uint64(len(f.data))
@@ -114,4 +125,11 @@ func (r *receiver) total() uint64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.received
+}
+
+// position is how much has come, and how much of that is consumed.
+func (r *receiver) position() (received, consumed uint64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.received, r.consumed
 }

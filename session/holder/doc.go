@@ -1,0 +1,17 @@
+// Package holder is the process that keeps a device's terminals while its node
+// restarts: how it is started, reached and ended. What it holds is the business
+// of session/shell.
+//
+//	node --- Dial: a Unix socket in the state folder ---> holder --- PTYs
+//
+// The holder is this program, run again outside the service's control group. The
+// first Dial that needs it starts it. It ends when it has been idle for a second,
+// at SIGTERM, and when its socket is removed: whoever deletes the socket, or the
+// state folder, ends all terminals.
+//
+// Promises: only the node's own user is answered; each connection starts with the
+// protocol's version; Send never blocks.
+//
+// It has no keys, no policy and no network, writes no files, and runs on Linux
+// only.
+package holder

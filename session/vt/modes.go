@@ -1,0 +1,155 @@
+package vt
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+)
+
+// mode is one setting of a terminal. They are restored in this order.
+type mode int
+
+const (
+	alternateScreen mode = iota
+	scrollRegion
+	cursorKeys
+	keypad
+	reverseVideo
+	autoWrap
+	cursorVisible
+	cursorStyle
+	insert
+	characterSet
+	mouse
+	mouseEncoding
+	focusReports
+	bracketedPaste
+	modifyOtherKeys
+	kittyKeyboard
+	modeCount
+)
+
+// change is how a mode was changed from its default, and how that is undone.
+type change struct{ do, undo string }
+
+// Modes are the modes of a terminal after some output. The zero value is a
+// terminal's defaults, and a copy is independent.
+type Modes struct {
+	changed [modeCount]change
+	partial string // the start of a sequence that the output ends in
+}
+
+// Follow takes the next piece of output.
+func (m *Modes) Follow(output []byte) {
+	if m.partial != "" {
+		output, m.partial = append([]byte(m.partial), output...), ""
+	}
+	for {
+		at := bytes.IndexByte(output, esc)
+		if at < 0 {
+			return
+		}
+		output = output[at:]
+		n := sequenceLength(output)
+		if n == 0 {
+			m.partial = string(output)
+			return
+		}
+		m.apply(output[:n])
+		output = output[n:]
+	}
+}
+
+// FullScreen reports whether the alternate screen is in use.
+func (m *Modes) FullScreen() bool { return m.changed[alternateScreen] != change{} }
+
+// Restore brings a terminal from its defaults to where the next output continues.
+func (m *Modes) Restore() (sequences []byte) {
+	for _, c := range m.changed {
+		sequences = append(sequences, c.do...)
+	}
+	return append(sequences, m.partial...)
+}
+
+// Reset returns to the defaults, and gives what makes a terminal do the same.
+func (m *Modes) Reset() (sequences []byte) {
+	for _, c := range slices.Backward(m.changed[:]) {
+		sequences = append(sequences, c.undo...)
+	}
+	*m = Modes{}
+	return sequences
+}
+
+func (m *Modes) set(which mode, changed bool, do, undo string) {
+	m.changed[which] = change{}
+	if changed {
+		m.changed[which] = change{do, undo}
+	}
+}
+
+func (m *Modes) apply(sequence []byte) {
+	switch string(sequence[1:]) {
+	case "c":
+		*m = Modes{}
+	case "[!p":
+		for _, which := range []mode{scrollRegion, cursorKeys, keypad, cursorVisible, insert, characterSet} {
+			m.changed[which] = change{}
+		}
+	case "=", ">":
+		m.set(keypad, sequence[1] == '=', "\x1b=", "\x1b>")
+	case "(0", "(B":
+		m.set(characterSet, sequence[2] == '0', "\x1b(0", "\x1b(B")
+	case "[4h", "[4l":
+		m.set(insert, sequence[3] == 'h', "\x1b[4h", "\x1b[4l")
+	default:
+		// Colours and cursor movements, which are most of the output, stop here.
+		if len(sequence) > 2 && sequence[1] == '[' && (sequence[2] == '>' || strings.IndexByte("hlqru", sequence[len(sequence)-1]) >= 0) {
+			m.control(string(sequence))
+		}
+	}
+}
+
+func (m *Modes) control(sequence string) {
+	parameters, final := sequence[2:len(sequence)-1], sequence[len(sequence)-1]
+	switch {
+	case (final == 'h' || final == 'l') && sequence[2] == '?':
+		for number := range strings.SplitSeq(parameters[1:], ";") {
+			m.private(number, final == 'h')
+		}
+	case final == 'r' && strings.Trim(parameters, "0123456789;") == "":
+		// Setting the region moves the cursor, so that is saved around it.
+		m.set(scrollRegion, parameters != "", sequence, "\x1b7\x1b[r\x1b8")
+	case final == 'q' && strings.HasSuffix(parameters, " "):
+		m.set(cursorStyle, strings.Trim(parameters, "0 ") != "", sequence, "\x1b[0 q")
+	case final == 'm' && strings.HasPrefix(parameters, ">4"):
+		m.set(modifyOtherKeys, strings.Trim(parameters[2:], ";0") != "", sequence, "\x1b[>4m")
+	case final == 'u' && (sequence[2] == '>' || sequence[2] == '<'):
+		m.set(kittyKeyboard, sequence[2] == '>', sequence, "\x1b[<u")
+	}
+}
+
+// private follows DECSET and DECRST.
+func (m *Modes) private(number string, on bool) {
+	set, reset := "\x1b[?"+number+"h", "\x1b[?"+number+"l"
+	switch number {
+	case "1":
+		m.set(cursorKeys, on, set, reset)
+	case "5":
+		m.set(reverseVideo, on, set, reset)
+	case "7":
+		m.set(autoWrap, !on, reset, set)
+	case "25":
+		m.set(cursorVisible, !on, reset, set)
+	case "47", "1047", "1049":
+		m.set(alternateScreen, on, set, reset)
+		m.changed[scrollRegion] = change{}
+	case "9", "1000", "1002", "1003":
+		m.set(mouse, on, set, reset)
+	case "1005", "1006", "1015", "1016":
+		m.set(mouseEncoding, on, set, reset)
+	case "1004":
+		m.set(focusReports, on, set, reset)
+	case "2004":
+		m.set(bracketedPaste, on, set, reset)
+	}
+}

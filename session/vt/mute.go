@@ -1,0 +1,71 @@
+package vt
+
+import "bytes"
+
+// Mute overwrites with NULs, which terminals ignore, what must not happen again
+// when output is replayed: queries, whose answers would be typed into whatever runs
+// by now; bells; changes to the clipboard; and the scroll regions of full-screen
+// programs that have ended, which fit another window. before are the modes at the
+// start of output.
+func Mute(before Modes, output []byte) {
+	modes := before
+	var regions [][]byte
+	for {
+		at := bytes.IndexAny(output, "\x05\a\x1b")
+		if at < 0 {
+			return
+		}
+		output = output[at:]
+		if output[0] != esc {
+			output[0] = 0
+			continue
+		}
+		n := sequenceLength(output)
+		if n == 0 {
+			return
+		}
+		if n == 2 && bytes.ContainsAny(output[1:2], "]P_") {
+			n = stringLength(output)
+		}
+		sequence := output[:n]
+		output = output[n:]
+		modes.apply(sequence)
+		switch {
+		case n == 1:
+		case isQuery(sequence):
+			clear(sequence)
+		case !modes.FullScreen():
+			for _, region := range regions {
+				clear(region)
+			}
+			regions = nil
+		case sequence[1] == '[' && sequence[n-1] == 'r':
+			regions = append(regions, sequence)
+		}
+	}
+}
+
+func isQuery(sequence []byte) bool {
+	body := sequence[2:]
+	starts := func(s string) bool { return bytes.HasPrefix(body, []byte(s)) }
+	switch sequence[1] {
+	case 'Z', '_':
+		return true
+	case ']':
+		return starts("52;") || bytes.Contains(body, []byte(";?"))
+	case 'P':
+		return starts("$q") || starts("+q")
+	case '[':
+		switch body[len(body)-1] {
+		case 'c', 'n', 't', 'x', 'y':
+			return true
+		case 'p', 'w':
+			return bytes.ContainsRune(body, '$')
+		case 'q':
+			return starts(">")
+		case 'm', 'u', 'S':
+			return starts("?")
+		}
+	}
+	return false
+}
