@@ -16,12 +16,15 @@ func RunHelper(args []string) (code int, ours bool) {
 	if code, ours := files.RunHelper(args); ours {
 		return code, true
 	}
+	if code, ours := shell.RunHelper(args); ours {
+		return code, true
+	}
 	return x11.RunHelper(args)
 }
 
 // kinds are the sessions this machine serves.
 func (m *member) kinds() []session.Kind {
-	options := []shell.Option{shell.Named(m.name)}
+	options := []shell.Option{shell.Named(m.name), shell.Holding(m.terminals)}
 	if m.cfg.Up.HostFiles {
 		options = append(options, shell.HostFiles)
 	}

@@ -29,6 +29,8 @@ import (
 	"warren/node/proposer"
 	"warren/node/view"
 	"warren/session/broker"
+	"warren/session/holder"
+	"warren/session/shell"
 )
 
 // saveEvery is how often new endpoints of others reach the disk at most.
@@ -41,6 +43,7 @@ type member struct {
 	engine    *engine.Engine
 	hub       *broker.Hub
 	broker    *broker.Broker
+	terminals *shell.Terminals
 	gossip    *gossiper
 	auditor   *auditor
 	port      *peertls.Listener
@@ -111,6 +114,7 @@ func (m *member) runParts(ctx context.Context, listeners []net.Listener) error {
 		return err
 	}
 	if m.now().Revoked {
+		_ = m.files.EndTerminals() // otherwise they expire; nobody can reach them
 		return fault.New(fault.Denied, "this machine was revoked and is no longer in mesh %q", m.membership().MeshName).
 			Try("warren leave, then join with a new link").Because("revoked")
 	}
@@ -265,6 +269,7 @@ func (m *member) sessions(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	m.terminals = shell.NewTerminals(&holder.Dialer{Socket: m.cfg.Dir.HolderSocket(), Helper: m.cfg.Helper, HostFiles: m.cfg.Up.HostFiles}, m.log)
 	m.broker, err = broker.New(broker.Config{
 		Key: m.key, Mesh: m.mesh, Hub: m.hub, Kinds: m.kinds(), Audit: m.auditor.note, Log: m.log,
 	})
@@ -327,6 +332,7 @@ func (m *member) api() *api.Member {
 		Engine: m.engine, Presence: m.presence, Gossip: m.gossip, Hub: m.hub, Broker: m.broker, Opened: api.NewOpened(), SharedReads: api.NewSharedReads(m.key.ID(), runtime.GOOS),
 		Controllers: m.controllerStates, Contact: m.follower.contact, Clocks: m.clocks, Audit: m.auditor.api(),
 		Backup: m.backup, Problems: m.problems, Forwards: m.forwards,
+		Terminals: m.terminals, TerminalHosts: api.NewTerminalHosts(m.files),
 		Fleet: m.reporting.links, Metrics: m.reporting.metrics, Inventory: m.reporting.inventory,
 		Log: m.log.With("part", "api"),
 	}

@@ -63,6 +63,10 @@ func (m *member) parts(listeners []net.Listener) []part {
 			apply: func(_ view.Now, p plan.Plan) error { m.broker.Apply(p.Session); return nil },
 		},
 		{
+			name: "terminals", run: m.terminals.Run,
+			apply: func(_ view.Now, p plan.Plan) error { m.terminals.Apply(p.Session); return nil },
+		},
+		{
 			name: "gossip", run: m.gossip.run, problems: m.gossip.problems,
 			apply: func(now view.Now, p plan.Plan) error { m.gossip.apply(now, p); return nil },
 		},
@@ -180,7 +184,7 @@ func (m *member) problems() []problem.Problem {
 // peerPort answers peers inside the overlay.
 func (m *member) peerPort() service {
 	return service{
-		server: api.PeerServer(m.broker, api.NewNewsService(m.view), api.NewLiveSource(m.view, m.now), m.peerAt),
+		server: api.PeerServer(m.broker, m.terminals, api.NewNewsService(m.view), api.NewLiveSource(m.view, m.now), m.peerAt),
 		listen: func(ctx context.Context) (net.Listener, error) {
 			return m.engine.Listen(ctx, netip.AddrPortFrom(m.mesh.Address(m.key.ID()), mesh.PeerPort))
 		},

@@ -1,6 +1,6 @@
 package main
 
-// escape finds ~. at the beginning of a line in what is typed. As in ssh, ~~
+// escape finds ~. and ~& at the beginning of a line in what is typed. As in ssh, ~~
 // is one tilde, and a tilde before anything else is itself.
 //
 //	line start --~--> tilde --.--> end
@@ -9,6 +9,8 @@ package main
 type escape struct {
 	atLineStart bool
 	tilde       bool
+	mayDetach   bool // otherwise ~& is text
+	detach      bool // the end was ~&
 }
 
 // filter returns what to send of data, and whether the session is to end. The
@@ -21,6 +23,10 @@ func (e *escape) filter(data []byte) (send []byte, end bool) {
 			switch b {
 			case '.':
 				return out, true
+			case '&':
+				if e.detach = e.mayDetach; e.detach {
+					return out, true
+				}
 			case '~':
 				out = append(out, '~')
 				e.atLineStart = false

@@ -31,7 +31,7 @@ opened from here. For past sessions, see warren audit.`,
 		Example: "  warren sessions\n  warren sessions kill 1a2b3c4d",
 		Args:    noArgs,
 		RunE: a.asking(func(ctx context.Context, c *client.Local, _ []string) error {
-			r, err := c.Sessions.List(ctx, &warrenv1.ListSessionsRequest{})
+			r, err := allSessions(ctx, c)
 			if err != nil {
 				return err
 			}
@@ -86,7 +86,7 @@ func short(id string) string { return id[:min(len(id), 8)] }
 
 // openSession finds the one whose id begins with word.
 func openSession(ctx context.Context, c *client.Local, word string) (string, error) {
-	r, err := c.Sessions.List(ctx, &warrenv1.ListSessionsRequest{})
+	r, err := allSessions(ctx, c)
 	if err != nil {
 		return "", err
 	}

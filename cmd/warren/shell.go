@@ -2,8 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
-	"io"
 	"math"
 	"os"
 	"os/user"
@@ -12,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/node/client"
 	"warren/node/fault"
 )
 
@@ -22,6 +21,7 @@ type shellFlags struct {
 	user    string
 	tty     bool
 	noInput bool
+	list    bool
 	resume  string
 	reason  string
 }
@@ -31,8 +31,12 @@ func newShell(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "shell DEVICE [--user U] [-t] [-n] [--reason TEXT] [-- CMD ARG...]",
 		Short: "Open a terminal on a device, or run one command there",
-		Long: `Open a terminal on a device, or run one command there. To end a terminal whose
-device no longer responds, type ~. at the start of a line.
+		Long: `Open a terminal on a device, or run one command there.
+
+A terminal reconnects by itself after a lost connection or a restart of either
+node. At the start of a line, ~. ends it and ~& detaches from it. The device
+keeps a detached terminal for 24 hours: --list shows yours, and --resume
+continues one. With these two flags DEVICE is optional.
 
 A command runs with exactly the arguments you give, without a shell in between:
 for pipes, && or wildcards use sh -c. It gets no terminal unless you add -t, and
@@ -40,18 +44,16 @@ reads your standard input: in a loop add -n, or the first device takes the rest
 of the list. The exit code is the command's own, or 255 if the connection was
 lost. A second Ctrl-C ends a command that ignores the first.`,
 		Example: "  warren shell web-1\n  warren shell web-1 --user deploy\n  warren shell web-1 -- uptime\n" +
-			"  warren shell web-1 -- sh -c 'cd /tmp && ls'\n  while read d; do warren shell -n $d -- uptime; done < names",
-		Args: upTo(math.MaxInt, "DEVICE"),
+			"  warren shell web-1 -- sh -c 'cd /tmp && ls'\n  while read d; do warren shell -n $d -- uptime; done < names\n" +
+			"  warren shell --list\n  warren shell web-1 --resume 1a2b3c4d",
+		Args: f.checkArgs,
 
 		DisableFlagsInUseLine: true,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if f.resume != "" {
-				return fault.New(fault.Invalid, "--resume is not available yet: a lost session cannot be resumed").Try("warren shell %s", args[0])
-			}
 			if err := checkReason(f.reason); err != nil {
 				return err
 			}
-			device, argv := args[0], args[1:]
+			device, argv := deviceAndCommand(args)
 			if name, rest, as := strings.Cut(device, "@"); as && name != "" && rest != "" {
 				f.user = name
 				return fault.New(fault.NotFound, "no device %q in this mesh; use --user for the user on the device", device).Try("%s", f.again(rest, argv))
@@ -59,15 +61,44 @@ lost. A second Ctrl-C ends a command that ignores the first.`,
 			if len(argv) > 0 && cmd.ArgsLenAtDash() != 1 {
 				return fault.New(fault.Invalid, "unexpected argument %q", argv[0]).Try("%s", f.again(device, argv))
 			}
-			return a.shell(cmd.Context(), device, argv, f)
+			return a.asking(func(ctx context.Context, c *client.Local, _ []string) error {
+				if f.list {
+					return a.listTerminals(ctx, c, device)
+				}
+				return a.shell(ctx, c, device, argv, f)
+			})(cmd, args)
 		},
 	}
 	cmd.Flags().StringVarP(&f.user, "user", "u", "", "user on the device (default: your user name here)")
 	cmd.Flags().BoolVarP(&f.tty, "tty", "t", false, "give the command a terminal")
 	cmd.Flags().BoolVarP(&f.noInput, "no-input", "n", false, "send no input")
-	cmd.Flags().StringVar(&f.resume, "resume", "", "resume a lost session by its ID (not available yet)")
+	cmd.Flags().StringVar(&f.resume, "resume", "", "resume the terminal with this `ID`; its beginning is enough")
+	_ = cmd.RegisterFlagCompletionFunc("resume", a.completeTerminals) // the flag is there
+	cmd.Flags().BoolVar(&f.list, "list", false, "list the terminals that you can resume")
 	cmd.Flags().StringVar(&f.reason, "reason", "", "reason, recorded on the device")
 	return cmd
+}
+
+func (f *shellFlags) checkArgs(cmd *cobra.Command, args []string) error {
+	resume := cmd.Flags().Changed("resume")
+	switch {
+	case !resume && !f.list:
+		return upTo(math.MaxInt, "DEVICE")(cmd, args)
+	case resume && f.list:
+		return fault.New(fault.Invalid, "--list and --resume cannot be combined")
+	case resume && f.resume == "":
+		return fault.New(fault.Invalid, "--resume needs the ID of a terminal").Try("warren shell --list")
+	case len(args) > 1 || cmd.ArgsLenAtDash() == 0:
+		return fault.New(fault.Invalid, "--list and --resume take no command")
+	}
+	return nil
+}
+
+func deviceAndCommand(args []string) (device string, argv []string) {
+	if len(args) == 0 {
+		return "", nil
+	}
+	return args[0], args[1:]
 }
 
 // again is how a person types what was meant.
@@ -99,21 +130,21 @@ func isLine(argv []string) bool {
 	return len(argv) == 1 && strings.ContainsAny(argv[0], " \t\n;&|<>$`*?")
 }
 
-func (a *app) shell(ctx context.Context, device string, argv []string, f shellFlags) error {
-	c, err := a.local()
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	stream, err := c.Sessions.Shell(ctx)
-	if err != nil {
-		return err
-	}
+func (a *app) shell(ctx context.Context, c *client.Local, device string, argv []string, f shellFlags) (err error) {
 	open := &warrenv1.ShellOpen{
 		Device: device, User: f.user, Argv: argv, Reason: f.reason, Environment: environment(),
 		Terminal: f.tty || len(argv) == 0 && a.interactive() && !f.noInput,
+	}
+	if f.resume != "" {
+		held, err := findTerminal(ctx, c, device, f.resume)
+		if err != nil {
+			return err
+		}
+		if f.user != "" && f.user != held.GetOsUser() {
+			return fault.New(fault.Denied, "terminal %s runs as %q, not as %q", short(held.GetId()), held.GetOsUser(), f.user).Try("again without --user")
+		}
+		open.Device, open.User, open.Terminal = held.GetDevice(), held.GetOsUser(), true
+		open.Resume = &warrenv1.ShellResume{Terminal: held.GetId()}
 	}
 	if open.GetUser() == "" {
 		if open.User, err = currentUser(); err != nil {
@@ -121,18 +152,12 @@ func (a *app) shell(ctx context.Context, device string, argv []string, f shellFl
 		}
 	}
 	if open.GetTerminal() {
+		open.Hold = true
 		open.Term = os.Getenv("TERM")
 		open.Window = a.window()
 	}
-	t := &terminal{
-		app: a, stream: stream, cancel: cancel, taken: make(chan uint64, 1),
-		raw: open.GetTerminal() && a.interactive() && !f.noInput, noInput: f.noInput,
-	}
-	defer t.restore()
-	if err := t.send(&warrenv1.ShellInput{Input: &warrenv1.ShellInput_Open{Open: open}}); err != nil && !errors.Is(err, io.EOF) {
-		return err
-	}
-	return a.orWaiting(ctx, c, t.run(ctx))
+	t := &localTerminal{app: a, open: open, raw: open.GetTerminal() && a.interactive() && !f.noInput, noInput: f.noInput}
+	return t.run(ctx, c)
 }
 
 // currentUser is the user on a device where none is named.

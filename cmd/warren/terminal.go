@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"os/signal"
@@ -10,16 +11,17 @@ import (
 	"sync/atomic"
 	"time"
 
-	"connectrpc.com/connect"
 	"golang.org/x/term"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/node/client"
 	"warren/node/fault"
+	"warren/node/terminal"
 )
 
 const (
-	// inputWindow is how much input may be under way, in bytes.
-	inputWindow = 256 << 10
+	// scriptPatience is how long a terminal reconnects where nobody could type ~.
+	scriptPatience = 5 * time.Minute
 	// patienceAtEnd is how long a command that was told to end, and a node that
 	// was told to end its session, may take.
 	patienceAtEnd = 2 * time.Second
@@ -30,19 +32,23 @@ const (
 	oneSignal = 200 * time.Millisecond
 )
 
-type shellStream = connect.BidiStreamForClientSimple[warrenv1.ShellInput, warrenv1.ShellOutput]
+// Why this end leaves a shell, apart from a signal.
+var (
+	errEscaped  = errors.New("ended from the keyboard")
+	errDetached = errors.New("detached")
+	errNoReader = errors.New("nobody reads the output")
+)
 
-// terminal is one shell at this end. Sends come from several goroutines.
-type terminal struct {
+// localTerminal is one shell at this end.
+type localTerminal struct {
 	app     *app
-	stream  *shellStream
-	cancel  context.CancelCauseFunc
+	open    *warrenv1.ShellOpen
+	shell   *terminal.Shell
+	leave   context.CancelCauseFunc
 	raw     bool // this terminal's keys are the device's
 	noInput bool
 	opened  atomic.Bool
-	taken   chan uint64 // how much input the device has taken
-	ended   atomic.Bool // by ~.
-	sending sync.Mutex
+	midLine atomic.Bool // a notice has not ended its line
 
 	mu    sync.Mutex
 	state *term.State // before it was raw
@@ -55,101 +61,158 @@ type signalled struct{ os.Signal }
 
 func (s signalled) Error() string { return "ended by a signal: " + s.String() }
 
-func (t *terminal) send(in *warrenv1.ShellInput) error {
-	t.sending.Lock()
-	defer t.sending.Unlock()
-	return t.stream.Send(in)
-}
-
-// run copies until the device says how the command ended, or ctx ends. Whoever
-// blocks in writing to this terminal, or to a pipe that nobody reads, is then
-// left behind: the process ends.
-func (t *terminal) run(ctx context.Context) error {
-	copied := make(chan error, 1)
-	go func() { copied <- t.copy(ctx) }()
+// run copies until the device says how the command ended, or this end leaves.
+// Whoever blocks in writing to this terminal, or to a pipe that nobody reads, is
+// then left behind: the process ends.
+func (t *localTerminal) run(ctx context.Context, node client.Opener) error {
+	defer t.restore()
+	connected, disconnect := context.WithCancel(ctx)
+	defer disconnect()
+	ctx, t.leave = context.WithCancelCause(ctx)
+	defer t.leave(nil)
+	cfg := terminal.Config{
+		Node: node, Open: t.open, Patience: scriptPatience, Stdout: t.writer(t.app.out), Stderr: t.writer(t.app.err),
+		Opened: func() error { return t.begin(connected) }, Interrupted: t.interrupted, Resumed: t.resumed,
+	}
+	if t.raw {
+		cfg.Patience = terminal.KeepDetached
+	}
+	t.shell = terminal.New(cfg)
+	running, ran := context.WithCancelCause(context.WithoutCancel(ctx))
+	go func() {
+		code, err := t.shell.Run(connected)
+		if err == nil {
+			err = exitCode(code)
+		}
+		ran(err)
+	}()
 	select {
-	case err := <-copied:
-		return err
+	case <-running.Done():
 	case <-ctx.Done():
 	}
+	why := context.Cause(ctx)
+	if why == nil {
+		return t.finished(context.Cause(running))
+	}
+	patience, cancel := context.WithTimeout(running, patienceAtEnd)
+	defer cancel()
+	if !errors.Is(why, errDetached) && t.shell.HangUp(patience) {
+		<-patience.Done()
+	}
+	disconnect()
 	select {
-	case err := <-copied:
-		return err
+	case <-running.Done():
 	case <-time.After(lastWrite):
-		return t.broken(ctx, context.Cause(ctx))
 	}
+	return t.left(why, context.Cause(running))
 }
 
-func (t *terminal) copy(ctx context.Context) error {
-	var written uint64
-	for {
-		out, err := t.stream.Receive()
-		if err != nil {
-			return t.broken(ctx, err)
-		}
-		switch o := out.GetOutput().(type) {
-		case *warrenv1.ShellOutput_Opened:
-			if err := t.begin(ctx); err != nil {
-				return err
-			}
-		case *warrenv1.ShellOutput_Stdout:
-			written += uint64(len(o.Stdout))
-			if err := t.write(t.app.out, o.Stdout, written); err != nil {
-				return err
-			}
-		case *warrenv1.ShellOutput_Stderr:
-			written += uint64(len(o.Stderr))
-			if err := t.write(t.app.err, o.Stderr, written); err != nil {
-				return err
-			}
-		case *warrenv1.ShellOutput_Acked:
-			select {
-			case <-t.taken: // the older number
-			default:
-			}
-			t.taken <- o.Acked
-		case *warrenv1.ShellOutput_Exit:
-			if code := o.Exit.GetCode(); code != 0 {
-				return exitCode(code)
-			}
-			return nil
+func (t *localTerminal) writer(w io.Writer) func([]byte) {
+	return func(data []byte) {
+		if _, err := w.Write(data); err != nil {
+			t.leave(errNoReader)
 		}
 	}
 }
 
-func (t *terminal) write(w io.Writer, data []byte, written uint64) error {
-	if _, err := w.Write(data); err != nil {
+// finished is the verb's result where the shell has ended by itself. It tells a
+// session that never was from one that was lost.
+func (t *localTerminal) finished(err error) error {
+	if errors.Is(err, exitCode(0)) {
+		return nil
+	}
+	if errors.As(err, new(exitCode)) || !t.opened.Load() {
+		return err
+	}
+	t.tidy()
+	f := fault.New(fault.Unavailable, "the session was lost: %w", err).Try("again")
+	switch code := fault.Of(err).Said.Code; {
+	case code == fault.TerminalGone || code == fault.TerminalTaken:
+		f = fault.Of(err)
+	case !client.Interrupted(err) || !t.open.GetTerminal():
+	case t.shell.ID() != "":
+		f = f.Try("%s", t.resumeCommand())
+	default:
+		f = fault.New(fault.Unavailable, "the session was lost: %w; it cannot be resumed, because the device runs an older warren or could not hold it", err).Try("again")
+	}
+	t.app.say("%s", fault.Format(f))
+	return lost
+}
+
+// left is the verb's result where this end has left; result is the shell's, if any.
+func (t *localTerminal) left(why, result error) error {
+	if errors.Is(why, errNoReader) {
 		return exitCode(141) // as a command that SIGPIPE ended
 	}
-	_ = t.send(&warrenv1.ShellInput{Input: &warrenv1.ShellInput_Acked{Acked: written}})
-	return nil
-}
-
-// broken tells a session that never was from one that was lost.
-func (t *terminal) broken(ctx context.Context, err error) error {
-	if !t.opened.Load() {
-		return err
-	}
-	t.restore()
-	var by signalled
-	if errors.As(context.Cause(ctx), &by) {
+	t.tidy()
+	switch {
+	case errors.Is(why, errDetached):
+		t.app.say("Detached. To resume within %.0f hours: %s", terminal.KeepDetached.Hours(), t.resumeCommand())
+		return nil
+	case t.shell.ID() == "" || terminal.Gone(result) || errors.As(result, new(exitCode)):
 		t.app.say("Session ended.")
+	default:
+		t.app.say("Session ended. The terminal may still be open on the device: %s", t.resumeCommand())
+	}
+	var by signalled
+	if errors.As(why, &by) {
 		return exitCode(128 + signalNumber(by.Signal))
 	}
-	if t.ended.Load() {
-		t.app.say("Session ended.")
-		return lost // as ssh has it: the command's own code is not known
+	return lost // as ssh has it: the command's own code is not known
+}
+
+func (t *localTerminal) resumeCommand() string {
+	return fmt.Sprintf("%s shell %s --resume %s", t.app.self(), quoted(t.open.GetDevice()), short(t.shell.ID()))
+}
+
+// tidy undoes what a program that did not finish has done to this terminal.
+func (t *localTerminal) tidy() {
+	t.restore()
+	if t.onScreen() {
+		fmt.Fprintf(t.app.err, "%s\x1b[m\n", t.shell.Modes().Reset())
+	} else if t.midLine.Load() {
+		fmt.Fprintln(t.app.err)
 	}
-	if ctx.Err() != nil {
-		return lost
+}
+
+// onScreen reports whether the program's output and our notices share a terminal.
+func (t *localTerminal) onScreen() bool {
+	return t.open.GetTerminal() && columns(t.app.out) > 0 && columns(t.app.err) > 0
+}
+
+func (t *localTerminal) interrupted() {
+	notice := "warren: connection lost, reconnecting..."
+	if t.raw {
+		notice = "warren: connection lost, reconnecting (Enter ~. quits)..."
 	}
-	t.app.say("%s", fault.Format(fault.New(fault.Unavailable, "the session was lost: %w", err).Try("again")))
-	return lost
+	if t.onScreen() {
+		if t.shell.Modes().FullScreen() { // on the last line, until the program repaints
+			fmt.Fprintf(t.app.err, "\x1b7\x1b[9999;1H\x1b[0;7m\x1b[2K%.*s\x1b8", columns(t.app.err)-1, notice)
+			return
+		}
+		notice = "\r\n" + notice
+	}
+	t.midLine.Store(true)
+	fmt.Fprint(t.app.err, notice)
+}
+
+func (t *localTerminal) resumed(dropped uint64) {
+	if !t.midLine.Swap(false) {
+		return
+	}
+	notice := " reconnected."
+	if dropped > 0 {
+		notice = fmt.Sprintf(" reconnected; %d bytes of output were dropped.", dropped)
+	}
+	if t.raw {
+		notice += "\r"
+	}
+	fmt.Fprintln(t.app.err, notice)
 }
 
 // begin feeds the device from this end, once it has opened the session. Signals
 // are heard before the terminal is raw: none ends this process as it is then.
-func (t *terminal) begin(ctx context.Context) error {
+func (t *localTerminal) begin(ctx context.Context) error {
 	t.opened.Store(true)
 	heard := make(chan os.Signal, 4)
 	notifyEnds(heard)
@@ -165,7 +228,7 @@ func (t *terminal) begin(ctx context.Context) error {
 }
 
 // takeOver makes this terminal raw, until restore.
-func (t *terminal) takeOver() error {
+func (t *localTerminal) takeOver() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.over {
@@ -181,7 +244,7 @@ func (t *terminal) takeOver() error {
 	return nil
 }
 
-func (t *terminal) restore() {
+func (t *localTerminal) restore() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.over = true
@@ -194,49 +257,38 @@ func (t *terminal) restore() {
 
 // stdin sends what is typed or piped. It ends with the process at the latest:
 // a blocked read cannot be called back.
-func (t *terminal) stdin() {
+func (t *localTerminal) stdin() {
 	buf := make([]byte, 32<<10)
-	esc := escape{atLineStart: true}
-	var sent, taken uint64
+	esc := escape{atLineStart: true, mayDetach: t.shell.ID() != ""}
 	for !t.noInput {
-		for sent-taken > inputWindow {
-			taken = <-t.taken
-		}
 		n, err := t.app.in.Read(buf)
 		data, end := buf[:n], false
 		if t.raw {
 			data, end = esc.filter(data)
 		}
-		if len(data) > 0 {
-			if t.send(&warrenv1.ShellInput{Input: &warrenv1.ShellInput_Stdin{Stdin: data}}) != nil {
-				return
-			}
-			sent += uint64(len(data))
+		if t.shell.Write(data) != nil {
+			return
+		}
+		if esc.detach {
+			t.leave(errDetached)
+			return
 		}
 		if end {
-			t.leave()
+			t.leave(errEscaped)
 			return
 		}
 		if err != nil {
 			break
 		}
 	}
-	_ = t.send(&warrenv1.ShellInput{Input: &warrenv1.ShellInput_StdinEnd{StdinEnd: true}})
-}
-
-// leave ends the session as a person wants it, also where the node does not
-// answer.
-func (t *terminal) leave() {
-	t.ended.Store(true)
-	time.AfterFunc(patienceAtEnd, func() { t.cancel(nil) })
-	t.sending.Lock()
-	defer t.sending.Unlock()
-	_ = t.stream.CloseRequest()
+	if !t.noInput || t.open.GetResume() == nil { // watching a terminal must not log it out
+		t.shell.CloseStdin()
+	}
 }
 
 // signals ends the session at a signal to this process. A command without a
 // terminal is told first, and may end by itself.
-func (t *terminal) signals(ctx context.Context, heard chan os.Signal) {
+func (t *localTerminal) signals(ctx context.Context, heard chan os.Signal) {
 	defer signal.Stop(heard)
 	var first time.Time
 	for {
@@ -252,19 +304,17 @@ func (t *terminal) signals(ctx context.Context, heard chan os.Signal) {
 				continue
 			}
 			if t.raw || !first.IsZero() {
-				t.cancel(signalled{s})
+				t.leave(signalled{s})
 				return
 			}
 			first = time.Now()
-			time.AfterFunc(patienceAtEnd, func() { t.cancel(signalled{s}) })
-			go func() { // blocks where the node does
-				_ = t.send(&warrenv1.ShellInput{Input: &warrenv1.ShellInput_Signal{Signal: name}})
-			}()
+			time.AfterFunc(patienceAtEnd, func() { t.leave(signalled{s}) })
+			go t.shell.Signal(ctx, name) // blocks where the node does
 		}
 	}
 }
 
-func (t *terminal) resizes(ctx context.Context) {
+func (t *localTerminal) resizes(ctx context.Context) {
 	ch := make(chan os.Signal, 1)
 	notifyResize(ch)
 	defer signal.Stop(ch)
@@ -274,7 +324,7 @@ func (t *terminal) resizes(ctx context.Context) {
 			return
 		case <-ch:
 			if w := t.app.window(); w != nil {
-				_ = t.send(&warrenv1.ShellInput{Input: &warrenv1.ShellInput_Window{Window: w}})
+				t.shell.Resize(ctx, w)
 			}
 		}
 	}

@@ -70,6 +70,7 @@ func (l *Local) services() []service {
 	add(warrenv1connect.NewSessionServiceHandler(sessionService{l}, opts...))
 	add(warrenv1connect.NewForwardServiceHandler(forwardService{l}, opts...))
 	add(fleetv1connect.NewLiveServiceHandler(liveService{l}, opts...))
+	add(warrenv1connect.NewTerminalServiceHandler(terminalService{l}, opts...))
 	add(warrenv1connect.NewAuditServiceHandler(auditService{l}, opts...))
 	add(warrenv1connect.NewMeaningServiceHandler(meaningService{l}, opts...))
 	add(warrenv1connect.NewCareServiceHandler(diagnosticsService{l}, opts...))

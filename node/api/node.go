@@ -27,6 +27,7 @@ import (
 	"warren/node/statedir"
 	"warren/node/view"
 	"warren/session/broker"
+	"warren/session/shell"
 )
 
 // Controller is what this machine knows of one.
@@ -39,21 +40,24 @@ type Controller struct {
 
 // Member is a node that is a member, as handlers use it. It is immutable.
 type Member struct {
-	Self        identity.NodeID
-	Files       statedir.Files
-	View        *view.Cache
-	Plan        func() plan.Plan
-	Proposer    proposer.Proposer
-	Engine      *engine.Engine
-	Presence    *Presence
-	Gossip      Gossip
-	Hub         *broker.Hub
-	Broker      *broker.Broker
-	Inventory   *inventory.Collector
-	Opened      *Opened
-	Forwards    *forwards.Table
-	SharedReads *SharedReads
-	Audit       Audit
+	Self      identity.NodeID
+	Files     statedir.Files
+	View      *view.Cache
+	Plan      func() plan.Plan
+	Proposer  proposer.Proposer
+	Engine    *engine.Engine
+	Presence  *Presence
+	Gossip    Gossip
+	Hub       *broker.Hub
+	Broker    *broker.Broker
+	Inventory *inventory.Collector
+	Opened    *Opened
+	// Terminals are those held on this machine; TerminalHosts hold ours.
+	Terminals     *shell.Terminals
+	TerminalHosts *TerminalHosts
+	Forwards      *forwards.Table
+	SharedReads   *SharedReads
+	Audit         Audit
 	// Fleet reaches any controller that answers; Metrics are this machine's own.
 	Fleet   connect.HTTPClient
 	Metrics http.Handler

@@ -17,16 +17,18 @@ import (
 	"warren/node/rawconn"
 	"warren/session"
 	"warren/session/broker"
+	"warren/session/shell"
 )
 
 // PeerServer serves members inside the overlay. The tunnel has proven the
 // source address, and the address names the node; peerAt says who has it.
-func PeerServer(b *broker.Broker, news NewsService, live *LiveSource, peerAt func(netip.Addr) (identity.NodeID, bool)) *http.Server {
+func PeerServer(b *broker.Broker, held *shell.Terminals, news NewsService, live *LiveSource, peerAt func(netip.Addr) (identity.NodeID, bool)) *http.Server {
 	const maxOffer = 128 << 10
 	mux := http.NewServeMux()
 	opts := far(maxOffer)
 	mux.Handle(warrenv1connect.NewPeerServiceHandler(PeerService{b}, opts...))
 	mux.Handle("POST "+client.AttachPath, rawconn.Handler(PeerService{b}.attach))
+	mux.Handle(warrenv1connect.NewPeerTerminalServiceHandler(peerTerminals{held}, opts...))
 	mux.Handle(warrenv1connect.NewNewsServiceHandler(news, opts...))
 	mux.Handle(fleetv1connect.NewLiveServiceHandler(live, opts...))
 	return peertls.Server(mux, OverlayPeer(peerAt))

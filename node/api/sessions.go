@@ -16,6 +16,7 @@ import (
 	"warren/node/fault"
 	"warren/session"
 	"warren/session/broker"
+	"warren/session/shell"
 )
 
 // Opened are the live sessions that this node opened. A nil one remembers
@@ -164,12 +165,12 @@ func (m *Member) look(ctx context.Context, d trust.Device) (*warrenv1.Path, bool
 }
 
 // List implements SessionService.
-func (s sessionService) List(context.Context, *warrenv1.ListSessionsRequest) (*warrenv1.ListSessionsResponse, error) {
+func (s sessionService) List(ctx context.Context, _ *warrenv1.ListSessionsRequest) (*warrenv1.ListSessionsResponse, error) {
 	m, err := s.joined()
 	if err != nil {
 		return nil, err
 	}
-	return &warrenv1.ListSessionsResponse{Sessions: m.sessions()}, nil
+	return &warrenv1.ListSessionsResponse{Sessions: client.WithDetached(m.sessions(), m.heldHere(ctx), "in")}, nil
 }
 
 // sessions are those this node opened and those it serves, the oldest first.
@@ -195,7 +196,7 @@ func (m *Member) sessions() []*warrenv1.Session {
 
 // End implements SessionService. Whom the node answers to at all may end what
 // happens on this machine.
-func (s sessionService) End(_ context.Context, req *warrenv1.EndSessionRequest) (*warrenv1.EndSessionResponse, error) {
+func (s sessionService) End(ctx context.Context, req *warrenv1.EndSessionRequest) (*warrenv1.EndSessionResponse, error) {
 	m, err := s.joined()
 	if err != nil {
 		return nil, err
@@ -210,9 +211,11 @@ func (s sessionService) End(_ context.Context, req *warrenv1.EndSessionRequest) 
 			return &warrenv1.EndSessionResponse{}, err
 		}
 	}
+	other := slices.ContainsFunc(m.sessions(), func(o *warrenv1.Session) bool { return o.GetId() == id.String() && o.GetVerb() != shell.Verb })
 	out := m.Opened.stop(id)
 	in := m.Broker != nil && m.Broker.End(id, session.ReasonEnded)
-	if !out && !in {
+	held := (out || !in) && !other && s.endHeld(ctx, m, id.String())
+	if !held && !out && !in {
 		return nil, fault.New(fault.NotFound, "there is no open session %s on this machine", id)
 	}
 	return &warrenv1.EndSessionResponse{}, nil

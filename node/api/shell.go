@@ -5,19 +5,19 @@ import (
 	"errors"
 	"io"
 	"sync"
+	"sync/atomic"
 
 	"connectrpc.com/connect"
-	"google.golang.org/protobuf/proto"
 
 	warrenv1 "warren/api/warren/v1"
-	"warren/node/client"
 	"warren/node/fault"
+	"warren/node/terminal"
 	"warren/session/shell"
 )
 
 type sessionService struct{ *Local }
 
-// Program is what a session is opened for: a verb behind the local socket, a
+// Program is what a session is opened for: a program behind the local socket, a
 // page behind a WebSocket. One goroutine receives, one at a time sends.
 type Program interface {
 	// Receive waits for the next input; the first is a ShellOpen. An error means
@@ -34,8 +34,7 @@ func (s sessionService) Shell(ctx context.Context, stream *connect.BidiStream[wa
 // Shell is the technician's end of a session, for the local caller of ctx: it
 // copies between the session and the program until either ends.
 func (l *Local) Shell(ctx context.Context, program Program) error {
-	m, err := l.joined()
-	if err != nil {
+	if _, err := l.joined(); err != nil {
 		return err
 	}
 	first, err := program.Receive()
@@ -46,53 +45,36 @@ func (l *Local) Shell(ctx context.Context, program Program) error {
 	if open == nil {
 		return fault.New(fault.Invalid, "the request does not say what to open")
 	}
-	d, err := m.device(open.GetDevice())
-	if err != nil {
-		return err
-	}
-	ask, err := askShell(open)
-	if err != nil {
-		return err
-	}
-	ctx, own, err := m.begin(ctx, d, ask)
-	if err != nil {
-		return err
-	}
-	defer own.close()
-	b := &bridge{program: program}
-	b.client = shell.NewClient(own.Stream(), shell.Output{
+	ctx, end := context.WithCancelCause(ctx)
+	defer end(nil)
+	b := &bridge{program: program, paths: make(chan *warrenv1.Path, 1)}
+	b.client, err = terminal.Open(ctx, l, open, shell.Output{
 		Stdout: func(p []byte) {
 			b.printed(shell.Stdout, &warrenv1.ShellOutput{Output: &warrenv1.ShellOutput_Stdout{Stdout: p}}, len(p))
 		},
 		Stderr: func(p []byte) {
 			b.printed(shell.Stderr, &warrenv1.ShellOutput{Output: &warrenv1.ShellOutput_Stderr{Stderr: p}}, len(p))
 		},
-	})
+	}, b.moved)
+	if err != nil {
+		return err
+	}
+	defer b.client.Session.Close()
 	if err := b.send(&warrenv1.ShellOutput{Output: &warrenv1.ShellOutput_Opened{Opened: &warrenv1.ShellOpened{
-		Session: own.ID().String(), Path: own.path, OsUser: open.GetUser(),
+		Session: b.client.Session.ID().String(), Path: b.client.Session.Path(), OsUser: open.GetUser(), Attached: b.client.Attached,
 	}}}); err != nil {
 		return err
 	}
 	defer b.end()
-	return b.run(ctx, own)
-}
-
-// askShell is what a device is asked for where a program wants a shell.
-func askShell(open *warrenv1.ShellOpen) (client.SessionRequest, error) {
-	payload, err := proto.Marshal(&warrenv1.ShellRequest{
-		Argv: open.GetArgv(), Terminal: open.GetTerminal(), Term: open.GetTerm(),
-		Columns: open.GetWindow().GetColumns(), Rows: open.GetWindow().GetRows(), Environment: shell.Portable(open.GetEnvironment()),
-	})
-	if err != nil {
-		return client.SessionRequest{}, fault.New(fault.Invalid, "the command: %w", err)
-	}
-	return client.SessionRequest{Verb: shell.Verb, User: open.GetUser(), Reason: open.GetReason(), Payload: payload}, nil
+	return b.run(ctx, end)
 }
 
 // bridge copies between a local program and a session.
 type bridge struct {
 	program Program
-	client  *shell.Client
+	client  *terminal.Link
+	paths   chan *warrenv1.Path
+	hungUp  atomic.Bool
 
 	sending sync.Mutex
 	ended   bool // the handler returns: nothing may be written any more
@@ -117,8 +99,26 @@ func (b *bridge) send(out *warrenv1.ShellOutput) error {
 	return b.program.Send(out)
 }
 
-func (b *bridge) moved(path *warrenv1.Path) error {
-	return b.send(&warrenv1.ShellOutput{Output: &warrenv1.ShellOutput_Path{Path: path}})
+// moved keeps the newest path for tellPaths.
+func (b *bridge) moved(path *warrenv1.Path) {
+	select {
+	case <-b.paths:
+	default:
+	}
+	b.paths <- path
+}
+
+func (b *bridge) tellPaths(ctx context.Context) error {
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case path := <-b.paths:
+			if err := b.send(&warrenv1.ShellOutput{Output: &warrenv1.ShellOutput_Path{Path: path}}); err != nil {
+				return err
+			}
+		}
+	}
 }
 
 func (b *bridge) end() {
@@ -156,19 +156,32 @@ func (b *bridge) acknowledge(ctx context.Context, total uint64) error {
 
 // run copies until the command has ended, the program has gone, or the session
 // may not go on.
-func (b *bridge) run(ctx context.Context, own *outgoing) error {
+func (b *bridge) run(ctx context.Context, end context.CancelCauseFunc) error {
 	stdin := make(chan *warrenv1.ShellInput, stdinQueue)
-	own.beside(ctx, b.moved,
+	for _, part := range []func() error{
 		func() error { return b.feed(ctx, stdin) },
 		func() error { return b.typed(ctx, stdin) },
-	)
+		func() error { return b.tellPaths(ctx) },
+	} {
+		go func() { // ends with ctx, or when the program's handler returns
+			if err := part(); err != nil {
+				end(err)
+			}
+		}()
+	}
 	exit, err := b.client.Run(ctx)
 	if err == nil {
 		return b.send(&warrenv1.ShellOutput{Output: &warrenv1.ShellOutput_Exit{Exit: &warrenv1.ShellExit{
 			Code: int32(exit.Code), Signal: exit.Signal, //nolint:gosec // an exit code
 		}}})
 	}
-	return endedBy(ctx, err)
+	switch {
+	case b.hungUp.Load():
+		return nil
+	case ctx.Err() != nil:
+		return endedBy(ctx, err)
+	}
+	return err
 }
 
 // stdinQueue bounds how many pieces of input wait for the device. A program
@@ -200,6 +213,12 @@ func (b *bridge) feed(ctx context.Context, stdin chan<- *warrenv1.ShellInput) er
 			err = b.client.Resize(ctx, int(i.Window.GetColumns()), int(i.Window.GetRows()))
 		case *warrenv1.ShellInput_Signal:
 			err = b.client.Signal(ctx, i.Signal)
+		case *warrenv1.ShellInput_HangUp:
+			b.hungUp.Store(true)
+			if b.client.Attached == nil {
+				return errProgramEnded
+			}
+			err = b.client.HangUp(ctx)
 		case *warrenv1.ShellInput_Acked:
 			err = b.acknowledge(ctx, i.Acked)
 		}

@@ -16,6 +16,7 @@ import (
 	"warren/session"
 	"warren/session/broker"
 	"warren/session/framed"
+	"warren/session/shell"
 )
 
 // OpenSession implements client.Opener for the local caller of ctx.
@@ -40,6 +41,9 @@ func (l *Local) openStream(ctx context.Context, r client.SessionRequest) (*strea
 	ctx, own, err := m.begin(ctx, d, r)
 	if err != nil {
 		return nil, err
+	}
+	if r.Verb == shell.Verb && shell.Holds(r.Payload) {
+		m.TerminalHosts.add(d.ID)
 	}
 	s := &stream{own: own, life: ctx, close: sync.OnceFunc(func() {
 		if errors.Is(context.Cause(ctx), session.ErrLost) {

@@ -33,6 +33,7 @@ type Local struct {
 	Care     warrenv1connect.CareServiceClient
 
 	Controllers warrenv1connect.ControllersServiceClient
+	Terminals   warrenv1connect.TerminalServiceClient
 	Console     warrenv1connect.ConsoleServiceClient
 	Records     warrenv1connect.RecordServiceClient
 
@@ -65,6 +66,7 @@ func NewLocal(d platform.Dir) *Local {
 		Care:     warrenv1connect.NewCareServiceClient(hc, base, opts),
 
 		Controllers: warrenv1connect.NewControllersServiceClient(hc, base, opts),
+		Terminals:   warrenv1connect.NewTerminalServiceClient(hc, base, opts),
 		Console:     warrenv1connect.NewConsoleServiceClient(hc, base, opts),
 		Records:     warrenv1connect.NewRecordServiceClient(hc, base, opts),
 

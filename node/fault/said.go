@@ -43,6 +43,8 @@ const (
 	SessionFailed   Code = "session-failed"
 	EndedThere      Code = "ended-there"
 	EndedHere       Code = "ended-here"
+	TerminalGone    Code = "terminal-gone"
+	TerminalTaken   Code = "terminal-taken"
 	ConsoleOver     Code = "console-over"
 	NotLetIn        Code = "not-let-in"
 	TooManyOpen     Code = "too-many-open" // how many are

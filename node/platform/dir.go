@@ -32,6 +32,9 @@ func (d Dir) Recovery() string { return d.Path("recovery.txt") }
 // Socket is where the daemon listens.
 func (d Dir) Socket() string { return d.Path("warren.sock") }
 
+// HolderSocket is where the holder of terminals listens. Removing it ends them.
+func (d Dir) HolderSocket() string { return d.Path("holder.sock") }
+
 // Config is the optional configuration file.
 func (d Dir) Config() string { return d.Path("warren.yaml") }
 

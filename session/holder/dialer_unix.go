@@ -71,6 +71,9 @@ func (d *Dialer) DialOrStart(ctx context.Context) (*Conn, error) {
 // start hands the holder a socket that listens already, so that nobody has to
 // poll for it.
 func (d *Dialer) start() error {
+	if len(d.Helper) == 0 {
+		return errors.ErrUnsupported
+	}
 	_ = os.Remove(d.Socket) // of a holder that was killed
 	listener, err := net.ListenUnix("unix", &net.UnixAddr{Name: d.Socket})
 	if err != nil {

@@ -32,6 +32,12 @@ const unknownFields = "the device's version does not know all that was asked for
 // TooNew reports whether a device refused a request for fields it does not know.
 func TooNew(err error) bool { return err != nil && strings.Contains(err.Error(), unknownFields) }
 
+// Holds reports whether a payload asks for its terminal to be held.
+func Holds(payload []byte) bool {
+	r, err := decodeRequest(payload)
+	return err == nil && r.hold
+}
+
 // request is a checked ShellRequest.
 type request struct {
 	argv        []string // empty: the login shell

@@ -125,6 +125,10 @@ func Older(dir platform.Dir) bool {
 // Uninstall removes the unit and stops the service, in this order: a terminal of
 // that service, in which this may run, ends with it.
 func Uninstall(ctx context.Context) error {
+	unit, err := os.ReadFile(File)
+	if err != nil {
+		return fmt.Errorf("read unit: %w", err)
+	}
 	if err := systemctl(ctx, "disable", "--quiet", Name); err != nil {
 		return err
 	}
@@ -134,6 +138,11 @@ func Uninstall(ctx context.Context) error {
 	if _, err := os.Stat(PackageFile); err != nil { // else it is the package's
 		_ = os.Remove(RestartFile)
 	}
+	// Held terminals end within a second of their socket: before the stop, which
+	// this process may not outlive, and after it, for those opened in between.
+	endTerminals := func() { _ = os.Remove(folderOf(string(unit)).HolderSocket()) }
+	endTerminals()
+	defer endTerminals()
 	// As the unit still says: systemd forgets it only when it is told to reload.
 	if err := systemctl(ctx, "stop", Name); err != nil {
 		return err

@@ -64,6 +64,16 @@ func older(text string, dir platform.Dir) bool {
 		settings(text) != settings(Unit(PackageProgram, dir))
 }
 
+// folderOf is the state folder of a unit that warren install wrote.
+func folderOf(text string) platform.Dir {
+	for line := range strings.Lines(text) {
+		if member, ok := strings.CutPrefix(line, "ConditionPathExists="); ok {
+			return platform.Dir(strings.ReplaceAll(strings.TrimSuffix(member, "/member\n"), "%%", "%"))
+		}
+	}
+	return systemFolder
+}
+
 // settings is a unit without the lines that name the program.
 func settings(text string) string {
 	var out strings.Builder

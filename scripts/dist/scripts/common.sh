@@ -23,6 +23,7 @@ while [ $idle -lt 3 ]; do
 	! at_work || idle=0
 done
 systemctl "$0" warren.service
+[ "$0" != stop ] || rm -f /var/lib/warren/holder.sock
 [ "$0" != stop ] || systemctl daemon-reload
 ' "$1" || systemctl --no-block "$1" warren.service
 }

@@ -12,12 +12,13 @@ command -v systemctl >/dev/null || exit 0
 systemctl disable --quiet warren.service || true
 [ -d /run/systemd/system ] || exit 0
 
-# in_terminal tells whether this runs in a terminal of the node.
+# in_terminal tells whether this runs in a terminal of the node or of its holder.
 in_terminal() {
 	node=$(systemctl show --property MainPID --value warren.service)
 	pid=$$
 	while [ "${pid:-0}" -gt 1 ]; do
 		[ "$pid" != "$node" ] || return 0
+		! grep -qsxz hold-terminals "/proc/$pid/cmdline" || return 0
 		pid=$(sed -n 's/^PPid:[[:space:]]*//p' "/proc/$pid/status")
 	done
 	return 1
@@ -27,4 +28,5 @@ if in_terminal; then
 	later stop
 else
 	systemctl stop warren.service || true
+	rm -f /var/lib/warren/holder.sock # ends the terminals that outlive the node
 fi

@@ -1,0 +1,40 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"net"
+	"net/http"
+	"slices"
+
+	warrenv1 "warren/api/warren/v1"
+	"warren/api/warren/v1/warrenv1connect"
+	"warren/node/peertls"
+)
+
+// Detached is the detail of a listed session that is a detached terminal.
+const Detached = "detached"
+
+// NewPeerTerminals speaks to a member as NewPeer does, of the terminals it holds.
+func NewPeerTerminals(dial func(context.Context) (net.Conn, error)) (warrenv1connect.PeerTerminalServiceClient, func()) {
+	t := peertls.Transport(dial)
+	return warrenv1connect.NewPeerTerminalServiceClient(&http.Client{Transport: t}, "http://peer", Options()...), t.CloseIdleConnections
+}
+
+// WithDetached adds to a list of sessions the terminals that have none in it.
+func WithDetached(sessions []*warrenv1.Session, terminals []*warrenv1.HeldTerminal, direction string) []*warrenv1.Session {
+	listed := map[string]bool{}
+	for _, s := range sessions {
+		listed[s.GetId()] = true
+	}
+	for _, t := range terminals {
+		if t.GetDetached() != 0 && !listed[t.GetId()] && !listed[t.GetSession()] {
+			sessions = append(sessions, &warrenv1.Session{
+				Id: t.GetId(), Verb: "shell", Technician: t.GetTechnician(), Device: t.GetDevice(), OsUser: t.GetOsUser(),
+				Since: t.GetSince(), Direction: direction, Detail: Detached,
+			})
+		}
+	}
+	slices.SortStableFunc(sessions, func(a, b *warrenv1.Session) int { return cmp.Compare(a.GetSince(), b.GetSince()) })
+	return sessions
+}

@@ -1,0 +1,116 @@
+package terminal
+
+import (
+	"context"
+	"errors"
+	"io"
+
+	warrenv1 "warren/api/warren/v1"
+	"warren/node/client"
+	"warren/node/fault"
+	"warren/session"
+	"warren/session/shell"
+)
+
+// KeepDetached is how long a device holds a terminal that nobody is attached to.
+const KeepDetached = shell.KeepDetached
+
+// Link is one session to a shell. Closing its Session detaches from a held
+// terminal, and ends anything else.
+type Link struct {
+	*shell.Client
+	Session client.Session
+	// Attached is nil unless the device holds the terminal.
+	Attached *warrenv1.ShellAttached
+
+	device string
+}
+
+// Open opens a session, which ends with ctx. moved is as in client.SessionRequest.
+func Open(ctx context.Context, node client.Opener, open *warrenv1.ShellOpen, out shell.Output, moved func(*warrenv1.Path)) (*Link, error) {
+	request := &warrenv1.ShellRequest{
+		Argv: open.GetArgv(), Terminal: open.GetTerminal(), Term: open.GetTerm(), Environment: shell.Portable(open.GetEnvironment()),
+		Columns: open.GetWindow().GetColumns(), Rows: open.GetWindow().GetRows(), Hold: open.GetHold(), Resume: open.GetResume(),
+	}
+	ask := func() (client.Session, error) {
+		payload, err := shell.Payload(request)
+		if err != nil {
+			return nil, fault.New(fault.Invalid, "%w", err)
+		}
+		return node.OpenSession(ctx, client.SessionRequest{
+			Device: open.GetDevice(), Verb: shell.Verb, User: open.GetUser(), Reason: open.GetReason(), Payload: payload, Moved: moved,
+		})
+	}
+	s, err := ask()
+	if shell.TooNew(err) {
+		if request.GetResume() != nil {
+			return nil, TooOld(open.GetDevice())
+		}
+		request.Hold = false
+		s, err = ask()
+	}
+	if err != nil {
+		return nil, err
+	}
+	l := &Link{Client: shell.NewClient(s, out), Session: s, device: open.GetDevice()}
+	if request.GetHold() || request.GetResume() != nil {
+		if l.Attached, err = l.Attach(ctx); err != nil {
+			_ = s.Close()
+			return nil, l.explain(err)
+		}
+	}
+	return l, nil
+}
+
+// TooOld is the fault of a device whose version holds no terminals.
+func TooOld(device string) error {
+	return fault.New(fault.NotFound, "device %q runs an older version of warren, whose terminals cannot be resumed", device).
+		Try("upgrade warren on %s", device).Says(fault.TerminalGone)
+}
+
+// Run is shell.Client's. With the exit code in hand it releases a held terminal.
+func (l *Link) Run(ctx context.Context) (shell.Exit, error) {
+	exit, err := l.Client.Run(ctx)
+	if err != nil {
+		return exit, l.explain(err)
+	}
+	if l.Attached != nil {
+		_ = l.HangUp(ctx) // otherwise it expires
+	}
+	return exit, nil
+}
+
+func (l *Link) explain(err error) error {
+	var known *fault.Error
+	switch {
+	case errors.As(err, &known):
+		return err
+	case errors.Is(err, shell.ErrGone):
+		return fault.New(fault.NotFound, "%w", err).Try("warren shell %s, for a new one", l.device).Says(fault.TerminalGone)
+	case errors.Is(err, shell.ErrTaken):
+		return fault.New(fault.Conflict, "%w", err).Try("warren shell %s --list", l.device).Says(fault.TerminalTaken)
+	case errors.Is(err, session.ErrLost):
+		return fault.New(fault.Unavailable, "%w", err).Says(fault.ConnectionLost)
+	}
+	return err
+}
+
+// End hangs up a held terminal, whoever is attached to it.
+func End(ctx context.Context, node client.Opener, t *warrenv1.HeldTerminal) error {
+	l, err := Open(ctx, node, &warrenv1.ShellOpen{
+		Device: t.GetDevice(), User: t.GetOsUser(), Terminal: true, Resume: &warrenv1.ShellResume{Terminal: t.GetId()},
+	}, shell.Output{}, nil)
+	if err == nil {
+		defer l.Session.Close()
+		if err = l.HangUp(ctx); err == nil || errors.Is(err, io.ErrClosedPipe) {
+			_, err = l.Run(ctx)
+		}
+	}
+	if Gone(err) {
+		return nil
+	}
+	return err
+}
+
+// Gone reports whether err says that the device no longer has the terminal.
+func Gone(err error) bool { return errors.Is(err, shell.ErrGone) }
