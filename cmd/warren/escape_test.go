@@ -101,3 +101,13 @@ func slowly(keys string) (sent string, end bool) {
 	}
 	return sent, false
 }
+
+func TestEscapeDetachesOnlyWhatIsHeld(t *testing.T) {
+	t.Parallel()
+	for held, want := range map[bool]string{true: "a~&\r", false: "a~&\r~&b"} {
+		e := escape{atLineStart: true, mayDetach: held}
+		if sent, end := e.filter([]byte("a~&\r~&b")); string(sent) != want || end != held || e.detach != held {
+			t.Errorf("held %v: sent %q, end %v, detach %v", held, sent, end, e.detach)
+		}
+	}
+}

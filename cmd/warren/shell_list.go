@@ -44,7 +44,7 @@ func (a *app) listTerminals(ctx context.Context, c *client.Local, device string)
 			j.State = "exited"
 		}
 		out = append(out, j)
-		rows = append(rows, []string{short(j.ID), j.Device, printable(j.OSUser), printable(j.Program), j.State, clock(since)})
+		rows = append(rows, []string{short(j.ID), j.Device, j.OSUser, j.Program, j.State, clock(since)})
 	}
 	if silent := r.GetUnreachable(); len(silent) > 0 {
 		defer a.say("No answer from %s, where you may have terminals.", strings.Join(silent, ", "))

@@ -54,6 +54,27 @@ refused "install uses the package's unit" 0 '/usr/lib/systemd/system/warren.serv
 box test ! -e /etc/systemd/system/warren.service
 refused "uninstall leaves it to the package" 5 'belongs to the package' box warren uninstall --yes
 
+# A terminal outlives the node.
+mkfifo "$work/keys"
+tech shell box --user lena -t -- sh <"$work/keys" >"$work/shown" 2>&1 &
+terminal=$!
+exec 8>"$work/keys"
+echo 'kept=same; sleep 1005 &' >&8
+survives() {
+	echo "echo \$kept shell after $1" >&8
+	until_true grep -q "same shell after $1" "$work/shown"
+	echo "ok  a terminal works after $1"
+}
+in_scope() { box grep -q "$2.*scope" "/proc/$(box pgrep -f "$1")/cgroup"; }
+survives "its start"
+until_true in_scope ' hold-terminals$' warren-holder-
+until_true in_scope '^sleep 1005$' warren-shell-
+echo 'kill $!' >&8
+box systemctl restart warren
+survives "systemctl restart"
+box systemctl kill --signal KILL warren
+survives "the whole service was killed"
+
 # Installed again, as an upgrade does: the node restarts and is who it was.
 id=$(box warren status --json | sed -n '/"node"/,/}/s/.*"id": "\([0-9a-f]*\)".*/\1/p' | head -n 1)
 before=$(box systemctl show -P MainPID warren)
@@ -62,6 +83,14 @@ restarted() { [ "$(box systemctl show -P MainPID warren)" != "$before" ] && read
 until_true restarted
 until_true pong
 same "upgraded, it is the same machine" "$(box warren status --json | sed -n '/"node"/,/}/s/.*"id": "\([0-9a-f]*\)".*/\1/p' | head -n 1)" "$id"
+survives "an upgrade"
+echo 'exit 7' >&8
+code=0
+wait "$terminal" || code=$?
+exec 8>&-
+same "... and gives its exit code" "$code" 7
+no_holder() { ! box pgrep -f ' hold-terminals$' >/dev/null; }
+until_true no_holder
 
 # It comes back with the machine.
 box systemctl stop warren
@@ -71,10 +100,16 @@ echo "ok  multi-user.target starts it"
 
 # Removed: the service goes, the keys stay. Installed again, it goes on.
 keys() { box sh -c 'cd /var/lib/warren && find . -type f ! -name "*.prev" | sort | head -n 100; sha256sum member node.key' 2>/dev/null; }
+until_true pong
+box sh -c '/opt/tech --state /root/tech shell box --user lena -t -n -- sleep 1006 >/dev/null 2>&1 & echo $! >/root/client'
+until_true box pgrep -fx 'sleep 1006'
+box kill -KILL "$(box cat /root/client)"
 kept=$(keys)
 refused "removed" 0 'stay in /var/lib/warren' box dpkg -r warren
 gone() { [ "$(state)" = inactive ] && ! box test -e /usr/bin/warren && ! box test -e /usr/lib/systemd/system/warren.service; }
 until_true gone
+until_true no_holder
+echo "ok  detached terminals end with the package"
 refused "nothing of the service is left" 4 'could not be found' box systemctl status warren
 same "keys and state stay" "$(keys | grep -c .)" "$(echo "$kept" | grep -c .)"
 refused "installed again" 0 'Setting up warren' box dpkg -i /opt/warren.deb

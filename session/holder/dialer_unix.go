@@ -19,7 +19,7 @@ import (
 
 // Dial connects to the running holder, or gives ErrNotRunning.
 func (d *Dialer) Dial(ctx context.Context) (*Conn, error) {
-	c, err := d.greeted(ctx)
+	c, err := d.connect(ctx, func() error { return nil })
 	// The last two are of a holder that is just leaving.
 	for _, absent := range []error{fs.ErrNotExist, syscall.ECONNREFUSED, syscall.ECONNRESET, io.EOF} {
 		if errors.Is(err, absent) {
@@ -29,7 +29,8 @@ func (d *Dialer) Dial(ctx context.Context) (*Conn, error) {
 	return c, err
 }
 
-func (d *Dialer) greeted(ctx context.Context) (*Conn, error) {
+// connect calls connected between dialling and the greeting.
+func (d *Dialer) connect(ctx context.Context, connected func() error) (*Conn, error) {
 	var dialer net.Dialer
 	socket, err := dialer.DialContext(ctx, "unix", d.Socket)
 	if err != nil {
@@ -38,6 +39,9 @@ func (d *Dialer) greeted(ctx context.Context) (*Conn, error) {
 	c, err := newConn(socket.(*net.UnixConn))
 	if err != nil {
 		return nil, err
+	}
+	if err := connected(); err != nil {
+		return nil, errors.Join(err, c.Close())
 	}
 	defer context.AfterFunc(ctx, c.Interrupt)()
 	said, err := c.Receive()
@@ -61,25 +65,21 @@ func (d *Dialer) DialOrStart(ctx context.Context) (*Conn, error) {
 	if c, err := d.Dial(ctx); !errors.Is(err, ErrNotRunning) {
 		return c, err
 	}
-	if err := d.start(); err != nil {
-		_ = os.Remove(d.Socket)
-		return nil, fmt.Errorf("start the holder: %w", err)
-	}
-	return d.Dial(ctx)
-}
-
-// start hands the holder a socket that listens already, so that nobody has to
-// poll for it.
-func (d *Dialer) start() error {
 	if len(d.Helper) == 0 {
-		return errors.ErrUnsupported
+		return nil, errors.ErrUnsupported
 	}
 	_ = os.Remove(d.Socket) // of a holder that was killed
 	listener, err := net.ListenUnix("unix", &net.UnixAddr{Name: d.Socket})
 	if err != nil {
-		return err
+		return nil, err
 	}
-	listener.SetUnlinkOnClose(false)
+	defer listener.Close()
+	return d.connect(ctx, func() error { return d.start(listener) })
+}
+
+// start hands the holder a socket on which its first connection is waiting, so that
+// neither side has to poll for the other.
+func (d *Dialer) start(listener *net.UnixListener) error {
 	defer listener.Close()
 	if err := os.Chmod(d.Socket, 0o600); err != nil {
 		return err
@@ -100,6 +100,7 @@ func (d *Dialer) start() error {
 			Env: []string{"GOMAXPROCS=1"}, // a keystroke then wakes one thread
 		})
 		if err == nil {
+			listener.SetUnlinkOnClose(false)
 			go func() { _, _ = child.Wait() }() // reaps it, if it ends before this process
 		}
 		return err

@@ -5,7 +5,7 @@
 //	node --- Dial: a Unix socket in the state folder ---> holder --- PTYs
 //
 // The holder is this program, run again outside the service's control group. The
-// first Dial that needs it starts it. It ends when it has been idle for a second,
+// first Dial that needs it starts it. It ends when it has nothing left to hold,
 // at SIGTERM, and when its socket is removed: whoever deletes the socket, or the
 // state folder, ends all terminals.
 //

@@ -22,7 +22,7 @@ const (
 	// helperWord is the only argument of the program where it is the holder.
 	helperWord = "hold-terminals"
 	// checkEvery is how often the holder checks whether it is still needed.
-	checkEvery = time.Second
+	checkEvery = 250 * time.Millisecond
 )
 
 // Handler serves one connection. The holder stays as long as a call lasts, which
@@ -64,10 +64,11 @@ func Serve(ctx context.Context, listener *net.UnixListener, handle Handler) {
 		return
 	}
 	var active atomic.Int64
-	for {
+	for used := false; ; {
 		_ = listener.SetDeadline(time.Now().Add(checkEvery))
 		socket, err := listener.AcceptUnix()
 		if err == nil {
+			used = true
 			active.Add(1)
 			handlers.Go(func() {
 				defer active.Add(-1)
@@ -77,7 +78,7 @@ func Serve(ctx context.Context, listener *net.UnixListener, handle Handler) {
 		switch {
 		case replaced(path, own):
 			return
-		case ctx.Err() != nil || err != nil && active.Load() == 0:
+		case ctx.Err() != nil || err != nil && used && active.Load() == 0:
 			_ = os.Remove(path) // while it still listens, so that it is no successor's
 			return
 		case err != nil && !errors.Is(err, os.ErrDeadlineExceeded):

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -138,11 +139,11 @@ func Uninstall(ctx context.Context) error {
 	if _, err := os.Stat(PackageFile); err != nil { // else it is the package's
 		_ = os.Remove(RestartFile)
 	}
-	// Held terminals end within a second of their socket: before the stop, which
-	// this process may not outlive, and after it, for those opened in between.
-	endTerminals := func() { _ = os.Remove(folderOf(string(unit)).HolderSocket()) }
-	endTerminals()
-	defer endTerminals()
+	// Held terminals outlive the node, but not their socket. This process may hang
+	// up with either, so both are under way before it waits.
+	signal.Ignore(syscall.SIGHUP)
+	_ = systemctl(ctx, "stop", "--no-block", Name) // the next call reports errors
+	_ = os.Remove(folderOf(string(unit)).HolderSocket())
 	// As the unit still says: systemd forgets it only when it is told to reload.
 	if err := systemctl(ctx, "stop", Name); err != nil {
 		return err
