@@ -42,6 +42,7 @@ import (
 //	types FILE CODE VERB    runs a verb on a terminal at which somebody types FILE
 //	answers FILE CODE VERB  likewise, for a verb that asks
 //	cuts STEPS CODE VERB    ends a verb at a terminal in the midst; see cuts
+//	window NAME HOW ...     works with a terminal window; see window
 //
 // $ME is who runs the tests, $USER a user who may log in and is not
 // root, $USERID the number; $CONSOLE is a free port; $MUCH is what a long output has, in
@@ -64,7 +65,7 @@ func TestScripts(t *testing.T) {
 			"up": up, "starting": starting, "says": says, "halt": halt, "crash": crash, "ended": ended,
 			"found": found, "enrol": enrolled,
 			"json": look, "take": take, "bend": bend, "squat": squat, "batter": batter,
-			"pipe": pipe, "same": same, "secretless": secretless, "types": types, "answers": answers, "cuts": cuts,
+			"pipe": pipe, "same": same, "secretless": secretless, "types": types, "answers": answers, "cuts": cuts, "window": window,
 		},
 	})
 }

@@ -59,7 +59,8 @@ func (s systemd) run(script string, environment []string, args ...string) (said 
 	if err := os.WriteFile(path, text, 0o600); err != nil {
 		s.t.Fatal(err)
 	}
-	const booted = `mount -t tmpfs none /run && mkdir -p /run/systemd/system && exec sh "$0" "$@"`
+	const booted = `mount -t tmpfs none /run && mkdir -p /run/systemd/system &&
+{ [ ! -d /var/lib/warren ] || mount -t tmpfs none /var/lib/warren; } && exec sh "$0" "$@"`
 	cmd := exec.CommandContext(s.t.Context(), "unshare", append([]string{"--mount", "sh", "-c", booted, path}, args...)...)
 	cmd.Env = append(append(os.Environ(), "PATH="+s.dir+":"+os.Getenv("PATH")), environment...)
 	out, err := cmd.CombinedOutput()
