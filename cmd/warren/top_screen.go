@@ -30,7 +30,7 @@ func (a *app) topScreen(ctx context.Context, next func() (*fleetv1.LiveFrame, er
 	defer signal.Stop(ends)
 	notifyResize(resizes)
 	defer signal.Stop(resizes)
-	t := &terminal{app: a}
+	t := &localTerminal{app: a}
 	if err := t.takeOver(); err != nil {
 		return fault.New(fault.Internal, "cannot set up the terminal: %w", err).Try("--count 1")
 	}
