@@ -57,9 +57,7 @@ func (s *server) OpenFile(r *sftp.Request) (sftp.WriterAtReaderAt, error) {
 	f := &file{File: opened, server: s, info: info, appending: flags.Append}
 	s.files.Add(1)
 	if flags.Write {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.writing[f.Name()] = f
+		s.writing.Store(f.Name(), f)
 	}
 	return f, nil
 }
@@ -101,10 +99,6 @@ func (f *file) WriteAt(p []byte, offset int64) (int, error) {
 }
 
 func (f *file) Close() error {
-	f.server.mu.Lock()
-	if f.server.writing[f.Name()] == f {
-		delete(f.server.writing, f.Name())
-	}
-	f.server.mu.Unlock()
+	f.server.writing.CompareAndDelete(f.Name(), f)
 	return f.File.Close()
 }

@@ -24,14 +24,12 @@ type server struct {
 	home          string
 	files, bytes  atomic.Int64
 	users, groups sync.Map // names by number
-
-	mu      sync.Mutex
-	writing map[string]*file // by path
+	writing       sync.Map // each *file that is open for writing, by path
 }
 
 // Serve answers requests until conn ends. Relative paths start at home.
 func Serve(conn io.ReadWriteCloser, home string) (Totals, error) {
-	s := &server{home: home, writing: map[string]*file{}}
+	s := &server{home: home}
 	handlers := sftp.Handlers{FileGet: s, FilePut: s, FileCmd: s, FileList: s}
 	err := sftp.NewRequestServer(conn, handlers, sftp.WithStartDirectory(home), sftp.WithRSMaxTxPacket(maxRead)).Serve()
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
@@ -56,6 +54,7 @@ func (s *server) Filecmd(r *sftp.Request) error {
 	case "Rmdir":
 		return syscall.Rmdir(r.Filepath)
 	case "Remove":
+		s.writing.Delete(r.Filepath)
 		return syscall.Unlink(r.Filepath)
 	case "Link":
 		return syscall.Link(r.Filepath, r.Target)
@@ -66,7 +65,11 @@ func (s *server) Filecmd(r *sftp.Request) error {
 }
 
 // PosixRename implements sftp.PosixRenameFileCmder.
-func (*server) PosixRename(r *sftp.Request) error { return syscall.Rename(r.Filepath, r.Target) }
+func (s *server) PosixRename(r *sftp.Request) error {
+	s.writing.Delete(r.Filepath)
+	s.writing.Delete(r.Target)
+	return syscall.Rename(r.Filepath, r.Target)
+}
 
 // StatVFS implements sftp.StatVFSFileCmder.
 func (*server) StatVFS(r *sftp.Request) (*sftp.StatVFS, error) {
@@ -79,41 +82,4 @@ func (*server) StatVFS(r *sftp.Request) (*sftp.StatVFS, error) {
 		Bsize: uint64(st.Bsize), Frsize: uint64(st.Bsize), Blocks: st.Blocks, Bfree: st.Bfree, Bavail: st.Bavail,
 		Files: st.Files, Ffree: st.Ffree, Favail: st.Ffree, Flag: uint64(st.Flags & readOnly), Namemax: 255,
 	}, nil
-}
-
-func (s *server) setstat(r *sftp.Request) error {
-	given, attrs := r.AttrFlags(), r.Attributes()
-	if attrs == nil {
-		return sftp.ErrSSHFxBadMessage
-	}
-	info, err := os.Stat(r.Filepath)
-	if err == nil && given.Size {
-		err = s.truncate(r.Filepath, info, int64(attrs.Size))
-	}
-	if err == nil && given.Permissions {
-		allowed := fs.ModePerm
-		if info.IsDir() {
-			allowed |= fs.ModeSticky | fs.ModeSetgid
-		}
-		err = os.Chmod(r.Filepath, attrs.FileMode()&allowed)
-	}
-	if err == nil && given.Acmodtime {
-		err = os.Chtimes(r.Filepath, attrs.AccessTime(), attrs.ModTime())
-	}
-	if err == nil && given.UidGid {
-		err = os.Chown(r.Filepath, int(attrs.UID), int(attrs.GID))
-	}
-	return err
-}
-
-// truncate prefers an open handle. The library turns fsetstat into setstat, and
-// scp truncates every file that it has uploaded, read-only ones too.
-func (s *server) truncate(path string, info fs.FileInfo, size int64) error {
-	s.mu.Lock()
-	f := s.writing[path]
-	s.mu.Unlock()
-	if f != nil && os.SameFile(f.info, info) {
-		return f.Truncate(size)
-	}
-	return os.Truncate(path, size)
 }
