@@ -34,7 +34,7 @@ func (f namedFolder) Lstat(name string) (fs.FileInfo, error) { return os.Lstat(f
 func (f namedFolder) OpenRoot(name string) (*os.Root, error) { return os.OpenRoot(f.Name() + name) }
 func (f namedFolder) Mkdir(name string, m fs.FileMode) error { return os.Mkdir(f.Name()+name, m) }
 func (f namedFolder) Readlink(name string) (string, error)   { return os.Readlink(f.Name() + name) }
-func (f namedFolder) Symlink(target, name string) error { return os.Symlink(target, f.Name()+name) }
+func (f namedFolder) Symlink(target, name string) error      { return os.Symlink(target, f.Name()+name) }
 
 func (f namedFolder) Rename(from, to string) error { return os.Rename(f.Name()+from, f.Name()+to) }
 func (f namedFolder) Remove(name string) error     { return os.Remove(f.Name() + name) }

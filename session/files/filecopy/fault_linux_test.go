@@ -1,0 +1,44 @@
+package filecopy
+
+import (
+	"os"
+	"os/exec"
+	"syscall"
+	"testing"
+
+	"warren/scripts/waittest"
+)
+
+func TestFullTarget(t *testing.T) {
+	waittest.Root(t)
+	const inside = "WARREN_TEST_OWN_MOUNTS"
+	if os.Getenv(inside) == "" {
+		again := exec.Command("/proc/self/exe", "-test.run=^TestFullTarget$")
+		again.Env, again.SysProcAttr = append(os.Environ(), inside+"=1"), &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS}
+		if out, err := again.CombinedOutput(); os.IsPermission(err) {
+			t.Skip("cannot make a mount namespace")
+		} else if err != nil {
+			t.Fatalf("%v\n%s", err, out)
+		}
+		return
+	}
+	onEachRoute(t, func(t *testing.T, r route) {
+		check(t, os.WriteFile("big", noise(32*blockSize), 0o644), os.Mkdir("out", 0o755), syscall.Mount("", "out", "tmpfs", 0, "size=512k"))
+		defer func() { check(t, syscall.Unmount("out", 0)) }() // fails if a file was left open
+		create(t, "out/big")
+		r.copies(t, recursive("big", "out"), nil, Full)
+		if old, _ := os.ReadFile("out/big"); string(old) != "out/big" || listing(t, "out") != "big" {
+			t.Errorf("out has %q, the old file %d bytes", listing(t, "out"), len(old))
+		}
+	})
+}
+
+func TestFileWithoutASize(t *testing.T) {
+	t.Chdir(t.TempDir())
+	upload.copies(t, recursive("/proc/version", "."), nil)
+	want, err := os.ReadFile("/proc/version")
+	check(t, err)
+	if got, _ := os.ReadFile("version"); string(got) != string(want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
