@@ -30,8 +30,6 @@ const (
 	// changes no sooner than that.
 	vouchEvery = time.Minute
 	vouchPause = 2 * time.Second
-	// compareWithin spreads the members' questions for proofs.
-	compareWithin = 2 * time.Second
 	// compareAgain is how long an open question waits; one that stays open for
 	// longer than doubtAfter is a warning.
 	compareAgain = 15 * time.Second
@@ -337,6 +335,22 @@ func (a *auditor) vouch(ctx context.Context, r *replica) {
 	}
 }
 
+// compareWithin is the time over which the members' questions for proofs are
+// spread. Each costs a controller a handshake, and every change brings one from
+// every member.
+func compareWithin(members int) time.Duration {
+	return min(max(time.Duration(members)*200*time.Millisecond, 2*time.Second), time.Minute)
+}
+
+func (a *auditor) members() (n int) {
+	if log := a.member.view.Now().Log; log != nil {
+		for range log.Devices() {
+			n++
+		}
+	}
+	return n
+}
+
 // compare asks for the proofs that are due, and keeps what this machine
 // remembers on disk.
 func (a *auditor) compare(ctx context.Context) {
@@ -348,7 +362,7 @@ func (a *auditor) compare(ctx context.Context) {
 			select {
 			case <-ctx.Done():
 				return
-			case <-time.After(rand.N(compareWithin)):
+			case <-time.After(rand.N(compareWithin(a.members()))):
 			}
 			if a.settle(ctx) {
 				continue
