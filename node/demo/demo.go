@@ -157,7 +157,7 @@ func (d *Demo) status() Status {
 }
 
 // build founds the mesh and lets every node join. Each starts while the next
-// one joins.
+// one joins, but devices wait for the last: every join is work for all that run.
 func (d *Demo) build(ctx context.Context) error {
 	names := controllers()
 	// The founder's node and the technician's have a console each.
@@ -218,6 +218,7 @@ func (d *Demo) build(ctx context.Context) error {
 		if link, err = invite(ctx, hq, "--tag", "kiosk", "--uses", strconv.Itoa(d.cfg.Devices)); err != nil {
 			return err
 		}
+		var devices []*process
 		for i := range d.cfg.Devices {
 			p := add(fmt.Sprintf("kiosk-%d", i+1), "device")
 			if i == 0 { // the one to look at: its charts fill quickly, and it has an alert
@@ -228,9 +229,14 @@ func (d *Demo) build(ctx context.Context) error {
 				p.flags = []string{"--sample-seconds", "5", "--watch-certificates", certificate}
 			}
 			d.cfg.Say("Inviting %s ...", p.name)
-			if err := let(p, link); err != nil {
+			if err := join(ctx, hq, p, link); err != nil {
 				return err
 			}
+			devices = append(devices, p)
+		}
+		d.cfg.Say("Starting the devices ...")
+		for _, p := range devices {
+			starting.Go(func() error { return p.start(ctx) })
 		}
 		return nil
 	}
