@@ -17,7 +17,9 @@
 //	   ICE, then DTLS, then one SCTP channel; each certificate compared again
 //	   Conn.Stream  <======================> Kind.Serve
 //
-// Hub is the one UDP socket below all of it, for both roles of a node.
+// Hub is the one UDP socket below all of it, for both roles of a node. With a
+// DialConfig.Attach, and a device that can, one TCP connection takes the place of
+// ICE and SCTP, and TLS that of DTLS.
 //
 // Promises: a nonce counts once; Apply ends what is no longer granted within a
 // second; Run returns when every session has ended; a slow reader makes Send
