@@ -21,6 +21,10 @@
 // restart of the node, since it is checked against a key in the state folder.
 // What it opened ends with it, unless the page shows another before.
 //
+// A terminal's WebSocket is one session. The page counts what it has sent and
+// received, and resumes a held terminal over a new one. It sends input only
+// after the node has answered its challenge as it did the first time.
+//
 // Local users whom the node does not know have a few connections and a rate of
 // their own until they show a bearer, so that they take nothing from others.
 //

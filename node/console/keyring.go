@@ -106,12 +106,22 @@ func (k *keyring) bearer(p pass, owner int, random []byte) string {
 	body = binary.BigEndian.AppendUint32(body, uint32(owner)) //nolint:gosec // likewise
 	body = binary.BigEndian.AppendUint64(body, uint64(p.expires.Unix()))
 	body = append(body, random...)
-	return base64.RawURLEncoding.EncodeToString(append(body, k.seal(body)...))
+	return base64.RawURLEncoding.EncodeToString(append(body, k.seal(bearerLabel, body)...))
 }
 
-func (k *keyring) seal(body []byte) []byte {
+// proofLabel keeps a proof from ever being the seal of a bearer.
+const proofLabel = "warren console proof v1\x00"
+
+// prove answers the challenge of a page that has shown its bearer. The answer is
+// the same after a restart, and a program that takes the port in between cannot
+// give it.
+func (k *keyring) prove(challenge string) string {
+	return base64.RawURLEncoding.EncodeToString(k.seal(proofLabel, []byte(challenge)))
+}
+
+func (k *keyring) seal(label string, body []byte) []byte {
 	mac := hmac.New(sha256.New, k.key)
-	mac.Write([]byte(bearerLabel))
+	mac.Write([]byte(label))
 	mac.Write(body)
 	return mac.Sum(nil)
 }
@@ -129,7 +139,7 @@ func (k *keyring) check(bearer string, owner int) (pass, error) {
 		return pass{}, errBearer
 	}
 	body := raw[:bearerBody]
-	if !hmac.Equal(raw[bearerBody:], k.seal(body)) || body[0] != bearerVersion {
+	if !hmac.Equal(raw[bearerBody:], k.seal(bearerLabel, body)) || body[0] != bearerVersion {
 		return pass{}, errBearer
 	}
 	p := pass{

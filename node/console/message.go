@@ -2,6 +2,7 @@ package console
 
 import (
 	"bytes"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -26,12 +27,16 @@ var errMessage = errors.New("not a message of a page")
 // first is what a page begins with.
 type first struct {
 	Bearer string `json:"bearer"`
-	Open   struct {
-		Device  string `json:"device"`
-		User    string `json:"user"`
-		Columns uint32 `json:"columns"`
-		Rows    uint32 `json:"rows"`
-		Term    string `json:"term"`
+	// Challenge asks for a proof, see keyring.prove.
+	Challenge string `json:"challenge"`
+	Open      struct {
+		Device  string                `json:"device"`
+		User    string                `json:"user"`
+		Columns uint32                `json:"columns"`
+		Rows    uint32                `json:"rows"`
+		Term    string                `json:"term"`
+		Hold    bool                  `json:"hold"`
+		Resume  *warrenv1.ShellResume `json:"resume"`
 	} `json:"open"`
 }
 
@@ -41,7 +46,7 @@ func readFirst(text []byte) (first, error) {
 	if err := readShort(text, &m); err != nil {
 		return m, err
 	}
-	if tooLong(m.Bearer, m.Open.Device, m.Open.User, m.Open.Term) {
+	if tooLong(m.Bearer, m.Open.Device, m.Open.User, m.Open.Term, m.Open.Resume.GetTerminal(), m.Challenge) {
 		return m, errMessage
 	}
 	if m.Bearer == "" || m.Open.Device == "" {
@@ -52,15 +57,15 @@ func readFirst(text []byte) (first, error) {
 
 func (m first) open() *warrenv1.ShellOpen {
 	return &warrenv1.ShellOpen{
-		Device: m.Open.Device, User: m.Open.User, Terminal: true, Term: m.Open.Term,
+		Device: m.Open.Device, User: m.Open.User, Terminal: true, Term: m.Open.Term, Hold: m.Open.Hold, Resume: m.Open.Resume,
 		Window: &warrenv1.WindowSize{Columns: m.Open.Columns, Rows: m.Open.Rows},
 		// A page reads UTF-8 and has no locale; the device's own comes before this.
 		Environment: map[string]string{"LANG": "C.UTF-8"},
 	}
 }
 
-// readControl reads a later text message: one of window, acked and a bearer
-// that prolongs the terminal's time.
+// readControl reads a later text message: one of window, acked, hangUp and a
+// bearer that prolongs the terminal's time.
 func readControl(text []byte) (in *warrenv1.ShellInput, bearer string, err error) {
 	var m struct {
 		Window *struct {
@@ -68,12 +73,17 @@ func readControl(text []byte) (in *warrenv1.ShellInput, bearer string, err error
 			Rows    uint32 `json:"rows"`
 		} `json:"window"`
 		Acked  *uint64 `json:"acked"`
+		HangUp bool    `json:"hangUp"`
 		Bearer string  `json:"bearer"`
 	}
 	if err := readJSON(text, &m); err != nil {
 		return nil, "", err
 	}
 	switch {
+	case m.HangUp && m.Bearer == "" && m.Window == nil && m.Acked == nil:
+		return &warrenv1.ShellInput{Input: &warrenv1.ShellInput_HangUp{HangUp: true}}, "", nil
+	case m.HangUp:
+		return nil, "", errMessage
 	case m.Bearer != "" && m.Window == nil && m.Acked == nil && len(m.Bearer) <= maxWord:
 		return nil, m.Bearer, nil
 	case m.Bearer != "":
@@ -129,9 +139,14 @@ func write(out *warrenv1.ShellOutput) (data []byte, binary bool, err error) {
 		if err != nil {
 			return nil, false, fmt.Errorf("encode path: %w", err)
 		}
-		m = map[string]any{"opened": map[string]any{
-			"session": o.Opened.GetSession(), "osUser": o.Opened.GetOsUser(), "path": json.RawMessage(path),
-		}}
+		opened := map[string]any{"session": o.Opened.GetSession(), "osUser": o.Opened.GetOsUser(), "path": json.RawMessage(path)}
+		if at := o.Opened.GetAttached(); at != nil {
+			opened["attached"] = map[string]any{
+				"terminal": at.GetTerminal(), "generation": at.GetGeneration(), "input": at.GetInput(), "output": at.GetOutput(),
+				"modes": base64.StdEncoding.EncodeToString(at.GetModes()),
+			}
+		}
+		m = map[string]any{"opened": opened}
 	case *warrenv1.ShellOutput_Exit:
 		m = map[string]any{"exit": map[string]any{"code": o.Exit.GetCode(), "signal": o.Exit.GetSignal()}}
 	case *warrenv1.ShellOutput_Acked:

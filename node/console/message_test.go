@@ -2,6 +2,7 @@ package console
 
 import (
 	"bytes"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"strings"
@@ -65,7 +66,50 @@ func TestMessagesOfAPage(t *testing.T) {
 	}
 }
 
+const resuming = `{"bearer":"b","challenge":"c","open":{"device":"kiosk","resume":{"terminal":"t","generation":2,"output":5000000000}}}`
+
+func TestMessagesOfAHeldTerminal(t *testing.T) {
+	t.Parallel()
+	m, err := readFirst([]byte(resuming))
+	if r := m.open().GetResume(); err != nil || r.GetTerminal() != "t" || r.GetGeneration() != 2 || r.GetOutput() != 5e9 {
+		t.Errorf("resume: %v, %v", r, err)
+	}
+	long := `"` + strings.Repeat("x", maxWord+1) + `"`
+	for good, bad := range map[string]string{`"t"`: long, `"c"`: long, "5000000000": "-1", "generation": "other"} {
+		if _, err := readFirst([]byte(strings.Replace(resuming, good, bad, 1))); !errors.Is(err, errMessage) {
+			t.Errorf("%.10s in place of %s: %v", bad, good, err)
+		}
+	}
+	for text, want := range map[string]bool{
+		`{"hangUp":true}`: true, `{"hangUp":false}`: false, `{"hangUp":true,"acked":1}`: false, `{"hangUp":true,"bearer":"b"}`: false,
+	} {
+		if in, _, err := readControl([]byte(text)); in.GetHangUp() != want || (err == nil) != want {
+			t.Errorf("%s: %v, %v", text, in, err)
+		}
+	}
+	data, _, err := write(&warrenv1.ShellOutput{Output: &warrenv1.ShellOutput_Opened{Opened: &warrenv1.ShellOpened{
+		Attached: &warrenv1.ShellAttached{Terminal: "t", Generation: 1, Output: 7},
+	}}})
+	if err != nil || !bytes.Contains(data, []byte(`"attached":{"generation":1,"input":0,"modes":"","output":7,"terminal":"t"}`)) {
+		t.Errorf("opened reads %s, %v", data, err)
+	}
+}
+
+func TestProof(t *testing.T) {
+	t.Parallel()
+	ring := func(b byte) *keyring { return newKeyring(bytes.Repeat([]byte{b}, 32), time.Now) }
+	k := ring(1)
+	if proof := k.prove("a"); proof != ring(1).prove("a") || proof == ring(2).prove("a") || proof == k.prove("b") {
+		t.Error("a proof must depend on the key and the challenge, and on nothing else")
+	}
+	raw, err := base64.RawURLEncoding.DecodeString(k.bearer(pass{0, time.Unix(1, 0)}, 0, make([]byte, 8)))
+	if err != nil || k.prove(string(raw[:bearerBody])) == base64.RawURLEncoding.EncodeToString(raw[bearerBody:]) {
+		t.Errorf("a challenge yields the seal of a bearer (%v)", err)
+	}
+}
+
 func FuzzFirst(f *testing.F) {
+	f.Add([]byte(resuming))
 	f.Add([]byte(`{"bearer":"b","open":{"device":"kiosk"}}`))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		m, err := readFirst(b)
@@ -84,6 +128,7 @@ func FuzzFirst(f *testing.F) {
 func FuzzControl(f *testing.F) {
 	f.Add([]byte(`{"window":{"columns":80,"rows":24}}`))
 	f.Add([]byte(`{"acked":1}`))
+	f.Add([]byte(`{"hangUp":true}`))
 	f.Add([]byte(`{"bearer":"b"}`))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		in, bearer, err := readControl(b)
@@ -98,7 +143,7 @@ func FuzzControl(f *testing.F) {
 			if bearer == "" || len(bearer) > maxWord {
 				t.Fatalf("accepted the bearer %q", bearer)
 			}
-		case *warrenv1.ShellInput_Acked:
+		case *warrenv1.ShellInput_Acked, *warrenv1.ShellInput_HangUp:
 		case *warrenv1.ShellInput_Window:
 			if i.Window.GetColumns() > maxSide || i.Window.GetRows() > maxSide {
 				t.Fatalf("accepted %v", in)

@@ -45,6 +45,11 @@ func (s *Server) carry(ctx context.Context, conn *websocket.Conn) error {
 		return err
 	}
 	defer lease.end()
+	if m.Challenge != "" {
+		if err := conn.Write(ctx, websocket.MessageText, fmt.Appendf(nil, `{"proof":%q}`, s.keys.prove(m.Challenge))); err != nil {
+			return err
+		}
+	}
 	open := m.open()
 	if open.GetUser() == "" {
 		u, err := user.LookupId(strconv.Itoa(lease.uid))
