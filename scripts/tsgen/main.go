@@ -38,6 +38,7 @@ func generate(folder string) error {
 		warrenv1.File_warren_v1_console_proto,
 		warrenv1.File_warren_v1_controllers_proto,
 		warrenv1.File_warren_v1_fault_proto,
+		warrenv1.File_warren_v1_forward_proto,
 		warrenv1.File_warren_v1_local_proto,
 		warrenv1.File_warren_v1_meaning_proto,
 		warrenv1.File_warren_v1_records_proto,

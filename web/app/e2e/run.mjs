@@ -16,6 +16,7 @@ import { desktop } from "./stories/desktop.mjs";
 import { edges } from "./stories/edges.mjs";
 import { firefox } from "./stories/firefox.mjs";
 import { fleet } from "./stories/fleet.mjs";
+import { forwards } from "./stories/forwards.mjs";
 import { german } from "./stories/german.mjs";
 import { govern } from "./stories/govern.mjs";
 import { hands } from "./stories/hands.mjs";
@@ -23,13 +24,14 @@ import { harm } from "./stories/harm.mjs";
 import { honest } from "./stories/honest.mjs";
 import { look } from "./stories/look.mjs";
 import { mesh as mates, via } from "./stories/mesh.mjs";
+import { resume } from "./stories/resume.mjs";
 import { sights } from "./stories/sights.mjs";
 import { work } from "./stories/work.mjs";
 import { oneBrowser, Story } from "./story.mjs";
 
 // A mesh in namespaces, where machines cannot meet directly: scripts/lab.
 const elsewhere = { via };
-const stories = { ...look, ...work, ...desktop, ...clips, ...hands, ...harm, ...sights, ...govern, ...honest, ...mates, ...edges, ...begin, ...german, ...firefox, ...fleet };
+const stories = { ...look, ...work, ...desktop, ...clips, ...hands, ...harm, ...sights, ...govern, ...honest, ...mates, ...edges, ...begin, ...german, ...resume, ...forwards, ...firefox, ...fleet };
 
 const bin = resolve(process.env.WARREN_BIN ?? "../../bin/warren");
 const only = process.argv.slice(2);

@@ -6,6 +6,7 @@ import { access, begin } from "./api/bearer";
 import { cache } from "./api/queries";
 import { follow } from "./api/watch";
 import { openSignedIn } from "./lib/newtab";
+import { keepTabs } from "./term/tabs";
 import "./styles/tokens.css";
 import "./styles/base.css";
 import "./styles/layout.css";
@@ -34,6 +35,7 @@ access.subscribe(() => {
 	}
 });
 openSignedIn();
+keepTabs();
 void begin();
 void follow(cache, new AbortController().signal);
 createRoot(root).render(

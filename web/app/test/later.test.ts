@@ -15,7 +15,7 @@ it("a page that was fetched ahead is there at once", async () => {
 });
 
 it("a page that cannot be fetched says so", async () => {
-	const Page = later(() => Promise.reject("the node is down"), Waiting);
+	const Page = later<object>(() => Promise.reject("the node is down"), Waiting);
 	await Page.ahead();
 	expect(renderToString(createElement(Page))).toBe("failed");
 });

@@ -7,6 +7,7 @@ import { SearchService } from "../gen/catalog_pb";
 import { ConsoleService, FoundService } from "../gen/console_pb";
 import { ControllersService } from "../gen/controllers_pb";
 import { SilenceService } from "../gen/document_pb";
+import { ForwardService } from "../gen/forward_pb";
 import { SharingService } from "../gen/inventory_pb";
 import { LiveService } from "../gen/live_pb";
 import { InviteService, NodeService, PolicyService, SessionService } from "../gen/local_pb";
@@ -15,6 +16,7 @@ import { NotifyService } from "../gen/notify_pb";
 import { QueryService } from "../gen/query_pb";
 import { RecordService } from "../gen/records_pb";
 import { ReportService } from "../gen/report_pb";
+import { TerminalService } from "../gen/terminal_pb";
 import { currentBearer, expire } from "./bearer";
 
 const authorize: Interceptor = (next) => async (req) => {
@@ -45,6 +47,8 @@ function clientsOver(t: Transport) {
 		invites: createClient(InviteService, t),
 		policy: createClient(PolicyService, t),
 		sessions: createClient(SessionService, t),
+		terminals: createClient(TerminalService, t),
+		forwards: createClient(ForwardService, t),
 		audit: createClient(AuditService, t),
 		meaning: createClient(MeaningService, t),
 		care: createClient(CareService, t),

@@ -3,6 +3,7 @@ import { useMemo } from "react";
 import type { ListAuditResponse } from "../gen/audit_pb";
 import type { WhoamiResponse } from "../gen/console_pb";
 import type { ListedController } from "../gen/controllers_pb";
+import type { Forward } from "../gen/forward_pb";
 import type {
 	Device,
 	GetPolicyResponse,
@@ -14,6 +15,7 @@ import type {
 	Technician,
 } from "../gen/local_pb";
 import type { MineResponse, PolicyRevision } from "../gen/meaning_pb";
+import type { ListTerminalsResponse } from "../gen/terminal_pb";
 import { api } from "./clients";
 import { problemOf } from "./fault";
 
@@ -86,6 +88,37 @@ export const useSessions = (): UseQueryResult<Session[]> =>
 		queryKey: ["sessions"],
 		queryFn: async ({ signal }) => (await api.sessions.list({}, { signal })).sessions,
 	});
+
+/** Watch does not tell of their connections. */
+export const useForwards = (enabled: boolean): UseQueryResult<Forward[]> =>
+	useQuery({
+		queryKey: ["sessions", "forwards"],
+		queryFn: async ({ signal }) => (await api.forwards.list({}, { signal })).forwards,
+		refetchInterval: 5000,
+		staleTime: 0,
+		enabled,
+	});
+
+/** Only the devices know them, so they are polled too. An empty device stands for all. */
+export const useHeldTerminals = (device: string): UseQueryResult<ListTerminalsResponse> =>
+	useQuery({
+		queryKey: ["sessions", "terminals", device],
+		queryFn: ({ signal }) => api.terminals.list({ device }, { signal }),
+		refetchInterval: 10_000,
+		gcTime: 0,
+	});
+
+/** One that is gone already counts as ended. */
+export async function endTerminal(device: string, id: string): Promise<void> {
+	try {
+		await api.terminals.end({ device, id });
+	} catch (e) {
+		if (problemOf(e).kind !== "not found") {
+			throw e;
+		}
+	}
+	void cache.invalidateQueries({ queryKey: ["sessions"] });
+}
 
 /** How many of the newest records the pages show. */
 export const auditShown = 2000;

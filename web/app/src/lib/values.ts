@@ -1,5 +1,6 @@
 import type { AuditValue } from "../gen/audit_pb";
 import type { Text } from "../text";
+import { rightWord } from "../text/rights";
 
 /** What a value of a record is called. */
 export const valueWord = (name: string, t: Text): string => t.audit.values[name] ?? name;
@@ -11,6 +12,9 @@ export const listed = (value: string): string => value.replace(/,(?=\S)/g, ", ")
 
 /** A value in the page's language, as far as it is a word of warren's. */
 export function valueSaid({ name, value }: Value, t: Text): string {
+	if (name === "verb") {
+		return rightWord(value, t);
+	}
 	const words = new Map(
 		Object.entries(
 			name === "role" || name === "roles"

@@ -9,6 +9,7 @@ import { History } from "../device/History";
 import { InventoryView } from "../device/InventoryView";
 import { Live } from "../device/Live";
 import { Reported } from "../device/Reported";
+import { OpenPage } from "../forward/OpenPage";
 import type { Device as DeviceRow, Path } from "../gen/local_pb";
 import { useAct } from "../lib/act";
 import { deviceOf } from "../lib/named";
@@ -17,15 +18,16 @@ import { useLanguage } from "../lib/settings";
 import { useStore } from "../lib/store";
 import { stateOf, toneOf } from "../lib/state";
 import { bytes, dayOf, millis, whenMs } from "../lib/time";
+import { Resumable } from "../term/Resumable";
 import { addTab, openTerminal, terminals } from "../term/tabs";
 import { TerminalView } from "../term/View";
 import { roleWord, useText } from "../text";
 import { inWords } from "../text/said";
+import { ActiveSessions } from "../ui/ActiveSessions";
 import { Confirm } from "../ui/Dialog";
 import { EditDevices } from "../ui/EditDevices";
 import { NoAccess } from "../ui/NoAccess";
 import { PathBadge } from "../ui/Path";
-import { SessionTable } from "../ui/SessionTable";
 import { Await, Badge, Button, Card, Copy, Dot, Empty, Fault, Name, Note, PageHead, Time } from "../ui/parts";
 import { TabList } from "../ui/TabList";
 import { UserField } from "../ui/UserField";
@@ -65,6 +67,7 @@ function Page({ device: d, wanted }: { device: DeviceRow; wanted: string | undef
 	const who = useWhoami().data;
 	const [revoking, setRevoking] = useState(false);
 	const [editing, setEditing] = useState(false);
+	const [browsing, setBrowsing] = useState(false);
 	const self = d.id === who?.node;
 	const works = who?.technician !== "";
 	const monitoring = monitoringTabs(d, works);
@@ -118,6 +121,11 @@ function Page({ device: d, wanted }: { device: DeviceRow; wanted: string | undef
 									{t.desk.title}
 								</Button>
 							)}
+							{!self && d.ownership !== "byod" && (
+								<Button icon="network" disabled={!d.online || !may("forward")} onClick={() => setBrowsing(true)}>
+									{t.webPage.open}
+								</Button>
+							)}
 							{who?.admin && <Button onClick={() => setEditing(true)}>{t.edit.open}</Button>}
 							{who?.admin && !self && (
 								<Button look="danger" onClick={() => setRevoking(true)}>
@@ -128,7 +136,7 @@ function Page({ device: d, wanted }: { device: DeviceRow; wanted: string | undef
 					)
 				}
 			/>
-			{works && !self && !d.revoked && (d.ownership === "byod" || (mineKnown && !shell && !screen)) && <NoAccess device={d} />}
+			{works && !self && !d.revoked && (d.ownership === "byod" || (mineKnown && !shell && !screen && !may("forward"))) && <NoAccess device={d} />}
 			<Tabs.Root value={tab} onValueChange={(v) => go(href("devices", d.id, v))} className="stack">
 				<TabList label={d.name} selected={tab}>
 					{monitoring.map((name) => (
@@ -167,9 +175,13 @@ function Page({ device: d, wanted }: { device: DeviceRow; wanted: string | undef
 					<DeviceSessions device={d} />
 				</Tabs.Content>
 				<Tabs.Content value="terminal">
-					<DeviceTerminal device={d} />
+					<div className="stack">
+						<DeviceTerminal device={d} />
+						{shell && <Resumable device={d.id} />}
+					</div>
 				</Tabs.Content>
 			</Tabs.Root>
+			{browsing && <OpenPage device={d} close={() => setBrowsing(false)} />}
 			{editing && <EditDevices devices={[d]} close={() => setEditing(false)} />}
 			{revoking && <Revoke device={d} close={() => setRevoking(false)} />}
 		</div>
@@ -311,22 +323,12 @@ function Ping({ device }: { device: DeviceRow }): ReactElement {
 
 function DeviceSessions({ device: d }: { device: DeviceRow }): ReactElement {
 	const t = useText();
-	return (
-		<Card flush>
-			<Await query={useSessions()}>
-				{(all) => {
-					const own = all.filter((s) => s.device === d.name || s.device === d.id);
-					return own.length === 0 ? (
-						<Empty icon="sessions" title={t.device.noSessions}>
-							{t.device.noSessionsHint}
-						</Empty>
-					) : (
-						<SessionTable sessions={own} />
-					);
-				}}
-			</Await>
-		</Card>
+	const empty = (
+		<Empty icon="sessions" title={t.device.noSessions}>
+			{t.device.noSessionsHint}
+		</Empty>
 	);
+	return <ActiveSessions device={d} empty={empty} />;
 }
 
 function DeviceTerminal({ device: d }: { device: DeviceRow }): ReactElement {

@@ -7,8 +7,8 @@ import { type Past, pastSessions } from "../lib/sessions";
 import { lasted } from "../lib/time";
 import { useText } from "../text";
 import { rightWord } from "../text/rights";
+import { ActiveSessions } from "../ui/ActiveSessions";
 import { partyName } from "../ui/AuditLines";
-import { SessionTable } from "../ui/SessionTable";
 import { Await, Badge, Button, Empty, Name, PageHead, Time } from "../ui/parts";
 import { type Column, VirtualTable } from "../ui/VirtualTable";
 
@@ -40,31 +40,17 @@ export default function Sessions(): ReactElement {
 function Live(): ReactElement {
 	const t = useText();
 	const works = useWhoami().data?.technician !== "";
-	return (
-		<section className="card">
-			<Await query={useSessions()}>
-				{(sessions) =>
-					sessions.length === 0 ? (
-						<Empty
-							icon="sessions"
-							title={t.sessions.empty}
-							action={
-								works && (
-									<Button icon="terminal" onClick={() => go("#/terminal")}>
-										{t.terminal.new}
-									</Button>
-								)
-							}
-						>
-							{t.sessions.emptyHint}
-						</Empty>
-					) : (
-						<SessionTable sessions={sessions} />
-					)
-				}
-			</Await>
-		</section>
+	const open = (
+		<Button icon="terminal" onClick={() => go("#/terminal")}>
+			{t.terminal.new}
+		</Button>
 	);
+	const empty = (
+		<Empty icon="sessions" title={t.sessions.empty} action={works && open}>
+			{t.sessions.emptyHint}
+		</Empty>
+	);
+	return <ActiveSessions empty={empty} />;
 }
 
 function History(): ReactElement {

@@ -2,15 +2,16 @@ import { Tabs } from "radix-ui";
 import { type FormEvent, type ReactElement, useMemo, useState } from "react";
 import { useDevices, useWhoami } from "../api/queries";
 import { useStore } from "../lib/store";
-import { closeShell } from "../term/shell";
-import { activeTerminal, addTab, type Tab, terminals } from "../term/tabs";
+import { Resumable } from "../term/Resumable";
+import { endShell } from "../term/shell";
+import { activeTerminal, addTab, dropTab, type Tab, terminals } from "../term/tabs";
 import { TerminalView } from "../term/View";
 import { useText } from "../text";
 import { Confirm, Dialog } from "../ui/Dialog";
 import { Button, Dot, Empty, Field, Name, type Tone } from "../ui/parts";
 import { UserField } from "../ui/UserField";
 
-const tones: Record<Tab["phase"], Tone> = { connecting: "warn", open: "ok", lost: "bad", ended: "off" };
+const tones: Record<Tab["phase"], Tone> = { detached: "off", connecting: "warn", open: "ok", lost: "bad", ended: "off" };
 
 export default function Terminal(): ReactElement {
 	const t = useText();
@@ -20,33 +21,37 @@ export default function Terminal(): ReactElement {
 	const [closing, setClosing] = useState<Tab>();
 	const shown = tabs.find((tab) => tab.key === active) ?? tabs[0];
 	const phases = {
+		detached: t.terminal.detached,
 		connecting: t.terminal.connecting,
 		open: t.terminal.open_,
 		lost: t.terminal.lost,
 		ended: t.terminal.ended,
 	};
 	const close = (tab: Tab): void => {
-		if (tab.phase === "open") {
+		if (tab.phase === "open" || (tab.terminal !== "" && tab.phase !== "ended")) {
 			setClosing(tab);
 		} else {
-			closeShell(tab.key);
+			dropTab(tab.key);
 		}
 	};
 	return (
 		<div className="term-page">
 			<h1 className="only-read">{t.terminal.title}</h1>
 			{tabs.length === 0 || shown === undefined ? (
-				<Empty
-					icon="terminal"
-					title={t.terminal.empty}
-					action={
-						<Button look="main" icon="plus" onClick={() => setOpening(true)}>
-							{t.terminal.new}
-						</Button>
-					}
-				>
-					{t.terminal.emptyHint}
-				</Empty>
+				<div className="term-none">
+					<Empty
+						icon="terminal"
+						title={t.terminal.empty}
+						action={
+							<Button look="main" icon="plus" onClick={() => setOpening(true)}>
+								{t.terminal.new}
+							</Button>
+						}
+					>
+						{t.terminal.emptyHint}
+					</Empty>
+					<Resumable />
+				</div>
 			) : (
 				<Tabs.Root
 					className="term-page"
@@ -78,16 +83,19 @@ export default function Terminal(): ReactElement {
 				</Tabs.Root>
 			)}
 			<OpenDialog open={opening} close={() => setOpening(false)} />
-			<Confirm
-				open={closing !== undefined}
-				close={() => setClosing(undefined)}
-				title={t.terminal.closeTitle(closing?.name ?? "")}
-				verb={t.terminal.closeVerb}
-				danger
-				act={async () => closing && closeShell(closing.key)}
-			>
-				<p>{t.terminal.closeWhat}</p>
-			</Confirm>
+			{closing && (
+				<Confirm
+					open
+					close={() => setClosing(undefined)}
+					title={t.terminal.closeTitle(closing.name)}
+					verb={t.terminal.closeVerb}
+					danger
+					instead={closing.terminal !== "" && <Button onClick={() => (dropTab(closing.key), setClosing(undefined))}>{t.terminal.detach}</Button>}
+					act={() => endShell(closing)}
+				>
+					<p>{closing.terminal === "" ? t.terminal.closeWhat : t.terminal.closeOrDetach}</p>
+				</Confirm>
+			)}
 		</div>
 	);
 }

@@ -1,14 +1,13 @@
 import { type ReactElement, useEffect, useRef, useState } from "react";
-import { useNow } from "../lib/clock";
 import { millis } from "../lib/time";
 import { useText } from "../text";
 import { Confirm } from "../ui/Dialog";
 import { pathWord } from "../ui/Path";
-import { Button, Name, Wrong } from "../ui/parts";
-import { UserField } from "../ui/UserField";
+import { Button, Name } from "../ui/parts";
 import { say } from "../ui/toast";
+import { Over } from "./Over";
 import { type Shell, shellOf } from "./shell";
-import { addTab, dropTab, type Tab } from "./tabs";
+import type { Tab } from "./tabs";
 
 /** The bar above a terminal, and the terminal. */
 export function TerminalView({ tab }: { tab: Tab }): ReactElement {
@@ -23,12 +22,7 @@ export function TerminalView({ tab }: { tab: Tab }): ReactElement {
 		if (parent === null) {
 			return;
 		}
-		const notices = {
-			reopened: t.terminal.reopened,
-			wasLost: t.terminal.wasLost,
-			refusedClip: () => say(t.terminal.refusedClip),
-		};
-		const s = shellOf(tab, notices, t.terminal.screen(tab.name));
+		const s = shellOf(tab, t.terminal, t.terminal.screen(tab.name));
 		setShell(s);
 		s.attach(parent);
 		s.term.focus();
@@ -107,7 +101,7 @@ export function TerminalView({ tab }: { tab: Tab }): ReactElement {
 				<Button look="plain" slim icon="paste" aria-label={t.terminal.paste} onClick={() => void pasteNow()} />
 			</div>
 			<div className="term-view" ref={box}>
-				<Over tab={tab} again={() => (shell?.connect(), shell?.term.focus())} />
+				{shell !== undefined && <Over tab={tab} shell={shell} />}
 			</div>
 			<Confirm
 				open={paste !== ""}
@@ -125,57 +119,6 @@ export function TerminalView({ tab }: { tab: Tab }): ReactElement {
 
 function risky(text: string, shell: Shell): boolean {
 	return /[\r\n]/.test(text.trimEnd()) && !shell.term.modes.bracketedPasteMode;
-}
-
-function Over({ tab, again }: { tab: Tab; again: () => void }): ReactElement | null {
-	const t = useText();
-	const now = useNow(1000);
-	switch (tab.phase) {
-		case "lost":
-			return (
-				<div className="term-over" role="status">
-					<div>{t.terminal.reconnecting(Math.max(0, Math.ceil((tab.retryAt - now) / 1000)))}</div>
-					<Button slim icon="refresh" onClick={again}>
-						{t.terminal.reconnect}
-					</Button>
-				</div>
-			);
-		case "ended":
-			return (
-				<div className="term-over" role="status">
-					{tab.problem !== undefined ? (
-						<div className="stack">
-							<Wrong problem={tab.problem} />
-							{tab.osUser === "" && ["denied", "not found"].includes(tab.problem.kind) && <AsAnother tab={tab} />}
-						</div>
-					) : (
-						<div>
-							{t.terminal.ended}
-							{tab.exit && ` · ${tab.exit.signal !== "" ? t.terminal.signal(tab.exit.signal) : t.terminal.exit(tab.exit.code)}`}
-						</div>
-					)}
-					<Button slim icon="refresh" onClick={again}>
-						{t.terminal.reconnect}
-					</Button>
-				</div>
-			);
-		default:
-			return null;
-	}
-}
-
-/** Another user may be let in where this one is not. */
-function AsAnother({ tab }: { tab: Tab }): ReactElement {
-	const t = useText();
-	const [user, setUser] = useState(tab.user);
-	return (
-		<form className="bar" onSubmit={(e) => (e.preventDefault(), dropTab(tab.key), addTab(tab.device, tab.name, user.trim()))}>
-			<UserField user={user} set={setUser} />
-			<Button type="submit" slim disabled={user.trim() === tab.user}>
-				{t.terminal.open}
-			</Button>
-		</form>
-	);
 }
 
 function Find({ shell, close }: { shell: Shell; close: () => void }): ReactElement {

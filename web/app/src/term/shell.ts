@@ -2,14 +2,14 @@ import { FitAddon } from "@xterm/addon-fit";
 import { SearchAddon } from "@xterm/addon-search";
 import { type ITheme, Terminal } from "@xterm/xterm";
 import "@xterm/xterm/css/xterm.css";
-import { access } from "../api/bearer";
-import { cache } from "../api/queries";
+import { endTerminal } from "../api/queries";
 import { shownTheme } from "../lib/settings";
+import { say } from "../ui/toast";
 import { composes } from "./compose";
+import { Link } from "./link";
 import { OptionKey } from "./option";
-import { TerminalSocket } from "./socket";
 import { styleByScript } from "./styles";
-import { changeTab, dropTab, type Tab } from "./tabs";
+import { dropTab, type Tab, terminals } from "./tabs";
 
 const light: ITheme = {
 	background: "#ffffff",
@@ -62,32 +62,31 @@ const dark: ITheme = {
 styleByScript();
 
 const encoder = new TextEncoder();
-const longestWait = 15_000;
-// Out of the alternate screen, and no modes that the old shell had set.
-const fresh = "\x1b[?1049l\x1b[!p\x1b[?1000l\x1b[?1002l\x1b[?1006l\x1b[?2004l";
+const fullReset = "\x1bc";
+const mainScreen = "\x1b[?1049l";
+// A soft reset, which leaves mouse reports on, and their end.
+const defaultModes = "\x1b[!p\x1b[?1000l\x1b[?1006l";
 
 /** What the page shows of a running terminal beyond its text. */
 export interface Notices {
 	reopened: string;
-	wasLost: string;
-	refusedClip(): void;
+	outputLost: string;
+	inputLost: string;
+	refusedClip: string;
 }
 
 /** One terminal and its connection. It lives on while other pages are shown. */
 export class Shell {
 	readonly term: Terminal;
+	readonly link: Link;
 	readonly find = new SearchAddon();
 	private readonly fit = new FitAddon();
 	private readonly host = document.createElement("div");
-	private socket: TerminalSocket | undefined;
-	private retry: ReturnType<typeof setTimeout> | undefined;
-	private attempts = 0;
-	private everOpen = false;
 	private readonly option = new OptionKey();
 	private readonly unfollow: () => void;
 
 	constructor(
-		private readonly tab: Tab,
+		tab: Tab,
 		private readonly notices: Notices,
 		label: string,
 	) {
@@ -110,13 +109,20 @@ export class Shell {
 		this.term.loadAddon(this.find);
 		// Titles are not followed and never reported; the clipboard is the person's.
 		this.term.parser.registerOscHandler(52, () => {
-			this.notices.refusedClip();
+			say(this.notices.refusedClip);
 			return true;
 		});
 		this.term.parser.registerCsiHandler({ final: "t" }, () => true);
-		this.term.onData((text) => this.socket?.input(encoder.encode(text)));
-		this.term.onBinary((text) => this.socket?.input(Uint8Array.from(text, (c) => c.charCodeAt(0) & 255)));
-		this.term.onResize(({ cols, rows }) => this.socket?.resize(cols, rows));
+		this.link = new Link(tab, {
+			size: () => ({ columns: this.term.cols, rows: this.term.rows }),
+			write: (bytes, drawn) => this.term.write(bytes, drawn),
+			clear: () => this.term.write(fullReset),
+			interrupt: (why) => this.interrupt(why),
+			inputLost: () => say(notices.inputLost),
+		});
+		this.term.onData((text) => this.link.type(encoder.encode(text)));
+		this.term.onBinary((text) => this.link.type(Uint8Array.from(text, (c) => c.charCodeAt(0) & 255)));
+		this.term.onResize(() => this.link.resize());
 		this.term.attachCustomKeyEventHandler((e) => this.key(e));
 		composes(this.host, (text) => this.term.input(text));
 		this.label = label;
@@ -166,7 +172,7 @@ export class Shell {
 			this.term.open(this.host);
 			this.term.textarea?.setAttribute("aria-label", this.label);
 			this.measure();
-			this.connect();
+			this.link.open();
 		} else {
 			this.measure();
 		}
@@ -182,74 +188,21 @@ export class Shell {
 		}
 	}
 
-	connect(): void {
-		clearTimeout(this.retry);
-		this.socket?.close();
-		const key = this.tab.key;
-		changeTab(key, { phase: "connecting", problem: undefined, exit: undefined, retryAt: 0 });
-		const socket = new TerminalSocket(
-			{
-				device: this.tab.device,
-				user: this.tab.user,
-				columns: this.term.cols,
-				rows: this.term.rows,
-				term: "xterm-256color",
-			},
-			{
-				opened: (o) => {
-					if (this.everOpen) {
-						this.term.write(`${fresh}\r\n\x1b[2m${this.notices.reopened}\x1b[0m\r\n`);
-					}
-					this.everOpen = true;
-					this.attempts = 0;
-					changeTab(key, { phase: "open", session: o.session, osUser: o.osUser, path: pathOf(o.path) });
-					socket.resize(this.term.cols, this.term.rows);
-				},
-				output: (bytes) => this.term.write(bytes, () => socket.wrote(bytes.length)),
-				path: (p) => changeTab(key, { path: pathOf(p) }),
-				exit: (code, signal) => changeTab(key, { phase: "ended", exit: { code, signal } }),
-				error: (problem) => {
-					const { kind } = problem;
-					changeTab(key, { phase: "ended", problem });
-					if (kind === "denied") {
-						// Where it is the bearer that has ended, this shows it.
-						void cache.invalidateQueries({ queryKey: ["whoami"] });
-					}
-					if (kind === "unavailable" && this.everOpen) {
-						this.again();
-					}
-				},
-				lost: () => this.again(),
-			},
-		);
-		this.socket = socket;
-	}
-
-	private again(): void {
-		this.attempts++;
-		const wait = Math.min(1000 * 1.6 ** (this.attempts - 1), longestWait);
-		changeTab(this.tab.key, { phase: "lost", retryAt: Date.now() + wait });
-		this.retry = setTimeout(() => {
-			// Without a way in there is nothing to try.
-			if (access.get().kind === "in") {
-				this.connect();
-			} else {
-				this.again();
-			}
-		}, wait);
+	private interrupt(why: "reopened" | "outputLost"): void {
+		// On the main screen the sequence would move the cursor.
+		const leave = this.term.buffer.active.type === "alternate" ? mainScreen : "";
+		this.term.write(`${leave}${defaultModes}\r\n\x1b[2m${this.notices[why]}\x1b[0m\r\n`);
+		if (why === "outputLost") {
+			say(this.notices[why]); // the line scrolls away at once
+		}
 	}
 
 	dispose(): void {
-		clearTimeout(this.retry);
 		this.unfollow();
-		this.socket?.close();
+		this.link.close();
 		this.term.dispose();
 		this.host.remove();
 	}
-}
-
-function pathOf(p: { kind?: string; via?: string; rttMs?: number } | undefined): Tab["path"] {
-	return p === undefined ? undefined : { kind: p.kind ?? "", via: p.via ?? "", rttMs: p.rttMs ?? 0 };
 }
 
 const shells = new Map<string, Shell>();
@@ -263,8 +216,20 @@ export function shellOf(tab: Tab, notices: Notices, label: string): Shell {
 	return shell;
 }
 
-export function closeShell(key: string): void {
-	shells.get(key)?.dispose();
-	shells.delete(key);
-	dropTab(key);
+// A shell goes with its tab.
+terminals.subscribe(() => {
+	for (const [key, shell] of shells) {
+		if (!terminals.get().some((tab) => tab.key === key)) {
+			shells.delete(key);
+			shell.dispose();
+		}
+	}
+});
+
+/** Ends a tab's terminal on its device, then closes the tab. */
+export async function endShell(tab: Tab): Promise<void> {
+	if (tab.terminal !== "" && !(await shells.get(tab.key)?.link.hangUp())) {
+		await endTerminal(tab.device, tab.terminal);
+	}
+	dropTab(tab.key);
 }

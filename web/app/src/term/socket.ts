@@ -1,15 +1,22 @@
 import { currentBearer, ends } from "../api/bearer";
 import { type Problem, type ToldError, toldOf } from "../api/fault";
+import type { Attached } from "./position";
 
 export interface Opened {
 	session: string;
 	osUser: string;
 	path?: { kind?: string; via?: string; rttMs?: number };
+	/** Missing if the terminal cannot be resumed. */
+	attached?: Attached;
 }
 
 export interface Heard {
+	/** Whether this answer to the challenge is the node's. Another program may have its port while it is down. */
+	proves(proof: string): boolean;
 	opened(o: Opened): void;
 	output(bytes: Uint8Array): void;
+	/** So much of this connection's input has been passed on. */
+	taken(total: number): void;
 	path(p: Opened["path"]): void;
 	exit(code: number, signal: string): void;
 	error(problem: Problem): void;
@@ -23,10 +30,11 @@ export interface Open {
 	columns: number;
 	rows: number;
 	term: string;
+	hold?: boolean;
+	resume?: Pick<Attached, "terminal" | "generation" | "output">;
 }
 
-const part = 32 * 1024;
-const inputAhead = 512 * 1024;
+const normalClosure = 1000;
 
 /**
  * The terminal's WebSocket, subprotocol warren.terminal.v1: text frames are
@@ -36,28 +44,28 @@ const inputAhead = 512 * 1024;
 export class TerminalSocket {
 	private readonly ws: WebSocket;
 	private over = false;
-	private readonly waiting: Uint8Array<ArrayBuffer>[] = [];
-	private typed = 0;
-	private taken = 0;
+	private proven = false;
+	private hungUp: ((done: boolean) => void) | undefined;
 	private written = 0;
 	private told = 0;
 
-	constructor(open: Open, heard: Heard) {
+	constructor(open: Open, challenge: string, heard: Heard) {
 		const scheme = location.protocol === "https:" ? "wss:" : "ws:";
 		this.ws = new WebSocket(`${scheme}//${location.host}/console/terminal`, "warren.terminal.v1");
 		this.ws.binaryType = "arraybuffer";
-		this.ws.onopen = () => this.ws.send(JSON.stringify({ bearer: currentBearer(), open }));
+		this.ws.onopen = () => this.ws.send(JSON.stringify({ bearer: currentBearer(), challenge, open }));
 		this.ws.onmessage = (e: MessageEvent<string | ArrayBuffer>) => {
 			if (typeof e.data === "string") {
 				this.word(e.data, heard);
-			} else {
+			} else if (this.proven) {
 				heard.output(new Uint8Array(e.data));
 			}
 		};
 		// A new bearer keeps what is open beyond the end of the old one.
 		const unfollow = ends.subscribe(() => this.say({ bearer: currentBearer() }));
-		this.ws.onclose = () => {
+		this.ws.onclose = (e) => {
 			unfollow();
+			this.hungUp?.(!this.over && e.code === normalClosure);
 			if (!this.over) {
 				this.over = true;
 				heard.lost();
@@ -67,45 +75,42 @@ export class TerminalSocket {
 
 	private word(text: string, heard: Heard): void {
 		const w = wordOf(text);
-		if (w.opened !== undefined) {
+		if (w.error !== undefined) {
+			this.close();
+			heard.error(toldOf(w.error));
+		} else if (!this.proven) {
+			this.proven = w.proof !== undefined && heard.proves(w.proof);
+			if (!this.proven) {
+				this.close();
+				heard.lost();
+			}
+		} else if (w.opened !== undefined) {
 			heard.opened(w.opened);
 		} else if (w.taken !== undefined) {
-			this.taken = w.taken;
-			this.feed();
+			heard.taken(w.taken);
 		} else if (w.path !== undefined) {
 			heard.path(w.path);
 		} else if (w.exit !== undefined) {
-			this.over = true;
+			this.hungUp?.(true);
+			this.close();
 			heard.exit(w.exit.code ?? 0, w.exit.signal ?? "");
-			this.ws.close();
-		} else if (w.error !== undefined) {
-			this.over = true;
-			heard.error(toldOf(w.error));
-			this.ws.close();
 		}
 	}
 
-	/** What is pasted may be long: it goes in parts, no faster than the device takes them. */
 	input(bytes: Uint8Array<ArrayBuffer>): void {
-		for (let at = 0; at < bytes.length; at += part) {
-			this.waiting.push(bytes.subarray(at, at + part));
-		}
-		this.feed();
-	}
-
-	private feed(): void {
-		while (this.ws.readyState === WebSocket.OPEN && this.typed - this.taken < inputAhead) {
-			const next = this.waiting.shift();
-			if (next === undefined) {
-				return;
-			}
-			this.typed += next.length;
-			this.ws.send(next);
+		if (this.ws.readyState === WebSocket.OPEN) {
+			this.ws.send(bytes);
 		}
 	}
 
-	resize(columns: number, rows: number): void {
-		this.say({ window: { columns, rows } });
+	resize(window: { columns: number; rows: number }): void {
+		this.say({ window });
+	}
+
+	/** Ends the terminal, and tells whether the node confirmed it. */
+	hangUp(): Promise<boolean> {
+		this.say({ hangUp: true });
+		return new Promise((done) => (this.hungUp = done));
 	}
 
 	/** So many more bytes are on the screen. */
@@ -130,6 +135,7 @@ export class TerminalSocket {
 }
 
 interface Word {
+	proof?: string;
 	opened?: Opened;
 	taken?: number;
 	path?: Opened["path"];

@@ -7,9 +7,10 @@ import { createStore } from "../lib/store";
  * One terminal, as the pages show it. The terminal itself lives in shell.ts,
  * which is loaded with the first of them.
  *
- *	connecting ──> open ──> ended
- *	     ^           │
- *	     └── lost <──┘   (tried again by itself)
+ *	detached ──> connecting ──> open ──> ended
+ *	(until shown)               │  ^
+ *	                            v  │
+ *	                            lost   (tried again by itself)
  */
 export interface Tab {
 	key: string;
@@ -17,23 +18,28 @@ export interface Tab {
 	device: string;
 	name: string;
 	user: string;
-	phase: "connecting" | "open" | "lost" | "ended";
+	phase: "detached" | "connecting" | "open" | "lost" | "ended";
 	osUser: string;
 	session: string;
+	/** The ID under which the device holds it; empty if it cannot be resumed. */
+	terminal: string;
 	path: Pick<Path, "kind" | "via" | "rttMs"> | undefined;
 	/** How it ended, or why it did not open. */
 	exit: { code: number; signal: string } | undefined;
 	problem: Problem | undefined;
-	/** When it is tried again, Unix milliseconds. */
-	retryAt: number;
+	/** Input waits for the connection. */
+	unsent: boolean;
 }
+
+/** What it takes to resume a terminal. */
+type Held = Pick<Tab, "device" | "name" | "osUser" | "terminal">;
 
 export const terminals = createStore<Tab[]>([]);
 export const activeTerminal = createStore("");
 
 let count = 0;
 
-export function addTab(device: string, name: string, user: string): Tab {
+export function addTab(device: string, name: string, user: string, more?: Partial<Tab>): Tab {
 	const tab: Tab = {
 		key: `t${++count}`,
 		device,
@@ -45,7 +51,9 @@ export function addTab(device: string, name: string, user: string): Tab {
 		path: undefined,
 		exit: undefined,
 		problem: undefined,
-		retryAt: 0,
+		terminal: "",
+		unsent: false,
+		...more,
 	};
 	terminals.set([...terminals.get(), tab]);
 	activeTerminal.set(tab.key);
@@ -56,6 +64,45 @@ export function addTab(device: string, name: string, user: string): Tab {
 export function openTerminal(device: string, name: string, user = ""): void {
 	addTab(device, name, user);
 	go(href("terminal"));
+}
+
+const addHeld = ({ device, name, osUser, terminal }: Held): Tab => addTab(device, name, osUser, { phase: "detached", osUser, terminal });
+
+/** Takes a held terminal over, on the page of terminals. */
+export function resumeTerminal(held: Held): void {
+	terminals.set(terminals.get().filter((t) => t.terminal !== held.terminal || t.device !== held.device));
+	addHeld(held);
+	go(href("terminal"));
+}
+
+const storageKey = "warren.terminals";
+
+/**
+ * Carries the tabs through a reload. They are stored only in between: a browser
+ * tab that is opened from this one gets a copy of the storage, and would take the
+ * terminals away. Input is never stored, since it may be a password.
+ */
+export function keepTabs(): void {
+	try {
+		const stored = JSON.parse(sessionStorage.getItem(storageKey) ?? "[]") as (Held & { active: boolean })[];
+		const tabs = stored.map(addHeld);
+		activeTerminal.set(tabs[stored.findIndex((t) => t.active)]?.key ?? "");
+	} catch {
+		// The terminals are still in the list of those to resume.
+	}
+	addEventListener("pageshow", () => sessionStorage.removeItem(storageKey));
+	addEventListener("pagehide", () => {
+		const stored = terminals
+			.get()
+			.filter((t) => t.terminal !== "" && t.phase !== "ended")
+			.map(({ key, device, name, osUser, terminal }) => ({ device, name, osUser, terminal, active: key === activeTerminal.get() }));
+		sessionStorage.setItem(storageKey, JSON.stringify(stored));
+	});
+	addEventListener("beforeunload", (e) => {
+		if (terminals.get().some((t) => t.unsent)) {
+			e.preventDefault();
+		}
+	});
 }
 
 export function changeTab(key: string, change: Partial<Tab>): void {

@@ -6,7 +6,8 @@ import { e, en } from "./de.plural";
 import { problems } from "./de.problem";
 import { rule } from "./de.rules";
 import { said, why } from "./de.said";
-import { desk, terminal } from "./de.work";
+import { desk, forwards, resumable, terminal, webPage } from "./de.work";
+import { bounded } from "./word";
 
 const rights: Record<string, string> = {
 	shell: "Terminals öffnen",
@@ -58,7 +59,7 @@ export const de: Text = {
 			if (right === "ping") {
 				return `${who} darf ${when} ${n} ${lost ? "" : `weitere${n === 1 ? "s" : ""} `}Gerät${e(n)} anpingen`;
 			}
-			return `${who} darf ${when} auf ${n} ${lost ? "" : `weitere${n === 1 ? "m" : "n"} `}Gerät${n === 1 ? "" : "en"} ${rights[right] ?? `${right} erreichen`}`;
+			return `${who} darf ${when} auf ${n} ${lost ? "" : `weitere${n === 1 ? "m" : "n"} `}Gerät${n === 1 ? "" : "en"} ${bounded(rights, right) ?? `${right} erreichen`}`;
 		},
 	},
 	offer: {
@@ -368,6 +369,9 @@ export const de: Text = {
 	},
 	access,
 	sessions,
+	resumable,
+	forwards,
+	webPage,
 	audit,
 	mesh,
 	first: {

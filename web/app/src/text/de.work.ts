@@ -26,8 +26,20 @@ export const terminal: Text["terminal"] = {
 	signal: (name) => `beendet durch ${name}`,
 	reconnect: "Erneut öffnen",
 	reconnecting: (n) => `Die Verbindung wurde unterbrochen. Neuer Versuch in ${n} s.`,
-	reopened: "Die Verbindung wurde unterbrochen, und die alte Shell ist beendet. Das ist eine neue.",
-	wasLost: "Die Verbindung wurde unterbrochen.",
+	retrying: "Verbindung wird wiederhergestellt…",
+	resuming: "Wird fortgesetzt…",
+	tryNow: "Jetzt versuchen",
+	noNode: "Der warren-Dienst auf diesem Gerät antwortet nicht.",
+	inputWaits: "Was Sie jetzt eingeben, wird gesendet, sobald die Verbindung wieder steht.",
+	discard: "Ungesendete Eingaben verwerfen",
+	notHeld: "Das Gerät kann dieses Terminal nicht fortsetzen, daher wird eine neue Shell geöffnet. Was Sie jetzt eingeben, wird nicht gesendet.",
+	reopened: "Die vorherige Shell ist beendet. Dies ist eine neue.",
+	outputLost: "Ein Teil der Ausgabe aus der Zeit ohne Verbindung fehlt.",
+	inputLost: "Ein Teil Ihrer Eingaben ist möglicherweise nicht angekommen. Prüfen Sie das, bevor Sie fortfahren.",
+	resumeHere: "Hier fortsetzen",
+	detached: "getrennt",
+	detach: "Weiterlaufen lassen",
+	closeOrDetach: "Beim Beenden endet alles, was darin läuft. Wenn Sie es weiterlaufen lassen, können Sie es innerhalb von 24 Stunden fortsetzen.",
 	as: (user) => `als ${user}`,
 	tabs: "Offene Terminals",
 	pasteLines: (n) => `${n} Zeilen einfügen?`,
@@ -37,6 +49,44 @@ export const terminal: Text["terminal"] = {
 	refusedPaste: "Ihr Browser lässt diese Seite die Zwischenablage nicht lesen. Drücken Sie stattdessen Strg+Umschalt+V.",
 	screen: (name) => `Terminal auf ${name}. Mit Strg+Umschalt+K verlassen Sie es und öffnen die Befehle.`,
 	choose: "Gerät wählen",
+};
+
+export const resumable: Text["resumable"] = {
+	title: "Terminals zum Fortsetzen",
+	resume: "Fortsetzen",
+	lastUsed: "Zuletzt verbunden",
+	elsewhere: "anderswo geöffnet",
+	exited: "Programm beendet",
+	unreachable: (names) => `Keine Antwort von ${names}. Dortige Terminals fehlen in der Liste.`,
+	endTitle: (name) => `Terminal auf ${name} beenden?`,
+	ended: "Terminal beendet",
+};
+
+export const forwards: Text["forwards"] = {
+	title: "Portweiterleitungen",
+	route: "Weiterleitung",
+	local: (from, to) => `${from} hier → ${to} auf dem Gerät`,
+	remote: (from, to) => `${from} auf dem Gerät → ${to} hier`,
+	socks: (at) => `SOCKS-Proxy auf ${at}`,
+	waiting: "wartet",
+	lasts: "Gilt",
+	lifetimes: { command: "solange der Befehl läuft", kept: "auch nach Neustarts", page: "solange die Webseite genutzt wird" },
+	connections: "Verbindungen",
+	endTitle: "Diese Portweiterleitung beenden?",
+	endWhat: "Alle ihre Verbindungen werden geschlossen.",
+	endKept: "Alle ihre Verbindungen werden geschlossen, und nach einem Neustart wird sie nicht wiederhergestellt.",
+	ended: "Portweiterleitung beendet",
+};
+
+export const webPage: Text["webPage"] = {
+	open: "Webseite öffnen",
+	title: (name) => `Webseite auf ${name} öffnen`,
+	what: "Der Port wird hierher weitergeleitet, bis er 30 Minuten lang ungenutzt war.",
+	https: "HTTPS verwenden",
+	ready: "Der Port ist weitergeleitet. Falls sich kein Tab geöffnet hat, nutzen Sie diesen Link:",
+	listening: "Lauscht auf",
+	openPort: (port) => `${port} öffnen`,
+	noListeners: "Aus dem Inventar des Geräts lassen sich keine Ports vorschlagen.",
 };
 
 export const desk: Text["desk"] = {

@@ -5,7 +5,8 @@ import { s } from "./en.plural";
 import { type Problems, problems } from "./en.problem";
 import { rule } from "./en.rules";
 import { type Said, said, type Why, why } from "./en.said";
-import { desk, terminal } from "./en.work";
+import { desk, forwards, resumable, terminal, webPage } from "./en.work";
+import { bounded } from "./word";
 
 /** What each verb of a policy lets people do. */
 const rights: Record<string, string> = {
@@ -54,7 +55,7 @@ export const en = {
 		fields: { name: "Name", tags: "Tags", site: "Site", customer: "Customer", owner: "Owner", role: "Role", routes: "Routes" } as Record<string, string>,
 		rights,
 		gains: (who: string, right: string, n: number, lost: boolean) => {
-			const does = right === "ping" ? right : `${rights[right] ?? `reach ${right}`} on`;
+			const does = right === "ping" ? right : `${bounded(rights, right) ?? `reach ${right}`} on`;
 			return `${who} may ${lost ? "no longer" : "now"} ${does} ${n} ${lost ? "" : "more "}machine${s(n)}`;
 		},
 	},
@@ -372,6 +373,9 @@ export const en = {
 	},
 	access,
 	sessions,
+	resumable,
+	forwards,
+	webPage,
 	audit,
 	mesh,
 	first: {

@@ -24,8 +24,20 @@ export const terminal = {
 	signal: (name: string) => `ended by ${name}`,
 	reconnect: "Open again",
 	reconnecting: (n: number) => `The connection was lost. Trying again in ${n} s.`,
-	reopened: "The connection was lost and the old shell has ended. This is a new one.",
-	wasLost: "The connection was lost.",
+	retrying: "Reconnecting…",
+	resuming: "Resuming…",
+	tryNow: "Try now",
+	noNode: "This machine's node is not responding.",
+	inputWaits: "What you type now is sent when the connection is back.",
+	discard: "Discard unsent input",
+	notHeld: "The device cannot resume this terminal, so a new shell will open. What you type now is not sent.",
+	reopened: "The previous shell has ended. This is a new one.",
+	outputLost: "Some output from while you were disconnected is missing.",
+	inputLost: "Some of your input may not have arrived. Check before you continue.",
+	resumeHere: "Resume here",
+	detached: "detached",
+	detach: "Leave running",
+	closeOrDetach: "Ending it stops everything running in it. If you leave it running, you can resume it within 24 hours.",
 	as: (user: string) => `as ${user}`,
 	tabs: "Open terminals",
 	pasteLines: (n: number) => `Paste ${n} lines?`,
@@ -35,6 +47,44 @@ export const terminal = {
 	refusedPaste: "Your browser does not let this page read the clipboard. Press Ctrl+Shift+V instead.",
 	screen: (name: string) => `Terminal on ${name}. Press Ctrl+Shift+K to leave it and open the command palette.`,
 	choose: "Choose a device",
+};
+
+export const resumable = {
+	title: "Terminals you can resume",
+	resume: "Resume",
+	lastUsed: "Last connected",
+	elsewhere: "open elsewhere",
+	exited: "has exited",
+	unreachable: (names: string) => `No answer from ${names}. Any terminals there are not listed.`,
+	endTitle: (name: string) => `End the terminal on ${name}?`,
+	ended: "Terminal ended",
+};
+
+export const forwards = {
+	title: "Port forwards",
+	route: "Forward",
+	local: (from: string, to: string) => `${from} here → ${to} on the device`,
+	remote: (from: string, to: string) => `${from} on the device → ${to} here`,
+	socks: (at: string) => `SOCKS proxy at ${at}`,
+	waiting: "waiting",
+	lasts: "Lasts",
+	lifetimes: { command: "while its command runs", kept: "across restarts", page: "while the web page is in use" },
+	connections: "Connections",
+	endTitle: "End this port forward?",
+	endWhat: "All of its connections are closed.",
+	endKept: "All of its connections are closed, and it will not come back after a restart.",
+	ended: "Port forward ended",
+};
+
+export const webPage = {
+	open: "Open web page",
+	title: (name: string) => `Open a web page on ${name}`,
+	what: "The port is forwarded to this machine until it has been unused for 30 minutes.",
+	https: "Use HTTPS",
+	ready: "The port is forwarded. If no tab opened, use this link:",
+	listening: "Listening on",
+	openPort: (port: string) => `Open ${port}`,
+	noListeners: "There are no ports to suggest from the device's inventory.",
 };
 
 export const desk = {

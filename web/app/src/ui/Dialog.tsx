@@ -70,6 +70,8 @@ export function Confirm(props: {
 	verb: string;
 	danger?: boolean;
 	reasoned?: boolean;
+	/** A button for a milder choice. */
+	instead?: ReactNode;
 	act: (reason: string) => Promise<unknown>;
 	children: ReactNode;
 }): ReactElement {
@@ -88,6 +90,7 @@ export function Confirm(props: {
 			footer={
 				<>
 					<Button onClick={props.close}>{t.common.cancel}</Button>
+					{props.instead}
 					<Button
 						look={props.danger ? "danger-main" : "main"}
 						disabled={busy || (props.reasoned && reason === "")}

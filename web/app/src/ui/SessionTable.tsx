@@ -35,7 +35,14 @@ export function SessionTable({ sessions, here }: { sessions: Session[]; here?: b
 		},
 	};
 	const who: Cell<Session> = { header: t.sessions.technician, cell: (s) => <Name>{s.technician}</Name> };
-	const verb: Cell<Session> = { header: t.sessions.verb, cell: (s) => <Badge>{rightWord(s.verb, t)}</Badge> };
+	const verb: Cell<Session> = {
+		header: t.sessions.verb,
+		cell: (s) => (
+			<>
+				<Badge>{rightWord(s.verb, t)}</Badge> {s.detail !== "" && <Name className="whole small dim">{s.detail}</Name>}
+			</>
+		),
+	};
 	const how: Cell<Session>[] = [
 		{ header: t.sessions.user, cell: (s) => <Name>{s.osUser || "–"}</Name> },
 		{ header: t.sessions.lasts, look: "num nowrap", cell: (s) => lasted(now - Number(s.since)) },
@@ -77,7 +84,7 @@ export function SessionTable({ sessions, here }: { sessions: Session[]; here?: b
 					}}
 				>
 					<p>
-						<bdi>{t.sessions.endWhat(ending.device)}</bdi>
+						<bdi>{ending.verb === "files" ? t.sessions.endFiles : ending.verb === "forward" ? t.forwards.endWhat : t.sessions.endWhat(ending.device)}</bdi>
 					</p>
 				</Confirm>
 			)}

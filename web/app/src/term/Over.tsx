@@ -1,0 +1,79 @@
+import { type ReactElement, useState } from "react";
+import { useText } from "../text";
+import { saidOf } from "../text/said";
+import { Button, Wrong } from "../ui/parts";
+import { UserField } from "../ui/UserField";
+import type { Shell } from "./shell";
+import { addTab, dropTab, type Tab } from "./tabs";
+
+/** Says why a terminal is not connected, and what happens next. */
+export function Over({ tab, shell }: { tab: Tab; shell: Shell }): ReactElement | null {
+	const t = useText();
+	const { problem } = tab;
+	const held = tab.terminal !== "";
+	const act = (what: "open" | "hurry" | "discardUnsent") => (): void => {
+		shell.link[what]();
+		shell.term.focus();
+	};
+	switch (tab.phase) {
+		case "connecting":
+			return held ? (
+				<div className="term-over" role="status">
+					{t.terminal.resuming}
+				</div>
+			) : null;
+		case "lost":
+			return (
+				<div className="term-over" role="status">
+					<div>
+						<strong>{t.terminal.retrying}</strong>{" "}
+						<bdi>{problem === undefined ? t.terminal.noNode : (saidOf(problem.said, t)?.[0] ?? problem.message)}</bdi>
+						{tab.osUser !== "" && <div className="small dim">{held ? t.terminal.inputWaits : t.terminal.notHeld}</div>}
+					</div>
+					{tab.unsent && (
+						<Button slim onClick={act("discardUnsent")}>
+							{t.terminal.discard}
+						</Button>
+					)}
+					<Button slim icon="refresh" onClick={act("hurry")}>
+						{t.terminal.tryNow}
+					</Button>
+				</div>
+			);
+		case "ended":
+			return (
+				<div className="term-over" role="status">
+					{problem !== undefined ? (
+						<div className="stack">
+							<Wrong problem={problem} />
+							{tab.osUser === "" && ["denied", "not found"].includes(problem.kind) && <AsAnother tab={tab} />}
+						</div>
+					) : (
+						<div>
+							{t.terminal.ended}
+							{tab.exit && ` · ${tab.exit.signal !== "" ? t.terminal.signal(tab.exit.signal) : t.terminal.exit(tab.exit.code)}`}
+						</div>
+					)}
+					<Button slim icon="refresh" onClick={act("open")}>
+						{held ? t.terminal.resumeHere : t.terminal.reconnect}
+					</Button>
+				</div>
+			);
+		default:
+			return null;
+	}
+}
+
+/** Another user may be let in where this one is not. */
+function AsAnother({ tab }: { tab: Tab }): ReactElement {
+	const t = useText();
+	const [user, setUser] = useState(tab.user);
+	return (
+		<form className="bar" onSubmit={(e) => (e.preventDefault(), dropTab(tab.key), addTab(tab.device, tab.name, user.trim()))}>
+			<UserField user={user} set={setUser} />
+			<Button type="submit" slim disabled={user.trim() === tab.user}>
+				{t.terminal.open}
+			</Button>
+		</form>
+	);
+}
