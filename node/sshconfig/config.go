@@ -1,0 +1,117 @@
+package sshconfig
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"unicode"
+
+	"warren/mesh/identity"
+	"warren/node/fault"
+)
+
+const (
+	domain       = ".internal"
+	hostKeyAlias = "warren"
+	namesPerLine = 100
+)
+
+// Config is the ssh configuration for one mesh. Paths are absolute.
+type Config struct {
+	Program string
+	State   string
+	HostKey string
+	Mesh    string
+	// Devices are reached by their short names, even while the node is down, so
+	// that ssh says so instead of asking DNS.
+	Devices []string
+}
+
+// FullName is the host name that always means the device.
+func FullName(device, mesh string) string { return device + "." + mesh + domain }
+
+// DeviceName undoes FullName, and returns any other host as it is.
+func DeviceName(host string) string {
+	if strings.HasSuffix(strings.ToLower(host), domain) {
+		host, _, _ = strings.Cut(host, ".")
+	}
+	return host
+}
+
+// Dynamic reports whether devices that join later work by their short names. No
+// way to write an apostrophe in Match exec suits all versions of OpenSSH.
+func (c Config) Dynamic() bool { return !strings.Contains(c.Program+c.State, "'") }
+
+// Text is the configuration in the syntax of ssh_config(5).
+func (c Config) Text() (string, error) {
+	if err := c.check(); err != nil {
+		return "", err
+	}
+	warren := shellWord(c.Program) + " --state " + shellWord(c.State)
+	options := fmt.Sprintf(`    ProxyCommand %s proxy --host-key %s -- '%%h'
+    HostKeyAlias %s
+    HostKeyAlgorithms ssh-ed25519
+    UserKnownHostsFile %s
+    StrictHostKeyChecking yes
+    UpdateHostKeys no
+    CanonicalizeHostname no
+    Ciphers aes128-gcm@openssh.com
+`, warren, shellWord(c.HostKey), hostKeyAlias, configWord(escapeTokens(KnownHosts(c.HostKey))))
+
+	var b strings.Builder
+	fmt.Fprintf(&b, "# The devices of the mesh %s, written by warren ssh-config.\n", c.Mesh)
+	for names := range slices.Chunk(c.Devices, namesPerLine) {
+		fmt.Fprintf(&b, "Host %s\n%s\n", strings.Join(names, " "), options)
+	}
+	// ssh pastes the host name between apostrophes into a shell's command line. A
+	// name that could end them matches nothing, and ssh then skips the exec.
+	const quotable = `!*'*,!*\*`
+	fmt.Fprintf(&b, "Match originalhost \"%s,%s\"\n%s", FullName("*", c.Mesh), quotable, options)
+	if c.Dynamic() {
+		b.WriteString("\n# Devices that join later.\nMatch")
+		for names := range slices.Chunk(c.Devices, namesPerLine) {
+			b.WriteString(" !originalhost " + strings.Join(names, ","))
+		}
+		fmt.Fprintf(&b, " originalhost \"*,!*.*,!*:*,%s\" exec \"%s ssh-config --match '%%n'\"\n%s", quotable, warren, options)
+	}
+	return b.String(), nil
+}
+
+func (c Config) check() error {
+	for _, path := range []string{c.Program, c.State, c.HostKey} {
+		if strings.ContainsAny(path, `"\`) || strings.Contains(path, "${") || strings.ContainsFunc(path, unicode.IsControl) {
+			return fault.New(fault.Invalid, "the path %q cannot be written in an ssh configuration", path).
+				Try("a path without double quotes, backslashes, control characters or ${")
+		}
+	}
+	for _, name := range append([]string{c.Mesh}, c.Devices...) {
+		if !identity.ValidName(name) {
+			return fault.New(fault.Invalid, "%.80q is not a valid name for a mesh or a device", name)
+		}
+	}
+	return nil
+}
+
+func escapeTokens(s string) string { return strings.ReplaceAll(s, "%", "%%") }
+
+func needsQuotes(s string) bool {
+	return strings.ContainsFunc(s, func(r rune) bool {
+		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("/._-", r)
+	})
+}
+
+// shellWord quotes s for a command line that ssh expands and hands to a shell.
+func shellWord(s string) string {
+	if !needsQuotes(s) {
+		return s
+	}
+	return "'" + strings.ReplaceAll(escapeTokens(s), "'", `'\''`) + "'"
+}
+
+// configWord quotes s as an argument that ssh reads itself.
+func configWord(s string) string {
+	if !needsQuotes(s) {
+		return s
+	}
+	return `"` + s + `"`
+}

@@ -1,0 +1,79 @@
+package sshconfig
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"warren/node/fault"
+)
+
+// maxFile bounds every file that is read.
+const maxFile = 32 << 20
+
+func readFile(path string) ([]byte, error) {
+	info, err := os.Stat(path)
+	if err != nil {
+		return nil, fileFault("read", path, err)
+	}
+	if !info.Mode().IsRegular() || info.Size() > maxFile {
+		return nil, fault.New(fault.Invalid, "%s is not a regular file of at most %d MiB", path, maxFile>>20).Try("move it away")
+	}
+	text, err := os.ReadFile(path)
+	return text, fileFault("read", path, err)
+}
+
+func hasText(path, text string) bool {
+	old, err := readFile(path)
+	return err == nil && string(old) == text
+}
+
+// replaceFile gives path a new text and keeps its mode. A symbolic link stays,
+// and its target is replaced.
+func replaceFile(path, text string) error {
+	if hasText(path, text) {
+		return nil
+	}
+	if target, err := filepath.EvalSymlinks(path); err == nil {
+		path = target
+	} else if target, err := os.Readlink(path); err == nil {
+		return fault.New(fault.NotFound, "%s is a link to %s, which does not exist", path, target).Try("create that file, or remove the link")
+	}
+	mode := fs.FileMode(0o600)
+	if info, err := os.Stat(path); err == nil {
+		mode = info.Mode().Perm()
+	}
+	return fileFault("write", path, publish(path, text, mode, os.Rename))
+}
+
+// publish writes a temporary file and has move put it at path once it is complete.
+func publish(path, text string, mode fs.FileMode, move func(from, to string) error) error {
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return err
+	}
+	f, err := os.CreateTemp(filepath.Dir(path), ".warren-*")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = os.Remove(f.Name()) }()
+	_, err = f.WriteString(text)
+	if err := errors.Join(err, f.Chmod(mode), f.Sync(), f.Close()); err != nil {
+		return err
+	}
+	return move(f.Name(), path)
+}
+
+func fileFault(verb, path string, err error) error {
+	if err == nil {
+		return nil
+	}
+	if detail, ok := errors.AsType[*fs.PathError](err); ok {
+		err = detail.Err
+	}
+	kind := fault.Unavailable
+	if errors.Is(err, fs.ErrPermission) {
+		kind = fault.Denied
+	}
+	return fault.New(kind, "cannot %s %s: %w", verb, path, err).Try("check the permissions and free space of %s", filepath.Dir(path))
+}

@@ -1,0 +1,5 @@
+//go:build !unix
+
+package sshconfig
+
+func rootInOthersHome(string) bool { return false }
