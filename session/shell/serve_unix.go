@@ -36,6 +36,9 @@ func (k *Kind) Serve(ctx context.Context, s session.Stream, r session.Request) e
 	if err != nil {
 		return err
 	}
+	if asked.agentListener {
+		return k.serveAgent(ctx, s, r, user)
+	}
 	if asked.hold || asked.resume != nil {
 		if err := k.terminals.serve(ctx, s, r, asked, user); !errors.Is(err, errNotHeld) {
 			return err

@@ -1,0 +1,172 @@
+//go:build unix
+
+package shell
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+	"golang.org/x/sys/unix"
+
+	"warren/session"
+	"warren/session/account"
+	"warren/session/detach"
+)
+
+const (
+	// agentParent is not $TMPDIR, which may be closed to the session's user.
+	agentParent  = "/tmp"
+	agentFolders = "warren-agent-*"
+	agentName    = "agent.sock"
+	// agentFolderMode is set last, so it also marks a folder as complete.
+	agentFolderMode = 0o711
+	// agentAnswerTime bounds how long a program waits for the technician's side.
+	agentAnswerTime = 30 * time.Second
+)
+
+// agentListener is a socket that only one user can connect to. Its folder stays
+// the node's, so the user cannot swap what the node later removes.
+type agentListener struct {
+	*net.UnixListener
+	folder *os.File // locked while in use
+}
+
+// serveAgent listens for the user's programs until the session ends.
+func (k *Kind) serveAgent(ctx context.Context, s session.Stream, r session.Request, user account.Account) error {
+	if r.Accept == nil {
+		return invalid("an agent needs side connections")
+	}
+	inUsersView := func(f func() error) error { return f() }
+	if k.hostFiles {
+		inUsersView = detach.Files // the service has a /tmp of its own
+	}
+	var l *agentListener
+	if err := inUsersView(func() (err error) {
+		l, err = listenAgent(agentParent, user)
+		return err
+	}); err != nil {
+		return errors.Join(err, &session.EndError{Reason: "the device cannot create a socket in " + agentParent, Unavailable: true})
+	}
+	if r.Note != nil {
+		r.Note("forwarded an SSH agent")
+	}
+	err := session.Work{
+		Take: func(context.Context, []byte) error { return fmt.Errorf("message to an agent's socket: %w", errFrame) },
+		Run:  func(ctx context.Context) error { return l.run(ctx, s, r) },
+	}.Serve(ctx, s)
+	return errors.Join(err, inUsersView(l.remove))
+}
+
+func listenAgent(parent string, user account.Account) (*agentListener, error) {
+	removeStaleAgents(parent)
+	dir, err := os.MkdirTemp(parent, agentFolders)
+	if err != nil {
+		return nil, err
+	}
+	l := &agentListener{}
+	if l.folder, err = lockFolder(dir); err != nil {
+		return nil, errors.Join(err, os.Remove(dir))
+	}
+	if err := l.listen(user); err != nil {
+		return nil, errors.Join(err, l.remove())
+	}
+	return l, nil
+}
+
+func (l *agentListener) path() string { return filepath.Join(l.folder.Name(), agentName) }
+
+func (l *agentListener) listen(user account.Account) (err error) {
+	if l.UnixListener, err = net.ListenUnix("unix", &net.UnixAddr{Name: l.path()}); err != nil {
+		return err
+	}
+	l.SetUnlinkOnClose(false) // Close may run on a thread that sees another /tmp
+	if err := os.Chmod(l.path(), 0o600); err != nil {
+		return err
+	}
+	if user.Change {
+		if err := os.Chown(l.path(), int(user.UID), int(user.GID)); err != nil {
+			return err
+		}
+	}
+	return l.folder.Chmod(agentFolderMode)
+}
+
+func (l *agentListener) remove() error {
+	defer l.folder.Close()
+	if l.UnixListener != nil {
+		_ = l.Close()
+	}
+	_ = unix.Unlinkat(int(l.folder.Fd()), agentName, 0) // if it stays, Rmdir fails
+	return unix.Rmdir(l.folder.Name())
+}
+
+func (l *agentListener) run(ctx context.Context, s session.Stream, r session.Request) error {
+	ctx, cancel := context.WithCancel(ctx)
+	context.AfterFunc(ctx, func() { _ = l.Close() })
+	var programs errgroup.Group
+	programs.SetLimit(maxAgentConns)
+	defer func() {
+		cancel()
+		_ = programs.Wait() // none fails
+	}()
+	if err := s.Send(ctx, []byte(l.path())); err != nil {
+		return err
+	}
+	for {
+		program, err := l.AcceptUnix()
+		if err != nil {
+			return err
+		}
+		side, err := callAgent(ctx, s, r)
+		if err != nil {
+			_ = program.Close()
+			continue
+		}
+		programs.Go(func() error {
+			defer context.AfterFunc(ctx, func() { _, _ = program.Close(), side.Close() })()
+			_ = session.Join(program, side) // both ends see a failure themselves
+			return nil
+		})
+	}
+}
+
+func callAgent(ctx context.Context, s session.Stream, r session.Request) (session.Conn, error) {
+	if err := s.Send(ctx, []byte(agentCall)); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, agentAnswerTime)
+	defer cancel()
+	side, _, err := r.Accept(ctx)
+	return side, err
+}
+
+func lockFolder(dir string) (*os.File, error) {
+	folder, err := os.OpenFile(dir, os.O_RDONLY|unix.O_DIRECTORY|unix.O_NOFOLLOW, 0)
+	if err != nil {
+		return nil, err
+	}
+	if err := unix.Flock(int(folder.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
+		return nil, errors.Join(err, folder.Close())
+	}
+	return folder, nil
+}
+
+// removeStaleAgents removes the sockets of this user's nodes that were killed.
+func removeStaleAgents(parent string) {
+	dirs, _ := filepath.Glob(filepath.Join(parent, agentFolders))
+	for _, dir := range dirs {
+		var stat unix.Stat_t
+		if unix.Lstat(dir, &stat) != nil || int(stat.Uid) != os.Geteuid() || stat.Mode&0o777 != agentFolderMode {
+			continue
+		}
+		if folder, err := lockFolder(dir); err == nil {
+			_ = (&agentListener{folder: folder}).remove()
+		}
+	}
+}
