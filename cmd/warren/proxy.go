@@ -1,0 +1,102 @@
+package main
+
+import (
+	"context"
+	"io"
+	"os"
+	"os/signal"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	warrenv1 "warren/api/warren/v1"
+	"warren/node/client"
+	"warren/node/fault"
+	"warren/node/sshconfig"
+	"warren/node/sshproxy"
+)
+
+func newProxy(a *app) *cobra.Command {
+	var hostKey string
+	cmd := &cobra.Command{
+		Use:   "proxy DEVICE [[HOST:]PORT]",
+		Short: "Connect standard input and output to a device, for ssh's ProxyCommand",
+		Long: `Connect standard input and output to a TCP port of a device, or of a host that the
+device reaches. Port 22 leads to the device's own sshd.
+
+Without a port, warren answers SSH itself, on this machine, and opens terminals,
+commands, file transfers and forwards as the policy allows. The device needs no
+sshd for that. warren ssh-config sets it up.`,
+		Example: "  ssh -o ProxyCommand='warren proxy %h 22' web-1\n  echo PING | warren proxy web-1 cache.lan:6379",
+		Args:    upTo(2, "DEVICE"),
+		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
+			device := sshconfig.DeviceName(args[0])
+			if len(args) == 1 {
+				return a.serveSSH(ctx, c, device, hostKey)
+			}
+			// ssh ends its ProxyCommand with SIGHUP.
+			ctx, stop := signal.NotifyContext(ctx, syscall.SIGHUP)
+			defer stop()
+			if err := sshproxy.Relay(ctx, c, device, args[1], a.in, a.out); ctx.Err() == nil {
+				return err
+			}
+			return nil
+		}),
+	}
+	cmd.Flags().StringVar(&hostKey, "host-key", "", "host key to answer SSH with, created if missing (default: that of ssh-config)")
+	return cmd
+}
+
+func (a *app) serveSSH(ctx context.Context, c *client.Local, device, keyFile string) error {
+	if a.interactive() {
+		return fault.New(fault.Invalid, "PORT is missing; without one, proxy is for ssh to run").Try("warren ssh-config, then ssh %s", device)
+	}
+	if keyFile == "" {
+		files, err := sshconfig.Locate("")
+		if err != nil {
+			return err
+		}
+		keyFile = files.HostKey
+	}
+	key, err := sshconfig.HostKey(keyFile)
+	if err != nil {
+		return err
+	}
+	conn := sshproxy.Stdio(a.in, a.out)
+	defer conn.Close()
+	// ssh -N opens no session, and would seem to be connected.
+	if err := reachable(ctx, c, device); err != nil {
+		if discarded(a.err) { // ssh does that under ControlPersist
+			sshproxy.Refuse(conn, key, err)
+		}
+		return err
+	}
+	// Only the end of ssh ends the proxy. A ControlMaster in the background has left
+	// the process group and the terminal, and the proxy has not.
+	signal.Ignore(syscall.SIGHUP, syscall.SIGINT, syscall.SIGPIPE)
+	return sshproxy.Serve(ctx, conn, sshproxy.Config{Opener: c, Device: device, HostKey: key, Stderr: a.err})
+}
+
+func reachable(ctx context.Context, c *client.Local, device string) error {
+	replies, err := c.Node.Ping(ctx, &warrenv1.PingRequest{Device: device, Count: 1})
+	if err != nil {
+		return err
+	}
+	defer replies.Close()
+	if replies.Receive() && !replies.Msg().GetOk() {
+		return fault.New(fault.Unavailable, "device %q is offline: %s", device, replies.Msg().GetPath().GetReason()).
+			Try("check that it is on and connected, then run warren doctor there")
+	}
+	return replies.Err()
+}
+
+// discarded reports whether w is the null device.
+func discarded(w io.Writer) bool {
+	f, ok := w.(*os.File)
+	if !ok {
+		return false
+	}
+	info, _ := f.Stat()
+	null, _ := os.Stat(os.DevNull)
+	return os.SameFile(info, null)
+}

@@ -1,0 +1,99 @@
+package sshproxy
+
+import (
+	"context"
+	"io"
+	"net"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"warren/node/client"
+	"warren/node/fault"
+	"warren/node/forwards"
+	"warren/session"
+	"warren/session/forward"
+)
+
+// linger is how long Relay waits for more input once the destination has stopped
+// sending, as socat does: it cannot tell whether that still reads.
+const linger = 500 * time.Millisecond
+
+// Relay connects in and out to target, which is PORT on the device or HOST:PORT as
+// the device sees it. Each direction passes its end on. A read of in may still be
+// under way when it returns.
+func Relay(ctx context.Context, o client.Opener, device, target string, in io.Reader, out io.Writer) error {
+	to, err := parseTarget(target)
+	if err != nil {
+		return err
+	}
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	ctx, end := context.WithCancelCause(ctx)
+	defer end(nil)
+	tunnel, err := forwards.OpenDialer(ctx, o, device, "proxy to "+to.String())
+	if err != nil {
+		return err
+	}
+	defer tunnel.Close()
+	watching.Go(func() { end(tunnel.Wait(ctx)) })
+	conn, err := tunnel.Dial(ctx, to)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	if err := relay(ctx, conn, in, out); err != nil && ctx.Err() == nil {
+		return fault.New(fault.Unavailable, "the connection to %s through %s broke off: %w", to, device, err).Try("again")
+	}
+	return context.Cause(ctx)
+}
+
+func relay(ctx context.Context, conn session.Conn, in io.Reader, out io.Writer) error {
+	input := &activeWriter{to: conn}
+	go func() { // ends with in, or with the process
+		_, _ = io.Copy(input, in)
+		_ = conn.CloseWrite()
+	}()
+	_, err := io.Copy(out, conn)
+	if closer, ok := out.(io.Closer); ok {
+		_ = closer.Close()
+	}
+	// This also gives a session that was lost the time to say so.
+	for {
+		before := input.steps.Load()
+		select {
+		case <-ctx.Done():
+			return err
+		case <-time.After(linger):
+		}
+		if before%2 == 0 && input.steps.Load() == before {
+			return err
+		}
+	}
+}
+
+// activeWriter counts the start and the end of each write.
+type activeWriter struct {
+	to    io.Writer
+	steps atomic.Uint64 // odd during a write
+}
+
+func (w *activeWriter) Write(p []byte) (int, error) {
+	w.steps.Add(1)
+	defer w.steps.Add(1)
+	return w.to.Write(p)
+}
+
+func parseTarget(text string) (forward.Address, error) {
+	host, digits, err := net.SplitHostPort(text)
+	if err != nil {
+		host, digits = forward.Localhost, text
+	}
+	port, err := strconv.ParseUint(digits, 10, 16)
+	to := forward.Address{Host: host, Port: uint16(port)}
+	if err != nil || !to.ValidTarget() {
+		return to, fault.New(fault.Invalid, "%.80q is not a port from 1 to 65535, or HOST:PORT", text).Try("22, db:5432 or [::1]:22")
+	}
+	return to, nil
+}

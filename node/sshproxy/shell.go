@@ -1,0 +1,140 @@
+package sshproxy
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"sync"
+
+	"golang.org/x/crypto/ssh"
+
+	"warren/node/client"
+	"warren/node/fault"
+	"warren/session/shell"
+)
+
+// runShell runs the login shell or a command until it ends or the channel closes.
+func (c *sessionChannel) runShell(ctx context.Context) (shell.Exit, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	s, err := c.openShell(ctx)
+	if err != nil {
+		return shell.Exit{}, err
+	}
+	defer c.running.Go(func() { _ = s.Close() }) // the exit status need not wait for it
+	if c.agentErr != nil {
+		c.say(fmt.Errorf("the agent is not forwarded: %w", c.agentErr))
+	}
+	stdout, stderr := newBacklog(), newBacklog()
+	process := shell.NewClient(s, shell.Output{Stdout: stdout.add, Stderr: stderr.add})
+	// Below, Run reports whatever makes a call of process fail.
+	var writers sync.WaitGroup
+	writers.Go(func() { stdout.writeTo(c.ch, func(n int) { _ = process.Acked(ctx, shell.Stdout, n) }) })
+	writers.Go(func() { stderr.writeTo(c.ch.Stderr(), func(n int) { _ = process.Acked(ctx, shell.Stderr, n) }) })
+	c.running.Go(func() { c.copyInput(ctx, process) })
+	c.running.Go(func() {
+		defer cancel()
+		for r := range c.requests {
+			_ = r.Reply(c.control(ctx, process, r), nil)
+		}
+	})
+	exit, err := process.Run(ctx)
+	stdout.close()
+	stderr.close()
+	writers.Wait()
+	return exit, err
+}
+
+// openShell opens the session, and rewrites the request for an older device.
+func (c *sessionChannel) openShell(ctx context.Context) (client.Session, error) {
+	r := c.request
+	payload, err := shell.Payload(r)
+	if err != nil {
+		return nil, fault.New(fault.Invalid, "%w", err).Try("send the script on standard input: ssh %s sh < FILE", c.Device)
+	}
+	s, err := c.open(ctx, shell.Verb, "ssh", payload)
+	if !shell.TooNew(err) {
+		return s, err
+	}
+	if len(r.GetCommand()) > 0 {
+		r.Argv = []string{"/bin/sh", "-c", `exec "$SHELL" -c "$0"`, string(r.GetCommand())}
+	}
+	r.Command, r.Modes = nil, nil
+	delete(r.GetEnvironment(), "GIT_PROTOCOL")
+	if payload, err = shell.Payload(r); err != nil {
+		return nil, fault.New(fault.Invalid, "%s runs an older version of warren, which cannot run this command", c.Device).Try("upgrade it")
+	}
+	return c.open(ctx, shell.Verb, "ssh", payload)
+}
+
+func (c *sessionChannel) copyInput(ctx context.Context, process *shell.Client) {
+	buffer := make([]byte, copyBuffer)
+	for {
+		n, err := c.ch.Read(buffer)
+		if process.Write(ctx, buffer[:n]) != nil {
+			return
+		}
+		if err != nil {
+			break
+		}
+	}
+	if !c.request.GetTerminal() { // sshd passes no EOF to a terminal either
+		_ = process.CloseStdin(ctx)
+	}
+}
+
+// control takes a request that comes while the program runs.
+func (c *sessionChannel) control(ctx context.Context, process *shell.Client, r *ssh.Request) bool {
+	switch r.Type {
+	case "window-change":
+		var size windowSize
+		return ssh.Unmarshal(r.Payload, &size) == nil && process.Resize(ctx, int(size.Columns), int(size.Rows)) == nil
+	case "signal":
+		name, ok := parseString(r.Payload)
+		return ok && process.Signal(ctx, name) == nil
+	case "eow@openssh.com":
+		if c.request.GetTerminal() || len(c.request.GetArgv()) > 0 {
+			// Neither a terminal nor an older device can close only the output.
+			return c.ch.Close() == nil
+		}
+		return process.CloseStdout(ctx) == nil
+	}
+	return false
+}
+
+// backlog holds output that the client has not taken yet, so that input keeps
+// flowing meanwhile. The session's window bounds it.
+type backlog struct {
+	ready chan struct{}
+
+	mu   sync.Mutex
+	data []byte
+}
+
+func newBacklog() *backlog { return &backlog{ready: make(chan struct{}, 1)} }
+
+func (b *backlog) add(p []byte) {
+	b.mu.Lock()
+	b.data = append(b.data, p...)
+	b.mu.Unlock()
+	select {
+	case b.ready <- struct{}{}:
+	default:
+	}
+}
+
+func (b *backlog) close() { close(b.ready) }
+
+// writeTo returns when b is closed and empty, or w fails.
+func (b *backlog) writeTo(w io.Writer, written func(n int)) {
+	var data []byte
+	for range b.ready {
+		b.mu.Lock()
+		data, b.data = b.data, data[:0]
+		b.mu.Unlock()
+		if _, err := w.Write(data); err != nil {
+			return
+		}
+		written(len(data))
+	}
+}
