@@ -3,6 +3,8 @@ package console
 import (
 	"context"
 	"errors"
+	"os/user"
+	"strconv"
 	"sync/atomic"
 	"time"
 
@@ -66,6 +68,18 @@ func (l *lease) renew(bearer string) {
 	if err == nil && p.uid == l.uid && p.expires.Unix() > l.expires.Load() {
 		l.expires.Store(p.expires.Unix())
 	}
+}
+
+// osUser is the user to ask a device for: the chosen one, or the local user's own name.
+func (l *lease) osUser(chosen, device string) (string, error) {
+	if chosen != "" {
+		return chosen, nil
+	}
+	u, err := user.LookupId(strconv.Itoa(l.uid))
+	if err != nil {
+		return "", fault.New(fault.Invalid, "find the name of user %d: %w", l.uid, err).Try("the name of an account on %s", device)
+	}
+	return u.Username, nil
 }
 
 // over is what a page is told whose time has ended under it.

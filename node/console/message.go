@@ -166,11 +166,15 @@ func write(out *warrenv1.ShellOutput) (data []byte, binary bool, err error) {
 
 // writeError gives an error as a message.
 func writeError(err error) []byte {
+	data, _ := json.Marshal(map[string]any{"error": toldError(err)})
+	return data
+}
+
+func toldError(err error) map[string]any {
 	f := fault.Of(err)
 	told := map[string]any{"kind": f.Kind.String(), "message": f.Error(), "hint": f.Hint, "id": f.ID}
 	if said := f.Said.Wire(); said != nil {
 		told["said"] = said
 	}
-	data, _ := json.Marshal(map[string]any{"error": told})
-	return data
+	return told
 }

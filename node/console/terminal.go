@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"os/user"
-	"strconv"
 	"sync/atomic"
 
 	"github.com/coder/websocket"
@@ -51,12 +49,8 @@ func (s *Server) carry(ctx context.Context, conn *websocket.Conn) error {
 		}
 	}
 	open := m.open()
-	if open.GetUser() == "" {
-		u, err := user.LookupId(strconv.Itoa(lease.uid))
-		if err != nil {
-			return fault.New(fault.Invalid, "find the name of user %d: %w", lease.uid, err).Try("the name of an account on %s", open.GetDevice())
-		}
-		open.User = u.Username
+	if open.User, err = lease.osUser(open.GetUser(), open.GetDevice()); err != nil {
+		return err
 	}
 	conn.SetReadLimit(maxMessage)
 	return lease.during(ctx, func(bounded context.Context) error {
