@@ -6,6 +6,8 @@
 //	page --bearer--> Connect services of the local API, as that local user
 //	page --bearer in the first message--> /console/terminal, a WebSocket
 //	page --likewise--> /console/desktop, another: pictures there, input back
+//	page --likewise--> /console/files, another: requests of the file panel
+//	browser --one-time address from there--> /console/download/SECRET, an attachment
 //
 // It listens on 127.0.0.1 and ::1, on both or on none: a browser that is told
 // localhost may take either, and the other could be somebody else's. Every

@@ -31,7 +31,9 @@ const (
 	enterPath    = "/console/enter"
 	terminalPath = "/console/terminal"
 	desktopPath  = "/console/desktop"
-	manualPath   = "/docs/" // and what is below it
+	filesPath    = "/console/files"
+	downloadPath = "/console/download/" // and a secret
+	manualPath   = "/docs/"             // and what is below it
 )
 
 // ServeHTTP implements http.Handler: it is the order of the gates.
@@ -102,6 +104,10 @@ func (s *Server) route(r *http.Request) (serve http.HandlerFunc, method string) 
 		return s.terminal, http.MethodGet
 	case path == desktopPath && !founding:
 		return s.desktop, http.MethodGet
+	case path == filesPath && !founding:
+		return s.filePanel, http.MethodGet
+	case strings.HasPrefix(path, downloadPath) && !founding:
+		return s.sameOrigin(s.download), http.MethodGet
 	case founding && s.begins[path]:
 		return s.sameOrigin(s.call(s.begin)), http.MethodPost
 	case !founding && s.calls[path]:

@@ -63,6 +63,20 @@ const (
 	BadTag  Code = "bad-tag"  // tag
 )
 
+// Why the file panel cannot do something.
+const (
+	FileMissing     Code = "file-missing"   // name
+	FileDenied      Code = "file-denied"    // name
+	FileExists      Code = "file-exists"    // name
+	FileChanged     Code = "file-changed"   // name
+	FileFailed      Code = "file-failed"    // name, cause
+	FileTooLarge    Code = "file-too-large" // name, MiB
+	NotAFile        Code = "not-a-file"     // name
+	TooManyFiles    Code = "too-many-files" // name, limit
+	DiskFull        Code = "disk-full"      // name
+	DownloadStopped Code = "download-stopped"
+)
+
 // NameHeld tells a newcomer of a name that cannot be had yet.
 const NameHeld Code = "name-held" // name, a free one
 

@@ -14,6 +14,7 @@ import { begin } from "./stories/begin.mjs";
 import { clips } from "./stories/clips.mjs";
 import { desktop } from "./stories/desktop.mjs";
 import { edges } from "./stories/edges.mjs";
+import { files } from "./stories/files.mjs";
 import { firefox } from "./stories/firefox.mjs";
 import { fleet } from "./stories/fleet.mjs";
 import { forwards } from "./stories/forwards.mjs";
@@ -31,7 +32,7 @@ import { oneBrowser, Story } from "./story.mjs";
 
 // A mesh in namespaces, where machines cannot meet directly: scripts/lab.
 const elsewhere = { via };
-const stories = { ...look, ...work, ...desktop, ...clips, ...hands, ...harm, ...sights, ...govern, ...honest, ...mates, ...edges, ...begin, ...german, ...resume, ...forwards, ...firefox, ...fleet };
+const stories = { ...look, ...work, ...desktop, ...clips, ...hands, ...harm, ...sights, ...govern, ...honest, ...mates, ...edges, ...begin, ...german, ...resume, ...forwards, ...files, ...firefox, ...fleet };
 
 const bin = resolve(process.env.WARREN_BIN ?? "../../bin/warren");
 const only = process.argv.slice(2);

@@ -17,6 +17,7 @@ import "./styles/pages.css";
 import "./styles/overview.css";
 import "./styles/terminal.css";
 import "./styles/desktop.css";
+import "./styles/files.css";
 import "./styles/invites.css";
 import "./styles/network.css";
 import "./styles/access.css";

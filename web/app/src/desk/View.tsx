@@ -1,4 +1,5 @@
 import { type ReactElement, useEffect, useRef, useState } from "react";
+import { Drop } from "../files/Drop";
 import { go, href } from "../lib/router";
 import { createStore, useStore } from "../lib/store";
 import { useText } from "../text";
@@ -70,6 +71,7 @@ export function DesktopView(props: {
 				/>
 			)}
 			<div className={`desk-view ${shown?.ready === undefined ? "blank" : open ? "" : "stale"}`} ref={box}>
+				<Drop device={props.device} name={props.name} />
 				{desk !== undefined && shown !== undefined && (
 					<>
 						<Over desk={desk} shown={shown} choose={choose} />

@@ -3,7 +3,7 @@ import { bracketMatching, indentUnit } from "@codemirror/language";
 import { unifiedMergeView } from "@codemirror/merge";
 import { highlightSelectionMatches, search, searchKeymap } from "@codemirror/search";
 import { EditorState, type Extension, StateEffect, StateField } from "@codemirror/state";
-import { Decoration, drawSelection, EditorView, keymap, lineNumbers } from "@codemirror/view";
+import { Decoration, drawSelection, EditorView, highlightSpecialChars, keymap, lineNumbers } from "@codemirror/view";
 import { type ReactElement, useEffect, useRef } from "react";
 import { hujsonSupport } from "./hujson";
 
@@ -63,6 +63,8 @@ export function Editor(props: {
 	against?: string;
 	/** A line to look at; 0 is none. */
 	wrongLine?: number;
+	/** Any text, not a policy: no highlighting, and carriage returns are kept. */
+	plain?: boolean;
 }): ReactElement {
 	const host = useRef<HTMLDivElement>(null);
 	const view = useRef<EditorView>(null);
@@ -90,7 +92,7 @@ export function Editor(props: {
 			keymap.of([...defaultKeymap, ...historyKeymap, ...searchKeymap]),
 			EditorView.lineWrapping,
 			EditorView.contentAttributes.of({ "aria-label": props.label }),
-			hujsonSupport,
+			props.plain ? [EditorState.lineSeparator.of("\n"), highlightSpecialChars()] : hujsonSupport,
 			look,
 			marked,
 			EditorView.updateListener.of((u) => u.docChanged && change.current?.(u.state.doc.toString())),

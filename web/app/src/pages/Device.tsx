@@ -9,6 +9,7 @@ import { History } from "../device/History";
 import { InventoryView } from "../device/InventoryView";
 import { Live } from "../device/Live";
 import { Reported } from "../device/Reported";
+import { FilePanel } from "../files/Panel";
 import { OpenPage } from "../forward/OpenPage";
 import type { Device as DeviceRow, Path } from "../gen/local_pb";
 import { useAct } from "../lib/act";
@@ -34,7 +35,7 @@ import { UserField } from "../ui/UserField";
 import { say } from "../ui/toast";
 import { Desktop } from "./later";
 
-const tabs = ["facts", "path", "sessions", "terminal", "desktop"];
+const tabs = ["facts", "path", "sessions", "terminal", "files", "desktop"];
 
 /** The tabs with what a machine reports. A private one has no series and no events. */
 function monitoringTabs(d: DeviceRow, technician: boolean): ("health" | "charts" | "live" | "inventory" | "changes")[] {
@@ -122,6 +123,11 @@ function Page({ device: d, wanted }: { device: DeviceRow; wanted: string | undef
 								</Button>
 							)}
 							{!self && d.ownership !== "byod" && (
+								<Button icon="folder" disabled={!d.online || !may("files")} onClick={() => go(href("devices", d.id, "files"))}>
+									{t.files.title}
+								</Button>
+							)}
+							{!self && d.ownership !== "byod" && (
 								<Button icon="network" disabled={!d.online || !may("forward")} onClick={() => setBrowsing(true)}>
 									{t.webPage.open}
 								</Button>
@@ -136,7 +142,7 @@ function Page({ device: d, wanted }: { device: DeviceRow; wanted: string | undef
 					)
 				}
 			/>
-			{works && !self && !d.revoked && (d.ownership === "byod" || (mineKnown && !shell && !screen && !may("forward"))) && <NoAccess device={d} />}
+			{works && !self && !d.revoked && (d.ownership === "byod" || (mineKnown && !shell && !screen && !may("files", "forward"))) && <NoAccess device={d} />}
 			<Tabs.Root value={tab} onValueChange={(v) => go(href("devices", d.id, v))} className="stack">
 				<TabList label={d.name} selected={tab}>
 					{monitoring.map((name) => (
@@ -148,6 +154,7 @@ function Page({ device: d, wanted }: { device: DeviceRow; wanted: string | undef
 					<Tabs.Trigger value="path">{t.device.path}</Tabs.Trigger>
 					<Tabs.Trigger value="sessions">{t.device.sessions}</Tabs.Trigger>
 					{!self && d.ownership !== "byod" && <Tabs.Trigger value="terminal">{t.device.terminal}</Tabs.Trigger>}
+					{!self && d.ownership !== "byod" && <Tabs.Trigger value="files">{t.files.title}</Tabs.Trigger>}
 					{!self && <Tabs.Trigger value="desktop">{t.desk.title}</Tabs.Trigger>}
 				</TabList>
 				<Tabs.Content value="health">
@@ -170,6 +177,9 @@ function Page({ device: d, wanted }: { device: DeviceRow; wanted: string | undef
 				</Tabs.Content>
 				<Tabs.Content value="path">
 					<PathTab device={d} self={self} />
+				</Tabs.Content>
+				<Tabs.Content value="files">
+					<FilePanel device={d} />
 				</Tabs.Content>
 				<Tabs.Content value="sessions">
 					<DeviceSessions device={d} />

@@ -1,4 +1,5 @@
 import { type ReactElement, useEffect, useRef, useState } from "react";
+import { Drop } from "../files/Drop";
 import { millis } from "../lib/time";
 import { useText } from "../text";
 import { Confirm } from "../ui/Dialog";
@@ -101,6 +102,7 @@ export function TerminalView({ tab }: { tab: Tab }): ReactElement {
 				<Button look="plain" slim icon="paste" aria-label={t.terminal.paste} onClick={() => void pasteNow()} />
 			</div>
 			<div className="term-view" ref={box}>
+				<Drop device={tab.device} name={tab.name} user={tab.user} />
 				{shell !== undefined && <Over tab={tab} shell={shell} />}
 			</div>
 			<Confirm

@@ -128,6 +128,17 @@ export const said: Said = {
 	"too-many-open": (n) => [`Auf diesem Gerät sind ${n} Sitzungen dieser Art offen, mehr sind nicht möglich.`, "Schließen Sie zuerst eine."],
 	"too-many-requests": ["Zu viele Anfragen auf einmal.", later],
 
+	"file-missing": (name) => [`„${name}“ gibt es auf dem Gerät nicht.`, "Prüfen Sie den Pfad oder laden Sie den Ordner neu."],
+	"file-denied": (name) => [`Keine Berechtigung für „${name}“.`, "Wählen Sie einen Benutzer, der darauf zugreifen darf."],
+	"file-exists": (name) => [`„${name}“ ist bereits vorhanden.`, "Wählen Sie einen anderen Namen."],
+	"file-changed": (name) => [`„${name}“ wurde seit dem Öffnen auf dem Gerät geändert.`],
+	"file-failed": (name, cause) => [`Das Gerät meldet einen Fehler für „${name}“: ${cause}.`],
+	"file-too-large": (name, mib) => [`„${name}“ ist größer als ${mib} MiB und lässt sich hier nicht bearbeiten.`, "Laden Sie die Datei stattdessen herunter."],
+	"not-a-file": (name) => [`„${name}“ ist auf dem Gerät ein Ordner oder eine Spezialdatei.`, "Nur gewöhnliche Dateien lassen sich öffnen oder ersetzen."],
+	"too-many-files": (name, limit) => [`„${name}“ hat mehr als ${limit} Einträge.`, "Verwenden Sie dafür warren cp oder ein Terminal."],
+	"disk-full": (name) => [`Auf dem Gerät ist kein Platz mehr für „${name}“.`, "Geben Sie dort Speicherplatz frei oder wählen Sie einen Ordner auf einem anderen Laufwerk."],
+	"download-stopped": ["Der Browser hat den Download abgebrochen oder blockiert.", "Prüfen Sie seine Download-Liste und versuchen Sie es erneut."],
+
 	"bad-name": (name) => [name ? `Der Name „${name}“ ist nicht gültig.` : "Der Name fehlt.", "Verwenden Sie höchstens 63 Kleinbuchstaben, Ziffern und Bindestriche, am Anfang und Ende keinen Bindestrich."],
 	"bad-tag": (tag) => [`Das Tag „${tag}“ ist nicht gültig.`, "Verwenden Sie höchstens 63 Kleinbuchstaben, Ziffern und Bindestriche, am Anfang und Ende keinen Bindestrich."],
 	"name-held": (name, free) => [`Der Name ${name} ist noch für ein Gerät reserviert, das das Mesh verlassen hat.`, `Wählen Sie einen anderen: ${free} ist frei.`],

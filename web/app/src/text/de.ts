@@ -1,4 +1,5 @@
 import type { Text } from ".";
+import { files } from "./de.files";
 import { alerts, fleet, receivers, reports, search } from "./de.fleet";
 import { access, audit, mesh, sessions } from "./de.govern";
 import { changes, charts, compare, inventory, live, sharing } from "./de.machine";
@@ -285,6 +286,7 @@ export const de: Text = {
 	},
 	terminal,
 	desk,
+	files,
 	fleet,
 	alerts,
 	rule,

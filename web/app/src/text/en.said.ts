@@ -131,6 +131,17 @@ export const said = {
 	"too-many-open": (n) => [`${n} sessions of this kind are open on this machine, which is the maximum.`, "Close one first."],
 	"too-many-requests": ["Too many requests at once.", later],
 
+	"file-missing": (name) => [`“${name}” does not exist on the device.`, "Check the path, or reload the folder."],
+	"file-denied": (name) => [`Permission denied for “${name}”.`, "Choose a user who has access to it."],
+	"file-exists": (name) => [`“${name}” already exists.`, "Choose another name."],
+	"file-changed": (name) => [`“${name}” has changed on the device since it was opened.`],
+	"file-failed": (name, cause) => [`The device reports an error for “${name}”: ${cause}.`],
+	"file-too-large": (name, mib) => [`“${name}” is larger than ${mib} MiB, the limit for editing.`, "Download it instead."],
+	"not-a-file": (name) => [`“${name}” is a folder or a special file on the device.`, "Only regular files can be opened or replaced."],
+	"too-many-files": (name, limit) => [`“${name}” has more than ${limit} entries.`, "Use warren cp or a terminal for it."],
+	"disk-full": (name) => [`The device has no space left for “${name}”.`, "Free some space there, or choose a folder on another disk."],
+	"download-stopped": ["The browser cancelled or blocked the download.", "Check its list of downloads, then try again."],
+
 	"bad-name": (name) => [name ? `The name “${name}” is not valid.` : "The name is missing.", "Use up to 63 lowercase letters, digits and hyphens, with no hyphen at the start or end."],
 	"bad-tag": (tag) => [`The tag “${tag}” is not valid.`, "Use up to 63 lowercase letters, digits and hyphens, with no hyphen at the start or end."],
 	"name-held": (name, free) => [`The name ${name} is still reserved for a machine that left.`, `Choose another one: ${free} is free.`],

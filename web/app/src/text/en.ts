@@ -1,3 +1,4 @@
+import { files } from "./en.files";
 import { alerts, fleet, receivers, reports, search } from "./en.fleet";
 import { access, audit, mesh, sessions } from "./en.govern";
 import { changes, charts, compare, inventory, live, sharing } from "./en.machine";
@@ -284,6 +285,7 @@ export const en = {
 	},
 	terminal,
 	desk,
+	files,
 	fleet,
 	alerts,
 	rule,

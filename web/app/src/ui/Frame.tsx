@@ -4,6 +4,7 @@ import { isFiring, isSilenced } from "../alerts/state";
 import { useAlerts } from "../api/fleet";
 import { useDevices, usePending, useSessions, useWhoami } from "../api/queries";
 import { left, line } from "../api/watch";
+import { Transfers } from "../files/Transfers";
 import type { WhoamiResponse } from "../gen/console_pb";
 import { type PageName, pagesFor } from "../lib/pages";
 import { href, pageOf, useRoute } from "../lib/router";
@@ -64,6 +65,7 @@ export function Frame({ who, children }: { who: WhoamiResponse; children: ReactN
 				<main id="main" className={`content ${full ? "full" : ""}`} tabIndex={-1}>
 					{children}
 				</main>
+				<Transfers />
 			</div>
 			<Palette who={who} />
 		</div>

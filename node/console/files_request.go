@@ -1,0 +1,77 @@
+package console
+
+import (
+	"bytes"
+	"context"
+
+	"warren/node/fault"
+	"warren/node/remotefs"
+)
+
+// maxFileRequest bounds a message of the file panel, in bytes.
+const maxFileRequest = remotefs.MaxEdit + maxMessage
+
+// fileRequest is a message of the file panel after the first: a line of JSON, then
+// the bytes to write, if any. The answer has its ID and "result" or "error"; a
+// download has "progress" before. "cancel" and "renew" get no answer.
+type fileRequest struct {
+	ID      uint64
+	Op      string
+	Path    remotefs.Path
+	Paths   []remotefs.Path
+	To      remotefs.Path
+	Replace bool
+	Offset  int64
+	Size    int64
+	Version string
+	Bearer  string
+
+	content []byte
+}
+
+func readFileRequest(data []byte) (fileRequest, error) {
+	line, content, _ := bytes.Cut(data, []byte("\n"))
+	r := fileRequest{content: content}
+	if err := readJSON(line, &r); err != nil {
+		return r, err
+	}
+	if r.Offset < 0 || tooLong(r.Op, r.Version, r.Bearer) {
+		return r, errMessage
+	}
+	return r, nil
+}
+
+func (p *panel) do(ctx context.Context, r fileRequest) (any, error) {
+	switch r.Op {
+	case "list":
+		return p.fs.List(ctx, r.Path)
+	case "mkdir":
+		return nil, p.fs.Mkdir(r.Path, r.Replace)
+	case "rename":
+		return nil, p.fs.Rename(r.Path, r.To)
+	case "remove":
+		return nil, p.fs.Remove(ctx, r.Paths)
+	case "create":
+		return p.fs.Create(r.Path, r.Replace)
+	case "write":
+		return nil, p.fs.Write(r.Path, r.Offset, r.content)
+	case "commit":
+		return nil, p.fs.Commit(r.Path, r.Size)
+	case "abort":
+		p.fs.Abort(r.Path)
+		return nil, nil
+	case "load":
+		content, version, err := p.fs.Load(r.Path)
+		return map[string]any{"content": content, "version": version}, err
+	case "save":
+		return nil, p.fs.Save(r.Path, r.content, r.Version)
+	case "download":
+		var skipped int
+		err := p.fs.Download(ctx, r.Paths, func(d remotefs.Download) (err error) {
+			skipped, err = p.offer(ctx, r.ID, d)
+			return err
+		})
+		return skipped, err
+	}
+	return nil, fault.New(fault.Invalid, "unknown request %q", r.Op).Try("reload the page")
+}

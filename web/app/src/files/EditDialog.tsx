@@ -1,0 +1,133 @@
+import { base64Decode } from "@bufbuild/protobuf/wire";
+import { type ReactElement, useEffect, useState } from "react";
+import { Editor } from "../editor/Editor";
+import { useAct } from "../lib/act";
+import { useText } from "../text";
+import { Confirm, Dialog } from "../ui/Dialog";
+import { Button, Fault, Loading, Note } from "../ui/parts";
+import { say } from "../ui/toast";
+import { decodeText, encodeText, type Format, unstorable } from "./encoding";
+import { display, join } from "./path";
+import type { Remote } from "./remote";
+import { codeOf, invalid } from "./socket";
+import { download } from "./transfer";
+
+/** remotefs.MaxEdit, in MiB. */
+const maxEdit = 1;
+
+interface Draft {
+	original: string;
+	text: string;
+	format: Format;
+	version: string;
+}
+
+/** Unsaved changes outlive the dialog, which the browser's Back button closes without asking. */
+const drafts = new Map<string, Draft>();
+
+addEventListener("beforeunload", (e) => drafts.size > 0 && e.preventDefault());
+
+export default function EditDialog({ remote, folder, name, close }: { remote: Remote; folder: string; name: string; close: () => void }): ReactElement {
+	const t = useText();
+	const path = join(folder, name);
+	const key = `${remote.device}:${path}`;
+	const [draft, setDraft] = useState(drafts.get(key));
+	const [binary, setBinary] = useState(false);
+	const [leaving, setLeaving] = useState(false);
+	const { busy, error, run } = useAct();
+	const dirty = draft !== undefined && draft.text !== draft.original;
+	const conflict = error !== null && codeOf(error) === "file-changed";
+
+	const keep = (next: Draft | undefined): void => {
+		setDraft(next);
+		if (next !== undefined && next.text !== next.original) {
+			drafts.set(key, next);
+		} else {
+			drafts.delete(key);
+		}
+	};
+	const load = async (): Promise<void> => {
+		const { content, version } = await remote.call("load", { path });
+		const file = decodeText(base64Decode(content));
+		setBinary(file === undefined);
+		keep(file && { ...file, original: file.text, version });
+	};
+	const finish = async (): Promise<void> => {
+		drafts.delete(key);
+		close();
+	};
+	const save = async ({ text, format, version }: Draft): Promise<void> => {
+		const odd = unstorable(text, format);
+		if (odd !== undefined) {
+			throw invalid(t.files.unstorable(odd, format.encoding));
+		}
+		const content = encodeText(text, format);
+		if (content.length > maxEdit * 2 ** 20) {
+			throw invalid(t.files.tooLong(maxEdit));
+		}
+		await remote.call("save", { path, version }, { content });
+		say(t.files.saved(display(name)));
+		remote.reload();
+		await finish();
+	};
+	useEffect(() => {
+		if (draft === undefined) {
+			void run(load);
+		}
+	}, []); // another file is another dialog
+
+	const leave = (): void => (dirty ? setLeaving(true) : close());
+	const { encoding, bom, lineEnd } = draft?.format ?? {};
+	return (
+		<Dialog
+			open
+			close={leave}
+			title={<bdi>{display(name)}</bdi>}
+			className={draft && "file-editor"}
+			footer={
+				<>
+					<span className="aside small dim">{[encoding, bom && "BOM", lineEnd === "mixed" ? t.files.mixed : lineEnd].filter(Boolean).join(" · ")}</span>
+					<Button onClick={leave}>{t.common.cancel}</Button>
+					{draft === undefined ? (
+						<Button look="main" icon="save" onClick={() => (download(remote, folder, [path]), close())}>
+							{t.files.download}
+						</Button>
+					) : conflict ? (
+						<>
+							<Button onClick={() => void run(load)}>{t.files.loadTheirs}</Button>
+							<Button look="danger-main" onClick={() => void run(() => save({ ...draft, version: "" }))}>
+								{t.files.overwrite}
+							</Button>
+						</>
+					) : (
+						<Button look="main" disabled={busy || !dirty} onClick={() => void run(() => save(draft))}>
+							{t.files.save}
+						</Button>
+					)}
+				</>
+			}
+		>
+			{error !== null && <Fault error={error} />}
+			{binary && <Note>{t.files.binary}</Note>}
+			{draft === undefined ? (
+				busy && <Loading />
+			) : (
+				<div
+					className="file-text"
+					inert={busy}
+					onKeyDown={(e) => {
+						if ((e.ctrlKey || e.metaKey) && e.key === "s") {
+							e.preventDefault();
+							void (dirty && run(() => save(draft)));
+						}
+					}}
+				>
+					<Editor plain text={draft.text} label={display(name)} change={(text) => keep({ ...draft, text })} />
+				</div>
+			)}
+			<Confirm open={leaving} close={() => setLeaving(false)} title={t.files.discardTitle} verb={t.files.discard} danger act={finish}>
+				<p>{t.files.discardWhat}</p>
+			</Confirm>
+		</Dialog>
+	);
+}
