@@ -11,10 +11,20 @@ import (
 	"strings"
 )
 
+// The server's names in [SSH.Config].
+const (
+	// SSHDefault has OpenSSH's default cipher and a new connection for each command.
+	SSHDefault = "peer"
+	// SSHTuned has AES-GCM and one shared connection. The process that holds it
+	// stays until the server ends.
+	SSHTuned = "tuned"
+)
+
 // SSH is an OpenSSH server of our own, and how to reach it.
 type SSH struct {
 	Server []string // the daemon, in the foreground
 	Client []string // ssh up to the host; the command follows
+	Config string   // the client's configuration file, for -F
 }
 
 // NewSSH prepares one in a folder, for a user of this machine: login by an
@@ -53,20 +63,38 @@ StrictModes no
 PasswordAuthentication no
 PermitRootLogin prohibit-password
 PermitUserRC no
+Subsystem sftp internal-sftp
 SetEnv HOME=%s
 `, listen, file("host"), file("client.pub"), file("home"))
 	if err := os.WriteFile(file("sshd_config"), []byte(config), 0o600); err != nil {
 		return SSH{}, err
 	}
+	config = fmt.Sprintf(`HostName %s
+Port %d
+User %s
+IdentityFile %q
+IdentityAgent none
+UserKnownHostsFile %q
+BatchMode yes
+StrictHostKeyChecking no
+LogLevel ERROR
+# Newer releases send keystrokes at intervals of 20 ms.
+IgnoreUnknown ObscureKeystrokeTiming
+ObscureKeystrokeTiming no
+
+Host %s
+Ciphers aes128-gcm@openssh.com
+ControlMaster auto
+ControlPersist yes
+ControlPath %q
+`, listen.Addr(), listen.Port(), user, file("client"), file("known_hosts"), SSHTuned, file("control"))
+	if err := os.WriteFile(file("ssh_config"), []byte(config), 0o600); err != nil {
+		return SSH{}, err
+	}
 	return SSH{
 		Server: []string{daemon, "-D", "-e", "-f", file("sshd_config")},
-		Client: []string{
-			"ssh", "-F", "none", "-i", file("client"), "-p", fmt.Sprint(listen.Port()),
-			"-o", "BatchMode=yes", "-o", "StrictHostKeyChecking=no", "-o", "LogLevel=ERROR",
-			// Newer releases send keystrokes at intervals of 20 ms.
-			"-o", "IgnoreUnknown=ObscureKeystrokeTiming", "-o", "ObscureKeystrokeTiming=no",
-			"-o", "UserKnownHostsFile=" + file("known_hosts"), user + "@" + listen.Addr().String(),
-		},
+		Client: []string{"ssh", "-F", file("ssh_config"), SSHDefault},
+		Config: file("ssh_config"),
 	}, nil
 }
 
