@@ -6,7 +6,6 @@ import (
 	"bufio"
 	"encoding/json"
 	"fmt"
-	"os"
 	"strings"
 	"time"
 )
@@ -17,20 +16,15 @@ func benchTunnel() story {
 	return story{
 		id: "bench-tunnel", about: "TCP and ping through the overlay beside wireguard-go", limit: 3 * time.Minute, bench: true,
 		tell: func(t *teller) {
-			t1, d1 := t.pair()
+			t1, d1 := t.pair(t.internet())
 			mtu := d1.overlayMTU()
-			t.wireguard(mtu)
+			t.wireguard(mtu, t.internet())
 			t.figure("mtu", mtu)
 			both := []struct{ name, from, to string }{
 				{"warren", t1.name, d1.overlayIPv4()},
 				{"wireguard", wgA, wgAddrB},
 			}
-			for _, ns := range []string{d1.name, wgB} {
-				t.spawn(ns, "iperf3", "-s")
-				t.until(readyTime, "iperf3 listens in "+ns, func() bool {
-					return strings.Contains(t.in(ns, "ss", "-Hltn", "sport", "=", ":5201"), "5201")
-				})
-			}
+			t.iperfServers(d1.name, wgB)
 			rate, rtt := map[string][]float64{}, map[string][]float64{}
 			for round := range t.reps {
 				for _, one := range both {
@@ -52,11 +46,11 @@ func benchTunnel() story {
 	}
 }
 
-// pair is the smallest mesh that measures something: a technician and a
-// device, both on the internet, and packets of every kind allowed.
-func (t *teller) pair() (t1, d1 *machine) {
+// pair is the smallest mesh that measures something: a technician at the place
+// given, a device on the internet, and packets of every kind allowed.
+func (t *teller) pair(from *place) (t1, d1 *machine) {
 	c1 := t.found("c1")
-	t1 = t.technician(c1, "t1", t.internet())
+	t1 = t.technician(c1, "t1", from)
 	d1 = t.enrol(c1, "d1", t.internet())
 	t1.up()
 	d1.up()
@@ -71,15 +65,10 @@ func (t *teller) pair() (t1, d1 *machine) {
 
 // open lets every machine send every packet to every other.
 func (t *teller) open(c *machine) {
-	const file = "/run/open.hujson"
-	policy := `{"grants": [
+	c.applyPolicy(`{"grants": [
 		{"src": ["role:admin"], "dst": ["*"], "verbs": ["*"], "users": ["*", "root"]},
 		{"src": ["*"], "dst": ["*"], "ip": ["*"]},
-	]}`
-	if err := os.WriteFile(file, []byte(policy), 0o600); err != nil {
-		t.fail("%w", err)
-	}
-	c.must("policy", "apply", file)
+	]}`)
 }
 
 func (m *machine) overlayIPv4() string {
@@ -90,6 +79,15 @@ func (m *machine) overlayIPv4() string {
 	}
 	m.t.fail("%s has no IPv4 address in the overlay", m.name)
 	return ""
+}
+
+const iperfPort = 5201
+
+func (t *teller) iperfServers(namespaces ...string) {
+	for _, ns := range namespaces {
+		t.spawn(ns, "iperf3", "-s")
+		t.awaitListener(ns, iperfPort)
+	}
 }
 
 // iperf carries one TCP stream for some seconds after a first one, and tells

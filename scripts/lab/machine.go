@@ -50,7 +50,7 @@ func (t *teller) machine(name string, p *place) *machine {
 
 func (m *machine) plug(p *place) {
 	last := &p.last
-	if p.bridge == wan {
+	if p.public() {
 		last = &m.t.network.last
 	}
 	*last++

@@ -25,6 +25,7 @@ type options struct {
 	run    string
 	seed   int64
 	short  bool
+	quick  bool
 	list   bool
 	keep   string
 	bench  bool
@@ -39,6 +40,7 @@ func main() {
 	flag.StringVar(&o.run, "run", "", "only stories whose name matches this `pattern`")
 	flag.Int64Var(&o.seed, "seed", 0, "what a story draws comes from here; 0 draws a seed")
 	flag.BoolVar(&o.short, "short", false, "only the stories that make test tells too")
+	flag.BoolVar(&o.quick, "quick", false, "small sizes and few repetitions, to try a story out")
 	flag.BoolVar(&o.list, "list", false, "name the stories and end")
 	flag.StringVar(&o.keep, "keep", "", "copy the nodes' logs to this `folder`")
 	flag.BoolVar(&o.bench, "bench", false, "the stories that measure, for scripts/bench")
@@ -145,7 +147,7 @@ func tell(ctx context.Context, s story, o options) error {
 	// The story ends by itself; this is for one that hangs.
 	ctx, cancel := context.WithTimeout(ctx, s.limit+20*time.Second)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, "/proc/self/exe", "-inside", s.id, "-warren", o.warren, "-seed", fmt.Sprint(o.seed), "-keep", o.keep, "-tools", o.tools, "-reps", fmt.Sprint(o.reps)) //nolint:gosec // this program
+	cmd := exec.CommandContext(ctx, "/proc/self/exe", "-inside", s.id, "-warren", o.warren, "-seed", fmt.Sprint(o.seed), "-keep", o.keep, "-tools", o.tools, "-reps", fmt.Sprint(o.reps), fmt.Sprint("-quick=", o.quick)) //nolint:gosec // this program
 	cmd.SysProcAttr = apart()
 	cmd.Stderr = os.Stderr
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }

@@ -4,8 +4,6 @@ package main
 
 import (
 	"net"
-	"os"
-	"path/filepath"
 	"strings"
 	"time"
 )
@@ -30,14 +28,9 @@ func metricsPort() story {
 				t.fail("without a grant d1 reads %s", got)
 			}
 
-			policy := filepath.Join(t.dir, "policy")
-			err := os.WriteFile(policy, []byte(`{"grants": [
+			c1.applyPolicy(`{"grants": [
 				{"src": ["role:admin"], "dst": ["*"], "verbs": ["*"]},
-				{"src": ["d1"], "dst": ["role:controller"], "ip": ["tcp:420"]}]}`), 0o600)
-			if err != nil {
-				t.fail("%w", err)
-			}
-			c1.must("policy", "apply", policy, "--yes")
+				{"src": ["d1"], "dst": ["role:controller"], "ip": ["tcp:420"]}]}`)
 			for _, address := range addresses {
 				t.until(time.Minute, "d1 reads the series of both at "+address, func() bool {
 					got := get(d1, address, query)

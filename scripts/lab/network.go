@@ -50,6 +50,8 @@ type place struct {
 	last    int
 }
 
+func (p *place) public() bool { return p.gateway == "" }
+
 // internet is the place for machines with public addresses.
 func (t *teller) internet() *place {
 	return &place{bridge: wan, prefix: "203.0.113."}
@@ -137,12 +139,12 @@ func (t *teller) plug(ns, device string, p *place, number int) string {
 	}
 	at(add...)
 	at("link", "set", end, "master", p.bridge, "up")
-	if p.bridge == wan {
+	if p.public() {
 		// The internet carries no multicast.
 		at("link", "set", end, "type", "bridge_slave", "mcast_flood", "off")
 	}
 	address := fmt.Sprintf("%s%d", p.prefix, number)
-	if p.gateway == "" {
+	if p.public() {
 		// No two machines of the internet are in one LAN.
 		t.ip("-n", ns, "addr", "add", address+"/32", "dev", device)
 		t.ip("-n", ns, "link", "set", device, "up")
@@ -221,10 +223,14 @@ func (t *teller) attempt(input, name string, args ...string) (string, error) {
 	return out.String(), nil
 }
 
-// spawn starts a program in a namespace; it ends with the story.
+// program is a command in a namespace; it ends with the story.
+func (t *teller) program(ns string, args ...string) *exec.Cmd {
+	return exec.CommandContext(t.ctx, "ip", append([]string{"netns", "exec", ns}, args...)...)
+}
+
+// spawn starts a program in a namespace.
 func (t *teller) spawn(ns string, args ...string) {
-	cmd := exec.CommandContext(t.ctx, "ip", append([]string{"netns", "exec", ns}, args...)...) //nolint:gosec // a program of ours
-	if err := cmd.Start(); err != nil {
+	if err := t.program(ns, args...).Start(); err != nil {
 		t.fail("start %s: %w", args[0], err)
 	}
 }

@@ -3,6 +3,8 @@
 package main
 
 import (
+	"os"
+	"path/filepath"
 	"slices"
 	"time"
 )
@@ -64,6 +66,13 @@ func (t *teller) enrol(by *machine, name string, p *place, flags ...string) *mac
 // technician lets in one that may do everything everywhere.
 func (t *teller) technician(by *machine, name string, p *place) *machine {
 	return t.enrol(by, name, p, "--role", "technician", "--admin")
+}
+
+// applyPolicy puts a policy in force.
+func (m *machine) applyPolicy(text string) {
+	file := filepath.Join(m.t.dir, "policy.hujson")
+	m.t.check(os.WriteFile(file, []byte(text), 0o600))
+	m.must("policy", "apply", file, "--yes")
 }
 
 // ping asks once and tells the path.

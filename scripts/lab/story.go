@@ -44,6 +44,7 @@ type teller struct {
 	warren  string
 	tools   string // folder of the programs that only bench stories run
 	reps    int    // how often a bench story repeats
+	quick   bool
 	dir     string
 	rand    *rand.Rand
 	began   time.Time
@@ -67,7 +68,7 @@ func inside(ctx context.Context, o options) error {
 	ctx, cancel := context.WithTimeout(ctx, s.limit)
 	defer cancel()
 	t := &teller{
-		ctx: ctx, warren: o.warren, tools: o.tools, reps: o.reps, dir: "/run/lab", began: time.Now(), figures: map[string]any{},
+		ctx: ctx, warren: o.warren, tools: o.tools, reps: o.reps, quick: o.quick, dir: "/run/lab", began: time.Now(), figures: map[string]any{},
 		rand: rand.New(rand.NewPCG(uint64(o.seed), 0)), //nolint:gosec // drawn to be repeated
 	}
 	fmt.Fprintf(os.Stderr, "\n== %s: %s (seed %d)\n", s.id, s.about, o.seed)
@@ -107,12 +108,13 @@ func (t *teller) run(s story) (err error) {
 	return nil
 }
 
-// furnish gives the process its own /proc and /run.
+// furnish gives the process its own /proc, /run and pseudo-terminals.
 func furnish(dir string) error {
 	return errors.Join(
 		syscall.Mount("", "/", "", syscall.MS_REC|syscall.MS_PRIVATE, ""),
 		syscall.Mount("proc", "/proc", "proc", 0, ""),
 		syscall.Mount("tmpfs", "/run", "tmpfs", 0, "size=2g,mode=755"),
+		syscall.Mount("devpts", "/dev/pts", "devpts", 0, "newinstance,ptmxmode=666,mode=620"),
 		os.Mkdir(dir, 0o700),
 	)
 }
@@ -167,6 +169,21 @@ func (t *teller) say(format string, args ...any) {
 // fail ends the story.
 func (t *teller) fail(format string, args ...any) {
 	panic(failure{fmt.Errorf(format, args...)})
+}
+
+// check ends the story on an error.
+func (t *teller) check(err error) {
+	if err != nil {
+		t.fail("%w", err)
+	}
+}
+
+// scaled chooses a size or a count: the second one under -quick.
+func (t *teller) scaled(full, quick int) int {
+	if t.quick {
+		return quick
+	}
+	return full
 }
 
 // figure notes what was measured.

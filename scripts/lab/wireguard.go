@@ -19,14 +19,15 @@ const (
 
 // wireguard sets up a tunnel beside the overlay, with the MTU given. It has
 // namespaces of its own: one mesh's tunnel is not to run through the other.
-func (t *teller) wireguard(mtu string) {
-	place := t.internet()
+// The first end is at the place given.
+func (t *teller) wireguard(mtu string, from *place) {
+	places := []*place{from, t.internet()}
 	type end struct{ ns, addr, under, private, public string }
 	ends := []*end{{ns: wgA, addr: wgAddrA}, {ns: wgB, addr: wgAddrB}}
-	for _, e := range ends {
+	for i, e := range ends {
 		t.namespace(e.ns)
 		t.network.last++
-		e.under = t.plug(e.ns, "eth0", place, t.network.last)
+		e.under = t.plug(e.ns, "eth0", places[i], t.network.last)
 		var err error
 		if e.private, e.public, err = peer.WireGuardKeys(t.ctx); err != nil {
 			t.fail("%w", err)

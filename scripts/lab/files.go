@@ -1,0 +1,65 @@
+//go:build linux
+
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+)
+
+const mb = 1_000_000
+
+// randomFile writes bytes that cannot be compressed, and the directories above them.
+func (t *teller) randomFile(name string, size int) {
+	var seed [32]byte
+	copy(seed[:], fmt.Sprint(t.rand.Uint64()))
+	t.check(os.MkdirAll(filepath.Dir(name), 0o755))
+	file, err := os.Create(name)
+	t.check(err)
+	_, err = io.CopyN(file, rand.NewChaCha8(seed), int64(size))
+	t.check(errors.Join(err, file.Close()))
+}
+
+// checkCopy compares two directories byte by byte, and removes the second.
+func (t *teller) checkCopy(source, target string) {
+	if out, err := exec.CommandContext(t.ctx, "diff", "-rq", source, target).CombinedOutput(); err != nil {
+		t.fail("the copy is not the original: %w: %.500s", err, out)
+	}
+	t.check(os.RemoveAll(target))
+}
+
+// upload is a warren cp that runs in the background.
+type upload struct {
+	t              *teller
+	source, target string // directories
+	result         chan error
+}
+
+// upload starts to copy a new file to a device.
+func (m *machine) upload(to string, size int) *upload {
+	t := m.t
+	u := &upload{t: t, source: filepath.Join(t.dir, "source"), target: filepath.Join(t.dir, "target"), result: make(chan error, 1)}
+	file := filepath.Join(u.source, "file")
+	t.randomFile(file, size)
+	t.check(os.Mkdir(u.target, 0o755))
+	cmd := m.command(t.ctx, "cp", file, to+":"+u.target)
+	cmd.Stderr = os.Stderr
+	t.check(cmd.Start())
+	go func() { u.result <- cmd.Wait() }()
+	return u
+}
+
+func (u *upload) ended() bool { return len(u.result) > 0 }
+
+// finish waits for the copy, which has to be whole and to leave no other file.
+func (u *upload) finish() {
+	if err := <-u.result; err != nil {
+		u.t.fail("the copy ended with %w", err)
+	}
+	u.t.checkCopy(u.source, u.target)
+}

@@ -1,0 +1,67 @@
+//go:build linux
+
+package main
+
+import (
+	"fmt"
+	"time"
+)
+
+// forwardToLAN reaches a host that runs no warren and that only the device sees.
+func forwardToLAN() story {
+	return story{
+		id: "forward-lan", about: "a forward to a host in the device's LAN, within the ports of the grant", limit: 2 * time.Minute,
+		tell: func(t *teller) {
+			const granted, other = 631, 9100
+			c1 := t.found("c1")
+			office := t.router("office", PortRestricted)
+			t.enrol(c1, "d1", office.lan).up()
+			printer := t.machine("printer", office.lan)
+			for _, port := range []int{granted, other} {
+				t.serve(printer.name, port, counter)
+				c1.forward("d1", printer.address, port)
+				c1.openForwarded(port).close()
+			}
+			t.say("a grant without ip reaches both ports")
+			live := c1.openForwarded(other)
+
+			c1.applyPolicy(fmt.Sprintf(`{"grants": [{"src": ["role:admin"], "dst": ["*"], "verbs": ["forward"], "ip": ["tcp:%d"]}]}`, granted))
+			if line, open := live.next(verbTime); open {
+				t.fail("the connection that is no longer allowed said %q", line)
+			}
+			if c1.counts(loopback, other) {
+				t.fail("port %d is still forwarded", other)
+			}
+			if _, err := c1.try("forward", "d1", fmt.Sprintf("8000:%s:%d", printer.address, other)); exitCode(err) != 3 {
+				t.fail("a new forward to port %d is not denied: %v", other, err)
+			}
+			c1.openForwarded(granted).close()
+			t.say("a grant with ip reaches its port only")
+		},
+	}
+}
+
+func lastingForward() story {
+	return story{
+		id: "forward-lasting", about: "a lasting forward is back after both nodes restart without a controller", limit: 2 * time.Minute,
+		tell: func(t *teller) {
+			c1 := t.found("c1")
+			t1, d1 := t.technician(c1, "t1", t.internet()), t.enrol(c1, "d1", t.internet())
+			t1.up()
+			d1.up()
+			t1.reaches("d1", readyTime, "directly", path.direct)
+			t.serve(d1.name, counterPort, counter)
+			t1.must("forward", "d1", fmt.Sprintf("%d:localhost:%[1]d", counterPort), "--keep")
+			t1.openForwarded(counterPort).close()
+
+			d1.stop()
+			t1.crash()
+			c1.crash()
+			t1.up()
+			t.pause(3 * time.Second) // it finds the device down at first
+			d1.up()
+			back := t.until(time.Minute, "the forward works again", func() bool { return t1.counts(loopback, counterPort) })
+			t.bar("forward_back", back, 20*time.Second)
+		},
+	}
+}
