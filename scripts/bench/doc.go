@@ -1,11 +1,12 @@
 // Command bench measures warren beside OpenSSH and wireguard-go, in one run,
-// and writes docs/benchmarks.md.
+// and writes docs/benchmarks.md, or with -sessions docs/benchmarks-sessions.md.
 //
 //	make bench            or: go run ./scripts/bench [-only PATTERN] [-runs N] [-reps N] [-idle D] [-out FILE]
 //	make bench BENCH='-only "demo|idle"'     the memory and processor time of an idle device alone
+//	make bench-sessions BENCH='-only forward -quick'     one step, small
 //
-//	steps -> rows -> docs/benchmarks.md
-//	  |-- warren demo and an sshd on loopback: commands, output, joining, idling
+//	steps -> rows -> a table above the text of method*.md
+//	  |-- warren demo and an sshd on loopback: commands, joining, idling
 //	  |-- scripts/lab -bench, as root: namespaces with kernel TUN, whole nodes,
 //	  |     wireguard-go and sshd in namespaces of their own
 //	  `-- go test: three controllers as processes, plan.For

@@ -15,10 +15,17 @@ import (
 	"warren/scripts/peer"
 )
 
-// tools builds what only the lab's measurements run.
-func tools(ctx context.Context, r *run, _ *report) error {
+// buildTools builds what only the lab's measurements run, the first time.
+func (r *run) buildTools(ctx context.Context) error {
+	if r.tools != "" {
+		return nil
+	}
+	programs := map[string]string{"lab": "./scripts/lab"}
+	if !r.sessions {
+		programs["engine"] = "./mesh/engine/testdata/lab"
+	}
 	dir := filepath.Join(r.dir, "tools")
-	for name, pkg := range map[string]string{"lab": "./scripts/lab", "engine": "./mesh/engine/testdata/lab"} {
+	for name, pkg := range programs {
 		build := exec.CommandContext(ctx, "go", "build", "-trimpath", "-o", filepath.Join(dir, name), pkg) //nolint:gosec // ours
 		build.Env = append(build.Environ(), "CGO_ENABLED=0")
 		if out, err := build.CombinedOutput(); err != nil {
@@ -31,6 +38,9 @@ func tools(ctx context.Context, r *run, _ *report) error {
 	}
 	r.tools = dir
 	r.peers = append(r.peers, version)
+	if r.sessions {
+		r.peers = append(r.peers, sessionPeers(ctx)...)
+	}
 	if out, err := exec.CommandContext(ctx, "iperf3", "--version").Output(); err == nil {
 		first, _, _ := strings.Cut(string(out), " (")
 		r.peers = append(r.peers, "measured by "+first)
@@ -44,16 +54,16 @@ type figures map[string]json.RawMessage
 // story runs one of the lab's, with its words on standard error. What it noted
 // before it failed counts.
 func (r *run) story(ctx context.Context, id string, more ...string) (figures, error) {
-	if r.tools == "" {
-		return nil, errors.New("the tools for the lab were not built")
+	if err := r.buildTools(ctx); err != nil {
+		return nil, err
 	}
-	args := append([]string{"-warren", r.warren, "-run", "^" + id + "$"}, more...)
+	args := append([]string{"-warren", r.warren, "-tools", r.tools, "-run", "^" + id + "$"}, more...)
 	cmd := exec.CommandContext(ctx, filepath.Join(r.tools, "lab"), args...) //nolint:gosec // built above
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	cmd.WaitDelay = benchmesh.StopTime
 	var out, errs bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &errs
-	cmd.Env = append(cmd.Environ(), "TMPDIR="+r.tools)
+	cmd.Env = append(cmd.Environ(), "TMPDIR="+r.files)
 	failed := cmd.Run()
 	var got struct {
 		Pass    bool
@@ -72,12 +82,19 @@ func (r *run) story(ctx context.Context, id string, more ...string) (figures, er
 }
 
 func (r *run) measures(ctx context.Context, id string) (figures, error) {
-	return r.story(ctx, id, "-bench", "-tools", r.tools, "-reps", fmt.Sprint(r.reps))
+	return r.story(ctx, id, "-bench", "-reps", fmt.Sprint(r.reps), fmt.Sprint("-quick=", r.quick))
 }
 
 // list is a figure that was measured several times; none where it is missing.
 func (f figures) list(name string) []float64 {
 	var out []float64
+	_ = json.Unmarshal(f[name], &out)
+	return out
+}
+
+// text is a figure that is a word.
+func (f figures) text(name string) string {
+	var out string
 	_ = json.Unmarshal(f[name], &out)
 	return out
 }

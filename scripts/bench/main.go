@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -9,6 +10,7 @@ import (
 	"os/signal"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"syscall"
 	"time"
 
@@ -16,18 +18,24 @@ import (
 )
 
 type options struct {
-	warren string
-	out    string
-	only   string
-	runs   int
-	reps   int
-	idle   time.Duration
+	warren   string
+	out      string
+	only     string
+	files    string
+	sessions bool
+	quick    bool
+	runs     int
+	reps     int
+	idle     time.Duration
 }
 
 func main() {
 	var o options
 	flag.StringVar(&o.warren, "warren", "bin/warren", "the binary to measure")
-	flag.StringVar(&o.out, "out", "docs/benchmarks.md", "where the report goes")
+	flag.StringVar(&o.out, "out", "", "where the report goes, instead of its page in docs")
+	flag.BoolVar(&o.sessions, "sessions", false, "measure terminals, copies and forwards")
+	flag.BoolVar(&o.quick, "quick", false, "with -sessions: small sizes, once, to try the steps out; the report is printed, not written")
+	flag.StringVar(&o.files, "files", "", "with -sessions: the `folder` in which files are copied, instead of one in bin")
 	flag.StringVar(&o.only, "only", "", "only the steps whose name matches this `pattern`; the report is printed, not written")
 	flag.IntVar(&o.runs, "runs", 40, "how often each short thing is measured")
 	flag.IntVar(&o.reps, "reps", 7, "how often each thing is measured that takes seconds")
@@ -50,6 +58,8 @@ type step struct {
 	do    func(context.Context, *run, *report) error
 }
 
+func (s step) String() string { return s.name }
+
 // run is what the steps share.
 type run struct {
 	options
@@ -68,6 +78,17 @@ func bench(ctx context.Context, o options) (err error) {
 	if err != nil {
 		return fmt.Errorf("-only: %w", err)
 	}
+	chosen := general()
+	if o.sessions {
+		chosen = sessions()
+	}
+	if !slices.ContainsFunc(chosen.steps, func(s step) bool { return only.MatchString(s.name) }) {
+		return fmt.Errorf("no step matches %q; there are: %q", o.only, chosen.steps)
+	}
+	if o.quick {
+		o.reps = 1
+	}
+	o.out = cmp.Or(o.out, chosen.file)
 	r := &run{options: o}
 	defer func() { err = errors.Join(err, r.stop()) }()
 	if err := r.folders(); err != nil {
@@ -76,7 +97,7 @@ func bench(ctx context.Context, o options) (err error) {
 
 	out := &report{}
 	began := time.Now()
-	for _, s := range steps() {
+	for _, s := range chosen.steps {
 		if !only.MatchString(s.name) {
 			continue
 		}
@@ -94,9 +115,12 @@ func bench(ctx context.Context, o options) (err error) {
 		out.missing(s.rows, err)
 	}
 	fmt.Printf("%6.0fs  done\n\n", time.Since(began).Seconds())
-	text := out.text(r.peers)
+	text := out.text(chosen, r.peers)
 	fmt.Print(text)
-	if o.only != "" {
+	if o.quick {
+		fmt.Println("\nThis was a quick run: sizes and counts were far smaller than the rows say.")
+	}
+	if o.only != "" || o.quick {
 		return nil
 	}
 	below, err := sections(o.out)
@@ -117,7 +141,10 @@ func (r *run) folders() (err error) {
 	if r.dir, err = os.MkdirTemp("bin", "bench-"); err != nil {
 		return err
 	}
-	r.dir, err = filepath.Abs(r.dir)
+	if r.dir, err = filepath.Abs(r.dir); err != nil {
+		return err
+	}
+	r.files, err = filepath.Abs(cmp.Or(r.files, r.dir))
 	return err
 }
 
@@ -135,27 +162,4 @@ func (r *run) stop() error {
 		}
 	}
 	return errors.Join(errs...)
-}
-
-func steps() []step {
-	const minute = time.Minute
-	return []step{
-		{"a demo and an sshd", 2 * minute, nil, begin},
-		{"a command", 2 * minute, []string{rowCommand}, commands},
-		{"20 MB of output", 2 * minute, []string{rowOutput}, output},
-		{"joining", minute, []string{rowJoin}, joining},
-		{"an idle device", 6 * minute, []string{rowMemory, rowProcessor}, idle},
-		{"an idle device in a mesh of 100", 15 * minute, []string{rowMemoryMany}, idleAmongMany},
-		{"the binary", minute, []string{rowBinary}, binary},
-		{"tools for the lab", 3 * minute, nil, tools},
-		{"the tunnel", 4 * minute, []string{rowTCP, rowPing}, tunnel},
-		{"userspace mode", 3 * minute, []string{rowUserspace}, modes},
-		{"keystrokes", 2 * minute, []string{rowKeyMedian, rowKeyWorst}, keys},
-		{"three controllers", 3 * minute, []string{rowCommit, rowWrites, rowLeaderless, rowLeaderlessWorst}, controllers},
-		{"a change by a person", 2 * minute, []string{rowInvite}, invites},
-		{"shells without controllers", 3 * minute, []string{rowOrphans}, orphans},
-		{"revocation", 3 * minute, []string{rowRevoked, rowRevokedGossip}, revocation},
-		{"a direct path", 3 * minute, []string{rowDirect}, direct},
-		{"the plan", 2 * minute, []string{rowPlan}, planFor},
-	}
 }

@@ -1,15 +1,12 @@
 package main
 
 import (
-	"bytes"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"maps"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -61,45 +58,6 @@ func commands(ctx context.Context, r *run, out *report) error {
 		}
 	}
 	out.add(rowCommand, shell.String(), "OpenSSH: "+ssh.String(), "at most 0.5 of OpenSSH", atMost(ratio(shell.median(), ssh.median()), 0.5, "%.2f"))
-	return nil
-}
-
-const outputSize = 20_000_000
-
-// output carries 20 MB that cannot be compressed or guessed, and compares.
-func output(ctx context.Context, r *run, out *report) error {
-	if r.mesh == nil || r.sshd == nil {
-		return errNoDemo
-	}
-	want := make([]byte, outputSize)
-	_, _ = rand.Read(want)
-	file := filepath.Join(r.mesh.Dir, "output")
-	if err := os.WriteFile(file, want, 0o644); err != nil {
-		return err
-	}
-	var shell, ssh sample
-	for range max(r.runs/8, 1) {
-		for _, one := range []struct {
-			into *sample
-			cmd  *exec.Cmd
-		}{
-			{&shell, r.mesh.Command(ctx, "shell", device, "--", "cat", file)},
-			{&ssh, r.sshd.command(ctx, "cat", file)},
-		} {
-			began := time.Now()
-			got, err := one.cmd.Output()
-			took := time.Since(began)
-			if err != nil {
-				return err
-			}
-			if !bytes.Equal(got, want) {
-				return fmt.Errorf("%s: %d bytes arrived, not the %d that were sent", one.cmd.Args[0], len(got), len(want))
-			}
-			one.into.add(took)
-		}
-	}
-	perSecond := func(s sample) string { return fmt.Sprintf("%.0f MB/s", outputSize/1e6/s.median().Seconds()) }
-	out.add(rowOutput, perSecond(shell), "OpenSSH: "+perSecond(ssh), "whole", "met")
 	return nil
 }
 

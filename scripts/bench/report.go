@@ -14,7 +14,6 @@ import (
 // What is measured, as the report words it.
 const (
 	rowCommand         = "a command on a warm node: `shell d -- true`, `ssh d true`"
-	rowOutput          = "20 MB of output, compared byte by byte"
 	rowJoin            = "join link to first pong, approved at once"
 	rowMemory          = "idle device, resident memory"
 	rowMemoryMany      = "the same in a mesh of 100 machines"
@@ -23,8 +22,6 @@ const (
 	rowTCP             = "TCP through the overlay, one stream, equal MTU"
 	rowPing            = "ping through the overlay, p50"
 	rowUserspace       = "TCP in userspace mode"
-	rowKeyMedian       = "a key's echo, p50: `shell -t d -- cat`, `ssh -t d cat` through wireguard-go"
-	rowKeyWorst        = "a key's echo, p99"
 	rowCommit          = "three controllers, a commit with 1 writer, p50"
 	rowWrites          = "three controllers, acknowledged writes with 32 writers"
 	rowLeaderless      = "leader killed to next acknowledged write, median"
@@ -74,26 +71,20 @@ func reason(err error) string {
 	return text
 }
 
-// text is the report as docs/benchmarks.md.
-func (r *report) text(peers []string) string {
+// text is the report as a page of the manual.
+func (r *report) text(of suite, peers []string) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, `# Benchmarks
+	fmt.Fprintf(&b, `# %s
 
-Written by `+"`make bench`"+`, %s: %s, %d cores, %s, %s. Peers: %s. All in one run on one machine; where two are compared their runs alternate, and medians are compared.
+Written by `+"`make %s`"+`, %s: %s, %d cores, %s, %s. Peers: %s. All in one run on one machine; where two are compared their runs alternate, and medians are compared.
 
 | what | warren | peer | bar | |
 |---|---|---|---|---|
-`, time.Now().UTC().Format(time.DateOnly), processor(), runtime.NumCPU(), kernel(), runtime.Version(), strings.Join(peers, ", "))
+`, of.title, of.target, time.Now().UTC().Format(time.DateOnly), processor(), runtime.NumCPU(), kernel(), runtime.Version(), strings.Join(peers, ", "))
 	for _, one := range r.rows {
 		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s |\n", one.what, one.warren, one.peer, one.bar, one.verdict)
 	}
-	b.WriteString(`
-How, on loopback: ` + "`scripts/bench`" + ` starts ` + "`warren demo`" + ` and an sshd of its own with an Ed25519 key, without PAM and with an empty home folder, so that no shell's start-up file counts. Every command is a new process on both sides; OpenSSH opens a connection each time, warren a session through the running nodes. Joining is timed from ` + "`warren join`" + ` to the first pong at the technician's node, with the node's start in between. Processor time is counted in ticks of 10 ms. Memory is what Linux counts as resident, the pages of the program's file among it, in the last three quarters of the time over which its processor is watched, while nobody works: of one device in a demo of 6 machines, where the worst counts, and of all 96 devices in a demo of 100. The two are compared by their medians. All are whole nodes, a process each; apt is given no package lists, or each would check for updates.
-
-How, in network namespaces (` + "`scripts/lab -bench`" + `, root): whole nodes with a kernel interface, wireguard-go and sshd, each in a namespace of its own on one bridge. TCP is iperf3 for 4 s after 1 s of warming up. Userspace mode is compared with kernel mode by the engine's own test program in both, as no verb carries a plain TCP stream there, with the collector's limits of a node. Keys are typed one at a time, 5 ms apart, in turns. A revocation is over when the last machine knows it; that is asked of each all the time, by its socket, which with controllers dead takes a second.
-
-How, the controllers: three processes of the store with files and TCP on this machine's disk; a write is a signed command, acknowledged after fsync on two of three; 10 leaders are killed with kill -9 under 8 writers. 100 kills are ` + "`make soak`" + `. The invite is the same through a whole node: its socket, signature, TLS between controllers.
-`)
+	b.WriteString("\n" + of.method)
 	return b.String()
 }
 
@@ -111,14 +102,6 @@ func atLeast(got, bar float64, format string) string {
 		return "met: " + fmt.Sprintf(format, got)
 	}
 	return fmt.Sprintf("**missed**: "+format+", %.2f of the bar", got, got/bar)
-}
-
-// goal tells whether a ratio that has no bar reaches what is wished for.
-func goal(got, wished float64) string {
-	if got <= wished {
-		return fmt.Sprintf("goal reached: %.2f", got)
-	}
-	return fmt.Sprintf("reported: %.2f", got)
 }
 
 func processor() string {

@@ -52,8 +52,6 @@ func TestVerdicts(t *testing.T) {
 		{atMost(1, 0.5, "%.2f"), "**missed**: 1.00, 2.0 times the bar"},
 		{atLeast(1, 1, "%.2f"), "met: 1.00"},
 		{atLeast(0.6, 0.8, "%.2f"), "**missed**: 0.60, 0.75 of the bar"},
-		{goal(1.2, 1.2), "goal reached: 1.20"},
-		{goal(1.21, 1.2), "reported: 1.21"},
 	} {
 		if tt.got != tt.want {
 			t.Errorf("%q, want %q", tt.got, tt.want)
@@ -76,7 +74,7 @@ func TestMissing(t *testing.T) {
 	if !slices.Equal(r.rows, want) {
 		t.Errorf("%q, want %q", r.rows, want)
 	}
-	text := r.text([]string{"ssh 9", "wg 1"})
+	text := r.text(general(), []string{"ssh 9", "wg 1"})
 	for _, line := range []string{"| a | 1 ms |  |  | met |", "| b |  |  |  | not measured: no / in |", "Peers: ssh 9, wg 1."} {
 		if !strings.Contains(text, line) {
 			t.Errorf("no %q in\n%s", line, text)
@@ -88,7 +86,7 @@ func TestMissing(t *testing.T) {
 func TestSteps(t *testing.T) {
 	t.Parallel()
 	seen := map[string]bool{}
-	for _, s := range steps() {
+	for _, s := range append(general().steps, sessions().steps...) {
 		for _, name := range s.rows {
 			if seen[name] {
 				t.Errorf("%q is measured twice", name)
@@ -96,8 +94,8 @@ func TestSteps(t *testing.T) {
 			seen[name] = true
 		}
 	}
-	if len(seen) != 22 {
-		t.Errorf("%d rows, want 22", len(seen))
+	if len(seen) != 37 {
+		t.Errorf("%d rows, want 37", len(seen))
 	}
 }
 

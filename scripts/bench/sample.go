@@ -39,13 +39,19 @@ func at[T time.Duration | float64](values []T, p float64) T {
 	return sorted[min(int(p*float64(len(sorted))), len(sorted)-1)]
 }
 
-// rates are Mbit/s, measured several times.
+// rates are measured several times, in Mbit/s unless a unit is given.
 type rates []float64
 
 func (r rates) median() float64 { return at(r, 0.5) }
 
-func (r rates) String() string {
-	return fmt.Sprintf("%.0f Mbit/s (%.0f to %.0f, %d runs)", r.median(), at(r, 0), at(r, 1), len(r))
+func (r rates) String() string { return r.in("Mbit/s") }
+
+func (r rates) in(unit string) string {
+	format := "%.0f %s (%.0f to %.0f, %d runs)"
+	if r.median() < 20 {
+		format = "%.2f %s (%.2f to %.2f, %d runs)"
+	}
+	return fmt.Sprintf(format, r.median(), unit, at(r, 0), at(r, 1), len(r))
 }
 
 func short(d time.Duration) string {

@@ -19,10 +19,8 @@ func tunnel(ctx context.Context, r *run, out *report) error {
 	f, err := r.measures(ctx, "bench-tunnel")
 	ours, theirs := rates(f.list("warren_mbit")), rates(f.list("wireguard_mbit"))
 	if len(ours) > 0 && len(theirs) > 0 {
-		var mtu string
-		_ = json.Unmarshal(f["mtu"], &mtu)
 		out.add(rowTCP, ours.String(), "wireguard-go: "+theirs.String(), "at least 1.0 of wireguard-go, goal 1.1",
-			atLeast(ratio(ours.median(), theirs.median()), 1, "%.2f")+", MTU "+mtu)
+			atLeast(ratio(ours.median(), theirs.median()), 1, "%.2f")+", MTU "+f.text("mtu"))
 	}
 	near, far := milliseconds(f.list("warren_rtt")), milliseconds(f.list("wireguard_rtt"))
 	if len(near) > 0 && len(far) > 0 {
@@ -38,23 +36,6 @@ func modes(ctx context.Context, r *run, out *report) error {
 	if len(user) > 0 && len(kernel) > 0 {
 		out.add(rowUserspace, user.String(), "kernel mode: "+kernel.String(), "at least 0.8 of kernel mode",
 			atLeast(ratio(user.median(), kernel.median()), 0.8, "%.2f"))
-	}
-	return err
-}
-
-// keys compares a terminal with one by ssh through wireguard-go.
-func keys(ctx context.Context, r *run, out *report) error {
-	f, err := r.measures(ctx, "bench-keys")
-	ours, theirs := milliseconds(f.list("warren_echo")), milliseconds(f.list("ssh_echo"))
-	if len(ours) == 0 || len(theirs) == 0 {
-		return err
-	}
-	for _, one := range []struct {
-		what string
-		p    float64
-	}{{rowKeyMedian, 0.5}, {rowKeyWorst, 0.99}} {
-		a, b := ours.at(one.p), theirs.at(one.p)
-		out.add(one.what, fmt.Sprintf("%s (%d keys)", short(a), len(ours)), "OpenSSH: "+short(b), "goal 1.2 of OpenSSH", goal(ratio(a, b), 1.2))
 	}
 	return err
 }

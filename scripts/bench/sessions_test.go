@@ -1,0 +1,35 @@
+package main
+
+import (
+	"encoding/json"
+	"testing"
+)
+
+func TestSessionVerdicts(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		cells         cells
+		figures, want string
+	}{
+		{faster("a", "b", "scp", "MB/s", 0.9), `{"a": [1, 90, 95], "b": [100]}`, "met: 0.90"},
+		{faster("a", "b", "scp", "MB/s", 1), `{"a": [50], "b": [100]}`, "**missed**: 0.50, 0.50 of the bar"},
+		{faster("a", "b", "scp", "MB/s", noBar), `{"a": [50], "b": [100]}`, "reported: 0.50"},
+		{sooner("a", "b", "ssh", 0.5, 1.2), `{"a": [1, 1, 9], "b": [2]}`, "met: 0.50"},
+		{sooner("a", "b", "ssh", 0.99, 1.5), `{"a": [1, 1, 9], "b": [2]}`, "**missed**: 4.50, 3.0 times the bar"},
+		{lossyEcho, `{"warren": [101, 101, 220], "ssh": [300], "ping": [100, 100, 200]}`, "**missed**: RTT + 120.0 ms, 2.0 times the bar"},
+		{terminalMemory, `{"each_mb": 8}`, "**missed**: 8.00 MB, 2.0 times the bar"},
+		{leftBehind, `{"processes": 0, "descriptors": 0, "ptys": 0}`, "met"},
+		{leftBehind, `{"processes": 0, "descriptors": 1, "ptys": 0}`, "**missed**"},
+	} {
+		var f figures
+		if err := json.Unmarshal([]byte(tt.figures), &f); err != nil {
+			t.Fatal(err)
+		}
+		if got, ok := tt.cells(f); !ok || got.verdict != tt.want {
+			t.Errorf("%s: %q, %v, want %q", tt.figures, got.verdict, ok, tt.want)
+		}
+		if got, ok := tt.cells(nil); ok {
+			t.Errorf("a story without figures gives the row %q", got)
+		}
+	}
+}

@@ -1,0 +1,50 @@
+package main
+
+import (
+	_ "embed"
+	"time"
+)
+
+// suite is what one report is made of.
+type suite struct {
+	title  string
+	target string // of make
+	file   string
+	method string // stands below the table
+	steps  []step
+}
+
+var (
+	//go:embed method.md
+	generalMethod string
+	//go:embed method-sessions.md
+	sessionsMethod string
+)
+
+func general() suite {
+	return suite{"Benchmarks", "bench", "docs/benchmarks.md", generalMethod, generalSteps()}
+}
+
+func sessions() suite {
+	return suite{"Benchmarks of terminals, copies and forwards", "bench-sessions", "docs/benchmarks-sessions.md", sessionsMethod, sessionSteps()}
+}
+
+func generalSteps() []step {
+	const minute = time.Minute
+	return []step{
+		{"a demo and an sshd", 2 * minute, nil, begin},
+		{"a command", 2 * minute, []string{rowCommand}, commands},
+		{"joining", minute, []string{rowJoin}, joining},
+		{"an idle device", 6 * minute, []string{rowMemory, rowProcessor}, idle},
+		{"an idle device in a mesh of 100", 15 * minute, []string{rowMemoryMany}, idleAmongMany},
+		{"the binary", minute, []string{rowBinary}, binary},
+		{"the tunnel", 4 * minute, []string{rowTCP, rowPing}, tunnel},
+		{"userspace mode", 3 * minute, []string{rowUserspace}, modes},
+		{"three controllers", 3 * minute, []string{rowCommit, rowWrites, rowLeaderless, rowLeaderlessWorst}, controllers},
+		{"a change by a person", 2 * minute, []string{rowInvite}, invites},
+		{"shells without controllers", 3 * minute, []string{rowOrphans}, orphans},
+		{"revocation", 3 * minute, []string{rowRevoked, rowRevokedGossip}, revocation},
+		{"a direct path", 3 * minute, []string{rowDirect}, direct},
+		{"the plan", 2 * minute, []string{rowPlan}, planFor},
+	}
+}
