@@ -176,7 +176,7 @@ func (b *bridge) run(ctx context.Context, end context.CancelCauseFunc) error {
 		}}})
 	}
 	switch {
-	case b.hungUp.Load():
+	case b.hungUp.Load() && (b.client.Attached == nil || terminal.Gone(err)):
 		return nil
 	case ctx.Err() != nil:
 		return endedBy(ctx, err)

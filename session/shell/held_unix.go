@@ -15,8 +15,12 @@ import (
 	"warren/session/holder"
 )
 
-// redrawTime is how long a program gets to notice a size that is not its own.
-const redrawTime = 200 * time.Millisecond
+// A program gets redrawTime to notice a size that is not its own, and up to
+// redrawWaits times that while it stays silent.
+const (
+	redrawTime  = 200 * time.Millisecond
+	redrawWaits = 15
+)
 
 // held is a terminal in the holder. To its serving it is the technician: it records
 // what is sent, and passes it on while somebody is attached.
@@ -39,6 +43,7 @@ type held struct {
 	gone       bool
 	columns    uint16
 	rows       uint16
+	overdue    bool // the program is slow to repaint; input ends the wait
 	timer      *time.Timer
 }
 
@@ -83,7 +88,8 @@ func (t *held) attach(c *holder.Conn, asked request, session string) bool {
 		t.conn.Interrupt() // the same technician, whose loss was not noticed here yet
 	}
 	t.stopTimer()
-	t.conn, t.dropping, t.info.Session, t.info.Detached = c, false, session, 0
+	t.dropping, t.overdue = false, false
+	t.conn, t.info.Session, t.info.Detached = c, session, 0
 
 	at := &warrenv1.ShellAttached{Terminal: t.info.GetId(), Generation: t.generation}
 	at.Input, at.InputTaken = t.serving.input.received.position()
@@ -115,13 +121,28 @@ func (t *held) replay(offset uint64) {
 // redraw sets the terminal's size. A full-screen program gets another one first:
 // most repaint only when it changes.
 func (t *held) redraw() {
-	resize := func() { t.serving.process.resize(t.columns, t.rows) }
 	if !t.history.fullScreen() {
-		resize()
+		t.restoreSize()
 		return
 	}
 	t.serving.process.resize(t.columns-1, t.rows)
-	t.after(redrawTime, resize)
+	t.awaitRepaint(t.history.end(), redrawWaits)
+}
+
+func (t *held) awaitRepaint(silentAt uint64, waits int) {
+	t.after(redrawTime, func() {
+		if t.overdue = waits > 1 && t.history.end() == silentAt; t.overdue {
+			t.awaitRepaint(silentAt, waits-1)
+		} else {
+			t.restoreSize()
+		}
+	})
+}
+
+func (t *held) restoreSize() {
+	t.overdue = false
+	t.stopTimer()
+	t.serving.process.resize(t.columns, t.rows)
 }
 
 // listen takes the technician's frames as long as c is attached.
@@ -142,6 +163,9 @@ func (t *held) take(ctx context.Context, c *holder.Conn, message []byte) bool {
 		return false
 	}
 	f, err := decode(message)
+	if t.overdue && f.kind == frameStdin {
+		t.restoreSize()
+	}
 	if err != nil || f.kind == frameHangUp || t.serving.take(ctx, message) != nil {
 		t.endLocked()
 		return false
