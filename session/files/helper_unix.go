@@ -44,7 +44,7 @@ func serve(protocol string) (summary string, _ error) {
 		return "", err
 	}
 	totals, err := sftpserver.Serve(conn, home)
-	return fmt.Sprintf("files opened: %d, bytes: %d", totals.Files, totals.Bytes), err
+	return fmt.Sprintf("SFTP ended; files opened: %d, bytes: %d", totals.Files, totals.Bytes), err
 }
 
 // socketPair returns the node's end and the helper's.

@@ -170,7 +170,7 @@ func TestSummary(t *testing.T) {
 		check(t, err, s.stream.Close())
 		summary, err := s.wait()
 		check(t, err)
-		if summary != "" && summary != "files received: 1, bytes: 5" {
+		if summary != "" && summary != "copy ended; files received: 1, bytes: 5" {
 			t.Errorf("summary %q", summary)
 		}
 		return summary != ""

@@ -146,7 +146,7 @@ func Serve(ctx context.Context, conn io.ReadWriteCloser) (summary string, err er
 		status, err = send(ctx, o, in, out, func(error) { conn.Close() })
 	}
 	if summary != "" {
-		summary = fmt.Sprintf("files %s: %d, bytes: %d", summary, status.Files, status.Bytes-status.Reused)
+		summary = fmt.Sprintf("copy ended; files %s: %d, bytes: %d", summary, status.Files, status.Bytes-status.Reused)
 	}
 	if errors.Is(err, io.EOF) {
 		err = nil

@@ -122,7 +122,7 @@ func TestHostileEntries(t *testing.T) {
 			case 5:
 				s = s.offer(name).link(name, path).contents()
 			case 6:
-				s = s.link(hiddenName(name, name), path).file(name)
+				s = s.file(name).link(hiddenName(name, name), path).file(name)
 			case 7:
 				s = s.bare(frameLeave).file(path)
 			}

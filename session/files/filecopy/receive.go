@@ -21,8 +21,9 @@ type receiver struct {
 
 	open           []*incomingFolder // from the target down to the current folder
 	queue          []queued
-	files, folders int // in the queue
-	resumable      int // partial files that the queue holds open
+	files, folders int    // in the queue
+	resumable      int    // partial files that the queue holds open
+	small          []byte // the current file, while it is shorter than a block
 	offered        int64
 	placed         bool // a top-level entry has arrived
 	finished       bool

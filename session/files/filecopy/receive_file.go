@@ -15,7 +15,7 @@ const maxResumable = 32
 
 // incomingFile is an offered file.
 type incomingFile struct {
-	dir     folder
+	parent  *incomingFolder
 	name    string
 	number  int64
 	old     fs.FileInfo // the regular file that it replaces
@@ -31,7 +31,7 @@ type incomingFile struct {
 func (r *receiver) offer(ctx context.Context, parent *incomingFolder, name string, size int64, attrs attributes) {
 	r.offered++
 	r.files++
-	f := &incomingFile{dir: parent.dir, name: name, number: r.offered, answer: answer{holding: refuses}, failed: true}
+	f := &incomingFile{parent: parent, name: name, number: r.offered, answer: answer{holding: refuses}, failed: true}
 	r.queue = append(r.queue, queued{file: f})
 	defer func() { f.answer.write(r.out) }()
 	if parent.dir == nil {
@@ -39,7 +39,7 @@ func (r *receiver) offer(ctx context.Context, parent *incomingFolder, name strin
 	}
 	old, err := parent.replaceable(name)
 	if err != nil {
-		r.fail(pathOf(f.dir, name), err)
+		r.fail(pathOf(f.parent.dir, name), err)
 		return
 	}
 	f.answer, f.failed = answer{}, false
@@ -51,7 +51,7 @@ func (r *receiver) offer(ctx context.Context, parent *incomingFolder, name strin
 	}
 	// An empty file is always sent: one in /proc only claims to be.
 	if f.partial == nil && f.old != nil && size > 0 && old.Size() == size && old.ModTime().Unix() == attrs.modified.Unix() {
-		if file, info, err := openRegular(f.dir, name, os.O_RDONLY, old); err == nil {
+		if file, info, err := openRegular(f.parent.dir, name, os.O_RDONLY, old); err == nil {
 			defer file.Close()
 			r.hold(ctx, f, holdsWhole, blocks{file, isSparse(info), r.out.block}, size)
 		}
@@ -59,7 +59,7 @@ func (r *receiver) offer(ctx context.Context, parent *incomingFolder, name strin
 }
 
 func (r *receiver) findPart(ctx context.Context, f *incomingFile, size int64) {
-	p := resumePartial(ctx, f.dir, f.name)
+	p := resumePartial(ctx, f.parent.dir, f.name)
 	if p == nil {
 		return
 	}
@@ -107,7 +107,7 @@ func (r *receiver) handleContents(t frameType) error {
 		if errors.Is(err, ErrProtocol) {
 			return err
 		}
-		r.fail(pathOf(f.dir, f.name), err)
+		r.fail(pathOf(f.parent.dir, f.name), err)
 		r.out.begin(frameCancel).number(f.number).end()
 	}
 	if t != frameStart && t != frameData {
@@ -146,12 +146,12 @@ func (r *receiver) keep(f *incomingFile) error {
 		return r.in.err
 	}
 	if f.old.Mode() != attrs.mode || !f.old.ModTime().Equal(attrs.modified) {
-		file, _, err := openRegular(f.dir, f.name, os.O_RDONLY, f.old)
+		file, _, err := openRegular(f.parent.dir, f.name, os.O_RDONLY, f.old)
 		if err != nil {
 			return err
 		}
 		defer file.Close()
-		if err := setAttributes(f.dir, f.name, file, attrs); err != nil {
+		if err := setAttributes(f.parent.dir, f.name, file, attrs); err != nil {
 			return err
 		}
 	}
@@ -164,7 +164,7 @@ func setAttributes(dir folder, name string, file *os.File, attrs attributes) err
 	return errors.Join(ifPossible(dir.Chtimes(name, time.Time{}, attrs.modified)), ifPossible(file.Chmod(attrs.mode)))
 }
 
-func (r *receiver) start(f *incomingFile) (err error) {
+func (r *receiver) start(f *incomingFile) error {
 	resumed := r.in.flag()
 	f.started, f.sparse = true, r.in.flag()
 	switch {
@@ -178,8 +178,19 @@ func (r *receiver) start(f *incomingFile) (err error) {
 	if f.partial != nil {
 		return f.partial.resize(f.length)
 	}
-	f.partial, err = createPartial(f.dir, f.name)
-	return err
+	r.small = r.small[:0]
+	return nil
+}
+
+// spill gives f a partial file, unless it has one, with what was kept in memory.
+func (r *receiver) spill(f *incomingFile) (err error) {
+	if f.partial != nil {
+		return nil
+	}
+	if f.partial, err = createPartial(f.parent.dir, f.name); err != nil {
+		return err
+	}
+	return f.partial.write(0, r.small)
 }
 
 func (r *receiver) write(f *incomingFile) error {
@@ -190,6 +201,13 @@ func (r *receiver) write(f *incomingFile) error {
 	}
 	f.digest.add(offset, block)
 	r.advance(f, offset+int64(len(block)))
+	if f.partial == nil && offset == 0 && len(block) < blockSize && !f.sparse {
+		r.small = append(r.small, block...)
+		return nil
+	}
+	if err := r.spill(f); err != nil {
+		return err
+	}
 	if f.sparse {
 		return f.partial.writeSparse(offset, block)
 	}
@@ -200,6 +218,21 @@ func (r *receiver) commit(f *incomingFile) error {
 	attrs, size, want := r.in.attributes(), r.in.count(), sum(r.in.raw(sumSize))
 	if size < f.length || f.digest.sum(size) != want {
 		return errCorrupt
+	}
+	small := f.partial == nil && f.old == nil && size == int64(len(r.small))
+	if !small || !f.parent.createWhole(f.name, r.small, attrs) {
+		if err := r.commitPartial(f, size, attrs); err != nil {
+			return err
+		}
+	}
+	r.advance(f, size)
+	r.status.Files++
+	return nil
+}
+
+func (r *receiver) commitPartial(f *incomingFile, size int64, attrs attributes) error {
+	if err := r.spill(f); err != nil {
+		return err
 	}
 	p := f.partial
 	if err := p.resize(size); err != nil {
@@ -215,10 +248,5 @@ func (r *receiver) commit(f *incomingFile) error {
 		return err
 	}
 	f.partial = nil
-	if err := p.file.Close(); err != nil {
-		return err
-	}
-	r.advance(f, size)
-	r.status.Files++
-	return nil
+	return p.file.Close()
 }

@@ -14,12 +14,25 @@ type incomingFolder struct {
 	attrs   *attributes // nil for the target itself, which keeps its own
 	created bool        // so nothing in it needs looking for
 	marker  string
+	handle  *os.File // opened by createWhole
 }
 
 func (f *incomingFolder) close() {
 	if f.dir != nil {
 		f.dir.Close()
 	}
+	if f.handle != nil {
+		f.handle.Close()
+	}
+}
+
+// createWhole is the fast way to a small new file. If it fails, the usual way will
+// succeed or tell why.
+func (f *incomingFolder) createWhole(name string, data []byte, attrs attributes) bool {
+	if f.handle == nil {
+		f.handle, _ = f.dir.OpenFile(".", os.O_RDONLY|noBlock, 0)
+	}
+	return f.handle != nil && attrs.mode == attrs.mode.Perm() && createWhole(f.handle, name, data, attrs)
 }
 
 func (r *receiver) enter(parent *incomingFolder, name string, attrs attributes) {

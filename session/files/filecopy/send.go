@@ -224,10 +224,14 @@ func (s *sender) walkFolder(ctx context.Context, e entry, as string, depth int) 
 	return err
 }
 
-// enqueue adds e, and sends files until there is room for another entry.
+// enqueue adds e. A full queue is emptied by half, so that offers and answers travel
+// in large batches.
 func (s *sender) enqueue(ctx context.Context, e entry) {
 	s.queue = append(s.queue, e)
-	for s.files >= fileWindow || s.folders >= folderWindow {
+	if s.files < fileWindow && s.folders < folderWindow {
+		return
+	}
+	for s.files > fileWindow/2 || s.folders > folderWindow/2 {
 		s.dequeue(ctx)
 	}
 }
