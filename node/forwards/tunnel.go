@@ -108,6 +108,9 @@ func sessionFault(device string, err error) error {
 	var known *fault.Error
 	switch {
 	case errors.As(err, &known):
+		if known.Said.Code == fault.EndedThere {
+			return known.Try("ask whoever looks after %s before you start it again", device)
+		}
 	case errors.Is(err, forward.ErrProtocol):
 		return fault.New(fault.Unavailable, "%s: %w", device, err).Try("the same version of warren on both machines")
 	case errors.Is(err, io.EOF), errors.Is(err, session.ErrLost), errors.Is(err, context.DeadlineExceeded):

@@ -22,6 +22,9 @@ const (
 	// maxSideConnections bounds what the other side can ask for. It leaves room for
 	// connections that have ended there but not yet here.
 	maxSideConnections = MaxConnections + 64
+	// maxHandshakes paces a burst of connections. A thousand handshakes at once get
+	// in each other's way until some time out.
+	maxHandshakes = 32
 )
 
 // ErrProtocol means that the device sent something that no forward sends.
@@ -36,8 +39,9 @@ type Session interface {
 // Client is the technician's half of one forward. Dial may be called
 // concurrently, beside one call of Wait or Serve.
 type Client struct {
-	session Session
-	port    uint16
+	session    Session
+	port       uint16
+	handshakes chan struct{} // a semaphore
 }
 
 // Start waits until the device has accepted r, with which s was opened. A refusal
@@ -45,7 +49,7 @@ type Client struct {
 func Start(ctx context.Context, s Session, r Request) (*Client, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
-	c := &Client{session: s, port: r.Address.Port}
+	c := &Client{session: s, port: r.Address.Port, handshakes: make(chan struct{}, maxHandshakes)}
 	var reply warrenv1.ForwardReply
 	switch err := c.receive(ctx, &reply); {
 	case err != nil:
@@ -68,6 +72,16 @@ func (c *Client) receive(ctx context.Context, into proto.Message) error {
 	return err
 }
 
+func (c *Client) connect(ctx context.Context, label []byte) (session.Conn, error) {
+	select {
+	case c.handshakes <- struct{}{}:
+		defer func() { <-c.handshakes }()
+		return c.session.Connect(ctx, label)
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
+}
+
 // Port is the port on which the device listens.
 func (c *Client) Port() uint16 { return c.port }
 
@@ -79,7 +93,7 @@ func (c *Client) Dial(ctx context.Context, to Address) (session.Conn, error) {
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, answerTimeout, TimedOut)
 	defer cancel()
-	side, err := c.session.Connect(ctx, []byte(to.String()))
+	side, err := c.connect(ctx, []byte(to.String()))
 	if err != nil {
 		return nil, err
 	}
@@ -131,7 +145,7 @@ func (c *Client) Serve(ctx context.Context, handle func(ctx context.Context, sid
 		from = netip.AddrPortFrom(from.Addr().WithZone(""), from.Port()) // a zone is free text
 		// The device resets a connection that is not taken.
 		handlers.TryGo(func() error {
-			if side, err := c.session.Connect(ctx, incoming.GetLabel()); err == nil {
+			if side, err := c.connect(ctx, incoming.GetLabel()); err == nil {
 				defer side.Close()
 				defer context.AfterFunc(ctx, func() { session.Reset(side) })()
 				handle(ctx, side, from)

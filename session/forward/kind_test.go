@@ -7,7 +7,9 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"google.golang.org/protobuf/proto"
 
@@ -194,6 +196,31 @@ func TestHostileDevice(t *testing.T) {
 	if err := says(&warrenv1.ForwardIncoming{From: "\x1b[2J"}).Serve(t.Context(), nil); !errors.Is(err, ErrProtocol) {
 		t.Errorf("text for an address: %v", err)
 	}
+}
+
+func TestBurstIsPaced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		near, far, _ := sessiontest.Pipe()
+		go func() { _ = far.Send(t.Context(), []byte{version}) }()
+		var begun atomic.Int32
+		answer := make(chan struct{})
+		c, err := Start(t.Context(), technician{near, func(context.Context, []byte) (session.Conn, error) {
+			begun.Add(1)
+			<-answer
+			return nil, session.ErrLost
+		}}, Request{})
+		must(t, err)
+		for range 100 {
+			go func() { _, _ = c.Dial(t.Context(), Address{Localhost, 80}) }()
+		}
+		synctest.Wait()
+		atOnce := begun.Load()
+		close(answer)
+		synctest.Wait()
+		if atOnce != maxHandshakes || begun.Load() != 100 {
+			t.Errorf("%d handshakes at once, %d in all", atOnce, begun.Load())
+		}
+	})
 }
 
 func FuzzRequest(f *testing.F) {
