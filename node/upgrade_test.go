@@ -36,6 +36,7 @@ type upgrade struct {
 func deeds() []deedOnTheWay {
 	return []deedOnTheWay{
 		{"shells", (*upgrade).opensShells},
+		{"a terminal and a copy", (*upgrade).opensTerminalAndCopies},
 		{"a newcomer, and its revocation", (*upgrade).letsInAndRevokes},
 		{"a change of policy", (*upgrade).changesPolicy},
 		{"a change of records", (*upgrade).changesRecords},
@@ -69,6 +70,29 @@ func (u *upgrade) shell(device string) {
 	})
 	if r.out != "hello from "+device+"\n" {
 		u.t.Errorf("the shell on %s printed %q", device, r.out)
+	}
+}
+
+// opensTerminalAndCopies wants a terminal between any two builds. A copy needs this
+// build at both ends, and says which device to upgrade.
+func (u *upgrade) opensTerminalAndCopies() {
+	u.t.Helper()
+	for _, d := range u.devices {
+		if out := u.anna.must("shell", "-t", d.name, "--", "tty"); !strings.Contains(out, "/dev/") {
+			u.t.Errorf("the terminal on %s is %q", d.name, out)
+		}
+		if !u.runs(u.anna) {
+			continue
+		}
+		copied := filepath.Join(u.t.TempDir(), "copied")
+		if !u.runs(d) {
+			u.anna.refused(3, "upgrade warren on "+d.name, "cp", "doc.go", d.name+":"+copied)
+			continue
+		}
+		u.anna.must("cp", "doc.go", d.name+":"+copied)
+		if got, err := os.ReadFile(copied); !strings.Contains(string(got), "package node") {
+			u.t.Errorf("the copy on %s: %q, %v", d.name, got, err)
+		}
 	}
 }
 
@@ -183,6 +207,9 @@ func (u *upgrade) to(o *daemon) {
 	o.exe = u.now
 	o.must("status")
 	o.must("peers")
+	if o == u.anna {
+		u.opensShells()
+	}
 	o.stop()
 	o.up()
 }

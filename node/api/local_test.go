@@ -92,6 +92,21 @@ func TestWhichLocalUsersMayAskWhat(t *testing.T) {
 	}
 }
 
+func TestStrangersGetNoPlainConnection(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	for _, path := range []string{client.StreamPath, client.AttachPath} {
+		res := w.ask(4712, path, func(r *http.Request) {
+			r.Body = http.NoBody
+			r.Header.Set("Upgrade", "warren")
+		})
+		err := fault.Unmarshal(res.Body.Bytes())
+		if fault.KindOf(err) != fault.Denied || !strings.Contains(err.Error(), "does not answer to user 4712") {
+			t.Errorf("%s: status %d, %v", path, res.Code, err)
+		}
+	}
+}
+
 func TestTheSocketIsForPrograms(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
