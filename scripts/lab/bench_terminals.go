@@ -2,11 +2,7 @@
 
 package main
 
-import (
-	"time"
-
-	"warren/scripts/benchmesh"
-)
+import "time"
 
 func benchTerminals() story {
 	return story{
@@ -14,14 +10,13 @@ func benchTerminals() story {
 		tell: func(t *teller) {
 			const lines = 4000 // of 80 bytes: more than the device keeps of a terminal
 			t1, d1 := t.pair(t.internet())
-			before := d1.resident()
+			before := d1.memory()
 			var terminals []*shell
 			for range t.scaled(200, 10) {
 				terminals = append(terminals, t1.openTerminal("d1", lines))
 			}
-			after := d1.resident()
-			node, _, err := benchmesh.Resident(d1.cmd.Process.Pid)
-			t.check(err)
+			after := d1.memory()
+			node := anonymous(d1.cmd.Process.Pid)
 			for _, one := range terminals {
 				one.echoes(verbTime)
 				one.close()

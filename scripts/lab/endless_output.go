@@ -20,9 +20,9 @@ func endlessOutput() story {
 			_, err := io.CopyN(io.Discard, out, 5*mb)
 			t.check(err)
 
-			before := t1.resident() + d1.resident()
+			before := t1.memory() + d1.memory()
 			t.pause(20 * time.Second) // longer than a session may be silent
-			grown := t1.resident() + d1.resident() - before
+			grown := t1.memory() + d1.memory() - before
 			t.figure("grown_unread_mb", int(grown))
 			if grown > 25 {
 				t.fail("output that nobody reads takes %.0f MB", grown)

@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"time"
 )
 
 const mb = 1_000_000
@@ -51,6 +52,13 @@ func (m *machine) upload(to string, size int) *upload {
 	cmd.Stderr = os.Stderr
 	t.check(cmd.Start())
 	go func() { u.result <- cmd.Wait() }()
+	return u
+}
+
+// past waits until so many more bytes have crossed the link.
+func (u *upload) past(l *link, bytes int64) *upload {
+	goal := l.sent.Load() + bytes
+	u.t.until(time.Minute, "the copy is under way", func() bool { return l.sent.Load() > goal || u.ended() })
 	return u
 }
 

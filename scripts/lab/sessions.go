@@ -20,20 +20,20 @@ func dsl() impairment { return impairment{delay: 10 * time.Millisecond, mbit: 20
 // input on its way each time.
 func sessionsMove() story {
 	return story{
-		id: "sessions-move", about: "a terminal, a forward and a copy while the network moves 50 times", limit: 10 * time.Minute,
+		id: "sessions-move", about: "a terminal, a forward and a copy while the network moves 50 times", limit: 15 * time.Minute,
 		tell: func(t *teller) {
 			link := t.link(dsl())
 			t1, d1 := t.pair(link.far)
 			routers := []*router{t.router("office", PortRestricted), t.router("home", PortRestricted), t.router("cafe", Symmetric)}
 			terminal := t1.work(d1)
 			forwarded := t1.openForwarded(counterPort)
-			copying := t1.upload("d1", 20*mb)
+			copying := t1.upload("d1", 20*mb).past(link, mb)
 			var took []float64
 			for range t.scaled(50, 6) {
 				t.pause(time.Duration(200+t.rand.IntN(600)) * time.Millisecond)
 				if copying.ended() {
 					copying.finish()
-					copying = t1.upload("d1", 20*mb)
+					copying = t1.upload("d1", 20*mb).past(link, mb)
 				}
 				terminal.send(20)
 				forwarded.send(20)
@@ -91,8 +91,7 @@ func (m *machine) outlasts(name string, link *link, terminal *shell, interrupt, 
 	const size = 20 * mb
 	t, before := m.t, link.sent.Load()
 	sent := func() float64 { return float64(link.sent.Load()-before) / size } // headers add a tenth
-	copying := m.upload("d1", size)
-	t.until(time.Minute, "the copy is under way", func() bool { return sent() > 0.75 || copying.ended() })
+	copying := m.upload("d1", size).past(link, size*3/4)
 	terminal.send(20)
 	interrupt()
 	terminal.send(20)

@@ -9,8 +9,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-
-	"warren/scripts/benchmesh"
 )
 
 // processes lists what runs on a machine, and the children that these have not
@@ -28,17 +26,30 @@ func (m *machine) processes() []int {
 	return pids
 }
 
-// resident is the memory of all warren processes of a machine, in MB.
-func (m *machine) resident() (sum float64) {
+// memory is the [anonymous] memory of all warren processes of a machine.
+func (m *machine) memory() (sum float64) {
 	binary, err := os.Stat(m.t.warren)
 	m.t.check(err)
 	for _, pid := range m.processes() {
 		if exe, err := os.Stat(fmt.Sprintf("/proc/%d/exe", pid)); err == nil && os.SameFile(exe, binary) {
-			size, _, _ := benchmesh.Resident(pid) // 0 for one that has just ended
-			sum += size
+			sum += anonymous(pid)
 		}
 	}
+	if sum == 0 {
+		m.t.fail("no warren process of %s was measured", m.name)
+	}
 	return sum
+}
+
+// anonymous is a process's resident memory in MB, without the pages of its
+// program file: a node gives those back now and then, which would hide growth.
+// It is 0 for a process that has ended.
+func anonymous(pid int) float64 {
+	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	_, rest, _ := strings.Cut(string(status), "RssAnon:")
+	var kib float64
+	_, _ = fmt.Sscan(rest, &kib)
+	return kib * 1024 / mb
 }
 
 // usage counts what sessions could leave behind.
