@@ -3,7 +3,9 @@ package transfer
 import (
 	"cmp"
 	"context"
+	"path"
 	"slices"
+	"strings"
 
 	"golang.org/x/sync/errgroup"
 
@@ -42,11 +44,19 @@ func (t Transfer) Validate() error {
 			return fault.New(fault.Invalid, "%.200q and %.200q are both on this machine", l.copy.Sources[0], t.Target.Path).
 				Try("a colon after the device's name, as in: warren cp report.pdf web-1:")
 		}
+		if t.Recursive && slices.Contains(t.Target.Devices, l.from.device) && slices.ContainsFunc(l.copy.Sources, l.containsTarget) {
+			return fault.New(fault.Invalid, "cannot copy a folder into itself").Try("a target outside the source")
+		}
 		if err := l.copy.Validate(); err != nil {
 			return fault.New(fault.Invalid, "%w", err)
 		}
 	}
 	return nil
+}
+
+// containsTarget compares two paths on one device as they are written.
+func (l *leg) containsTarget(source string) bool {
+	return (path.IsAbs(source) || l.from.user == l.to.user) && strings.HasPrefix(path.Clean(l.copy.Target)+"/", path.Clean(source)+"/")
 }
 
 // Run returns a result for each target, in order.
