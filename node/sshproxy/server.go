@@ -21,6 +21,10 @@ import (
 // other server. Without that request `ssh host yes | head` never ends.
 const serverVersion = "SSH-2.0-OpenSSH_compatible warren"
 
+// maxOpening bounds the sessions that are being opened at once. A device keeps few
+// nonces, and blocks a node whose offers keep failing for want of one.
+const maxOpening = 16
+
 // Config is what one SSH connection leads to.
 type Config struct {
 	Opener  client.Opener
@@ -36,6 +40,7 @@ type server struct {
 	conn    *ssh.ServerConn
 	end     context.CancelCauseFunc
 	running sync.WaitGroup
+	opening chan struct{}
 
 	dialer    shared[*forwards.Tunnel]
 	agent     shared[string]                         // the path of its socket
@@ -53,7 +58,7 @@ func Serve(ctx context.Context, conn net.Conn, cfg Config) error {
 		return fault.New(fault.Invalid, "no SSH client completed a handshake on standard input: %w", err).
 			Try("warren ssh-config, or add a PORT")
 	}
-	s := &server{Config: cfg, conn: sshConn, end: end, listeners: map[forward.Address]context.CancelFunc{}}
+	s := &server{Config: cfg, conn: sshConn, end: end, opening: make(chan struct{}, maxOpening), listeners: map[forward.Address]context.CancelFunc{}}
 	s.running.Go(func() { s.serveRequests(ctx, requests) })
 	for ch := range channels {
 		s.running.Go(func() { s.serveChannel(ctx, ch) })
@@ -115,6 +120,8 @@ func (s *server) serveRequests(ctx context.Context, requests <-chan *ssh.Request
 
 // open starts a session as the user that the client logged in as.
 func (s *server) open(ctx context.Context, verb, detail string, payload []byte) (client.Session, error) {
+	s.opening <- struct{}{}
+	defer func() { <-s.opening }()
 	return s.Opener.OpenSession(ctx, client.SessionRequest{
 		Device: s.Device, User: s.conn.User(), Verb: verb, Detail: detail, Payload: payload,
 	})
