@@ -134,6 +134,9 @@ func (s *server) sentence(err error) string {
 		user, _, _ := strings.Cut(rest, ",")
 		f = f.Try("%s@%s%s", user, s.Device, rest[len(user):])
 	}
+	if f.Hint == "" && f.Kind == fault.Unavailable {
+		f = f.Try("warren ping %s", s.Device)
+	}
 	return fault.Format(f)
 }
 
