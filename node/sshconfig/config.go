@@ -61,7 +61,8 @@ func (c Config) Text() (string, error) {
 	var b strings.Builder
 	fmt.Fprintf(&b, "# The devices of the mesh %s, written by warren ssh-config.\n", c.Mesh)
 	for names := range slices.Chunk(c.Devices, namesPerLine) {
-		fmt.Fprintf(&b, "Host %s\n%s\n", strings.Join(names, " "), options)
+		// Shells and editors offer the names of Host lines, but only Match ignores case.
+		fmt.Fprintf(&b, "Host %s\nMatch originalhost %s\n%s\n", strings.Join(names, " "), strings.Join(names, ","), options)
 	}
 	// ssh pastes the host name between apostrophes into a shell's command line. A
 	// name that could end them matches nothing, and ssh then skips the exec.

@@ -101,7 +101,7 @@ func TestListedDevicesNeedNoLookup(t *testing.T) {
 		devices = append(devices, fmt.Sprint("kiosk-", i))
 	}
 	f, _ := installFake(t, "home", devices...)
-	if got := runSSH(t, f, "-G", "kiosk-9999"); strings.Contains(got, "<--match>") || !strings.Contains(got, "hostkeyalias warren") {
+	if got := runSSH(t, f, "-G", "Kiosk-9999"); strings.Contains(got, "<--match>") || !strings.Contains(got, "hostkeyalias warren") {
 		t.Error(got)
 	}
 }
