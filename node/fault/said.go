@@ -51,6 +51,12 @@ const (
 	TooManyRequests Code = "too-many-requests"
 )
 
+// Why a device does not forward a port.
+const (
+	PortClosed     Code = "port-closed"      // name, address
+	PortNotGranted Code = "port-not-granted" // name, address
+)
+
 // What is to be known of a machine that waits.
 const (
 	MakesAdmin Code = "makes-admin"

@@ -169,7 +169,7 @@ func TestOpenPage(t *testing.T) {
 	if _, err := page("*", port); fault.KindOf(err) != fault.Invalid {
 		t.Errorf("on all addresses: %v", err)
 	}
-	if _, err := page("localhost", closedPort(t)); !errors.Is(err, forward.Refused) || len(w.List()) != 1 {
+	if _, err := page("localhost", closedPort(t)); !errors.Is(err, forward.Refused) || fault.Of(err).Said.Code != fault.PortClosed || len(w.List()) != 1 {
 		t.Errorf("nothing listens: %v, leaving %v", err, w.List())
 	}
 }

@@ -85,8 +85,14 @@ func explain(machine, action string, a forward.Address, err error) error {
 		return sessionFault(machine, err)
 	}
 	kind, hint := fault.Unavailable, "check the address, and that the service is running"
+	var code fault.Code
 	switch failure {
+	case forward.Refused:
+		if machine != thisMachine {
+			code = fault.PortClosed
+		}
 	case forward.NotGranted:
+		code = fault.PortNotGranted
 		kind, hint = fault.Denied, "warren policy explain TECHNICIAN "+machine+" forward"
 	case forward.Reserved:
 		kind, hint = fault.Denied, "another port"
@@ -100,7 +106,7 @@ func explain(machine, action string, a forward.Address, err error) error {
 		hint = "close some, or start a second forward"
 	default:
 	}
-	return fault.New(kind, "%s cannot %s %s: %w", machine, action, a, failure).Try("%s", hint)
+	return fault.New(kind, "%s cannot %s %s: %w", machine, action, a, failure).Try("%s", hint).Says(code, machine, a.String())
 }
 
 // sessionFault makes a fault of those ends of a session that are none yet.
