@@ -3,7 +3,6 @@ package sshproxy
 import (
 	"cmp"
 	"context"
-	"io"
 	"math"
 	"net/netip"
 
@@ -148,7 +147,7 @@ type watchedChannel struct {
 
 func (c watchedChannel) Read(p []byte) (int, error) {
 	n, err := c.Channel.Read(p)
-	if err == io.EOF {
+	if err != nil {
 		c.drained()
 	}
 	return n, err
