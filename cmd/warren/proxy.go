@@ -20,9 +20,9 @@ func newProxy(a *app) *cobra.Command {
 	var hostKey string
 	cmd := &cobra.Command{
 		Use:   "proxy DEVICE [[HOST:]PORT]",
-		Short: "Connect standard input and output to a device, for ssh's ProxyCommand",
-		Long: `Connect standard input and output to a TCP port of a device, or of a host that the
-device reaches. Port 22 leads to the device's own sshd.
+		Short: "Connect standard input and output to a device, for ssh",
+		Long: `Connect standard input and output to a TCP port of a device, or of a host that
+the device reaches. Port 22 leads to the device's own sshd.
 
 Without a port, warren answers SSH itself, on this machine, and opens terminals,
 commands, file transfers and forwards as the policy allows. The device needs no

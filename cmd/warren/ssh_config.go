@@ -49,8 +49,8 @@ func newSSHConfig(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "ssh-config",
 		Short: "Make ssh, scp, rsync and git reach devices by name",
-		Long: `Print an OpenSSH configuration with which ssh, and every tool that uses it, reaches
-devices by name. Devices need no sshd, key or password: the policy decides.
+		Long: `Print an OpenSSH configuration with which ssh, and every tool that uses it,
+reaches devices by name. It takes no sshd, key or password: the policy decides.
 
 --install includes it in ~/.ssh/config, and on a terminal you are offered that.
 Once is enough, also for devices that join later. A name that you already use for
