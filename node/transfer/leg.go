@@ -18,6 +18,10 @@ import (
 // device to reboot.
 const patience = 10 * time.Minute
 
+// startPatience is how long a new copy tries a device that seems online but does
+// not connect, as happens for some seconds after the network has changed.
+const startPatience = 15 * time.Second
+
 // endpoint is a user on a device, or this machine if device is empty.
 type endpoint struct{ device, user string }
 
@@ -35,6 +39,14 @@ type leg struct {
 func (l *leg) run(ctx context.Context, opener client.Opener, o Observer) (filecopy.Result, error) {
 	l.fromID, l.toID = session.NewID(), session.NewID()
 	err := l.attempt(ctx, opener)
+	if l.attempts == 0 && err != nil && fault.Of(err).Said.Code == fault.NoConnection {
+		_ = client.Reconnect(ctx, startPatience, func(ctx context.Context) error { // its error is err
+			if err = l.attempt(ctx, opener); l.attempts > 0 {
+				return nil
+			}
+			return err
+		})
+	}
 	var furthest int64
 	for l.attempts > 0 && client.Interrupted(err) && ctx.Err() == nil {
 		o.Interrupted(cmp.Or(l.to.device, l.from.device), err)

@@ -2,6 +2,7 @@ package transfer
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"io"
 	"net"
@@ -23,8 +24,9 @@ var errOffline = fault.New(fault.Unavailable, "offline")
 // fakeNode opens sessions to filecopy.Serve in this process. Each takes a second
 // to open, and ends with reason after 300 KB.
 type fakeNode struct {
-	reason error
-	refuse func(attempt int) bool
+	reason  error
+	refusal *fault.Error // errOffline by default
+	refuse  func(attempt int) bool
 
 	mu                    sync.Mutex
 	attempts, interrupted int
@@ -36,7 +38,7 @@ func (n *fakeNode) OpenSession(context.Context, client.SessionRequest) (client.S
 	defer n.mu.Unlock()
 	n.attempts++
 	if n.refuse(n.attempts) {
-		return nil, errOffline
+		return nil, cmp.Or(n.refusal, errOffline)
 	}
 	return &fakeSession{reason: n.reason, ended: make(chan struct{})}, nil
 }
@@ -96,6 +98,15 @@ func TestResumesForAsLongAsItProgresses(t *testing.T) {
 		got, _ := os.ReadFile(transfer.Target.Path)
 		if r.Err() != nil || !bytes.Equal(got, data) || r.Reconnects != 7 || node.interrupted != 7 || r.Reused == 0 || time.Since(start) < patience {
 			t.Errorf("after %v and %d interruptions: %+v", time.Since(start), node.interrupted, r)
+		}
+	})
+}
+
+func TestStartsWhileTheNetworkChanges(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		node := &fakeNode{refusal: errOffline.Says(fault.NoConnection), refuse: func(n int) bool { return n < 4 }}
+		if r := upload(t, nil, "web-1").Run(t.Context(), node, node)[0]; r.Err() != nil || r.Files != 1 {
+			t.Errorf("got %+v", r)
 		}
 	})
 }
