@@ -23,7 +23,7 @@ function put(dir, name, content) {
 /** A sparse file that no transfer finishes. */
 function huge(dir, name) {
 	const path = put(dir, name, "");
-	truncateSync(path, 50e9);
+	truncateSync(path, 8e9);
 	return path;
 }
 
@@ -109,7 +109,7 @@ async function oddNames({ s, page, there }) {
 	await button(page, "Delete").click();
 	await visible(page, "Delete site and 1 more?");
 	await answer(page, "Delete");
-	await link(page, "site").waitFor({ state: "detached" });
+	await page.getByLabel("Select site").waitFor({ state: "detached" });
 	assert(!readdirSync(there).some((name) => /site|img/.test(name)), "not all was deleted");
 }
 

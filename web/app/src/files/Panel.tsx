@@ -80,9 +80,14 @@ function Folder(props: { remote: Remote; folder: string; user: string; changeUse
 	});
 	useEffect(() => {
 		// The row that had the focus is gone after opening a folder, renaming or deleting.
-		if (list.data !== undefined && document.activeElement === document.body) {
-			(head.current?.parentElement?.querySelector<HTMLElement>("[data-row] a") ?? head.current?.querySelector<HTMLElement>("[aria-current]"))?.focus({ preventScroll: true });
-		}
+		// The table draws its rows only once it has measured itself.
+		const frame = requestAnimationFrame(() => {
+			const find = (selector: string) => head.current?.parentElement?.querySelector<HTMLElement>(selector);
+			if (list.data !== undefined && document.activeElement === document.body) {
+				(find("[data-row] a") ?? find("[aria-current]"))?.focus({ preventScroll: true });
+			}
+		});
+		return () => cancelAnimationFrame(frame);
 	}, [list.data]);
 	const act = (kind: Action, entries: Entry[]): void => {
 		if (kind === "download") {
@@ -112,7 +117,7 @@ function Folder(props: { remote: Remote; folder: string; user: string; changeUse
 					<Button slim look="plain" icon="refresh" aria-label={t.files.reload} onClick={() => void list.refetch()} />
 				</div>
 				{!failure && (
-					<div className="bar">
+					<div className="bar file-tools">
 						<Search value={filter} set={setFilter} label={t.files.filter} />
 						<Button icon="plus" onClick={() => setDialog({ kind: "mkdir" })}>
 							{t.files.newFolder}
