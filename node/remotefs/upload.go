@@ -1,7 +1,6 @@
 package remotefs
 
 import (
-	"cmp"
 	"crypto/rand"
 	"errors"
 	"io/fs"
@@ -131,11 +130,7 @@ func (u *upload) inherit() {
 }
 
 func (f *FS) publish(u *upload) error {
-	var err error
-	if _, ok := f.client.HasExtension("fsync@openssh.com"); ok && u.old != nil {
-		err = u.file.Sync() // or a power cut could take both versions
-	}
-	if err := cmp.Or(err, u.file.Close()); err != nil {
+	if err := u.file.Close(); err != nil {
 		return err
 	}
 	if !u.replace {

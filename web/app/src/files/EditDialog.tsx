@@ -95,7 +95,8 @@ export default function EditDialog({ remote, folder, name, close }: { remote: Re
 					) : conflict ? (
 						<>
 							<Button onClick={() => void run(load)}>{t.files.loadTheirs}</Button>
-							<Button look="danger-main" onClick={() => void run(() => save({ ...draft, version: "" }))}>
+							{/* It takes the place of Save, so a double click must not reach it. */}
+							<Button look="danger-main" onClick={(e) => e.detail < 2 && void run(() => save({ ...draft, version: "" }))}>
 								{t.files.overwrite}
 							</Button>
 						</>
