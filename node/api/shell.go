@@ -59,7 +59,7 @@ func (l *Local) Shell(ctx context.Context, program Program) error {
 	if err != nil {
 		return err
 	}
-	defer b.client.Session.Close()
+	defer b.client.Close()
 	if err := b.send(&warrenv1.ShellOutput{Output: &warrenv1.ShellOutput_Opened{Opened: &warrenv1.ShellOpened{
 		Session: b.client.Session.ID().String(), Path: b.client.Session.Path(), OsUser: open.GetUser(), Attached: b.client.Attached,
 	}}}); err != nil {

@@ -101,10 +101,14 @@ func (l *Local) raw(ctx context.Context, path string, request proto.Message) (se
 	}
 	conn, err := rawconn.Dial(ctx, socket, SocketHost, path, request)
 	if errors.Is(err, rawconn.ErrUnknown) {
-		return nil, fault.New(fault.Conflict, "this machine's node is running an older version of warren").
-			Try("restart it: sudo systemctl restart warren").Because(OlderNode)
+		return nil, restartNeeded()
 	}
 	return conn, nodeLost(err)
+}
+
+func restartNeeded() error {
+	return fault.New(fault.Conflict, "this machine's node is running an older version of warren").
+		Try("restart it: sudo systemctl restart warren").Because(OlderNode)
 }
 
 // nodeLost says what a lost connection to the local socket means.

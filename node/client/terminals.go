@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"slices"
 
+	"connectrpc.com/connect"
+
 	warrenv1 "warren/api/warren/v1"
 	"warren/api/warren/v1/warrenv1connect"
 	"warren/node/peertls"
@@ -19,6 +21,15 @@ const Detached = "detached"
 func NewPeerTerminals(dial func(context.Context) (net.Conn, error)) (warrenv1connect.PeerTerminalServiceClient, func()) {
 	t := peertls.Transport(dial)
 	return warrenv1connect.NewPeerTerminalServiceClient(&http.Client{Transport: t}, "http://peer", Options()...), t.CloseIdleConnections
+}
+
+// ListTerminals gives what the caller can resume on a device, or anywhere.
+func (l *Local) ListTerminals(ctx context.Context, device string) (*warrenv1.ListTerminalsResponse, error) {
+	r, err := l.Terminals.List(ctx, &warrenv1.ListTerminalsRequest{Device: device})
+	if connect.CodeOf(err) == connect.CodeUnimplemented {
+		return nil, restartNeeded()
+	}
+	return r, err
 }
 
 // WithDetached adds to a list of sessions the terminals that have none in it.

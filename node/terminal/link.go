@@ -15,16 +15,31 @@ import (
 // KeepDetached is how long a device holds a terminal that nobody is attached to.
 const KeepDetached = shell.KeepDetached
 
-// Link is one session to a shell. Closing its Session detaches from a held
-// terminal, and ends anything else.
+// remote is what a Link needs of shell.Client.
+type remote interface {
+	Run(ctx context.Context) (shell.Exit, error)
+	Acked(ctx context.Context, ch shell.Channel, n int) error
+	Write(ctx context.Context, p []byte) error
+	CloseStdin(ctx context.Context) error
+	Resize(ctx context.Context, columns, rows int) error
+	Signal(ctx context.Context, name string) error
+	HangUp(ctx context.Context) error
+}
+
+// Link is one session to a shell. Close it.
 type Link struct {
-	*shell.Client
+	remote
+	// Session is nil in a verb whose node runs an older version.
 	Session client.Session
 	// Attached is nil unless the device holds the terminal.
 	Attached *warrenv1.ShellAttached
 
 	device string
+	close  func()
 }
+
+// Close detaches from a held terminal, and ends anything else.
+func (l *Link) Close() { l.close() }
 
 // Open opens a session, which ends with ctx. moved is as in client.SessionRequest.
 func Open(ctx context.Context, node client.Opener, open *warrenv1.ShellOpen, out shell.Output, moved func(*warrenv1.Path)) (*Link, error) {
@@ -42,6 +57,9 @@ func Open(ctx context.Context, node client.Opener, open *warrenv1.ShellOpen, out
 		})
 	}
 	s, err := ask()
+	if local, ok := node.(*client.Local); ok && err != nil && fault.Of(err).Reason == client.OlderNode && request.GetResume() == nil {
+		return openThroughOlderNode(ctx, local, open, out)
+	}
 	if shell.TooNew(err) {
 		if request.GetResume() != nil {
 			return nil, TooOld(open.GetDevice())
@@ -52,9 +70,10 @@ func Open(ctx context.Context, node client.Opener, open *warrenv1.ShellOpen, out
 	if err != nil {
 		return nil, err
 	}
-	l := &Link{Client: shell.NewClient(s, out), Session: s, device: open.GetDevice()}
+	c := shell.NewClient(s, out)
+	l := &Link{remote: c, close: func() { _ = s.Close() }, Session: s, device: open.GetDevice()}
 	if request.GetHold() || request.GetResume() != nil {
-		if l.Attached, err = l.Attach(ctx); err != nil {
+		if l.Attached, err = c.Attach(ctx); err != nil {
 			_ = s.Close()
 			return nil, l.explain(err)
 		}
@@ -70,7 +89,7 @@ func TooOld(device string) error {
 
 // Run is shell.Client's. With the exit code in hand it releases a held terminal.
 func (l *Link) Run(ctx context.Context) (shell.Exit, error) {
-	exit, err := l.Client.Run(ctx)
+	exit, err := l.remote.Run(ctx)
 	if err != nil {
 		return exit, l.explain(err)
 	}
@@ -101,7 +120,7 @@ func End(ctx context.Context, node client.Opener, t *warrenv1.HeldTerminal) erro
 		Device: t.GetDevice(), User: t.GetOsUser(), Terminal: true, Resume: &warrenv1.ShellResume{Terminal: t.GetId()},
 	}, shell.Output{}, nil)
 	if err == nil {
-		defer l.Session.Close()
+		defer l.Close()
 		if err = l.HangUp(ctx); err == nil || errors.Is(err, io.ErrClosedPipe) {
 			_, err = l.Run(ctx)
 		}

@@ -112,7 +112,7 @@ func (s *Shell) carry(ctx context.Context, l *Link, first bool) (shell.Exit, err
 		s.link = nil
 		s.mu.Unlock()
 		cancel(nil)
-		_ = l.Session.Close()
+		l.Close()
 		resent.Wait()
 	}()
 	dropped := s.continueAt(l.Attached)
