@@ -68,6 +68,11 @@ func (c *Client) Run(ctx context.Context) (Exit, error) {
 				break
 			}
 			err = c.stdin.ack(f.offset)
+		case frameWide:
+			c.stdin.setWindow(wideWindow)
+			for _, r := range c.received {
+				r.widen()
+			}
 		case frameExit:
 			return c.exit(f)
 		default:
@@ -123,7 +128,8 @@ func (c *Client) exit(f frame) (Exit, error) {
 }
 
 // Acked tells that the final consumer has n more bytes of ch, Stdout or
-// Stderr. What is not acknowledged stops the process at 256 KiB.
+// Stderr. What is not acknowledged stops the process at 256 KiB, or at 4 MiB
+// for a command over TCP.
 func (c *Client) Acked(ctx context.Context, ch Channel, n int) error {
 	r, found := c.received[ch]
 	if !found || n < 0 {

@@ -10,7 +10,7 @@
 //	Client.Write --> stdin -->  +--------+ --> pipe or PTY --> process
 //	                            | frames |                       |
 //	out.Stdout <-- stdout <---  +--------+ <-- pipe or PTY <-----+
-//	Client.Acked ---- ack --->      window of 256 KiB per direction
+//	Client.Acked ---- ack --->      a window for each direction
 //
 // Each frame is one message of the stream: a type byte, then fixed fields, then
 // bytes. Data frames carry the 64-bit offset of their first byte, so that a

@@ -30,6 +30,7 @@ const (
 	frameHangUp    frameKind = 11 // ends a held terminal
 	frameGone      frameKind = 12 // last: ErrGone
 	frameTaken     frameKind = 13 // last: ErrTaken
+	frameWide      frameKind = 14 // first, from the device: all windows are wideWindow
 )
 
 const (
@@ -133,7 +134,7 @@ func (f *frame) read(body []byte) (ok bool) {
 		}
 	case frameAttached:
 		f.data, ok = body, true
-	case frameStdoutEnd, frameHangUp, frameGone, frameTaken:
+	case frameStdoutEnd, frameHangUp, frameGone, frameTaken, frameWide:
 		ok = len(body) == 0
 	case frameStdinEnd:
 		if ok = len(body) == 8; ok {

@@ -72,6 +72,9 @@ func (k *Kind) Serve(ctx context.Context, s session.Stream, r session.Request) e
 	}
 	leaveService(p, r)
 	v := newServing(s, p)
+	if r.Accept != nil && !asked.terminal { // whoever can use TCP knows the frame
+		v.widen(ctx)
+	}
 	return session.Work{Take: v.take, Run: v.run}.Serve(ctx, s)
 }
 
@@ -116,6 +119,14 @@ func newServing(to outlet, p *process) *serving {
 	}
 }
 
+func (v *serving) widen(ctx context.Context) {
+	v.input.received.widen()
+	for _, s := range v.sent {
+		s.setWindow(wideWindow)
+	}
+	_ = v.stream.Send(ctx, frame{kind: frameWide}.encode()) // run notices a broken stream
+}
+
 // run moves bytes until the process has ended and its output is sent, or until
 // ctx ends; then the process is made to end.
 func (v *serving) run(ctx context.Context) error {
@@ -147,6 +158,12 @@ func (v *serving) run(ctx context.Context) error {
 	err := pumps.Wait()
 	if err == nil && v.abandoned.Load() {
 		err = v.say(ctx, abandonedNote)
+	}
+	// Closing the stream waits only briefly: what is unread must fit into its buffers.
+	for _, s := range v.sent {
+		if err == nil {
+			err = s.drain(ctx)
+		}
 	}
 	if err == nil && ctx.Err() == nil {
 		err = v.stream.Send(ctx, frame{

@@ -10,19 +10,22 @@ import (
 const (
 	// Window is how much of a channel may be sent and not yet consumed.
 	Window = 256 << 10
+	// wideWindow replaces it for commands over TCP, whose bulk has to fill long links.
+	wideWindow = 4 << 20
 	// ackEvery is how much is consumed between two acknowledgements.
 	ackEvery = Window / 4
 )
 
 // sender counts what of a channel was sent and consumed.
 type sender struct {
-	mu    sync.Mutex
-	sent  uint64
-	acked uint64
-	moved chan struct{} // closed and renewed when acked moves
+	mu     sync.Mutex
+	sent   uint64
+	acked  uint64
+	window int
+	moved  chan struct{} // closed and renewed when acked moves
 }
 
-func newSender() *sender { return &sender{moved: make(chan struct{})} }
+func newSender() *sender { return &sender{window: Window, moved: make(chan struct{})} }
 
 // reserve blocks until at least one byte may be sent, takes up to n and gives
 // their offset and number. It ends with ctx and with done, which may be nil.
@@ -34,7 +37,7 @@ func (s *sender) reserve(ctx context.Context, done <-chan struct{}, n int) (uint
 		default:
 		}
 		s.mu.Lock()
-		offset, room, moved := s.sent, Window-int(s.sent-s.acked), s.moved
+		offset, room, moved := s.sent, s.window-int(s.sent-s.acked), s.moved
 		if room > 0 {
 			n = min(n, room)
 			s.sent += uint64(n)
@@ -61,10 +64,28 @@ func (s *sender) ack(offset uint64) error {
 	}
 	if offset > s.acked {
 		s.acked = offset
-		close(s.moved)
-		s.moved = make(chan struct{})
+		s.wake()
 	}
 	return nil
+}
+
+func (s *sender) wake() {
+	close(s.moved)
+	s.moved = make(chan struct{})
+}
+
+func (s *sender) setWindow(n int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.window = n
+	s.wake()
+}
+
+// drain waits until no more than Window is unacknowledged.
+func (s *sender) drain(ctx context.Context) error {
+	s.setWindow(Window + 1)
+	_, _, err := s.reserve(ctx, nil, 0)
+	return err
 }
 
 // rewind takes everything from offset as not acknowledged, but no more than a
@@ -73,8 +94,7 @@ func (s *sender) rewind(offset uint64) uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.acked = max(offset, s.sent-min(s.sent, Window))
-	close(s.moved)
-	s.moved = make(chan struct{})
+	s.wake()
 	return s.acked
 }
 
@@ -91,6 +111,13 @@ type receiver struct {
 	received uint64
 	consumed uint64
 	told     uint64
+	wide     bool
+}
+
+func (r *receiver) widen() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.wide = true
 }
 
 // take checks that a data frame is the next one and inside the window.
@@ -100,7 +127,7 @@ func (r *receiver) take(f frame) error {
 	if f.offset != r.received {
 		return fmt.Errorf("%s at %d where %d is due: %w", f.channel, f.offset, r.received, errFrame)
 	}
-	if r.received-r.consumed+uint64(len(f.data)) > Window {
+	if unread := r.received - r.consumed + uint64(len(f.data)); unread > wideWindow || unread > Window && !r.wide {
 		return fmt.Errorf("%s beyond the window: %w", f.channel, errFrame)
 	}
 	r.received += uint64(len(f.data))
