@@ -38,7 +38,7 @@ func main() {
 	flag.StringVar(&o.files, "files", "", "with -sessions: the `folder` in which files are copied, instead of one in bin")
 	flag.StringVar(&o.only, "only", "", "only the steps whose name matches this `pattern`; the report is printed, not written")
 	flag.IntVar(&o.runs, "runs", 40, "how often each short thing is measured")
-	flag.IntVar(&o.reps, "reps", 7, "how often each thing is measured that takes seconds")
+	flag.IntVar(&o.reps, "reps", 0, "how often each thing is measured that takes seconds (default 7, with -sessions 5)")
 	flag.DurationVar(&o.idle, "idle", 4*time.Minute, "how long the idle device is watched")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -88,7 +88,7 @@ func bench(ctx context.Context, o options) (err error) {
 	if o.quick {
 		o.reps = 1
 	}
-	o.out = cmp.Or(o.out, chosen.file)
+	o.out, o.reps = cmp.Or(o.out, chosen.file), cmp.Or(o.reps, chosen.reps)
 	r := &run{options: o}
 	defer func() { err = errors.Join(err, r.stop()) }()
 	if err := r.folders(); err != nil {

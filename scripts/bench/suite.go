@@ -11,6 +11,7 @@ type suite struct {
 	target string // of make
 	file   string
 	method string // stands below the table
+	reps   int
 	steps  []step
 }
 
@@ -22,11 +23,11 @@ var (
 )
 
 func general() suite {
-	return suite{"Benchmarks", "bench", "docs/benchmarks.md", generalMethod, generalSteps()}
+	return suite{"Benchmarks", "bench", "docs/benchmarks.md", generalMethod, 7, generalSteps()}
 }
 
 func sessions() suite {
-	return suite{"Benchmarks of terminals, copies and forwards", "bench-sessions", "docs/benchmarks-sessions.md", sessionsMethod, sessionSteps()}
+	return suite{"Benchmarks of terminals, copies and forwards", "bench-sessions", "docs/benchmarks-sessions.md", sessionsMethod, 5, sessionSteps()}
 }
 
 func generalSteps() []step {

@@ -14,12 +14,12 @@ import (
 
 func benchLargeFile() story {
 	return story{
-		id: "bench-large-file", about: "1 GB by warren cp beside scp and rsync", limit: 5 * time.Minute, bench: true,
+		id: "bench-large-file", about: "1 GB by warren cp beside scp and rsync", limit: 7 * time.Minute, bench: true,
 		tell: func(t *teller) {
 			c := t.contest(t.internet()).copies()
 			defer c.remove()
 			c.add("data", t.scaled(1000*mb, 20*mb))
-			t.alternate(max(t.reps/2, 1), contenders{
+			t.alternate((t.reps+1)/2, contenders{
 				"warren": c.cp(), "scp": c.scp(peer.SSHDefault), "tuned": c.scp(peer.SSHTuned),
 				"rsync": c.script(`rsync -a -e "ssh -F $config" data $host:"$target"`, peer.SSHDefault),
 			})

@@ -23,7 +23,7 @@ func benchLossyKeys() story {
 			answers := t.pings(c.t1.name, c.d1.address, sent)
 			t.sample("ping", answers)
 			t.figure("pings_lost", sent-len(answers))
-			t.alternate(t.scaled(300, 30), c.typists())
+			t.alternate(t.scaled(200, 30), c.typists())
 		},
 	}
 }
@@ -37,11 +37,11 @@ func benchLossyBulk() story {
 			// What TCP makes of this link depends so much on the kernel's
 			// congestion control that no fixed size fits all machines.
 			t.iperfServers(wgB)
-			size := int(t.iperf(wgA, wgAddrB, 3)*mb/8) * t.scaled(4, 1)
+			size := int(t.iperf(wgA, wgAddrB, 3)*mb/8) * t.scaled(3, 1)
 			t.figure("size_mb", float64(size)/mb)
 			t.figure("congestion_control", strings.TrimSpace(t.in(wgA, "sysctl", "-n", "net.ipv4.tcp_congestion_control")))
 			c.add("data", size)
-			rounds := max(t.reps/2, 1)
+			rounds := (t.reps + 1) / 2
 			t.alternate(rounds, c.pipes(t.textFile(size)))
 			t.alternate(rounds, contenders{"warren": c.cp(), "scp": c.scp(peer.SSHDefault)})
 		},

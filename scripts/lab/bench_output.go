@@ -20,7 +20,7 @@ func benchOutput() story {
 		id: "bench-output", about: "a command's output by warren shell beside ssh", limit: 3 * time.Minute, bench: true,
 		tell: func(t *teller) {
 			c := t.contest(t.internet())
-			file, text := t.textFile(t.scaled(50*mb, 2*mb))
+			file, text := t.textFile(t.scaled(30*mb, 2*mb))
 			shown := bytes.ReplaceAll(text, []byte("\n"), []byte("\r\n"))
 			t.alternate(t.reps, contenders{
 				"warren_terminal": func() float64 { return t.outputRate(c.t1.terminal("d1", "cat "+file), shown) },
