@@ -29,7 +29,7 @@ type fakeDevice struct {
 	far   session.Stream
 	cut   func()
 	home  string
-	ended chan error
+	ended chan struct{}
 }
 
 func (*fakeDevice) ID() session.ID       { return session.ID{} }
@@ -43,8 +43,8 @@ func (d *fakeDevice) OpenSession(ctx context.Context, r client.SessionRequest) (
 		return nil, fault.New(fault.Invalid, "too old").Says(fault.NotOffered, r.Verb)
 	}
 	go func() {
-		_, err := sftpserver.Serve(session.Bytes(ctx, d.far), d.home)
-		d.ended <- err
+		_, _ = sftpserver.Serve(session.Bytes(ctx, d.far), d.home)
+		d.ended <- struct{}{}
 	}()
 	return d, nil
 }
@@ -70,7 +70,7 @@ type panelAnswer struct {
 type object = map[string]any
 
 func dialPanel(t *testing.T) *panelPage {
-	p := &panelPage{world: newWorld(t, true), fakeDevice: &fakeDevice{home: t.TempDir(), ended: make(chan error, 1)}}
+	p := &panelPage{world: newWorld(t, true), fakeDevice: &fakeDevice{home: t.TempDir(), ended: make(chan struct{}, 1)}}
 	p.Stream, p.far, p.cut = sessiontest.Pipe()
 	p.console.sessions = p.fakeDevice
 	p.bearer = p.enter(technician, os.Getuid())

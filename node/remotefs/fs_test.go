@@ -114,6 +114,9 @@ func TestRefusals(t *testing.T) {
 	wantCode(t, f.Rename(home+"/none", home+"/c"), fault.FileMissing)
 	wantCode(t, f.Mkdir(home, false), fault.FileExists)
 	must(t, f.Mkdir(home, true))
+	if err := send(f, home+"/typo/a", "", false); err == nil || !strings.Contains(err.Error(), `"typo" does not exist`) {
+		t.Errorf("into a missing folder: %v", err)
+	}
 	wantCode(t, send(f, home+"/fifo", "", true), fault.NotAFile)
 	wantCode(t, send(f, home.child(strings.Repeat("x", 256)), "", true), fault.FileFailed)
 	wantCode(t, f.Save(a, make([]byte, MaxEdit+1), ""), fault.FileTooLarge)

@@ -45,6 +45,9 @@ func (f *FS) Create(target Path, replace bool) (Path, error) {
 		old = nil
 	}
 	u, err := f.create(target, replace, old)
+	if errors.Is(err, fs.ErrNotExist) {
+		return "", explain(target.sibling(""), err)
+	}
 	if err != nil {
 		return "", explain(target, err)
 	}

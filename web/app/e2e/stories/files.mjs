@@ -2,6 +2,7 @@
 import { randomBytes } from "node:crypto";
 import { existsSync, linkSync, mkdirSync, readdirSync, readFileSync, statSync, symlinkSync, truncateSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { display, opened, watched } from "../screen.mjs";
 import { assert, terminal, until, visible } from "../story.mjs";
 import { leftOver, onlyEnglish } from "../words.mjs";
 
@@ -182,9 +183,11 @@ async function outage({ s, page, here, there }) {
 }
 
 async function dropsElsewhere({ s, page, here, there }) {
+	const x = await display(s);
+	await watched(s, x, "till-files");
 	const pages = {
 		terminal: () => terminal(s, page),
-		desktop: () => s.go(page, "#/devices/kiosk-1/desktop?display=:999").then(() => page.locator(".desk-view").waitFor()),
+		desktop: () => s.go(page, `#/devices/till-files/desktop?display=${x.name}`).then(() => opened(page)),
 	};
 	for (const [name, open] of Object.entries(pages)) {
 		await open();
@@ -195,7 +198,8 @@ async function dropsElsewhere({ s, page, here, there }) {
 		await holds(join(there, `${name}.txt`), name);
 		if (name === "terminal") {
 			await page.locator(".xterm-helper-textarea:focus").waitFor({ state: "attached" });
-			await page.keyboard.type("exit\n");
+			await page.keyboard.type("exit 3\n");
+			await page.locator(".term-over").getByText("exit 3").waitFor();
 		}
 	}
 }

@@ -1,4 +1,4 @@
-import { type ReactElement, useEffect, useEffectEvent, useState } from "react";
+import { type ReactElement, useEffect, useEffectEvent, useRef, useState } from "react";
 import { useText } from "../text";
 import { FormDialog } from "../ui/FormDialog";
 import { Icon } from "../ui/Icon";
@@ -49,6 +49,8 @@ export function DropZone({ label, take }: { label: string; take: (source: Source
 export function Drop(props: { device: string; name: string; user?: string }): ReactElement {
 	const t = useText();
 	const [source, setSource] = useState<Source>();
+	const wanted = useRef(source); // the dialog can be cancelled while it connects
+	wanted.current = source;
 	const [folder, setFolder] = useState("~");
 	const [typedUser, setUser] = useState<string>();
 	const user = typedUser ?? props.user ?? "";
@@ -57,7 +59,9 @@ export function Drop(props: { device: string; name: string; user?: string }): Re
 		const release = remote.hold();
 		try {
 			await remote.connect(); // a refusal is shown where the user can be changed
-			upload(remote, encode(folder), what);
+			if (wanted.current === what) {
+				upload(remote, encode(folder), what);
+			}
 		} finally {
 			release();
 		}
