@@ -133,6 +133,7 @@ export class Story {
 			...options,
 		});
 		this.contexts.push(context);
+		context.setDefaultTimeout(patience);
 		context.on("console", (m) => {
 			// A node that restarts is a failed fetch; that is for the story to say.
 			if (m.type() === "error" && !/Failed to load resource|net::ERR|WebSocket connection/.test(m.text())) {
@@ -147,7 +148,6 @@ export class Story {
 	async enter(options = {}, state = this.mesh.state) {
 		const context = await this.context(options);
 		const page = await context.newPage();
-		page.setDefaultTimeout(patience);
 		await page.goto(this.warrenIn(state, "console", "--no-open"));
 		await page.waitForFunction(() => !location.hash.includes("t="));
 		return page;

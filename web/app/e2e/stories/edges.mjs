@@ -93,6 +93,29 @@ export const edges = {
 		await page.locator("[data-link]").waitFor();
 	},
 
+	/** Hidden tabs leave the browser's six connections to the one that is shown, and catch up later. */
+	async tabs(s) {
+		// Without a window every tab is visible, so this is faked.
+		const hide = (page, value) =>
+			page.evaluate((value) => {
+				Object.defineProperty(document, "hidden", { value, configurable: true });
+				document.dispatchEvent(new Event("visibilitychange", { bubbles: true }));
+			}, value);
+		const first = await s.enter();
+		await s.go(first, "#/sessions");
+		let page = first;
+		for (let i = 0; i < 6; i++) {
+			await page.getByRole("img", { name: "connected", exact: true }).waitFor();
+			await hide(page, true);
+			page = await first.context().newPage();
+			await page.goto(s.warren("console", "--no-open"));
+			await page.waitForFunction(() => !location.hash.includes("t="));
+		}
+		await terminal(s, page);
+		await hide(first, false);
+		await first.getByRole("row", { name: /kiosk-1.*outgoing/ }).waitFor();
+	},
+
 	async many(s) {
 		const page = await s.enter();
 		await fakeDevices(page, 10_000, hostile);

@@ -17,25 +17,37 @@ const silence = 40_000;
 const shortest = 400;
 const longest = 5000;
 
-/** Follows the node until told to stop: through its restarts, and through a new bearer. */
+/**
+ * Follows the node until told to stop: through its restarts, and through a new
+ * bearer. A hidden tab gives its stream up. Browsers have six connections to the
+ * node for all tabs, and with six streams no other request is ever sent.
+ */
 export async function follow(cache: QueryClient, stop: AbortSignal): Promise<void> {
 	let wait = shortest;
 	while (!stop.aborted) {
-		if (access.get().kind !== "in") {
-			await entered(stop);
+		if (!wanted()) {
+			await untilWanted(stop);
 			continue;
 		}
 		const began = Date.now();
+		const hidden = new AbortController();
+		const hide = (): void => hidden.abort();
+		addEventListener("visibilitychange", hide);
 		try {
-			await listen(cache, stop);
+			await listen(cache, AbortSignal.any([stop, hidden.signal]));
 		} catch (e) {
 			// Whatever else it was: it shows as "lost", and is tried again.
 			if (e instanceof ConnectError && e.code === Code.Unauthenticated) {
 				expire();
 			}
 		}
+		removeEventListener("visibilitychange", hide);
 		if (stop.aborted) {
 			return;
+		}
+		if (hidden.signal.aborted) {
+			line.set("connecting");
+			continue;
 		}
 		line.set("lost");
 		wait = Date.now() - began > 10_000 ? shortest : Math.min(wait * 1.7, longest);
@@ -77,16 +89,20 @@ export function pause(ms: number, stop: AbortSignal): Promise<void> {
 	});
 }
 
-function entered(stop: AbortSignal): Promise<void> {
+const wanted = (): boolean => access.get().kind === "in" && !document.hidden;
+
+function untilWanted(stop: AbortSignal): Promise<void> {
 	return new Promise((done) => {
 		const look = (): void => {
-			if (access.get().kind === "in" || stop.aborted) {
+			if (wanted() || stop.aborted) {
 				unsubscribe();
+				removeEventListener("visibilitychange", look);
 				stop.removeEventListener("abort", look);
 				done();
 			}
 		};
 		const unsubscribe = access.subscribe(look);
+		addEventListener("visibilitychange", look);
 		stop.addEventListener("abort", look);
 		look();
 	});
