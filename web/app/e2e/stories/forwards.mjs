@@ -45,9 +45,13 @@ export const forwards = {
 			await more.click();
 		}
 		assert((await visit(`Open ${port}`)) === url, "the same port got a second forward");
+		const kept = await s.freePort();
+		await dialog.getByLabel("Port", { exact: true }).fill(String(kept));
+		await page.keyboard.press("Enter");
+		await dialog.getByRole("alert").getByText(`:${kept}`).first().waitFor();
+		await s.picture(page, "web-page-closed-port");
 		await page.keyboard.press("Escape");
 
-		const kept = await s.freePort();
 		s.warren("forward", "till-21", `${kept}:localhost:${port}`, "--keep");
 		await s.go(page, "#/sessions");
 		const row = (text) => page.getByRole("row").filter({ hasText: text });

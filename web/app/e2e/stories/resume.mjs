@@ -12,8 +12,8 @@ async function type(page, text) {
 	await page.keyboard.type(text);
 }
 
-async function kill(machine) {
-	machine.node.kill("SIGKILL");
+async function kill(machine, signal = "SIGKILL") {
+	machine.node.kill(signal);
 	await once(machine.node, "exit");
 }
 
@@ -53,8 +53,25 @@ export const resume = {
 			}
 			machine.node = machine.up();
 			const began = Date.now();
-			await phase(page, "open");
+			await shows(page, new RegExp(`without.${name}`));
 			s.measure(`back after the ${name}'s start`, `${((Date.now() - began) / 1000).toFixed(1)} s`);
+		}
+		// Both are restarted in an orderly way, as by an upgrade.
+		for (const machine of [device, laptop]) {
+			await kill(machine, "SIGTERM");
+			await phase(page, "connection lost");
+			await type(page, "never mind\n");
+			await page.getByRole("button", { name: "Discard unsent input" }).click();
+			machine.node = machine.up();
+			await phase(page, "open");
+		}
+		// The laptop sleeps until the device has given the connection up.
+		laptop.node.kill("SIGSTOP");
+		try {
+			await line("asleep");
+			await until("the device notices", () => JSON.parse(s.warrenIn(device.state, "sessions", "--json")).every((x) => x.detail?.includes("detached")));
+		} finally {
+			laptop.node.kill("SIGCONT");
 		}
 		await line("done");
 		const whole = new RegExp(`ready\\s+${typed.replace(/\s/g, "\\s+").slice(0, -3)}\\s*$`);

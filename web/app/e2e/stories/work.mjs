@@ -139,14 +139,26 @@ export const work = {
 		const page = await s.enter();
 		await terminal(s, page);
 		await s.go(page, "#/sessions");
-		await page.getByRole("cell", { name: "kiosk-1" }).first().waitFor();
+		const panel = await s.enter();
+		await s.go(panel, "#/devices/kiosk-2/files");
+		const files = page.getByRole("row", { name: /kiosk-2 files.*outgoing/ });
+		await files.waitFor();
+		const { detail } = JSON.parse(s.warren("sessions", "--json")).find((x) => x.verb === "files");
+		await files.getByText(detail, { exact: true }).waitFor();
 		await s.show(page, "sessions");
-		await page.getByRole("button", { name: "End" }).first().click();
+		await files.getByRole("button", { name: "End" }).click();
+		await visible(page, "Transfers in progress stop");
+		await page.getByRole("dialog").getByRole("button", { name: "End" }).click();
+		await page.getByRole("dialog").waitFor({ state: "detached" });
+		await files.waitFor({ state: "detached" });
+		await page.getByRole("row", { name: /kiosk-1.*outgoing/ }).getByRole("button", { name: "End" }).click();
 		await visible(page, "The session on kiosk-1 ends");
 		await page.getByRole("dialog").getByRole("button", { name: "End" }).click();
 		await visible(page, "Session ended");
 		await page.getByRole("tab", { name: "History" }).click();
 		await page.locator(".grid-row", { hasText: "kiosk-1" }).first().getByText(/^\d+:\d\d$/).waitFor();
 		await s.axe(page, "sessions, history");
+		await s.go(page, "#/terminal");
+		await visible(page, "Somebody ended the session on this machine");
 	},
 };

@@ -24,6 +24,7 @@ export function OpenPage({ device, close }: { device: Device; close: () => void 
 		void run(async () => {
 			setTarget(to);
 			setUrl("");
+			document.getElementById(form)?.scrollIntoView({ block: "nearest" }); // the answer appears below it
 			const at = pageUrl(await api.forwards.openPage({ device: device.id, host: to.host, port: to.port, bind: ownAddress() }), to.https);
 			setUrl(at);
 			open(at, "_blank", "noopener,noreferrer");

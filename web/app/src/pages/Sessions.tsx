@@ -106,7 +106,7 @@ function History(): ReactElement {
 						"–"
 					),
 			},
-			{ id: "more", header: t.common.reason, width: "minmax(110px, 2fr)", hide: "m", cell: (r) => <Name>{r.first.reason || r.cause}</Name> },
+			{ id: "more", header: t.audit.detail, width: "minmax(110px, 2fr)", hide: "m", cell: (r) => <Name>{[r.first.reason, r.cause].filter(Boolean).join(" · ")}</Name> },
 		];
 	}, [t, narrow, live]);
 	return (

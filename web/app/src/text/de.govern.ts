@@ -147,7 +147,7 @@ export const audit: Text["audit"] = {
 		deleted: "Gelöscht",
 		admin: "Admin",
 		approval: "Genehmigung",
-		cause: "Ursache",
+		cause: "Details",
 		controller: "Controller",
 		customer: "Kunde",
 		epoch: "Epoche",

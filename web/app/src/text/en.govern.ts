@@ -147,7 +147,7 @@ export const audit = {
 		deleted: "Deleted",
 		admin: "Admin",
 		approval: "Approval",
-		cause: "Cause",
+		cause: "Details",
 		controller: "Controller",
 		customer: "Customer",
 		epoch: "Epoch",
