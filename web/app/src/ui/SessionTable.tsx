@@ -7,6 +7,7 @@ import { href } from "../lib/router";
 import { lasted } from "../lib/time";
 import { useText } from "../text";
 import { rightWord } from "../text/rights";
+import { word } from "../text/word";
 import { Confirm } from "./Dialog";
 import { type Cell, List } from "./List";
 import { PathBadge } from "./Path";
@@ -39,7 +40,7 @@ export function SessionTable({ sessions, here }: { sessions: Session[]; here?: b
 		header: t.sessions.verb,
 		cell: (s) => (
 			<>
-				<Badge>{rightWord(s.verb, t)}</Badge> {s.detail !== "" && <Name className="whole small dim">{s.detail}</Name>}
+				<Badge>{rightWord(s.verb, t)}</Badge> {s.detail !== "" && <Name className="whole small dim">{word(t.sessions.details, s.detail)}</Name>}
 			</>
 		),
 	};
