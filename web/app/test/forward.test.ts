@@ -12,6 +12,7 @@ it("suggests each TCP listener that may serve a page once", () => {
 		["192.0.2.7", 80, false],
 		["", 8443, true],
 	]);
+	expect(targetsOf([{ ...on("::1", 7780), program: "warren" }])).toEqual([]);
 });
 
 it("never gives a page the console's address, nor the broadcast address", () => {

@@ -19,7 +19,7 @@ const viaLocalhost = new Set(["", "0.0.0.0", "::", "127.0.0.1", "::1"]);
 /** The listeners that may serve a web page, each once, by port. */
 export function targetsOf(listeners: Pick<Listener, "protocol" | "address" | "port" | "program">[]): (Target & { program: string })[] {
 	const targets = listeners
-		.filter((l) => l.protocol === "tcp" && !otherServices.has(l.port))
+		.filter((l) => l.protocol === "tcp" && l.program !== "warren" && !otherServices.has(l.port))
 		.map(({ address, port, program }) => ({ host: viaLocalhost.has(address) ? "" : address, port, https: likelyHttps(port), program }));
 	return [...new Map(targets.map((x) => [hostPort(x.host, x.port), x])).values()].sort((a, b) => a.port - b.port);
 }
