@@ -59,10 +59,16 @@ export const firefox = {
 		const shell = await terminal(s, hand);
 		hand.type("cat\n");
 		hand.type(text);
+		// As on a busy machine, where keys overtake timers.
+		await page.evaluate(() => {
+			window.punctual = window.setTimeout.bind(window);
+			window.setTimeout = (f, ms, ...args) => window.punctual(f, ms === 0 ? 2000 : ms, ...args);
+		});
 		composes(hand);
 		hand.press("AltLeft"); // opens no menu bar
 		hand.type("x");
 		await until("what was typed is there", async () => (await shell()).includes(`${text}${composed}x`));
+		await page.evaluate(() => void (window.setTimeout = window.punctual));
 
 		await desktop(s, hand, "till-12", x);
 		const arrives = async (what, want, does) => {

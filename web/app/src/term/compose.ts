@@ -17,6 +17,13 @@ export function composes(host: HTMLElement, type: (text: string) => void): void 
 			empty = false;
 		}
 	});
+	// xterm sends these keys and leaves them in its field too. On a busy machine, where its
+	// timers are late, it takes all that stands there for the next composition.
+	on("keypress", (e) => {
+		if (!e.metaKey && !e.ctrlKey) {
+			e.preventDefault();
+		}
+	});
 	on("compositionend", (e) => {
 		empty = e.data === "";
 	});
