@@ -63,6 +63,13 @@ func (s *Conns) Add(c Conn) Conn {
 	return side
 }
 
+// Len is how many are open.
+func (s *Conns) Len() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.open)
+}
+
 // Reset breaks off all of them, and any that are added later.
 func (s *Conns) Reset() {
 	s.mu.Lock()

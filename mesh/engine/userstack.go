@@ -70,7 +70,11 @@ func newUserStack(dev *tstun.Wrapper, mtu int) (*userStack, error) {
 	// third less throughput. 2 MiB is 168 Mbit/s for each connection at 100 ms.
 	receive := tcpip.TCPReceiveBufferSizeRangeOption{Min: tcp.MinBufferSize, Default: largestWindow, Max: largestWindow}
 	send := tcpip.TCPSendBufferSizeRangeOption{Min: tcp.MinBufferSize, Default: largestWindow, Max: largestWindow}
+	// After an outage of up to two minutes a connection goes on within two seconds.
+	backOff, retries := tcpip.TCPMaxRTOOption(2*time.Second), tcpip.TCPMaxRetriesOption(64)
 	if err := errors.Join(
+		problem(s.ip.SetTransportProtocolOption(tcp.ProtocolNumber, &backOff)),
+		problem(s.ip.SetTransportProtocolOption(tcp.ProtocolNumber, &retries)),
 		problem(s.ip.SetTransportProtocolOption(tcp.ProtocolNumber, &sack)),
 		problem(s.ip.SetTransportProtocolOption(tcp.ProtocolNumber, &rack)),
 		problem(s.ip.SetTransportProtocolOption(tcp.ProtocolNumber, &receive)),

@@ -27,7 +27,7 @@ const (
 const OlderNode = "older-node"
 
 // nodeSilence is how long a verb waits for a sign of life of its own node.
-const nodeSilence = 30 * time.Second
+func nodeSilence() time.Duration { return 30 * time.Second }
 
 // SessionRequest says what to open where.
 type SessionRequest struct {

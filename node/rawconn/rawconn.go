@@ -30,7 +30,7 @@ var ErrUnknown = errors.New("the node does not know the request")
 // Dial sends request over conn, and gives conn back for its new use. Otherwise it
 // closes conn, and the error is the server's fault, ErrUnknown or session.ErrLost.
 func Dial(ctx context.Context, conn net.Conn, host, path string, request proto.Message) (session.Conn, error) {
-	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
+	stop := context.AfterFunc(ctx, func() { session.Reset(conn) })
 	err := exchange(conn, host, path, request)
 	if !stop() {
 		return nil, context.Cause(ctx)

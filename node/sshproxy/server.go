@@ -21,8 +21,8 @@ import (
 // other server. Without that request `ssh host yes | head` never ends.
 const serverVersion = "SSH-2.0-OpenSSH_compatible warren"
 
-// maxOpening bounds the sessions that are being opened at once. A device keeps few
-// nonces, and blocks a node whose offers keep failing for want of one.
+// maxOpening bounds the sessions that are being opened at once. The others wait
+// here, where their time limit does not run yet.
 const maxOpening = 16
 
 // Config is what one SSH connection leads to.

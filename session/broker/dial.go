@@ -92,6 +92,7 @@ func (c *Conn) Connect(ctx context.Context, label []byte) (session.Conn, error) 
 	if err != nil {
 		return nil, unreachable("tcp", err)
 	}
+	boundBackOff(conn)
 	return c.sides.Add(conn), nil
 }
 
@@ -105,6 +106,12 @@ func Dial(ctx context.Context, cfg DialConfig) (*Conn, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
+	select {
+	case cfg.Hub.dialling <- struct{}{}:
+		defer func() { <-cfg.Hub.dialling }()
+	case <-ctx.Done():
+		return nil, unreachable("waiting for other sessions", ctx.Err())
+	}
 	cert, err := cfg.Hub.certificate()
 	if err != nil {
 		return nil, err
@@ -133,11 +140,11 @@ func (cfg DialConfig) overTCP(ctx context.Context, o offer, cert certificate) (*
 	if err != nil {
 		return nil, unreachable("tcp", err)
 	}
-	s, token, err := secure(ctx, conn, roleTechnician, cert, signed, cfg.Hub.cfg.Silence)
-	if err != nil {
+	c := &Conn{id: o.session, attach: cfg.Attach}
+	if c.stream, c.token, err = secure(ctx, conn, roleTechnician, cert, signed, bearable(cfg.Hub.cfg.Silence, &c.sides)); err != nil {
 		return nil, err
 	}
-	return &Conn{id: o.session, stream: s, attach: cfg.Attach, token: token}, nil
+	return c, nil
 }
 
 func (cfg DialConfig) overWebRTC(ctx context.Context, o offer, cert certificate) (*Conn, error) {

@@ -61,6 +61,9 @@ type Hub struct {
 	address netip.AddrPort
 	certs   certificates
 	packets sync.Pool // of *[]byte, tag and packet
+	// dialling has room for half the nonces that a device keeps. Beyond those, offers
+	// would fail, and the device lock this node out.
+	dialling chan struct{}
 
 	mu     sync.Mutex
 	paths  map[tag]*path
@@ -106,7 +109,7 @@ func NewHub(cfg HubConfig) (*Hub, error) {
 	}
 	return &Hub{
 		cfg: cfg, address: address, paths: map[tag]*path{}, idle: make(chan struct{}),
-		packets: sync.Pool{New: newPacket},
+		packets: sync.Pool{New: newPacket}, dialling: make(chan struct{}, maxNonces/2),
 	}, nil
 }
 

@@ -33,7 +33,7 @@ const (
 	// flight is DTLS's first retransmission; the path is short and was just
 	// proved by ICE, so pion's second is long.
 	flight = 250 * time.Millisecond
-	// resend bounds SCTP's back-off: after an outage the session goes on within
+	// resend bounds the back-off of SCTP and TCP: after an outage the session goes on within
 	// this time.
 	resend = 2 * time.Second
 	// receiveBuffer is SCTP's window: above every kind's own.

@@ -72,6 +72,10 @@ func (b *Broker) work(ctx context.Context, l *live) error {
 		}
 		return err
 	}
+	if cause := context.Cause(ctx); cause != nil {
+		endWithin(haste, s, reasonOf(cause))
+		return cause
+	}
 	b.mu.Lock()
 	l.info.Connected = true
 	b.mu.Unlock()
@@ -95,7 +99,7 @@ func (b *Broker) work(ctx context.Context, l *live) error {
 		endWithin(haste, s, reasonOf(context.Cause(ctx)))
 	})
 	err = served(ctx, l, s, func(what string) { b.audit(Event{Kind: SessionNoted, From: l.from, What: what}.about(l.offer)) })
-	if !stop() {
+	if ctx.Err() != nil || !stop() {
 		<-cut
 		return context.Cause(ctx)
 	}

@@ -22,7 +22,8 @@ type Attacher func(ctx context.Context, r *warrenv1.AttachRequest) (session.Conn
 // secure makes the stream of a session on conn, by TLS between the holders of the
 // two signed certificates, and derives the token of its side connections. The
 // device is the first to have conn, so it is the client.
-func secure(ctx context.Context, conn net.Conn, r role, own certificate, signed [sha256.Size]byte, silence time.Duration) (*framed.Stream, []byte, error) {
+func secure(ctx context.Context, conn net.Conn, r role, own certificate, signed [sha256.Size]byte, silence func() time.Duration) (*framed.Stream, []byte, error) {
+	boundBackOff(conn)
 	cfg := &tls.Config{
 		MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{own.tls},
 		ClientAuth: tls.RequireAnyClientCert, SessionTicketsDisabled: true,
@@ -48,6 +49,17 @@ func secure(ctx context.Context, conn net.Conn, r role, own certificate, signed 
 		return nil, nil, unreachable("tls", err)
 	}
 	return s, token, nil
+}
+
+// bearable is the silence after which a session is lost: four times the usual while
+// it has side connections, which nobody could resume.
+func bearable(usual time.Duration, sides *session.Conns) func() time.Duration {
+	return func() time.Duration {
+		if sides.Len() > 0 {
+			return 4 * usual
+		}
+		return usual
+	}
 }
 
 // tcpCarrier is the device's half of a session over TCP.
@@ -81,7 +93,11 @@ func newTCPCarrier(own certificate, signed [sha256.Size]byte, silence time.Durat
 func (c *tcpCarrier) connect(ctx context.Context) (channel, error) {
 	select {
 	case a := <-c.first:
-		s, token, err := secure(ctx, a.conn, roleDevice, c.own, c.signed, c.silence)
+		// A session that is ended just now still has to be told why.
+		handshake, cancel := context.WithCancel(context.WithoutCancel(ctx))
+		defer cancel()
+		defer context.AfterFunc(ctx, func() { time.AfterFunc(haste, cancel) })()
+		s, token, err := secure(handshake, a.conn, roleDevice, c.own, c.signed, bearable(c.silence, &c.sides))
 		if err != nil {
 			return nil, err
 		}
@@ -102,6 +118,7 @@ func (c *tcpCarrier) close() {
 func (c *tcpCarrier) accept(ctx context.Context) (session.Conn, []byte, error) {
 	select {
 	case a := <-c.further:
+		boundBackOff(a.conn)
 		return c.sides.Add(a.conn), a.label, nil
 	case <-c.closed:
 		return nil, nil, session.ErrLost
@@ -156,9 +173,9 @@ func (b *Broker) Attach(ctx context.Context, from identity.NodeID, r *warrenv1.A
 	select {
 	case queue <- attached{conn, r.GetLabel()}:
 	case <-c.closed:
-		_ = conn.Close()
+		session.Reset(conn)
 	case <-time.After(connectTimeout): // a kind that accepts none
-		_ = conn.Close()
+		session.Reset(conn)
 	}
 	return nil
 }

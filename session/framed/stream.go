@@ -34,8 +34,8 @@ const (
 // Config says how a stream reads what is no message.
 type Config struct {
 	// Silence is how long Receive waits without any frame before the other side
-	// counts as lost; 0 is for ever.
-	Silence time.Duration
+	// counts as lost; nil is for ever.
+	Silence func() time.Duration
 	// Ended turns what the other side gave End into the error of Receive. Without
 	// it, or without any words, that is io.EOF.
 	Ended func(words []byte) error
@@ -114,7 +114,8 @@ func (s *Stream) tick() {
 	s.mu.Unlock()
 	switch {
 	case over:
-	case s.cfg.Silence > 0 && s.waiting.Load() && time.Duration(s.silent.Add(1))*beat > s.cfg.Silence:
+	case s.cfg.Silence != nil && s.waiting.Load() && time.Duration(s.silent.Add(1))*beat > s.cfg.Silence():
+		session.Reset(s.queue.Conn) // or the kernel would go on retransmitting
 		s.Drop()
 	case !s.sent.Swap(false):
 		s.heartbeat()

@@ -17,7 +17,7 @@ import (
 const silence = 15 * time.Second
 
 func config() Config {
-	return Config{Silence: silence, Ended: func(words []byte) error { return errors.New(string(words)) }}
+	return Config{Silence: func() time.Duration { return silence }, Ended: func(words []byte) error { return errors.New(string(words)) }}
 }
 
 func pair(t *testing.T) (a, b *Stream) {

@@ -222,6 +222,7 @@ func (f Factory) revoke(t *testing.T) time.Duration {
 		t.Fatal(err)
 	}
 	defer c.Close()
+	waittest.Until(t, "the device is connected", func() bool { return p.Broker.Sessions()[0].Connected })
 	start := time.Now()
 	plan := p.Plan()
 	plan.Grants = nil
