@@ -90,9 +90,9 @@ func number(s string) (uint32, error) {
 	return uint32(n), nil
 }
 
-// Credential makes the child the account for good: real, effective and saved
+// credential makes the child the account for good: real, effective and saved
 // ids and all groups change before the exec.
-func (a Account) Credential() *syscall.Credential {
+func (a Account) credential() *syscall.Credential {
 	if !a.Change {
 		return nil
 	}

@@ -17,7 +17,7 @@ func (a Account) Start(c Command) (*os.Process, error) {
 	attributes := &os.ProcAttr{
 		Dir: a.Directory(), Files: c.Files,
 		Env: append([]string{}, c.Env...), // nil would be the node's own
-		Sys: &syscall.SysProcAttr{Setsid: true, Setctty: c.Terminal, Credential: a.Credential()},
+		Sys: &syscall.SysProcAttr{Setsid: true, Setctty: c.Terminal, Credential: a.credential()},
 	}
 	keepFiles()
 	resetSignals()
