@@ -45,8 +45,8 @@ func (t *Table) start(ctx context.Context, uid int, f *warrenv1.Forward, lifetim
 }
 
 func checkCount(list []*warrenv1.Forward) error {
-	if len(list) == 0 || len(list) > MaxForwards {
-		return fault.New(fault.Invalid, "name 1 to %d forwards, not %d", MaxForwards, len(list))
+	if len(list) == 0 || len(list) > maxForwards {
+		return fault.New(fault.Invalid, "name 1 to %d forwards, not %d", maxForwards, len(list))
 	}
 	return nil
 }

@@ -15,8 +15,8 @@ import (
 	"warren/session/forward"
 )
 
-// MaxForwards bounds the forwards of one node.
-const MaxForwards = 128
+// maxForwards bounds the forwards of one node.
+const maxForwards = 128
 
 var (
 	errEnded   = fault.New(fault.Denied, "the forward was ended from this machine").Try("start it again").Says(fault.EndedHere)
@@ -145,8 +145,8 @@ func (t *Table) launch(r record, lifetime string, w *watcher) (*entry, error) {
 	switch {
 	case t.stopped:
 		return nil, errStopped
-	case len(t.entries) == MaxForwards:
-		return nil, fault.New(fault.Conflict, "a machine can have at most %d forwards", MaxForwards).Try("warren forwards, and remove some")
+	case len(t.entries) == maxForwards:
+		return nil, fault.New(fault.Conflict, "a machine can have at most %d forwards", maxForwards).Try("warren forwards, and remove some")
 	case slices.ContainsFunc(t.entries, func(e *entry) bool { return e.spec.GetId() == r.ID }):
 		return nil, fault.New(fault.Unavailable, "forward %s is still running", r.ID).Try("again in a moment")
 	}

@@ -144,7 +144,7 @@ func TestForwardLimit(t *testing.T) {
 	w := newWorld(t)
 	w.offline.Store(true)
 	var list []*warrenv1.Forward
-	for range MaxForwards {
+	for range maxForwards {
 		list = append(list, w.spec(SOCKS, "0"))
 	}
 	_, err := w.Keep(t.Context(), 0, list)
