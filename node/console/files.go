@@ -62,7 +62,7 @@ func (s *Server) carryFiles(ctx context.Context, conn *websocket.Conn) error {
 		requests := make(chan fileRequest)
 		s.open.Go(func() { stop(p.read(ctx, bounded.Done(), requests)) }) // ends when conn is closed
 		return p.run(bounded, requests, client.SessionRequest{
-			Device: m.Open.Device, Verb: "files", User: user, Payload: files.SFTPRequest(), Detail: "file panel",
+			Device: m.Open.Device, Verb: files.Verb, User: user, Payload: files.SFTPRequest(), Detail: "file panel",
 		})
 	})
 }
