@@ -3,8 +3,6 @@ package sshproxy
 import (
 	"context"
 	"io"
-	"net"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -86,13 +84,11 @@ func (w *activeWriter) Write(p []byte) (int, error) {
 }
 
 func parseTarget(text string) (forward.Address, error) {
-	host, digits, err := net.SplitHostPort(text)
-	if err != nil {
-		host, digits = forward.Localhost, text
+	to, ok := forward.ParseTarget(text)
+	if !ok {
+		to, ok = forward.ParseTarget(forward.Localhost + ":" + text)
 	}
-	port, err := strconv.ParseUint(digits, 10, 16)
-	to := forward.Address{Host: host, Port: uint16(port)}
-	if err != nil || !to.ValidTarget() {
+	if !ok {
 		return to, fault.New(fault.Invalid, "%.80q is not a port from 1 to 65535, or HOST:PORT", text).Try("22, db:5432 or [::1]:22")
 	}
 	return to, nil

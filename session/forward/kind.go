@@ -134,7 +134,7 @@ func (s *served) dialAll(ctx context.Context) error {
 }
 
 func (s *served) dial(ctx context.Context, label string) (io.ReadWriteCloser, error) {
-	to, ok := parseTarget(label)
+	to, ok := ParseTarget(label)
 	if !ok || !s.dynamic() && to != s.Address {
 		return nil, NotGranted
 	}

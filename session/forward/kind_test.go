@@ -231,7 +231,7 @@ func FuzzRequest(f *testing.F) {
 		if err != nil || r.Listen || r.dynamic() {
 			return
 		}
-		if again, ok := parseTarget(r.Address.String()); !ok || again != r.Address {
+		if again, ok := ParseTarget(r.Address.String()); !ok || again != r.Address {
 			t.Errorf("%v reads back as %v", r.Address, again)
 		}
 	})

@@ -57,8 +57,8 @@ func validHost(host string) bool {
 	return host != "" && len(host) <= maxHost && strings.Trim(host, allowed) == ""
 }
 
-// parseTarget reads what Address.String wrote of a valid target.
-func parseTarget(text string) (Address, bool) {
+// ParseTarget reads what Address.String wrote of a valid target.
+func ParseTarget(text string) (Address, bool) {
 	host, digits, err := net.SplitHostPort(text)
 	if err != nil {
 		return Address{}, false
