@@ -91,11 +91,12 @@ func TestTroubleHalfway(t *testing.T) {
 		warned int64
 		causes []Cause
 	}{
-		"damage on the way": {func(b []byte) error { b[len(b)-1]++; return nil }, "next", 0, []Cause{Other}},
-		"grows":             {func([]byte) error { return os.Truncate("big", 9*blockSize) }, "big next", 1, nil},
-		"shrinks":           {func([]byte) error { return os.Truncate("big", 1) }, "next", 0, []Cause{Changed}},
-		"is rewritten":      {func([]byte) error { return os.WriteFile("big", make([]byte, 4*blockSize), 0) }, "next", 0, []Cause{Changed}},
-		"next vanishes":     {func([]byte) error { return os.Remove("next") }, "big", 0, []Cause{Missing}},
+		"damage on the way":   {func(b []byte) error { b[len(b)-1]++; return nil }, "next", 0, []Cause{Other}},
+		"grows":               {func([]byte) error { return os.Truncate("big", 9*blockSize) }, "big next", 1, nil},
+		"shrinks":             {func([]byte) error { return os.Truncate("big", 1) }, "next", 0, []Cause{Changed}},
+		"is rewritten":        {func([]byte) error { return os.WriteFile("big", make([]byte, 4*blockSize), 0) }, "next", 0, []Cause{Changed}},
+		"is rewritten longer": {func([]byte) error { return os.WriteFile("big", make([]byte, 5*blockSize), 0) }, "next", 0, []Cause{Changed}},
+		"next vanishes":       {func([]byte) error { return os.Remove("next") }, "big", 0, []Cause{Missing}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Chdir(t.TempDir())
@@ -106,5 +107,18 @@ func TestTroubleHalfway(t *testing.T) {
 				t.Errorf("out has %q, want %q; %+v", listing(t, "out"), c.want, got)
 			}
 		})
+	}
+}
+
+func TestFailedCloseKeepsTheTarget(t *testing.T) {
+	dir, err := os.OpenRoot(t.TempDir())
+	check(t, err)
+	defer dir.Close()
+	p, err := createPartial(dir, "dst")
+	check(t, err)
+	check(t, dir.WriteFile("dst", []byte("old"), 0o644), p.file.Close()) // closing again fails
+	err = p.publish("dst")
+	if got, _ := dir.ReadFile("dst"); err == nil || string(got) != "old" {
+		t.Errorf("the target has %q after %v", got, err)
 	}
 }

@@ -149,6 +149,18 @@ func (p *partial) resize(size int64) error {
 	return p.file.Truncate(size)
 }
 
+// publish gives the file its final name, while the lock is held.
+func (p *partial) publish(final string) error {
+	if err := flush(p.file); err != nil {
+		return err
+	}
+	if err := p.dir.Rename(p.name, final); err != nil {
+		return err
+	}
+	p.file.Close() // flush has reported any write error
+	return nil
+}
+
 // suspend keeps the file if another attempt can use it.
 func (p *partial) suspend() {
 	if p.random || p.size < blockSize {

@@ -244,9 +244,9 @@ func (r *receiver) commitPartial(f *incomingFile, size int64, attrs attributes) 
 	if err := setAttributes(p.dir, p.name, p.file, attrs); err != nil {
 		return err
 	}
-	if err := p.dir.Rename(p.name, f.name); err != nil { // while the lock is held
+	if err := p.publish(f.name); err != nil {
 		return err
 	}
 	f.partial = nil
-	return p.file.Close()
+	return nil
 }

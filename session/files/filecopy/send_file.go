@@ -61,6 +61,10 @@ func (s *sender) sendFile(ctx context.Context, e entry, a answer) error {
 		err = checkUnchanged(f, info, size)
 	}
 	if errors.Is(err, errGrew) {
+		// Only appending leaves what was sent intact. A file without a size may differ on every read.
+		if again := s.empty; info.Size() > 0 && (!file.hash(ctx, &again, size) || again.sum(size) != d.sum(size)) {
+			return errChanged
+		}
 		s.fail(pathOf(e.dir, e.name), err)
 	} else if err != nil {
 		return err

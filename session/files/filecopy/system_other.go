@@ -22,3 +22,6 @@ func nextData(_ *os.File, offset int64) int64 { return offset }
 func tryLock(*os.File) bool                   { return true }
 func keepOwner(*os.File, fs.FileInfo)         {}
 func setLinkTime(folder, string, time.Time)   {}
+
+// flush closes f, which has no lock to keep.
+func flush(f *os.File) error { return f.Close() }

@@ -62,3 +62,13 @@ func setLinkTime(dir folder, name string, modified time.Time) {
 	t := unix.NsecToTimespec(modified.UnixNano())
 	_ = unix.UtimesNanoAt(int(f.Fd()), name, []unix.Timespec{t, t}, unix.AT_SYMLINK_NOFOLLOW)
 }
+
+// flush reports the write errors that appear only on closing, as with NFS. It
+// closes a duplicate, so f keeps its lock.
+func flush(f *os.File) error {
+	fd, err := unix.FcntlInt(f.Fd(), unix.F_DUPFD_CLOEXEC, 0)
+	if err != nil {
+		return err
+	}
+	return unix.Close(fd)
+}
