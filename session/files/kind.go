@@ -66,7 +66,7 @@ func (k *Kind) Serve(ctx context.Context, s session.Stream, r session.Request) e
 		return &session.EndError{Reason: fmt.Sprintf("the device cannot run warren as the user %q: %.120v", user.Name, err)}
 	}
 	defer func() {
-		if summary := h.stop(); summary != "" && r.Summary != nil {
+		if summary := h.stop(ctx); summary != "" && r.Summary != nil {
 			r.Summary(summary)
 		}
 	}()

@@ -3,7 +3,6 @@ package files
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -160,19 +159,21 @@ func TestResumingEndsTheEarlierSession(t *testing.T) {
 func TestSummary(t *testing.T) {
 	k, _ := unprivileged(t)
 	check(t, os.WriteFile("a", []byte("12345"), 0o644))
-	// A helper that is starved for longer than grace is killed before it can say anything.
-	attempt := 0
-	waittest.Until(t, "the session ends with its summary", func() bool {
-		attempt++
-		s := open(t, k, CopyRequest(session.NewID()))
-		c := filecopy.Copy{Job: filecopy.Job{Sources: []string{"a"}, Target: fmt.Sprint(attempt)}}
-		_, err := c.Run(t.Context(), nil, s.side)
-		check(t, err, s.stream.Close())
-		summary, err := s.wait()
-		check(t, err)
-		if summary != "" && summary != "copy ended; files received: 1, bytes: 5" {
-			t.Errorf("summary %q", summary)
-		}
-		return summary != ""
-	})
+	s := open(t, k, CopyRequest(session.NewID()))
+	c := filecopy.Copy{Job: filecopy.Job{Sources: []string{"a"}, Target: "b"}}
+	_, err := c.Run(t.Context(), nil, s.side)
+	check(t, err, s.stream.Close())
+	if summary, err := s.wait(); err != nil || summary != "copy ended; files received: 1, bytes: 5" {
+		t.Errorf("summary %q, %v", summary, err)
+	}
+}
+
+func TestSlowHelperKeepsItsSummary(t *testing.T) {
+	k, _ := unprivileged(t)
+	k.cfg.Helper = []string{"/bin/sh", "sh", "-c", "cat; sleep 1; printf late"}
+	s := open(t, k, SFTPRequest())
+	check(t, s.stream.Close())
+	if summary, err := s.wait(); summary != "late" {
+		t.Errorf("summary %q, %v", summary, err)
+	}
 }

@@ -17,6 +17,8 @@ import (
 const (
 	// helperWord is the argument that makes this program a helper.
 	helperWord = "serve-files"
+	// exitPatience is how long a helper gets before grace, unless its session is cancelled.
+	exitPatience = 20 * time.Second
 	// grace is how long a helper gets to clean up, and then again to die.
 	grace = 400 * time.Millisecond
 )
@@ -88,8 +90,13 @@ func (h *helper) wait(ctx context.Context) error {
 }
 
 // stop ends the helper and returns its summary, if it gave one.
-func (h *helper) stop() string {
+func (h *helper) stop(ctx context.Context) string {
 	h.conn.Close()
+	select {
+	case <-h.exited:
+	case <-ctx.Done():
+	case <-time.After(exitPatience):
+	}
 	kill := time.AfterFunc(grace, func() { _ = h.process.Kill() })
 	select {
 	case <-h.exited:
