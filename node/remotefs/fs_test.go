@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"warren/node/fault"
+	"warren/scripts/waittest"
 )
 
 func send(f *FS, p Path, content string, replace bool) error {
@@ -191,4 +192,19 @@ func TestOKInPlaceOfAnAnswer(t *testing.T) {
 		_, _, err := fetch(t, f, p)
 		wantCode(t, err, fault.FileFailed)
 	}
+}
+
+func TestUploadOverAnUnwritableFile(t *testing.T) {
+	waittest.Root(t)
+	f, home := device(t, func(kind byte, request []byte) []byte {
+		if kind == packetOpen && strings.Contains(string(request), "locked") {
+			return status(3, "permission denied")
+		}
+		return nil
+	})
+	p := put(t, home.child("locked"), "old")
+	must(t, send(f, p, "own", true))
+	must(t, os.Chown(string(p), 54321, 54321))
+	wantCode(t, send(f, p, "new", true), fault.FileDenied)
+	wantFolder(t, home, map[string]string{"locked": "own"})
 }

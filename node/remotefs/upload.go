@@ -51,6 +51,10 @@ func (f *FS) Create(target Path, replace bool) (Path, error) {
 	if err != nil {
 		return "", explain(target, err)
 	}
+	if f.protected(u) {
+		f.discard(u)
+		return "", explain(target, fs.ErrPermission)
+	}
 	f.mu.Lock()
 	room := len(f.uploads) < maxUploads
 	if room {
@@ -72,6 +76,22 @@ func (f *FS) create(target Path, replace bool, old fs.FileInfo) (*upload, error)
 	temp := target.sibling("." + rand.Text()[:12] + suffix)
 	file, err := f.open(temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL)
 	return &upload{file: file, temp: temp, target: target, replace: replace, old: old}, err
+}
+
+// protected reports whether u would replace another user's file that this user
+// may not write. A rename checks only the folder's permissions.
+func (f *FS) protected(u *upload) bool {
+	if u.old == nil {
+		return false
+	}
+	if own, err := checked(u.file.Stat()); err == nil && attributes(own).UID == attributes(u.old).UID {
+		return false
+	}
+	probe, err := f.open(u.target, os.O_WRONLY)
+	if err == nil {
+		_ = probe.Close()
+	}
+	return errors.Is(err, fs.ErrPermission)
 }
 
 // find returns an upload, for the last time if last is set.
