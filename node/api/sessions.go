@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -35,6 +36,8 @@ type opened struct {
 	conn *broker.Conn
 	info *warrenv1.Session // replaced whole, never changed
 	end  context.CancelCauseFunc
+	// heldOn names the device, if it holds a terminal that outlives the session.
+	heldOn atomic.Pointer[string]
 }
 
 // errEndedHere ends a session of this node at a person's word.
@@ -212,9 +215,19 @@ func (s sessionService) End(ctx context.Context, req *warrenv1.EndSessionRequest
 		}
 	}
 	other := slices.ContainsFunc(m.sessions(), func(o *warrenv1.Session) bool { return o.GetId() == id.String() && o.GetVerb() != shell.Verb })
+	device := ""
+	if own := m.Opened.find(id); own != nil && own.heldOn.Load() != nil {
+		device = *own.heldOn.Load()
+	}
 	out := m.Opened.stop(id)
 	in := m.Broker != nil && m.Broker.End(id, session.ReasonEnded)
-	held := (out || !in) && !other && s.endHeld(ctx, m, id.String())
+	held := false
+	if (out || !in) && !other {
+		if held, err = s.endHeld(ctx, m, id.String(), device); err != nil {
+			return nil, fault.New(fault.KindOf(err), "the session is disconnected, but its terminal may still be running: %w", err).
+				Try("warren shell --list, then end it again")
+		}
+	}
 	if !held && !out && !in {
 		return nil, fault.New(fault.NotFound, "there is no open session %s on this machine", id)
 	}

@@ -44,6 +44,7 @@ func (l *Local) openStream(ctx context.Context, r client.SessionRequest) (*strea
 	}
 	if r.Verb == shell.Verb && shell.Holds(r.Payload) {
 		m.TerminalHosts.add(d.ID)
+		own.opened.heldOn.Store(&d.Name)
 	}
 	s := &stream{own: own, life: ctx, close: sync.OnceFunc(func() {
 		if errors.Is(context.Cause(ctx), session.ErrLost) {

@@ -185,13 +185,17 @@ func (m *Member) heldHere(ctx context.Context) (out []*warrenv1.HeldTerminal) {
 }
 
 // endHeld hangs up the terminal of a session that is killed, on this machine or on
-// a device, and reports whether there was one.
-func (l *Local) endHeld(ctx context.Context, m *Member, id string) bool {
+// a device, and reports whether there was one. device is empty unless it is known
+// to hold the terminal.
+func (l *Local) endHeld(ctx context.Context, m *Member, id, device string) (bool, error) {
 	for _, t := range m.heldHere(ctx) {
 		if t.GetId() == id || t.GetSession() == id {
-			return m.Terminals.End(ctx, t.GetId()) == nil
+			return true, m.Terminals.End(ctx, t.GetId())
 		}
 	}
-	_, err := terminalService{l}.End(ctx, &warrenv1.EndTerminalRequest{Id: id})
-	return err == nil
+	_, err := terminalService{l}.End(ctx, &warrenv1.EndTerminalRequest{Id: id, Device: device})
+	if err != nil && (device == "" || fault.Of(err).Said.Code == fault.TerminalGone) {
+		return false, nil
+	}
+	return true, err
 }
