@@ -14,8 +14,8 @@ import (
 	"warren/node/peertls"
 )
 
-// Detached is the detail of a listed session that is a detached terminal.
-const Detached = "detached"
+// detached is the detail of a listed session that is a detached terminal.
+const detached = "detached"
 
 // NewPeerTerminals speaks to a member as NewPeer does, of the terminals it holds.
 func NewPeerTerminals(dial func(context.Context) (net.Conn, error)) (warrenv1connect.PeerTerminalServiceClient, func()) {
@@ -42,7 +42,7 @@ func WithDetached(sessions []*warrenv1.Session, terminals []*warrenv1.HeldTermin
 		if t.GetDetached() != 0 && !listed[t.GetId()] && !listed[t.GetSession()] {
 			sessions = append(sessions, &warrenv1.Session{
 				Id: t.GetId(), Verb: "shell", Technician: t.GetTechnician(), Device: t.GetDevice(), OsUser: t.GetOsUser(),
-				Since: t.GetSince(), Direction: direction, Detail: Detached,
+				Since: t.GetSince(), Direction: direction, Detail: detached,
 			})
 		}
 	}
