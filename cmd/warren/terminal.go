@@ -147,6 +147,9 @@ func (t *localTerminal) left(why, result error) error {
 	t.tidy()
 	switch {
 	case errors.Is(why, errDetached):
+		if t.shell.Unsent() {
+			t.app.say("What you typed while disconnected was not sent.")
+		}
 		t.app.say("Detached. To resume within %.0f hours: %s", terminal.KeepDetached.Hours(), t.resumeCommand())
 		return nil
 	case t.shell.ID() == "" || terminal.Gone(result) || errors.As(result, new(exitCode)):

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"sync"
+	"sync/atomic"
 
 	"warren/session/shell"
 )
@@ -21,7 +22,8 @@ type input struct {
 	start   uint64 // the offset of kept
 	kept    []byte
 	ended   bool
-	over    bool // no link follows
+	over    bool        // no link follows
+	unsent  atomic.Bool // read without mu, which a blocked send holds
 	// send and sendEnd are nil without a link.
 	send    func([]byte) error
 	sendEnd func() error
@@ -52,8 +54,12 @@ func (in *input) end() {
 func (in *input) pass(p []byte) {
 	if in.send == nil || in.send(p) != nil || in.ended && in.sendEnd() != nil {
 		in.send, in.sendEnd = nil, nil
+		if len(p) > 0 {
+			in.unsent.Store(true)
+		}
 		return
 	}
+	in.unsent.Store(false)
 	if arrived := len(in.kept) - shell.Window; arrived > shell.Window {
 		in.start, in.kept = in.start+uint64(arrived), append(in.kept[:0], in.kept[arrived:]...)
 	}

@@ -187,6 +187,9 @@ func (s *Shell) Modes() *vt.Modes {
 // does not read. Call it, and CloseStdin, only from Config.Opened on.
 func (s *Shell) Write(p []byte) error { return s.input.write(p) }
 
+// Unsent reports whether input is waiting for a connection.
+func (s *Shell) Unsent() bool { return s.input.unsent.Load() }
+
 // CloseStdin tells the program that no input follows.
 func (s *Shell) CloseStdin() { s.input.end() }
 
