@@ -74,12 +74,29 @@ func readOperands(t *transfer.Transfer, args []string) (err error) {
 	if t.Target, err = transfer.Parse(args[len(args)-1]); err != nil {
 		return err
 	}
+	if err := checkUserFlag(t); err != nil {
+		return err
+	}
 	if t.User == "" {
 		if t.User, err = currentUser(); err != nil {
 			return err
 		}
 	}
 	return t.Validate()
+}
+
+// checkUserFlag refuses a --user that every remote operand contradicts.
+func checkUserFlag(t *transfer.Transfer) (conflict error) {
+	for _, l := range append([]transfer.Location{t.Target}, t.Sources...) {
+		if !l.Remote() {
+			continue
+		}
+		if t.User == "" || l.User == "" || l.User == t.User {
+			return nil
+		}
+		conflict = fault.New(fault.Invalid, "--user %.64q conflicts with %.64q", t.User, l.User+"@").Try("only one of them")
+	}
+	return conflict
 }
 
 func (a *app) cp(ctx context.Context, t transfer.Transfer, quiet bool) error {

@@ -34,7 +34,7 @@ func (r *Result) add(l *leg, outcome filecopy.Result, err error) {
 	r.Failed += outcome.Failed
 	r.Warned += outcome.Warned
 	if err != nil {
-		r.Errors = append(r.Errors, fault.Of(err))
+		r.Errors = append(r.Errors, withUserHint(fault.Of(err)))
 		r.Failed++
 	}
 	for _, f := range outcome.Failures {
@@ -43,6 +43,14 @@ func (r *Result) add(l *leg, outcome filecopy.Result, err error) {
 	for _, f := range outcome.Warnings {
 		r.Warnings = append(r.Warnings, l.explain(f).Message)
 	}
+}
+
+// withUserHint replaces the advice to use --user, which conflicts with USER@.
+func withUserHint(f *fault.Error) *fault.Error {
+	if f.Said.Code == fault.NoUser {
+		return f.Try("a user that exists on the device, as in USER@DEVICE:PATH")
+	}
+	return f
 }
 
 func (l *leg) explain(f filecopy.Failure) *fault.Error {

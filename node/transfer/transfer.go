@@ -51,7 +51,7 @@ func (t Transfer) Validate() error {
 			return fault.New(fault.Invalid, "%w", err)
 		}
 	}
-	return nil
+	return t.refuseStreams()
 }
 
 // containsTarget compares two paths on one device as they are written.
