@@ -10,10 +10,12 @@ import (
 	"warren/node/fault"
 )
 
-// FindDevice finds the one machine that word names: by name, overlay address,
-// or NodeID prefix. Live machines come before revoked ones of the same name.
+// FindDevice finds the one machine that word names: by name, NAME.MESH.internal,
+// overlay address, or NodeID prefix.
+// Live machines come before revoked ones of the same name.
 func FindDevice(log *trust.Log, word string) (trust.Device, error) {
 	word = strings.ToLower(strings.TrimSpace(word))
+	word = strings.TrimSuffix(word, "."+strings.ToLower(log.Name())+".internal")
 	if d, ok := log.DeviceByName(word); ok {
 		return d, nil
 	}

@@ -35,7 +35,8 @@ func TestFindDevice(t *testing.T) {
 
 	for word, want := range map[string]string{
 		"cam": "cam", "CAM": "cam", " cam\n": "cam",
-		cam.ID.String(): "cam", cam.ID.String()[:8]: "cam", strings.ToUpper(cam.ID.String()[:12]): "cam",
+		"cam." + log.Name() + ".internal": "cam",
+		cam.ID.String():                   "cam", cam.ID.String()[:8]: "cam", strings.ToUpper(cam.ID.String()[:12]): "cam",
 		cam.IPv4.String(): "cam", log.Mesh().Address(cam.ID).String(): "cam",
 		one.ID.String(): "twin-1", other.ID.String()[:14]: "twin-2",
 		"kiosk": kiosk.ID.String(), old.ID.String(): old.ID.String(),
@@ -51,6 +52,7 @@ func TestFindDevice(t *testing.T) {
 		"ca":                  `warren: no device "ca" in this mesh; try: warren devices; an ID needs at least 8 characters`,
 		cam.ID.String()[:7]:   `warren: no device "` + cam.ID.String()[:7] + `" in this mesh; try: warren devices; an ID needs at least 8 characters`,
 		"nosuchdevice":        `warren: no device "nosuchdevice" in this mesh; try: warren devices`,
+		"cam.other.internal":  `warren: no device "cam.other.internal" in this mesh; try: warren devices`,
 		"ffffffff":            `warren: no device "ffffffff" in this mesh; try: warren devices`,
 		"10.99.255.254":       `warren: no device "10.99.255.254" in this mesh; try: warren devices`,
 		gone.IPv4.String():    `warren: no device "` + gone.IPv4.String() + `" in this mesh; try: warren devices`,
