@@ -27,9 +27,10 @@ const openTime = 10 * time.Second
 type outgoing struct {
 	*broker.Conn
 	*opened
-	member *Member
-	device trust.Device
-	path   *warrenv1.Path // by which it travels at first
+	member     *Member
+	technician string
+	device     trust.Device
+	path       *warrenv1.Path // by which it travels at first
 }
 
 // begin opens on d what ask says, as the technician of ctx. The context it gives
@@ -41,8 +42,9 @@ func (m *Member) begin(ctx context.Context, d trust.Device, ask client.SessionRe
 		end(nil)
 		return nil, nil, err
 	}
-	own := m.Opened.add(m.opened(ctx, conn.ID(), d, ask, path), conn, end)
-	return ctx, &outgoing{Conn: conn, opened: own, member: m, device: d, path: path}, nil
+	info := m.opened(ctx, conn.ID(), d, ask, path)
+	own := m.Opened.add(info, conn, end)
+	return ctx, &outgoing{Conn: conn, opened: own, member: m, technician: info.GetTechnician(), device: d, path: path}, nil
 }
 
 // close ends the session in order.
@@ -108,6 +110,9 @@ func explained(err error, technician, device string, ask broker.DialConfig) erro
 	why := fmt.Sprintf("warren policy explain %s %s %s", technician, device, ask.Verb)
 	switch f.Said.Code {
 	case fault.NoGrant, fault.NoGrantVerb:
+		if ask.Verb == "files" && ask.OSUser != "" {
+			why += " --user " + ask.OSUser
+		}
 		return f.Try("%s", why)
 	case fault.NoGrantUser:
 		return f.Try("--user NAME, or %s --user %s", why, ask.OSUser)

@@ -75,6 +75,8 @@ func (s *stream) watch(moved func(*warrenv1.Path)) {
 func (s *stream) ID() session.ID       { return s.own.ID() }
 func (s *stream) Path() *warrenv1.Path { return s.own.path }
 
+func (s *stream) Technician(context.Context) string { return s.own.technician }
+
 func (s *stream) Send(ctx context.Context, message []byte) error {
 	err := s.own.Stream().Send(ctx, message)
 	if err == nil || ctx.Err() != nil || errors.Is(err, session.ErrInvalid) {

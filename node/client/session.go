@@ -136,6 +136,17 @@ func (s *localSession) ID() (id session.ID) {
 
 func (s *localSession) Path() *warrenv1.Path { return s.opened.GetPath() }
 
+// Technician asks the node who opened the session. It is empty if that fails.
+func (s *localSession) Technician(ctx context.Context) string {
+	list, _ := s.node.Sessions.List(ctx, &warrenv1.ListSessionsRequest{})
+	for _, open := range list.GetSessions() {
+		if open.GetId() == s.ID().String() {
+			return open.GetTechnician()
+		}
+	}
+	return ""
+}
+
 func (s *localSession) Receive(ctx context.Context) ([]byte, error) {
 	message, err := s.Stream.Receive(ctx)
 	return message, nodeLost(err)

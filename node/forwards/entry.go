@@ -19,6 +19,8 @@ const (
 	// Pauses before a forward that was refused tries again. Each refusal by a device
 	// is an entry in the audit log, so those grow longer.
 	firstPause, lastLocalPause, lastPause = 250 * time.Millisecond, 5 * time.Second, 10 * time.Minute
+	// firstDeniedPause is the shortest pause after a refusal by the policy.
+	firstDeniedPause = 10 * time.Second
 	// pageIdle ends the forward of a page that has had no connection.
 	pageIdle = 30 * time.Minute
 )
@@ -75,9 +77,7 @@ func (e *entry) run(ctx context.Context) error {
 		if time.Since(began) > time.Minute {
 			pause = firstPause
 		}
-		if e.spec.GetKind() != Remote && fault.KindOf(err) != fault.Denied {
-			pause = min(pause, lastLocalPause)
-		}
+		pause = boundPause(pause, e.spec.GetKind(), err)
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)
@@ -86,6 +86,17 @@ func (e *entry) run(ctx context.Context) error {
 		case <-time.After(pause):
 		}
 	}
+}
+
+// boundPause fits a pause to the error that a forward of that kind has met.
+func boundPause(pause time.Duration, kind string, err error) time.Duration {
+	switch {
+	case fault.KindOf(err) == fault.Denied:
+		return max(pause, firstDeniedPause)
+	case kind != Remote:
+		return min(pause, lastLocalPause)
+	}
+	return pause
 }
 
 // killed reports whether a person ended the session, on either machine.

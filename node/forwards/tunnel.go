@@ -46,11 +46,11 @@ func open(ctx context.Context, o client.Opener, name string, ask client.SessionR
 	}
 	c, err := forward.Start(ctx, s, r)
 	if err != nil {
-		_ = s.Close()
+		defer s.Close()
 		if r.Listen {
-			return nil, listenFault(name, r.Address, err)
+			return nil, withPolicyHint(ctx, s, name, listenFault(name, r.Address, err))
 		}
-		return nil, dialFault(name, r.Address, err)
+		return nil, withPolicyHint(ctx, s, name, dialFault(name, r.Address, err))
 	}
 	return &Tunnel{Client: c, session: s, device: name}, nil
 }
@@ -63,13 +63,27 @@ func (t *Tunnel) Dial(ctx context.Context, to forward.Address) (session.Conn, er
 	}
 	c, err := t.Client.Dial(ctx, to)
 	if err != nil {
-		return nil, dialFault(t.device, to, err)
+		return nil, withPolicyHint(ctx, t.session, t.device, dialFault(t.device, to, err))
 	}
 	return c, nil
 }
 
 // Close ends the session and its connections.
 func (t *Tunnel) Close() error { return t.session.Close() }
+
+// withPolicyHint gives a refusal by the policy the command that tells the reason,
+// if the session knows its technician.
+func withPolicyHint(ctx context.Context, s client.Session, device string, err error) error {
+	named, ok := s.(interface {
+		Technician(ctx context.Context) string
+	})
+	if f := fault.Of(err); ok && f.Said.Code == fault.PortNotGranted {
+		if name := named.Technician(ctx); name != "" {
+			return f.Try("warren policy explain %s %s forward", name, device)
+		}
+	}
+	return err
+}
 
 func dialFault(machine string, to forward.Address, err error) error {
 	return explain(machine, "connect to", to, err)
@@ -93,7 +107,7 @@ func explain(machine, action string, a forward.Address, err error) error {
 		}
 	case forward.NotGranted:
 		code = fault.PortNotGranted
-		kind, hint = fault.Denied, "warren policy explain TECHNICIAN "+machine+" forward"
+		kind, hint = fault.Denied, "warren policy show"
 	case forward.Reserved:
 		kind, hint = fault.Denied, "another port"
 	case forward.Privileged:
