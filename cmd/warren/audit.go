@@ -173,6 +173,9 @@ func changeOf(r *warrenv1.AuditRecord) string {
 	before := valuesOf(r.GetBefore())
 	for _, v := range r.GetAfter() {
 		text := v.GetName() + " "
+		if v.GetName() == "cause" && r.GetAct() != warrenv1.AuditAct_AUDIT_ACT_SESSION_REFUSED {
+			text = "note: " // also counts and destinations, which caused nothing
+		}
 		if was, ok := before[v.GetName()]; ok {
 			text += shortValue(was) + " -> "
 			delete(before, v.GetName())
