@@ -4,12 +4,14 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"net/netip"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/node/client"
+	"warren/node/fault"
 	"warren/node/forwards"
 )
 
@@ -25,7 +27,8 @@ func (o *forwardOptions) addFlags(cmd *cobra.Command) {
 }
 
 func newForward(a *app) *cobra.Command {
-	o, remote := forwardOptions{kind: forwards.Local}, false
+	o := forwardOptions{kind: forwards.Local}
+	var local, remote bool
 	cmd := &cobra.Command{
 		Use:   "forward DEVICE [BIND:]PORT:HOST:PORT...",
 		Short: "Forward ports through a device",
@@ -36,21 +39,39 @@ BIND is localhost unless you give an IP address, or * for all addresses. Port 0
 takes a free port. The forward runs until you press Ctrl-C, and reconnects if
 the network or either node goes down.`,
 		Example: `  warren forward web-1 8080:localhost:80
+  warren forward -L 8080:localhost:80 web-1
   warren forward web-1 --remote 3000:localhost:3000
   warren forward office 5300:192.168.1.1:53/udp
   warren forward db-1 5432:localhost:5432 --keep`,
 		Args: upTo(math.MaxInt, "DEVICE", "[BIND:]PORT:HOST:PORT"),
 		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
+			if local && remote {
+				return fault.New(fault.Invalid, "-L and -R cannot be combined").Try("one warren forward for each direction")
+			}
 			if remote {
 				o.kind = forwards.Remote
 			}
-			return a.forward(ctx, c, o, args[0], args[1:])
+			device, specs := forwardOperands(args)
+			return a.forward(ctx, c, o, device, specs)
 		}),
 	}
 	cmd.Flags().BoolVarP(&remote, "remote", "R", false, "listen on the device and connect from this machine")
+	cmd.Flags().BoolVarP(&local, "local", "L", false, "listen on this machine (the default)")
 	cmd.Flags().BoolVar(&o.udp, "udp", false, "forward UDP instead of TCP")
 	o.addFlags(cmd)
 	return cmd
+}
+
+// forwardOperands takes the device from the front or, as ssh has it, from the end.
+func forwardOperands(args []string) (device string, specs []string) {
+	isDevice := func(word string) bool {
+		_, err := netip.ParseAddr(word)
+		return err == nil || !strings.Contains(word, ":")
+	}
+	if last := len(args) - 1; !isDevice(args[0]) && isDevice(args[last]) {
+		return args[last], args[:last]
+	}
+	return args[0], args[1:]
 }
 
 func (a *app) forward(ctx context.Context, c *client.Local, o forwardOptions, device string, specs []string) error {

@@ -60,7 +60,8 @@ opened from here. For past sessions, see warren audit.`,
 		Short: "End a session",
 		Long: `End a session on this machine, or one opened from here. This needs neither a
 controller nor the network. The beginning of the ID is enough. A forward that
-is ended this way does not reconnect, even if it was started with --keep.`,
+is ended this way does not reconnect, even if it was started with --keep.
+An ID from warren forwards works too.`,
 		Example: "  warren sessions kill 1a2b3c4d",
 		Args:    exactArgs("ID"),
 		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
@@ -84,17 +85,28 @@ is ended this way does not reconnect, even if it was started with --keep.`,
 // short is as much of an id as people copy.
 func short(id string) string { return id[:min(len(id), 8)] }
 
-// openSession finds the one whose id begins with word.
+// openSession finds the session or forward whose id begins with word.
 func openSession(ctx context.Context, c *client.Local, word string) (string, error) {
 	r, err := allSessions(ctx, c)
 	if err != nil {
 		return "", err
 	}
+	list, _ := c.Forwards.List(ctx, &warrenv1.ListForwardsRequest{}) // an older node has none
+	return matchSession(r.GetSessions(), list.GetForwards(), word)
+}
+
+func matchSession(sessions []*warrenv1.Session, list []*warrenv1.Forward, word string) (string, error) {
 	var found []string
-	for _, s := range r.GetSessions() {
-		if word != "" && strings.HasPrefix(s.GetId(), strings.ToLower(word)) {
-			found = append(found, s.GetId())
+	match := func(id string) {
+		if word != "" && strings.HasPrefix(id, strings.ToLower(word)) {
+			found = append(found, id)
 		}
+	}
+	for _, s := range sessions {
+		match(s.GetId())
+	}
+	for _, f := range list {
+		match(f.GetId())
 	}
 	switch len(found) {
 	case 1:
