@@ -129,6 +129,8 @@ func (t *localTerminal) finished(err error) error {
 	switch code := fault.Of(err).Said.Code; {
 	case code == fault.TerminalGone || code == fault.TerminalTaken:
 		f = fault.Of(err)
+	case code == fault.SessionRevoked:
+		f = f.Try("warren policy history: the policy no longer grants this session")
 	case !client.Interrupted(err) || !t.open.GetTerminal():
 	case t.shell.ID() != "":
 		f = f.Try("%s", t.resumeCommand())
