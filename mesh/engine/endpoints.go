@@ -47,6 +47,10 @@ func (s *endpoints) watch() {
 	}
 }
 
+// maxSeen bounds the addresses taken from STUN. The library lists the present ones
+// first, then those of the last minutes, which must not crowd them out of a statement.
+const maxSeen = 6
+
 // onStatus is told by the library whenever STUN found something else.
 func (s *endpoints) onStatus(st *wgengine.Status, err error) {
 	if err != nil || s.e.opts.Loopback {
@@ -55,7 +59,7 @@ func (s *endpoints) onStatus(st *wgengine.Status, err error) {
 	var seen []netip.AddrPort
 	for _, ep := range st.LocalAddrs {
 		stun := ep.Type == tailcfg.EndpointSTUN || ep.Type == tailcfg.EndpointSTUN4LocalPort
-		if stun && !ep.Addr.Addr().IsLoopback() {
+		if stun && !ep.Addr.Addr().IsLoopback() && len(seen) < maxSeen {
 			seen = append(seen, ep.Addr)
 		}
 	}

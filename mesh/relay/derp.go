@@ -10,8 +10,10 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"go4.org/mem"
 	"tailscale.com/derp"
@@ -21,7 +23,8 @@ import (
 
 const (
 	// maxClients bounds the connections that DERP holds, maxPerKey those of
-	// one member: a second one comes when a network changes under the first.
+	// one member: a second one comes when a network changes under the first. The
+	// oldest makes room, since a connection from a former address looks well for minutes.
 	maxClients = 4096
 	maxPerKey  = 3
 	// bytesPerSecond and burst bound what one client sends.
@@ -48,8 +51,9 @@ type derpServer struct {
 // client is a connection whose other end has been told our key. Key is zero
 // until it has proven its own.
 type client struct {
-	conn net.Conn
-	key  key.NodePublic
+	conn  net.Conn
+	key   key.NodePublic
+	since time.Time
 }
 
 func newDERP(member func([32]byte) bool, pages http.Handler, log *slog.Logger) *derpServer {
@@ -131,16 +135,18 @@ func (d *derpServer) admit(c *client, greeting []byte) error {
 	if !d.member(claimed.Raw32()) { //nolint:staticcheck // nor another way out
 		return fmt.Errorf("%s is no member", claimed.ShortString())
 	}
-	same := 0
+	var same []*client
 	for o := range d.clients {
 		if o.key == claimed {
-			same++
+			same = append(same, o)
 		}
 	}
-	if same >= maxPerKey {
-		return fmt.Errorf("%s has %d connections", claimed.ShortString(), same)
+	if len(same) >= maxPerKey {
+		oldest := slices.MinFunc(same, func(a, b *client) int { return a.since.Compare(b.since) })
+		oldest.key = key.NodePublic{}
+		hangUp(oldest.conn)
 	}
-	c.key = claimed
+	c.key, c.since = claimed, time.Now()
 	if p, ok := c.conn.(interface{ Proven() }); ok {
 		p.Proven()
 	}

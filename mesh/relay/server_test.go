@@ -234,18 +234,28 @@ func (p *place) upgrade(t *testing.T) (net.Conn, *bufio.Reader, key.NodePublic) 
 	return conn, br, key.NodePublicFromRaw32(mem.B(body[len(derp.Magic):][:derp.KeyLen]))
 }
 
-func TestOneMemberHoldsFewConnections(t *testing.T) {
+// A member that moves leaves dead connections behind, which must not lock it out.
+func TestOneMemberHoldsItsNewestConnections(t *testing.T) {
 	p := open(t)
 	anna := key.NewNode()
 	p.admit(anna)
-	in := 0
-	for range 6 {
-		if greeted(t, p.client(anna)) {
-			in++
+	var all []*derphttp.Client
+	for i := range 6 {
+		if all = append(all, p.client(anna)); !greeted(t, all[i]) {
+			t.Fatalf("connection %d was refused", i)
 		}
 	}
-	if in != 3 {
-		t.Errorf("%d connections of one member, want 3", in)
+	for i, c := range all {
+		_ = c.SendPing([8]byte{})
+		var err error
+		for pong := false; !pong && err == nil; {
+			var m derp.ReceivedMessage
+			m, err = c.Recv()
+			_, pong = m.(derp.PongMessage)
+		}
+		if kept := i >= 3; kept != (err == nil) {
+			t.Errorf("connection %d: %v, want it kept: %t", i, err, kept)
+		}
 	}
 }
 
