@@ -161,16 +161,22 @@ func (m *mesh) at(name string) *daemon {
 	return o
 }
 
+// drawn keeps the listeners that reserve ports from being collected.
 var drawn sync.Map
 
 // freePort draws a port that is free together with the three above it, below
-// the range other programs draw from.
+// the range other programs draw from. A listener on the fifth reserves them, also
+// against the tests that run in a process of their own.
 func freePort(t *testing.T) int {
 	t.Helper()
-	const first, count, each = 12000, 1000, 4 // those of the verbs have the ones above
+	const first, count, each = 12000, 800, 4 // those of the verbs have the ones above
 	for range 200 {
-		base := first + each*rand.IntN(count)
-		if _, taken := drawn.LoadOrStore(base, true); !taken && free(base, each) {
+		base := first + (each+1)*rand.IntN(count)
+		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", base+each))
+		if err != nil {
+			continue
+		}
+		if drawn.Store(base, l); free(base, each) {
 			return base
 		}
 	}
