@@ -19,9 +19,11 @@ async function kill(machine, signal = "SIGKILL") {
 
 /** The process ID of the shell that is shown. */
 async function shellPid(page) {
-	await type(page, "clear; echo pid=$$.\n");
-	await shows(page, /pid=\d+\./);
-	return /pid=(\d+)/.exec(await rows(page).innerText())[1];
+	const mark = `pid${Date.now()}`; // an earlier answer may still be on the screen
+	const answer = new RegExp(`${mark}=(\\d+)\\.`);
+	await type(page, `clear; echo ${mark}=$$.\n`);
+	await shows(page, answer);
+	return answer.exec(await rows(page).innerText())[1];
 }
 
 const ends = (pid) => until("the shell ends", () => !existsSync(`/proc/${pid}/cwd`));
@@ -137,6 +139,6 @@ export const resume = {
 		await page.getByRole("button", { name: "Reload" }).click();
 		await page.getByRole("cell", { name: "hq-1" }).first().waitFor();
 		await s.go(page, "#/terminal");
-		await shows(page, new RegExp(`pid=${pid}`));
+		await shows(page, new RegExp(`pid\\d*=${pid}`));
 	},
 };
