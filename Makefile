@@ -58,7 +58,7 @@ $(NODE_MODULES): web/app/package.json web/app/package-lock.json
 	@touch $@
 
 # Their client is written from the schemas that the binary speaks.
-$(PAGES): $(NODE_MODULES) $(PAGE_SOURCES) $(wildcard api/warren/v1/*.pb.go api/warren/fleet/v1/*.pb.go scripts/tsgen/*.go)
+$(PAGES): $(NODE_MODULES) $(PAGE_SOURCES) $(wildcard api/warren/v1/*.pb.go api/warren/*/v1/*.pb.go scripts/tsgen/*.go)
 	go run ./scripts/tsgen web/app/src/gen
 	cd web/app && npm run --silent build
 	@go run ./scripts/pack web/dist $@
@@ -105,7 +105,7 @@ check: $(TOOLS) ## format, vet, lint, schemas, shape
 # network, a package manager.
 .PHONY: prepare
 prepare:
-	@scripts/setup.sh base codec e2e fleet sessions
+	@scripts/setup.sh base codec e2e fleet sessions gateways
 	@$(MAKE) --no-print-directory -j 3 $(TOOLS) pages codec telemetry
 
 # Tests wait far more than they work, and judge no clock (scripts/waittest), so

@@ -37,6 +37,15 @@ type Config struct {
 	Routes []netip.Prefix
 	// Peers are sorted by ID; no two share an ID or a WireGuard key.
 	Peers []Peer
+	// Networks are those behind gateways that this machine exchanges packets with.
+	// No two overlap.
+	Networks []Network
+	// Forwarded are the destinations that this machine, a gateway, passes packets on
+	// to, as members dial them.
+	Forwarded []netip.Prefix
+	// Clients are the overlay addresses of the stock WireGuard clients whose tunnels
+	// end at this machine.
+	Clients []netip.Addr
 	// Filter says what peers may begin here; nil allows nothing.
 	Filter *filter.Rules
 	// Relays are the members that help others to meet, sorted by ID, this
@@ -53,13 +62,28 @@ type Peer struct {
 	WireGuard, Disco [32]byte
 	// Addresses are the peer's overlay addresses, IPv6 first.
 	Addresses []netip.Addr
-	// AllowedIPs are what WireGuard takes from the peer and sends to it: its
-	// own addresses, and later the networks behind it.
+	// AllowedIPs are what WireGuard takes from this peer alone, and sends to it: its
+	// own addresses and those of its stock WireGuard clients.
 	AllowedIPs []netip.Prefix
 	// Endpoints are underlay addresses, as the peer stated them; may be empty.
 	Endpoints []netip.AddrPort
 	// Home is the relay where the peer waits for messages; zero is none.
 	Home identity.NodeID
+}
+
+// ExitNetwork is the ID of the Network that is the internet behind an exit.
+const ExitNetwork = "exit"
+
+// Network is a LAN of another site, or the internet behind an exit. Packets are
+// taken from any of its gateways, and sent to one.
+type Network struct {
+	// ID is the text of the virtual prefix, or ExitNetwork.
+	ID string
+	// Prefixes are the virtual prefix and, while no other site has it, the LAN's own;
+	// for an exit, all public addresses that belong to no site.
+	Prefixes []netip.Prefix
+	// Gateways are peers, the first choice first.
+	Gateways []identity.NodeID
 }
 
 // Relay is a member that carries messages, and packets where nothing else

@@ -3,6 +3,7 @@ package session
 import (
 	"bytes"
 	"crypto/ed25519"
+	"net/netip"
 	"slices"
 
 	"warren/mesh/identity"
@@ -21,6 +22,20 @@ type Plan struct {
 	Self        identity.NodeID
 	Technicians []Technician
 	Grants      []Grant
+	// Hosts are those of this device's site, if it is a gateway.
+	Hosts []Host
+}
+
+// Host is an adopted machine in a gateway's LAN.
+type Host struct {
+	// Name is unique in the site, whose label Site is.
+	Name, Site string
+	// Address is the one in the LAN.
+	Address netip.Addr
+	// SSH and VNC are TCP ports.
+	SSH, VNC uint16
+	// MAC is zero where none was signed.
+	MAC [6]byte
 }
 
 // Technician is a person whose key is in the trust log, valid now and not
@@ -37,6 +52,8 @@ type Grant struct {
 	Technician ed25519.PublicKey
 	Verbs      []string
 	Users      []string
+	// Host makes it a grant on an adopted host behind this device, and on nothing else.
+	Host string
 	Rights
 }
 

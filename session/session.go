@@ -51,6 +51,8 @@ type Request struct {
 	TechnicianKey  ed25519.PublicKey
 	TechnicianNode identity.NodeID
 	Reason         string
+	// Host is the adopted host that the session is for; nil is the device itself.
+	Host *Host
 	// Rights are what the device's own Plan says of how.
 	Rights Rights
 	// Note tells the device's audit log what happens in the session, in a short

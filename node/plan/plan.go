@@ -8,6 +8,7 @@ import (
 
 	"warren/consensus/policy"
 	"warren/consensus/trust"
+	"warren/gateway"
 	"warren/mesh"
 	"warren/mesh/identity"
 	"warren/node/problem"
@@ -33,7 +34,13 @@ type View struct {
 }
 
 // Self is the machine the plan is for.
-type Self struct{ ID identity.NodeID }
+type Self struct {
+	ID identity.NodeID
+	// RefuseRoutes keeps the networks of sites off this machine.
+	RefuseRoutes bool
+	// Exit is what the policy calls the exit that it wants to use; empty is none.
+	Exit string
+}
 
 // Plan is what one machine does.
 type Plan struct {
@@ -41,6 +48,7 @@ type Plan struct {
 	Revision uint64
 	Mesh     mesh.Config
 	Session  session.Plan
+	Gateway  gateway.Plan
 	// Silent are members this machine may meet but that have stated no keys
 	// yet; sorted.
 	Silent []identity.NodeID

@@ -1157,7 +1157,9 @@ type Change struct {
 	// Signer's clock, Unix milliseconds.
 	Time int64 `protobuf:"varint,6,opt,name=time,proto3" json:"time,omitempty"`
 	// One for each machine, at most 256.
-	Members       []*MemberChange `protobuf:"bytes,7,rep,name=members,proto3" json:"members,omitempty"`
+	Members []*MemberChange `protobuf:"bytes,7,rep,name=members,proto3" json:"members,omitempty"`
+	// One for each site, at most 256. From format 6 on.
+	Sites         []*SiteChange `protobuf:"bytes,8,rep,name=sites,proto3" json:"sites,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1241,6 +1243,13 @@ func (x *Change) GetMembers() []*MemberChange {
 	return nil
 }
 
+func (x *Change) GetSites() []*SiteChange {
+	if x != nil {
+		return x.Sites
+	}
+	return nil
+}
+
 // MemberChange is what becomes of one machine's record. What is unset stays as
 // it is; key, address, ownership and the right to order never change.
 type MemberChange struct {
@@ -1256,7 +1265,9 @@ type MemberChange struct {
 	// Whether it has the role gateway.
 	Gateway *bool `protobuf:"varint,7,opt,name=gateway,proto3,oneof" json:"gateway,omitempty"`
 	// CIDR texts a gateway may route, all of them.
-	Routes        *TextList `protobuf:"bytes,8,opt,name=routes,proto3" json:"routes,omitempty"`
+	Routes *TextList `protobuf:"bytes,8,opt,name=routes,proto3" json:"routes,omitempty"`
+	// Makes the record that of a stock WireGuard client. From format 6 on.
+	Client        *ClientRecord `protobuf:"bytes,9,opt,name=client,proto3" json:"client,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1347,6 +1358,413 @@ func (x *MemberChange) GetRoutes() *TextList {
 	return nil
 }
 
+func (x *MemberChange) GetClient() *ClientRecord {
+	if x != nil {
+		return x.Client
+	}
+	return nil
+}
+
+// ClientRecord ties a device to the gateway at which its tunnel ends. Only the
+// expiry can be changed later.
+type ClientRecord struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// 16-byte NodeID.
+	Gateway []byte `protobuf:"bytes,1,opt,name=gateway,proto3" json:"gateway,omitempty"`
+	// 32-byte WireGuard public key.
+	Wireguard []byte `protobuf:"bytes,2,opt,name=wireguard,proto3" json:"wireguard,omitempty"`
+	// Unix seconds; 0 is never.
+	Expires       int64 `protobuf:"varint,3,opt,name=expires,proto3" json:"expires,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ClientRecord) Reset() {
+	*x = ClientRecord{}
+	mi := &file_warren_v1_statement_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ClientRecord) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ClientRecord) ProtoMessage() {}
+
+func (x *ClientRecord) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_v1_statement_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ClientRecord.ProtoReflect.Descriptor instead.
+func (*ClientRecord) Descriptor() ([]byte, []int) {
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *ClientRecord) GetGateway() []byte {
+	if x != nil {
+		return x.Gateway
+	}
+	return nil
+}
+
+func (x *ClientRecord) GetWireguard() []byte {
+	if x != nil {
+		return x.Wireguard
+	}
+	return nil
+}
+
+func (x *ClientRecord) GetExpires() int64 {
+	if x != nil {
+		return x.Expires
+	}
+	return 0
+}
+
+// SiteChange alters what the gateways of a site serve. Removals come first; a route
+// or host that exists is replaced.
+type SiteChange struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The site's name, as in its gateways' records.
+	Site string `protobuf:"bytes,1,opt,name=site,proto3" json:"site,omitempty"`
+	// The site's new name. It keeps its routes, hosts and exit.
+	Rename *string        `protobuf:"bytes,2,opt,name=rename,proto3,oneof" json:"rename,omitempty"`
+	Routes []*RouteRecord `protobuf:"bytes,3,rep,name=routes,proto3" json:"routes,omitempty"`
+	// The routes' own prefixes.
+	RemoveRoutes  []string      `protobuf:"bytes,4,rep,name=remove_routes,json=removeRoutes,proto3" json:"remove_routes,omitempty"`
+	Hosts         []*HostRecord `protobuf:"bytes,5,rep,name=hosts,proto3" json:"hosts,omitempty"`
+	RemoveHosts   []string      `protobuf:"bytes,6,rep,name=remove_hosts,json=removeHosts,proto3" json:"remove_hosts,omitempty"`
+	Exit          *ExitRecord   `protobuf:"bytes,7,opt,name=exit,proto3" json:"exit,omitempty"`
+	RemoveExit    bool          `protobuf:"varint,8,opt,name=remove_exit,json=removeExit,proto3" json:"remove_exit,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SiteChange) Reset() {
+	*x = SiteChange{}
+	mi := &file_warren_v1_statement_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SiteChange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SiteChange) ProtoMessage() {}
+
+func (x *SiteChange) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_v1_statement_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SiteChange.ProtoReflect.Descriptor instead.
+func (*SiteChange) Descriptor() ([]byte, []int) {
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *SiteChange) GetSite() string {
+	if x != nil {
+		return x.Site
+	}
+	return ""
+}
+
+func (x *SiteChange) GetRename() string {
+	if x != nil && x.Rename != nil {
+		return *x.Rename
+	}
+	return ""
+}
+
+func (x *SiteChange) GetRoutes() []*RouteRecord {
+	if x != nil {
+		return x.Routes
+	}
+	return nil
+}
+
+func (x *SiteChange) GetRemoveRoutes() []string {
+	if x != nil {
+		return x.RemoveRoutes
+	}
+	return nil
+}
+
+func (x *SiteChange) GetHosts() []*HostRecord {
+	if x != nil {
+		return x.Hosts
+	}
+	return nil
+}
+
+func (x *SiteChange) GetRemoveHosts() []string {
+	if x != nil {
+		return x.RemoveHosts
+	}
+	return nil
+}
+
+func (x *SiteChange) GetExit() *ExitRecord {
+	if x != nil {
+		return x.Exit
+	}
+	return nil
+}
+
+func (x *SiteChange) GetRemoveExit() bool {
+	if x != nil {
+		return x.RemoveExit
+	}
+	return false
+}
+
+// RouteRecord is a LAN of a site.
+type RouteRecord struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// CIDR texts of equal length and family. The virtual one is unique in the mesh.
+	Prefix  string `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	Virtual string `protobuf:"bytes,2,opt,name=virtual,proto3" json:"virtual,omitempty"`
+	// What the policy calls it.
+	Name string   `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	Tags []string `protobuf:"bytes,4,rep,name=tags,proto3" json:"tags,omitempty"`
+	// Addresses in the LAN of which one has to answer a gateway, at most 8.
+	Probes        []string `protobuf:"bytes,5,rep,name=probes,proto3" json:"probes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RouteRecord) Reset() {
+	*x = RouteRecord{}
+	mi := &file_warren_v1_statement_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RouteRecord) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RouteRecord) ProtoMessage() {}
+
+func (x *RouteRecord) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_v1_statement_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RouteRecord.ProtoReflect.Descriptor instead.
+func (*RouteRecord) Descriptor() ([]byte, []int) {
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *RouteRecord) GetPrefix() string {
+	if x != nil {
+		return x.Prefix
+	}
+	return ""
+}
+
+func (x *RouteRecord) GetVirtual() string {
+	if x != nil {
+		return x.Virtual
+	}
+	return ""
+}
+
+func (x *RouteRecord) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *RouteRecord) GetTags() []string {
+	if x != nil {
+		return x.Tags
+	}
+	return nil
+}
+
+func (x *RouteRecord) GetProbes() []string {
+	if x != nil {
+		return x.Probes
+	}
+	return nil
+}
+
+// HostRecord is a machine in a site's LAN that does not run warren.
+type HostRecord struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// Its own address in the LAN.
+	Address string   `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`
+	Tags    []string `protobuf:"bytes,3,rep,name=tags,proto3" json:"tags,omitempty"`
+	// Six bytes for Wake-on-LAN, or none.
+	Mac []byte `protobuf:"bytes,4,opt,name=mac,proto3" json:"mac,omitempty"`
+	// TCP ports; 0 is 22, 80 and 5900.
+	SshPort       uint32 `protobuf:"varint,5,opt,name=ssh_port,json=sshPort,proto3" json:"ssh_port,omitempty"`
+	WebPort       uint32 `protobuf:"varint,6,opt,name=web_port,json=webPort,proto3" json:"web_port,omitempty"`
+	VncPort       uint32 `protobuf:"varint,7,opt,name=vnc_port,json=vncPort,proto3" json:"vnc_port,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HostRecord) Reset() {
+	*x = HostRecord{}
+	mi := &file_warren_v1_statement_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HostRecord) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HostRecord) ProtoMessage() {}
+
+func (x *HostRecord) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_v1_statement_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HostRecord.ProtoReflect.Descriptor instead.
+func (*HostRecord) Descriptor() ([]byte, []int) {
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *HostRecord) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *HostRecord) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *HostRecord) GetTags() []string {
+	if x != nil {
+		return x.Tags
+	}
+	return nil
+}
+
+func (x *HostRecord) GetMac() []byte {
+	if x != nil {
+		return x.Mac
+	}
+	return nil
+}
+
+func (x *HostRecord) GetSshPort() uint32 {
+	if x != nil {
+		return x.SshPort
+	}
+	return 0
+}
+
+func (x *HostRecord) GetWebPort() uint32 {
+	if x != nil {
+		return x.WebPort
+	}
+	return 0
+}
+
+func (x *HostRecord) GetVncPort() uint32 {
+	if x != nil {
+		return x.VncPort
+	}
+	return 0
+}
+
+// ExitRecord lets a site's gateways carry traffic to the internet.
+type ExitRecord struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// What the policy calls it.
+	Name          string   `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Tags          []string `protobuf:"bytes,2,rep,name=tags,proto3" json:"tags,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExitRecord) Reset() {
+	*x = ExitRecord{}
+	mi := &file_warren_v1_statement_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExitRecord) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExitRecord) ProtoMessage() {}
+
+func (x *ExitRecord) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_v1_statement_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExitRecord.ProtoReflect.Descriptor instead.
+func (*ExitRecord) Descriptor() ([]byte, []int) {
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *ExitRecord) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ExitRecord) GetTags() []string {
+	if x != nil {
+		return x.Tags
+	}
+	return nil
+}
+
 // TextList is a list that can be unset.
 type TextList struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1357,7 +1775,7 @@ type TextList struct {
 
 func (x *TextList) Reset() {
 	*x = TextList{}
-	mi := &file_warren_v1_statement_proto_msgTypes[14]
+	mi := &file_warren_v1_statement_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1369,7 +1787,7 @@ func (x *TextList) String() string {
 func (*TextList) ProtoMessage() {}
 
 func (x *TextList) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[14]
+	mi := &file_warren_v1_statement_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1382,7 +1800,7 @@ func (x *TextList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TextList.ProtoReflect.Descriptor instead.
 func (*TextList) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{14}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *TextList) GetValues() []string {
@@ -1410,7 +1828,7 @@ type Revocation struct {
 
 func (x *Revocation) Reset() {
 	*x = Revocation{}
-	mi := &file_warren_v1_statement_proto_msgTypes[15]
+	mi := &file_warren_v1_statement_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1422,7 +1840,7 @@ func (x *Revocation) String() string {
 func (*Revocation) ProtoMessage() {}
 
 func (x *Revocation) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[15]
+	mi := &file_warren_v1_statement_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1435,7 +1853,7 @@ func (x *Revocation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revocation.ProtoReflect.Descriptor instead.
 func (*Revocation) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{15}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Revocation) GetMesh() []byte {
@@ -1497,7 +1915,7 @@ type Keys struct {
 
 func (x *Keys) Reset() {
 	*x = Keys{}
-	mi := &file_warren_v1_statement_proto_msgTypes[16]
+	mi := &file_warren_v1_statement_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1509,7 +1927,7 @@ func (x *Keys) String() string {
 func (*Keys) ProtoMessage() {}
 
 func (x *Keys) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[16]
+	mi := &file_warren_v1_statement_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1522,7 +1940,7 @@ func (x *Keys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Keys.ProtoReflect.Descriptor instead.
 func (*Keys) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{16}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Keys) GetMesh() []byte {
@@ -1605,7 +2023,7 @@ type Endpoints struct {
 
 func (x *Endpoints) Reset() {
 	*x = Endpoints{}
-	mi := &file_warren_v1_statement_proto_msgTypes[17]
+	mi := &file_warren_v1_statement_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1617,7 +2035,7 @@ func (x *Endpoints) String() string {
 func (*Endpoints) ProtoMessage() {}
 
 func (x *Endpoints) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[17]
+	mi := &file_warren_v1_statement_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1630,7 +2048,7 @@ func (x *Endpoints) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Endpoints.ProtoReflect.Descriptor instead.
 func (*Endpoints) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{17}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Endpoints) GetMesh() []byte {
@@ -1707,7 +2125,7 @@ type Rendezvous struct {
 
 func (x *Rendezvous) Reset() {
 	*x = Rendezvous{}
-	mi := &file_warren_v1_statement_proto_msgTypes[18]
+	mi := &file_warren_v1_statement_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1719,7 +2137,7 @@ func (x *Rendezvous) String() string {
 func (*Rendezvous) ProtoMessage() {}
 
 func (x *Rendezvous) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[18]
+	mi := &file_warren_v1_statement_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1732,7 +2150,7 @@ func (x *Rendezvous) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rendezvous.ProtoReflect.Descriptor instead.
 func (*Rendezvous) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{18}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Rendezvous) GetCertificate() []byte {
@@ -1794,7 +2212,7 @@ type Invite struct {
 
 func (x *Invite) Reset() {
 	*x = Invite{}
-	mi := &file_warren_v1_statement_proto_msgTypes[19]
+	mi := &file_warren_v1_statement_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1806,7 +2224,7 @@ func (x *Invite) String() string {
 func (*Invite) ProtoMessage() {}
 
 func (x *Invite) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[19]
+	mi := &file_warren_v1_statement_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1819,7 +2237,7 @@ func (x *Invite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Invite.ProtoReflect.Descriptor instead.
 func (*Invite) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{19}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Invite) GetMesh() []byte {
@@ -1961,7 +2379,7 @@ type Claim struct {
 
 func (x *Claim) Reset() {
 	*x = Claim{}
-	mi := &file_warren_v1_statement_proto_msgTypes[20]
+	mi := &file_warren_v1_statement_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1973,7 +2391,7 @@ func (x *Claim) String() string {
 func (*Claim) ProtoMessage() {}
 
 func (x *Claim) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[20]
+	mi := &file_warren_v1_statement_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1986,7 +2404,7 @@ func (x *Claim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Claim.ProtoReflect.Descriptor instead.
 func (*Claim) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{20}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Claim) GetMesh() []byte {
@@ -2074,7 +2492,7 @@ type Rejection struct {
 
 func (x *Rejection) Reset() {
 	*x = Rejection{}
-	mi := &file_warren_v1_statement_proto_msgTypes[21]
+	mi := &file_warren_v1_statement_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2086,7 +2504,7 @@ func (x *Rejection) String() string {
 func (*Rejection) ProtoMessage() {}
 
 func (x *Rejection) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[21]
+	mi := &file_warren_v1_statement_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2099,7 +2517,7 @@ func (x *Rejection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rejection.ProtoReflect.Descriptor instead.
 func (*Rejection) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{21}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Rejection) GetMesh() []byte {
@@ -2152,14 +2570,17 @@ type Offer struct {
 	// What the verb's kind reads: for a shell a ShellRequest.
 	Request []byte `protobuf:"bytes,11,opt,name=request,proto3" json:"request,omitempty"`
 	// Unix milliseconds.
-	Time          int64 `protobuf:"varint,12,opt,name=time,proto3" json:"time,omitempty"`
+	Time int64 `protobuf:"varint,12,opt,name=time,proto3" json:"time,omitempty"`
+	// The adopted host behind the device, a gateway, that the session is for. Older
+	// devices refuse an offer that has one.
+	Host          string `protobuf:"bytes,13,opt,name=host,proto3" json:"host,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Offer) Reset() {
 	*x = Offer{}
-	mi := &file_warren_v1_statement_proto_msgTypes[22]
+	mi := &file_warren_v1_statement_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2171,7 +2592,7 @@ func (x *Offer) String() string {
 func (*Offer) ProtoMessage() {}
 
 func (x *Offer) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[22]
+	mi := &file_warren_v1_statement_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2184,7 +2605,7 @@ func (x *Offer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Offer.ProtoReflect.Descriptor instead.
 func (*Offer) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{22}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Offer) GetMesh() []byte {
@@ -2271,6 +2692,13 @@ func (x *Offer) GetTime() int64 {
 	return 0
 }
 
+func (x *Offer) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
 // Answer accepts an offer (type "warren/answer/v1"), signed by the device's
 // node key.
 type Answer struct {
@@ -2288,7 +2716,7 @@ type Answer struct {
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_warren_v1_statement_proto_msgTypes[23]
+	mi := &file_warren_v1_statement_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2300,7 +2728,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[23]
+	mi := &file_warren_v1_statement_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2313,7 +2741,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{23}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Answer) GetOffer() []byte {
@@ -2442,7 +2870,7 @@ const file_warren_v1_statement_proto_rawDesc = "" +
 	"\x04mesh\x18\x01 \x01(\fR\x04mesh\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\x12\x14\n" +
 	"\x05epoch\x18\x03 \x01(\x04R\x05epoch\x12\x12\n" +
-	"\x04time\x18\x04 \x01(\x03R\x04time\"\xd0\x01\n" +
+	"\x04time\x18\x04 \x01(\x03R\x04time\"\xfd\x01\n" +
 	"\x06Change\x12\x12\n" +
 	"\x04mesh\x18\x01 \x01(\fR\x04mesh\x12\x16\n" +
 	"\x06parent\x18\x02 \x01(\fR\x06parent\x12\x1a\n" +
@@ -2450,7 +2878,8 @@ const file_warren_v1_statement_proto_rawDesc = "" +
 	"\x04head\x18\x04 \x01(\fR\x04head\x12#\n" +
 	"\rhead_sequence\x18\x05 \x01(\x04R\fheadSequence\x12\x12\n" +
 	"\x04time\x18\x06 \x01(\x03R\x04time\x121\n" +
-	"\amembers\x18\a \x03(\v2\x17.warren.v1.MemberChangeR\amembers\"\xba\x02\n" +
+	"\amembers\x18\a \x03(\v2\x17.warren.v1.MemberChangeR\amembers\x12+\n" +
+	"\x05sites\x18\b \x03(\v2\x15.warren.v1.SiteChangeR\x05sites\"\xeb\x02\n" +
 	"\fMemberChange\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\fR\x04node\x12\x17\n" +
 	"\x04name\x18\x02 \x01(\tH\x00R\x04name\x88\x01\x01\x12'\n" +
@@ -2459,13 +2888,49 @@ const file_warren_v1_statement_proto_rawDesc = "" +
 	"\bcustomer\x18\x05 \x01(\tH\x02R\bcustomer\x88\x01\x01\x12\x19\n" +
 	"\x05owner\x18\x06 \x01(\tH\x03R\x05owner\x88\x01\x01\x12\x1d\n" +
 	"\agateway\x18\a \x01(\bH\x04R\agateway\x88\x01\x01\x12+\n" +
-	"\x06routes\x18\b \x01(\v2\x13.warren.v1.TextListR\x06routesB\a\n" +
+	"\x06routes\x18\b \x01(\v2\x13.warren.v1.TextListR\x06routes\x12/\n" +
+	"\x06client\x18\t \x01(\v2\x17.warren.v1.ClientRecordR\x06clientB\a\n" +
 	"\x05_nameB\a\n" +
 	"\x05_siteB\v\n" +
 	"\t_customerB\b\n" +
 	"\x06_ownerB\n" +
 	"\n" +
-	"\b_gateway\"\"\n" +
+	"\b_gateway\"`\n" +
+	"\fClientRecord\x12\x18\n" +
+	"\agateway\x18\x01 \x01(\fR\agateway\x12\x1c\n" +
+	"\twireguard\x18\x02 \x01(\fR\twireguard\x12\x18\n" +
+	"\aexpires\x18\x03 \x01(\x03R\aexpires\"\xb9\x02\n" +
+	"\n" +
+	"SiteChange\x12\x12\n" +
+	"\x04site\x18\x01 \x01(\tR\x04site\x12\x1b\n" +
+	"\x06rename\x18\x02 \x01(\tH\x00R\x06rename\x88\x01\x01\x12.\n" +
+	"\x06routes\x18\x03 \x03(\v2\x16.warren.v1.RouteRecordR\x06routes\x12#\n" +
+	"\rremove_routes\x18\x04 \x03(\tR\fremoveRoutes\x12+\n" +
+	"\x05hosts\x18\x05 \x03(\v2\x15.warren.v1.HostRecordR\x05hosts\x12!\n" +
+	"\fremove_hosts\x18\x06 \x03(\tR\vremoveHosts\x12)\n" +
+	"\x04exit\x18\a \x01(\v2\x15.warren.v1.ExitRecordR\x04exit\x12\x1f\n" +
+	"\vremove_exit\x18\b \x01(\bR\n" +
+	"removeExitB\t\n" +
+	"\a_rename\"\x7f\n" +
+	"\vRouteRecord\x12\x16\n" +
+	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x18\n" +
+	"\avirtual\x18\x02 \x01(\tR\avirtual\x12\x12\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\x12\x12\n" +
+	"\x04tags\x18\x04 \x03(\tR\x04tags\x12\x16\n" +
+	"\x06probes\x18\x05 \x03(\tR\x06probes\"\xb1\x01\n" +
+	"\n" +
+	"HostRecord\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
+	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x12\n" +
+	"\x04tags\x18\x03 \x03(\tR\x04tags\x12\x10\n" +
+	"\x03mac\x18\x04 \x01(\fR\x03mac\x12\x19\n" +
+	"\bssh_port\x18\x05 \x01(\rR\asshPort\x12\x19\n" +
+	"\bweb_port\x18\x06 \x01(\rR\awebPort\x12\x19\n" +
+	"\bvnc_port\x18\a \x01(\rR\avncPort\"4\n" +
+	"\n" +
+	"ExitRecord\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
+	"\x04tags\x18\x02 \x03(\tR\x04tags\"\"\n" +
 	"\bTextList\x12\x16\n" +
 	"\x06values\x18\x01 \x03(\tR\x06values\"\x93\x01\n" +
 	"\n" +
@@ -2543,7 +3008,7 @@ const file_warren_v1_statement_proto_rawDesc = "" +
 	"\x04mesh\x18\x01 \x01(\fR\x04mesh\x12\x16\n" +
 	"\x06invite\x18\x02 \x01(\fR\x06invite\x12\x12\n" +
 	"\x04node\x18\x03 \x01(\fR\x04node\x12\x12\n" +
-	"\x04time\x18\x04 \x01(\x03R\x04time\"\xc1\x02\n" +
+	"\x04time\x18\x04 \x01(\x03R\x04time\"\xd5\x02\n" +
 	"\x05Offer\x12\x12\n" +
 	"\x04mesh\x18\x01 \x01(\fR\x04mesh\x12\x18\n" +
 	"\asession\x18\x02 \x01(\fR\asession\x12\x1e\n" +
@@ -2559,7 +3024,8 @@ const file_warren_v1_statement_proto_rawDesc = "" +
 	"\x06reason\x18\n" +
 	" \x01(\tR\x06reason\x12\x18\n" +
 	"\arequest\x18\v \x01(\fR\arequest\x12\x12\n" +
-	"\x04time\x18\f \x01(\x03R\x04time\"\x81\x01\n" +
+	"\x04time\x18\f \x01(\x03R\x04time\x12\x12\n" +
+	"\x04host\x18\r \x01(\tR\x04host\"\x81\x01\n" +
 	"\x06Answer\x12\x14\n" +
 	"\x05offer\x18\x01 \x01(\fR\x05offer\x12 \n" +
 	"\vfingerprint\x18\x02 \x01(\fR\vfingerprint\x12\x12\n" +
@@ -2590,7 +3056,7 @@ func file_warren_v1_statement_proto_rawDescGZIP() []byte {
 }
 
 var file_warren_v1_statement_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_warren_v1_statement_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
+var file_warren_v1_statement_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
 var file_warren_v1_statement_proto_goTypes = []any{
 	(Ownership)(0),           // 0: warren.v1.Ownership
 	(RevocationKind)(0),      // 1: warren.v1.RevocationKind
@@ -2608,17 +3074,22 @@ var file_warren_v1_statement_proto_goTypes = []any{
 	(*StillHere)(nil),        // 13: warren.v1.StillHere
 	(*Change)(nil),           // 14: warren.v1.Change
 	(*MemberChange)(nil),     // 15: warren.v1.MemberChange
-	(*TextList)(nil),         // 16: warren.v1.TextList
-	(*Revocation)(nil),       // 17: warren.v1.Revocation
-	(*Keys)(nil),             // 18: warren.v1.Keys
-	(*Endpoints)(nil),        // 19: warren.v1.Endpoints
-	(*Rendezvous)(nil),       // 20: warren.v1.Rendezvous
-	(*Invite)(nil),           // 21: warren.v1.Invite
-	(*Claim)(nil),            // 22: warren.v1.Claim
-	(*Rejection)(nil),        // 23: warren.v1.Rejection
-	(*Offer)(nil),            // 24: warren.v1.Offer
-	(*Answer)(nil),           // 25: warren.v1.Answer
-	nil,                      // 26: warren.v1.Claim.FactsEntry
+	(*ClientRecord)(nil),     // 16: warren.v1.ClientRecord
+	(*SiteChange)(nil),       // 17: warren.v1.SiteChange
+	(*RouteRecord)(nil),      // 18: warren.v1.RouteRecord
+	(*HostRecord)(nil),       // 19: warren.v1.HostRecord
+	(*ExitRecord)(nil),       // 20: warren.v1.ExitRecord
+	(*TextList)(nil),         // 21: warren.v1.TextList
+	(*Revocation)(nil),       // 22: warren.v1.Revocation
+	(*Keys)(nil),             // 23: warren.v1.Keys
+	(*Endpoints)(nil),        // 24: warren.v1.Endpoints
+	(*Rendezvous)(nil),       // 25: warren.v1.Rendezvous
+	(*Invite)(nil),           // 26: warren.v1.Invite
+	(*Claim)(nil),            // 27: warren.v1.Claim
+	(*Rejection)(nil),        // 28: warren.v1.Rejection
+	(*Offer)(nil),            // 29: warren.v1.Offer
+	(*Answer)(nil),           // 30: warren.v1.Answer
+	nil,                      // 31: warren.v1.Claim.FactsEntry
 }
 var file_warren_v1_statement_proto_depIdxs = []int32{
 	3,  // 0: warren.v1.Statement.signatures:type_name -> warren.v1.Signature
@@ -2636,18 +3107,23 @@ var file_warren_v1_statement_proto_depIdxs = []int32{
 	2,  // 12: warren.v1.Admission.claim:type_name -> warren.v1.Statement
 	2,  // 13: warren.v1.Renewal.statement:type_name -> warren.v1.Statement
 	15, // 14: warren.v1.Change.members:type_name -> warren.v1.MemberChange
-	16, // 15: warren.v1.MemberChange.tags:type_name -> warren.v1.TextList
-	16, // 16: warren.v1.MemberChange.routes:type_name -> warren.v1.TextList
-	1,  // 17: warren.v1.Revocation.kind:type_name -> warren.v1.RevocationKind
-	20, // 18: warren.v1.Endpoints.rendezvous:type_name -> warren.v1.Rendezvous
-	0,  // 19: warren.v1.Invite.ownership:type_name -> warren.v1.Ownership
-	2,  // 20: warren.v1.Claim.keys:type_name -> warren.v1.Statement
-	26, // 21: warren.v1.Claim.facts:type_name -> warren.v1.Claim.FactsEntry
-	22, // [22:22] is the sub-list for method output_type
-	22, // [22:22] is the sub-list for method input_type
-	22, // [22:22] is the sub-list for extension type_name
-	22, // [22:22] is the sub-list for extension extendee
-	0,  // [0:22] is the sub-list for field type_name
+	17, // 15: warren.v1.Change.sites:type_name -> warren.v1.SiteChange
+	21, // 16: warren.v1.MemberChange.tags:type_name -> warren.v1.TextList
+	21, // 17: warren.v1.MemberChange.routes:type_name -> warren.v1.TextList
+	16, // 18: warren.v1.MemberChange.client:type_name -> warren.v1.ClientRecord
+	18, // 19: warren.v1.SiteChange.routes:type_name -> warren.v1.RouteRecord
+	19, // 20: warren.v1.SiteChange.hosts:type_name -> warren.v1.HostRecord
+	20, // 21: warren.v1.SiteChange.exit:type_name -> warren.v1.ExitRecord
+	1,  // 22: warren.v1.Revocation.kind:type_name -> warren.v1.RevocationKind
+	25, // 23: warren.v1.Endpoints.rendezvous:type_name -> warren.v1.Rendezvous
+	0,  // 24: warren.v1.Invite.ownership:type_name -> warren.v1.Ownership
+	2,  // 25: warren.v1.Claim.keys:type_name -> warren.v1.Statement
+	31, // 26: warren.v1.Claim.facts:type_name -> warren.v1.Claim.FactsEntry
+	27, // [27:27] is the sub-list for method output_type
+	27, // [27:27] is the sub-list for method input_type
+	27, // [27:27] is the sub-list for extension type_name
+	27, // [27:27] is the sub-list for extension extendee
+	0,  // [0:27] is the sub-list for field type_name
 }
 
 func init() { file_warren_v1_statement_proto_init() }
@@ -2665,13 +3141,14 @@ func file_warren_v1_statement_proto_init() {
 		(*Entry_Renewal)(nil),
 	}
 	file_warren_v1_statement_proto_msgTypes[13].OneofWrappers = []any{}
+	file_warren_v1_statement_proto_msgTypes[15].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_v1_statement_proto_rawDesc), len(file_warren_v1_statement_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   25,
+			NumMessages:   30,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
