@@ -129,6 +129,7 @@ type ScreenEvent struct {
 	//	*ScreenEvent_Note
 	//	*ScreenEvent_Displays
 	//	*ScreenEvent_Ended
+	//	*ScreenEvent_PasswordWanted
 	Event         isScreenEvent_Event `protobuf_oneof:"event"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -261,6 +262,15 @@ func (x *ScreenEvent) GetEnded() *Said {
 	return nil
 }
 
+func (x *ScreenEvent) GetPasswordWanted() *ScreenPasswordWanted {
+	if x != nil {
+		if x, ok := x.Event.(*ScreenEvent_PasswordWanted); ok {
+			return x.PasswordWanted
+		}
+	}
+	return nil
+}
+
 type isScreenEvent_Event interface {
 	isScreenEvent_Event()
 }
@@ -310,6 +320,11 @@ type ScreenEvent_Ended struct {
 	Ended *Said `protobuf:"bytes,10,opt,name=ended,proto3,oneof"`
 }
 
+type ScreenEvent_PasswordWanted struct {
+	// Before ready, and again after a wrong password.
+	PasswordWanted *ScreenPasswordWanted `protobuf:"bytes,11,opt,name=password_wanted,json=passwordWanted,proto3,oneof"`
+}
+
 func (*ScreenEvent_Ready) isScreenEvent_Event() {}
 
 func (*ScreenEvent_Cursor) isScreenEvent_Event() {}
@@ -329,6 +344,54 @@ func (*ScreenEvent_Note) isScreenEvent_Event() {}
 func (*ScreenEvent_Displays) isScreenEvent_Event() {}
 
 func (*ScreenEvent_Ended) isScreenEvent_Event() {}
+
+func (*ScreenEvent_PasswordWanted) isScreenEvent_Event() {}
+
+// ScreenPasswordWanted: a LAN host's VNC server asks for its password.
+type ScreenPasswordWanted struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The last one was wrong.
+	Wrong         bool `protobuf:"varint,1,opt,name=wrong,proto3" json:"wrong,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ScreenPasswordWanted) Reset() {
+	*x = ScreenPasswordWanted{}
+	mi := &file_warren_v1_screen_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ScreenPasswordWanted) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ScreenPasswordWanted) ProtoMessage() {}
+
+func (x *ScreenPasswordWanted) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_v1_screen_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ScreenPasswordWanted.ProtoReflect.Descriptor instead.
+func (*ScreenPasswordWanted) Descriptor() ([]byte, []int) {
+	return file_warren_v1_screen_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *ScreenPasswordWanted) GetWrong() bool {
+	if x != nil {
+		return x.Wrong
+	}
+	return false
+}
 
 type ScreenReady struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -358,7 +421,7 @@ type ScreenReady struct {
 
 func (x *ScreenReady) Reset() {
 	*x = ScreenReady{}
-	mi := &file_warren_v1_screen_proto_msgTypes[2]
+	mi := &file_warren_v1_screen_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -370,7 +433,7 @@ func (x *ScreenReady) String() string {
 func (*ScreenReady) ProtoMessage() {}
 
 func (x *ScreenReady) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_screen_proto_msgTypes[2]
+	mi := &file_warren_v1_screen_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -383,7 +446,7 @@ func (x *ScreenReady) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScreenReady.ProtoReflect.Descriptor instead.
 func (*ScreenReady) Descriptor() ([]byte, []int) {
-	return file_warren_v1_screen_proto_rawDescGZIP(), []int{2}
+	return file_warren_v1_screen_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ScreenReady) GetDisplay() string {
@@ -479,7 +542,7 @@ type ScreenDisplays struct {
 
 func (x *ScreenDisplays) Reset() {
 	*x = ScreenDisplays{}
-	mi := &file_warren_v1_screen_proto_msgTypes[3]
+	mi := &file_warren_v1_screen_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -491,7 +554,7 @@ func (x *ScreenDisplays) String() string {
 func (*ScreenDisplays) ProtoMessage() {}
 
 func (x *ScreenDisplays) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_screen_proto_msgTypes[3]
+	mi := &file_warren_v1_screen_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -504,7 +567,7 @@ func (x *ScreenDisplays) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScreenDisplays.ProtoReflect.Descriptor instead.
 func (*ScreenDisplays) Descriptor() ([]byte, []int) {
-	return file_warren_v1_screen_proto_rawDescGZIP(), []int{3}
+	return file_warren_v1_screen_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ScreenDisplays) GetDisplays() []*ScreenDisplay {
@@ -526,7 +589,7 @@ type ScreenDisplay struct {
 
 func (x *ScreenDisplay) Reset() {
 	*x = ScreenDisplay{}
-	mi := &file_warren_v1_screen_proto_msgTypes[4]
+	mi := &file_warren_v1_screen_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -538,7 +601,7 @@ func (x *ScreenDisplay) String() string {
 func (*ScreenDisplay) ProtoMessage() {}
 
 func (x *ScreenDisplay) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_screen_proto_msgTypes[4]
+	mi := &file_warren_v1_screen_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -551,7 +614,7 @@ func (x *ScreenDisplay) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScreenDisplay.ProtoReflect.Descriptor instead.
 func (*ScreenDisplay) Descriptor() ([]byte, []int) {
-	return file_warren_v1_screen_proto_rawDescGZIP(), []int{4}
+	return file_warren_v1_screen_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ScreenDisplay) GetName() string {
@@ -585,7 +648,7 @@ type ScreenMonitor struct {
 
 func (x *ScreenMonitor) Reset() {
 	*x = ScreenMonitor{}
-	mi := &file_warren_v1_screen_proto_msgTypes[5]
+	mi := &file_warren_v1_screen_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -597,7 +660,7 @@ func (x *ScreenMonitor) String() string {
 func (*ScreenMonitor) ProtoMessage() {}
 
 func (x *ScreenMonitor) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_screen_proto_msgTypes[5]
+	mi := &file_warren_v1_screen_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -610,7 +673,7 @@ func (x *ScreenMonitor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScreenMonitor.ProtoReflect.Descriptor instead.
 func (*ScreenMonitor) Descriptor() ([]byte, []int) {
-	return file_warren_v1_screen_proto_rawDescGZIP(), []int{5}
+	return file_warren_v1_screen_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ScreenMonitor) GetId() uint32 {
@@ -680,7 +743,7 @@ type ScreenCursor struct {
 
 func (x *ScreenCursor) Reset() {
 	*x = ScreenCursor{}
-	mi := &file_warren_v1_screen_proto_msgTypes[6]
+	mi := &file_warren_v1_screen_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -692,7 +755,7 @@ func (x *ScreenCursor) String() string {
 func (*ScreenCursor) ProtoMessage() {}
 
 func (x *ScreenCursor) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_screen_proto_msgTypes[6]
+	mi := &file_warren_v1_screen_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -705,7 +768,7 @@ func (x *ScreenCursor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScreenCursor.ProtoReflect.Descriptor instead.
 func (*ScreenCursor) Descriptor() ([]byte, []int) {
-	return file_warren_v1_screen_proto_rawDescGZIP(), []int{6}
+	return file_warren_v1_screen_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ScreenCursor) GetId() uint32 {
@@ -769,7 +832,7 @@ type ScreenPlace struct {
 
 func (x *ScreenPlace) Reset() {
 	*x = ScreenPlace{}
-	mi := &file_warren_v1_screen_proto_msgTypes[7]
+	mi := &file_warren_v1_screen_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -781,7 +844,7 @@ func (x *ScreenPlace) String() string {
 func (*ScreenPlace) ProtoMessage() {}
 
 func (x *ScreenPlace) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_screen_proto_msgTypes[7]
+	mi := &file_warren_v1_screen_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -794,7 +857,7 @@ func (x *ScreenPlace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScreenPlace.ProtoReflect.Descriptor instead.
 func (*ScreenPlace) Descriptor() ([]byte, []int) {
-	return file_warren_v1_screen_proto_rawDescGZIP(), []int{7}
+	return file_warren_v1_screen_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ScreenPlace) GetX() int32 {
@@ -826,7 +889,7 @@ type ScreenClipboard struct {
 
 func (x *ScreenClipboard) Reset() {
 	*x = ScreenClipboard{}
-	mi := &file_warren_v1_screen_proto_msgTypes[8]
+	mi := &file_warren_v1_screen_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -838,7 +901,7 @@ func (x *ScreenClipboard) String() string {
 func (*ScreenClipboard) ProtoMessage() {}
 
 func (x *ScreenClipboard) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_screen_proto_msgTypes[8]
+	mi := &file_warren_v1_screen_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -851,7 +914,7 @@ func (x *ScreenClipboard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScreenClipboard.ProtoReflect.Descriptor instead.
 func (*ScreenClipboard) Descriptor() ([]byte, []int) {
-	return file_warren_v1_screen_proto_rawDescGZIP(), []int{8}
+	return file_warren_v1_screen_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ScreenClipboard) GetMime() string {
@@ -892,7 +955,7 @@ type ScreenViewers struct {
 
 func (x *ScreenViewers) Reset() {
 	*x = ScreenViewers{}
-	mi := &file_warren_v1_screen_proto_msgTypes[9]
+	mi := &file_warren_v1_screen_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -904,7 +967,7 @@ func (x *ScreenViewers) String() string {
 func (*ScreenViewers) ProtoMessage() {}
 
 func (x *ScreenViewers) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_screen_proto_msgTypes[9]
+	mi := &file_warren_v1_screen_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -917,7 +980,7 @@ func (x *ScreenViewers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScreenViewers.ProtoReflect.Descriptor instead.
 func (*ScreenViewers) Descriptor() ([]byte, []int) {
-	return file_warren_v1_screen_proto_rawDescGZIP(), []int{9}
+	return file_warren_v1_screen_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ScreenViewers) GetTechnicians() []string {
@@ -947,7 +1010,7 @@ type ScreenQuality struct {
 
 func (x *ScreenQuality) Reset() {
 	*x = ScreenQuality{}
-	mi := &file_warren_v1_screen_proto_msgTypes[10]
+	mi := &file_warren_v1_screen_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -959,7 +1022,7 @@ func (x *ScreenQuality) String() string {
 func (*ScreenQuality) ProtoMessage() {}
 
 func (x *ScreenQuality) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_screen_proto_msgTypes[10]
+	mi := &file_warren_v1_screen_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -972,7 +1035,7 @@ func (x *ScreenQuality) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScreenQuality.ProtoReflect.Descriptor instead.
 func (*ScreenQuality) Descriptor() ([]byte, []int) {
-	return file_warren_v1_screen_proto_rawDescGZIP(), []int{10}
+	return file_warren_v1_screen_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ScreenQuality) GetMode() string {
@@ -1034,7 +1097,7 @@ type ScreenAsking struct {
 
 func (x *ScreenAsking) Reset() {
 	*x = ScreenAsking{}
-	mi := &file_warren_v1_screen_proto_msgTypes[11]
+	mi := &file_warren_v1_screen_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1046,7 +1109,7 @@ func (x *ScreenAsking) String() string {
 func (*ScreenAsking) ProtoMessage() {}
 
 func (x *ScreenAsking) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_screen_proto_msgTypes[11]
+	mi := &file_warren_v1_screen_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1059,7 +1122,7 @@ func (x *ScreenAsking) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScreenAsking.ProtoReflect.Descriptor instead.
 func (*ScreenAsking) Descriptor() ([]byte, []int) {
-	return file_warren_v1_screen_proto_rawDescGZIP(), []int{11}
+	return file_warren_v1_screen_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ScreenAsking) GetSeconds() uint32 {
@@ -1079,7 +1142,7 @@ type ScreenNote struct {
 
 func (x *ScreenNote) Reset() {
 	*x = ScreenNote{}
-	mi := &file_warren_v1_screen_proto_msgTypes[12]
+	mi := &file_warren_v1_screen_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1091,7 +1154,7 @@ func (x *ScreenNote) String() string {
 func (*ScreenNote) ProtoMessage() {}
 
 func (x *ScreenNote) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_screen_proto_msgTypes[12]
+	mi := &file_warren_v1_screen_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1104,7 +1167,7 @@ func (x *ScreenNote) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScreenNote.ProtoReflect.Descriptor instead.
 func (*ScreenNote) Descriptor() ([]byte, []int) {
-	return file_warren_v1_screen_proto_rawDescGZIP(), []int{12}
+	return file_warren_v1_screen_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ScreenNote) GetText() string {
@@ -1137,6 +1200,7 @@ type ScreenInput struct {
 	//	*ScreenInput_Quality
 	//	*ScreenInput_Special
 	//	*ScreenInput_Held
+	//	*ScreenInput_Password
 	Input         isScreenInput_Input `protobuf_oneof:"input"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1144,7 +1208,7 @@ type ScreenInput struct {
 
 func (x *ScreenInput) Reset() {
 	*x = ScreenInput{}
-	mi := &file_warren_v1_screen_proto_msgTypes[13]
+	mi := &file_warren_v1_screen_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1156,7 +1220,7 @@ func (x *ScreenInput) String() string {
 func (*ScreenInput) ProtoMessage() {}
 
 func (x *ScreenInput) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_screen_proto_msgTypes[13]
+	mi := &file_warren_v1_screen_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1169,7 +1233,7 @@ func (x *ScreenInput) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScreenInput.ProtoReflect.Descriptor instead.
 func (*ScreenInput) Descriptor() ([]byte, []int) {
-	return file_warren_v1_screen_proto_rawDescGZIP(), []int{13}
+	return file_warren_v1_screen_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ScreenInput) GetInput() isScreenInput_Input {
@@ -1278,6 +1342,15 @@ func (x *ScreenInput) GetHeld() *ScreenHeld {
 	return nil
 }
 
+func (x *ScreenInput) GetPassword() string {
+	if x != nil {
+		if x, ok := x.Input.(*ScreenInput_Password); ok {
+			return x.Password
+		}
+	}
+	return ""
+}
+
 type isScreenInput_Input interface {
 	isScreenInput_Input()
 }
@@ -1328,6 +1401,12 @@ type ScreenInput_Held struct {
 	Held *ScreenHeld `protobuf:"bytes,11,opt,name=held,proto3,oneof"`
 }
 
+type ScreenInput_Password struct {
+	// Answers password_wanted, in a "view" session too. It is not part of the
+	// request, because offers are kept.
+	Password string `protobuf:"bytes,12,opt,name=password,proto3,oneof"`
+}
+
 func (*ScreenInput_Ack) isScreenInput_Input() {}
 
 func (*ScreenInput_Key) isScreenInput_Input() {}
@@ -1350,6 +1429,8 @@ func (*ScreenInput_Special) isScreenInput_Input() {}
 
 func (*ScreenInput_Held) isScreenInput_Input() {}
 
+func (*ScreenInput_Password) isScreenInput_Input() {}
+
 // ScreenAck: all frames up to number are painted.
 type ScreenAck struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1360,7 +1441,7 @@ type ScreenAck struct {
 
 func (x *ScreenAck) Reset() {
 	*x = ScreenAck{}
-	mi := &file_warren_v1_screen_proto_msgTypes[14]
+	mi := &file_warren_v1_screen_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1372,7 +1453,7 @@ func (x *ScreenAck) String() string {
 func (*ScreenAck) ProtoMessage() {}
 
 func (x *ScreenAck) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_screen_proto_msgTypes[14]
+	mi := &file_warren_v1_screen_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1385,7 +1466,7 @@ func (x *ScreenAck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScreenAck.ProtoReflect.Descriptor instead.
 func (*ScreenAck) Descriptor() ([]byte, []int) {
-	return file_warren_v1_screen_proto_rawDescGZIP(), []int{14}
+	return file_warren_v1_screen_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ScreenAck) GetNumber() uint32 {
@@ -1409,7 +1490,7 @@ type ScreenKey struct {
 
 func (x *ScreenKey) Reset() {
 	*x = ScreenKey{}
-	mi := &file_warren_v1_screen_proto_msgTypes[15]
+	mi := &file_warren_v1_screen_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1421,7 +1502,7 @@ func (x *ScreenKey) String() string {
 func (*ScreenKey) ProtoMessage() {}
 
 func (x *ScreenKey) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_screen_proto_msgTypes[15]
+	mi := &file_warren_v1_screen_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1434,7 +1515,7 @@ func (x *ScreenKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScreenKey.ProtoReflect.Descriptor instead.
 func (*ScreenKey) Descriptor() ([]byte, []int) {
-	return file_warren_v1_screen_proto_rawDescGZIP(), []int{15}
+	return file_warren_v1_screen_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ScreenKey) GetCode() string {
@@ -1478,7 +1559,7 @@ type ScreenPointer struct {
 
 func (x *ScreenPointer) Reset() {
 	*x = ScreenPointer{}
-	mi := &file_warren_v1_screen_proto_msgTypes[16]
+	mi := &file_warren_v1_screen_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1490,7 +1571,7 @@ func (x *ScreenPointer) String() string {
 func (*ScreenPointer) ProtoMessage() {}
 
 func (x *ScreenPointer) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_screen_proto_msgTypes[16]
+	mi := &file_warren_v1_screen_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1503,7 +1584,7 @@ func (x *ScreenPointer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScreenPointer.ProtoReflect.Descriptor instead.
 func (*ScreenPointer) Descriptor() ([]byte, []int) {
-	return file_warren_v1_screen_proto_rawDescGZIP(), []int{16}
+	return file_warren_v1_screen_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ScreenPointer) GetX() int32 {
@@ -1538,7 +1619,7 @@ type ScreenWheel struct {
 
 func (x *ScreenWheel) Reset() {
 	*x = ScreenWheel{}
-	mi := &file_warren_v1_screen_proto_msgTypes[17]
+	mi := &file_warren_v1_screen_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1550,7 +1631,7 @@ func (x *ScreenWheel) String() string {
 func (*ScreenWheel) ProtoMessage() {}
 
 func (x *ScreenWheel) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_screen_proto_msgTypes[17]
+	mi := &file_warren_v1_screen_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1563,7 +1644,7 @@ func (x *ScreenWheel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScreenWheel.ProtoReflect.Descriptor instead.
 func (*ScreenWheel) Descriptor() ([]byte, []int) {
-	return file_warren_v1_screen_proto_rawDescGZIP(), []int{17}
+	return file_warren_v1_screen_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ScreenWheel) GetDx() int32 {
@@ -1594,7 +1675,7 @@ type ScreenView struct {
 
 func (x *ScreenView) Reset() {
 	*x = ScreenView{}
-	mi := &file_warren_v1_screen_proto_msgTypes[18]
+	mi := &file_warren_v1_screen_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1606,7 +1687,7 @@ func (x *ScreenView) String() string {
 func (*ScreenView) ProtoMessage() {}
 
 func (x *ScreenView) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_screen_proto_msgTypes[18]
+	mi := &file_warren_v1_screen_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1619,7 +1700,7 @@ func (x *ScreenView) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScreenView.ProtoReflect.Descriptor instead.
 func (*ScreenView) Descriptor() ([]byte, []int) {
-	return file_warren_v1_screen_proto_rawDescGZIP(), []int{18}
+	return file_warren_v1_screen_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ScreenView) GetMonitor() uint32 {
@@ -1661,7 +1742,7 @@ type ScreenHeld struct {
 
 func (x *ScreenHeld) Reset() {
 	*x = ScreenHeld{}
-	mi := &file_warren_v1_screen_proto_msgTypes[19]
+	mi := &file_warren_v1_screen_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1673,7 +1754,7 @@ func (x *ScreenHeld) String() string {
 func (*ScreenHeld) ProtoMessage() {}
 
 func (x *ScreenHeld) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_screen_proto_msgTypes[19]
+	mi := &file_warren_v1_screen_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1686,7 +1767,7 @@ func (x *ScreenHeld) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScreenHeld.ProtoReflect.Descriptor instead.
 func (*ScreenHeld) Descriptor() ([]byte, []int) {
-	return file_warren_v1_screen_proto_rawDescGZIP(), []int{19}
+	return file_warren_v1_screen_proto_rawDescGZIP(), []int{20}
 }
 
 // ScreenRelease lets go of all keys and buttons.
@@ -1698,7 +1779,7 @@ type ScreenRelease struct {
 
 func (x *ScreenRelease) Reset() {
 	*x = ScreenRelease{}
-	mi := &file_warren_v1_screen_proto_msgTypes[20]
+	mi := &file_warren_v1_screen_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1710,7 +1791,7 @@ func (x *ScreenRelease) String() string {
 func (*ScreenRelease) ProtoMessage() {}
 
 func (x *ScreenRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_screen_proto_msgTypes[20]
+	mi := &file_warren_v1_screen_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1723,7 +1804,7 @@ func (x *ScreenRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScreenRelease.ProtoReflect.Descriptor instead.
 func (*ScreenRelease) Descriptor() ([]byte, []int) {
-	return file_warren_v1_screen_proto_rawDescGZIP(), []int{20}
+	return file_warren_v1_screen_proto_rawDescGZIP(), []int{21}
 }
 
 // ScreenChoice is the viewer's wish for the picture.
@@ -1739,7 +1820,7 @@ type ScreenChoice struct {
 
 func (x *ScreenChoice) Reset() {
 	*x = ScreenChoice{}
-	mi := &file_warren_v1_screen_proto_msgTypes[21]
+	mi := &file_warren_v1_screen_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1751,7 +1832,7 @@ func (x *ScreenChoice) String() string {
 func (*ScreenChoice) ProtoMessage() {}
 
 func (x *ScreenChoice) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_screen_proto_msgTypes[21]
+	mi := &file_warren_v1_screen_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1764,7 +1845,7 @@ func (x *ScreenChoice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScreenChoice.ProtoReflect.Descriptor instead.
 func (*ScreenChoice) Descriptor() ([]byte, []int) {
-	return file_warren_v1_screen_proto_rawDescGZIP(), []int{21}
+	return file_warren_v1_screen_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ScreenChoice) GetMode() string {
@@ -1793,7 +1874,7 @@ const file_warren_v1_screen_proto_rawDesc = "" +
 	"\n" +
 	"max_height\x18\x04 \x01(\rR\tmaxHeight\x12\x16\n" +
 	"\x06resize\x18\x05 \x01(\bR\x06resize\x12\x18\n" +
-	"\avirtual\x18\x06 \x01(\bR\avirtual\"\x97\x04\n" +
+	"\avirtual\x18\x06 \x01(\bR\avirtual\"\xe3\x04\n" +
 	"\vScreenEvent\x12.\n" +
 	"\x05ready\x18\x01 \x01(\v2\x16.warren.v1.ScreenReadyH\x00R\x05ready\x121\n" +
 	"\x06cursor\x18\x02 \x01(\v2\x17.warren.v1.ScreenCursorH\x00R\x06cursor\x122\n" +
@@ -1805,8 +1886,11 @@ const file_warren_v1_screen_proto_rawDesc = "" +
 	"\x04note\x18\b \x01(\v2\x15.warren.v1.ScreenNoteH\x00R\x04note\x127\n" +
 	"\bdisplays\x18\t \x01(\v2\x19.warren.v1.ScreenDisplaysH\x00R\bdisplays\x12'\n" +
 	"\x05ended\x18\n" +
-	" \x01(\v2\x0f.warren.v1.SaidH\x00R\x05endedB\a\n" +
-	"\x05event\"\x90\x03\n" +
+	" \x01(\v2\x0f.warren.v1.SaidH\x00R\x05ended\x12J\n" +
+	"\x0fpassword_wanted\x18\v \x01(\v2\x1f.warren.v1.ScreenPasswordWantedH\x00R\x0epasswordWantedB\a\n" +
+	"\x05event\",\n" +
+	"\x14ScreenPasswordWanted\x12\x14\n" +
+	"\x05wrong\x18\x01 \x01(\bR\x05wrong\"\x90\x03\n" +
 	"\vScreenReady\x12\x18\n" +
 	"\adisplay\x18\x01 \x01(\tR\adisplay\x12\x14\n" +
 	"\x05width\x18\x02 \x01(\rR\x05width\x12\x16\n" +
@@ -1865,7 +1949,7 @@ const file_warren_v1_screen_proto_rawDesc = "" +
 	"\n" +
 	"ScreenNote\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x12#\n" +
-	"\x04said\x18\x02 \x01(\v2\x0f.warren.v1.SaidR\x04said\"\x83\x04\n" +
+	"\x04said\x18\x02 \x01(\v2\x0f.warren.v1.SaidR\x04said\"\xa1\x04\n" +
 	"\vScreenInput\x12(\n" +
 	"\x03ack\x18\x01 \x01(\v2\x14.warren.v1.ScreenAckH\x00R\x03ack\x12(\n" +
 	"\x03key\x18\x02 \x01(\v2\x14.warren.v1.ScreenKeyH\x00R\x03key\x12\x14\n" +
@@ -1878,7 +1962,8 @@ const file_warren_v1_screen_proto_rawDesc = "" +
 	"\aquality\x18\t \x01(\v2\x17.warren.v1.ScreenChoiceH\x00R\aquality\x12\x1a\n" +
 	"\aspecial\x18\n" +
 	" \x01(\tH\x00R\aspecial\x12+\n" +
-	"\x04held\x18\v \x01(\v2\x15.warren.v1.ScreenHeldH\x00R\x04heldB\a\n" +
+	"\x04held\x18\v \x01(\v2\x15.warren.v1.ScreenHeldH\x00R\x04held\x12\x1c\n" +
+	"\bpassword\x18\f \x01(\tH\x00R\bpasswordB\a\n" +
 	"\x05input\"#\n" +
 	"\tScreenAck\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\"c\n" +
@@ -1920,63 +2005,65 @@ func file_warren_v1_screen_proto_rawDescGZIP() []byte {
 	return file_warren_v1_screen_proto_rawDescData
 }
 
-var file_warren_v1_screen_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
+var file_warren_v1_screen_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
 var file_warren_v1_screen_proto_goTypes = []any{
-	(*ScreenRequest)(nil),   // 0: warren.v1.ScreenRequest
-	(*ScreenEvent)(nil),     // 1: warren.v1.ScreenEvent
-	(*ScreenReady)(nil),     // 2: warren.v1.ScreenReady
-	(*ScreenDisplays)(nil),  // 3: warren.v1.ScreenDisplays
-	(*ScreenDisplay)(nil),   // 4: warren.v1.ScreenDisplay
-	(*ScreenMonitor)(nil),   // 5: warren.v1.ScreenMonitor
-	(*ScreenCursor)(nil),    // 6: warren.v1.ScreenCursor
-	(*ScreenPlace)(nil),     // 7: warren.v1.ScreenPlace
-	(*ScreenClipboard)(nil), // 8: warren.v1.ScreenClipboard
-	(*ScreenViewers)(nil),   // 9: warren.v1.ScreenViewers
-	(*ScreenQuality)(nil),   // 10: warren.v1.ScreenQuality
-	(*ScreenAsking)(nil),    // 11: warren.v1.ScreenAsking
-	(*ScreenNote)(nil),      // 12: warren.v1.ScreenNote
-	(*ScreenInput)(nil),     // 13: warren.v1.ScreenInput
-	(*ScreenAck)(nil),       // 14: warren.v1.ScreenAck
-	(*ScreenKey)(nil),       // 15: warren.v1.ScreenKey
-	(*ScreenPointer)(nil),   // 16: warren.v1.ScreenPointer
-	(*ScreenWheel)(nil),     // 17: warren.v1.ScreenWheel
-	(*ScreenView)(nil),      // 18: warren.v1.ScreenView
-	(*ScreenHeld)(nil),      // 19: warren.v1.ScreenHeld
-	(*ScreenRelease)(nil),   // 20: warren.v1.ScreenRelease
-	(*ScreenChoice)(nil),    // 21: warren.v1.ScreenChoice
-	(*Said)(nil),            // 22: warren.v1.Said
+	(*ScreenRequest)(nil),        // 0: warren.v1.ScreenRequest
+	(*ScreenEvent)(nil),          // 1: warren.v1.ScreenEvent
+	(*ScreenPasswordWanted)(nil), // 2: warren.v1.ScreenPasswordWanted
+	(*ScreenReady)(nil),          // 3: warren.v1.ScreenReady
+	(*ScreenDisplays)(nil),       // 4: warren.v1.ScreenDisplays
+	(*ScreenDisplay)(nil),        // 5: warren.v1.ScreenDisplay
+	(*ScreenMonitor)(nil),        // 6: warren.v1.ScreenMonitor
+	(*ScreenCursor)(nil),         // 7: warren.v1.ScreenCursor
+	(*ScreenPlace)(nil),          // 8: warren.v1.ScreenPlace
+	(*ScreenClipboard)(nil),      // 9: warren.v1.ScreenClipboard
+	(*ScreenViewers)(nil),        // 10: warren.v1.ScreenViewers
+	(*ScreenQuality)(nil),        // 11: warren.v1.ScreenQuality
+	(*ScreenAsking)(nil),         // 12: warren.v1.ScreenAsking
+	(*ScreenNote)(nil),           // 13: warren.v1.ScreenNote
+	(*ScreenInput)(nil),          // 14: warren.v1.ScreenInput
+	(*ScreenAck)(nil),            // 15: warren.v1.ScreenAck
+	(*ScreenKey)(nil),            // 16: warren.v1.ScreenKey
+	(*ScreenPointer)(nil),        // 17: warren.v1.ScreenPointer
+	(*ScreenWheel)(nil),          // 18: warren.v1.ScreenWheel
+	(*ScreenView)(nil),           // 19: warren.v1.ScreenView
+	(*ScreenHeld)(nil),           // 20: warren.v1.ScreenHeld
+	(*ScreenRelease)(nil),        // 21: warren.v1.ScreenRelease
+	(*ScreenChoice)(nil),         // 22: warren.v1.ScreenChoice
+	(*Said)(nil),                 // 23: warren.v1.Said
 }
 var file_warren_v1_screen_proto_depIdxs = []int32{
-	2,  // 0: warren.v1.ScreenEvent.ready:type_name -> warren.v1.ScreenReady
-	6,  // 1: warren.v1.ScreenEvent.cursor:type_name -> warren.v1.ScreenCursor
-	7,  // 2: warren.v1.ScreenEvent.pointer:type_name -> warren.v1.ScreenPlace
-	8,  // 3: warren.v1.ScreenEvent.clipboard:type_name -> warren.v1.ScreenClipboard
-	9,  // 4: warren.v1.ScreenEvent.viewers:type_name -> warren.v1.ScreenViewers
-	10, // 5: warren.v1.ScreenEvent.quality:type_name -> warren.v1.ScreenQuality
-	11, // 6: warren.v1.ScreenEvent.asking:type_name -> warren.v1.ScreenAsking
-	12, // 7: warren.v1.ScreenEvent.note:type_name -> warren.v1.ScreenNote
-	3,  // 8: warren.v1.ScreenEvent.displays:type_name -> warren.v1.ScreenDisplays
-	22, // 9: warren.v1.ScreenEvent.ended:type_name -> warren.v1.Said
-	5,  // 10: warren.v1.ScreenReady.monitors:type_name -> warren.v1.ScreenMonitor
-	4,  // 11: warren.v1.ScreenReady.displays:type_name -> warren.v1.ScreenDisplay
-	22, // 12: warren.v1.ScreenReady.said:type_name -> warren.v1.Said
-	4,  // 13: warren.v1.ScreenDisplays.displays:type_name -> warren.v1.ScreenDisplay
-	22, // 14: warren.v1.ScreenQuality.said:type_name -> warren.v1.Said
-	22, // 15: warren.v1.ScreenNote.said:type_name -> warren.v1.Said
-	14, // 16: warren.v1.ScreenInput.ack:type_name -> warren.v1.ScreenAck
-	15, // 17: warren.v1.ScreenInput.key:type_name -> warren.v1.ScreenKey
-	16, // 18: warren.v1.ScreenInput.pointer:type_name -> warren.v1.ScreenPointer
-	17, // 19: warren.v1.ScreenInput.wheel:type_name -> warren.v1.ScreenWheel
-	8,  // 20: warren.v1.ScreenInput.clipboard:type_name -> warren.v1.ScreenClipboard
-	18, // 21: warren.v1.ScreenInput.view:type_name -> warren.v1.ScreenView
-	20, // 22: warren.v1.ScreenInput.release:type_name -> warren.v1.ScreenRelease
-	21, // 23: warren.v1.ScreenInput.quality:type_name -> warren.v1.ScreenChoice
-	19, // 24: warren.v1.ScreenInput.held:type_name -> warren.v1.ScreenHeld
-	25, // [25:25] is the sub-list for method output_type
-	25, // [25:25] is the sub-list for method input_type
-	25, // [25:25] is the sub-list for extension type_name
-	25, // [25:25] is the sub-list for extension extendee
-	0,  // [0:25] is the sub-list for field type_name
+	3,  // 0: warren.v1.ScreenEvent.ready:type_name -> warren.v1.ScreenReady
+	7,  // 1: warren.v1.ScreenEvent.cursor:type_name -> warren.v1.ScreenCursor
+	8,  // 2: warren.v1.ScreenEvent.pointer:type_name -> warren.v1.ScreenPlace
+	9,  // 3: warren.v1.ScreenEvent.clipboard:type_name -> warren.v1.ScreenClipboard
+	10, // 4: warren.v1.ScreenEvent.viewers:type_name -> warren.v1.ScreenViewers
+	11, // 5: warren.v1.ScreenEvent.quality:type_name -> warren.v1.ScreenQuality
+	12, // 6: warren.v1.ScreenEvent.asking:type_name -> warren.v1.ScreenAsking
+	13, // 7: warren.v1.ScreenEvent.note:type_name -> warren.v1.ScreenNote
+	4,  // 8: warren.v1.ScreenEvent.displays:type_name -> warren.v1.ScreenDisplays
+	23, // 9: warren.v1.ScreenEvent.ended:type_name -> warren.v1.Said
+	2,  // 10: warren.v1.ScreenEvent.password_wanted:type_name -> warren.v1.ScreenPasswordWanted
+	6,  // 11: warren.v1.ScreenReady.monitors:type_name -> warren.v1.ScreenMonitor
+	5,  // 12: warren.v1.ScreenReady.displays:type_name -> warren.v1.ScreenDisplay
+	23, // 13: warren.v1.ScreenReady.said:type_name -> warren.v1.Said
+	5,  // 14: warren.v1.ScreenDisplays.displays:type_name -> warren.v1.ScreenDisplay
+	23, // 15: warren.v1.ScreenQuality.said:type_name -> warren.v1.Said
+	23, // 16: warren.v1.ScreenNote.said:type_name -> warren.v1.Said
+	15, // 17: warren.v1.ScreenInput.ack:type_name -> warren.v1.ScreenAck
+	16, // 18: warren.v1.ScreenInput.key:type_name -> warren.v1.ScreenKey
+	17, // 19: warren.v1.ScreenInput.pointer:type_name -> warren.v1.ScreenPointer
+	18, // 20: warren.v1.ScreenInput.wheel:type_name -> warren.v1.ScreenWheel
+	9,  // 21: warren.v1.ScreenInput.clipboard:type_name -> warren.v1.ScreenClipboard
+	19, // 22: warren.v1.ScreenInput.view:type_name -> warren.v1.ScreenView
+	21, // 23: warren.v1.ScreenInput.release:type_name -> warren.v1.ScreenRelease
+	22, // 24: warren.v1.ScreenInput.quality:type_name -> warren.v1.ScreenChoice
+	20, // 25: warren.v1.ScreenInput.held:type_name -> warren.v1.ScreenHeld
+	26, // [26:26] is the sub-list for method output_type
+	26, // [26:26] is the sub-list for method input_type
+	26, // [26:26] is the sub-list for extension type_name
+	26, // [26:26] is the sub-list for extension extendee
+	0,  // [0:26] is the sub-list for field type_name
 }
 
 func init() { file_warren_v1_screen_proto_init() }
@@ -1996,8 +2083,9 @@ func file_warren_v1_screen_proto_init() {
 		(*ScreenEvent_Note)(nil),
 		(*ScreenEvent_Displays)(nil),
 		(*ScreenEvent_Ended)(nil),
+		(*ScreenEvent_PasswordWanted)(nil),
 	}
-	file_warren_v1_screen_proto_msgTypes[13].OneofWrappers = []any{
+	file_warren_v1_screen_proto_msgTypes[14].OneofWrappers = []any{
 		(*ScreenInput_Ack)(nil),
 		(*ScreenInput_Key)(nil),
 		(*ScreenInput_Text)(nil),
@@ -2009,6 +2097,7 @@ func file_warren_v1_screen_proto_init() {
 		(*ScreenInput_Quality)(nil),
 		(*ScreenInput_Special)(nil),
 		(*ScreenInput_Held)(nil),
+		(*ScreenInput_Password)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -2016,7 +2105,7 @@ func file_warren_v1_screen_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_v1_screen_proto_rawDesc), len(file_warren_v1_screen_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   22,
+			NumMessages:   23,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
