@@ -37,6 +37,8 @@ const (
 	// Also for revoked machines.
 	InventoryState_INVENTORY_STATE_NO_ACCESS     InventoryState = 5
 	InventoryState_INVENTORY_STATE_NO_CONTROLLER InventoryState = 6
+	// A stock WireGuard client, which does not run warren.
+	InventoryState_INVENTORY_STATE_NO_AGENT InventoryState = 7
 )
 
 // Enum value maps for InventoryState.
@@ -49,6 +51,7 @@ var (
 		4: "INVENTORY_STATE_NOT_SHARED",
 		5: "INVENTORY_STATE_NO_ACCESS",
 		6: "INVENTORY_STATE_NO_CONTROLLER",
+		7: "INVENTORY_STATE_NO_AGENT",
 	}
 	InventoryState_value = map[string]int32{
 		"INVENTORY_STATE_UNSPECIFIED":   0,
@@ -58,6 +61,7 @@ var (
 		"INVENTORY_STATE_NOT_SHARED":    4,
 		"INVENTORY_STATE_NO_ACCESS":     5,
 		"INVENTORY_STATE_NO_CONTROLLER": 6,
+		"INVENTORY_STATE_NO_AGENT":      7,
 	}
 )
 
@@ -2049,7 +2053,7 @@ const file_warren_fleet_v1_catalog_proto_rawDesc = "" +
 	"\arecords\x18\x02 \x03(\v2\x1d.warren.fleet.v1.DeviceRecordR\arecords\"I\n" +
 	"\rMatchResponse\x12\x1a\n" +
 	"\bmatching\x18\x01 \x03(\tR\bmatching\x12\x1c\n" +
-	"\tundecided\x18\x02 \x03(\tR\tundecided*\xf1\x01\n" +
+	"\tundecided\x18\x02 \x03(\tR\tundecided*\x8f\x02\n" +
 	"\x0eInventoryState\x12\x1f\n" +
 	"\x1bINVENTORY_STATE_UNSPECIFIED\x10\x00\x12\x1c\n" +
 	"\x18INVENTORY_STATE_REPORTED\x10\x01\x12\x1f\n" +
@@ -2057,7 +2061,8 @@ const file_warren_fleet_v1_catalog_proto_rawDesc = "" +
 	"\x19INVENTORY_STATE_NOT_ASKED\x10\x03\x12\x1e\n" +
 	"\x1aINVENTORY_STATE_NOT_SHARED\x10\x04\x12\x1d\n" +
 	"\x19INVENTORY_STATE_NO_ACCESS\x10\x05\x12!\n" +
-	"\x1dINVENTORY_STATE_NO_CONTROLLER\x10\x062\xd1\x04\n" +
+	"\x1dINVENTORY_STATE_NO_CONTROLLER\x10\x06\x12\x1c\n" +
+	"\x18INVENTORY_STATE_NO_AGENT\x10\a2\xd1\x04\n" +
 	"\rSearchService\x12I\n" +
 	"\x06Search\x12\x1e.warren.fleet.v1.SearchRequest\x1a\x1f.warren.fleet.v1.SearchResponse\x12U\n" +
 	"\x06Fields\x12$.warren.fleet.v1.SearchFieldsRequest\x1a%.warren.fleet.v1.SearchFieldsResponse\x12O\n" +

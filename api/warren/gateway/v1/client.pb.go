@@ -35,7 +35,9 @@ type AddClientRequest struct {
 	// "HOST:PORT" by which the client reaches the gateway; empty asks the gateway.
 	Endpoint string `protobuf:"bytes,6,opt,name=endpoint,proto3" json:"endpoint,omitempty"`
 	// Sends all of the client's traffic to the gateway.
-	Exit          bool `protobuf:"varint,7,opt,name=exit,proto3" json:"exit,omitempty"`
+	Exit bool `protobuf:"varint,7,opt,name=exit,proto3" json:"exit,omitempty"`
+	// Makes the gateway the client's DNS server. Implied by exit.
+	Dns           bool `protobuf:"varint,8,opt,name=dns,proto3" json:"dns,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -119,14 +121,27 @@ func (x *AddClientRequest) GetExit() bool {
 	return false
 }
 
+func (x *AddClientRequest) GetDns() bool {
+	if x != nil {
+		return x.Dns
+	}
+	return false
+}
+
 type AddClientResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Client *Client                `protobuf:"bytes,1,opt,name=client,proto3" json:"client,omitempty"`
 	// wg-quick text.
-	Config        string `protobuf:"bytes,2,opt,name=config,proto3" json:"config,omitempty"`
-	QrPng         []byte `protobuf:"bytes,3,opt,name=qr_png,json=qrPng,proto3" json:"qr_png,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Config string `protobuf:"bytes,2,opt,name=config,proto3" json:"config,omitempty"`
+	QrPng  []byte `protobuf:"bytes,3,opt,name=qr_png,json=qrPng,proto3" json:"qr_png,omitempty"`
+	// "HOST:PORT" in the configuration.
+	Endpoint string `protobuf:"bytes,4,opt,name=endpoint,proto3" json:"endpoint,omitempty"`
+	// What may keep it from working, in sentences.
+	Warnings []string `protobuf:"bytes,5,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// A line for the policy, where no grant lets the client reach anything.
+	SuggestedGrant string `protobuf:"bytes,6,opt,name=suggested_grant,json=suggestedGrant,proto3" json:"suggested_grant,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *AddClientResponse) Reset() {
@@ -180,6 +195,124 @@ func (x *AddClientResponse) GetQrPng() []byte {
 	return nil
 }
 
+func (x *AddClientResponse) GetEndpoint() string {
+	if x != nil {
+		return x.Endpoint
+	}
+	return ""
+}
+
+func (x *AddClientResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
+func (x *AddClientResponse) GetSuggestedGrant() string {
+	if x != nil {
+		return x.SuggestedGrant
+	}
+	return ""
+}
+
+type SetClientExpiryRequest struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Client string                 `protobuf:"bytes,1,opt,name=client,proto3" json:"client,omitempty"`
+	// 0 is never.
+	ExpiresInSeconds int64 `protobuf:"varint,2,opt,name=expires_in_seconds,json=expiresInSeconds,proto3" json:"expires_in_seconds,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
+}
+
+func (x *SetClientExpiryRequest) Reset() {
+	*x = SetClientExpiryRequest{}
+	mi := &file_warren_gateway_v1_client_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetClientExpiryRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetClientExpiryRequest) ProtoMessage() {}
+
+func (x *SetClientExpiryRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_gateway_v1_client_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetClientExpiryRequest.ProtoReflect.Descriptor instead.
+func (*SetClientExpiryRequest) Descriptor() ([]byte, []int) {
+	return file_warren_gateway_v1_client_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *SetClientExpiryRequest) GetClient() string {
+	if x != nil {
+		return x.Client
+	}
+	return ""
+}
+
+func (x *SetClientExpiryRequest) GetExpiresInSeconds() int64 {
+	if x != nil {
+		return x.ExpiresInSeconds
+	}
+	return 0
+}
+
+type SetClientExpiryResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Client        *Client                `protobuf:"bytes,1,opt,name=client,proto3" json:"client,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetClientExpiryResponse) Reset() {
+	*x = SetClientExpiryResponse{}
+	mi := &file_warren_gateway_v1_client_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetClientExpiryResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetClientExpiryResponse) ProtoMessage() {}
+
+func (x *SetClientExpiryResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_gateway_v1_client_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetClientExpiryResponse.ProtoReflect.Descriptor instead.
+func (*SetClientExpiryResponse) Descriptor() ([]byte, []int) {
+	return file_warren_gateway_v1_client_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *SetClientExpiryResponse) GetClient() *Client {
+	if x != nil {
+		return x.Client
+	}
+	return nil
+}
+
 type ListClientsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Name or label of their gateways' site; empty is all.
@@ -190,7 +323,7 @@ type ListClientsRequest struct {
 
 func (x *ListClientsRequest) Reset() {
 	*x = ListClientsRequest{}
-	mi := &file_warren_gateway_v1_client_proto_msgTypes[2]
+	mi := &file_warren_gateway_v1_client_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -202,7 +335,7 @@ func (x *ListClientsRequest) String() string {
 func (*ListClientsRequest) ProtoMessage() {}
 
 func (x *ListClientsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_gateway_v1_client_proto_msgTypes[2]
+	mi := &file_warren_gateway_v1_client_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -215,7 +348,7 @@ func (x *ListClientsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListClientsRequest.ProtoReflect.Descriptor instead.
 func (*ListClientsRequest) Descriptor() ([]byte, []int) {
-	return file_warren_gateway_v1_client_proto_rawDescGZIP(), []int{2}
+	return file_warren_gateway_v1_client_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ListClientsRequest) GetSite() string {
@@ -234,7 +367,7 @@ type ListClientsResponse struct {
 
 func (x *ListClientsResponse) Reset() {
 	*x = ListClientsResponse{}
-	mi := &file_warren_gateway_v1_client_proto_msgTypes[3]
+	mi := &file_warren_gateway_v1_client_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -246,7 +379,7 @@ func (x *ListClientsResponse) String() string {
 func (*ListClientsResponse) ProtoMessage() {}
 
 func (x *ListClientsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_gateway_v1_client_proto_msgTypes[3]
+	mi := &file_warren_gateway_v1_client_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -259,7 +392,7 @@ func (x *ListClientsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListClientsResponse.ProtoReflect.Descriptor instead.
 func (*ListClientsResponse) Descriptor() ([]byte, []int) {
-	return file_warren_gateway_v1_client_proto_rawDescGZIP(), []int{3}
+	return file_warren_gateway_v1_client_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ListClientsResponse) GetClients() []*Client {
@@ -293,7 +426,7 @@ type Client struct {
 
 func (x *Client) Reset() {
 	*x = Client{}
-	mi := &file_warren_gateway_v1_client_proto_msgTypes[4]
+	mi := &file_warren_gateway_v1_client_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -305,7 +438,7 @@ func (x *Client) String() string {
 func (*Client) ProtoMessage() {}
 
 func (x *Client) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_gateway_v1_client_proto_msgTypes[4]
+	mi := &file_warren_gateway_v1_client_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -318,7 +451,7 @@ func (x *Client) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Client.ProtoReflect.Descriptor instead.
 func (*Client) Descriptor() ([]byte, []int) {
-	return file_warren_gateway_v1_client_proto_rawDescGZIP(), []int{4}
+	return file_warren_gateway_v1_client_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Client) GetId() string {
@@ -398,11 +531,295 @@ func (x *Client) GetTxBytes() uint64 {
 	return 0
 }
 
+type PrepareClientRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The client's 32-byte WireGuard public key.
+	Wireguard     []byte `protobuf:"bytes,1,opt,name=wireguard,proto3" json:"wireguard,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PrepareClientRequest) Reset() {
+	*x = PrepareClientRequest{}
+	mi := &file_warren_gateway_v1_client_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PrepareClientRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PrepareClientRequest) ProtoMessage() {}
+
+func (x *PrepareClientRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_gateway_v1_client_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PrepareClientRequest.ProtoReflect.Descriptor instead.
+func (*PrepareClientRequest) Descriptor() ([]byte, []int) {
+	return file_warren_gateway_v1_client_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *PrepareClientRequest) GetWireguard() []byte {
+	if x != nil {
+		return x.Wireguard
+	}
+	return nil
+}
+
+type PrepareClientResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The gateway's 32-byte WireGuard public key for clients.
+	Wireguard []byte `protobuf:"bytes,1,opt,name=wireguard,proto3" json:"wireguard,omitempty"`
+	// The Ed25519 public key of the client's record.
+	NodeKey []byte `protobuf:"bytes,2,opt,name=node_key,json=nodeKey,proto3" json:"node_key,omitempty"`
+	// "HOST:PORT".
+	Endpoint string `protobuf:"bytes,3,opt,name=endpoint,proto3" json:"endpoint,omitempty"`
+	// The host is the address of a NAT router, which has to forward the port.
+	BehindNat     bool `protobuf:"varint,4,opt,name=behind_nat,json=behindNat,proto3" json:"behind_nat,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PrepareClientResponse) Reset() {
+	*x = PrepareClientResponse{}
+	mi := &file_warren_gateway_v1_client_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PrepareClientResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PrepareClientResponse) ProtoMessage() {}
+
+func (x *PrepareClientResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_gateway_v1_client_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PrepareClientResponse.ProtoReflect.Descriptor instead.
+func (*PrepareClientResponse) Descriptor() ([]byte, []int) {
+	return file_warren_gateway_v1_client_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *PrepareClientResponse) GetWireguard() []byte {
+	if x != nil {
+		return x.Wireguard
+	}
+	return nil
+}
+
+func (x *PrepareClientResponse) GetNodeKey() []byte {
+	if x != nil {
+		return x.NodeKey
+	}
+	return nil
+}
+
+func (x *PrepareClientResponse) GetEndpoint() string {
+	if x != nil {
+		return x.Endpoint
+	}
+	return ""
+}
+
+func (x *PrepareClientResponse) GetBehindNat() bool {
+	if x != nil {
+		return x.BehindNat
+	}
+	return false
+}
+
+type ClientTunnelsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// 16-byte NodeID of one client; empty is all.
+	Client        []byte `protobuf:"bytes,1,opt,name=client,proto3" json:"client,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ClientTunnelsRequest) Reset() {
+	*x = ClientTunnelsRequest{}
+	mi := &file_warren_gateway_v1_client_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ClientTunnelsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ClientTunnelsRequest) ProtoMessage() {}
+
+func (x *ClientTunnelsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_gateway_v1_client_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ClientTunnelsRequest.ProtoReflect.Descriptor instead.
+func (*ClientTunnelsRequest) Descriptor() ([]byte, []int) {
+	return file_warren_gateway_v1_client_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *ClientTunnelsRequest) GetClient() []byte {
+	if x != nil {
+		return x.Client
+	}
+	return nil
+}
+
+type ClientTunnelsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tunnels       []*ClientTunnel        `protobuf:"bytes,1,rep,name=tunnels,proto3" json:"tunnels,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ClientTunnelsResponse) Reset() {
+	*x = ClientTunnelsResponse{}
+	mi := &file_warren_gateway_v1_client_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ClientTunnelsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ClientTunnelsResponse) ProtoMessage() {}
+
+func (x *ClientTunnelsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_gateway_v1_client_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ClientTunnelsResponse.ProtoReflect.Descriptor instead.
+func (*ClientTunnelsResponse) Descriptor() ([]byte, []int) {
+	return file_warren_gateway_v1_client_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *ClientTunnelsResponse) GetTunnels() []*ClientTunnel {
+	if x != nil {
+		return x.Tunnels
+	}
+	return nil
+}
+
+type ClientTunnel struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// 16-byte NodeID.
+	Client    []byte `protobuf:"bytes,1,opt,name=client,proto3" json:"client,omitempty"`
+	Connected bool   `protobuf:"varint,2,opt,name=connected,proto3" json:"connected,omitempty"`
+	// For technicians' machines only. Unix seconds; 0 is not since the gateway started.
+	LastHandshake int64  `protobuf:"varint,3,opt,name=last_handshake,json=lastHandshake,proto3" json:"last_handshake,omitempty"`
+	RxBytes       uint64 `protobuf:"varint,4,opt,name=rx_bytes,json=rxBytes,proto3" json:"rx_bytes,omitempty"`
+	TxBytes       uint64 `protobuf:"varint,5,opt,name=tx_bytes,json=txBytes,proto3" json:"tx_bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ClientTunnel) Reset() {
+	*x = ClientTunnel{}
+	mi := &file_warren_gateway_v1_client_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ClientTunnel) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ClientTunnel) ProtoMessage() {}
+
+func (x *ClientTunnel) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_gateway_v1_client_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ClientTunnel.ProtoReflect.Descriptor instead.
+func (*ClientTunnel) Descriptor() ([]byte, []int) {
+	return file_warren_gateway_v1_client_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *ClientTunnel) GetClient() []byte {
+	if x != nil {
+		return x.Client
+	}
+	return nil
+}
+
+func (x *ClientTunnel) GetConnected() bool {
+	if x != nil {
+		return x.Connected
+	}
+	return false
+}
+
+func (x *ClientTunnel) GetLastHandshake() int64 {
+	if x != nil {
+		return x.LastHandshake
+	}
+	return 0
+}
+
+func (x *ClientTunnel) GetRxBytes() uint64 {
+	if x != nil {
+		return x.RxBytes
+	}
+	return 0
+}
+
+func (x *ClientTunnel) GetTxBytes() uint64 {
+	if x != nil {
+		return x.TxBytes
+	}
+	return 0
+}
+
 var File_warren_gateway_v1_client_proto protoreflect.FileDescriptor
 
 const file_warren_gateway_v1_client_proto_rawDesc = "" +
 	"\n" +
-	"\x1ewarren/gateway/v1/client.proto\x12\x11warren.gateway.v1\"\xc8\x01\n" +
+	"\x1ewarren/gateway/v1/client.proto\x12\x11warren.gateway.v1\"\xda\x01\n" +
 	"\x10AddClientRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\agateway\x18\x02 \x01(\tR\agateway\x12\x14\n" +
@@ -410,11 +827,20 @@ const file_warren_gateway_v1_client_proto_rawDesc = "" +
 	"\x04tags\x18\x04 \x03(\tR\x04tags\x12,\n" +
 	"\x12expires_in_seconds\x18\x05 \x01(\x03R\x10expiresInSeconds\x12\x1a\n" +
 	"\bendpoint\x18\x06 \x01(\tR\bendpoint\x12\x12\n" +
-	"\x04exit\x18\a \x01(\bR\x04exit\"u\n" +
+	"\x04exit\x18\a \x01(\bR\x04exit\x12\x10\n" +
+	"\x03dns\x18\b \x01(\bR\x03dns\"\xd6\x01\n" +
 	"\x11AddClientResponse\x121\n" +
 	"\x06client\x18\x01 \x01(\v2\x19.warren.gateway.v1.ClientR\x06client\x12\x16\n" +
 	"\x06config\x18\x02 \x01(\tR\x06config\x12\x15\n" +
-	"\x06qr_png\x18\x03 \x01(\fR\x05qrPng\"(\n" +
+	"\x06qr_png\x18\x03 \x01(\fR\x05qrPng\x12\x1a\n" +
+	"\bendpoint\x18\x04 \x01(\tR\bendpoint\x12\x1a\n" +
+	"\bwarnings\x18\x05 \x03(\tR\bwarnings\x12'\n" +
+	"\x0fsuggested_grant\x18\x06 \x01(\tR\x0esuggestedGrant\"^\n" +
+	"\x16SetClientExpiryRequest\x12\x16\n" +
+	"\x06client\x18\x01 \x01(\tR\x06client\x12,\n" +
+	"\x12expires_in_seconds\x18\x02 \x01(\x03R\x10expiresInSeconds\"L\n" +
+	"\x17SetClientExpiryResponse\x121\n" +
+	"\x06client\x18\x01 \x01(\v2\x19.warren.gateway.v1.ClientR\x06client\"(\n" +
 	"\x12ListClientsRequest\x12\x12\n" +
 	"\x04site\x18\x01 \x01(\tR\x04site\"J\n" +
 	"\x13ListClientsResponse\x123\n" +
@@ -431,10 +857,32 @@ const file_warren_gateway_v1_client_proto_rawDesc = "" +
 	"\x0elast_handshake\x18\t \x01(\x03R\rlastHandshake\x12\x19\n" +
 	"\brx_bytes\x18\n" +
 	" \x01(\x04R\arxBytes\x12\x19\n" +
-	"\btx_bytes\x18\v \x01(\x04R\atxBytes2\xb8\x01\n" +
+	"\btx_bytes\x18\v \x01(\x04R\atxBytes\"4\n" +
+	"\x14PrepareClientRequest\x12\x1c\n" +
+	"\twireguard\x18\x01 \x01(\fR\twireguard\"\x8b\x01\n" +
+	"\x15PrepareClientResponse\x12\x1c\n" +
+	"\twireguard\x18\x01 \x01(\fR\twireguard\x12\x19\n" +
+	"\bnode_key\x18\x02 \x01(\fR\anodeKey\x12\x1a\n" +
+	"\bendpoint\x18\x03 \x01(\tR\bendpoint\x12\x1d\n" +
+	"\n" +
+	"behind_nat\x18\x04 \x01(\bR\tbehindNat\".\n" +
+	"\x14ClientTunnelsRequest\x12\x16\n" +
+	"\x06client\x18\x01 \x01(\fR\x06client\"R\n" +
+	"\x15ClientTunnelsResponse\x129\n" +
+	"\atunnels\x18\x01 \x03(\v2\x1f.warren.gateway.v1.ClientTunnelR\atunnels\"\xa1\x01\n" +
+	"\fClientTunnel\x12\x16\n" +
+	"\x06client\x18\x01 \x01(\fR\x06client\x12\x1c\n" +
+	"\tconnected\x18\x02 \x01(\bR\tconnected\x12%\n" +
+	"\x0elast_handshake\x18\x03 \x01(\x03R\rlastHandshake\x12\x19\n" +
+	"\brx_bytes\x18\x04 \x01(\x04R\arxBytes\x12\x19\n" +
+	"\btx_bytes\x18\x05 \x01(\x04R\atxBytes2\x9c\x02\n" +
 	"\rClientService\x12P\n" +
 	"\x03Add\x12#.warren.gateway.v1.AddClientRequest\x1a$.warren.gateway.v1.AddClientResponse\x12U\n" +
-	"\x04List\x12%.warren.gateway.v1.ListClientsRequest\x1a&.warren.gateway.v1.ListClientsResponseB(Z&warren/api/warren/gateway/v1;gatewayv1b\x06proto3"
+	"\x04List\x12%.warren.gateway.v1.ListClientsRequest\x1a&.warren.gateway.v1.ListClientsResponse\x12b\n" +
+	"\tSetExpiry\x12).warren.gateway.v1.SetClientExpiryRequest\x1a*.warren.gateway.v1.SetClientExpiryResponse2\xcf\x01\n" +
+	"\x11PeerClientService\x12\\\n" +
+	"\aPrepare\x12'.warren.gateway.v1.PrepareClientRequest\x1a(.warren.gateway.v1.PrepareClientResponse\x12\\\n" +
+	"\aTunnels\x12'.warren.gateway.v1.ClientTunnelsRequest\x1a(.warren.gateway.v1.ClientTunnelsResponseB(Z&warren/api/warren/gateway/v1;gatewayv1b\x06proto3"
 
 var (
 	file_warren_gateway_v1_client_proto_rawDescOnce sync.Once
@@ -448,26 +896,41 @@ func file_warren_gateway_v1_client_proto_rawDescGZIP() []byte {
 	return file_warren_gateway_v1_client_proto_rawDescData
 }
 
-var file_warren_gateway_v1_client_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_warren_gateway_v1_client_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_warren_gateway_v1_client_proto_goTypes = []any{
-	(*AddClientRequest)(nil),    // 0: warren.gateway.v1.AddClientRequest
-	(*AddClientResponse)(nil),   // 1: warren.gateway.v1.AddClientResponse
-	(*ListClientsRequest)(nil),  // 2: warren.gateway.v1.ListClientsRequest
-	(*ListClientsResponse)(nil), // 3: warren.gateway.v1.ListClientsResponse
-	(*Client)(nil),              // 4: warren.gateway.v1.Client
+	(*AddClientRequest)(nil),        // 0: warren.gateway.v1.AddClientRequest
+	(*AddClientResponse)(nil),       // 1: warren.gateway.v1.AddClientResponse
+	(*SetClientExpiryRequest)(nil),  // 2: warren.gateway.v1.SetClientExpiryRequest
+	(*SetClientExpiryResponse)(nil), // 3: warren.gateway.v1.SetClientExpiryResponse
+	(*ListClientsRequest)(nil),      // 4: warren.gateway.v1.ListClientsRequest
+	(*ListClientsResponse)(nil),     // 5: warren.gateway.v1.ListClientsResponse
+	(*Client)(nil),                  // 6: warren.gateway.v1.Client
+	(*PrepareClientRequest)(nil),    // 7: warren.gateway.v1.PrepareClientRequest
+	(*PrepareClientResponse)(nil),   // 8: warren.gateway.v1.PrepareClientResponse
+	(*ClientTunnelsRequest)(nil),    // 9: warren.gateway.v1.ClientTunnelsRequest
+	(*ClientTunnelsResponse)(nil),   // 10: warren.gateway.v1.ClientTunnelsResponse
+	(*ClientTunnel)(nil),            // 11: warren.gateway.v1.ClientTunnel
 }
 var file_warren_gateway_v1_client_proto_depIdxs = []int32{
-	4, // 0: warren.gateway.v1.AddClientResponse.client:type_name -> warren.gateway.v1.Client
-	4, // 1: warren.gateway.v1.ListClientsResponse.clients:type_name -> warren.gateway.v1.Client
-	0, // 2: warren.gateway.v1.ClientService.Add:input_type -> warren.gateway.v1.AddClientRequest
-	2, // 3: warren.gateway.v1.ClientService.List:input_type -> warren.gateway.v1.ListClientsRequest
-	1, // 4: warren.gateway.v1.ClientService.Add:output_type -> warren.gateway.v1.AddClientResponse
-	3, // 5: warren.gateway.v1.ClientService.List:output_type -> warren.gateway.v1.ListClientsResponse
-	4, // [4:6] is the sub-list for method output_type
-	2, // [2:4] is the sub-list for method input_type
-	2, // [2:2] is the sub-list for extension type_name
-	2, // [2:2] is the sub-list for extension extendee
-	0, // [0:2] is the sub-list for field type_name
+	6,  // 0: warren.gateway.v1.AddClientResponse.client:type_name -> warren.gateway.v1.Client
+	6,  // 1: warren.gateway.v1.SetClientExpiryResponse.client:type_name -> warren.gateway.v1.Client
+	6,  // 2: warren.gateway.v1.ListClientsResponse.clients:type_name -> warren.gateway.v1.Client
+	11, // 3: warren.gateway.v1.ClientTunnelsResponse.tunnels:type_name -> warren.gateway.v1.ClientTunnel
+	0,  // 4: warren.gateway.v1.ClientService.Add:input_type -> warren.gateway.v1.AddClientRequest
+	4,  // 5: warren.gateway.v1.ClientService.List:input_type -> warren.gateway.v1.ListClientsRequest
+	2,  // 6: warren.gateway.v1.ClientService.SetExpiry:input_type -> warren.gateway.v1.SetClientExpiryRequest
+	7,  // 7: warren.gateway.v1.PeerClientService.Prepare:input_type -> warren.gateway.v1.PrepareClientRequest
+	9,  // 8: warren.gateway.v1.PeerClientService.Tunnels:input_type -> warren.gateway.v1.ClientTunnelsRequest
+	1,  // 9: warren.gateway.v1.ClientService.Add:output_type -> warren.gateway.v1.AddClientResponse
+	5,  // 10: warren.gateway.v1.ClientService.List:output_type -> warren.gateway.v1.ListClientsResponse
+	3,  // 11: warren.gateway.v1.ClientService.SetExpiry:output_type -> warren.gateway.v1.SetClientExpiryResponse
+	8,  // 12: warren.gateway.v1.PeerClientService.Prepare:output_type -> warren.gateway.v1.PrepareClientResponse
+	10, // 13: warren.gateway.v1.PeerClientService.Tunnels:output_type -> warren.gateway.v1.ClientTunnelsResponse
+	9,  // [9:14] is the sub-list for method output_type
+	4,  // [4:9] is the sub-list for method input_type
+	4,  // [4:4] is the sub-list for extension type_name
+	4,  // [4:4] is the sub-list for extension extendee
+	0,  // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_warren_gateway_v1_client_proto_init() }
@@ -481,9 +944,9 @@ func file_warren_gateway_v1_client_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_gateway_v1_client_proto_rawDesc), len(file_warren_gateway_v1_client_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   5,
+			NumMessages:   12,
 			NumExtensions: 0,
-			NumServices:   1,
+			NumServices:   2,
 		},
 		GoTypes:           file_warren_gateway_v1_client_proto_goTypes,
 		DependencyIndexes: file_warren_gateway_v1_client_proto_depIdxs,

@@ -24,6 +24,8 @@ const _ = connect.IsAtLeastVersion1_13_0
 const (
 	// ClientServiceName is the fully-qualified name of the ClientService service.
 	ClientServiceName = "warren.gateway.v1.ClientService"
+	// PeerClientServiceName is the fully-qualified name of the PeerClientService service.
+	PeerClientServiceName = "warren.gateway.v1.PeerClientService"
 )
 
 // These constants are the fully-qualified names of the RPCs defined in this package. They're
@@ -38,6 +40,14 @@ const (
 	ClientServiceAddProcedure = "/warren.gateway.v1.ClientService/Add"
 	// ClientServiceListProcedure is the fully-qualified name of the ClientService's List RPC.
 	ClientServiceListProcedure = "/warren.gateway.v1.ClientService/List"
+	// ClientServiceSetExpiryProcedure is the fully-qualified name of the ClientService's SetExpiry RPC.
+	ClientServiceSetExpiryProcedure = "/warren.gateway.v1.ClientService/SetExpiry"
+	// PeerClientServicePrepareProcedure is the fully-qualified name of the PeerClientService's Prepare
+	// RPC.
+	PeerClientServicePrepareProcedure = "/warren.gateway.v1.PeerClientService/Prepare"
+	// PeerClientServiceTunnelsProcedure is the fully-qualified name of the PeerClientService's Tunnels
+	// RPC.
+	PeerClientServiceTunnelsProcedure = "/warren.gateway.v1.PeerClientService/Tunnels"
 )
 
 // ClientServiceClient is a client for the warren.gateway.v1.ClientService service.
@@ -45,6 +55,8 @@ type ClientServiceClient interface {
 	// Add makes keys and signs the record. The private key is in the answer alone.
 	Add(context.Context, *v1.AddClientRequest) (*v1.AddClientResponse, error)
 	List(context.Context, *v1.ListClientsRequest) (*v1.ListClientsResponse, error)
+	// SetExpiry also lets an expired client in again, with the keys that it has.
+	SetExpiry(context.Context, *v1.SetClientExpiryRequest) (*v1.SetClientExpiryResponse, error)
 }
 
 // NewClientServiceClient constructs a client for the warren.gateway.v1.ClientService service. By
@@ -70,13 +82,20 @@ func NewClientServiceClient(httpClient connect.HTTPClient, baseURL string, opts 
 			connect.WithSchema(clientServiceMethods.ByName("List")),
 			connect.WithClientOptions(opts...),
 		),
+		setExpiry: connect.NewClient[v1.SetClientExpiryRequest, v1.SetClientExpiryResponse](
+			httpClient,
+			baseURL+ClientServiceSetExpiryProcedure,
+			connect.WithSchema(clientServiceMethods.ByName("SetExpiry")),
+			connect.WithClientOptions(opts...),
+		),
 	}
 }
 
 // clientServiceClient implements ClientServiceClient.
 type clientServiceClient struct {
-	add  *connect.Client[v1.AddClientRequest, v1.AddClientResponse]
-	list *connect.Client[v1.ListClientsRequest, v1.ListClientsResponse]
+	add       *connect.Client[v1.AddClientRequest, v1.AddClientResponse]
+	list      *connect.Client[v1.ListClientsRequest, v1.ListClientsResponse]
+	setExpiry *connect.Client[v1.SetClientExpiryRequest, v1.SetClientExpiryResponse]
 }
 
 // Add calls warren.gateway.v1.ClientService.Add.
@@ -97,11 +116,22 @@ func (c *clientServiceClient) List(ctx context.Context, req *v1.ListClientsReque
 	return nil, err
 }
 
+// SetExpiry calls warren.gateway.v1.ClientService.SetExpiry.
+func (c *clientServiceClient) SetExpiry(ctx context.Context, req *v1.SetClientExpiryRequest) (*v1.SetClientExpiryResponse, error) {
+	response, err := c.setExpiry.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
 // ClientServiceHandler is an implementation of the warren.gateway.v1.ClientService service.
 type ClientServiceHandler interface {
 	// Add makes keys and signs the record. The private key is in the answer alone.
 	Add(context.Context, *v1.AddClientRequest) (*v1.AddClientResponse, error)
 	List(context.Context, *v1.ListClientsRequest) (*v1.ListClientsResponse, error)
+	// SetExpiry also lets an expired client in again, with the keys that it has.
+	SetExpiry(context.Context, *v1.SetClientExpiryRequest) (*v1.SetClientExpiryResponse, error)
 }
 
 // NewClientServiceHandler builds an HTTP handler from the service implementation. It returns the
@@ -123,12 +153,20 @@ func NewClientServiceHandler(svc ClientServiceHandler, opts ...connect.HandlerOp
 		connect.WithSchema(clientServiceMethods.ByName("List")),
 		connect.WithHandlerOptions(opts...),
 	)
+	clientServiceSetExpiryHandler := connect.NewUnaryHandlerSimple(
+		ClientServiceSetExpiryProcedure,
+		svc.SetExpiry,
+		connect.WithSchema(clientServiceMethods.ByName("SetExpiry")),
+		connect.WithHandlerOptions(opts...),
+	)
 	return "/warren.gateway.v1.ClientService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case ClientServiceAddProcedure:
 			clientServiceAddHandler.ServeHTTP(w, r)
 		case ClientServiceListProcedure:
 			clientServiceListHandler.ServeHTTP(w, r)
+		case ClientServiceSetExpiryProcedure:
+			clientServiceSetExpiryHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -144,4 +182,118 @@ func (UnimplementedClientServiceHandler) Add(context.Context, *v1.AddClientReque
 
 func (UnimplementedClientServiceHandler) List(context.Context, *v1.ListClientsRequest) (*v1.ListClientsResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.gateway.v1.ClientService.List is not implemented"))
+}
+
+func (UnimplementedClientServiceHandler) SetExpiry(context.Context, *v1.SetClientExpiryRequest) (*v1.SetClientExpiryResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.gateway.v1.ClientService.SetExpiry is not implemented"))
+}
+
+// PeerClientServiceClient is a client for the warren.gateway.v1.PeerClientService service.
+type PeerClientServiceClient interface {
+	// Prepare tells an admin's machine what the record and the configuration of a new
+	// client need. It changes nothing.
+	Prepare(context.Context, *v1.PrepareClientRequest) (*v1.PrepareClientResponse, error)
+	// Tunnels are those of the clients that the gateway serves.
+	Tunnels(context.Context, *v1.ClientTunnelsRequest) (*v1.ClientTunnelsResponse, error)
+}
+
+// NewPeerClientServiceClient constructs a client for the warren.gateway.v1.PeerClientService
+// service. By default, it uses the Connect protocol with the binary Protobuf Codec, asks for
+// gzipped responses, and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply
+// the connect.WithGRPC() or connect.WithGRPCWeb() options.
+//
+// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
+// http://api.acme.com or https://acme.com/grpc).
+func NewPeerClientServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) PeerClientServiceClient {
+	baseURL = strings.TrimRight(baseURL, "/")
+	peerClientServiceMethods := v1.File_warren_gateway_v1_client_proto.Services().ByName("PeerClientService").Methods()
+	return &peerClientServiceClient{
+		prepare: connect.NewClient[v1.PrepareClientRequest, v1.PrepareClientResponse](
+			httpClient,
+			baseURL+PeerClientServicePrepareProcedure,
+			connect.WithSchema(peerClientServiceMethods.ByName("Prepare")),
+			connect.WithClientOptions(opts...),
+		),
+		tunnels: connect.NewClient[v1.ClientTunnelsRequest, v1.ClientTunnelsResponse](
+			httpClient,
+			baseURL+PeerClientServiceTunnelsProcedure,
+			connect.WithSchema(peerClientServiceMethods.ByName("Tunnels")),
+			connect.WithClientOptions(opts...),
+		),
+	}
+}
+
+// peerClientServiceClient implements PeerClientServiceClient.
+type peerClientServiceClient struct {
+	prepare *connect.Client[v1.PrepareClientRequest, v1.PrepareClientResponse]
+	tunnels *connect.Client[v1.ClientTunnelsRequest, v1.ClientTunnelsResponse]
+}
+
+// Prepare calls warren.gateway.v1.PeerClientService.Prepare.
+func (c *peerClientServiceClient) Prepare(ctx context.Context, req *v1.PrepareClientRequest) (*v1.PrepareClientResponse, error) {
+	response, err := c.prepare.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// Tunnels calls warren.gateway.v1.PeerClientService.Tunnels.
+func (c *peerClientServiceClient) Tunnels(ctx context.Context, req *v1.ClientTunnelsRequest) (*v1.ClientTunnelsResponse, error) {
+	response, err := c.tunnels.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// PeerClientServiceHandler is an implementation of the warren.gateway.v1.PeerClientService service.
+type PeerClientServiceHandler interface {
+	// Prepare tells an admin's machine what the record and the configuration of a new
+	// client need. It changes nothing.
+	Prepare(context.Context, *v1.PrepareClientRequest) (*v1.PrepareClientResponse, error)
+	// Tunnels are those of the clients that the gateway serves.
+	Tunnels(context.Context, *v1.ClientTunnelsRequest) (*v1.ClientTunnelsResponse, error)
+}
+
+// NewPeerClientServiceHandler builds an HTTP handler from the service implementation. It returns
+// the path on which to mount the handler and the handler itself.
+//
+// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
+// and JSON codecs. They also support gzip compression.
+func NewPeerClientServiceHandler(svc PeerClientServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
+	peerClientServiceMethods := v1.File_warren_gateway_v1_client_proto.Services().ByName("PeerClientService").Methods()
+	peerClientServicePrepareHandler := connect.NewUnaryHandlerSimple(
+		PeerClientServicePrepareProcedure,
+		svc.Prepare,
+		connect.WithSchema(peerClientServiceMethods.ByName("Prepare")),
+		connect.WithHandlerOptions(opts...),
+	)
+	peerClientServiceTunnelsHandler := connect.NewUnaryHandlerSimple(
+		PeerClientServiceTunnelsProcedure,
+		svc.Tunnels,
+		connect.WithSchema(peerClientServiceMethods.ByName("Tunnels")),
+		connect.WithHandlerOptions(opts...),
+	)
+	return "/warren.gateway.v1.PeerClientService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case PeerClientServicePrepareProcedure:
+			peerClientServicePrepareHandler.ServeHTTP(w, r)
+		case PeerClientServiceTunnelsProcedure:
+			peerClientServiceTunnelsHandler.ServeHTTP(w, r)
+		default:
+			http.NotFound(w, r)
+		}
+	})
+}
+
+// UnimplementedPeerClientServiceHandler returns CodeUnimplemented from all methods.
+type UnimplementedPeerClientServiceHandler struct{}
+
+func (UnimplementedPeerClientServiceHandler) Prepare(context.Context, *v1.PrepareClientRequest) (*v1.PrepareClientResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.gateway.v1.PeerClientService.Prepare is not implemented"))
+}
+
+func (UnimplementedPeerClientServiceHandler) Tunnels(context.Context, *v1.ClientTunnelsRequest) (*v1.ClientTunnelsResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.gateway.v1.PeerClientService.Tunnels is not implemented"))
 }
