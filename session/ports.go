@@ -2,7 +2,6 @@ package session
 
 import (
 	"cmp"
-	"math"
 	"slices"
 )
 
@@ -14,9 +13,6 @@ type PortRange struct {
 
 // Ports is a set of ports. Its ranges may overlap, in any order.
 type Ports []PortRange
-
-// AllPorts is every port of TCP and UDP.
-func AllPorts() Ports { return Ports{{Last: math.MaxUint16}, {UDP: true, Last: math.MaxUint16}} }
 
 // Contains reports whether p has the port.
 func (p Ports) Contains(udp bool, port uint16) bool {

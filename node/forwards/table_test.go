@@ -16,6 +16,7 @@ import (
 	"warren/scripts/waittest"
 	"warren/session"
 	"warren/session/forward"
+	"warren/session/sessiontest"
 )
 
 func TestStartsAllOrNone(t *testing.T) {
@@ -108,7 +109,7 @@ func TestKeptForwardWaitsForPortDeviceAndPolicy(t *testing.T) {
 	w.grant()
 	w.offline.Store(false)
 	w.until(Waiting, "denied")
-	w.grant(session.AllPorts()...)
+	w.grant(sessiontest.AllPorts()...)
 	w.Apply(2)
 	w.until(Active, "")
 	echoes(t, f.GetPort())

@@ -39,7 +39,7 @@ func newWorld(t *testing.T) *world {
 	sessiontest.NoLeaks(t)
 	w := &world{t: t, device: sessiontest.NewPair(t, forward.New(forward.Network{})), file: filepath.Join(t.TempDir(), "forwards")}
 	w.device.TCP = true
-	w.grant(session.AllPorts()...)
+	w.grant(sessiontest.AllPorts()...)
 	w.boot()
 	return w
 }

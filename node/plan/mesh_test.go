@@ -18,7 +18,7 @@ import (
 	"warren/mesh/identity"
 	"warren/mesh/identity/identitytest"
 	"warren/node/plan"
-	"warren/session"
+	"warren/session/sessiontest"
 )
 
 // day0 is when every record of a test mesh begins.
@@ -327,7 +327,7 @@ func (w *world) render(p plan.Plan, err error) string {
 				how += ", " + one.word
 			}
 		}
-		if slices.Contains(g.Verbs, "forward") && !session.AllPorts().Within(g.Ports) || !slices.Contains(g.Verbs, "forward") && g.Ports != nil {
+		if slices.Contains(g.Verbs, "forward") && !sessiontest.AllPorts().Within(g.Ports) || !slices.Contains(g.Verbs, "forward") && g.Ports != nil {
 			how += fmt.Sprintf(", ports %+v", g.Ports)
 		}
 		line("\t%s: %s as %q%s", t.Name, strings.Join(g.Verbs, " "), g.Users, how)

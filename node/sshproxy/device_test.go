@@ -65,7 +65,7 @@ func (d *fakeDevice) OpenSession(ctx context.Context, r client.SessionRequest) (
 		defer s.sides.Reset()
 		defer device.Close()
 		_ = kind.Serve(ctx, device, session.Request{
-			Verb: r.Verb, OSUser: r.User, Payload: r.Payload, Accept: accept, Rights: session.Rights{Ports: session.AllPorts()},
+			Verb: r.Verb, OSUser: r.User, Payload: r.Payload, Accept: accept, Rights: session.Rights{Ports: sessiontest.AllPorts()},
 		})
 	}()
 	return s, nil

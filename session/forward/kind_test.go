@@ -81,7 +81,7 @@ func TestContract(t *testing.T) {
 
 func TestConsoleIsReservedUnderEveryName(t *testing.T) {
 	console, other := listening(t), listening(t)
-	c, err := start(t, device(t, Network{ConsolePort: console.Port}, session.AllPorts()), Request{})
+	c, err := start(t, device(t, Network{ConsolePort: console.Port}, sessiontest.AllPorts()), Request{})
 	must(t, err)
 	// LOCALHOST is known for what it is only once it has been resolved.
 	for _, host := range []string{"localhost", "LOCALHOST", "127.0.0.1", "::1", "::1%lo", "::ffff:127.0.0.1", "0.0.0.0", "::"} {
@@ -111,7 +111,7 @@ func TestMeshPortsAreReservedInTheOverlay(t *testing.T) {
 }
 
 func TestFixedForwardReachesNothingElse(t *testing.T) {
-	c, err := start(t, device(t, Network{}, session.AllPorts()), Request{Address: listening(t)})
+	c, err := start(t, device(t, Network{}, sessiontest.AllPorts()), Request{Address: listening(t)})
 	must(t, err)
 	if _, err := c.Dial(t.Context(), listening(t)); !errors.Is(err, NotGranted) {
 		t.Errorf("got %v", err)
@@ -119,7 +119,7 @@ func TestFixedForwardReachesNothingElse(t *testing.T) {
 }
 
 func TestListenerReplacesOnlyItsPredecessor(t *testing.T) {
-	p, r := device(t, Network{}, session.AllPorts()), Request{Listen: true, Address: Address{Host: Localhost}, Token: "mine"}
+	p, r := device(t, Network{}, sessiontest.AllPorts()), Request{Listen: true, Address: Address{Host: Localhost}, Token: "mine"}
 	first, err := start(t, p, r)
 	must(t, err)
 	r.Address.Port = first.Port()
@@ -153,7 +153,7 @@ func TestLocalhostIsBothFamiliesAndOnlyLoopback(t *testing.T) {
 }
 
 func TestAuditIsBounded(t *testing.T) {
-	p := device(t, Network{}, session.AllPorts())
+	p := device(t, Network{}, sessiontest.AllPorts())
 	c, err := start(t, p, Request{})
 	must(t, err)
 	for range maxNotes + 3 {
