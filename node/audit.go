@@ -83,7 +83,7 @@ func (a *auditor) note(e broker.Event) {
 	}
 	switch e.Kind {
 	case broker.SessionOpened:
-		n.Kind = warrenv1.NoteKind_NOTE_KIND_OPENED
+		n.Kind, n.Cause = warrenv1.NoteKind_NOTE_KIND_OPENED, e.What
 	case broker.SessionEnded:
 		n.Kind, n.Cause = warrenv1.NoteKind_NOTE_KIND_ENDED, e.What
 	case broker.OfferRefused:

@@ -47,6 +47,10 @@ const (
 	CauseOtherUser
 	// CauseUnsupported: the device's system cannot do it.
 	CauseUnsupported
+	// CauseNoHost: the gateway knows no such host.
+	CauseNoHost
+	// CauseHostAddress: the gateway does not connect to the host's address.
+	CauseHostAddress
 )
 
 // Refusal is a device's no to a technician it knows, and says what is missing.
@@ -54,21 +58,27 @@ type Refusal struct {
 	Cause Cause
 	Verb  string
 	User  string
+	// Host is the adopted host that was asked for, if any.
+	Host string
 	// Offered is the OS user that the device does offer; CauseOtherUser only.
 	Offered string
 }
 
 // Error says what is missing.
 func (r *Refusal) Error() string {
+	place := "this device"
+	if r.Host != "" {
+		place = fmt.Sprintf("the host %q", r.Host)
+	}
 	switch r.Cause {
 	case CauseTechnician:
-		return "policy grants this technician nothing on this device"
+		return "policy grants this technician nothing on " + place
 	case CauseVerb:
-		return fmt.Sprintf("policy does not grant %q on this device", r.Verb)
+		return fmt.Sprintf("policy does not grant %q on %s", r.Verb, place)
 	case CauseUser:
-		return fmt.Sprintf("policy does not grant %q as the user %q on this device", r.Verb, r.User)
+		return fmt.Sprintf("policy does not grant %q as the user %q on %s", r.Verb, r.User, place)
 	case CauseNoVerb:
-		return fmt.Sprintf("this device does not offer %q", r.Verb)
+		return fmt.Sprintf("%s does not offer %q", place, r.Verb)
 	case CauseNoUser:
 		return fmt.Sprintf("this device has no user %q", r.User)
 	case CauseNoLogin:
@@ -77,6 +87,10 @@ func (r *Refusal) Error() string {
 		return fmt.Sprintf("the node runs without root and offers its own user %q only, not %q", r.Offered, r.User)
 	case CauseUnsupported:
 		return fmt.Sprintf("%q is not supported on this device's system", r.Verb)
+	case CauseNoHost:
+		return "the gateway does not know " + place
+	case CauseHostAddress:
+		return "the gateway does not connect to the address of " + place
 	default:
 		return "not granted"
 	}

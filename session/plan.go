@@ -3,7 +3,6 @@ package session
 import (
 	"bytes"
 	"crypto/ed25519"
-	"net/netip"
 	"slices"
 
 	"warren/mesh/identity"
@@ -24,18 +23,6 @@ type Plan struct {
 	Grants      []Grant
 	// Hosts are those of this device's site, if it is a gateway.
 	Hosts []Host
-}
-
-// Host is an adopted machine in a gateway's LAN.
-type Host struct {
-	// Name is unique in the site, whose label Site is.
-	Name, Site string
-	// Address is the one in the LAN.
-	Address netip.Addr
-	// SSH and VNC are TCP ports.
-	SSH, VNC uint16
-	// MAC is zero where none was signed.
-	MAC [6]byte
 }
 
 // Technician is a person whose key is in the trust log, valid now and not
@@ -83,17 +70,24 @@ func (p Plan) Technician(key []byte) (Technician, bool) {
 	return Technician{}, false
 }
 
-// Authorise tells whether the technician with key may do verb as osUser, and
-// how: grants add up, so nobody is asked where one of them asks nobody. A no is
-// a *Refusal. It reads nothing but the Plan.
-func (p Plan) Authorise(key []byte, verb, osUser string) (Rights, error) {
+// Authorise tells whether the technician with key may do verb as osUser on an
+// adopted host, or on this device if host is empty, and how: grants add up, so
+// nobody is asked where one of them asks nobody. A no is a *Refusal. It reads
+// nothing but the Plan.
+func (p Plan) Authorise(key []byte, host, verb, osUser string) (Rights, error) {
 	if _, known := p.Technician(key); !known {
-		return Rights{}, &Refusal{Cause: CauseTechnician, Verb: verb, User: osUser}
+		return Rights{}, &Refusal{Cause: CauseTechnician, Host: host, Verb: verb, User: osUser}
+	}
+	if _, known := p.Host(host); host != "" && !known {
+		return Rights{}, &Refusal{Cause: CauseNoHost, Host: host, Verb: verb, User: osUser}
 	}
 	cause, granted, sum := CauseTechnician, false, Rights{Consent: true}
 	for _, g := range p.Grants {
-		if !bytes.Equal(g.Technician, key) {
+		if g.Host != host || !bytes.Equal(g.Technician, key) {
 			continue
+		}
+		if host != "" && verb == Wake && len(g.Verbs) > 0 {
+			return Rights{}, nil
 		}
 		cause = max(cause, CauseVerb)
 		if !slices.Contains(g.Verbs, verb) && !slices.Contains(g.Verbs, Any) {
@@ -111,5 +105,5 @@ func (p Plan) Authorise(key []byte, verb, osUser string) (Rights, error) {
 	if granted {
 		return sum, nil
 	}
-	return Rights{}, &Refusal{Cause: cause, Verb: verb, User: osUser}
+	return Rights{}, &Refusal{Cause: cause, Host: host, Verb: verb, User: osUser}
 }

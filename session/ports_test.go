@@ -15,7 +15,7 @@ func TestPortsAddUp(t *testing.T) {
 			Technician: tess, Verbs: []string{"forward"}, Users: []string{""}, Rights: session.Rights{Ports: session.Ports{r}},
 		})
 	}
-	sum, err := plan.Authorise(tess, "forward", "")
+	sum, err := plan.Authorise(tess, "", "forward", "")
 	if err != nil {
 		t.Fatal(err)
 	}

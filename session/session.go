@@ -52,6 +52,7 @@ type Request struct {
 	TechnicianNode identity.NodeID
 	Reason         string
 	// Host is the adopted host that the session is for; nil is the device itself.
+	// Only the kinds that the broker has for hosts get one, and they always do.
 	Host *Host
 	// Rights are what the device's own Plan says of how.
 	Rights Rights
@@ -110,6 +111,8 @@ type Info struct {
 	Technician     string
 	TechnicianNode identity.NodeID
 	Reason         string
+	// Host is as in Request.
+	Host *Host
 	// Since is when the device accepted the offer.
 	Since time.Time
 	// Connected tells that the channel is open; until then the session waits

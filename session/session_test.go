@@ -44,7 +44,7 @@ func TestAuthorise(t *testing.T) {
 		{"no key", nil, "shell", "alice", session.CauseTechnician},
 		{"a short key", tess[:31], "shell", "alice", session.CauseTechnician},
 	} {
-		_, err := plan.Authorise(test.key, test.verb, test.user)
+		_, err := plan.Authorise(test.key, "", test.verb, test.user)
 		var refusal *session.Refusal
 		switch {
 		case test.want == 0 && err != nil:
@@ -55,10 +55,10 @@ func TestAuthorise(t *testing.T) {
 			t.Errorf("%s: speaks of %q and %q", test.name, refusal.Verb, refusal.User)
 		}
 	}
-	if _, err := (session.Plan{}).Authorise(tess, "shell", "alice"); err == nil {
+	if _, err := (session.Plan{}).Authorise(tess, "", "shell", "alice"); err == nil {
 		t.Error("the zero Plan grants")
 	}
-	if _, err := (session.Plan{Grants: plan.Grants}).Authorise(nil, "shell", "alice"); err == nil {
+	if _, err := (session.Plan{Grants: plan.Grants}).Authorise(nil, "", "shell", "alice"); err == nil {
 		t.Error("a Plan without technicians grants to no key")
 	}
 }
@@ -71,16 +71,16 @@ func TestRightsAddUp(t *testing.T) {
 	}
 	asked := session.Rights{Consent: true, ClipboardIn: true}
 	plan := session.Plan{Technicians: []session.Technician{{Key: tess}}, Grants: []session.Grant{grant("view", session.Rights{}), grant("control", asked)}}
-	if got, err := plan.Authorise(tess, "control", ""); err != nil || !reflect.DeepEqual(got, asked) {
+	if got, err := plan.Authorise(tess, "", "control", ""); err != nil || !reflect.DeepEqual(got, asked) {
 		t.Errorf("one grant: %+v, %v", got, err)
 	}
 	plan.Grants = append(plan.Grants, grant("control", session.Rights{Consent: true, ClipboardOut: true}))
-	both, err := plan.Authorise(tess, "control", "")
+	both, err := plan.Authorise(tess, "", "control", "")
 	if want := (session.Rights{Consent: true, ClipboardIn: true, ClipboardOut: true}); err != nil || !reflect.DeepEqual(both, want) {
 		t.Errorf("two grants: %+v, %v", both, err)
 	}
 	plan.Grants = append(plan.Grants, grant("control", session.Rights{}))
-	unattended, err := plan.Authorise(tess, "control", "")
+	unattended, err := plan.Authorise(tess, "", "control", "")
 	if err != nil || unattended.Consent {
 		t.Errorf("three grants: %+v, %v", unattended, err)
 	}

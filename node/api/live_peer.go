@@ -77,7 +77,7 @@ func (s *LiveSource) authorise(viewer identity.NodeID, proof []byte) error {
 	claim, options := liveClaim(viewer, p.Self)
 	for _, t := range p.Technicians {
 		reads := func(g session.Grant) bool {
-			return t.Key.Equal(g.Technician) && slices.ContainsFunc(g.Verbs, func(v string) bool { return v != string(policy.Ping) })
+			return g.Host == "" && t.Key.Equal(g.Technician) && slices.ContainsFunc(g.Verbs, func(v string) bool { return v != string(policy.Ping) })
 		}
 		if t.Node == viewer && slices.ContainsFunc(p.Grants, reads) && ed25519.VerifyWithOptions(t.Key, claim, proof, options) == nil {
 			return nil

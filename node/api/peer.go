@@ -114,6 +114,10 @@ func sessionFault(err error) error {
 			return f.Try("--user NAME")
 		case session.CauseTechnician, session.CauseVerb:
 			return f.Try("warren policy show")
+		case session.CauseNoHost:
+			return fault.New(fault.Unavailable, "%w", err).Try("again in a moment; if it lasts, warren status on the gateway")
+		case session.CauseHostAddress:
+			return f.Try("an address other than the gateway's own; a gateway serves loopback addresses with --loopback, and then no others")
 		case session.CauseNoVerb, session.CauseUnsupported:
 		}
 		return f
@@ -152,6 +156,7 @@ func refused(r *session.Refusal) (fault.Code, []string) {
 		return fault.OwnUserOnly, []string{r.Offered, r.User}
 	case session.CauseUnsupported:
 		return fault.NotSupported, []string{r.Verb}
+	case session.CauseNoHost, session.CauseHostAddress:
 	}
 	return "", nil
 }

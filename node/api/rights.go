@@ -95,7 +95,7 @@ func (s meaningService) Rights(context.Context, *warrenv1.RightsRequest) (*warre
 	out := &warrenv1.RightsResponse{}
 	for _, g := range now.Grants {
 		who, ok := now.Technician(g.Technician)
-		if !ok {
+		if !ok || g.Host != "" {
 			continue
 		}
 		right := &warrenv1.Right{Technician: who.Name, Node: who.Node.Short(), Verbs: asked(g), Users: g.Users}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/netip"
 	"slices"
 	"sync"
 	"time"
@@ -28,6 +29,10 @@ type Config struct {
 	Hub *Hub
 	// Kinds are the verbs this device offers, one each.
 	Kinds []session.Kind
+	// HostKinds are the verbs that it offers on adopted hosts, as their gateway.
+	HostKinds []session.Kind
+	// Serves tells whether a host may have that address; nil allows any.
+	Serves func(netip.Addr) bool
 	// MaxSessions bounds live sessions; 0 is DefaultMaxSessions.
 	MaxSessions int
 	// Audit is told of every offer and session, in order for one session, with
@@ -41,9 +46,9 @@ type Config struct {
 
 // Broker is a device's side of all its sessions.
 type Broker struct {
-	cfg   Config
-	self  identity.NodeID
-	kinds map[string]session.Kind
+	cfg              Config
+	self             identity.NodeID
+	kinds, hostKinds map[string]session.Kind
 
 	nonces   nonces
 	failures failures
@@ -75,17 +80,29 @@ func New(cfg Config) (*Broker, error) {
 		cfg.Now = time.Now
 	}
 	b := &Broker{
-		cfg: cfg, self: cfg.Key.ID(), kinds: map[string]session.Kind{},
+		cfg: cfg, self: cfg.Key.ID(),
 		accepted: make(chan *live), stopped: make(chan struct{}),
 		live: map[session.ID]*live{},
 	}
-	for _, k := range cfg.Kinds {
-		if _, twice := b.kinds[k.Verb()]; twice || !word(k.Verb(), maxVerb) {
-			return nil, fmt.Errorf("session broker: verb %q is given twice or no verb", k.Verb())
-		}
-		b.kinds[k.Verb()] = k
+	var err error
+	if b.kinds, err = byVerb(cfg.Kinds); err != nil {
+		return nil, err
+	}
+	if b.hostKinds, err = byVerb(cfg.HostKinds); err != nil {
+		return nil, err
 	}
 	return b, nil
+}
+
+func byVerb(list []session.Kind) (map[string]session.Kind, error) {
+	kinds := map[string]session.Kind{}
+	for _, k := range list {
+		if _, twice := kinds[k.Verb()]; twice || !word(k.Verb(), maxVerb) {
+			return nil, fmt.Errorf("session broker: verb %q is given twice or no verb", k.Verb())
+		}
+		kinds[k.Verb()] = k
+	}
+	return kinds, nil
 }
 
 // Run serves the sessions that Open accepts until ctx ends, and returns when
@@ -126,7 +143,7 @@ func (b *Broker) Apply(p session.Plan) {
 	defer b.mu.Unlock()
 	b.plan = p
 	for _, l := range b.live {
-		if now, err := b.authorise(l.offer); err != nil || !l.request.Rights.Within(now) {
+		if now, err := b.authorise(l.offer); err != nil || !l.request.Rights.Within(now) || b.hostMoved(l.request) {
 			l.end(session.ReasonRevoked)
 		}
 	}
@@ -139,7 +156,24 @@ func (b *Broker) authorise(o offer) (session.Rights, error) {
 	if !known || t.Node != o.node {
 		return session.Rights{}, fmt.Errorf("no such technician at this node: %w", errOffer)
 	}
-	return b.plan.Authorise(o.technician, o.verb, o.user)
+	return b.plan.Authorise(o.technician, o.host, o.verb, o.user)
+}
+
+// host is the host that o asks for, or nil; b.mu held.
+func (b *Broker) host(o offer) *session.Host {
+	if h, ok := b.plan.Host(o.host); ok {
+		return &h
+	}
+	return nil
+}
+
+// hostMoved reports whether r goes to where its host no longer is, b.mu held.
+func (b *Broker) hostMoved(r session.Request) bool {
+	if r.Host == nil {
+		return false
+	}
+	now, _ := b.plan.Host(r.Host.Name)
+	return now.Endpoint(r.Verb) != r.Host.Endpoint(r.Verb)
 }
 
 // Sessions lists what is live, the oldest first.
@@ -149,6 +183,7 @@ func (b *Broker) Sessions() []session.Info {
 	all := make([]session.Info, 0, len(b.live))
 	for _, l := range b.live {
 		info := l.info
+		info.Host = b.host(l.offer) // its site may have been renamed
 		select {
 		case <-l.quit:
 			info.Ending = true

@@ -30,6 +30,8 @@ type DialConfig struct {
 	// Device and DeviceKey are the device's, from its record.
 	Device    identity.NodeID
 	DeviceKey ed25519.PublicKey
+	// Host names an adopted host behind the device; empty is the device itself.
+	Host string
 	// Verb, OSUser, Reason and Payload are what is asked for.
 	Verb    string
 	OSUser  string
@@ -199,7 +201,7 @@ func (cfg DialConfig) offer(hello *warrenv1.HelloResponse, cert certificate) (o 
 	o = offer{
 		mesh: cfg.Mesh, session: session.NewID(), technician: technician, node: cfg.Node, device: cfg.Device,
 		fingerprint: cert.fingerprint, verb: cfg.Verb, user: cfg.OSUser, reason: cfg.Reason,
-		request: cfg.Payload, time: now(),
+		request: cfg.Payload, host: cfg.Host, time: now(),
 	}
 	if !fill(o.nonce[:], hello.GetNonce()) {
 		return o, fmt.Errorf("nonce of %d bytes: %w", len(hello.GetNonce()), session.ErrNoAnswer)

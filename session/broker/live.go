@@ -58,7 +58,7 @@ func (b *Broker) serve(ctx context.Context, l *live) {
 	l.carrier.close()
 	cancel(nil)
 	<-watched
-	b.audit(Event{Kind: SessionEnded, From: l.from, What: l.summary, Err: err}.about(l.offer))
+	b.audit(Event{Kind: SessionEnded, From: l.from, What: l.summary, Err: err}.about(l.offer).on(l.request.Host))
 }
 
 // work connects, serves and closes. It gives nil for an end in order.
@@ -90,7 +90,7 @@ func (b *Broker) work(ctx context.Context, l *live) error {
 		case <-ctx.Done():
 		}
 	})
-	b.audit(Event{Kind: SessionOpened, From: l.from}.about(l.offer))
+	b.audit(Event{Kind: SessionOpened, From: l.from}.about(l.offer).on(l.request.Host))
 
 	// A session that the device ends is cut at once, while its kind cleans up.
 	cut := make(chan struct{})
@@ -98,7 +98,9 @@ func (b *Broker) work(ctx context.Context, l *live) error {
 		defer close(cut)
 		endWithin(haste, s, reasonOf(context.Cause(ctx)))
 	})
-	err = served(ctx, l, s, func(what string) { b.audit(Event{Kind: SessionNoted, From: l.from, What: what}.about(l.offer)) })
+	err = served(ctx, l, s, func(what string) {
+		b.audit(Event{Kind: SessionNoted, From: l.from, What: what}.about(l.offer).on(l.request.Host))
+	})
 	if ctx.Err() != nil || !stop() {
 		<-cut
 		return context.Cause(ctx)
@@ -165,7 +167,8 @@ type Event struct {
 	Verb       string
 	OSUser     string
 	Reason     string
-	// What happened, of SessionNoted and SessionEnded.
+	// What happened, of SessionNoted and SessionEnded. In every event of a session
+	// on an adopted host it begins with that host.
 	What string
 	// Err is the exact reason of a refusal or of an end out of order.
 	Err error
@@ -174,6 +177,19 @@ type Event struct {
 func (e Event) about(o offer) Event {
 	e.Session, e.Technician, e.Verb, e.OSUser = o.session, o.technician, o.verb, o.user
 	e.Reason = printable([]byte(o.reason))
+	return e
+}
+
+// on names the host in the event's text: controllers refuse a note with a field
+// that they do not know.
+func (e Event) on(h *session.Host) Event {
+	if h == nil {
+		return e
+	}
+	if e.What != "" {
+		e.What = ": " + e.What
+	}
+	e.What = fmt.Sprintf("host %s (%s)%s", h, h.Endpoint(e.Verb), e.What)
 	return e
 }
 

@@ -20,6 +20,7 @@ import (
 const (
 	nonceSize  = 32
 	maxVerb    = 32
+	maxHost    = 63
 	maxUser    = 64
 	maxRequest = 48 << 10
 )
@@ -37,6 +38,7 @@ type offer struct {
 	device      identity.NodeID
 	nonce       [nonceSize]byte
 	fingerprint [sha256.Size]byte
+	host        string
 	verb        string
 	user        string
 	reason      string
@@ -64,7 +66,7 @@ func decodeOffer(s *warrenv1.Statement) (offer, error) {
 	}
 	o := offer{
 		technician: m.GetTechnician(), verb: m.GetVerb(), user: m.GetOsUser(), reason: m.GetReason(),
-		request: m.GetRequest(), time: time.UnixMilli(m.GetTime()), statement: s,
+		request: m.GetRequest(), time: time.UnixMilli(m.GetTime()), host: m.GetHost(), statement: s,
 	}
 	exact := fill(o.mesh[:], m.GetMesh()) && fill(o.session[:], m.GetSession()) &&
 		len(m.GetTechnician()) == ed25519.PublicKeySize &&
@@ -75,6 +77,8 @@ func decodeOffer(s *warrenv1.Statement) (offer, error) {
 		return offer{}, fmt.Errorf("a field of the wrong size: %w", errOffer)
 	case !word(o.verb, maxVerb):
 		return offer{}, fmt.Errorf("verb %.40q: %w", o.verb, errOffer)
+	case o.host != "" && !word(o.host, maxHost):
+		return offer{}, fmt.Errorf("host %.80q: %w", o.host, errOffer)
 	case o.user != "" && !name(o.user, maxUser): // none where the verb acts as nobody: policy tells
 		return offer{}, fmt.Errorf("user %.80q: %w", o.user, errOffer)
 	case len(o.reason) > session.MaxReason || !utf8.ValidString(o.reason):
@@ -102,7 +106,7 @@ func (o offer) sign(key ed25519.PrivateKey) (*warrenv1.Statement, error) {
 	return identity.Sign(identity.TypeOffer, &warrenv1.Offer{
 		Mesh: o.mesh[:], Session: o.session[:], Technician: o.technician, TechnicianNode: o.node[:],
 		Device: o.device[:], Nonce: o.nonce[:], Fingerprint: o.fingerprint[:], Verb: o.verb, OsUser: o.user,
-		Reason: o.reason, Request: o.request, Time: o.time.UnixMilli(),
+		Reason: o.reason, Request: o.request, Time: o.time.UnixMilli(), Host: o.host,
 	}, key)
 }
 

@@ -28,7 +28,10 @@ func (b *Broker) Open(ctx context.Context, from identity.NodeID, r *warrenv1.Ope
 	}
 	answer, err := b.accept(ctx, from, o, r.GetTransport())
 	if err != nil {
-		b.audit(Event{Kind: OfferRefused, From: from, Err: err}.about(o))
+		b.mu.Lock()
+		host := b.host(o)
+		b.mu.Unlock()
+		b.audit(Event{Kind: OfferRefused, From: from, Err: err}.about(o).on(host))
 		return nil, visible(err)
 	}
 	return answer, nil
@@ -84,17 +87,24 @@ func (b *Broker) accept(ctx context.Context, from identity.NodeID, o offer, t *w
 	b.mu.Lock()
 	rights, err := b.authorise(o)
 	technician, _ := b.plan.Technician(o.technician)
+	host := b.host(o)
 	b.mu.Unlock()
 	if err != nil {
 		return nil, err
 	}
 	kind, found := b.kinds[o.verb]
+	if host != nil {
+		if b.cfg.Serves != nil && !b.cfg.Serves(host.Address) {
+			return nil, &session.Refusal{Cause: session.CauseHostAddress, Host: o.host, Verb: o.verb, User: o.user}
+		}
+		kind, found = b.hostKinds[o.verb]
+	}
 	if !found {
-		return nil, &session.Refusal{Cause: session.CauseNoVerb, Verb: o.verb, User: o.user}
+		return nil, &session.Refusal{Cause: session.CauseNoVerb, Host: o.host, Verb: o.verb, User: o.user}
 	}
 	request := session.Request{
 		ID: o.session, Verb: o.verb, OSUser: o.user, Technician: technician.Name, TechnicianKey: o.technician, TechnicianNode: o.node,
-		Reason: printable([]byte(o.reason)), Payload: o.request, Rights: rights,
+		Reason: printable([]byte(o.reason)), Payload: o.request, Rights: rights, Host: host,
 	}
 	if admitter, ok := kind.(session.Admitter); ok {
 		if err := admitter.Admit(request); err != nil {
@@ -143,7 +153,7 @@ func (b *Broker) enter(ctx context.Context, s *live) error {
 	rights, err := b.authorise(s.offer)
 	switch _, taken := b.live[s.info.ID]; {
 	case err != nil:
-	case !s.request.Rights.Within(rights):
+	case !s.request.Rights.Within(rights) || b.hostMoved(s.request):
 		err = session.ErrBusy // the policy has just changed; the next offer meets it
 	case taken:
 		err = fmt.Errorf("session %s is live already: %w", s.info.ID, errOffer)

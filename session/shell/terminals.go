@@ -75,7 +75,7 @@ func (ts *Terminals) enforce(ctx context.Context) error {
 	for _, t := range all {
 		key := t.GetOwner().GetKey()
 		technician, _ := plan.Technician(key)
-		_, refusal := plan.Authorise(key, Verb, t.GetTerminal().GetOsUser())
+		_, refusal := plan.Authorise(key, "", Verb, t.GetTerminal().GetOsUser())
 		if refusal != nil || !bytes.Equal(technician.Node[:], t.GetOwner().GetNode()) {
 			ts.log.Info("terminal no longer granted", "session", t.GetTerminal().GetId())
 			err = errors.Join(err, ts.End(ctx, t.GetTerminal().GetId()))
