@@ -34,6 +34,12 @@ func (m *member) kinds() []session.Kind {
 		files.New(files.Config{Helper: m.cfg.Helper, HostFiles: m.cfg.Up.HostFiles}))
 }
 
+// hostKinds are the sessions it serves on adopted hosts, as their gateway.
+func (m *member) hostKinds() []session.Kind {
+	var kinds []session.Kind
+	return kinds
+}
+
 // name is what this machine is called in the mesh.
 func (m *member) name() string {
 	if d, ok := m.view.Now().Log.Device(m.key.ID()); ok {

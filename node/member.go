@@ -271,7 +271,7 @@ func (m *member) sessions(ctx context.Context) error {
 	}
 	m.terminals = shell.NewTerminals(&holder.Dialer{Socket: m.cfg.Dir.HolderSocket(), Helper: m.cfg.Helper, HostFiles: m.cfg.Up.HostFiles}, m.log)
 	m.broker, err = broker.New(broker.Config{
-		Key: m.key, Mesh: m.mesh, Hub: m.hub, Kinds: m.kinds(), Audit: m.auditor.note, Log: m.log,
+		Key: m.key, Mesh: m.mesh, Hub: m.hub, Kinds: m.kinds(), HostKinds: m.hostKinds(), Audit: m.auditor.note, Log: m.log,
 	})
 	if err != nil {
 		return err
