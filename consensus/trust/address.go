@@ -1,0 +1,17 @@
+package trust
+
+import "net/netip"
+
+// DeviceByAddress finds the last machine to have an overlay address, revoked or not.
+func (l *Log) DeviceByAddress(a netip.Addr) (Device, bool) {
+	if id, ok := l.addresses.get(a.AsSlice()); ok {
+		return l.Device(id)
+	}
+	if prefix := l.mesh.Prefix(); prefix.Contains(a) {
+		// The rest of the address is the start of the NodeID.
+		for d := range l.devices.all(a.AsSlice()[prefix.Bits()/8:]) {
+			return l.Device(d.ID)
+		}
+	}
+	return Device{}, false
+}
