@@ -98,7 +98,7 @@ func flagWords() map[string]map[string]words {
 			"role": oneOf("device", "gateway", "controller", "technician"), "tag": tags,
 		},
 		"warren alerts":  {"device": devices},
-		"warren up":      {"tun": oneOf("auto", "kernel", "userspace")},
+		"warren up":      {"tun": oneOf("auto", "kernel", "userspace"), "names": oneOf("auto", "resolved", "hosts", "off")},
 		"warren devices": {"count-by": countableFields},
 	}
 }

@@ -66,6 +66,7 @@ creates one, provided it runs in a terminal or with --console.`,
 	f.StringSliceVar(&given.Public, "public", nil, "HOST:PORT at which others can reach this machine from anywhere; repeatable")
 	f.BoolVar(&given.Loopback, "loopback", false, "stay on this machine: loopback addresses only, no kernel interface")
 	f.StringVar(&given.Tun, "tun", "auto", "how to run the tunnel: auto, kernel or userspace")
+	f.StringVar(&given.Names, "names", "auto", "how other programs resolve the mesh's names: auto, resolved, hosts or off")
 	f.StringVar(&given.Console, "console", platform.DefaultConsole, "address of the console, on this machine only")
 	f.BoolVar(&given.HostFiles, "host-files", false, "let terminals see all files even if the service manager restricts the node")
 	f.StringVar(&given.DesktopUser, "desktop-user", "", "user that virtual displays run as, if the machine has no display; without root only your own")
@@ -93,6 +94,9 @@ func overlay(cmd *cobra.Command, up *platform.Config, given platform.Config) {
 	}
 	if f.Changed("tun") {
 		up.Tun = given.Tun
+	}
+	if f.Changed("names") {
+		up.Names = given.Names
 	}
 	if f.Changed("host-files") {
 		up.HostFiles = given.HostFiles

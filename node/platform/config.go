@@ -32,6 +32,7 @@ type Config struct {
 	Public    []string // "HOST:PORT" by which others reach this node
 	Loopback  bool     // stay on this machine; implies Tun "userspace"
 	Tun       string   // "auto", "kernel" or "userspace"
+	Names     string   // "auto", "resolved", "hosts" or "off"
 	Console   string   // "localhost:PORT"
 	// HostFiles is for services that see a part of the files: terminals see all.
 	HostFiles bool
@@ -59,6 +60,7 @@ func (c *Config) options() []option {
 		{"loopback", truth(&c.Loopback), func() error { return nil }},
 		{"tun", text(&c.Tun), func() error { return checkTun(c.Tun, c.Loopback) }},
 		{"console", text(&c.Console), func() error { return checkConsole(c.Console) }},
+		{"names", text(&c.Names), func() error { return checkNames(c.Names) }},
 		{"host-files", truth(&c.HostFiles), func() error { return nil }},
 		{"desktop-user", text(&c.DesktopUser), func() error { return checkUser(c.DesktopUser) }},
 		{"sample-seconds", number(&c.SampleSeconds), func() error { return checkSampleSeconds(c.SampleSeconds) }},
@@ -92,6 +94,7 @@ func (c Config) Given() map[string]any {
 	set("loopback", c.Loopback, c.Loopback)
 	set("tun", c.Tun != "", c.Tun)
 	set("console", c.Console != "", c.Console)
+	set("names", c.Names != "", c.Names)
 	set("host-files", c.HostFiles, c.HostFiles)
 	set("desktop-user", c.DesktopUser != "", c.DesktopUser)
 	set("sample-seconds", c.SampleSeconds != 0, c.SampleSeconds)
@@ -234,6 +237,13 @@ func checkTun(s string, loopback bool) error {
 		return nil
 	}
 	return fmt.Errorf("%.40q: want auto, kernel or userspace", s)
+}
+
+func checkNames(s string) error {
+	if !slices.Contains([]string{"", "auto", "resolved", "hosts", "off"}, s) {
+		return fmt.Errorf("%.40q: want auto, resolved, hosts or off", s)
+	}
+	return nil
 }
 
 func checkConsole(s string) error {
