@@ -55,7 +55,7 @@ command -v systemctl >/dev/null || exit 0
 for package in "${missing[@]}"; do
 	case $package in
 	openssh-server) systemctl -q disable ssh.service ssh.socket || true ;;
-	prometheus | victoria-metrics | smartmontools) systemctl -q disable "$package.service" || true ;;
+	nginx | prometheus | victoria-metrics | smartmontools) systemctl -q disable "$package.service" || true ;;
 	dnf) systemctl -q disable dnf-makecache.timer || true ;;
 	clamav) systemctl -q disable clamav-freshclam.service || true ;;
 	esac

@@ -22,7 +22,8 @@
 // A story runs in a process that is the first of its own PID namespace and has
 // its own network and its own /run, where its state folders lie. So nothing of
 // it can outlive it, however it ends, and no packet of it can leave: there is
-// no interface that leads out. The machine's own network is not touched.
+// no interface that leads out. The machine's own network is not touched, nor is
+// its /etc: each namespace has a hosts file of its own.
 //
 // It needs root and Linux, and nftables, conntrack, ping and iproute2.
 package main

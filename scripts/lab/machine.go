@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -31,6 +32,7 @@ type machine struct {
 	name    string
 	address string // where it is plugged in now
 	flags   []string
+	warren  []string // the command up to its arguments
 
 	cmd  *exec.Cmd
 	done chan struct{} // closed when the process has ended
@@ -39,7 +41,7 @@ type machine struct {
 
 // machine plugs a new one in.
 func (t *teller) machine(name string, p *place) *machine {
-	m := &machine{t: t, name: name}
+	m := &machine{t: t, name: name, warren: []string{t.warren}}
 	t.namespace(name)
 	m.plug(p)
 	t.mu.Lock()
@@ -68,9 +70,20 @@ func (m *machine) state() string { return filepath.Join(m.t.dir, m.name) }
 
 func (m *machine) log() string { return m.state() + ".log" }
 
+// dropRoot hands a machine that is down to the user nobody.
+func (m *machine) dropRoot() {
+	const nobody = "65534"
+	binary := m.state() + ".bin" // the original may lie where only root can go
+	m.t.check(os.WriteFile(binary, nil, 0o600))
+	m.t.check(syscall.Mount(m.t.warren, binary, "", syscall.MS_BIND, ""))
+	m.t.tool("", "chown", "-R", nobody+":"+nobody, m.state())
+	m.t.in(m.name, "sysctl", "-qw", "net.ipv4.ping_group_range=0 "+nobody) // as systemd allows it
+	m.warren = []string{"setpriv", "--reuid", nobody, "--regid", nobody, "--clear-groups", "env", "USER=nobody", "HOME=" + m.state(), binary}
+}
+
 // command is a verb of this machine.
 func (m *machine) command(ctx context.Context, args ...string) *exec.Cmd {
-	args = append([]string{"netns", "exec", m.name, m.t.warren, "--state", m.state()}, args...)
+	args = slices.Concat([]string{"netns", "exec", m.name}, m.warren, []string{"--state", m.state()}, args)
 	cmd := exec.CommandContext(ctx, "ip", args...) //nolint:gosec // the program under test
 	cmd.Env = append(os.Environ(), "WARREN_STATE=", "USER=root", "HOME=/root")
 	return cmd

@@ -5,7 +5,9 @@ package main
 import (
 	"bytes"
 	"fmt"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 )
 
@@ -46,6 +48,7 @@ type place struct {
 	ns      string // namespace of the bridge; empty is the story's own
 	bridge  string
 	prefix  string // "192.168.1."
+	prefix6 string // "fd00:1::"; empty without IPv6
 	gateway string // empty on the internet, where each reaches each
 	last    int
 }
@@ -68,7 +71,11 @@ type router struct {
 // router sets one up, with a LAN of its own behind it.
 func (t *teller) router(name string, nat NAT) *router {
 	t.network.lans++
-	prefix := fmt.Sprintf("192.168.%d.", t.network.lans)
+	return t.routerOf(name, nat, fmt.Sprintf("192.168.%d.", t.network.lans))
+}
+
+// routerOf sets one up whose LAN's addresses begin with prefix.
+func (t *teller) routerOf(name string, nat NAT, prefix string) *router {
 	r := &router{t: t, name: name, nat: nat, lan: &place{ns: name, bridge: "lan", prefix: prefix, gateway: prefix + "1", last: 1}}
 	t.namespace(name)
 	t.network.last++
@@ -119,9 +126,16 @@ func (r *router) rules(first string) {
 		}`, r.nat, first))
 }
 
+const initialHosts = "127.0.0.1 localhost\n"
+
+// hostsFile is what ip netns exec mounts at /etc/hosts for a namespace.
+func hostsFile(ns string) string { return filepath.Join("/etc/netns", ns, "hosts") }
+
 // namespace makes one that is a machine with loopback alone.
 func (t *teller) namespace(name string) {
 	t.ip("netns", "add", name)
+	t.check(os.MkdirAll(filepath.Dir(hostsFile(name)), 0o755))
+	t.check(os.WriteFile(hostsFile(name), []byte(initialHosts), 0o644))
 	// The kernel's own waits before an IPv6 address is usable help nobody here.
 	t.in(name, "sysctl", "-qw", "net.ipv6.conf.default.accept_dad=0", "net.ipv6.conf.all.accept_dad=0")
 	t.ip("-n", name, "link", "set", "lo", "up")
@@ -130,6 +144,20 @@ func (t *teller) namespace(name string) {
 // plug wires a namespace to a place, as the host of that number there, and
 // tells its address.
 func (t *teller) plug(ns, device string, p *place, number int) string {
+	t.cable(ns, device, p, number)
+	if p.public() {
+		t.ip("-n", ns, "route", "add", "default", "dev", device)
+	} else {
+		t.ip("-n", ns, "route", "add", "default", "via", p.gateway)
+	}
+	if p.prefix6 != "" {
+		t.ip("-n", ns, "-6", "route", "add", "default", "via", p.prefix6+"1")
+	}
+	return fmt.Sprint(p.prefix, number)
+}
+
+// cable is plug without a default route. It returns the bridge's port.
+func (t *teller) cable(ns, device string, p *place, number int) string {
 	t.network.wires++
 	end := fmt.Sprintf("v%d", t.network.wires)
 	add := []string{"link", "add", end, "type", "veth", "peer", "name", device, "netns", ns}
@@ -139,22 +167,18 @@ func (t *teller) plug(ns, device string, p *place, number int) string {
 	}
 	at(add...)
 	at("link", "set", end, "master", p.bridge, "up")
+	bits := "/24"
 	if p.public() {
-		// The internet carries no multicast.
+		// The internet carries no multicast, and no two of its machines are in one LAN.
 		at("link", "set", end, "type", "bridge_slave", "mcast_flood", "off")
+		bits = "/32"
 	}
-	address := fmt.Sprintf("%s%d", p.prefix, number)
-	if p.public() {
-		// No two machines of the internet are in one LAN.
-		t.ip("-n", ns, "addr", "add", address+"/32", "dev", device)
-		t.ip("-n", ns, "link", "set", device, "up")
-		t.ip("-n", ns, "route", "add", "default", "dev", device)
-		return address
+	t.ip("-n", ns, "addr", "add", fmt.Sprint(p.prefix, number, bits), "dev", device)
+	if p.prefix6 != "" {
+		t.ip("-n", ns, "addr", "add", fmt.Sprint(p.prefix6, number, "/64"), "dev", device, "nodad")
 	}
-	t.ip("-n", ns, "addr", "add", address+"/24", "dev", device)
 	t.ip("-n", ns, "link", "set", device, "up")
-	t.ip("-n", ns, "route", "add", "default", "via", p.gateway)
-	return address
+	return end
 }
 
 // cutOff lets nothing pass between a machine and others; without any, all
@@ -177,7 +201,8 @@ oifname "eth0" drop`)
 // filter has a machine's kernel drop what fits the rules, both ways.
 func (m *machine) filter(rules string) {
 	m.t.nft(m.name, fmt.Sprintf(`
-		flush ruleset
+		table inet lab
+		delete table inet lab
 		table inet lab {
 			chain input {
 				type filter hook input priority filter; policy accept

@@ -39,7 +39,7 @@ const loopback = "127.0.0.1"
 func (t *teller) dial(ns, address string, port int) (*net.TCPConn, error) {
 	return inNamespace(ns, func() (*net.TCPConn, error) {
 		dialer := net.Dialer{Timeout: verbTime}
-		return dialer.DialTCP(t.ctx, "tcp4", netip.AddrPort{}, netip.AddrPortFrom(netip.MustParseAddr(address), uint16(port)))
+		return dialer.DialTCP(t.ctx, "tcp", netip.AddrPort{}, netip.AddrPortFrom(netip.MustParseAddr(address), uint16(port)))
 	})
 }
 
@@ -47,7 +47,7 @@ func (t *teller) dial(ns, address string, port int) (*net.TCPConn, error) {
 // does, until the story's process ends.
 func (t *teller) serve(ns string, port int, script string) {
 	listener, err := inNamespace(ns, func() (*net.TCPListener, error) {
-		return net.ListenTCP("tcp4", &net.TCPAddr{Port: port})
+		return net.ListenTCP("tcp", &net.TCPAddr{Port: port})
 	})
 	t.check(err)
 	next := func() error {

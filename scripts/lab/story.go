@@ -108,14 +108,18 @@ func (t *teller) run(s story) (err error) {
 	return nil
 }
 
-// furnish gives the process its own /proc, /run and pseudo-terminals.
+// furnish gives the process its own /proc, /run and pseudo-terminals, and an
+// /etc whose changes stay in memory.
 func furnish(dir string) error {
 	return errors.Join(
 		syscall.Mount("", "/", "", syscall.MS_REC|syscall.MS_PRIVATE, ""),
 		syscall.Mount("proc", "/proc", "proc", 0, ""),
 		syscall.Mount("tmpfs", "/run", "tmpfs", 0, "size=2g,mode=755"),
 		syscall.Mount("devpts", "/dev/pts", "devpts", 0, "newinstance,ptmxmode=666,mode=620"),
-		os.Mkdir(dir, 0o700),
+		os.Mkdir(dir, 0o711),
+		os.Mkdir("/run/etc", 0o755),
+		os.Mkdir("/run/etc-work", 0o700),
+		syscall.Mount("overlay", "/etc", "overlay", 0, "lowerdir=/etc,upperdir=/run/etc,workdir=/run/etc-work"),
 	)
 }
 
