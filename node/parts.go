@@ -194,7 +194,7 @@ func (m *member) peerPort() service {
 // memberServer answers members and the other controllers.
 func (m *member) memberServer(r *replica) *http.Server {
 	members := api.ControllerService{
-		View: m.view, Proposer: proposer.Forwarder{Cluster: r.cluster}, Enter: r.Enter,
+		Self: m.key.ID(), View: m.view, Proposer: proposer.Forwarder{Cluster: r.cluster}, Enter: r.Enter,
 		Rates: api.NewRates(), Spread: m.gossip.Say, Resumed: m.auditor.resumed,
 	}
 	controllers := api.ClusterService{ControllerService: members, Cluster: r.cluster}

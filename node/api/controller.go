@@ -45,6 +45,8 @@ const ledgerTime = 3 * time.Second
 
 // ControllerService answers members.
 type ControllerService struct {
+	// Self is this controller. The view names another while the replica catches up.
+	Self     identity.NodeID
 	View     *view.Cache
 	Proposer proposer.Proposer
 	// Enter appends an entry that this controller signs.
@@ -107,7 +109,7 @@ func (s ControllerService) Follow(ctx context.Context, req *warrenv1.FollowReque
 			if s.Resumed != nil {
 				v.Resumed = s.Resumed()
 			}
-			begun, v.Formats = true, append(v.GetFormats(), &warrenv1.MemberFormat{Node: v.GetController(), Format: view.Format, Time: time.Now().UnixMilli()})
+			begun, v.Formats = true, append(v.GetFormats(), &warrenv1.MemberFormat{Node: s.Self[:], Format: view.Format, Time: time.Now().UnixMilli()})
 		}
 		if err := stream.Send(v); err != nil {
 			return err

@@ -71,7 +71,7 @@ func newController(t *testing.T) *controller {
 		Remote: proposer.Remote{Key: key, Controllers: func() []proposer.Controller { return nil }}, IsController: func() bool { return true },
 	}
 	c.service = ControllerService{
-		View: c.view, Proposer: cluster, Rates: NewRates(),
+		Self: key.ID(), View: c.view, Proposer: cluster, Rates: NewRates(),
 		Spread: func(s *warrenv1.Statement) { c.spread <- s },
 		Enter:  func(context.Context, any, func(*trust.Log) bool) error { return nil },
 	}
@@ -304,6 +304,27 @@ func TestFollowTellsWhatIsNewAndARevokedMachineOnlyThat(t *testing.T) {
 			t.Errorf("%s: %d revocations, %v", name, got, stream.Err())
 		}
 		_ = stream.Close()
+	}
+}
+
+// A controller that has just started takes its view from another, maybe an older one.
+func TestAControllerStatesItsOwnFormatOnly(t *testing.T) {
+	t.Parallel()
+	c := newController(t)
+	other := c.device("cam", "cam").ID
+	if _, err := c.view.Merge(&warrenv1.View{FromSequence: c.log().Len(), Controller: other[:]}); err != nil {
+		t.Fatal(err)
+	}
+	stream, err := c.as(c.node("cam")).Follow(c.patient(), &warrenv1.FollowRequest{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer stream.Close()
+	if !stream.Receive() {
+		t.Fatal(stream.Err())
+	}
+	if got := stream.Msg().GetFormats(); len(got) != 1 || identity.NodeID(got[0].GetNode()) != c.service.Self {
+		t.Errorf("it states %v, and is %s", got, c.service.Self)
 	}
 }
 
