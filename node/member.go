@@ -15,6 +15,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"warren/gateway"
+	"warren/gateway/dial"
 	"warren/mesh"
 	"warren/mesh/engine"
 	"warren/mesh/identity"
@@ -28,6 +30,7 @@ import (
 	"warren/node/platform"
 	"warren/node/proposer"
 	"warren/node/view"
+	"warren/session"
 	"warren/session/broker"
 	"warren/session/holder"
 	"warren/session/shell"
@@ -253,7 +256,12 @@ func (m *member) openEngine() error {
 	if errors.Is(err, engine.ErrNoDevice) {
 		return fault.New(fault.Unavailable, "%w", err).Try("--tun userspace, or auto")
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	lan := dial.Dialer{Plan: func() gateway.Plan { return m.now().Gateway }, Loopback: m.cfg.Up.Loopback}
+	m.engine.Forward(engine.Forwarder{Dial: lan.Dial, Ping: lan.Ping, Join: session.Join})
+	return nil
 }
 
 // sessions opens the overlay sockets of the sessions.

@@ -28,6 +28,9 @@ func (e *Engine) Apply(cfg Config) error {
 	errs := []error{bad}
 	was := e.view.Load()
 	now := newView(cfg, e.public, was)
+	if len(cfg.Forwarded) > 0 && !e.guard.kernel {
+		errs = append(errs, e.guard.transit.start(e.guard.fromStack, e.opts.MTU))
+	}
 
 	// The look-ups change first: a removed peer gets no further packet while
 	// the rest is being undone.
@@ -47,6 +50,7 @@ func (e *Engine) Apply(cfg Config) error {
 		// Last, so that no packet is still under way between the old rules
 		// and the list of what they let in.
 		e.guard.flows.review(now.cfg.Filter)
+		e.guard.transit.review(now.cfg.Filter)
 	}
 	e.ends.refresh()
 	return errors.Join(errs...)
@@ -112,14 +116,14 @@ func (e *Engine) applyPeers(was, now *view) {
 // applyFilter reports whether the rules changed.
 func (e *Engine) applyFilter(was, now *view) (bool, error) {
 	if was.cfg.Filter != nil && was.cfg.Filter.Equal(now.cfg.Filter) &&
-		slices.Equal(was.cfg.Addresses, now.cfg.Addresses) && was.sameRelays(now) {
+		slices.Equal(was.destinations(), now.destinations()) && was.sameRelays(now) {
 		return false, nil
 	}
 	before := e.wg.GetFilter()
 	if !now.cfg.Filter.Covers(was.cfg.Filter) {
 		before = nil
 	}
-	f, err := filter.Compile(now.cfg.Filter, now.cfg.Addresses, before, now.capabilities()...)
+	f, err := filter.Compile(now.cfg.Filter, now.destinations(), before, now.capabilities()...)
 	if err != nil {
 		return false, fmt.Errorf("compile packet rules: %w", err)
 	}

@@ -44,7 +44,7 @@ func allowedIPs(p Peer) []netip.Prefix {
 		out = append(out, netip.PrefixFrom(a, a.BitLen()))
 	}
 	for _, r := range p.AllowedIPs {
-		if !slices.Contains(out, r) {
+		if !slices.Contains(out[:len(p.Addresses)], r) {
 			out = append(out, r)
 		}
 	}
@@ -98,6 +98,8 @@ func normalise(c Config, selfKey [32]byte, loopback bool) (Config, error) {
 		})
 	}
 	c.Peers = kept
+	networks, bad := keepNetworks(c)
+	c.Networks, errs = networks, append(errs, bad)
 	c.Relays = usableRelays(c, addrs, loopback)
 	return c, errors.Join(errs...)
 }
@@ -168,9 +170,12 @@ func keepPrefixes(c Config, p Peer, taken map[netip.Prefix]identity.NodeID,
 			kept = append(kept, r)
 			continue
 		}
-		overlay := r.Overlaps(c.Mesh.Prefix())
-		for a := range addrs {
-			overlay = overlay || r.Contains(a)
+		_, overlay := addrs[r.Addr()]
+		if !r.IsSingleIP() { // a client's address is one of the overlay that no peer has
+			overlay = r.Overlaps(c.Mesh.Prefix())
+			for a := range addrs {
+				overlay = overlay || r.Contains(a)
+			}
 		}
 		other, twice := taken[r]
 		switch {

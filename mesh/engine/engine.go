@@ -58,6 +58,7 @@ type Engine struct {
 	tunnels  *tunnels
 	carriers *carriers
 	guard    guard
+	firstUse chan struct{}
 
 	view atomic.Pointer[view]
 	ends endpoints
@@ -88,6 +89,7 @@ func New(opts Options) (*Engine, error) {
 
 		tunnels:  newTunnels(),
 		carriers: newCarriers(),
+		firstUse: make(chan struct{}, 1),
 	}
 	undo := stack{}
 	defer func() { undo.run() }()
@@ -121,7 +123,8 @@ func New(opts Options) (*Engine, error) {
 		undo.push(func() { e.monitor.Close() })
 	}
 
-	in := newIntake()
+	e.guard.view = &e.view
+	in := newIntake(&e.guard)
 	dev, rt, err := e.attach(in, logf)
 	if err != nil {
 		return nil, err
@@ -171,19 +174,20 @@ func New(opts Options) (*Engine, error) {
 	e.health.GotStreamedMapResponse()
 
 	e.guard.port, e.guard.kernel = e.sock.LocalPort, e.opts.Mode == ModeKernel
-	e.guard.datagrams.mtu, e.guard.datagrams.inject = opts.MTU, e.tun.InjectOutbound
+	e.guard.datagrams.mtu, e.guard.datagrams.inject = opts.MTU, e.guard.send
 	e.guard.datagrams.isSelf = func(a netip.Addr) bool { return e.view.Load().isSelf(a) }
 	if e.opts.Mode == ModeKernel {
 		e.stack = &hostStack{device: e.device, own: &e.guard.own}
 	} else {
-		us, err := newUserStack(e.tun, opts.MTU)
+		us, err := newUserStack(e.guard.fromStack, opts.MTU, true)
 		if err != nil {
 			return nil, err
 		}
-		in.link.Store(us.link)
+		in.own.Store(us)
 		e.stack = us
 	}
 	undo.push(e.stack.close)
+	undo.push(e.guard.transit.close)
 	e.guard.install(e.tun)
 	e.tun.Start()
 

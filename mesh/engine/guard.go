@@ -3,6 +3,7 @@ package engine
 import (
 	"encoding/binary"
 	"net/netip"
+	"sync/atomic"
 
 	"gvisor.dev/gvisor/pkg/tcpip"
 	"gvisor.dev/gvisor/pkg/tcpip/checksum"
@@ -18,13 +19,18 @@ import (
 
 // guard stands between the packet rules and whoever receives the packets:
 //
-//	tunnel -> rules -> guard.in -> datagrams, else intake (userspace) or device (kernel)
-//	tunnel <- rules <- guard.out <---------------------------------------- device (kernel)
+//	tunnel -> rules -> guard.in -> datagrams, clients, else intake (userspace) or device (kernel)
+//	tunnel <- rules <- guard.out <------------------------------------------------- device (kernel)
 //
 // It does what the library's rules do not: cut connections whose rule is
-// gone, keep the tunnel's own datagrams out of the tunnel, and keep the other
-// programs of this machine from speaking to the mesh's own ports in its name.
+// gone, keep the tunnel's own datagrams out of the tunnel, and let only nodes
+// speak to the mesh's own ports: no other program, client or LAN host.
 type guard struct {
+	dev       *tstun.Wrapper
+	view      *atomic.Pointer[view]
+	toClients atomic.Pointer[func(packet []byte)]
+	transit   transit
+	echoes    echoes
 	flows     flows
 	own       speakers
 	datagrams datagrams
@@ -34,6 +40,7 @@ type guard struct {
 }
 
 func (s *guard) install(dev *tstun.Wrapper) {
+	s.dev = dev
 	dev.PostFilterPacketInboundFromWireGuard = s.in
 	if s.kernel {
 		dev.PreFilterPacketOutboundToWireGuardNetstackIntercept = s.out
@@ -41,27 +48,46 @@ func (s *guard) install(dev *tstun.Wrapper) {
 }
 
 // in runs on the receiving goroutine of the peer.
-func (s *guard) in(p *packet.Parsed, dev *tstun.Wrapper, g *gro.GRO) (filter.Response, *gro.GRO) {
+func (s *guard) in(p *packet.Parsed, _ *tstun.Wrapper, g *gro.GRO) (filter.Response, *gro.GRO) {
+	return s.receive(s.view.Load(), p), g
+}
+
+// receive takes what the rules have let in, or leaves it to this machine's stack.
+func (s *guard) receive(v *view, p *packet.Parsed) filter.Response {
+	if mesh.OwnPort(p.Dst.Port()) && v.byAddr[p.Src.Addr()] == nil {
+		return filter.DropSilently
+	}
 	switch p.IPProto {
 	case ipproto.TCP:
 		f := flow{p.Src, p.Dst}
 		if p.IsTCPSyn() {
 			s.flows.began(f)
 		} else if s.flows.isCut(f) {
-			s.refuse(p, dev)
-			return filter.DropSilently, g
+			s.refuse(v, p)
+			return filter.DropSilently
 		}
 	case ipproto.UDP:
 		// With the system's stack, our own socket listens here as well.
-		if s.kernel && p.Dst.Port() == s.port() {
-			return filter.DropSilently, g
+		if s.kernel && p.Dst.Port() == s.port() && !v.clients[p.Dst.Addr()] {
+			return filter.DropSilently
 		}
 		if s.datagrams.take(p) {
-			return filter.DropSilently, g // it has arrived
+			return filter.DropSilently // it has arrived
 		}
 	default:
+		if p.IsEchoResponse() && s.echoes.take(p) {
+			return filter.DropSilently
+		}
+		if !s.kernel && p.IsEchoRequest() && v.forwarded.Contains(p.Dst.Addr()) {
+			s.transit.ping(p, s.send)
+			return filter.DropSilently
+		}
 	}
-	return filter.Accept, g
+	if v.clients[p.Dst.Addr()] {
+		s.toClient(p.Buffer())
+		return filter.DropSilently
+	}
+	return filter.Accept
 }
 
 // out sees what the system sends into the device. An endpoint that some route
@@ -74,19 +100,23 @@ func (s *guard) out(p *packet.Parsed, _ *tstun.Wrapper, g *gro.GRO) (filter.Resp
 	if mesh.OwnPort(p.Dst.Port()) && !s.own.may(p) {
 		return filter.DropSilently, g
 	}
+	if v := s.view.Load(); v.clients[p.Dst.Addr()] {
+		s.within(v, p)
+		return filter.DropSilently, g
+	}
 	return filter.Accept, g
 }
 
 // refuse ends a cut connection at both ends: to each it says what the other
 // would say if it knew of no such connection (RFC 9293, section 3.5.2).
-func (s *guard) refuse(p *packet.Parsed, dev *tstun.Wrapper) {
+func (s *guard) refuse(v *view, p *packet.Parsed) {
 	segment := p.Transport()
 	if len(segment) < header.TCPMinimumSize || p.TCPFlags&packet.TCPRst != 0 {
 		return
 	}
 	seq, ack := binary.BigEndian.Uint32(segment[4:]), binary.BigEndian.Uint32(segment[8:])
-	_ = dev.InjectInboundCopy(reset(p.Src, p.Dst, seq)) // fails only while closing
-	_ = dev.InjectOutbound(reset(p.Dst, p.Src, ack))    // likewise
+	_ = s.route(v, reset(p.Src, p.Dst, seq)) // fails only while closing
+	_ = s.route(v, reset(p.Dst, p.Src, ack)) // likewise
 }
 
 // reset makes an IP packet with a TCP segment of flag RST alone.

@@ -1,10 +1,12 @@
 package engine
 
 import (
+	"net/netip"
 	"sync/atomic"
 
 	"github.com/tailscale/wireguard-go/tun"
 	"gvisor.dev/gvisor/pkg/buffer"
+	"gvisor.dev/gvisor/pkg/tcpip/header"
 	gstack "gvisor.dev/gvisor/pkg/tcpip/stack"
 	"tailscale.com/net/tstun"
 )
@@ -13,10 +15,11 @@ import (
 // rules let in goes to gVisor. There is nothing to read; see link.WritePackets.
 type intake struct {
 	tun.Device // one that does nothing
-	link       atomic.Pointer[link]
+	own        atomic.Pointer[userStack]
+	guard      *guard
 }
 
-func newIntake() *intake { return &intake{Device: tstun.NewFake()} }
+func newIntake(g *guard) *intake { return &intake{Device: tstun.NewFake(), guard: g} }
 
 // IsFakeTun tells the library that the system knows of no device.
 func (*intake) IsFakeTun() bool { return true }
@@ -25,21 +28,37 @@ func (*intake) IsFakeTun() bool { return true }
 // decrypted together. Their memory is used again, so gVisor gets copies: one of
 // each run of segments, as a network card would that gathers them.
 func (i *intake) Write(packets [][]byte, offset int) (int, error) {
-	var to gstack.NetworkDispatcher
-	if l := i.link.Load(); l != nil {
-		to = l.attached()
-	}
-	if to == nil {
-		return len(packets), nil
-	}
 	for rest := packets; len(rest) > 0; {
-		r := gather(rest, offset)
+		to, r := i.stackFor(rest[0][offset:]), gather(rest, offset)
 		rest = rest[r.count:]
-		if protocol, ok := r.protocol(); ok {
+		if protocol, ok := r.protocol(); ok && to != nil {
 			pkt := gstack.NewPacketBuffer(gstack.PacketBufferOptions{Payload: buffer.MakeWithView(r.view())})
 			to.DeliverNetworkPacket(protocol, pkt)
 			pkt.DecRef()
 		}
 	}
 	return len(packets), nil
+}
+
+// stackFor is nil while the engine starts or ends.
+func (i *intake) stackFor(packet []byte) gstack.NetworkDispatcher {
+	s := i.guard.transit.stack.Load()
+	if s == nil || !i.guard.view.Load().forwarded.Contains(destination(packet)) {
+		s = i.own.Load()
+	}
+	if s == nil {
+		return nil
+	}
+	return s.link.attached()
+}
+
+// destination is that of an IP header, and invalid for anything else.
+func destination(b []byte) netip.Addr {
+	switch version := header.IPVersion(b); {
+	case version == header.IPv4Version && len(b) >= header.IPv4MinimumSize:
+		return netip.AddrFrom4([4]byte(header.IPv4(b).DestinationAddressSlice()))
+	case version == header.IPv6Version && len(b) >= header.IPv6MinimumSize:
+		return netip.AddrFrom16([16]byte(header.IPv6(b).DestinationAddressSlice()))
+	}
+	return netip.Addr{}
 }

@@ -135,15 +135,17 @@ func (m *machine) echo(at netip.AddrPort) {
 		m.t.Fatal(err)
 	}
 	m.t.Cleanup(func() { l.Close() })
-	go func() {
-		for {
-			c, err := l.Accept()
-			if err != nil {
-				return
-			}
-			go func() { defer c.Close(); io.Copy(c, c) }()
+	go echoAll(l)
+}
+
+func echoAll(l net.Listener) {
+	for {
+		c, err := l.Accept()
+		if err != nil {
+			return
 		}
-	}()
+		go func() { defer c.Close(); io.Copy(c, c) }()
+	}
 }
 
 // says sends text over TCP and wants it back.

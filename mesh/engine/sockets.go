@@ -31,21 +31,33 @@ func (e *Engine) ListenPacket(at netip.AddrPort) (net.PacketConn, error) {
 	return e.guard.datagrams.listen(at)
 }
 
-// Dial connects to an overlay address over "tcp" or "udp". It opens the tunnel
-// first where it is not open yet, and says ErrNoPath where it cannot be.
+// Dial connects over "tcp" or "udp" to an address that is Routed. It opens the
+// tunnel to a peer first where it is not open yet, and says ErrNoPath where it
+// cannot be.
 func (e *Engine) Dial(ctx context.Context, network string, to netip.AddrPort) (net.Conn, error) {
 	to = unmap(to)
-	v := e.view.Load()
-	if !v.isSelf(to.Addr()) {
-		p, ok := v.peerFor(to.Addr())
-		if !ok {
-			return nil, fmt.Errorf("dial %s: %w", to, ErrUnknownPeer)
-		}
-		if err := e.open(ctx, p); err != nil {
-			return nil, fmt.Errorf("dial %s: %w", to, err)
-		}
+	if f := e.guard.transit.forwarder.Load(); f != nil && e.view.Load().forwarded.Contains(to.Addr()) {
+		return f.Dial(ctx, network, to)
+	}
+	if err := e.openFor(ctx, to.Addr()); err != nil {
+		return nil, fmt.Errorf("dial %s: %w", to, err)
 	}
 	return e.stack.dial(ctx, network, to)
+}
+
+// openFor opens the tunnel that packets for an address take. Where they may take
+// one of several, the packets open it: waiting for a dead gateway would miss the
+// fail-over.
+func (e *Engine) openFor(ctx context.Context, to netip.Addr) error {
+	v := e.view.Load()
+	switch p, n := v.peerFor(to); {
+	case v.isSelf(to), v.clients[to], n != nil && len(n.gateways) > 1:
+		return nil
+	case p == nil:
+		return ErrUnknownPeer
+	default:
+		return e.open(ctx, p)
+	}
 }
 
 // unmap takes ::ffff:10.0.0.1, as net.UDPAddr may hold it, for 10.0.0.1.

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"net/netip"
+	"sync/atomic"
 	"testing"
 
 	"tailscale.com/net/packet"
@@ -13,7 +14,8 @@ import (
 func TestSpeakers(t *testing.T) {
 	here, there := netip.MustParseAddr("fd00::1"), netip.MustParseAddr("fd00::2")
 	at := netip.AddrPortFrom
-	g := guard{port: func() uint16 { return 41820 }}
+	g := guard{port: func() uint16 { return 41820 }, view: new(atomic.Pointer[view])}
+	g.view.Store(new(view))
 	out := func(proto ipproto.Proto, flags packet.TCPFlag, from, to uint16) bool {
 		p := &packet.Parsed{IPVersion: 6, IPProto: proto, TCPFlags: flags, Src: at(here, from), Dst: at(there, to)}
 		res, _ := g.out(p, nil, nil)

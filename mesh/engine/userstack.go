@@ -21,7 +21,6 @@ import (
 	"gvisor.dev/gvisor/pkg/tcpip/transport/icmp"
 	"gvisor.dev/gvisor/pkg/tcpip/transport/tcp"
 	"gvisor.dev/gvisor/pkg/tcpip/transport/udp"
-	"tailscale.com/net/tstun"
 )
 
 const nic tcpip.NICID = 1
@@ -50,7 +49,9 @@ type silence struct{}
 
 func (silence) Emit(int, glog.Level, time.Time, string, ...any) {}
 
-func newUserStack(dev *tstun.Wrapper, mtu int) (*userStack, error) {
+// newUserStack makes a stack that hands its packets to out. With loops, those for
+// its own addresses stay inside.
+func newUserStack(out func(*gstack.PacketBuffer) error, mtu int, loops bool) (*userStack, error) {
 	glog.SetTarget(silence{})
 	s := &userStack{
 		ip: gstack.New(gstack.Options{
@@ -58,9 +59,9 @@ func newUserStack(dev *tstun.Wrapper, mtu int) (*userStack, error) {
 			TransportProtocols: []gstack.TransportProtocolFactory{
 				tcp.NewProtocol, udp.NewProtocol, icmp.NewProtocol4, icmp.NewProtocol6,
 			},
-			HandleLocal: true,
+			HandleLocal: loops,
 		}),
-		link:  &link{dev: dev, mtu: uint32(mtu)},
+		link:  &link{out: out, mtu: uint32(mtu)},
 		addrs: make(map[netip.Addr]bool),
 	}
 	sack := tcpip.TCPSACKEnabled(true)
@@ -163,7 +164,7 @@ func (s *userStack) close() {
 // WireGuard when it takes it, so that a full tunnel slows senders down
 // rather than lose their packets.
 type link struct {
-	dev *tstun.Wrapper
+	out func(*gstack.PacketBuffer) error
 	mtu uint32
 
 	mu         sync.RWMutex // guards the following
@@ -178,7 +179,7 @@ var (
 func (l *link) WritePackets(list gstack.PacketBufferList) (int, tcpip.Error) {
 	n := 0
 	for _, pkt := range list.AsSlice() {
-		if err := l.dev.InjectOutboundPacketBuffer(pkt.IncRef()); err != nil {
+		if err := l.out(pkt); err != nil {
 			return n, &tcpip.ErrAborted{}
 		}
 		n++

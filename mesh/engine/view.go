@@ -2,6 +2,7 @@ package engine
 
 import (
 	"net/netip"
+	"slices"
 
 	"github.com/gaissmai/bart"
 	"go4.org/mem"
@@ -21,6 +22,11 @@ type view struct {
 	byKey  map[key.NodePublic]*peer
 	byAddr map[netip.Addr]*peer
 	routes *bart.Table[*peer]
+
+	networks  map[string]*network
+	networkAt bart.Table[*network]
+	forwarded bart.Table[struct{}]
+	clients   map[netip.Addr]bool
 
 	regions regions
 }
@@ -64,6 +70,14 @@ func newView(cfg Config, self key.NodePublic, was *view) *view {
 			v.routes.Insert(r, pr)
 		}
 	}
+	v.addNetworks(was)
+	for _, r := range cfg.Forwarded {
+		v.forwarded.Insert(r, struct{}{})
+	}
+	v.clients = make(map[netip.Addr]bool, len(cfg.Clients))
+	for _, a := range cfg.Clients {
+		v.clients[a] = true
+	}
 	return v
 }
 
@@ -92,13 +106,29 @@ func newPeer(p Peer, home int) *peer {
 	return pr
 }
 
-// peerFor finds who is responsible for an overlay address or a prefix behind
-// a peer.
-func (v *view) peerFor(a netip.Addr) (*peer, bool) {
+// peerFor finds who is sent the packets for an address, nil for nobody, and the
+// network that it lies in, if any.
+func (v *view) peerFor(a netip.Addr) (*peer, *network) {
 	if p, ok := v.byAddr[a]; ok {
-		return p, true
+		return p, nil
 	}
-	return v.routes.Lookup(a)
+	if n, ok := v.networkAt.Lookup(a); ok {
+		return n.gateway(), n
+	}
+	p, _ := v.routes.Lookup(a)
+	return p, nil
+}
+
+// isLocal reports whether packets for a go to this machine's own stack.
+func (v *view) isLocal(a netip.Addr) bool { return v.isSelf(a) || v.forwarded.Contains(a) }
+
+// destinations are all that the packet rules may let packets in for.
+func (v *view) destinations() []netip.Prefix {
+	out := slices.Concat(v.cfg.Addresses, v.cfg.Forwarded)
+	for _, a := range v.cfg.Clients {
+		out = append(out, netip.PrefixFrom(a, a.BitLen()))
+	}
+	return out
 }
 
 func (v *view) isSelf(a netip.Addr) bool {
@@ -119,9 +149,12 @@ func (v *view) isOverlay(a netip.Addr) bool {
 // The three look-ups below run in the packet path, on any goroutine.
 
 func (e *Engine) peerByIP(dst netip.Addr) (key.NodePublic, bool) {
-	p, ok := e.view.Load().peerFor(dst)
-	if !ok {
+	p, n := e.view.Load().peerFor(dst)
+	if p == nil {
 		return key.NodePublic{}, false
+	}
+	if n != nil {
+		e.use(n)
 	}
 	return p.key, true
 }
@@ -139,8 +172,8 @@ func (e *Engine) peerNode(a netip.Addr) (wgengine.PeerForIP, bool) {
 	if v.isSelf(a) {
 		return wgengine.PeerForIP{Node: v.self, IsSelf: true, Route: netip.PrefixFrom(a, a.BitLen())}, true
 	}
-	p, ok := v.peerFor(a)
-	if !ok {
+	p, _ := v.peerFor(a)
+	if p == nil {
 		return wgengine.PeerForIP{}, false
 	}
 	return wgengine.PeerForIP{Node: p.node, Route: netip.PrefixFrom(a, a.BitLen())}, true
