@@ -89,7 +89,7 @@ Start here:
 	group("Members",
 		newInvite(a), newInvites(a), newPending(a), newApprove(a), newReject(a),
 		newDevices(a), newDevice(a), newSearches(a), newTechnicians(a), newRevoke(a))
-	group("Mesh", newPolicy(a), newAudit(a), newControllers(a), newBackup(a), newRestore(a))
+	group("Mesh", newPolicy(a), newGateway(a), newAudit(a), newControllers(a), newBackup(a), newRestore(a))
 	group("Monitoring", newQuery(a), newAlerts(a), newTop(a), newReport(a), newStorage(a))
 	group("Sessions", newShell(a), newDesktop(a), newCp(a), newForward(a), newSocks(a), newForwards(a), newProxy(a), newSSHConfig(a), newSessions(a), newConsole(a))
 	group("Other", newDemo(a), newVersion(a), newCompletion(a), newManual(a))

@@ -54,7 +54,11 @@ const (
 //	   session, and the state is bounded
 //	4: and 13
 //	5: and 14
-const Newest = 5
+//	6: the same; a change may hold sites and WireGuard clients
+const Newest = 6
+
+// SitesSince is the first format with sites and WireGuard clients.
+const SitesSince = 6
 
 // Format is the first format that has the kind.
 func (k Kind) Format() uint32 {

@@ -7,6 +7,7 @@ import (
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/audit"
+	"warren/consensus/command"
 	"warren/consensus/trust"
 	"warren/mesh/identity"
 )
@@ -25,6 +26,9 @@ func (ch *change) amend(m *warrenv1.MembersChanged) error {
 	next, err := log.Amend(log, m.GetChanges()...)
 	if err != nil {
 		return err
+	}
+	if ch.meta.commands() < command.SitesSince && next.ChangedBeforeSites() < next.Changed() {
+		return fmt.Errorf("%w: sites and clients are of format %d, in force is %d", ErrEarly, command.SitesSince, ch.meta.commands())
 	}
 	before := log
 	for _, s := range m.GetChanges() {
@@ -67,6 +71,11 @@ func unmistaken(next *trust.Log, entries []*warrenv1.Statement) error {
 		e, err := entryIn(s)
 		if err != nil {
 			return err
+		}
+		if t := e.GetTechnician(); t != nil {
+			if err := next.MistakenTechnician(t.GetKey()); err != nil {
+				return err
+			}
 		}
 		id, ok := deviceOf(e)
 		if !ok || e.GetRenewal() != nil {

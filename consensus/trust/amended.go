@@ -15,18 +15,25 @@ import (
 type edit struct {
 	*warrenv1.MemberChange // the newest of each field
 	routes                 []netip.Prefix
+	client                 *Client
 }
 
 // amended is a first record with what changes made of it.
 func (l *Log) amended(first Device) Device {
-	if l.changes.edits.len() == 0 {
+	if l.changes.edits.len() == 0 && l.sites.byLabel.len() == 0 {
 		return first
 	}
 	e, ok := l.changes.edits.get(first.ID[:])
 	if ok {
 		first = e.apply(first)
 	}
-	if holder, taken := l.changes.names.get([]byte(first.Name)); taken && holder != first.ID && !l.Revoked(kindNode, holder[:]) {
+	if first.IsGateway() {
+		if s, ok := l.sites.byLabel.get([]byte(SiteLabel(first.Site))); ok {
+			first.Routes = s.prefixes
+		}
+	}
+	holder, taken := l.changes.names.get([]byte(first.Name))
+	if taken && holder != first.ID && !l.Revoked(kindNode, holder[:]) || l.sites.names.has([]byte(first.Name)) && !l.Revoked(kindNode, first.ID[:]) {
 		// Controllers refuse a newcomer this name. Where one was made to take
 		// it in, nobody is to be mistaken for the machine that bears it.
 		first.Name = fmt.Sprintf("%.50s-%s", first.Name, first.ID.Short())
@@ -65,6 +72,7 @@ func (e edit) apply(d Device) Device {
 	if !slices.Contains(d.Roles, RoleGateway) {
 		d.Routes = nil
 	}
+	d.Client = e.client
 	return d
 }
 
@@ -82,11 +90,19 @@ func (p past) edit(m *warrenv1.MemberChange) (need uint32, err error) {
 	if known {
 		before = e.apply(first)
 	}
-	e = edit{MemberChange: merged(e.MemberChange, m), routes: e.routes}
+	e = edit{MemberChange: merged(e.MemberChange, m), routes: e.routes, client: e.client}
 	if m.Gateway != nil && !m.GetGateway() && m.Routes == nil {
 		e.Routes, e.routes = &warrenv1.TextList{}, nil // or they would be back with the role
 	}
+	if m.Client != nil {
+		if e.client, err = p.client(before, m.GetClient()); err != nil {
+			return 0, err
+		}
+	}
 	after := e.apply(first)
+	if after.Client != nil && after.IsGateway() {
+		return 0, fmt.Errorf("%w: %s is a WireGuard client, so it cannot be a gateway", ErrInvalid, before.Name)
+	}
 	if m.Routes != nil {
 		if e.routes, err = p.routes(m.GetRoutes().GetValues(), after.Roles); err != nil {
 			return 0, err
@@ -101,7 +117,11 @@ func (p past) edit(m *warrenv1.MemberChange) (need uint32, err error) {
 		}
 	}
 	p.changes.edits = p.changes.edits.with(first.ID[:], e)
-	return max(p.deviceThreshold(before.Roles), p.deviceThreshold(after.Roles)), nil
+	p.indexGateway(before, after)
+	if m.Client != nil {
+		need = p.thresholds.gateway
+	}
+	return max(need, p.deviceThreshold(before.Roles), p.deviceThreshold(after.Roles)), nil
 }
 
 // rename gives a machine a name that nobody bears or bore first: the log keeps
@@ -110,15 +130,11 @@ func (p past) rename(d Device, before, after string) error {
 	if err := CheckName(after); err != nil {
 		return err
 	}
-	for id := range p.listing.all([]byte(after + "\x00")) {
-		if _, live := p.live(id[:]); live && id != d.ID {
-			return fmt.Errorf("%w: device name %s", ErrDuplicate, after)
-		}
+	if p.deviceNamed(after, d.ID) {
+		return fmt.Errorf("%w: device name %s", ErrDuplicate, after)
 	}
-	if holder, ok := p.changes.names.get([]byte(after)); ok && holder != d.ID {
-		if _, live := p.live(holder[:]); live {
-			return fmt.Errorf("%w: device name %s", ErrDuplicate, after)
-		}
+	if err := p.unusedBySites(after); err != nil {
+		return err
 	}
 	if p.changes.bears(before, d.ID) {
 		p.changes.names = p.changes.names.without([]byte(before))
@@ -127,6 +143,19 @@ func (p past) rename(d Device, before, after string) error {
 		p.changes.names = p.changes.names.with([]byte(after), d.ID)
 	}
 	return nil
+}
+
+// deviceNamed reports whether a machine other than except bore a name, or had joined
+// under it.
+func (p past) deviceNamed(name string, except identity.NodeID) bool {
+	holders := slices.Collect(p.listing.all([]byte(name + "\x00")))
+	if holder, ok := p.changes.names.get([]byte(name)); ok {
+		holders = append(holders, holder)
+	}
+	return slices.ContainsFunc(holders, func(id identity.NodeID) bool {
+		_, live := p.live(id[:])
+		return live && id != except
+	})
 }
 
 // merged is older, nil for none, with the fields that newer sets.
@@ -140,12 +169,13 @@ func merged(older, newer *warrenv1.MemberChange) *warrenv1.MemberChange {
 		out.Routes = nil
 	}
 	proto.Merge(out, newer)
+	out.Client = nil // edit.client has it
 	return out
 }
 
-// Mistaken reports whether a machine's first name belongs to another one by a
-// change: nil, or an ErrDuplicate. The log takes such a machine in, for its own
-// rules know nothing of changes; those who order entries refuse it.
+// Mistaken reports whether a machine's first name belongs to another machine, a route,
+// a host or an exit by a change: nil, or an ErrDuplicate. The log takes such a machine
+// in, for its own rules know nothing of changes; those who order entries refuse it.
 func (l *Log) Mistaken(id identity.NodeID) error {
 	d, ok := l.devices.get(id[:])
 	if !ok {
@@ -155,7 +185,16 @@ func (l *Log) Mistaken(id identity.NodeID) error {
 	if given && holder != id && !l.folded.has(kindNode, holder[:]) {
 		return fmt.Errorf("%w: device name %s", ErrDuplicate, d.Name)
 	}
-	return nil
+	return l.unusedBySites(d.Name)
+}
+
+// MistakenTechnician is Mistaken for a person, who cannot work from a client either.
+func (l *Log) MistakenTechnician(key []byte) error {
+	t, _ := l.technicians.get(key)
+	if d, _ := l.Device(t.Node); d.Client != nil {
+		return fmt.Errorf("%w: %s is a WireGuard client", ErrDuplicate, d.Name)
+	}
+	return l.unusedBySites(t.Name)
 }
 
 // Names are all that a machine was ever called, the first name first.
@@ -224,8 +263,12 @@ func (l *Log) Reversals(machines []identity.NodeID) (map[identity.NodeID]*warren
 	}
 	out := make(map[identity.NodeID]*warrenv1.MemberChange, len(records))
 	for id, r := range records {
-		if r.last != nil {
-			out[id] = reversal(r.before, r.last)
+		if r.last == nil {
+			continue
+		}
+		// Becoming a client cannot be undone.
+		if back := reversal(r.before, r.last); !proto.Equal(back, &warrenv1.MemberChange{Node: id[:]}) {
+			out[id] = back
 		}
 	}
 	return out, nil

@@ -2,6 +2,7 @@ package trust
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/ed25519"
 	"errors"
 	"fmt"
@@ -12,20 +13,23 @@ import (
 	"warren/mesh/identity"
 )
 
-// MaxMembers bounds the machines of one change.
+// MaxMembers bounds the machines of one change, and its sites.
 const MaxMembers = 256
 
 // changes are the second chain: what became of members' records since the
 // first. Its entries name entries of the log, and none of the log names them,
 // so that the log reads the same for who knows nothing of changes.
 type changes struct {
-	head [32]byte   // hash of the last one
-	list tree[link] // by sequence
-	on   uint64     // the log's entry that the last one was signed on
-	size int
+	head        [32]byte   // hash of the last one
+	list        tree[link] // by sequence
+	on          uint64     // the log's entry that the last one was signed on
+	size        int
+	beforeSites uint64 // see ChangedBeforeSites
 
 	edits tree[edit]            // by NodeID
 	names tree[identity.NodeID] // names that changes gave, to who bears them
+
+	clientKeys tree[struct{}] // every WireGuard key that a client ever had
 }
 
 // bears reports whether a machine has a name by a change.
@@ -48,13 +52,13 @@ func decodeChange(s *warrenv1.Statement, mesh identity.MeshID) (change, error) {
 	if err != nil {
 		return change{}, errors.Join(ErrInvalid, err)
 	}
-	switch n := len(m.GetMembers()); {
+	switch n, sites := len(m.GetMembers()), len(m.GetSites()); {
 	case !bytes.Equal(m.GetMesh(), mesh[:]):
 		return change{}, fmt.Errorf("%w: a change in another mesh", ErrInvalid)
 	case !validMillis(m.GetTime()):
 		return change{}, fmt.Errorf("%w: time %d", ErrInvalid, m.GetTime())
-	case n == 0 || n > MaxMembers:
-		return change{}, fmt.Errorf("%w: a change of %d machines, want 1 to %d", ErrInvalid, n, MaxMembers)
+	case n+sites == 0 || max(n, sites) > MaxMembers:
+		return change{}, fmt.Errorf("%w: a change of %d machines and %d sites, want 1 to %d", ErrInvalid, n, sites, MaxMembers)
 	}
 	return change{statement: s, hash: identity.HashOf(s), body: m, signers: signers}, nil
 }
@@ -78,6 +82,10 @@ func SignChange(c *warrenv1.Change, keys ...ed25519.PrivateKey) (*warrenv1.State
 
 // Changed is the number of changes; the last one's sequence is Changed() - 1.
 func (l *Log) Changed() uint64 { return uint64(l.changes.list.len()) }
+
+// ChangedBeforeSites is the number of changes before the first with a site or a client:
+// all that a member can verify whose version has neither.
+func (l *Log) ChangedBeforeSites() uint64 { return l.changes.beforeSites }
 
 // LastChange is the hash of the newest change; zero before the first.
 func (l *Log) LastChange() [32]byte { return l.changes.head }
@@ -128,15 +136,12 @@ func (l *Log) Amend(held *Log, statements ...*warrenv1.Statement) (*Log, error) 
 	return next, nil
 }
 
-// Would is the log as changes would make it that nobody has signed, for who
-// wants to see them first. It takes no further entry or change.
-func (l *Log) Would(members ...*warrenv1.MemberChange) (*Log, error) {
+// Would is the log as the members and sites of an unsigned change would make it, for
+// a preview. It takes no further entry or change.
+func (l *Log) Would(c *warrenv1.Change) (*Log, error) {
 	next := *l
-	now := past{Log: &next, entry: l.Len() - 1}
-	for _, m := range members {
-		if _, err := now.edit(m); err != nil {
-			return nil, err
-		}
+	if _, err := (past{Log: &next, entry: l.Len() - 1}).apply(c); err != nil {
+		return nil, err
 	}
 	return &next, nil
 }
@@ -162,21 +167,16 @@ func (l *Log) amend(c change) (*Log, error) {
 	}
 	next := *l
 	then := past{Log: &next, entry: m.GetHeadSequence()}
-	need := uint32(0)
-	seen := map[string]bool{}
-	for _, one := range m.GetMembers() {
-		if seen[string(one.GetNode())] {
-			return l, fmt.Errorf("%w: one machine twice", ErrInvalid)
-		}
-		seen[string(one.GetNode())] = true
-		k, err := then.edit(one)
-		if err != nil {
-			return l, err
-		}
-		need = max(need, k)
+	need, err := then.apply(m)
+	if err != nil {
+		return l, err
 	}
 	if err := then.authorise(c, need); err != nil {
 		return l, err
+	}
+	client := slices.ContainsFunc(m.GetMembers(), func(one *warrenv1.MemberChange) bool { return one.GetClient() != nil })
+	if l.changes.beforeSites == l.Changed() && len(m.GetSites()) == 0 && !client {
+		next.changes.beforeSites++
 	}
 	next.changes.head, next.changes.on = c.hash, m.GetHeadSequence()
 	next.changes.list = next.changes.list.with(ordinal(m.GetSequence()), link{c.statement, c.hash})
@@ -190,6 +190,36 @@ type past struct {
 	entry uint64
 }
 
+// apply edits the machines and then the sites of a change, and says how many admins
+// must sign it.
+func (p past) apply(m *warrenv1.Change) (need uint32, err error) {
+	seen := map[string]bool{}
+	for _, one := range m.GetMembers() {
+		if seen[string(one.GetNode())] {
+			return 0, fmt.Errorf("%w: one machine twice", ErrInvalid)
+		}
+		seen[string(one.GetNode())] = true
+		k, err := p.edit(one)
+		if err != nil {
+			return 0, err
+		}
+		need = max(need, k)
+	}
+	clear(seen)
+	for _, one := range m.GetSites() {
+		from, to := SiteLabel(one.GetSite()), SiteLabel(cmp.Or(one.GetRename(), one.GetSite()))
+		if seen[from] || seen[to] {
+			return 0, fmt.Errorf("%w: one site twice", ErrInvalid)
+		}
+		seen[from], seen[to] = true, true
+		if err := p.editSite(one); err != nil {
+			return 0, err
+		}
+		need = max(need, p.thresholds.gateway)
+	}
+	return need, nil
+}
+
 func (p past) revoked(kind warrenv1.RevocationKind, target []byte) bool {
 	r, ok := p.folded.targets.get(targetKey(kind, target))
 	return ok && r.entry <= p.entry
@@ -199,6 +229,16 @@ func (p past) revoked(kind warrenv1.RevocationKind, target []byte) bool {
 func (p past) live(id []byte) (Device, bool) {
 	d, ok := p.devices.get(id)
 	return d, ok && d.Sequence <= p.entry && !p.revoked(kindNode, id)
+}
+
+// anyTechnician reports whether one who was in the mesh matches.
+func (p past) anyTechnician(match func(Technician) bool) bool {
+	for t := range p.technicians.all(nil) {
+		if match(t) && t.Sequence <= p.entry && !p.revoked(kindTechnician, t.Key) {
+			return true
+		}
+	}
+	return false
 }
 
 func (p past) admins() int {

@@ -315,14 +315,14 @@ func TestReversal(t *testing.T) {
 func TestWould(t *testing.T) {
 	l := office(t)
 	m := member(box, named("b"), tagged("x"))
-	seen, err := l.Would(m)
+	seen, err := l.Would(l.DraftChange(noon, m))
 	if err != nil {
 		t.Fatal(err)
 	}
 	if got, want := fmt.Sprintf("%+v", find(t, seen, box)), fmt.Sprintf("%+v", find(t, amend(t, l, ann, m), box)); got != want {
 		t.Errorf("it would be\n%s\nand is\n%s", got, want)
 	}
-	if _, err := l.Would(member(box, named("hub"))); !errors.Is(err, trust.ErrDuplicate) {
+	if _, err := l.Would(l.DraftChange(noon, member(box, named("hub")))); !errors.Is(err, trust.ErrDuplicate) {
 		t.Errorf("a name that is taken: %v", err)
 	}
 }

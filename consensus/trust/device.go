@@ -34,6 +34,7 @@ type Device struct {
 	Ownership warrenv1.Ownership
 	Owner     string
 	IPv4      netip.Addr
+	// Routes of a gateway are the own and the virtual prefix of each route of its site.
 	Routes    []netip.Prefix
 	NotBefore time.Time
 	// NotAfter is zero for a record without end.
@@ -45,6 +46,8 @@ type Device struct {
 	Revoked  bool
 	// Approver is the technician who signed, or whose invite needed nobody.
 	Approver string
+	// Client is nil for a machine that runs warren.
+	Client *Client
 
 	// first are the roles of the first record, by which it is renewed, where a
 	// change made others of them.
@@ -60,6 +63,9 @@ func (d Device) Role() string {
 	}
 	return RoleDevice
 }
+
+// IsGateway reports whether it has the role gateway, which a controller can have too.
+func (d Device) IsGateway() bool { return slices.Contains(d.Roles, RoleGateway) }
 
 // Technician is a person who may sign.
 type Technician struct {

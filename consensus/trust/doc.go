@@ -25,7 +25,8 @@
 // Name, tags, site, customer, owner, gateway role and routes of a member change by
 // a second chain of signed statements beside the log (Amend). A member of an
 // older version does without them and loses nothing else; Device gives a record as
-// it is now.
+// it is now. The same chain holds the sites, with their routes, hosts and exits, and
+// marks devices as stock WireGuard clients.
 //
 // A Log is a verified value. It never changes, and copies share what is equal,
 // so that adding a machine to ten thousand costs what adding it to ten does.

@@ -29,6 +29,8 @@ var (
 	ErrRevoked = errors.New("revoked")
 	// ErrDuplicate says that a name, key or address is taken.
 	ErrDuplicate = errors.New("already taken")
+	// ErrOverlap says that a prefix clashes with one that a site has.
+	ErrOverlap = errors.New("prefixes clash")
 	// ErrUsed says that an invite has no use left.
 	ErrUsed = errors.New("invite used up")
 	// ErrMissing says that an entry folds a revocation that is not at hand.
@@ -72,6 +74,9 @@ type Log struct {
 	folded  folded
 	pending pending
 	changes changes
+
+	sites    sites
+	gateways tree[identity.NodeID] // by their site's label, 0, sequence
 }
 
 type link struct {

@@ -2,7 +2,6 @@ package trust
 
 import (
 	"fmt"
-	"strings"
 
 	"warren/mesh/identity"
 )
@@ -15,22 +14,21 @@ func (l *Log) FreeName(name string, folding bool) string {
 		holder, ok := names.get([]byte(name))
 		return ok && !l.folded.has(kindNode, holder[:]) && !(folding && l.Revoked(kindNode, holder[:]))
 	}
-	return numbered(name, func(name string) bool { return !held(l.names, name) && !held(l.changes.names, name) })
+	return l.numbered(name, func(name string) bool { return !held(l.names, name) && !held(l.changes.names, name) })
 }
 
 // FreeTechnicianName is the same for a person. Only admins let people in.
 func (l *Log) FreeTechnicianName(name string) string {
-	return numbered(name, func(name string) bool {
+	return l.numbered(name, func(name string) bool {
 		key, ok := l.technicianNames.get([]byte(name))
 		return !ok || l.Revoked(kindTechnician, []byte(key))
 	})
 }
 
-func numbered(name string, free func(string) bool) string {
+func (l *Log) numbered(name string, free func(string) bool) string {
 	candidate := name
-	for n := 2; !free(candidate); n++ {
-		number := fmt.Sprintf("-%d", n)
-		candidate = strings.TrimRight(name[:min(len(name), identity.MaxName-len(number))], "-") + number
+	for n := 2; !free(candidate) || l.sites.names.has([]byte(candidate)); n++ {
+		candidate = suffixed(name, fmt.Sprintf("-%d", n))
 	}
 	return candidate
 }

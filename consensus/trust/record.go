@@ -201,11 +201,15 @@ func (w *writer) deviceOf(m *warrenv1.DeviceRecord) (Device, error) {
 
 // words checks what people write into a record, but for the name.
 func (d Device) words() error {
-	switch {
-	case !identity.ValidText(d.Site, MaxText) || !identity.ValidText(d.Customer, MaxText) || !identity.ValidText(d.Owner, MaxText):
+	if !identity.ValidText(d.Site, MaxText) || !identity.ValidText(d.Customer, MaxText) || !identity.ValidText(d.Owner, MaxText) {
 		return fmt.Errorf("%w: site, customer or owner not printable or over %d bytes", ErrInvalid, MaxText)
-	case len(d.Tags) > MaxTags || !distinct(d.Tags, identity.ValidName):
-		return fmt.Errorf("%w: tags %.200q, want at most %d different ones", ErrInvalid, d.Tags, MaxTags)
+	}
+	return checkTags(d.Tags)
+}
+
+func checkTags(tags []string) error {
+	if len(tags) > MaxTags || !distinct(tags, identity.ValidName) {
+		return fmt.Errorf("%w: tags %.200q, want at most %d different ones", ErrInvalid, tags, MaxTags)
 	}
 	return nil
 }
@@ -248,6 +252,7 @@ func (w *writer) device(d Device) error {
 	}
 	w.devices = w.devices.with(d.ID[:], d)
 	w.listing = w.listing.with(append([]byte(d.Name+"\x00"), d.ID[:]...), d.ID)
+	w.indexGateway(Device{}, d)
 	w.names = w.names.with([]byte(d.Name), d.ID)
 	w.addresses = w.addresses.with(d.IPv4.AsSlice(), d.ID)
 	if len(d.Invite) != 0 {

@@ -23,6 +23,17 @@ func (t tree[V]) get(key []byte) (V, bool) {
 	return v, ok
 }
 
+// longestPrefix finds the value of the longest key that key begins with.
+func (t tree[V]) longestPrefix(key []byte) (V, bool) {
+	var v V
+	if t.root == nil {
+		return v, false
+	}
+	_, got, ok := t.root.Root().LongestPrefix(key)
+	v, _ = got.(V)
+	return v, ok
+}
+
 func (t tree[V]) has(key []byte) bool {
 	_, ok := t.get(key)
 	return ok

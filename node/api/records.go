@@ -227,7 +227,7 @@ func (m *Member) edited(now view.Now, e *warrenv1.RecordEdit) ([]*warrenv1.Membe
 			changes = append(changes, change)
 		}
 	}
-	after, err := now.Log.Would(changes...)
+	after, err := now.Log.Would(&warrenv1.Change{Members: changes})
 	if err != nil {
 		return nil, nil, unchangeable(err)
 	}

@@ -1,0 +1,147 @@
+package trust
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+)
+
+// A route is no wider than these, which keeps out default routes and their halves.
+const (
+	minRouteBits4 = 8
+	minRouteBits6 = 32
+)
+
+// prefixes is an immutable multiset. Its keys have a byte for each bit, so that two
+// prefixes overlap where one key begins with the other.
+type prefixes struct{ tree[prefixUse] }
+
+type prefixUse struct {
+	prefix netip.Prefix
+	count  int
+}
+
+func prefixKey(p netip.Prefix) []byte {
+	a := p.Addr().AsSlice()
+	key := append(make([]byte, 0, 1+p.Bits()), byte(len(a)))
+	for i := range p.Bits() {
+		key = append(key, a[i/8]>>(7-i%8)&1)
+	}
+	return key
+}
+
+// add changes how often the set has p.
+func (s *prefixes) add(p netip.Prefix, n int) {
+	key := prefixKey(p)
+	if use, _ := s.get(key); use.count+n > 0 {
+		s.tree = s.with(key, prefixUse{p, use.count + n})
+	} else {
+		s.tree = s.without(key)
+	}
+}
+
+// overlap finds a prefix that holds p, or else one that p holds.
+func (s *prefixes) overlap(p netip.Prefix) (netip.Prefix, bool) {
+	key := prefixKey(p)
+	if use, ok := s.longestPrefix(key); ok {
+		return use.prefix, true
+	}
+	for use := range s.all(key) {
+		return use.prefix, true
+	}
+	return netip.Prefix{}, false
+}
+
+func single(a netip.Addr) netip.Prefix { return netip.PrefixFrom(a, a.BitLen()) }
+
+// CheckPrefix reports whether a LAN may have a prefix, whatever the sites have: nil, or
+// an ErrInvalid that tells the rule.
+func (l *Log) CheckPrefix(p netip.Prefix) error {
+	widest := minRouteBits6
+	if p.Addr().Is4() {
+		widest = minRouteBits4
+	}
+	switch {
+	case p != p.Masked():
+		return fmt.Errorf("%w: %s has host bits set", ErrInvalid, p)
+	case p.Bits() < widest:
+		return fmt.Errorf("%w: %s is too wide: a route is at most a /%d", ErrInvalid, p, widest)
+	}
+	for _, block := range []struct {
+		netip.Prefix
+		what string
+	}{
+		{l.ipv4, "the mesh's own range"},
+		{l.mesh.Prefix(), "the mesh's own range"},
+		{netip.MustParsePrefix("127.0.0.1/32"), "the loopback address"},
+		{netip.MustParsePrefix("169.254.0.0/16"), "the link-local range"},
+		{netip.MustParsePrefix("fe80::/10"), "the link-local range"},
+		{netip.MustParsePrefix("224.0.0.0/4"), "the multicast range"},
+		{netip.MustParsePrefix("ff00::/8"), "the multicast range"},
+		{netip.MustParsePrefix("0.0.0.0/8"), "the reserved range"},
+		{netip.MustParsePrefix("240.0.0.0/4"), "the reserved range"},
+		{netip.MustParsePrefix("::/8"), "the reserved range"}, // with IPv4-mapped addresses
+	} {
+		if p.Overlaps(block.Prefix) {
+			return fmt.Errorf("%w: %s overlaps %s %s", ErrInvalid, p, block.what, block.Prefix)
+		}
+	}
+	return nil
+}
+
+// pools are the blocks that virtual prefixes come from, in order of preference. The
+// first is reserved for benchmarks (RFC 2544), so LANs seldom use it.
+func (l *Log) pools() []netip.Prefix {
+	v4 := []netip.Prefix{netip.MustParsePrefix("198.18.0.0/15"), netip.MustParsePrefix("10.160.0.0/12")}
+	ula := l.mesh.Prefix().Addr().As16()
+	ula[3] ^= 1 // next to the /32 that holds the mesh's own
+	return append(slices.DeleteFunc(v4, l.ipv4.Overlaps), netip.PrefixFrom(netip.AddrFrom16(ula), minRouteBits6).Masked())
+}
+
+// VirtualPools are the blocks that FreeVirtual takes from, IPv4 first. The second IPv4
+// block is listed only while it is in use. An admin can sign prefixes outside of them.
+func (l *Log) VirtualPools() []netip.Prefix {
+	var out []netip.Prefix
+	for i, pool := range l.pools() {
+		if _, used := l.sites.virtual.overlap(pool); used || i == 0 || pool.Addr().Is6() {
+			out = append(out, pool)
+		}
+	}
+	return out
+}
+
+// FreeVirtual proposes a virtual prefix for a LAN: the lowest free one of the pools,
+// which leaves the widest blocks whole.
+func (l *Log) FreeVirtual(own netip.Prefix) (netip.Prefix, bool) {
+	taken := l.sites
+	taken.own.add(own, 1)
+	for _, pool := range l.pools() {
+		if pool.Addr().Is4() == own.Addr().Is4() && pool.Bits() <= own.Bits() {
+			if p, ok := taken.free(pool, own.Bits()); ok {
+				return p, true
+			}
+		}
+	}
+	return netip.Prefix{}, false
+}
+
+func (s *sites) free(block netip.Prefix, bits int) (netip.Prefix, bool) {
+	other, taken := s.virtual.overlap(block)
+	if !taken {
+		other, taken = s.own.overlap(block)
+	}
+	n := block.Bits()
+	switch {
+	case !taken:
+		return netip.PrefixFrom(block.Addr(), bits), true
+	case other.Bits() <= n || n == bits:
+		return netip.Prefix{}, false
+	}
+	if p, ok := s.free(netip.PrefixFrom(block.Addr(), n+1), bits); ok {
+		return p, true
+	}
+	a := block.Addr().AsSlice()
+	a[n/8] |= 0x80 >> (n % 8)
+	upper, _ := netip.AddrFromSlice(a)
+	return s.free(netip.PrefixFrom(upper, n+1), bits)
+}

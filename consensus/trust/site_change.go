@@ -1,0 +1,276 @@
+package trust
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"net/netip"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	warrenv1 "warren/api/warren/v1"
+	"warren/mesh/identity"
+)
+
+// What a name in a site can stand for, as error messages say it.
+const (
+	aRoute = "a route"
+	aHost  = "a host"
+	anExit = "an exit"
+)
+
+// siteWriter applies one SiteChange to its own copy of the site.
+type siteWriter struct {
+	past
+	site Site
+}
+
+// editSite makes a change of one site.
+func (p past) editSite(m *warrenv1.SiteChange) error {
+	name := m.GetSite()
+	s, known := p.Site(name)
+	switch {
+	case checkSiteName(name) != nil:
+		return checkSiteName(name)
+	case known && s.Name != name:
+		return fmt.Errorf("%w: site %q already has the label %s", ErrDuplicate, s.Name, s.Label)
+	case proto.Equal(m, &warrenv1.SiteChange{Site: name}):
+		return fmt.Errorf("%w: a change of site %q that changes nothing", ErrInvalid, name)
+	case !known && m.Rename != nil:
+		return fmt.Errorf("%w: there is no site %q to rename", ErrInvalid, name)
+	case !known && p.sites.byLabel.len() >= MaxSites:
+		return fmt.Errorf("%w: a mesh has at most %d sites", ErrInvalid, MaxSites)
+	}
+	w := &siteWriter{p, Site{Name: name, Label: SiteLabel(name), Routes: slices.Clone(s.Routes), Hosts: slices.Clone(s.Hosts), Exit: s.Exit}}
+	p.sites.byLabel = p.sites.byLabel.without([]byte(w.site.Label))
+	for _, step := range []func(*warrenv1.SiteChange) error{w.renameSite, w.remove, w.add} {
+		if err := step(m); err != nil {
+			return err
+		}
+	}
+	if s := (site{Site: w.site}); len(s.Routes)+len(s.Hosts) > 0 || s.Exit != nil {
+		s.prefixes = make([]netip.Prefix, 0, 2*len(s.Routes))
+		for _, r := range s.Routes {
+			s.prefixes = append(s.prefixes, r.Prefix, r.Virtual)
+		}
+		p.sites.byLabel = p.sites.byLabel.with([]byte(s.Label), s)
+	}
+	return nil
+}
+
+func checkSiteName(name string) error {
+	if name == "" || !identity.ValidText(name, MaxText) {
+		return fmt.Errorf("%w: a site's name is 1 to %d bytes of printable text", ErrInvalid, MaxText)
+	}
+	return nil
+}
+
+func (w *siteWriter) renameSite(m *warrenv1.SiteChange) error {
+	if m.Rename == nil {
+		return nil
+	}
+	if other, taken := w.Site(m.GetRename()); taken {
+		return fmt.Errorf("%w: site %q already has the label %s", ErrDuplicate, other.Name, other.Label)
+	}
+	w.site.Name, w.site.Label = m.GetRename(), SiteLabel(m.GetRename())
+	return checkSiteName(w.site.Name)
+}
+
+func (w *siteWriter) remove(m *warrenv1.SiteChange) error {
+	for _, text := range m.GetRemoveRoutes() {
+		prefix, _ := netip.ParsePrefix(text)
+		i := slices.IndexFunc(w.site.Routes, func(r Route) bool { return r.Prefix == prefix })
+		if i < 0 {
+			return fmt.Errorf("%w: site %q has no route %.60q", ErrInvalid, w.site.Name, text)
+		}
+		w.removeRoute(i)
+	}
+	for _, name := range m.GetRemoveHosts() {
+		i, ok := w.site.hostIndex(name)
+		if !ok {
+			return fmt.Errorf("%w: site %q has no host %.80q", ErrInvalid, w.site.Name, name)
+		}
+		w.removeHost(i)
+	}
+	switch {
+	case w.site.Exit == nil && m.GetRemoveExit():
+		return fmt.Errorf("%w: site %q has no exit", ErrInvalid, w.site.Name)
+	case w.site.Exit != nil && (m.GetRemoveExit() || m.GetExit() != nil):
+		w.release(w.site.Exit.Name)
+		w.site.Exit = nil
+	}
+	return nil
+}
+
+func (w *siteWriter) removeRoute(i int) {
+	r := w.site.Routes[i]
+	w.release(r.Name)
+	w.sites.own.add(r.Prefix, -1)
+	w.sites.virtual.add(r.Virtual, -1)
+	w.site.Routes = slices.Delete(w.site.Routes, i, i+1)
+}
+
+func (w *siteWriter) removeHost(i int) {
+	h := w.site.Hosts[i]
+	w.release(h.Name)
+	w.sites.own.add(single(h.Address), -1)
+	w.site.Hosts = slices.Delete(w.site.Hosts, i, i+1)
+}
+
+func (w *siteWriter) add(m *warrenv1.SiteChange) error {
+	for _, r := range m.GetRoutes() {
+		if err := w.addRoute(r); err != nil {
+			return err
+		}
+	}
+	for _, h := range m.GetHosts() {
+		if err := w.addHost(h); err != nil {
+			return err
+		}
+	}
+	if e := m.GetExit(); e != nil {
+		w.site.Exit = &Exit{Name: cmp.Or(e.GetName(), suffixed(w.site.Label, "-exit")), Tags: e.GetTags()}
+		return w.claim(anExit, w.site.Exit.Name, e.GetTags())
+	}
+	return nil
+}
+
+// routeOf is a record that is well-formed by itself.
+func (w *siteWriter) routeOf(m *warrenv1.RouteRecord) (Route, error) {
+	r := Route{Name: cmp.Or(m.GetName(), suffixed(w.site.Label, "-lan")), Tags: m.GetTags()}
+	r.Prefix, _ = netip.ParsePrefix(m.GetPrefix())
+	r.Virtual, _ = netip.ParsePrefix(m.GetVirtual())
+	switch {
+	case !r.Prefix.IsValid() || !r.Virtual.IsValid():
+		return r, fmt.Errorf("%w: route %.60q with the virtual prefix %.60q", ErrInvalid, m.GetPrefix(), m.GetVirtual())
+	case r.Prefix.Bits() != r.Virtual.Bits() || r.Prefix.Addr().Is4() != r.Virtual.Addr().Is4():
+		return r, fmt.Errorf("%w: the virtual prefix %s must have the family and length of %s", ErrInvalid, r.Virtual, r.Prefix)
+	case r.Virtual.Addr().IsLoopback():
+		return r, fmt.Errorf("%w: the virtual prefix %s is in the loopback range", ErrInvalid, r.Virtual)
+	case len(m.GetProbes()) > MaxProbes:
+		return r, fmt.Errorf("%w: a route has at most %d probes", ErrInvalid, MaxProbes)
+	}
+	for _, text := range m.GetProbes() {
+		a, _ := netip.ParseAddr(text)
+		if !r.Prefix.Contains(a) {
+			return r, fmt.Errorf("%w: probe %.60q is not an address in %s", ErrInvalid, text, r.Prefix)
+		}
+		r.Probes = append(r.Probes, a)
+	}
+	return r, cmp.Or(w.CheckPrefix(r.Prefix), w.CheckPrefix(r.Virtual))
+}
+
+func (w *siteWriter) addRoute(m *warrenv1.RouteRecord) error {
+	r, err := w.routeOf(m)
+	if err != nil {
+		return err
+	}
+	routes := w.site.Routes
+	i := slices.IndexFunc(routes, func(o Route) bool { return o.Prefix.Overlaps(r.Prefix) })
+	switch {
+	case i < 0 && len(routes) >= MaxSiteRoutes:
+		return fmt.Errorf("%w: a site has at most %d routes", ErrInvalid, MaxSiteRoutes)
+	case i < 0:
+		i = len(routes)
+	case routes[i].Prefix != r.Prefix:
+		return fmt.Errorf("%w: %s overlaps the route %s of site %q", ErrOverlap, r.Prefix, routes[i].Prefix, w.site.Name)
+	case routes[i].Virtual != r.Virtual:
+		return fmt.Errorf("%w: %s keeps the virtual prefix %s until it is removed", ErrOverlap, r.Prefix, routes[i].Virtual)
+	default:
+		w.removeRoute(i)
+	}
+	if err := cmp.Or(w.notVirtual(r.Prefix), w.notVirtual(r.Virtual)); err != nil {
+		return err
+	}
+	w.sites.own.add(r.Prefix, 1)
+	if other, taken := w.sites.own.overlap(r.Virtual); taken {
+		return fmt.Errorf("%w: the virtual prefix %s overlaps %s in a site's LAN", ErrOverlap, r.Virtual, other)
+	}
+	w.sites.virtual.add(r.Virtual, 1)
+	w.site.Routes = slices.Insert(w.site.Routes, i, r)
+	return w.claim(aRoute, r.Name, r.Tags)
+}
+
+func (w *siteWriter) notVirtual(p netip.Prefix) error {
+	if other, taken := w.sites.virtual.overlap(p); taken {
+		return fmt.Errorf("%w: %s overlaps the virtual prefix %s", ErrOverlap, p, other)
+	}
+	return nil
+}
+
+// hostOf is a record that is well-formed by itself.
+func (w *siteWriter) hostOf(m *warrenv1.HostRecord) (Host, error) {
+	a, err := netip.ParseAddr(m.GetAddress())
+	h := Host{
+		Name: m.GetName(), Address: a, Tags: m.GetTags(),
+		SSH: uint16(cmp.Or(m.GetSshPort(), 22)), Web: uint16(cmp.Or(m.GetWebPort(), 80)), VNC: uint16(cmp.Or(m.GetVncPort(), 5900)),
+	}
+	copy(h.MAC[:], m.GetMac())
+	switch {
+	case err != nil || a.Zone() != "" || a.Is4In6():
+		return h, fmt.Errorf("%w: %.60q is not a host's address", ErrInvalid, m.GetAddress())
+	case max(m.GetSshPort(), m.GetWebPort(), m.GetVncPort()) > math.MaxUint16:
+		return h, fmt.Errorf("%w: a port is a number from 1 to %d", ErrInvalid, math.MaxUint16)
+	case len(m.GetMac()) != 0 && len(m.GetMac()) != len(h.MAC):
+		return h, fmt.Errorf("%w: a MAC address has %d bytes, not %d", ErrInvalid, len(h.MAC), len(m.GetMac()))
+	case a.IsLoopback(): // only a gateway that runs on loopback dials it
+		return h, nil
+	}
+	return h, w.CheckPrefix(single(a))
+}
+
+func (w *siteWriter) addHost(m *warrenv1.HostRecord) error {
+	h, err := w.hostOf(m)
+	if err != nil {
+		return err
+	}
+	i, known := w.site.hostIndex(h.Name)
+	if known {
+		w.removeHost(i)
+	}
+	if len(w.site.Hosts) >= MaxSiteHosts {
+		return fmt.Errorf("%w: a site has at most %d hosts", ErrInvalid, MaxSiteHosts)
+	}
+	if err := w.notVirtual(single(h.Address)); err != nil {
+		return err
+	}
+	w.sites.own.add(single(h.Address), 1)
+	w.site.Hosts = slices.Insert(w.site.Hosts, i, h)
+	return w.claim(aHost, h.Name, h.Tags)
+}
+
+// claim checks the words by which the policy knows a route, host or exit, and reserves
+// the name, so that a grant never comes to mean something of another kind.
+func (w *siteWriter) claim(kind, name string, tags []string) error {
+	if err := cmp.Or(CheckName(name), checkTags(tags)); err != nil {
+		return err
+	}
+	use, used := w.sites.names.get([]byte(name))
+	switch {
+	case used && (use.kind != kind || kind == anExit):
+		return w.unusedBySites(name)
+	case w.deviceNamed(name, identity.NodeID{}):
+		return fmt.Errorf("%w: %s is the name of a device", ErrDuplicate, name)
+	case w.anyTechnician(func(t Technician) bool { return t.Name == name }):
+		return fmt.Errorf("%w: %s is the name of a technician", ErrDuplicate, name)
+	}
+	w.sites.names = w.sites.names.with([]byte(name), nameUse{kind, use.count + 1})
+	return nil
+}
+
+func (w *siteWriter) release(name string) {
+	if use, _ := w.sites.names.get([]byte(name)); use.count > 1 {
+		w.sites.names = w.sites.names.with([]byte(name), nameUse{use.kind, use.count - 1})
+	} else {
+		w.sites.names = w.sites.names.without([]byte(name))
+	}
+}
+
+// unusedBySites is an ErrDuplicate for the name of a route, host or exit.
+func (l *Log) unusedBySites(name string) error {
+	if use, used := l.sites.names.get([]byte(name)); used {
+		return fmt.Errorf("%w: %s is the name of %s", ErrDuplicate, name, use.kind)
+	}
+	return nil
+}
