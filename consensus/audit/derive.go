@@ -2,6 +2,7 @@ package audit
 
 import (
 	"bytes"
+	"encoding/base64"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -150,24 +151,6 @@ func machine(r *warrenv1.AuditRecord, before, after *trust.Log, id identity.Node
 	}
 }
 
-// Changed are the records of a change that took the log from before to after:
-// one for each machine.
-func Changed(before, after *trust.Log, s *warrenv1.Statement) ([]*warrenv1.AuditRecord, error) {
-	var m warrenv1.Change
-	if err := proto.Unmarshal(s.GetPayload(), &m); err != nil {
-		return nil, err
-	}
-	var out []*warrenv1.AuditRecord
-	for _, one := range m.GetMembers() {
-		r := resting(warrenv1.AuditAct_AUDIT_ACT_MACHINE_CHANGED, s)
-		r.Actors = signers(before, s)
-		machine(r, before, after, identity.NodeID(one.GetNode()))
-		r.Target = Machine(before, identity.NodeID(one.GetNode())) // under the name it was known by
-		out = append(out, r)
-	}
-	return out, nil
-}
-
 // Revocation is the record of a revocation, by the log before it.
 func Revocation(log *trust.Log, s *warrenv1.Statement) (*warrenv1.AuditRecord, error) {
 	var m warrenv1.Revocation
@@ -300,9 +283,13 @@ func deviceValues(d trust.Device) []*warrenv1.AuditValue {
 	for _, p := range d.Routes {
 		routes = append(routes, p.String())
 	}
-	return values("name", d.Name, "roles", strings.Join(d.Roles, ","), "tags", strings.Join(d.Tags, ","), "site", d.Site,
+	out := values("name", d.Name, "roles", strings.Join(d.Roles, ","), "tags", strings.Join(d.Tags, ","), "site", d.Site,
 		"customer", d.Customer, "ownership", ownership(d.Ownership), "owner", d.Owner, "ipv4", d.IPv4.String(),
 		"routes", strings.Join(routes, ","), "until", until(d.NotAfter), "epoch", strconv.FormatUint(d.Epoch, 10))
+	if c := d.Client; c != nil {
+		out = append(out, values("gateway", c.Gateway.String(), "wireguard_key", base64.StdEncoding.EncodeToString(c.WireGuard[:]), "expires", until(c.Expires))...)
+	}
+	return out
 }
 
 func ownership(o warrenv1.Ownership) string {

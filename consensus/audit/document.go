@@ -39,5 +39,6 @@ func Shown(r *warrenv1.AuditRecord) *warrenv1.AuditRecord {
 		r.GetTarget().GetKind() == warrenv1.AuditPartyKind_AUDIT_PARTY_KIND_DOCUMENT {
 		r.Act, r.Statement = warrenv1.AuditAct_AUDIT_ACT_DOCUMENT_CHANGED, r.GetTarget().GetId()
 	}
+	restoreChange(r)
 	return r
 }

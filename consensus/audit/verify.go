@@ -86,10 +86,18 @@ func Verify(c Copy, h Held) Report {
 	return v.report
 }
 
-// changedKey is one machine in one change.
+// changedKey is one machine or site in one change.
 type changedKey struct {
 	change  [32]byte
 	machine identity.NodeID
+	site    string
+}
+
+func (v *verifier) nameOf(k changedKey) string {
+	if k.site != "" {
+		return fmt.Sprintf("site %q", k.site)
+	}
+	return v.held.Name(k.machine)
 }
 
 // changedAt is the record of it.
@@ -139,20 +147,31 @@ func (v *verifier) record(at uint64, raw []byte) {
 		v.note(at, r)
 		return
 	}
+	if restoreChange(r); isChange(r.GetAct()) {
+		v.change(at, r)
+		return
+	}
 	if hash := r.GetStatement(); len(hash) == sha256.Size {
-		if id := r.GetTarget().GetId(); r.GetAct() == warrenv1.AuditAct_AUDIT_ACT_MACHINE_CHANGED && len(id) == len(identity.NodeID{}) {
-			key := changedKey{[32]byte(hash), identity.NodeID(id)}
-			if before, twice := v.changed[key]; twice {
-				v.find(at, at, "record %d repeats record %d", at, before.record)
-			}
-			v.changed[key] = changedAt{at, r.GetRevision()}
-			return
-		}
 		if before, twice := v.claims[[32]byte(hash)]; twice {
 			v.find(at, at, "record %d repeats record %d", at, before)
 		}
 		v.claims[[32]byte(hash)] = at
 	}
+}
+
+// change notes the record of a changed machine or site.
+func (v *verifier) change(at uint64, r *warrenv1.AuditRecord) {
+	var key changedKey
+	copy(key.change[:], r.GetStatement())
+	if r.GetAct() == warrenv1.AuditAct_AUDIT_ACT_SITE_CHANGED {
+		key.site = r.GetTarget().GetName()
+	} else {
+		copy(key.machine[:], r.GetTarget().GetId())
+	}
+	if before, twice := v.changed[key]; twice {
+		v.find(at, at, "record %d repeats record %d", at, before.record)
+	}
+	v.changed[key] = changedAt{at, r.GetRevision()}
 }
 
 // names holds what a record calls people and machines against the trust log: a
@@ -279,26 +298,34 @@ func (v *verifier) entries(c Copy) {
 	}
 }
 
-// changes looks for a record of each machine in each change of records.
+// changes looks for a record of each machine and site in each change of records.
 func (v *verifier) changes() {
 	for _, s := range v.held.Log.Changes(0) {
 		var m warrenv1.Change
 		if err := proto.Unmarshal(s.GetPayload(), &m); err != nil {
 			continue // it is verified: it cannot be
 		}
+		var keys []changedKey
 		for _, one := range m.GetMembers() {
-			key := changedKey{identity.HashOf(s), identity.NodeID(one.GetNode())}
+			keys = append(keys, changedKey{machine: identity.NodeID(one.GetNode())})
+		}
+		for _, one := range m.GetSites() {
+			keys = append(keys, changedKey{site: one.GetSite()})
+		}
+		hash := identity.HashOf(s)
+		for _, key := range keys {
+			key.change = hash
 			if _, found := v.changed[key]; found {
 				v.report.Entries++
 				delete(v.changed, key)
 			} else if v.whole {
-				v.find(v.tree.Size(), v.tree.Size(), "there is no record of a change of %s", v.held.Name(key.machine))
+				v.find(v.tree.Size(), v.tree.Size(), "there is no record of a change of %s", v.nameOf(key))
 			}
 		}
 	}
 	for key, at := range v.changed {
 		if at.revision <= v.held.Revision {
-			v.find(at.record, at.record, "record %d says that %s was changed, and nobody signed that", at.record, v.held.Name(key.machine))
+			v.find(at.record, at.record, "record %d says that %s was changed, and nobody signed that", at.record, v.nameOf(key))
 		}
 	}
 }

@@ -22,12 +22,18 @@ func (ch *change) amend(m *warrenv1.MembersChanged) error {
 	if changed(log, m.GetChanges()) {
 		return nil
 	}
+	if len(m.GetEntries()) > 0 {
+		if err := ch.appendEntries(&warrenv1.EntriesAppended{Entries: m.GetEntries()}); err != nil {
+			return err
+		}
+		log = ch.meta.log
+	}
 	// Who is revoked here signs no more, on whichever entry.
 	next, err := log.Amend(log, m.GetChanges()...)
 	if err != nil {
 		return err
 	}
-	if ch.meta.commands() < command.SitesSince && next.ChangedBeforeSites() < next.Changed() {
+	if ch.meta.commands() < command.SitesSince && (len(m.GetEntries()) > 0 || next.ChangedBeforeSites() < next.Changed()) {
 		return fmt.Errorf("%w: sites and clients are of format %d, in force is %d", ErrEarly, command.SitesSince, ch.meta.commands())
 	}
 	before := log

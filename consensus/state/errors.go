@@ -63,6 +63,7 @@ func refusal(err error) error {
 		{trust.ErrLastAdmin, ErrDenied},
 		{invite.ErrUnauthorised, ErrDenied},
 		{trust.ErrDuplicate, ErrTaken},
+		{trust.ErrOverlap, ErrTaken},
 		{trust.ErrFull, ErrFull},
 		{trust.ErrInvalid, ErrInvalid},
 		{invite.ErrInvalid, ErrInvalid},

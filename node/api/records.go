@@ -3,10 +3,8 @@ package api
 import (
 	"bytes"
 	"context"
-	"crypto/ed25519"
 	"crypto/sha256"
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -15,9 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	warrenv1 "warren/api/warren/v1"
-	"warren/consensus/command"
 	"warren/consensus/policy"
-	"warren/consensus/state"
 	"warren/consensus/trust"
 	"warren/mesh/identity"
 	"warren/node/fault"
@@ -63,59 +59,20 @@ func (s recordService) Change(ctx context.Context, req *warrenv1.ChangeRecordsRe
 	if err != nil {
 		return nil, err
 	}
-	const tries = 10
-	var last [32]byte
-	var unheard uint64
-	for range tries {
-		now := m.View.Now()
-		// Recovered controllers may lack the last changes, and take one by an admin
-		// revoked since only together with what another signs on top of it.
-		if head := now.Log.LastChange(); head == last {
-			unheard = min(unheard+1, now.Log.Changed())
-		} else {
-			last, unheard = head, 0
+	out := &warrenv1.ChangeRecordsResponse{}
+	out.Revision, err = m.amend(ctx, key, func(now view.Now) (a amendment, err error) {
+		if a.members, out.Effect, err = m.edited(now, edit); err != nil {
+			return a, err
 		}
-		changes, effect, err := m.edited(now, edit)
-		if err != nil {
-			return nil, err
+		if shown := req.GetShown(); shown != "" && shown != shownEffect(out.GetEffect()) {
+			return a, fault.New(fault.Conflict, "something has changed in the meantime, and the effect would differ from what was shown").Try("again")
 		}
-		if shown := req.GetShown(); shown != "" && shown != shownEffect(effect) {
-			return nil, fault.New(fault.Conflict, "something has changed in the meantime, and the effect would differ from what was shown").Try("again")
-		}
-		out := &warrenv1.ChangeRecordsResponse{Effect: effect, Revision: now.Revision}
-		if len(changes) == 0 {
-			return out, nil
-		}
-		signed, err := signChanges(now.Log, changes, key)
-		if err != nil {
-			return nil, err
-		}
-		all := append(now.Log.Changes(now.Log.Changed()-unheard), signed...)
-		out.Revision, err = m.propose(ctx, &warrenv1.MembersChanged{Changes: all})
-		switch {
-		case err == nil:
-			return out, nil
-		case errors.Is(err, state.ErrEarly), strings.Contains(err.Error(), command.ErrUnknownKind.Error()): // the latter by an older controller
-			return nil, m.early()
-		case !errors.Is(err, state.ErrStale):
-			return nil, err
-		}
-		if err := m.catchUp(ctx); err != nil {
-			return nil, err
-		}
+		return a, nil
+	})
+	if err != nil {
+		return nil, err
 	}
-	return nil, fault.New(fault.Unavailable, "too many changes at once").Try("again")
-}
-
-// early says what keeps records from being changed.
-func (m *Member) early() error {
-	older := m.View.Older(true)
-	if len(older) == 0 {
-		return fault.New(fault.Unavailable, "machines can be changed once every controller has this version of warren").
-			Because("early").Try("again in a moment; warren controllers lists them")
-	}
-	return fault.New(fault.Unavailable, "machines can be changed once every controller has this version of warren, but %s", runOlder(older)).
-		Because("early").Try("upgrade %s", older[0])
+	return out, nil
 }
 
 // runOlder names machines and says so.
@@ -160,36 +117,6 @@ func (m *Member) older() []problem.Problem {
 		}}
 	}
 	return nil
-}
-
-// signChanges signs them on top of what log has, in as many statements as it
-// takes.
-func signChanges(log *trust.Log, changes []*warrenv1.MemberChange, key ed25519.PrivateKey) ([]*warrenv1.Statement, error) {
-	var out []*warrenv1.Statement
-	for part := range slices.Chunk(changes, trust.MaxMembers) {
-		stmt, err := trust.SignChange(log.DraftChange(time.Now(), part...), key)
-		if err != nil {
-			return nil, err
-		}
-		if log, err = log.Amend(log, stmt); err != nil {
-			return nil, unchangeable(err)
-		}
-		out = append(out, stmt)
-	}
-	return out, nil
-}
-
-// unchangeable is why a change does not hold, for people.
-func unchangeable(err error) error {
-	switch {
-	case errors.Is(err, trust.ErrDuplicate):
-		return fault.New(fault.Conflict, "%w", err).Try("another name; the name that a machine joined under stays reserved for it")
-	case errors.Is(err, trust.ErrInvalid):
-		return fault.New(fault.Invalid, "%w", err)
-	case errors.Is(err, trust.ErrUnauthorised), errors.Is(err, trust.ErrRevoked):
-		return fault.New(fault.Denied, "%w", err)
-	}
-	return err
 }
 
 // edited is what an edit comes to: the changes to sign, and what they do.

@@ -94,6 +94,11 @@ func (c *Cache) Older(controllers bool) []string { return c.before(changesSince,
 // documents. Other members are never sent any, and hold nothing back.
 func (c *Cache) WithoutDocuments() []string { return c.before(command.DocumentChanged.Format(), true) }
 
+// WithoutSites is Older for sites and WireGuard clients.
+func (c *Cache) WithoutSites(controllers bool) []string {
+	return c.before(command.SitesSince, controllers)
+}
+
 func (c *Cache) before(format uint32, controllers bool) []string {
 	log := c.Now().Log
 	if log == nil {

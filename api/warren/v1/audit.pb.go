@@ -54,6 +54,8 @@ const (
 	// Only in the local API. The log has POLICY_REPLACED with a document as its
 	// target, which older versions can verify.
 	AuditAct_AUDIT_ACT_DOCUMENT_CHANGED AuditAct = 20
+	// Likewise, with a site as the target.
+	AuditAct_AUDIT_ACT_SITE_CHANGED AuditAct = 21
 )
 
 // Enum value maps for AuditAct.
@@ -80,6 +82,7 @@ var (
 		18: "AUDIT_ACT_SESSION_NOTED",
 		19: "AUDIT_ACT_MACHINE_CHANGED",
 		20: "AUDIT_ACT_DOCUMENT_CHANGED",
+		21: "AUDIT_ACT_SITE_CHANGED",
 	}
 	AuditAct_value = map[string]int32{
 		"AUDIT_ACT_UNSPECIFIED":         0,
@@ -103,6 +106,7 @@ var (
 		"AUDIT_ACT_SESSION_NOTED":       18,
 		"AUDIT_ACT_MACHINE_CHANGED":     19,
 		"AUDIT_ACT_DOCUMENT_CHANGED":    20,
+		"AUDIT_ACT_SITE_CHANGED":        21,
 	}
 )
 
@@ -151,6 +155,7 @@ const (
 	AuditPartyKind_AUDIT_PARTY_KIND_STRANGER AuditPartyKind = 7
 	// name is the kind of a signed document, followed by its name if it has one.
 	AuditPartyKind_AUDIT_PARTY_KIND_DOCUMENT AuditPartyKind = 8
+	AuditPartyKind_AUDIT_PARTY_KIND_SITE     AuditPartyKind = 9
 )
 
 // Enum value maps for AuditPartyKind.
@@ -165,6 +170,7 @@ var (
 		6: "AUDIT_PARTY_KIND_POLICY",
 		7: "AUDIT_PARTY_KIND_STRANGER",
 		8: "AUDIT_PARTY_KIND_DOCUMENT",
+		9: "AUDIT_PARTY_KIND_SITE",
 	}
 	AuditPartyKind_value = map[string]int32{
 		"AUDIT_PARTY_KIND_UNSPECIFIED":  0,
@@ -176,6 +182,7 @@ var (
 		"AUDIT_PARTY_KIND_POLICY":       6,
 		"AUDIT_PARTY_KIND_STRANGER":     7,
 		"AUDIT_PARTY_KIND_DOCUMENT":     8,
+		"AUDIT_PARTY_KIND_SITE":         9,
 	}
 )
 
@@ -2222,7 +2229,7 @@ const file_warren_v1_audit_proto_rawDesc = "" +
 	"\x05chain\x18\x01 \x01(\v2\x14.warren.v1.NoteChainR\x05chain\x12.\n" +
 	"\awaiting\x18\x02 \x03(\v2\x14.warren.v1.StatementR\awaiting\x12\x18\n" +
 	"\adropped\x18\x03 \x01(\x04R\adropped\x12#\n" +
-	"\x04open\x18\x04 \x03(\v2\x0f.warren.v1.NoteR\x04open*\x8e\x05\n" +
+	"\x04open\x18\x04 \x03(\v2\x0f.warren.v1.NoteR\x04open*\xaa\x05\n" +
 	"\bAuditAct\x12\x19\n" +
 	"\x15AUDIT_ACT_UNSPECIFIED\x10\x00\x12\x1a\n" +
 	"\x16AUDIT_ACT_MESH_FOUNDED\x10\x01\x12\x19\n" +
@@ -2245,7 +2252,8 @@ const file_warren_v1_audit_proto_rawDesc = "" +
 	"\x1cAUDIT_ACT_CONTROLLER_REMOVED\x10\x11\x12\x1b\n" +
 	"\x17AUDIT_ACT_SESSION_NOTED\x10\x12\x12\x1d\n" +
 	"\x19AUDIT_ACT_MACHINE_CHANGED\x10\x13\x12\x1e\n" +
-	"\x1aAUDIT_ACT_DOCUMENT_CHANGED\x10\x14*\xa7\x02\n" +
+	"\x1aAUDIT_ACT_DOCUMENT_CHANGED\x10\x14\x12\x1a\n" +
+	"\x16AUDIT_ACT_SITE_CHANGED\x10\x15*\xc2\x02\n" +
 	"\x0eAuditPartyKind\x12 \n" +
 	"\x1cAUDIT_PARTY_KIND_UNSPECIFIED\x10\x00\x12\x19\n" +
 	"\x15AUDIT_PARTY_KIND_MESH\x10\x01\x12\x1c\n" +
@@ -2255,7 +2263,8 @@ const file_warren_v1_audit_proto_rawDesc = "" +
 	"\x1dAUDIT_PARTY_KIND_RECOVERY_KEY\x10\x05\x12\x1b\n" +
 	"\x17AUDIT_PARTY_KIND_POLICY\x10\x06\x12\x1d\n" +
 	"\x19AUDIT_PARTY_KIND_STRANGER\x10\a\x12\x1d\n" +
-	"\x19AUDIT_PARTY_KIND_DOCUMENT\x10\b*|\n" +
+	"\x19AUDIT_PARTY_KIND_DOCUMENT\x10\b\x12\x19\n" +
+	"\x15AUDIT_PARTY_KIND_SITE\x10\t*|\n" +
 	"\bNoteKind\x12\x19\n" +
 	"\x15NOTE_KIND_UNSPECIFIED\x10\x00\x12\x14\n" +
 	"\x10NOTE_KIND_OPENED\x10\x01\x12\x13\n" +

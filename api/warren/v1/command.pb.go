@@ -556,7 +556,9 @@ func (x *FormatRaised) GetFormat() uint32 {
 type MembersChanged struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Changes, the next after the newest first.
-	Changes       []*Statement `protobuf:"bytes,1,rep,name=changes,proto3" json:"changes,omitempty"`
+	Changes []*Statement `protobuf:"bytes,1,rep,name=changes,proto3" json:"changes,omitempty"`
+	// Entries of the trust log that are appended first. From format 6 on.
+	Entries       []*Statement `protobuf:"bytes,2,rep,name=entries,proto3" json:"entries,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -594,6 +596,13 @@ func (*MembersChanged) Descriptor() ([]byte, []int) {
 func (x *MembersChanged) GetChanges() []*Statement {
 	if x != nil {
 		return x.Changes
+	}
+	return nil
+}
+
+func (x *MembersChanged) GetEntries() []*Statement {
+	if x != nil {
+		return x.Entries
 	}
 	return nil
 }
@@ -938,9 +947,10 @@ const file_warren_v1_command_proto_rawDesc = "" +
 	"revocation\x18\x01 \x01(\v2\x14.warren.v1.StatementR\n" +
 	"revocation\"&\n" +
 	"\fFormatRaised\x12\x16\n" +
-	"\x06format\x18\x01 \x01(\rR\x06format\"@\n" +
+	"\x06format\x18\x01 \x01(\rR\x06format\"p\n" +
 	"\x0eMembersChanged\x12.\n" +
-	"\achanges\x18\x01 \x03(\v2\x14.warren.v1.StatementR\achanges\"\xac\x04\n" +
+	"\achanges\x18\x01 \x03(\v2\x14.warren.v1.StatementR\achanges\x12.\n" +
+	"\aentries\x18\x02 \x03(\v2\x14.warren.v1.StatementR\aentries\"\xac\x04\n" +
 	"\bSnapshot\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12.\n" +
 	"\aentries\x18\x02 \x03(\v2\x14.warren.v1.StatementR\aentries\x126\n" +
@@ -1016,22 +1026,23 @@ var file_warren_v1_command_proto_depIdxs = []int32{
 	14, // 5: warren.v1.ClaimRejected.rejection:type_name -> warren.v1.Statement
 	14, // 6: warren.v1.Revoked.revocation:type_name -> warren.v1.Statement
 	14, // 7: warren.v1.MembersChanged.changes:type_name -> warren.v1.Statement
-	14, // 8: warren.v1.Snapshot.entries:type_name -> warren.v1.Statement
-	14, // 9: warren.v1.Snapshot.revocations:type_name -> warren.v1.Statement
-	14, // 10: warren.v1.Snapshot.invites:type_name -> warren.v1.Statement
-	13, // 11: warren.v1.Snapshot.claims:type_name -> warren.v1.StoredClaim
-	12, // 12: warren.v1.Snapshot.refused:type_name -> warren.v1.RefusedClaims
-	15, // 13: warren.v1.Snapshot.audit:type_name -> warren.v1.AuditSnapshot
-	14, // 14: warren.v1.Snapshot.changes:type_name -> warren.v1.Statement
-	16, // 15: warren.v1.Snapshot.documents:type_name -> warren.v1.DocumentSnapshot
-	14, // 16: warren.v1.StoredClaim.claim:type_name -> warren.v1.Statement
-	0,  // 17: warren.v1.StoredClaim.state:type_name -> warren.v1.ClaimState
-	14, // 18: warren.v1.StoredClaim.rejection:type_name -> warren.v1.Statement
-	19, // [19:19] is the sub-list for method output_type
-	19, // [19:19] is the sub-list for method input_type
-	19, // [19:19] is the sub-list for extension type_name
-	19, // [19:19] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	14, // 8: warren.v1.MembersChanged.entries:type_name -> warren.v1.Statement
+	14, // 9: warren.v1.Snapshot.entries:type_name -> warren.v1.Statement
+	14, // 10: warren.v1.Snapshot.revocations:type_name -> warren.v1.Statement
+	14, // 11: warren.v1.Snapshot.invites:type_name -> warren.v1.Statement
+	13, // 12: warren.v1.Snapshot.claims:type_name -> warren.v1.StoredClaim
+	12, // 13: warren.v1.Snapshot.refused:type_name -> warren.v1.RefusedClaims
+	15, // 14: warren.v1.Snapshot.audit:type_name -> warren.v1.AuditSnapshot
+	14, // 15: warren.v1.Snapshot.changes:type_name -> warren.v1.Statement
+	16, // 16: warren.v1.Snapshot.documents:type_name -> warren.v1.DocumentSnapshot
+	14, // 17: warren.v1.StoredClaim.claim:type_name -> warren.v1.Statement
+	0,  // 18: warren.v1.StoredClaim.state:type_name -> warren.v1.ClaimState
+	14, // 19: warren.v1.StoredClaim.rejection:type_name -> warren.v1.Statement
+	20, // [20:20] is the sub-list for method output_type
+	20, // [20:20] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_warren_v1_command_proto_init() }

@@ -1125,7 +1125,9 @@ type Device struct {
 	// does not let this node meet it, so nobody here can tell; "not-asked": it has
 	// not been asked since this node started; "unknown": this node reaches nobody,
 	// so silence says nothing. "revoked" where it is no member any more.
-	State         string `protobuf:"bytes,16,opt,name=state,proto3" json:"state,omitempty"`
+	State string `protobuf:"bytes,16,opt,name=state,proto3" json:"state,omitempty"`
+	// Of a gateway: the own and the virtual prefix of each route of its site.
+	Routes        []string `protobuf:"bytes,17,rep,name=routes,proto3" json:"routes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1270,6 +1272,13 @@ func (x *Device) GetState() string {
 		return x.State
 	}
 	return ""
+}
+
+func (x *Device) GetRoutes() []string {
+	if x != nil {
+		return x.Routes
+	}
+	return nil
 }
 
 type RevokeRequest struct {
@@ -3859,7 +3868,7 @@ const file_warren_v1_local_proto_rawDesc = "" +
 	"\rDeviceRequest\x12\x16\n" +
 	"\x06device\x18\x01 \x01(\tR\x06device\";\n" +
 	"\x0eDeviceResponse\x12)\n" +
-	"\x06device\x18\x01 \x01(\v2\x11.warren.v1.DeviceR\x06device\"\x85\x03\n" +
+	"\x06device\x18\x01 \x01(\v2\x11.warren.v1.DeviceR\x06device\"\x9d\x03\n" +
 	"\x06Device\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -3877,7 +3886,8 @@ const file_warren_v1_local_proto_rawDesc = "" +
 	"\aexpires\x18\r \x01(\x03R\aexpires\x12\x0e\n" +
 	"\x02os\x18\x0e \x01(\tR\x02os\x12#\n" +
 	"\x04path\x18\x0f \x01(\v2\x0f.warren.v1.PathR\x04path\x12\x14\n" +
-	"\x05state\x18\x10 \x01(\tR\x05state\"x\n" +
+	"\x05state\x18\x10 \x01(\tR\x05state\x12\x16\n" +
+	"\x06routes\x18\x11 \x03(\tR\x06routes\"x\n" +
 	"\rRevokeRequest\x12\x16\n" +
 	"\x06target\x18\x01 \x01(\tR\x06target\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x17\n" +

@@ -39,7 +39,9 @@ type RecordEdit struct {
 	Owner    *string `protobuf:"bytes,7,opt,name=owner,proto3,oneof" json:"owner,omitempty"`
 	// Gives each device back what its last change took; nothing else may be set.
 	// The same again brings the change back.
-	Undo          bool `protobuf:"varint,8,opt,name=undo,proto3" json:"undo,omitempty"`
+	Undo bool `protobuf:"varint,8,opt,name=undo,proto3" json:"undo,omitempty"`
+	// Gives or takes the role gateway.
+	Gateway       *bool `protobuf:"varint,9,opt,name=gateway,proto3,oneof" json:"gateway,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -126,6 +128,13 @@ func (x *RecordEdit) GetOwner() string {
 func (x *RecordEdit) GetUndo() bool {
 	if x != nil {
 		return x.Undo
+	}
+	return false
+}
+
+func (x *RecordEdit) GetGateway() bool {
+	if x != nil && x.Gateway != nil {
+		return *x.Gateway
 	}
 	return false
 }
@@ -639,7 +648,7 @@ var File_warren_v1_records_proto protoreflect.FileDescriptor
 
 const file_warren_v1_records_proto_rawDesc = "" +
 	"\n" +
-	"\x17warren/v1/records.proto\x12\twarren.v1\x1a\x17warren/v1/meaning.proto\"\x8d\x02\n" +
+	"\x17warren/v1/records.proto\x12\twarren.v1\x1a\x17warren/v1/meaning.proto\"\xb8\x02\n" +
 	"\n" +
 	"RecordEdit\x12\x18\n" +
 	"\adevices\x18\x01 \x03(\tR\adevices\x12\x17\n" +
@@ -650,11 +659,14 @@ const file_warren_v1_records_proto_rawDesc = "" +
 	"\x04site\x18\x05 \x01(\tH\x01R\x04site\x88\x01\x01\x12\x1f\n" +
 	"\bcustomer\x18\x06 \x01(\tH\x02R\bcustomer\x88\x01\x01\x12\x19\n" +
 	"\x05owner\x18\a \x01(\tH\x03R\x05owner\x88\x01\x01\x12\x12\n" +
-	"\x04undo\x18\b \x01(\bR\x04undoB\a\n" +
+	"\x04undo\x18\b \x01(\bR\x04undo\x12\x1d\n" +
+	"\agateway\x18\t \x01(\bH\x04R\agateway\x88\x01\x01B\a\n" +
 	"\x05_nameB\a\n" +
 	"\x05_siteB\v\n" +
 	"\t_customerB\b\n" +
-	"\x06_owner\"B\n" +
+	"\x06_ownerB\n" +
+	"\n" +
+	"\b_gateway\"B\n" +
 	"\x15PreviewRecordsRequest\x12)\n" +
 	"\x04edit\x18\x01 \x01(\v2\x15.warren.v1.RecordEditR\x04edit\"_\n" +
 	"\x16PreviewRecordsResponse\x12/\n" +

@@ -14,6 +14,7 @@ import (
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+	v1 "warren/api/warren/v1"
 )
 
 const (
@@ -689,7 +690,12 @@ type EditSiteRequest struct {
 	//	*EditSiteRequest_EnableExit
 	//	*EditSiteRequest_DisableExit
 	//	*EditSiteRequest_Rename
-	Edit          isEditSiteRequest_Edit `protobuf_oneof:"edit"`
+	Edit isEditSiteRequest_Edit `protobuf_oneof:"edit"`
+	// Further prefixes for add_route or remove_route, all or none.
+	MorePrefixes []string `protobuf:"bytes,4,rep,name=more_prefixes,json=morePrefixes,proto3" json:"more_prefixes,omitempty"`
+	// Removes the tags or probes that a route, host or exit has, where the edit gives none.
+	ClearTags     bool `protobuf:"varint,5,opt,name=clear_tags,json=clearTags,proto3" json:"clear_tags,omitempty"`
+	ClearProbes   bool `protobuf:"varint,6,opt,name=clear_probes,json=clearProbes,proto3" json:"clear_probes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -815,6 +821,27 @@ func (x *EditSiteRequest) GetRename() string {
 	return ""
 }
 
+func (x *EditSiteRequest) GetMorePrefixes() []string {
+	if x != nil {
+		return x.MorePrefixes
+	}
+	return nil
+}
+
+func (x *EditSiteRequest) GetClearTags() bool {
+	if x != nil {
+		return x.ClearTags
+	}
+	return false
+}
+
+func (x *EditSiteRequest) GetClearProbes() bool {
+	if x != nil {
+		return x.ClearProbes
+	}
+	return false
+}
+
 type isEditSiteRequest_Edit interface {
 	isEditSiteRequest_Edit()
 }
@@ -872,7 +899,9 @@ type EditSiteResponse struct {
 	// A line for the policy, where no grant names what was added.
 	SuggestedGrant string `protobuf:"bytes,4,opt,name=suggested_grant,json=suggestedGrant,proto3" json:"suggested_grant,omitempty"`
 	// Members whose version is too old to learn of it.
-	Behind        []string `protobuf:"bytes,5,rep,name=behind,proto3" json:"behind,omitempty"`
+	Behind []string `protobuf:"bytes,5,rep,name=behind,proto3" json:"behind,omitempty"`
+	// What access says, as fields.
+	AccessChanges []*v1.AccessChange `protobuf:"bytes,6,rep,name=access_changes,json=accessChanges,proto3" json:"access_changes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -942,11 +971,18 @@ func (x *EditSiteResponse) GetBehind() []string {
 	return nil
 }
 
+func (x *EditSiteResponse) GetAccessChanges() []*v1.AccessChange {
+	if x != nil {
+		return x.AccessChanges
+	}
+	return nil
+}
+
 var File_warren_gateway_v1_site_proto protoreflect.FileDescriptor
 
 const file_warren_gateway_v1_site_proto_rawDesc = "" +
 	"\n" +
-	"\x1cwarren/gateway/v1/site.proto\x12\x11warren.gateway.v1\"I\n" +
+	"\x1cwarren/gateway/v1/site.proto\x12\x11warren.gateway.v1\x1a\x17warren/v1/records.proto\"I\n" +
 	"\x10ListSitesRequest\x12\x12\n" +
 	"\x04site\x18\x01 \x01(\tR\x04site\x12!\n" +
 	"\frecords_only\x18\x02 \x01(\bR\vrecordsOnly\"B\n" +
@@ -999,7 +1035,7 @@ const file_warren_gateway_v1_site_proto_rawDesc = "" +
 	" \x03(\tR\x05verbs\".\n" +
 	"\x04Exit\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
-	"\x04tags\x18\x02 \x03(\tR\x04tags\"\x8d\x03\n" +
+	"\x04tags\x18\x02 \x03(\tR\x04tags\"\xf4\x03\n" +
 	"\x0fEditSiteRequest\x12\x12\n" +
 	"\x04site\x18\x01 \x01(\tR\x04site\x12\x18\n" +
 	"\agateway\x18\x02 \x01(\tR\agateway\x12\x17\n" +
@@ -1013,14 +1049,19 @@ const file_warren_gateway_v1_site_proto_rawDesc = "" +
 	"\venable_exit\x18\x0e \x01(\v2\x17.warren.gateway.v1.ExitH\x00R\n" +
 	"enableExit\x12#\n" +
 	"\fdisable_exit\x18\x0f \x01(\bH\x00R\vdisableExit\x12\x18\n" +
-	"\x06rename\x18\x10 \x01(\tH\x00R\x06renameB\x06\n" +
-	"\x04edit\"\xb2\x01\n" +
+	"\x06rename\x18\x10 \x01(\tH\x00R\x06rename\x12#\n" +
+	"\rmore_prefixes\x18\x04 \x03(\tR\fmorePrefixes\x12\x1d\n" +
+	"\n" +
+	"clear_tags\x18\x05 \x01(\bR\tclearTags\x12!\n" +
+	"\fclear_probes\x18\x06 \x01(\bR\vclearProbesB\x06\n" +
+	"\x04edit\"\xf2\x01\n" +
 	"\x10EditSiteResponse\x12+\n" +
 	"\x04site\x18\x01 \x01(\v2\x17.warren.gateway.v1.SiteR\x04site\x12\x18\n" +
 	"\achanged\x18\x02 \x01(\bR\achanged\x12\x16\n" +
 	"\x06access\x18\x03 \x03(\tR\x06access\x12'\n" +
 	"\x0fsuggested_grant\x18\x04 \x01(\tR\x0esuggestedGrant\x12\x16\n" +
-	"\x06behind\x18\x05 \x03(\tR\x06behind2\xb1\x01\n" +
+	"\x06behind\x18\x05 \x03(\tR\x06behind\x12>\n" +
+	"\x0eaccess_changes\x18\x06 \x03(\v2\x17.warren.v1.AccessChangeR\raccessChanges2\xb1\x01\n" +
 	"\vSiteService\x12Q\n" +
 	"\x04List\x12#.warren.gateway.v1.ListSitesRequest\x1a$.warren.gateway.v1.ListSitesResponse\x12O\n" +
 	"\x04Edit\x12\".warren.gateway.v1.EditSiteRequest\x1a#.warren.gateway.v1.EditSiteResponseB(Z&warren/api/warren/gateway/v1;gatewayv1b\x06proto3"
@@ -1049,6 +1090,7 @@ var file_warren_gateway_v1_site_proto_goTypes = []any{
 	(*Exit)(nil),              // 7: warren.gateway.v1.Exit
 	(*EditSiteRequest)(nil),   // 8: warren.gateway.v1.EditSiteRequest
 	(*EditSiteResponse)(nil),  // 9: warren.gateway.v1.EditSiteResponse
+	(*v1.AccessChange)(nil),   // 10: warren.v1.AccessChange
 }
 var file_warren_gateway_v1_site_proto_depIdxs = []int32{
 	2,  // 0: warren.gateway.v1.ListSitesResponse.sites:type_name -> warren.gateway.v1.Site
@@ -1061,15 +1103,16 @@ var file_warren_gateway_v1_site_proto_depIdxs = []int32{
 	6,  // 7: warren.gateway.v1.EditSiteRequest.adopt:type_name -> warren.gateway.v1.Host
 	7,  // 8: warren.gateway.v1.EditSiteRequest.enable_exit:type_name -> warren.gateway.v1.Exit
 	2,  // 9: warren.gateway.v1.EditSiteResponse.site:type_name -> warren.gateway.v1.Site
-	0,  // 10: warren.gateway.v1.SiteService.List:input_type -> warren.gateway.v1.ListSitesRequest
-	8,  // 11: warren.gateway.v1.SiteService.Edit:input_type -> warren.gateway.v1.EditSiteRequest
-	1,  // 12: warren.gateway.v1.SiteService.List:output_type -> warren.gateway.v1.ListSitesResponse
-	9,  // 13: warren.gateway.v1.SiteService.Edit:output_type -> warren.gateway.v1.EditSiteResponse
-	12, // [12:14] is the sub-list for method output_type
-	10, // [10:12] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	10, // 10: warren.gateway.v1.EditSiteResponse.access_changes:type_name -> warren.v1.AccessChange
+	0,  // 11: warren.gateway.v1.SiteService.List:input_type -> warren.gateway.v1.ListSitesRequest
+	8,  // 12: warren.gateway.v1.SiteService.Edit:input_type -> warren.gateway.v1.EditSiteRequest
+	1,  // 13: warren.gateway.v1.SiteService.List:output_type -> warren.gateway.v1.ListSitesResponse
+	9,  // 14: warren.gateway.v1.SiteService.Edit:output_type -> warren.gateway.v1.EditSiteResponse
+	13, // [13:15] is the sub-list for method output_type
+	11, // [11:13] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_warren_gateway_v1_site_proto_init() }
