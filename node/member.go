@@ -17,6 +17,7 @@ import (
 
 	"warren/gateway"
 	"warren/gateway/dial"
+	"warren/gateway/subnet"
 	"warren/mesh"
 	"warren/mesh/engine"
 	"warren/mesh/identity"
@@ -55,6 +56,8 @@ type member struct {
 	follower  *follower
 	reporting *reporting
 	forwards  *forwards.Table
+	// subnet is nil in userspace mode.
+	subnet *subnet.Forwarder
 	// monitoring is nil but on controllers.
 	monitoring *monitoring
 	// On controllers: their way to the leader, and their copy of the log once it

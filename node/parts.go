@@ -53,6 +53,7 @@ type service struct {
 func (m *member) parts(listeners []net.Listener) []part {
 	all := []part{
 		m.tunnels(),
+		m.subnetPart(),
 		{
 			name: "node port", run: func(ctx context.Context) error { return m.port.Run(ctx, listeners...) },
 			apply: always(m.port.Recheck),

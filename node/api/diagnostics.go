@@ -45,6 +45,8 @@ func (s diagnosticsService) Examine(ctx context.Context, _ *warrenv1.ExamineRequ
 			// Status has how others are; contact says it of controllers.
 		case problem.RecoveryKey:
 			// The check of the files says it.
+		case problem.NoNftables, problem.ForwardingFailed, problem.ForwardingBlocked, problem.RouteHidden, problem.ExitUnusable:
+			out.Findings = append(out.Findings, findingOf("routes", p.Severity != problem.Critical, p.Hint, "%s", p.Summary))
 		case problem.TunnelInUserspace, problem.TunnelBroken, problem.RangeOfTailscale:
 			out.Findings = append(out.Findings, findingOf("tunnel", p.Severity != problem.Critical, p.Hint, "%s", p.Summary))
 		default:

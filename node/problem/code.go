@@ -54,6 +54,15 @@ const (
 	RecoveryKey        Code = "recovery-key" // file
 )
 
+// Of routes and forwarding on this machine.
+const (
+	NoNftables        Code = "no-nftables"
+	ForwardingFailed  Code = "forwarding-failed"  // why
+	ForwardingBlocked Code = "forwarding-blocked" // firewalls, the command that opens them
+	RouteHidden       Code = "route-hidden"       // virtual prefixes
+	ExitUnusable      Code = "exit-unusable"      // exit, why
+)
+
 // Of what all agree on.
 const (
 	NoPolicy          Code = "no-policy" // revision

@@ -29,6 +29,7 @@ type recipe struct {
 	Maintainer    string            `yaml:"maintainer"`
 	Description   string            `yaml:"description"`
 	License       string            `yaml:"license"`
+	Recommends    []string          `yaml:"recommends"`
 	MTime         time.Time         `yaml:"mtime"`
 	NoGlobbing    bool              `yaml:"disable_globbing"`
 	Umask         int               `yaml:"umask"`
@@ -80,6 +81,7 @@ func (r release) pack(format string, entries []entry) error {
 		Name: "warren", Arch: r.arch, Platform: "linux", Version: r.version, VersionSchema: "none", Release: "1",
 		Section: "net", Priority: "optional", Maintainer: "The warren authors <warren@localhost>",
 		Description: description, License: "Apache-2.0", MTime: r.when, NoGlobbing: true, Umask: 0o022, Scripts: map[string]string{},
+		Recommends: []string{"nftables"}, // for gateways
 	}
 	c.RPM.BuildHost, c.RPM.Group, c.RPM.Summary, c.RPM.Compression = "localhost", "System Environment/Daemons", summary, "gzip"
 	for _, e := range entries {

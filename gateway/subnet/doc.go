@@ -1,0 +1,15 @@
+// Package subnet has the Linux kernel forward between the tunnel and a gateway's
+// LANs and uplink.
+//
+//	member -> tunnel -> virtual to own address -> masquerade -> LAN host
+//	member <- tunnel <- own to virtual source <- source check <- LAN host
+//
+// It keeps three things in line with a gateway.Plan: the nftables table "inet
+// warren", the forwarding sysctls, and a route for each virtual prefix, by which the
+// gateway's own programs reach it. The table is loaded before forwarding is turned
+// on and removed after it is turned off. What other programs remove is restored.
+// Run undoes everything when it ends, and begins by undoing what a killed process left.
+//
+// It does not enforce the policy, which the tunnel's filter has done, and it never
+// edits another firewall: Status says what to type where one is in the way.
+package subnet

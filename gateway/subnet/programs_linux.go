@@ -1,0 +1,109 @@
+package subnet
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"fmt"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/mdlayher/netlink"
+	"golang.org/x/sys/unix"
+)
+
+// program is the path of a program, or empty. Not every PATH has the sbin folders.
+func program(name string) string {
+	for _, dir := range []string{"", "/usr/local/sbin/", "/usr/sbin/", "/sbin/"} {
+		if path, err := exec.LookPath(dir + name); err == nil {
+			return path
+		}
+	}
+	return ""
+}
+
+func run(ctx context.Context, input, name string, args ...string) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	defer cancel()
+	var complaint strings.Builder
+	cmd := exec.CommandContext(ctx, cmp.Or(program(name), name), args...)
+	cmd.Stdin, cmd.Stderr = strings.NewReader(input), &complaint
+	out, err := cmd.Output()
+	if err != nil {
+		first, _, _ := strings.Cut(complaint.String(), "\n")
+		return "", fmt.Errorf("%s: %.200s (%w)", name, first, err)
+	}
+	return string(out), nil
+}
+
+// generation rises by one with every change of any nftables table; 0 is unknown.
+func generation() uint32 {
+	conn, err := netlink.Dial(unix.NETLINK_NETFILTER, nil)
+	if err != nil {
+		return 0
+	}
+	defer conn.Close()
+	const header = 4 // struct nfgenmsg
+	answers, err := conn.Execute(netlink.Message{
+		Header: netlink.Header{Type: unix.NFNL_SUBSYS_NFTABLES<<8 | unix.NFT_MSG_GETGEN, Flags: netlink.Request},
+		Data:   make([]byte, header),
+	})
+	if err != nil || len(answers) == 0 || len(answers[0].Data) < header {
+		return 0
+	}
+	attributes, _ := netlink.UnmarshalAttributes(answers[0].Data[header:])
+	for _, a := range attributes {
+		if a.Type == unix.NFTA_GEN_ID && len(a.Data) == 4 {
+			return binary.BigEndian.Uint32(a.Data)
+		}
+	}
+	return 0
+}
+
+// nftBlocks looks through the other nftables tables, those of iptables-nft included.
+func nftBlocks(ctx context.Context, device string, s *service) []Block {
+	text, _ := run(ctx, "", "nft", "--stateless", "--terse", "list", "ruleset") // what cannot be read is not judged
+	var out []Block
+	for _, t := range parseNft(text) {
+		for _, f := range families() {
+			if t.family == string(f) && t.name == "filter" && t.chains["FORWARD"] != nil {
+				t.iptables = iptablesFor(ctx, f, "nft", "nf_tables")
+			}
+		}
+		out = append(out, t.blocks(device, s)...)
+	}
+	return out
+}
+
+func legacyBlocks(ctx context.Context, device string, s *service) []Block {
+	var out []Block
+	for _, f := range families() {
+		// Asking iptables for a table that is not in use would create it.
+		inUse, _ := os.ReadFile("/proc/net/" + string(f) + "_tables_names")
+		if !slices.Contains(strings.Fields(string(inUse)), "filter") {
+			continue
+		}
+		if command := iptablesFor(ctx, f, "legacy", "legacy"); command != "" {
+			text, _ := run(ctx, "", command+"-save", "-t", "filter") // likewise
+			t := parseIptables(text)
+			t.family, t.iptables = string(f), command
+			out = append(out, t.blocks(device, s)...)
+		}
+	}
+	return out
+}
+
+// iptablesFor names the command that edits one back end's tables, or nothing.
+func iptablesFor(ctx context.Context, f family, suffix, backend string) string {
+	name := string(f) + "tables"
+	if version, _ := run(ctx, "", name, "--version"); strings.Contains(version, backend) {
+		return name
+	}
+	if name += "-" + suffix; program(name) != "" {
+		return name
+	}
+	return ""
+}

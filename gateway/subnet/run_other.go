@@ -1,0 +1,8 @@
+//go:build !linux
+
+package subnet
+
+import "context"
+
+// Run has nothing to do: gateways on this system forward in userspace.
+func (f *Forwarder) Run(context.Context) error { return nil }

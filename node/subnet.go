@@ -1,0 +1,72 @@
+package node
+
+import (
+	"errors"
+	"slices"
+	"strings"
+
+	"warren/gateway/subnet"
+	"warren/mesh/engine"
+	"warren/node/plan"
+	"warren/node/problem"
+	"warren/node/view"
+	"warren/session/detach"
+)
+
+// subnetPart has the kernel forward for a gateway.
+func (m *member) subnetPart() part {
+	const name = "forwarding"
+	if m.engine.Mode() != engine.ModeKernel {
+		return part{name: name}
+	}
+	cfg := subnet.Config{Device: m.engine.Device(), Journal: m.cfg.Dir.Path("forwarding.json"), Log: m.log.With("part", name)}
+	if m.cfg.Up.HostFiles {
+		cfg.Unconfined = detach.Files
+	}
+	m.subnet = subnet.New(cfg)
+	return part{
+		name: name, run: m.subnet.Run,
+		apply:    func(_ view.Now, p plan.Plan) error { m.subnet.Apply(p.Gateway); return nil },
+		problems: func() []problem.Problem { _, troubles := m.forwarding(); return troubles },
+	}
+}
+
+// forwarding tells whether this gateway can pass packets on, and why not.
+func (m *member) forwarding() (works bool, troubles []problem.Problem) {
+	if p := m.now().Gateway; m.subnet == nil || len(p.Routes)+len(p.Exit) == 0 {
+		return true, nil
+	}
+	s := m.subnet.Status()
+	return s.Works(), forwardingProblems(s)
+}
+
+func forwardingProblems(s subnet.Status) []problem.Problem {
+	p := problem.Problem{Severity: problem.Critical, Target: problem.Here}
+	switch {
+	case errors.Is(s.Err, subnet.ErrNoNft):
+		p.Code = problem.NoNftables
+		p.Summary = "this gateway forwards nothing, because nftables is not installed"
+		p.Hint = "sudo apt install nftables, or sudo dnf install nftables"
+	case s.Err != nil:
+		p.Code, p.Args = problem.ForwardingFailed, []string{s.Err.Error()}
+		p.Summary = "this gateway forwards nothing: " + s.Err.Error()
+		p.Hint = "Linux 5.8 and nftables 0.9.5 or newer with a writable /proc/sys/net, or --tun userspace"
+	case len(s.Blocks) > 0:
+		var firewalls, commands []string
+		for _, b := range s.Blocks {
+			if !slices.Contains(firewalls, b.Firewall) {
+				firewalls = append(firewalls, b.Firewall)
+			}
+			if line := "sudo " + strings.Join(b.Commands, " && sudo "); !slices.Contains(commands, line) {
+				commands = append(commands, line)
+			}
+		}
+		who := strings.Join(firewalls, ", ")
+		p.Hint = strings.Join(commands, " && ")
+		p.Code, p.Args = problem.ForwardingBlocked, []string{who, p.Hint}
+		p.Summary = "the firewall's FORWARD chain (" + who + ") drops the packets that this gateway forwards"
+	default:
+		return nil
+	}
+	return []problem.Problem{p}
+}
