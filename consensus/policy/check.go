@@ -29,7 +29,7 @@ func (p *Policy) Check(dir Directory) error {
 // imagine gives the directory with what the tests name and nobody has yet.
 func (d Directory) imagine(p *Policy) Directory {
 	x := newIndex(d)
-	out := Directory{Devices: slices.Clone(d.Devices), Technicians: slices.Clone(d.Technicians)}
+	out := Directory{Devices: slices.Clone(d.Devices), Technicians: slices.Clone(d.Technicians), Resources: d.Resources}
 	done := map[string]bool{}
 	device := func(s Selector, dev Device) {
 		if !done[s.String()] {
@@ -106,7 +106,24 @@ func (t *tester) sources(test Test) set {
 	if test.Verb != "" {
 		return pick(test.Src, t.c.x.people(t.c.policy, test.Src), t.technicians)
 	}
-	return pick(test.Src, t.c.x.senders(t.c.policy, test.Src), t.devices)
+	x := t.c.x
+	return pick(test.Src, x.senders(t.c.policy, test.Src), t.devices).avoiding(x.unrouted).avoiding(x.exits)
+}
+
+// targets are the destinations that a test speaks of. A phone that joins, or a host
+// with the same tag, breaks no test of something that it cannot have.
+func (t *tester) targets(test Test, dst Selector) set {
+	x := t.c.x
+	found := pick(dst, x.targets(dst), t.devices)
+	if test.Verb == "" {
+		return found.avoiding(x.unrouted)
+	}
+	for _, n := range []nature{client, lan, exit} {
+		if !n.takes(test.Verb) {
+			found = found.avoiding(x.byNature[n])
+		}
+	}
+	return found
 }
 
 // pick keeps what is imagined, from position end on, out of "*".
@@ -140,7 +157,7 @@ func (t *tester) nobody(test Test) string {
 
 // expect reports the first pair that is not as it should be.
 func (t *tester) expect(test Test, dst Selector, sources set, want bool) {
-	targets := pick(dst, t.c.x.targets(dst), t.devices)
+	targets := t.targets(test, dst)
 	if targets.empty() {
 		t.fail(dst.Place, "no device is called %s", dst)
 		return
@@ -199,28 +216,32 @@ func (x *index) isTechnician(name string) bool {
 
 // reach are the devices on which technician t may use verb.
 func (c *Compiled) reach(t int, verb Verb, user string) set {
-	out := newSet(len(c.x.dir.Devices))
+	out := c.x.setOf()
 	for _, g := range c.grants {
 		if g.verbs&verb.bit() != 0 && g.people.has(t) && (!verb.TakesUser() || allowsUser(g.Users, user)) {
-			out.join(g.targets)
+			for n := range natures {
+				if g.verbsOn(n)&verb.bit() != 0 {
+					out.join(g.targets.both(c.x.byNature[n]))
+				}
+			}
 		}
-	}
-	if !verb.onBYOD() {
-		out = out.without(c.x.byod)
 	}
 	return out
 }
 
 // receivers are the devices to which device s may send.
 func (c *Compiled) receivers(s int, proto Protocol, port uint16) set {
-	out := newSet(len(c.x.dir.Devices))
+	out := c.x.setOf()
 	for _, g := range c.grants {
 		if g.senders.has(s) && slices.ContainsFunc(g.IP, func(p Ports) bool { return p.contains(proto, port) }) {
-			out.join(g.targets)
+			out.join(g.receivers)
 		}
 	}
+	if !c.x.exitUsers.has(s) {
+		out = out.without(c.x.exits)
+	}
 	if proto == ICMP {
-		out.join(c.peers(s))
+		out.join(c.pings(s))
 	}
 	out.remove(s)
 	return out

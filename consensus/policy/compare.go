@@ -2,6 +2,7 @@ package policy
 
 import (
 	"encoding/binary"
+	"fmt"
 	"slices"
 
 	"warren/mesh/identity"
@@ -11,8 +12,8 @@ import (
 // in Who have it on all in On. It has Verbs or IP.
 type Change struct {
 	// Who are names of technicians, or with IP of machines; On are names of
-	// machines. Where Later is set both are selectors as in a policy and stand
-	// for whoever joins under them.
+	// machines. Resources are among them as their String says. Where Later is set
+	// both are selectors as in a policy and stand for whoever joins under them.
 	Who, On []string
 	// Verbs are a policy's, and what it says of them: "view by consent", "view
 	// unattended" where only that it need no consent changes, "clipboard in",
@@ -38,7 +39,8 @@ type Comparison struct {
 // differ. It does so twice: for the members in dir, and for members there might
 // be, one for each selector in either policy. Rights only add up, so whoever
 // joins later has no more than the sum of what those have: a policy that widens
-// nothing now and for them never does.
+// nothing now and for them never does. Routes are imagined only where dir has
+// resources: CompareMembers shows what the first one opens.
 //
 // That peers may ping each other follows from other rights and is no change of
 // its own.
@@ -49,7 +51,11 @@ func Compare(before, after *Policy, dir Directory) Comparison {
 	if after == nil {
 		after = &Policy{}
 	}
-	now, later := newProduct(before, after, dir), newProduct(before, after, possible(before, after))
+	now, imagined := newProduct(before, after, dir), possible(before, after)
+	if len(dir.Resources) > 0 {
+		imagined = imagined.withRoutes(now.x, slices.Concat(before.Grants, after.Grants))
+	}
+	later := newProduct(before, after, imagined)
 	later.later = true
 	var out Comparison
 	for _, kind := range []func(*product) *table{(*product).sessions, (*product).packets} {
@@ -65,7 +71,7 @@ func Compare(before, after *Policy, dir Directory) Comparison {
 
 // CompareMembers is Compare for one policy and two states of the same members,
 // which may differ in names, tags and roles but not in who owns a machine or is
-// a controller. It calls machines by their names in before.
+// a controller. Resources may also come and go. It uses the names in before.
 func CompareMembers(p *Policy, before, after Directory) Comparison {
 	if p == nil {
 		return Comparison{}
@@ -81,8 +87,9 @@ func CompareMembers(p *Policy, before, after Directory) Comparison {
 		}
 		aligned.Devices = append(aligned.Devices, d)
 	}
-	x := newIndex(before)
-	now := productOf(x, compileOn(p, x), compileOn(p, newIndex(aligned)))
+	all := before
+	before.Resources, aligned.Resources, all.Resources = alignResources(before.Resources, after.Resources)
+	now := productOf(newIndex(all), Compile(p, before), Compile(p, aligned))
 	var out Comparison
 	for _, t := range []*table{now.sessions(), now.packets()} {
 		out.Allowed = append(out.Allowed, t.changes(t.added)...)
@@ -129,7 +136,7 @@ func productOf(x *index, before, after *Compiled) *product {
 // same reports whether two grants give the same to the same on the same.
 func (c compiled) same(o compiled) bool {
 	return c.verbs == o.verbs && c.Consent == o.Consent && c.Clipboard == o.Clipboard && slices.Equal(c.Users, o.Users) && slices.Equal(c.IP, o.IP) &&
-		slices.Equal(c.targets, o.targets) && slices.Equal(c.people, o.people) && slices.Equal(c.senders, o.senders)
+		slices.Equal(c.targets, o.targets) && slices.Equal(c.receivers, o.receivers) && slices.Equal(c.people, o.people) && slices.Equal(c.senders, o.senders)
 }
 
 // class is members whom no grant of either policy tells apart.
@@ -138,11 +145,11 @@ type class struct {
 	members []int
 }
 
-// classes sorts the positions 0 to n by what speaks of them, and apart.
-func (p *product) classes(n int, in func(g *compiled) set, apart func(i int) string) []class {
+// classes sorts positions by what speaks of them, and apart.
+func (p *product) classes(positions set, in func(g *compiled) set, apart func(i int) string) []class {
 	var out []class
 	at := map[string]int{}
-	for i := range n {
+	for i := range positions.all() {
 		speaks := newSet(len(p.grants))
 		for g := range p.grants {
 			if s := in(&p.grants[g]); s != nil && s.has(i) {
@@ -161,36 +168,39 @@ func (p *product) classes(n int, in func(g *compiled) set, apart func(i int) str
 	return out
 }
 
-// targets is how many devices, from the first on, are looked at as targets:
-// the machines of imagined technicians come last and are none.
-func (p *product) targets() int {
-	if p.later {
-		return len(p.x.dir.Devices) - len(p.x.dir.Technicians)
+// targets are the positions that are looked at as targets.
+func (p *product) targets() set {
+	out := fullSet(p.x.size)
+	if p.later { // the machines of imagined technicians are none
+		for _, node := range p.x.nodes {
+			out.remove(node)
+		}
 	}
-	return len(p.x.dir.Devices)
+	return out
 }
 
-func (p *product) ownership(i int) string {
-	if p.x.byod.has(i) {
-		return "byod"
-	}
-	return ""
-}
+func (p *product) nature(i int) string { return string('0' + rune(p.x.nature(i))) }
 
-// meeting holds all that decides whom device i meets under either policy. It
+// meeting holds all that decides whom i meets and pings under either policy. It
 // says nothing of imagined machines: whether those met would also depend on
 // who owns them.
 func (p *product) meeting(i int) string {
 	if p.later {
-		return ""
+		return p.nature(i)
 	}
-	key := []byte(p.ownership(i))
+	key := []byte(p.nature(i))
+	switch {
+	case p.x.clients.has(i):
+		key = append(key, p.x.dir.Devices[i].Client.Gateway[:]...)
+	case p.before.x.behind[i] != nil || p.after.x.behind[i] != nil:
+		key = fmt.Appendf(key, " gateway %d ", i)
+	}
 	if c := p.x.roles["controller"]; c != nil && c.has(i) {
 		key = append(key, " controller"...)
 	}
 	for g := range p.grants {
 		bits := byte('0')
-		for n, s := range []set{p.grants[g].senders, p.grants[g].targets, p.grants[g].nodes} {
+		for n, s := range []set{p.grants[g].senders, p.grants[g].receivers, p.grants[g].nodes} {
 			if s.has(i) {
 				bits |= 1 << n
 			}

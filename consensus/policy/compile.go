@@ -18,12 +18,14 @@ type Compiled struct {
 // compiled is a Grant with its selectors looked up.
 type compiled struct {
 	*Grant
-	verbs   verbSet
-	people  set // technicians who have the verbs
-	nodes   set // their machines
-	senders set // machines that may send, where there is IP
-	targets set
-	forward []Ports // what Forward is limited to
+	verbs     verbSet
+	people    set // technicians who have the verbs
+	nodes     set // their machines
+	targets   set
+	reached   set     // the targets on which some verb counts
+	senders   set     // who may send, where there is IP
+	receivers set     // the targets that they may send to
+	forward   []Ports // what Forward is limited to
 }
 
 // Compile looks up every selector of p. A nil p allows nothing.
@@ -40,8 +42,7 @@ func compileOn(p *Policy, x *index) *Compiled {
 		g := compiled{
 			Grant:   &p.Grants[i],
 			people:  newSet(len(x.dir.Technicians)),
-			senders: newSet(len(x.dir.Devices)),
-			targets: newSet(len(x.dir.Devices)),
+			senders: x.setOf(), targets: x.setOf(), reached: x.setOf(),
 		}
 		for _, v := range g.Verbs {
 			g.verbs |= v.bit()
@@ -61,6 +62,13 @@ func compileOn(p *Policy, x *index) *Compiled {
 			g.targets.join(x.targets(s))
 		}
 		g.nodes = x.nodesOf(g.people)
+		g.senders, g.receivers = g.senders.without(x.unrouted).without(x.exits), g.targets.without(x.unrouted)
+		for n := range natures {
+			if g.verbsOn(n) != 0 {
+				g.reached.join(x.byNature[n])
+			}
+		}
+		g.reached = g.reached.both(g.targets)
 		c.grants[i] = g
 	}
 	return c
@@ -97,14 +105,14 @@ func (c *Compiled) Verb(technician string, device identity.NodeID, verb Verb, us
 }
 
 func (c *Compiled) verb(t, d int, verb Verb, user string) Decision {
-	who, where := c.x.dir.Technicians[t].Name, c.x.dir.Devices[d].Name
+	who, where := c.x.dir.Technicians[t].Name, c.x.name(d)
 	bit := verb.bit()
 	if bit == 0 {
 		return denied("%q is not a verb", string(verb))
 	}
-	byod := c.x.byod.has(d)
-	if byod && !verb.onBYOD() {
-		return denied("%s belongs to its user, who can be asked for %s and %s alone, not for %s", where, View, Control, verb)
+	n := c.x.nature(d)
+	if !n.takes(verb) {
+		return denied("%s", n.refusal(where, verb))
 	}
 	otherUser, asked := -1, -1
 	for i, g := range c.grants {
@@ -115,7 +123,7 @@ func (c *Compiled) verb(t, d int, verb Verb, user string) Decision {
 			otherUser = i
 			continue
 		}
-		if verb.Watches() && (g.Consent || byod) {
+		if verb.Watches() && (g.Consent || n == byod) {
 			if asked < 0 {
 				asked = i
 			}
@@ -123,6 +131,9 @@ func (c *Compiled) verb(t, d int, verb Verb, user string) Decision {
 		}
 		limits := c.clipboardWords(t, d, verb) + c.forwardWords(t, d, verb)
 		return Decision{Allowed: true, Grant: i, Reason: fmt.Sprintf("%s lets %s use %s on %s", c.name(i), who, verb, where) + limits}
+	}
+	if asked >= 0 && n == lan {
+		return denied("%s needs consent, and nobody can be asked at %s", c.name(asked), where)
 	}
 	if asked >= 0 {
 		return Decision{
@@ -136,19 +147,12 @@ func (c *Compiled) verb(t, d int, verb Verb, user string) Decision {
 	return denied("no grant lets %s use %s on %s", who, verb, where)
 }
 
-// onBYOD reports whether the verb is ever allowed on a machine that belongs to
-// its user: what the user can be asked for, there and then.
-func (v Verb) onBYOD() bool { return v == Ping || v.Watches() }
-
-// byodVerbs are those that onBYOD says.
-func byodVerbs() verbSet { return Ping.bit() | View.bit() | Control.bit() }
-
 // clipboard is in which directions copies travel between the two: what any
 // grant of Control gives.
 func (c *Compiled) clipboard(t, d int) Clipboard {
 	var out Clipboard
 	for _, g := range c.grants {
-		if g.verbs&Control.bit() != 0 && g.people.has(t) && g.targets.has(d) {
+		if g.verbsOn(c.x.nature(d))&Control.bit() != 0 && g.people.has(t) && g.targets.has(d) {
 			out |= g.Clipboard
 		}
 	}
@@ -198,7 +202,7 @@ func (c *Compiled) IP(src, dst identity.NodeID, proto Protocol, port uint16) Dec
 }
 
 func (c *Compiled) ip(s, d int, proto Protocol, port uint16) Decision {
-	from, to := c.x.dir.Devices[s].Name, c.x.dir.Devices[d].Name
+	from, to := c.x.name(s), c.x.name(d)
 	what := Ports{Protocol: proto, First: port, Last: port}
 	switch {
 	case s == d:
@@ -206,12 +210,18 @@ func (c *Compiled) ip(s, d int, proto Protocol, port uint16) Decision {
 	case proto != TCP && proto != UDP && proto != ICMP:
 		return denied("packets are tcp, udp or icmp")
 	}
+	if why := c.x.noPackets(s, d); why != "" {
+		return denied("%s", why)
+	}
 	for i, g := range c.grants {
 		if g.senders.has(s) && g.targets.has(d) && slices.ContainsFunc(g.IP, func(p Ports) bool { return p.contains(proto, port) }) {
 			return Decision{Allowed: true, Grant: i, Reason: fmt.Sprintf("%s lets %s send %s to %s", c.name(i), from, what, to)}
 		}
 	}
-	if proto == ICMP && c.meet(s, d) {
+	if proto == ICMP && c.pings(s).has(d) {
+		if !c.x.agents.has(s) || !c.x.agents.has(d) {
+			return Decision{Allowed: true, Grant: -1, Reason: fmt.Sprintf("other access between %s and %s includes ping", from, to)}
+		}
 		return Decision{Allowed: true, Grant: -1, Reason: fmt.Sprintf("%s and %s may meet, and peers may ping each other", from, to)}
 	}
 	return denied("no grant lets %s send %s to %s", from, what, to)

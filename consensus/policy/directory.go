@@ -4,8 +4,10 @@ import (
 	"crypto/ed25519"
 	"net/netip"
 	"slices"
+	"strings"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/trust"
 	"warren/mesh/identity"
 )
 
@@ -15,6 +17,8 @@ import (
 type Directory struct {
 	Devices     []Device
 	Technicians []Technician
+	// Resources are by site, its routes before its hosts.
+	Resources []Resource
 }
 
 // Device is a machine of the mesh, whatever its role.
@@ -31,6 +35,8 @@ type Device struct {
 	Addresses []netip.Addr
 	// Sequence is the place of the record in the trust log.
 	Sequence uint64
+	// Client is set for a stock WireGuard client.
+	Client *trust.Client
 }
 
 // BYOD reports whether the machine belongs to its user.
@@ -44,41 +50,53 @@ type Technician struct {
 	Node  identity.NodeID
 }
 
-// index finds positions in a Directory.
+// index finds positions in a Directory. Those of resources follow the devices'.
 type index struct {
 	dir         Directory
+	size        int // devices and resources
 	byID        map[identity.NodeID]int
 	byName      map[string]int
+	resources   map[string][]int // by the names that select them
 	technicians map[string]int
-	nodes       []int // position of each technician's node, or -1
+	nodes       []int         // position of each technician's node, or -1
+	behind      map[int][]int // clients and resources, by gateway
 	tags, roles map[string]set
-	byod        set
-	everyDevice set
+	byNature    [natures]set
+	// Every device is an agent, which runs warren, or a client.
+	everyDevice, agents, clients set
+	exits, exitUsers             set
+	unrouted                     set // hosts outside their site's routes
 }
 
 func newIndex(dir Directory) *index {
 	x := &index{
 		dir:         dir,
+		size:        len(dir.Devices) + len(dir.Resources),
 		byID:        make(map[identity.NodeID]int, len(dir.Devices)),
 		byName:      make(map[string]int, len(dir.Devices)),
+		resources:   map[string][]int{},
 		technicians: make(map[string]int, len(dir.Technicians)),
 		nodes:       make([]int, len(dir.Technicians)),
+		behind:      map[int][]int{},
 		tags:        map[string]set{},
 		roles:       map[string]set{},
-		byod:        newSet(len(dir.Devices)),
-		everyDevice: newSet(len(dir.Devices)),
 	}
+	x.everyDevice, x.clients, x.exits, x.unrouted = x.setOf(), x.setOf(), x.setOf(), x.setOf()
 	for i := range dir.Devices {
 		d := &dir.Devices[i]
 		x.byID[d.ID] = i
 		x.byName[d.Name] = i
 		x.everyDevice.add(i)
-		if d.BYOD() {
-			x.byod.add(i)
+		if d.Client != nil {
+			x.clients.add(i)
 		}
 		x.mark(x.tags, d.Tags, i)
 		x.mark(x.roles, d.Roles, i)
 	}
+	for i := len(dir.Devices); i < x.size; i++ {
+		x.addResource(i)
+	}
+	x.classify()
 	for i, t := range dir.Technicians {
 		x.technicians[t.Name] = i
 		x.nodes[i] = -1
@@ -89,11 +107,79 @@ func newIndex(dir Directory) *index {
 	return x
 }
 
+func (x *index) addResource(i int) {
+	selectedBy := func(name string, tags []string) {
+		x.resources[name] = append(x.resources[name], i)
+		x.mark(x.tags, tags, i)
+	}
+	r := x.resource(i)
+	selectedBy(r.Name, r.Tags)
+	switch {
+	case r.Kind == Exit:
+		x.exits.add(i)
+	case r.Route == nil:
+		x.unrouted.add(i)
+	case r.Kind == Host:
+		selectedBy(r.Route.Name, r.Route.Tags)
+	}
+}
+
+// classify sorts all positions by nature and by gateway.
+func (x *index) classify() {
+	x.agents = x.everyDevice.without(x.clients)
+	for n := range natures {
+		x.byNature[n] = x.setOf()
+	}
+	for i := range x.size {
+		x.byNature[x.nature(i)].add(i)
+		if x.agents.has(i) {
+			continue
+		}
+		for g := range x.gateways(i) {
+			x.behind[g] = append(x.behind[g], i)
+		}
+	}
+	x.exitUsers = x.everyDevice.without(x.byNature[byod])
+}
+
+// setOf makes a set of devices and resources.
+func (x *index) setOf(positions ...int) set {
+	out := newSet(x.size)
+	for _, i := range positions {
+		out.add(i)
+	}
+	return out
+}
+
+// resource is the one at position i, or nil where that is a device.
+func (x *index) resource(i int) *Resource {
+	if i < len(x.dir.Devices) {
+		return nil
+	}
+	return &x.dir.Resources[i-len(x.dir.Devices)]
+}
+
+func (x *index) name(i int) string {
+	if r := x.resource(i); r != nil {
+		return r.String()
+	}
+	return x.dir.Devices[i].Name
+}
+
+func (x *index) host(site, name string) (int, bool) {
+	for _, i := range x.resources[name] {
+		if r := x.resource(i); r.Kind == Host && r.Site == site && r.Name == name {
+			return i, true
+		}
+	}
+	return 0, false
+}
+
 func (x *index) mark(sets map[string]set, words []string, device int) {
 	for _, w := range words {
 		s, ok := sets[w]
 		if !ok {
-			s = newSet(len(x.dir.Devices))
+			s = x.setOf()
 			sets[w] = s
 		}
 		s.add(device)
@@ -142,13 +228,16 @@ func (x *index) senders(p *Policy, s Selector) set {
 		if _, ok := x.technicians[s.Name]; !ok {
 			return x.named(s.Name)
 		}
+		out := x.nodesOf(x.people(p, s))
+		out.join(x.setOf(x.resources[s.Name]...)) // only imagined ones share a technician's name
+		return out
 	case InGroup, InRole:
 	}
 	return x.nodesOf(x.people(p, s))
 }
 
 func (x *index) nodesOf(people set) set {
-	out := newSet(len(x.dir.Devices))
+	out := x.setOf()
 	for i := range people.all() {
 		if x.nodes[i] >= 0 {
 			out.add(x.nodes[i])
@@ -173,14 +262,24 @@ func (x *index) targets(s Selector) set {
 	return nil
 }
 
+// named is what a name selects, or nil. In a Question it may be "HOST.SITE" or an address.
 func (x *index) named(name string) set {
-	i, ok := x.byName[name]
-	if !ok {
+	found := slices.Clone(x.resources[name])
+	if i, ok := x.byName[name]; ok {
+		found = append(found, i)
+	} else if a, err := netip.ParseAddr(name); err == nil {
+		for _, i := range x.dir.at(a) {
+			found = append(found, len(x.dir.Devices)+i)
+		}
+	} else if host, site, ok := strings.Cut(name, "."); ok {
+		if i, ok := x.host(site, host); ok {
+			found = append(found, i)
+		}
+	}
+	if len(found) == 0 {
 		return nil
 	}
-	out := newSet(len(x.dir.Devices))
-	out.add(i)
-	return out
+	return x.setOf(found...)
 }
 
 func (p *Policy) members(group string) []Member {

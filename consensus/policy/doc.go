@@ -15,8 +15,8 @@
 // may send to each other; a technician stands for their node there. In a
 // grant that has both, "ip" also limits the verb forward to its ports. Words:
 //
-//	src    technician | group:NAME | role:admin | tag:NAME | device | *
-//	dst    device | tag:NAME | role:controller|gateway|device|technician | *
+//	src    technician | group:NAME | role:admin | tag:NAME | device | route | host | *
+//	dst    device | route | host | exit | tag:NAME | role:controller|gateway|device|technician | *
 //	verbs  shell view control files forward run ping | *
 //	users  OS user names; "*" is any but root; without "users" it is ["*"]
 //	consent    true: whoever is at the machine is asked before view and control
@@ -28,6 +28,10 @@
 // meet, or no View would arrive. And on a machine its user owns (BYOD) the user
 // is asked before view and control, whatever a grant says, and every other verb
 // but ping is denied.
+//
+// The routes, hosts and exits of sites are resources: names and tags select them,
+// "*" and roles do not. They and stock WireGuard clients are never peers. Their
+// gateways meet in their place, enforce for them, and gain no right by that.
 //
 // Rights add up, each by itself: who may control one machine unattended by one
 // grant, and copy from it by another, does both.

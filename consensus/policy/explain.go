@@ -3,7 +3,11 @@ package policy
 import (
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
+	"strings"
+
+	"warren/mesh/identity"
 )
 
 // Question asks for all of Src on all of Dst: for a Verb as User, or for IP.
@@ -32,7 +36,8 @@ type Answer struct {
 const maxReasons = 8
 
 // ParseQuestion reads the words of a question as a policy would; user may be
-// empty. The error is one sentence, without a place.
+// empty. Unlike a policy it also takes "HOST.SITE" and addresses in routes, as names.
+// The error is one sentence, without a place.
 func ParseQuestion(src, dst, verb, user string) (Question, error) {
 	q := Question{User: user}
 	var err error
@@ -64,11 +69,29 @@ func ParseQuestion(src, dst, verb, user string) (Question, error) {
 }
 
 func parseSelector(word string, side side) (Selector, error) {
+	if host, site, _ := strings.Cut(word, "."); isAddress(word) || identity.ValidName(host) && identity.ValidName(site) {
+		return Selector{Name: word}, nil
+	}
 	s, fits := readSelector(word, side)
 	if !fits {
 		return s, errors.New(side.mistake(word))
 	}
 	return s, nil
+}
+
+func isAddress(word string) bool {
+	_, err := netip.ParseAddr(word)
+	return err == nil
+}
+
+// located is the resource that s means by "HOST.SITE" or an address, or nil.
+func (x *index) located(s Selector) *Resource {
+	if s.Kind == Name && !identity.ValidName(s.Name) {
+		for i := range x.named(s.Name).all() {
+			return x.resource(i)
+		}
+	}
+	return nil
 }
 
 // Unknown gives the first selector of q that means nobody: neither a member in
@@ -103,7 +126,8 @@ func (p *Policy) Explain(q Question, dir Directory) Answer {
 	test := asked.Tests[0]
 	e := &explainer{t: t, test: test}
 	sources := t.sources(test)
-	targets := pick(q.Dst, t.c.x.targets(q.Dst), t.devices)
+	targets := t.targets(test, q.Dst)
+	from, to := t.c.x.located(q.Src), t.c.x.located(q.Dst)
 	switch {
 	case test.Verb != "" && sources.empty() && q.Src.Kind == Name && t.c.x.named(q.Src.Name) != nil:
 		e.deny("%s is a device, and only technicians use verbs", q.Src)
@@ -113,8 +137,17 @@ func (p *Policy) Explain(q Question, dir Directory) Answer {
 		e.deny("%s", t.nobody(test))
 	case targets.empty():
 		e.deny("no device in force is called %s", q.Dst)
+	case test.Verb != "" && test.Verb != Ping && to != nil && to.Kind == Route:
+		e.deny("%s is in %s, but %s needs an adopted host", q.Dst, to, test.Verb)
 	default:
 		e.pairs(sources, targets)
+	}
+	// The missing grant is in a policy's words.
+	if from != nil {
+		q.Src.Name = from.Name
+	}
+	if to != nil {
+		q.Dst.Name = to.Name
 	}
 	return e.answer(q)
 }
@@ -158,7 +191,10 @@ func (e *explainer) pairs(sources, targets set) {
 // noGrantHelps tells whether a pair is denied by what stands above the policy.
 func (e *explainer) noGrantHelps(s, d int) bool {
 	x := e.t.c.x
-	return e.test.Verb != "" && (x.byod.has(d) && !e.test.Verb.onBYOD() || x.nodes[s] < 0)
+	if e.test.Verb == "" {
+		return x.noPackets(s, d) != ""
+	}
+	return !x.nature(d).takes(e.test.Verb) || x.nodes[s] < 0
 }
 
 func (e *explainer) pair(s, d int) {
@@ -186,7 +222,7 @@ func (e *explainer) near(s, d int) {
 	if e.test.Verb == "" {
 		what = e.test.IP.String()
 	}
-	where := c.x.dir.Devices[d].Name
+	where := c.x.name(d)
 	for i, g := range c.grants {
 		if len(e.no) >= maxReasons {
 			return
@@ -200,6 +236,8 @@ func (e *explainer) near(s, d int) {
 		}
 		to := g.targets.has(d)
 		switch {
+		case from && has && !to && c.x.resource(d) != nil && slices.ContainsFunc(g.Dst, func(s Selector) bool { return s.Kind == Everyone }):
+			e.deny("%s gives %s on *, which does not include routes, hosts and exits", c.name(i), what)
 		case from && has && !to:
 			e.deny("%s gives %s on %s, not on %s", c.name(i), what, join(g.Dst, Selector.String), where)
 		case !from && has && to:

@@ -132,7 +132,7 @@ func answer(t *testing.T, c *policy.Compiled, dir policy.Directory, q []string) 
 	case q[0] == "packets":
 		fmt.Fprintf(&out, "packets %s\n", q[1])
 		for _, g := range c.Packets(id(q[1])) {
-			fmt.Fprintf(&out, "\tgrant %d: %s %v\n", g.Grant+1, names(g.From), g.IP)
+			fmt.Fprintf(&out, "\tgrant %d: %s %v\n", g.Grant+1, names(g.From.Devices), g.IP)
 		}
 	case q[0] == "peers":
 		peers := slices.Collect(c.Peers(id(q[1])))

@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 	"time"
@@ -17,30 +18,48 @@ const Grace = 7 * 24 * time.Hour
 // Members are the machines and technicians of log that are in force at now:
 // not revoked and within their validity. Machines have Grace, and controllers
 // never end, since whoever cannot meet a controller cannot be renewed.
-// Technicians end to the second. until is when the answer changes by the
-// passing of time alone; zero is never.
+// Technicians and clients end to the second, and a client also with its gateway.
+// until is when the answer changes by the passing of time alone; zero is never.
 func Members(log *trust.Log, now time.Time) (dir Directory, until time.Time) {
 	next := func(t time.Time) {
 		if t.After(now) && (until.IsZero() || t.Before(until)) {
 			until = t
 		}
 	}
+	var gateways []trust.Device
+	controllers := log.Controllers()
 	for d := range log.Devices() {
-		if d.Revoked {
+		if d.Revoked || d.Client != nil && !within(now, time.Time{}, d.Client.Expires, 0, next) {
 			continue
 		}
-		controller := log.IsController(d.ID)
+		controller := slices.Contains(controllers, d.ID)
 		if !controller && !within(now, d.NotBefore, d.NotAfter, Grace, next) {
 			continue
 		}
 		dir.Devices = append(dir.Devices, member(log.Mesh(), d, controller))
+		if d.IsGateway() {
+			gateways = append(gateways, d)
+		}
 	}
+	dir.attach(gateways, log.Sites())
 	for _, t := range log.Technicians() {
 		if !t.Revoked && within(now, t.NotBefore, t.NotAfter, 0, next) {
 			dir.Technicians = append(dir.Technicians, Technician{Name: t.Name, Key: t.Key, Admin: t.Admin, Node: t.Node})
 		}
 	}
 	return dir, until
+}
+
+// attach adds what the gateways in force lead to, and drops the clients of others.
+func (d *Directory) attach(gateways []trust.Device, sites []trust.Site) {
+	slices.SortStableFunc(gateways, func(a, b trust.Device) int { return cmp.Compare(a.Sequence, b.Sequence) })
+	bySite, inForce := map[string][]identity.NodeID{}, map[identity.NodeID]bool{}
+	for _, g := range gateways {
+		label := trust.SiteLabel(g.Site)
+		bySite[label], inForce[g.ID] = append(bySite[label], g.ID), true
+	}
+	d.Devices = slices.DeleteFunc(d.Devices, func(m Device) bool { return m.Client != nil && !inForce[m.Client.Gateway] })
+	d.Resources = resources(sites, bySite)
 }
 
 // within reports whether now lies in [from-grace, to+grace), and tells next
@@ -60,7 +79,7 @@ func within(now, from, to time.Time, grace time.Duration, next func(time.Time)) 
 func member(mesh identity.MeshID, d trust.Device, controller bool) Device {
 	out := Device{
 		ID: d.ID, Name: d.Name, Tags: d.Tags, Roles: d.Roles, Ownership: d.Ownership,
-		Site: d.Site, Customer: d.Customer, Sequence: d.Sequence,
+		Site: d.Site, Customer: d.Customer, Sequence: d.Sequence, Client: d.Client,
 		Addresses: append(make([]netip.Addr, 0, 2), mesh.Address(d.ID)),
 	}
 	if listed := slices.Contains(d.Roles, trust.RoleController); listed != controller {

@@ -328,7 +328,7 @@ func sessionScreen(grants []policy.SessionGrant, technician string) (unattended 
 
 func packetsAllow(grants []policy.PacketGrant, from policy.Device, proto policy.Protocol, port uint16) bool {
 	return slices.ContainsFunc(grants, func(g policy.PacketGrant) bool {
-		return slices.ContainsFunc(g.From, func(d *policy.Device) bool { return d.ID == from.ID }) &&
+		return slices.ContainsFunc(g.From.Devices, func(d *policy.Device) bool { return d.ID == from.ID }) &&
 			slices.ContainsFunc(g.IP, func(p policy.Ports) bool {
 				return p.Protocol == policy.Any || p.Protocol == proto && (proto == policy.ICMP || p.First <= port && port <= p.Last)
 			})

@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"slices"
 
+	"warren/consensus/trust"
 	"warren/mesh/identity"
 )
 
@@ -36,6 +37,27 @@ func possible(before, after *Policy) Directory {
 		}
 	}
 	return Directory{Devices: slices.Concat(m.devices, m.nodes), Technicians: m.technicians}
+}
+
+// withRoutes adds an imagined route for each name and tag in the grants, but for the
+// names of members. It matters because "*" does not pick it.
+func (d Directory) withRoutes(members *index, grants []Grant) Directory {
+	seen := map[string]bool{}
+	for _, g := range grants {
+		for _, s := range slices.Concat(g.Src, g.Dst) {
+			r := Resource{Kind: Route, Name: s.String(), Route: &trust.Route{}}
+			_, device := members.byName[s.Name]
+			if s.Kind == WithTag {
+				r.Tags = []string{s.Name}
+			} else if s.Kind != Name || device || members.isTechnician(s.Name) {
+				continue
+			}
+			if !seen[r.Name] {
+				seen[r.Name], d.Resources = true, append(d.Resources, r)
+			}
+		}
+	}
+	return d
 }
 
 type imaginary struct {

@@ -1,7 +1,6 @@
 package policy
 
 import (
-	"iter"
 	"slices"
 
 	"warren/mesh/identity"
@@ -31,23 +30,50 @@ func (c *Compiled) Sessions(device identity.NodeID) []SessionGrant {
 	if !ok {
 		return nil
 	}
-	var out []SessionGrant
-	for i, g := range c.grants {
-		verbs := g.verbs
-		byod := c.x.byod.has(d)
-		if byod {
-			verbs &= byodVerbs()
+	return c.sessions(d)
+}
+
+// HostSessions is Sessions for an adopted host of the site with that label.
+func (c *Compiled) HostSessions(site, host string) []SessionGrant {
+	d, ok := c.x.host(site, host)
+	if !ok {
+		return nil
+	}
+	return c.sessions(d)
+}
+
+// HostVerbs are the verbs of the technician of that name on an adopted host. Whoever
+// has one may wake the host.
+func (c *Compiled) HostVerbs(technician, site, host string) []Verb {
+	t, known := c.x.technicians[technician]
+	d, ok := c.x.host(site, host)
+	if !known || !ok {
+		return nil
+	}
+	var verbs verbSet
+	for i := range c.grants {
+		if g := &c.grants[i]; g.people.has(t) && g.targets.has(d) {
+			verbs |= g.verbsOn(lan)
 		}
-		if verbs == 0 || !g.targets.has(d) {
+	}
+	return verbs.list()
+}
+
+func (c *Compiled) sessions(d int) []SessionGrant {
+	var out []SessionGrant
+	n := c.x.nature(d)
+	for i := range c.grants {
+		g := &c.grants[i]
+		if !g.reached.has(d) {
 			continue
 		}
-		list := verbs.list()
+		list := g.verbsOn(n).list()
 		users := g.Users
 		if !slices.ContainsFunc(list, Verb.TakesUser) {
 			users = nil
 		}
 		for t := range g.people.all() {
-			out = append(out, SessionGrant{i, &c.x.dir.Technicians[t], list, users, g.Consent || byod, g.Clipboard, g.forward})
+			out = append(out, SessionGrant{i, &c.x.dir.Technicians[t], list, users, g.Consent || n == byod, g.Clipboard, g.forward})
 		}
 	}
 	at := func(g SessionGrant) int { return c.x.technicians[g.Technician.Name] }
@@ -55,94 +81,67 @@ func (c *Compiled) Sessions(device identity.NodeID) []SessionGrant {
 	return out
 }
 
-// PacketGrant is what machines may send to one device.
-type PacketGrant struct {
-	Grant int // place in Policy.Grants
-	// From are the machines, in the order of the Directory, without the
-	// device itself; never empty.
-	From []*Device
-	IP   []Ports
+// Parties are senders or receivers of packets, in the order of the Directory.
+type Parties struct {
+	Devices   []*Device
+	Resources []*Resource
 }
 
-// Packets gives what machines may send to device, by grant.
+func (x *index) parties(s set) (out Parties) {
+	for i := range s.all() {
+		if r := x.resource(i); r != nil {
+			out.Resources = append(out.Resources, r)
+		} else {
+			out.Devices = append(out.Devices, &x.dir.Devices[i])
+		}
+	}
+	return out
+}
+
+// PacketGrant lets all in From send to all in To. Neither is empty.
+type PacketGrant struct {
+	Grant    int // place in Policy.Grants
+	From, To Parties
+	IP       []Ports
+}
+
+// Packets gives what others may send to device, by grant.
 func (c *Compiled) Packets(device identity.NodeID) []PacketGrant {
 	d, ok := c.x.byID[device]
 	if !ok {
 		return nil
 	}
 	var out []PacketGrant
+	self := c.x.setOf(d)
 	for i, g := range c.grants {
-		if g.IP == nil || !g.targets.has(d) {
-			continue
-		}
-		p := PacketGrant{Grant: i, IP: g.IP}
-		for s := range g.senders.all() {
-			if s != d {
-				p.From = append(p.From, &c.x.dir.Devices[s])
-			}
-		}
-		if p.From != nil {
-			out = append(out, p)
+		if g.receivers.has(d) {
+			out = c.appendPackets(out, i, g.senders.without(self), self, g.IP)
 		}
 	}
 	return out
 }
 
-// Peers gives the machines that device may meet at all, in the order of the
-// Directory: a controller meets everyone, a technician's node every machine on
-// which the technician has a verb, and two machines meet where either may send
-// to the other. It is symmetric.
-func (c *Compiled) Peers(device identity.NodeID) iter.Seq[*Device] {
-	return func(yield func(*Device) bool) {
-		d, ok := c.x.byID[device]
-		if !ok {
-			return
-		}
-		for i := range c.peers(d).all() {
-			if !yield(&c.x.dir.Devices[i]) {
-				return
-			}
-		}
+// Forwarded gives what may be sent to the clients and resources behind a gateway, by
+// grant, with the pings that follow from verbs.
+func (c *Compiled) Forwarded(gateway identity.NodeID) []PacketGrant {
+	d, ok := c.x.byID[gateway]
+	if !ok || c.x.behind[d] == nil {
+		return nil
 	}
-}
-
-func (c *Compiled) peers(d int) set {
-	controllers := c.x.roles["controller"]
-	if controllers != nil && controllers.has(d) {
-		out := slices.Clone(c.x.everyDevice)
-		out.remove(d)
-		return out
+	var out []PacketGrant
+	behind := c.x.setOf(c.x.behind[d]...)
+	for i, g := range c.grants {
+		to := g.receivers.both(behind)
+		out = c.appendPackets(out, i, g.senders, to.without(c.x.exits), g.IP)
+		out = c.appendPackets(out, i, g.senders.both(c.x.exitUsers), to.both(c.x.exits), g.IP)
+		out = c.appendPackets(out, i, g.nodes.without(g.senders), to.both(g.reached), []Ports{{Protocol: ICMP}})
 	}
-	out := newSet(len(c.x.dir.Devices))
-	out.join(controllers)
-	for _, g := range c.grants {
-		if g.targets.has(d) {
-			out.join(g.senders)
-		}
-		if g.senders.has(d) {
-			out.join(g.targets)
-		}
-		reached := c.reached(g)
-		if reached.has(d) {
-			out.join(g.nodes)
-		}
-		if g.nodes.has(d) {
-			out.join(reached)
-		}
-	}
-	out.remove(d)
 	return out
 }
 
-// reached are the machines on which the grant's verbs mean anything.
-func (c *Compiled) reached(g compiled) set {
-	switch {
-	case g.verbs == 0:
-		return newSet(len(c.x.dir.Devices))
-	case g.verbs&byodVerbs() != 0:
-		return g.targets
+func (c *Compiled) appendPackets(list []PacketGrant, grant int, from, to set, ip []Ports) []PacketGrant {
+	if from.empty() || to.empty() {
+		return list
 	}
-	return g.targets.without(c.x.byod)
+	return append(list, PacketGrant{grant, c.x.parties(from), c.x.parties(to), ip})
 }
-
-func (c *Compiled) meet(a, b int) bool { return a != b && c.peers(a).has(b) }

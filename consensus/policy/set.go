@@ -11,6 +11,15 @@ type set []uint64
 
 func newSet(n int) set { return make(set, (n+63)/64) }
 
+// fullSet holds all positions below n.
+func fullSet(n int) set {
+	out := newSet(n)
+	for i := range n {
+		out.add(i)
+	}
+	return out
+}
+
 func (s set) add(i int)      { s[i/64] |= 1 << (i % 64) }
 func (s set) remove(i int)   { s[i/64] &^= 1 << (i % 64) }
 func (s set) has(i int) bool { return s[i/64]&(1<<(i%64)) != 0 }
@@ -31,6 +40,14 @@ func (s set) without(o set) set {
 		}
 	}
 	return out
+}
+
+// avoiding is without, unless that leaves nothing.
+func (s set) avoiding(o set) set {
+	if rest := s.without(o); !rest.empty() {
+		return rest
+	}
+	return s
 }
 
 func (s set) empty() bool {

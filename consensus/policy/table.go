@@ -19,13 +19,13 @@ type cell struct {
 
 // sessions is what technicians may do on machines.
 func (p *product) sessions() *table {
-	t := &table{p: p, rights: sessionRights(p.grants), who: p.technician, on: p.device}
+	t := &table{p: p, rights: sessionRights(p.grants), who: p.technician, on: p.x.name}
 	all := func(int) string { return "" }
-	t.subjects = p.classes(len(p.x.dir.Technicians), func(g *compiled) set { return g.people }, all)
-	t.objects = p.classes(p.targets(), func(g *compiled) set { return g.targets }, p.ownership)
+	t.subjects = p.classes(fullSet(len(p.x.dir.Technicians)), func(g *compiled) set { return g.people }, all)
+	t.objects = p.classes(p.targets(), func(g *compiled) set { return g.targets }, p.nature)
 	t.fill(func(_, o class, r set, _ *Compiled) {
-		if p.x.byod.has(o.members[0]) {
-			t.rights.keep(r, func(one right) bool { return one.verb.onBYOD() && !one.unattended })
+		if n := p.x.nature(o.members[0]); n != managed {
+			t.rights.keep(r, func(one right) bool { return n.takes(one.verb) && (n != byod || !one.unattended) })
 		}
 	})
 	return t
@@ -33,33 +33,35 @@ func (p *product) sessions() *table {
 
 // packets is what machines may send to machines.
 func (p *product) packets() *table {
-	t := &table{p: p, rights: packetRights(p.grants), who: p.sender, on: p.device}
-	t.subjects = p.classes(len(p.x.dir.Devices), func(g *compiled) set { return g.senders }, p.meeting)
-	t.objects = p.classes(p.targets(), func(g *compiled) set { return g.targets }, p.meeting)
+	t := &table{p: p, rights: packetRights(p.grants), who: p.sender, on: p.x.name}
+	t.subjects = p.classes(fullSet(p.x.size), func(g *compiled) set { return g.senders }, p.meeting)
+	t.objects = p.classes(p.targets(), func(g *compiled) set { return g.receivers }, p.meeting)
+	icmp := slices.Index(t.rights.list, right{ip: Ports{Protocol: ICMP}})
 	t.fill(func(s, o class, r set, other *Compiled) {
-		if p.later {
+		if p.later || r.empty() {
 			return
 		}
 		a, b := s.members[0], o.members[len(o.members)-1]
 		if a == b {
 			a = s.members[len(s.members)-1]
 		}
-		if other.meet(a, b) {
-			t.rights.keep(r, func(one right) bool { return one.ip.Protocol != ICMP })
+		if p.x.exits.has(b) && !p.x.exitUsers.has(a) {
+			clear(r)
+		} else if r.has(icmp) && other.pings(a).has(b) {
+			r.remove(icmp)
 		}
 	})
 	return t
 }
 
-func (p *product) device(i int) string     { return p.x.dir.Devices[i].Name }
 func (p *product) technician(i int) string { return p.x.dir.Technicians[i].Name }
 
 // sender names a machine as a policy does.
 func (p *product) sender(i int) string {
-	if t := i - p.targets(); t >= 0 {
+	if t := slices.Index(p.x.nodes, i); p.later && t >= 0 {
 		return p.technician(t)
 	}
-	return p.device(i)
+	return p.x.name(i)
 }
 
 // fill computes added and removed. above takes from r what stands above the
@@ -79,9 +81,9 @@ func (t *table) fill(above func(s, o class, r set, other *Compiled)) {
 			old, now := newSet(len(t.rights.list)), newSet(len(t.rights.list))
 			for g := range both.all() {
 				if g < split {
-					old.join(t.rights.gives[g])
+					old.join(t.gives(g, o))
 				} else {
-					now.join(t.rights.gives[g])
+					now.join(t.gives(g, o))
 				}
 			}
 			added, removed := now.without(old), old.without(now)
@@ -95,6 +97,33 @@ func (t *table) fill(above func(s, o class, r set, other *Compiled)) {
 			}
 		}
 	}
+}
+
+// gives are the rights that a grant gives on a class of objects, see verbsOn.
+func (t *table) gives(grant int, o class) set {
+	out := t.rights.gives[grant]
+	if t.p.grants[grant].Consent && t.p.x.nature(o.members[0]) == lan {
+		out = slices.Clone(out)
+		t.rights.keep(out, func(one right) bool { return !one.verb.Watches() })
+	}
+	return out
+}
+
+// namesakes gives for each class of imagined routes that of the imagined machines
+// with the same selectors, and for any other class itself.
+func (t *table) namesakes(classes []class, name func(int) string) []int {
+	out, machines := make([]int, len(classes)), map[string]int{}
+	for n, c := range classes { // those of machines come first
+		out[n] = n
+		for _, i := range c.members {
+			if r := t.p.x.resource(i); r == nil {
+				machines[name(i)] = n
+			} else if same, ok := machines[r.Name]; ok {
+				out[n] = same
+			}
+		}
+	}
+	return out
 }
 
 // forget takes from what would change for those who join later what the
@@ -139,6 +168,7 @@ func (t *table) unseen(cells []cell, seen map[string]set) []cell {
 	for _, c := range cells {
 		at[pair{c.subject, c.object}] = c.rights
 	}
+	subjects, objects := t.namesakes(t.subjects, t.who), t.namesakes(t.objects, t.on)
 	var out []cell
 	for _, c := range cells {
 		key := t.exactly(c)
@@ -146,7 +176,8 @@ func (t *table) unseen(cells []cell, seen map[string]set) []cell {
 			key = t.anywhere(c)
 		}
 		rest := c.rights.without(seen[key])
-		for _, wider := range []pair{{0, 0}, {0, c.object}, {c.subject, 0}} { // the first class has "*"
+		s, o := subjects[c.subject], objects[c.object]
+		for _, wider := range []pair{{0, 0}, {0, c.object}, {c.subject, 0}, {s, o}, {s, c.object}, {c.subject, o}} { // the first class has "*"
 			if wider != (pair{c.subject, c.object}) {
 				rest = rest.without(at[wider])
 			}

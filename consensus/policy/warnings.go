@@ -35,11 +35,16 @@ func (p *Policy) Warnings(dir Directory) []Warning {
 			warn(g.Place, `"users" changes nothing: only shell, files and run act as an OS user`)
 		}
 		for _, s := range g.Src {
-			_, device := x.byName[s.Name]
+			named := x.named(s.Name)
+			device := named != nil
 			switch {
 			case s.Kind == WithTag && x.tags[s.Name] == nil:
 				warn(s.Place, "no device carries %s", s)
 			case s.Kind != Name || x.isTechnician(s.Name):
+			case named.meets(x.exits):
+				warn(s.Place, "%s is an exit, and nothing comes in through an exit", s)
+			case g.IP == nil && named.meets(x.byNature[lan]):
+				warn(s.Place, "%s is a route or host, and only technicians use verbs", s)
 			case g.IP == nil && device:
 				warn(s.Place, "%s is a device, and only technicians use verbs", s)
 			case g.IP == nil:
@@ -49,16 +54,15 @@ func (p *Policy) Warnings(dir Directory) []Warning {
 			}
 		}
 		for _, s := range g.Dst {
-			i, device := x.byName[s.Name]
 			switch {
 			case s.Kind == WithTag && x.tags[s.Name] == nil:
 				warn(s.Place, "no device carries %s", s)
 			case s.Kind == InRole && x.roles[s.Name] == nil:
 				warn(s.Place, "no device has %s", s)
-			case s.Kind == Name && !device:
-				warn(s.Place, "no device is called %s; one that joins under that name falls under this grant", s)
-			case s.Kind == Name && x.byod.has(i) && slices.ContainsFunc(g.Verbs, func(v Verb) bool { return !v.onBYOD() }):
-				warn(s.Place, "%s belongs to its user: every verb but ping, view and control is denied there", s)
+			case s.Kind == Name:
+				if format := x.futile(&g, x.named(s.Name)); format != "" {
+					warn(s.Place, format, s)
+				}
 			}
 		}
 	}
@@ -66,4 +70,26 @@ func (p *Policy) Warnings(dir Directory) []Warning {
 		return cmp.Or(cmp.Compare(a.Line, b.Line), cmp.Compare(a.Column, b.Column))
 	})
 	return out
+}
+
+// futile says what of a grant comes to nothing on the destinations of one name, as a
+// format for that name; it is empty where all of it counts.
+func (x *index) futile(g *Grant, named set) string {
+	switch {
+	case named == nil:
+		return "no device is called %s; one that joins under that name falls under this grant"
+	case named.meets(x.byNature[byod]) && slices.ContainsFunc(g.Verbs, func(v Verb) bool { return !byod.takes(v) }):
+		return "%s belongs to its user: every verb but ping, view and control is denied there"
+	case named.meets(x.clients) && g.IP == nil && !slices.ContainsFunc(g.Verbs, client.takes):
+		return `%s is a stock WireGuard client: only "ip" and ping apply to it`
+	case named.meets(x.exits) && g.IP == nil:
+		return `%s is an exit: only "ip" applies to it`
+	case named.meets(x.unrouted) && g.Verbs == nil:
+		return `%s is in no route of its site, so "ip" does not apply to it`
+	case named.meets(x.byNature[lan]) && g.IP == nil && !slices.ContainsFunc(g.Verbs, lan.takes):
+		return "%s does not run warren, which files and run need"
+	case named.meets(x.byNature[lan]) && g.Consent && slices.ContainsFunc(g.Verbs, Verb.Watches):
+		return "nobody can be asked at %s, so this grant gives no view or control there"
+	}
+	return ""
 }

@@ -3,7 +3,8 @@
 //
 //	trust log --.
 //	policy    --+-- View, Self --> For --> Plan -- Mesh    --> mesh/engine
-//	facts     --'                              '-- Session --> session/broker
+//	facts     --'                              |-- Session --> session/broker
+//	                                           '-- Gateway --> gateway/...
 //
 // A node computes its Plan anew whenever the View changes, and when Plan.Until
 // has come, and hands each subsystem its part. Nobody tells a machine whom to trust:
@@ -17,6 +18,10 @@
 // a grant. Revoked machines and technicians are in no plan. A machine whose
 // record has ended keeps only the controllers, which may renew it; the plan of
 // a revoked machine is empty and says so.
+//
+// A machine knows only those networks and stock WireGuard clients that it has a
+// grant with; their gateways are its peers. A gateway counts the grants of its LAN
+// and its clients as its own, and filters for them.
 //
 // Promises: For reads no clock and keeps nothing; equal input gives an equal
 // Plan, with peers sorted by NodeID and the rest in the policy's order. A Plan

@@ -9,7 +9,6 @@ import (
 
 	"warren/consensus/policy"
 	"warren/mesh"
-	"warren/mesh/filter"
 	"warren/mesh/identity"
 	"warren/node/problem"
 )
@@ -132,49 +131,4 @@ func prefixes(addrs []netip.Addr) []netip.Prefix {
 		out[i] = netip.PrefixFrom(a, a.BitLen())
 	}
 	return out
-}
-
-// filter fills in what peers may begin here. The mesh's own ports are open to
-// the whole overlay rather than to a list of peers: WireGuard takes packets
-// from peers only, each from its own addresses, and so the rules stay as they
-// are while peers come and go.
-func (b *builder) filter() {
-	overlay, here := b.plan.Mesh.Routes, b.plan.Mesh.Addresses
-	rules := &filter.Rules{List: []filter.Rule{
-		{Srcs: overlay, Dsts: here, Protocol: filter.TCP, Ports: filter.Port(mesh.PeerPort)},
-		{Srcs: overlay, Dsts: here, Protocol: filter.UDP, Ports: filter.Port(mesh.SessionPort)},
-		{Srcs: overlay, Dsts: here, Protocol: filter.TCP, Ports: filter.Port(mesh.GossipPort)},
-		{Srcs: overlay, Dsts: here, Protocol: filter.UDP, Ports: filter.Port(mesh.GossipPort)},
-		{Srcs: overlay, Dsts: here, Protocol: filter.ICMP, Ports: filter.AllPorts()},
-	}}
-	for _, g := range b.compiled.Packets(b.self.ID) {
-		var from []netip.Prefix
-		for _, d := range g.From {
-			from = append(from, prefixes(d.Addresses)...)
-		}
-		for _, p := range g.IP {
-			rules.List = append(rules.List, filter.Rule{Srcs: from, Dsts: here, Protocol: protocol(p.Protocol), Ports: ports(p)})
-		}
-	}
-	b.plan.Mesh.Filter = rules
-}
-
-func protocol(p policy.Protocol) filter.Protocol {
-	switch p {
-	case policy.TCP:
-		return filter.TCP
-	case policy.UDP:
-		return filter.UDP
-	case policy.ICMP:
-		return filter.ICMP
-	case policy.Any:
-	}
-	return filter.Any
-}
-
-func ports(p policy.Ports) filter.Ports {
-	if p.Protocol == policy.TCP || p.Protocol == policy.UDP {
-		return filter.Ports{First: p.First, Last: p.Last}
-	}
-	return filter.AllPorts()
 }

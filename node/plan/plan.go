@@ -68,7 +68,7 @@ func For(view View, self Self) (Plan, error) {
 		return Plan{}, fmt.Errorf("machine %s: %w", self.ID.Short(), ErrNotMember)
 	}
 	record, ok := view.Log.Device(self.ID)
-	if !ok {
+	if !ok || record.Client != nil {
 		return Plan{}, fmt.Errorf("machine %s: %w", self.ID.Short(), ErrNotMember)
 	}
 	p := Plan{
@@ -84,7 +84,7 @@ func For(view View, self Self) (Plan, error) {
 		}}
 		return p, nil
 	}
-	b := &builder{view: view, self: record, plan: &p}
+	b := &builder{view: view, self: record, wants: self, lans: NewLANs(view.Log.Sites()), plan: &p}
 	b.dir, p.Until = policy.Members(view.Log, view.Now)
 	b.compiled = policy.Compile(view.Policy, b.dir)
 	b.build()
@@ -95,6 +95,9 @@ func For(view View, self Self) (Plan, error) {
 type builder struct {
 	view     View
 	self     trust.Device
+	wants    Self
+	site     trust.Site // the one that it is a gateway of
+	lans     LANs
 	dir      policy.Directory
 	inForce  bool // self is in dir
 	compiled *policy.Compiled
@@ -104,6 +107,9 @@ type builder struct {
 func (b *builder) build() {
 	b.inForce = slices.ContainsFunc(b.dir.Devices, func(d policy.Device) bool { return d.ID == b.self.ID })
 	b.network()
+	b.serve()
+	b.remote()
+	b.exit()
 	b.filter()
 	b.sessions()
 	b.problems()

@@ -27,7 +27,10 @@ func (b *builder) relayMembers() []*policy.Device {
 	var out []*policy.Device
 	for i := range b.dir.Devices {
 		d := &b.dir.Devices[i]
-		if e, ok := b.view.Endpoints(d.ID); ok && e.Relay != nil && MayRelay(d.Roles) {
+		if d.Client != nil || !MayRelay(d.Roles) {
+			continue
+		}
+		if e, ok := b.view.Endpoints(d.ID); ok && e.Relay != nil {
 			out = append(out, d)
 		}
 	}
@@ -50,24 +53,20 @@ func MayRelay(roles []string) bool {
 // relay, and everybody where this machine is one. That two meet allows no
 // packet beyond the mesh's own ports.
 func (b *builder) reachable() []*policy.Device {
-	var out []*policy.Device
-	known := map[identity.NodeID]bool{b.self.ID: true}
-	add := func(d *policy.Device) {
-		if !known[d.ID] {
-			known[d.ID] = true
-			out = append(out, d)
-		}
-	}
-	for d := range b.compiled.Peers(b.self.ID) {
-		add(d)
-	}
-	for _, d := range b.relayMembers() {
-		add(d)
-		if d.ID != b.self.ID {
-			continue
-		}
+	relays := b.relayMembers()
+	if slices.ContainsFunc(relays, func(d *policy.Device) bool { return d.ID == b.self.ID }) {
+		out := make([]*policy.Device, 0, len(b.dir.Devices))
 		for i := range b.dir.Devices {
-			add(&b.dir.Devices[i])
+			if d := &b.dir.Devices[i]; d.Client == nil && d.ID != b.self.ID {
+				out = append(out, d)
+			}
+		}
+		return out
+	}
+	out := slices.Collect(b.compiled.Peers(b.self.ID))
+	for _, d := range relays {
+		if !slices.Contains(out, d) {
+			out = append(out, d)
 		}
 	}
 	return out
@@ -80,8 +79,7 @@ func (b *builder) relays() {
 	}
 	c := &b.plan.Mesh
 	for _, d := range b.relayMembers() {
-		met := slices.ContainsFunc(c.Peers, func(p mesh.Peer) bool { return p.ID == d.ID })
-		if !met && d.ID != b.self.ID {
+		if b.findPeer(d.ID) == nil && d.ID != b.self.ID {
 			continue
 		}
 		e, _ := b.view.Endpoints(d.ID)

@@ -24,10 +24,23 @@ func (b *builder) sessions() {
 			b.plan.Session.Technicians = append(b.plan.Session.Technicians, session.Technician{Key: t.Key, Name: t.Name, Node: t.Node})
 		}
 	}
-	for _, g := range b.compiled.Sessions(b.self.ID) {
-		if nodes[g.Technician.Node] {
-			b.plan.Session.Grants = append(b.plan.Session.Grants, grants(g)...)
+	add := func(host string, all []policy.SessionGrant) {
+		for _, g := range all {
+			if !nodes[g.Technician.Node] {
+				continue
+			}
+			for _, one := range grants(g) {
+				one.Host = host
+				b.plan.Session.Grants = append(b.plan.Session.Grants, one)
+			}
 		}
+	}
+	add("", b.compiled.Sessions(b.self.ID))
+	for _, h := range b.site.Hosts {
+		b.plan.Session.Hosts = append(b.plan.Session.Hosts, session.Host{
+			Name: h.Name, Site: b.site.Label, Address: h.Address, SSH: h.SSH, Web: h.Web, VNC: h.VNC, MAC: h.MAC,
+		})
+		add(h.Name, b.compiled.HostSessions(b.site.Label, h.Name))
 	}
 }
 

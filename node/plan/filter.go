@@ -1,0 +1,118 @@
+package plan
+
+import (
+	"net/netip"
+	"slices"
+
+	"warren/consensus/policy"
+	"warren/consensus/trust"
+	"warren/gateway"
+	"warren/mesh"
+	"warren/mesh/filter"
+)
+
+// filter fills in what peers may begin here. The mesh's own ports are open to
+// the whole overlay rather than to a list of peers: WireGuard takes packets
+// from peers only, each from its own addresses, and so the rules stay as they
+// are while peers come and go.
+func (b *builder) filter() {
+	overlay, here := b.plan.Mesh.Routes, b.plan.Mesh.Addresses
+	rules := &filter.Rules{List: []filter.Rule{
+		{Srcs: overlay, Dsts: here, Protocol: filter.TCP, Ports: filter.Port(mesh.PeerPort)},
+		{Srcs: overlay, Dsts: here, Protocol: filter.UDP, Ports: filter.Port(mesh.SessionPort)},
+		{Srcs: overlay, Dsts: here, Protocol: filter.TCP, Ports: filter.Port(mesh.GossipPort)},
+		{Srcs: overlay, Dsts: here, Protocol: filter.UDP, Ports: filter.Port(mesh.GossipPort)},
+		{Srcs: overlay, Dsts: here, Protocol: filter.ICMP, Ports: filter.AllPorts()},
+	}}
+	allow := func(from, to []netip.Prefix, ip []policy.Ports) {
+		if len(from) == 0 || len(to) == 0 {
+			return
+		}
+		for _, p := range ip {
+			rules.List = append(rules.List, filter.Rule{Srcs: from, Dsts: to, Protocol: protocol(p.Protocol), Ports: ports(p)})
+		}
+	}
+	// A LAN host that begins a connection appears under its virtual address.
+	virtual := func(r trust.Route) []netip.Prefix { return []netip.Prefix{r.Virtual} }
+	for _, g := range b.compiled.Packets(b.self.ID) {
+		allow(devicePrefixes(g.From), here, g.IP)
+		if from := b.resourcePrefixes(g.From, virtual); from != nil {
+			allow(from, here, withoutMeshPorts(g.IP))
+		}
+	}
+	for _, g := range b.compiled.Forwarded(b.self.ID) {
+		allow(slices.Concat(devicePrefixes(g.From), b.resourcePrefixes(g.From, virtual)),
+			slices.Concat(devicePrefixes(g.To), b.resourcePrefixes(g.To, b.lans.Routed)), g.IP)
+	}
+	allow(here, prefixes(b.plan.Mesh.Clients), []policy.Ports{{Protocol: policy.ICMP}})
+	b.plan.Mesh.Filter = rules
+}
+
+func devicePrefixes(p policy.Parties) []netip.Prefix {
+	out := make([]netip.Prefix, 0, 2*len(p.Devices))
+	for _, d := range p.Devices {
+		for _, a := range d.Addresses {
+			out = append(out, netip.PrefixFrom(a, a.BitLen()))
+		}
+	}
+	return out
+}
+
+// resourcePrefixes are the addresses of resources, where under gives those of a route.
+func (b *builder) resourcePrefixes(p policy.Parties, under func(trust.Route) []netip.Prefix) (out []netip.Prefix) {
+	whole := map[*trust.Route]bool{}
+	for _, r := range p.Resources {
+		switch {
+		case r.Kind == policy.Exit:
+			out = append(out, b.plan.Gateway.Exit...)
+		case r.Kind == policy.Route:
+			out, whole[r.Route] = append(out, under(*r.Route)...), true
+		case !whole[r.Route]:
+			for _, in := range under(*r.Route) {
+				out = append(out, netip.PrefixFrom(gateway.Translate(r.Address, in), r.Address.BitLen()))
+			}
+		}
+	}
+	return out
+}
+
+// withoutMeshPorts cuts the mesh's own ports out of a grant: they are for members.
+func withoutMeshPorts(ip []policy.Ports) []policy.Ports {
+	const (
+		first = min(mesh.PeerPort, mesh.SessionPort, mesh.GossipPort)
+		last  = max(mesh.PeerPort, mesh.SessionPort, mesh.GossipPort)
+	)
+	if slices.Contains(ip, policy.Ports{Protocol: policy.Any}) {
+		ip = []policy.Ports{{Protocol: policy.TCP, Last: 65535}, {Protocol: policy.UDP, Last: 65535}, {Protocol: policy.ICMP}}
+	}
+	var out []policy.Ports
+	for _, p := range ip {
+		if p.First < first {
+			out = append(out, policy.Ports{Protocol: p.Protocol, First: p.First, Last: min(p.Last, first-1)})
+		}
+		if p.Last > last {
+			out = append(out, policy.Ports{Protocol: p.Protocol, First: max(p.First, last+1), Last: p.Last})
+		}
+	}
+	return out
+}
+
+func protocol(p policy.Protocol) filter.Protocol {
+	switch p {
+	case policy.TCP:
+		return filter.TCP
+	case policy.UDP:
+		return filter.UDP
+	case policy.ICMP:
+		return filter.ICMP
+	case policy.Any:
+	}
+	return filter.Any
+}
+
+func ports(p policy.Ports) filter.Ports {
+	if p.Protocol == policy.TCP || p.Protocol == policy.UDP {
+		return filter.Ports{First: p.First, Last: p.Last}
+	}
+	return filter.AllPorts()
+}

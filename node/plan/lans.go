@@ -1,0 +1,72 @@
+package plan
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+
+	"go4.org/netipx"
+
+	"warren/consensus/trust"
+)
+
+// LANs knows which own prefixes of routes are ambiguous in a mesh.
+type LANs struct{ shared map[netip.Prefix]bool }
+
+// NewLANs compares the routes of all sites.
+func NewLANs(sites []trust.Site) LANs {
+	var all []netip.Prefix
+	for _, s := range sites {
+		for _, r := range s.Routes {
+			all = append(all, r.Prefix)
+		}
+	}
+	// Prefixes nest or lie apart, so in this order each follows the widest that holds it.
+	slices.SortFunc(all, func(a, b netip.Prefix) int { return cmp.Or(a.Addr().Compare(b.Addr()), a.Bits()-b.Bits()) })
+	l := LANs{shared: map[netip.Prefix]bool{}}
+	var widest netip.Prefix
+	for _, p := range all {
+		if widest.Overlaps(p) {
+			l.shared[widest], l.shared[p] = true, true
+		} else {
+			widest = p
+		}
+	}
+	return l
+}
+
+// Routed gives the prefixes under which members reach r: the virtual one, and then
+// its own unless that overlaps another route's or is on loopback.
+func (l LANs) Routed(r trust.Route) []netip.Prefix {
+	if l.shared[r.Prefix] || r.Prefix.Addr().IsLoopback() {
+		return []netip.Prefix{r.Virtual}
+	}
+	return []netip.Prefix{r.Virtual, r.Prefix}
+}
+
+// Internet is what an exit leads to: the public addresses that belong neither to the
+// overlay nor to a site. The ranges for documentation count as public.
+func Internet(log *trust.Log) []netip.Prefix {
+	var b netipx.IPSetBuilder
+	b.AddPrefix(netip.MustParsePrefix("0.0.0.0/0"))
+	b.AddPrefix(netip.MustParsePrefix("2000::/3"))
+	for _, special := range []string{ // RFC 6890, and multicast
+		"0.0.0.0/8", "10.0.0.0/8", "100.64.0.0/10", "127.0.0.0/8", "169.254.0.0/16", "172.16.0.0/12",
+		"192.0.0.0/24", "192.168.0.0/16", "198.18.0.0/15", "224.0.0.0/3",
+		"2002::/16", // 6to4 embeds any IPv4 address
+	} {
+		b.RemovePrefix(netip.MustParsePrefix(special))
+	}
+	b.RemovePrefix(log.IPv4Range())
+	for _, s := range log.Sites() {
+		for _, r := range s.Routes {
+			b.RemovePrefix(r.Prefix)
+			b.RemovePrefix(r.Virtual)
+		}
+		for _, h := range s.Hosts {
+			b.Remove(h.Address)
+		}
+	}
+	set, _ := b.IPSet() // it fails for invalid prefixes, which no log holds
+	return set.Prefixes()
+}
