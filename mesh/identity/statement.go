@@ -43,6 +43,8 @@ const (
 
 	TypeDocument    Type = "warren/document/v1"
 	TypeDocumentKey Type = "warren/document-key/v1"
+
+	TypeGatewayState Type = "warren/gateway-state/v1"
 )
 
 // ErrStatement is what every refusal of a statement wraps.
