@@ -3,65 +3,22 @@
 package x11
 
 import (
-	"bytes"
 	"context"
 	"errors"
-	"fmt"
-	"strconv"
 	"sync"
 	"time"
-	"unicode/utf8"
 
 	"github.com/jezek/xgb/xfixes"
 	"github.com/jezek/xgb/xproto"
 
 	warrenv1 "warren/api/warren/v1"
-	"warren/session"
 	"warren/session/screen"
+	"warren/session/screen/copies"
 	"warren/session/screen/words"
 )
 
-const (
-	// maxCopy bounds what travels at once, in bytes.
-	maxCopy = 8 << 20
-	// maxCopies bounds how often, each way and minute: each is a record of the
-	// audit log.
-	maxCopies = 12
-	// copyPart is how much of a copy one event carries.
-	copyPart = 12 << 10
-
-	mimeText = "text/plain;charset=utf-8"
-	mimePNG  = "image/png"
-	magicPNG = "\x89PNG\r\n\x1a\n"
-)
-
-// content is what is copied.
-type content struct {
-	mime string
-	data []byte
-}
-
-// words are the audit log's.
-func (c content) words(way string) string {
-	what := "text"
-	if c.mime == mimePNG {
-		what = "a picture"
-	}
-	return fmt.Sprintf("copied %s, %d bytes, %s", what, len(c.data), way)
-}
-
-// check finds what is not what it says to be.
-func (c content) check() error {
-	switch {
-	case c.mime == mimeText && !utf8.Valid(c.data):
-		return errors.New("text that is not UTF-8")
-	case c.mime == mimePNG && !bytes.HasPrefix(c.data, []byte(magicPNG)):
-		return errors.New("a picture that is no PNG")
-	case c.mime != mimeText && c.mime != mimePNG:
-		return fmt.Errorf("%.40q, which is neither text nor a PNG", c.mime)
-	}
-	return nil
-}
+// maxCopy bounds what travels at once, in bytes.
+const maxCopy = 8 << 20
 
 // clipboard is a seat's: it owns the display's CLIPBOARD once the viewer has
 // copied something, and reads it when a program of the display has.
@@ -77,13 +34,12 @@ type clipboard struct {
 	work   sync.WaitGroup
 
 	mu     sync.Mutex
-	own    content // what is offered
-	coming content
-	total  int
-	out    *content        // waits to be sent; the newest wins
+	own    copies.Content // what is offered
+	coming copies.Receiver
+	out    *copies.Content // waits to be sent; the newest wins
 	note   *words.Sentence // waits to be said
 	wake   chan struct{}
-	count  [2]rate
+	sent   copies.Rate
 
 	// Of run alone.
 	reading reading
@@ -92,27 +48,10 @@ type clipboard struct {
 	latinIs []byte
 }
 
-// rate counts within a minute.
-type rate struct {
-	since time.Time
-	n     int
-}
-
-func (r *rate) take(now time.Time) bool {
-	if now.Sub(r.since) >= time.Minute {
-		r.since, r.n = now, 0
-	}
-	r.n++
-	return r.n <= maxCopies
-}
-
-// spent tells that no more is taken within this minute.
-func (r *rate) spent(now time.Time) bool { return now.Sub(r.since) < time.Minute && r.n >= maxCopies }
-
 func openClipboard(s *seat) (*clipboard, error) {
 	c := &clipboard{s: s, atoms: map[string]xproto.Atom{}, events: make(chan event, 256), quit: make(chan struct{}), wake: make(chan struct{}, 1)}
 	for _, name := range []string{
-		"CLIPBOARD", "TARGETS", "TIMESTAMP", "INCR", "UTF8_STRING", "TEXT", "text/plain", mimeText, mimePNG, "_WARREN_CLIPBOARD",
+		"CLIPBOARD", "TARGETS", "TIMESTAMP", "INCR", "UTF8_STRING", "TEXT", "text/plain", copies.Text, copies.PNG, "_WARREN_CLIPBOARD",
 	} {
 		r, err := xproto.InternAtom(s.Conn, false, uint16(len(name)), name).Reply() //nolint:gosec // short names
 		if err != nil {
@@ -169,41 +108,21 @@ func (c *clipboard) take(_ context.Context, p *warrenv1.ScreenClipboard) error {
 	if in, _ := c.s.Clipboard(); !in {
 		return screen.Unable(words.NoCopyIn.Say())
 	}
-	if p.GetTotal() > maxCopy {
-		return screen.Unable(words.CopyTooLarge.Say(strconv.Itoa(maxCopy >> 20)))
-	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if p.GetOffset() == 0 {
-		c.coming, c.total = content{mime: p.GetMime()}, int(p.GetTotal())
-	}
-	switch {
-	case p.GetMime() != c.coming.mime || int(p.GetOffset()) != len(c.coming.data) || int(p.GetTotal()) != c.total:
-		return fmt.Errorf("a part of a copy out of turn: %w", session.ErrInvalid)
-	case len(c.coming.data)+len(p.GetPart()) > c.total || c.total == 0:
-		return fmt.Errorf("a copy longer than it says: %w", session.ErrInvalid)
-	}
-	c.coming.data = append(c.coming.data, p.GetPart()...)
-	if len(c.coming.data) < c.total {
-		return nil
-	}
-	whole := c.coming
-	c.coming, c.total = content{}, 0
-	if err := whole.check(); err != nil {
-		return fmt.Errorf("%w: %w", err, session.ErrInvalid)
-	}
-	if !c.count[0].take(time.Now()) {
-		return screen.Unable(words.TooManyCopies.Say(strconv.Itoa(maxCopies)))
+	whole, err := c.coming.Add(p, maxCopy)
+	if whole.Data == nil {
+		return err
 	}
 	c.own = whole
-	err := c.s.ask(func() error {
+	err = c.s.ask(func() error {
 		if err := xproto.SetSelectionOwnerChecked(c.s.Conn, c.window, c.atoms["CLIPBOARD"], xproto.TimeCurrentTime).Check(); err != nil {
 			return err
 		}
 		return c.s.keys.sync()
 	})
 	if err == nil {
-		c.audit(whole.words("to the device"))
+		c.audit(whole.Describe("to the device"))
 	}
 	return err
 }
@@ -264,8 +183,8 @@ func le32(b []byte) uint32 {
 }
 
 // deliver hands what was read to send.
-func (c *clipboard) deliver(got content) {
-	if got.check() != nil || len(got.data) == 0 {
+func (c *clipboard) deliver(got copies.Content) {
+	if got.Check() != nil || len(got.Data) == 0 {
 		return
 	}
 	c.queue(func() { c.out = &got })
@@ -274,7 +193,7 @@ func (c *clipboard) deliver(got content) {
 // queue puts something down for send, if not too much came within a minute.
 func (c *clipboard) queue(put func()) {
 	c.mu.Lock()
-	if c.count[1].take(time.Now()) {
+	if c.sent.Take(time.Now()) {
 		put()
 	}
 	c.mu.Unlock()
@@ -304,15 +223,9 @@ func (c *clipboard) send() {
 		if next == nil {
 			continue
 		}
-		c.audit(next.words("from the device"))
-		for at := 0; at < len(next.data); at += copyPart {
-			part := &warrenv1.ScreenClipboard{
-				Mime: next.mime, Total: uint32(len(next.data)), Offset: uint32(at), //nolint:gosec // bounded by maxCopy
-				Part: next.data[at:min(at+copyPart, len(next.data))],
-			}
-			if c.s.options.Emit(&warrenv1.ScreenEvent{Event: &warrenv1.ScreenEvent_Clipboard{Clipboard: part}}) != nil {
-				return
-			}
+		c.audit(next.Describe("from the device"))
+		if next.Send(c.s.options.Emit) != nil {
+			return
 		}
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/jezek/xgb/xproto"
+
+	"warren/session/screen/copies"
 )
 
 const (
@@ -30,11 +32,11 @@ type handing struct {
 }
 
 // offers are the targets in which a content is to be had.
-func (c *clipboard) offers(own content) []xproto.Atom {
-	if own.mime == mimePNG {
-		return []xproto.Atom{c.atoms[mimePNG]}
+func (c *clipboard) offers(own copies.Content) []xproto.Atom {
+	if own.Mime == copies.PNG {
+		return []xproto.Atom{c.atoms[copies.PNG]}
 	}
-	return []xproto.Atom{c.atoms["UTF8_STRING"], c.atoms[mimeText], c.atoms["text/plain"], c.atoms["TEXT"], c.atoms["STRING"]}
+	return []xproto.Atom{c.atoms["UTF8_STRING"], c.atoms[copies.Text], c.atoms["text/plain"], c.atoms["TEXT"], c.atoms["STRING"]}
 }
 
 // offer answers a program that pastes.
@@ -55,14 +57,14 @@ func (c *clipboard) offer(e xproto.SelectionRequestEvent) {
 }
 
 // put writes a content to a program's property.
-func (c *clipboard) put(to xproto.Window, property, target xproto.Atom, own content) bool {
+func (c *clipboard) put(to xproto.Window, property, target xproto.Atom, own copies.Content) bool {
 	set := func(kind xproto.Atom, format byte, data []byte) {
 		n := len(data) / int(format/8)
 		xproto.ChangeProperty(c.s.Conn, xproto.PropModeReplace, to, property, kind, format, uint32(n), data) //nolint:gosec // bounded by maxCopy
 	}
 	offers := c.offers(own)
 	switch {
-	case len(own.data) == 0:
+	case len(own.Data) == 0:
 		return false
 	case target == c.atoms["TARGETS"]:
 		var list []byte
@@ -74,7 +76,7 @@ func (c *clipboard) put(to xproto.Window, property, target xproto.Atom, own cont
 	case !slices.Contains(offers, target):
 		return false
 	}
-	data := own.data
+	data := own.Data
 	kind := target
 	switch target {
 	case c.atoms["STRING"]:
@@ -96,24 +98,13 @@ func (c *clipboard) put(to xproto.Window, property, target xproto.Atom, own cont
 	return true
 }
 
-// latin is latin1 of what is offered, made once: sixteen programs may lie with
+// latin is copies.Latin1 of what is offered, made once: sixteen programs may lie with
 // theirs half taken.
 func (c *clipboard) latin(text []byte) []byte {
 	if len(c.latinOf) != len(text) || len(text) > 0 && &c.latinOf[0] != &text[0] {
-		c.latinOf, c.latinIs = text, latin1(text)
+		c.latinOf, c.latinIs = text, copies.Latin1(text)
 	}
 	return c.latinIs
-}
-
-// latin1 is a text as STRING has it; what is not in it becomes a question mark.
-func latin1(text []byte) (out []byte) {
-	for _, r := range string(text) {
-		if r > 0xff {
-			r = '?'
-		}
-		out = append(out, byte(r)) //nolint:gosec // bounded above
-	}
-	return out
 }
 
 // handOn gives a program its next piece; an empty one is the end.

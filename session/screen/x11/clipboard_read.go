@@ -12,6 +12,7 @@ import (
 
 	"github.com/jezek/xgb/xproto"
 
+	"warren/session/screen/copies"
 	"warren/session/screen/words"
 )
 
@@ -42,7 +43,7 @@ type reading struct {
 // read asks the new owner what it has, where that may still travel.
 func (c *clipboard) read() {
 	c.mu.Lock()
-	spent := c.count[1].spent(time.Now())
+	spent := c.sent.Spent(time.Now())
 	c.mu.Unlock()
 	if spent {
 		return
@@ -89,7 +90,7 @@ func (c *clipboard) choose(list []byte) xproto.Atom {
 	for ; len(list) >= 4; list = list[4:] {
 		has = append(has, xproto.Atom(binary.LittleEndian.Uint32(list)))
 	}
-	for _, name := range []string{"UTF8_STRING", mimeText, mimePNG, "STRING"} {
+	for _, name := range []string{"UTF8_STRING", copies.Text, copies.PNG, "STRING"} {
 		if slices.Contains(has, c.atoms[name]) {
 			return c.atoms[name]
 		}
@@ -142,18 +143,18 @@ func (c *clipboard) say(note words.Sentence) {
 
 // whole hands on what was read.
 func (c *clipboard) whole() {
-	got := content{mime: mimeText, data: c.reading.got}
+	got := copies.Content{Mime: copies.Text, Data: c.reading.got}
 	switch c.reading.target {
-	case c.atoms[mimePNG]:
-		got.mime = mimePNG
+	case c.atoms[copies.PNG]:
+		got.Mime = copies.PNG
 	case c.atoms["STRING"]:
 		var b strings.Builder
-		for _, one := range got.data {
+		for _, one := range got.Data {
 			b.WriteRune(rune(one))
 		}
-		got.data = []byte(b.String())
+		got.Data = []byte(b.String())
 	default:
-		got.data = bytes.ToValidUTF8(got.data, []byte("\uFFFD"))
+		got.Data = bytes.ToValidUTF8(got.Data, []byte("\uFFFD"))
 	}
 	c.reading = reading{}
 	c.deliver(got)

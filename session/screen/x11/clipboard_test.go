@@ -23,6 +23,7 @@ import (
 	"warren/scripts/waittest"
 	"warren/session"
 	"warren/session/screen"
+	"warren/session/screen/copies"
 	"warren/session/screen/words"
 )
 
@@ -30,9 +31,9 @@ import (
 type copier struct {
 	typist
 	mu    sync.Mutex
-	got   content
+	got   copies.Content
 	total int
-	whole []content
+	whole []copies.Content
 	notes []string // of the viewer
 	audit []string
 }
@@ -66,12 +67,12 @@ func (c *copier) event(e *warrenv1.ScreenEvent) error {
 	}
 	p := e.GetClipboard()
 	if p.GetOffset() == 0 {
-		c.got, c.total = content{mime: p.GetMime()}, int(p.GetTotal())
+		c.got, c.total = copies.Content{Mime: p.GetMime()}, int(p.GetTotal())
 	}
-	if int(p.GetOffset()) != len(c.got.data) || int(p.GetTotal()) != c.total || len(p.GetPart()) > copyPart {
-		c.Errorf("a part at %d of %d after %d bytes", p.GetOffset(), p.GetTotal(), len(c.got.data))
+	if int(p.GetOffset()) != len(c.got.Data) || int(p.GetTotal()) != c.total || len(p.GetPart()) > copies.PartSize {
+		c.Errorf("a part at %d of %d after %d bytes", p.GetOffset(), p.GetTotal(), len(c.got.Data))
 	}
-	if c.got.data = append(c.got.data, p.GetPart()...); len(c.got.data) == c.total {
+	if c.got.Data = append(c.got.Data, p.GetPart()...); len(c.got.Data) == c.total {
 		c.whole = append(c.whole, c.got)
 	}
 	return nil
@@ -79,9 +80,9 @@ func (c *copier) event(e *warrenv1.ScreenEvent) error {
 
 // copy is what the viewer's page sends.
 func (c *copier) copy(mime string, b []byte) error {
-	for at := 0; at < len(b); at += copyPart {
+	for at := 0; at < len(b); at += copies.PartSize {
 		err := c.seat.Take(context.Background(), &warrenv1.ScreenInput{Input: &warrenv1.ScreenInput_Clipboard{Clipboard: &warrenv1.ScreenClipboard{
-			Mime: mime, Total: uint32(len(b)), Offset: uint32(at), Part: b[at:min(at+copyPart, len(b))],
+			Mime: mime, Total: uint32(len(b)), Offset: uint32(at), Part: b[at:min(at+copies.PartSize, len(b))],
 		}}})
 		if err != nil {
 			return err
@@ -90,7 +91,7 @@ func (c *copier) copy(mime string, b []byte) error {
 	return nil
 }
 
-func (c *copier) seen() (whole []content, notes, audit []string) {
+func (c *copier) seen() (whole []copies.Content, notes, audit []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.Clone(c.whole), slices.Clone(c.notes), slices.Clone(c.audit)
@@ -126,7 +127,7 @@ func somePNG(n int) []byte {
 	for i := range b {
 		b[i] = byte(r.Uint32())
 	}
-	return append([]byte(magicPNG), b...)
+	return append([]byte("\x89PNG\r\n\x1a\n"), b...)
 }
 
 // TestClipboard: text and pictures, small and in pieces, both ways, each in the
@@ -139,10 +140,10 @@ func TestClipboard(t *testing.T) {
 		mime, target string
 		data         []byte
 	}{
-		{mimeText, "UTF8_STRING", []byte("Grüße, 漢字 🙂\nund mehr")},
-		{mimeText, "UTF8_STRING", large},
-		{mimePNG, "image/png", somePNG(1000)},
-		{mimePNG, "image/png", somePNG(5 << 20)},
+		{copies.Text, "UTF8_STRING", []byte("Grüße, 漢字 🙂\nund mehr")},
+		{copies.Text, "UTF8_STRING", large},
+		{copies.PNG, "image/png", somePNG(1000)},
+		{copies.PNG, "image/png", somePNG(5 << 20)},
 	} {
 		if err := c.copy(one.mime, one.data); err != nil {
 			t.Fatal(err)
@@ -152,8 +153,8 @@ func TestClipboard(t *testing.T) {
 		}
 		s.copy(t, one.target, one.data)
 		waittest.Until(t, "the copy has come", func() bool { w, _, _ := c.seen(); return len(w) == i+1 })
-		if w, _, _ := c.seen(); w[i].mime != one.mime || !bytes.Equal(w[i].data, one.data) {
-			t.Errorf("%d: copied %s of %d bytes, want %d", i, w[i].mime, len(w[i].data), len(one.data))
+		if w, _, _ := c.seen(); w[i].Mime != one.mime || !bytes.Equal(w[i].Data, one.data) {
+			t.Errorf("%d: copied %s of %d bytes, want %d", i, w[i].Mime, len(w[i].Data), len(one.data))
 		}
 	}
 	_, _, audit := c.seen()
@@ -162,7 +163,7 @@ func TestClipboard(t *testing.T) {
 		t.Errorf("audit: %q", audit)
 	}
 	// Programs that know Latin 1 alone.
-	if err := c.copy(mimeText, []byte("Größe 漢")); err != nil {
+	if err := c.copy(copies.Text, []byte("Größe 漢")); err != nil {
 		t.Fatal(err)
 	}
 	if got, err := s.paste(t, "STRING"); err != nil || string(got) != "Gr\xf6\xdfe ?" {
@@ -178,7 +179,7 @@ func TestClipboardDirections(t *testing.T) {
 	s := startServer(t, "-screen", "0", "640x480x24")
 	in := s.copies(t, session.Rights{ClipboardIn: true})
 	out := s.copies(t, session.Rights{ClipboardOut: true})
-	if err := out.copy(mimeText, []byte("secret")); !errors.Is(err, screen.ErrUnable) {
+	if err := out.copy(copies.Text, []byte("secret")); !errors.Is(err, screen.ErrUnable) {
 		t.Errorf("against the policy: %v", err)
 	}
 	if got, err := s.paste(t, "UTF8_STRING"); err == nil && len(got) > 0 {
@@ -265,18 +266,18 @@ func TestNotesDoNotPileUp(t *testing.T) {
 func TestManyWhoPaste(t *testing.T) {
 	s := startServer(t, "-screen", "0", "640x480x24")
 	c := s.copies(t, session.Rights{ClipboardIn: true})
-	if err := c.copy(mimeText, bytes.Repeat([]byte("ö"), incrFrom)); err != nil {
+	if err := c.copy(copies.Text, bytes.Repeat([]byte("ö"), incrFrom)); err != nil {
 		t.Fatal(err)
 	}
 	clip := c.seat.clip.Load()
-	first := clip.latin(clip.own.data)
-	if again := clip.latin(clip.own.data); len(first) != incrFrom || &again[0] != &first[0] {
+	first := clip.latin(clip.own.Data)
+	if again := clip.latin(clip.own.Data); len(first) != incrFrom || &again[0] != &first[0] {
 		t.Errorf("%d bytes, made for each who pastes", len(first))
 	}
-	if err := c.copy(mimeText, []byte("Größe")); err != nil {
+	if err := c.copy(copies.Text, []byte("Größe")); err != nil {
 		t.Fatal(err)
 	}
-	if got := clip.latin(clip.own.data); string(got) != "Gr\xf6\xdfe" {
+	if got := clip.latin(clip.own.Data); string(got) != "Gr\xf6\xdfe" {
 		t.Errorf("another copy is %q", got)
 	}
 }
@@ -317,7 +318,9 @@ func TestCopiesWithoutEnd(t *testing.T) {
 	}
 	clip := c.seat.clip.Load()
 	clip.mu.Lock()
-	clip.count[1] = rate{time.Now(), maxCopies}
+	for range copies.PerMinute {
+		clip.sent.Take(time.Now())
+	}
 	clip.mu.Unlock()
 	for range 5 {
 		owns()
@@ -340,12 +343,12 @@ func TestClipboardBounds(t *testing.T) {
 		p    *warrenv1.ScreenClipboard
 		want error
 	}{
-		{"too large", &warrenv1.ScreenClipboard{Mime: mimeText, Total: maxCopy + 1, Part: []byte("x")}, screen.ErrUnable},
-		{"empty", &warrenv1.ScreenClipboard{Mime: mimeText}, session.ErrInvalid},
-		{"out of turn", &warrenv1.ScreenClipboard{Mime: mimeText, Total: 9, Offset: 5, Part: []byte("x")}, session.ErrInvalid},
-		{"longer than it says", &warrenv1.ScreenClipboard{Mime: mimeText, Total: 1, Part: []byte("xx")}, session.ErrInvalid},
-		{"not UTF-8", &warrenv1.ScreenClipboard{Mime: mimeText, Total: 1, Part: []byte{0xff}}, session.ErrInvalid},
-		{"no PNG", &warrenv1.ScreenClipboard{Mime: mimePNG, Total: 4, Part: []byte("GIF8")}, session.ErrInvalid},
+		{"too large", &warrenv1.ScreenClipboard{Mime: copies.Text, Total: maxCopy + 1, Part: []byte("x")}, screen.ErrUnable},
+		{"empty", &warrenv1.ScreenClipboard{Mime: copies.Text}, session.ErrInvalid},
+		{"out of turn", &warrenv1.ScreenClipboard{Mime: copies.Text, Total: 9, Offset: 5, Part: []byte("x")}, session.ErrInvalid},
+		{"longer than it says", &warrenv1.ScreenClipboard{Mime: copies.Text, Total: 1, Part: []byte("xx")}, session.ErrInvalid},
+		{"not UTF-8", &warrenv1.ScreenClipboard{Mime: copies.Text, Total: 1, Part: []byte{0xff}}, session.ErrInvalid},
+		{"no PNG", &warrenv1.ScreenClipboard{Mime: copies.PNG, Total: 4, Part: []byte("GIF8")}, session.ErrInvalid},
 		{"another kind", &warrenv1.ScreenClipboard{Mime: "text/html", Total: 1, Part: []byte("x")}, session.ErrInvalid},
 	} {
 		if err := part(test.p); !errors.Is(err, test.want) {
@@ -355,8 +358,8 @@ func TestClipboardBounds(t *testing.T) {
 	s.copy(t, "image/png", somePNG(maxCopy+1))
 	waittest.Until(t, "word that it is too large", func() bool { _, notes, _ := c.seen(); return len(notes) == 1 })
 	var err error
-	for range maxCopies + 1 {
-		if err = c.copy(mimeText, []byte("again")); err != nil {
+	for range copies.PerMinute + 1 {
+		if err = c.copy(copies.Text, []byte("again")); err != nil {
 			break
 		}
 	}

@@ -3,10 +3,10 @@
 package x11
 
 import (
-	"image"
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/session/screen"
 	"warren/session/screen/keys"
 	"warren/session/screen/words"
 )
@@ -66,7 +66,7 @@ func (s *seat) letGo(strokes []keys.Stroke) {
 			s.click(button(bit), false)
 		}
 	}
-	s.buttons, s.lapsed, s.wheel = 0, 0, image.Point{}
+	s.buttons, s.lapsed, s.wheel = 0, 0, screen.Wheel{}
 }
 
 // heed notes that the viewer was heard, s.mu held. That it holds something

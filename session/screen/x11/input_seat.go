@@ -46,7 +46,7 @@ type seat struct {
 	state   keys.State // when it was last asked for
 	region  image.Rectangle
 	buttons uint32
-	wheel   image.Point   // what is left of a notch
+	wheel   screen.Wheel
 	pings   uint32        // such questions
 	deaf    xproto.Window // that gave no answer, until the next text
 	lapsed  uint32        // buttons that the viewer held when it fell silent, and holds
@@ -199,7 +199,7 @@ func (s *seat) take(ctx context.Context, in *warrenv1.ScreenInput) error {
 		}
 		return s.strike(ctx, func(st keys.State) []keys.Stroke { return s.board.Text(i.Text, st) })
 	case *warrenv1.ScreenInput_Special:
-		strokes, ok := special(i.Special)
+		strokes, ok := keys.Special(i.Special)
 		if !ok {
 			return screen.Unable(words.NoSpecial.Say(i.Special))
 		}
@@ -322,39 +322,14 @@ func (s *seat) point(p *warrenv1.ScreenPointer) {
 	s.buttons = held
 }
 
-// maxTurn bounds one message's notches.
-const maxTurn = 100
-
-// turn clicks the wheel's buttons for each whole notch; what is left waits for
-// more, and is forgotten where the wheel turns round.
+// turn clicks the wheel's buttons.
 func (s *seat) turn(w *warrenv1.ScreenWheel) error {
 	s.rouse()
-	s.wheel.X = s.notches(s.wheel.X, int(w.GetDx()), 6, 7)
-	s.wheel.Y = s.notches(s.wheel.Y, int(w.GetDy()), 4, 5)
-	return s.keys.sync()
-}
-
-func (s *seat) notches(left, more int, back, forth byte) int {
-	const notch = 120
-	more = min(max(more, -maxTurn*notch), maxTurn*notch)
-	if (left < 0) != (more < 0) && more != 0 {
-		left = 0
-	}
-	left += more
-	for left >= notch || left <= -notch {
-		b := forth
-		if left < 0 {
-			b = back
-		}
+	for _, b := range s.wheel.Turn(w) {
 		s.keys.click(b, true)
 		s.keys.click(b, false)
-		if left < 0 {
-			left += notch
-		} else {
-			left -= notch
-		}
 	}
-	return left
+	return s.keys.sync()
 }
 
 // Close implements screen.Seat.

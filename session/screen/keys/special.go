@@ -1,23 +1,19 @@
-//go:build linux
-
-package x11
+package keys
 
 import (
 	"slices"
 	"strings"
-
-	"warren/session/screen/keys"
 )
 
-// special reads a combination by its name, "ctrl-alt-del", as the events that
+// Special reads a combination by its name, "ctrl-alt-del", as the events that
 // a browser cannot give: its system keeps them to itself.
-func special(name string) ([]keys.Event, bool) {
+func Special(name string) ([]Event, bool) {
 	words := strings.Split(name, "-")
 	if name == "" || len(words) > 5 {
 		return nil, false
 	}
-	var down []keys.Event
-	var flags keys.Flags
+	var down []Event
+	var flags Flags
 	for i, w := range words {
 		code, key, flag := specialKey(w)
 		last := i == len(words)-1
@@ -25,7 +21,7 @@ func special(name string) ([]keys.Event, bool) {
 			return nil, false
 		}
 		flags |= flag
-		down = append(down, keys.Event{Code: "special " + code, Key: key, Down: true, Flags: flags})
+		down = append(down, Event{Code: "special " + code, Key: key, Down: true, Flags: flags})
 	}
 	out := slices.Clone(down)
 	for i := len(down) - 1; i >= 0; i-- {
@@ -37,18 +33,18 @@ func special(name string) ([]keys.Event, bool) {
 }
 
 // specialKey gives a browser's words for one key.
-func specialKey(w string) (code, key string, flag keys.Flags) {
+func specialKey(w string) (code, key string, flag Flags) {
 	switch w {
 	case "ctrl":
-		return "ControlLeft", "Control", keys.FlagControl
+		return "ControlLeft", "Control", FlagControl
 	case "alt":
-		return "AltLeft", "Alt", keys.FlagAlt
+		return "AltLeft", "Alt", FlagAlt
 	case "shift":
-		return "ShiftLeft", "Shift", keys.FlagShift
+		return "ShiftLeft", "Shift", FlagShift
 	case "super", "meta", "win":
-		return "MetaLeft", "Meta", keys.FlagMeta
+		return "MetaLeft", "Meta", FlagMeta
 	case "altgr":
-		return "AltRight", "AltGraph", keys.FlagAltGr
+		return "AltRight", "AltGraph", FlagAltGr
 	case "del", "delete":
 		return "Delete", "Delete", 0
 	case "backspace":
