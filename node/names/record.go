@@ -1,0 +1,109 @@
+package names
+
+import (
+	"iter"
+	"net/netip"
+	"strings"
+
+	"warren/consensus/trust"
+	"warren/gateway"
+)
+
+// Record is a name and its addresses.
+type Record struct {
+	// Name is in lower case, with the domain and without a final dot.
+	Name string
+	// Kind is "device", "client" or "host".
+	Kind string
+	// Addresses has IPv6 first. A host has its virtual address, or none if no route
+	// holds it.
+	Addresses []netip.Addr
+}
+
+// Domain is the mesh's domain. ICANN reserves .internal for private use.
+func Domain(log *trust.Log) string { return log.Name() + ".internal" }
+
+// OfHost is the name of a host in the site with this label.
+func OfHost(log *trust.Log, site, host string) string { return host + "." + site + "." + Domain(log) }
+
+// Short gives a name in lower case, without the final dot and the mesh's domain, and
+// tells whether it had that domain.
+func Short(log *trust.Log, name string) (short string, ours bool) {
+	return strings.CutSuffix(canonical(name), "."+Domain(log))
+}
+
+func canonical(name string) string { return strings.ToLower(strings.TrimSuffix(name, ".")) }
+
+// Lookup finds a full name, in any letter case and with or without the final dot.
+func Lookup(log *trust.Log, name string) (Record, bool) {
+	short, ours := Short(log, name)
+	if !ours {
+		return Record{}, false
+	}
+	first, label, isHost := strings.Cut(short, ".")
+	if !isHost {
+		if d, ok := log.DeviceByName(first); ok && !d.Revoked {
+			return deviceRecord(log, d), true
+		}
+	} else if site, ok := log.Site(label); ok && site.Label == label {
+		if h, ok := site.Host(first); ok {
+			return hostRecord(log, site, h), true
+		}
+	}
+	return Record{}, false
+}
+
+// Reverse finds the record that has an address.
+func Reverse(log *trust.Log, a netip.Addr) (Record, bool) {
+	if d, ok := log.DeviceByAddress(a); ok && !d.Revoked {
+		return deviceRecord(log, d), true
+	}
+	for _, site := range log.Sites() {
+		for _, route := range site.Routes {
+			if !route.Virtual.Contains(a) {
+				continue
+			}
+			own := gateway.Translate(a, route.Prefix)
+			for _, h := range site.Hosts {
+				if h.Address == own {
+					return hostRecord(log, site, h), true
+				}
+			}
+		}
+	}
+	return Record{}, false
+}
+
+// All yields the members by name, then the hosts of each site.
+func All(log *trust.Log) iter.Seq[Record] {
+	return func(yield func(Record) bool) {
+		for d := range log.Devices() {
+			if !d.Revoked && !yield(deviceRecord(log, d)) {
+				return
+			}
+		}
+		for _, site := range log.Sites() {
+			for _, h := range site.Hosts {
+				if !yield(hostRecord(log, site, h)) {
+					return
+				}
+			}
+		}
+	}
+}
+
+func deviceRecord(log *trust.Log, d trust.Device) Record {
+	r := Record{Name: d.Name + "." + Domain(log), Kind: "device", Addresses: []netip.Addr{log.Mesh().Address(d.ID), d.IPv4}}
+	if d.Client != nil {
+		r.Kind = "client"
+	}
+	return r
+}
+
+func hostRecord(log *trust.Log, site trust.Site, h trust.Host) Record {
+	r := Record{Name: OfHost(log, site.Label, h.Name), Kind: "host"}
+	if route, ok := site.RouteOf(h.Address); ok {
+		r.Addresses = []netip.Addr{gateway.Translate(h.Address, route.Virtual)}
+	}
+	return r
+}
