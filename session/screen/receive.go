@@ -55,6 +55,12 @@ func (v *viewer) take(ctx context.Context, message []byte) error {
 		v.mu.Unlock()
 		v.wake()
 		return nil
+	case *warrenv1.ScreenInput_Password:
+		select {
+		case v.passwords <- i.Password:
+		default:
+		}
+		return nil
 	case *warrenv1.ScreenInput_Release:
 		return v.pass(ctx, in)
 	case *warrenv1.ScreenInput_Pointer:

@@ -49,6 +49,10 @@ type Unavailable struct {
 // Error implements error.
 func (u *Unavailable) Error() string { return u.Said.String() }
 
+// Denied ends a session that is not worth opening again as it was, and tells the
+// technician why.
+func Denied(s words.Sentence) error { return &over{said: s} }
+
 // Want is what a session looks for.
 type Want struct {
 	// Display is its name; empty is the machine's choice.
@@ -57,6 +61,11 @@ type Want struct {
 	Virtual bool
 	// Size is the viewer's; zero is unknown.
 	Size image.Point
+	// Host is the adopted host whose display it is; nil is this machine.
+	Host *session.Host
+	// Password asks the technician for the host's password, and may take minutes. wrong
+	// says that the last one was refused.
+	Password func(ctx context.Context, wrong bool) (string, error)
 }
 
 // Backend is one system's way to its displays.

@@ -71,6 +71,7 @@ type viewer struct {
 
 	viewersChanged atomic.Bool
 	woken          chan struct{}
+	passwords      chan string
 
 	sending sync.Mutex // one message at a time
 
@@ -105,7 +106,7 @@ func (t turn) free(ctx context.Context) error {
 
 func newViewer(k *kind, s session.Stream, r session.Request, asked *warrenv1.ScreenRequest) *viewer {
 	return &viewer{
-		kind: k, stream: s, request: r, asked: asked, begun: time.Now(), pacer: newPacer(),
+		kind: k, stream: s, request: r, asked: asked, begun: time.Now(), pacer: newPacer(), passwords: make(chan string, 1),
 		cursors: map[uint32]bool{}, woken: make(chan struct{}, 1), seating: make(turn, 1), inputs: make(chan *warrenv1.ScreenInput, mostInputs), monitor: asked.GetMonitor(),
 		pointer: image.Pt(-1, -1), placed: image.Pt(-1, -1), pictures: rate.NewLimiter(rate.Every(picturesEvery), mostPictures),
 	}
@@ -120,8 +121,13 @@ func (v *viewer) wake() {
 
 // run shows the display until ctx ends, or the display does.
 func (v *viewer) run(ctx context.Context) (err error) {
+	if v.request.Host != nil && v.request.Rights.Consent {
+		return Denied(words.VNCConsent.Say())
+	}
 	size := image.Pt(int(v.asked.GetMaxWidth()), int(v.asked.GetMaxHeight()))
-	v.display, err = v.kind.viewers.cfg.Backend.Open(ctx, Want{Display: v.asked.GetDisplay(), Virtual: v.asked.GetVirtual(), Size: size})
+	v.display, err = v.kind.viewers.cfg.Backend.Open(ctx, Want{
+		Display: v.asked.GetDisplay(), Virtual: v.asked.GetVirtual(), Size: size, Host: v.request.Host, Password: v.password,
+	})
 	if err != nil {
 		return err
 	}

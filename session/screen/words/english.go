@@ -30,6 +30,23 @@ func (c Code) english() string {
 	case DisplayEnded:
 		return "the display has ended"
 
+	case VNCUnreachable:
+		return "no VNC server answers at %s; try: check that the host is on and its VNC server listens there"
+	case VNCRefused:
+		return "the host's VNC server refused the connection: %s"
+	case VNCSecurity:
+		return "the host's VNC server offers only unsupported security types (%s); try: enable VNC password authentication there"
+	case VNCWrongPassword:
+		return "the VNC password was wrong three times"
+	case VNCNoPassword:
+		return "no VNC password was entered in time"
+	case VNCProtocol:
+		return "the host does not follow the VNC protocol: %s; try: check the host's VNC port"
+	case VNCConsent:
+		return "the policy requires consent, and nobody can be asked over VNC; try: a grant on this host without consent"
+	case VNCTextOnly:
+		return "only text can be copied over VNC"
+
 	case Wayland:
 		return "a Wayland session runs here, and Wayland cannot be looked at yet; try: log in there with an X11 (Xorg) session"
 	case NoServer:

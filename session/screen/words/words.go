@@ -43,6 +43,18 @@ const (
 	VirtualOnLinux Code = "virtual-on-linux"
 )
 
+// Of an adopted host's VNC server.
+const (
+	VNCUnreachable   Code = "vnc-unreachable" // address
+	VNCRefused       Code = "vnc-refused"     // reason
+	VNCSecurity      Code = "vnc-security"    // types
+	VNCWrongPassword Code = "vnc-wrong-password"
+	VNCNoPassword    Code = "vnc-no-password"
+	VNCProtocol      Code = "vnc-protocol" // what
+	VNCConsent       Code = "vnc-consent"
+	VNCTextOnly      Code = "vnc-text-only"
+)
+
 // What is not possible.
 const (
 	NoInput         Code = "no-input" // extension

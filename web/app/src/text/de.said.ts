@@ -36,6 +36,15 @@ export const said: Said = {
 	"only-view": ["Sie dürfen hier nur zusehen.", "Ein Admin kann in der Richtlinie auch die Steuerung erlauben."],
 	"display-ended": ["Dieser Bildschirm wurde beendet.", "Wählen Sie einen anderen, oder warten Sie, bis er wieder da ist."],
 
+	"vnc-unreachable": (address) => [`Unter ${address} antwortet kein VNC-Server.`, "Prüfen Sie, ob der Host eingeschaltet ist und sein VNC-Server diesen Port verwendet."],
+	"vnc-refused": (reason) => [`Der VNC-Server des Hosts hat die Verbindung abgelehnt: ${reason}.`, "Versuchen Sie es später erneut oder prüfen Sie die Einstellungen des Servers."],
+	"vnc-security": (types) => [`Der VNC-Server des Hosts bietet nur nicht unterstützte Anmeldeverfahren an (${types}).`, "Schalten Sie dort die Anmeldung mit VNC-Passwort ein."],
+	"vnc-wrong-password": ["Das VNC-Passwort war dreimal falsch.", "Prüfen Sie das Passwort und öffnen Sie den Desktop erneut."],
+	"vnc-no-password": ["Das VNC-Passwort wurde nicht rechtzeitig eingegeben.", "Öffnen Sie den Desktop erneut."],
+	"vnc-protocol": (what) => [`Der Host hält sich nicht an das VNC-Protokoll: ${what}.`, "Prüfen Sie den VNC-Port des Hosts."],
+	"vnc-consent": ["Die Richtlinie verlangt eine Zustimmung, aber über VNC kann niemand gefragt werden.", "Ein Admin kann den Zugriff auf diesen Host ohne Zustimmung erlauben."],
+	"vnc-text-only": ["Über VNC lässt sich nur Text kopieren."],
+
 	wayland: ["Das Gerät verwendet Wayland, das noch nicht unterstützt wird.", "Jemand muss sich dort mit einer X11-Sitzung anmelden: auf dem Anmeldebildschirm „Xorg“ wählen."],
 	"no-server": ["Am Gerät ist niemand mit grafischer Oberfläche angemeldet.", x11],
 	"no-display": (name) => [`Das Gerät hat keinen Bildschirm ${name} und auch keinen anderen.`, x11],

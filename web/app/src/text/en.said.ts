@@ -39,6 +39,15 @@ export const said = {
 	"only-view": ["You may only watch this screen.", "An admin can grant control in the policy."],
 	"display-ended": ["The display has ended.", "Choose another one, or wait until it is back."],
 
+	"vnc-unreachable": (address) => [`No VNC server answers at ${address}.`, "Check that the host is on and that its VNC server listens on this port."],
+	"vnc-refused": (reason) => [`The host's VNC server refused the connection: ${reason}.`, "Try again later, or check the server's settings."],
+	"vnc-security": (types) => [`The host's VNC server offers only unsupported security types (${types}).`, "Enable VNC password authentication there."],
+	"vnc-wrong-password": ["The VNC password was wrong three times.", "Check the password, then open the desktop again."],
+	"vnc-no-password": ["No VNC password was entered in time.", "Open the desktop again."],
+	"vnc-protocol": (what) => [`The host does not follow the VNC protocol: ${what}.`, "Check the host's VNC port."],
+	"vnc-consent": ["The policy requires consent, but nobody can be asked over VNC.", "An admin can grant access to this host without consent."],
+	"vnc-text-only": ["Only text can be copied over VNC."],
+
 	wayland: ["The device uses Wayland, which is not supported yet.", "Somebody has to log in there with an X11 session: choose “Xorg” on the login screen."],
 	"no-server": ["Nobody is logged in on the device with a graphical session.", x11],
 	"no-display": (name) => [`The device has no display ${name}, and no other display either.`, x11],
