@@ -110,7 +110,7 @@ func explained(err error, technician, device string, ask broker.DialConfig) erro
 	why := fmt.Sprintf("warren policy explain %s %s %s", technician, device, ask.Verb)
 	switch f.Said.Code {
 	case fault.NoGrant, fault.NoGrantVerb:
-		if ask.Verb == "files" && ask.OSUser != "" {
+		if policy.Verb(ask.Verb).TakesUser() && ask.OSUser != "" {
 			why += " --user " + ask.OSUser
 		}
 		return f.Try("%s", why)

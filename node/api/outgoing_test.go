@@ -7,12 +7,14 @@ import (
 	"warren/session/broker"
 )
 
-func TestRefusedFilesHintNamesTheUser(t *testing.T) {
+func TestRefusalHintNamesTheUser(t *testing.T) {
 	t.Parallel()
-	for _, code := range []fault.Code{fault.NoGrant, fault.NoGrantVerb} {
-		err := explained(fault.New(fault.Denied, "no").Says(code), "anna", "d", broker.DialConfig{Verb: "files", OSUser: "bob"})
-		if hint := fault.Of(err).Hint; hint != "warren policy explain anna d files --user bob" {
-			t.Errorf("%s: %q", code, hint)
+	for verb, user := range map[string]string{"files": " --user bob", "shell": " --user bob", "forward": ""} {
+		for _, code := range []fault.Code{fault.NoGrant, fault.NoGrantVerb} {
+			err := explained(fault.New(fault.Denied, "no").Says(code), "anna", "d", broker.DialConfig{Verb: verb, OSUser: "bob"})
+			if hint := fault.Of(err).Hint; hint != "warren policy explain anna d "+verb+user {
+				t.Errorf("%s, %s: %q", verb, code, hint)
+			}
 		}
 	}
 }
