@@ -3,7 +3,6 @@ package api
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"net/netip"
 	"time"
@@ -107,15 +106,12 @@ func (m *Member) openSession(ctx context.Context, d trust.Device, ask broker.Dia
 // explained gives a refusal by the policy the command that tells the reason.
 func explained(err error, technician, device string, ask broker.DialConfig) error {
 	f := fault.Of(err)
-	why := fmt.Sprintf("warren policy explain %s %s %s", technician, device, ask.Verb)
+	why := client.ExplainCommand(technician, device, ask.Verb, ask.OSUser)
 	switch f.Said.Code {
 	case fault.NoGrant, fault.NoGrantVerb:
-		if policy.Verb(ask.Verb).TakesUser() && ask.OSUser != "" {
-			why += " --user " + ask.OSUser
-		}
 		return f.Try("%s", why)
 	case fault.NoGrantUser:
-		return f.Try("--user NAME, or %s --user %s", why, ask.OSUser)
+		return f.Try("--user NAME, or %s", why)
 	case fault.NotOffered:
 		return f.Try("upgrade warren on %s", device)
 	default:

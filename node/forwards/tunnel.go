@@ -79,7 +79,7 @@ func withPolicyHint(ctx context.Context, s client.Session, device string, err er
 	})
 	if f := fault.Of(err); ok && f.Said.Code == fault.PortNotGranted {
 		if name := named.Technician(ctx); name != "" {
-			return f.Try("warren policy explain %s %s forward", name, device)
+			return f.Try("%s", client.ExplainCommand(name, device, forward.Verb, ""))
 		}
 	}
 	return err
