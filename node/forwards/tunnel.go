@@ -134,7 +134,7 @@ func sessionFault(device string, err error) error {
 	case errors.Is(err, forward.ErrProtocol):
 		return fault.New(fault.Unavailable, "%s: %w", device, err).Try("the same version of warren on both machines")
 	case errors.Is(err, io.EOF), errors.Is(err, session.ErrLost), errors.Is(err, context.DeadlineExceeded):
-		return fault.New(fault.Unavailable, "%s: %w", device, session.ErrLost).Try("warren ping %s", device).Says(fault.ConnectionLost)
+		return client.Lost(device)
 	}
 	return err
 }

@@ -109,7 +109,7 @@ func (l *Link) explain(err error) error {
 	case errors.Is(err, shell.ErrTaken):
 		return fault.New(fault.Conflict, "%w", err).Try("warren shell %s --list", l.device).Says(fault.TerminalTaken)
 	case errors.Is(err, session.ErrLost):
-		return fault.New(fault.Unavailable, "%w", err).Says(fault.ConnectionLost)
+		return client.Lost(l.device)
 	}
 	return err
 }

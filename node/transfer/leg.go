@@ -91,5 +91,5 @@ func (l *leg) attempt(ctx context.Context, opener client.Opener) error {
 	if err == nil || errors.Is(err, filecopy.ErrProtocol) {
 		return err
 	}
-	return whyBroken(fault.New(fault.Unavailable, "%w", session.ErrLost), from, to)
+	return whyBroken(client.Lost(cmp.Or(l.from.device, l.to.device)), from, to)
 }
