@@ -1,0 +1,41 @@
+package wake
+
+import (
+	"encoding/binary"
+	"net/netip"
+	"syscall"
+
+	"github.com/mdlayher/netlink"
+	"golang.org/x/sys/unix"
+)
+
+// systemTable is the kernel's neighbour table, or empty if that cannot be read.
+// It skips the entries of links that are not Ethernet.
+func systemTable() table {
+	dump, err := syscall.NetlinkRIB(unix.RTM_GETNEIGH, unix.AF_UNSPEC)
+	if err != nil {
+		return nil
+	}
+	messages, _ := syscall.ParseNetlinkMessage(dump)
+	seen := table{}
+	for _, m := range messages {
+		const stateOffset = 8 // in struct ndmsg
+		if m.Header.Type != unix.RTM_NEWNEIGH || len(m.Data) < unix.SizeofNdMsg || binary.NativeEndian.Uint16(m.Data[stateOffset:])&unix.NUD_NOARP != 0 {
+			continue
+		}
+		attributes, _ := netlink.UnmarshalAttributes(m.Data[unix.SizeofNdMsg:])
+		var ip, mac []byte
+		for _, a := range attributes {
+			switch a.Type {
+			case unix.NDA_DST:
+				ip = a.Data
+			case unix.NDA_LLADDR:
+				mac = a.Data
+			}
+		}
+		if address, ok := netip.AddrFromSlice(ip); ok && len(mac) == 6 {
+			seen[address] = [6]byte(mac)
+		}
+	}
+	return seen
+}
