@@ -97,7 +97,7 @@ func socksCode(err error) byte {
 	switch forward.FailureOf(err) {
 	case 0:
 		return replySucceeded
-	case forward.NotGranted, forward.Reserved:
+	case forward.NotGranted, forward.HostOnly, forward.Reserved:
 		return replyNotAllowed
 	case forward.UnknownHost, forward.Unreachable, forward.TimedOut:
 		return replyHostUnreachable

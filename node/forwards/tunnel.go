@@ -108,6 +108,8 @@ func explain(machine, action string, a forward.Address, err error) error {
 	case forward.NotGranted:
 		code = fault.PortNotGranted
 		kind, hint = fault.Denied, "warren policy show"
+	case forward.HostOnly:
+		kind, hint = fault.Denied, "a local forward to localhost, which means the host"
 	case forward.Reserved:
 		kind, hint = fault.Denied, "another port"
 	case forward.Privileged:

@@ -13,6 +13,9 @@
 // dials, the device first sends one byte: a Failure, or 0. The rest is the TCP
 // connection's bytes, or datagrams behind their length in 16 bits.
 //
+// On a gateway, ForHosts connects to one adopted host and never listens, and SSH
+// connects to that host's SSH port.
+//
 // Promises: the device checks each port against the session's rights, and each
 // resolved address against the node's own ports. It answers in numbers, never in
 // text, and cannot name a destination on the technician's side. A forward has at

@@ -23,6 +23,7 @@ const (
 	Unreachable
 	TimedOut
 	TooMany
+	HostOnly
 )
 
 // Error says what went wrong, without the address.
@@ -48,6 +49,8 @@ func (f Failure) Error() string {
 		return "the connection timed out"
 	case TooMany:
 		return "too many open connections"
+	case HostOnly:
+		return "a forward to an adopted host only connects to that host"
 	default:
 		return "a network error occurred"
 	}

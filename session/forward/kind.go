@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"net/netip"
 	"sync"
 
 	"golang.org/x/sync/errgroup"
@@ -16,6 +17,7 @@ import (
 // Kind serves forwards on a device.
 type Kind struct {
 	network Network
+	virtual func(netip.Addr) netip.Addr // for hosts only
 
 	mu        sync.Mutex
 	listeners map[listenerKey]*Listener
@@ -59,24 +61,33 @@ func (k *Kind) Serve(ctx context.Context, stream session.Stream, r session.Reque
 	if r.Summary != nil {
 		defer func() { r.Summary(s.audit.summary()) }()
 	}
-	work := session.Work{Run: s.dialAll, Take: func(context.Context, []byte) error {
-		return fmt.Errorf("%w: a forward takes no messages", session.ErrInvalid)
-	}}
+	work := session.Work{Run: s.dialAll, Take: takeNothing}
+	if s.Listen && r.Host != nil {
+		return s.refuse(ctx, HostOnly)
+	}
 	if s.Listen {
 		work.Run = s.listen
 	}
 	return work.Serve(ctx, stream)
 }
 
+func takeNothing(context.Context, []byte) error {
+	return fmt.Errorf("%w: a forward takes no messages", session.ErrInvalid)
+}
+
 func (s *served) send(ctx context.Context, m proto.Message) error {
+	s.sending.Lock()
+	defer s.sending.Unlock()
+	return send(ctx, s.stream, m)
+}
+
+func send(ctx context.Context, stream session.Stream, m proto.Message) error {
 	// A stream has no empty messages, so a version goes first.
 	message, err := proto.MarshalOptions{}.MarshalAppend([]byte{version}, m)
 	if err != nil {
 		return err
 	}
-	s.sending.Lock()
-	defer s.sending.Unlock()
-	return s.stream.Send(ctx, message)
+	return stream.Send(ctx, message)
 }
 
 // refuse answers a request that cannot be served.
@@ -102,21 +113,27 @@ func (s *served) accept(ctx context.Context, handle func(side session.Conn, labe
 	}
 }
 
-// permits checks a destination as far as that takes no lookup.
-func (s *served) permits(to Address) error {
-	if !s.granted.Rights.Ports.Contains(s.UDP, to.Port) {
-		return NotGranted
+// permits checks a destination as far as that takes no lookup, and gives what to dial.
+func (s *served) permits(to Address) (_ Address, err error) {
+	if host := s.granted.Host; host != nil {
+		if to, err = s.kind.onHost(host, to); err != nil {
+			return to, err
+		}
 	}
-	return s.kind.network.Check(s.UDP, to)
+	if !s.granted.Rights.Ports.Contains(s.UDP, to.Port) {
+		return to, NotGranted
+	}
+	return to, s.kind.network.Check(s.UDP, to)
 }
 
 // dialAll connects each side connection to its destination.
 func (s *served) dialAll(ctx context.Context) error {
 	if !s.dynamic() {
-		if err := s.permits(s.Address); err != nil {
+		to, err := s.permits(s.Address)
+		if err != nil {
 			return s.refuse(ctx, err)
 		}
-		s.audit.destination(s.Address)
+		s.audit.destination(to)
 	}
 	if err := s.send(ctx, &warrenv1.ForwardReply{}); err != nil {
 		return err
@@ -138,7 +155,8 @@ func (s *served) dial(ctx context.Context, label string) (io.ReadWriteCloser, er
 	if !ok || !s.dynamic() && to != s.Address {
 		return nil, NotGranted
 	}
-	if err := s.permits(to); err != nil {
+	to, err := s.permits(to)
+	if err != nil {
 		s.audit.refused(to, err)
 		return nil, err
 	}

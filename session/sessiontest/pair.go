@@ -28,6 +28,8 @@ type Pair struct {
 	TechnicianHub, DeviceHub *broker.Hub
 	// TCP makes sessions take TCP instead of WebRTC.
 	TCP bool
+	// Host makes sessions ask for an adopted host.
+	Host string
 
 	mu     sync.Mutex
 	events []broker.Event
@@ -44,6 +46,18 @@ func NewPair(t testing.TB, kinds ...session.Kind) *Pair {
 func NewPairWith(t testing.TB, change func(*broker.Config), kinds ...session.Kind) *Pair {
 	t.Helper()
 	return newPair(t, NewHub(t), NewHub(t), change, kinds)
+}
+
+// NewGateway is a Pair whose sessions go over TCP to an adopted host, on which the
+// technician has every verb.
+func NewGateway(t testing.TB, host session.Host, kinds ...session.Kind) *Pair {
+	t.Helper()
+	p := NewPairWith(t, func(c *broker.Config) { c.HostKinds = kinds })
+	p.TCP, p.Host = true, host.Name
+	plan := p.Plan()
+	plan.Hosts, plan.Grants[0].Host = []session.Host{host}, host.Name
+	p.Broker.Apply(plan)
+	return p
 }
 
 // NewPairOver is NewPair over hubs of the test's own.
@@ -88,7 +102,7 @@ func (p *Pair) Config(verb, user string, payload []byte) broker.DialConfig {
 	cfg := broker.DialConfig{
 		Key: p.TechnicianKey, Node: p.TechnicianNode, Mesh: p.Mesh,
 		Device: p.DeviceKey.ID(), DeviceKey: p.DeviceKey.Public(),
-		Verb: verb, OSUser: user, Reason: "test", Payload: payload, Hub: p.TechnicianHub, Signal: p,
+		Verb: verb, OSUser: user, Reason: "test", Payload: payload, Hub: p.TechnicianHub, Signal: p, Host: p.Host,
 	}
 	if p.TCP {
 		cfg.Attach = p.Broker.Loopback(p.TechnicianNode)

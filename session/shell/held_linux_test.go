@@ -171,6 +171,7 @@ func TestPlanEndsTerminals(t *testing.T) {
 		"revoked":    func(p *session.Plan) { p.Technicians = nil },
 		"moved":      func(p *session.Plan) { p.Technicians[0].Node[0]++ },
 		"other verb": func(p *session.Plan) { p.Grants[0].Verbs = []string{"files"} },
+		"on a host":  func(p *session.Plan) { p.Grants[0].Host = "nas" },
 		"other user": func(p *session.Plan) { p.Grants[0].Users = []string{"other"} },
 	} {
 		d.start("cat").cut()
