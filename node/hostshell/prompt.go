@@ -1,0 +1,69 @@
+package hostshell
+
+import (
+	"errors"
+	"io"
+	"strings"
+	"unicode"
+)
+
+// maxAnswer bounds what is typed at a prompt, in characters.
+const maxAnswer = 1024
+
+// The control keys of a prompt.
+const (
+	ctrlC, ctrlD, ctrlU = 0x03, 0x04, 0x15
+	backspace, del      = 0x08, 0x7f
+	escape              = 0x1b
+)
+
+var errCancelled = errors.New("the login was cancelled")
+
+// prompter asks questions on a raw terminal. Unlike x/term it reads no further than
+// the answer, so that what was typed ahead reaches the shell.
+type prompter struct {
+	in  io.RuneReader
+	out io.Writer
+}
+
+// say prints text, which may be the host's, without its control characters.
+func (p prompter) say(text string) {
+	text = strings.Map(func(r rune) rune {
+		if r != '\n' && r != '\t' && !unicode.IsGraphic(r) {
+			return -1
+		}
+		return r
+	}, text)
+	_, _ = io.WriteString(p.out, strings.ReplaceAll(text, "\n", "\r\n")) // the next read fails too
+}
+
+func (p prompter) ask(question string, echo bool) (string, error) {
+	p.say(question)
+	defer p.say("\n")
+	shown := io.Discard
+	if echo {
+		shown = p.out
+	}
+	var line []rune
+	erase := func(n int) {
+		line = line[:len(line)-n]
+		_, _ = io.WriteString(shown, strings.Repeat("\b \b", n))
+	}
+	for inSequence := false; ; {
+		switch r, _, err := p.in.ReadRune(); {
+		case err != nil, r == ctrlC, r == ctrlD:
+			return "", errCancelled
+		case r == '\r', r == '\n':
+			return string(line), nil
+		case r == escape, inSequence: // an arrow or function key
+			inSequence = r < '@' || r == '[' || r == 'O'
+		case r == backspace, r == del:
+			erase(min(1, len(line)))
+		case r == ctrlU:
+			erase(len(line))
+		case !unicode.IsControl(r) && len(line) < maxAnswer:
+			line = append(line, r)
+			_, _ = io.WriteString(shown, string(r))
+		}
+	}
+}

@@ -1,0 +1,70 @@
+package hostshell
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"warren/node/client"
+	"warren/node/fault"
+	"warren/session/forward"
+	"warren/session/shell"
+)
+
+// reasonWait is how long a session's reason may trail the end of its connection.
+const reasonWait = 300 * time.Millisecond
+
+// Tunnel is a session whose first side connection leads to a host's SSH port. Close it.
+type Tunnel struct {
+	client.Session
+	ended chan struct{}
+	why   error // written before ended is closed
+}
+
+// Open opens a tunnel to the host r.Device, for the user r.User. It ends with ctx.
+func Open(ctx context.Context, node client.Opener, r client.SessionRequest) (*Tunnel, error) {
+	r.Verb = shell.Verb
+	s, err := node.OpenSession(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	c, err := forward.Start(ctx, s, forward.Request{})
+	if err != nil {
+		_ = s.Close()
+		return nil, explain(r.Device, err)
+	}
+	t := &Tunnel{Session: s, ended: make(chan struct{})}
+	go func() { // ends with the session
+		t.why = explain(r.Device, c.Wait(ctx))
+		close(t.ended)
+		_ = s.Close()
+	}()
+	return t, nil
+}
+
+// Broken tells why the session has ended, or nil if it has not. Ask when SSH has
+// lost its connection.
+func (t *Tunnel) Broken() error {
+	select {
+	case <-t.ended:
+		return t.why
+	case <-time.After(reasonWait):
+		return nil
+	}
+}
+
+func explain(host string, err error) error {
+	var failure forward.Failure
+	var known *fault.Error
+	switch {
+	case errors.As(err, &known):
+		return err
+	case !errors.As(err, &failure):
+		return client.Lost(host)
+	}
+	f := fault.New(fault.Unavailable, "the gateway cannot connect to the SSH port of %s: %w", host, failure)
+	if failure == forward.Refused {
+		return f.Try("check that it runs an SSH server, at the port that warren gateway hosts lists")
+	}
+	return f.Try("warren gateway wake %s, if it is asleep", host)
+}
