@@ -1,6 +1,7 @@
 package node
 
 import (
+	"warren/node/hosts"
 	"warren/session"
 	"warren/session/files"
 	"warren/session/forward"
@@ -36,7 +37,8 @@ func (m *member) kinds() []session.Kind {
 
 // hostKinds are the sessions it serves on adopted hosts, as their gateway.
 func (m *member) hostKinds() []session.Kind {
-	var kinds []session.Kind
+	lan := forward.Network{ConsolePort: m.forwardNetwork().ConsolePort}
+	kinds := []session.Kind{forward.SSH{Network: lan}, forward.ForHosts(lan, m.virtualAddress), hosts.Waker{Neighbours: m.neighbours}}
 	return kinds
 }
 

@@ -18,6 +18,7 @@ import (
 	"warren/gateway"
 	"warren/gateway/dial"
 	"warren/gateway/subnet"
+	"warren/gateway/wake"
 	"warren/mesh"
 	"warren/mesh/engine"
 	"warren/mesh/identity"
@@ -26,6 +27,7 @@ import (
 	"warren/node/clone"
 	"warren/node/fault"
 	"warren/node/forwards"
+	"warren/node/hostshell"
 	"warren/node/peertls"
 	"warren/node/plan"
 	"warren/node/platform"
@@ -58,6 +60,8 @@ type member struct {
 	forwards  *forwards.Table
 	// subnet is nil in userspace mode.
 	subnet *subnet.Forwarder
+	// neighbours are the MAC addresses of a gateway's hosts.
+	neighbours *wake.Neighbours
 	// monitoring is nil but on controllers.
 	monitoring *monitoring
 	// On controllers: their way to the leader, and their copy of the log once it
@@ -281,8 +285,9 @@ func (m *member) sessions(ctx context.Context) error {
 		return err
 	}
 	m.terminals = shell.NewTerminals(&holder.Dialer{Socket: m.cfg.Dir.HolderSocket(), Helper: m.cfg.Helper, HostFiles: m.cfg.Up.HostFiles}, m.log)
+	m.neighbours = m.openNeighbours()
 	m.broker, err = broker.New(broker.Config{
-		Key: m.key, Mesh: m.mesh, Hub: m.hub, Kinds: m.kinds(), HostKinds: m.hostKinds(), Audit: m.auditor.note, Log: m.log,
+		Key: m.key, Mesh: m.mesh, Hub: m.hub, Kinds: m.kinds(), HostKinds: m.hostKinds(), Serves: m.servesHost, Audit: m.auditor.note, Log: m.log,
 	})
 	if err != nil {
 		return err
@@ -343,6 +348,7 @@ func (m *member) api() *api.Member {
 		Engine: m.engine, Presence: m.presence, Gossip: m.gossip, Hub: m.hub, Broker: m.broker, Opened: api.NewOpened(), SharedReads: api.NewSharedReads(m.key.ID(), runtime.GOOS),
 		Controllers: m.controllerStates, Contact: m.follower.contact, Clocks: m.clocks, Audit: m.auditor.api(),
 		Backup: m.backup, Problems: m.problems, Forwards: m.forwards,
+		HostKeys: &hostshell.Keys{Path: m.files.HostKeysPath()}, HostProber: m.hostProber(),
 		Terminals: m.terminals, TerminalHosts: api.NewTerminalHosts(m.files),
 		Fleet: m.reporting.links, Metrics: m.reporting.metrics, Inventory: m.reporting.inventory,
 		Log: m.log.With("part", "api"),

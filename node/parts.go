@@ -73,6 +73,7 @@ func (m *member) parts(listeners []net.Listener) []part {
 		},
 		{name: "view", run: func(ctx context.Context) error { return m.view.Run(ctx, saveEvery) }, problems: func() []problem.Problem { return m.now().Problems }},
 		m.forwardsPart(),
+		m.neighboursPart(),
 		{name: "plan", run: m.watch},
 		{name: "own statements", run: m.announce},
 		{name: "clones", run: m.watchClones, problems: m.cloneProblems},
@@ -185,7 +186,7 @@ func (m *member) problems() []problem.Problem {
 // peerPort answers peers inside the overlay.
 func (m *member) peerPort() service {
 	return service{
-		server: api.PeerServer(m.broker, m.terminals, api.NewNewsService(m.view), api.NewLiveSource(m.view, m.now), m.peerAt),
+		server: api.PeerServer(m.broker, m.terminals, m.hostProber(), api.NewNewsService(m.view), api.NewLiveSource(m.view, m.now), m.peerAt),
 		listen: func(ctx context.Context) (net.Listener, error) {
 			return m.engine.Listen(ctx, netip.AddrPortFrom(m.mesh.Address(m.key.ID()), mesh.PeerPort))
 		},

@@ -2,10 +2,12 @@ package main
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	gatewayv1 "warren/api/warren/gateway/v1"
 	warrenv1 "warren/api/warren/v1"
 	"warren/node/client"
 	"warren/node/fault"
@@ -117,6 +119,9 @@ func (a *app) completes(root *cobra.Command) {
 				return places[len(given)](a.names(cmd.Context())), cobra.ShellCompDirectiveNoFileComp
 			}
 		}
+		if slices.Contains(hostVerbs(), path) {
+			cmd.ValidArgsFunction = a.withHosts(cmd.ValidArgsFunction)
+		}
 		for flag, w := range flags[path] {
 			// The only error is a flag that is not there: a test completes each.
 			_ = cmd.RegisterFlagCompletionFunc(flag, func(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
@@ -128,6 +133,29 @@ func (a *app) completes(root *cobra.Command) {
 		}
 	}
 	visit(root)
+}
+
+// hostVerbs take an adopted host as their first argument.
+func hostVerbs() []string {
+	return []string{
+		"warren ping", "warren shell", "warren desktop", "warren forward", "warren socks", "warren proxy",
+		"warren gateway web", "warren gateway wake", "warren gateway forget-key",
+	}
+}
+
+// withHosts adds the adopted hosts to what others completes, which may be nil.
+func (a *app) withHosts(others cobra.CompletionFunc) cobra.CompletionFunc {
+	hosts := a.completing(func(ctx context.Context, c *client.Local) []string {
+		names, _ := c.Hosts.Names(ctx, &gatewayv1.HostNamesRequest{})
+		return names.GetHosts()
+	})
+	return func(cmd *cobra.Command, given []string, typed string) (all []string, _ cobra.ShellCompDirective) {
+		if others != nil {
+			all, _ = others(cmd, given, typed)
+		}
+		more, directive := hosts(cmd, given, typed)
+		return append(all, more...), directive
+	}
 }
 
 // namesWait bounds how long somebody who pressed Tab waits.

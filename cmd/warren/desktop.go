@@ -23,22 +23,19 @@ The command also prints the page's address, which works once, within five
 minutes.
 
 If somebody at the device has to agree, they see your reason. Without --reason
-the page asks you for one first.`,
+the page asks you for one first.
+
+DEVICE may be an adopted host that runs a VNC server.`,
 		Example: "  warren desktop kiosk-1\n  warren desktop kiosk-1 --view\n  warren desktop anna-laptop --reason \"the printer\"\n  warren desktop kiosk-1 --no-open",
 		Args:    exactArgs("DEVICE"),
 		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
 			if err := checkReason(reason); err != nil {
 				return err
 			}
-			r, err := c.Node.Device(ctx, &warrenv1.DeviceRequest{Device: args[0]})
+			page, err := desktopPage(ctx, c, args[0])
 			if err != nil {
 				return err
 			}
-			d := r.GetDevice()
-			if d.GetRevoked() {
-				return fault.New(fault.Denied, "device %q was revoked", d.GetName()).Try("a new invite, to let it join again")
-			}
-			page := "/devices/" + d.GetId() + "/desktop"
 			var query []string
 			if view {
 				query = append(query, "view")
@@ -56,6 +53,22 @@ the page asks you for one first.`,
 	cmd.Flags().StringVar(&reason, "reason", "", "reason, shown to whoever has to agree and recorded on the device")
 	cmd.Flags().BoolVar(&noOpen, "no-open", false, "only print the address")
 	return cmd
+}
+
+// desktopPage is the console's page for the screen of a device or an adopted host.
+func desktopPage(ctx context.Context, c *client.Local, word string) (string, error) {
+	if host, err := c.FindHost(ctx, word); host != nil || err != nil {
+		return "/devices/" + host.GetHost() + "/desktop", err
+	}
+	r, err := c.Node.Device(ctx, &warrenv1.DeviceRequest{Device: word})
+	if err != nil {
+		return "", err
+	}
+	d := r.GetDevice()
+	if d.GetRevoked() {
+		return "", fault.New(fault.Denied, "device %q was revoked", d.GetName()).Try("a new invite, to let it join again")
+	}
+	return "/devices/" + d.GetId() + "/desktop", nil
 }
 
 // checkReason refuses a reason that no device takes.

@@ -15,5 +15,6 @@ connect to it with a stock WireGuard client.`,
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
+	cmd.AddCommand(newGatewayWeb(a), newGatewayWake(a), newGatewayForgetKey(a))
 	return cmd
 }

@@ -22,7 +22,7 @@ func newPing(a *app) *cobra.Command {
 	var count uint32
 	cmd := &cobra.Command{
 		Use:     "ping DEVICE",
-		Short:   "Measure the round-trip time to a device",
+		Short:   "Measure the round-trip time to a device or an adopted host",
 		Example: "  warren ping web-1\n  warren ping --count 5 fd12:3456:789a::1",
 		Args:    exactArgs("DEVICE"),
 		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
@@ -63,6 +63,9 @@ func newPing(a *app) *cobra.Command {
 				reason := out.Path.Reason
 				if reason == "" {
 					reason = "no answer"
+				}
+				if host, _ := c.FindHost(ctx, out.Device); host != nil {
+					return fault.New(fault.Unavailable, "host %q is offline: %s", out.Device, reason).Try("warren gateway wake %s", out.Device)
 				}
 				return fault.New(fault.Unavailable, "device %q is offline: %s", out.Device, reason).Try("%s", hint)
 			}

@@ -17,7 +17,7 @@ import (
 )
 
 func newProxy(a *app) *cobra.Command {
-	var hostKey string
+	var hostKey, user, session string
 	cmd := &cobra.Command{
 		Use:   "proxy DEVICE [[HOST:]PORT]",
 		Short: "Connect standard input and output to a device, for ssh",
@@ -26,13 +26,21 @@ the device reaches. Port 22 leads to the device's own sshd.
 
 Without a port, warren answers SSH itself, on this machine, and opens terminals,
 commands, file transfers and forwards as the policy allows. The device needs no
-sshd for that. warren ssh-config sets it up.`,
+sshd for that. warren ssh-config sets it up. For an adopted host it connects to
+the host's own sshd instead, under the policy's verb shell.`,
 		Example: "  ssh -o ProxyCommand='warren proxy %h 22' web-1\n  echo PING | warren proxy web-1 cache.lan:6379",
 		Args:    upTo(2, "DEVICE"),
 		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
 			device := sshconfig.DeviceName(args[0])
+			if session != "" {
+				conn, err := c.Attach(ctx, session)
+				if err == nil {
+					a.carrySSH(conn)
+				}
+				return err
+			}
 			if len(args) == 1 {
-				return a.serveSSH(ctx, c, device, hostKey)
+				return a.serveSSH(ctx, c, device, hostKey, user)
 			}
 			// ssh ends its ProxyCommand with SIGHUP.
 			ctx, stop := signal.NotifyContext(ctx, syscall.SIGHUP)
@@ -44,12 +52,21 @@ sshd for that. warren ssh-config sets it up.`,
 		}),
 	}
 	cmd.Flags().StringVar(&hostKey, "host-key", "", "host key to answer SSH with, created if missing (default: that of ssh-config)")
+	cmd.Flags().StringVar(&user, "user", "", "user that ssh logs in as on an adopted host (default: your user name here)")
+	cmd.Flags().StringVar(&session, "session", "", "session that warren shell has opened for its ssh")
+	_ = cmd.Flags().MarkHidden("session") // the flag is there
 	return cmd
 }
 
-func (a *app) serveSSH(ctx context.Context, c *client.Local, device, keyFile string) error {
+func (a *app) serveSSH(ctx context.Context, c *client.Local, device, keyFile, user string) error {
 	if a.interactive() {
 		return fault.New(fault.Invalid, "PORT is missing; without one, proxy is for ssh to run").Try("warren ssh-config, then ssh %s", device)
+	}
+	switch host, _ := c.FindHost(ctx, device); { // reachable meets any error again
+	case host != nil && keyFile != "":
+		return fault.New(fault.Invalid, "this ssh configuration does not know adopted hosts yet").Try("warren ssh-config --install")
+	case host != nil:
+		return a.proxyHost(ctx, c, host.GetHost(), user)
 	}
 	if keyFile == "" {
 		files, err := sshconfig.Locate("")

@@ -42,7 +42,10 @@ A command runs with exactly the arguments you give, without a shell in between:
 for pipes, && or wildcards use sh -c. It gets no terminal unless you add -t, and
 reads your standard input: in a loop add -n, or the first device takes the rest
 of the list. The exit code is the command's own, or 255 if the connection was
-lost. A second Ctrl-C ends a command that ignores the first.`,
+lost. A second Ctrl-C ends a command that ignores the first.
+
+DEVICE may be an adopted host, such as nas.paris. Your own ssh then logs in to it
+through a gateway, with your keys and known hosts, and does not reconnect.`,
 		Example: "  warren shell web-1\n  warren shell web-1 --user deploy\n  warren shell web-1 -- uptime\n" +
 			"  warren shell web-1 -- sh -c 'cd /tmp && ls'\n  while read d; do warren shell -n $d -- uptime; done < names\n" +
 			"  warren shell --list\n  warren shell web-1 --resume 1a2b3c4d",
@@ -150,6 +153,12 @@ func (a *app) shell(ctx context.Context, c *client.Local, device string, argv []
 		if open.User, err = currentUser(); err != nil {
 			return err
 		}
+	}
+	if host, err := c.FindHost(ctx, open.GetDevice()); err != nil {
+		return err
+	} else if host != nil {
+		f.user = open.GetUser()
+		return a.hostShell(ctx, c, host, argv, f)
 	}
 	if open.GetTerminal() {
 		open.Hold = true

@@ -54,7 +54,9 @@ reaches devices by name. It takes no sshd, key or password: the policy decides.
 
 --install includes it in ~/.ssh/config, and on a terminal you are offered that.
 Once is enough, also for devices that join later. A name that you already use for
-another host keeps its meaning; that device is DEVICE.MESH.internal.`,
+another host keeps its meaning; that device is DEVICE.MESH.internal.
+
+An adopted host is HOST.SITE.MESH.internal. There you log in to its own sshd.`,
 		Example: "  warren ssh-config --install\n  warren ssh-config > mesh.conf && ssh -F mesh.conf web-1",
 		Args:    noArgs,
 	}

@@ -15,7 +15,7 @@ import (
 
 // DesktopOpen is what a viewer begins with.
 type DesktopOpen struct {
-	// Device by name, id or address.
+	// Device by name, id or address, or an adopted host.
 	Device string
 	// Verb is "view" or "control".
 	Verb string
@@ -57,7 +57,7 @@ func (l *Local) Desktop(ctx context.Context, open DesktopOpen, viewer Viewer) er
 	if err != nil {
 		return err
 	}
-	d, err := m.device(open.Device)
+	to, err := m.destination(ctx, open.Device, open.Verb)
 	if err != nil {
 		return err
 	}
@@ -65,7 +65,7 @@ func (l *Local) Desktop(ctx context.Context, open DesktopOpen, viewer Viewer) er
 	if err != nil {
 		return fault.New(fault.Invalid, "the request is not valid: %w", err)
 	}
-	ctx, own, err := m.begin(ctx, d, client.SessionRequest{Verb: open.Verb, Reason: open.Reason, Payload: payload})
+	ctx, own, err := m.begin(ctx, to, client.SessionRequest{Verb: open.Verb, Reason: open.Reason, Payload: payload})
 	if err != nil {
 		return err
 	}

@@ -8,14 +8,15 @@ import (
 	"warren/consensus/trust"
 	"warren/mesh/identity"
 	"warren/node/fault"
+	"warren/node/hosts"
+	dns "warren/node/names"
 )
 
 // FindDevice finds the one machine that word names: by name, NAME.MESH.internal,
 // overlay address, or NodeID prefix.
 // Live machines come before revoked ones of the same name.
 func FindDevice(log *trust.Log, word string) (trust.Device, error) {
-	word = strings.ToLower(strings.TrimSpace(word))
-	word = strings.TrimSuffix(word, "."+strings.ToLower(log.Name())+".internal")
+	word, _ = dns.Short(log, strings.TrimSpace(word))
 	if d, ok := log.DeviceByName(word); ok {
 		return d, nil
 	}
@@ -37,6 +38,11 @@ func FindDevice(log *trust.Log, word string) (trust.Device, error) {
 	}
 	switch len(found) {
 	case 0:
+		if h, err := hosts.Find(log, word); err != nil {
+			return trust.Device{}, err
+		} else if h != nil {
+			return trust.Device{}, notForHosts(h)
+		}
 		err := fault.New(fault.NotFound, "no device %q in this mesh", word).Says(fault.NoDevice, word)
 		if d, ok := log.FormerlyNamed(word); ok {
 			return trust.Device{}, err.Try("%s, which is its new name", d.Name)

@@ -25,13 +25,20 @@ func (s forwardService) prepare(ctx context.Context, list ...*warrenv1.Forward) 
 		return nil, err
 	}
 	for _, f := range list {
-		d, err := m.device(cmp.Or(f.GetDeviceId(), f.GetDevice()))
-		if err != nil {
+		if f.Device, f.DeviceId, err = m.nameAndID(cmp.Or(f.GetDeviceId(), f.GetDevice())); err != nil {
 			return nil, err
 		}
-		f.Device, f.DeviceId = d.Name, d.ID.String()
 	}
 	return m.Forwards, nil
+}
+
+// nameAndID are those of the device or adopted host that word names.
+func (m *Member) nameAndID(word string) (name, id string, err error) {
+	if h, _ := m.host(word); h != nil {
+		return h.String(), h.ID(), nil
+	}
+	d, err := m.device(word)
+	return d.Name, d.ID.String(), err
 }
 
 // withForwards brings the details of sessions up to date: a device may have chosen
@@ -42,7 +49,9 @@ func (m *Member) withForwards(sessions []*warrenv1.Session) []*warrenv1.Session 
 	}
 	details := map[string]string{}
 	for _, f := range m.Forwards.List() {
-		details[f.GetSession()] = forwards.Describe(f)
+		if f.GetKind() == forwards.Remote {
+			details[f.GetSession()] = forwards.Describe(f)
+		}
 	}
 	for i, s := range sessions {
 		if detail, ok := details[s.GetId()]; ok {
@@ -93,8 +102,8 @@ func (s forwardService) List(context.Context, *warrenv1.ListForwardsRequest) (*w
 	}
 	list := m.Forwards.List()
 	for _, f := range list {
-		if d, err := m.device(f.GetDeviceId()); err == nil {
-			f.Device = d.Name // it may have been renamed
+		if name, _, err := m.nameAndID(f.GetDeviceId()); err == nil {
+			f.Device = name // it may have been renamed
 		}
 	}
 	return &warrenv1.ForwardList{Forwards: list}, nil

@@ -49,6 +49,9 @@ func TestLiveViewIsTheDevicesDecision(t *testing.T) {
 	refuses("a private machine", s, viewer, forLaptop)
 	s, _, req := w.watched(web, "ping")
 	refuses("only ping", s, viewer, req)
+	s, _, _ = w.watched(web, "view")
+	w.plan.Session.Grants[0].Host = "nas"
+	refuses("a grant on a host behind it", s, viewer, req)
 	s, _, _ = w.watched(web, "ping", "view")
 	refuses("without the technician's key", s, viewer, &fleetv1.LiveRequest{})
 	refuses("signed for another device", s, viewer, forLaptop)
@@ -87,7 +90,7 @@ func TestLiveViewSaysWhyItEnded(t *testing.T) {
 	s, viewer, req := w.watched(w.device("web", "web"), "ping")
 	for want, config := range map[fault.Code]*http.Server{
 		fault.NotOffered:     peertls.Server(http.NewServeMux(), nil),
-		fault.NoGrant:        PeerServer(nil, nil, NewNewsService(w.view), s, func(netip.Addr) (identity.NodeID, bool) { return viewer, true }),
+		fault.NoGrant:        PeerServer(nil, nil, HostProber{}, NewNewsService(w.view), s, func(netip.Addr) (identity.NodeID, bool) { return viewer, true }),
 		fault.ConnectionLost: peertls.Server(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }), nil),
 	} {
 		server := httptest.NewUnstartedServer(nil)

@@ -11,6 +11,7 @@ import (
 	"connectrpc.com/connect"
 
 	"warren/api/warren/fleet/v1/fleetv1connect"
+	"warren/api/warren/gateway/v1/gatewayv1connect"
 	"warren/api/warren/v1/warrenv1connect"
 	"warren/node/client"
 	"warren/node/fault"
@@ -69,6 +70,7 @@ func (l *Local) services() []service {
 	add(warrenv1connect.NewPolicyServiceHandler(policyService{l}, opts...))
 	add(warrenv1connect.NewSessionServiceHandler(sessionService{l}, opts...))
 	add(warrenv1connect.NewForwardServiceHandler(forwardService{l}, opts...))
+	add(gatewayv1connect.NewHostServiceHandler(hostService{l}, opts...))
 	add(fleetv1connect.NewLiveServiceHandler(liveService{l}, opts...))
 	add(warrenv1connect.NewTerminalServiceHandler(terminalService{l}, opts...))
 	add(warrenv1connect.NewAuditServiceHandler(auditService{l}, opts...))

@@ -21,6 +21,7 @@ import (
 	"warren/mesh/identity"
 	"warren/node/fault"
 	"warren/node/forwards"
+	"warren/node/hostshell"
 	"warren/node/plan"
 	"warren/node/problem"
 	"warren/node/proposer"
@@ -58,6 +59,9 @@ type Member struct {
 	Forwards      *forwards.Table
 	SharedReads   *SharedReads
 	Audit         Audit
+	// HostKeys are the SSH keys of adopted hosts; HostProber is a gateway's.
+	HostKeys   *hostshell.Keys
+	HostProber HostProber
 	// Fleet reaches any controller that answers; Metrics are this machine's own.
 	Fleet   connect.HTTPClient
 	Metrics http.Handler

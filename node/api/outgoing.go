@@ -32,18 +32,18 @@ type outgoing struct {
 	path       *warrenv1.Path // by which it travels at first
 }
 
-// begin opens on d what ask says, as the technician of ctx. The context it gives
+// begin opens on a destination what ask says, as the technician of ctx. The context it gives
 // ends with the session, and its cause says why. Close the session.
-func (m *Member) begin(ctx context.Context, d trust.Device, ask client.SessionRequest) (context.Context, *outgoing, error) {
+func (m *Member) begin(ctx context.Context, to destination, ask client.SessionRequest) (context.Context, *outgoing, error) {
 	ctx, end := context.WithCancelCause(ctx)
-	conn, path, err := m.openSession(ctx, d, broker.DialConfig{Verb: ask.Verb, OSUser: ask.User, Reason: ask.Reason, Payload: ask.Payload})
+	conn, path, err := m.openSession(ctx, to, broker.DialConfig{Verb: ask.Verb, OSUser: ask.User, Reason: ask.Reason, Payload: ask.Payload})
 	if err != nil {
 		end(nil)
 		return nil, nil, err
 	}
-	info := m.opened(ctx, conn.ID(), d, ask, path)
+	info := m.opened(ctx, conn.ID(), to, ask, path)
 	own := m.Opened.add(info, conn, end)
-	return ctx, &outgoing{Conn: conn, opened: own, member: m, technician: info.GetTechnician(), device: d, path: path}, nil
+	return ctx, &outgoing{Conn: conn, opened: own, member: m, technician: info.GetTechnician(), device: to.device, path: path}, nil
 }
 
 // close ends the session in order.
@@ -72,13 +72,29 @@ func (o *outgoing) beside(ctx context.Context, moved func(*warrenv1.Path) error,
 
 // openSession asks the device for what ask says, as the technician of ctx, and
 // gives the session and the way it travels.
-func (m *Member) openSession(ctx context.Context, d trust.Device, ask broker.DialConfig) (*broker.Conn, *warrenv1.Path, error) {
+func (m *Member) openSession(ctx context.Context, to destination, ask broker.DialConfig) (*broker.Conn, *warrenv1.Path, error) {
 	ctx, cancel := context.WithTimeout(ctx, openTime)
 	defer cancel()
 	t, key, err := m.person(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
+	ask.Key = key
+	if to.host != nil {
+		ask.Host = to.host.Name
+	}
+	conn, path, err := m.dialSession(ctx, to.device, ask)
+	if err == nil {
+		return conn, path, nil
+	}
+	if to.host != nil {
+		err = hostFault(to, err)
+	}
+	return nil, nil, explained(err, t.Name, to.name(), ask)
+}
+
+// dialSession finds the way to d, and opens the session there.
+func (m *Member) dialSession(ctx context.Context, d trust.Device, ask broker.DialConfig) (*broker.Conn, *warrenv1.Path, error) {
 	if err := private(d, ask.Verb); err != nil {
 		return nil, nil, err
 	}
@@ -87,14 +103,14 @@ func (m *Member) openSession(ctx context.Context, d trust.Device, ask broker.Dia
 		return nil, nil, err
 	}
 	defer done()
-	ask.Key, ask.Node, ask.Mesh, ask.Device, ask.DeviceKey = key, m.Self, m.log().Mesh(), d.ID, d.Key
+	ask.Node, ask.Mesh, ask.Device, ask.DeviceKey = m.Self, m.log().Mesh(), d.ID, d.Key
 	ask.Hub, ask.Signal = m.Hub, signal
 	if !policy.Verb(ask.Verb).Watches() {
 		ask.Attach = m.attacher(d)
 	}
 	conn, err := broker.Dial(ctx, ask)
 	if err != nil {
-		err = explained(sessionFault(err), t.Name, d.Name, ask)
+		err = sessionFault(err)
 		if fault.KindOf(err) == fault.Unavailable && ctx.Err() != nil {
 			err = fault.New(fault.Unavailable, "device %q does not answer", d.Name).Try("warren ping %s", d.Name).Says(fault.DeviceSilent, d.Name)
 		}
@@ -106,6 +122,9 @@ func (m *Member) openSession(ctx context.Context, d trust.Device, ask broker.Dia
 // explained gives a refusal by the policy the command that tells the reason.
 func explained(err error, technician, device string, ask broker.DialConfig) error {
 	f := fault.Of(err)
+	if ask.Verb == session.Wake { // policies have no such verb, and any other allows it
+		ask.Verb = string(policy.Ping)
+	}
 	why := client.ExplainCommand(technician, device, ask.Verb, ask.OSUser)
 	switch f.Said.Code {
 	case fault.NoGrant, fault.NoGrantVerb:

@@ -8,6 +8,7 @@ import (
 	"net/netip"
 
 	"warren/api/warren/fleet/v1/fleetv1connect"
+	"warren/api/warren/gateway/v1/gatewayv1connect"
 	warrenv1 "warren/api/warren/v1"
 	"warren/api/warren/v1/warrenv1connect"
 	"warren/mesh/identity"
@@ -22,13 +23,14 @@ import (
 
 // PeerServer serves members inside the overlay. The tunnel has proven the
 // source address, and the address names the node; peerAt says who has it.
-func PeerServer(b *broker.Broker, held *shell.Terminals, news NewsService, live *LiveSource, peerAt func(netip.Addr) (identity.NodeID, bool)) *http.Server {
+func PeerServer(b *broker.Broker, held *shell.Terminals, prober HostProber, news NewsService, live *LiveSource, peerAt func(netip.Addr) (identity.NodeID, bool)) *http.Server {
 	const maxOffer = 128 << 10
 	mux := http.NewServeMux()
 	opts := far(maxOffer)
 	mux.Handle(warrenv1connect.NewPeerServiceHandler(PeerService{b}, opts...))
 	mux.Handle("POST "+client.AttachPath, rawconn.Handler(PeerService{b}.attach))
 	mux.Handle(warrenv1connect.NewPeerTerminalServiceHandler(peerTerminals{held}, opts...))
+	mux.Handle(gatewayv1connect.NewPeerHostServiceHandler(prober, opts...))
 	mux.Handle(warrenv1connect.NewNewsServiceHandler(news, opts...))
 	mux.Handle(fleetv1connect.NewLiveServiceHandler(live, opts...))
 	return peertls.Server(mux, OverlayPeer(peerAt))

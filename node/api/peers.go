@@ -92,6 +92,9 @@ func (s nodeService) Ping(ctx context.Context, req *warrenv1.PingRequest, stream
 	if err != nil {
 		return err
 	}
+	if h, _ := m.host(req.GetDevice()); h != nil {
+		return m.pingHost(ctx, h, req.GetCount(), stream.Send)
+	}
 	d, err := m.device(req.GetDevice())
 	if err != nil {
 		return err

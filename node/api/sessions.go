@@ -119,10 +119,13 @@ func (o *Opened) stop(id session.ID) bool {
 }
 
 // opened is a session of this node as lists show it.
-func (m *Member) opened(ctx context.Context, id session.ID, d trust.Device, ask client.SessionRequest, path *warrenv1.Path) *warrenv1.Session {
+func (m *Member) opened(ctx context.Context, id session.ID, to destination, ask client.SessionRequest, path *warrenv1.Path) *warrenv1.Session {
 	out := &warrenv1.Session{
-		Id: id.String(), Verb: ask.Verb, Device: d.Name, OsUser: ask.User, Since: time.Now().UnixMilli(),
+		Id: id.String(), Verb: ask.Verb, Device: to.name(), OsUser: ask.User, Since: time.Now().UnixMilli(),
 		Path: path, Direction: "out", Detail: ask.Detail,
+	}
+	if to.host != nil {
+		out.Detail = strings.TrimPrefix(ask.Detail+", "+to.host.Endpoint(ask.Verb)+" through "+to.device.Name, ", ")
 	}
 	if t, _, err := m.person(ctx); err == nil {
 		out.Technician = t.Name
@@ -185,10 +188,14 @@ func (m *Member) sessions() []*warrenv1.Session {
 			if in.Ending || m.Opened.find(in.ID) != nil {
 				continue // over, or of the technician who sits at this very machine
 			}
-			out = append(out, &warrenv1.Session{
+			served := &warrenv1.Session{
 				Id: in.ID.String(), Verb: in.Verb, Technician: in.Technician, Device: self.Name, OsUser: in.OSUser,
 				Since: in.Since.UnixMilli(), Direction: "in",
-			})
+			}
+			if in.Host != nil {
+				served.Device, served.Detail = in.Host.String(), in.Host.Endpoint(in.Verb)
+			}
+			out = append(out, served)
 		}
 	}
 	slices.SortFunc(out, func(a, b *warrenv1.Session) int {

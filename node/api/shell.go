@@ -11,6 +11,7 @@ import (
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/node/fault"
+	"warren/node/hostshell"
 	"warren/node/terminal"
 	"warren/session/shell"
 )
@@ -34,7 +35,8 @@ func (s sessionService) Shell(ctx context.Context, stream *connect.BidiStream[wa
 // Shell is the technician's end of a session, for the local caller of ctx: it
 // copies between the session and the program until either ends.
 func (l *Local) Shell(ctx context.Context, program Program) error {
-	if _, err := l.joined(); err != nil {
+	m, err := l.joined()
+	if err != nil {
 		return err
 	}
 	first, err := program.Receive()
@@ -48,7 +50,7 @@ func (l *Local) Shell(ctx context.Context, program Program) error {
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
 	b := &bridge{program: program, paths: make(chan *warrenv1.Path, 1)}
-	b.client, err = terminal.Open(ctx, l, open, shell.Output{
+	b.client, err = l.openShell(ctx, m, open, shell.Output{
 		Stdout: func(p []byte) {
 			b.printed(shell.Stdout, &warrenv1.ShellOutput{Output: &warrenv1.ShellOutput_Stdout{Stdout: p}}, len(p))
 		},
@@ -60,13 +62,27 @@ func (l *Local) Shell(ctx context.Context, program Program) error {
 		return err
 	}
 	defer b.client.Close()
-	if err := b.send(&warrenv1.ShellOutput{Output: &warrenv1.ShellOutput_Opened{Opened: &warrenv1.ShellOpened{
-		Session: b.client.Session.ID().String(), Path: b.client.Session.Path(), OsUser: open.GetUser(), Attached: b.client.Attached,
-	}}}); err != nil {
+	opened := &warrenv1.ShellOpened{OsUser: open.GetUser(), Attached: b.client.Attached}
+	if s := b.client.Session; s != nil {
+		opened.Session, opened.Path = s.ID().String(), s.Path()
+	}
+	if err := b.send(&warrenv1.ShellOutput{Output: &warrenv1.ShellOutput_Opened{Opened: opened}}); err != nil {
 		return err
 	}
 	defer b.end()
 	return b.run(ctx, end)
+}
+
+// openShell opens a shell on a device, or a login on an adopted host.
+func (l *Local) openShell(ctx context.Context, m *Member, open *warrenv1.ShellOpen, out shell.Output, moved func(*warrenv1.Path)) (*terminal.Link, error) {
+	h, _ := m.host(open.GetDevice())
+	if h == nil {
+		return terminal.Open(ctx, l, open, out, moved)
+	}
+	if !open.GetTerminal() || len(open.GetArgv()) > 0 || open.GetResume() != nil {
+		return nil, notForHosts(h).Try("a new terminal, or warren shell %s -- COMMAND", h)
+	}
+	return terminal.OnHost(hostshell.Config{Node: l, Keys: m.HostKeys, Host: h.String(), Open: open, Output: out.Stdout, Moved: moved}), nil
 }
 
 // bridge copies between a local program and a session.

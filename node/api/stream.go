@@ -15,6 +15,7 @@ import (
 	"warren/node/rawconn"
 	"warren/session"
 	"warren/session/broker"
+	"warren/session/forward"
 	"warren/session/framed"
 	"warren/session/shell"
 )
@@ -34,17 +35,17 @@ func (l *Local) openStream(ctx context.Context, r client.SessionRequest) (*strea
 	if err != nil {
 		return nil, err
 	}
-	d, err := m.device(r.Device)
+	to, err := m.destination(ctx, r.Device, r.Verb)
 	if err != nil {
 		return nil, err
 	}
-	ctx, own, err := m.begin(ctx, d, r)
+	ctx, own, err := m.begin(ctx, to, r)
 	if err != nil {
 		return nil, err
 	}
 	if r.Verb == shell.Verb && shell.Holds(r.Payload) {
-		m.TerminalHosts.add(d.ID)
-		own.opened.heldOn.Store(&d.Name)
+		m.TerminalHosts.add(to.device.ID)
+		own.opened.heldOn.Store(&to.device.Name)
 	}
 	s := &stream{own: own, life: ctx, close: sync.OnceFunc(func() {
 		if errors.Is(context.Cause(ctx), session.ErrLost) {
@@ -52,6 +53,9 @@ func (l *Local) openStream(ctx context.Context, r client.SessionRequest) (*strea
 		}
 		own.close()
 	})}
+	if to.host != nil && r.Verb == forward.Verb {
+		s.watchers = append(s.watchers, func() error { return m.followHost(ctx, to) })
+	}
 	context.AfterFunc(ctx, s.close)
 	return s, nil
 }
@@ -61,6 +65,8 @@ type stream struct {
 	own   *outgoing
 	life  context.Context //nolint:containedctx // its cause is why the session has ended
 	close func()
+	// watchers run beside it, and end it with an error.
+	watchers []func() error
 }
 
 func (s *stream) watch(moved func(*warrenv1.Path)) {
@@ -69,7 +75,7 @@ func (s *stream) watch(moved func(*warrenv1.Path)) {
 			moved(path)
 		}
 		return nil
-	})
+	}, s.watchers...)
 }
 
 func (s *stream) ID() session.ID       { return s.own.ID() }

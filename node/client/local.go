@@ -8,6 +8,7 @@ import (
 	"connectrpc.com/connect"
 
 	"warren/api/warren/fleet/v1/fleetv1connect"
+	"warren/api/warren/gateway/v1/gatewayv1connect"
 	"warren/api/warren/v1/warrenv1connect"
 	"warren/node/fault"
 	"warren/node/peertls"
@@ -25,6 +26,7 @@ type Local struct {
 	Policy   warrenv1connect.PolicyServiceClient
 	Sessions warrenv1connect.SessionServiceClient
 	Forwards warrenv1connect.ForwardServiceClient
+	Hosts    gatewayv1connect.HostServiceClient
 	Live     fleetv1connect.LiveServiceClient
 	Audit    warrenv1connect.AuditServiceClient
 	Meaning  warrenv1connect.MeaningServiceClient
@@ -58,6 +60,7 @@ func NewLocal(d platform.Dir) *Local {
 		Policy:   warrenv1connect.NewPolicyServiceClient(hc, base, opts),
 		Sessions: warrenv1connect.NewSessionServiceClient(hc, base, opts),
 		Forwards: warrenv1connect.NewForwardServiceClient(hc, base, opts),
+		Hosts:    gatewayv1connect.NewHostServiceClient(hc, base, opts),
 		Live:     fleetv1connect.NewLiveServiceClient(hc, base, opts),
 		Audit:    warrenv1connect.NewAuditServiceClient(hc, base, opts, connect.WithReadMaxBytes(maxMessage)),
 		Meaning:  warrenv1connect.NewMeaningServiceClient(hc, base, opts),

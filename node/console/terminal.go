@@ -49,8 +49,10 @@ func (s *Server) carry(ctx context.Context, conn *websocket.Conn) error {
 		}
 	}
 	open := m.open()
-	if open.User, err = lease.osUser(open.GetUser(), open.GetDevice()); err != nil {
-		return err
+	if !s.cfg.Local.IsHost(open.GetDevice()) { // there the terminal asks
+		if open.User, err = lease.osUser(open.GetUser(), open.GetDevice()); err != nil {
+			return err
+		}
 	}
 	conn.SetReadLimit(maxMessage)
 	return lease.during(ctx, func(bounded context.Context) error {

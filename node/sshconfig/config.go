@@ -33,7 +33,8 @@ func FullName(device, mesh string) string { return device + "." + mesh + domain 
 // DeviceName undoes FullName, and returns any other host as it is.
 func DeviceName(host string) string {
 	if strings.HasSuffix(strings.ToLower(host), domain) {
-		host, _, _ = strings.Cut(host, ".")
+		labels := strings.Split(host, ".")
+		return strings.Join(labels[:max(1, len(labels)-2)], ".")
 	}
 	return host
 }
@@ -42,12 +43,15 @@ func DeviceName(host string) string {
 // way to write an apostrophe in Match exec suits all versions of OpenSSH.
 func (c Config) Dynamic() bool { return !strings.Contains(c.Program+c.State, "'") }
 
+// Command is how a command line that ssh runs calls warren.
+func (c Config) Command() string { return shellWord(c.Program) + " --state " + shellWord(c.State) }
+
 // Text is the configuration in the syntax of ssh_config(5).
 func (c Config) Text() (string, error) {
 	if err := c.check(); err != nil {
 		return "", err
 	}
-	warren := shellWord(c.Program) + " --state " + shellWord(c.State)
+	warren := c.Command()
 	options := fmt.Sprintf(`    ProxyCommand %s proxy --host-key %s -- '%%h'
     HostKeyAlias %s
     HostKeyAlgorithms ssh-ed25519
@@ -67,7 +71,14 @@ func (c Config) Text() (string, error) {
 	// ssh pastes the host name between apostrophes into a shell's command line. A
 	// name that could end them matches nothing, and ssh then skips the exec.
 	const quotable = `!*'*,!*\*`
-	fmt.Fprintf(&b, "Match originalhost \"%s,%s\"\n%s", FullName("*", c.Mesh), quotable, options)
+	adopted := FullName("*.*", c.Mesh)
+	fmt.Fprintf(&b, "Match originalhost \"%s,!%s,%s\"\n%s", FullName("*", c.Mesh), adopted, quotable, options)
+	fmt.Fprintf(&b, `
+# Adopted hosts, with their own sshd and host key.
+Match originalhost "%s,%s" user "*,%[2]s"
+    ProxyCommand %s proxy --user '%%r' -- '%%n'
+    CanonicalizeHostname no
+`, adopted, quotable, warren)
 	if c.Dynamic() {
 		b.WriteString("\n# Devices that join later.\nMatch")
 		for names := range slices.Chunk(c.Devices, namesPerLine) {

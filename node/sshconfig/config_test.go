@@ -119,3 +119,16 @@ func TestTextRefusesWhatItCannotQuote(t *testing.T) {
 		}
 	}
 }
+
+func TestAdoptedHostsKeepTheirOwnKeys(t *testing.T) {
+	f, _ := installFake(t, "plain")
+	const host = "nas.paris.home.internal"
+	for target, user := range map[string]string{host: "anna", "admin@" + host: "admin"} {
+		if got := runSSH(t, f, target); !strings.Contains(got, "<proxy><--user><"+user+"><--><"+host+">") {
+			t.Errorf("%s: %s", target, got)
+		}
+	}
+	if got := runSSH(t, f, "-G", host); strings.Contains(got, "hostkeyalias") || strings.Contains(got, KnownHosts(f.HostKey)) {
+		t.Errorf("the host is expected to have warren's key:\n%s", got)
+	}
+}

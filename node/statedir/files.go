@@ -208,8 +208,14 @@ func (f Files) EnsureConsoleKey() ([]byte, error) {
 
 // Files are the paths of the state files there may be, the marker first.
 func (f Files) Files() []string {
-	return []string{f.memberPath(), f.dir.NodeKey(), f.tunnelPath(), f.dir.TechnicianKey(), f.dir.View(), f.auditQueuePath(), f.checkpointsPath(), f.consolePath(), f.sharingPath(), f.ForwardsPath()}
+	return []string{f.memberPath(), f.dir.NodeKey(), f.tunnelPath(), f.dir.TechnicianKey(), f.dir.View(), f.auditQueuePath(), f.checkpointsPath(), f.consolePath(), f.sharingPath(), f.ForwardsPath(), f.HostKeysPath(), f.NeighboursPath()}
 }
+
+// HostKeysPath is the state file of the SSH keys of adopted hosts.
+func (f Files) HostKeysPath() string { return f.dir.Path("host-keys") }
+
+// NeighboursPath is a gateway's state file of the MAC addresses of its hosts.
+func (f Files) NeighboursPath() string { return f.dir.Path("neighbours") }
 
 // ForwardsPath is the state file of the forwards that are kept.
 func (f Files) ForwardsPath() string {

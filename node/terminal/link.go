@@ -8,6 +8,7 @@ import (
 	warrenv1 "warren/api/warren/v1"
 	"warren/node/client"
 	"warren/node/fault"
+	"warren/node/hostshell"
 	"warren/session"
 	"warren/session/shell"
 )
@@ -29,7 +30,7 @@ type remote interface {
 // Link is one session to a shell. Close it.
 type Link struct {
 	remote
-	// Session is nil in a verb whose node runs an older version.
+	// Session is nil in a verb whose node runs an older version, and on a host.
 	Session client.Session
 	// Attached is nil unless the device holds the terminal.
 	Attached *warrenv1.ShellAttached
@@ -79,6 +80,12 @@ func Open(ctx context.Context, node client.Opener, open *warrenv1.ShellOpen, out
 		}
 	}
 	return l, nil
+}
+
+// OnHost is a link to an adopted host. Run opens its session, once it has asked for
+// the user.
+func OnHost(cfg hostshell.Config) *Link {
+	return &Link{remote: hostshell.NewTerminal(cfg), close: func() {}, device: cfg.Host}
 }
 
 // TooOld is the fault of a device whose version holds no terminals.

@@ -1,0 +1,98 @@
+package api
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+	"time"
+
+	gatewayv1 "warren/api/warren/gateway/v1"
+	warrenv1 "warren/api/warren/v1"
+	"warren/mesh/identity"
+	"warren/node/client"
+	"warren/node/fault"
+	"warren/node/hosts"
+	"warren/node/peertls"
+	"warren/node/plan"
+	"warren/session"
+)
+
+// hostEchoWait is how long a host has to answer a packet from this machine.
+const hostEchoWait = 2 * time.Second
+
+// HostProber tells a gateway's peers whether it reaches a host.
+type HostProber struct {
+	Plan func() plan.Plan
+	// Serves is as in broker.Config.
+	Serves func(netip.Addr) bool
+}
+
+// Probe implements PeerHostService.
+func (p HostProber) Probe(ctx context.Context, req *gatewayv1.ProbeHostRequest) (*gatewayv1.ProbeHostResponse, error) {
+	peer, ok := peertls.PeerFrom(ctx)
+	if !ok {
+		return nil, fault.New(fault.Denied, "the caller is not a peer")
+	}
+	return p.probe(ctx, peer.ID, req.GetHost())
+}
+
+func (p HostProber) probe(ctx context.Context, from identity.NodeID, name string) (*gatewayv1.ProbeHostResponse, error) {
+	now := p.Plan().Session
+	h, known := now.Host(name)
+	granted := func(t session.Technician) bool {
+		return t.Node == from && slices.ContainsFunc(now.Grants, func(g session.Grant) bool { return g.Host == name && t.Key.Equal(g.Technician) })
+	}
+	switch {
+	case !known:
+		return nil, sessionFault(&session.Refusal{Cause: session.CauseNoHost, Host: name})
+	case from != now.Self && !slices.ContainsFunc(now.Technicians, granted):
+		return nil, sessionFault(&session.Refusal{Cause: session.CauseTechnician, Host: name})
+	case !p.Serves(h.Address):
+		return nil, sessionFault(&session.Refusal{Cause: session.CauseHostAddress, Host: name})
+	}
+	rtt, answers := hosts.Probe(ctx, h)
+	return &gatewayv1.ProbeHostResponse{Answers: answers, RttMicroseconds: uint32(rtt.Microseconds())}, nil
+}
+
+// pingHost sends count replies, or fewer if one is that h is silent. Their path is
+// that to the gateway.
+func (m *Member) pingHost(ctx context.Context, h *hosts.Host, count uint32, send func(*warrenv1.PingResponse) error) error {
+	for left := min(count, 100); ; left-- {
+		p, err := m.probeHost(ctx, h)
+		if err != nil && slices.Contains([]fault.Code{fault.NoGrant, fault.NotMet}, fault.Of(err).Said.Code) {
+			p.rtt, err = m.echoHost(ctx, h)
+			p.answers = true
+		}
+		if err != nil {
+			return err
+		}
+		reply := &warrenv1.PingResponse{Device: h.String(), Ok: true, Path: p.path, RttMs: milliseconds(p.rtt)}
+		if !p.answers {
+			reply = &warrenv1.PingResponse{Device: h.String(), Path: &warrenv1.Path{Kind: "none", Reason: "it does not answer its gateway " + p.gateway.Name}}
+		}
+		if err := send(reply); err != nil || !p.answers || left <= 1 {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(200 * time.Millisecond):
+		}
+	}
+}
+
+// echoHost is for a machine without a verb on h: the policy may still pass its packets.
+func (m *Member) echoHost(ctx context.Context, h *hosts.Host) (time.Duration, error) {
+	self, _ := m.log().Device(m.Self)
+	why := client.ExplainCommand(self.Name, h.String(), "icmp", "")
+	if !h.Virtual.IsValid() || !m.Engine.Routed(h.Virtual) {
+		return 0, fault.New(fault.Denied, "the policy does not let this machine reach %s", h).Try("%s", why).Says(fault.NotMet, h.String())
+	}
+	ctx, cancel := context.WithTimeout(ctx, hostEchoWait)
+	defer cancel()
+	rtt, err := m.Engine.Echo(ctx, h.Virtual)
+	if err != nil {
+		return 0, fault.New(fault.Unavailable, "%s does not answer: it is off, or the policy drops the packets", h).Try("%s", why)
+	}
+	return rtt, nil
+}

@@ -1,0 +1,56 @@
+package hosts
+
+import (
+	"context"
+	"net"
+	"net/netip"
+	"slices"
+	"time"
+
+	"warren/gateway/dial"
+	"warren/session"
+	"warren/session/forward"
+)
+
+// probeWait is how long a host has to answer each attempt.
+const probeWait = 400 * time.Millisecond
+
+// Serves reports whether a gateway connects to a host at that address. With
+// --loopback it serves loopback alone. Otherwise it serves none of its own addresses:
+// a grant on such a host would open the gateway's ports.
+func Serves(loopback bool, host netip.Addr) bool {
+	if loopback || host.IsLoopback() {
+		return loopback && host.IsLoopback()
+	}
+	own, err := net.InterfaceAddrs()
+	return err == nil && !slices.ContainsFunc(own, func(a net.Addr) bool {
+		prefix, _ := netip.ParsePrefix(a.String())
+		return prefix.Addr() == host
+	})
+}
+
+// Probe reports whether a host answers an ICMP echo, or else accepts or refuses a
+// connection to its web or SSH port. The VNC port is left alone, since servers lock
+// out whoever connects without logging in.
+func Probe(ctx context.Context, h session.Host) (rtt time.Duration, answers bool) {
+	echo := func(ctx context.Context) bool { return dial.Ping(ctx, h.Address) == nil }
+	connect := func(port uint16) func(context.Context) bool {
+		return func(ctx context.Context) bool {
+			c, err := new(net.Dialer).DialContext(ctx, "tcp", netip.AddrPortFrom(h.Address, port).String())
+			if err == nil {
+				_ = c.Close()
+			}
+			return err == nil || forward.FailureOf(err) == forward.Refused
+		}
+	}
+	for _, attempt := range []func(context.Context) bool{echo, connect(h.Web), connect(h.SSH)} {
+		brief, cancel := context.WithTimeout(ctx, probeWait)
+		began := time.Now()
+		answers = attempt(brief)
+		cancel()
+		if answers {
+			return time.Since(began), true
+		}
+	}
+	return 0, false
+}
