@@ -1,0 +1,137 @@
+package clients
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"testing"
+	"time"
+
+	"golang.org/x/net/dns/dnsmessage"
+
+	"warren/gateway/clients/clientstest"
+	"warren/scripts/waittest"
+)
+
+func question(name string) []byte {
+	b, _ := (&dnsmessage.Message{
+		Header:    dnsmessage.Header{ID: 4711, RecursionDesired: true},
+		Questions: []dnsmessage.Question{{Name: dnsmessage.MustNewName(name), Type: dnsmessage.TypeA, Class: dnsmessage.ClassINET}},
+	}).Pack()
+	return b
+}
+
+// fakeZone has so many addresses for each name, and refuses other names.
+func fakeZone(counts map[string]int) func([]byte) []byte {
+	return func(query []byte) []byte {
+		var m dnsmessage.Message
+		if m.Unpack(query) != nil || len(m.Questions) != 1 {
+			return nil
+		}
+		q := m.Questions[0]
+		m.Response, m.Answers = true, slices.Repeat([]dnsmessage.Resource{{
+			Header: dnsmessage.ResourceHeader{Name: q.Name, Class: q.Class}, Body: &dnsmessage.AResource{A: member.As4()},
+		}}, counts[q.Name.String()])
+		if len(m.Answers) == 0 {
+			m.RCode = dnsmessage.RCodeRefused
+		}
+		reply, _ := m.Pack()
+		return reply
+	}
+}
+
+func fakeResolver(t *testing.T, answer func([]byte) []byte) netip.AddrPort {
+	socket, err := onLoopback()
+	must(t, err)
+	t.Cleanup(func() { socket.Close() })
+	go func() {
+		for buf := make([]byte, 1500); ; {
+			n, from, err := socket.ReadFrom(buf)
+			if err != nil {
+				return
+			}
+			_, _ = socket.WriteTo(answer(buf[:n]), from)
+		}
+	}()
+	return netip.MustParseAddrPort(socket.LocalAddr().String())
+}
+
+func resolvers(list ...netip.AddrPort) func() []netip.AddrPort {
+	return func() []netip.AddrPort { return list }
+}
+
+func TestGatewayAnswersLookups(t *testing.T) {
+	good := fakeResolver(t, fakeZone(map[string]int{"example.org.": 2, "large.example.org.": 100}))
+	broken := fakeResolver(t, func(query []byte) []byte { query[0]++; return query })
+	for name, c := range map[string]struct {
+		resolvers  func() []netip.AddrPort
+		name, want string
+	}{
+		"of the mesh":     {resolvers(good), "web.home.internal.", "RCodeSuccess 1 false"},
+		"second resolver": {resolvers(broken, good), "example.org.", "RCodeSuccess 2 false"},
+		"too large":       {resolvers(good), "large.example.org.", "RCodeSuccess 0 true"},
+		"no resolver":     {resolvers(), "example.org.", "RCodeServerFailure 0 false"},
+		"no forwarding":   {nil, "example.org.", "RCodeRefused 0 false"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := start(t, Config{Answer: fakeZone(map[string]int{"web.home.internal.": 1}), Resolvers: c.resolvers})
+			p := r.phone(time.Now())
+			must(t, p.Send(clientstest.UDP(p.Address, self4, dnsPort, []byte("?"))))
+			waittest.Until(t, "the answer is "+c.want, func() bool { // a busy machine misses resolverWait
+				must(t, p.Send(clientstest.UDP(p.Address, self4, dnsPort, question(c.name))))
+				packet, err := p.Receive(waittest.Patience)
+				must(t, err)
+				var m dnsmessage.Message
+				must(t, m.Unpack(clientstest.Payload(packet)))
+				return m.ID == 4711 && fmt.Sprint(m.RCode, len(m.Answers), m.Truncated) == c.want
+			})
+			elsewhere := clientstest.UDP(p.Address, member, dnsPort, question(c.name))
+			must(t, p.Send(elsewhere))
+			if got := waittest.Next(t, "a query to another server", r.forwarded); !bytes.Equal(got, elsewhere) {
+				t.Errorf("the mesh got %q", got)
+			}
+		})
+	}
+}
+
+func TestLookupsAreLimited(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	f := newForwarder(Config{Answer: fakeZone(nil), Resolvers: func() []netip.AddrPort { <-ctx.Done(); return nil }}, func([]byte) {})
+	clients := make([]client, maxLookups/maxLookupsEach+1)
+	for i := range clients {
+		for range 100 {
+			f.serve(ctx, &clients[i], query{netip.AddrPortFrom(member, 1), self4, question("example.org.")})
+		}
+	}
+	first, last := clients[0].lookups.Load(), clients[len(clients)-1].lookups.Load()
+	cancel()
+	f.wait()
+	if left := clients[0].lookups.Load(); first != maxLookupsEach || last != 0 || left != 0 {
+		t.Errorf("the first client had %d lookups and kept %d, the last had %d", first, left, last)
+	}
+}
+
+func TestNameServers(t *testing.T) {
+	got := fmt.Sprint(nameServers("# nameserver 192.0.2.9\nnameserver\nnameserver x\nsearch lan\nnameserver\t192.0.2.1 # router\nnameserver fe80::1%eth0"))
+	if got != "[192.0.2.1:53 [fe80::1%eth0]:53]" {
+		t.Error(got)
+	}
+}
+
+func FuzzParseQuery(f *testing.F) {
+	v4 := clientstest.UDP(member, self4, dnsPort, question("example.org."))
+	v6 := query{from: netip.AddrPortFrom(self6, dnsPort), to: self6.Next()}.reply(question("example.org."))
+	for _, seed := range [][]byte{v4, v4[:24], v6, v6[:41], {}} {
+		f.Add(seed)
+	}
+	f.Fuzz(func(t *testing.T, packet []byte) {
+		if q, ok := parseQuery(packet, self); ok {
+			client, gateway := addresses(packet)
+			if from, to := addresses(q.reply(nil)); from != gateway || to != client {
+				t.Errorf("the reply to %s goes from %s to %s", client, from, to)
+			}
+		}
+	})
+}

@@ -1,0 +1,60 @@
+package clients
+
+import (
+	"bytes"
+	"cmp"
+	"net/netip"
+	"slices"
+
+	"gvisor.dev/gvisor/pkg/tcpip"
+	"gvisor.dev/gvisor/pkg/tcpip/checksum"
+	"gvisor.dev/gvisor/pkg/tcpip/header"
+)
+
+const dnsPort = 53
+
+// query is a DNS message from a client to its gateway.
+type query struct {
+	from    netip.AddrPort
+	to      netip.Addr
+	message []byte
+}
+
+// parseQuery takes an IP packet that is UDP to port 53 of one of self.
+func parseQuery(packet []byte, self []netip.Prefix) (query, bool) {
+	from, to := addresses(packet)
+	if !slices.Contains(self, netip.PrefixFrom(to, to.BitLen())) {
+		return query{}, false
+	}
+	var udp header.UDP
+	switch v4, v6 := header.IPv4(packet), header.IPv6(packet); {
+	case v4.IsValid(len(packet)) && v4.TransportProtocol() == header.UDPProtocolNumber && !v4.More() && v4.FragmentOffset() == 0:
+		udp = v4.Payload()
+	case v6.IsValid(len(packet)) && v6.TransportProtocol() == header.UDPProtocolNumber:
+		udp = v6.Payload()
+	}
+	if len(udp) < header.UDPMinimumSize || udp.DestinationPort() != dnsPort {
+		return query{}, false
+	}
+	return query{netip.AddrPortFrom(from, udp.SourcePort()), to, bytes.Clone(udp.Payload())}, true
+}
+
+// reply is the IP packet that takes a message of at most maxAnswer bytes to the client.
+func (q query) reply(message []byte) []byte {
+	const hops = 64
+	src, dst := tcpip.AddrFromSlice(q.to.AsSlice()), tcpip.AddrFromSlice(q.from.Addr().AsSlice())
+	udp := header.UDP(slices.Concat(make([]byte, header.UDPMinimumSize), message))
+	length := uint16(len(udp))
+	udp.Encode(&header.UDPFields{SrcPort: dnsPort, DstPort: q.from.Port(), Length: length})
+	sum := ^checksum.Checksum(udp, header.PseudoHeaderChecksum(header.UDPProtocolNumber, src, dst, length))
+	udp.SetChecksum(cmp.Or(sum, 0xffff)) // zero is "none" (RFC 768)
+	if q.to.Is6() {
+		ip := make(header.IPv6, header.IPv6MinimumSize)
+		ip.Encode(&header.IPv6Fields{PayloadLength: length, HopLimit: hops, TransportProtocol: header.UDPProtocolNumber, SrcAddr: src, DstAddr: dst})
+		return slices.Concat[[]byte](ip, udp)
+	}
+	ip := make(header.IPv4, header.IPv4MinimumSize)
+	ip.Encode(&header.IPv4Fields{TotalLength: header.IPv4MinimumSize + length, TTL: hops, Protocol: uint8(header.UDPProtocolNumber), SrcAddr: src, DstAddr: dst})
+	ip.SetChecksum(^ip.CalculateChecksum())
+	return slices.Concat[[]byte](ip, udp)
+}
