@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"warren/gateway"
+	"warren/gateway/clients"
 	"warren/gateway/dial"
 	"warren/gateway/subnet"
 	"warren/gateway/wake"
@@ -47,6 +48,7 @@ type member struct {
 	*daemon
 	view      *view.Cache
 	engine    *engine.Engine
+	clients   *clients.Server
 	hub       *broker.Hub
 	broker    *broker.Broker
 	terminals *shell.Terminals
@@ -172,6 +174,7 @@ func (m *member) open() error {
 	if err := m.openEngine(); err != nil {
 		return err
 	}
+	m.clients = m.openClients()
 	m.presence = api.NewPresence(m.engine, m.now)
 	anyone, browsers, err := m.openRelay()
 	if err != nil {
@@ -308,7 +311,7 @@ func (m *member) admit(id identity.NodeID, _ ed25519.PublicKey, protocol string)
 		return nil
 	case peertls.Node:
 		// Who was a member gets in to be told of it: see ControllerService.
-		if _, ok := log.Device(id); !ok {
+		if d, ok := log.Device(id); !ok || d.Client != nil {
 			return fmt.Errorf("node %s is no member", id.Short())
 		}
 		return nil
@@ -344,7 +347,7 @@ func (m *member) now() plan.Plan {
 // api is this member as handlers see it.
 func (m *member) api() *api.Member {
 	return &api.Member{
-		Self: m.key.ID(), Files: m.files, View: m.view, Plan: m.now, Proposer: m.proposer,
+		Self: m.key.ID(), Files: m.files, View: m.view, Plan: m.now, Proposer: m.proposer, Clients: m.clientGateway(),
 		Engine: m.engine, Presence: m.presence, Gossip: m.gossip, Hub: m.hub, Broker: m.broker, Opened: api.NewOpened(), SharedReads: api.NewSharedReads(m.key.ID(), runtime.GOOS),
 		Controllers: m.controllerStates, Contact: m.follower.contact, Clocks: m.clocks, Audit: m.auditor.api(),
 		Backup: m.backup, Problems: m.problems, Forwards: m.forwards,

@@ -58,6 +58,7 @@ func (m *member) parts(listeners []net.Listener) []part {
 			name: "node port", run: func(ctx context.Context) error { return m.port.Run(ctx, listeners...) },
 			apply: always(m.port.Recheck),
 		},
+		m.clientsPart(),
 		{name: "session socket", run: m.hub.Run},
 		{
 			name: "sessions", run: m.broker.Run, serves: []service{m.peerPort()},
@@ -186,7 +187,7 @@ func (m *member) problems() []problem.Problem {
 // peerPort answers peers inside the overlay.
 func (m *member) peerPort() service {
 	return service{
-		server: api.PeerServer(m.broker, m.terminals, m.hostProber(), api.NewNewsService(m.view), api.NewLiveSource(m.view, m.now), m.peerAt),
+		server: api.PeerServer(m.broker, m.terminals, m.hostProber(), m.clientGateway(), api.NewNewsService(m.view), api.NewLiveSource(m.view, m.now), m.peerAt),
 		listen: func(ctx context.Context) (net.Listener, error) {
 			return m.engine.Listen(ctx, netip.AddrPortFrom(m.mesh.Address(m.key.ID()), mesh.PeerPort))
 		},

@@ -4,20 +4,29 @@ import (
 	"cmp"
 	"context"
 	"time"
+
+	"golang.org/x/time/rate"
+
+	"warren/gateway/clients"
+	"warren/mesh/identity"
+	"warren/node/fault"
 )
 
 // renewEvery is how often this machine looks whether its record is due, unless
 // Config says otherwise.
 const renewEvery = time.Hour
 
-// renew keeps this machine's own record from ending. It goes on as long as
-// the node lives; what a controller refuses is tried again at the next look.
+// renew keeps this machine's own record from ending, and a gateway's clients'.
+// What a controller refuses is tried again at the next look.
 func (m *member) renew(ctx context.Context) error {
 	every := cmp.Or(m.cfg.RenewEvery, renewEvery)
 	for {
-		if err := m.renewDue(ctx, time.Now()); err != nil && ctx.Err() == nil {
-			m.log.Warn("own record was not renewed", "err", err)
+		if m.due(m.key.ID()) {
+			if err := m.renewRecord(ctx, m.key); err != nil && ctx.Err() == nil {
+				m.log.Warn("own record was not renewed", "err", err)
+			}
 		}
+		m.renewClients(ctx)
 		select {
 		case <-ctx.Done():
 			return nil
@@ -26,17 +35,32 @@ func (m *member) renew(ctx context.Context) error {
 	}
 }
 
-// renewDue renews the record once it is old enough.
-func (m *member) renewDue(ctx context.Context, now time.Time) error {
-	log := m.view.Now().Log
-	if log == nil {
-		return nil
+// renewClients stays well below the rate at which a controller takes a member's calls.
+func (m *member) renewClients(ctx context.Context) {
+	const perSecond = 5
+	pace := rate.NewLimiter(perSecond, 1)
+	for _, c := range m.now().Gateway.Clients {
+		if !m.due(c.ID) || pace.Wait(ctx) != nil {
+			continue
+		}
+		if err := m.renewRecord(ctx, clients.NodeKey(m.key, c.WireGuard)); err != nil && ctx.Err() == nil {
+			m.log.Warn("a client's record was not renewed", "node", c.ID.Short(), "err", err)
+			if fault.KindOf(err) == fault.Unavailable {
+				return
+			}
+		}
 	}
-	d, ok := log.Device(m.key.ID())
-	if !ok || d.Revoked || d.NotAfter.IsZero() || now.Before(d.RenewAt()) {
-		return nil
-	}
-	here, err := d.SignStillHere(m.mesh, now, m.key)
+}
+
+// due tells that a record is old enough to be renewed.
+func (m *member) due(id identity.NodeID) bool {
+	d, ok := m.view.Now().Log.Device(id)
+	return ok && !d.Revoked && !d.NotAfter.IsZero() && !time.Now().Before(d.RenewAt())
+}
+
+func (m *member) renewRecord(ctx context.Context, key identity.NodeKey) error {
+	d, _ := m.view.Now().Log.Device(key.ID())
+	here, err := d.SignStillHere(m.mesh, time.Now(), key)
 	if err != nil {
 		return err
 	}

@@ -96,6 +96,9 @@ func flagWords() map[string]map[string]words {
 		"warren top":             {"sort": oneOf(topOrders()...)},
 		"warren report":          {"format": oneOf("html", "csv")},
 		"warren report schedule": {"format": oneOf("html", "csv"), "every": oneOf("day", "week", "month")},
+		"warren gateway clients add": {
+			"gateway": devices, "tag": tags, "owner": technicians,
+		},
 		"warren invite": {
 			"role": oneOf("device", "gateway", "controller", "technician"), "tag": tags,
 		},

@@ -88,7 +88,8 @@ func (a *app) describe(ctx context.Context, c *client.Local, device string, ever
 // firingAlerts has a line for each, or one that says why there are none. The
 // inventory is worth showing also while alerts cannot be had.
 func firingAlerts(ctx context.Context, c *client.Local, hit *fleetv1.SearchHit) (lines []string) {
-	if s := hit.GetInventoryState(); s == fleetv1.InventoryState_INVENTORY_STATE_NO_ACCESS || s == fleetv1.InventoryState_INVENTORY_STATE_NO_CONTROLLER {
+	if s := hit.GetInventoryState(); s == fleetv1.InventoryState_INVENTORY_STATE_NO_AGENT ||
+		s == fleetv1.InventoryState_INVENTORY_STATE_NO_ACCESS || s == fleetv1.InventoryState_INVENTORY_STATE_NO_CONTROLLER {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
@@ -122,6 +123,8 @@ func (d description) missing() *fault.Error {
 	switch d.GetHit().GetInventoryState() {
 	case fleetv1.InventoryState_INVENTORY_STATE_REPORTED:
 		return nil
+	case fleetv1.InventoryState_INVENTORY_STATE_NO_AGENT:
+		return fault.New(fault.NotFound, "none: a WireGuard client does not run warren").Try("warren gateway clients")
 	case fleetv1.InventoryState_INVENTORY_STATE_NOT_ASKED:
 		return fault.New(fault.Denied, "not asked: the owner of this private machine has yet to agree").Try("ask the owner to run warren sharing")
 	case fleetv1.InventoryState_INVENTORY_STATE_NOT_SHARED:

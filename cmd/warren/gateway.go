@@ -16,5 +16,6 @@ connect to it with a stock WireGuard client.`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	cmd.AddCommand(newGatewayWeb(a), newGatewayWake(a), newGatewayForgetKey(a))
+	cmd.AddCommand(newGatewayClients(a))
 	return cmd
 }

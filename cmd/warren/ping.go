@@ -39,8 +39,11 @@ func newPing(a *app) *cobra.Command {
 			for stream.Receive() {
 				m := stream.Msg()
 				out.Device, out.Path = m.GetDevice(), pathOf(m.GetPath())
-				if m.GetPath().GetSaid().GetCode() == string(fault.NotUp) {
+				switch m.GetPath().GetSaid().GetCode() {
+				case string(fault.NotUp):
 					hint = "warren up, on that machine"
+				case string(fault.ClientSilent):
+					hint = "turn its WireGuard tunnel on; warren gateway clients shows the last handshake"
 				}
 				if !m.GetOk() {
 					continue

@@ -100,6 +100,7 @@ func (a *app) revoke(cmd *cobra.Command, req *warrenv1.RevokeRequest, dry bool) 
 	if !a.json {
 		a.sayWhatStays(cmd.Context(), c, r)
 		a.sayWhatGoes(r)
+		a.sayClientsGo(cmd.Context(), c, r)
 	}
 	if !dry {
 		if err := a.confirm(fmt.Sprintf("Revoke %s %s (%.8s) for good?", r.GetKind(), printable(r.GetName()), r.GetId())); err != nil {

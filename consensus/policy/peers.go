@@ -36,6 +36,17 @@ func (c *Compiled) Remote(device identity.NodeID) Parties {
 	return c.x.parties(c.partners(here).without(c.x.agents).without(here))
 }
 
+// MaySend reports whether device is a source of any "ip" grant.
+func (c *Compiled) MaySend(device identity.NodeID) bool {
+	d, ok := c.x.byID[device]
+	for i := range c.grants {
+		if ok && c.grants[i].senders.has(d) {
+			return true
+		}
+	}
+	return false
+}
+
 // MayExit reports whether device may send anything through the exit of that name.
 func (c *Compiled) MayExit(device identity.NodeID, exit string) bool {
 	d, ok := c.x.byID[device]

@@ -114,7 +114,7 @@ func (src Source) machines(ctx context.Context, selector []string) (hits []*flee
 	}
 	for _, hit := range found.GetHits() {
 		switch {
-		case hit.GetRecord().GetRevoked():
+		case hit.GetRecord().GetRevoked(), hit.GetInventoryState() == fleetv1.InventoryState_INVENTORY_STATE_NO_AGENT:
 		case hit.GetInventoryState() == fleetv1.InventoryState_INVENTORY_STATE_NO_ACCESS:
 			withheld++
 		default:

@@ -73,7 +73,7 @@ func recordFields() []field {
 	return []field{
 		{"id", "NodeID", text((*record).GetId)},
 		{"name", "name in the mesh", text((*record).GetName)},
-		{"role", "device, gateway, controller or technician", text((*record).GetRole)},
+		{"role", "device, gateway, controller, technician or client", text((*record).GetRole)},
 		{"addresses", "overlay addresses", list((*record).GetAddresses)},
 		{"tags", "tags", list((*record).GetTags)},
 		{"site", "where it is", text((*record).GetSite)},
@@ -84,7 +84,7 @@ func recordFields() []field {
 		{"revoked", "whether it was revoked", flag((*record).GetRevoked)},
 		{"joined", "when it joined", instant((*record).GetJoined)},
 		{"expires", "when its record ends", instant((*record).GetExpires)},
-		{"state", "online, offline, no-access, not-asked, unknown or revoked", text((*record).GetState)},
+		{"state", "online, offline, no-access, not-asked, unknown, expired or revoked", text((*record).GetState)},
 	}
 }
 

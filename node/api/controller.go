@@ -226,11 +226,13 @@ func (s ControllerService) Renew(ctx context.Context, req *warrenv1.RenewRequest
 	}
 	var here warrenv1.StillHere
 	signers, err := identity.Open(req.GetStatement(), identity.TypeStillHere, &here)
-	if err != nil || !signers.Has(peer.Key) {
-		return nil, fault.New(fault.Invalid, "a machine may only renew its own record")
+	renewed, _ := s.View.Now().Log.DeviceByKey(here.GetKey())
+	own := renewed.ID == peer.ID || renewed.Client != nil && renewed.Client.Gateway == peer.ID
+	if err != nil || !own || !signers.Has(renewed.Key) {
+		return nil, fault.New(fault.Invalid, "a machine may only renew its own record and those of its clients")
 	}
 	err = s.Enter(ctx, &warrenv1.Renewal{Statement: req.GetStatement()}, func(log *trust.Log) bool {
-		d, ok := log.Device(peer.ID)
+		d, ok := log.Device(renewed.ID)
 		return ok && d.Epoch >= here.GetEpoch()
 	})
 	if err != nil {

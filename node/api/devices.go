@@ -40,7 +40,7 @@ func (s nodeService) Device(ctx context.Context, req *warrenv1.DeviceRequest) (*
 	if err != nil {
 		return nil, err
 	}
-	m.Presence.first(ctx)
+	m.lookFirst(ctx)
 	return &warrenv1.DeviceResponse{Device: m.deviceNow(m.log(), d, m.sight())}, nil
 }
 
@@ -63,8 +63,9 @@ func deviceOf(log *trust.Log, d trust.Device, online bool) *warrenv1.Device {
 	if d.Ownership == warrenv1.Ownership_OWNERSHIP_BYOD {
 		out.Ownership = "byod"
 	}
-	if !d.NotAfter.IsZero() {
-		out.Expires = d.NotAfter.Unix()
+	out.Expires = unixOrZero(d.NotAfter)
+	if d.Client != nil {
+		out.Role, out.Expires = roleClient, unixOrZero(d.Client.Expires)
 	}
 	return out
 }

@@ -67,6 +67,7 @@ func (l *Local) services() []service {
 	add(warrenv1connect.NewNodeServiceHandler(nodeService{l}, opts...))
 	add(fleetv1connect.NewSearchServiceHandler(searchService{l}, opts...))
 	add(warrenv1connect.NewInviteServiceHandler(inviteService{l}, opts...))
+	add(gatewayv1connect.NewClientServiceHandler(clientService{l}, opts...))
 	add(warrenv1connect.NewPolicyServiceHandler(policyService{l}, opts...))
 	add(warrenv1connect.NewSessionServiceHandler(sessionService{l}, opts...))
 	add(warrenv1connect.NewForwardServiceHandler(forwardService{l}, opts...))

@@ -48,6 +48,7 @@ type Member struct {
 	Proposer  proposer.Proposer
 	Engine    *engine.Engine
 	Presence  *Presence
+	Clients   *ClientGateway
 	Gossip    Gossip
 	Hub       *broker.Hub
 	Broker    *broker.Broker
@@ -79,6 +80,8 @@ type Member struct {
 
 	// summaries are the catalogue's as of the last search.
 	summaries search.Mirror
+
+	clientPresence clientPresence
 }
 
 // Gossip is what this machine hears from its peers and tells them. What it says

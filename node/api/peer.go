@@ -23,7 +23,7 @@ import (
 
 // PeerServer serves members inside the overlay. The tunnel has proven the
 // source address, and the address names the node; peerAt says who has it.
-func PeerServer(b *broker.Broker, held *shell.Terminals, prober HostProber, news NewsService, live *LiveSource, peerAt func(netip.Addr) (identity.NodeID, bool)) *http.Server {
+func PeerServer(b *broker.Broker, held *shell.Terminals, prober HostProber, clients *ClientGateway, news NewsService, live *LiveSource, peerAt func(netip.Addr) (identity.NodeID, bool)) *http.Server {
 	const maxOffer = 128 << 10
 	mux := http.NewServeMux()
 	opts := far(maxOffer)
@@ -31,6 +31,7 @@ func PeerServer(b *broker.Broker, held *shell.Terminals, prober HostProber, news
 	mux.Handle("POST "+client.AttachPath, rawconn.Handler(PeerService{b}.attach))
 	mux.Handle(warrenv1connect.NewPeerTerminalServiceHandler(peerTerminals{held}, opts...))
 	mux.Handle(gatewayv1connect.NewPeerHostServiceHandler(prober, opts...))
+	mux.Handle(gatewayv1connect.NewPeerClientServiceHandler(clients, opts...))
 	mux.Handle(warrenv1connect.NewNewsServiceHandler(news, opts...))
 	mux.Handle(fleetv1connect.NewLiveServiceHandler(live, opts...))
 	return peertls.Server(mux, OverlayPeer(peerAt))

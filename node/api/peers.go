@@ -106,6 +106,10 @@ func (s nodeService) Ping(ctx context.Context, req *warrenv1.PingRequest, stream
 	}
 	ctx, cancel := context.WithTimeout(ctx, pingLimit)
 	defer cancel()
+	reach := m.reach
+	if d.Client != nil {
+		reach = m.pingClient
+	}
 	for i := range max(1, min(req.GetCount(), 100)) {
 		if i > 0 {
 			select {
@@ -114,7 +118,7 @@ func (s nodeService) Ping(ctx context.Context, req *warrenv1.PingRequest, stream
 			case <-time.After(200 * time.Millisecond):
 			}
 		}
-		p, err := m.reach(ctx, d)
+		p, err := reach(ctx, d)
 		if fault.KindOf(err) == fault.Unavailable {
 			p = Path{ID: d.ID, Reason: notUp, Said: fault.Said{Code: fault.NotUp}}
 		} else if err != nil {
@@ -156,9 +160,13 @@ func (m *Member) reach(ctx context.Context, d trust.Device) (Path, error) {
 	}
 }
 
+func (m *Member) notMet(d trust.Device) error {
+	return fault.New(fault.Denied, "the policy does not let this machine connect to %q", d.Name).Try("%s", m.whyNot(d)).Says(fault.NotMet, d.Name)
+}
+
 // whyNot is the command that says why the policy keeps this machine from d.
 func (m *Member) whyNot(d trust.Device) string {
-	if t, ok := m.log().TechnicianOfNode(m.Self); ok && !t.Revoked {
+	if t, ok := m.log().TechnicianOfNode(m.Self); ok && !t.Revoked && d.Client == nil {
 		return fmt.Sprintf("warren policy explain %s %s shell", t.Name, d.Name)
 	}
 	self, _ := m.log().Device(m.Self)
@@ -171,6 +179,9 @@ const peerWait = 3 * time.Second
 // peer is d as the plan's peer. A member that has stated no keys yet gets a
 // moment to do so.
 func (m *Member) peer(ctx context.Context, d trust.Device) (mesh.Peer, error) {
+	if err := runsWarren(d); err != nil {
+		return mesh.Peer{}, err
+	}
 	deadline := time.Now().Add(peerWait)
 	for {
 		now := m.Plan()
@@ -180,7 +191,7 @@ func (m *Member) peer(ctx context.Context, d trust.Device) (mesh.Peer, error) {
 			}
 		}
 		if !slices.Contains(now.Silent, d.ID) {
-			return mesh.Peer{}, fault.New(fault.Denied, "the policy does not let this machine connect to %q", d.Name).Try("%s", m.whyNot(d)).Says(fault.NotMet, d.Name)
+			return mesh.Peer{}, m.notMet(d)
 		}
 		if time.Now().After(deadline) || ctx.Err() != nil {
 			return mesh.Peer{}, fault.New(fault.Unavailable, "device %q is offline: %s", d.Name, notUp).Try("warren up, on that machine").Says(fault.DeviceOffline, d.Name, string(fault.NotUp))

@@ -104,7 +104,7 @@ func mustBeMember(log *trust.Log, id identity.NodeID) error {
 	}
 	d, ok := log.Device(id)
 	switch {
-	case !ok:
+	case !ok, d.Client != nil:
 		return fault.New(fault.Denied, "node %s is not a member", id.Short()).Because("no-member")
 	case d.Revoked:
 		return fault.New(fault.Denied, "node %s was revoked", id.Short()).Because("revoked")

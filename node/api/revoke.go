@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/trust"
 	"warren/mesh/identity"
@@ -82,6 +84,15 @@ func (s nodeService) Revoke(ctx context.Context, req *warrenv1.RevokeRequest) (*
 		out.Kind, out.Name, out.Id = "node", t.device.Name, t.device.ID.String()
 		if err := sign(warrenv1.RevocationKind_REVOCATION_KIND_NODE, t.device.ID[:]); err != nil {
 			return nil, err
+		}
+		// Older members take a gateway's clients for machines, whose keys the gateway has.
+		for _, d := range clientsIn(m.log()) {
+			if d.Client.Gateway != t.device.ID {
+				continue
+			}
+			if err := sign(warrenv1.RevocationKind_REVOCATION_KIND_NODE, d.ID[:]); err != nil {
+				return nil, err
+			}
 		}
 	}
 	if t.technician != nil {
@@ -172,13 +183,17 @@ func (m *Member) enter(ctx context.Context, all []*warrenv1.Statement, device *t
 		}
 		all = all[1:]
 	}
-	ctx, cancel := context.WithTimeout(ctx, enterWait)
-	defer cancel()
+	pace := rate.NewLimiter(callsPerSecond, callsAtOnce/2) // a gateway may have hundreds of clients
 	for _, stmt := range all {
+		if err := pace.Wait(ctx); err != nil {
+			return fault.New(fault.Unavailable, "%w", err)
+		}
+		ctx, cancel := context.WithTimeout(ctx, enterWait)
 		_, err := m.propose(ctx, &warrenv1.Revoked{Revocation: stmt})
 		if err != nil && ctx.Err() != nil {
 			err = fault.New(fault.Unavailable, "%w", err)
 		}
+		cancel()
 		if err != nil {
 			return err
 		}

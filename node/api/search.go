@@ -95,7 +95,7 @@ func (f *finder) refusal(need string) error {
 
 // all are the machines of the mesh by name, the revoked included.
 func (f *finder) all(ctx context.Context) []search.Device {
-	f.member.Presence.first(ctx)
+	f.member.lookFirst(ctx)
 	log, seen := f.member.log(), f.member.sight()
 	var out []search.Device
 	for d := range log.Devices() {
@@ -163,7 +163,7 @@ func (f *finder) keep(devices []search.Device, verdicts []search.Verdict) []sear
 		switch {
 		case verdicts[i] == search.Yes:
 			out = append(out, d)
-		case verdicts[i] == search.Undecided && !d.Record.GetRevoked():
+		case verdicts[i] == search.Undecided && !d.Record.GetRevoked() && d.Record.GetRole() != roleClient:
 			f.undecided++
 		}
 	}
@@ -255,6 +255,8 @@ func (f *finder) hits(ctx context.Context, req *fleetv1.SearchRequest, devices [
 func (f *finder) hit(d search.Device, readable bool) *fleetv1.SearchHit {
 	out := &fleetv1.SearchHit{Record: d.Record, Summary: d.Summary}
 	switch inv := d.Summary.GetInventory(); {
+	case d.Record.GetRole() == roleClient:
+		out.InventoryState = fleetv1.InventoryState_INVENTORY_STATE_NO_AGENT
 	case f.summaries == nil && f.blind != nil && fault.KindOf(f.blind) != fault.Denied:
 		out.InventoryState = fleetv1.InventoryState_INVENTORY_STATE_NO_CONTROLLER
 	case d.Record.GetRevoked(), d.Summary == nil && !readable:

@@ -39,9 +39,9 @@ func (s searchService) Describe(ctx context.Context, req *fleetv1.DescribeReques
 	if err != nil {
 		return nil, err
 	}
-	m.Presence.first(ctx)
+	m.lookFirst(ctx)
 	d := search.Device{Record: searchRecord(m.log(), found, m.sight())}
-	if !found.Revoked {
+	if !found.Revoked && found.Client == nil {
 		f.ask(ctx, false, func(ctx context.Context) error {
 			res, err := f.catalog.Inventory(ctx, &fleetv1.InventoryRequest{Node: d.Record.GetId()})
 			d.Summary, d.Inventory = res.GetSummary(), res.GetInventory()

@@ -15,6 +15,7 @@ const (
 	stateNotAsked = "not-asked" // nobody has asked since this node started
 	stateUnknown  = "unknown"   // this node reaches nobody, so silence says nothing
 	stateRevoked  = "revoked"   // it is no member any more
+	stateExpired  = "expired"   // a stock WireGuard client whose time is up
 )
 
 // sight is what this node knows of the others at one moment, without asking.
@@ -25,12 +26,13 @@ type sight struct {
 	// been up, so that there is something to ask.
 	meets map[identity.NodeID]bool
 	// alone tells that none of several machines was heard of.
-	alone bool
+	alone   bool
+	clients clientReports
 }
 
 func (m *Member) sight() sight {
 	now := m.Plan()
-	s := sight{run: m, heard: m.heard(), meets: make(map[identity.NodeID]bool, len(now.Mesh.Peers)+len(now.Silent))}
+	s := sight{run: m, heard: m.heard(), clients: m.clientPresence.last(), meets: make(map[identity.NodeID]bool, len(now.Mesh.Peers)+len(now.Silent))}
 	s.alone = len(now.Mesh.Peers) > 1
 	for _, p := range now.Mesh.Peers {
 		s.meets[p.ID] = true
@@ -44,7 +46,7 @@ func (m *Member) sight() sight {
 }
 
 func (s sight) online(d trust.Device) bool {
-	return (s.heard[d.ID].Online || d.ID == s.run.Self) && !d.Revoked
+	return (s.heard[d.ID].Online || s.clients[d.ID].GetConnected() || d.ID == s.run.Self) && !d.Revoked
 }
 
 func (s sight) state(d trust.Device) string {
@@ -55,6 +57,8 @@ func (s sight) state(d trust.Device) string {
 		return stateRevoked
 	case s.online(d):
 		return stateOnline
+	case d.Client != nil:
+		return s.clientState(d)
 	case !meets:
 		return stateNoAccess
 	case s.alone:

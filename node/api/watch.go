@@ -71,7 +71,7 @@ func (s consoleService) Watch(ctx context.Context, _ *warrenv1.WatchRequest, str
 	// Who is asked may not answer for long; the rest goes on meanwhile.
 	g.Go(func() error {
 		pause := func(paths []Path) time.Duration { return lookEvery + time.Duration(len(paths))*lookEach }
-		return every(ctx, looked, m.Presence.Look, pause)
+		return every(ctx, looked, m.lookAtAll, pause)
 	})
 	g.Go(func() error {
 		pause := func(*warrenv1.LedgerResponse) time.Duration { return ledgerEvery }

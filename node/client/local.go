@@ -23,6 +23,7 @@ type Local struct {
 	Node     warrenv1connect.NodeServiceClient
 	Search   fleetv1connect.SearchServiceClient
 	Invites  warrenv1connect.InviteServiceClient
+	Clients  gatewayv1connect.ClientServiceClient
 	Policy   warrenv1connect.PolicyServiceClient
 	Sessions warrenv1connect.SessionServiceClient
 	Forwards warrenv1connect.ForwardServiceClient
@@ -57,6 +58,7 @@ func NewLocal(d platform.Dir) *Local {
 		Node:     warrenv1connect.NewNodeServiceClient(hc, base, opts),
 		Search:   newSearchClient(hc, base, opts),
 		Invites:  warrenv1connect.NewInviteServiceClient(hc, base, opts),
+		Clients:  gatewayv1connect.NewClientServiceClient(hc, base, opts),
 		Policy:   warrenv1connect.NewPolicyServiceClient(hc, base, opts),
 		Sessions: warrenv1connect.NewSessionServiceClient(hc, base, opts),
 		Forwards: warrenv1connect.NewForwardServiceClient(hc, base, opts),

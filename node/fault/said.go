@@ -13,6 +13,7 @@ const (
 	Starting          Code = "starting"
 	NoDevice          Code = "no-device"        // what was asked for
 	ManyDevices       Code = "many-devices"     // what was asked for, how many
+	StockClient       Code = "stock-client"     // name
 	DeviceRevoked     Code = "device-revoked"   // name
 	DeviceOffline     Code = "device-offline"   // name, then code and words of why
 	DeviceSilent      Code = "device-silent"    // name
@@ -95,6 +96,9 @@ const (
 	NoPongNorMember Code = "no-pong-nor-member" // addresses
 	NoPongNorThere  Code = "no-pong-nor-there"  // addresses, member
 	NoPongNorHome   Code = "no-pong-nor-home"   // addresses
+	// To a stock WireGuard client.
+	ClientSilent        Code = "client-silent"         // gateway
+	ClientGatewaySilent Code = "client-gateway-silent" // gateway
 )
 
 // Said is a sentence by its code; the zero value is none.

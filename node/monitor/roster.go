@@ -63,7 +63,7 @@ func (r *rosters) next(m Mesh, address func(identity.NodeID) string, now time.Ti
 		heard[peer.ID] = peer
 	}
 	for d := range log.Devices() {
-		if d.Revoked {
+		if d.Revoked || d.Client != nil { // a stock WireGuard client reports nothing
 			continue
 		}
 		machine := &fleetv1.Machine{
@@ -100,6 +100,7 @@ func (r *rosters) presence(id identity.NodeID, heard gossip.Member, m Mesh, now 
 // readers are the technicians whose own machine is in force, each with the machines
 // on which the policy gives them any verb but ping.
 func readers(p *policy.Policy, members policy.Directory) []*fleetv1.Reader {
+	members.Devices = slices.DeleteFunc(slices.Clone(members.Devices), func(d policy.Device) bool { return d.Client != nil })
 	compiled := policy.Compile(p, members)
 	inForce := make(map[identity.NodeID]bool, len(members.Devices))
 	readable := map[string][]string{}

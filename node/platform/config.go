@@ -34,6 +34,8 @@ type Config struct {
 	Tun       string   // "auto", "kernel" or "userspace"
 	Names     string   // "auto", "resolved", "hosts" or "off"
 	Console   string   // "localhost:PORT"
+	// ClientsPort is the UDP port at which a gateway expects stock WireGuard clients.
+	ClientsPort int
 	// HostFiles is for services that see a part of the files: terminals see all.
 	HostFiles bool
 	// DesktopUser is as whom virtual displays run, where the node is root.
@@ -56,6 +58,7 @@ func (c *Config) options() []option {
 	return []option{
 		{"listen", text(&c.Listen), func() error { return checkListen(c.Listen) }},
 		{"listen-tls", number(&c.ListenTLS), func() error { return checkListenTLS(c.ListenTLS, c.Listen) }},
+		{"clients-port", number(&c.ClientsPort), func() error { return checkClientsPort(c.ClientsPort, c.Listen) }},
 		{"public", texts(&c.Public), func() error { return checkPublic(c.Public) }},
 		{"loopback", truth(&c.Loopback), func() error { return nil }},
 		{"tun", text(&c.Tun), func() error { return checkTun(c.Tun, c.Loopback) }},
@@ -90,6 +93,7 @@ func (c Config) Given() map[string]any {
 	}
 	set("listen", c.Listen != "", c.Listen)
 	set("listen-tls", c.ListenTLS != 0, c.ListenTLS)
+	set("clients-port", c.ClientsPort != 0, c.ClientsPort)
 	set("public", len(c.Public) > 0, c.Public)
 	set("loopback", c.Loopback, c.Loopback)
 	set("tun", c.Tun != "", c.Tun)
@@ -165,6 +169,16 @@ func checkListenTLS(port int, listen string) error {
 	}
 	if _, main, err := hostPort(cmp.Or(listen, DefaultListen)); err == nil && main == port {
 		return fmt.Errorf("port %d is the listen port already", port)
+	}
+	return nil
+}
+
+func checkClientsPort(port int, listen string) error {
+	if port < 0 || port > 65535 {
+		return fmt.Errorf("%d is no port", port)
+	}
+	if _, main, err := hostPort(cmp.Or(listen, DefaultListen)); err == nil && port >= main && port <= main+portsAfterListen {
+		return fmt.Errorf("the node itself uses the ports %d to %d", main, main+portsAfterListen)
 	}
 	return nil
 }

@@ -41,6 +41,7 @@ const (
 	RecordTooEarly     Code = "record-too-early"   // day it begins
 	RecordEnds         Code = "record-ends"        // day it ends, day it leaves
 	RecordEnded        Code = "record-ended"       // day it ended
+	ClientsPort        Code = "clients-port"       // why
 	NoConsole          Code = "no-console"
 	DiskFull           Code = "disk-full" // why it takes no changes
 	DiskStopsLog       Code = "disk-stops-log"

@@ -229,7 +229,7 @@ func (f Files) Leave() error {
 			return fmt.Errorf("remove %s: %w", path, err)
 		}
 	}
-	return errors.Join(platform.RemoveAll(f.dir.Raft()), platform.RemoveAll(f.dir.Fleet()), platform.Remove(f.terminalHostsPath()), f.EndTerminals())
+	return errors.Join(platform.RemoveAll(f.dir.Raft()), platform.RemoveAll(f.dir.Fleet()), platform.Remove(f.terminalHostsPath()), platform.Remove(f.clientsPortPath()), f.EndTerminals())
 }
 
 func (f Files) read(path string) ([]byte, error) {

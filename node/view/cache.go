@@ -126,7 +126,7 @@ func (c *Cache) known(id identity.NodeID) bool {
 		return false
 	}
 	d, ok := log.Device(id)
-	return ok && !d.Revoked
+	return ok && !d.Revoked && d.Client == nil
 }
 
 // Now is the newest picture.

@@ -316,7 +316,9 @@ func (x *SetClientExpiryResponse) GetClient() *Client {
 type ListClientsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Name or label of their gateways' site; empty is all.
-	Site          string `protobuf:"bytes,1,opt,name=site,proto3" json:"site,omitempty"`
+	Site string `protobuf:"bytes,1,opt,name=site,proto3" json:"site,omitempty"`
+	// Asks no gateway.
+	RecordsOnly   bool `protobuf:"varint,2,opt,name=records_only,json=recordsOnly,proto3" json:"records_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -356,6 +358,13 @@ func (x *ListClientsRequest) GetSite() string {
 		return x.Site
 	}
 	return ""
+}
+
+func (x *ListClientsRequest) GetRecordsOnly() bool {
+	if x != nil {
+		return x.RecordsOnly
+	}
+	return false
 }
 
 type ListClientsResponse struct {
@@ -742,7 +751,9 @@ type ClientTunnel struct {
 	// 16-byte NodeID.
 	Client    []byte `protobuf:"bytes,1,opt,name=client,proto3" json:"client,omitempty"`
 	Connected bool   `protobuf:"varint,2,opt,name=connected,proto3" json:"connected,omitempty"`
-	// For technicians' machines only. Unix seconds; 0 is not since the gateway started.
+	// It has connected since the gateway started.
+	Seen bool `protobuf:"varint,6,opt,name=seen,proto3" json:"seen,omitempty"`
+	// The rest is for technicians' machines only. Unix seconds.
 	LastHandshake int64  `protobuf:"varint,3,opt,name=last_handshake,json=lastHandshake,proto3" json:"last_handshake,omitempty"`
 	RxBytes       uint64 `protobuf:"varint,4,opt,name=rx_bytes,json=rxBytes,proto3" json:"rx_bytes,omitempty"`
 	TxBytes       uint64 `protobuf:"varint,5,opt,name=tx_bytes,json=txBytes,proto3" json:"tx_bytes,omitempty"`
@@ -794,6 +805,13 @@ func (x *ClientTunnel) GetConnected() bool {
 	return false
 }
 
+func (x *ClientTunnel) GetSeen() bool {
+	if x != nil {
+		return x.Seen
+	}
+	return false
+}
+
 func (x *ClientTunnel) GetLastHandshake() int64 {
 	if x != nil {
 		return x.LastHandshake
@@ -840,9 +858,10 @@ const file_warren_gateway_v1_client_proto_rawDesc = "" +
 	"\x06client\x18\x01 \x01(\tR\x06client\x12,\n" +
 	"\x12expires_in_seconds\x18\x02 \x01(\x03R\x10expiresInSeconds\"L\n" +
 	"\x17SetClientExpiryResponse\x121\n" +
-	"\x06client\x18\x01 \x01(\v2\x19.warren.gateway.v1.ClientR\x06client\"(\n" +
+	"\x06client\x18\x01 \x01(\v2\x19.warren.gateway.v1.ClientR\x06client\"K\n" +
 	"\x12ListClientsRequest\x12\x12\n" +
-	"\x04site\x18\x01 \x01(\tR\x04site\"J\n" +
+	"\x04site\x18\x01 \x01(\tR\x04site\x12!\n" +
+	"\frecords_only\x18\x02 \x01(\bR\vrecordsOnly\"J\n" +
 	"\x13ListClientsResponse\x123\n" +
 	"\aclients\x18\x01 \x03(\v2\x19.warren.gateway.v1.ClientR\aclients\"\x9b\x02\n" +
 	"\x06Client\x12\x0e\n" +
@@ -869,10 +888,11 @@ const file_warren_gateway_v1_client_proto_rawDesc = "" +
 	"\x14ClientTunnelsRequest\x12\x16\n" +
 	"\x06client\x18\x01 \x01(\fR\x06client\"R\n" +
 	"\x15ClientTunnelsResponse\x129\n" +
-	"\atunnels\x18\x01 \x03(\v2\x1f.warren.gateway.v1.ClientTunnelR\atunnels\"\xa1\x01\n" +
+	"\atunnels\x18\x01 \x03(\v2\x1f.warren.gateway.v1.ClientTunnelR\atunnels\"\xb5\x01\n" +
 	"\fClientTunnel\x12\x16\n" +
 	"\x06client\x18\x01 \x01(\fR\x06client\x12\x1c\n" +
-	"\tconnected\x18\x02 \x01(\bR\tconnected\x12%\n" +
+	"\tconnected\x18\x02 \x01(\bR\tconnected\x12\x12\n" +
+	"\x04seen\x18\x06 \x01(\bR\x04seen\x12%\n" +
 	"\x0elast_handshake\x18\x03 \x01(\x03R\rlastHandshake\x12\x19\n" +
 	"\brx_bytes\x18\x04 \x01(\x04R\arxBytes\x12\x19\n" +
 	"\btx_bytes\x18\x05 \x01(\x04R\atxBytes2\x9c\x02\n" +

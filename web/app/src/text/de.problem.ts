@@ -37,6 +37,7 @@ export const problems: Problems = {
 	"disk-stops-log": ["Dieser Controller pausiert, weil er nicht auf seine Festplatte schreiben kann", "Schaffen Sie Speicherplatz. Danach arbeitet er von selbst weiter."],
 	"controller-idle": ["Dieser Controller ist inaktiv, weil er beim Start nicht in seinen State-Ordner schreiben konnte", "Machen Sie den Ordner beschreibbar. Danach arbeitet er von selbst weiter."],
 	"tunnel-in-userspace": (why) => [`Nur warren kann die Adressen des Mesh auf diesem Gerät nutzen: ${why}`, "Terminals und Desktops funktionieren, andere Programme erreichen das Mesh nicht. warren doctor zeigt, was zu tun ist."],
+	"clients-port": (why) => [`WireGuard-Clients können sich nicht mit diesem Gateway verbinden: ${why}`, "Geben Sie den Port frei, oder wählen Sie mit warren up --clients-port PORT einen anderen."],
 	"tunnel-broken": (why) => [`Neue Sitzungen zu diesem Gerät schlagen fehl: ${why}`, "Schalten Sie es wieder ein, oder starten Sie warren neu, das dann ohne auskommt."],
 	"no-nftables": () => ["Dieses Gateway leitet nichts weiter, weil nftables fehlt", "Installieren Sie das Paket nftables."],
 	"forwarding-failed": (why) => [`Dieses Gateway leitet nichts weiter: ${why}`, "Einzelheiten zeigt dort warren doctor."],

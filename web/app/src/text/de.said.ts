@@ -7,6 +7,8 @@ const policy = "Ein Admin kann das in der Richtlinie ändern.";
 
 export const why: Why = {
 	"not-up": () => "es war noch nie online",
+	"client-silent": (gateway) => `keine Antwort über sein Gateway ${gateway}`,
+	"client-gateway-silent": (gateway) => `sein Gateway ${gateway} antwortet nicht`,
 	"no-address": () => "seine Adresse ist noch nicht bekannt",
 	"no-tunnel": () => "die Verbindung wird noch aufgebaut",
 	"no-pong": (n) => `keine Antwort von ${addresses(n)}`,
@@ -100,6 +102,7 @@ export const said: Said = {
 	starting: ["Der warren-Dienst startet gerade.", later],
 	"no-device": (word) => [`In diesem Mesh gibt es kein Gerät „${word}“.`],
 	"many-devices": (word, n) => [`„${word}“ passt auf ${n} Geräte.`, "Geben Sie mehr von der ID ein."],
+	"stock-client": (name) => [`${name} ist ein WireGuard-Client. Dort läuft kein warren, daher gibt es keine Sitzungen.`],
 	"device-revoked": (name) => [`${name} wurde gesperrt.`, "Um zurückzukommen, braucht das Gerät eine neue Einladung."],
 	"device-offline": (name, code, ...args) => [`${name} ist offline: ${because(code ?? "", args)}.`],
 	"port-closed": (m, a) => [`Auf ${m} lauscht nichts unter ${a}.`, "Prüfen Sie den Port und ob der Dienst läuft."],

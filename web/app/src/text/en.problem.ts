@@ -41,6 +41,7 @@ export const problems = {
 	"disk-stops-log": ["This controller is paused because its disk cannot be written to", "Free some disk space. The controller then continues by itself."],
 	"controller-idle": ["This controller is inactive because it could not write to its state folder when it started", "Make the folder writable. The controller then continues by itself."],
 	"tunnel-in-userspace": (why) => [`Only warren can use the mesh's addresses on this machine: ${why}`, "Terminals and desktops work, other programs cannot connect. Run warren doctor to see how to fix it."],
+	"clients-port": (why) => [`WireGuard clients cannot connect to this gateway: ${why}`, "Free the port, or choose another with warren up --clients-port PORT."],
 	"tunnel-broken": (why) => [`New sessions to this machine fail: ${why}`, "Turn it on again, or restart the node, which then works without it."],
 	"no-nftables": () => ["This gateway forwards nothing, because nftables is not installed", "Install the package nftables."],
 	"forwarding-failed": (why) => [`This gateway forwards nothing: ${why}`, "Run warren doctor on it for details."],

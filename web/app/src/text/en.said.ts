@@ -11,6 +11,8 @@ const policy = "An admin can change this in the policy.";
 /** Why there is no path to a machine: a part of a sentence. */
 export const why = {
 	"not-up": () => "it has never been online",
+	"client-silent": (gateway) => `no answer through its gateway ${gateway}`,
+	"client-gateway-silent": (gateway) => `its gateway ${gateway} does not answer`,
 	"no-address": () => "its address is not known yet",
 	"no-tunnel": () => "the connection to it is still being set up",
 	"no-pong": (n) => `no answer from ${addresses(n)}`,
@@ -103,6 +105,7 @@ export const said = {
 	starting: ["The node is starting.", later],
 	"no-device": (word) => [`There is no device “${word}” in this mesh.`],
 	"many-devices": (word, n) => [`“${word}” matches ${n} devices.`, "Enter more of the ID."],
+	"stock-client": (name) => [`${name} is a WireGuard client. It does not run warren, so it has no sessions.`],
 	"device-revoked": (name) => [`${name} was revoked.`, "To come back, it needs a new invite."],
 	"device-offline": (name, code, ...args) => [`${name} is offline: ${because(code ?? "", args)}.`],
 	"port-closed": (m, a) => [`Nothing is listening at ${a} on ${m}.`, "Check the port, and that the service is running."],
