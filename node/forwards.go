@@ -10,6 +10,7 @@ import (
 	"warren/mesh"
 	"warren/node/api"
 	"warren/node/forwards"
+	"warren/node/names"
 	"warren/node/plan"
 	"warren/node/platform"
 	"warren/node/view"
@@ -41,7 +42,18 @@ func (m *member) forwardNetwork() forward.Network {
 			return slices.ContainsFunc(m.now().Mesh.Routes, func(route netip.Prefix) bool { return route.Contains(a) })
 		},
 		DialOverlay: m.engine.Dial,
+		Routed:      m.engine.Routed,
+		Resolve:     m.resolveName,
 		MeshPorts:   []uint16{mesh.PeerPort, mesh.SessionPort, mesh.GossipPort, metricsPort},
 		ConsolePort: uint16(console),
 	}
+}
+
+// resolveName puts IPv4 first: more servers listen there, and UDP gets no second try.
+func (m *member) resolveName(name string) (addrs []netip.Addr, ours bool) {
+	log := m.view.Now().Log
+	_, ours = names.Short(log, name)
+	r, _ := names.Lookup(log, name)
+	slices.Reverse(r.Addresses)
+	return r.Addresses, ours
 }

@@ -7,6 +7,7 @@ import (
 	"warren/session/forward"
 	"warren/session/screen"
 	"warren/session/screen/virtual"
+	"warren/session/screen/vnc"
 	"warren/session/screen/x11"
 	"warren/session/shell"
 )
@@ -18,6 +19,9 @@ func RunHelper(args []string) (code int, ours bool) {
 		return code, true
 	}
 	if code, ours := shell.RunHelper(args); ours {
+		return code, true
+	}
+	if code, ours := runNamesHelper(args); ours {
 		return code, true
 	}
 	return x11.RunHelper(args)
@@ -39,7 +43,7 @@ func (m *member) kinds() []session.Kind {
 func (m *member) hostKinds() []session.Kind {
 	lan := forward.Network{ConsolePort: m.forwardNetwork().ConsolePort}
 	kinds := []session.Kind{forward.SSH{Network: lan}, forward.ForHosts(lan, m.virtualAddress), hosts.Waker{Neighbours: m.neighbours}}
-	return kinds
+	return append(kinds, screen.Kinds(screen.Config{Backend: vnc.Backend{}, Log: m.log.With("part", "vnc")})...)
 }
 
 // name is what this machine is called in the mesh.

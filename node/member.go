@@ -29,6 +29,7 @@ import (
 	"warren/node/fault"
 	"warren/node/forwards"
 	"warren/node/hostshell"
+	"warren/node/names"
 	"warren/node/peertls"
 	"warren/node/plan"
 	"warren/node/platform"
@@ -60,6 +61,7 @@ type member struct {
 	follower  *follower
 	reporting *reporting
 	forwards  *forwards.Table
+	names     *names.Publisher
 	// subnet is nil in userspace mode.
 	subnet *subnet.Forwarder
 	// neighbours are the MAC addresses of a gateway's hosts.
@@ -138,6 +140,7 @@ func (m *member) runParts(ctx context.Context, listeners []net.Listener) error {
 	}
 	m.reporting = m.openReporting()
 	m.forwards = m.openForwards()
+	m.names = m.openNames()
 	if m.cluster != nil {
 		m.monitoring = m.openMonitoring()
 	}
@@ -350,8 +353,8 @@ func (m *member) api() *api.Member {
 		Self: m.key.ID(), Files: m.files, View: m.view, Plan: m.now, Proposer: m.proposer, Clients: m.clientGateway(),
 		Engine: m.engine, Presence: m.presence, Gossip: m.gossip, Hub: m.hub, Broker: m.broker, Opened: api.NewOpened(), SharedReads: api.NewSharedReads(m.key.ID(), runtime.GOOS),
 		Controllers: m.controllerStates, Contact: m.follower.contact, Clocks: m.clocks, Audit: m.auditor.api(),
-		Backup: m.backup, Problems: m.problems, Forwards: m.forwards,
 		HostKeys: &hostshell.Keys{Path: m.files.HostKeysPath()}, HostProber: m.hostProber(),
+		Backup: m.backup, Problems: m.problems, Forwards: m.forwards, Names: m.names,
 		Terminals: m.terminals, TerminalHosts: api.NewTerminalHosts(m.files),
 		Fleet: m.reporting.links, Metrics: m.reporting.metrics, Inventory: m.reporting.inventory,
 		Log: m.log.With("part", "api"),

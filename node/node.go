@@ -196,6 +196,9 @@ func (d *daemon) become() error {
 	if err != nil {
 		return err
 	}
+	if err := d.hostsFile().Remove(); err != nil {
+		d.log.Warn("names of an earlier run may be left in the hosts file", "err", err)
+	}
 	close(d.founded)
 	return nil
 }

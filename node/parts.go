@@ -75,6 +75,7 @@ func (m *member) parts(listeners []net.Listener) []part {
 		{name: "view", run: func(ctx context.Context) error { return m.view.Run(ctx, saveEvery) }, problems: func() []problem.Problem { return m.now().Problems }},
 		m.forwardsPart(),
 		m.neighboursPart(),
+		m.namesPart(),
 		{name: "plan", run: m.watch},
 		{name: "own statements", run: m.announce},
 		{name: "clones", run: m.watchClones, problems: m.cloneProblems},

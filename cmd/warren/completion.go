@@ -83,6 +83,7 @@ func verbWords() map[string][]words {
 	return map[string][]words{
 		"warren ping": {devices}, "warren device": {devices}, "warren shell": {devices}, "warren desktop": {devices}, "warren top": {devices},
 		"warren forward": {devices}, "warren socks": {devices}, "warren proxy": {devices},
+		"warren names":   {devices},
 		"warren sharing": {oneOf("on", "off")},
 		"warren revoke":  {both(devices, technicians)}, "warren technicians remove": {technicians},
 		"warren controllers add": {devices}, "warren controllers remove": {devices},

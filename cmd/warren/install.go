@@ -130,6 +130,9 @@ func newUninstall(a *app) *cobra.Command {
 				if err := service.Uninstall(cmd.Context()); err != nil {
 					return err
 				}
+				if d, err := a.dir(); err == nil {
+					a.removeNames(d)
+				}
 			}
 			if a.json {
 				return a.printJSON(struct {

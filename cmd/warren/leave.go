@@ -76,6 +76,7 @@ and leaves the original in the mesh. Without it, both are removed.`,
 					return err
 				}
 				defer release()
+				a.removeNames(d)
 				if err := h.Leave(); err != nil {
 					return err
 				}

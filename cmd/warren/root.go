@@ -85,7 +85,7 @@ Start here:
 	}
 	group("This machine",
 		newInit(a), newJoin(a), newUp(a), newDown(a), newLeave(a), newSharing(a), newInstall(a), newUninstall(a),
-		newStatus(a), newPeers(a), newPing(a), newDoctor(a), newBundle(a))
+		newStatus(a), newPeers(a), newPing(a), newNames(a), newDoctor(a), newBundle(a))
 	group("Members",
 		newInvite(a), newInvites(a), newPending(a), newApprove(a), newReject(a),
 		newDevices(a), newDevice(a), newSearches(a), newTechnicians(a), newRevoke(a))

@@ -70,6 +70,7 @@ func (l *Local) services() []service {
 	add(gatewayv1connect.NewClientServiceHandler(clientService{l}, opts...))
 	add(warrenv1connect.NewPolicyServiceHandler(policyService{l}, opts...))
 	add(warrenv1connect.NewSessionServiceHandler(sessionService{l}, opts...))
+	add(gatewayv1connect.NewNameServiceHandler(nameService{l}, opts...))
 	add(warrenv1connect.NewForwardServiceHandler(forwardService{l}, opts...))
 	add(gatewayv1connect.NewHostServiceHandler(hostService{l}, opts...))
 	add(fleetv1connect.NewLiveServiceHandler(liveService{l}, opts...))

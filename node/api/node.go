@@ -22,6 +22,7 @@ import (
 	"warren/node/fault"
 	"warren/node/forwards"
 	"warren/node/hostshell"
+	dns "warren/node/names"
 	"warren/node/plan"
 	"warren/node/problem"
 	"warren/node/proposer"
@@ -58,6 +59,7 @@ type Member struct {
 	Terminals     *shell.Terminals
 	TerminalHosts *TerminalHosts
 	Forwards      *forwards.Table
+	Names         *dns.Publisher
 	SharedReads   *SharedReads
 	Audit         Audit
 	// HostKeys are the SSH keys of adopted hosts; HostProber is a gateway's.

@@ -28,6 +28,7 @@ type Local struct {
 	Sessions warrenv1connect.SessionServiceClient
 	Forwards warrenv1connect.ForwardServiceClient
 	Hosts    gatewayv1connect.HostServiceClient
+	Names    gatewayv1connect.NameServiceClient
 	Live     fleetv1connect.LiveServiceClient
 	Audit    warrenv1connect.AuditServiceClient
 	Meaning  warrenv1connect.MeaningServiceClient
@@ -61,6 +62,7 @@ func NewLocal(d platform.Dir) *Local {
 		Clients:  gatewayv1connect.NewClientServiceClient(hc, base, opts),
 		Policy:   warrenv1connect.NewPolicyServiceClient(hc, base, opts),
 		Sessions: warrenv1connect.NewSessionServiceClient(hc, base, opts),
+		Names:    gatewayv1connect.NewNameServiceClient(hc, base, opts),
 		Forwards: warrenv1connect.NewForwardServiceClient(hc, base, opts),
 		Hosts:    gatewayv1connect.NewHostServiceClient(hc, base, opts),
 		Live:     fleetv1connect.NewLiveServiceClient(hc, base, opts),

@@ -49,6 +49,7 @@ const (
 	TunnelInUserspace  Code = "tunnel-in-userspace" // why
 	TunnelBroken       Code = "tunnel-broken"       // why
 	RangeOfTailscale   Code = "range-of-tailscale"  // the mesh's IPv4 range
+	NamesUnresolved    Code = "names-unresolved"    // why
 	PartFailed         Code = "part-failed"         // part, why
 	MonitoringImpaired Code = "monitoring-impaired" // what is wrong
 	ReadingsUnsaved    Code = "readings-unsaved"

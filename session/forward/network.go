@@ -20,12 +20,21 @@ type Network struct {
 	// InOverlay tells the mesh's addresses, which DialOverlay connects to.
 	InOverlay   func(netip.Addr) bool
 	DialOverlay func(ctx context.Context, network string, to netip.AddrPort) (net.Conn, error)
+	// Routed tells the addresses behind gateways, which DialOverlay connects to as well.
+	Routed func(netip.Addr) bool
+	// Resolve gives the addresses of a name in the mesh's domain, in the order to try
+	// them. The system is asked only for other names.
+	Resolve func(name string) (addrs []netip.Addr, ours bool)
 	// MeshPorts are reserved on every overlay address, ConsolePort on loopback.
 	MeshPorts   []uint16
 	ConsolePort uint16
 }
 
 func (n Network) inOverlay(a netip.Addr) bool { return n.InOverlay != nil && n.InOverlay(a) }
+
+func (n Network) tunnelled(a netip.Addr) bool {
+	return n.inOverlay(a) || n.Routed != nil && n.Routed(a)
+}
 
 func (n Network) reserved(udp bool, ip netip.Addr, port uint16) bool {
 	ip = ip.Unmap().WithZone("")
@@ -66,8 +75,13 @@ func (n Network) dial(ctx context.Context, udp bool, to Address) (net.Conn, erro
 	if err := n.Check(udp, to); err != nil {
 		return nil, err
 	}
-	if ip, err := netip.ParseAddr(to.Host); err == nil && n.inOverlay(ip.Unmap()) {
+	if ip, err := netip.ParseAddr(to.Host); err == nil && n.tunnelled(ip.Unmap()) {
 		return n.DialOverlay(ctx, Protocol(udp), netip.AddrPortFrom(ip, to.Port))
+	}
+	if n.Resolve != nil {
+		if addrs, ours := n.Resolve(to.Host); ours {
+			return n.dialAny(ctx, udp, addrs, to.Port)
+		}
 	}
 	// Control sees each address that the name resolves to, just before it is used.
 	d := net.Dialer{Control: func(_, address string, _ syscall.RawConn) error {
@@ -84,4 +98,18 @@ func (n Network) dial(ctx context.Context, udp bool, to Address) (net.Conn, erro
 		}
 	}
 	return d.DialContext(ctx, Protocol(udp), to.String())
+}
+
+// dialAny connects to an address of one of the mesh's names, and never outside the tunnel.
+func (n Network) dialAny(ctx context.Context, udp bool, addrs []netip.Addr, port uint16) (c net.Conn, err error) {
+	err = UnknownHost
+	for _, a := range addrs {
+		if !n.tunnelled(a) {
+			return nil, Unreachable
+		}
+		if c, err = n.dial(ctx, udp, Address{Host: a.String(), Port: port}); err == nil {
+			break
+		}
+	}
+	return c, err
 }

@@ -131,6 +131,8 @@ TimeoutStartSec=infinity
 TimeoutStopSec=20
 # However the node ends, no key stays down that a technician held.
 ExecStopPost=-PROGRAM let-go-of-keys HELD
+# Nor do its names stay in /etc/hosts, which is read-only without the +.
+ExecStopPost=-+PROGRAM remove-names DIR
 # Whatever ends it but somebody who means to (0), and what can never work:
 # invalid options (2), revoked (3), no mesh (4). A panic is none of these.
 Restart=always

@@ -45,6 +45,7 @@ export const problems: Problems = {
 	"route-hidden": (prefixes) => [`Ein lokales Netz verdeckt die virtuellen Adressen ${prefixes}`, "Verlassen Sie dieses Netz, oder legen Sie die Route mit einem anderen virtuellen Präfix neu an."],
 	"exit-unusable": (name, why) => [`Dieses Gerät erreicht das Internet nicht über den Ausgang ${name}: ${why}`, "Mit warren gateway exit off nutzt es wieder den eigenen Anschluss."],
 	"range-of-tailscale": (range) => [`Tailscale verwirft auf diesem Gerät Pakete von den IPv4-Adressen des Mesh (${range})`, "Terminals und Desktops funktionieren. Andere Programme erreichen das Mesh über seine IPv6-Adressen."],
+	"names-unresolved": (why) => [`Andere Programme auf diesem Gerät können die Namen des Mesh nicht auflösen: ${why}`, "Verwenden Sie systemd-resolved oder machen Sie /etc/hosts beschreibbar. Mit warren up --names off verzichten Sie auf Namen."],
 	"part-failed": (part, why) => [`Ein Teil von warren ist auf diesem Gerät ausgefallen (${part}): ${why}`, "Er wird immer wieder neu gestartet. Einzelheiten zeigt warren doctor."],
 	"monitoring-impaired": (what) => ["Die Überwachung läuft auf diesem Controller nur eingeschränkt", `${what.replace(/\.$/, "")}.`],
 	"readings-unsaved": () => ["Dieses Gerät kann seine Messwerte nicht speichern", "Bei einem Neustart geht verloren, was noch kein Controller hat. Prüfen Sie den Datenträger."],

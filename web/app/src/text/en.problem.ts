@@ -49,6 +49,7 @@ export const problems = {
 	"route-hidden": (prefixes) => [`A local network hides the virtual addresses ${prefixes}`, "Leave that network, or add the route again with another virtual prefix."],
 	"exit-unusable": (name, why) => [`This machine has no internet through the exit ${name}: ${why}`, "Run warren gateway exit off to use its own uplink."],
 	"range-of-tailscale": (range) => [`Tailscale on this machine drops packets from the mesh's IPv4 addresses (${range})`, "Terminals and desktops work. Other programs can use the mesh's IPv6 addresses."],
+	"names-unresolved": (why) => [`Other programs on this machine cannot resolve the mesh's names: ${why}`, "Use systemd-resolved, or make /etc/hosts writable. To do without names, run warren up --names off."],
 	"part-failed": (part, why) => [`A part of this node has failed (${part}): ${why}`, "The node keeps restarting it. Run warren doctor for details."],
 	"monitoring-impaired": (what) => ["Monitoring does not work fully on this controller", `${what.replace(/\.$/, "")}.`],
 	"readings-unsaved": () => ["This machine cannot save its readings", "A restart loses those that no controller has yet. Check its disk."],
