@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -37,6 +38,8 @@ func (m *member) watch(ctx context.Context) error {
 			return nil
 		case <-agreed:
 			m.view.Facts().Prune()
+		case change := <-m.exit.changes:
+			change.done <- cmp.Or(m.exit.store(change.name), m.converge())
 		case <-time.After(wait):
 		case <-facts:
 			select {
@@ -59,7 +62,7 @@ func (m *member) converge() error {
 	p, err := plan.For(plan.View{
 		Revision: now.Revision, Log: now.Log, Policy: now.Policy,
 		Keys: m.view.Facts().Keys, Endpoints: m.view.Facts().Endpoints, Now: time.Now(),
-	}, plan.Self{ID: m.key.ID()})
+	}, m.planSelf())
 	if errors.Is(err, plan.ErrNotMember) {
 		return fault.New(fault.Invalid, "the state folder %s does not fit together: the mesh has no record of node %s", m.cfg.Dir, m.key.ID().Short()).
 			Try("restore it from a backup, or warren leave and join anew")

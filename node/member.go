@@ -62,6 +62,7 @@ type member struct {
 	reporting *reporting
 	forwards  *forwards.Table
 	names     *names.Publisher
+	exit      *exitChoice
 	// subnet is nil in userspace mode.
 	subnet *subnet.Forwarder
 	// neighbours are the MAC addresses of a gateway's hosts.
@@ -174,6 +175,7 @@ func (m *member) open() error {
 		return fault.New(fault.Invalid, "the state folder %s is incomplete: the view is missing", m.cfg.Dir).Try("restore it from a backup")
 	}
 	m.auditor = m.openAuditor()
+	m.exit = m.openExitChoice()
 	if err := m.openEngine(); err != nil {
 		return err
 	}
@@ -261,7 +263,7 @@ func (m *member) openEngine() error {
 	m.engine, err = engine.New(engine.Options{
 		Port: uint16(m.listen.Port), Mode: mode, Loopback: m.cfg.Up.Loopback, //nolint:gosec // checked by Check
 		WireGuard: [32]byte(tunnel.WireGuard), Disco: [32]byte(tunnel.Disco),
-		ExtraEndpoints: m.public.endpoints, Log: m.log,
+		ExtraEndpoints: m.public.endpoints, Controllers: m.controllerAddresses, Log: m.log,
 	})
 	if errors.Is(err, engine.ErrPortTaken) {
 		return fault.New(fault.Conflict, "UDP port %d is in use by another program or another warren node", m.listen.Port).Try("--listen :PORT with another PORT").Because("port")
@@ -354,7 +356,7 @@ func (m *member) api() *api.Member {
 		Engine: m.engine, Presence: m.presence, Gossip: m.gossip, Hub: m.hub, Broker: m.broker, Opened: api.NewOpened(), SharedReads: api.NewSharedReads(m.key.ID(), runtime.GOOS),
 		Controllers: m.controllerStates, Contact: m.follower.contact, Clocks: m.clocks, Audit: m.auditor.api(),
 		HostKeys: &hostshell.Keys{Path: m.files.HostKeysPath()}, HostProber: m.hostProber(),
-		Backup: m.backup, Problems: m.problems, Forwards: m.forwards, Names: m.names,
+		Backup: m.backup, Problems: m.problems, Forwards: m.forwards, Names: m.names, Exit: m.exit,
 		Terminals: m.terminals, TerminalHosts: api.NewTerminalHosts(m.files),
 		Fleet: m.reporting.links, Metrics: m.reporting.metrics, Inventory: m.reporting.inventory,
 		Log: m.log.With("part", "api"),

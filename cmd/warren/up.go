@@ -69,6 +69,7 @@ creates one, provided it runs in a terminal or with --console.`,
 	f.StringVar(&given.Tun, "tun", "auto", "how to run the tunnel: auto, kernel or userspace")
 	f.StringVar(&given.Names, "names", "auto", "how other programs resolve the mesh's names: auto, resolved, hosts or off")
 	f.StringVar(&given.Console, "console", platform.DefaultConsole, "address of the console, on this machine only")
+	f.Bool("accept-routes", true, "reach the LANs of sites through their gateways; =false refuses their routes")
 	f.BoolVar(&given.HostFiles, "host-files", false, "let terminals see all files even if the service manager restricts the node")
 	f.StringVar(&given.DesktopUser, "desktop-user", "", "user that virtual displays run as, if the machine has no display; without root only your own")
 	f.IntVar(&given.SampleSeconds, "sample-seconds", 60, "seconds between two readings of this machine's series, 5 to 60")
@@ -101,6 +102,9 @@ func overlay(cmd *cobra.Command, up *platform.Config, given platform.Config) {
 	}
 	if f.Changed("names") {
 		up.Names = given.Names
+	}
+	if accept, err := f.GetBool("accept-routes"); err == nil && f.Changed("accept-routes") {
+		up.RefuseRoutes = !accept
 	}
 	if f.Changed("host-files") {
 		up.HostFiles = given.HostFiles

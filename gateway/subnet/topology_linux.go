@@ -131,7 +131,7 @@ func routeVirtual(tunnel string, have, want []netip.Prefix) error {
 			Attributes: rtnetlink.RouteAttributes{Dst: p.Addr().AsSlice(), OutIface: uint32(link.Index), Priority: metric},
 		}
 		if p.Addr().Is4() {
-			m.Family, m.Scope = unix.AF_INET, unix.RT_SCOPE_LINK
+			m.Family = unix.AF_INET
 		}
 		return m
 	}

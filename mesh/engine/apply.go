@@ -69,6 +69,7 @@ func (e *Engine) applySelf(was, now *view) error {
 	if err != nil && !errors.Is(err, wgengine.ErrNoChanges) {
 		errs = append(errs, fmt.Errorf("configure wireguard: %w", err))
 	}
+	errs = append(errs, e.routeNetworks(now))
 	if !slices.Equal(was.cfg.Addresses, now.cfg.Addresses) {
 		errs = append(errs, e.stack.setAddresses(now.cfg.Addresses))
 	}

@@ -109,7 +109,7 @@ func New(opts Options) (*Engine, error) {
 	}
 
 	// Marking or binding sockets to an interface needs root, and is there to
-	// keep tunnel packets out of a default route that we never set.
+	// keep tunnel packets out of the tunnel, which our routing rules do.
 	netns.SetEnabled(false)
 
 	if e.monitor, err = netmon.New(e.bus, logf); err != nil {

@@ -21,14 +21,15 @@ const (
 	repairAgain, lookAgain = 2 * time.Second, 5 * time.Minute
 )
 
-// keepDevice gives the TUN device back what other programs took from it, and
-// tells the network monitor of addresses that it does not look at, until ctx
-// ends.
+// keepDevice gives the TUN device back what other programs took from it, fits its
+// routes to the networks that the machine is in, and tells the network monitor of
+// addresses that it does not look at, until ctx ends.
 func (e *Engine) keepDevice(ctx context.Context) error {
 	if e.opts.Loopback {
 		return nil
 	}
-	const groups = unix.RTMGRP_LINK | unix.RTMGRP_IPV4_IFADDR | unix.RTMGRP_IPV6_IFADDR | unix.RTMGRP_IPV4_ROUTE | unix.RTMGRP_IPV6_ROUTE
+	const groups = unix.RTMGRP_LINK | unix.RTMGRP_IPV4_IFADDR | unix.RTMGRP_IPV6_IFADDR | unix.RTMGRP_IPV4_ROUTE | unix.RTMGRP_IPV6_ROUTE |
+		unix.RTMGRP_IPV4_RULE | 1<<(unix.RTNLGRP_IPV6_RULE-1)
 	news, err := netlink.Dial(unix.NETLINK_ROUTE, &netlink.Config{Groups: groups})
 	if err != nil {
 		// Some containers tell nobody of changes. The network monitor polls there.
@@ -39,13 +40,14 @@ func (e *Engine) keepDevice(ctx context.Context) error {
 	defer context.AfterFunc(ctx, func() { _ = news.SetReadDeadline(time.Unix(1, 0)) })()
 
 	device, kernel := e.router.(*linkRouter)
-	for wait := lookAgain; ctx.Err() == nil; {
-		_ = news.SetReadDeadline(time.Now().Add(wait))
+	for due := time.Now().Add(lookAgain); ctx.Err() == nil; {
+		_ = news.SetReadDeadline(due)
 		if ctx.Err() != nil {
 			return nil
 		}
 		messages, err := news.Receive()
-		ours := err != nil // some were lost, or it is time
+		// With an error, some were lost or it is time. Any change may hide or reveal a network.
+		ours := err != nil || kernel && device.hasRemote()
 		for _, m := range messages {
 			if kernel && concerns(m, device.index) {
 				ours = true
@@ -53,16 +55,13 @@ func (e *Engine) keepDevice(ctx context.Context) error {
 				e.monitor.Poll()
 			}
 		}
-		if !ours {
-			continue
-		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-time.After(settle):
-		}
-		if kernel {
-			wait = e.repair(device)
+		switch now := time.Now(); {
+		case !now.Before(due) && kernel:
+			due = now.Add(e.repair(device))
+		case !now.Before(due):
+			due = now.Add(lookAgain)
+		case ours && due.Sub(now) > settle:
+			due = now.Add(settle)
 		}
 	}
 	return nil

@@ -79,6 +79,9 @@ type Options struct {
 	// ExtraEndpoints are published beside those that are found; nil is none.
 	// It must answer at once. Call Refresh when they change.
 	ExtraEndpoints func() []netip.AddrPort
+	// Controllers are TCP addresses that no route may lead into the tunnel; nil is
+	// none. Apply asks for them.
+	Controllers func() []netip.AddrPort
 	// Log is where the engine speaks; nil is silence.
 	Log *slog.Logger
 }

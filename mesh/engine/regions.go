@@ -99,6 +99,7 @@ func (v *view) derpMap(own string, cuts map[int]int, gone map[int]absent) *tailc
 			r.TLS = []string{own}
 		}
 		m.Regions[number] = region(number, r, 0)
+		withoutDNS(v.cfg, r, m.Regions[number])
 		if len(v.regions.member) == 1 && len(r.STUN) > 1 {
 			m.Regions[number|twin] = region(number|twin, r, 1)
 			score[number|twin] = never

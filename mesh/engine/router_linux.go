@@ -24,10 +24,8 @@ const (
 )
 
 // linkRouter gives the TUN device its addresses and routes by netlink. It
-// knows only prefixes of the overlay and behind gateways, which go into the
-// main table. It never touches a default route, rules, marks, the firewall
-// or name resolution, and so cannot collide with an installed Tailscale or
-// WireGuard.
+// never touches a default route, marks, the firewall or name resolution, and so
+// does not collide with an installed Tailscale or WireGuard.
 //
 // Other programs take away what it has set: they switch IPv6 off and on, or
 // the device. restore gives it back.
@@ -35,9 +33,15 @@ type linkRouter struct {
 	name  string
 	index uint32
 
-	mu            sync.Mutex // guards the following
-	nl            *rtnetlink.Conn
-	addrs, routes []netip.Prefix // what the device is to have
+	mu     sync.Mutex // guards the following
+	nl     *rtnetlink.Conn
+	addrs  []netip.Prefix // what the device is to have
+	routes []tableRoute
+	// remote is what lies behind gateways; the rest is what became of it.
+	remote remote
+	routed []tableRoute
+	rules  []rule
+	hidden []netip.Prefix
 }
 
 func newLinkRouter(device string) (*linkRouter, error) {
@@ -74,6 +78,7 @@ func (r *linkRouter) explain(err error) error {
 func (r *linkRouter) Up() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.sweepRules()
 	return r.up()
 }
 
@@ -93,19 +98,23 @@ func (r *linkRouter) Set(cfg *router.Config) error {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	var routes []tableRoute
+	for _, p := range cfg.Routes {
+		routes = append(routes, tableRoute{p, unix.RT_TABLE_MAIN})
+	}
 	// Routes need the addresses to go by, and are the first to go.
 	err := errors.Join(
-		r.drop("route", r.routes, cfg.Routes, r.delRoute),
-		r.drop("address", r.addrs, cfg.LocalAddrs, r.delAddr),
+		dropOthers("route", r.routes, routes, r.delRoute),
+		dropOthers("address", r.addrs, cfg.LocalAddrs, r.delAddr),
 	)
-	r.addrs, r.routes = slices.Clone(cfg.LocalAddrs), slices.Clone(cfg.Routes)
+	r.addrs, r.routes = slices.Clone(cfg.LocalAddrs), routes
 	_, missing := r.add()
 	return errors.Join(err, missing)
 }
 
 // Close takes all back; the device itself goes when the tunnel closes it.
 func (r *linkRouter) Close() error {
-	return errors.Join(r.Set(nil), r.nl.Close())
+	return errors.Join(r.setRemote(remote{}), r.Set(nil), r.nl.Close())
 }
 
 // restore raises the device and adds what it lacks. It tells how much that
@@ -130,48 +139,51 @@ func (r *linkRouter) restore() (added int, err error) {
 
 // add gives the device what it does not have.
 func (r *linkRouter) add() (added int, err error) {
-	var errs []error
-	for _, part := range []struct {
-		what string
-		want []netip.Prefix
-		do   func(netip.Prefix) error
-	}{{"address", r.addrs, r.addAddr}, {"route", r.routes, r.addRoute}} {
-		for _, p := range part.want {
-			switch err := part.do(p); {
-			case err == nil:
-				added++
-			case !errors.Is(err, unix.EEXIST):
-				errs = append(errs, fmt.Errorf("add %s %s to %s: %w", part.what, p, r.name, err))
-			}
-		}
-	}
-	return added, errors.Join(errs...)
+	addrs, noAddr := addAll("address", r.addrs, r.addAddr)
+	routes, noRoute := addAll("route", r.routes, r.addRoute)
+	return addrs + routes, errors.Join(noAddr, noRoute, r.routeRemote())
 }
 
-func (r *linkRouter) drop(what string, have, want []netip.Prefix, do func(netip.Prefix) error) error {
-	var errs []error
-	for _, p := range have {
-		if slices.Contains(want, p) {
-			continue
-		}
-		err := do(p)
-		gone := errors.Is(err, unix.ESRCH) || errors.Is(err, unix.EADDRNOTAVAIL) || errors.Is(err, unix.ENODEV)
-		if err != nil && !gone {
-			errs = append(errs, fmt.Errorf("remove %s %s from %s: %w", what, p, r.name, err))
+// addAll counts what was missing, and reports the first that still is.
+func addAll[T any](what string, want []T, add func(T) error) (added int, first error) {
+	for _, one := range want {
+		switch err := add(one); {
+		case err == nil:
+			added++
+		case first == nil && !errors.Is(err, unix.EEXIST):
+			first = fmt.Errorf("add %s %v: %w", what, one, err)
 		}
 	}
-	return errors.Join(errs...)
+	return added, first
+}
+
+func dropOthers[T comparable](what string, have, want []T, drop func(T) error) (first error) {
+	keep := make(map[T]bool, len(want))
+	for _, one := range want {
+		keep[one] = true
+	}
+	for _, one := range have {
+		if keep[one] {
+			continue
+		}
+		err := drop(one)
+		gone := errors.Is(err, unix.ESRCH) || errors.Is(err, unix.EADDRNOTAVAIL) || errors.Is(err, unix.ENODEV) || errors.Is(err, unix.ENOENT)
+		if first == nil && err != nil && !gone {
+			first = fmt.Errorf("remove %s %v: %w", what, one, err)
+		}
+	}
+	return first
 }
 
 func (r *linkRouter) addAddr(p netip.Prefix) error { return r.nl.Address.New(r.address(p)) }
 func (r *linkRouter) delAddr(p netip.Prefix) error { return r.nl.Address.Delete(r.address(p)) }
-func (r *linkRouter) addRoute(p netip.Prefix) error {
-	if p.Bits() == 0 {
+func (r *linkRouter) addRoute(t tableRoute) error {
+	if t.to.Bits() == 0 {
 		return errors.New("a default route is never set")
 	}
-	return r.nl.Route.Add(r.route(p))
+	return r.nl.Route.Add(r.route(t))
 }
-func (r *linkRouter) delRoute(p netip.Prefix) error { return r.nl.Route.Delete(r.route(p)) }
+func (r *linkRouter) delRoute(t tableRoute) error { return r.nl.Route.Delete(r.route(t)) }
 
 func (r *linkRouter) address(p netip.Prefix) *rtnetlink.AddressMessage {
 	m := &rtnetlink.AddressMessage{
@@ -190,21 +202,18 @@ func (r *linkRouter) address(p netip.Prefix) *rtnetlink.AddressMessage {
 	return m
 }
 
-func (r *linkRouter) route(p netip.Prefix) *rtnetlink.RouteMessage {
-	m := &rtnetlink.RouteMessage{
+func (r *linkRouter) route(t tableRoute) *rtnetlink.RouteMessage {
+	p := t.to
+	// Not of scope link: the kernel would look for a new network's router in the tunnel.
+	return &rtnetlink.RouteMessage{
 		Family:    familyOf(p.Addr()),
 		DstLength: uint8(p.Bits()),
-		Table:     unix.RT_TABLE_MAIN,
 		Protocol:  routeProtocol,
 		Type:      unix.RTN_UNICAST,
 		Attributes: rtnetlink.RouteAttributes{
-			Dst: p.Masked().Addr().AsSlice(), OutIface: r.index, Priority: routeMetric,
+			Dst: p.Masked().Addr().AsSlice(), OutIface: r.index, Priority: routeMetric, Table: t.table,
 		},
 	}
-	if p.Addr().Is4() {
-		m.Scope = unix.RT_SCOPE_LINK
-	}
-	return m
 }
 
 func familyOf(a netip.Addr) uint8 {

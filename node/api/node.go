@@ -60,6 +60,7 @@ type Member struct {
 	TerminalHosts *TerminalHosts
 	Forwards      *forwards.Table
 	Names         *dns.Publisher
+	Exit          ExitChoice
 	SharedReads   *SharedReads
 	Audit         Audit
 	// HostKeys are the SSH keys of adopted hosts; HostProber is a gateway's.

@@ -30,6 +30,7 @@ type Local struct {
 	Hosts    gatewayv1connect.HostServiceClient
 	Names    gatewayv1connect.NameServiceClient
 	Live     fleetv1connect.LiveServiceClient
+	Routing  gatewayv1connect.RoutingServiceClient
 	Audit    warrenv1connect.AuditServiceClient
 	Meaning  warrenv1connect.MeaningServiceClient
 	Reports  fleetv1connect.ReportServiceClient
@@ -66,6 +67,7 @@ func NewLocal(d platform.Dir) *Local {
 		Forwards: warrenv1connect.NewForwardServiceClient(hc, base, opts),
 		Hosts:    gatewayv1connect.NewHostServiceClient(hc, base, opts),
 		Live:     fleetv1connect.NewLiveServiceClient(hc, base, opts),
+		Routing:  gatewayv1connect.NewRoutingServiceClient(hc, base, opts),
 		Audit:    warrenv1connect.NewAuditServiceClient(hc, base, opts, connect.WithReadMaxBytes(maxMessage)),
 		Meaning:  warrenv1connect.NewMeaningServiceClient(hc, base, opts),
 		Reports:  fleetv1connect.NewReportServiceClient(hc, base, opts),

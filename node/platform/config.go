@@ -36,6 +36,8 @@ type Config struct {
 	Console   string   // "localhost:PORT"
 	// ClientsPort is the UDP port at which a gateway expects stock WireGuard clients.
 	ClientsPort int
+	// RefuseRoutes is accept-routes: false.
+	RefuseRoutes bool
 	// HostFiles is for services that see a part of the files: terminals see all.
 	HostFiles bool
 	// DesktopUser is as whom virtual displays run, where the node is root.
@@ -64,6 +66,7 @@ func (c *Config) options() []option {
 		{"tun", text(&c.Tun), func() error { return checkTun(c.Tun, c.Loopback) }},
 		{"console", text(&c.Console), func() error { return checkConsole(c.Console) }},
 		{"names", text(&c.Names), func() error { return checkNames(c.Names) }},
+		{"accept-routes", negated(&c.RefuseRoutes), func() error { return nil }},
 		{"host-files", truth(&c.HostFiles), func() error { return nil }},
 		{"desktop-user", text(&c.DesktopUser), func() error { return checkUser(c.DesktopUser) }},
 		{"sample-seconds", number(&c.SampleSeconds), func() error { return checkSampleSeconds(c.SampleSeconds) }},
@@ -99,6 +102,7 @@ func (c Config) Given() map[string]any {
 	set("tun", c.Tun != "", c.Tun)
 	set("console", c.Console != "", c.Console)
 	set("names", c.Names != "", c.Names)
+	set("accept-routes", c.RefuseRoutes, false)
 	set("host-files", c.HostFiles, c.HostFiles)
 	set("desktop-user", c.DesktopUser != "", c.DesktopUser)
 	set("sample-seconds", c.SampleSeconds != 0, c.SampleSeconds)

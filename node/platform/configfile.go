@@ -167,3 +167,13 @@ func truth(to *bool) func(*yaml.Node) error {
 		return nil
 	}
 }
+
+// negated reads an option that is true unless it is given.
+func negated(to *bool) func(*yaml.Node) error {
+	return func(n *yaml.Node) error {
+		var value bool
+		err := truth(&value)(n)
+		*to = !value
+		return err
+	}
+}

@@ -208,7 +208,7 @@ func (f Files) EnsureConsoleKey() ([]byte, error) {
 
 // Files are the paths of the state files there may be, the marker first.
 func (f Files) Files() []string {
-	return []string{f.memberPath(), f.dir.NodeKey(), f.tunnelPath(), f.dir.TechnicianKey(), f.dir.View(), f.auditQueuePath(), f.checkpointsPath(), f.consolePath(), f.sharingPath(), f.ForwardsPath(), f.HostKeysPath(), f.NeighboursPath()}
+	return []string{f.memberPath(), f.dir.NodeKey(), f.tunnelPath(), f.dir.TechnicianKey(), f.dir.View(), f.auditQueuePath(), f.checkpointsPath(), f.consolePath(), f.sharingPath(), f.exitPath(), f.ForwardsPath(), f.HostKeysPath(), f.NeighboursPath()}
 }
 
 // HostKeysPath is the state file of the SSH keys of adopted hosts.

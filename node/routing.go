@@ -1,0 +1,126 @@
+package node
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"warren/mesh"
+	"warren/node/fault"
+	"warren/node/plan"
+	"warren/node/problem"
+	"warren/node/statedir"
+)
+
+// exitChoice is the exit that this machine's owner has chosen.
+type exitChoice struct {
+	files statedir.Files
+	name  atomic.Pointer[string]
+	// changes are carried out by watch, between two plans.
+	changes chan exitChange
+}
+
+type exitChange struct {
+	name string
+	done chan error
+}
+
+func (m *member) openExitChoice() *exitChoice {
+	c := &exitChoice{files: m.files, changes: make(chan exitChange)}
+	name, err := m.files.Exit()
+	if err != nil {
+		// The node has to start, so that somebody can come and help.
+		m.log.Error("the chosen exit was not read; none is used", "err", err)
+	}
+	c.name.Store(&name)
+	return c
+}
+
+// Chosen implements api.ExitChoice.
+func (c *exitChoice) Chosen() string { return *c.name.Load() }
+
+// Choose implements api.ExitChoice.
+func (c *exitChoice) Choose(ctx context.Context, name string) error {
+	change := exitChange{name, make(chan error, 1)}
+	select {
+	case c.changes <- change:
+		return <-change.done
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// store leaves an exit even where the disk takes no changes.
+func (c *exitChoice) store(name string) error {
+	err := c.files.SaveExit(name)
+	if err == nil || name == "" {
+		c.name.Store(&name)
+	}
+	return err
+}
+
+// planSelf is what this machine wants of its plan.
+func (m *member) planSelf() plan.Self {
+	self := plan.Self{ID: m.key.ID(), RefuseRoutes: m.cfg.Up.RefuseRoutes}
+	if record, _ := m.view.Now().Log.Device(self.ID); !record.IsGateway() {
+		self.Exit = m.exit.Chosen()
+	}
+	return self
+}
+
+// controllerAddresses leaves out names, whose addresses controllers state as well.
+func (m *member) controllerAddresses() []netip.AddrPort {
+	var out []netip.AddrPort
+	for _, c := range m.knownControllers() {
+		for _, text := range c.Addresses {
+			if a, err := netip.ParseAddrPort(text); err == nil {
+				out = append(out, a)
+			}
+		}
+	}
+	return out
+}
+
+func (m *member) routingProblems() []problem.Problem {
+	out := hiddenProblems(m.now().Mesh.Networks, m.engine.Hidden())
+	name, joined := m.exit.Chosen(), m.running.Load()
+	if name == "" || joined == nil {
+		return out
+	}
+	if err := joined.ExitTrouble(name); err != nil {
+		why := fault.Of(err).Message
+		out = append(out, problem.Problem{
+			Code: problem.ExitUnusable, Severity: problem.Critical, Target: problem.Here, Args: []string{name, why},
+			Summary: "this machine has no internet through the exit " + name + ": " + why, Hint: "warren gateway exit off",
+		})
+	}
+	return out
+}
+
+// hiddenProblems is silent about a LAN's own prefix: the virtual one still leads there.
+func hiddenProblems(networks []mesh.Network, hidden []netip.Prefix) []problem.Problem {
+	virtual := map[string]bool{}
+	for _, n := range networks {
+		virtual[n.ID] = true
+	}
+	var lost []string
+	for _, p := range hidden {
+		if virtual[p.String()] {
+			lost = append(lost, p.String())
+		}
+	}
+	if lost == nil {
+		return nil
+	}
+	if most := 4; len(lost) > most {
+		lost = slices.Replace(lost, most, len(lost), "...")
+	}
+	list := strings.Join(lost, ", ")
+	return []problem.Problem{{
+		Code: problem.RouteHidden, Severity: problem.Warning, Target: problem.Here, Args: []string{list},
+		Summary: "a network or route of this machine hides the virtual addresses " + list + ", so programs here do not reach the hosts behind them",
+		Hint:    "ip route, to see which; or remove the site's route and add it with another --virtual",
+	}}
+}
