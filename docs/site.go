@@ -5,6 +5,7 @@ import (
 	"embed"
 	"fmt"
 	"html"
+	"io/fs"
 	"net/http"
 	"strconv"
 	"strings"
@@ -20,16 +21,16 @@ import (
 // Root is where the site wants to be.
 const Root = "/docs/"
 
-//go:embed *.md site
+//go:embed *.md site pictures
 var files embed.FS
 
 // pages are those of the manual, in the order people need them; the first is
 // Root itself. What else lies here is for who builds warren.
 func pages() []string {
-	return []string{"index", "start", "console", "monitoring", "alerts", "byod", "terminals", "desktop", "files", "forwards", "ssh", "policy", "cli", "verbs", "security", "troubleshooting", "features", "benchmarks", "benchmarks-sessions", "benchmarks-desktop", "benchmarks-fleet"}
+	return []string{"index", "start", "console", "monitoring", "alerts", "byod", "terminals", "desktop", "files", "forwards", "ssh", "names", "policy", "cli", "verbs", "security", "troubleshooting", "features", "benchmarks", "benchmarks-sessions", "benchmarks-desktop", "benchmarks-fleet"}
 }
 
-const policy = "default-src 'none'; style-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
+const policy = "default-src 'none'; style-src 'self'; img-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
 type link struct{ Path, Title string }
 
@@ -70,6 +71,9 @@ func (s *site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	kind := "text/html; charset=utf-8"
 	if strings.HasSuffix(r.URL.Path, ".css") {
 		kind = "text/css; charset=utf-8"
+	}
+	if strings.HasSuffix(r.URL.Path, ".svg") {
+		kind = "image/svg+xml"
 	}
 	h.Set("Content-Type", kind)
 	h.Set("Cache-Control", "no-cache") // another version may run tomorrow
@@ -119,6 +123,12 @@ func render() map[string][]byte {
 		panic(err)
 	}
 	out := map[string][]byte{Root + "style.css": style}
+	pictures, _ := fs.Glob(files, "pictures/*.svg")
+	for _, name := range pictures {
+		if out[Root+name], err = files.ReadFile(name); err != nil {
+			panic(err)
+		}
+	}
 	for _, p := range all {
 		out[p.Path] = []byte(p.in(string(frame), site))
 	}

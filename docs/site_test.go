@@ -44,6 +44,11 @@ func TestEveryLinkLeadsSomewhere(t *testing.T) {
 		if strings.Contains(string(body), "<!-- raw HTML omitted -->") {
 			t.Errorf("%s: HTML in markdown is left out", path)
 		}
+		for _, m := range regexp.MustCompile(`<img src="([^"]*)"`).FindAllStringSubmatch(string(body), -1) {
+			if all[Root+m[1]] == nil {
+				t.Errorf("%s shows %s, which is not there", path, m[1])
+			}
+		}
 		for _, m := range regexp.MustCompile(` href="([^"]*)"`).FindAllStringSubmatch(string(body), -1) {
 			to, fragment, _ := strings.Cut(m[1], "#")
 			if strings.HasPrefix(to, "https://") {
