@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/types/pluginpb"
 
 	fleetv1 "warren/api/warren/fleet/v1"
+	gatewayv1 "warren/api/warren/gateway/v1"
 	warrenv1 "warren/api/warren/v1"
 )
 
@@ -51,6 +52,9 @@ func generate(folder string) error {
 		fleetv1.File_warren_fleet_v1_notify_proto,
 		fleetv1.File_warren_fleet_v1_query_proto,
 		fleetv1.File_warren_fleet_v1_report_proto,
+		gatewayv1.File_warren_gateway_v1_client_proto,
+		gatewayv1.File_warren_gateway_v1_host_proto,
+		gatewayv1.File_warren_gateway_v1_site_proto,
 	}
 	req := &pluginpb.CodeGeneratorRequest{Parameter: proto.String("target=ts,import_extension=none")}
 	seen := map[string]bool{}

@@ -20,6 +20,7 @@ import { Overview } from "./pages/Overview";
 const pages: Record<string, React.ComponentType<{ args: string[] }>> = {
 	overview: Overview,
 	devices: Devices,
+	sites: later(() => import("./pages/Sites"), Waiting),
 	alerts: later(() => import("./pages/Alerts"), Waiting),
 	compare: later(() => import("./pages/Compare"), Waiting),
 	reports: later(() => import("./pages/Reports"), Waiting),

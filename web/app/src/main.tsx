@@ -24,6 +24,7 @@ import "./styles/access.css";
 import "./styles/fleet.css";
 import "./styles/charts.css";
 import "./styles/search.css";
+import "./styles/sites.css";
 
 const root = document.getElementById("root");
 if (root === null) {

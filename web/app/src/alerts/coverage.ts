@@ -7,10 +7,10 @@ export interface Coverage {
 	hidden: ReadonlySet<string>;
 }
 
-/** Any verb but ping lets a technician read a machine. Private machines have no alerts. */
+/** Any verb but ping lets a technician read a machine. Private machines and clients have no alerts. */
 export function coverageOf(devices: Device[], places: { device: string; verbs: string[] }[]): Coverage {
 	const granted = new Set(places.filter((p) => p.verbs.some((v) => v !== "ping")).map((p) => p.device));
-	const monitored = devices.filter((d) => !d.revoked && d.ownership !== "byod");
+	const monitored = devices.filter((d) => !d.revoked && d.ownership !== "byod" && d.role !== "client");
 	const hidden = new Set(monitored.filter((d) => !granted.has(d.id)).map((d) => d.id));
 	return { readable: monitored.length - hidden.size, hidden };
 }

@@ -4,10 +4,12 @@ import { AlertService } from "../gen/alert_pb";
 import { AuditService } from "../gen/audit_pb";
 import { CareService } from "../gen/care_pb";
 import { SearchService } from "../gen/catalog_pb";
+import { ClientService } from "../gen/client_pb";
 import { ConsoleService, FoundService } from "../gen/console_pb";
 import { ControllersService } from "../gen/controllers_pb";
 import { SilenceService } from "../gen/document_pb";
 import { ForwardService } from "../gen/forward_pb";
+import { HostService } from "../gen/host_pb";
 import { SharingService } from "../gen/inventory_pb";
 import { LiveService } from "../gen/live_pb";
 import { InviteService, NodeService, PolicyService, SessionService } from "../gen/local_pb";
@@ -16,6 +18,7 @@ import { NotifyService } from "../gen/notify_pb";
 import { QueryService } from "../gen/query_pb";
 import { RecordService } from "../gen/records_pb";
 import { ReportService } from "../gen/report_pb";
+import { SiteService } from "../gen/site_pb";
 import { TerminalService } from "../gen/terminal_pb";
 import { currentBearer, expire } from "./bearer";
 
@@ -64,6 +67,9 @@ function clientsOver(t: Transport) {
 		live: createClient(LiveService, t),
 		reports: createClient(ReportService, t),
 		sharing: createClient(SharingService, t),
+		sites: createClient(SiteService, t),
+		hosts: createClient(HostService, t),
+		clients: createClient(ClientService, t),
 	};
 }
 

@@ -24,9 +24,10 @@ export function useCoverage(): Coverage | undefined {
 
 export const endSilence = (id: string): Promise<void> => api.silences.end({ id }).then(() => refresh("alerts"));
 
-export const useDescription = (device: string): Polled<DescribeResponse> =>
+export const useDescription = (device: string, enabled = true): Polled<DescribeResponse> =>
 	usePolled(["device", device], (call) => api.search.describe({ device }, call), {
 		every: (d) => (d.hit?.inventoryState === InventoryState.REPORTED ? 15_000 : 5000),
+		enabled,
 	});
 
 export const useEvents = (device: string, limit: number): Polled<EventsResponse> =>

@@ -7,7 +7,7 @@ import { Clipboard } from "./Clipboard";
 import type { Desk, Shown } from "./desk";
 import { Menu, Screens, Specials, whyOf } from "./menus";
 
-const tones: Record<Shown["phase"], Tone> = { reason: "off", connecting: "warn", asking: "warn", open: "ok", lost: "bad", ended: "off" };
+const tones: Record<Shown["phase"], Tone> = { reason: "off", connecting: "warn", asking: "warn", password: "warn", open: "ok", lost: "bad", ended: "off" };
 
 interface KeyboardLock {
 	lock?: () => Promise<void>;

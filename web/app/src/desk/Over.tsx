@@ -3,7 +3,7 @@ import type { Problem } from "../api/fault";
 import { useNow } from "../lib/clock";
 import { type Text, useText } from "../text";
 import { inWords, saidOf } from "../text/said";
-import { Button, Name, TextField, Wrong } from "../ui/parts";
+import { Button, Name, Note, TextField, Wrong } from "../ui/parts";
 import type { Desk, Shown } from "./desk";
 import { whose } from "./menus";
 
@@ -48,6 +48,12 @@ export function Over(props: { desk: Desk; shown: Shown; choose: (display: string
 			);
 		case "asking":
 			return <Say>{t.desk.asking(left(shown.askedUntil))}</Say>;
+		case "password":
+			return (
+				<Say>
+					<Password desk={desk} wrong={shown.wrongPassword} />
+				</Say>
+			);
 		case "lost":
 			return (
 				<Say>
@@ -115,6 +121,20 @@ function Reason({ desk, reason, again }: { desk: Desk; reason: string; again?: b
 			<TextField label={t.desk.reason} note={t.desk.reasonNote} value={text} set={set} spellCheck autoFocus={!again} />
 			<Button type="submit" look="main">
 				{again ? t.desk.askAgain : t.desk.ask}
+			</Button>
+		</form>
+	);
+}
+
+function Password({ desk, wrong }: { desk: Desk; wrong: boolean }): ReactElement {
+	const t = useText();
+	const [text, setText] = useState("");
+	return (
+		<form className="desk-reason" onSubmit={(e) => (e.preventDefault(), desk.logIn(text))}>
+			{wrong && <Note tone="bad">{t.hosts.wrongPassword}</Note>}
+			<TextField label={t.hosts.password} note={t.hosts.passwordNote} type="password" maxLength={64} value={text} set={setText} required autoFocus />
+			<Button type="submit" look="main">
+				{t.gate.enter}
 			</Button>
 		</form>
 	);

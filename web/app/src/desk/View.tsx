@@ -2,6 +2,7 @@ import { type ReactElement, useEffect, useRef, useState } from "react";
 import { Drop } from "../files/Drop";
 import { go, href } from "../lib/router";
 import { createStore, useStore } from "../lib/store";
+import { hostPage } from "../site/model";
 import { useText } from "../text";
 import { Bar } from "./Bar";
 import { Desk, type Shown, type Verb } from "./desk";
@@ -66,7 +67,7 @@ export function DesktopView(props: {
 					desk={desk}
 					shown={shown}
 					name={props.name}
-					back={href("devices", props.device)}
+					back={hostPage(props.device) ?? href("devices", props.device)}
 					choose={choose}
 				/>
 			)}

@@ -4,6 +4,7 @@ import { cache } from "../api/queries";
 import type { ScreenDisplay, ScreenEvent, ScreenNote, ScreenQuality, ScreenReady } from "../gen/screen_pb";
 import { keep, kept } from "../lib/settings";
 import { createStore } from "../lib/store";
+import { isHost } from "../site/model";
 import type { Said } from "../text/said";
 import { Cursor } from "./cursor";
 import { type Copied, Exchange } from "./exchange";
@@ -23,12 +24,14 @@ export type Mode = "auto" | "lossless" | "video";
  * What the page shows of a desktop beyond its picture.
  *
  *	reason ──> connecting ──> open ──> ended
- *	                ^  └─> asking ─┘ │
+ *	                ^  └─> asking ─┘ │   (or password)
  *	                └─── lost <──────┘   (tried again by itself)
  */
 export interface Shown {
 	/** "reason": somebody will be asked, and the technician may say why first. */
-	phase: "reason" | "connecting" | "asking" | "open" | "lost" | "ended";
+	phase: "reason" | "connecting" | "asking" | "password" | "open" | "lost" | "ended";
+	/** A LAN host's VNC server rejected the last password. */
+	wrongPassword: boolean;
 	verb: Verb;
 	/** Why, in the technician's words; undefined while they were not asked. */
 	reason: string | undefined;
@@ -104,6 +107,7 @@ export class Desk {
 	) {
 		this.shown = createStore<Shown>({
 			phase: "connecting",
+			wrongPassword: false,
 			verb,
 			reason,
 			path: undefined,
@@ -187,6 +191,12 @@ export class Desk {
 	connectFor(reason: string): void {
 		this.change({ reason });
 		this.connect();
+	}
+
+	/** The password is not kept, so a new connection asks again. */
+	logIn(password: string): void {
+		this.line.say({ case: "password", value: password });
+		this.change({ phase: "connecting" });
 	}
 
 	connect(): void {
@@ -305,6 +315,12 @@ export class Desk {
 				break;
 			case "asking":
 				this.change({ phase: "asking", askedUntil: Date.now() + e.value.seconds * 1000 });
+				break;
+			case "passwordWanted":
+				// A device has no business asking for a password in the console's name.
+				if (isHost(this.device)) {
+					this.change({ phase: "password", wrongPassword: e.value.wrong });
+				}
 				break;
 			case "cursor":
 				this.cursor.shape(e.value);

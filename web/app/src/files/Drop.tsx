@@ -1,4 +1,5 @@
 import { type ReactElement, useEffect, useEffectEvent, useRef, useState } from "react";
+import { isHost } from "../site/model";
 import { useText } from "../text";
 import { FormDialog } from "../ui/FormDialog";
 import { Icon } from "../ui/Icon";
@@ -66,6 +67,9 @@ export function Drop(props: { device: string; name: string; user?: string }): Re
 			release();
 		}
 	};
+	if (isHost(props.device)) {
+		return <DropZone label={t.hosts.noFiles} take={() => undefined} />;
+	}
 	return (
 		<>
 			<DropZone label={t.files.dropTo(props.name)} take={setSource} />

@@ -3,6 +3,7 @@ import { api } from "../api/clients";
 import { cache } from "../api/queries";
 import type { Forward } from "../gen/forward_pb";
 import { href } from "../lib/router";
+import { hostPage } from "../site/model";
 import { useText } from "../text";
 import { saidOf } from "../text/said";
 import { word } from "../text/word";
@@ -32,7 +33,7 @@ export function Forwards({ forwards }: { forwards: Forward[] }): ReactElement {
 					{
 						header: t.sessions.device,
 						cell: (f) => (
-							<a href={href("devices", f.deviceId)}>
+							<a href={hostPage(f.device) ?? href("devices", f.deviceId)}>
 								<Name>{f.device}</Name>
 							</a>
 						),

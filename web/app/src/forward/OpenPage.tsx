@@ -3,6 +3,7 @@ import { api } from "../api/clients";
 import { useDescription } from "../api/fleet";
 import type { Device } from "../gen/local_pb";
 import { useAct } from "../lib/act";
+import { isHost } from "../site/model";
 import { useText } from "../text";
 import { Dialog } from "../ui/Dialog";
 import { List } from "../ui/List";
@@ -10,14 +11,14 @@ import { More } from "../ui/More";
 import { Button, Fault, Name, Note, TextField } from "../ui/parts";
 import { hostPort, likelyHttps, ownAddress, pageUrl, type Target, targetsOf } from "./address";
 
-/** Forwards a port of a device and opens it in a tab that knows nothing of the console. */
-export function OpenPage({ device, close }: { device: Device; close: () => void }): ReactElement {
+/** Forwards a port of a device or a LAN host and opens it in a tab that knows nothing of the console. */
+export function OpenPage({ device, port = 0, close }: { device: Pick<Device, "id" | "name">; port?: number; close: () => void }): ReactElement {
 	const t = useText();
 	const w = t.webPage;
 	const form = useId();
-	const description = useDescription(device.id);
+	const description = useDescription(device.id, !isHost(device.id));
 	const targets = targetsOf(description.data?.inventory?.listeners ?? []);
-	const [target, setTarget] = useState<Target>({ host: "", port: 0, https: false });
+	const [target, setTarget] = useState<Target>({ host: "", port, https: likelyHttps(port) });
 	const [url, setUrl] = useState("");
 	const { busy, error, run } = useAct();
 	const visit = (to: Target): void =>

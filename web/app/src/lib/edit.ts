@@ -25,7 +25,8 @@ export function fieldsOf(devices: readonly Device[]): Fields {
 	};
 }
 
-const words = (text: string | undefined): string[] => [...new Set((text ?? "").split(/[\s,]+/).filter(Boolean))];
+/** What was typed with spaces or commas between. */
+export const words = (text: string | undefined): string[] => [...new Set((text ?? "").split(/[\s,]+/).filter(Boolean))];
 
 /** What is asked of the node: only what somebody changed; undefined where that is nothing. */
 export function editOf(devices: readonly Device[], before: Fields, now: Fields) {

@@ -3,6 +3,7 @@ import type { WhoamiResponse } from "../gen/console_pb";
 export type PageName =
 	| "overview"
 	| "devices"
+	| "sites"
 	| "terminal"
 	| "sessions"
 	| "alerts"
@@ -16,7 +17,7 @@ export type PageName =
 	| "owner";
 
 const groups: PageName[][] = [
-	["overview", "devices", "terminal", "sessions"],
+	["overview", "devices", "sites", "terminal", "sessions"],
 	["alerts", "compare", "reports"],
 	["invites", "access", "network"],
 	["audit", "mesh"],

@@ -2,7 +2,7 @@ import type { Device } from "../gen/local_pb";
 import type { Text } from "../text";
 import type { Tone } from "../ui/parts";
 
-type Seen = Pick<Device, "online" | "revoked" | "state">;
+type Seen = Pick<Device, "online" | "revoked" | "state"> & { role?: string };
 export type State = keyof Text["state"];
 
 /** How a machine is, as seen from this node; one of an older version knows two states. */
@@ -16,10 +16,11 @@ export function stateOf(d: Seen): State {
 	switch (d.state) {
 		case "no-access":
 		case "not-asked":
+		case "expired":
 		case "unknown":
 			return d.state;
 		default:
-			return "offline";
+			return d.role === "client" ? "disconnected" : "offline";
 	}
 }
 

@@ -19,7 +19,7 @@ function Page({ devices, names }: { devices: Device[]; names: string[] }): React
 	const chosen = [...new Set(names.flatMap((name) => deviceOf(devices, name) ?? []))].slice(0, mostLines);
 	const choose = (list: Device[]): void => go(href("compare", ...list.map((d) => d.id)));
 	const offered = devices
-		.filter((d) => !d.revoked && d.ownership !== "byod" && d.state !== "no-access" && !chosen.includes(d))
+		.filter((d) => !d.revoked && d.ownership !== "byod" && d.role !== "client" && d.state !== "no-access" && !chosen.includes(d))
 		.filter((d) => d.name.toLowerCase().includes(filter.trim().toLowerCase()))
 		.slice(0, 6);
 	return (

@@ -3,17 +3,18 @@ import { useDevices, useMine } from "../api/queries";
 import { DesktopView } from "../desk/View";
 import { deviceOf } from "../lib/named";
 import { href, useRoute } from "../lib/router";
+import { isHost } from "../site/model";
 import { useText } from "../text";
 import { Await, Empty } from "../ui/parts";
 
-export default function Desktop({ args }: { args: string[] }): ReactElement {
+export default function Desktop({ args: [name = ""] }: { args: string[] }): ReactElement {
 	const t = useText();
 	const route = useRoute();
 	const mine = useMine();
 	return (
 		<Await query={useDevices()}>
 			{(devices) => {
-				const device = deviceOf(devices, args[0]);
+				const device = isHost(name) ? { id: name, name } : deviceOf(devices, name);
 				if (device === undefined) {
 					return (
 						<Empty icon="devices" title={t.device.notFound} action={<a href={href("devices")}>{t.device.allDevices}</a>}>

@@ -1,7 +1,7 @@
 import { Tabs } from "radix-ui";
 import { type ReactElement, useEffect, useState } from "react";
 import { api } from "../api/clients";
-import { cache, useDevices, useMine, usePeers, useSessions, useWhoami } from "../api/queries";
+import { useDevices, useMine, usePeers, useWhoami } from "../api/queries";
 import { prepareWorker } from "../desk/spare";
 import { Changes } from "../device/Changes";
 import { Health } from "../device/Health";
@@ -9,6 +9,7 @@ import { History } from "../device/History";
 import { InventoryView } from "../device/InventoryView";
 import { Live } from "../device/Live";
 import { Reported } from "../device/Reported";
+import { Revoke } from "../device/Revoke";
 import { FilePanel } from "../files/Panel";
 import { OpenPage } from "../forward/OpenPage";
 import type { Device as DeviceRow, Path } from "../gen/local_pb";
@@ -19,27 +20,28 @@ import { useLanguage } from "../lib/settings";
 import { useStore } from "../lib/store";
 import { stateOf, toneOf } from "../lib/state";
 import { bytes, dayOf, millis, whenMs } from "../lib/time";
+import { ClientTunnel } from "../site/ClientTunnel";
+import { allows } from "../site/model";
 import { Resumable } from "../term/Resumable";
 import { addTab, openTerminal, terminals } from "../term/tabs";
 import { TerminalView } from "../term/View";
 import { roleWord, useText } from "../text";
 import { inWords } from "../text/said";
 import { ActiveSessions } from "../ui/ActiveSessions";
-import { Confirm } from "../ui/Dialog";
 import { EditDevices } from "../ui/EditDevices";
 import { NoAccess } from "../ui/NoAccess";
 import { PathBadge } from "../ui/Path";
 import { Await, Badge, Button, Card, Copy, Dot, Empty, Fault, Name, Note, PageHead, Time } from "../ui/parts";
+import { SiteLink } from "../ui/SiteLink";
 import { TabList } from "../ui/TabList";
 import { UserField } from "../ui/UserField";
-import { say } from "../ui/toast";
 import { Desktop } from "./later";
 
 const tabs = ["facts", "path", "sessions", "terminal", "files", "desktop"];
 
 /** The tabs with what a machine reports. A private one has no series and no events. */
 function monitoringTabs(d: DeviceRow, technician: boolean): ("health" | "charts" | "live" | "inventory" | "changes")[] {
-	if (!technician || d.revoked) {
+	if (!technician || d.revoked || d.role === "client") {
 		return [];
 	}
 	return d.ownership === "byod" || stateOf(d) === "no-access" ? ["health"] : ["health", "charts", "live", "inventory", "changes"];
@@ -70,16 +72,18 @@ function Page({ device: d, wanted }: { device: DeviceRow; wanted: string | undef
 	const [editing, setEditing] = useState(false);
 	const [browsing, setBrowsing] = useState(false);
 	const self = d.id === who?.node;
+	const client = d.role === "client";
+	const remote = !self && !client;
 	const works = who?.technician !== "";
 	const monitoring = monitoringTabs(d, works);
-	const tab = [...monitoring, ...tabs].find((name) => name === wanted) ?? monitoring[0] ?? "facts";
+	const tab = [...monitoring, ...(client ? ["facts", "path"] : tabs)].find((name) => name === wanted) ?? monitoring[0] ?? "facts";
 	const places = useMine().data?.places;
 	const mineKnown = places !== undefined;
 	const mine = places?.find((p) => p.device === d.id);
-	const may = (...verbs: string[]): boolean => mine?.verbs.some((v) => verbs.includes(v.split(" ")[0] ?? "")) ?? false;
+	const may = (...verbs: string[]): boolean => allows(mine?.verbs, ...verbs);
 	const [shell, screen] = [may("shell"), may("view", "control")];
 	const state = stateOf(d);
-	const near = works && !self && !d.revoked && d.online;
+	const near = works && remote && !d.revoked && d.online;
 	useEffect(() => {
 		if (near) {
 			// One click away: it is there by then.
@@ -105,29 +109,30 @@ function Page({ device: d, wanted }: { device: DeviceRow; wanted: string | undef
 						{d.tags.map((tag) => (
 							<Badge key={tag}>{tag}</Badge>
 						))}
-						{d.site + d.customer !== "" && <Name>{[d.site, d.customer].filter(Boolean).join(" · ")}</Name>}
+						<SiteLink site={d.site} />
+						{d.customer !== "" && <Name>{d.customer}</Name>}
 					</span>
 				}
 				actions={
 					works &&
 					!d.revoked && (
 						<>
-							{!self && d.ownership !== "byod" && (
+							{remote && d.ownership !== "byod" && (
 								<Button look="main" icon="terminal" disabled={!d.online || !shell} onClick={() => openTerminal(d.id, d.name)}>
 									{t.device.terminal}
 								</Button>
 							)}
-							{!self && (
+							{remote && (
 								<Button icon="devices" disabled={!d.online || !screen} onClick={() => go(href("devices", d.id, "desktop"))}>
 									{t.desk.title}
 								</Button>
 							)}
-							{!self && d.ownership !== "byod" && (
+							{remote && d.ownership !== "byod" && (
 								<Button icon="folder" disabled={!d.online || !may("files")} onClick={() => go(href("devices", d.id, "files"))}>
 									{t.files.title}
 								</Button>
 							)}
-							{!self && d.ownership !== "byod" && (
+							{remote && d.ownership !== "byod" && (
 								<Button icon="network" disabled={!d.online || !may("forward")} onClick={() => setBrowsing(true)}>
 									{t.webPage.open}
 								</Button>
@@ -142,7 +147,8 @@ function Page({ device: d, wanted }: { device: DeviceRow; wanted: string | undef
 					)
 				}
 			/>
-			{works && !self && !d.revoked && (d.ownership === "byod" || (mineKnown && !shell && !screen && !may("files", "forward"))) && <NoAccess device={d} />}
+			{works && remote && !d.revoked && (d.ownership === "byod" || (mineKnown && !shell && !screen && !may("files", "forward"))) && <NoAccess device={d} />}
+			{client && <Note>{t.clients.what}</Note>}
 			<Tabs.Root value={tab} onValueChange={(v) => go(href("devices", d.id, v))} className="stack">
 				<TabList label={d.name} selected={tab}>
 					{monitoring.map((name) => (
@@ -152,10 +158,10 @@ function Page({ device: d, wanted }: { device: DeviceRow; wanted: string | undef
 					))}
 					<Tabs.Trigger value="facts">{t.device.facts}</Tabs.Trigger>
 					<Tabs.Trigger value="path">{t.device.path}</Tabs.Trigger>
-					<Tabs.Trigger value="sessions">{t.device.sessions}</Tabs.Trigger>
-					{!self && d.ownership !== "byod" && <Tabs.Trigger value="terminal">{t.device.terminal}</Tabs.Trigger>}
-					{!self && d.ownership !== "byod" && <Tabs.Trigger value="files">{t.files.title}</Tabs.Trigger>}
-					{!self && <Tabs.Trigger value="desktop">{t.desk.title}</Tabs.Trigger>}
+					{!client && <Tabs.Trigger value="sessions">{t.device.sessions}</Tabs.Trigger>}
+					{remote && d.ownership !== "byod" && <Tabs.Trigger value="terminal">{t.device.terminal}</Tabs.Trigger>}
+					{remote && d.ownership !== "byod" && <Tabs.Trigger value="files">{t.files.title}</Tabs.Trigger>}
+					{remote && <Tabs.Trigger value="desktop">{t.desk.title}</Tabs.Trigger>}
 				</TabList>
 				<Tabs.Content value="health">
 					<Health device={d} />
@@ -193,7 +199,7 @@ function Page({ device: d, wanted }: { device: DeviceRow; wanted: string | undef
 			</Tabs.Root>
 			{browsing && <OpenPage device={d} close={() => setBrowsing(false)} />}
 			{editing && <EditDevices devices={[d]} close={() => setEditing(false)} />}
-			{revoking && <Revoke device={d} close={() => setRevoking(false)} />}
+			{revoking && <Revoke device={d} client={client} close={() => setRevoking(false)} />}
 		</div>
 	);
 }
@@ -201,6 +207,8 @@ function Page({ device: d, wanted }: { device: DeviceRow; wanted: string | undef
 function Facts({ device: d }: { device: DeviceRow }): ReactElement {
 	const t = useText();
 	const language = useLanguage();
+	const client = d.role === "client";
+	const expires = Number(d.expires) * 1000;
 	return (
 		<Card>
 			<dl className="facts">
@@ -219,9 +227,7 @@ function Facts({ device: d }: { device: DeviceRow }): ReactElement {
 					<Name>{d.os || "–"}</Name>
 				</dd>
 				<dt>{t.common.site}</dt>
-				<dd>
-					<Name>{d.site || "–"}</Name>
-				</dd>
+				<dd>{d.site === "" ? "–" : <SiteLink site={d.site} />}</dd>
 				<dt>{t.common.customer}</dt>
 				<dd>
 					<Name>{d.customer || "–"}</Name>
@@ -238,8 +244,8 @@ function Facts({ device: d }: { device: DeviceRow }): ReactElement {
 				)}
 				<dt>{t.device.joined}</dt>
 				<dd>{whenMs(Number(d.joined) * 1000, language)}</dd>
-				<dt>{t.device.expires}</dt>
-				<dd>{d.expires > 0n ? t.device.renews(dayOf(Number(d.expires) * 1000, language)) : t.common.never}</dd>
+				<dt>{client ? t.invites.ends : t.device.expires}</dt>
+				<dd>{expires <= 0 ? t.common.never : client ? whenMs(expires, language) : t.device.renews(dayOf(expires, language))}</dd>
 			</dl>
 		</Card>
 	);
@@ -251,6 +257,14 @@ function PathTab({ device: d, self }: { device: DeviceRow; self: boolean }): Rea
 	const path = peer?.path ?? d.path;
 	if (self) {
 		return <Note>{t.device.self}</Note>;
+	}
+	if (d.role === "client") {
+		return (
+			<div className="stack">
+				<ClientTunnel id={d.id} />
+				<Ping device={d} />
+			</div>
+		);
 	}
 	return (
 		<div className="stack">
@@ -367,28 +381,5 @@ function DeviceTerminal({ device: d }: { device: DeviceRow }): ReactElement {
 				</Button>
 			</form>
 		</Card>
-	);
-}
-
-function Revoke({ device: d, close }: { device: DeviceRow; close: () => void }): ReactElement {
-	const t = useText();
-	const live = useSessions().data?.filter((s) => s.device === d.name || s.device === d.id).length ?? 0;
-	return (
-		<Confirm
-			open
-			close={close}
-			title={t.device.revokeTitle(d.name)}
-			verb={t.device.revoke}
-			danger
-			reasoned
-			act={async (reason) => {
-				const res = await api.node.revoke({ target: d.id, reason });
-				say(res.outcome === "spreading" ? t.device.spreading : t.device.revoked(res.name));
-				void cache.invalidateQueries({ queryKey: ["devices"] });
-			}}
-		>
-			<p>{t.device.revokeWhat}</p>
-			<p>{t.device.revokeCount(live)}</p>
-		</Confirm>
 	);
 }

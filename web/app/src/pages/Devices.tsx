@@ -19,6 +19,7 @@ import { EditDevices } from "../ui/EditDevices";
 import { Icon } from "../ui/Icon";
 import { PathBadge } from "../ui/Path";
 import { Await, Badge, Button, Dot, Empty, Loading, Name, PageHead } from "../ui/parts";
+import { SiteLink } from "../ui/SiteLink";
 import { type Column, VirtualTable } from "../ui/VirtualTable";
 
 export function Devices(): ReactElement {
@@ -191,7 +192,9 @@ function useColumns(self: string, shells: ReadonlySet<string>, chosen: ReadonlyS
 				value: (d) => d.path?.kind ?? "",
 				width: "minmax(110px, 1.4fr)",
 				cell: (d) =>
-					d.online || d.id === self ? (
+					d.online && d.role === "client" ? (
+						<Badge tone="ok">{t.sites.states.connected}</Badge>
+					) : d.online || d.id === self ? (
 						<PathBadge path={d.path?.rttMs ? { ...d.path, rttMs: 0 } : d.path} />
 					) : (
 						<Badge tone={toneOf(d) === "bad" ? "bad" : ""}>{t.state[stateOf(d)]}</Badge>
@@ -226,7 +229,7 @@ function useColumns(self: string, shells: ReadonlySet<string>, chosen: ReadonlyS
 				value: (d) => d.site,
 				width: "minmax(70px, 1fr)",
 				hide: "m",
-				cell: (d) => <Name>{d.site}</Name>,
+				cell: (d) => <SiteLink site={d.site} />,
 			},
 			{
 				id: "os",
@@ -250,7 +253,7 @@ function useColumns(self: string, shells: ReadonlySet<string>, chosen: ReadonlyS
 				width: "36px",
 				right: true,
 				cell: (d) =>
-					d.online && shells.has(d.id) && d.id !== self ? (
+					d.online && shells.has(d.id) && d.role !== "client" && d.id !== self ? (
 						<Button
 							slim
 							look="plain"

@@ -1,7 +1,9 @@
 import { Tabs } from "radix-ui";
 import { type FormEvent, type ReactElement, useMemo, useState } from "react";
 import { useDevices, useWhoami } from "../api/queries";
+import { useSites } from "../api/sites";
 import { useStore } from "../lib/store";
+import { hostName } from "../site/model";
 import { Resumable } from "../term/Resumable";
 import { endShell } from "../term/shell";
 import { activeTerminal, addTab, dropTab, type Tab, terminals } from "../term/tabs";
@@ -113,14 +115,16 @@ function OpenForm({ opened }: { opened: () => void }): ReactElement {
 	const t = useText();
 	const self = useWhoami().data?.node;
 	const devices = useDevices().data;
+	const sites = useSites().data;
 	const [device, setDevice] = useState("");
 	const [user, setUser] = useState("");
 	const choices = useMemo(
 		() =>
-			(devices ?? [])
-				.filter((d) => d.online && !d.revoked && d.id !== self)
-				.sort((a, b) => a.name.localeCompare(b.name)),
-		[devices, self],
+			[
+				...(devices ?? []).filter((d) => d.online && !d.revoked && d.role !== "client" && d.id !== self),
+				...(sites ?? []).flatMap((s) => s.hosts.map((h) => ({ id: hostName(s, h), name: hostName(s, h) }))),
+			].sort((a, b) => a.name.localeCompare(b.name)),
+		[devices, sites, self],
 	);
 	const found = choices.find((d) => d.name === device || d.id === device);
 	const submit = (e: FormEvent): void => {

@@ -7,6 +7,7 @@ import { e, en } from "./de.plural";
 import { problems } from "./de.problem";
 import { rule } from "./de.rules";
 import { said, why } from "./de.said";
+import { clients, exit, hosts, routes, sites } from "./de.sites";
 import { desk, forwards, resumable, terminal, webPage } from "./de.work";
 import { bounded } from "./word";
 
@@ -29,6 +30,8 @@ export const de: Text = {
 		"no-access": "kein Zugriff",
 		"not-asked": "nicht geprüft",
 		unknown: "unbekannt",
+		disconnected: "nicht verbunden",
+		expired: "abgelaufen",
 		revoked: "gesperrt",
 	},
 	edit: {
@@ -85,6 +88,7 @@ export const de: Text = {
 	nav: {
 		overview: "Übersicht",
 		devices: "Geräte",
+		sites: "Standorte",
 		alerts: "Alarme",
 		compare: "Vergleichen",
 		reports: "Berichte",
@@ -167,10 +171,12 @@ export const de: Text = {
 	},
 	palette: {
 		title: "Befehle",
-		placeholder: "Seite, Gerät oder Befehl",
+		placeholder: "Seite, Gerät, Standort oder Befehl",
 		none: "Keine Treffer",
 		page: "Seite",
 		device: "Gerät",
+		site: "Standort",
+		host: "Host",
 		action: "Befehl",
 		openTerminal: (name) => `Terminal auf ${name} öffnen`,
 		makeInvite: "Einladung erstellen",
@@ -299,6 +305,11 @@ export const de: Text = {
 	compare,
 	live,
 	sharing,
+	sites,
+	routes,
+	hosts,
+	clients,
+	exit,
 	invites: {
 		title: "Einladungen",
 		sub: "Öffnen Sie einen Einladungslink auf dem neuen Gerät, und vergleichen Sie dann sechs Wörter.",
@@ -328,7 +339,7 @@ export const de: Text = {
 		revokeWhat: (left) => `Sie könnte noch ${left}-mal verwendet werden. Geräte, die schon beigetreten sind, bleiben im Mesh.`,
 		revoked: "Einladung widerrufen",
 		role: "Art",
-		roles: { device: "Gerät", gateway: "Gateway", controller: "Controller", technician: "Techniker" },
+		roles: { device: "Gerät", gateway: "Gateway", client: "Client", controller: "Controller", technician: "Techniker" },
 		ownerDevice: "Privates Gerät (BYOD)",
 		ownerNote: "Wem es gehört, entscheidet, wer den Bildschirm sehen darf.",
 		admin: "Als Admin",

@@ -97,6 +97,7 @@ export const desk: Text["desk"] = {
 	phases: {
 		reason: "noch nicht gefragt",
 		connecting: "wird verbunden",
+		password: "wartet auf das Passwort",
 		asking: "wartet auf Zustimmung",
 		open: "offen",
 		lost: "Verbindung unterbrochen",

@@ -6,6 +6,7 @@ import { s } from "./en.plural";
 import { type Problems, problems } from "./en.problem";
 import { rule } from "./en.rules";
 import { type Said, said, type Why, why } from "./en.said";
+import { clients, exit, hosts, routes, sites } from "./en.sites";
 import { desk, forwards, resumable, terminal, webPage } from "./en.work";
 import { bounded } from "./word";
 
@@ -29,6 +30,8 @@ export const en = {
 		"no-access": "no access",
 		"not-asked": "not checked",
 		unknown: "unknown",
+		disconnected: "not connected",
+		expired: "expired",
 		revoked: "revoked",
 	},
 	edit: {
@@ -82,6 +85,7 @@ export const en = {
 	nav: {
 		overview: "Overview",
 		devices: "Devices",
+		sites: "Sites",
 		alerts: "Alerts",
 		compare: "Compare",
 		reports: "Reports",
@@ -164,10 +168,12 @@ export const en = {
 	},
 	palette: {
 		title: "Command palette",
-		placeholder: "Go to a page or device, or run a command",
+		placeholder: "Page, device, site or command",
 		none: "No results",
 		page: "page",
 		device: "device",
+		site: "site",
+		host: "host",
 		action: "command",
 		openTerminal: (name: string) => `Open a terminal on ${name}`,
 		makeInvite: "Create an invite",
@@ -298,6 +304,11 @@ export const en = {
 	compare,
 	live,
 	sharing,
+	sites,
+	routes,
+	hosts,
+	clients,
+	exit,
 	invites: {
 		title: "Invites",
 		sub: "Open an invite link on the new machine, then compare six words to approve it.",
@@ -330,6 +341,7 @@ export const en = {
 		roles: {
 			device: "Device",
 			gateway: "Gateway",
+			client: "Client",
 			controller: "Controller",
 			technician: "Technician",
 		} as Record<string, string>,

@@ -95,6 +95,7 @@ export const desk = {
 	phases: {
 		reason: "not asked yet",
 		connecting: "connecting",
+		password: "waiting for the password",
 		asking: "waiting for consent",
 		open: "open",
 		lost: "connection lost",

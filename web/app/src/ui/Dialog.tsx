@@ -35,14 +35,23 @@ export function Dialog(props: {
 	children: ReactNode;
 	footer?: ReactNode;
 	className?: string;
+	/** Only its buttons close it: it shows what cannot be shown again. */
+	sticky?: boolean;
 }): ReactElement {
 	const t = useText();
 	const focusBack = useFocusBack(props.open);
+	const stay = props.sticky ? (e: Event) => e.preventDefault() : undefined;
 	return (
 		<Radix.Root open={props.open} onOpenChange={(open) => !open && props.close()}>
 			<Radix.Portal>
 				<div className="veil" />
-				<Radix.Content className={`dialog ${props.className ?? ""}`} aria-describedby={undefined} onCloseAutoFocus={focusBack}>
+				<Radix.Content
+					className={`dialog ${props.className ?? ""}`}
+					aria-describedby={undefined}
+					onCloseAutoFocus={focusBack}
+					onInteractOutside={stay}
+					onEscapeKeyDown={stay}
+				>
 					<header>
 						<Radix.Title asChild>
 							<h2>{props.title}</h2>

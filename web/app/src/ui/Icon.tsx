@@ -4,6 +4,10 @@ import type { ReactElement } from "react";
 const paths = {
 	overview: "M4 5h7v6H4zM13 5h7v4h-7zM13 11h7v8h-7zM4 13h7v6H4z",
 	devices: "M4 5h16v11H4zM9 20h6M12 16v4",
+	sites: "M5 20V4h9v16M14 10h5v10M3 20h18M8.500 8h2M8.500 12h2M8.500 16h2",
+	gateway: "M3 13h18v7H3zM7 16.500h.2M10.500 16.500h.2M7 13 5.500 5M17 13l1.500-8",
+	globe: "M12 3.500a8.500 8.500 0 1 0 0 17 8.500 8.500 0 0 0 0-17zM3.500 12h17M12 3.500c-5 5-5 12 0 17 5-5 5-12 0-17",
+	power: "M12 3.500v8M7.500 6.500a7.500 7.500 0 1 0 9 0",
 	terminal: "M4 5h16v14H4zM8 10l3 2.5L8 15M13 15h3",
 	invites: "M3 7h18v11H3zM3.5 7.5 12 14l8.5-6.5",
 	network: "M12 4.5v5M12 9.5 6 16M12 9.5l6 6.5M12 3a1.5 1.5 0 1 0 0 3 1.5 1.5 0 0 0 0-3zM5.5 16a2 2 0 1 0 0 4 2 2 0 0 0 0-4zM18.5 16a2 2 0 1 0 0 4 2 2 0 0 0 0-4z",

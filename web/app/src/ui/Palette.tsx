@@ -1,11 +1,14 @@
 import { Dialog } from "radix-ui";
 import { type KeyboardEvent, type ReactElement, useEffect, useMemo, useRef, useState } from "react";
 import { useDevices, useShells } from "../api/queries";
+import { useSites } from "../api/sites";
 import type { WhoamiResponse } from "../gen/console_pb";
+import type { Site } from "../gen/site_pb";
 import { pagesFor } from "../lib/pages";
 import { go, href } from "../lib/router";
 import { setLanguage, setTheme, useShownTheme } from "../lib/settings";
 import { createStore, useStore } from "../lib/store";
+import { allows, hostName, hostPage } from "../site/model";
 import { openTerminal } from "../term/tabs";
 import { type Text, useText } from "../text";
 import { useFocusBack } from "./Dialog";
@@ -66,12 +69,29 @@ function pagesOf(t: Text, who: WhoamiResponse): Choice[] {
 	return pagesFor(who).flat().map((p) => ({ id: `page-${p}`, label: t.nav[p], hint: t.palette.page, icon: p, run: () => go(href(p)) }));
 }
 
+function sitesAndHosts(sites: Site[], has: (text: string) => boolean, t: Text): Choice[] {
+	const most = 20;
+	const out = sites
+		.filter((s) => has(s.name) || has(s.label))
+		.slice(0, most)
+		.map((s): Choice => ({ id: `site-${s.label}`, label: s.name, hint: t.palette.site, icon: "sites", run: () => go(href("sites", s.label)) }));
+	const hosts = sites.flatMap((s) => s.hosts.map((host) => ({ host, name: hostName(s, host) })));
+	for (const { host, name } of hosts.filter(({ host: h, name }) => [name, h.address, h.virtual, ...h.tags].some(has)).slice(0, most)) {
+		out.push({ id: `host-${name}`, label: name, hint: t.palette.host, icon: "network", run: () => go(hostPage(name) ?? href("sites")) });
+		if (allows(host.verbs, "shell")) {
+			out.push({ id: `shell-${name}`, label: t.palette.openTerminal(name), hint: t.palette.action, icon: "terminal", run: () => openTerminal(name, name) });
+		}
+	}
+	return out;
+}
+
 function Choices({ who }: { who: WhoamiResponse }): ReactElement {
 	const t = useText();
 	const [text, setText] = useState("");
 	const [at, setAt] = useState(0);
 	const list = useRef<HTMLUListElement>(null);
 	const devices = useDevices().data;
+	const sites = useSites().data;
 	const shells = useShells();
 	const shown = useShownTheme();
 
@@ -114,7 +134,7 @@ function Choices({ who }: { who: WhoamiResponse }): ReactElement {
 				online: d.online,
 				run: () => go(href("devices", d.id)),
 			});
-			if (d.online && shells.has(d.id) && d.id !== who.node) {
+			if (d.online && shells.has(d.id) && d.role !== "client" && d.id !== who.node) {
 				out.push({
 					id: `${d.id}-t`,
 					label: t.palette.openTerminal(d.name),
@@ -124,8 +144,8 @@ function Choices({ who }: { who: WhoamiResponse }): ReactElement {
 				});
 			}
 		}
-		return out;
-	}, [text, fixed, devices, shells, t, who.node]);
+		return [...out, ...sitesAndHosts(sites ?? [], has, t)];
+	}, [text, fixed, devices, sites, shells, t, who.node]);
 
 	const chosen = found[Math.min(at, found.length - 1)];
 	useEffect(() => {
