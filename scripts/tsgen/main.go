@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protodesc"
@@ -95,6 +96,8 @@ func add(req *pluginpb.CodeGeneratorRequest, seen map[string]bool, fd protorefle
 }
 
 func write(folder string, files []*pluginpb.CodeGeneratorResponse_File) error {
+	// All schemas land in one folder, whatever their package.
+	importFolder := regexp.MustCompile(`from "\.[^"]*/`)
 	fresh := map[string]bool{}
 	for _, f := range files {
 		path := filepath.Join(folder, filepath.Base(f.GetName()))
@@ -102,13 +105,14 @@ func write(folder string, files []*pluginpb.CodeGeneratorResponse_File) error {
 			return fmt.Errorf("two schemas would be written to %s: rename one", path)
 		}
 		fresh[path] = true
-		if old, err := os.ReadFile(path); err == nil && string(old) == f.GetContent() {
+		content := importFolder.ReplaceAllString(f.GetContent(), `from "./`)
+		if old, err := os.ReadFile(path); err == nil && string(old) == content {
 			continue
 		}
 		if err := os.MkdirAll(folder, 0o755); err != nil {
 			return err
 		}
-		if err := os.WriteFile(path, []byte(f.GetContent()), 0o644); err != nil {
+		if err := os.WriteFile(path, []byte(content), 0o644); err != nil {
 			return err
 		}
 	}

@@ -61,3 +61,28 @@ export async function fakeDevices(page, count, names) {
 	await page.route("**/warren.v1.NodeService/Devices", (r) => r.fulfill({ contentType: "application/proto", body }));
 	await page.route("**/warren.v1.ConsoleService/Watch", (r) => r.abort());
 }
+
+/** Reloads the page with so many sites of so many hosts each, whose gateways say hostile things. */
+export async function fakeSites(page, count, hosts) {
+	const w = new BinaryWriter();
+	for (let i = 0; i < count; i++) {
+		w.tag(1, LEN).fork();
+		text(w, 1, `site-${i}`);
+		text(w, 2, `site-${i}`);
+		w.tag(4, LEN).fork();
+		for (const [at, value] of [String(i), `gw-${i}`, "ready", hostile[0], hostile[0]].entries()) {
+			text(w, at + 1, value);
+		}
+		for (const summary of hostile) {
+			w.tag(8, LEN).fork().tag(3, LEN).string(summary).join();
+		}
+		w.join();
+		for (let h = 0; h < hosts; h++) {
+			w.tag(6, LEN).fork().tag(1, LEN).string(`host-${h}`).join();
+		}
+		w.join();
+	}
+	const body = Buffer.from(w.finish());
+	await page.route("**/warren.gateway.v1.SiteService/List", (r) => r.fulfill({ contentType: "application/proto", body }));
+	await page.reload();
+}

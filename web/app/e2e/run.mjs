@@ -27,12 +27,13 @@ import { look } from "./stories/look.mjs";
 import { mesh as mates, via } from "./stories/mesh.mjs";
 import { resume } from "./stories/resume.mjs";
 import { sights } from "./stories/sights.mjs";
+import { sites } from "./stories/sites.mjs";
 import { work } from "./stories/work.mjs";
 import { oneBrowser, Story } from "./story.mjs";
 
 // A mesh in namespaces, where machines cannot meet directly: scripts/lab.
 const elsewhere = { via };
-const stories = { ...look, ...work, ...desktop, ...clips, ...hands, ...harm, ...sights, ...govern, ...honest, ...mates, ...edges, ...begin, ...german, ...resume, ...forwards, ...files, ...firefox, ...fleet };
+const stories = { ...look, ...work, ...desktop, ...clips, ...hands, ...harm, ...sights, ...govern, ...honest, ...mates, ...edges, ...begin, ...german, ...resume, ...forwards, ...files, ...firefox, ...fleet, ...sites };
 
 const bin = resolve(process.env.WARREN_BIN ?? "../../bin/warren");
 const only = process.argv.slice(2);
@@ -77,7 +78,7 @@ async function demo() {
 	const until = Date.now() + 180_000;
 	while (Date.now() < until && child.exitCode === null) {
 		const env = spawnSync(bin, ["demo", "env", "--dir", dir, "--json"], { encoding: "utf8" });
-		if (env.status === 0) {
+		if (env.status === 0 && said.includes("machines are up")) {
 			const state = JSON.parse(env.stdout).WARREN_STATE;
 			const status = spawnSync(bin, ["--state", state, "status", "--json"], { encoding: "utf8" });
 			if (status.status === 0) {

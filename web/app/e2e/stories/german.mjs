@@ -4,7 +4,7 @@ import { desktop, phone, until } from "../story.mjs";
 import { ownMachine } from "./begin.mjs";
 import { cutOff, leftOver, onlyEnglish } from "../words.mjs";
 
-async function look(s, page, english, as) {
+export async function look(s, page, english, as) {
 	for (const [device, size] of Object.entries({ desktop, phone })) {
 		await page.setViewportSize(size);
 		await page.evaluate(() => new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done))));
@@ -83,6 +83,7 @@ export const german = {
 			"devices/kiosk-1/facts": ".facts",
 			"devices/kiosk-1/path": "h1",
 			"devices/kiosk-1/sessions": "h1",
+			sites: "table",
 			alerts: ".tabs + * .card",
 			"compare/kiosk-1/kiosk-2": ".plot",
 			reports: "form",

@@ -80,8 +80,8 @@ export const govern = {
 		const [, id] = /Error ([a-z2-7]{8}) \(invalid/.exec(await page.getByRole("alert").first().innerText()) ?? [];
 		assert(id !== undefined && s.log().includes(`id=${id} `), `error ${id} is not in the node's log`);
 		await s.axe(page, "access, a mistake");
-		const grant = '{"src": ["role:admin"], "dst": ["*"], "verbs": ["*"], "users": ["*", "root"]}';
-		await type(`{"grants": [\n${grant},\n{"src": ["role:admin"], "dst": ["*"], "ip": ["tcp:443"]},\n]}`);
+		const grants = before.match(/^\s*\{"src".*\}/gm).map((line) => line.trim());
+		await type(`{"grants": [\n${grants.join(",\n")},\n{"src": ["role:admin"], "dst": ["*"], "ip": ["tcp:443"]},\n]}`);
 		await page.getByRole("button", { name: "Check" }).click();
 		await visible(page, "No mistakes found");
 		await visible(page, "Newly allowed");

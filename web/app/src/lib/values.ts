@@ -28,7 +28,7 @@ export function valueSaid({ name, value }: Value, t: Text): string {
 }
 
 // Long, and of use to programs alone.
-const ids = new Set(["session", "sha256", "epoch", "machine"]);
+const ids = new Set(["session", "sha256", "epoch", "machine", "wireguard_key"]);
 
 /** What a record changed in a line: "Tags: till → till, front"; what came to be has no arrow, and its name beside it. */
 export function changeOf(before: Value[], after: Value[], t: Text): string {

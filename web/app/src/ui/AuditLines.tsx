@@ -24,6 +24,7 @@ export function actTone(act: AuditAct): Tone {
 		case AuditAct.MESH_FOUNDED:
 			return "ok";
 		case AuditAct.POLICY_REPLACED:
+		case AuditAct.SITE_CHANGED:
 		case AuditAct.INVITE_MADE:
 			return "accent";
 		default:
