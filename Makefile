@@ -194,7 +194,7 @@ baseline: $(TOOLS) ## what later schemas are held against; for a release
 	cd api && PATH="$(CURDIR)/.bin:$$PATH" buf build -o baseline.binpb
 
 e2e: packages build ## the console in Debian's Chromium and Firefox, against a demo mesh
-	@scripts/setup.sh base e2e
+	@scripts/setup.sh base e2e sessions gateways
 	cd web/app && npm run --silent e2e
 
 clean: ## remove what was built

@@ -8,6 +8,7 @@ import { useText } from "../text";
 import { Dialog } from "../ui/Dialog";
 import { Button, Fault, Note } from "../ui/parts";
 import { say } from "../ui/toast";
+import { accessLines } from "./model";
 
 /** Signs a change to a site, after showing who gains or loses access by it. */
 export function EditDialog(props: {
@@ -71,24 +72,28 @@ export function EditDialog(props: {
 	);
 }
 
+const linesShown = 12;
+
 function Effect({ effect: e }: { effect: EditSiteResponse }): ReactElement {
 	const t = useText();
+	const lines = accessLines(e.accessChanges, t);
 	if (!e.changed) {
 		return <Note>{t.sites.unchanged}</Note>;
 	}
 	return (
 		<>
-			{e.access.length === 0 ? (
+			{lines.length === 0 ? (
 				<Note tone="ok">{t.edit.sameAccess}</Note>
 			) : (
 				<Note tone="warn">
 					<strong>{t.edit.access}</strong>
 					<ul>
-						{e.access.map((a) => (
+						{lines.slice(0, linesShown).map((a) => (
 							<li key={a}>
 								<bdi>{a}</bdi>
 							</li>
 						))}
+						{lines.length > linesShown && <li>{t.edit.more(lines.length - linesShown)}</li>}
 					</ul>
 				</Note>
 			)}

@@ -1,5 +1,8 @@
+import type { AccessChange } from "../gen/records_pb";
 import type { Host, Route, Site } from "../gen/site_pb";
 import { href } from "../lib/router";
+import type { Text } from "../text";
+import { rightWord } from "../text/rights";
 import type { Tone } from "../ui/parts";
 
 /** The site that an address names. If none has that name any more, the one that took over what `last` had. */
@@ -74,5 +77,15 @@ export function withStates(site: Site, live: Site | undefined): Site {
 /** A grant that lets admins use these routes and the hosts in them. */
 export function grantFor(routes: Pick<Route, "name">[]): string {
 	const names = [...new Set(routes.map((r) => JSON.stringify(r.name)))].join(", ");
-	return `{"src": ["role:admin"], "dst": [${names}], "ip": ["*"], "verbs": ["*"], "users": ["*"]}`;
+	return `{"src": ["role:admin"], "dst": [${names}], "ip": ["*"], "verbs": ["*"], "users": ["*", "root"]}`;
+}
+
+/** A line for each person or machine that gains rights, and for each that loses some. */
+export function accessLines(changes: AccessChange[], t: Text): string[] {
+	const rights = new Map<string, string[]>();
+	for (const { who, right, ip, lost } of changes) {
+		const head = lost ? t.sites.loses(who) : t.sites.gains(who);
+		rights.set(head, [...(rights.get(head) ?? []), ip && right === "*" ? t.sites.allPorts : rightWord(right, t)]);
+	}
+	return [...rights].map(([head, list]) => `${head} ${list.join(", ")}`);
 }
