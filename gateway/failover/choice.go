@@ -1,0 +1,68 @@
+package failover
+
+import (
+	"slices"
+	"time"
+
+	gatewayv1 "warren/api/warren/gateway/v1"
+	"warren/mesh/identity"
+)
+
+// How long an earlier gateway has to be steady to get a network back.
+const (
+	minHold = 15 * time.Second
+	maxHold = 8 * time.Minute
+)
+
+// silent ranks below everything that a gateway can say.
+const silent gatewayv1.Reach = -1
+
+// candidate is what is known of one gateway for one network.
+type candidate struct {
+	id identity.NodeID
+	stated
+	// pending: it still has time for its first answer.
+	pending bool
+	// online: it answers now, and has for a while. That shows that the silence of
+	// another gateway is not this machine's own link failing, or coming back.
+	online bool
+}
+
+func (c candidate) reaches() bool { return c.reach >= gatewayv1.Reach_REACH_QUIET }
+
+// choice is where one network's packets go.
+type choice struct {
+	gateway       identity.NodeID
+	used, changed time.Time
+	hold          time.Duration
+}
+
+// update chooses among all, which are in the order of preference.
+func (c *choice) update(all []candidate, now time.Time) identity.NodeID {
+	at := max(0, slices.IndexFunc(all, func(g candidate) bool { return g.id == c.gateway }))
+	current := all[at]
+	c.gateway = current.id
+	if current.pending {
+		return c.gateway
+	}
+	best := current
+	for _, g := range all {
+		if g.reach > best.reach && (current.reach != silent || g.online) {
+			best = g
+		}
+	}
+	if best.id != current.id {
+		if now.Sub(c.changed) > maxHold {
+			c.hold = 0
+		}
+		c.gateway, c.changed, c.hold = best.id, now, min(max(2*c.hold, minHold), maxHold)
+		return c.gateway
+	}
+	for _, g := range all[:at] {
+		if g.reaches() && g.online && g.reach >= current.reach && now.Sub(g.since) >= max(c.hold, minHold) {
+			c.gateway, c.changed = g.id, now
+			break
+		}
+	}
+	return c.gateway
+}

@@ -1,0 +1,62 @@
+package reach
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/netip"
+	"syscall"
+
+	"warren/gateway/dial"
+)
+
+// System is the machine's network. Its methods are called concurrently.
+type System interface {
+	// Routes are those that do not lead into the tunnel.
+	Routes() ([]Route, error)
+	// Neighbours are the addresses that ARP or NDP has resolved, as far as known.
+	Neighbours() []netip.Addr
+	// Answers blocks until a shows a sign of life, cannot, or ctx ends.
+	Answers(ctx context.Context, a netip.Addr) bool
+}
+
+// Route is an entry of the routing table.
+type Route struct {
+	To netip.Prefix
+	// Carrier tells that its interface is up and connected.
+	Carrier bool
+}
+
+// OS is the real System.
+type OS struct {
+	// Tunnel is the name of the mesh's interface, if there is one.
+	Tunnel string
+}
+
+// Answers pings, and then connects to the web ports. SSH is left alone, since
+// servers ban addresses that connect without logging in.
+func (OS) Answers(ctx context.Context, a netip.Addr) bool {
+	const ping = 0
+	_, ok := race(ctx, []uint16{ping, 80, 443}, func(ctx context.Context, port uint16) bool {
+		if port == ping {
+			return dial.Ping(ctx, a) == nil
+		}
+		return answersTCP(ctx, netip.AddrPortFrom(a, port))
+	})
+	return ok
+}
+
+// answersTCP counts a refusal as an answer.
+func answersTCP(ctx context.Context, to netip.AddrPort) bool {
+	const refusedOnWindows = syscall.Errno(10061) // WSAECONNREFUSED
+	c, err := new(net.Dialer).DialContext(ctx, "tcp", to.String())
+	if err != nil {
+		return errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, refusedOnWindows)
+	}
+	c.Close()
+	return true
+}
+
+func hasCarrier(i net.Interface) bool {
+	return i.Flags&net.FlagUp != 0 && i.Flags&net.FlagRunning != 0
+}

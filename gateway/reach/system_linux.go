@@ -1,0 +1,67 @@
+package reach
+
+import (
+	"net"
+	"net/netip"
+
+	"github.com/jsimonetti/rtnetlink"
+	"golang.org/x/sys/unix"
+)
+
+// Routes reads all routing tables, but for default routes.
+func (o OS) Routes() ([]Route, error) {
+	interfaces, err := net.Interfaces()
+	if err != nil {
+		return nil, err
+	}
+	carriers := map[int]bool{}
+	for _, i := range interfaces {
+		if i.Name != o.Tunnel {
+			carriers[i.Index] = hasCarrier(i)
+		}
+	}
+	conn, err := rtnetlink.Dial(nil)
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	table, err := conn.Route.List()
+	var out []Route
+	for _, r := range table {
+		to, ok := netip.AddrFromSlice(r.Attributes.Dst)
+		if !ok || r.Type != unix.RTN_UNICAST {
+			continue
+		}
+		add := func(index uint32) {
+			if carrier, ok := carriers[int(index)]; ok {
+				out = append(out, Route{To: netip.PrefixFrom(to.Unmap(), int(r.DstLength)), Carrier: carrier})
+			}
+		}
+		add(r.Attributes.OutIface)
+		for _, next := range r.Attributes.Multipath {
+			add(next.Hop.IfIndex)
+		}
+	}
+	return out, err
+}
+
+// Neighbours reads the kernel's cache.
+func (OS) Neighbours() []netip.Addr {
+	const resolved = unix.NUD_REACHABLE | unix.NUD_STALE | unix.NUD_DELAY | unix.NUD_PROBE | unix.NUD_PERMANENT
+	conn, err := rtnetlink.Dial(nil)
+	if err != nil {
+		return nil
+	}
+	defer conn.Close()
+	all, _ := conn.Neigh.List() // without it, adopted hosts have to do
+	var out []netip.Addr
+	for _, n := range all {
+		if n.State&resolved == 0 || n.Attributes == nil {
+			continue
+		}
+		if a, ok := netip.AddrFromSlice(n.Attributes.Address); ok {
+			out = append(out, a.Unmap())
+		}
+	}
+	return out
+}
