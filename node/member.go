@@ -18,6 +18,7 @@ import (
 	"warren/gateway"
 	"warren/gateway/clients"
 	"warren/gateway/dial"
+	"warren/gateway/reach"
 	"warren/gateway/subnet"
 	"warren/gateway/wake"
 	"warren/mesh"
@@ -59,6 +60,7 @@ type member struct {
 	presence  *api.Presence
 	proposer  proposer.Proposer
 	follower  *follower
+	lans      *reach.Monitor
 	reporting *reporting
 	forwards  *forwards.Table
 	names     *names.Publisher
@@ -356,7 +358,7 @@ func (m *member) api() *api.Member {
 		Engine: m.engine, Presence: m.presence, Gossip: m.gossip, Hub: m.hub, Broker: m.broker, Opened: api.NewOpened(), SharedReads: api.NewSharedReads(m.key.ID(), runtime.GOOS),
 		Controllers: m.controllerStates, Contact: m.follower.contact, Clocks: m.clocks, Audit: m.auditor.api(),
 		HostKeys: &hostshell.Keys{Path: m.files.HostKeysPath()}, HostProber: m.hostProber(),
-		Backup: m.backup, Problems: m.problems, Forwards: m.forwards, Names: m.names, Exit: m.exit,
+		Backup: m.backup, GatewayState: m.gatewayState, Problems: m.problems, Forwards: m.forwards, Names: m.names, Exit: m.exit,
 		Terminals: m.terminals, TerminalHosts: api.NewTerminalHosts(m.files),
 		Fleet: m.reporting.links, Metrics: m.reporting.metrics, Inventory: m.reporting.inventory,
 		Log: m.log.With("part", "api"),

@@ -77,6 +77,8 @@ func (m *member) parts(listeners []net.Listener) []part {
 		m.forwardsPart(),
 		m.neighboursPart(),
 		m.namesPart(),
+		m.reachPart(),
+		m.failoverPart(),
 		{name: "plan", run: m.watch},
 		{name: "own statements", run: m.announce},
 		{name: "clones", run: m.watchClones, problems: m.cloneProblems},
@@ -188,8 +190,9 @@ func (m *member) problems() []problem.Problem {
 
 // peerPort answers peers inside the overlay.
 func (m *member) peerPort() service {
+	state := api.StateService{Key: m.key, View: m.view, State: m.gatewayState}
 	return service{
-		server: api.PeerServer(m.broker, m.terminals, m.hostProber(), m.clientGateway(), api.NewNewsService(m.view), api.NewLiveSource(m.view, m.now), m.peerAt),
+		server: api.PeerServer(m.broker, m.terminals, m.hostProber(), m.clientGateway(), api.NewNewsService(m.view), api.NewLiveSource(m.view, m.now), state, m.peerAt),
 		listen: func(ctx context.Context) (net.Listener, error) {
 			return m.engine.Listen(ctx, netip.AddrPortFrom(m.mesh.Address(m.key.ID()), mesh.PeerPort))
 		},

@@ -12,6 +12,7 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 
+	gatewayv1 "warren/api/warren/gateway/v1"
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/trust"
 	"warren/fleet/inventory"
@@ -75,6 +76,8 @@ type Member struct {
 	Contact func() time.Time
 	// Clocks asks controllers and peers for the time.
 	Clocks func(ctx context.Context) []Clock
+	// GatewayState is what this machine states of itself as a gateway.
+	GatewayState func(details bool) *gatewayv1.State
 	// Backup gives what a controller's backup is made of.
 	Backup func(ctx context.Context) (part []byte, stale bool, err error)
 	// Problems are what the other parts of the node find wrong just now.

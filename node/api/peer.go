@@ -23,7 +23,7 @@ import (
 
 // PeerServer serves members inside the overlay. The tunnel has proven the
 // source address, and the address names the node; peerAt says who has it.
-func PeerServer(b *broker.Broker, held *shell.Terminals, prober HostProber, clients *ClientGateway, news NewsService, live *LiveSource, peerAt func(netip.Addr) (identity.NodeID, bool)) *http.Server {
+func PeerServer(b *broker.Broker, held *shell.Terminals, prober HostProber, clients *ClientGateway, news NewsService, live *LiveSource, state StateService, peerAt func(netip.Addr) (identity.NodeID, bool)) *http.Server {
 	const maxOffer = 128 << 10
 	mux := http.NewServeMux()
 	opts := far(maxOffer)
@@ -34,6 +34,7 @@ func PeerServer(b *broker.Broker, held *shell.Terminals, prober HostProber, clie
 	mux.Handle(gatewayv1connect.NewPeerClientServiceHandler(clients, opts...))
 	mux.Handle(warrenv1connect.NewNewsServiceHandler(news, opts...))
 	mux.Handle(fleetv1connect.NewLiveServiceHandler(live, opts...))
+	mux.Handle(gatewayv1connect.NewStateServiceHandler(state, opts...))
 	return peertls.Server(mux, OverlayPeer(peerAt))
 }
 

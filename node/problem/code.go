@@ -77,6 +77,16 @@ const (
 	SecretsExposed    Code = "secrets-exposed"     // former controllers, the command that applies them
 )
 
+// Of sites: on a gateway, and on the members that use it.
+const (
+	LANNoCarrier      Code = "lan-no-carrier"      // prefixes
+	LANNoRoute        Code = "lan-no-route"        // prefixes
+	LANNoAnswer       Code = "lan-no-answer"       // prefixes
+	LANLoopback       Code = "lan-loopback"        // prefixes
+	SiteUnreachable   Code = "site-unreachable"    // site, prefix or exit
+	GatewayFailedOver Code = "gateway-failed-over" // site, the gateway in use, the first one
+)
+
 // Of the audit log.
 const (
 	AuditContradicted Code = "audit-contradicted" // controller

@@ -58,6 +58,12 @@ export const problems: Problems = {
 	"admin-on-controller": (name, controller) => ["Fügen Sie einen Admin auf einem anderen Gerät hinzu", `${name}, der einzige Admin, arbeitet auf Controller ${controller}. Geht dieses Gerät verloren, ist auch der Admin-Schlüssel weg.`],
 	"one-admin": (name) => [`Fügen Sie neben ${name} einen zweiten Admin hinzu`, "Geht der Schlüssel des einzigen Admins verloren, hilft nur noch der Wiederherstellungsschlüssel."],
 
+	"lan-no-carrier": (lans) => [`Das Gateway hat keine Verbindung zu ${lans}`, "Prüfen Sie Kabel und Switch."],
+	"lan-no-route": (lans) => [`Das Gateway hat keine Route zu ${lans}`, "Schließen Sie es an dieses Netz an. Liegt das Netz hinter seinem Standardrouter, geben Sie der Route eine Prüfadresse."],
+	"lan-no-answer": (lans) => [`Keine Prüfadresse in ${lans} antwortet dem Gateway`, "Prüfen Sie den Switch und die Geräte mit diesen Adressen."],
+	"lan-loopback": (lans) => [`Das Gateway bedient ${lans} nicht`, "Mit --loopback bedient es nur Loopback-Routen, ohne diese Option nur die übrigen."],
+	"site-unreachable": (site, network) => [`Kein Gateway von ${site} antwortet und erreicht ${network}`, "Die Seite des Standorts zeigt den Zustand jedes Gateways."],
+	"gateway-failed-over": (site, serving, first) => [`Der Verkehr nach ${site} läuft über ${serving} statt über ${first}`, `Er wechselt zurück, sobald ${first} wieder stabil ist.`],
 	"audit-contradicted": (name) => [`Controller ${name} widerspricht dem Protokoll`, "Prüfen Sie das Protokoll, und sperren Sie diesen Controller, außer er wurde aus einer Sicherung wiederhergestellt."],
 	"audit-refuted": (name) => [`Controller ${name} konnte nicht beweisen, dass sein Protokoll unversehrt ist`, "Prüfen Sie das Protokoll, und sperren Sie diesen Controller."],
 	"audit-unsettled": (name) => [`Das Protokoll von Controller ${name} konnte noch nicht verglichen werden`, "Der Vergleich wird wiederholt, wenn die Controller online sind."],

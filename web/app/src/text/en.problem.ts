@@ -62,6 +62,12 @@ export const problems = {
 	"admin-on-controller": (name, controller) => ["Add an admin on another machine", `${name}, the only admin, works on controller ${controller}. If that machine is lost, so is the admin's key.`],
 	"one-admin": (name) => [`Add a second admin besides ${name}`, "If the only admin's key is lost, only the recovery key can help."],
 
+	"lan-no-carrier": (lans) => [`The gateway has no link to ${lans}`, "Check the cable and the switch."],
+	"lan-no-route": (lans) => [`The gateway has no route to ${lans}`, "Connect it to that network. If the network is behind its default router, add a probe address to the route."],
+	"lan-no-answer": (lans) => [`No probe address in ${lans} answers the gateway`, "Check the switch and the probed hosts."],
+	"lan-loopback": (lans) => [`The gateway does not serve ${lans}`, "A node serves loopback routes if it runs with --loopback, and other routes if it does not."],
+	"site-unreachable": (site, network) => [`No gateway of ${site} responds and reaches ${network}`, "The site's page shows the state of each gateway."],
+	"gateway-failed-over": (site, serving, first) => [`Traffic to ${site} goes through ${serving} instead of ${first}`, `It moves back once ${first} is stable again.`],
 	"audit-contradicted": (name) => [`Controller ${name} contradicts the audit log`, "Verify the log, and revoke that controller, unless it was restored from a backup."],
 	"audit-refuted": (name) => [`Controller ${name} could not prove that its audit log is intact`, "Verify the log, and revoke that controller."],
 	"audit-unsettled": (name) => [`The audit log of controller ${name} could not be compared yet`, "This is repeated when the controllers are online."],
