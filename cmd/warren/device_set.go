@@ -39,7 +39,7 @@ type editedJSON struct {
 func newDeviceSet(a *app) *cobra.Command {
 	var name, site, customer, owner string
 	var tags []string
-	var undo, dry bool
+	var undo, dry, gateway bool
 	cmd := &cobra.Command{
 		Use:   "set SELECTOR...",
 		Short: "Change a machine's name, tags, site, customer or owner",
@@ -51,11 +51,15 @@ allowed.
 SELECTOR is a device, tag:T, site:S, customer:C, a saved search or a CEL
 expression. Several of them add up.
 
+If you move all gateways of a site to a new one, its routes and hosts move with
+them: the site is renamed.
+
 An empty value removes the old one: --site "". --undo reverts the last change of
 each machine; a second --undo restores it. Only admins can change machines.`,
 		Example: `  warren device set web-1 web-2 --tag +prod,-staging
   warren device set box-7 --name till-3 --site Zürich
   warren device set site:Bern --customer acme
+  warren device set box-1 --gateway --site Paris
   warren device set web-1 --undo`,
 		Args:              upTo(math.MaxInt, "DEVICE"),
 		ValidArgsFunction: a.completeSelector,
@@ -69,6 +73,9 @@ each machine; a second --undo restores it. Only admins can change machines.`,
 			edit := &warrenv1.RecordEdit{
 				Devices: args, Undo: undo, Name: given("name", &name),
 				Site: given("site", &site), Customer: given("customer", &customer), Owner: given("owner", &owner),
+			}
+			if cmd.Flags().Changed("gateway") {
+				edit.Gateway = &gateway
 			}
 			var err error
 			if edit.AddTags, edit.RemoveTags, err = tagEdits(tags); err != nil {
@@ -85,6 +92,7 @@ each machine; a second --undo restores it. Only admins can change machines.`,
 	f.StringVar(&site, "site", "", "where the machine is")
 	f.StringVar(&customer, "customer", "", "customer the machine belongs to")
 	f.StringVar(&owner, "owner", "", "person the machine belongs to")
+	f.BoolVar(&gateway, "gateway", false, "make it a gateway of its site; --gateway=false ends that")
 	f.BoolVar(&undo, "undo", false, "revert the last change of each machine")
 	f.BoolVar(&dry, "dry-run", false, "show what would change, change nothing")
 	return cmd

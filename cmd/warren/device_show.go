@@ -149,6 +149,7 @@ func (a *app) printDescription(d description) error {
 		{"addresses", strings.Join(r.GetAddresses(), ", ")},
 		{"tags", dash(strings.Join(r.GetTags(), ", "))},
 		{"site", dash(r.GetSite())},
+		{"routes", strings.Join(r.GetRoutes(), ", ")},
 		{"customer", dash(r.GetCustomer())},
 		{"ownership", r.GetOwnership()},
 		{"owner", dash(r.GetOwner())},

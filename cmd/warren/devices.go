@@ -28,6 +28,7 @@ type deviceJSON struct {
 	Joined    string   `json:"joined"`
 	Expires   string   `json:"expires"`
 	State     string   `json:"state"`
+	Routes    []string `json:"routes"`
 
 	Inventory      json.RawMessage `json:"inventory"`
 	InventoryState string          `json:"inventory_state"`
@@ -37,7 +38,7 @@ func deviceOf(hit *fleetv1.SearchHit) deviceJSON {
 	d := hit.GetRecord()
 	return deviceJSON{
 		ID: d.GetId(), Name: d.GetName(), Role: d.GetRole(), Addresses: nonNil(d.GetAddresses()),
-		Tags: nonNil(d.GetTags()), Site: d.GetSite(), Customer: d.GetCustomer(),
+		Tags: nonNil(d.GetTags()), Site: d.GetSite(), Customer: d.GetCustomer(), Routes: nonNil(d.GetRoutes()),
 		Ownership: d.GetOwnership(), Owner: d.GetOwner(), Online: d.GetOnline(), Revoked: d.GetRevoked(),
 		Joined: stamp(millis(d.GetJoined())), Expires: stamp(millis(d.GetExpires())),
 		State: d.GetState(), Inventory: json.RawMessage(cmp.Or(hit.GetInventoryJson(), "null")), InventoryState: inventoryState(hit, "-"),

@@ -170,6 +170,14 @@ func New(body proto.Message) (Command, error) {
 	return Command{Kind: k, Version: k.version(), Body: body}, nil
 }
 
+// Format is the first format in which every controller can decode the command.
+func (c Command) Format() uint32 {
+	if m, ok := c.Body.(*warrenv1.MembersChanged); ok && len(m.GetEntries()) > 0 {
+		return SitesSince
+	}
+	return c.Kind.Format()
+}
+
 // At is the command with the leader's time on it.
 func (c Command) At(now time.Time) Command {
 	c.Time = time.UnixMilli(now.UnixMilli()).UTC()

@@ -115,8 +115,8 @@ func (ch *change) apply(c command.Command) error {
 	if ch.meta.log == nil {
 		return fmt.Errorf("%w: no mesh is founded here", ErrInvalid)
 	}
-	if c.Kind.Format() > ch.meta.commands() {
-		return fmt.Errorf("%w: it is of format %d, in force is %d", ErrEarly, c.Kind.Format(), ch.meta.commands())
+	if c.Format() > ch.meta.commands() {
+		return fmt.Errorf("%w: it is of format %d, in force is %d", ErrEarly, c.Format(), ch.meta.commands())
 	}
 	switch body := c.Body.(type) {
 	case *warrenv1.FormatRaised:

@@ -54,7 +54,7 @@ func (s *Store) Propose(ctx context.Context, c command.Command) (uint64, error) 
 		if err := s.lead(ctx); err != nil {
 			return 0, err
 		}
-		if err := s.early(ctx, c.Kind); err != nil {
+		if err := s.early(ctx, c); err != nil {
 			return 0, err
 		}
 		raw, err := c.At(s.cfg.Now()).Encode()
@@ -71,17 +71,17 @@ func (s *Store) Propose(ctx context.Context, c command.Command) (uint64, error) 
 	}
 }
 
-// early refuses a kind that not every controller knows, before it is written:
+// early refuses a command that not every controller knows, before it is written:
 // one that does not would stop at it.
-func (s *Store) early(ctx context.Context, kind command.Kind) error {
-	if kind == command.MeshFounded || kind.Format() <= s.State().Snapshot().Format() {
+func (s *Store) early(ctx context.Context, c command.Command) error {
+	if c.Kind == command.MeshFounded || c.Format() <= s.State().Snapshot().Format() {
 		return nil
 	}
 	if err := s.Verify(ctx); err != nil { // a new leader may be behind
 		return err
 	}
-	if in := s.State().Snapshot().Format(); kind.Format() > in {
-		return fmt.Errorf("%w: %s is of format %d, in force is %d", state.ErrEarly, kind, kind.Format(), in)
+	if in := s.State().Snapshot().Format(); c.Format() > in {
+		return fmt.Errorf("%w: %s is of format %d, in force is %d", state.ErrEarly, c.Kind, c.Format(), in)
 	}
 	return nil
 }

@@ -57,7 +57,7 @@ func (m *Member) heard() map[identity.NodeID]gossip.Member {
 func deviceOf(log *trust.Log, d trust.Device, online bool) *warrenv1.Device {
 	out := &warrenv1.Device{
 		Id: d.ID.String(), Name: d.Name, Role: d.Role(), Addresses: addresses(log, d), Tags: d.Tags,
-		Site: d.Site, Customer: d.Customer, Ownership: "managed", Owner: d.Owner,
+		Site: d.Site, Customer: d.Customer, Ownership: "managed", Owner: d.Owner, Routes: routeTexts(d),
 		Online: online && !d.Revoked, Revoked: d.Revoked, Joined: d.NotBefore.Unix(),
 	}
 	if d.Ownership == warrenv1.Ownership_OWNERSHIP_BYOD {
@@ -66,6 +66,14 @@ func deviceOf(log *trust.Log, d trust.Device, online bool) *warrenv1.Device {
 	out.Expires = unixOrZero(d.NotAfter)
 	if d.Client != nil {
 		out.Role, out.Expires = roleClient, unixOrZero(d.Client.Expires)
+	}
+	return out
+}
+
+func routeTexts(d trust.Device) []string {
+	var out []string
+	for _, p := range d.Routes {
+		out = append(out, p.String())
 	}
 	return out
 }

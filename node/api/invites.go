@@ -32,6 +32,9 @@ func (s inviteService) Create(ctx context.Context, req *warrenv1.CreateInviteReq
 	if err := checkInvite(req, t); err != nil {
 		return nil, err
 	}
+	if err := checkSpelling(m.log(), m.log(), req.GetSite()); err != nil {
+		return nil, err
+	}
 	public, endpoints := m.awaitControllerEndpoints(ctx)
 	if len(endpoints) == 0 {
 		return nil, fault.New(fault.Unavailable, "no controller has published an address yet").Try("again once one is up")

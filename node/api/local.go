@@ -83,6 +83,7 @@ func (l *Local) services() []service {
 	add(warrenv1connect.NewConsoleServiceHandler(consoleService{l}, opts...))
 	add(fleetv1connect.NewReportServiceHandler(reportService{l}, opts...))
 	add(fleetv1connect.NewSharingServiceHandler(sharingService{l}, opts...))
+	add(gatewayv1connect.NewSiteServiceHandler(siteService{l}, opts...))
 	add(warrenv1connect.NewRecordServiceHandler(recordService{l}, opts...))
 	add(fleetv1connect.NewDocumentServiceHandler(documentService{l}, opts...))
 	add(fleetv1connect.NewSilenceServiceHandler(silenceService{l}, opts...))

@@ -2,6 +2,7 @@ package api
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -61,7 +62,7 @@ func (s recordService) Change(ctx context.Context, req *warrenv1.ChangeRecordsRe
 	}
 	out := &warrenv1.ChangeRecordsResponse{}
 	out.Revision, err = m.amend(ctx, key, func(now view.Now) (a amendment, err error) {
-		if a.members, out.Effect, err = m.edited(now, edit); err != nil {
+		if a, out.Effect, err = m.edited(now, edit); err != nil {
 			return a, err
 		}
 		if shown := req.GetShown(); shown != "" && shown != shownEffect(out.GetEffect()) {
@@ -77,15 +78,19 @@ func (s recordService) Change(ctx context.Context, req *warrenv1.ChangeRecordsRe
 
 // runOlder names machines and says so.
 func runOlder(names []string) string {
-	const most = 5
-	list, verb := strings.Join(names[:min(most, len(names))], ", "), " run an older one"
-	switch {
-	case len(names) > most:
-		list += fmt.Sprintf(" and %d more", len(names)-most)
-	case len(names) == 1:
-		verb = " runs an older one"
+	if len(names) == 1 {
+		return names[0] + " runs an older one"
 	}
-	return list + verb
+	return firstNames(names) + " run an older one"
+}
+
+// firstNames lists a few names and counts the rest.
+func firstNames(names []string) string {
+	const most = 5
+	if len(names) > most {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
+	}
+	return strings.Join(names, ", ")
 }
 
 // older names the machines that hold a feature back, for those who can update
@@ -102,10 +107,14 @@ func (m *Member) older() []problem.Problem {
 			Hint:    "upgrade " + names[0],
 		}}
 	}
-	if names := m.View.Older(false); len(names) > 0 && log.Changed() > 0 {
+	if names := m.View.Behind(); len(names) > 0 && log.Changed() > 0 {
+		routes := ""
+		if log.ChangedBeforeSites() < log.Changed() {
+			routes = ", nor any routes, hosts or WireGuard clients"
+		}
 		return []problem.Problem{{
 			Code: problem.OlderMembers, Severity: problem.Warning, Args: []string{strings.Join(names, ", ")},
-			Summary: "machines with an older version of warren do not know the changed names, tags and sites: " + runOlder(names),
+			Summary: "machines with an older version of warren do not know the changed names, tags and sites" + routes + ": " + runOlder(names),
 			Hint:    "upgrade " + names[0],
 		}}
 	}
@@ -120,16 +129,36 @@ func (m *Member) older() []problem.Problem {
 }
 
 // edited is what an edit comes to: the changes to sign, and what they do.
-func (m *Member) edited(now view.Now, e *warrenv1.RecordEdit) ([]*warrenv1.MemberChange, *warrenv1.RecordEffect, error) {
+func (m *Member) edited(now view.Now, e *warrenv1.RecordEdit) (a amendment, _ *warrenv1.RecordEffect, err error) {
+	if a.members, err = m.memberChanges(now, e); err != nil {
+		return a, nil, err
+	}
+	after, err := a.preview(now.Log)
+	if err != nil {
+		return a, nil, err
+	}
+	if a.sites, err = followGateways(now.Log, after); err != nil {
+		return a, nil, err
+	}
+	if after, err = (amendment{sites: a.sites}).preview(after); err != nil {
+		return a, nil, err
+	}
+	if err := cmp.Or(checkSpelling(now.Log, after, strings.TrimSpace(e.GetSite())), checkRoles(now.Log, a.members)); err != nil {
+		return a, nil, err
+	}
+	return a, m.effectOf(now, after, a.members), nil
+}
+
+func (m *Member) memberChanges(now view.Now, e *warrenv1.RecordEdit) ([]*warrenv1.MemberChange, error) {
 	if err := editShape(e); err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	var devices []trust.Device
 	var ids []identity.NodeID
 	for _, word := range e.GetDevices() {
 		d, err := m.device(word)
 		if err != nil {
-			return nil, nil, err
+			return nil, err
 		}
 		if !slices.Contains(ids, d.ID) {
 			devices, ids = append(devices, d), append(ids, d.ID)
@@ -139,7 +168,7 @@ func (m *Member) edited(now view.Now, e *warrenv1.RecordEdit) ([]*warrenv1.Membe
 	if e.GetUndo() {
 		var err error
 		if before, err = now.Log.Reversals(ids); err != nil {
-			return nil, nil, err
+			return nil, err
 		}
 	}
 	var changes []*warrenv1.MemberChange
@@ -147,22 +176,37 @@ func (m *Member) edited(now view.Now, e *warrenv1.RecordEdit) ([]*warrenv1.Membe
 		change := changeOf(d, e)
 		if e.GetUndo() {
 			if change = before[d.ID]; change == nil {
-				return nil, nil, fault.New(fault.Conflict, "%s was never changed, so there is nothing to undo", d.Name).Try("warren device %s", d.Name)
+				return nil, fault.New(fault.Conflict, "%s was never changed, so there is nothing to undo", d.Name).Try("warren device %s", d.Name)
 			}
 		}
 		if change != nil {
 			changes = append(changes, change)
 		}
 	}
-	after, err := now.Log.Would(&warrenv1.Change{Members: changes})
-	if err != nil {
-		return nil, nil, unchangeable(err)
+	return changes, nil
+}
+
+// checkRoles refuses to make a private machine a gateway, or to leave clients without one.
+func checkRoles(log *trust.Log, changes []*warrenv1.MemberChange) error {
+	retired := map[identity.NodeID]string{}
+	for _, c := range changes {
+		switch d, _ := log.Device(identity.NodeID(c.GetNode())); {
+		case c.GetGateway() && d.Ownership == warrenv1.Ownership_OWNERSHIP_BYOD:
+			return fault.New(fault.Denied, "%s is a private machine, so it cannot be a gateway", d.Name).Try("a managed machine in that LAN")
+		case c.Gateway != nil && !c.GetGateway():
+			retired[d.ID] = d.Name
+		}
 	}
-	return changes, m.effectOf(now, after, changes), nil
+	for d := range log.Devices() {
+		if d.Client != nil && !d.Revoked && retired[d.Client.Gateway] != "" {
+			return fault.New(fault.Conflict, "%s is the gateway of the WireGuard client %s", retired[d.Client.Gateway], d.Name).Try("warren revoke %s", d.Name)
+		}
+	}
+	return nil
 }
 
 func editShape(e *warrenv1.RecordEdit) error {
-	set := e.Name != nil || e.Site != nil || e.Customer != nil || e.Owner != nil || len(e.GetAddTags())+len(e.GetRemoveTags()) > 0
+	set := e.Name != nil || e.Site != nil || e.Customer != nil || e.Owner != nil || e.Gateway != nil || len(e.GetAddTags())+len(e.GetRemoveTags()) > 0
 	switch n := len(e.GetDevices()); {
 	case n == 0 || n > maxEdited:
 		return fault.New(fault.Invalid, "%d devices, but 1 to %d can be changed at once", n, maxEdited)
@@ -173,19 +217,38 @@ func editShape(e *warrenv1.RecordEdit) error {
 	case e.Name != nil && n > 1:
 		return fault.New(fault.Invalid, "%d devices cannot have the same name", n).Try("one device at a time")
 	}
-	if e.Name != nil && !identity.ValidName(strings.TrimSpace(e.GetName())) {
-		return fault.New(fault.Invalid, "name %q is not valid: use 1 to %d of a-z, 0-9 and -, not starting or ending with -", e.GetName(), identity.MaxName).
-			Try("a name like web-1").Says(fault.BadName, e.GetName())
+	if e.Name != nil {
+		if err := checkName(strings.TrimSpace(e.GetName())); err != nil {
+			return err
+		}
 	}
 	for _, t := range e.GetAddTags() {
 		if slices.Contains(e.GetRemoveTags(), t) {
 			return fault.New(fault.Invalid, "tag %q cannot be both added and removed", t)
 		}
-		if !identity.ValidName(t) {
-			return fault.New(fault.Invalid, "tag %q is not valid: use 1 to %d of a-z, 0-9 and -", t, identity.MaxName).Says(fault.BadTag, t)
-		}
+	}
+	return checkWords("", e.GetAddTags())
+}
+
+func checkName(name string) error {
+	if !identity.ValidName(name) {
+		return fault.New(fault.Invalid, "name %.200q is not valid: use 1 to %d of a-z, 0-9 and -, not starting or ending with -", name, identity.MaxName).
+			Try("a name like web-1").Says(fault.BadName, name)
 	}
 	return nil
+}
+
+// checkWords checks tags, and a name unless it is empty.
+func checkWords(name string, tags []string) error {
+	for _, t := range tags {
+		if !identity.ValidName(t) {
+			return fault.New(fault.Invalid, "tag %.200q is not valid: use 1 to %d of a-z, 0-9 and -", t, identity.MaxName).Says(fault.BadTag, t)
+		}
+	}
+	if name == "" {
+		return nil
+	}
+	return checkName(name)
 }
 
 // changeOf is what an edit changes in a record; nil where it is so already.
@@ -210,6 +273,9 @@ func changeOf(d trust.Device, e *warrenv1.RecordEdit) *warrenv1.MemberChange {
 	}
 	if !slices.Equal(tags, d.Tags) {
 		m.Tags, differs = &warrenv1.TextList{Values: tags}, true
+	}
+	if e.Gateway != nil && e.GetGateway() != d.IsGateway() {
+		m.Gateway, differs = e.Gateway, true
 	}
 	if !differs {
 		return nil
@@ -236,7 +302,7 @@ func (m *Member) effectOf(now view.Now, after *trust.Log, changes []*warrenv1.Me
 	out.Allowed, out.Denied = changesOf(diff.Allowed), changesOf(diff.Denied)
 	out.Devices = uint32(len(before.Devices)) //nolint:gosec // thousands
 	out.Access = append(accessOf(diff.Allowed, false), accessOf(diff.Denied, true)...)
-	for _, name := range m.View.Older(false) {
+	for _, name := range m.View.Behind() {
 		if slices.ContainsFunc(diff.Denied, func(c policy.Change) bool { return slices.Contains(c.On, name) }) {
 			out.Behind = append(out.Behind, name)
 		}
@@ -247,12 +313,11 @@ func (m *Member) effectOf(now view.Now, after *trust.Log, changes []*warrenv1.Me
 // fieldsOf are the fields in which two states of a record differ.
 func fieldsOf(was, is trust.Device) []*warrenv1.FieldChange {
 	var out []*warrenv1.FieldChange
-	routes := func(d trust.Device) string {
-		var all []string
-		for _, p := range d.Routes {
-			all = append(all, p.String())
+	role := func(d trust.Device) string {
+		if d.IsGateway() && d.Role() != trust.RoleGateway {
+			return d.Role() + "," + trust.RoleGateway
 		}
-		return strings.Join(all, ",")
+		return d.Role()
 	}
 	for _, f := range [][3]string{
 		{"name", was.Name, is.Name},
@@ -260,8 +325,8 @@ func fieldsOf(was, is trust.Device) []*warrenv1.FieldChange {
 		{"site", was.Site, is.Site},
 		{"customer", was.Customer, is.Customer},
 		{"owner", was.Owner, is.Owner},
-		{"role", was.Role(), is.Role()},
-		{"routes", routes(was), routes(is)},
+		{"role", role(was), role(is)},
+		{"routes", strings.Join(routeTexts(was), ","), strings.Join(routeTexts(is), ",")},
 	} {
 		if f[1] != f[2] {
 			out = append(out, &warrenv1.FieldChange{Field: f[0], Before: f[1], After: f[2]})

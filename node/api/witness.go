@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"errors"
+	"slices"
 	"sort"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/audit"
 	"warren/consensus/state"
+	"warren/consensus/trust"
 	"warren/mesh/identity"
 	"warren/node/fault"
 	"warren/node/peertls"
@@ -199,7 +201,8 @@ func (s WitnessService) Records(ctx context.Context, req *warrenv1.RecordsReques
 	if t, ok := log.TechnicianOfNode(id); (!ok || t.Revoked || !t.Admin) && !log.IsController(id) {
 		return nil, fault.New(fault.Denied, "no admin works from node %s", id.Short()).Because("no-technician")
 	}
-	if log.Changed() > 0 && !s.View.Reads(id) {
+	// Only who verifies asks for leaves, and would take a name it was not sent for forged.
+	if log.Changed() > 0 && !s.View.Reads(id) || req.GetLeaves() && !s.View.ReadsSites(id) && renamedSinceSites(log) {
 		return nil, fault.New(fault.Conflict, "the audit log contains changes of machines, which the version of warren on this machine cannot read").
 			Because("format").Try("again after upgrading this machine to the version of the controllers")
 	}
@@ -210,6 +213,14 @@ func (s WitnessService) Records(ctx context.Context, req *warrenv1.RecordsReques
 	out := &warrenv1.RecordsResponse{Checkpoint: c.Statement}
 	records(out, v.Audit(), req)
 	return out, nil
+}
+
+func renamedSinceSites(log *trust.Log) bool {
+	return slices.ContainsFunc(log.Changes(log.ChangedBeforeSites()), func(s *warrenv1.Statement) bool {
+		var c warrenv1.Change
+		return proto.Unmarshal(s.GetPayload(), &c) == nil &&
+			slices.ContainsFunc(c.GetMembers(), func(m *warrenv1.MemberChange) bool { return m.Name != nil })
+	})
 }
 
 // records fills an answer with the part of the log that was asked for.

@@ -41,6 +41,7 @@ type Local struct {
 	Terminals   warrenv1connect.TerminalServiceClient
 	Console     warrenv1connect.ConsoleServiceClient
 	Records     warrenv1connect.RecordServiceClient
+	Sites       gatewayv1connect.SiteServiceClient
 
 	Checker
 	Documents fleetv1connect.DocumentServiceClient
@@ -78,6 +79,7 @@ func NewLocal(d platform.Dir) *Local {
 		Terminals:   warrenv1connect.NewTerminalServiceClient(hc, base, opts),
 		Console:     warrenv1connect.NewConsoleServiceClient(hc, base, opts),
 		Records:     warrenv1connect.NewRecordServiceClient(hc, base, opts),
+		Sites:       gatewayv1connect.NewSiteServiceClient(hc, base, opts),
 
 		Checker:   NewChecker(hc, base, opts),
 		Documents: fleetv1connect.NewDocumentServiceClient(hc, base, opts),

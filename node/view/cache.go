@@ -494,10 +494,7 @@ func (c *Cache) Newer(h Held) *warrenv1.View {
 	v.FromSequence = entries
 	v.Entries = n.Log.Entries(entries)
 	v.Revocations = n.Log.Revocations()
-	if h.Format >= changesSince {
-		v.FromChange = h.changesIn(n.Log)
-		v.Changes = n.Log.Changes(v.GetFromChange())
-	}
+	v.FromChange, v.Changes = h.lacks(n.Log)
 	if len(n.PolicyText) > 0 && sha256.Sum256(n.PolicyText) != h.Policy {
 		v.Policy = n.PolicyText
 	}

@@ -38,6 +38,22 @@ func (h Held) changesIn(log *trust.Log) uint64 {
 	return h.Changes
 }
 
+// lacks are the changes of log that the machine does not have, up to the first that it
+// cannot read: they are a chain, so it could verify none after that.
+func (h Held) lacks(log *trust.Log) (from uint64, changes []*warrenv1.Statement) {
+	end := log.Changed()
+	switch {
+	case h.Format < changesSince:
+		end = 0
+	case h.Format < command.SitesSince:
+		end = log.ChangedBeforeSites()
+	}
+	if from = h.changesIn(log); from >= end {
+		return end, nil
+	}
+	return from, log.Changes(from)[:end-from]
+}
+
 // amend takes over the changes in v that log lacks, as far as they hold. The
 // error is ErrGap where something between is missing, and else why the rest is
 // not taken. held is the log before v came.

@@ -99,6 +99,14 @@ func (c *Cache) WithoutSites(controllers bool) []string {
 	return c.before(command.SitesSince, controllers)
 }
 
+// Behind are the names of the members that would not be sent the next change.
+func (c *Cache) Behind() []string {
+	if log := c.Now().Log; log != nil && log.ChangedBeforeSites() < log.Changed() {
+		return c.WithoutSites(false)
+	}
+	return c.Older(false)
+}
+
 func (c *Cache) before(format uint32, controllers bool) []string {
 	log := c.Now().Log
 	if log == nil {
@@ -118,9 +126,14 @@ func (c *Cache) before(format uint32, controllers bool) []string {
 
 // Reads reports whether a member reads changes of records, as far as this
 // machine was told.
-func (c *Cache) Reads(id identity.NodeID) bool {
+func (c *Cache) Reads(id identity.NodeID) bool { return c.reads(id, changesSince) }
+
+// ReadsSites is Reads for sites and WireGuard clients.
+func (c *Cache) ReadsSites(id identity.NodeID) bool { return c.reads(id, command.SitesSince) }
+
+func (c *Cache) reads(id identity.NodeID, format uint32) bool {
 	c.formats.mu.Lock()
 	defer c.formats.mu.Unlock()
 	s, known := c.formats.said[id]
-	return !known || s.format >= changesSince
+	return !known || s.format >= format
 }
