@@ -80,7 +80,7 @@ func (g *gossiper) apply(now view.Now, p plan.Plan) {
 	}
 	s := gossip.State{
 		Head: gossip.Head{Hash: now.Log.Head(), Entries: now.Log.Len()}, Revocations: now.Log.Revocations(),
-		Changes: now.Log.Changed(),
+		Changes: now.Log.Changed(), SinceSites: now.Log.Changed() - now.Log.ChangedBeforeSites(),
 	}
 	for _, peer := range p.Mesh.Peers {
 		s.Peers = append(s.Peers, peer.ID)

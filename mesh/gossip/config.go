@@ -67,6 +67,8 @@ type State struct {
 	Policy uint64
 	// Changes is the number of changes of members' records held.
 	Changes uint64
+	// SinceSites is as in Told.
+	SinceSites uint64
 	// Revocations are all that are held, newest at the end. Read only.
 	Revocations []*warrenv1.Statement
 }

@@ -12,7 +12,7 @@ import (
 
 // Bounds of what a member says of itself.
 const (
-	// MaxMeta is memberlist's own limit, in bytes. Ours has 197.
+	// MaxMeta is memberlist's own limit, in bytes. Ours has 197 or 205.
 	MaxMeta = 512
 )
 
@@ -61,6 +61,9 @@ type Told struct {
 	// Changes counts the changes of members' records that it holds. Versions
 	// that knew of none say none.
 	Changes uint64
+	// SinceSites is how many of them versions without sites cannot read. They travel
+	// in a field of their own, or those versions would keep asking for them.
+	SinceSites uint64
 }
 
 // meta is Told as it travels: signed by the member, so that nobody else says
@@ -69,7 +72,7 @@ type Told struct {
 // the member to where its own word is not heard any more.
 //
 //	format key counter ceiling roles entries head policy revoked
-//	revocations peers facts [changes [later fields]] signature
+//	revocations peers facts [changes [since-sites [later fields]]] signature
 type meta struct {
 	Told
 	node    identity.NodeID
@@ -79,7 +82,7 @@ type meta struct {
 
 // seal encodes and signs m.
 func seal(key identity.NodeKey, mesh identity.MeshID, m meta) []byte {
-	b := make([]byte, 0, metaFixed+8+ed25519.SignatureSize)
+	b := make([]byte, 0, metaFixed+16+ed25519.SignatureSize)
 	b = append(b, metaFormat)
 	b = append(b, key.Public()...)
 	b = binary.BigEndian.AppendUint64(b, m.counter)
@@ -92,7 +95,10 @@ func seal(key identity.NodeKey, mesh identity.MeshID, m meta) []byte {
 	b = append(b, m.Revocations[:]...)
 	b = binary.BigEndian.AppendUint16(b, m.Peers)
 	b = append(b, m.Facts[:]...)
-	b = binary.BigEndian.AppendUint64(b, m.Changes)
+	b = binary.BigEndian.AppendUint64(b, m.Changes-m.SinceSites)
+	if m.SinceSites > 0 {
+		b = binary.BigEndian.AppendUint64(b, m.SinceSites)
+	}
 	return append(b, ed25519.Sign(key.Signer(), signedMeta(mesh, b))...)
 }
 
@@ -143,6 +149,10 @@ func decodeMeta(b []byte) (meta, ed25519.PublicKey, error) {
 	copy(m.Facts[:], next(8))
 	if len(at) >= 8+ed25519.SignatureSize {
 		m.Changes = binary.BigEndian.Uint64(next(8))
+	}
+	if len(at) >= 8+ed25519.SignatureSize {
+		m.SinceSites = binary.BigEndian.Uint64(next(8))
+		m.Changes += m.SinceSites
 	}
 	return m, key, nil
 }

@@ -21,3 +21,15 @@ func TestMetaOfEarlierVersions(t *testing.T) {
 		t.Errorf("an earlier version's is %+v, %v", m, err)
 	}
 }
+
+func TestMetaHidesChangesFromVersionsWithoutSites(t *testing.T) {
+	var mesh identity.MeshID
+	k := testKey(1, 1)
+	ours := seal(k, mesh, meta{Told: Told{Changes: 5, SinceSites: 3}})
+	if m, err := openMeta(mesh, ours); err != nil || m.Changes != 5 {
+		t.Errorf("this version reads %d changes, %v", m.Changes, err)
+	}
+	if m, _, err := decodeMeta(ours[:len(ours)-8]); err != nil || m.Changes != 2 {
+		t.Errorf("without the last field it reads %d changes, %v", m.Changes, err)
+	}
+}

@@ -142,7 +142,7 @@ func (p *Pool) Apply(s State) {
 func (p *Pool) told() Told {
 	h := p.state.Load()
 	return Told{
-		Roles: h.Roles, Head: h.Head, Policy: h.Policy, Changes: h.Changes,
+		Roles: h.Roles, Head: h.Head, Policy: h.Policy, Changes: h.Changes, SinceSites: h.SinceSites,
 		Revoked: uint32(len(h.Revocations)), Revocations: h.digest, //nolint:gosec // far fewer
 		Facts: p.summary().digest(), Peers: uint16(min(len(h.Peers), math.MaxUint16)), //nolint:gosec // bounded here
 	}
