@@ -128,3 +128,37 @@ func TestBadChangesKeepNothingOut(t *testing.T) {
 		t.Errorf("cam bears %q, %v", got, c.Now().Astray)
 	}
 }
+
+func TestOlderMembersGetChangesUpToTheFirstSite(t *testing.T) {
+	t.Parallel()
+	m := founded(t, "one")
+	m.device("cam", "device")
+	ahead, old := openOn(t, m, &disk{}), openOn(t, m, &disk{})
+	m.change("owner", "cam", "before")
+	c := m.DraftChange(noon)
+	c.Sites = []*warrenv1.SiteChange{{Site: "Paris", Exit: &warrenv1.ExitRecord{}}}
+	s, err := trust.SignChange(c, person("owner"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if m.Log, err = m.Amend(nil, s); err != nil {
+		t.Fatal(err)
+	}
+	m.change("owner", "cam", "after")
+	if err := ahead.Adopt(m.Log, m.policy, 5, view.Standing{}); err != nil {
+		t.Fatal(err)
+	}
+	merge(t, old, ahead.Newer(view.Held{Format: 5}))
+	merge(t, old, ahead.Newer(has(old, 5)))
+	if now := old.Now(); now.Log.Changed() != 1 || now.Astray != nil {
+		t.Errorf("a member of format 5 holds %d changes, %v", now.Log.Changed(), now.Astray)
+	}
+	ahead.Heard(node(t, "cam").ID(), 5, noon)
+	if got := ahead.Behind(); !slices.Equal(got, []string{"cam"}) {
+		t.Errorf("behind are %q", got)
+	}
+	merge(t, old, ahead.Newer(has(old, view.Format)))
+	if got := tagsOf(t, old, "cam"); got[0] != "after" || len(old.Now().Log.Sites()) != 1 {
+		t.Errorf("after its upgrade cam bears %q", got)
+	}
+}
