@@ -3,11 +3,14 @@ package reach
 import (
 	"context"
 	"errors"
+	"maps"
 	"net"
 	"net/netip"
+	"slices"
 	"syscall"
 
 	"warren/gateway/dial"
+	"warren/gateway/wake"
 )
 
 // System is the machine's network. Its methods are called concurrently.
@@ -32,6 +35,9 @@ type OS struct {
 	// Tunnel is the name of the mesh's interface, if there is one.
 	Tunnel string
 }
+
+// Neighbours are known on Linux only.
+func (OS) Neighbours() []netip.Addr { return slices.Collect(maps.Keys(wake.SystemTable())) }
 
 // Answers pings, and then connects to the web ports. SSH is left alone, since
 // servers ban addresses that connect without logging in.

@@ -44,24 +44,3 @@ func (o OS) Routes() ([]Route, error) {
 	}
 	return out, err
 }
-
-// Neighbours reads the kernel's cache.
-func (OS) Neighbours() []netip.Addr {
-	const resolved = unix.NUD_REACHABLE | unix.NUD_STALE | unix.NUD_DELAY | unix.NUD_PROBE | unix.NUD_PERMANENT
-	conn, err := rtnetlink.Dial(nil)
-	if err != nil {
-		return nil
-	}
-	defer conn.Close()
-	all, _ := conn.Neigh.List() // without it, adopted hosts have to do
-	var out []netip.Addr
-	for _, n := range all {
-		if n.State&resolved == 0 || n.Attributes == nil {
-			continue
-		}
-		if a, ok := netip.AddrFromSlice(n.Attributes.Address); ok {
-			out = append(out, a.Unmap())
-		}
-	}
-	return out
-}

@@ -24,6 +24,3 @@ func (o OS) Routes() ([]Route, error) {
 	}
 	return out, nil
 }
-
-// Neighbours are known on Linux only.
-func (OS) Neighbours() []netip.Addr { return nil }

@@ -30,7 +30,7 @@ type Neighbours struct {
 
 // NewNeighbours starts from what save was last given, if anything.
 func NewNeighbours(saved []byte, save func([]byte) error) *Neighbours {
-	n := &Neighbours{read: systemTable, save: save, changed: make(chan struct{}, 1)}
+	n := &Neighbours{read: SystemTable, save: save, changed: make(chan struct{}, 1)}
 	if len(saved) > 0 {
 		_ = json.Unmarshal(saved, &n.known) // what is missing is learnt again
 	}

@@ -9,9 +9,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// systemTable is the kernel's neighbour table, or empty if that cannot be read.
+// SystemTable is the kernel's neighbour table, or empty if that cannot be read.
 // It skips the entries of links that are not Ethernet.
-func systemTable() table {
+func SystemTable() map[netip.Addr][6]byte {
 	dump, err := syscall.NetlinkRIB(unix.RTM_GETNEIGH, unix.AF_UNSPEC)
 	if err != nil {
 		return nil

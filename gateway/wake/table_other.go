@@ -2,5 +2,7 @@
 
 package wake
 
-// systemTable is empty here, so that hosts need a signed MAC address.
-func systemTable() table { return nil }
+import "net/netip"
+
+// SystemTable is empty here, so that hosts need a signed MAC address.
+func SystemTable() map[netip.Addr][6]byte { return nil }
