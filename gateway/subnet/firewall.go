@@ -37,25 +37,35 @@ type rule struct {
 	addresses []netip.Prefix
 	// established matches answers; conditional is any further match.
 	established, conditional bool
+	// aside matches no ordinary connection: ICMP, invalid packets, port forwards.
+	aside bool
 	// verdict is accept, drop, return, jump or goto, the last two with a target.
 	verdict, target string
 }
 
+// traffic is what a firewall has to let through.
+type traffic struct {
+	tunnel string
+	// interfaces lead to the destinations served.
+	interfaces []string
+	served     []netip.Prefix
+	// networks are the LANs and the overlay.
+	networks []netip.Prefix
+}
+
 // blocks follows a packet out of the tunnel, and its answer, through the table.
-func (t *table) blocks(tunnel string, s *service) []Block {
-	own, _ := s.lans()
-	served := slices.Concat(own, s.exit)
+func (t *table) blocks(ours traffic) []Block {
 	if !slices.ContainsFunc(families(), func(f family) bool {
-		return len(f.of(served)) > 0 && (t.family == "inet" || t.family == string(f))
+		return len(f.of(ours.served)) > 0 && (t.family == "inet" || t.family == string(f))
 	}) {
 		return nil
 	}
 	var out []Block
 	for _, name := range t.forward {
 		for _, answer := range []bool{false, true} {
-			p := packet{tunnel: tunnel, answer: answer, networks: slices.Concat(own, s.overlay), seen: map[string]bool{}}
+			p := packet{traffic: ours, answer: answer, seen: map[string]string{}}
 			if v := p.through(t, name); v == "drop" || v == "" && t.chains[name].drops {
-				out = append(out, t.remedy(name, tunnel))
+				out = append(out, t.remedy(name, ours.tunnel))
 				break
 			}
 		}
@@ -69,7 +79,14 @@ func (t *table) remedy(chain, tunnel string) Block {
 	}
 	switch {
 	case t.name == "firewalld" || t.chains["FORWARD_ZONES"] != nil:
-		return Block{"firewalld", []string{"firewall-cmd --permanent --zone=trusted --add-interface=" + tunnel, "firewall-cmd --reload"}}
+		// A zone of its own, so that the policy opens the way to nothing but the tunnel.
+		const set = "firewall-cmd --permanent "
+		return Block{"firewalld", []string{
+			set + "--new-zone=warren", set + "--zone=warren --set-target=ACCEPT", set + "--zone=warren --add-interface=" + tunnel,
+			set + "--new-policy=to-warren", set + "--policy=to-warren --set-target=ACCEPT",
+			set + "--policy=to-warren --add-ingress-zone=ANY", set + "--policy=to-warren --add-egress-zone=warren",
+			"firewall-cmd --reload",
+		}}
 	case t.chains["ufw-user-forward"] != nil || t.chains["ufw6-user-forward"] != nil:
 		return both("ufw", "ufw route allow", " in on ", " out on ", "")
 	case t.iptables != "" && t.chains["DOCKER-USER"] != nil:
@@ -82,18 +99,18 @@ func (t *table) remedy(chain, tunnel string) Block {
 
 // packet stands for all that leave the tunnel, or for all answers.
 type packet struct {
-	tunnel   string
-	answer   bool
-	networks []netip.Prefix
-	seen     map[string]bool // chains
+	traffic
+	answer bool
+	seen   map[string]string // the verdicts of chains
 }
 
 // through gives accept, drop, or nothing where the chain does not decide.
-func (p packet) through(t *table, name string) string {
-	if p.seen[name] || t.chains[name] == nil {
-		return ""
+func (p packet) through(t *table, name string) (verdict string) {
+	if known, ok := p.seen[name]; ok || t.chains[name] == nil {
+		return known
 	}
-	p.seen[name] = true
+	p.seen[name] = ""
+	defer func() { p.seen[name] = verdict }()
 	for _, r := range t.chains[name].rules {
 		if !p.matches(r) {
 			continue
@@ -104,7 +121,7 @@ func (p packet) through(t *table, name string) string {
 		case "return":
 			return ""
 		case "jump", "goto":
-			if v := p.through(t, r.target); v != "" || r.verdict == "goto" {
+			if v := p.through(t, r.target); v == "accept" || r.general(p.answer) && (v != "" || r.verdict == "goto") {
 				return v
 			}
 		}
@@ -112,29 +129,42 @@ func (p packet) through(t *table, name string) string {
 	return ""
 }
 
-// matches gives the firewall the benefit of the doubt. A drop has to hit all
-// packets. Any other rule may be as narrow as its admin likes, if it names the tunnel
-// or one of our networks.
+// matches gives the firewall the benefit of the doubt: a drop has to hit all
+// packets, and any other rule may be as narrow as its admin likes.
 func (p packet) matches(r rule) bool {
 	near, far := r.in, r.out
 	if p.answer {
 		near, far = far, near
 	}
-	named := slices.ContainsFunc(near, p.isTunnel)
 	switch {
-	case len(near) > 0 && !named, r.established && !p.answer:
+	case !anyInterface(near, p.tunnel), !anyInterface(far, p.interfaces...), r.established && !p.answer, r.aside:
 		return false
-	case len(far) == 0 && len(r.addresses) == 0 && !r.conditional:
-		return true
 	case r.verdict == "drop" || r.verdict == "return":
-		return false
+		return r.general(p.answer)
 	}
-	return named || r.established || slices.ContainsFunc(r.addresses, func(a netip.Prefix) bool {
+	return len(near) > 0 || len(r.addresses) == 0 || slices.ContainsFunc(r.addresses, func(a netip.Prefix) bool {
 		return slices.ContainsFunc(p.networks, a.Overlaps)
 	})
 }
 
-func (p packet) isTunnel(pattern string) bool {
-	stem := strings.TrimRight(pattern, "*+")
-	return pattern == p.tunnel || stem != pattern && strings.HasPrefix(p.tunnel, stem)
+// general tells that a rule that matches some of the packets matches all of them.
+func (r rule) general(answer bool) bool {
+	far := r.out
+	if answer {
+		far = r.in
+	}
+	return len(far) == 0 && !r.conditional
+}
+
+// anyInterface tells whether a rule's patterns let one of the names through.
+func anyInterface(patterns []string, names ...string) bool {
+	for _, pattern := range patterns {
+		stem := strings.TrimRight(pattern, "*+")
+		for _, name := range names {
+			if pattern == name || stem != pattern && strings.HasPrefix(name, stem) {
+				return true
+			}
+		}
+	}
+	return len(patterns) == 0
 }

@@ -61,6 +61,10 @@ func parseRule(w []string) rule {
 		return word
 	}
 	list := func() []string {
+		// A negation, a named set or a verdict map may hold anything.
+		if len(w) > 0 && (w[0] == "!=" || w[0] == "vmap" || w[0][0] == '@') {
+			return nil
+		}
 		return strings.FieldsFunc(next(), func(c rune) bool { return strings.ContainsRune(`{}", `, c) })
 	}
 	for len(w) > 0 && r.verdict == "" {
@@ -92,14 +96,18 @@ func parseRule(w []string) rule {
 			}
 			if !strings.Contains(states, "new") {
 				r.established = strings.Contains(states, "established")
-				r.conditional = r.conditional || !r.established
+				r.aside = r.aside || !r.established
 			}
+		case "icmp", "icmpv6", "ipv6-icmp", "dnat":
+			r.aside = true
 		case "!":
 			next()
 			next()
 			r.conditional = true
 		case "accept", "ACCEPT", "return", "RETURN":
 			r.verdict = strings.ToLower(word)
+		case "vmap":
+			r.verdict = "accept"
 		case "drop", "DROP", "reject", "REJECT":
 			r.verdict = "drop"
 		case "jump":
@@ -109,11 +117,6 @@ func parseRule(w []string) rule {
 		default:
 			r.conditional = true
 		}
-	}
-	// A named set or a verdict map may hold the tunnel; --terse does not say.
-	unknown := func(name string) bool { return name == "vmap" || strings.HasPrefix(name, "@") }
-	if r.verdict != "drop" && slices.ContainsFunc(slices.Concat(r.in, r.out), unknown) {
-		return rule{verdict: "accept"}
 	}
 	return r
 }

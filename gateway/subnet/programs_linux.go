@@ -63,23 +63,23 @@ func generation() uint32 {
 	return 0
 }
 
-// nftBlocks looks through the other nftables tables, those of iptables-nft included.
-func nftBlocks(ctx context.Context, device string, s *service) []Block {
+// nftTables are the other nftables tables, those of iptables-nft included.
+func nftTables(ctx context.Context) []*table {
 	text, _ := run(ctx, "", "nft", "--stateless", "--terse", "list", "ruleset") // what cannot be read is not judged
-	var out []Block
+	var out []*table
 	for _, t := range parseNft(text) {
 		for _, f := range families() {
 			if t.family == string(f) && t.name == "filter" && t.chains["FORWARD"] != nil {
 				t.iptables = iptablesFor(ctx, f, "nft", "nf_tables")
 			}
 		}
-		out = append(out, t.blocks(device, s)...)
+		out = append(out, t)
 	}
 	return out
 }
 
-func legacyBlocks(ctx context.Context, device string, s *service) []Block {
-	var out []Block
+func legacyTables(ctx context.Context) []*table {
+	var out []*table
 	for _, f := range families() {
 		// Asking iptables for a table that is not in use would create it.
 		inUse, _ := os.ReadFile("/proc/net/" + string(f) + "_tables_names")
@@ -90,7 +90,7 @@ func legacyBlocks(ctx context.Context, device string, s *service) []Block {
 			text, _ := run(ctx, "", command+"-save", "-t", "filter") // likewise
 			t := parseIptables(text)
 			t.family, t.iptables = string(f), command
-			out = append(out, t.blocks(device, s)...)
+			out = append(out, t)
 		}
 	}
 	return out

@@ -89,10 +89,10 @@ type kernel struct {
 	cfg      Config
 	switches *switches
 	virtual  []netip.Prefix // routed to the tunnel
-	// rules were loaded as this generation of the ruleset, in which blocks were found.
+	// rules were loaded as this generation of the ruleset, beside the others.
 	rules      string
 	generation uint32
-	blocks     []Block
+	others     []*table
 }
 
 func (k *kernel) converge(ctx context.Context, s *service) ([]Block, error) {
@@ -105,14 +105,15 @@ func (k *kernel) converge(ctx context.Context, s *service) ([]Block, error) {
 	}
 	own, virtual := s.lans()
 	served := slices.Concat(own, s.exit)
-	k.switches.claim(host.carrying(served), len(ipv6.of(served)) > 0)
+	ours := traffic{k.cfg.Device, host.carrying(served), served, slices.Concat(own, s.overlay)}
+	k.switches.claim(host.carrying(ipv4.of(served)), len(ipv6.of(served)) > 0)
 	rules := ruleset(k.cfg.Device, s, host, k.switches.owned)
 	if now := generation(); rules != k.rules || now != k.generation {
 		if _, err := run(ctx, rules, "nft", "-f", "-"); err != nil {
 			return nil, errors.Join(fmt.Errorf("load the rules: %w", err), k.switches.turnOff())
 		}
 		k.rules, k.generation = rules, now+1
-		k.blocks = nftBlocks(ctx, k.cfg.Device, s)
+		k.others = nftTables(ctx)
 	}
 	if err := k.switches.turnOn(); err != nil {
 		return nil, fmt.Errorf("turn on forwarding: %w", err)
@@ -121,7 +122,11 @@ func (k *kernel) converge(ctx context.Context, s *service) ([]Block, error) {
 		return nil, err
 	}
 	k.virtual = virtual
-	return slices.Concat(k.blocks, legacyBlocks(ctx, k.cfg.Device, s)), nil
+	var blocks []Block
+	for _, t := range slices.Concat(k.others, legacyTables(ctx)) {
+		blocks = append(blocks, t.blocks(ours)...)
+	}
+	return blocks, nil
 }
 
 func (k *kernel) undo(ctx context.Context) error {

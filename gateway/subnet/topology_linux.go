@@ -73,10 +73,10 @@ func readTopology(tunnel string) (topology, error) {
 	return t, nil
 }
 
-// carrying names the interfaces by which packets for the IPv4 ones of some prefixes leave.
+// carrying names the interfaces by which packets for some prefixes leave.
 func (t topology) carrying(prefixes []netip.Prefix) []string {
 	var out []string
-	for _, p := range ipv4.of(prefixes) {
+	for _, p := range prefixes {
 		longest := 0
 		for _, r := range t.routes {
 			if r.to.Overlaps(p) && r.to.Bits() <= p.Bits() {

@@ -168,3 +168,11 @@ func TestPublicAddressesAsOthersAreToldThem(t *testing.T) {
 		t.Errorf("the same address twice: %q", got)
 	}
 }
+
+func TestAcceptRoutes(t *testing.T) {
+	for text, refuse := range map[string]bool{"": false, "accept-routes: true": false, "accept-routes: false": true} {
+		if c, err := ParseConfig("warren.yaml", []byte(text)); err != nil || c.RefuseRoutes != refuse {
+			t.Errorf("%q: refuses routes: %v (%v)", text, c.RefuseRoutes, err)
+		}
+	}
+}
