@@ -18,5 +18,6 @@ connect to it with a stock WireGuard client.`,
 	cmd.AddCommand(newGatewayWeb(a), newGatewayWake(a), newGatewayForgetKey(a))
 	cmd.AddCommand(newGatewayClients(a))
 	cmd.AddCommand(newGatewaySites(a), newGatewayRoutes(a), newGatewayAdopt(a), newGatewayHosts(a))
+	cmd.AddCommand(newGatewayExit(a))
 	return cmd
 }

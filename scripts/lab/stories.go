@@ -28,6 +28,7 @@ func stories() []story {
 		endlessOutput(),
 		forwardToLAN(),
 		lastingForward(),
+		exitThroughGateway(),
 		benchTunnel(),
 		benchModes(),
 		benchKeys(),
