@@ -55,19 +55,17 @@ func (m *Member) amend(ctx context.Context, key ed25519.PrivateKey, draft func(v
 		if err != nil {
 			return 0, unchangeable(err)
 		}
-		sites := after.ChangedBeforeSites() < after.Changed()
-		if sites && len(m.View.WithoutSites(true)) > 0 {
-			return 0, m.early(sites)
-		}
 		if len(a.entries) > 0 {
-			unheard = 0 // it was the log that moved
+			unheard = 0 // a refusal more likely means that the log has grown
 		}
 		revision, err = m.propose(ctx, &warrenv1.MembersChanged{Entries: a.entries, Changes: after.Changes(now.Log.Changed() - unheard)})
-		switch {
+		switch sites := after.ChangedBeforeSites() < after.Changed(); {
 		case err == nil:
 			return revision, nil
 		case errors.Is(err, state.ErrEarly), strings.Contains(err.Error(), command.ErrUnknownKind.Error()): // the latter by an older controller
 			return 0, m.early(sites)
+		case errors.Is(err, state.ErrInvalid) && sites && now.Log.ChangedBeforeSites() == now.Log.Changed():
+			return 0, m.early(sites) // it verified here, so the leader cannot read it
 		case !errors.Is(err, state.ErrStale):
 			return 0, err
 		}

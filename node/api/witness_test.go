@@ -262,3 +262,29 @@ func (p *pages) Records(_ context.Context, req *warrenv1.RecordsRequest) (*warre
 	records(out, p.log, req)
 	return out, nil
 }
+
+// An older admin would take the name for forged that it was not sent.
+func TestOlderAdminVerifiesUntilAMachineIsRenamed(t *testing.T) {
+	c := newController(t)
+	hub, err := c.home.NodeKey()
+	if err != nil {
+		t.Fatal(err)
+	}
+	id, witness := hub.ID(), c.asWitness(hub)
+	c.view.Heard(id, 5, time.Now())
+	for i, a := range []amendment{
+		{sites: []*warrenv1.SiteChange{{Site: "Paris", Exit: &warrenv1.ExitRecord{}}}},
+		{members: []*warrenv1.MemberChange{{Node: id[:], Name: new("hq")}}},
+	} {
+		log, err := a.sign(c.log(), c.owner)
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.merge(&warrenv1.View{Changes: log.Changes(0)})
+		_, list := witness.Records(c.patient(), &warrenv1.RecordsRequest{})
+		_, verify := witness.Records(c.patient(), &warrenv1.RecordsRequest{Leaves: true})
+		if list != nil || (verify != nil) != (i == 1) {
+			t.Errorf("after change %d: list %v, verify %v", i, list, verify)
+		}
+	}
+}

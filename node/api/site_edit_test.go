@@ -1,0 +1,165 @@
+package api
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/encoding/prototext"
+
+	gatewayv1 "warren/api/warren/gateway/v1"
+	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/state"
+	"warren/consensus/trust"
+	"warren/node/fault"
+)
+
+const addLAN = `add_route {prefix: "192.168.1.0/24"} `
+
+// trySiteEdit takes a request in protobuf's text format.
+func (w *world) trySiteEdit(uid int, text string) (*gatewayv1.EditSiteResponse, error) {
+	w.t.Helper()
+	var req gatewayv1.EditSiteRequest
+	if err := prototext.Unmarshal([]byte(text), &req); err != nil {
+		w.t.Fatal(err)
+	}
+	return siteService{w.local}.Edit(by(w.t.Context(), uid), &req)
+}
+
+func (w *world) mustEditSite(text string) *gatewayv1.Site {
+	w.t.Helper()
+	r, err := w.trySiteEdit(0, text)
+	if err != nil {
+		w.t.Fatalf("%s: %v", text, err)
+	}
+	return r.GetSite()
+}
+
+func (w *world) memberAt(name, role, site string) trust.Device {
+	return w.device(name, name, func(r *warrenv1.DeviceRecord) { r.Roles, r.Site = []string{role}, site })
+}
+
+func TestSiteEditsRefused(t *testing.T) {
+	t.Parallel()
+	w, _, o := editing(t)
+	w.memberAt("gw", "gateway", "Paris")
+	for text, want := range map[string]fault.Kind{
+		``:                                       fault.Invalid,
+		`add_route {prefix: "127.1.0.0/24"}`:     fault.Invalid,
+		`adopt {name: "x" address: "127.0.0.1"}`: fault.Invalid,
+		`add_route {prefix: "10.99.1.0/24"}`:     fault.Invalid,
+		`add_route {prefix: "11.0.0.0/8"}`:       fault.Conflict,
+		addLAN + `site: "Lyon" gateway: "gw"`:    fault.Invalid,
+		`rename: "Lyon"`:                         fault.NotFound,
+		`disable_exit: true`:                     fault.NotFound,
+	} {
+		if _, err := w.trySiteEdit(0, text); fault.KindOf(err) != want {
+			t.Errorf("%s: %v", text, err)
+		}
+	}
+	if _, err := w.trySiteEdit(4712, addLAN); fault.KindOf(err) != fault.Denied {
+		t.Errorf("another user: %v", err)
+	}
+	w.view.Heard(w.member().Self, 5, time.Now())
+	o.refuse = []error{state.ErrInvalid}
+	if _, err := w.trySiteEdit(0, addLAN); fault.KindOf(err) != fault.Unavailable || !strings.Contains(err.Error(), "hub runs an older one") {
+		t.Errorf("with an older controller: %v", err)
+	}
+	if w.log().Changed() != 0 {
+		t.Error("something was signed")
+	}
+}
+
+func TestSiteEditSignsOnce(t *testing.T) {
+	t.Parallel()
+	w, _, o := editing(t)
+	w.memberAt("gw", "gateway", "")
+	o.refuse = []error{state.ErrStale}
+	for range 2 {
+		s := w.mustEditSite(`add_route {prefix: "192.168.1.0/24" tags: ["b", "a", "b"]}`)
+		if s.GetName() != "gw" || len(s.GetGateways()) != 1 || w.log().Changed() != 1 {
+			t.Errorf("after %d changes: %v", w.log().Changed(), s)
+		}
+	}
+	if s := w.mustEditSite(addLAN + `clear_tags: true`); len(s.GetRoutes()[0].GetTags()) != 0 {
+		t.Errorf("the tags stayed: %v", s)
+	}
+}
+
+func TestRenameOfALargeSite(t *testing.T) {
+	t.Parallel()
+	w, _, _ := editing(t)
+	w.memberAt("gw", "gateway", "Paris")
+	w.mustEditSite(addLAN)
+	log := w.log()
+	for i := range trust.MaxMembers {
+		key := w.node(fmt.Sprint(i))
+		ipv4, _ := log.FreeIPv4(key.ID())
+		s, _ := trust.SignEntry(log.Draft(time.Now(), &warrenv1.DeviceRecord{
+			Key: key.Public(), Name: fmt.Sprint("desk-", i), Roles: []string{"device"}, Site: "Paris",
+			Ownership: warrenv1.Ownership_OWNERSHIP_MANAGED, Ipv4: ipv4.AsSlice(),
+		}), w.owner)
+		log, _ = log.Append(s)
+	}
+	w.merge(&warrenv1.View{Entries: log.Entries(0)})
+	w.mustEditSite(`site: "paris" rename: "Orly"`)
+	half, err := log.Amend(nil, w.log().Changes(1)[0])
+	if gw, _ := half.DeviceByName("gw"); err != nil || len(gw.Routes) != 2 || len(membersAt(w.log(), "orly")) != trust.MaxMembers+1 {
+		t.Errorf("half way the gateway has the routes %v, %v", gw.Routes, err)
+	}
+
+	// A new site under the old name must not get the old one's grants.
+	w.memberAt("new", "gateway", "Paris")
+	if name := w.mustEditSite(addLAN + `site: "paris"`).GetRoutes()[0].GetName(); name != "paris-lan-2" {
+		t.Errorf("its route is called %s", name)
+	}
+}
+
+func TestSiteFollowsAllItsGateways(t *testing.T) {
+	t.Parallel()
+	w, s, _ := editing(t)
+	for name, site := range map[string]string{"a": "Paris", "b": "Paris", "c": "Lyon"} {
+		w.memberAt(name, "gateway", site)
+		w.mustEditSite(addLAN + fmt.Sprintf("site: %q", site))
+	}
+	w.memberAt("old", "device", "LYON") // from before labels
+	for _, step := range []struct{ devices, site, want string }{
+		{"a", "Orly", "Lyon Paris"},
+		{"a", "paris", `already a site "Paris"`},
+		{"a", "Paris", "Lyon Paris"},
+		{"a b c", "Orly", "cannot both become"},
+		{"a b", "Orly", "Lyon Orly"},
+		{"a b", "ORLY", "Lyon ORLY"},
+		{"hub", "LYON", "Lyon ORLY"},
+		{"a b", "Lyon", "Lyon ORLY"},
+	} {
+		_, err := s.Change(by(t.Context(), 0), &warrenv1.ChangeRecordsRequest{Edit: &warrenv1.RecordEdit{Devices: strings.Fields(step.devices), Site: &step.site}})
+		got := w.log().Sites()[0].Name + " " + w.log().Sites()[1].Name
+		if err != nil {
+			got = err.Error()
+		}
+		if !strings.Contains(got, step.want) {
+			t.Fatalf("%+v: %s", step, got)
+		}
+	}
+}
+
+func TestGatewayRoleRefused(t *testing.T) {
+	t.Parallel()
+	w, _, _ := editing(t)
+	gw, phone := w.memberAt("gw", "gateway", "Paris"), w.device("phone", "phone")
+	private := w.device("own", "own", func(r *warrenv1.DeviceRecord) { r.Ownership = warrenv1.Ownership_OWNERSHIP_BYOD })
+	log, err := w.log().Would(&warrenv1.Change{Members: []*warrenv1.MemberChange{
+		{Node: phone.ID[:], Client: &warrenv1.ClientRecord{Gateway: gw.ID[:], Wireguard: phone.Key}},
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := checkRoles(log, []*warrenv1.MemberChange{{Node: private.ID[:], Gateway: new(true)}}); fault.KindOf(err) != fault.Denied {
+		t.Errorf("a private machine: %v", err)
+	}
+	if err := checkRoles(log, []*warrenv1.MemberChange{{Node: gw.ID[:], Gateway: new(false)}}); fault.KindOf(err) != fault.Conflict {
+		t.Errorf("a gateway with a client: %v", err)
+	}
+}
