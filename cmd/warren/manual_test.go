@@ -84,11 +84,12 @@ func TestCommandLinePage(t *testing.T) {
 	}
 }
 
-// section finds where docs/cli.md speaks of a verb: under its own name, or its
-// first word.
+// section finds where docs/cli.md speaks of a verb: under its own name, or that of
+// the nearest verb above it.
 func section(cmd *cobra.Command, sections map[string]string) (name, body string) {
 	words := strings.Fields(cmd.CommandPath())[1:]
-	for _, name := range []string{strings.Join(words, " "), words[0]} {
+	for n := len(words); n > 0; n-- {
+		name := strings.Join(words[:n], " ")
 		if body := sections[name]; body != "" {
 			return name, body
 		}
