@@ -7,6 +7,8 @@ import (
 
 	"golang.org/x/time/rate"
 
+	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/trust"
 	"warren/gateway/clients"
 	"warren/mesh/identity"
 	"warren/node/fault"
@@ -64,5 +66,11 @@ func (m *member) renewRecord(ctx context.Context, key identity.NodeKey) error {
 	if err != nil {
 		return err
 	}
-	return m.proposer.Renew(ctx, here)
+	if !m.isController() {
+		return m.remote().Renew(ctx, here)
+	}
+	return m.replica.Load().Enter(ctx, &warrenv1.Renewal{Statement: here}, func(log *trust.Log) bool {
+		now, _ := log.Device(d.ID)
+		return now.Epoch > d.Epoch
+	})
 }

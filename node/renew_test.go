@@ -17,9 +17,12 @@ import (
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/trust"
+	"warren/gateway/clients"
+	"warren/mesh/identity"
 	"warren/node"
 	"warren/node/enrol"
 	"warren/node/platform"
+	"warren/node/proposer"
 	"warren/node/statedir"
 	"warren/node/view"
 )
@@ -120,4 +123,47 @@ func TestRecordIsRenewed(t *testing.T) {
 		d, ok := v.Now().Log.Device(key.ID())
 		return ok && d.NotAfter.After(now.Add(80*24*time.Hour))
 	})
+
+	// Gateways, be they controllers or not, do the same for their WireGuard clients.
+	remote := proposer.Remote{Key: controller, Controllers: func() []proposer.Controller {
+		return []proposer.Controller{{Node: controller.ID(), Addresses: []string{fmt.Sprintf("127.0.0.1:%d", ports[0])}}}
+	}}
+	current := func() *trust.Log {
+		v, err := view.Open(mesh, kiosk.View())
+		must(err)
+		return v.Now().Log
+	}
+	for _, gateway := range []identity.NodeKey{key, controller} {
+		phone, command := dueClient(t, current(), gateway, ed25519.NewKeyFromSeed(kept.Seed))
+		_, err := remote.Propose(ctx, command)
+		must(err)
+		until(t, patience, "the client's record is renewed", func() bool {
+			d, _ := current().Device(phone.ID())
+			return d.Client != nil && d.NotAfter.After(now.Add(80*24*time.Hour))
+		})
+	}
+}
+
+// dueClient makes a machine a gateway, with a client whose record ends in 20 days.
+func dueClient(t *testing.T, log *trust.Log, gateway identity.NodeKey, admin ed25519.PrivateKey) (identity.NodeKey, *warrenv1.MembersChanged) {
+	wireGuard, now := [32]byte(gateway.Public()), time.Now()
+	phone := clients.NodeKey(gateway, wireGuard)
+	id, at := phone.ID(), gateway.ID()
+	ipv4, _ := log.FreeIPv4(id)
+	entry, _ := trust.SignEntry(log.Draft(now, &warrenv1.DeviceRecord{
+		Key: phone.Public(), Name: "phone-" + id.Short(), Roles: []string{"device"}, Ownership: warrenv1.Ownership_OWNERSHIP_MANAGED,
+		Ipv4: ipv4.AsSlice(), NotBefore: now.Unix(), NotAfter: now.Add(20 * 24 * time.Hour).Unix(),
+	}), admin)
+	log, err := log.Append(entry)
+	if err != nil {
+		t.Fatal(err)
+	}
+	change, err := trust.SignChange(log.DraftChange(now,
+		&warrenv1.MemberChange{Node: at[:], Gateway: new(true)},
+		&warrenv1.MemberChange{Node: id[:], Client: &warrenv1.ClientRecord{Gateway: at[:], Wireguard: wireGuard[:]}},
+	), admin)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return phone, &warrenv1.MembersChanged{Entries: []*warrenv1.Statement{entry}, Changes: []*warrenv1.Statement{change}}
 }

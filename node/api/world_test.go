@@ -180,8 +180,6 @@ func (fakeProposer) Ledger(context.Context) (*warrenv1.LedgerResponse, error) {
 	return &warrenv1.LedgerResponse{}, nil
 }
 
-func (fakeProposer) Renew(context.Context, *warrenv1.Statement) error { return nil }
-
 func (fakeProposer) AddVoter(context.Context, identity.NodeID) (int, error) { return 0, nil }
 
 func (o fakeProposer) RemoveController(context.Context, identity.NodeID, *warrenv1.Statement) (int, error) {

@@ -94,9 +94,6 @@ func (c *Cluster) Ledger(ctx context.Context) (*warrenv1.LedgerResponse, error) 
 	return LedgerOf(c.Store.State().Snapshot()), nil
 }
 
-// Renew implements Proposer: a controller's record has no end.
-func (c *Cluster) Renew(context.Context, *warrenv1.Statement) error { return nil }
-
 // caughtUp tells that the replica can be read. A controller that knows no
 // other waits for its own.
 func (c *Cluster) caughtUp() bool {

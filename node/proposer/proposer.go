@@ -26,8 +26,6 @@ type Proposer interface {
 	Propose(ctx context.Context, body proto.Message) (revision uint64, err error)
 	// Ledger lists invites and claims.
 	Ledger(ctx context.Context) (*warrenv1.LedgerResponse, error)
-	// Renew hands in this machine's own StillHere.
-	Renew(ctx context.Context, here *warrenv1.Statement) error
 	// AddVoter gives a controller its vote, and returns when it votes. It gives the
 	// number of those who do.
 	AddVoter(ctx context.Context, node identity.NodeID) (voters int, err error)
@@ -139,7 +137,7 @@ func (r Remote) Ledger(ctx context.Context) (*warrenv1.LedgerResponse, error) {
 	return out, sentinel(err)
 }
 
-// Renew implements Proposer.
+// Renew hands in the StillHere of this machine, or of one of its clients.
 func (r Remote) Renew(ctx context.Context, here *warrenv1.Statement) error {
 	return sentinel(r.try(ctx, func(ctx context.Context, at *client.Controller) error {
 		_, err := at.Renew(ctx, &warrenv1.RenewRequest{Statement: here})
