@@ -21,10 +21,7 @@ func benchForward() story {
 			t.check(c.ssh("-N", "-L", fmt.Sprintf("%d:%s:%[1]d", iperfPort, loopback), peer.SSHDefault).Start())
 			t.awaitListener(wgA, iperfPort)
 			stream := func(from, to string) func() float64 {
-				return func() float64 {
-					t.pause(200 * time.Millisecond) // the server listens anew after each test
-					return t.iperf(from, to, t.scaled(2, 1))
-				}
+				return func() float64 { return t.iperf(from, to, t.scaled(2, 1)) }
 			}
 			t.alternate(t.reps, contenders{
 				"warren": stream(c.t1.name, loopback), "overlay": stream(c.t1.name, c.d1.overlayIPv4()), "ssh": stream(wgA, loopback),

@@ -56,10 +56,7 @@ func (t *teller) pair(from *place) (t1, d1 *machine) {
 	d1.up()
 	t.open(c1)
 	_, _ = t1.reaches("d1", 10*time.Second, "directly", path.direct)
-	t.until(10*time.Second, "packets pass between t1 and d1", func() bool {
-		_, err := t.attempt("", "ip", "netns", "exec", t1.name, "ping", "-c", "1", "-W", "1", d1.overlayIPv4())
-		return err == nil
-	})
+	t.until(10*time.Second, "packets pass between t1 and d1", func() bool { return t1.pingable(d1.overlayIPv4()) })
 	return t1, d1
 }
 
@@ -71,15 +68,13 @@ func (t *teller) open(c *machine) {
 	]}`)
 }
 
-func (m *machine) overlayIPv4() string {
-	for _, a := range want[struct{ Node struct{ Addresses []string } }](m, "status").Node.Addresses {
-		if strings.Contains(a, ".") {
-			return a
-		}
-	}
-	m.t.fail("%s has no IPv4 address in the overlay", m.name)
-	return ""
+// overlay returns a member's IPv4 and IPv6 address.
+func (m *machine) overlay() [2]string {
+	all := want[struct{ Node struct{ Addresses [2]string } }](m, "status").Node.Addresses
+	return [2]string{all[1], all[0]}
 }
+
+func (m *machine) overlayIPv4() string { return m.overlay()[0] }
 
 const iperfPort = 5201
 
@@ -92,7 +87,8 @@ func (t *teller) iperfServers(namespaces ...string) {
 
 // iperf carries one TCP stream for some seconds after a first one, and tells
 // what arrived, in Mbit/s.
-func (t *teller) iperf(from, to string, seconds int) float64 {
+func (t *teller) iperf(from, to string, seconds int, flags ...string) float64 {
+	t.pause(200 * time.Millisecond) // the server listens anew after each test
 	var report struct {
 		Error string
 		End   struct {
@@ -101,7 +97,7 @@ func (t *teller) iperf(from, to string, seconds int) float64 {
 			} `json:"sum_received"`
 		}
 	}
-	out := t.in(from, "iperf3", "-c", to, "-O", "1", "-t", fmt.Sprint(seconds), "-J")
+	out := t.in(from, append([]string{"iperf3", "-c", to, "-O", "1", "-t", fmt.Sprint(seconds), "-J"}, flags...)...)
 	if err := json.Unmarshal([]byte(out), &report); err != nil || report.Error != "" {
 		t.fail("iperf3 from %s: %w %s", from, err, report.Error)
 	}

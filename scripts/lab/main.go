@@ -44,7 +44,7 @@ func main() {
 	flag.BoolVar(&o.list, "list", false, "name the stories and end")
 	flag.StringVar(&o.keep, "keep", "", "copy the nodes' logs to this `folder`")
 	flag.BoolVar(&o.bench, "bench", false, "the stories that measure, for scripts/bench")
-	flag.StringVar(&o.tools, "tools", "", "with -bench: the `folder` where wireguard-go and engine are")
+	flag.StringVar(&o.tools, "tools", "", "with -bench: the `folder` of the programs that warren is measured beside")
 	flag.IntVar(&o.reps, "reps", 5, "with -bench: how often each thing is measured")
 	flag.StringVar(&o.inside, "inside", "", "used by the lab itself")
 	flag.Parse()

@@ -62,10 +62,13 @@ func (m *machine) openTerminal(to string, lines int) *shell {
 }
 
 // openForwarded connects to a local port that is forwarded to a counter.
-func (m *machine) openForwarded(port int) *shell {
-	conn, err := m.t.dial(m.name, loopback, port)
+func (m *machine) openForwarded(port int) *shell { return m.openConnection(loopback, port) }
+
+// openConnection connects to a counter.
+func (m *machine) openConnection(address string, port int) *shell {
+	conn, err := m.t.dial(m.name, address, port)
 	m.t.check(err)
-	s := m.t.shell("forwarded connection", conn, conn, conn.CloseWrite)
+	s := m.t.shell("connection", conn, conn, conn.CloseWrite)
 	s.echoes(verbTime)
 	return s
 }

@@ -111,7 +111,7 @@ func (t *teller) run(s story) (err error) {
 // furnish gives the process its own /proc, /run and pseudo-terminals, and an
 // /etc whose changes stay in memory.
 func furnish(dir string) error {
-	return errors.Join(
+	err := errors.Join(
 		syscall.Mount("", "/", "", syscall.MS_REC|syscall.MS_PRIVATE, ""),
 		syscall.Mount("proc", "/proc", "proc", 0, ""),
 		syscall.Mount("tmpfs", "/run", "tmpfs", 0, "size=2g,mode=755"),
@@ -121,6 +121,11 @@ func furnish(dir string) error {
 		os.Mkdir("/run/etc-work", 0o700),
 		syscall.Mount("overlay", "/etc", "overlay", 0, "lowerdir=/etc,upperdir=/run/etc,workdir=/run/etc-work"),
 	)
+	if err != nil {
+		return err
+	}
+	// The lab has no DNS server. Without this file, a look-up fails at once.
+	return os.RemoveAll("/etc/resolv.conf")
 }
 
 // end stops what still runs.
