@@ -21,7 +21,7 @@ func (r *run) buildTools(ctx context.Context) error {
 		return nil
 	}
 	programs := map[string]string{"lab": "./scripts/lab"}
-	if !r.sessions {
+	if !r.sessions && !r.gateways {
 		programs["engine"] = "./mesh/engine/testdata/lab"
 	}
 	dir := filepath.Join(r.dir, "tools")
@@ -32,7 +32,11 @@ func (r *run) buildTools(ctx context.Context) error {
 			return fmt.Errorf("build %s: %w: %s", pkg, err, out)
 		}
 	}
-	version, err := peer.BuildWireGuard(ctx, filepath.Join(dir, "wireguard-go"))
+	buildPeer, into := peer.BuildWireGuard, filepath.Join(dir, "wireguard-go")
+	if r.gateways {
+		buildPeer, into = peer.BuildTailscale, dir
+	}
+	version, err := buildPeer(ctx, into)
 	if err != nil {
 		return err
 	}

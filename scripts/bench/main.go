@@ -23,6 +23,7 @@ type options struct {
 	only     string
 	files    string
 	sessions bool
+	gateways bool
 	quick    bool
 	runs     int
 	reps     int
@@ -34,11 +35,12 @@ func main() {
 	flag.StringVar(&o.warren, "warren", "bin/warren", "the binary to measure")
 	flag.StringVar(&o.out, "out", "", "where the report goes, instead of its page in docs")
 	flag.BoolVar(&o.sessions, "sessions", false, "measure terminals, copies and forwards")
-	flag.BoolVar(&o.quick, "quick", false, "with -sessions: small sizes, once, to try the steps out; the report is printed, not written")
+	flag.BoolVar(&o.gateways, "gateways", false, "measure subnet routes, fail-over, names and WireGuard clients")
+	flag.BoolVar(&o.quick, "quick", false, "with -sessions or -gateways: small sizes, once, to try the steps out; the report is printed, not written")
 	flag.StringVar(&o.files, "files", "", "with -sessions: the `folder` in which files are copied, instead of one in bin")
 	flag.StringVar(&o.only, "only", "", "only the steps whose name matches this `pattern`; the report is printed, not written")
 	flag.IntVar(&o.runs, "runs", 40, "how often each short thing is measured")
-	flag.IntVar(&o.reps, "reps", 0, "how often each thing is measured that takes seconds (default 7, with -sessions 5)")
+	flag.IntVar(&o.reps, "reps", 0, "how often each thing is measured that takes seconds (default 7, with -sessions or -gateways 5)")
 	flag.DurationVar(&o.idle, "idle", 4*time.Minute, "how long the idle device is watched")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -79,8 +81,13 @@ func bench(ctx context.Context, o options) (err error) {
 		return fmt.Errorf("-only: %w", err)
 	}
 	chosen := general()
-	if o.sessions {
+	switch {
+	case o.sessions && o.gateways:
+		return errors.New("choose one of -sessions and -gateways")
+	case o.sessions:
 		chosen = sessions()
+	case o.gateways:
+		chosen = gateways()
 	}
 	if !slices.ContainsFunc(chosen.steps, func(s step) bool { return only.MatchString(s.name) }) {
 		return fmt.Errorf("no step matches %q; there are: %q", o.only, chosen.steps)

@@ -20,6 +20,8 @@ var (
 	generalMethod string
 	//go:embed method-sessions.md
 	sessionsMethod string
+	//go:embed method-gateways.md
+	gatewaysMethod string
 )
 
 func general() suite {
@@ -28,6 +30,10 @@ func general() suite {
 
 func sessions() suite {
 	return suite{"Benchmarks of terminals, copies and forwards", "bench-sessions", "docs/benchmarks-sessions.md", sessionsMethod, 5, sessionSteps()}
+}
+
+func gateways() suite {
+	return suite{"Benchmarks of gateways", "bench-gateways", "docs/benchmarks-gateways.md", gatewaysMethod, 5, gatewaySteps()}
 }
 
 func generalSteps() []step {

@@ -1,6 +1,6 @@
 // Package peer sets up the programs that warren is measured beside: OpenSSH as
-// Debian has it, its own earlier versions, and wireguard-go from its own module, pinned
-// in the go.mod below wireguard-go/ so that the product's stays clean.
+// Debian has it, its own earlier versions, and wireguard-go and tailscaled, each pinned
+// in a go.mod of its own so that the product's stays clean.
 //
 // It makes keys, configurations and command lines. Whoever asks runs them, in a
 // network namespace or not, and ends them.

@@ -15,16 +15,16 @@ const wireguardModule = "golang.zx2c4.com/wireguard"
 // BuildWireGuard builds wireguard-go into a file, from the root of the
 // repository, and tells its version.
 func BuildWireGuard(ctx context.Context, into string) (string, error) {
-	if _, err := inModule(ctx, "build", "-trimpath", "-ldflags=-s -w", "-o", into, wireguardModule); err != nil {
+	if _, err := inModule(ctx, "wireguard-go", "build", "-trimpath", "-ldflags=-s -w", "-o", into, wireguardModule); err != nil {
 		return "", err
 	}
-	version, err := inModule(ctx, "list", "-m", "-f", "{{.Version}}", wireguardModule)
+	version, err := inModule(ctx, "wireguard-go", "list", "-m", "-f", "{{.Version}}", wireguardModule)
 	return "wireguard-go " + version, err
 }
 
-func inModule(ctx context.Context, args ...string) (string, error) {
+func inModule(ctx context.Context, module string, args ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, "go", args...)
-	cmd.Dir = "scripts/peer/wireguard-go"
+	cmd.Dir = "scripts/peer/" + module
 	cmd.Env = append(cmd.Environ(), "CGO_ENABLED=0", "GOFLAGS=")
 	var errs bytes.Buffer
 	cmd.Stderr = &errs

@@ -1,0 +1,48 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+func gatewaySteps() []step {
+	return []step{
+		labStep("subnet", slices.Concat(subnetRows("to", ""), subnetRows("from", "_down"))...),
+		labStep("failover",
+			rowMaker{"fail-over after SIGKILL, worst", under("killed", 1, 5*time.Second)},
+			rowMaker{"fail-over after the LAN cable is pulled, worst", under("unplugged", 1, 5*time.Second)}),
+		labStep("names", rowMaker{"the answer to a DNS query, p99", under("answer", 0.99, time.Millisecond)}),
+		labStep("clients", rowMaker{"a gateway's memory with 500 phones", clientMemory}),
+	}
+}
+
+// subnetRows are those of one direction, whose figures end in suffix.
+func subnetRows(direction, suffix string) []rowMaker {
+	compare := func(mode, theirs, peerName string, bar float64) rowMaker {
+		what := fmt.Sprintf("TCP %s a LAN host, %s gateway, against %s", direction, mode, peerName)
+		return rowMaker{what, faster(mode+suffix, theirs+suffix, peerName, "Mbit/s", bar)}
+	}
+	return []rowMaker{
+		compare("kernel", "overlay", "the overlay", 0.9),
+		compare("kernel", "tailscale", "tailscaled", 1),
+		compare("userspace", "overlay", "the overlay", 0.5),
+	}
+}
+
+// under holds the quantile p of a duration against a bar.
+func under(name string, p float64, bar time.Duration) cells {
+	return func(f figures) (row, bool) {
+		s := milliseconds(f.list(name))
+		return row{
+			warren: fmt.Sprintf("%s (median %s, %d runs)", short(s.at(p)), short(s.median()), len(s)),
+			bar:    "under " + short(bar), verdict: atMost(ratio(s.at(p), bar), 1, "%.2f"),
+		}, len(s) > 0
+	}
+}
+
+func clientMemory(f figures) (row, bool) {
+	clients, _ := f.number("clients")
+	resident, ok := f.number("gateway_mb")
+	return row{warren: fmt.Sprintf("%.0f MB with %.0f clients", resident, clients), bar: "under 100 MB", verdict: atMost(resident, 100, "%.0f MB")}, ok
+}
