@@ -114,8 +114,9 @@ func (a *app) printDiff(w io.Writer, r *warrenv1.CompareResponse) {
 // some shortens a list that nobody would read to its end.
 func some(names []string, all uint32) string {
 	const most = 5
+	resource := func(name string) bool { return strings.ContainsAny(name, ".(") } // a route, host or exit
 	switch {
-	case len(names) > 2 && len(names) == int(all):
+	case len(names) > 2 && len(names) == int(all) && !slices.ContainsFunc(names, resource):
 		return "every machine"
 	case len(names) > most+1:
 		return printable(fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most))

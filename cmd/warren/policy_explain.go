@@ -32,10 +32,11 @@ func newPolicyExplain(a *app) *cobra.Command {
 missing.
 
 SRC is a technician, a device, group:NAME, tag:NAME or role:admin. DST is a
-device, tag:NAME or role:NAME. VERB is a verb such as shell, or a kind of
-packet: tcp:443, udp:53, icmp. The exit code is 0 whether the answer is yes or
-no.`,
-		Example: "  warren policy explain anna kiosk-1 shell --user root\n  warren policy explain tag:web db-1 tcp:5432",
+device, an exit, tag:NAME or role:NAME. Either may also be a route, a host such
+as printer.paris, or an address in a route. VERB is a verb such as shell, or a
+kind of packet: tcp:443, udp:53, icmp. The exit code is 0 whether the answer is
+yes or no.`,
+		Example: "  warren policy explain anna kiosk-1 shell --user root\n  warren policy explain tag:web db-1 tcp:5432\n  warren policy explain anna printer.paris tcp:631",
 		Args:    exactArgs("SRC", "DST", "VERB"),
 		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
 			r, err := c.Meaning.Explain(ctx, &warrenv1.ExplainRequest{Src: args[0], Dst: args[1], Verb: args[2], User: user})

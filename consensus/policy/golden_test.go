@@ -16,6 +16,7 @@ import (
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/policy"
+	"warren/consensus/trust"
 	"warren/mesh/identity"
 )
 
@@ -173,7 +174,8 @@ func names(devices []*policy.Device) string {
 
 // readMembers reads lines of the form
 //
-//	NAME [ROLE] [tag:T ...] [byod]
+//	NAME [ROLE] [tag:T ...] [byod] [via:GATEWAY]
+//	route|host|exit ..., see readResource
 //	technician NAME on NODE [admin]
 func readMembers(t *testing.T, text string) policy.Directory {
 	t.Helper()
@@ -182,6 +184,8 @@ func readMembers(t *testing.T, text string) policy.Directory {
 		w := strings.Fields(line)
 		switch {
 		case len(w) == 0:
+		case w[0] == "route" || w[0] == "host" || w[0] == "exit":
+			dir.Resources = append(dir.Resources, readResource(dir, w))
 		case w[0] == "technician":
 			if len(w) < 4 || w[2] != "on" {
 				t.Fatalf("members: %q", line)
@@ -194,6 +198,8 @@ func readMembers(t *testing.T, text string) policy.Directory {
 			for _, word := range w[1:] {
 				if tag, ok := strings.CutPrefix(word, "tag:"); ok {
 					d.Tags = append(d.Tags, tag)
+				} else if gateway, ok := strings.CutPrefix(word, "via:"); ok {
+					d.Client = &trust.Client{Gateway: idOf(gateway)}
 				} else if word == "byod" {
 					d.Ownership = warrenv1.Ownership_OWNERSHIP_BYOD
 				} else {

@@ -2,9 +2,11 @@ package api
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/hex"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -15,6 +17,7 @@ import (
 	"warren/consensus/policy"
 	"warren/consensus/trust"
 	"warren/node/fault"
+	dns "warren/node/names"
 )
 
 // meaningService answers questions about policies, from what this machine
@@ -44,6 +47,9 @@ func (s meaningService) Explain(_ context.Context, req *warrenv1.ExplainRequest)
 		return &warrenv1.ExplainResponse{Reasons: gone}, nil
 	}
 	members, _ := policy.Members(now.Log, time.Now())
+	if err := cmp.Or(checkAddress(members, src), checkAddress(members, dst)); err != nil {
+		return nil, err
+	}
 	if who, unknown := now.Policy.Unknown(q, members); unknown {
 		return nil, names{now.Log}.unknown(who)
 	}
@@ -55,6 +61,23 @@ func (s meaningService) Explain(_ context.Context, req *warrenv1.ExplainRequest)
 		})
 	}
 	return out, nil
+}
+
+// checkAddress refuses an address that no site has, or several. Other words pass.
+func checkAddress(members policy.Directory, word string) error {
+	a, _ := netip.ParseAddr(word)
+	if !a.IsValid() {
+		return nil
+	}
+	switch found := members.At(a); len(found) {
+	case 0:
+		return fault.New(fault.NotFound, "no device, route or host has the address %q", word).Try("warren gateway sites; for the internet, name an exit")
+	case 1:
+		return nil
+	default:
+		return fault.New(fault.Conflict, "%s exists in %d sites, such as %s and %s", a, len(found), found[0].Site, found[1].Site).
+			Try("its virtual address; warren gateway routes lists the prefixes")
+	}
 }
 
 func noPolicy(err error) string {
@@ -72,6 +95,9 @@ func (n names) unknown(s policy.Selector) error {
 	case policy.WithTag:
 		return fault.New(fault.NotFound, "no device has %s, and the policy does not mention it", s).Try("warren devices --count-by tags")
 	case policy.Name, policy.Everyone, policy.InRole:
+	}
+	if strings.Contains(s.Name, ".") {
+		return fault.New(fault.NotFound, "there is no adopted host called %q", s.Name).Try("warren gateway hosts")
 	}
 	if _, ok := n.log.TechnicianByName(s.Name); ok {
 		return fault.New(fault.NotFound, "%s is a technician, not a machine", s.Name).Try("warren devices")
@@ -121,7 +147,10 @@ func (n names) source(word string) (selector string, gone []string) {
 func (n names) target(word string) (selector string, gone []string) {
 	d, err := FindDevice(n.log, word)
 	if err != nil {
-		return strings.TrimSpace(word), nil // a selector, or a name that only the policy knows
+		if word = strings.TrimSpace(word); strings.Contains(word, ".") {
+			word, _ = dns.Short(n.log, word)
+		}
+		return word, nil // a selector, a resource, or a name that only the policy knows
 	}
 	members, _ := policy.Members(n.log, time.Now())
 	switch {
@@ -129,6 +158,9 @@ func (n names) target(word string) (selector string, gone []string) {
 		gone = []string{fmt.Sprintf("device %s was revoked", d.Name)}
 	case !slices.ContainsFunc(members.Devices, func(m policy.Device) bool { return m.ID == d.ID }):
 		gone = []string{fmt.Sprintf("the membership of device %s has expired or not begun", d.Name)}
+		if d.Client != nil {
+			gone = []string{fmt.Sprintf("client %s has expired, or has lost its gateway", d.Name)}
+		}
 	}
 	return d.Name, gone
 }

@@ -21,7 +21,8 @@ var update = flag.Bool("update", false, "rewrite the golden plans of testdata/*.
 
 // TestGolden runs testdata/*.txtar: "mesh" is a script (see build),
 // "policy.hujson" the policy ("default" for the default one, absent for none),
-// "self" the machines whose plans are golden, each with the time since day0.
+// "self" the machines whose plans are golden, each with the time since day0,
+// "refuse" for RefuseRoutes, or "exit:NAME".
 func TestGolden(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.txtar")
 	if err != nil || len(files) == 0 {
@@ -67,14 +68,16 @@ func plans(t *testing.T, script, text, selves string) string {
 	for _, line := range strings.Split(strings.TrimSpace(selves), "\n") {
 		name, after, _ := strings.Cut(line, " ")
 		v.Now = day0.Add(time.Hour)
-		if after != "" {
+		self := plan.Self{ID: nodeKey(t, name).ID(), RefuseRoutes: after == "refuse"}
+		if exit, ok := strings.CutPrefix(after, "exit:"); ok {
+			self.Exit = exit
+		} else if after != "" && !self.RefuseRoutes {
 			d, err := time.ParseDuration(after)
 			if err != nil {
 				t.Fatal(err)
 			}
 			v.Now = day0.Add(d)
 		}
-		self := plan.Self{ID: nodeKey(t, name).ID()}
 		p, err := plan.For(v, self)
 		if err == nil && !slices.IsSortedFunc(p.Mesh.Peers, byID) {
 			t.Errorf("peers of %s are not sorted", name)

@@ -181,7 +181,8 @@ func first[A, B any](a A, _ B) A { return a }
 // build reads lines of a script:
 //
 //	owner NODE
-//	device NAME [ROLE ...] [tag:T ...] [byod] [until:DURATION]
+//	device NAME [ROLE ...] [tag:T ...] [byod] [until:DURATION] [site:S]
+//	route|host|exit|client ..., see change
 //	device NAME candidate: the role controller without the record
 //	keys NAME [like:OTHER]
 //	technician NAME on NODE [admin] [until:DURATION]
@@ -208,7 +209,7 @@ func (w *world) line(f []string) {
 	var end time.Time
 	var tags, words []string
 	var also []func(*identity.Endpoints)
-	like := f[1]
+	like, site := f[1], ""
 	for _, word := range f[2:] {
 		kind, value, _ := strings.Cut(word, ":")
 		switch kind {
@@ -220,6 +221,8 @@ func (w *world) line(f []string) {
 			end = day0.Add(d)
 		case "tag":
 			tags = append(tags, value)
+		case "site":
+			site = value
 		case "like":
 			like = value
 		case "public":
@@ -238,7 +241,7 @@ func (w *world) line(f []string) {
 	}
 	switch f[0] {
 	case "device":
-		d := &warrenv1.DeviceRecord{Name: f[1], Tags: tags}
+		d := &warrenv1.DeviceRecord{Name: f[1], Tags: tags, Site: site}
 		if !end.IsZero() {
 			d.NotAfter = end.Unix()
 		}
@@ -253,6 +256,8 @@ func (w *world) line(f []string) {
 			d.Roles[i] = "controller"
 		}
 		w.device(d, i >= 0)
+	case "route", "host", "exit", "client":
+		w.change(f[0], f[1], words, tags, end)
 	case "keys":
 		w.state(f[1], like, also...)
 	case "technician":
@@ -308,9 +313,14 @@ func (w *world) render(p plan.Plan, err error) string {
 	if !p.Mesh.Home.IsZero() {
 		line("\twaited at %s", w.names[p.Mesh.Home])
 	}
+	w.renderSites(p, line)
 	if p.Mesh.Filter != nil {
 		for _, r := range p.Mesh.Filter.List {
-			line("\tfrom %s: %s %d-%d", w.words(r.Srcs), r.Protocol, r.Ports.First, r.Ports.Last)
+			ends := w.words(r.Srcs)
+			if !slices.Equal(r.Dsts, p.Mesh.Addresses) {
+				ends += " to " + w.words(r.Dsts)
+			}
+			line("\tfrom %s: %s %d-%d", ends, r.Protocol, r.Ports.First, r.Ports.Last)
 		}
 	}
 	for _, t := range p.Session.Technicians {
@@ -322,7 +332,7 @@ func (w *world) render(p plan.Plan, err error) string {
 		for _, one := range []struct {
 			yes  bool
 			word string
-		}{{g.Consent, "by consent"}, {g.ClipboardIn, "clipboard in"}, {g.ClipboardOut, "clipboard out"}} {
+		}{{g.Host != "", "on " + g.Host}, {g.Consent, "by consent"}, {g.ClipboardIn, "clipboard in"}, {g.ClipboardOut, "clipboard out"}} {
 			if one.yes {
 				how += ", " + one.word
 			}
@@ -342,6 +352,9 @@ func (w *world) render(p plan.Plan, err error) string {
 }
 
 func (w *world) words(list []netip.Prefix) string {
+	if internet := plan.Internet(w.log); len(list) >= len(internet) && slices.Equal(list[len(list)-len(internet):], internet) {
+		return strings.TrimSpace(w.words(list[:len(list)-len(internet)]) + " internet")
+	}
 	var out []string
 	for _, p := range list {
 		word := p.String()
