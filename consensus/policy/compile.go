@@ -42,7 +42,7 @@ func compileOn(p *Policy, x *index) *Compiled {
 		g := compiled{
 			Grant:   &p.Grants[i],
 			people:  newSet(len(x.dir.Technicians)),
-			senders: x.setOf(), targets: x.setOf(), reached: x.setOf(),
+			senders: x.setOf(), targets: x.setOf(),
 		}
 		for _, v := range g.Verbs {
 			g.verbs |= v.bit()
@@ -62,16 +62,23 @@ func compileOn(p *Policy, x *index) *Compiled {
 			g.targets.join(x.targets(s))
 		}
 		g.nodes = x.nodesOf(g.people)
-		g.senders, g.receivers = g.senders.without(x.unrouted).without(x.exits), g.targets.without(x.unrouted)
+		g.senders.subtract(x.unrouted)
+		g.senders.subtract(x.exits)
+		g.receivers, g.reached = g.targets.without(x.unrouted), slices.Clone(g.targets)
 		for n := range natures {
-			if g.verbsOn(n) != 0 {
-				g.reached.join(x.byNature[n])
+			if g.verbsOn(n) == 0 {
+				g.reached.subtract(x.byNature[n])
 			}
 		}
-		g.reached = g.reached.both(g.targets)
 		c.grants[i] = g
 	}
 	return c
+}
+
+// Has reports whether device is in the Directory.
+func (c *Compiled) Has(device identity.NodeID) bool {
+	_, ok := c.x.byID[device]
+	return ok
 }
 
 // Decision is an answer and why.

@@ -27,7 +27,7 @@ func Members(log *trust.Log, now time.Time) (dir Directory, until time.Time) {
 		}
 	}
 	var gateways []trust.Device
-	controllers := log.Controllers()
+	controllers, overlay := log.Controllers(), log.Mesh().Prefix()
 	for d := range log.Devices() {
 		if d.Revoked || d.Client != nil && !within(now, time.Time{}, d.Client.Expires, 0, next) {
 			continue
@@ -36,7 +36,10 @@ func Members(log *trust.Log, now time.Time) (dir Directory, until time.Time) {
 		if !controller && !within(now, d.NotBefore, d.NotAfter, Grace, next) {
 			continue
 		}
-		dir.Devices = append(dir.Devices, member(log.Mesh(), d, controller))
+		if n := len(dir.Devices); n == cap(dir.Devices) {
+			dir.Devices = slices.Grow(dir.Devices, n) // append grows by quarters
+		}
+		dir.Devices = append(dir.Devices, member(overlay, d, controller))
 		if d.IsGateway() {
 			gateways = append(gateways, d)
 		}
@@ -76,11 +79,13 @@ func within(now, from, to time.Time, grace time.Duration, next func(time.Time)) 
 
 // member takes over a record. Who is a controller stands in the log beside the
 // record's roles, and the log is right.
-func member(mesh identity.MeshID, d trust.Device, controller bool) Device {
+func member(overlay netip.Prefix, d trust.Device, controller bool) Device {
+	address := overlay.Addr().As16() // as MeshID.Address has it, without a hash for each device
+	copy(address[overlay.Bits()/8:], d.ID[:])
 	out := Device{
 		ID: d.ID, Name: d.Name, Tags: d.Tags, Roles: d.Roles, Ownership: d.Ownership,
 		Site: d.Site, Customer: d.Customer, Sequence: d.Sequence, Client: d.Client,
-		Addresses: append(make([]netip.Addr, 0, 2), mesh.Address(d.ID)),
+		Addresses: append(make([]netip.Addr, 0, 2), netip.AddrFrom16(address)),
 	}
 	if listed := slices.Contains(d.Roles, trust.RoleController); listed != controller {
 		out.Roles = slices.DeleteFunc(slices.Clone(d.Roles), func(r string) bool { return r == trust.RoleController })

@@ -30,6 +30,12 @@ func (s set) join(o set) {
 	}
 }
 
+func (s set) subtract(o set) {
+	for i := range o {
+		s[i] &^= o[i]
+	}
+}
+
 // without gives what is in s and not in o, which may be nil.
 func (s set) without(o set) set {
 	out := make(set, len(s))

@@ -68,6 +68,32 @@ func BenchmarkFor5000(b *testing.B) {
 	}
 }
 
+// BenchmarkSites plans for a gateway among 300 sites with 5,100 hosts, all of which
+// may reach each other.
+func BenchmarkSites(b *testing.B) {
+	w := found(b, "s-0")
+	for i := range 300 {
+		name := fmt.Sprint("s-", i)
+		w.device(&warrenv1.DeviceRecord{Name: name, Roles: []string{"gateway"}, Site: name}, false)
+		w.state(name, name)
+		site := &warrenv1.SiteChange{Site: name, Routes: []*warrenv1.RouteRecord{
+			{Name: "lan", Prefix: "192.168.1.0/24", Virtual: fmt.Sprintf("198.%d.%d.0/24", 18+i/256, i%256)},
+		}}
+		for h := range 17 {
+			site.Hosts = append(site.Hosts, &warrenv1.HostRecord{Name: fmt.Sprint("h-", h), Address: fmt.Sprint("192.168.1.", h+1)})
+		}
+		c := w.log.DraftChange(day0)
+		c.Sites = append(c.Sites, site)
+		w.amend(c)
+	}
+	view := w.view([]byte(`{"grants": [{"src": ["owner", "lan"], "dst": ["lan"], "verbs": ["*"], "ip": ["*"]}]}`), day0)
+	for b.Loop() {
+		if p, err := plan.For(view, plan.Self{ID: w.ids["s-7"]}); err != nil || len(p.Mesh.Networks) != 299 {
+			b.Fatal(len(p.Mesh.Networks), err)
+		}
+	}
+}
+
 // TestForLooksUpOnce: asking the policy pair by pair would take seconds in a
 // large mesh. Each question to it makes a sentence or a set, so the allocations
 // tell: For needs a few for each machine.

@@ -19,14 +19,19 @@ func (b *builder) network() {
 	c.Addresses = prefixes(b.addresses())
 	c.Routes = []netip.Prefix{b.view.Log.Mesh().Prefix(), b.view.Log.IPv4Range()}
 	met := b.met()
-	c.Peers = make([]mesh.Peer, 0, len(met))
-	owner := b.ownKeys()
-	for _, m := range met {
-		if !b.claims(owner, m) {
-			c.Peers = append(c.Peers, b.peer(m))
+	owner := b.ownKeys(len(met))
+	// Sorting pointers is several times faster than sorting peers.
+	taken := make([]*stated, 0, len(met))
+	for i := range met {
+		if !b.claims(owner, met[i]) {
+			taken = append(taken, &met[i])
 		}
 	}
-	slices.SortFunc(c.Peers, func(a, b mesh.Peer) int { return bytes.Compare(a.ID[:], b.ID[:]) })
+	slices.SortFunc(taken, func(a, b *stated) int { return bytes.Compare(a.ID[:], b.ID[:]) })
+	c.Peers = make([]mesh.Peer, len(taken))
+	for i, m := range taken {
+		c.Peers[i] = b.peer(*m)
+	}
 	b.relays()
 }
 
@@ -42,34 +47,37 @@ func (b *builder) met() []stated {
 	if b.view.Keys == nil {
 		return nil
 	}
-	var out []stated
-	add := func(d *policy.Device) {
+	var all []*policy.Device
+	if b.inForce {
+		all = b.reachable()
+	} else {
+		for i := range b.dir.Devices {
+			if d := &b.dir.Devices[i]; b.view.Log.IsController(d.ID) {
+				all = append(all, d)
+			}
+		}
+	}
+	slices.SortFunc(all, func(a, b *policy.Device) int {
+		if a.Sequence != b.Sequence {
+			return cmp.Compare(a.Sequence, b.Sequence)
+		}
+		return bytes.Compare(a.ID[:], b.ID[:])
+	})
+	out := make([]stated, 0, len(all))
+	for _, d := range all {
 		if k, ok := b.view.Keys(d.ID); ok {
 			out = append(out, stated{d, k.WireGuard, k.Disco})
 		} else {
 			b.plan.Silent = append(b.plan.Silent, d.ID)
 		}
 	}
-	if b.inForce {
-		for _, d := range b.reachable() {
-			add(d)
-		}
-	} else {
-		for i := range b.dir.Devices {
-			if d := &b.dir.Devices[i]; b.view.Log.IsController(d.ID) {
-				add(d)
-			}
-		}
-	}
 	slices.SortFunc(b.plan.Silent, func(a, b identity.NodeID) int { return bytes.Compare(a[:], b[:]) })
-	slices.SortFunc(out, func(a, b stated) int {
-		return cmp.Or(cmp.Compare(a.Sequence, b.Sequence), bytes.Compare(a.ID[:], b.ID[:]))
-	})
 	return out
 }
 
-func (b *builder) ownKeys() map[[32]byte]string {
-	owner := map[[32]byte]string{}
+// ownKeys gives the owners of keys so far, with room for those of peers.
+func (b *builder) ownKeys(peers int) map[[32]byte]string {
+	owner := make(map[[32]byte]string, 2*(peers+1))
 	if b.view.Keys != nil {
 		if k, ok := b.view.Keys(b.self.ID); ok {
 			owner[k.WireGuard], owner[k.Disco] = b.self.Name, b.self.Name

@@ -3,7 +3,6 @@ package plan
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"warren/consensus/policy"
@@ -105,7 +104,7 @@ type builder struct {
 }
 
 func (b *builder) build() {
-	b.inForce = slices.ContainsFunc(b.dir.Devices, func(d policy.Device) bool { return d.ID == b.self.ID })
+	b.inForce = b.compiled.Has(b.self.ID)
 	b.network()
 	b.serve()
 	b.remote()

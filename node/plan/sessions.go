@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"warren/consensus/policy"
-	"warren/mesh/identity"
 	"warren/session"
 )
 
@@ -15,18 +14,14 @@ func (b *builder) sessions() {
 	if !b.inForce {
 		return
 	}
-	nodes := make(map[identity.NodeID]bool, len(b.dir.Devices))
-	for _, d := range b.dir.Devices {
-		nodes[d.ID] = true
-	}
 	for _, t := range b.dir.Technicians {
-		if nodes[t.Node] {
+		if b.compiled.Has(t.Node) {
 			b.plan.Session.Technicians = append(b.plan.Session.Technicians, session.Technician{Key: t.Key, Name: t.Name, Node: t.Node})
 		}
 	}
 	add := func(host string, all []policy.SessionGrant) {
 		for _, g := range all {
-			if !nodes[g.Technician.Node] {
+			if !b.compiled.Has(g.Technician.Node) {
 				continue
 			}
 			for _, one := range grants(g) {
