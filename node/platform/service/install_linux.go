@@ -145,7 +145,8 @@ func Uninstall(ctx context.Context) error {
 	_ = systemctl(ctx, "stop", "--no-block", Name) // the next call reports errors
 	_ = os.Remove(folderOf(string(unit)).HolderSocket())
 	// As the unit still says: systemd forgets it only when it is told to reload.
-	if err := systemctl(ctx, "stop", Name); err != nil {
+	// One that had stopped is forgotten already, and cannot be stopped again.
+	if err := systemctl(ctx, "stop", Name); err != nil && Active(ctx) {
 		return err
 	}
 	if err := systemctl(ctx, "daemon-reload"); err != nil {
