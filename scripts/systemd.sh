@@ -10,6 +10,7 @@
 #   begin    the deb on a machine in no mesh: a page founds one, the service takes over
 #   rpm      the rpm of dist/, by Debian's rpm: its scripts, run by rpm
 #   inventory  services, accounts and logins, as the confined service reads them
+#   names    split DNS by systemd-resolved, /etc/hosts, and a gateway under the unit
 #
 # LAB=NAME tells one alone. Ends with "systemd: all is well", or at what is not.
 set -euo pipefail
@@ -17,7 +18,7 @@ cd "$(dirname "$0")/.."
 [ "$(id -u)" = 0 ] || { echo "systemd: the container needs root; try: sudo make lab-systemd" >&2; exit 3; }
 
 debian=$PWD/bin/lab/debian
-packages=systemd,systemd-sysv,dbus,iproute2,needrestart,procps,rpm,tmux,xvfb,openbox
+packages=systemd,systemd-sysv,dbus,iproute2,needrestart,procps,rpm,tmux,xvfb,openbox,systemd-resolved,dnsmasq-base,nftables
 if [ "$(cat "$debian/done" 2>/dev/null)" != "$packages" ]; then
 	rm -rf "$debian"
 	mkdir -p "$debian"
@@ -123,7 +124,7 @@ pong() { tech ping box; }
 # state is what systemd says of the service.
 state() { box systemctl "${1:-is-active}" warren 2>/dev/null || true; }
 
-for story in service return package upgrade begin rpm inventory; do
+for story in service return package upgrade begin rpm inventory names; do
 	[ -z "${LAB:-}" ] || [ "$LAB" = "$story" ] || continue
 	echo "systemd: $story"
 	power_on
