@@ -146,6 +146,8 @@ func (a *app) tryThis(s demo.Status) {
 	a.say("  %s desktop %s", exe, one)
 	a.say("  # see what it is, and what it is doing")
 	a.say("  %s device %s; %s top %s", exe, one, exe, one)
+	a.say("  # see a branch office, and reach its printer (its web page is under Sites in the console)")
+	a.say("  %s gateway sites; %s ping %s", exe, exe, demo.BranchHost)
 	if other != demo.TechnicianNode {
 		a.say("  # see what is wrong: a certificate on %s expires soon", one)
 		a.say("  %s alerts", exe)

@@ -1,6 +1,7 @@
 package demo
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -242,6 +243,10 @@ func (d *Demo) build(ctx context.Context) error {
 	}
 	if err := errors.Join(enrol(), starting.Wait()); err != nil {
 		return err
+	}
+	d.cfg.Say("Making %s the gateway of the site %s ...", branchGateway, branchSite)
+	if err := d.branch(d.ctx, hq); err != nil {
+		return cmp.Or(d.ctx.Err(), err)
 	}
 	for _, name := range names[1:] {
 		d.cfg.Say("Making %s a voter ...", name)

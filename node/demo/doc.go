@@ -1,6 +1,7 @@
 // Package demo runs a whole mesh on one machine, as real processes of the
 // warren binary that speak over loopback only: three controllers, a technician's
-// node, and devices. It needs no root.
+// node, and devices. One controller is also the gateway of a site, whose LAN is a
+// loopback subnet with a web page that this package serves. It needs no root.
 //
 //	warren demo (this package) -- starts, watches, ends --> warren up ...
 //	     ^                                                     (one a node)
