@@ -91,6 +91,7 @@ export const sessions: Text["sessions"] = {
 		forward: "Portweiterleitung",
 		run: "Befehle",
 		ping: "ping",
+		wake: "Wake-on-LAN",
 	},
 };
 

@@ -91,6 +91,7 @@ export const sessions = {
 		forward: "port forward",
 		run: "commands",
 		ping: "ping",
+		wake: "Wake-on-LAN",
 	} as Record<string, string>,
 };
 
