@@ -30,6 +30,18 @@ type candidate struct {
 
 func (c candidate) reaches() bool { return c.reach >= gatewayv1.Reach_REACH_QUIET }
 
+// mayReplace tells whether c, which ranks higher, has really been doing better.
+func (c candidate) mayReplace(current candidate, now time.Time) bool {
+	switch current.reach {
+	case silent:
+		return c.online
+	case gatewayv1.Reach_REACH_QUIET: // either may be the first to notice a host that wakes
+		return now.Sub(c.since) >= silence
+	default:
+		return true
+	}
+}
+
 // choice is where one network's packets go.
 type choice struct {
 	gateway       identity.NodeID
@@ -47,7 +59,7 @@ func (c *choice) update(all []candidate, now time.Time) identity.NodeID {
 	}
 	best := current
 	for _, g := range all {
-		if g.reach > best.reach && (current.reach != silent || g.online) {
+		if g.reach > best.reach && g.mayReplace(current, now) {
 			best = g
 		}
 	}

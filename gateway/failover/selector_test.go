@@ -173,7 +173,7 @@ func TestWhereNoneIsGood(t *testing.T) {
 		s.set(quiet, lost)
 		s.after(4, 1, 2, 1)
 		s.set(quiet, good)
-		s.after(2, 1, 2, 1, 2)
+		s.after(4.5, 1, 2, 1, 2)
 	})
 }
 
@@ -211,5 +211,17 @@ func TestAnIdleMemberDoesNothing(t *testing.T) {
 		})
 		s.firstUse <- struct{}{}
 		s.after(0.3, 1, 2)
+	})
+}
+
+func TestAHostThatWakesMovesNothing(t *testing.T) {
+	story(t, []gatewayv1.Reach{quiet, quiet}, func(s *fakeSite) {
+		s.after(30, 1)
+		s.set(quiet, good) // the second notices first
+		s.after(2, 1)
+		s.set(good, good)
+		s.after(30, 1)
+		s.set(quiet, good) // a dead switch
+		s.after(1.3, 1, 2)
 	})
 }
