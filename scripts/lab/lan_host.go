@@ -49,10 +49,10 @@ func (h *host) nginx() *host {
 }
 
 // sshd lets root in on port 22, by the key in the file "client" of h.state().
-func (h *host) sshd() peer.SSH {
+func (h *host) sshd(flags ...string) peer.SSH {
 	ssh, err := peer.NewSSH(h.t.ctx, h.state(), netip.MustParseAddrPort(h.address+":22"), "root")
 	h.t.check(err)
-	h.t.spawn(h.name, ssh.Server...)
+	h.t.spawn(h.name, append(ssh.Server, flags...)...)
 	h.t.awaitListener(h.name, 22)
 	return ssh
 }

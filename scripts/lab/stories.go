@@ -30,6 +30,7 @@ func stories() []story {
 		sessionsLossy(),
 		endlessOutput(),
 		forwardToLAN(),
+		lanHosts(),
 		lastingForward(),
 		exitThroughGateway(),
 		branchShort(),
