@@ -22,9 +22,9 @@ func newGatewayWeb(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "web HOST",
 		Short: "Open the web page of an adopted host in your browser",
-		Long: `Forward a loopback port to the web port of an adopted host, print its address and
-open it in your browser. The forward ends after 30 minutes without a connection.
-The policy has to grant you forward on the host.`,
+		Long: `Forward a loopback port to the web port of an adopted host, print its address
+and open it in your browser. The forward ends after 30 minutes without a
+connection. The policy has to grant you forward on the host.`,
 		Example: "  warren gateway web printer.paris\n  warren gateway web nas.paris --port 5001 --https --no-open",
 		Args:    exactArgs("HOST"),
 	}
