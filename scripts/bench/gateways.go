@@ -13,7 +13,9 @@ func gatewaySteps() []step {
 			rowMaker{"fail-over after SIGKILL, worst", under("killed", 1, 5*time.Second)},
 			rowMaker{"fail-over after the LAN cable is pulled, worst", under("unplugged", 1, 5*time.Second)}),
 		labStep("names", rowMaker{"the answer to a DNS query, p99", under("answer", 0.99, time.Millisecond)}),
-		labStep("clients", rowMaker{"a gateway's memory with 500 phones", clientMemory}),
+		labStep("clients",
+			rowMaker{"a gateway's memory with 500 busy phones", clientMemory("gateway_mb", "echoes_per_second")},
+			rowMaker{"the same, with phones that send as fast as they can", clientMemory("saturated_mb", "saturated_echoes_per_second")}),
 	}
 }
 
@@ -41,8 +43,10 @@ func under(name string, p float64, bar time.Duration) cells {
 	}
 }
 
-func clientMemory(f figures) (row, bool) {
-	clients, _ := f.number("clients")
-	resident, ok := f.number("gateway_mb")
-	return row{warren: fmt.Sprintf("%.0f MB with %.0f clients", resident, clients), bar: "under 100 MB", verdict: atMost(resident, 100, "%.0f MB")}, ok
+func clientMemory(memory, rate string) cells {
+	return func(f figures) (row, bool) {
+		pings, _ := f.number(rate)
+		resident, ok := f.number(memory)
+		return row{warren: fmt.Sprintf("%.0f MB at %.0f pings a second", resident, pings), bar: "under 100 MB", verdict: atMost(resident, 100, "%.0f MB")}, ok
+	}
 }

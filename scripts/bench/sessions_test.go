@@ -20,7 +20,7 @@ func TestVerdicts(t *testing.T) {
 		{lossyEcho, `{"warren": [101, 101, 220], "ssh": [300], "ping": [100, 100, 200]}`, "**missed**: RTT + 120.0 ms, 2.0 times the bar"},
 		{under("a", 1, 5*time.Second), `{"a": [1000, 1000, 6000]}`, "**missed**: 1.20, 1.2 times the bar"},
 		{subnetRows("from", "_down")[1].cells, `{"kernel": [1], "tailscale": [1], "kernel_down": [3], "tailscale_down": [2]}`, "met: 1.50"},
-		{clientMemory, `{"gateway_mb": 150}`, "**missed**: 150 MB, 1.5 times the bar"},
+		{clientMemory("a", "b"), `{"a": 150}`, "**missed**: 150 MB, 1.5 times the bar"},
 		{terminalMemory, `{"each_mb": 8}`, "**missed**: 8.00 MB, 2.0 times the bar"},
 		{leftBehind, `{"processes": 0, "descriptors": 0, "ptys": 0}`, "met"},
 		{leftBehind, `{"processes": 0, "descriptors": 1, "ptys": 0}`, "**missed**"},

@@ -79,8 +79,8 @@ func benchFailover() story {
 		tell: func(t *teller) {
 			s := t.redundantSite()
 			t.alternate(min(t.reps, 3), contenders{
-				"killed":    func() float64 { return milliseconds(s.killed()) },
-				"unplugged": func() float64 { return milliseconds(s.unplugged()) },
+				"killed":    func() float64 { return milliseconds(s.reset().killed()) },
+				"unplugged": func() float64 { return milliseconds(s.reset().unplugged()) },
 			})
 		},
 	}

@@ -34,15 +34,31 @@ func (t *teller) redundantSite() *redundantSite {
 	return s
 }
 
+// awaitFirst waits until the first gateway serves, and tells how long that took.
+func (s *redundantSite) awaitFirst() time.Duration {
+	return s.t.until(time.Minute, "the first gateway serves", func() bool {
+		s.t.pause(200 * time.Millisecond)
+		return s.laptop.fetch(httpURL(s.virtual, 80)+"/from") == firstGateway
+	})
+}
+
+// reset restarts the laptop, which would otherwise wait twice as long after each
+// fault before it returns to the first gateway.
+func (s *redundantSite) reset() *redundantSite {
+	s.laptop.stop()
+	s.t.until(verbTime, "the first gateway is ready", func() bool { return s.c1.site("paris").Gateways[0].State == "ready" })
+	s.laptop.up()
+	for _, gateway := range []string{"gw1", "gw2"} {
+		s.laptop.reaches(gateway, verbTime, "directly", path.direct)
+	}
+	s.awaitFirst()
+	return s
+}
+
 // failOver breaks the first gateway under load, and tells how long it takes
 // until the host accepts a new connection.
 func (s *redundantSite) failOver(fault func()) time.Duration {
 	t, from := s.t, httpURL(s.virtual, 80)+"/from"
-	back := t.until(2*time.Minute, "the first gateway serves", func() bool {
-		t.pause(200 * time.Millisecond)
-		return s.laptop.fetch(from) == firstGateway
-	})
-	t.say("the first gateway serves, after %d ms", back.Milliseconds())
 	s.loads++ // the previous server still waits for its client
 	port := fmt.Sprint(iperfPort + s.loads)
 	t.spawn(s.web.name, "iperf3", "-s", "-1", "-p", port)
@@ -94,11 +110,13 @@ func branchFailover() story {
 		tell: func(t *teller) {
 			const limit = 5 * time.Second
 			s := t.redundantSite()
+			s.awaitFirst()
 			t.bar("killed", s.killed(), limit)
-			t.bar("unplugged", s.unplugged(), limit)
-			t.bar("isolated", s.isolated(), limit)
-			s.c1.crash()
+			t.bar("unplugged", s.reset().unplugged(), limit)
+			t.bar("isolated", s.reset().isolated(), limit)
+			s.reset().c1.crash()
 			t.bar("unplugged_without_controller", s.unplugged(), limit)
+			t.figure("fail_back", s.awaitFirst())
 			t.bar("killed_without_controller", s.killed(), limit)
 		},
 	}

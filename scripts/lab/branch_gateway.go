@@ -125,7 +125,10 @@ func branchFirewall() story {
 				t.until(time.Minute, "status names the firewall", func() bool { return gw.hint(blocked) != "" })
 				advice := gw.hint(blocked)
 				t.say("the advice is: %s", advice)
-				t.until(time.Minute, "the laptop shows the advice", func() bool { return strings.Contains(c.laptop.must("gateway", "sites"), advice) })
+				t.until(time.Minute, "the laptop shows the advice", func() bool {
+					out, err := c.laptop.command(t.ctx, "gateway", "sites").CombinedOutput()
+					return err == nil && strings.Contains(string(out), advice)
+				})
 				t.in(gw.name, "sh", "-ec", strings.ReplaceAll(advice, "sudo ", ""))
 				c.laptop.fetches(firewall.url, web.name)
 				t.until(time.Minute, "the problem is gone", func() bool { return gw.hint(blocked) == "" })

@@ -85,7 +85,8 @@ func branchSpoofing() story {
 			paris, lyon := c.office("paris"), c.office("lyon")
 			gw, honest, rogue, victim := paris.gw, paris.web, paris.host("rogue", 66), lyon.host("victim", 20)
 			paris.adopt("honest", honest)
-			c.grant(`{"src": ["*", "honest", "lyon-lan"], "dst": ["*", "paris-lan", "lyon-lan"], "ip": ["*"]}`)
+			paris.adopt("honest6", honest.ipv6())
+			c.grant(`{"src": ["*", "honest", "honest6", "lyon-lan"], "dst": ["*", "paris-lan", "lyon-lan"], "ip": ["*"]}`)
 			t.in(gw.name, "sysctl", "-qw", "net.ipv4.conf.all.rp_filter=0", "net.ipv4.conf.eth0.rp_filter=0")
 			t.in(rogue.name, "sysctl", "-qw", "net.ipv6.ip_nonlocal_bind=1")
 			t.nft(gw.name, fmt.Sprintf(`table inet wire { chain in {

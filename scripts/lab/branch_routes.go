@@ -52,7 +52,7 @@ func branchOverlap() story {
 			for _, o := range []*office{paris, lyon} {
 				laptop.exchanges(o.web, o.web4, o.web6)
 				laptop.fetches(httpURL(o.adopt("printer", o.web), 80), o.web.name)
-				laptop.fetches(httpURL(o.adopt("printer6", &host{machine: &machine{address: own6}}), 80), o.web.name)
+				laptop.fetches(httpURL(o.adopt("printer6", o.web.ipv6()), 80), o.web.name)
 			}
 			laptop.mustNotTunnel(own4, own6)
 

@@ -28,6 +28,11 @@ func (b *branch) host(name string, number int) *host {
 	return &host{machine: m, address6: fmt.Sprint(b.lan.prefix6, number)}
 }
 
+// ipv6 is the same host, known by its IPv6 address.
+func (h *host) ipv6() *host {
+	return &host{machine: &machine{t: h.t, name: h.name, address: h.address6}}
+}
+
 // nginx answers on ports 80 and 8080 with the host's name, and at /from with
 // the client's address.
 func (h *host) nginx() *host {
