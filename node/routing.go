@@ -84,7 +84,8 @@ func (m *member) controllerAddresses() []netip.AddrPort {
 }
 
 func (m *member) routingProblems() []problem.Problem {
-	out := hiddenProblems(m.now().Mesh.Networks, m.engine.Hidden())
+	hidden, _ := m.engine.Unrouted() // a refusal is among the tunnel's problems
+	out := hiddenProblems(m.now().Mesh.Networks, hidden)
 	name, joined := m.exit.Chosen(), m.running.Load()
 	if name == "" || joined == nil {
 		return out

@@ -24,7 +24,7 @@ type remote struct {
 // networkRouter is the router of ModeKernel.
 type networkRouter interface {
 	setRemote(remote) error
-	hiddenPrefixes() []netip.Prefix
+	unrouted() ([]netip.Prefix, error)
 }
 
 func (e *Engine) routeNetworks(v *view) error {
@@ -42,13 +42,13 @@ func (e *Engine) routeNetworks(v *view) error {
 	return r.setRemote(remoteOf(v.cfg, e.opts.Port, servers))
 }
 
-// Hidden are the prefixes of Networks that the system does not route into the
-// tunnel, because they overlap a network that it reaches by itself.
-func (e *Engine) Hidden() []netip.Prefix {
+// Unrouted tells what of the Networks the system does not route into the tunnel: the
+// prefixes that overlap a network that it reaches by itself, and why it refused others.
+func (e *Engine) Unrouted() (hidden []netip.Prefix, refused error) {
 	if r, ok := e.router.(networkRouter); ok {
-		return r.hiddenPrefixes()
+		return r.unrouted()
 	}
-	return nil
+	return nil, nil
 }
 
 func remoteOf(cfg Config, port uint16, servers []netip.AddrPort) remote {

@@ -38,10 +38,11 @@ type linkRouter struct {
 	addrs  []netip.Prefix // what the device is to have
 	routes []tableRoute
 	// remote is what lies behind gateways; the rest is what became of it.
-	remote remote
-	routed []tableRoute
-	rules  []rule
-	hidden []netip.Prefix
+	remote  remote
+	routed  []tableRoute
+	rules   []rule
+	hidden  []netip.Prefix
+	refused error
 }
 
 func newLinkRouter(device string) (*linkRouter, error) {

@@ -76,8 +76,8 @@ func TestRouterKeepsTrafficAtHome(t *testing.T) {
 	routeBy(t, e, cfg)
 	wantLeaveBy(t, "warren0", "198.18.0.9", "fd02::9", "10.1.0.9")
 	wantLeaveBy(t, "eth0", "192.168.1.200", "172.17.0.9", "2001:db8::7")
-	if !slices.Equal(e.Hidden(), atHome) || rules() != before {
-		t.Errorf("hidden: %v, rules:\n%s", e.Hidden(), rules())
+	if hidden, _ := e.Unrouted(); !slices.Equal(hidden, atHome) || rules() != before {
+		t.Errorf("hidden: %v, rules:\n%s", hidden, rules())
 	}
 
 	// A gateway and a controller that the default route leads to, in routed LANs.
@@ -151,7 +151,14 @@ func TestRouterExit(t *testing.T) {
 
 	routeBy(t, e, Config{})
 	wantLeaveBy(t, "eth0", "203.0.113.9", "2001:db8:1::9")
+	netnstest.Sh(t, "ip link set warren0 down")
+	_ = e.routeNetworks(&view{cfg: exitConfig()})
+	if _, refused := e.Unrouted(); refused == nil {
+		t.Error("routes that the kernel refused are not reported")
+	}
+	netnstest.Sh(t, "ip link set warren0 up")
 	routeBy(t, e, exitConfig())
+	wantLeaveBy(t, "warren0", "203.0.113.9")
 	netnstest.Sh(t, "ip link del warren0; ip link add warren0 type veth") // the process was killed
 	wantLeaveBy(t, "eth0", "203.0.113.9", "2001:db8:1::9")
 	next, err := newLinkRouter("warren0")

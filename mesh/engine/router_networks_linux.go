@@ -31,17 +31,17 @@ func (t tableRoute) String() string { return t.to.String() }
 func (r *linkRouter) setRemote(want remote) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if reflect.DeepEqual(r.remote, want) {
+	if r.refused == nil && reflect.DeepEqual(r.remote, want) {
 		return nil
 	}
 	r.remote = want
 	return r.routeRemote()
 }
 
-func (r *linkRouter) hiddenPrefixes() []netip.Prefix {
+func (r *linkRouter) unrouted() ([]netip.Prefix, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.hidden
+	return r.hidden, r.refused
 }
 
 // hasRemote tells that the system's other routes and rules matter.
@@ -53,7 +53,8 @@ func (r *linkRouter) hasRemote() bool {
 
 // routeRemote sets the routes and rules that r.remote needs where the machine is now.
 // It adds before it removes, so that no packet slips past in between.
-func (r *linkRouter) routeRemote() error {
+func (r *linkRouter) routeRemote() (err error) {
+	defer func() { r.refused = err }()
 	routes, err := r.remoteRoutes()
 	if err != nil {
 		return err

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -62,6 +63,10 @@ func (s routingService) UseExit(ctx context.Context, req *gatewayv1.UseExitReque
 	}
 	if err := m.Exit.Choose(ctx, site.Exit.Name); err != nil {
 		return nil, err
+	}
+	if _, refused := m.Engine.Unrouted(); refused != nil {
+		return nil, cmp.Or[error](m.Exit.Choose(ctx, before),
+			fault.New(fault.Unavailable, "the kernel refuses the exit's routes: %w", refused).Try("a kernel with policy routing for IPv4 and IPv6"))
 	}
 	return &gatewayv1.UseExitResponse{Exit: x.describe(site), Changed: before != site.Exit.Name}, nil
 }
