@@ -41,7 +41,7 @@ func TestFaultS05Offers(t *testing.T) {
 			mine, other := o.fresh(), o.fresh()
 			other.Verb, other.OsUser, other.Reason, other.Request, other.Time = "other", "root", "another", []byte("y"), mine.Time+1
 			other.Fingerprint[0], other.Mesh, other.Device = 1, make([]byte, 32), make([]byte, 16)
-			other.Technician, other.TechnicianNode = make([]byte, 32), make([]byte, 16)
+			other.Technician, other.TechnicianNode, other.Host = make([]byte, 32), make([]byte, 16), "nas"
 			mixed := proto.CloneOf(mine)
 			mixed.ProtoReflect().Set(fields.Get(i), other.ProtoReflect().Get(fields.Get(i)))
 			payload, err := proto.Marshal(mixed)
