@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestVerdicts(t *testing.T) {
+func TestLabVerdicts(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		cells         cells
