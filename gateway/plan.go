@@ -12,6 +12,8 @@ type Plan struct {
 	Routes []Route
 	// Overlay are the mesh's own prefixes.
 	Overlay []netip.Prefix
+	// Virtual are the virtual prefixes of all sites, which no LAN host may send from.
+	Virtual []netip.Prefix
 	// Exit are the destinations that it serves as an exit; none where it is no exit.
 	Exit []netip.Prefix
 	// Clients are those in force whose tunnels end here.

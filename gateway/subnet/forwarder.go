@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"net/netip"
 	"reflect"
+	"slices"
 	"sync/atomic"
 
 	"warren/gateway"
@@ -49,6 +50,7 @@ type Forwarder struct {
 type service struct {
 	routes        []gateway.Route
 	overlay, exit []netip.Prefix
+	guarded       []netip.Prefix // sources that belong in the tunnel
 }
 
 // New changes nothing yet.
@@ -81,7 +83,7 @@ func (f *Forwarder) notify() {
 // serviceOf is nil for a plan that serves nothing. Clients need no forwarding, but
 // their addresses have to be guarded against spoofing.
 func serviceOf(p gateway.Plan) *service {
-	s := &service{overlay: p.Overlay, exit: p.Exit}
+	s := &service{overlay: p.Overlay, exit: p.Exit, guarded: slices.Concat(p.Overlay, p.Virtual)}
 	for _, r := range p.Routes {
 		if !r.Prefix.Addr().IsLoopback() {
 			s.routes = append(s.routes, gateway.Route{Prefix: r.Prefix, Virtual: r.Virtual})

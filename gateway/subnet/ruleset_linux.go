@@ -17,7 +17,7 @@ chain antispoof {
 	type filter hook prerouting priority -300; policy accept;
 	iifname { $tunnel, "lo" } accept
 	# A provider may use the mesh's IPv4 range too, so the routes decide.
-	IP saddr $overlay fib saddr . iif oif missing drop
+	IP saddr $guarded fib saddr . iif oif missing drop
 	IP daddr $overlay fib daddr type local fib daddr . iif type != local drop
 	IP saddr $own fib daddr type unicast fib saddr . iif oif missing drop
 }
@@ -154,7 +154,7 @@ func sets(f family, s *service, host topology) map[string]string {
 	}
 	return map[string]string{
 		"family": string(f), "overlay": set(s.overlay), "exit": set(s.exit, host.local()...),
-		"own": set(own), "virtual": set(virtual),
+		"own": set(own), "virtual": set(virtual), "guarded": set(s.guarded),
 		"to_own": braces("%s", toOwn), "to_virtual": braces("%s", toVirtual),
 	}
 }

@@ -19,6 +19,11 @@ func (b *builder) serve() {
 	}
 	c, g := &b.plan.Mesh, &b.plan.Gateway
 	g.Overlay = c.Routes
+	for _, site := range b.view.Log.Sites() {
+		for _, r := range site.Routes {
+			g.Virtual = append(g.Virtual, r.Virtual)
+		}
+	}
 	b.site, _ = b.view.Log.Site(b.self.Site)
 	for _, r := range b.site.Routes {
 		route := gateway.Route{Prefix: r.Prefix, Virtual: r.Virtual, Probes: r.Probes}
