@@ -28,6 +28,9 @@ describe("the overview's findings", () => {
 		expect(lines([problem("one-admin", "kim", "info")], alerts)).toEqual([]);
 		expect(isChecked(alerts)).toBe(true);
 	});
+	it("lead to the site that cannot be reached", () => {
+		expect(findingsOf([problem("site-unreachable", "Paris Nord")], listed([]), true, en)[0]?.to).toBe("#/sites/Paris%20Nord");
+	});
 	it("put the worst first, and acknowledged alerts behind their equals", () => {
 		const alerts = [alert("Seen", { acknowledgedBy: "kim" }), alert("Note", { severity: "info" }), alert("Own", { severity: "page" }), alert("Worst", { severity: "critical" })];
 		expect(lines([problem("device-offline", "wall-1")], listed(alerts))).toEqual(["bad: Worst", "warn: wall-1 is offline", "warn: Own", "warn: Seen", "off: Note"]);

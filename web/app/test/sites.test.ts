@@ -5,6 +5,8 @@ import { DeviceSchema } from "../src/gen/local_pb";
 import { SiteSchema } from "../src/gen/site_pb";
 import { stateOf, toneOf } from "../src/lib/state";
 import { healthOf, hostPage, siteOf, withStates } from "../src/site/model";
+import { en } from "../src/text/en";
+import { problemWords } from "../src/text/problem";
 
 const site = (fields: MessageInitShape<typeof SiteSchema>) => create(SiteSchema, fields);
 
@@ -24,6 +26,12 @@ test("a trouble shows, and a gateway is missed only where there is something to 
 	expect(healthOf(site({ gateways: [{ state: "ready", troubles: [{ code: "x" }] }] }))).toBe("degraded");
 	expect(healthOf(site({ members: 3 }))).toBeUndefined();
 	expect(healthOf(site({ hosts: [{ name: "printer" }] }))).toBe("no-gateway");
+});
+
+test("a trouble without its arguments does not break the page", () => {
+	for (const code of Object.keys(en.problems)) {
+		expect(problemWords({ code, args: [], summary: "", hint: "" }, en).join()).not.toContain("undefined");
+	}
 });
 
 test("a renamed site is found again, and not mistaken for one with the same subnet", () => {

@@ -229,7 +229,7 @@ async function removals(s, page) {
 		await button(page, `Remove ${name}`).waitFor({ state: "detached" });
 	}
 	await s.go(page, "#/audit");
-	await row(page, "site changed").first().waitFor();
+	await row(page, "site changed").getByText("Removed · Hosts: nas").waitFor();
 	await s.picture(page, "site-audit");
 }
 
@@ -242,6 +242,12 @@ async function denied(s) {
 	await visible(page, "No clients yet");
 	assert((await page.locator("main").getByRole("button").count()) === 0, "somebody without rights is offered a button");
 	await s.picture(page, "site-denied");
+	s.warren("technicians", "grant", "remy", "--on", "printer", "--verb", "forward", "--yes");
+	await button(page, "Web page").waitFor();
+	assert((await page.locator("main").getByRole("button").count()) === 1, "more is offered than was granted");
+	await s.go(page, "#/overview");
+	await visible(page, "You have access to 1 LAN host");
+	await page.close();
 }
 
 async function noneAndMany(s) {

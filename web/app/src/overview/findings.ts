@@ -62,8 +62,20 @@ function ofProblem(p: Problem, admin: boolean, t: Text): Finding {
 		what,
 		next: !admin && forAdmins.has(p.code) ? t.overview.askAdmin : next,
 		since: Number(p.since),
-		to: p.code === "devices-offline" ? hrefWith("devices", { state: "offline" }) : p.target === "" ? undefined : href("devices", p.target, "path"),
+		to: pageAbout(p),
 	};
+}
+
+function pageAbout(p: Problem): string | undefined {
+	switch (p.code) {
+		case "devices-offline":
+			return hrefWith("devices", { state: "offline" });
+		case "site-unreachable":
+		case "gateway-failed-over":
+			return href("sites", p.args[0] ?? "");
+		default:
+			return p.target === "" ? undefined : href("devices", p.target, "path");
+	}
 }
 
 function ofDoubt(alerts: Polled<ListAlertsResponse>, problems: Problem[], t: Text): Finding[] {

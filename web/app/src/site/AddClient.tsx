@@ -134,6 +134,7 @@ function Configuration({ added, close }: { added: AddClientResponse; close: () =
 					<Command text={added.suggestedGrant} />
 				</>
 			)}
+			<h3>{w.configuration}</h3>
 			<pre className="pasted">{config}</pre>
 		</Dialog>
 	);

@@ -48,7 +48,7 @@ export function Hosts({ site }: { site: Site }): ReactElement {
 						cell: (h) => (
 							<>
 								<strong className="site-address">{h.name}</strong>
-								{h.virtual !== "" && <div className="dim small site-address">{h.dnsName}</div>}
+								{h.virtual !== "" && <div className="dim small site-address hide-s">{h.dnsName}</div>}
 							</>
 						),
 					},

@@ -121,6 +121,7 @@ export const audit: Text["audit"] = {
 	after: "Nachher",
 	root: "Root-Hash",
 	detail: "Details",
+	removed: "Entfernt",
 	allActs: "Alle Ereignisse",
 	acts: [
 		"unbekannt",

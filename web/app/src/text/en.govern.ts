@@ -121,6 +121,7 @@ export const audit = {
 	after: "After",
 	root: "Root hash",
 	detail: "Details",
+	removed: "Removed",
 	allActs: "All events",
 	acts: [
 		"unknown",

@@ -1,3 +1,5 @@
+import { s } from "./en.plural";
+
 export const sites = {
 	sub: "Branch offices and their LANs, reached through gateways.",
 	empty: "No sites yet",
@@ -84,6 +86,7 @@ export const hosts = {
 	password: "VNC password",
 	passwordNote: "It is sent to the gateway and not stored.",
 	wrongPassword: "The host rejected this password.",
+	yours: (n: number) => `You have access to ${n} LAN host${s(n)}`,
 	noFiles: "Files cannot be uploaded to a LAN host",
 	noGrant: (name: string) => `No grant lets you open a session on ${name}.`,
 	removeWhat: "Its DNS name stops resolving and its sessions end. Nothing changes on the host itself.",
@@ -97,7 +100,7 @@ export const clients = {
 	filter: "Client, owner or tag…",
 	gateway: "Gateway",
 	handshake: "Last handshake",
-	days: (n: number) => (n === 1 ? "1 day" : `${n} days`),
+	days: (n: number) => `${n} day${s(n)}`,
 	endpointNote: "Where the client reaches the gateway. Leave this empty to use the address that the gateway reports.",
 	exit: "Send all of its internet traffic through this site",
 	dns: "Use the gateway as its DNS server, so that the mesh's names resolve",
@@ -109,6 +112,7 @@ export const clients = {
 	added: (name: string) => `Set up ${name}`,
 	once: "This is shown only once.",
 	onceWhy: "It contains the private key, which warren does not keep. If you lose it, revoke the client and add it again.",
+	configuration: "Configuration",
 	qr: "QR code of the configuration",
 	scan: "Scan it in the WireGuard app, or import the file.",
 	tooLong: "The configuration is too long for a QR code. Import the file.",
@@ -123,7 +127,7 @@ export const exit = {
 	turnOn: "Turn on",
 	turnOff: "Turn off",
 	onTitle: "Turn on the exit",
-	onWhat: "Traffic through the exit appears under this site's public address. Using it takes a grant in the policy.",
+	onWhat: "Traffic through the exit appears under this site's public address. Using it requires a grant in the policy.",
 	offTitle: "Turn off the exit?",
 	offWhat: "Machines and clients that use it can no longer reach the internet through this site.",
 };

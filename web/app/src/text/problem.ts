@@ -9,7 +9,11 @@ export function problemWords(p: Pick<Problem, "code" | "args" | "summary" | "hin
 		return p.hint === "" ? [capital(p.summary)] : [capital(p.summary), `${t.common.try} ${p.hint}`];
 	}
 	const sentence = t.problems[p.code as keyof Text["problems"]];
-	return typeof sentence === "function" ? sentence(...p.args.map(plain)) : sentence;
+	if (typeof sentence !== "function") {
+		return sentence;
+	}
+	// A gateway may report a code without its arguments.
+	return sentence(...Array.from({ length: Math.max(sentence.length, p.args.length) }, (_, i) => plain(p.args[i] ?? "")));
 }
 
 const capital = (s: string): string => s.charAt(0).toUpperCase() + s.slice(1);

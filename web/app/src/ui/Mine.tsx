@@ -1,5 +1,6 @@
 import type { ReactElement } from "react";
 import { useDevices, useMine } from "../api/queries";
+import { useSites } from "../api/sites";
 import { href } from "../lib/router";
 import { stateOf, toneOf } from "../lib/state";
 import { openTerminal } from "../term/tabs";
@@ -14,11 +15,12 @@ const most = 12;
 export function Mine(): ReactElement {
 	const t = useText();
 	const devices = useDevices().data ?? [];
+	const hosts = useSites().data?.flatMap((s) => s.hosts.filter((h) => h.verbs.length > 0)).length ?? 0;
 	return (
 		<Card title={t.mine.title} actions={<a href={href("devices")}>{t.device.allDevices}</a>} flush>
 			<Await query={useMine()} rows={3}>
 				{({ places }) =>
-					places.length === 0 ? (
+					places.length + hosts === 0 ? (
 						<Empty icon="access" title={t.mine.none}>
 							{t.mine.noneHint}
 						</Empty>
@@ -54,6 +56,11 @@ export function Mine(): ReactElement {
 								})}
 							</ul>
 							{places.length > most && <footer className="pad dim small">{t.mine.more(places.length - most)}</footer>}
+							{hosts > 0 && (
+								<footer>
+									<a href={href("sites")}>{t.hosts.yours(hosts)}</a>
+								</footer>
+							)}
 						</>
 					)
 				}
