@@ -41,6 +41,7 @@ func deeds() []deedOnTheWay {
 		{"a change of policy", (*upgrade).changesPolicy},
 		{"a change of records", (*upgrade).changesRecords},
 		{"a signed document", (*upgrade).signsDocument},
+		{"a route", (*upgrade).addsRoute},
 	}
 }
 
@@ -187,6 +188,32 @@ func (u *upgrade) signsDocument() {
 	u.opensShells()
 }
 
+// addsRoute is refused until all controllers run this build. From then on it names the
+// older members, which are not sent it and go on working.
+func (u *upgrade) addsRoute() {
+	u.t.Helper()
+	if !u.runs(u.anna) {
+		return
+	}
+	lan := fmt.Sprintf("127.9.%d.0/24", u.changes)
+	if slices.ContainsFunc(u.controllers, func(o *daemon) bool { return !u.runs(o) }) {
+		u.anna.refused(6, "once every controller has this version of warren", "gateway", "routes", "add", lan)
+		return
+	}
+	behind := read[struct{ Behind []string }](u.anna, "gateway", "routes", "add", lan).Behind
+	for _, o := range u.members {
+		if u.runs(o) {
+			until(u.t, patience, o.name+" knows the route", func() bool {
+				return slices.Contains(read[struct{ Routes []string }](o, "device", "kiosk").Routes, lan)
+			})
+		} else if !slices.Contains(behind, o.name) {
+			u.t.Errorf("%s is not among the older members %q", o.name, behind)
+		}
+	}
+	u.anna.must("audit", "verify")
+	u.opensShells()
+}
+
 // works does every deed once.
 func (u *upgrade) works(when string) {
 	u.t.Helper()
@@ -233,7 +260,7 @@ func TestRollingUpgrade(t *testing.T) {
 	u.hq = m.found()
 	u.controllers = append(m.grow(u.hq, "hq-2", "hq-3"), u.hq)
 	u.anna = m.join(u.hq, "anna", "--role", "technician", "--admin")
-	kiosk, web := m.join(u.anna, "kiosk", "--tag", "kiosk"), m.join(u.anna, "web")
+	kiosk, web := m.join(u.anna, "kiosk", "--tag", "kiosk", "--role", "gateway", "--site", "Paris"), m.join(u.anna, "web")
 	u.devices = []*daemon{kiosk, web}
 	u.members = append([]*daemon{u.anna, kiosk, web}, u.controllers...)
 
