@@ -10,9 +10,11 @@ import (
 
 	gatewayv1 "warren/api/warren/gateway/v1"
 	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/command"
 	"warren/consensus/state"
 	"warren/consensus/trust"
 	"warren/node/fault"
+	"warren/node/peertls"
 )
 
 const addLAN = `add_route {prefix: "192.168.1.0/24"} `
@@ -161,5 +163,22 @@ func TestGatewayRoleRefused(t *testing.T) {
 	}
 	if err := checkRoles(log, []*warrenv1.MemberChange{{Node: gw.ID[:], Gateway: new(false)}}); fault.KindOf(err) != fault.Conflict {
 		t.Errorf("a gateway with a client: %v", err)
+	}
+}
+
+// It cannot sign on top of changes that it is not sent, however often it tries.
+func TestOlderAdminIsToldToUpgrade(t *testing.T) {
+	t.Parallel()
+	w, _, _ := editing(t)
+	w.memberAt("gw", "gateway", "Paris")
+	admin := peertls.Peer{ID: w.member().Self}
+	w.view.Heard(admin.ID, 5, time.Now())
+	s, change := ControllerService{View: w.view}, command.Command{Kind: command.MembersChanged}
+	if err := s.mayOrder(admin, change); err != nil {
+		t.Errorf("without sites: %v", err)
+	}
+	w.mustEditSite(addLAN)
+	if err := s.mayOrder(admin, change); fault.KindOf(err) != fault.Conflict {
+		t.Errorf("with a site: %v", err)
 	}
 }
