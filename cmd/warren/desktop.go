@@ -68,6 +68,9 @@ func desktopPage(ctx context.Context, c *client.Local, word string) (string, err
 	if d.GetRevoked() {
 		return "", fault.New(fault.Denied, "device %q was revoked", d.GetName()).Try("a new invite, to let it join again")
 	}
+	if d.GetRole() == client.RoleClient {
+		return "", client.NoSessions(d.GetName())
+	}
 	return "/devices/" + d.GetId() + "/desktop", nil
 }
 

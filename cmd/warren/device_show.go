@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	fleetv1 "warren/api/warren/fleet/v1"
+	gatewayv1 "warren/api/warren/gateway/v1"
 	"warren/node/client"
 	"warren/node/fault"
 )
@@ -38,6 +39,8 @@ type description struct {
 	events *fleetv1.EventsResponse
 	// alerts are lines for people.
 	alerts []string
+	// client is set for a stock WireGuard client.
+	client *gatewayv1.Client
 }
 
 func newDevice(a *app) *cobra.Command {
@@ -60,6 +63,7 @@ controllers, so it is there while the machine is off.`,
 				return a.printJSON(d.json())
 			case len(wanted) == 0:
 				d.alerts = firingAlerts(ctx, c, d.GetHit())
+				d.client = asClient(ctx, c, d.GetHit().GetRecord())
 				return a.printDescription(d)
 			}
 			return a.printDeviceLists(d, wanted)
@@ -145,6 +149,8 @@ func (a *app) printDescription(d description) error {
 		{"id", r.GetId()},
 		{"role", r.GetRole()},
 		{"state", stateWords(r)},
+		{"gateway", d.client.GetGateway()},
+		{"handshake", clock(seconds(d.client.GetLastHandshake()))},
 		{"last seen", clock(millis(d.GetHit().GetSummary().GetLastSeen()))},
 		{"addresses", strings.Join(r.GetAddresses(), ", ")},
 		{"tags", dash(strings.Join(r.GetTags(), ", "))},

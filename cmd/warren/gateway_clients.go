@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	fleetv1 "warren/api/warren/fleet/v1"
 	gatewayv1 "warren/api/warren/gateway/v1"
 	warrenv1 "warren/api/warren/v1"
 	"warren/node/client"
@@ -149,7 +150,7 @@ func newClientsRemove(a *app) *cobra.Command {
 		switch d := r.GetDevice(); {
 		case err != nil:
 			return err
-		case d.GetRole() != "client":
+		case d.GetRole() != client.RoleClient:
 			return fault.New(fault.Invalid, "%q is not a WireGuard client", d.GetName()).Try("warren gateway clients")
 		case d.GetRevoked():
 			return fault.New(fault.Conflict, "%q is already revoked", d.GetName()).Try("warren gateway clients")
@@ -168,6 +169,20 @@ func clientNames(ctx context.Context, c *client.Local) (names []string) {
 		names = append(names, one.GetName())
 	}
 	return names
+}
+
+// asClient is a device as gateway clients lists it; nil where it is not listed.
+func asClient(ctx context.Context, c *client.Local, d *fleetv1.DeviceRecord) *gatewayv1.Client {
+	if d.GetRole() != client.RoleClient {
+		return nil
+	}
+	r, _ := c.Clients.List(ctx, &gatewayv1.ListClientsRequest{})
+	for _, one := range r.GetClients() {
+		if one.GetId() == d.GetId() {
+			return one
+		}
+	}
+	return nil
 }
 
 // sayClientsGo tells whoever revokes a gateway that its clients go with it.

@@ -12,10 +12,6 @@ import (
 	"warren/node/view"
 )
 
-// roleClient is the role that lists show for a stock WireGuard client. Its record has
-// the role device, which older members can read.
-const roleClient = "client"
-
 // clientService manages stock WireGuard clients.
 type clientService struct{ *Local }
 
@@ -141,13 +137,4 @@ func unixOrZero(t time.Time) int64 {
 		return 0
 	}
 	return t.Unix()
-}
-
-// runsWarren refuses what needs a node at the other end.
-func runsWarren(d trust.Device) error {
-	if d.Client == nil {
-		return nil
-	}
-	return fault.New(fault.Denied, "%q is a WireGuard client: it does not run warren, so it has no sessions", d.Name).
-		Try("an \"ip\" grant in the policy, to reach its own services at %s", d.IPv4).Because("client").Says(fault.StockClient, d.Name)
 }

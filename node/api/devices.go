@@ -7,6 +7,7 @@ import (
 	"warren/consensus/trust"
 	"warren/mesh/gossip"
 	"warren/mesh/identity"
+	"warren/node/client"
 )
 
 // Devices implements NodeService.
@@ -65,7 +66,7 @@ func deviceOf(log *trust.Log, d trust.Device, online bool) *warrenv1.Device {
 	}
 	out.Expires = unixOrZero(d.NotAfter)
 	if d.Client != nil {
-		out.Role, out.Expires = roleClient, unixOrZero(d.Client.Expires)
+		out.Role, out.Expires = client.RoleClient, unixOrZero(d.Client.Expires)
 	}
 	return out
 }

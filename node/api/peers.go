@@ -15,6 +15,7 @@ import (
 	"warren/mesh/engine"
 	"warren/mesh/gossip"
 	"warren/mesh/identity"
+	"warren/node/client"
 	"warren/node/fault"
 )
 
@@ -179,8 +180,8 @@ const peerWait = 3 * time.Second
 // peer is d as the plan's peer. A member that has stated no keys yet gets a
 // moment to do so.
 func (m *Member) peer(ctx context.Context, d trust.Device) (mesh.Peer, error) {
-	if err := runsWarren(d); err != nil {
-		return mesh.Peer{}, err
+	if d.Client != nil {
+		return mesh.Peer{}, client.NoSessions(d.Name)
 	}
 	deadline := time.Now().Add(peerWait)
 	for {

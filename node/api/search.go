@@ -163,7 +163,7 @@ func (f *finder) keep(devices []search.Device, verdicts []search.Verdict) []sear
 		switch {
 		case verdicts[i] == search.Yes:
 			out = append(out, d)
-		case verdicts[i] == search.Undecided && !d.Record.GetRevoked() && d.Record.GetRole() != roleClient:
+		case verdicts[i] == search.Undecided && !d.Record.GetRevoked() && d.Record.GetRole() != client.RoleClient:
 			f.undecided++
 		}
 	}
@@ -255,7 +255,7 @@ func (f *finder) hits(ctx context.Context, req *fleetv1.SearchRequest, devices [
 func (f *finder) hit(d search.Device, readable bool) *fleetv1.SearchHit {
 	out := &fleetv1.SearchHit{Record: d.Record, Summary: d.Summary}
 	switch inv := d.Summary.GetInventory(); {
-	case d.Record.GetRole() == roleClient:
+	case d.Record.GetRole() == client.RoleClient:
 		out.InventoryState = fleetv1.InventoryState_INVENTORY_STATE_NO_AGENT
 	case f.summaries == nil && f.blind != nil && fault.KindOf(f.blind) != fault.Denied:
 		out.InventoryState = fleetv1.InventoryState_INVENTORY_STATE_NO_CONTROLLER

@@ -11,6 +11,8 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/api/warren/fleet/v1/fleetv1connect"
+	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/policy"
 	"warren/consensus/state/statetest"
 	"warren/fleet"
 	"warren/mesh/gossip"
@@ -88,6 +90,32 @@ func TestPrivateMachinesDeliverTheirInventoryOnly(t *testing.T) {
 		if _, err := d.Deliver(ctx, &fleetv1.Batch{Lane: string(lane)}); fault.KindOf(err) != want {
 			t.Errorf("%s: %v", lane, err)
 		}
+	}
+}
+
+func TestWireGuardClientsAreNotMonitored(t *testing.T) {
+	m := statetest.New(t, "shop")
+	log := m.Log()
+	log, err := log.Append(m.Append(log, m.Record(log, m.Invite(log, 1), 1)).GetEntries()...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	hq, phone := log.Controllers()[0], m.Machine(1).ID()
+	log, err = log.Amend(nil, m.Change(log,
+		&warrenv1.MemberChange{Node: hq[:], Gateway: new(true)},
+		&warrenv1.MemberChange{Node: phone[:], Client: &warrenv1.ClientRecord{Gateway: hq[:], Wireguard: m.Machine(1).Public()}},
+	).GetChanges()...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	p, err := policy.Parse([]byte(`{"grants": [{"src": ["role:admin"], "dst": ["*"], "verbs": ["view"]}]}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := rosters{self: hq, awaited: map[identity.NodeID]time.Time{}}
+	got := r.next(Mesh{View: view.Now{Log: log, Policy: p}, WasUp: func(identity.NodeID) bool { return false }}, identity.NodeID.String, statetest.Epoch)
+	if len(got.GetMachines()) != 1 || !got.GetReaders()[0].GetAll() {
+		t.Errorf("%v, want the controller alone, and an admin who reads all", got)
 	}
 }
 
