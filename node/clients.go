@@ -50,6 +50,8 @@ func (m *member) clientsPart() part {
 	}
 }
 
+func (m *member) clientCount() int { return len(m.now().Gateway.Clients) }
+
 func (m *member) clientGateway() *api.ClientGateway {
 	return &api.ClientGateway{Key: m.key, View: m.view, Server: m.clients, Engine: m.engine, Public: m.public.given}
 }

@@ -52,6 +52,17 @@ func collectFrom(mode engine.Mode) int64 {
 	return 512 << 20
 }
 
+// percentAtWork is how much garbage may pile up on a busy node with so many stock
+// WireGuard clients. Each of their packets leaves some, and the buffers of two tunnel
+// devices count as in use: workPercent of that would double a large gateway's memory.
+func percentAtWork(clients int) int {
+	const many, percent = 100, 10
+	if clients >= many {
+		return percent
+	}
+	return workPercent
+}
+
 // calm notices when a node rests that has worked. Both are bytes allocated: when
 // it was tidied last, and when it was looked at last.
 type calm struct{ tidied, seen uint64 }
@@ -68,7 +79,7 @@ func (c *calm) tidy(allocated uint64) bool {
 }
 
 // keepSmall gives memory back that an idle node has no use for, until ctx ends.
-func keepSmall(ctx context.Context) error {
+func keepSmall(ctx context.Context, clients func() int) error {
 	if os.Getenv("GOGC") != "" { // who sets it knows better
 		return nil
 	}
@@ -106,8 +117,8 @@ func keepSmall(ctx context.Context) error {
 			program.drop() // the collector has read tables of all that runs
 			continue
 		}
-		debug.SetGCPercent(workPercent)
 		for working := true; working; {
+			debug.SetGCPercent(percentAtWork(clients()))
 			was = allocated()
 			select {
 			case <-ctx.Done():

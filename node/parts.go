@@ -84,7 +84,7 @@ func (m *member) parts(listeners []net.Listener) []part {
 		{name: "clones", run: m.watchClones, problems: m.cloneProblems},
 		{name: "renewal", run: m.renew},
 		{name: "audit", run: m.auditor.run, problems: m.auditor.problems},
-		{name: "memory", run: keepSmall},
+		{name: "memory", run: func(ctx context.Context) error { return keepSmall(ctx, m.clientCount) }},
 		{name: "local discovery", run: m.discover, optional: true},
 		{name: "public names", run: func(ctx context.Context) error { return m.public.run(ctx, m.engine.Refresh) }, optional: true},
 	}

@@ -56,7 +56,10 @@ func onLoopback() (*net.UDPConn, error) {
 
 func start(t *testing.T, cfg Config) *rig {
 	r := &rig{t: t, forwarded: make(chan []byte, 1000)}
-	cfg.Key, cfg.Forward = gatewayKey(), func(packet []byte) { r.forwarded <- bytes.Clone(packet) }
+	cfg.Key = gatewayKey()
+	if cfg.Forward == nil {
+		cfg.Forward = func(packet []byte) { r.forwarded <- bytes.Clone(packet) }
+	}
 	if cfg.Listen == nil {
 		cfg.Listen = onLoopback
 	}
@@ -253,6 +256,21 @@ func TestEveryPacketLeavesTheWindows(t *testing.T) {
 			defer w.mu.Unlock()
 			return w.round == round && w.pending == 0
 		})
+	}
+}
+
+func TestPacketThatTheMeshHasNotTakenFillsTheWindow(t *testing.T) {
+	entered, release := make(chan struct{}), make(chan struct{})
+	r := start(t, Config{Forward: func([]byte) { close(entered); <-release }})
+	defer close(release)
+	p, err := clientstest.Import(r.add("127.0.0.1").Text())
+	must(t, err)
+	p.Conn = r.dial(p)
+	must(t, p.Handshake(time.Now(), waittest.Patience))
+	must(t, p.Send(clientstest.UDP(p.Address, member, 7, nil)))
+	waittest.Next(t, "the packet", entered)
+	if n := r.wg.Load().bind.inbound.pending; n != 1 {
+		t.Errorf("%d packets are pending, want 1", n)
 	}
 }
 

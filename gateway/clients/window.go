@@ -8,8 +8,9 @@ import (
 const (
 	// windowSize is how many packets may be inside wireguard-go in one direction.
 	windowSize = 48
-	// roundTime is how long a full window waits for packets that may have been dropped.
-	roundTime = 20 * time.Millisecond
+	// A full window takes its packets for dropped when none has come out for stallTime,
+	// or when its round is older than roundTime.
+	stallTime, roundTime = 40 * time.Millisecond, time.Second
 )
 
 // window limits the packets that wireguard-go works on. It keeps each in a buffer of
@@ -26,32 +27,39 @@ type window struct {
 
 func newWindow() *window { return &window{freed: make(chan struct{}, 1)} }
 
-// enter waits for room, roundTime at most, and gives the round for leave. It is for
-// one goroutine.
+// enter waits for room, and gives the round for leave. It is for one goroutine.
 func (w *window) enter() (round uint64) {
-	for {
-		round, wait := w.try()
-		if wait <= 0 {
+	for stalled := false; ; {
+		if round, ok := w.try(stalled); ok {
 			return round
 		}
 		select {
 		case <-w.freed:
-		case <-time.After(wait):
+		case <-time.After(stallTime):
+			stalled = true
 		}
 	}
 }
 
-func (w *window) try() (round uint64, wait time.Duration) {
+func (w *window) try(stalled bool) (round uint64, ok bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.pending >= windowSize {
-		if wait = roundTime - time.Since(w.began); wait > 0 {
-			return 0, wait
+		if !stalled && time.Since(w.began) < roundTime {
+			return 0, false
 		}
 		w.round, w.began, w.pending = w.round+1, time.Now(), 0
 	}
 	w.pending++
-	return w.round, 0
+	return w.round, true
+}
+
+// reenter counts a packet again that has left but still holds its buffer. It does not wait.
+func (w *window) reenter() (round uint64) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.pending++
+	return w.round
 }
 
 // leave tells that a packet has come out.

@@ -16,7 +16,7 @@ func TestFullWindowWaits(t *testing.T) {
 		began := time.Now()
 		time.AfterFunc(time.Millisecond, func() { w.leave(stale) })
 		time.AfterFunc(2*time.Millisecond, func() { w.leave(round) })
-		for _, want := range []time.Duration{2 * time.Millisecond, roundTime, roundTime} {
+		for _, want := range []time.Duration{2 * time.Millisecond, 2*time.Millisecond + stallTime, 2*time.Millisecond + stallTime} {
 			if w.enter(); time.Since(began) != want {
 				t.Errorf("entered after %s, want %s", time.Since(began), want)
 			}

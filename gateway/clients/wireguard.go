@@ -29,6 +29,7 @@ func newWireGuard(ctx context.Context, cfg Config, socket *net.UDPConn, roster f
 	ctx, w.cancel = context.WithCancel(ctx)
 	outbound := newWindow()
 	w.link = newLink(roster, outbound, func(c *client, packet []byte) {
+		defer w.bind.inbound.leave(w.bind.inbound.reenter()) // the mesh may be slow to take it
 		if q, ok := parseQuery(packet, roster().self); ok {
 			w.dns.serve(ctx, c, q)
 		} else {

@@ -64,7 +64,7 @@ func (m *machine) carriesEchoes(phones []*clientstest.Phone, member netip.Addr, 
 			<-time.After(every * time.Duration(i) / time.Duration(len(phones)))
 			for tick := time.Tick(every); time.Now().Before(end); <-tick {
 				_ = p.Send(clientstest.Echo(p.Address, member, payload)) // counts as a loss
-				if reply, _ := p.Receive(time.Second / 2); bytes.Contains(reply, payload) {
+				if reply, _ := p.Receive(2 * time.Second); bytes.Contains(reply, payload) {
 					total.Add(1)
 					err = nil
 				}
