@@ -60,7 +60,6 @@ func (c *Config) options() []option {
 	return []option{
 		{"listen", text(&c.Listen), func() error { return checkListen(c.Listen) }},
 		{"listen-tls", number(&c.ListenTLS), func() error { return checkListenTLS(c.ListenTLS, c.Listen) }},
-		{"clients-port", number(&c.ClientsPort), func() error { return checkClientsPort(c.ClientsPort, c.Listen) }},
 		{"public", texts(&c.Public), func() error { return checkPublic(c.Public) }},
 		{"loopback", truth(&c.Loopback), func() error { return nil }},
 		{"tun", text(&c.Tun), func() error { return checkTun(c.Tun, c.Loopback) }},
@@ -68,6 +67,7 @@ func (c *Config) options() []option {
 		{"names", text(&c.Names), func() error { return checkNames(c.Names) }},
 		{"accept-routes", negated(&c.RefuseRoutes), func() error { return nil }},
 		{"host-files", truth(&c.HostFiles), func() error { return nil }},
+		{"clients-port", number(&c.ClientsPort), func() error { return checkClientsPort(c.ClientsPort, c.Listen) }},
 		{"desktop-user", text(&c.DesktopUser), func() error { return checkUser(c.DesktopUser) }},
 		{"sample-seconds", number(&c.SampleSeconds), func() error { return checkSampleSeconds(c.SampleSeconds) }},
 		{"watch-certificates", texts(&c.WatchCertificates), func() error { return checkPatterns(c.WatchCertificates) }},

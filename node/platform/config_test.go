@@ -78,6 +78,7 @@ func TestConfigErrorsNameTheLine(t *testing.T) {
 		"port 0":          {"listen: :0\n", `want a port from 1 to 65535`},
 		"last port":       {"listen: :65533\n", "leaves no room"},
 		"listen on name":  {"listen: example.org:41820\n", "is no IP address"},
+		"clients on STUN": {"clients-port: 41821\n", "the node itself uses the ports 41820 to 41823"},
 		"same port":       {"listen: :5000\nlisten-tls: 5000\n", "warren.yaml:2: listen-tls: port 5000 is the listen port already"},
 		"default port":    {"listen-tls: 41820\n", "port 41820 is the listen port already"},
 		"public any":      {"public: ['0.0.0.0:1']\n", "nobody can reach"},
