@@ -45,7 +45,6 @@ func (f *forwarder) serve(ctx context.Context, c *client, q query) {
 	if own.Unpack(f.answer(q.message)) != nil {
 		return
 	}
-	own.RecursionAvailable = f.resolvers != nil
 	if own.RCode != dnsmessage.RCodeRefused || f.resolvers == nil {
 		f.send(q, own)
 		return

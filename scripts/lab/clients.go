@@ -26,6 +26,7 @@ func (t *teller) wgQuick(ns, config string) {
 	path := filepath.Join(t.dir, ns+".conf")
 	t.check(os.WriteFile(path, []byte(config), 0o600))
 	t.check(os.WriteFile(filepath.Join(filepath.Dir(hostsFile(ns)), "resolv.conf"), nil, 0o644))
+	t.check(os.WriteFile("/etc/resolv.conf", nil, 0o644)) // its mount point, in the story's own /etc
 	// The function stands in for resolvconf, and writes the namespace's own file.
 	t.in(ns, "bash", "-c", `resolvconf() { [ "$1" != -a ] || cat >/etc/resolv.conf; }; export -f resolvconf; wg-quick up "$0"`, path)
 }
@@ -134,7 +135,7 @@ func routerAsClient() story {
 			for _, address := range added.Addresses {
 				t.in(tablet.name, "ping", "-c", "1", "-w", "10", address)
 			}
-			public := (&host{machine: t.machine("www", t.internet())}).nginx()
+			public := (&host{machine: c.c1}).nginx()
 			from := httpURL(public.address, 80) + "/from"
 			tablet.fetches(from, t.in(web.name, "curl", "-fsS", from))
 			tablet.cannotFetch(httpURL(web.address, 80), "with a grant on the exit alone")

@@ -36,6 +36,7 @@ func benchClients() story {
 				t.check(err)
 				phones[i] = p
 			}
+			t.pause(time.Duration(t.scaled(5, 0)) * time.Second) // the work of adding them is not what is measured
 			for _, p := range phones {
 				t.check(p.Handshake(time.Now(), verbTime))
 			}
