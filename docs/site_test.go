@@ -102,7 +102,7 @@ func TestPagesAreMarkdown(t *testing.T) {
 		"/docs/":         {"<h1", `<a href="/docs/start"`, `<a href="/docs/" aria-current="page"`},
 		"/docs/start":    {"<pre><code class=\"language-sh\">sudo warren init --name home", "<title>A mesh in five minutes"},
 		"/docs/cli":      {"<table>", `href="/docs/verbs"`, `id="exit-codes"`},
-		"/docs/features": {"<td>works</td>"},
+		"/docs/features": {"<td>Mesh</td>"},
 	} {
 		w, body := ask(t, http.MethodGet, path)
 		if w.Code != http.StatusOK || w.Header().Get("Content-Type") != "text/html; charset=utf-8" {

@@ -49,7 +49,7 @@ func fakePhone(t *testing.T, gateway *machine) *userStack {
 		for {
 			select {
 			case b := <-queue:
-				in.Write([][]byte{b}, 0)
+				_, _ = in.Write([][]byte{b}, 0)
 			case <-t.Context().Done():
 				return
 			}
