@@ -12,7 +12,7 @@ func gatewaySteps() []step {
 		labStep("failover",
 			rowMaker{"fail-over after SIGKILL, worst", under("killed", 1, 5*time.Second)},
 			rowMaker{"fail-over after the LAN cable is pulled, worst", under("unplugged", 1, 5*time.Second)}),
-		labStep("names", rowMaker{"the answer to a DNS query, p99", under("answer", 0.99, time.Millisecond)}),
+		labStep("names", rowMaker{"the answer to a DNS query, p99", answerTime}),
 		labStep("clients",
 			rowMaker{"a gateway's memory with 500 busy phones", clientMemory("gateway_mb", "echoes_per_second")},
 			rowMaker{"the same, with phones that send as fast as they can", clientMemory("saturated_mb", "saturated_echoes_per_second")}),
@@ -41,6 +41,14 @@ func under(name string, p float64, bar time.Duration) cells {
 			bar:    "under " + short(bar), verdict: atMost(ratio(s.at(p), bar), 1, "%.2f"),
 		}, len(s) > 0
 	}
+}
+
+// answerTime has dnsmasq beside it, which shows how much of the tail is the machine's.
+func answerTime(f figures) (row, bool) {
+	ours, ok := under("answer", 0.99, time.Millisecond)(f)
+	theirs, _ := under("dnsmasq", 0.99, time.Millisecond)(f)
+	ours.peer = "dnsmasq: " + theirs.warren
+	return ours, ok
 }
 
 func clientMemory(memory, rate string) cells {

@@ -104,26 +104,32 @@ func benchNames() story {
 				return len(socket) > 3
 			})
 			server := netip.MustParseAddrPort(socket[3])
-			conn := c.laptop.dialUDP("", server.Addr().String(), int(server.Port()))
-			t.check(conn.SetDeadline(time.Now().Add(time.Minute)))
+			t.spawn(c.laptop.name, "dnsmasq", "--no-daemon", "--conf-file=/dev/null", "--no-resolv", "--no-hosts",
+				"--host-record="+strings.TrimSuffix(name.String(), ".")+","+paris.web4)
+			t.awaitListener(c.laptop.name, 53)
 			message := dnsmessage.Message{Questions: []dnsmessage.Question{{Name: name, Type: dnsmessage.TypeA, Class: dnsmessage.ClassINET}}}
 			query, err := message.Pack()
 			t.check(err)
 			answer, right := make([]byte, 512), dnsmessage.AResource{A: netip.MustParseAddr(paris.web4).As4()}
-			t.alternate(t.scaled(1000, 100), contenders{"answer": func() float64 {
-				t.pause(2 * time.Millisecond) // the node is asleep, as it usually is
-				began := time.Now()
-				_, err := conn.Write(query)
-				t.check(err)
-				n, err := conn.Read(answer)
-				took := time.Since(began)
-				t.check(err)
-				t.check(message.Unpack(answer[:n]))
-				if len(message.Answers) != 1 || message.Answers[0].Body.GoString() != right.GoString() {
-					t.fail("the answer is %#v", &message)
+			ask := func(port int) func() float64 {
+				conn := c.laptop.dialUDP("", server.Addr().String(), port)
+				t.check(conn.SetDeadline(time.Now().Add(time.Minute)))
+				return func() float64 {
+					t.pause(2 * time.Millisecond) // the server is asleep, as it usually is
+					began := time.Now()
+					_, err := conn.Write(query)
+					t.check(err)
+					n, err := conn.Read(answer)
+					took := time.Since(began)
+					t.check(err)
+					t.check(message.Unpack(answer[:n]))
+					if len(message.Answers) != 1 || message.Answers[0].Body.GoString() != right.GoString() {
+						t.fail("the answer is %#v", &message)
+					}
+					return milliseconds(took)
 				}
-				return milliseconds(took)
-			}})
+			}
+			t.alternate(t.scaled(3000, 100), contenders{"answer": ask(int(server.Port())), "dnsmasq": ask(53)})
 		},
 	}
 }
