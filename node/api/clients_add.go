@@ -136,7 +136,7 @@ func (m *Member) prepareClient(ctx context.Context, c newClient) (out *gatewayv1
 				return false
 			}
 		}
-		err = m.askOfClients(ctx, c.gateway, func(ctx context.Context, gateway gatewayv1connect.PeerClientServiceClient) (err error) {
+		err = m.askAboutClients(ctx, c.gateway, func(ctx context.Context, gateway gatewayv1connect.PeerClientServiceClient) (err error) {
 			out, err = gateway.Prepare(ctx, &gatewayv1.PrepareClientRequest{Wireguard: c.key.PublicKey().Bytes()})
 			return err
 		})

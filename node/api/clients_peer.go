@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"net"
-	"net/http"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -105,19 +104,19 @@ func (g *ClientGateway) Tunnels(ctx context.Context, req *gatewayv1.ClientTunnel
 	return out, nil
 }
 
-// askOfClients puts a question to a gateway, which may be this machine.
-func (m *Member) askOfClients(ctx context.Context, gateway trust.Device, ask func(context.Context, gatewayv1connect.PeerClientServiceClient) error) error {
+// askAboutClients puts a question to a gateway, which may be this machine.
+func (m *Member) askAboutClients(ctx context.Context, gateway trust.Device, ask func(context.Context, gatewayv1connect.PeerClientServiceClient) error) error {
 	if gateway.ID == m.Self {
 		return ask(peertls.WithPeer(ctx, peertls.Peer{ID: m.Self}), m.Clients)
 	}
-	t := peertls.Transport(func(ctx context.Context) (net.Conn, error) { return m.dialPeer(ctx, gateway) })
-	defer t.CloseIdleConnections()
-	return ask(ctx, gatewayv1connect.NewPeerClientServiceClient(&http.Client{Transport: t}, "http://peer", client.Options()...))
+	c, done := client.NewPeerClients(func(ctx context.Context) (net.Conn, error) { return m.dialPeer(ctx, gateway) })
+	defer done()
+	return ask(ctx, c)
 }
 
 // clientTunnels asks a gateway about one client, or about all where only is nil.
 func (m *Member) clientTunnels(ctx context.Context, gateway trust.Device, only []byte) (tunnels []*gatewayv1.ClientTunnel, err error) {
-	err = m.askOfClients(ctx, gateway, func(ctx context.Context, c gatewayv1connect.PeerClientServiceClient) error {
+	err = m.askAboutClients(ctx, gateway, func(ctx context.Context, c gatewayv1connect.PeerClientServiceClient) error {
 		r, err := c.Tunnels(ctx, &gatewayv1.ClientTunnelsRequest{Client: only})
 		tunnels = r.GetTunnels()
 		return err

@@ -75,19 +75,6 @@ func NewEnrol(key identity.NodeKey, id identity.NodeID, addresses []string) *Enr
 // Close drops the connection.
 func (e *Enrol) Close() { e.transport.CloseIdleConnections() }
 
-// NewPeer speaks to a member inside the overlay; dial gives a connection to
-// its peer port. The tunnel has proven who answers.
-func NewPeer(dial func(context.Context) (net.Conn, error)) (warrenv1connect.PeerServiceClient, func()) {
-	t := peertls.Transport(dial)
-	return warrenv1connect.NewPeerServiceClient(&http.Client{Transport: t}, "http://peer", Options()...), t.CloseIdleConnections
-}
-
-// NewNews speaks to a member as NewPeer does, of what all agree on.
-func NewNews(dial func(context.Context) (net.Conn, error)) (warrenv1connect.NewsServiceClient, func()) {
-	t := peertls.Transport(dial)
-	return warrenv1connect.NewNewsServiceClient(&http.Client{Transport: t}, "http://peer", Options()...), t.CloseIdleConnections
-}
-
 func over(key identity.NodeKey, id identity.NodeID, protocol string, addresses []string) (*http.Client, *http.Transport) {
 	t := Transport(key, id, protocol, func() []string { return addresses })
 	return &http.Client{Transport: t}, t

@@ -3,25 +3,15 @@ package client
 import (
 	"cmp"
 	"context"
-	"net"
-	"net/http"
 	"slices"
 
 	"connectrpc.com/connect"
 
 	warrenv1 "warren/api/warren/v1"
-	"warren/api/warren/v1/warrenv1connect"
-	"warren/node/peertls"
 )
 
 // detached is the detail of a listed session that is a detached terminal.
 const detached = "detached"
-
-// NewPeerTerminals speaks to a member as NewPeer does, of the terminals it holds.
-func NewPeerTerminals(dial func(context.Context) (net.Conn, error)) (warrenv1connect.PeerTerminalServiceClient, func()) {
-	t := peertls.Transport(dial)
-	return warrenv1connect.NewPeerTerminalServiceClient(&http.Client{Transport: t}, "http://peer", Options()...), t.CloseIdleConnections
-}
 
 // ListTerminals gives what the caller can resume on a device, or anywhere.
 func (l *Local) ListTerminals(ctx context.Context, device string) (*warrenv1.ListTerminalsResponse, error) {

@@ -1,0 +1,48 @@
+package client
+
+import (
+	"context"
+	"net"
+	"net/http"
+
+	"connectrpc.com/connect"
+
+	"warren/api/warren/gateway/v1/gatewayv1connect"
+	"warren/api/warren/v1/warrenv1connect"
+	"warren/mesh/identity"
+	"warren/node/peertls"
+)
+
+// PeerDial connects to a member's peer port. The tunnel has proven who answers.
+type PeerDial = func(context.Context) (net.Conn, error)
+
+// peerClient returns a client of one peer service, and a function that closes it.
+func peerClient[C any](dial PeerDial, newClient func(connect.HTTPClient, string, ...connect.ClientOption) C, opts ...connect.ClientOption) (C, func()) {
+	t := peertls.Transport(dial)
+	return newClient(&http.Client{Transport: t}, "http://peer", append(Options(), opts...)...), t.CloseIdleConnections
+}
+
+// NewPeer speaks to a member inside the overlay.
+func NewPeer(dial PeerDial) (warrenv1connect.PeerServiceClient, func()) {
+	return peerClient(dial, warrenv1connect.NewPeerServiceClient)
+}
+
+// NewNews speaks to a member about what all agree on.
+func NewNews(dial PeerDial) (warrenv1connect.NewsServiceClient, func()) {
+	return peerClient(dial, warrenv1connect.NewNewsServiceClient)
+}
+
+// NewPeerTerminals asks a member about the terminals it holds.
+func NewPeerTerminals(dial PeerDial) (warrenv1connect.PeerTerminalServiceClient, func()) {
+	return peerClient(dial, warrenv1connect.NewPeerTerminalServiceClient)
+}
+
+// NewPeerClients asks a gateway about its WireGuard clients.
+func NewPeerClients(dial PeerDial) (gatewayv1connect.PeerClientServiceClient, func()) {
+	return peerClient(dial, gatewayv1connect.NewPeerClientServiceClient)
+}
+
+// NewGatewayState asks a gateway for its state.
+func NewGatewayState(dial PeerDial) (gatewayv1connect.StateServiceClient, func()) {
+	return peerClient(dial, gatewayv1connect.NewStateServiceClient, connect.WithReadMaxBytes(2*identity.MaxPayload))
+}
