@@ -4,4 +4,6 @@
 // A Dialer takes addresses as members dial them, translates virtual ones, and
 // refuses what its Plan does not hold. It knows nothing of the policy: the tunnel's
 // packet rules come before it.
+//
+// Ping and AnswersTCP check whether a host is up, without a Plan.
 package dial

@@ -2,12 +2,10 @@ package reach
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"net"
 	"net/netip"
 	"slices"
-	"syscall"
 
 	"warren/gateway/dial"
 	"warren/gateway/wake"
@@ -47,20 +45,9 @@ func (OS) Answers(ctx context.Context, a netip.Addr) bool {
 		if port == ping {
 			return dial.Ping(ctx, a) == nil
 		}
-		return answersTCP(ctx, netip.AddrPortFrom(a, port))
+		return dial.AnswersTCP(ctx, netip.AddrPortFrom(a, port))
 	})
 	return ok
-}
-
-// answersTCP counts a refusal as an answer.
-func answersTCP(ctx context.Context, to netip.AddrPort) bool {
-	const refusedOnWindows = syscall.Errno(10061) // WSAECONNREFUSED
-	c, err := new(net.Dialer).DialContext(ctx, "tcp", to.String())
-	if err != nil {
-		return errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, refusedOnWindows)
-	}
-	c.Close()
-	return true
 }
 
 func hasCarrier(i net.Interface) bool {

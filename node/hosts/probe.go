@@ -9,7 +9,6 @@ import (
 
 	"warren/gateway/dial"
 	"warren/session"
-	"warren/session/forward"
 )
 
 // probeWait is how long a host has to answer each attempt.
@@ -35,13 +34,7 @@ func Serves(loopback bool, host netip.Addr) bool {
 func Probe(ctx context.Context, h session.Host) (rtt time.Duration, answers bool) {
 	echo := func(ctx context.Context) bool { return dial.Ping(ctx, h.Address) == nil }
 	connect := func(port uint16) func(context.Context) bool {
-		return func(ctx context.Context) bool {
-			c, err := new(net.Dialer).DialContext(ctx, "tcp", netip.AddrPortFrom(h.Address, port).String())
-			if err == nil {
-				_ = c.Close()
-			}
-			return err == nil || forward.FailureOf(err) == forward.Refused
-		}
+		return func(ctx context.Context) bool { return dial.AnswersTCP(ctx, netip.AddrPortFrom(h.Address, port)) }
 	}
 	for _, attempt := range []func(context.Context) bool{echo, connect(h.Web), connect(h.SSH)} {
 		brief, cancel := context.WithTimeout(ctx, probeWait)
