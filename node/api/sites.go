@@ -14,7 +14,6 @@ import (
 	gatewayv1 "warren/api/warren/gateway/v1"
 	"warren/consensus/policy"
 	"warren/consensus/trust"
-	"warren/gateway"
 	"warren/gateway/reach"
 	"warren/mesh/identity"
 	"warren/node/fault"
@@ -140,8 +139,8 @@ func (x siteIndex) host(s trust.Site, h trust.Host) *gatewayv1.Host {
 		Name: h.Name, Address: h.Address.String(), DnsName: dns.OfHost(x.log, s.Label, h.Name), Tags: h.Tags,
 		SshPort: uint32(h.SSH), WebPort: uint32(h.Web), VncPort: uint32(h.VNC),
 	}
-	if r, ok := s.RouteOf(h.Address); ok {
-		out.Virtual = gateway.Translate(h.Address, r.Virtual).String()
+	if a := dns.Virtual(s, h); a.IsValid() {
+		out.Virtual = a.String()
 	}
 	if h.MAC != [6]byte{} {
 		out.Mac = net.HardwareAddr(h.MAC[:]).String()

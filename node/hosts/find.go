@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"warren/consensus/trust"
-	"warren/gateway"
 	"warren/mesh/identity"
 	"warren/node/fault"
 	"warren/node/names"
@@ -41,7 +40,7 @@ func Find(log *trust.Log, word string) (*Host, error) {
 	var all []string
 	for _, site := range log.Sites() {
 		for _, h := range site.Hosts {
-			if h.Name == word || address.IsValid() && (address == h.Address || address == virtual(site, h)) {
+			if h.Name == word || address.IsValid() && (address == h.Address || address == names.Virtual(site, h)) {
 				if all = append(all, h.Name+"."+site.Label); found == nil {
 					found = hostOf(log, site, h)
 				}
@@ -75,13 +74,6 @@ func inSite(log *trust.Log, name, label string) (*Host, error) {
 func hostOf(log *trust.Log, site trust.Site, h trust.Host) *Host {
 	return &Host{
 		Host:    session.Host{Name: h.Name, Site: site.Label, Address: h.Address, SSH: h.SSH, Web: h.Web, VNC: h.VNC, MAC: h.MAC},
-		Virtual: virtual(site, h), Gateways: log.Gateways(site.Label),
+		Virtual: names.Virtual(site, h), Gateways: log.Gateways(site.Label),
 	}
-}
-
-func virtual(site trust.Site, h trust.Host) netip.Addr {
-	if route, ok := site.RouteOf(h.Address); ok {
-		return gateway.Translate(h.Address, route.Virtual)
-	}
-	return netip.Addr{}
 }

@@ -102,8 +102,17 @@ func deviceRecord(log *trust.Log, d trust.Device) Record {
 
 func hostRecord(log *trust.Log, site trust.Site, h trust.Host) Record {
 	r := Record{Name: OfHost(log, site.Label, h.Name), Kind: "host"}
-	if route, ok := site.RouteOf(h.Address); ok {
-		r.Addresses = []netip.Addr{gateway.Translate(h.Address, route.Virtual)}
+	if a := Virtual(site, h); a.IsValid() {
+		r.Addresses = []netip.Addr{a}
 	}
 	return r
+}
+
+// Virtual is the address that a host's name resolves to, or the zero Addr if no route
+// holds the host.
+func Virtual(site trust.Site, h trust.Host) netip.Addr {
+	if route, ok := site.RouteOf(h.Address); ok {
+		return gateway.Translate(h.Address, route.Virtual)
+	}
+	return netip.Addr{}
 }
