@@ -3,8 +3,6 @@ package node
 import (
 	"context"
 	"net/netip"
-	"slices"
-	"strings"
 	"sync/atomic"
 
 	"warren/mesh"
@@ -115,10 +113,7 @@ func hiddenProblems(networks []mesh.Network, hidden []netip.Prefix) []problem.Pr
 	if lost == nil {
 		return nil
 	}
-	if most := 4; len(lost) > most {
-		lost = slices.Replace(lost, most, len(lost), "...")
-	}
-	list := strings.Join(lost, ", ")
+	list := firstFew(lost)
 	return []problem.Problem{{
 		Code: problem.RouteHidden, Severity: problem.Warning, Target: problem.Here, Args: []string{list},
 		Summary: "a network or route of this machine hides the virtual addresses " + list + ", so programs here do not reach the hosts behind them",
