@@ -15,9 +15,9 @@ connect to it with a stock WireGuard client.`,
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	cmd.AddCommand(newGatewayWeb(a), newGatewayWake(a), newGatewayForgetKey(a))
-	cmd.AddCommand(newGatewayClients(a))
-	cmd.AddCommand(newGatewaySites(a), newGatewayRoutes(a), newGatewayAdopt(a), newGatewayHosts(a))
-	cmd.AddCommand(newGatewayExit(a))
+	cmd.AddCommand(
+		newGatewaySites(a), newGatewayRoutes(a), newGatewayExit(a), newGatewayClients(a),
+		newGatewayAdopt(a), newGatewayHosts(a), newGatewayWeb(a), newGatewayWake(a), newGatewayForgetKey(a),
+	)
 	return cmd
 }

@@ -34,7 +34,7 @@ func newNames(a *app) *cobra.Command {
 		Long: `List the DNS names of the mesh's devices and adopted hosts, or look up one name
 or address. It also says how other programs on this machine resolve them.`,
 		Example: "  warren names\n  warren names printer.paris\n  warren names 198.18.0.20",
-		Args:    func(cmd *cobra.Command, args []string) error { return noArgs(cmd, args[min(1, len(args)):]) },
+		Args:    upTo(1),
 		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
 			if len(args) == 1 && args[0] == "" {
 				return fault.New(fault.Invalid, "NAME is empty").Try("warren names")
