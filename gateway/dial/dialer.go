@@ -48,7 +48,7 @@ func (d Dialer) target(dialled netip.Addr) (netip.Addr, error) {
 			a = gateway.Translate(dialled, r.Prefix)
 		}
 	}
-	if !a.IsValid() && slices.ContainsFunc(p.Exit, func(r netip.Prefix) bool { return r.Contains(dialled) }) && !isOwn(dialled) {
+	if !a.IsValid() && slices.ContainsFunc(p.Exit, func(r netip.Prefix) bool { return r.Contains(dialled) }) && !IsOwn(dialled) {
 		a = dialled
 	}
 	if !a.IsValid() || a.IsUnspecified() || a.IsLoopback() != d.Loopback {
@@ -57,9 +57,10 @@ func (d Dialer) target(dialled netip.Addr) (netip.Addr, error) {
 	return a, nil
 }
 
-// isOwn reports whether a may be an address of this machine. A connection to it
-// would pass the machine's firewall as a local one, which an exit does not grant.
-func isOwn(a netip.Addr) bool {
+// IsOwn reports whether a may be an address of this machine. A connection to it
+// would pass the machine's firewall as a local one, which no grant on an exit or a
+// host allows.
+func IsOwn(a netip.Addr) bool {
 	own, err := net.InterfaceAddrs()
 	return err != nil || slices.ContainsFunc(own, func(o net.Addr) bool {
 		n, ok := o.(*net.IPNet)

@@ -2,9 +2,7 @@ package hosts
 
 import (
 	"context"
-	"net"
 	"net/netip"
-	"slices"
 	"time"
 
 	"warren/gateway/dial"
@@ -21,11 +19,7 @@ func Serves(loopback bool, host netip.Addr) bool {
 	if loopback || host.IsLoopback() {
 		return loopback && host.IsLoopback()
 	}
-	own, err := net.InterfaceAddrs()
-	return err == nil && !slices.ContainsFunc(own, func(a net.Addr) bool {
-		prefix, _ := netip.ParsePrefix(a.String())
-		return prefix.Addr() == host
-	})
+	return !dial.IsOwn(host)
 }
 
 // Probe reports whether a host answers an ICMP echo, or else accepts or refuses a
