@@ -2,57 +2,17 @@ package api
 
 import (
 	"context"
-	"net/netip"
 	"slices"
 	"time"
 
-	gatewayv1 "warren/api/warren/gateway/v1"
 	warrenv1 "warren/api/warren/v1"
-	"warren/mesh/identity"
 	"warren/node/client"
 	"warren/node/fault"
 	"warren/node/hosts"
-	"warren/node/peertls"
-	"warren/node/plan"
-	"warren/session"
 )
 
 // hostEchoWait is how long a host has to answer a packet from this machine.
 const hostEchoWait = 2 * time.Second
-
-// HostProber tells a gateway's peers whether it reaches a host.
-type HostProber struct {
-	Plan func() plan.Plan
-	// Serves is as in broker.Config.
-	Serves func(netip.Addr) bool
-}
-
-// Probe implements PeerHostService.
-func (p HostProber) Probe(ctx context.Context, req *gatewayv1.ProbeHostRequest) (*gatewayv1.ProbeHostResponse, error) {
-	peer, ok := peertls.PeerFrom(ctx)
-	if !ok {
-		return nil, fault.New(fault.Denied, "the caller is not a peer")
-	}
-	return p.probe(ctx, peer.ID, req.GetHost())
-}
-
-func (p HostProber) probe(ctx context.Context, from identity.NodeID, name string) (*gatewayv1.ProbeHostResponse, error) {
-	now := p.Plan().Session
-	h, known := now.Host(name)
-	granted := func(t session.Technician) bool {
-		return t.Node == from && slices.ContainsFunc(now.Grants, func(g session.Grant) bool { return g.Host == name && t.Key.Equal(g.Technician) })
-	}
-	switch {
-	case !known:
-		return nil, sessionFault(&session.Refusal{Cause: session.CauseNoHost, Host: name})
-	case from != now.Self && !slices.ContainsFunc(now.Technicians, granted):
-		return nil, sessionFault(&session.Refusal{Cause: session.CauseTechnician, Host: name})
-	case !p.Serves(h.Address):
-		return nil, sessionFault(&session.Refusal{Cause: session.CauseHostAddress, Host: name})
-	}
-	rtt, answers := hosts.Probe(ctx, h)
-	return &gatewayv1.ProbeHostResponse{Answers: answers, RttMicroseconds: uint32(rtt.Microseconds())}, nil
-}
 
 // pingHost sends count replies, or fewer if one is that h is silent. Their path is
 // that to the gateway.
