@@ -110,14 +110,24 @@ func (l *Log) VirtualPools() []netip.Prefix {
 	return out
 }
 
-// FreeVirtual proposes a virtual prefix for a LAN: the lowest free one of the pools,
-// which leaves the widest blocks whole.
-func (l *Log) FreeVirtual(own netip.Prefix) (netip.Prefix, bool) {
-	taken := l.sites
-	taken.own.add(own, 1)
-	for _, pool := range l.pools() {
-		if pool.Addr().Is4() == own.Addr().Is4() && pool.Bits() <= own.Bits() {
-			if p, ok := taken.free(pool, own.Bits()); ok {
+// FreeVirtual proposes a virtual prefix for a LAN of the site with that label: the one
+// it had before, or else the lowest free one of the pools, which leaves the widest
+// blocks whole. Those of other removed routes come last, since bookmarks may hold them.
+func (l *Log) FreeVirtual(label string, own netip.Prefix) (netip.Prefix, bool) {
+	s := l.sites
+	s.own.add(own, 1)
+	inUse := []prefixes{s.virtual, s.own}
+	if former, ok := s.removed.get(removedKey(label, own)); ok {
+		if p, ok := lowestFree(former.Virtual, own.Bits(), inUse); ok {
+			return p, true
+		}
+	}
+	for _, avoid := range [][]prefixes{{s.virtual, s.own, s.retired}, inUse} {
+		for _, pool := range l.pools() {
+			if pool.Addr().Is4() != own.Addr().Is4() || pool.Bits() > own.Bits() {
+				continue
+			}
+			if p, ok := lowestFree(pool, own.Bits(), avoid); ok {
 				return p, true
 			}
 		}
@@ -125,10 +135,13 @@ func (l *Log) FreeVirtual(own netip.Prefix) (netip.Prefix, bool) {
 	return netip.Prefix{}, false
 }
 
-func (s *sites) free(block netip.Prefix, bits int) (netip.Prefix, bool) {
-	other, taken := s.virtual.overlap(block)
-	if !taken {
-		other, taken = s.own.overlap(block)
+func lowestFree(block netip.Prefix, bits int, avoid []prefixes) (netip.Prefix, bool) {
+	var other netip.Prefix
+	var taken bool
+	for _, set := range avoid {
+		if other, taken = set.overlap(block); taken {
+			break
+		}
 	}
 	n := block.Bits()
 	switch {
@@ -137,11 +150,11 @@ func (s *sites) free(block netip.Prefix, bits int) (netip.Prefix, bool) {
 	case other.Bits() <= n || n == bits:
 		return netip.Prefix{}, false
 	}
-	if p, ok := s.free(netip.PrefixFrom(block.Addr(), n+1), bits); ok {
+	if p, ok := lowestFree(netip.PrefixFrom(block.Addr(), n+1), bits, avoid); ok {
 		return p, true
 	}
 	a := block.Addr().AsSlice()
 	a[n/8] |= 0x80 >> (n % 8)
 	upper, _ := netip.AddrFromSlice(a)
-	return s.free(netip.PrefixFrom(upper, n+1), bits)
+	return lowestFree(netip.PrefixFrom(upper, n+1), bits, avoid)
 }

@@ -79,7 +79,13 @@ type sites struct {
 	names   tree[nameUse]
 	own     prefixes // of routes, and the addresses of hosts
 	virtual prefixes
+
+	// Removed routes guide FreeVirtual, and no rule depends on them.
+	removed tree[Route] // by removedKey
+	retired prefixes    // their virtual prefixes
 }
+
+func removedKey(label string, own netip.Prefix) []byte { return own.AppendTo([]byte(label + "\x00")) }
 
 type site struct {
 	Site

@@ -73,7 +73,11 @@ func (w *siteWriter) renameSite(m *warrenv1.SiteChange) error {
 	if other, taken := w.Site(m.GetRename()); taken {
 		return fmt.Errorf("%w: site %q already has the label %s", ErrDuplicate, other.Name, other.Label)
 	}
-	w.site.Name, w.site.Label = m.GetRename(), SiteLabel(m.GetRename())
+	from, to := w.site.Label, SiteLabel(m.GetRename())
+	for r := range w.sites.removed.all([]byte(from + "\x00")) {
+		w.sites.removed = w.sites.removed.without(removedKey(from, r.Prefix)).with(removedKey(to, r.Prefix), r)
+	}
+	w.site.Name, w.site.Label = m.GetRename(), to
 	return checkSiteName(w.site.Name)
 }
 
@@ -84,6 +88,8 @@ func (w *siteWriter) remove(m *warrenv1.SiteChange) error {
 		if i < 0 {
 			return fmt.Errorf("%w: site %q has no route %.60q", ErrInvalid, w.site.Name, text)
 		}
+		w.sites.removed = w.sites.removed.with(removedKey(w.site.Label, prefix), w.site.Routes[i])
+		w.sites.retired.add(w.site.Routes[i].Virtual, 1)
 		w.removeRoute(i)
 	}
 	for _, name := range m.GetRemoveHosts() {

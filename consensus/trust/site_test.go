@@ -88,7 +88,7 @@ func TestSiteRenamedAndEmptied(t *testing.T) {
 	if len(l.Sites()) != 1 || l.FreeName("bern-lan", true) != "bern-lan" || l.FreeName("printer", true) != "printer-2" {
 		t.Errorf("emptied: %+v", l.Sites())
 	}
-	if free, _ := l.FreeVirtual(r.Prefix); free != r.Virtual {
+	if free, _ := l.FreeVirtual(s.Label, r.Prefix); free != r.Virtual {
 		t.Errorf("the next virtual prefix is %s", free)
 	}
 	if fmt.Sprint(first.Sites()) != before {
@@ -183,7 +183,7 @@ func TestVirtualPrefixesFit(t *testing.T) {
 		l := found(t, func(g *warrenGenesis) { g.Ipv4Range = overlay })
 		lans := slices.Concat([]string{"198.19.0.0/24"}, slices.Repeat([]string{"192.168.1.0/24"}, 600), []string{"172.16.0.0/16", "172.16.0.0/16", "fc00::/48", "fc00::/64"})
 		for i, lan := range lans {
-			virtual, _ := l.FreeVirtual(netip.MustParsePrefix(lan))
+			virtual, _ := l.FreeVirtual("new", netip.MustParsePrefix(lan))
 			var err error
 			if l, err = l.Would(siteChange(t, l, fmt.Sprintf(`site: "s%d" `, i)+routeText(lan, virtual.String()))); err != nil {
 				t.Fatalf("LAN %d: %v", i, err)
@@ -192,9 +192,21 @@ func TestVirtualPrefixesFit(t *testing.T) {
 				t.Fatalf("%s is outside %s", virtual, l.VirtualPools())
 			}
 		}
-		if p, ok := l.FreeVirtual(netip.MustParsePrefix("172.16.0.0/12")); ok {
+		if p, ok := l.FreeVirtual("new", netip.MustParsePrefix("172.16.0.0/12")); ok {
 			t.Errorf("%s is said to be free", p)
 		}
+	}
+}
+
+func TestFullPoolsReuseARemovedPrefix(t *testing.T) {
+	const lan, pool = "172.16.0.0/12", "10.160.0.0/12"
+	l := withSites(t, withSites(t, office(t), routeText(lan, pool)), fmt.Sprintf("remove_routes: %q", lan))
+	if p, _ := l.FreeVirtual("lyon", netip.MustParsePrefix(lan)); p.String() != pool {
+		t.Errorf("Lyon gets %s", p)
+	}
+	l = withSites(t, l, `site: "Lyon" `+routeText(lan, pool))
+	if p, ok := l.FreeVirtual("bern", netip.MustParsePrefix(lan)); ok {
+		t.Errorf("Bern gets %s back from Lyon", p)
 	}
 }
 

@@ -99,7 +99,7 @@ func (e *siteEdit) route(log *trust.Log, p netip.Prefix, want *gatewayv1.Route) 
 	was, _ := e.site.RouteOf(p.Addr())
 	if was.Prefix != p {
 		was = trust.Route{Name: e.defaultName("lan")}
-		was.Virtual, _ = log.FreeVirtual(p)
+		was.Virtual, _ = log.FreeVirtual(e.site.Label, p)
 	}
 	virtual := was.Virtual
 	if text := want.GetVirtual(); text != "" {

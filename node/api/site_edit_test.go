@@ -182,3 +182,29 @@ func TestOlderAdminIsToldToUpgrade(t *testing.T) {
 		t.Errorf("with a site: %v", err)
 	}
 }
+
+// Bookmarks and static routes outlive a route, and must not lead to another site.
+func TestVirtualPrefixStaysWithItsSite(t *testing.T) {
+	t.Parallel()
+	w, _, _ := editing(t)
+	add := func(site, want string) {
+		t.Helper()
+		if got := w.mustEditSite(addLAN + fmt.Sprintf("site: %q", site)).GetRoutes()[0].GetVirtual(); got != want {
+			t.Errorf("%s got %s, want %s", site, got, want)
+		}
+	}
+	const remove = `site: "paris" remove_route: "192.168.1.0/24"`
+	w.memberAt("a", "gateway", "Paris")
+	w.memberAt("b", "gateway", "Lyon")
+	add("paris", "198.18.0.0/24")
+	w.mustEditSite(remove)
+	add("lyon", "198.18.1.0/24")
+	add("paris", "198.18.0.0/24")
+
+	w.mustEditSite(`site: "paris" enable_exit {}`)
+	w.mustEditSite(remove)
+	w.mustEditSite(`site: "paris" rename: "Orly"`)
+	w.memberAt("c", "gateway", "Paris")
+	add("paris", "198.18.2.0/24")
+	add("orly", "198.18.0.0/24")
+}
