@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	gatewayv1 "warren/api/warren/gateway/v1"
 	warrenv1 "warren/api/warren/v1"
 	"warren/node/client"
 	"warren/node/fault"
@@ -117,6 +118,11 @@ func tagEdits(words []string) (add, remove []string, err error) {
 
 // setDevices shows what an edit does, asks, and has it signed.
 func (a *app) setDevices(ctx context.Context, c *client.Local, edit *warrenv1.RecordEdit, dry bool) error {
+	if edit.Gateway != nil { // a node without sites would make the rest of the edit and report success
+		if _, err := c.Sites.List(ctx, &gatewayv1.ListSitesRequest{RecordsOnly: true}); err != nil {
+			return err
+		}
+	}
 	p, err := c.Records.Preview(ctx, &warrenv1.PreviewRecordsRequest{Edit: edit})
 	if err != nil {
 		return err

@@ -85,8 +85,8 @@ func (a *app) awaitHost(ctx context.Context, c *client.Local, host string, timeo
 
 // adoptedHost is the host that word has to name.
 func adoptedHost(ctx context.Context, c *client.Local, word string) (*gatewayv1.FindHostResponse, error) {
-	host, err := c.FindHost(ctx, word)
-	if host == nil && err == nil {
+	host, err := c.Hosts.Find(ctx, &gatewayv1.FindHostRequest{Host: strings.ToValidUTF8(word, "?")})
+	if err == nil && host.GetHost() == "" {
 		err = client.NoHost(word)
 	}
 	return host, err

@@ -33,6 +33,7 @@ import (
 //	found NAME              a mesh with one controller, which is up
 //	enrol NAME [FLAG ...]   invites with the flags, joins, approves, up
 //	lanhost                 starts a host to adopt; see lanHost
+//	oldernode               starts a fake of a node from before an upgrade
 //	json PATH OP ...        looks at what was printed; see look
 //	take NAME PATTERN       puts the first match in what was printed, or said, in $NAME
 //	bend NAME HOW LINK      puts a changed link in $NAME
@@ -64,7 +65,7 @@ func TestScripts(t *testing.T) {
 			"on": on, "as": as, "input": input,
 			"ok": ok, "fails": fails, "exits": exits, "until": until,
 			"up": up, "starting": starting, "says": says, "halt": halt, "crash": crash, "ended": ended,
-			"found": found, "enrol": enrolled, "lanhost": lanHost,
+			"found": found, "enrol": enrolled, "lanhost": lanHost, "oldernode": fakeOlderNode,
 			"json": look, "take": take, "bend": bend, "squat": squat, "batter": batter,
 			"pipe": pipe, "same": same, "secretless": secretless, "types": types, "answers": answers, "cuts": cuts, "window": window,
 		},

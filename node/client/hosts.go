@@ -6,8 +6,6 @@ import (
 	"net/http"
 	"strings"
 
-	"connectrpc.com/connect"
-
 	gatewayv1 "warren/api/warren/gateway/v1"
 	"warren/api/warren/gateway/v1/gatewayv1connect"
 	warrenv1 "warren/api/warren/v1"
@@ -25,7 +23,7 @@ func NewPeerHosts(dial func(context.Context) (net.Conn, error)) (gatewayv1connec
 // FindHost gives the adopted host that word names, or nil. An older node knows none.
 func (l *Local) FindHost(ctx context.Context, word string) (*gatewayv1.FindHostResponse, error) {
 	found, err := l.Hosts.Find(ctx, &gatewayv1.FindHostRequest{Host: strings.ToValidUTF8(word, "?")})
-	if connect.CodeOf(err) == connect.CodeUnimplemented || err == nil && found.GetHost() == "" {
+	if err != nil && fault.Of(err).Reason == OlderNode || err == nil && found.GetHost() == "" {
 		return nil, nil
 	}
 	return found, err

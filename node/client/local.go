@@ -56,19 +56,20 @@ func NewLocal(d platform.Dir) *Local {
 	t := peertls.Transport(dial)
 	hc := &http.Client{Transport: t}
 	opts := connect.WithInterceptors(fault.Interceptor())
+	recent := connect.WithInterceptors(connect.UnaryInterceptorFunc(explainOlderNode), fault.Interceptor())
 	base := "http://" + SocketHost
 	return &Local{
 		Node:     warrenv1connect.NewNodeServiceClient(hc, base, opts),
 		Search:   newSearchClient(hc, base, opts),
 		Invites:  warrenv1connect.NewInviteServiceClient(hc, base, opts),
-		Clients:  gatewayv1connect.NewClientServiceClient(hc, base, opts),
+		Clients:  gatewayv1connect.NewClientServiceClient(hc, base, recent),
 		Policy:   warrenv1connect.NewPolicyServiceClient(hc, base, opts),
 		Sessions: warrenv1connect.NewSessionServiceClient(hc, base, opts),
-		Names:    gatewayv1connect.NewNameServiceClient(hc, base, opts),
+		Names:    gatewayv1connect.NewNameServiceClient(hc, base, recent),
 		Forwards: warrenv1connect.NewForwardServiceClient(hc, base, opts),
-		Hosts:    gatewayv1connect.NewHostServiceClient(hc, base, opts),
+		Hosts:    gatewayv1connect.NewHostServiceClient(hc, base, recent),
 		Live:     fleetv1connect.NewLiveServiceClient(hc, base, opts),
-		Routing:  gatewayv1connect.NewRoutingServiceClient(hc, base, opts),
+		Routing:  gatewayv1connect.NewRoutingServiceClient(hc, base, recent),
 		Audit:    warrenv1connect.NewAuditServiceClient(hc, base, opts, connect.WithReadMaxBytes(maxMessage)),
 		Meaning:  warrenv1connect.NewMeaningServiceClient(hc, base, opts),
 		Reports:  fleetv1connect.NewReportServiceClient(hc, base, opts),
@@ -79,13 +80,24 @@ func NewLocal(d platform.Dir) *Local {
 		Terminals:   warrenv1connect.NewTerminalServiceClient(hc, base, opts),
 		Console:     warrenv1connect.NewConsoleServiceClient(hc, base, opts),
 		Records:     warrenv1connect.NewRecordServiceClient(hc, base, opts),
-		Sites:       gatewayv1connect.NewSiteServiceClient(hc, base, opts),
+		Sites:       gatewayv1connect.NewSiteServiceClient(hc, base, recent),
 
 		Checker:   NewChecker(hc, base, opts),
 		Documents: fleetv1connect.NewDocumentServiceClient(hc, base, opts),
 		Silences:  fleetv1connect.NewSilenceServiceClient(hc, base, opts),
 
 		transport: t,
+	}
+}
+
+// explainOlderNode is for services that a node lacks until it is restarted after an upgrade.
+func explainOlderNode(next connect.UnaryFunc) connect.UnaryFunc {
+	return func(ctx context.Context, req connect.AnyRequest) (connect.AnyResponse, error) {
+		res, err := next(ctx, req)
+		if connect.CodeOf(err) == connect.CodeUnimplemented {
+			return nil, restartNeeded()
+		}
+		return res, err
 	}
 }
 
