@@ -183,7 +183,7 @@ func (m *Member) memberChanges(now view.Now, e *warrenv1.RecordEdit) ([]*warrenv
 			changes = append(changes, change)
 		}
 	}
-	return changes, nil
+	return append(changes, clientsFollowing(now.Log, changes)...), nil
 }
 
 // checkRoles refuses to make a private machine a gateway, or to leave clients without one.

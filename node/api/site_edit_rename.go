@@ -5,6 +5,7 @@ import (
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/trust"
+	"warren/mesh/identity"
 	"warren/node/fault"
 )
 
@@ -58,6 +59,26 @@ func followGateways(before, after *trust.Log) ([]*warrenv1.SiteChange, error) {
 		out = append(out, &warrenv1.SiteChange{Site: s.Name, Rename: &names[0]})
 	}
 	return out, nil
+}
+
+// clientsFollowing moves WireGuard clients to the new site of their gateway, unless
+// they were at another site or have a change of their own.
+func clientsFollowing(log *trust.Log, changes []*warrenv1.MemberChange) []*warrenv1.MemberChange {
+	newSite := map[identity.NodeID]*string{}
+	for _, c := range changes {
+		newSite[identity.NodeID(c.GetNode())] = c.Site
+	}
+	var out []*warrenv1.MemberChange
+	for d := range log.Devices() {
+		if _, changed := newSite[d.ID]; changed || d.Client == nil || d.Revoked {
+			continue
+		}
+		gateway, _ := log.Device(d.Client.Gateway)
+		if site := newSite[gateway.ID]; site != nil && d.Site == gateway.Site {
+			out = append(out, &warrenv1.MemberChange{Node: d.ID[:], Site: site})
+		}
+	}
+	return out
 }
 
 // checkSpelling refuses a new name for a site whose label another name still has after
