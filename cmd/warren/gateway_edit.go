@@ -107,6 +107,7 @@ func (a *app) sayEdited(r *gatewayv1.EditSiteResponse) {
 	}
 	if grant := r.GetSuggestedGrant(); grant != "" {
 		a.say("Nobody can reach it until a grant in the policy names it, for example:\n  %s", grant)
+		a.say(`Next: warren policy show > policy.hujson, add it to "grants", then warren policy apply policy.hujson`)
 	}
 	if old := r.GetBehind(); len(old) > 0 {
 		a.say("warning: %s an older version of warren, which gets no routes or hosts, and no later changes of names and tags; try: upgrade %s", runs(old), old[0])

@@ -3,12 +3,14 @@ package main
 import (
 	"context"
 	"fmt"
+	"net/netip"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	gatewayv1 "warren/api/warren/gateway/v1"
 	"warren/node/client"
+	"warren/node/fault"
 )
 
 type hostJSON struct {
@@ -50,6 +52,9 @@ adopt hosts.`,
 	}
 	f := cmd.Flags()
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, args []string) error {
+		if addr, err := netip.ParseAddr(args[0]); err == nil {
+			return fault.New(fault.Invalid, "the host's name comes before its address").Try("warren gateway adopt NAME %s", addr)
+		}
 		host.Name, host.Address, host.Tags, req.ClearTags = args[0], args[1], bareTags(host.GetTags()), f.Changed("tag")
 		r, err := c.Sites.Edit(ctx, req)
 		if err != nil {

@@ -73,7 +73,14 @@ Start here:
 		if errors.As(err, &value) { // its own text is a Go parser's
 			err = fmt.Errorf("invalid value %q for --%s", value.GetValue(), value.GetFlag().Name)
 		}
-		return fault.New(fault.Invalid, "%w", err).Try("%s --help", cmd.CommandPath())
+		help := cmd.CommandPath()
+		var unknown *pflag.NotExistError
+		if errors.As(err, &unknown) {
+			if verb := otherFlags()[unknown.GetSpecifiedName()]; verb != "" {
+				help = root.Name() + " " + verb
+			}
+		}
+		return fault.New(fault.Invalid, "%w", err).Try("%s --help", help)
 	})
 	root.SetUsageFunc(sayUsage)
 	group := func(title string, verbs ...*cobra.Command) {
@@ -118,7 +125,13 @@ func otherWords() map[string]string {
 		"ls": "devices", "list": "devices", "machines": "devices", "nodes": "devices", "users": "technicians", "start": "up", "stop": "down",
 		"logs": "audit", "log": "audit", "acl": "policy", "rm": "revoke", "remove": "revoke", "delete": "revoke", "accept": "approve",
 		"deny": "reject", "web": "console", "ui": "console", "logout": "leave", "add": "invite", "scp": "cp", "copy": "cp",
+		"routes": "gateway routes", "sites": "gateway sites", "adopt": "gateway adopt", "exit-node": "gateway exit", "dns": "names",
 	}
+}
+
+// otherFlags maps flags of Tailscale to the verbs that do their job.
+func otherFlags() map[string]string {
+	return map[string]string{"advertise-routes": "gateway routes add", "advertise-exit-node": "gateway exit enable", "exit-node": "gateway exit use"}
 }
 
 // exactArgs is cobra.ExactArgs in our words.

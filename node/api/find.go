@@ -50,6 +50,9 @@ func FindDevice(log *trust.Log, word string) (trust.Device, error) {
 		if len(word) > 0 && len(word) < identity.MinNodePrefix && strings.Trim(word, "0123456789abcdef") == "" {
 			return trust.Device{}, err.Try("warren devices; an ID needs at least %d characters", identity.MinNodePrefix)
 		}
+		if (isAddr || strings.Contains(word, ".")) && len(log.Sites()) > 0 {
+			return trust.Device{}, err.Try("warren devices, or warren gateway hosts; a LAN host has to be adopted first")
+		}
 		return trust.Device{}, err.Try("warren devices")
 	case 1:
 		return found[0], nil
