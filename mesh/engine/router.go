@@ -14,7 +14,8 @@ import (
 // remote is what a router needs to know of the networks behind gateways.
 type remote struct {
 	lans, exit []netip.Prefix
-	// shared are the lans in which a peer, a relay or a controller has an underlay address.
+	// shared are the lans that the underlay may lead into too: every LAN's own prefix, and
+	// a virtual one in which a peer, a relay or a controller has an address.
 	shared map[netip.Prefix]bool
 	// port is the tunnel's; servers are the TCP addresses of controllers and relays.
 	port    uint16
@@ -73,10 +74,10 @@ func remoteOf(cfg Config, port uint16, servers []netip.AddrPort) remote {
 			out.exit = n.Prefixes
 			continue
 		}
-		for _, p := range n.Prefixes {
+		for at, p := range n.Prefixes {
 			out.lans = append(out.lans, p)
 			i, _ := slices.BinarySearchFunc(underlay, netip.AddrPortFrom(p.Addr(), 0), netip.AddrPort.Compare)
-			if i < len(underlay) && p.Contains(underlay[i].Addr()) {
+			if own := at > 0; own || i < len(underlay) && p.Contains(underlay[i].Addr()) {
 				out.shared[p] = true
 			}
 		}

@@ -72,13 +72,20 @@ func TestRouterKeepsTrafficAtHome(t *testing.T) {
 	before := rules()
 	netnstest.Sh(t, "ip route add 172.16.0.0/12 via 192.168.1.9; ip route add 128.0.0.0/1 via 192.168.1.9")
 	atHome := parsePrefixes("192.168.1.128/25", "172.17.0.0/16", "2001:db8::/80")
-	cfg := Config{Networks: []mesh.Network{{Prefixes: append(parsePrefixes("198.18.0.0/24", "fd02::/64", "10.1.0.0/24"), atHome...)}}}
+	cfg := Config{Networks: []mesh.Network{
+		{Prefixes: append(parsePrefixes("198.18.0.0/24"), atHome...)}, {Prefixes: parsePrefixes("fd02::/64")}, {Prefixes: parsePrefixes("10.1.0.0/24")},
+	}}
 	routeBy(t, e, cfg)
 	wantLeaveBy(t, "warren0", "198.18.0.9", "fd02::9", "10.1.0.9")
 	wantLeaveBy(t, "eth0", "192.168.1.200", "172.17.0.9", "2001:db8::7")
 	if hidden, _ := e.Unrouted(); !slices.Equal(hidden, atHome) || rules() != before {
 		t.Errorf("hidden: %v, rules:\n%s", hidden, rules())
 	}
+
+	// An admin in another VLAN, which has a site's own prefix, still gets answers.
+	routeBy(t, e, Config{Networks: []mesh.Network{{Prefixes: parsePrefixes("198.18.1.0/24", "10.3.0.0/24")}}})
+	wantLeaveBy(t, "warren0", "10.3.0.9")
+	wantLeaveBy(t, "eth0", "10.3.0.9 from 192.168.1.1")
 
 	// A gateway and a controller that the default route leads to, in routed LANs.
 	cfg.Peers = []Peer{{Endpoints: []netip.AddrPort{netip.MustParseAddrPort("10.1.0.2:41820")}}}

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// sharedTable has the LANs that the underlay leads into as well, exitTable the
+	// sharedTable has the LANs that the underlay may lead into as well, exitTable the
 	// internet. Rules keep the tunnel's own packets out of both.
 	sharedTable, exitTable = 4180, 4181
 	// defaultBits is the longest prefix that counts as a default route: VPNs set
