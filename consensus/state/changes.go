@@ -33,7 +33,7 @@ func (ch *change) amend(m *warrenv1.MembersChanged) error {
 	if err != nil {
 		return err
 	}
-	if ch.meta.commands() < command.SitesSince && next.ChangedBeforeSites() < next.Changed() {
+	if ch.meta.commands() < command.SitesSince && next.HasSiteChanges() {
 		return fmt.Errorf("%w: sites and clients are of format %d, in force is %d", ErrEarly, command.SitesSince, ch.meta.commands())
 	}
 	before := log

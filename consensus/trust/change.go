@@ -87,6 +87,9 @@ func (l *Log) Changed() uint64 { return uint64(l.changes.list.len()) }
 // all that a member can verify whose version has neither.
 func (l *Log) ChangedBeforeSites() uint64 { return l.changes.beforeSites }
 
+// HasSiteChanges reports whether any change has a site or a client.
+func (l *Log) HasSiteChanges() bool { return l.changes.beforeSites < l.Changed() }
+
 // LastChange is the hash of the newest change; zero before the first.
 func (l *Log) LastChange() [32]byte { return l.changes.head }
 

@@ -59,7 +59,7 @@ func (m *Member) amend(ctx context.Context, key ed25519.PrivateKey, draft func(v
 			unheard = 0 // a refusal more likely means that the log has grown
 		}
 		revision, err = m.propose(ctx, &warrenv1.MembersChanged{Entries: a.entries, Changes: after.Changes(now.Log.Changed() - unheard)})
-		switch sites := after.ChangedBeforeSites() < after.Changed(); {
+		switch sites := after.HasSiteChanges(); {
 		case err == nil:
 			return revision, nil
 		case errors.Is(err, state.ErrEarly), strings.Contains(err.Error(), command.ErrUnknownKind.Error()): // the latter by an older controller

@@ -202,7 +202,7 @@ func (s ControllerService) mayOrder(peer peertls.Peer, c command.Command) error 
 		return fault.New(fault.Denied, "a member does not order %s", c.Kind)
 	}
 	log := s.View.Now().Log
-	if c.Kind == command.MembersChanged && log.ChangedBeforeSites() < log.Changed() && !s.View.ReadsSites(peer.ID) {
+	if c.Kind == command.MembersChanged && log.HasSiteChanges() && !s.View.ReadsSites(peer.ID) {
 		return fault.New(fault.Conflict, "the mesh has routes, hosts or WireGuard clients, so this version of warren can no longer change machines").
 			Because("format").Try("again after upgrading this machine to the version of the controllers")
 	}

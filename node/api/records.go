@@ -109,7 +109,7 @@ func (m *Member) older() []problem.Problem {
 	}
 	if names := m.View.Behind(); len(names) > 0 && log.Changed() > 0 {
 		routes := ""
-		if log.ChangedBeforeSites() < log.Changed() {
+		if log.HasSiteChanges() {
 			routes = ", nor any routes, hosts or WireGuard clients"
 		}
 		return []problem.Problem{{

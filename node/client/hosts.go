@@ -2,22 +2,18 @@ package client
 
 import (
 	"context"
-	"net"
-	"net/http"
 	"strings"
 
 	gatewayv1 "warren/api/warren/gateway/v1"
 	"warren/api/warren/gateway/v1/gatewayv1connect"
 	warrenv1 "warren/api/warren/v1"
 	"warren/node/fault"
-	"warren/node/peertls"
 	"warren/session"
 )
 
 // NewPeerHosts speaks to a gateway as NewPeer does, of its adopted hosts.
-func NewPeerHosts(dial func(context.Context) (net.Conn, error)) (gatewayv1connect.PeerHostServiceClient, func()) {
-	t := peertls.Transport(dial)
-	return gatewayv1connect.NewPeerHostServiceClient(&http.Client{Transport: t}, "http://peer", Options()...), t.CloseIdleConnections
+func NewPeerHosts(dial PeerDial) (gatewayv1connect.PeerHostServiceClient, func()) {
+	return peerClient(dial, gatewayv1connect.NewPeerHostServiceClient)
 }
 
 // FindHost gives the adopted host that word names, or nil. An older node knows none.

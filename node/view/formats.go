@@ -101,7 +101,7 @@ func (c *Cache) WithoutSites(controllers bool) []string {
 
 // Behind are the names of the members that would not be sent the next change.
 func (c *Cache) Behind() []string {
-	if log := c.Now().Log; log != nil && log.ChangedBeforeSites() < log.Changed() {
+	if log := c.Now().Log; log != nil && log.HasSiteChanges() {
 		return c.WithoutSites(false)
 	}
 	return c.Older(false)
