@@ -47,3 +47,9 @@ func Translate(a netip.Addr, to netip.Prefix) netip.Addr {
 	a, _ = netip.AddrFromSlice(out)
 	return a
 }
+
+// IsPublic reports whether the internet can send to an address.
+func IsPublic(a netip.Addr) bool {
+	shared := netip.MustParsePrefix("100.64.0.0/10") // RFC 6598
+	return a.IsGlobalUnicast() && !a.IsPrivate() && !shared.Contains(a.Unmap())
+}

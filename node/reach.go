@@ -8,6 +8,7 @@ import (
 
 	gatewayv1 "warren/api/warren/gateway/v1"
 	"warren/consensus/trust"
+	"warren/gateway"
 	"warren/gateway/reach"
 	"warren/mesh"
 	"warren/mesh/engine"
@@ -58,10 +59,9 @@ func (m *member) gatewayState(details bool) *gatewayv1.State {
 
 // publicAddress picks the one that the internet sees, IPv4 if there is one.
 func publicAddress(endpoints []netip.AddrPort) (out string) {
-	shared := netip.MustParsePrefix("100.64.0.0/10") // RFC 6598
 	for _, e := range endpoints {
 		switch a := e.Addr().Unmap(); {
-		case !a.IsGlobalUnicast() || a.IsPrivate() || shared.Contains(a):
+		case !gateway.IsPublic(a):
 		case a.Is4():
 			return a.String()
 		case out == "":

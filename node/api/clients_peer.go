@@ -12,6 +12,7 @@ import (
 	gatewayv1 "warren/api/warren/gateway/v1"
 	"warren/api/warren/gateway/v1/gatewayv1connect"
 	"warren/consensus/trust"
+	"warren/gateway"
 	"warren/gateway/clients"
 	"warren/mesh/engine"
 	"warren/mesh/identity"
@@ -67,7 +68,7 @@ func hostForClients(public []string, endpoints []netip.AddrPort, interfaces []ne
 		return "", false
 	}
 	rank := func(e netip.AddrPort) (n int) {
-		if e.Addr().IsPrivate() || !e.Addr().IsGlobalUnicast() {
+		if !gateway.IsPublic(e.Addr()) {
 			n += 2
 		}
 		if e.Addr().Is6() {

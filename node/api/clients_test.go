@@ -124,7 +124,7 @@ func TestClientEndpointHoldsNoOtherText(t *testing.T) {
 func TestHostForClients(t *testing.T) {
 	interfaces := []net.Addr{&net.IPNet{IP: net.ParseIP("10.0.0.2")}, &net.IPNet{IP: net.ParseIP("2001:db8::2")}}
 	var endpoints []netip.AddrPort
-	for _, c := range [][2]string{{"10.0.0.2:1", "10.0.0.2 false"}, {"[2001:db8::2]:1", "2001:db8::2 false"}, {"192.0.2.1:1", "192.0.2.1 true"}} {
+	for _, c := range [][2]string{{"10.0.0.2:1", "10.0.0.2 false"}, {"[2001:db8::2]:1", "2001:db8::2 false"}, {"100.64.0.2:1", "2001:db8::2 false"}, {"192.0.2.1:1", "192.0.2.1 true"}} {
 		endpoints = append(endpoints, netip.MustParseAddrPort(c[0]))
 		if host, nat := hostForClients(nil, endpoints, interfaces); fmt.Sprint(host, " ", nat) != c[1] {
 			t.Errorf("of %v: %s %v, want %s", endpoints, host, nat, c[1])
