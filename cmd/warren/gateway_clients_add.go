@@ -127,6 +127,11 @@ func (a *app) printAddedClient(r *gatewayv1.AddClientResponse, to clientOutput) 
 		}
 	}
 	a.say("Added %s (%s) at gateway %s. It %s.", c.GetName(), shortest(c.GetAddresses()), c.GetGateway(), expiryWords(c))
+	for _, file := range []string{to.text, to.png} {
+		if file != "" {
+			a.say("Wrote %s.", printable(file))
+		}
+	}
 	a.say("Import the configuration now: warren does not keep the private key.")
 	for _, warning := range r.GetWarnings() {
 		a.say("warning: %s", printable(warning))

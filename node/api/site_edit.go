@@ -131,18 +131,19 @@ func accessByName(changes []policy.Change, when string) []string {
 
 // suggestedGrant opens to admins what c adds to s, unless a grant names it already.
 func suggestedGrant(s trust.Site, c *warrenv1.SiteChange, granted func(name string, tags []string) bool) string {
+	const everything = `"ip": ["*"], "verbs": ["*"], "users": ["*", "root"]`
 	grant := func(name, rights string) string {
 		return fmt.Sprintf(`{"src": ["role:admin"], "dst": [%q], %s}`, name, rights)
 	}
 	for _, r := range c.GetRoutes() {
 		if !granted(r.GetName(), r.GetTags()) {
-			return grant(r.GetName(), `"ip": ["*"]`)
+			return grant(r.GetName(), everything)
 		}
 	}
 	for _, added := range c.GetHosts() {
 		h, _ := s.Host(added.GetName())
 		if r, routed := s.RouteOf(h.Address); !granted(h.Name, h.Tags) && (!routed || !granted(r.Name, r.Tags)) {
-			return grant(h.Name, `"verbs": ["shell", "control", "forward", "ping"], "ip": ["*"]`)
+			return grant(h.Name, everything)
 		}
 	}
 	if e := c.GetExit(); e != nil && !granted(e.GetName(), e.GetTags()) {
