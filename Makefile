@@ -111,7 +111,7 @@ prepare:
 	@scripts/setup.sh base codec e2e fleet sessions gateways msi wine
 	@$(MAKE) --no-print-directory -j 3 $(TOOLS) pages codec telemetry
 
-# Tests wait far more than they work, and judge no clock (scripts/waittest), so
+# Tests wait far more than they work, and judge no clock (internal/waittest), so
 # that several packages run at a time. check has vetted them. The summary of every
 # package is kept for .ci/run to repeat at the end.
 GOTEST := $(NO_UPDATES) go test -p 4 -vet=off -shuffle=on -timeout 45m

@@ -24,7 +24,7 @@ import (
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/api/warren/v1/warrenv1connect"
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 )
 
 // page is a browser's tab, let in to the console of a machine.

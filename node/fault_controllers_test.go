@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"warren/consensus/invite"
-	"warren/scripts/soak/faulttest"
+	"warren/internal/faulttest"
 )
 
 // TestFaultR03NoControllers kills every controller under live sessions. They go

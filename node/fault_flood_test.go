@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"warren/internal/faulttest"
 	ports "warren/mesh"
 	"warren/mesh/engine"
 	"warren/mesh/identity"
@@ -25,7 +26,6 @@ import (
 	"warren/node/platform"
 	"warren/node/statedir"
 	"warren/node/view"
-	"warren/scripts/soak/faulttest"
 )
 
 // TestFaultR21Flood sends malformed packets to every port of a controller, from

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"testing"
 
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 )
 
 // apart runs a test again in a process that has mounts of its own, and tells

@@ -19,7 +19,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 )
 
 // sees waits until a query finds series of these machines and no others.

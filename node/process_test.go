@@ -21,8 +21,8 @@ import (
 	"testing"
 	"time"
 
-	"warren/scripts/soak/faulttest"
-	"warren/scripts/waittest"
+	"warren/internal/faulttest"
+	"warren/internal/waittest"
 	"warren/session/sessiontest"
 )
 

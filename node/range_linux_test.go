@@ -9,9 +9,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"warren/internal/waittest"
 	"warren/node/enrol"
 	"warren/node/fault"
-	"warren/scripts/waittest"
 )
 
 // TestRangeBesideTailscale has a Tailscale on the machine, in a network

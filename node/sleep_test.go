@@ -8,8 +8,8 @@ import (
 	"syscall"
 	"testing"
 
+	"warren/internal/waittest"
 	"warren/node/power/powertest"
-	"warren/scripts/waittest"
 )
 
 const delayLock = "delay sleep"

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 )
 
 // A story is told with real processes on loopback, through the same verbs that

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 	"warren/session/account"
 )
 

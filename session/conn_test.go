@@ -4,7 +4,7 @@ import (
 	"io"
 	"testing"
 
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 	"warren/session"
 )
 

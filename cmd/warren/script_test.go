@@ -13,7 +13,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 )
 
 // The scripts run this very program, as processes, on loopback:

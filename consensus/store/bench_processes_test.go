@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/scripts/soak/faulttest"
+	"warren/internal/faulttest"
 )
 
 // TestBenchThreeControllers gives make bench its figures of three controllers

@@ -11,8 +11,8 @@ import (
 
 	"warren/consensus/state/statetest"
 	"warren/consensus/store/storetest"
+	"warren/internal/waittest"
 	"warren/mesh/identity"
-	"warren/scripts/waittest"
 )
 
 // cluster is three controllers, the first of which founded the mesh.

@@ -16,9 +16,9 @@ import (
 	"warren/consensus/state"
 	"warren/consensus/state/statetest"
 	"warren/consensus/trust"
+	"warren/internal/faulttest"
+	"warren/internal/waittest"
 	"warren/mesh/identity"
-	"warren/scripts/soak/faulttest"
-	"warren/scripts/waittest"
 )
 
 // auditDevices note their sessions at a time, each in a chain of its own;

@@ -18,8 +18,8 @@ import (
 
 	"warren/consensus/state/statetest"
 	"warren/consensus/store/storetest"
-	"warren/scripts/soak/faulttest"
-	"warren/scripts/waittest"
+	"warren/internal/faulttest"
+	"warren/internal/waittest"
 )
 
 // faultFolder names the folder that the child of TestFaultR11Folder opens.

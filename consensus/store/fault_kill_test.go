@@ -10,8 +10,8 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
-	"warren/scripts/soak/faulttest"
-	"warren/scripts/waittest"
+	"warren/internal/faulttest"
+	"warren/internal/waittest"
 )
 
 // TestFaultR01KillMinority kills one of three controllers after the other,

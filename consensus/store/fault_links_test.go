@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/scripts/soak/faulttest"
+	"warren/internal/faulttest"
 )
 
 // ledger is what was acknowledged, for whoever reads meanwhile.

@@ -25,8 +25,8 @@ import (
 	"warren/consensus/command"
 	"warren/consensus/state"
 	"warren/consensus/state/statetest"
+	"warren/internal/faulttest"
 	"warren/mesh/identity"
-	"warren/scripts/soak/faulttest"
 )
 
 // faultNode carries what the child process of the fault tests is to be.

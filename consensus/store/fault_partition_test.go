@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"warren/scripts/soak/faulttest"
-	"warren/scripts/waittest"
+	"warren/internal/faulttest"
+	"warren/internal/waittest"
 )
 
 // TestFaultR04Partition cuts the leader off and joins it again, in turns. While

@@ -18,7 +18,7 @@ import (
 
 	"warren/consensus/state/statetest"
 	"warren/consensus/store/storetest"
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 )
 
 // smallDisk is a file system of its own, which can be filled and emptied.

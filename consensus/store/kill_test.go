@@ -19,7 +19,7 @@ import (
 	"warren/consensus/state/statetest"
 	"warren/consensus/store/storetest"
 	"warren/consensus/trust"
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 )
 
 // childFolder names the folder of the child process of TestKill.

@@ -11,8 +11,8 @@ import (
 	"github.com/hashicorp/go-metrics"
 	"github.com/hashicorp/raft"
 
+	"warren/internal/waittest"
 	"warren/mesh/identity"
-	"warren/scripts/waittest"
 )
 
 // grow starts controller n and makes it a voter.

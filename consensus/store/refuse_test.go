@@ -18,7 +18,7 @@ import (
 	"warren/consensus/state"
 	"warren/consensus/state/statetest"
 	"warren/consensus/store/storetest"
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 )
 
 // populate makes a folder with a founded mesh and that many further commands

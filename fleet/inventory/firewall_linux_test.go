@@ -7,7 +7,7 @@ import (
 	"time"
 
 	fleetv1 "warren/api/warren/fleet/v1"
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 )
 
 // otherPrograms are commands that leave rules of the shape that those programs have.

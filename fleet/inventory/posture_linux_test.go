@@ -6,7 +6,7 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet/series"
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 )
 
 func TestPasswordRules(t *testing.T) {

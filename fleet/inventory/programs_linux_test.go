@@ -10,7 +10,7 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet/series"
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 )
 
 // confined runs what follows without a network and with $ROOT read-only, as the

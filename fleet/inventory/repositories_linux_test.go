@@ -12,7 +12,7 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet/posture"
 	"warren/fleet/series"
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 )
 
 // newAptMachine has the real apt, and no source yet.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	jobv1 "warren/api/warren/job/v1"
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 )
 
 func TestZonesThatTheSystemLacks(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 )
 
 // mountsOf lists the volumes of a fake machine, the broken ones with a "!".

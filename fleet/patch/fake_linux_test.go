@@ -20,7 +20,7 @@ import (
 	jobv1 "warren/api/warren/job/v1"
 	"warren/fleet/inventory"
 	"warren/fleet/job"
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 )
 
 // privateRoot is a folder that stands for a machine. Its programs are shell scripts,

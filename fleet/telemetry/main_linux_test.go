@@ -16,8 +16,8 @@ import (
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/fleet"
 	"warren/fleet/series"
-	"warren/scripts/telemetrytest"
-	"warren/scripts/waittest"
+	"warren/internal/telemetrytest"
+	"warren/internal/waittest"
 )
 
 func TestMain(m *testing.M) {

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/net/dns/dnsmessage"
 
 	"warren/gateway/clients/clientstest"
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 )
 
 func question(name string) []byte {

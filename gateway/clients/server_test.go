@@ -18,8 +18,8 @@ import (
 
 	"warren/gateway"
 	"warren/gateway/clients/clientstest"
+	"warren/internal/waittest"
 	"warren/mesh/identity"
-	"warren/scripts/waittest"
 )
 
 var (

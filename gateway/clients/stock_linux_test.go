@@ -13,8 +13,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"warren/scripts/netnstest"
-	"warren/scripts/waittest"
+	"warren/internal/netnstest"
+	"warren/internal/waittest"
 )
 
 // stockUp brings up $1 with wg-quick and wireguard-go. Its packets leave from 127.0.0.1.

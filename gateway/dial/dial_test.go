@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"warren/gateway"
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 )
 
 func served() gateway.Plan {

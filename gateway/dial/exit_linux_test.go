@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"warren/gateway"
-	"warren/scripts/netnstest"
+	"warren/internal/netnstest"
 )
 
 // As in the kernel: see TestExit in package subnet.

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"warren/scripts/netnstest"
-	"warren/scripts/waittest"
+	"warren/internal/netnstest"
+	"warren/internal/waittest"
 )
 
 func TestServersAnswerPastTheExit(t *testing.T) {

@@ -19,8 +19,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"warren/gateway"
-	"warren/scripts/netnstest"
-	"warren/scripts/waittest"
+	"warren/internal/netnstest"
+	"warren/internal/waittest"
 )
 
 // networks are those of one family; a host's number completes them. The gateway is 1

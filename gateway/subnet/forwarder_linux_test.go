@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"warren/gateway"
-	"warren/scripts/netnstest"
-	"warren/scripts/waittest"
+	"warren/internal/netnstest"
+	"warren/internal/waittest"
 )
 
 func TestTranslation(t *testing.T) {

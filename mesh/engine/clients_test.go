@@ -12,10 +12,10 @@ import (
 	gstack "gvisor.dev/gvisor/pkg/tcpip/stack"
 	"tailscale.com/net/packet"
 
+	"warren/internal/waittest"
 	"warren/mesh"
 	"warren/mesh/filter"
 	"warren/mesh/identity"
-	"warren/scripts/waittest"
 )
 
 var phoneAddresses = []netip.Addr{netip.MustParseAddr("10.77.0.50"), testMesh.Address(identity.NodeID{50})}

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"warren/internal/waittest"
 	"warren/mesh/identity"
-	"warren/scripts/waittest"
 )
 
 func TestApplyTwiceChangesNothing(t *testing.T) {

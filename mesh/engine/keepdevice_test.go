@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 )
 
 // TestAutoWithoutAUsableDevice starts where the kernel gives a process no

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 )
 
 // TestRunLeavesNoGoroutines counts what an engine that has carried traffic

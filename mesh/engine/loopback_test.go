@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 )
 
 func TestLoopbackEnginesCarryTCP(t *testing.T) {

@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"warren/internal/waittest"
 	"warren/mesh/filter"
 	"warren/mesh/identity"
-	"warren/scripts/waittest"
 )
 
 // machine is an engine with the identity a node would give it.

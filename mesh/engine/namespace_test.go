@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 )
 
 // lab builds the program that runs one engine in a process of its own. It is

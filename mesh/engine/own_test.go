@@ -5,7 +5,7 @@ package engine
 import (
 	"testing"
 
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 )
 
 // hears asks until p has heard n datagrams at its gossip port.

@@ -7,7 +7,7 @@ import (
 
 	"tailscale.com/types/key"
 
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 )
 
 // TestRestartWithTheSameKeysReconnects lets the side that did not restart

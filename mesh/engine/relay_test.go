@@ -12,10 +12,10 @@ import (
 	"testing"
 	"time"
 
+	"warren/internal/waittest"
 	"warren/mesh"
 	"warren/mesh/identity"
 	"warren/mesh/relay"
-	"warren/scripts/waittest"
 )
 
 // member is a machine that is a relay.

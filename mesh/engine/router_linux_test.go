@@ -12,10 +12,10 @@ import (
 
 	"tailscale.com/wgengine/router"
 
+	"warren/internal/netnstest"
+	"warren/internal/waittest"
 	"warren/mesh"
 	"warren/mesh/identity"
-	"warren/scripts/netnstest"
-	"warren/scripts/waittest"
 )
 
 func parsePrefixes(texts ...string) (out []netip.Prefix) {

@@ -11,8 +11,8 @@ import (
 	"tailscale.com/net/packet"
 	"tailscale.com/wgengine/netstack/gro"
 
+	"warren/internal/waittest"
 	"warren/mesh/filter"
-	"warren/scripts/waittest"
 )
 
 func TestNothingIsAllowedByDefault(t *testing.T) {

@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
+	"warren/internal/waittest"
 	"warren/mesh"
 	"warren/mesh/filter"
-	"warren/scripts/waittest"
 )
 
 var (

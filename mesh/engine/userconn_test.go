@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 )
 
 // TestSocketsSpeakLikeThoseOfNet compares errors as programs do.

@@ -11,11 +11,11 @@ import (
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/internal/waittest"
 	"warren/mesh"
 	"warren/mesh/engine"
 	"warren/mesh/filter"
 	"warren/mesh/identity"
-	"warren/scripts/waittest"
 )
 
 // tunnelled is a member behind a real tunnel on loopback.

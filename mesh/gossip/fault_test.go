@@ -6,8 +6,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"warren/internal/faulttest"
 	"warren/mesh/identity"
-	"warren/scripts/soak/faulttest"
 )
 
 // TestFaultR06: with every controller dead, what technicians revoke reaches all

@@ -8,7 +8,7 @@ import (
 
 	"tailscale.com/types/key"
 
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 )
 
 // TestRunLeavesNothingBehind ends a server while a member is connected and a

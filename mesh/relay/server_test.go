@@ -23,9 +23,9 @@ import (
 	"tailscale.com/types/key"
 	"tailscale.com/types/logger"
 
+	"warren/internal/waittest"
 	"warren/mesh"
 	"warren/mesh/relay"
-	"warren/scripts/waittest"
 )
 
 // place is a Server that runs on loopback.

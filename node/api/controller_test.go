@@ -22,6 +22,7 @@ import (
 	"warren/consensus/store"
 	"warren/consensus/store/storetest"
 	"warren/consensus/trust"
+	"warren/internal/waittest"
 	"warren/mesh"
 	"warren/mesh/identity"
 	"warren/node/client"
@@ -29,7 +30,6 @@ import (
 	"warren/node/fault"
 	"warren/node/peertls"
 	"warren/node/proposer"
-	"warren/scripts/waittest"
 )
 
 // controller is a world whose hub serves members on a real node port, with a

@@ -7,8 +7,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"warren/internal/waittest"
 	"warren/node/fault"
-	"warren/scripts/waittest"
 )
 
 // Two machines whose NodeIDs begin alike, found by trying: d626aa34...

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/internal/waittest"
 	"warren/mesh/engine"
 	"warren/mesh/gossip"
 	"warren/mesh/identity"
-	"warren/scripts/waittest"
 )
 
 // told is gossip that a test writes.

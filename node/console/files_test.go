@@ -15,10 +15,10 @@ import (
 	"github.com/coder/websocket"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/internal/waittest"
 	"warren/node/client"
 	"warren/node/fault"
 	"warren/node/platform"
-	"warren/scripts/waittest"
 	"warren/session"
 	"warren/session/files/sftpserver"
 	"warren/session/sessiontest"

@@ -17,7 +17,7 @@ import (
 	"github.com/coder/websocket"
 
 	"warren/api/warren/v1/warrenv1connect"
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 )
 
 // TestRunEndsWhole: whatever hangs on it, the console ends with its context and

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"warren/internal/waittest"
 	"warren/node/fault"
-	"warren/scripts/waittest"
 )
 
 func TestPortsAreApartAndFree(t *testing.T) {

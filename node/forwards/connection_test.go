@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 	"warren/session"
 	"warren/session/forward"
 )

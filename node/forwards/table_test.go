@@ -12,8 +12,8 @@ import (
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/internal/waittest"
 	"warren/node/fault"
-	"warren/scripts/waittest"
 	"warren/session"
 	"warren/session/forward"
 	"warren/session/sessiontest"

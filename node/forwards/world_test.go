@@ -14,9 +14,9 @@ import (
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/internal/waittest"
 	"warren/node/client"
 	"warren/node/fault"
-	"warren/scripts/waittest"
 	"warren/session"
 	"warren/session/broker"
 	"warren/session/forward"

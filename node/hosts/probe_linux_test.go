@@ -4,8 +4,8 @@ import (
 	"net/netip"
 	"testing"
 
-	"warren/scripts/netnstest"
-	"warren/scripts/waittest"
+	"warren/internal/netnstest"
+	"warren/internal/waittest"
 	"warren/session"
 )
 

@@ -16,9 +16,9 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/internal/waittest"
 	"warren/node/client"
 	"warren/node/fault"
-	"warren/scripts/waittest"
 	"warren/session"
 	"warren/session/broker"
 	"warren/session/forward"

@@ -18,7 +18,7 @@ import (
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/trust"
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 )
 
 const (

@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
+	"warren/internal/waittest"
 	"warren/mesh/identity"
 	"warren/node/peertls"
-	"warren/scripts/waittest"
 )
 
 func newKey(t *testing.T) identity.NodeKey {

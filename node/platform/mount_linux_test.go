@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"warren/internal/waittest"
 	"warren/node/fault"
-	"warren/scripts/waittest"
 )
 
 // onTmpfs runs story on a thread that alone sees a small file system mounted

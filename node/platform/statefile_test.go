@@ -15,8 +15,8 @@ import (
 	"testing"
 	"time"
 
+	"warren/internal/waittest"
 	"warren/node/fault"
-	"warren/scripts/waittest"
 )
 
 func TestStateFileRoundTrip(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 
 	"github.com/godbus/dbus/v5"
 
+	"warren/internal/waittest"
 	"warren/node/power/powertest"
-	"warren/scripts/waittest"
 )
 
 const delay = "delay sleep"

@@ -9,9 +9,9 @@ import (
 	"warren/consensus/state/statetest"
 	"warren/consensus/store"
 	"warren/consensus/store/storetest"
+	"warren/internal/waittest"
 	"warren/mesh/identity"
 	"warren/node/proposer"
-	"warren/scripts/waittest"
 )
 
 // The leader raises the format of commands once every controller that holds

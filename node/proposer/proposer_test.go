@@ -24,11 +24,11 @@ import (
 	"warren/consensus/state/statetest"
 	"warren/consensus/store"
 	"warren/consensus/store/storetest"
+	"warren/internal/waittest"
 	"warren/mesh/identity"
 	"warren/node/fault"
 	"warren/node/peertls"
 	"warren/node/proposer"
-	"warren/scripts/waittest"
 )
 
 // controller answers members as it is told to.

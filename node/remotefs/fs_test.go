@@ -9,8 +9,8 @@ import (
 	"syscall"
 	"testing"
 
+	"warren/internal/waittest"
 	"warren/node/fault"
-	"warren/scripts/waittest"
 )
 
 func send(f *FS, p Path, content string, replace bool) error {

@@ -16,9 +16,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/internal/waittest"
 	"warren/node/client"
 	"warren/node/fault"
-	"warren/scripts/waittest"
 	"warren/session"
 	"warren/session/forward"
 	"warren/session/sessiontest"

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 	"warren/session"
 	"warren/session/forward"
 )

@@ -14,8 +14,8 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
+	"warren/internal/waittest"
 	"warren/node/client"
-	"warren/scripts/waittest"
 	"warren/session"
 	"warren/session/files/sftpserver"
 	"warren/session/sessiontest"

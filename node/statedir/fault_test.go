@@ -9,10 +9,10 @@ import (
 	"strings"
 	"testing"
 
+	"warren/internal/faulttest"
 	"warren/node/fault"
 	"warren/node/platform"
 	"warren/node/statedir"
-	"warren/scripts/soak/faulttest"
 )
 
 // TestFaultR11StateFiles flips bits in every state file, cuts it and empties

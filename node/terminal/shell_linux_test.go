@@ -15,9 +15,9 @@ import (
 	"testing"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/internal/waittest"
 	"warren/node/client"
 	"warren/node/fault"
-	"warren/scripts/waittest"
 	"warren/session"
 	"warren/session/holder"
 	"warren/session/sessiontest"

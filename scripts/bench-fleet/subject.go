@@ -15,8 +15,8 @@ import (
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/fleet"
 	"warren/fleet/series"
+	"warren/internal/telemetrytest"
 	"warren/scripts/benchmesh"
-	"warren/scripts/telemetrytest"
 )
 
 const (

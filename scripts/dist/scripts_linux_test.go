@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 )
 
 // systemd is one in name only, which notes what it is asked.

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 )
 
 // programs builds what is to be run, as it is delivered.

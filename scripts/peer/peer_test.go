@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 )
 
 // TestSSH logs in and runs a command.

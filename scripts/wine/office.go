@@ -17,7 +17,7 @@ import (
 	"strings"
 	"time"
 
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 )
 
 // patience bounds each command and each wait. Wine is slow on a busy machine.

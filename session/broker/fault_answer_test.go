@@ -6,8 +6,8 @@ import (
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/internal/faulttest"
 	"warren/mesh/identity"
-	"warren/scripts/soak/faulttest"
 	"warren/session"
 )
 

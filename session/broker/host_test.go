@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 	"warren/session"
 	"warren/session/broker"
 	"warren/session/sessiontest"

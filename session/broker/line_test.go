@@ -13,7 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 	"warren/session"
 	"warren/session/sessiontest"
 )

@@ -9,7 +9,7 @@ import (
 
 	"github.com/pion/webrtc/v4"
 
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 	"warren/session"
 )
 

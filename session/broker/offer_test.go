@@ -13,8 +13,8 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/internal/waittest"
 	"warren/mesh/identity"
-	"warren/scripts/waittest"
 	"warren/session"
 	"warren/session/broker"
 	"warren/session/sessiontest"

@@ -14,8 +14,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"warren/internal/waittest"
 	"warren/mesh/identity"
-	"warren/scripts/waittest"
 	"warren/session"
 	"warren/session/broker"
 	"warren/session/sessiontest"

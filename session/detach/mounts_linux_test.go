@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 )
 
 // TestFiles runs itself in mount and process namespaces of its own, in which a

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 	"warren/session"
 	"warren/session/account"
 	"warren/session/files/filecopy"

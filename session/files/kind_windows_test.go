@@ -16,7 +16,7 @@ import (
 
 	"github.com/pkg/sftp"
 
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 	"warren/session"
 	"warren/session/files/filecopy"
 	"warren/session/sessiontest"

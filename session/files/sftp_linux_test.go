@@ -11,7 +11,7 @@ import (
 
 	"github.com/pkg/sftp"
 
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 	"warren/session"
 )
 

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"warren/scripts/netnstest"
-	"warren/scripts/waittest"
+	"warren/internal/netnstest"
+	"warren/internal/waittest"
 )
 
 func TestAnswersLeaveFromTheAddressThatWasAsked(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"testing"
 
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 )
 
 func program(*testing.T) string { return "/proc/self/exe" }

@@ -12,7 +12,7 @@ import (
 	"strconv"
 	"testing"
 
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 )
 
 func TestMain(m *testing.M) {

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/windows"
 
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 	"warren/session/account"
 	"warren/session/namedpipe"
 )

@@ -17,7 +17,7 @@ import (
 
 	holderv1 "warren/api/warren/holder/v1"
 	warrenv1 "warren/api/warren/v1"
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 	"warren/session"
 	"warren/session/holder"
 	"warren/session/sessiontest"

@@ -21,7 +21,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	warrenv1 "warren/api/warren/v1"
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 	"warren/session"
 	"warren/session/sessiontest"
 	"warren/session/shell"

@@ -22,7 +22,7 @@ import (
 	"golang.org/x/sys/windows"
 
 	warrenv1 "warren/api/warren/v1"
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 	"warren/session"
 	"warren/session/holder"
 	"warren/session/sessiontest"

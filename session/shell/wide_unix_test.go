@@ -5,7 +5,7 @@ package shell_test
 import (
 	"testing"
 
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 	"warren/session/sessiontest"
 	"warren/session/shell"
 )

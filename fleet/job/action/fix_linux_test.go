@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"warren/fleet/inventory"
-	"warren/scripts/netnstest"
-	"warren/scripts/waittest"
+	"warren/internal/netnstest"
+	"warren/internal/waittest"
 )
 
 func TestFirewallFixWithRealNftablesLocksNobodyOut(t *testing.T) {

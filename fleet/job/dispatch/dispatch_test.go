@@ -15,7 +15,7 @@ import (
 	jobv1 "warren/api/warren/job/v1"
 	"warren/fleet/job"
 	"warren/fleet/job/dispatch"
-	"warren/scripts/soak/faulttest"
+	"warren/internal/faulttest"
 )
 
 func whenOnline() *jobv1.Terms { return &jobv1.Terms{Schedule: &jobv1.Schedule{WhenOnline: true}} }

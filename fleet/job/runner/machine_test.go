@@ -22,8 +22,8 @@ import (
 	jobv1 "warren/api/warren/job/v1"
 	"warren/fleet"
 	"warren/fleet/job"
+	"warren/internal/waittest"
 	"warren/mesh/identity"
-	"warren/scripts/waittest"
 )
 
 func TestMain(m *testing.M) {

@@ -13,8 +13,8 @@ import (
 
 	jobv1 "warren/api/warren/job/v1"
 	"warren/fleet/job"
-	"warren/scripts/soak/faulttest"
-	"warren/scripts/waittest"
+	"warren/internal/faulttest"
+	"warren/internal/waittest"
 )
 
 const untilGo = "echo $$ >started; until [ -e go ]; do sleep 0.02; done; "

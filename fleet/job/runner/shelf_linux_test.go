@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"warren/fleet/job"
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 )
 
 func (m *machine) says(j *job.Job) string {

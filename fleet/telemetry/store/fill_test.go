@@ -8,7 +8,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"warren/fleet"
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 )
 
 func (c *controller) fill() {

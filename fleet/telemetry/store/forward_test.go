@@ -19,8 +19,8 @@ import (
 
 	"warren/fleet"
 	"warren/fleet/series"
-	"warren/scripts/telemetrytest"
-	"warren/scripts/waittest"
+	"warren/internal/telemetrytest"
+	"warren/internal/waittest"
 )
 
 func (c *controller) forwardOnce() error { return c.forward(c.mesh.Context(), c.view.Load(), true) }

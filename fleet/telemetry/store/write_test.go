@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"warren/fleet"
-	"warren/scripts/telemetrytest"
-	"warren/scripts/waittest"
+	"warren/internal/telemetrytest"
+	"warren/internal/waittest"
 )
 
 func (c *controller) remoteWrite(age time.Duration, labels ...string) error {

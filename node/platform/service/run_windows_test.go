@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/windows"
 	"golang.org/x/sys/windows/svc"
 
+	"warren/internal/waittest"
 	"warren/node/platform"
-	"warren/scripts/waittest"
 )
 
 func TestTheNodeHearsOfSessionChanges(t *testing.T) {

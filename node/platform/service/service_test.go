@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"warren/internal/waittest"
 	"warren/node/fault"
-	"warren/scripts/waittest"
 )
 
 func TestNotify(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 
 	"github.com/godbus/dbus/v5"
 
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 )
 
 func TestTreeWithOddNames(t *testing.T) {

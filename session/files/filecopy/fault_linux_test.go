@@ -6,7 +6,7 @@ import (
 	"syscall"
 	"testing"
 
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 )
 
 func TestFullTarget(t *testing.T) {

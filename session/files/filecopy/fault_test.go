@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 )
 
 // cutAfter breaks the connection once a partial file has n bytes.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 	"warren/session"
 )
 

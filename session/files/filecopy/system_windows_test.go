@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/windows"
 
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 )
 
 func holds(t *testing.T, path, want string) {

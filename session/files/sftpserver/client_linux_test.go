@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 	"warren/session/files/sftpserver"
 )
 

@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 )
 
 // attempts are what sandbox/tries.h has the helper do.

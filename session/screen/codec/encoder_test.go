@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 )
 
 // TestHelperIsReplaced: crash, hang, nonsense. The next picture is a key, and

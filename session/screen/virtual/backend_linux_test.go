@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 	"warren/session/screen"
 	"warren/session/screen/words"
 	"warren/session/screen/x11"

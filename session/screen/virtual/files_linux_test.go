@@ -13,7 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"golang.org/x/sys/unix"
 
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 	"warren/session/screen"
 	"warren/session/screen/x11"
 )

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 	"warren/session"
 	"warren/session/screen"
 	"warren/session/sessiontest"

@@ -5,7 +5,7 @@ import (
 	"time"
 	"unsafe"
 
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 )
 
 // Wine turns no monitor off, but it counts input as Windows does.

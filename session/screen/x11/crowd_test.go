@@ -14,7 +14,7 @@ import (
 	"strings"
 	"testing"
 
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 	"warren/session/screen"
 )
 

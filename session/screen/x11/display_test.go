@@ -6,7 +6,7 @@ import (
 	"image"
 	"testing"
 
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 	"warren/session/screen"
 )
 

@@ -5,7 +5,7 @@ package x11
 import (
 	"testing"
 
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 	"warren/session"
 	"warren/session/screen/keys"
 )

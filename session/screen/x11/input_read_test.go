@@ -11,7 +11,7 @@ import (
 
 	"github.com/jezek/xgb/xproto"
 
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 	"warren/session"
 )
 

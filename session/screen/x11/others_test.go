@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"testing"
 
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 	"warren/session/screen"
 )
 

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 )
 
 // TestWhoseDisplay: a display's owner is whom its server runs as, and where

@@ -22,7 +22,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	warrenv1 "warren/api/warren/v1"
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 	"warren/session"
 	"warren/session/screen"
 	"warren/session/screen/screentest"

@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 	"warren/session/screen"
 	"warren/session/screen/words"
 )

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"warren/scripts/waittest"
+	"warren/internal/waittest"
 )
 
 // Enter runs a top-level test again, in a process with an empty network. It is true
