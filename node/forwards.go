@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strconv"
 
+	"warren/feature/sessions/forwards"
 	"warren/mesh"
 	"warren/node/api"
-	"warren/node/forwards"
 	"warren/node/names"
 	"warren/node/plan"
 	"warren/node/platform"

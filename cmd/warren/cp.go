@@ -12,9 +12,9 @@ import (
 	"github.com/spf13/cobra"
 
 	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/feature/sessions/transfer"
 	"warren/node/client"
 	"warren/node/fault"
-	"warren/node/transfer"
 )
 
 const (

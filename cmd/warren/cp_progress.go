@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/term"
 
+	"warren/feature/sessions/transfer"
 	"warren/node/fault"
-	"warren/node/transfer"
 )
 
 const (

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
+	"warren/feature/sessions/transfer"
 	"warren/node/fault"
-	"warren/node/transfer"
 )
 
 type copyJSON struct {

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/node/transfer"
+	"warren/feature/sessions/transfer"
 )
 
 func TestCopyMeter(t *testing.T) {

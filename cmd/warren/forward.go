@@ -10,9 +10,9 @@ import (
 	"github.com/spf13/cobra"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/feature/sessions/forwards"
 	"warren/node/client"
 	"warren/node/fault"
-	"warren/node/forwards"
 )
 
 // forwardOptions are what forward and socks share.

@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/feature/sessions/forwards"
 	"warren/node/client"
-	"warren/node/forwards"
 )
 
 type forwardJSON struct {

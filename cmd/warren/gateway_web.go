@@ -11,9 +11,9 @@ import (
 	"github.com/spf13/cobra"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/feature/sessions/forwards"
 	"warren/node/client"
 	"warren/node/fault"
-	"warren/node/forwards"
 )
 
 func newGatewayWeb(a *app) *cobra.Command {

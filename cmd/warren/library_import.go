@@ -13,9 +13,9 @@ import (
 	"github.com/spf13/cobra"
 
 	jobv1 "warren/api/warren/job/v1"
+	"warren/feature/jobs/scriptsource"
 	"warren/node/client"
 	"warren/node/fault"
-	"warren/node/scriptsource"
 )
 
 // The outcomes of a file that is not imported: it is no script, or one with a fault.

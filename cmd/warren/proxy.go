@@ -15,10 +15,10 @@ import (
 
 	gatewayv1 "warren/api/warren/gateway/v1"
 	warrenv1 "warren/api/warren/v1"
+	"warren/feature/sessions/sshconfig"
+	"warren/feature/sessions/sshproxy"
 	"warren/node/client"
 	"warren/node/fault"
-	"warren/node/sshconfig"
-	"warren/node/sshproxy"
 )
 
 func newProxy(a *app) *cobra.Command {

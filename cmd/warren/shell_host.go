@@ -12,10 +12,10 @@ import (
 	"time"
 
 	gatewayv1 "warren/api/warren/gateway/v1"
+	"warren/feature/sessions/hostshell"
+	"warren/feature/sessions/sshconfig"
 	"warren/node/client"
 	"warren/node/fault"
-	"warren/node/hostshell"
-	"warren/node/sshconfig"
 )
 
 // hostShell runs the user's own ssh against an adopted host. The session is opened

@@ -8,9 +8,9 @@ import (
 	"github.com/spf13/cobra"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/feature/sessions/terminal"
 	"warren/node/client"
 	"warren/node/fault"
-	"warren/node/terminal"
 )
 
 // detachedWait is how long a list of sessions waits for other devices' terminals.

@@ -7,9 +7,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"warren/feature/sessions/forwards"
 	"warren/node/client"
 	"warren/node/fault"
-	"warren/node/forwards"
 )
 
 func newSocks(a *app) *cobra.Command {

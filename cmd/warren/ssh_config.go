@@ -14,9 +14,9 @@ import (
 	"github.com/spf13/cobra"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/feature/sessions/sshconfig"
 	"warren/node/client"
 	"warren/node/fault"
-	"warren/node/sshconfig"
 )
 
 // matchWait bounds how long a node that hangs can delay ssh to another host.

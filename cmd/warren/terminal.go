@@ -12,9 +12,9 @@ import (
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/feature/sessions/terminal"
 	"warren/node/client"
 	"warren/node/fault"
-	"warren/node/terminal"
 )
 
 const (

@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 
+	"warren/feature/sessions/transfer"
 	"warren/node/fault"
-	"warren/node/transfer"
 )
 
 // expandWildcards replaces local sources that have * or ? in their last part with the

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	warrenv1 "warren/api/warren/v1"
-	"warren/node/forwards"
+	"warren/feature/sessions/forwards"
 	"warren/session/forward"
 )
 

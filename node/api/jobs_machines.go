@@ -11,10 +11,10 @@ import (
 	jobv1 "warren/api/warren/job/v1"
 	"warren/api/warren/job/v1/jobv1connect"
 	warrenv1 "warren/api/warren/v1"
+	"warren/feature/jobs/direct"
 	"warren/fleet/job"
 	"warren/fleet/job/dispatch"
 	"warren/mesh/identity"
-	"warren/node/direct"
 	"warren/node/fault"
 )
 

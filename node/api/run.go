@@ -10,10 +10,10 @@ import (
 	jobv1 "warren/api/warren/job/v1"
 	"warren/api/warren/job/v1/jobv1connect"
 	"warren/consensus/trust"
+	"warren/feature/jobs/direct"
 	"warren/fleet/job"
 	"warren/mesh/identity"
 	"warren/node/client"
-	"warren/node/direct"
 	"warren/node/fault"
 )
 

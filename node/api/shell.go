@@ -10,9 +10,9 @@ import (
 	"connectrpc.com/connect"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/feature/sessions/hostshell"
+	"warren/feature/sessions/terminal"
 	"warren/node/fault"
-	"warren/node/hostshell"
-	"warren/node/terminal"
 	"warren/session/shell"
 )
 

@@ -13,10 +13,10 @@ import (
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/trust"
+	"warren/feature/sessions/terminal"
 	"warren/mesh/identity"
 	"warren/node/client"
 	"warren/node/fault"
-	"warren/node/terminal"
 	"warren/session"
 	"warren/session/shell"
 )

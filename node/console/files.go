@@ -9,9 +9,9 @@ import (
 
 	"github.com/coder/websocket"
 
+	"warren/feature/sessions/remotefs"
 	"warren/node/client"
 	"warren/node/fault"
-	"warren/node/remotefs"
 	"warren/session"
 	"warren/session/files"
 )

@@ -11,8 +11,8 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"warren/feature/sessions/remotefs"
 	"warren/node/fault"
-	"warren/node/remotefs"
 )
 
 const (

@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"context"
 
+	"warren/feature/sessions/remotefs"
 	"warren/node/fault"
-	"warren/node/remotefs"
 )
 
 // maxFileRequest bounds a message of the file panel, in bytes.

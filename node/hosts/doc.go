@@ -5,6 +5,6 @@
 // gateways. On a gateway, Serves says which addresses it connects to, Probe whether a
 // host answers, and Waker is the session kind that sends a Wake-on-LAN packet.
 //
-// It authorises nothing: the gateway's broker does. SSH is in node/hostshell,
+// It authorises nothing: the gateway's broker does. SSH is in feature/sessions/hostshell,
 // forwards in session/forward, and VNC in session/screen/vnc.
 package hosts

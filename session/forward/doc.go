@@ -21,5 +21,5 @@
 // text, and cannot name a destination on the technician's side. A forward has at
 // most MaxConnections connections or MaxFlows flows.
 //
-// It does not open sessions or reconnect: node/forwards does.
+// It does not open sessions or reconnect: feature/sessions/forwards does.
 package forward

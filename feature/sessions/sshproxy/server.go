@@ -11,9 +11,9 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
+	"warren/feature/sessions/forwards"
 	"warren/node/client"
 	"warren/node/fault"
-	"warren/node/forwards"
 	"warren/session/forward"
 )
 

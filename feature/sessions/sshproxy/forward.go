@@ -8,8 +8,8 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
+	"warren/feature/sessions/forwards"
 	"warren/node/fault"
-	"warren/node/forwards"
 	"warren/session"
 	"warren/session/forward"
 )

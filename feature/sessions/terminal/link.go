@@ -6,9 +6,9 @@ import (
 	"io"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/feature/sessions/hostshell"
 	"warren/node/client"
 	"warren/node/fault"
-	"warren/node/hostshell"
 	"warren/session"
 	"warren/session/shell"
 )

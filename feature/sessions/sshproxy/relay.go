@@ -7,9 +7,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"warren/feature/sessions/forwards"
 	"warren/node/client"
 	"warren/node/fault"
-	"warren/node/forwards"
 	"warren/session"
 	"warren/session/forward"
 )

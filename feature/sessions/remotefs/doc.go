@@ -9,5 +9,5 @@
 // whatever it sends, and no name or link in an archive leads out of the folder
 // that it is unpacked in. Errors are faults with a code that pages translate.
 //
-// It does not resume or verify; node/transfer does both for warren cp.
+// It does not resume or verify; feature/sessions/transfer does both for warren cp.
 package remotefs
