@@ -1,0 +1,68 @@
+package disk
+
+import (
+	"errors"
+	"os"
+	"slices"
+	"time"
+
+	"golang.org/x/sys/windows"
+
+	"warren/internal/retry"
+)
+
+// patience is how long another program gets to let go of a file.
+const patience = 4 * time.Second
+
+// Lock takes the exclusive lock of f.
+func Lock(f *os.File, at LockByte) error {
+	err := windows.LockFileEx(windows.Handle(f.Fd()), windows.LOCKFILE_EXCLUSIVE_LOCK|windows.LOCKFILE_FAIL_IMMEDIATELY,
+		0, 1, 0, &windows.Overlapped{Offset: uint32(at), OffsetHigh: uint32(at >> 32)})
+	if errors.Is(err, windows.ERROR_LOCK_VIOLATION) {
+		return ErrLocked
+	}
+	return err
+}
+
+// Unlock releases the lock and closes f.
+func Unlock(f *os.File) { _ = f.Close() }
+
+// RecordLockHolder finds none: there are no locks of fcntl(2) here.
+func RecordLockHolder(*os.File) (pid int, held bool) { return 0, false }
+
+// Patiently repeats a rename or a removal while another program has the file open, as
+// virus scanners, indexers and backups do for a moment after each write.
+func Patiently(do func() error) error {
+	return retry.While(patience, do, func(err error) bool {
+		return isAny(err, windows.ERROR_SHARING_VIOLATION, windows.ERROR_LOCK_VIOLATION, windows.ERROR_ACCESS_DENIED, windows.ERROR_DIR_NOT_EMPTY)
+	})
+}
+
+// Open is os.Open, repeated while another program keeps the file to itself.
+func Open(path string) (f *os.File, err error) {
+	err = retry.While(patience,
+		func() error { f, err = os.Open(path); return err },
+		func(err error) bool { return errors.Is(err, windows.ERROR_SHARING_VIOLATION) })
+	return f, err
+}
+
+// SyncDir makes renames in a folder durable where its file system can: NTFS flushes
+// a folder that is open for writing. Its journal keeps their order either way.
+func SyncDir(path string) error {
+	if f, err := os.OpenFile(path, os.O_WRONLY|windows.FILE_FLAG_BACKUP_SEMANTICS, 0); err == nil {
+		_, _ = f.Sync(), f.Close()
+	}
+	return nil
+}
+
+// Full tells whether err is of a full disk or an exhausted quota.
+func Full(err error) bool {
+	return isAny(err, windows.ERROR_DISK_FULL, windows.ERROR_HANDLE_DISK_FULL, windows.ERROR_DISK_QUOTA_EXCEEDED)
+}
+
+// ReadOnly tells whether err is of a read-only volume.
+func ReadOnly(err error) bool { return errors.Is(err, windows.ERROR_WRITE_PROTECT) }
+
+func isAny(err error, causes ...error) bool {
+	return slices.ContainsFunc(causes, func(cause error) bool { return errors.Is(err, cause) })
+}

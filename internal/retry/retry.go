@@ -1,0 +1,55 @@
+package retry
+
+import (
+	"context"
+	"math/rand/v2"
+	"time"
+)
+
+// Pause waits for d, or until ctx ends. It is false if ctx has ended.
+func Pause(ctx context.Context, d time.Duration) bool { return PauseOrWake(ctx, d, nil) }
+
+// PauseOrWake is Pause, which also ends when it can receive from wake.
+func PauseOrWake(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
+	select {
+	case <-ctx.Done():
+	case <-wake:
+	case <-time.After(d):
+	}
+	return ctx.Err() == nil
+}
+
+// Jitter is d, give or take a quarter. d must not be negative.
+func Jitter(d time.Duration) time.Duration { return d*3/4 + rand.N(d/2+1) }
+
+// Backoff gives pauses that begin at First and double up to Max. One goroutine uses it.
+type Backoff struct {
+	First, Max time.Duration
+
+	last time.Duration
+}
+
+// Next gives the next pause, without jitter.
+func (b *Backoff) Next() time.Duration {
+	b.last = min(max(2*b.last, b.First), b.Max)
+	return b.last
+}
+
+// Wait is Pause for the next pause, with jitter.
+func (b *Backoff) Wait(ctx context.Context) bool { return Pause(ctx, Jitter(b.Next())) }
+
+// Reset makes First the next pause.
+func (b *Backoff) Reset() { b.last = 0 }
+
+// While repeats do as long as again is true of its error, and gives the last error.
+// It gives up once limit has passed. It cannot be cancelled, so limit is a few seconds.
+func While(limit time.Duration, do func() error, again func(error) bool) error {
+	deadline := time.Now().Add(limit)
+	backoff := Backoff{First: time.Millisecond, Max: 200 * time.Millisecond}
+	for {
+		if err := do(); err == nil || !again(err) || time.Now().After(deadline) {
+			return err
+		}
+		<-time.After(backoff.Next())
+	}
+}
