@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/scripts/peer"
+	"warren/internal/releasetest"
 )
 
 // oldest is the commit whose members, state folders, backups and links every
@@ -33,8 +33,8 @@ type upgrade struct {
 // meshOf has no machines yet. They will run the build of that commit.
 func meshOf(t *testing.T, commit string) *upgrade {
 	t.Helper()
-	exe, err := peer.Earlier(t.Context(), "..", commit)
-	if errors.Is(err, peer.ErrNoHistory) && os.Getenv("CI") != "true" {
+	exe, err := releasetest.Build(t.Context(), "..", commit)
+	if errors.Is(err, releasetest.ErrNoHistory) && os.Getenv("CI") != "true" {
 		t.Skip(err)
 	}
 	if err != nil {

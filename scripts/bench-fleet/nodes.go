@@ -7,8 +7,8 @@ import (
 	"os/exec"
 	"time"
 
+	"warren/internal/releasetest"
 	"warren/scripts/benchmesh"
-	"warren/scripts/peer"
 )
 
 const (
@@ -31,7 +31,7 @@ type nodes struct {
 
 func measureNodes(ctx context.Context, o options, p *page) error {
 	n := &nodes{options: o}
-	before, err := peer.Earlier(ctx, ".", unmonitored)
+	before, err := releasetest.Build(ctx, ".", unmonitored)
 	if err != nil {
 		return err
 	}

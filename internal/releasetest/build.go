@@ -1,4 +1,4 @@
-package peer
+package releasetest
 
 import (
 	"context"
@@ -12,9 +12,9 @@ import (
 // ErrNoHistory tells that the clone is too shallow.
 var ErrNoHistory = errors.New("this clone does not reach back that far; try: git fetch --unshallow")
 
-// Earlier gives warren as of a commit of the clone at root, without the console's
+// Build gives warren as of a commit of the clone at root, without the console's
 // pages and the codecs. It is built once, and kept in bin/old.
-func Earlier(ctx context.Context, root, commit string) (string, error) {
+func Build(ctx context.Context, root, commit string) (string, error) {
 	exe, err := filepath.Abs(filepath.Join(root, "bin", "old", commit[:12], "warren"))
 	if err != nil {
 		return "", err
