@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"testing"
 
-	"warren/internal/waittest"
+	"warren/internal/needtest"
 )
 
 // apart runs a test again in a process that has mounts of its own, and tells
@@ -22,7 +22,7 @@ func apart(t *testing.T) bool {
 	if os.Getenv(inside) != "" {
 		return true
 	}
-	waittest.Root(t)
+	needtest.Root(t)
 	exe, err := binary()
 	if err != nil {
 		t.Fatal(err)

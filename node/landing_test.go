@@ -10,6 +10,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"warren/internal/needtest"
 )
 
 // TestLandingPage opens what is behind an invite link, as a browser does: it
@@ -73,15 +75,12 @@ func TestLandingPage(t *testing.T) {
 // offer. Go's client cannot leave Ed25519 out.
 func browsersCertificate(t *testing.T, address string) {
 	t.Helper()
-	openssl, err := exec.LookPath("openssl")
-	if err != nil {
-		t.Skip("needs openssl")
-	}
+	needtest.Programs(t, "openssl")
 	for signatures, want := range map[string]string{
 		"ECDSA+SHA256:RSA-PSS+SHA256:RSA+SHA256": "Peer signature type: ECDSA",
 		"ed25519:ECDSA+SHA256":                   "Peer signature type: ed25519",
 	} {
-		cmd := exec.CommandContext(t.Context(), openssl, "s_client", "-connect", address, "-sigalgs", signatures, "-alpn", "h2,http/1.1", "-tls1_3")
+		cmd := exec.CommandContext(t.Context(), "openssl", "s_client", "-connect", address, "-sigalgs", signatures, "-alpn", "h2,http/1.1", "-tls1_3")
 		cmd.Stdin = strings.NewReader("")
 		if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), want) {
 			t.Errorf("with %s: %v, not %q in\n%s", signatures, err, want, out)

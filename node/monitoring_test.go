@@ -19,7 +19,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/internal/waittest"
+	"warren/internal/needtest"
 )
 
 // sees waits until a query finds series of these machines and no others.
@@ -182,7 +182,7 @@ exec unshare --mount --uts sh -ec '
 
 func TestWhatACutOffMachineSawReachesEveryControllerOnce(t *testing.T) {
 	t.Parallel()
-	waittest.Root(t)
+	needtest.Root(t)
 	m := newMesh(t)
 	write := func(path, text string, mode os.FileMode) {
 		if err := os.WriteFile(path, []byte(text), mode); err != nil {

@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"warren/internal/waittest"
+	"warren/internal/needtest"
 	"warren/node/enrol"
 	"warren/node/fault"
 )
@@ -17,7 +17,8 @@ import (
 // TestRangeBesideTailscale has a Tailscale on the machine, in a network
 // namespace of this test's thread. The thread ends with the test.
 func TestRangeBesideTailscale(t *testing.T) {
-	waittest.Root(t)
+	needtest.Root(t)
+	needtest.Programs(t, "ip")
 	done := make(chan struct{})
 	go func() {
 		defer close(done)

@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 
+	"warren/internal/needtest"
 	"warren/internal/waittest"
 	"warren/node/power/powertest"
 )
@@ -129,7 +130,7 @@ func TestSessionsAndJobsKeepAMachineAwake(t *testing.T) {
 
 func TestSleepAndUsersAmongOlderMembers(t *testing.T) {
 	t.Parallel()
-	waittest.Root(t)
+	needtest.Root(t)
 	u := meshOf(t, format7)
 	hq := u.found()
 	old := u.join(hq, "old")

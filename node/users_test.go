@@ -6,13 +6,14 @@ import (
 	"strings"
 	"testing"
 
+	"warren/internal/needtest"
 	"warren/internal/waittest"
 	"warren/session/account"
 )
 
 func TestTheFirstClickNamesTheUsers(t *testing.T) {
 	t.Parallel()
-	waittest.Root(t)
+	needtest.Root(t)
 	others := account.Names()
 	if len(others) == 0 {
 		t.Skip("no user but root may log in on this machine")

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"warren/cmd/warren/manual"
+	"warren/internal/needtest"
 )
 
 var update = flag.Bool("update", false, "write docs/verbs.md anew")
@@ -118,12 +119,9 @@ func TestManPages(t *testing.T) {
 			}
 		}
 	}
-	groff, err := exec.LookPath("groff")
-	if err != nil {
-		t.Skip("needs groff")
-	}
+	needtest.Programs(t, "groff")
 	for _, cmd := range verbs {
-		c := exec.CommandContext(t.Context(), groff, "-K", "utf8", "-man", "-Tutf8", "-ww", "-z")
+		c := exec.CommandContext(t.Context(), "groff", "-K", "utf8", "-man", "-Tutf8", "-ww", "-z")
 		c.Stdin = bytes.NewReader(manual.Man(cmd, "1.2.3"))
 		if out, err := c.CombinedOutput(); err != nil || len(out) > 0 {
 			t.Errorf("%s: %v\n%s", cmd.CommandPath(), err, out)

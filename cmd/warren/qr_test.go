@@ -16,6 +16,8 @@ import (
 	"testing"
 
 	"github.com/creack/pty"
+
+	"warren/internal/needtest"
 )
 
 // shownQR is what a terminal of that width gets for the QR code of text.
@@ -40,9 +42,7 @@ func shownQR(t *testing.T, columns uint16, text string) string {
 
 func TestQRCodeOnATerminalScans(t *testing.T) {
 	t.Parallel()
-	if _, err := exec.LookPath("zbarimg"); err != nil {
-		t.Skip("needs zbarimg: scripts/setup.sh gateways")
-	}
+	needtest.Programs(t, "zbarimg")
 	const module = 4 // pixels
 	text := "[Interface]\n" + strings.Repeat("AllowedIPs = 198.18.0.0/15\n", 14)
 	picture := image.NewGray(image.Rect(0, 0, 80*module, 80*module))

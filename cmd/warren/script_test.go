@@ -13,6 +13,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"warren/internal/needtest"
 	"warren/internal/waittest"
 )
 
@@ -23,6 +24,7 @@ import (
 //	fails CODE REGEXP VERB  must end with CODE and one sentence that matches
 //	exits CODE VERB ...     must end with CODE, as a remote command did
 //	until REGEXP VERB ...   is repeated until it ends with 0 and prints a match
+//	needs root|PROGRAM ...  skips the rest where one is missing; see needtest
 //	input FILE              standard input of the next verb
 //	as USER                 the uid of what follows; needs root
 //	up [FLAG ...]           runs the node and waits for ready
@@ -65,7 +67,7 @@ func TestScripts(t *testing.T) {
 		Setup:               setup,
 		Condition:           condition,
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
-			"on": on, "as": as, "input": input,
+			"on": on, "as": as, "input": input, "needs": needs,
 			"ok": ok, "fails": fails, "exits": exits, "until": until,
 			"up": up, "starting": starting, "says": says, "halt": halt, "crash": crash, "ended": ended,
 			"found": found, "enrol": enrolled, "lanhost": lanHost, "oldernode": fakeOlderNode,
@@ -82,6 +84,7 @@ type storyKey struct{}
 
 // story is what one script has going on.
 type story struct {
+	t     testing.TB
 	nodes map[string]*daemon // by state folder
 	stdin string             // file for the next verb
 	uid   int                // of the verbs that follow; -1 is this process's own
@@ -89,7 +92,11 @@ type story struct {
 }
 
 func setup(env *testscript.Env) error {
-	s := &story{nodes: map[string]*daemon{}, uid: -1}
+	t, ok := env.T().(testing.TB)
+	if !ok {
+		return fmt.Errorf("%T is not a test", env.T())
+	}
+	s := &story{t: t, nodes: map[string]*daemon{}, uid: -1}
 	env.Values[storyKey{}] = s
 	env.Setenv("WARREN_STATE", filepath.Join(env.WorkDir, "hq"))
 	env.Setenv("GORACE", "atexit_sleep_ms=0")
@@ -123,7 +130,7 @@ func setup(env *testscript.Env) error {
 	}
 	env.Defer(func() {
 		s.endAll()
-		if t, ok := env.T().(testing.TB); ok && t.Failed() {
+		if t.Failed() {
 			for dir, n := range s.nodes {
 				t.Logf("%s said:\n%s", filepath.Base(dir), n.text())
 			}
@@ -149,6 +156,15 @@ func condition(word string) (bool, error) {
 		return loginName() != "", nil
 	}
 	return false, fmt.Errorf("unknown condition %q", word)
+}
+
+func needs(ts *testscript.TestScript, neg bool, args []string) {
+	usage(ts, neg, len(args) > 0, "needs root|PROGRAM ...")
+	if args[0] == "root" {
+		needtest.Root(of(ts).t)
+		args = args[1:]
+	}
+	needtest.Programs(of(ts).t, args...)
 }
 
 func of(ts *testscript.TestScript) *story {

@@ -18,6 +18,7 @@ import (
 
 	"warren/consensus/state/statetest"
 	"warren/consensus/store/storetest"
+	"warren/internal/needtest"
 	"warren/internal/waittest"
 )
 
@@ -32,7 +33,7 @@ type smallDisk struct {
 func onSmallDisk(t *testing.T, pages int, story func(*smallDisk)) {
 	t.Helper()
 	const inside = "WARREN_TEST_SMALL_DISK"
-	waittest.Root(t)
+	needtest.Root(t)
 	if dir := os.Getenv(inside); dir != "" {
 		if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, fmt.Sprintf("size=%d,mode=0700", pages*os.Getpagesize())); err != nil {
 			t.Fatalf("mount: %v", err)

@@ -6,10 +6,11 @@ import (
 	"time"
 
 	"warren/fleet/series"
+	"warren/internal/needtest"
 )
 
 func TestAChainExpiresWithItsFirstLink(t *testing.T) {
-	needs(t, "openssl")
+	needtest.Programs(t, "openssl")
 	f := newFakeMachine(t)
 	f.sh(`mkdir tls
 		openssl genpkey -algorithm ed25519 -out key

@@ -171,13 +171,3 @@ func (f *fakeMachine) expectSeries(name string, want things) {
 	}
 	equal(f.t, got, want)
 }
-
-// needs skips a test whose programs are missing, except in continuous integration.
-func needs(t *testing.T, programs ...string) {
-	t.Helper()
-	for _, name := range programs {
-		if command(t.Context(), name) == nil {
-			pick(os.Getenv("CI") == "true", t.Fatalf, t.Skipf)("%s is missing; try: scripts/setup.sh base fleet", name)
-		}
-	}
-}

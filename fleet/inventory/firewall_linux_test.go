@@ -7,7 +7,7 @@ import (
 	"time"
 
 	fleetv1 "warren/api/warren/fleet/v1"
-	"warren/internal/waittest"
+	"warren/internal/needtest"
 )
 
 // otherPrograms are commands that leave rules of the shape that those programs have.
@@ -29,8 +29,8 @@ nft 'table inet t { set f2b-sshd { type ipv4_addr; }; chain in { type filter hoo
 // withRules gives a function that reads the firewall of a new network namespace, in
 // which some commands have run. ipt stands for that iptables.
 func withRules(t *testing.T, iptables string) (*fakeMachine, func(commands string) *fleetv1.Firewall) {
-	needs(t, "nft", "ipset", iptables)
-	waittest.Root(t)
+	needtest.Programs(t, "nft", "ipset", iptables)
+	needtest.Root(t)
 	f := newFakeMachine(t)
 	const inside = `exec unshare --net sh -ec '. ./rules; exec "$@"' sh `
 	f.programs["nft"], f.programs["iptables-save"] = inside+`nft "$@"`, inside+iptables+"-save"

@@ -6,7 +6,7 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet/series"
-	"warren/internal/waittest"
+	"warren/internal/needtest"
 )
 
 func TestPasswordRules(t *testing.T) {
@@ -62,8 +62,8 @@ func TestScreenLockRules(t *testing.T) {
 }
 
 func TestFirewallDriftLowersTheScoreUntilItIsAccepted(t *testing.T) {
-	needs(t, "nft")
-	waittest.Root(t)
+	needtest.Programs(t, "nft")
+	needtest.Root(t)
 	f := newFakeMachine(t)
 	f.programs["nft"] = `exec unshare --net sh -ec 'nft -f rules; exec nft "$@"' sh "$@"`
 	step := func(table, rule string, score float64) {

@@ -10,7 +10,7 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet/series"
-	"warren/internal/waittest"
+	"warren/internal/needtest"
 )
 
 // confined runs what follows without a network and with $ROOT read-only, as the
@@ -18,8 +18,8 @@ import (
 const confined = `exec unshare --mount --net sh -ec 'mount --bind -o ro "$ROOT" "$ROOT"; exec "$@"' sh `
 
 func TestUpdatesWithRealApt(t *testing.T) {
-	needs(t, "apt-get", "dpkg", "dpkg-deb")
-	waittest.Root(t)
+	needtest.Programs(t, "apt-get", "dpkg", "dpkg-deb")
+	needtest.Root(t)
 	f := newFakeMachine(t)
 	f.write(dpkgStatus, stanza("nginx", "1.22")+stanza("base-security", "1")+stanza("vim", "9"))
 	f.write("apt.conf", fmt.Sprintf("Dir %q;\nDir::State::status %q;\nAPT::Sandbox::User root;\n", f.root, f.path(dpkgStatus)))
@@ -52,8 +52,8 @@ func TestUpdatesWithRealApt(t *testing.T) {
 }
 
 func TestUpdatesWithRealDnf(t *testing.T) {
-	needs(t, "rpm", "rpmbuild", "dnf", "createrepo_c")
-	waittest.Root(t)
+	needtest.Programs(t, "rpm", "rpmbuild", "dnf", "createrepo_c")
+	needtest.Root(t)
 	f := newFakeMachine(t)
 	f.write(dpkgStatus, "")
 	f.write("p.spec", "Name: nginx\nVersion: %{v}\nRelease: 1\nSummary: x\nLicense: MIT\nBuildArch: noarch\n%description\n%files\n"+
@@ -79,8 +79,8 @@ func TestUpdatesWithRealDnf(t *testing.T) {
 }
 
 func TestFirewallWithRealNftables(t *testing.T) {
-	needs(t, "nft")
-	waittest.Root(t)
+	needtest.Programs(t, "nft")
+	needtest.Root(t)
 	f := newFakeMachine(t)
 	f.programs["nft"] = `exec unshare --net sh -ec 'nft -f rules; exec nft "$@"' sh "$@"`
 	f.write("rules", "")
@@ -141,7 +141,7 @@ func ataSession(failing, sleeping bool) string {
 }
 
 func TestDiskHealthWithRealSmartctl(t *testing.T) {
-	needs(t, "smartctl")
+	needtest.Programs(t, "smartctl")
 	f := newFakeMachine(t)
 	f.write("/sys/block/sda/size", "1000")
 	f.write("/sys/block/sda/device/vpd_pg80", "\x00\x80\x00\x04 S01")
@@ -174,7 +174,7 @@ func TestDiskHealthWithRealSmartctl(t *testing.T) {
 }
 
 func TestAntivirusWithRealClamAV(t *testing.T) {
-	needs(t, "clamscan")
+	needtest.Programs(t, "clamscan")
 	f := newFakeMachine(t)
 	f.start()
 	equal(t, f.inventory().GetAntivirus(), nil)
@@ -218,7 +218,7 @@ func TestMissingSignaturesAge(t *testing.T) {
 }
 
 func TestLoginsFromRealUtmpRecords(t *testing.T) {
-	needs(t, "utmpdump")
+	needtest.Programs(t, "utmpdump")
 	f := newFakeMachine(t)
 	record := func(kind, pid int, ago time.Duration) string {
 		return fmt.Sprintf("[%d] [%05d] [ts/0] [ann     ] [pts/0       ] [192.0.2.7           ] [192.0.2.7      ] [%s,000000+00:00]\n",

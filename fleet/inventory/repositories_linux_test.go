@@ -12,13 +12,13 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet/posture"
 	"warren/fleet/series"
-	"warren/internal/waittest"
+	"warren/internal/needtest"
 )
 
 // newAptMachine has the real apt, and no source yet.
 func newAptMachine(t *testing.T) *fakeMachine {
-	needs(t, "apt-get")
-	waittest.Root(t)
+	needtest.Programs(t, "apt-get")
+	needtest.Root(t)
 	f := newFakeMachine(t)
 	f.write("apt.conf", fmt.Sprintf("Dir %q;\nDir::State::status %q;\nAPT::Sandbox::User root;\n", f.root, f.path(dpkgStatus)))
 	f.sh("mkdir -p var/lib/apt/lists/partial var/cache/apt/archives/partial var/log/apt etc/apt/sources.list.d")
@@ -96,7 +96,7 @@ func TestAptNeedsASecuritySuite(t *testing.T) {
 }
 
 func TestSignedSourcesAreDatedByTheirLastCheck(t *testing.T) {
-	needs(t, "gpg", "gpgv")
+	needtest.Programs(t, "gpg", "gpgv")
 	f := newAptMachine(t)
 	f.publish("stable", 400*day, "")
 	f.publish("stable-security", day, "")

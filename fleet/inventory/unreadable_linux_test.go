@@ -10,6 +10,7 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet/series"
+	"warren/internal/needtest"
 )
 
 func TestASectionThatStopsBeingReadableIsReported(t *testing.T) {
@@ -83,7 +84,7 @@ func TestPackageListsAgeWhileTheirTimeIsUnknown(t *testing.T) {
 }
 
 func TestCertificatesThatOpenSSLReads(t *testing.T) {
-	needs(t, "openssl")
+	needtest.Programs(t, "openssl")
 	f := newFakeMachine(t)
 	f.sh(`mkdir tls
 		new() { out=$1; shift; openssl req -x509 -nodes -days 3 -keyout key -out tls/$out -subj /CN=example.org -newkey ec -pkeyopt "$@"; }
@@ -109,7 +110,7 @@ func TestCertificatesThatOpenSSLReads(t *testing.T) {
 }
 
 func TestMissingAndUnreadableCertificatesAreReported(t *testing.T) {
-	needs(t, "openssl")
+	needtest.Programs(t, "openssl")
 	f := newFakeMachine(t)
 	f.sh(`mkdir tls; openssl req -x509 -nodes -keyout key -out named -subj /CN=a -newkey ed25519; for n in a b c; do cp named tls/$n; done`)
 	f.cfg.Certificates = []string{f.path("named"), f.path("tls/*"), f.path("typo/*")}

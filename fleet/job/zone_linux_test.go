@@ -7,12 +7,12 @@ import (
 	"time"
 
 	jobv1 "warren/api/warren/job/v1"
-	"warren/internal/waittest"
+	"warren/internal/needtest"
 )
 
 func TestZonesThatTheSystemLacks(t *testing.T) {
 	if os.Getenv("WITHOUT_ZONES") == "" {
-		waittest.Root(t)
+		needtest.Root(t)
 		const hide = `[ ! -d /usr/share/zoneinfo ] || mount -t tmpfs none /usr/share/zoneinfo; exec "$@"`
 		cmd := exec.Command("unshare", "--mount", "sh", "-ec", hide, "sh", os.Args[0], "-test.run=^"+t.Name()+"$")
 		cmd.Env = []string{"WITHOUT_ZONES=1", "GOROOT=" + t.TempDir(), "PATH=" + os.Getenv("PATH")}

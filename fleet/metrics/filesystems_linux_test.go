@@ -9,7 +9,7 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"warren/internal/waittest"
+	"warren/internal/needtest"
 )
 
 // mountsOf lists the volumes of a fake machine, the broken ones with a "!".
@@ -66,7 +66,7 @@ func TestReadOnlyAfterErrorsInFakeKernelFiles(t *testing.T) {
 }
 
 func TestRealExt4TurnsReadOnlyAfterAnError(t *testing.T) {
-	waittest.Root(t)
+	needtest.Root(t)
 	dir := t.TempDir()
 	// The namespace ends with the script, so it leaves copies of what the kernel said.
 	script := exec.Command("unshare", "--mount", "sh", "-ec", `PATH=$PATH:/usr/sbin

@@ -20,6 +20,7 @@ import (
 	jobv1 "warren/api/warren/job/v1"
 	"warren/fleet/inventory"
 	"warren/fleet/job"
+	"warren/internal/needtest"
 	"warren/internal/waittest"
 )
 
@@ -41,15 +42,9 @@ type privateRoot struct {
 
 func newPrivateRoot(t *testing.T, needs ...string) *privateRoot {
 	t.Parallel()
-	for _, name := range needs {
-		if _, err := exec.LookPath(name); err != nil && os.Getenv("CI") == "true" {
-			t.Fatalf("%s is missing; try: scripts/setup.sh base fleet", name)
-		} else if err != nil {
-			t.Skipf("%s is missing; try: scripts/setup.sh base fleet", name)
-		}
-	}
+	needtest.Programs(t, needs...)
 	if len(needs) > 0 {
-		waittest.Root(t)
+		needtest.Root(t)
 	}
 	p := &privateRoot{t: t, programs: map[string]string{}}
 	p.host = host{

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/internal/needtest"
 )
 
 func TestPageHasRulesForPrinting(t *testing.T) {
@@ -31,13 +32,7 @@ func TestPageHasRulesForPrinting(t *testing.T) {
 }
 
 func TestCSVOpensInRealSpreadsheet(t *testing.T) {
-	if _, err := exec.LookPath("ssconvert"); err != nil {
-		const missing = "ssconvert is missing; try: scripts/setup.sh fleet"
-		if os.Getenv("CI") == "true" {
-			t.Fatal(missing)
-		}
-		t.Skip(missing)
-	}
+	needtest.Programs(t, "ssconvert")
 	f := &fakeFleet{}
 	hit := f.add("web")
 	hit.Record.Customer = `Müller, "Söhne" & Co`

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	jobv1 "warren/api/warren/job/v1"
+	"warren/internal/needtest"
 )
 
 // privateRoot is a folder that a starter script takes for the whole machine. Of this
@@ -37,9 +38,10 @@ func inNamespaces(t *testing.T, line string) *exec.Cmd {
 
 func newPrivateRoot(t *testing.T) privateRoot {
 	t.Parallel()
+	needtest.Root(t)
 	r := privateRoot{t, t.TempDir()}
 	if out, err := inNamespaces(t, "mount -t proc proc '"+r.dir+"'").CombinedOutput(); err != nil {
-		t.Skipf("needs root, for namespaces: %v: %s", err, out)
+		t.Skipf("this machine lets nobody make namespaces: %v: %s", err, out)
 	}
 	for _, name := range []string{"dev/null", "calls", "proc/.keep", "tmp/.keep", "var/tmp/.keep"} {
 		r.write(name, "")

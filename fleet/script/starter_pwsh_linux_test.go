@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	jobv1 "warren/api/warren/job/v1"
+	"warren/internal/needtest"
 )
 
 // fakeCmdlets stand for those that only Windows has, and print what would change. The
@@ -39,9 +40,7 @@ type fakeWindows struct {
 
 func newFakeWindows(t *testing.T) *fakeWindows {
 	t.Helper()
-	if _, err := exec.LookPath("pwsh"); err != nil {
-		t.Skip("pwsh is missing; try: make powershell")
-	}
+	needtest.Programs(t, "pwsh")
 	w := &fakeWindows{t: t, root: t.TempDir()}
 	w.variables = []string{"OS=Windows_NT", "SystemRoot=" + w.root + "/Windows", "LOCALAPPDATA=" + w.root + "/Local", "WARREN_DEVICE=desk", "HOME=" + t.TempDir()}
 	w.write("Windows/Temp/new")

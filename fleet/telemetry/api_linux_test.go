@@ -16,6 +16,7 @@ import (
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/fleet"
 	"warren/fleet/series"
+	"warren/internal/needtest"
 	"warren/internal/telemetrytest"
 	"warren/internal/waittest"
 )
@@ -114,9 +115,7 @@ func TestCharts(t *testing.T) {
 }
 
 func TestPrometheusFederatesAndPromtoolQueries(t *testing.T) {
-	if _, err := exec.LookPath("prometheus"); err != nil {
-		t.Skip("prometheus is missing: scripts/setup.sh fleet")
-	}
+	needtest.Programs(t, "prometheus")
 	p := startWithSamples(t)
 	target, err := url.Parse(p.URL)
 	must(t, err)

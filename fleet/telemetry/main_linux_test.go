@@ -16,6 +16,7 @@ import (
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/fleet"
 	"warren/fleet/series"
+	"warren/internal/needtest"
 	"warren/internal/telemetrytest"
 	"warren/internal/waittest"
 )
@@ -112,7 +113,7 @@ func TestEverySampleOnceThroughKills(t *testing.T) {
 }
 
 func TestAFullDiskIsReportedAndOutlived(t *testing.T) {
-	waittest.Root(t)
+	needtest.Root(t)
 	dir := t.TempDir()
 	p := start(t, dir, "unshare", "--mount", "sh", "-c", `mount -t tmpfs -o size=24m tmpfs "$2" && exec "$0" "$@"`)
 	_, err := p.deliver("01", 1, 5, 10)

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/url"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -19,6 +18,7 @@ import (
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/fleet"
 	"warren/fleet/series"
+	"warren/internal/needtest"
 	"warren/internal/telemetrytest"
 	"warren/internal/waittest"
 )
@@ -44,9 +44,7 @@ func exporterSample() []byte {
 }
 
 func TestRulesAndAlertsAreListedAsPrometheusDoes(t *testing.T) {
-	if _, err := exec.LookPath("prometheus"); err != nil {
-		t.Skip("prometheus is missing: scripts/setup.sh fleet")
-	}
+	needtest.Programs(t, "prometheus")
 	const rules = `groups:
   - name: disks
     interval: 1s

@@ -8,6 +8,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"warren/internal/needtest"
 )
 
 // The values are HMAC-SHA256 under a seed of 32 sevens.
@@ -18,17 +20,8 @@ func TestDerivedKeysNeverChange(t *testing.T) {
 	}
 }
 
-func needs(t *testing.T, programs ...string) {
-	t.Helper()
-	for _, program := range programs {
-		if _, err := exec.LookPath(program); err != nil {
-			t.Skipf("needs %s: scripts/setup.sh gateways", program)
-		}
-	}
-}
-
 func TestQRCodeHoldsTheText(t *testing.T) {
-	needs(t, "zbarimg")
+	needtest.Programs(t, "zbarimg")
 	key, err := ecdh.X25519().NewPrivateKey(make([]byte, 32))
 	must(t, err)
 	image, err := Profile{

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"warren/internal/needtest"
 	"warren/internal/netnstest"
 	"warren/internal/waittest"
 )
@@ -41,8 +42,8 @@ read -r
 `
 
 func TestStockClient(t *testing.T) {
-	waittest.Root(t)
-	needs(t, "wg-quick", "wireguard-go", "ip")
+	needtest.Root(t)
+	needtest.Programs(t, "wg-quick", "wireguard-go", "ip")
 	for _, c := range [][2]string{{"udp", "127.0.0.2"}, {"udp4", "127.0.0.2"}, {"udp", "::1"}} {
 		t.Run(c[0]+" "+c[1], func(t *testing.T) {
 			// The thread ends with the test, and with it the namespace.
@@ -97,7 +98,7 @@ done
 `
 
 func TestStockClientResolvesOverTCP(t *testing.T) {
-	needs(t, "wg-quick", "wireguard-go", "ip", "getent")
+	needtest.Programs(t, "wg-quick", "wireguard-go", "ip", "getent")
 	if !netnstest.Enter(t) {
 		return
 	}

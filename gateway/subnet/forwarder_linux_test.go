@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"warren/gateway"
+	"warren/internal/needtest"
 	"warren/internal/netnstest"
 	"warren/internal/waittest"
 )
@@ -106,6 +107,7 @@ func TestExit(t *testing.T) {
 }
 
 func TestConnectionsEnd(t *testing.T) {
+	needtest.Programs(t, "conntrack")
 	if !netnstest.Enter(t) {
 		return
 	}
@@ -225,6 +227,7 @@ func TestUnfitMachine(t *testing.T) {
 }
 
 func TestFirewallAdvice(t *testing.T) {
+	needtest.Programs(t, "iptables-nft")
 	if !netnstest.Enter(t) {
 		return
 	}

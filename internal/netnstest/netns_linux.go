@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"warren/internal/waittest"
+	"warren/internal/needtest"
 )
 
 // Enter runs a top-level test again, in a process with an empty network. It is true
@@ -22,7 +22,8 @@ func Enter(t *testing.T) bool {
 		Sh(t, "mount -t tmpfs none /run; ip link set lo up")
 		return true
 	}
-	waittest.Root(t)
+	needtest.Root(t)
+	needtest.Programs(t, "ip", "nft", "sysctl")
 	t.Parallel()
 	cmd := exec.CommandContext(t.Context(), "/proc/self/exe", "-test.run=^"+t.Name()+"$")
 	cmd.Env = append(os.Environ(), marker+"="+t.Name(), "PATH="+os.Getenv("PATH")+":/usr/sbin:/sbin")

@@ -2,7 +2,6 @@ package waittest
 
 import (
 	"context"
-	"os"
 	"testing"
 	"time"
 )
@@ -59,17 +58,4 @@ func Soon(t testing.TB, limit time.Duration, do func() time.Duration) {
 		t.Logf("took %s", took)
 	}
 	t.Errorf("took more than %s, each time", limit)
-}
-
-// Root skips a test that needs root's rights. In continuous integration nothing
-// is skipped without a word: there it fails.
-func Root(t testing.TB) {
-	t.Helper()
-	switch {
-	case os.Geteuid() == 0:
-	case os.Getenv("CI") == "true":
-		t.Fatal("this test needs root, and so does continuous integration")
-	default:
-		t.Skip("needs root")
-	}
 }

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"warren/internal/needtest"
 	"warren/internal/waittest"
 )
 
@@ -27,10 +28,8 @@ func lab(t *testing.T) string {
 	if testing.Short() {
 		t.Skip("takes long")
 	}
-	waittest.Root(t)
-	if _, err := exec.LookPath("ip"); err != nil {
-		t.Skip("needs the ip command (iproute2)")
-	}
+	needtest.Root(t)
+	needtest.Programs(t, "ip", "sysctl")
 	bin, err := buildLab()
 	if err != nil {
 		t.Fatal(err)

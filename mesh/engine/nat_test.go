@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"warren/internal/needtest"
 	"warren/internal/waittest"
 )
 
@@ -25,9 +26,7 @@ type site struct{ machine, router string }
 //	                                     c 198.51.100.1 - router 198.51.100.2 - b 192.168.2.2
 func internet(t *testing.T, natA, natB string) (c string, a, b site) {
 	t.Helper()
-	if _, err := exec.LookPath("nft"); err != nil {
-		t.Skip("needs the nft command (nftables)")
-	}
+	needtest.Programs(t, "nft")
 	c = namespace(t)
 	sysctl(t, c, "net.ipv4.ip_forward=1")
 	build := func(n int, net, nat string) site {

@@ -18,7 +18,7 @@ import (
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/trust"
-	"warren/internal/waittest"
+	"warren/internal/needtest"
 )
 
 const (
@@ -119,7 +119,7 @@ func TestNodesShareTheFile(t *testing.T) {
 }
 
 func TestMounts(t *testing.T) {
-	waittest.Root(t)
+	needtest.Root(t)
 	dir := t.TempDir()
 	t.Run("in a mount namespace", func(t *testing.T) {
 		runtime.LockOSThread() // the thread ends with this test

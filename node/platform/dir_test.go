@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"warren/internal/needtest"
 	"warren/node/fault"
 )
 
@@ -130,8 +131,8 @@ func TestCheckRefuses(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			if tt.root && os.Geteuid() != 0 {
-				t.Skip("needs root")
+			if tt.root {
+				needtest.Root(t)
 			}
 			dir := filepath.Join(t.TempDir(), "between", "state")
 			if name != "below a file" {

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"warren/internal/waittest"
+	"warren/internal/needtest"
 	"warren/node/fault"
 )
 
@@ -18,7 +18,7 @@ import (
 // at dir; remount makes it read-only.
 func onTmpfs(t *testing.T, story func(dir string, readOnly func())) {
 	t.Helper()
-	waittest.Root(t)
+	needtest.Root(t)
 	dir := t.TempDir()
 	done := make(chan struct{})
 	go func() {

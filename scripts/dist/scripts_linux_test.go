@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"warren/internal/needtest"
 	"warren/internal/waittest"
 )
 
@@ -21,7 +22,7 @@ type systemd struct {
 
 func newSystemd(t *testing.T) systemd {
 	t.Helper()
-	waittest.Root(t)
+	needtest.Root(t)
 	if exec.CommandContext(t.Context(), "unshare", "--mount", "true").Run() != nil {
 		t.Skip("this machine lets nobody make mount namespaces")
 	}

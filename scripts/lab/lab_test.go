@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"warren/internal/needtest"
 	"warren/internal/waittest"
 )
 
@@ -23,6 +24,8 @@ func programs(t *testing.T) (lab, warren string) {
 	if testing.Short() {
 		t.Skip("takes long")
 	}
+	needtest.Root(t)
+	needtest.Programs(t, "ip", "nft", "conntrack", "sysctl")
 	if err := able(); err != nil {
 		t.Skipf("no lab here: %v", err)
 	}

@@ -8,14 +8,13 @@ import (
 	"testing"
 	"time"
 
+	"warren/internal/needtest"
 	"warren/internal/waittest"
 )
 
 // TestSSH logs in and runs a command.
 func TestSSH(t *testing.T) {
-	if _, err := exec.LookPath("/usr/sbin/sshd"); err != nil {
-		t.Skip("no sshd")
-	}
+	needtest.Programs(t, "sshd", "ssh")
 	whoami, err := exec.CommandContext(t.Context(), "id", "-un").Output()
 	if err != nil {
 		t.Fatal(err)

@@ -9,14 +9,14 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"warren/internal/waittest"
+	"warren/internal/needtest"
 )
 
 // TestFiles runs itself in mount and process namespaces of its own, in which a
 // folder is hidden from all but process 1, and looks into that folder from a
 // program that it starts.
 func TestFiles(t *testing.T) {
-	waittest.Root(t)
+	needtest.Root(t)
 	if dir := os.Getenv("WARREN_TEST_HIDDEN"); dir != "" {
 		if got, err := exec.CommandContext(t.Context(), "ls", dir).Output(); err != nil || len(got) > 0 {
 			t.Fatalf("the folder is not hidden: %q, %v", got, err)
@@ -50,7 +50,7 @@ func TestFiles(t *testing.T) {
 // TestWritable starts where a folder is read-only for a moment, as a service
 // does that begins while the system's disk is.
 func TestWritable(t *testing.T) {
-	waittest.Root(t)
+	needtest.Root(t)
 	dir := os.Getenv("WARREN_TEST_READONLY")
 	if dir == "" {
 		again(t, `mount --bind "$0" "$0" && mount -o remount,bind,ro,nosuid "$0"`, t.TempDir(), "WARREN_TEST_READONLY")

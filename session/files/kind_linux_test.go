@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"warren/internal/needtest"
 	"warren/internal/waittest"
 	"warren/session"
 	"warren/session/account"
@@ -95,7 +96,7 @@ func copyAs(t *testing.T, k *Kind, source, target string) (causes []filecopy.Cau
 }
 
 func TestCopyHasTheUsersRights(t *testing.T) {
-	waittest.Root(t)
+	needtest.Root(t)
 	k, guest := unprivileged(t)
 	check(t, os.WriteFile("secret", []byte("s"), 0o600), os.WriteFile("public", []byte("p"), 0o644), os.Mkdir("locked", 0o755),
 		os.Mkdir("private", 0o700), os.Mkdir("dropbox", 0o700), os.Chmod("dropbox", 0o733))
@@ -114,7 +115,7 @@ func TestCopyHasTheUsersRights(t *testing.T) {
 }
 
 func TestReadOnlyFoldersAreFilledAgain(t *testing.T) {
-	waittest.Root(t)
+	needtest.Root(t)
 	k, _ := unprivileged(t)
 	check(t, os.MkdirAll("src/a/b", 0o555))
 	for _, text := range []string{"first", "second"} {

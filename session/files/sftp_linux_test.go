@@ -11,6 +11,7 @@ import (
 
 	"github.com/pkg/sftp"
 
+	"warren/internal/needtest"
 	"warren/internal/waittest"
 	"warren/session"
 )
@@ -71,9 +72,7 @@ func TestSFTP(t *testing.T) {
 
 // OpenSSH's clients start the helper themselves, by -D.
 func TestOpenSSHClients(t *testing.T) {
-	if _, err := exec.LookPath("sftp"); err != nil {
-		t.Skip("openssh-client is not installed")
-	}
+	needtest.Programs(t, "sftp")
 	self, err := os.Executable()
 	check(t, err)
 	t.Chdir(t.TempDir())
@@ -102,9 +101,10 @@ func TestOpenSSHClients(t *testing.T) {
 // The disk fills up while many writes are under way. What has arrived must be the
 // start of the file, since reput sends only the rest.
 func TestReputAfterAFullDisk(t *testing.T) {
-	waittest.Root(t)
-	if err := exec.Command("sh", "-c", "command -v sftp && unshare -m true").Run(); err != nil {
-		t.Skip("it needs openssh-client and a mount namespace")
+	needtest.Root(t)
+	needtest.Programs(t, "sftp")
+	if err := exec.Command("unshare", "-m", "true").Run(); err != nil {
+		t.Skip("this machine lets nobody make mount namespaces")
 	}
 	self, err := os.Executable()
 	check(t, err)

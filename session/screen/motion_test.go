@@ -12,6 +12,7 @@ import (
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/internal/needtest"
 	"warren/internal/waittest"
 	"warren/session"
 	"warren/session/screen"
@@ -215,7 +216,7 @@ func realVideo(t *testing.T) *abroad {
 	t.Cleanup(func() { close(a.work) })
 	c, err := a.start(t.Context(), codec.Options{Codec: codec.VP9, Width: 64, Height: 64})
 	if errors.Is(err, codec.ErrMissing) {
-		t.Skip(err)
+		needtest.Missing(t, "the codec libraries")
 	}
 	if err != nil {
 		t.Fatal(err)

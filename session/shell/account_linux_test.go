@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"warren/internal/waittest"
+	"warren/internal/needtest"
 	"warren/session"
 	"warren/session/account"
 )
@@ -46,7 +46,7 @@ func output(t *testing.T, as runAs, terminal bool, argv ...string) string {
 
 // TestOtherUser changes users for real; it needs root.
 func TestOtherUser(t *testing.T) {
-	waittest.Root(t)
+	needtest.Root(t)
 	as := runAs{Account: account.Account{
 		Name: "guest", UID: 54321, GID: 54322, Groups: []uint32{54322, 54323},
 		Home: "/nonexistent", Shell: "/bin/sh", Change: true,

@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"warren/fleet/script"
+	"warren/internal/needtest"
 	"warren/node/fault"
 )
 
@@ -37,6 +38,7 @@ func folderWith(t *testing.T, files map[string]string) string {
 
 func commit(t *testing.T, dir string) {
 	t.Helper()
+	needtest.Programs(t, "git")
 	t.Setenv("GIT_CONFIG_GLOBAL", os.DevNull)
 	t.Setenv("GIT_CONFIG_NOSYSTEM", "1")
 	for _, line := range []string{"init -q", "add -A", "-c user.name=a -c user.email=a@example.com commit -qm first", "tag v1"} {

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"testing"
 
-	"warren/internal/waittest"
+	"warren/internal/needtest"
 	"warren/node/fault"
 )
 
@@ -196,7 +196,7 @@ func TestOKInPlaceOfAnAnswer(t *testing.T) {
 }
 
 func TestUploadOverAnUnwritableFile(t *testing.T) {
-	waittest.Root(t)
+	needtest.Root(t)
 	f, home := device(t, func(kind byte, request []byte) []byte {
 		if kind == packetOpen && strings.Contains(string(request), "locked") {
 			return status(3, "permission denied")

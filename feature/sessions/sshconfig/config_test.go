@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"warren/internal/needtest"
 	"warren/node/fault"
 )
 
@@ -54,6 +55,7 @@ func installFake(t *testing.T, folder string, devices ...string) (Files, Config)
 // runSSH gives what OpenSSH prints; no connection can succeed.
 func runSSH(t *testing.T, f Files, args ...string) string {
 	t.Helper()
+	needtest.Programs(t, "ssh")
 	out, err := exec.CommandContext(t.Context(), "ssh", append([]string{"-F", f.UserConfig()}, args...)...).CombinedOutput()
 	if len(out) == 0 {
 		t.Fatalf("ssh printed nothing: %v", err)

@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
+	"warren/internal/needtest"
 	"warren/internal/waittest"
 	"warren/node/client"
 	"warren/session"
@@ -34,10 +35,11 @@ func (d *fakeFileDevice) OpenSession(ctx context.Context, _ client.SessionReques
 }
 
 // sftpScript gives a shell script whose clients reach the proxy as the host "device"
-// of the file conf, or on $PORT. The device's home folder is ./home.
-func sftpScript(t *testing.T, needs []string, script string) *exec.Cmd {
-	if err := exec.Command(needs[0], needs[1:]...).Run(); err != nil {
-		t.Skipf("%v: %v", needs, err)
+// of the file conf, or on $PORT. The device's home folder is ./home. The command line
+// probe fails where the named client is not installed.
+func sftpScript(t *testing.T, name, probe, script string) *exec.Cmd {
+	if exec.Command("sh", "-c", probe).Run() != nil {
+		needtest.Missing(t, name)
 	}
 	dir, ctx := t.TempDir(), waittest.Context(t)
 	d := &fakeFileDevice{home: dir + "/home"}
@@ -71,7 +73,7 @@ func scriptPasses(t *testing.T, cmd *exec.Cmd) {
 }
 
 func TestFilesWithScpAndSftp(t *testing.T) {
-	scriptPasses(t, sftpScript(t, []string{"sh", "-c", "ssh -V && test -d ~daemon"}, `
+	scriptPasses(t, sftpScript(t, "ssh", "ssh -V && test -d ~daemon", `
 		head -c 3000000 /dev/urandom > data
 		echo kept > home/notes
 		for target in notes/ notes/. "~daemon/../../../..$HOME/home/notes/" none/ none/../notes; do
@@ -91,7 +93,7 @@ func TestFilesWithScpAndSftp(t *testing.T) {
 }
 
 func TestFilesWithCurl(t *testing.T) {
-	scriptPasses(t, sftpScript(t, []string{"sh", "-c", "curl -V | grep -q sftp"}, `
+	scriptPasses(t, sftpScript(t, "curl", "curl -V | grep -q sftp", `
 		curl() { command curl -q -sS --noproxy '*' --insecure -u me: "$@"; }
 		url=sftp://127.0.0.1:$PORT/~
 		head -c 3000000 /dev/urandom > data
@@ -104,7 +106,7 @@ func TestFilesWithCurl(t *testing.T) {
 }
 
 func TestFilesWithParamiko(t *testing.T) {
-	scriptPasses(t, sftpScript(t, []string{"/usr/bin/python3", "-c", "import paramiko"}, `/usr/bin/python3 - <<'END'
+	scriptPasses(t, sftpScript(t, "paramiko", "/usr/bin/python3 -c 'import paramiko'", `/usr/bin/python3 - <<'END'
 import io, os, paramiko
 transport = paramiko.Transport(("127.0.0.1", int(os.environ["PORT"])))
 transport.start_client()
@@ -138,14 +140,17 @@ END`))
 
 // withOwnMounts runs cmd in namespaces that end with it, and its mounts and processes with them.
 func withOwnMounts(t *testing.T, cmd *exec.Cmd) *exec.Cmd {
-	waittest.Root(t)
+	needtest.Root(t)
+	if err := exec.Command("sh", "-c", "test -w /dev/fuse && unshare -m true").Run(); err != nil {
+		t.Skip("this machine has no FUSE, or lets nobody make mount namespaces")
+	}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID, Unshareflags: syscall.CLONE_NEWNS}
 	return cmd
 }
 
 // A ZIP writer goes back to each header once it knows the checksum.
 func TestFilesWithSshfs(t *testing.T) {
-	scriptPasses(t, withOwnMounts(t, sftpScript(t, []string{"sh", "-c", "sshfs -V && test -w /dev/fuse && unshare -m true"}, `
+	scriptPasses(t, withOwnMounts(t, sftpScript(t, "sshfs", "sshfs -V && ssh -V", `
 		mkdir mounted
 		sshfs -F "$HOME/conf" device: mounted
 		/usr/bin/python3 - <<'END'

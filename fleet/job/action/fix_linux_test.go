@@ -9,12 +9,13 @@ import (
 	"time"
 
 	"warren/fleet/inventory"
+	"warren/internal/needtest"
 	"warren/internal/netnstest"
 	"warren/internal/waittest"
 )
 
 func TestFirewallFixWithRealNftablesLocksNobodyOut(t *testing.T) {
-	needs(t, "nft")
+	needtest.Programs(t, "nft")
 	if !netnstest.Enter(t) {
 		return
 	}
@@ -141,8 +142,8 @@ func TestScreenLockFixForKDE(t *testing.T) {
 }
 
 func TestScreenLockFixWithRealDconf(t *testing.T) {
-	needs(t, "dconf", "gsettings")
-	waittest.Root(t)
+	needtest.Programs(t, "dconf", "gsettings")
+	needtest.Root(t)
 	f := newFakeMachine(t)
 	f.put(inventory.GNOMEShell, "")
 	f.put("/etc/dconf/db/x", "")

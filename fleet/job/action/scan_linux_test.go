@@ -4,10 +4,12 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"testing"
+
+	"warren/internal/needtest"
 )
 
 func TestFindingsOfRealClamscanReachTheInventory(t *testing.T) {
-	needs(t, "clamscan")
+	needtest.Programs(t, "clamscan")
 	f := newFakeMachine(t)
 	const marked = "harmless text that the test's signature matches"
 	f.put("test.hsb", fmt.Sprintf("%x:%d:Test\n", sha256.Sum256([]byte(marked)), len(marked)))

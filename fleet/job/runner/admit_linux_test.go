@@ -14,6 +14,7 @@ import (
 
 	jobv1 "warren/api/warren/job/v1"
 	"warren/fleet/job"
+	"warren/internal/needtest"
 	"warren/mesh/identity"
 )
 
@@ -190,9 +191,10 @@ func TestNothingRunsOffTheRecord(t *testing.T) {
 
 // The state folder is a small noexec file system of the test's own.
 func TestAFullOrReadOnlyDisk(t *testing.T) {
+	needtest.Root(t)
 	dir := t.TempDir()
 	if err := syscall.Mount("test", dir, "tmpfs", syscall.MS_NOEXEC, "size=2m"); err != nil {
-		t.Skip("mounting needs root:", err)
+		t.Skip("this machine lets nobody mount:", err)
 	}
 	t.Cleanup(func() { _ = syscall.Unmount(dir, syscall.MNT_DETACH) })
 	m := newMachine(t, func(r *Runner) { r.cfg.Dir = dir })

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	jobv1 "warren/api/warren/job/v1"
+	"warren/internal/needtest"
 )
 
 // fakeCodePage knows two letters of code page 850, and one of 1252.
@@ -51,15 +52,8 @@ func TestOutputBecomesUTF8HoweverItIsCut(t *testing.T) {
 	}
 }
 
-func needsPwsh(t *testing.T) {
-	t.Helper()
-	if _, err := exec.LookPath("pwsh"); err != nil {
-		t.Skip("pwsh is missing; try: make powershell")
-	}
-}
-
 func TestThePowerShellWrapper(t *testing.T) {
-	needsPwsh(t)
+	needtest.Programs(t, "pwsh")
 	const hostile = `a 'b' "c" $(exit 9); ü`
 	for _, c := range []struct {
 		text, want string

@@ -14,6 +14,7 @@ import (
 	jobv1 "warren/api/warren/job/v1"
 	"warren/fleet/job"
 	"warren/internal/faulttest"
+	"warren/internal/needtest"
 	"warren/internal/waittest"
 )
 
@@ -83,16 +84,14 @@ func TestScriptsForWindowsDoNotReachSh(t *testing.T) {
 }
 
 func TestPowerShellOnLinux(t *testing.T) {
-	needsPwsh(t)
+	needtest.Programs(t, "pwsh")
 	m := newMachine(t)
 	res := m.follow(m.sign("\ufeffparam($Colour)\r\n\"gr\u00fcn $Colour\"\r\nexit 3\r\n", script("a.ps1", "-Colour", "a b")))
 	m.equal(fmt.Sprintf("%d %s%s", res.GetExit(), res.GetStdout(), res.GetStderr()), "3 grün a b\n")
 }
 
 func TestAnotherUserReadsItsScriptAndOpensItsOutput(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("changing users needs root")
-	}
+	needtest.Root(t)
 	m := newMachine(t)
 	nobody := func(d *job.Draft) { d.Manifest.User = "nobody" }
 	res := m.follow(m.sign("id -u >/dev/stdout; echo e >/dev/stderr", nobody))

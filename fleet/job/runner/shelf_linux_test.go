@@ -2,13 +2,13 @@ package runner
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
 
 	"warren/fleet/job"
+	"warren/internal/needtest"
 	"warren/internal/waittest"
 )
 
@@ -46,9 +46,7 @@ if __name__ == "__main__":
 		{"sh", "stop nginx", "# stop nginx\n" + `basename "$0"`, "script"},
 	} {
 		t.Run(c.needs, func(t *testing.T) {
-			if _, err := exec.LookPath(c.needs); err != nil {
-				t.Skip(err)
-			}
+			needtest.Programs(t, c.needs)
 			m := newMachine(t)
 			m.equal(m.says(m.sign(c.text, script(c.name))), c.want)
 			m.removed(filepath.Join(m.cfg.Dir, "scripts"))
@@ -76,7 +74,7 @@ func TestWhatAScriptSavesBesideItselfStays(t *testing.T) {
 }
 
 func TestAnotherUsersScriptIsTheirsAlone(t *testing.T) {
-	waittest.Root(t)
+	needtest.Root(t)
 	m := newMachine(t)
 	path, modes, _ := strings.Cut(m.says(m.sign(`echo "$0"; stat -c '%u %a' "$0" "${0%/*}"`, func(d *job.Draft) { d.Manifest.User = "nobody" })), "\n")
 	m.equal(modes, "65534 700\n65534 700")

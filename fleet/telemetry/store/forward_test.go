@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
-	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
@@ -19,6 +18,7 @@ import (
 
 	"warren/fleet"
 	"warren/fleet/series"
+	"warren/internal/needtest"
 	"warren/internal/telemetrytest"
 	"warren/internal/waittest"
 )
@@ -95,9 +95,7 @@ func TestAHangingRemoteIsLeftAlone(t *testing.T) {
 }
 
 func TestVictoriaMetricsKeepsWhatExpires(t *testing.T) {
-	if _, err := exec.LookPath("victoria-metrics"); err != nil {
-		t.Skip("victoria-metrics is missing: scripts/setup.sh fleet")
-	}
+	needtest.Programs(t, "victoria-metrics")
 	m := newMesh(t)
 	vm, err := telemetrytest.VictoriaMetrics(waittest.Context(t), t.TempDir())
 	m.must(err)
@@ -131,9 +129,7 @@ func TestVictoriaMetricsKeepsWhatExpires(t *testing.T) {
 
 // toPrometheus is a controller that writes to Debian's Prometheus, and began to six hours ago.
 func toPrometheus(t *testing.T, config string) (c *controller, count func(device string) string) {
-	if _, err := exec.LookPath("prometheus"); err != nil {
-		t.Skip("prometheus is missing: scripts/setup.sh fleet")
-	}
+	needtest.Programs(t, "prometheus")
 	m := newMesh(t)
 	prometheus, err := telemetrytest.Prometheus(waittest.Context(t), t.TempDir(), config)
 	m.must(err)

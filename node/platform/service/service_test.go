@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"warren/internal/waittest"
+	"warren/internal/needtest"
 	"warren/node/fault"
 )
 
@@ -35,7 +35,7 @@ func TestNotify(t *testing.T) {
 }
 
 func TestWhatOthersCanChangeIsNotInstalled(t *testing.T) {
-	waittest.Root(t)
+	needtest.Root(t)
 	if err := safe("/bin/sh"); err != nil {
 		t.Errorf("/bin/sh: %v", err)
 	}

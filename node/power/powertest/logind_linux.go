@@ -15,6 +15,7 @@ import (
 
 	"github.com/godbus/dbus/v5"
 
+	"warren/internal/needtest"
 	"warren/internal/waittest"
 )
 
@@ -26,9 +27,7 @@ const (
 // Bus starts a dbus-daemon that ends with the test, and returns its address.
 func Bus(t *testing.T) string {
 	t.Helper()
-	if _, err := exec.LookPath("dbus-daemon"); err != nil {
-		t.Skip("dbus-daemon is not installed")
-	}
+	needtest.Programs(t, "dbus-daemon")
 	dir := t.TempDir()
 	config := filepath.Join(dir, "bus.conf")
 	text := `<busconfig><listen>unix:dir=` + dir + `</listen><auth>EXTERNAL</auth>

@@ -8,22 +8,15 @@ import (
 	"testing"
 	"time"
 
+	"warren/internal/needtest"
 	"warren/scripts/msi"
 )
 
-// Fake is a package of a tiny program that does nothing. Without the tools that build
-// installers the test is skipped, and in continuous integration it fails.
+// Fake is a package of a tiny program that does nothing. It needs the tools that build
+// installers.
 func Fake(t *testing.T) msi.Package {
 	t.Helper()
-	for _, tool := range msi.Tools() {
-		switch _, err := exec.LookPath(tool); {
-		case err == nil:
-		case os.Getenv("CI") == "true":
-			t.Fatal(err)
-		default:
-			t.Skipf("%v; try: sudo scripts/setup.sh msi", err)
-		}
-	}
+	needtest.Programs(t, msi.Tools()...)
 	path := filepath.Join(t.TempDir(), "fake.exe")
 	cmd := exec.CommandContext(t.Context(), msi.Compiler, "-nostdlib", "-s", "-o", path, "-xc", "-")
 	cmd.Stdin = strings.NewReader("int mainCRTStartup(void) { return 0; }")

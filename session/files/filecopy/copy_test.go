@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/internal/waittest"
+	"warren/internal/needtest"
 )
 
 func TestTreeWithOddNames(t *testing.T) {
@@ -172,7 +172,7 @@ func TestSparseFile(t *testing.T) {
 }
 
 func TestReplacedFileKeepsItsOwner(t *testing.T) {
-	waittest.Root(t)
+	needtest.Root(t)
 	t.Chdir(t.TempDir())
 	create(t, "src", "dst")
 	check(t, os.Chown("dst", 1234, 5678))

@@ -6,11 +6,11 @@ import (
 	"syscall"
 	"testing"
 
-	"warren/internal/waittest"
+	"warren/internal/needtest"
 )
 
 func TestFullTarget(t *testing.T) {
-	waittest.Root(t)
+	needtest.Root(t)
 	const inside = "WARREN_TEST_OWN_MOUNTS"
 	if os.Getenv(inside) == "" {
 		again := exec.Command("/proc/self/exe", "-test.run=^TestFullTarget$")

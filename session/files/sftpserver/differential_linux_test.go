@@ -16,6 +16,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"warren/internal/needtest"
 )
 
 var seeds = flag.Int("seeds", 20, "how many sequences TestSameAsOpenSSH compares")
@@ -31,9 +33,7 @@ const source slot = -1
 
 func openSSH(t *testing.T) *peer {
 	const program = "/usr/lib/openssh/sftp-server"
-	if _, err := os.Stat(program); err != nil {
-		t.Skip("openssh-sftp-server is not installed")
-	}
+	needtest.Programs(t, program)
 	return connect(t, func(socket *os.File, home string) func() {
 		cmd := exec.Command(program)
 		cmd.Dir, cmd.Stdin, cmd.Stdout = home, socket, socket

@@ -15,17 +15,13 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"warren/internal/needtest"
 )
 
 // TestBrowserDecodes: Chromium shows what was encoded, in its colours.
 func TestBrowserDecodes(t *testing.T) {
-	chromium, err := exec.LookPath("chromium")
-	if err != nil {
-		if os.Getenv("CI") == "true" {
-			t.Fatal("no chromium here; try: scripts/setup.sh e2e")
-		}
-		t.Skip("no chromium here; try: scripts/setup.sh e2e")
-	}
+	needtest.Programs(t, "chromium")
 	text := plain(t)
 	const w, h = 639, 361
 	for c, name := range map[Codec]string{VP9: "vp09.00.51.08", AV1: "av01.0.13M.08"} {
@@ -62,7 +58,7 @@ func TestBrowserDecodes(t *testing.T) {
 				}
 				asked.Packets = append(asked.Packets, got.Bytes)
 			}
-			pixels, err := inBrowser(t, chromium, asked)
+			pixels, err := inBrowser(t, asked)
 			if err != nil || len(pixels) != w*h*4 {
 				t.Fatalf("%d bytes, %v", len(pixels), err)
 			}
@@ -94,7 +90,7 @@ func TestBrowserDecodes(t *testing.T) {
 }
 
 // inBrowser has testdata/decode.html decode and gives the last picture.
-func inBrowser(t *testing.T, chromium string, asked any) ([]byte, error) {
+func inBrowser(t *testing.T, asked any) ([]byte, error) {
 	t.Helper()
 	pixels, failed := make(chan []byte, 1), make(chan error, 1)
 	mux := http.NewServeMux()
@@ -117,7 +113,7 @@ func inBrowser(t *testing.T, chromium string, asked any) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	cmd := exec.Command(chromium, "--headless=new", "--no-sandbox", "--disable-gpu", "--user-data-dir="+home, server.URL)
+	cmd := exec.Command("chromium", "--headless=new", "--no-sandbox", "--disable-gpu", "--user-data-dir="+home, server.URL)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if err := cmd.Start(); err != nil {
 		return nil, err

@@ -12,6 +12,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"warren/internal/needtest"
 )
 
 // build compiles the helper with flags of its own; without a compiler or the
@@ -29,7 +31,8 @@ func build(t testing.TB, flags ...string) []byte {
 	said, err := cmd.CombinedOutput()
 	var exit *exec.ExitError
 	if errors.As(err, &exit) && exit.ExitCode() == 3 {
-		t.Skipf("no codec helper here: %s", said)
+		t.Logf("%s", said)
+		needtest.Missing(t, "the codec libraries")
 	}
 	if err != nil {
 		t.Fatalf("%v\n%s", err, said)
@@ -58,7 +61,7 @@ func once(t testing.TB, o *sync.Once, text *[]byte, flags ...string) []byte {
 	t.Helper()
 	o.Do(func() { *text = build(t, flags...) })
 	if *text == nil {
-		t.Skip("no codec helper here")
+		needtest.Missing(t, "the codec libraries")
 	}
 	return *text
 }

@@ -14,6 +14,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"warren/internal/needtest"
 )
 
 // decoder compiles testdata/decode.c, on the codecs' own decoders.
@@ -21,7 +23,8 @@ func decoder(t *testing.T) string {
 	t.Helper()
 	out := filepath.Join(t.TempDir(), "decode")
 	if said, err := exec.Command("cc", "-O2", "-o", out, "testdata/decode.c", "-lvpx", "-laom").CombinedOutput(); err != nil {
-		t.Skipf("no decoder here: %v\n%s", err, said)
+		t.Logf("%v\n%s", err, said)
+		needtest.Missing(t, "the codec libraries")
 	}
 	return out
 }

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"warren/internal/needtest"
 	"warren/internal/waittest"
 	"warren/session/screen"
 	"warren/session/screen/words"
@@ -39,7 +40,7 @@ func open(t *testing.T, k *Backend, want screen.Want) screen.Display {
 	t.Helper()
 	d, err := k.Open(t.Context(), want)
 	if err != nil {
-		t.Fatalf("%v; try: scripts/setup.sh base", err)
+		t.Fatal(err)
 	}
 	t.Cleanup(func() { d.Close() })
 	return d
@@ -76,6 +77,7 @@ func managed(t *testing.T, display string) {
 // TestDisplayOnDemand: a display of the viewer's size comes when it is needed,
 // is one for all, belongs to another user than root, and goes with the last.
 func TestDisplayOnDemand(t *testing.T) {
+	needtest.Programs(t, "Xvfb", "openbox", "xterm", "xclip")
 	k := newBackend()
 	if _, err := k.Open(t.Context(), screen.Want{}); err == nil {
 		t.Fatal("a display came unasked")
@@ -155,6 +157,7 @@ func programsOf(t *testing.T, scripts map[string]string) {
 
 // TestDisplayThatEndsIsNotHandedOut: who comes while it ends waits for that.
 func TestDisplayThatEndsIsNotHandedOut(t *testing.T) {
+	needtest.Programs(t, "Xvfb")
 	programsOf(t, map[string]string{"openbox": "trap '' TERM\nwhile :; do sleep 1; done\n"}) // it takes its time
 	k := newBackend()
 	first := open(t, k, screen.Want{Virtual: true})

@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"golang.org/x/sys/unix"
 
+	"warren/internal/needtest"
 	"warren/internal/waittest"
 	"warren/session/screen"
 	"warren/session/screen/x11"
@@ -22,7 +23,8 @@ import (
 // and whose /tmp is its own, and has a program on the display save its work: the
 // variables it has, which are those of a login.
 func TestProgramsCanSave(t *testing.T) {
-	waittest.Root(t)
+	needtest.Root(t)
+	needtest.Programs(t, "Xvfb")
 	if dir := os.Getenv("WARREN_TEST_HOME"); dir != "" {
 		if err := os.WriteFile(filepath.Join(dir, "home", "by-node"), nil, 0o600); !errors.Is(err, unix.EROFS) {
 			t.Fatalf("the node itself can write there: %v", err)

@@ -17,6 +17,7 @@ import (
 	"github.com/jezek/xgb/xproto"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/internal/needtest"
 	"warren/internal/waittest"
 	"warren/session"
 	"warren/session/screen"
@@ -26,13 +27,14 @@ import (
 func start(t *testing.T, cmd *exec.Cmd) {
 	t.Helper()
 	if err := cmd.Start(); err != nil {
-		t.Fatalf("%v; try: scripts/setup.sh base gateways", err)
+		t.Fatal(err)
 	}
 	t.Cleanup(func() { _, _ = cmd.Process.Signal(syscall.SIGTERM), cmd.Wait() })
 }
 
 // tigerVNC starts a server with the password "sesame", and gives its X display too.
 func tigerVNC(t *testing.T) (at net.Addr, display string) {
+	needtest.Programs(t, "Xtigervnc", "tigervncpasswd", "xterm", "xclip")
 	passwd, file := exec.Command("tigervncpasswd", "-f"), filepath.Join(t.TempDir(), "passwd")
 	passwd.Stdin = strings.NewReader("sesame\n")
 	if err := os.WriteFile(file, must(passwd.Output()), 0o600); err != nil {

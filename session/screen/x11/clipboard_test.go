@@ -20,6 +20,7 @@ import (
 	"github.com/jezek/xgb/xproto"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/internal/needtest"
 	"warren/internal/waittest"
 	"warren/session"
 	"warren/session/screen"
@@ -100,6 +101,7 @@ func (c *copier) seen() (whole []copies.Content, notes, audit []string) {
 // paste is what a program of the display gets.
 func (s *server) paste(t *testing.T, target string) ([]byte, error) {
 	t.Helper()
+	needtest.Programs(t, "xclip")
 	cmd := exec.CommandContext(t.Context(), "xclip", "-display", s.name, "-selection", "clipboard", "-o", "-t", target)
 	return cmd.Output()
 }
@@ -107,13 +109,14 @@ func (s *server) paste(t *testing.T, target string) ([]byte, error) {
 // copy is done by a program of the display.
 func (s *server) copy(t *testing.T, target string, b []byte) {
 	t.Helper()
+	needtest.Programs(t, "xclip")
 	file := filepath.Join(t.TempDir(), "copied")
 	if err := os.WriteFile(file, b, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	cmd := exec.CommandContext(t.Context(), "xclip", "-display", s.name, "-selection", "clipboard", "-i", "-t", target, "-quiet", file)
 	if err := cmd.Start(); err != nil {
-		t.Fatalf("xclip: %v; try: scripts/setup.sh base", err)
+		t.Fatalf("xclip: %v", err)
 	}
 	t.Cleanup(func() {
 		_ = cmd.Process.Kill()

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"testing"
 
+	"warren/internal/needtest"
 	"warren/internal/waittest"
 	"warren/session/screen"
 )
@@ -21,7 +22,7 @@ import (
 // TestOneUserCrowdsOutNobody: a user who makes sockets, processes, files and keys
 // for displays without end takes no place of another's.
 func TestOneUserCrowdsOutNobody(t *testing.T) {
-	waittest.Root(t)
+	needtest.Root(t)
 	const mallory, kim = 1001, 1002
 	root := t.TempDir()
 	write := func(uid int, path string, content []byte) {

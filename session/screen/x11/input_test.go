@@ -17,6 +17,7 @@ import (
 	"github.com/jezek/xgb/xproto"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/internal/needtest"
 	"warren/internal/waittest"
 	"warren/session"
 	"warren/session/screen"
@@ -28,6 +29,7 @@ const patience = waittest.Patience
 // layout gives the server's keyboard another layout.
 func (s *server) layout(t *testing.T, name string) {
 	t.Helper()
+	needtest.Programs(t, "setxkbmap")
 	if out, err := exec.CommandContext(t.Context(), "setxkbmap", "-display", s.name, name).CombinedOutput(); err != nil {
 		t.Fatalf("setxkbmap: %v\n%s", err, out)
 	}
@@ -93,6 +95,7 @@ func (y typist) pointer(x, at int32, buttons uint32) {
 // focus.
 func (s *server) xterm(t *testing.T, y typist) (typed func() string) {
 	t.Helper()
+	needtest.Programs(t, "xterm")
 	dir := t.TempDir()
 	file := filepath.Join(dir, "typed")
 	ready := filepath.Join(dir, "ready")
@@ -100,7 +103,7 @@ func (s *server) xterm(t *testing.T, y typist) (typed func() string) {
 	cmd := exec.Command("xterm", "-display", s.name, "-u8", "-geometry", "80x24+0+0", "-e", "sh", "-c", script)
 	cmd.Env = append(os.Environ(), "LC_ALL=C.UTF-8", "XMODIFIERS=@im=none", "HOME="+dir)
 	if err := cmd.Start(); err != nil {
-		t.Fatalf("xterm: %v; try: scripts/setup.sh base", err)
+		t.Fatalf("xterm: %v", err)
 	}
 	t.Cleanup(func() {
 		_ = cmd.Process.Kill()

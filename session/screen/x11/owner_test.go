@@ -8,13 +8,13 @@ import (
 	"syscall"
 	"testing"
 
-	"warren/internal/waittest"
+	"warren/internal/needtest"
 )
 
 // TestWhoseDisplay: a display's owner is whom its server runs as, and where
 // that is root, whoever has logged in there.
 func TestWhoseDisplay(t *testing.T) {
-	waittest.Root(t)
+	needtest.Root(t)
 	theirs := startServerAs(t, &syscall.Credential{Uid: 65534, Gid: 65534}, "-screen", "0", "64x48x24").open(t)
 	if got := theirs.Owner(); got != "nobody" {
 		t.Errorf("a server of nobody's is %q's", got)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/jezek/xgb/xproto"
 
+	"warren/internal/needtest"
 	"warren/session/screen"
 )
 
@@ -35,6 +36,7 @@ func startServer(t testing.TB, arguments ...string) *server {
 
 func startServerAs(t testing.TB, user *syscall.Credential, arguments ...string) *server {
 	t.Helper()
+	needtest.Programs(t, "Xvfb")
 	told, tell, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
@@ -44,7 +46,7 @@ func startServerAs(t testing.TB, user *syscall.Credential, arguments ...string) 
 	cmd.ExtraFiles = []*os.File{tell}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: user}
 	if err := cmd.Start(); err != nil {
-		t.Fatalf("Xvfb: %v; try: scripts/setup.sh base", err)
+		t.Fatalf("Xvfb: %v", err)
 	}
 	tell.Close()
 	t.Cleanup(func() {

@@ -22,6 +22,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/internal/needtest"
 	"warren/internal/waittest"
 	"warren/session"
 	"warren/session/screen"
@@ -267,7 +268,7 @@ const pointerPoll = 100 * time.Millisecond
 // TestServersOfOthers: a server with a key, run by another user, whose key and
 // memory are found nonetheless.
 func TestServersOfOthers(t *testing.T) {
-	waittest.Root(t)
+	needtest.Root(t)
 	s := startNobodys(t)
 	if _, err := connectWith(t.Context(), place{name: s.name, socket: s.place(t).socket}, nil, func(*link, event) {}); err == nil {
 		t.Fatal("the server lets anybody in")

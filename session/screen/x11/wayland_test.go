@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"warren/internal/needtest"
 	"warren/internal/waittest"
 	"warren/session/screen"
 	"warren/session/screen/words"
@@ -22,11 +23,7 @@ import (
 // is found, and so is the X server beside it, which shows nothing of it; both
 // are refused with a sentence that says so.
 func TestWaylandIsNamed(t *testing.T) {
-	for _, program := range []string{"weston", "Xwayland"} {
-		if _, err := exec.LookPath(program); err != nil {
-			t.Skipf("%v; try: scripts/setup.sh base", err)
-		}
-	}
+	needtest.Programs(t, "weston", "Xwayland")
 	root := t.TempDir()
 	runtime := filepath.Join(root, "run/user/1000")
 	if err := os.MkdirAll(runtime, 0o700); err != nil {

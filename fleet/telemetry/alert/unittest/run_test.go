@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"warren/fleet/telemetry/alert/rule"
+	"warren/internal/needtest"
 )
 
 func must[T any](v T, err error) T {
@@ -20,12 +21,7 @@ func must[T any](v T, err error) T {
 // promtool gives the verdict and the output of Prometheus' own program.
 func promtool(t *testing.T, args ...string) (bool, string) {
 	t.Helper()
-	if _, err := exec.LookPath("promtool"); err != nil {
-		if os.Getenv("CI") == "true" {
-			t.Fatalf("%v; try: scripts/setup.sh fleet", err)
-		}
-		t.Skipf("%v; try: scripts/setup.sh fleet", err)
-	}
+	needtest.Programs(t, "promtool")
 	out, err := exec.Command("promtool", args...).CombinedOutput()
 	return err == nil, string(out)
 }
