@@ -1,0 +1,80 @@
+#!/usr/bin/env bash
+# Puts the program, its manual pages and its completions under a prefix, or removes them.
+#   scripts/install.sh install|uninstall PREFIX [DESTDIR]
+set -euo pipefail
+cd "$(dirname "$0")/.."
+verb=$1 prefix=${2/#\~/$HOME} stage=${3:-}
+prefix=${prefix%/}
+root=$stage$prefix
+program=$root/bin/warren
+pages=$root/share/man/man1
+# By the names under which warren manual writes them.
+completions=(
+	warren.bash:share/bash-completion/completions/warren
+	_warren:share/zsh/site-functions/_warren
+	warren.fish:share/fish/vendor_completions.d/warren.fish
+)
+
+fail() {
+	echo "$verb: $*" >&2
+	exit 1
+}
+
+# writable fails unless the folder of a file can be made and written.
+writable() {
+	local dir
+	dir=$(dirname "$1")
+	while [ ! -e "$dir" ]; do dir=$(dirname "$dir"); done
+	[ -w "$dir" ] && return
+	[ "$verb" = install ] || fail "you may not write to $dir; try: sudo make uninstall PREFIX=$prefix"
+	fail "you may not write to $dir; try: make install PREFIX=~/.local, or: make build && sudo make install PREFIX=$prefix"
+}
+
+remove() {
+	rm -f "$program" "$pages"/warren.1 "$pages"/warren-*.1
+	for c in "${completions[@]}"; do rm -f "$root/${c#*:}"; done
+}
+
+put() {
+	mkdir -p "$(dirname "$3")"
+	install -m "$1" "$2" "$3"
+}
+
+writable "$program"
+writable "$pages/warren.1"
+for c in "${completions[@]}"; do writable "$root/${c#*:}"; done
+
+if [ "$verb" = uninstall ]; then
+	if grep -qsF "ExecStart=$program " /etc/systemd/system/warren.service; then
+		fail "the service runs $program; try: sudo $program uninstall, and then this again"
+	fi
+	remove
+	echo "uninstall: warren is not in $root any more; state folders are kept"
+	exit
+fi
+
+# Under sudo the tree is somebody else's, and a build would leave root's files in it.
+if [ -O Makefile ] && command -v go >/dev/null; then
+	MAKEFLAGS='' make build
+elif [ ! -x bin/warren ]; then
+	fail "bin/warren is not built; try: make build, without sudo, and then this again"
+fi
+
+share=$(mktemp -d)
+trap 'rm -rf "$share"' EXIT
+bin/warren --json manual "$share" >/dev/null
+umask 022
+remove # the pages of verbs that are gone
+put 755 bin/warren "$program"
+mkdir -p "$pages"
+install -m 644 "$share"/man1/*.1 "$pages"
+for c in "${completions[@]}"; do put 644 "$share/completions/${c%%:*}" "$root/${c#*:}"; done
+echo "install: $program, with its manual pages and completions in $root/share"
+
+[ -z "$stage" ] || exit 0
+found=$(command -v warren || true)
+if [ -z "$found" ]; then
+	echo "install: $prefix/bin is not in PATH; try: export PATH=\"$prefix/bin:\$PATH\""
+elif [ ! "$found" -ef "$program" ]; then
+	echo "install: the command warren is still $found; try: export PATH=\"$prefix/bin:\$PATH\""
+fi
