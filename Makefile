@@ -3,10 +3,11 @@
 SHELL := bash
 .SHELLFLAGS := -euo pipefail -c
 .DELETE_ON_ERROR:
-MAKEFLAGS += --no-builtin-rules
+MAKEFLAGS += --no-builtin-rules --no-print-directory
 
 VERSION := $(or $(VERSION),$(shell git describe --tags --always --dirty 2>/dev/null || echo dev))
 FUZZTIME ?= 20s
+PREFIX ?= /usr/local
 
 # Without ts_omit_cloud the tunnel library asks cloud metadata services for hints.
 TAGS := -tags=ts_omit_cloud
@@ -24,20 +25,23 @@ NO_UPDATES := APT_CONFIG="$(CURDIR)/scripts/testdata/apt.conf"
 TOOLS := $(addprefix .bin/,buf gofumpt golangci-lint protoc-gen-connect-go protoc-gen-go)
 CROSS := linux/arm64 windows/amd64 darwin/arm64
 
+# Empty under sudo make install, which needs no Go.
+GOARCH_HERE := $(shell go env GOARCH 2>/dev/null)
+
 # The pages of the console, and what they are made of.
 PAGES := web/built/pages.zip
 NODE_MODULES := web/app/node_modules/.package-lock.json
 PAGE_SOURCES := $(shell find web/app -type d \( -name node_modules -o -name gen -o -name e2e -o -name test \) -prune -o -type f -print)
 
 # The desktop's codec helper, and the packages that it is made of.
-HELPER := session/screen/codec/built/$(shell go env GOARCH)/helper.zst
+HELPER := session/screen/codec/built/$(GOARCH_HERE)/helper.zst
 HELPER_SOURCES := $(wildcard session/screen/codec/sandbox/* scripts/codec/*.go /var/lib/dpkg/status)
 
 # The telemetry program that controllers run: a module of its own.
-TELEMETRY := node/monitor/built/$(shell go env GOARCH)/telemetry.zst
-TELEMETRY_SOURCES := $(shell find fleet api/warren/fleet scripts/pack -type f -not -name '*_test.go' -not -name '*.md' -not -path '*/testdata/*')
+TELEMETRY := node/monitor/built/$(GOARCH_HERE)/telemetry.zst
+TELEMETRY_SOURCES := $(shell find fleet internal api/warren/fleet scripts/pack -type f -not -name '*_test.go' -not -name '*.md' -not -path '*/testdata/*')
 
-.PHONY: help setup packages build pages codec telemetry bench-fleet dist reproduce e2e check test race cross demo bench bench-sessions bench-gateways bench-jobs bench-desktop fuzz generate baseline lab lab-systemd wine powershell soak clean
+.PHONY: help setup packages build pages codec telemetry bench-fleet dist reproduce e2e check test ci install uninstall race cross demo bench bench-sessions bench-gateways bench-jobs bench-desktop fuzz generate baseline lab lab-systemd wine powershell soak clean
 
 help: ## show this list
 	@sed -n 's/^\([a-z0-9-]*\):.*## /\1\t/p' Makefile | expand -t 12
@@ -81,6 +85,12 @@ telemetry: $(TELEMETRY) ## the controllers' time series and alerts, which the bi
 build: pages codec telemetry ## bin/warren, static and stripped
 	$(GOBUILD) -o bin/warren ./cmd/warren
 
+install: ## the program, its manual pages and completions, under PREFIX (/usr/local)
+	@scripts/install.sh install "$(PREFIX)" "$(DESTDIR)"
+
+uninstall: ## remove what make install put there
+	@scripts/install.sh uninstall "$(PREFIX)" "$(DESTDIR)"
+
 # What is made depends on the commit, its time, and Go's release alone.
 SOURCE_DATE_EPOCH ?= $(shell git log -1 --format=%ct 2>/dev/null)
 
@@ -104,50 +114,109 @@ reproduce: dist ## build again, elsewhere and from nothing, and compare
 check: $(TOOLS) ## format, vet, lint, schemas, shape
 	@scripts/check.sh
 
-# What takes long by itself, and waits for nothing of the others: a compiler, a
-# network, a package manager.
-.PHONY: prepare
-prepare:
-	@scripts/setup.sh base codec e2e fleet sessions gateways msi wine
-	@$(MAKE) --no-print-directory -j 3 $(TOOLS) pages codec telemetry
-
 # Tests wait far more than they work, and judge no clock (internal/waittest), so
-# that several packages run at a time. check has vetted them. The summary of every
+# that several packages run at a time. check vets them. The summary of every
 # package is kept for .ci/run to repeat at the end.
-GOTEST := $(NO_UPDATES) go test -p 4 -vet=off -shuffle=on -timeout 45m
-# These take longest, and so start first.
-LONGEST := ./node ./consensus/store ./cmd/warren
-test: prepare check ## everything that needs no more than this machine
-	@mkdir -p bin
-	@oldest=$$(sed -n 's/^const oldest = "\(.*\)"$$/\1/p' node/upgrade_test.go); \
-	git cat-file -e "$$oldest^{commit}" 2>/dev/null || \
-		echo "test: this clone does not reach back to commit $$oldest, so no mesh of that build is upgraded; try: git fetch --unshallow"
+GOTEST := $(NO_UPDATES) go test -p 4 -vet=off -timeout 45m
+LOGGED := 2>&1 | tee -a bin/test.log
+# Where a test lacks a program, it notes that in this file (internal/needtest). The name
+# is new each time, so that Go never takes such a package's result from its cache.
+MISSING = WARREN_TEST_MISSING="$$(mktemp)"; export WARREN_TEST_MISSING; trap 'rm -f "$$WARREN_TEST_MISSING"' EXIT
+
+# Downloads run beside the compiler. Go commands that need the same packages run one
+# after the other, because each would compile them.
+test: ## build, and run the short tests and one browser story; needs no root
+	@scripts/setup.sh
+	@mkdir -p bin && rm -f bin/test.log
+	@$(MAKE) -j 4 test-downloads
+	@$(MAKE) -j 3 test-embedded
+	@$(MAKE) -o codec build
+	@$(MISSING); \
+	$(MAKE) -j 2 test-node test-go; \
+	$(MAKE) -j 2 test-telemetry test-product; \
+	missing=$$(sort -fu "$$WARREN_TEST_MISSING" | paste -sd , - | sed 's/,/, /g'); \
+	echo "test: passed$${missing:+; skipped the tests that need $$missing (make ci runs them)}"
+
+.PHONY: test-downloads test-embedded test-packages test-modules test-libraries test-node test-go test-telemetry test-product
+test-downloads: test-packages test-modules $(NODE_MODULES) telemetry
+test-embedded: test-libraries pages codec
+
+test-packages:
+	@scripts/setup.sh codec test
+
+# Not ./..., which would walk the folders that npm is writing.
+DEPENDENCIES := go list -deps -test ./cmd/warren ./node
+test-modules:
+	@$(DEPENDENCIES) >/dev/null
+
+# They do not depend on the files that the binary embeds, which are made meanwhile.
+test-libraries:
+	@go build $$($(DEPENDENCIES) | grep -v '^warren')
+
+# Go's cache of results does not see the sources of the program that these tests build.
+test-node:
+	$(GOTEST) -short -count 1 ./node $(LOGGED)
+
+# The slowest start first.
+test-go:
+	@$(GOTEST) -short ./cmd/warren ./consensus/store $$(go list ./... | grep -vx warren/node) $(LOGGED)
+
+test-telemetry:
+	(cd fleet/telemetry && $(GOTEST) -short ./...) $(LOGGED)
+
+test-product:
 	cd web/app && npm run --silent test
-	$(GOTEST) $(LONGEST) ./... 2>&1 | tee bin/test.log
-	(cd fleet/telemetry && $(GOTEST) ./...) 2>&1 | tee -a bin/test.log
-	$(MAKE) --no-print-directory build
-	bin/warren version
-	$(NO_UPDATES) go run ./scripts/wine -short 2>&1 | tee -a bin/test.log
-	@stories=; for of in chromium:first firefox-esr:firefox; do \
-		if [ -x "/usr/bin/$${of%:*}" ] || [ "$${CI:-}" = true ]; then stories+=" $${of#*:}"; \
-		else echo "test: there is no $${of%:*}, so the story $${of#*:} is not played; try: sudo apt-get install $${of%:*}"; fi; \
-	done; \
-	if [ -n "$$stories" ]; then cd web/app && npm run --silent e2e -- $$stories; fi
+	scripts/install-test.sh
+	@if [ -x "$${WARREN_CHROMIUM:-/usr/bin/chromium}" ]; then cd web/app && npm run --silent e2e -- first; \
+	else echo chromium >>"$${WARREN_TEST_MISSING:-/dev/stderr}"; fi
+
+# Linters and cross builds get the processor time that the tests leave while they wait.
+ci: test ## make test, then lint, long tests, race detector, Wine, cross builds; as root
+	@[ "$$(id -u)" = 0 ] || { echo "ci: it installs packages and makes namespaces, which needs root; try: sudo make ci" >&2; exit 1; }
+	@$(MAKE) pwsh prepare
+	@$(MAKE) build
+	@$(MAKE) -j 2 ci-tests ci-static
+
+.PHONY: prepare ci-downloads ci-packages ci-tests ci-static ci-long pwsh
+prepare:
+	@scripts/setup.sh
+	@mkdir -p bin
+	@$(MAKE) -j 4 ci-downloads
+	@$(MAKE) -s codec
+
+ci-downloads: ci-packages $(TOOLS) pages telemetry
+
+ci-packages:
+	@scripts/setup.sh base ci codec e2e fleet sessions gateways msi wine
+
+ci-tests:
+	@WARREN_TEST_ALL=1 $(MAKE) ci-long
+	@WARREN_TEST_ALL=1 $(MAKE) -o prepare race
+	$(NO_UPDATES) go run ./scripts/wine -short $(LOGGED)
+	cd web/app && npm run --silent e2e -- firefox
+
+ci-static:
+	@nice -n 19 $(MAKE) check
+	@nice -n 19 $(MAKE) cross
+
+# The long forms run under the race detector. These are the packages that it leaves
+# out, or in which some tests skip under it.
+ci-long:
+	@$(GOTEST) -shuffle=on ./node ./node/enrol ./mesh/gossip $$(go list ./... | grep -xE '$(PURE)') $(LOGGED)
 
 # The race detector finds nothing where there are no goroutines, and takes eight
 # times as long.
 PURE := warren/(consensus/(command|document|invite|policy|state|trust)|mesh/(filter|identity)|node/plan)
 # Nor in the arithmetic behind signatures, where nodes spend much of their time.
 # GOFLAGS reaches the programs that tests build, too.
-RACETEST := CGO_ENABLED=1 GOFLAGS="$(filter-out $(FLAGS),$(GOFLAGS)) $(TAGS) -gcflags=crypto/internal/fips140/edwards25519/...=-race=false" $(GOTEST) -race
+RACETEST := CGO_ENABLED=1 GOFLAGS="$(filter-out $(FLAGS),$(GOFLAGS)) $(TAGS) -gcflags=crypto/internal/fips140/edwards25519/...=-race=false" $(GOTEST) -shuffle=on -race
 # The stories of package node run a dozen nodes each. Under the race detector, beside
 # other tests, they miss Raft's heartbeats on two slow cores.
 STORIES ?= ^TestHistoryAndAlertsOutliveTheLeader$$
 race: prepare ## the Go tests under the race detector; STORIES=. for all of package node
-	@mkdir -p bin
-	$(RACETEST) $$(go list ./... | grep -vxE '$(PURE)|warren/node') 2>&1 | tee -a bin/test.log
-	$(RACETEST) -parallel 1 -run '$(STORIES)' ./node 2>&1 | tee -a bin/test.log
-	(cd fleet/telemetry && $(RACETEST) ./...) 2>&1 | tee -a bin/test.log
+	$(RACETEST) $$(go list ./... | grep -vxE '$(PURE)|warren/node') $(LOGGED)
+	$(RACETEST) -parallel 1 -run '$(STORIES)' ./node $(LOGGED)
+	(cd fleet/telemetry && $(RACETEST) ./...) $(LOGGED)
 
 cross: $(TOOLS) ## compile for the other systems, and lint what is for Windows
 	@for target in $(CROSS); do \
@@ -204,12 +273,14 @@ wine: build ## the Windows build under Wine: its tests, and a machine from MSI t
 	@scripts/setup.sh base e2e msi wine
 	$(NO_UPDATES) go run ./scripts/wine $(STEPS)
 
-# Debian has no PowerShell, and Wine only a stub. Without pwsh these tests are skipped.
-powershell: ## the PowerShell wrapper and starter scripts, with PowerShell 7
-	@export PATH="$$PATH:$(CURDIR)/bin/powershell/bin"; \
-	command -v pwsh >/dev/null || micromamba create -y -q -p "$(CURDIR)/bin/powershell" -c conda-forge powershell || \
-		{ echo "powershell: there is no pwsh, and micromamba did not install it; try: install either, and run this again" >&2; exit 1; }; \
-	$(GOTEST) -count 1 -run 'PowerShell|Windows' ./fleet/script ./fleet/job/runner
+# Debian has no PowerShell, and Wine only a stub.
+export PATH := $(PATH):$(CURDIR)/bin/powershell/bin
+pwsh:
+	@command -v pwsh >/dev/null || micromamba create -y -q -p "$(CURDIR)/bin/powershell" -c conda-forge powershell || \
+		{ echo "pwsh: it is missing, and micromamba did not install it; try: install either, and run this again" >&2; exit 1; }
+
+powershell: pwsh ## the PowerShell wrapper and starter scripts, with PowerShell 7
+	WARREN_TEST_ALL=1 $(GOTEST) -shuffle=on -run 'PowerShell|Windows' ./fleet/script ./fleet/job/runner
 
 soak: ## the long forms of the fault tests, a line of figures each
 	@scripts/soak.sh $(SOAK)

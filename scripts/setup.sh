@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Makes sure of Go and of the Debian packages for the purposes given.
-#   scripts/setup.sh base [bench ...]
+# Makes sure of Go and of the Debian packages for the purposes given, and for building.
+#   scripts/setup.sh [base bench ...]
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -16,7 +16,7 @@ if ! go list -f '{{.Name}}' ./scripts/shape >/dev/null; then
 fi
 
 # Where the machine has no Node of its own, Debian's is taken.
-purposes=("$@")
+purposes=(build "$@")
 command -v npm >/dev/null || purposes+=(pages)
 
 if ! command -v dpkg-query >/dev/null; then

@@ -76,11 +76,7 @@ func (o options) wants(name string, long bool) bool {
 // outside tests the packages, builds, and starts the story.
 func outside(ctx context.Context, o options) error {
 	if err := lacking(ctx); err != nil {
-		if !o.short || os.Getenv("CI") == "true" {
-			return err
-		}
-		fmt.Println("wine: the Windows build is not tested:", err)
-		return nil
+		return err
 	}
 	told := o.figures || slices.ContainsFunc(steps(), func(s step) bool { return o.wants(s.name, s.long) })
 	var failed error
