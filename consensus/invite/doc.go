@@ -18,6 +18,17 @@
 // make an invite nor use one, and what a sniffer sees cannot be replayed. The
 // words come from the joiner's key, the invite and the mesh alone.
 //
+// A link with one endpoint has about 150 characters, with 20 secret bytes; addresses
+// over 255 bytes are left out. Text that is no link is ErrNotLink. A four-byte
+// checksum detects typing damage (ErrAltered), not forgery: a forged link fails on its
+// mesh id, invite or key.
+//
+// Open checks the signer's rights against a log, through an interface, since trust
+// imports this package. Joiners and snapshots use Read, because the inviter may have
+// left. Invite.At checks the time, because expired invites are still listed. Facts,
+// site and customer hold no control or direction characters, since an approver reads
+// them beside the six words.
+//
 // Secret and Link print as what they are for, never as the secret; Link.String
 // is the one way to get it. The package reads no clock, does no I/O, logs
 // nothing and starts nothing. It does not count uses and does not compare the

@@ -34,8 +34,8 @@
 // "*" and roles do not. They and stock WireGuard clients are never peers. Their
 // gateways meet in their place, enforce for them, and gain no right by that.
 //
-// Rights add up, each by itself: who may control one machine unattended by one
-// grant, and copy from it by another, does both.
+// Rights add up: unattended control by one grant and the clipboard by another give
+// both. Compile resolves each selector once, into a bit set over the Directory.
 //
 // Promises: Parse is bounded in size and depth and points at line and column
 // of each mistake; a Policy and a Compiled are immutable and may be shared;

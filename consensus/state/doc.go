@@ -19,6 +19,11 @@
 // Every list that others can make grow is bounded. A snapshot carries a format
 // number and is verified like a stranger's bytes when it is restored.
 //
+// Restoring checks four signatures for each machine, which takes 3.6 s for 10,000
+// machines on one core at each start. A snapshot of format 1 has no audit log, so the
+// log begins with the next command. An invite is accepted up to ten minutes before it
+// begins, in case the leader's clock is behind, but never after its end.
+//
 // What it does not do: read policies (it compares hashes; the node parses),
 // compare a claim's nonce, or decide who may ask. It does no I/O and starts no
 // goroutine.

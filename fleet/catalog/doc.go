@@ -9,8 +9,14 @@
 // deliveries are refused, and devices keep them. The latest readings and the time a
 // machine was last seen are saved only every few minutes.
 //
-// Each controller asks the others what they hold and copies what it lacks, so a new
-// one also learns of machines that are switched off.
+// An entry is bounded before it is decoded, to 2 MiB and 100,000 values. Strings are cut
+// at 256 bytes and lose control characters. The signed record decides whether an
+// inventory is cut to a private machine's fields.
+//
+// Every ten seconds each controller copies what it lacks from the others, so a new one
+// also learns of machines that are switched off. The later inventory wins, events are
+// keyed by stream and sequence number, and times are corrected by the clocks'
+// difference. A former member's files go 30 days after it was last seen.
 //
 // The node proves who delivers and who asks, and lets only controllers reach
 // /peer/catalog.

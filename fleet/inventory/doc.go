@@ -16,8 +16,14 @@
 //
 // A private machine uses none of the sources: private.go has all that it reads.
 //
-// Linux is read from files and programs; Windows from its registry, libraries and
-// WMI, by interval alone. Other systems report only names and network interfaces.
+// Linux is read from files and the system's own programs; apt, dnf and smartctl wait
+// until the node has settled. Windows is read by interval alone, from its registry and
+// libraries, since PowerShell each minute would cost more than the whole node. Only
+// Defender, BitLocker and other vendors' products need WMI. Other systems report only
+// names and network interfaces.
+//
+// Certificates are parsed with encoding/asn1, because crypto/x509 refuses serial
+// numbers, curves and extensions that servers use.
 //
 // The package changes nothing on the machine, and uses no network beyond having
 // Windows name the accounts of its domain.

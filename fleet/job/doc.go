@@ -10,6 +10,10 @@
 // shown its own leaf and no other. The proof has to fit the signed count, so no
 // more machines than that can run the job.
 //
+// Runs are numbered by the wall-clock minute, which is the same in all zones and
+// unique when clocks go back. The time zone database is embedded (450 kB), but the
+// system's is preferred, since it is updated sooner.
+//
 // Nothing here reads a clock or starts a program. The packages below do the work:
 // runner on the machine, rollout for whoever hands a job out, dispatch on
 // controllers, and action for what is built in.

@@ -9,4 +9,7 @@
 //
 // Processes are read only while somebody watches, and their arguments and
 // environment never. Who may watch is the node's decision.
+//
+// On Linux it reads processes and mounts without gopsutil: one file for each process,
+// and the superblock's options for each mount.
 package metrics

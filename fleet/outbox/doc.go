@@ -10,10 +10,14 @@
 // the next start. While the disk is full or read-only, new entries are held and
 // sent from memory, and written when that works again.
 //
+// A segment is a file of 32 kB and is sent as one batch, so there is no index, and one
+// segment of each lane is in memory.
+//
 // Sequence numbers rise within a stream, with gaps. They follow the time of day,
 // so a state folder that was restored from a copy does not repeat any. Where the
 // clock is behind as well, the controller's receipt shows it, and the entries put
-// since the start are numbered anew.
+// since the start are numbered anew. Those are lost if the node restarts, or reaches a
+// new controller, before it reaches one that knew it.
 //
 // Entries are sent with their age, not their date. Ages are measured by the time
 // since boot, which nobody sets; the time of day tells only how long the machine

@@ -15,6 +15,10 @@
 //	# ---
 //	echo "hello $WHO"
 //
+// The fence keeps existing comments such as "# description:" out of the header, and
+// lets unknown keys be errors. Starter scripts' names are reserved, so that they mean
+// the same with and without a controller.
+//
 // Errors are sentences for people, and name the line where there is one. Nothing here
 // does I/O or knows of signatures: scripts are stored as documents, which the node
 // verifies.

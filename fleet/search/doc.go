@@ -11,5 +11,9 @@
 // negation. Lists (packages, services, listeners) are not in summaries: a query
 // that needs them is evaluated on a controller.
 //
+// To CEL, device is a dynamic map, so device[key] and has() work with any name. For
+// speed each written path becomes a variable. Only expressions with a loop count their
+// steps, up to 100,000 for each machine.
+//
 // Nothing here checks who may read what.
 package search

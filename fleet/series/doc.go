@@ -15,4 +15,6 @@
 //
 // A reading has room for MaxPerMetric series of a name. A Limiter keeps the worst, and
 // adds a sample that says how many it left out.
+//
+// A new metric takes the next number in metric.go.
 package series

@@ -19,4 +19,7 @@
 //
 // The state folder is not rolled back. Only a node that is a service of systemd or of
 // Windows can be updated; manager is what differs between the two.
+//
+// The package reads ar, cpio and rpm headers itself, so an admin's machine needs
+// neither dpkg nor rpm.
 package update

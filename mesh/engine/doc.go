@@ -27,7 +27,8 @@
 // most for a Ping without a deadline; nothing else blocks on the network. A
 // tunnel that works once works again within ten seconds after a restart or a
 // move of either side, if one of them has something to say. Run owns all
-// goroutines and returns after they have ended.
+// goroutines and returns after they have ended. New already opens the port and
+// the device, so that errors show before "ready"; Close is for callers that never Run.
 //
 // Two machines of which neither can reach the other meet through a relay
 // of Config: a member that carries their messages, and their packets where no

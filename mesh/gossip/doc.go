@@ -39,5 +39,6 @@
 //
 // It dials through the overlay only, keeps nothing on disk, and does not choose
 // paths: those are the engine's. One pool is good for about a hundred members;
-// larger fleets need one for each site.
+// larger fleets need one for each site. A crashed machine shows as online for 7 to
+// 10 s, and a machine learns only what one of its peers knows.
 package gossip

@@ -17,9 +17,17 @@
 //
 // TLS asks for a certificate of the peer, takes the key out of it and forgets
 // the rest: the handshake proves that the peer has the key, and the caller
-// decides by the key.
+// decides by the key. Certificates are self-signed, nameless and constant, so
+// InsecureSkipVerify skips only a chain and a name that do not exist. The check is in
+// VerifyConnection, sessions are not resumed, and both sides require ALPN, which
+// crypto/tls alone would not.
 //
-// NodeKey prints as the short NodeID, never as the key. The package reads no
+// Endpoints have no zone and are unmapped before they are checked, since
+// netip.Prefix.Contains would let a zoned overlay address through. The signer omits
+// what a reader would refuse, so one odd interface cannot silence a machine.
+//
+// NodeKey prints as the short NodeID, never as the key. fmt bypasses that in an
+// unexported field, so keep keys out of structs that are printed. The package reads no
 // clock, does no I/O of its own and logs nothing. It does not know who may do
 // what: that is consensus/trust.
 package identity

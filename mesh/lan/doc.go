@@ -25,6 +25,11 @@
 // each source and in all; what does not open is dropped without a word.
 // Everything is sent to groups with scopes of one link, with a hop limit of 1.
 //
+// The seal is XChaCha20-Poly1305. One answer to the group serves all who ask.
+// Discovery fails where a network drops multicast, as guest networks often do, and
+// with a warning for statements beyond 1,200 bytes, about 15 long IPv6 endpoints. A
+// machine asks only while no controller answers it, even one with outdated endpoints.
+//
 // It does not route, and does not speak for others. What two machines then do
 // with each other's endpoints is the tunnel's affair.
 package lan

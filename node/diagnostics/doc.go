@@ -11,6 +11,13 @@
 // to do. Examine changes nothing but for a probe file that it removes again,
 // sends nothing, and takes a few milliseconds.
 //
+// A bundle is built from an allowlist: options are rewritten from their parsed form,
+// and arguments are never taken. The Redactor matches pieces of each encoding of a
+// key, since whole encodings miss what is cut or embedded.
+//
+// doctor reads other machines' clocks from the Date header of the authenticated node
+// and peer ports. That is exact to half a second, and 30 s count as wrong.
+//
 // Promises: what Bundle writes has no private key of the machine or its
 // technician and no recovery key in it in any common encoding (hex, base64,
 // base32, numbers, quoted up to three times, broken into lines, cut, inside

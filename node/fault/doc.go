@@ -18,6 +18,11 @@
 // a connection, a deadline or a cancellation means unavailable. What libraries
 // say of those, and of leaders, people read in plain words (plain.go).
 //
+// A fault crosses the API as an error detail, which unlike a header reaches unary and
+// streaming callers alike. Conflict is sent as failed_precondition, and already_exists
+// and aborted are read as conflict. Unimplemented is read as unavailable: another node
+// may know the call.
+//
 // Promises: every function is pure, accepts nil and never panics; Format gives
 // one line without control characters, whatever a remote machine wrote into
 // the error. It does not log, and it does not decide how much of an internal

@@ -23,6 +23,13 @@
 // grant with; their gateways are its peers. A gateway counts the grants of its LAN
 // and its clients as its own, and filters for them.
 //
+// The rule for the mesh's own ports lists no peers: WireGuard already holds each to
+// its addresses, and a list would rebuild the filter at every join. Of two members
+// that state one tunnel key, the earlier to join keeps it; dropping both would let
+// anyone cut off anyone, and a winning NodeID can be searched for. Verbs without an OS
+// user get a session grant for "", "*" and "root", since session.Plan always asks for
+// a user.
+//
 // Promises: For reads no clock and keeps nothing; equal input gives an equal
 // Plan, with peers sorted by NodeID and the rest in the policy's order. A Plan
 // shares memory with its View and is read only. At 5,000 devices and 200 grants

@@ -16,6 +16,11 @@
 // On Windows access lists take the place of modes, and a named pipe that of the
 // socket. Its callers have numbers too: see PeerUID.
 //
+// warren.yaml is strict, since an ignored typo could leave a node listening where
+// nobody expects it: unknown or repeated keys, wrong types, tags, anchors and further
+// documents are errors that name the line. The folder needs a file system with flock,
+// and a path that fits a socket address.
+//
 // Promises. WriteFile returns when the new contents are on disk under their
 // name; a reader sees the old contents or the new, whole, whenever the machine
 // lost power in between. ReadFile verifies length and SHA-256 and falls back

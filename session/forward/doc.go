@@ -13,6 +13,9 @@
 // dials, the device first sends one byte: a Failure, or 0. The rest is the TCP
 // connection's bytes, or datagrams behind their length in 16 bits.
 //
+// A remote listener has a token, so that a reconnecting forward gets its port back
+// before the device notices that the old session is lost.
+//
 // On a gateway, ForHosts connects to one adopted host and never listens, and SSH
 // connects to that host's SSH port.
 //

@@ -8,6 +8,8 @@
 // A frame is a message, a heartbeat, a note for the reader's owner, or the end.
 // The connection closing without an end frame is session.ErrLost.
 //
+// On the local socket the node passes frames on without reading them.
+//
 // Promises: Send writes and Receive reads in the caller's goroutine, so a
 // keystroke is handed to no other; a call whose context ends leaves the stream
 // usable; a reader that does not read blocks the sender and is not taken for

@@ -8,6 +8,12 @@
 //	v.Machine(login.Files())
 //	command.Env = v.List()
 //
+// The order is that of Debian's sshd: the technician's variables, the account's,
+// /etc/environment, /etc/default/locale. So the device's locale wins. Both sides omit
+// LC_ variables that a device does not accept, since older devices would refuse the
+// session. A virtual desktop gets neither XDG_RUNTIME_DIR nor the user's bus, or its
+// programs would open on that user's Wayland screen.
+//
 // It reads nothing of the node's own environment, runs no PAM modules, and does
 // not start programs.
 package login

@@ -9,6 +9,10 @@
 // the state that it has seen, and gives way to the machine's next report. That order
 // is the same on every controller, so they converge whatever arrives first.
 //
+// Results are many and small, so a file for each would cost an inode and a sync each.
+// Output stays on disk. A direct job's results are also keyed by its author, which
+// keeps them apart from a stored job's.
+//
 // Promises: what was acknowledged is on disk. A machine changes only its own results.
 // When the store is full, the machine that takes the most room loses its oldest output
 // first, then its oldest results; the state of a job that is still in force stays.

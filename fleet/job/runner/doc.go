@@ -14,6 +14,9 @@
 // unless it is an action that has written a checkpoint.
 //
 // A script is a file while it runs. On Linux it is in memory where no file can be written.
+// Its path follows from user, name and text, so overlapping runs can lock it. Each run
+// inherits a read lock on the folder, by which the kernel knows when the file can go.
+// It is never below /tmp, where interpreters would find other users' modules.
 //
 // Runs of one job never overlap. Checks leave nothing in the ledger but their last
 // reported result, and end with the node.

@@ -16,5 +16,10 @@
 // its very thing was read, or has been removed (evidence.go). A rule that fails
 // keeps its alerts as they are and is listed by Engine.Problems.
 //
+// Each group has a goroutine, so hourly baselines never delay the alert for a dead
+// machine. Default rules read at most an hour of raw samples for each selector, and
+// longer history from hourly recorded series. Readings are looked up only for machines
+// that have an alert.
+//
 // It tells nobody: that is the work of package notify.
 package alert

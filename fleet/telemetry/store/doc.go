@@ -13,4 +13,12 @@
 // holds its sequence number. Receipts are read from the ledger, so they are
 // exactly as durable as the samples. Controllers date a reading differently by a
 // few milliseconds; they compare ledgers, not times, to see what one of them lacks.
+//
+// A request that remote storage refuses is resent by age, oldest first, and all
+// machines advance through a backlog together. A binary search for the oldest
+// acceptable sample would fail, since each accepted probe puts earlier samples out of
+// order.
+//
+// After a failed write the program restarts once the disk has room, because only
+// opening the tsdb repairs its write-ahead log.
 package store

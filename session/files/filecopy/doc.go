@@ -6,10 +6,19 @@
 //	   ^                                     |
 //	   +--- answers --- Copy <--- answers, progress, failures
 //
-// Offers run ahead of contents, so no file waits for a round trip. The receiver
+// Offers run up to 2,048 files ahead, so no file waits for a round trip. The receiver
 // answers each with the length and digest of what it already has. The sender
 // compares that with its own file and sends the rest. That is all there is to
 // resuming: the only state is the partial file next to the target.
+//
+// A partial file has a predictable name and a lock, and is adopted only if it is the
+// same user's regular file with no other name. A resuming session ends its
+// predecessor, which may still hold the lock. On Linux a new file under 128 KiB is
+// created unnamed and linked in, which costs a third less than a rename.
+//
+// A new folder gets its mode at once, since a resumed copy would keep it as an
+// existing one. A read-only folder is writable while it is filled, and an empty hidden
+// file records its mode in case the copy is killed.
 //
 // Promises: a file gets its name only when it is complete and its digest matches.
 // The receiver does not trust the sender: it accepts single path elements only, at

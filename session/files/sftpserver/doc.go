@@ -3,6 +3,9 @@
 //
 //	conn --> read ahead --> decode --> one request at a time --> batch replies --> conn
 //
+// Up to 256 requests are read ahead, so a client that reads its replies late does not
+// block.
+//
 // Promises: requests take effect, and are answered, in the order sent. A handle
 // means the open file, and is not used again. A path reaches the kernel as it was
 // written. A malformed request changes nothing. The kernel checks every access, so

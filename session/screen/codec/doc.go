@@ -16,6 +16,12 @@
 // permits, it has namespaces of its own. So a codec that a picture can break is
 // a broken child, not a broken node. It dies with its parent.
 //
+// Landlock and seccomp confine it, and sandbox/tries.h tests a dozen ways out. A
+// goroutine keeps the starting thread alive, since PDEATHSIG is tied to it. The helper
+// copies changes into its own planes first, so one shared picture is enough.
+// sandbox/libc.c supplies the glibc calls that Debian's static libraries need under
+// musl.
+//
 // One helper is one codec and one size: another size is another Encoder. The
 // colours are BT.601 in full range and said so in the stream; pictures of odd
 // size are padded at their right and lower edge, and the viewer cuts that off.

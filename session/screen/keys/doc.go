@@ -7,8 +7,8 @@
 //	XkbGetMap's reply --> Decode --> Layout ----^
 //
 // What a person means is the text on their own keyboard, so that decides: the
-// key at the same place where it gives that text here too; else another key
-// that does, with Shift and AltGr as that one needs them; else a keycode that
+// key at the same place where it gives that text here too; else the key
+// that does with the fewest changes of Shift and AltGr; else a keycode that
 // nothing else uses, to which the keysym is given for as long as the session
 // lasts. Where Ctrl, Alt or Meta is held and no key has the text, the place
 // decides: a shortcut is a place more than a letter. The browser makes dead
