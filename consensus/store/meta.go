@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft-wal/types"
+
+	files "warren/internal/disk"
 )
 
 const (
@@ -53,7 +55,10 @@ func openMeta(dir string) (*metaFile, error) {
 	if err != nil {
 		return nil, fmt.Errorf("lock %s: %w", dir, err)
 	}
-	if err := tryLock(lock); err != nil {
+	if err := files.Lock(lock, files.FirstByte); err != nil {
+		if errors.Is(err, files.ErrLocked) {
+			err = ErrInUse
+		}
 		return nil, errors.Join(fmt.Errorf("lock %s: %w", dir, err), lock.Close())
 	}
 	m := &metaFile{
@@ -100,28 +105,11 @@ func (m *metaFile) write(next metaImage) error {
 	if m.slow > 0 {
 		<-time.After(m.slow)
 	}
-	if err := replaceFile(m.path(), fmt.Appendf(nil, "%s\n%x\n", line, sum)); err != nil {
+	if err := files.Replace(m.path(), fmt.Appendf(nil, "%s\n%x\n", line, sum), 0o600, files.SyncFileAndDir); err != nil {
 		return fmt.Errorf("write %s: %w", m.path(), err)
 	}
 	m.held = next
 	return nil
-}
-
-// replaceFile gives a file new contents, all or none, on disk when it returns.
-func replaceFile(path string, contents []byte) error {
-	temp := path + ".new"
-	f, err := os.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(contents)
-	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	if err := os.Rename(temp, path); err != nil {
-		return err
-	}
-	return syncFolder(filepath.Dir(path))
 }
 
 // Load implements types.MetaStore. What it gives may be changed.

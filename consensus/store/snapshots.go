@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 
 	"github.com/hashicorp/raft"
+
+	files "warren/internal/disk"
 )
 
 // sumName is the file with the checksum of a snapshot's description.
@@ -134,7 +136,7 @@ func (s *summedSink) Close() error {
 	folder := filepath.Join(s.store.dir, s.ID())
 	sum, err := s.store.sum(s.ID())
 	if err == nil {
-		err = replaceFile(filepath.Join(folder, sumName), []byte(sum))
+		err = files.Replace(filepath.Join(folder, sumName), []byte(sum), 0o600, files.SyncFileAndDir)
 	}
 	if err != nil {
 		return errors.Join(fmt.Errorf("sum up snapshot: %w", err), os.RemoveAll(folder))

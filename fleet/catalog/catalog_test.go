@@ -24,9 +24,9 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/fleet"
-	"warren/fleet/internal/durable"
 	"warren/fleet/search"
 	"warren/fleet/series"
+	"warren/internal/disk"
 )
 
 // fakeNetwork hands requests to the handler of their host, as coming from caller.
@@ -262,7 +262,7 @@ func TestFullDiskRefusesAndRecovers(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err := c.Deliver(t.Context(), &fleetv1.Batch{Node: "web", Lane: string(fleet.Inventory), Stream: 1, Entries: []*fleetv1.Entry{host(2, "new")}})
-	if connect.CodeOf(err) != connect.CodeUnavailable || !durable.Unwritable(c.Err()) {
+	if connect.CodeOf(err) != connect.CodeUnavailable || !disk.Unwritable(c.Err()) {
 		t.Errorf("%v; the last write: %v", err, c.Err())
 	}
 	same(t, "while full", []any{c.send("web", fleet.Inventory, 1), c.held("web").GetInventory().GetHostname()}, []any{1, "old"})

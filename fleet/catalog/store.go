@@ -18,7 +18,7 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet"
-	"warren/fleet/internal/durable"
+	"warren/internal/disk"
 )
 
 const readingsFile = "readings"
@@ -160,7 +160,7 @@ func (c *Catalog) writeFile(path string, m proto.Message) error {
 		return fmt.Errorf("encode %s: %w", path, err)
 	}
 	// If a power cut undoes this, the receipt goes back with it and the device sends again.
-	err = durable.Replace(path, binary.BigEndian.AppendUint32(data, crc32.ChecksumIEEE(data)))
+	err = disk.Save(path, binary.BigEndian.AppendUint32(data, crc32.ChecksumIEEE(data)))
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.diskErr = err

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"warren/fleet/internal/filelock"
+	"warren/internal/disk"
 )
 
 // startGently starts a program at low priority, which its disk access inherits.
@@ -42,7 +42,7 @@ func takeTurn(ctx context.Context, dir string) (done func()) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, readLimit/2)
 	defer cancel()
-	for ctx.Err() == nil && !filelock.Try(f) {
+	for ctx.Err() == nil && !disk.TryLock(f, disk.FirstByte) {
 		select {
 		case <-ctx.Done():
 		case <-time.After(time.Second):

@@ -6,7 +6,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"warren/fleet/internal/durable"
+	"warren/internal/disk"
 )
 
 // store is the collector's folder. What is set stays in memory until a flush
@@ -45,7 +45,7 @@ func (s store) setMessage(name string, m proto.Message) {
 
 func (s store) flush() error {
 	for name, data := range s.unwritten {
-		if err := durable.Replace(filepath.Join(s.dir, name), data); err != nil {
+		if err := disk.Save(filepath.Join(s.dir, name), data); err != nil {
 			return err
 		}
 		delete(s.unwritten, name)

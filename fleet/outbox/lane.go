@@ -15,7 +15,7 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet"
-	"warren/fleet/internal/durable"
+	"warren/internal/disk"
 )
 
 const (
@@ -61,7 +61,7 @@ func (l *lane) load() {
 		switch path := filepath.Join(l.dir, f.Name()); filepath.Ext(path) {
 		case segmentSuffix:
 			l.loadSegment(path)
-		case durable.TempSuffix:
+		case disk.TempSuffix:
 			_ = os.Remove(path) // else the next start does
 		}
 	}

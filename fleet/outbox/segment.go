@@ -6,7 +6,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"warren/fleet/internal/durable"
+	"warren/internal/disk"
 )
 
 // segment is one file of a lane, small enough to be read and sent whole. The file
@@ -96,15 +96,12 @@ func (s *segment) save() error {
 	if s.data == nil || s.saved == s.size {
 		return nil
 	}
-	if s.saved == 0 || durable.Append(s.path, s.data[s.saved:]) != nil {
+	if s.saved == 0 || disk.Append(s.path, s.data[s.saved:]) != nil {
 		s.saved = 0
-		if err := durable.Replace(s.path, s.data); err != nil {
+		if err := disk.Save(s.path, s.data); err != nil {
 			return err
 		}
-		if dir, err := os.Open(filepath.Dir(s.path)); err == nil {
-			defer dir.Close()
-			_ = dir.Sync() // not every system can sync a folder
-		}
+		_ = disk.SyncPath(filepath.Dir(s.path)) // not every system can sync a folder
 	}
 	s.saved = s.size
 	return nil

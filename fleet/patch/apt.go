@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"warren/fleet/internal/filelock"
+	"warren/internal/disk"
 )
 
 // apt is the package manager of Debian and its derivatives.
@@ -18,10 +18,10 @@ type apt struct{ *run }
 
 func (apt) locks() []lock {
 	return []lock{
-		{"/var/lib/dpkg/lock-frontend", filelock.Holder},
-		{"/var/lib/dpkg/lock", filelock.Holder},
-		{"/var/lib/apt/lists/lock", filelock.Holder},
-		{"/var/cache/apt/archives/lock", filelock.Holder},
+		{"/var/lib/dpkg/lock-frontend", disk.RecordLockHolder},
+		{"/var/lib/dpkg/lock", disk.RecordLockHolder},
+		{"/var/lib/apt/lists/lock", disk.RecordLockHolder},
+		{"/var/cache/apt/archives/lock", disk.RecordLockHolder},
 	}
 }
 

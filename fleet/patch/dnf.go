@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"warren/fleet/internal/filelock"
+	"warren/internal/disk"
 )
 
 // dnf is the package manager of Fedora, Red Hat and their relatives.
@@ -19,8 +19,8 @@ func (dnf) locks() []lock {
 		{"/var/lib/dnf/rpmdb_lock.pid", pidLocked},
 		{"/var/cache/dnf/metadata_lock.pid", pidLocked},
 		{"/var/cache/dnf/download_lock.pid", pidLocked},
-		{"/run/dnf/rpmtransaction.lock", filelock.Holder}, // dnf 5
-		{rpmLock, filelock.Holder},
+		{"/run/dnf/rpmtransaction.lock", disk.RecordLockHolder}, // dnf 5
+		{rpmLock, disk.RecordLockHolder},
 	}
 }
 

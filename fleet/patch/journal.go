@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"warren/fleet/internal/durable"
+	"warren/internal/disk"
 )
 
 const (
@@ -79,7 +79,7 @@ func (h host) amend(edit func([]entry) []entry) error {
 	if err != nil {
 		return err
 	}
-	return durable.Replace(filepath.Join(h.path(journalDir), journalFile), data)
+	return disk.Save(filepath.Join(h.path(journalDir), journalFile), data)
 }
 
 // begin keeps what the run needs to report its changes if the machine goes down.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"warren/fleet/internal/filelock"
+	"warren/internal/disk"
 )
 
 // lock is a file by which a package manager keeps others out.
@@ -29,7 +29,7 @@ func pidLocked(f *os.File) (pid int, held bool) {
 }
 
 func flocked(f *os.File) (pid int, held bool) {
-	if filelock.Try(f) {
+	if disk.TryLock(f, disk.FirstByte) {
 		return 0, false
 	}
 	return opener(f), true
@@ -83,7 +83,7 @@ func (r *run) takeTurn(ctx context.Context) (release func(), err error) {
 		return nil, err
 	}
 	err = r.await(ctx, func() string {
-		if filelock.Try(dir) {
+		if disk.TryLock(dir, disk.FirstByte) {
 			return ""
 		}
 		return "another job is changing packages"

@@ -15,9 +15,9 @@ import (
 
 	"golang.org/x/sys/windows"
 
-	"warren/fleet/internal/durable"
 	"warren/fleet/internal/textfile"
 	"warren/fleet/internal/winsys"
+	"warren/internal/disk"
 )
 
 // logLines is how much of Windows Installer's log a failure shows.
@@ -84,7 +84,7 @@ func (s *setup) present(p product) bool {
 // remember notes what a sum stands for, so that a recurring job downloads only once.
 func (s *setup) remember(i installer, p product) {
 	if i.sum != "" {
-		_ = durable.Replace(s.path(i.sum+".product"), []byte(p.code+"\n"+p.version+"\n"+p.name)) // else it is fetched again
+		_ = disk.Save(s.path(i.sum+".product"), []byte(p.code+"\n"+p.version+"\n"+p.name)) // else it is fetched again
 	}
 }
 

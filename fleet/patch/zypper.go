@@ -5,13 +5,15 @@ import (
 	"regexp"
 	"slices"
 
-	"warren/fleet/internal/filelock"
+	"warren/internal/disk"
 )
 
 // zypper is the package manager of SUSE.
 type zypper struct{ *run }
 
-func (zypper) locks() []lock { return []lock{{"/run/zypp.pid", pidLocked}, {rpmLock, filelock.Holder}} }
+func (zypper) locks() []lock {
+	return []lock{{"/run/zypp.pid", pidLocked}, {rpmLock, disk.RecordLockHolder}}
+}
 
 func zypperCommand(args ...string) []string {
 	return append([]string{"zypper", "--non-interactive", "--no-refresh"}, args...)

@@ -14,8 +14,8 @@ import (
 
 	jobv1 "warren/api/warren/job/v1"
 	"warren/fleet"
-	"warren/fleet/internal/filelock"
 	"warren/fleet/job"
+	"warren/internal/disk"
 )
 
 // Action updates the node that runs as this machine's service.
@@ -40,10 +40,10 @@ func (h host) do(ctx context.Context, c job.Call) error {
 	}
 	defer lock.Close()
 	if c.Resumed != nil {
-		filelock.Try(lock) // another job that has it will find the watcher
+		disk.TryLock(lock, disk.FirstByte) // another job that has it will find the watcher
 		return h.report(ctx, c, string(c.Resumed))
 	}
-	if alone := filelock.Try(lock); !alone || h.armed() {
+	if alone := disk.TryLock(lock, disk.FirstByte); !alone || h.armed() {
 		if alone { // the watcher has no job that would start it again
 			_ = m.startWatcher(ctx)
 		}

@@ -3,10 +3,8 @@ package update
 import (
 	"cmp"
 	"os"
-	"path/filepath"
 
-	"warren/fleet/internal/durable"
-	"warren/fleet/internal/filelock"
+	"warren/internal/disk"
 )
 
 // sizeOf is 0 for a file that is not there.
@@ -42,14 +40,6 @@ func appendTo(name string, data []byte) error {
 	return cmp.Or(err, f.Close())
 }
 
-// rename outlasts a power failure.
-func rename(from, to string) error {
-	if err := durable.Rename(from, to); err != nil {
-		return err
-	}
-	return syncPath(filepath.Dir(to))
-}
-
 // recordLocked tells whether another process has a lock of fcntl(2) on a file.
 func recordLocked(name string) bool {
 	f, err := os.Open(name)
@@ -57,6 +47,6 @@ func recordLocked(name string) bool {
 		return false
 	}
 	defer f.Close()
-	_, held := filelock.Holder(f)
+	_, held := disk.RecordLockHolder(f)
 	return held
 }

@@ -2,7 +2,6 @@ package update
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -14,15 +13,13 @@ import (
 	"time"
 
 	"warren/fleet"
+	"warren/internal/disk"
 )
 
 const (
 	nodeService    = "warren"
 	watcherService = "warren-update"
 	lockName       = "lock"
-	// asideSuffix ends the name of a program that was replaced while it ran. warren install
-	// removes such files too.
-	asideSuffix = ".old"
 )
 
 // scm is the service control manager of Windows, and what else only Windows can do. An
@@ -149,23 +146,12 @@ func (windowsManager) keep(file, name string) error {
 	if err := writeLike(file, name, f); err != nil {
 		return err
 	}
-	return syncPath(filepath.Dir(name))
+	return disk.SyncPath(filepath.Dir(name))
 }
 
-// replace moves the file aside first, since one that runs can be renamed but not
-// overwritten. If the power fails in between, the watcher finds the program missing and
-// rolls back as ever.
-func (windowsManager) replace(from, to string) error {
-	aside := to + "." + rand.Text()[:8] + asideSuffix
-	if err := rename(to, aside); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	if err := rename(from, to); err != nil {
-		_ = rename(aside, to) // better than no program
-		return err
-	}
-	return nil
-}
+// replace may be cut short by a power failure. The watcher then finds the program missing
+// and rolls back as ever.
+func (windowsManager) replace(from, to string) error { return disk.ReplaceProgram(from, to) }
 
 func (h windowsManager) arm(_ context.Context, t trial) error {
 	if err := h.services.install(watcherService, watcher(t.Program), watcherWord); err != nil {
@@ -196,13 +182,7 @@ func (h windowsManager) disarm(_ context.Context, t trial) error {
 	if t.Program == "" {
 		return nil
 	}
-	dir, program := filepath.Split(t.Program)
-	entries, _ := os.ReadDir(dir)
-	for _, e := range entries {
-		if strings.HasPrefix(e.Name(), program+".") && strings.HasSuffix(e.Name(), asideSuffix) {
-			_ = os.Remove(filepath.Join(dir, e.Name()))
-		}
-	}
+	disk.RemoveAside(t.Program)
 	_ = os.Remove(watcher(t.Program))
 	return nil
 }

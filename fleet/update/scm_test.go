@@ -64,21 +64,21 @@ func playWindows(t *testing.T, root string, story func(*fakeWindows)) {
 			},
 		}
 		w.program = w.path("warren/warren.exe")
-		w.boot(disk{files: map[string]string{w.program: exeOf("1.0", "works")}})
+		w.boot(diskImage{files: map[string]string{w.program: exeOf("1.0", "works")}})
 		defer w.powerOff()
 		story(w)
 	})
 }
 
 // disk is what outlasts a power failure.
-type disk struct {
+type diskImage struct {
 	files      map[string]string
 	enabled    bool
 	checkpoint []byte
 }
 
-func (w *fakeWindows) disk() disk {
-	d := disk{map[string]string{}, w.enabled, w.checkpoint}
+func (w *fakeWindows) disk() diskImage {
+	d := diskImage{map[string]string{}, w.enabled, w.checkpoint}
 	_ = filepath.WalkDir(w.root, func(name string, e fs.DirEntry, err error) error {
 		if err == nil && !e.IsDir() {
 			d.files[name] = read(name)
@@ -88,7 +88,7 @@ func (w *fakeWindows) disk() disk {
 	return d
 }
 
-func (w *fakeWindows) boot(d disk) {
+func (w *fakeWindows) boot(d diskImage) {
 	must(w.t, os.RemoveAll(w.path("warren")))
 	for name, content := range d.files {
 		must(w.t, errors.Join(os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, []byte(content), 0o600)))
@@ -297,7 +297,7 @@ func TestWindowsRestartsTheOldProgramDuringTheSwap(t *testing.T) {
 func TestWindowsPowerFailureAtEveryStep(t *testing.T) {
 	for _, behaviour := range []string{"works", "crashes"} {
 		root := t.TempDir()
-		var moments []disk
+		var moments []diskImage
 		playWindows(t, root, func(w *fakeWindows) {
 			w.before = func() {
 				d := w.disk()
@@ -307,7 +307,7 @@ func TestWindowsPowerFailureAtEveryStep(t *testing.T) {
 				moments = append(moments, d)
 				if trial, _ := w.load(); trial.Phase == probation && exists(previous(w.program)) { // between two renames
 					d.files = maps.Clone(d.files)
-					d.files[w.program+".x"+asideSuffix] = d.files[w.program]
+					d.files[w.program+".x.old"] = d.files[w.program]
 					delete(d.files, w.program)
 					moments = append(moments, d)
 				}
@@ -328,7 +328,7 @@ func TestWindowsPowerFailureAtEveryStep(t *testing.T) {
 				w.at(end)
 			})
 		}
-		if !ends["1.0"] || ends["1.1"] != (behaviour == "works") || !slices.ContainsFunc(moments, func(d disk) bool { return len(d.files[filepath.Join(root, "warren", "warren.exe")]) == 0 }) {
+		if !ends["1.0"] || ends["1.1"] != (behaviour == "works") || !slices.ContainsFunc(moments, func(d diskImage) bool { return len(d.files[filepath.Join(root, "warren", "warren.exe")]) == 0 }) {
 			t.Errorf("a version that %s ends at %v after %d moments", behaviour, ends, len(moments))
 		}
 	}

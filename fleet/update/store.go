@@ -17,7 +17,7 @@ import (
 
 	jobv1 "warren/api/warren/job/v1"
 	"warren/fleet"
-	"warren/fleet/internal/durable"
+	"warren/internal/disk"
 )
 
 const (
@@ -50,7 +50,7 @@ func (s *Store) Write(_ context.Context, req *jobv1.WritePackageRequest) (*jobv1
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	stored, err := s.write(req)
-	if durable.Unwritable(err) {
+	if disk.Unwritable(err) {
 		err = noRoom(req.GetSize())
 	}
 	if err != nil {
@@ -86,10 +86,10 @@ func (s *Store) write(req *jobv1.WritePackageRequest) (stored int64, err error) 
 		_ = os.Remove(part)
 		return 0, cmp.Or(err, fleet.Refuse(connect.CodeInvalidArgument, "again; the file must not change meanwhile", "what was uploaded does not have the SHA-256 %.12s", req.GetSha256()))
 	}
-	if err := syncPath(part); err != nil {
+	if err := disk.SyncPath(part); err != nil {
 		return 0, err
 	}
-	return stored, rename(part, whole)
+	return stored, disk.Move(part, whole)
 }
 
 // makeRoom is for the file own, which is to grow from stored to size bytes.

@@ -14,16 +14,6 @@ func place() (root string, services scm) { return "/", nil }
 
 func privileged() bool { return os.Geteuid() == 0 }
 
-// syncPath writes a file or a folder to disk.
-func syncPath(name string) error {
-	f, err := os.Open(name)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	return f.Sync()
-}
-
 // asService runs the watcher until it is told to stop, and gives the exit code.
 func asService(watch func(ctx context.Context, say func(string)) (again bool)) int {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)

@@ -39,16 +39,6 @@ func freeSpace(dir string) int64 {
 	return int64(min(free, math.MaxInt64))
 }
 
-// syncPath writes a file or a folder to disk where it can: Windows wants it open for
-// writing, which a virus scanner or the file system may refuse. NTFS keeps the order of
-// renames even then.
-func syncPath(name string) error {
-	if f, err := os.OpenFile(name, os.O_WRONLY|windows.O_FILE_FLAG_BACKUP_SEMANTICS, 0); err == nil {
-		_, _ = f.Sync(), f.Close()
-	}
-	return nil
-}
-
 // watching is the watcher as a svc.Handler.
 type watching func(ctx context.Context, say func(string)) (again bool)
 

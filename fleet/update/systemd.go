@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"warren/fleet/internal/durable"
+	"warren/internal/disk"
 )
 
 // systemd is the manager of Linux.
@@ -94,15 +94,15 @@ func (systemd) keep(file, name string) error {
 	if err := os.Link(file, name); err != nil {
 		return err
 	}
-	return syncPath(filepath.Dir(name))
+	return disk.SyncPath(filepath.Dir(name))
 }
 
-func (systemd) replace(from, to string) error { return rename(from, to) }
+func (systemd) replace(from, to string) error { return disk.Move(from, to) }
 
 func (h systemd) arm(ctx context.Context, t trial) error {
 	program := strings.NewReplacer(`\`, `\\`, `"`, `\"`, "%", "%%").Replace(watcher(t.Program))
 	unit, want := h.path(watcherUnit), h.path(watcherWant)
-	err := durable.Replace(unit, []byte(`# Written by warren for one update, and removed when that is over.
+	err := disk.Save(unit, []byte(`# Written by warren for one update, and removed when that is over.
 [Unit]
 Description=Update of warren, rolled back if the new version fails
 After=network.target
@@ -118,8 +118,8 @@ KillMode=mixed
 	if err != nil {
 		return err
 	}
-	_, _ = os.MkdirAll(filepath.Dir(want), 0o755), os.Remove(want)                                                                      //nolint:gosec // as systemctl makes it; Symlink tells
-	err = errors.Join(os.Chmod(unit, 0o644), os.Symlink(watcherUnit, want), syncPath(filepath.Dir(want)), syncPath(filepath.Dir(unit))) //nolint:gosec // units are for all to read
+	_, _ = os.MkdirAll(filepath.Dir(want), 0o755), os.Remove(want)                                                                                //nolint:gosec // as systemctl makes it; Symlink tells
+	err = errors.Join(os.Chmod(unit, 0o644), os.Symlink(watcherUnit, want), disk.SyncPath(filepath.Dir(want)), disk.SyncPath(filepath.Dir(unit))) //nolint:gosec // units are for all to read
 	if err != nil {
 		return err
 	}

@@ -13,6 +13,7 @@ import (
 	jobv1 "warren/api/warren/job/v1"
 	"warren/api/warren/job/v1/jobv1connect"
 	"warren/fleet"
+	"warren/internal/disk"
 )
 
 const (
@@ -73,7 +74,7 @@ func download(ctx context.Context, from jobv1connect.PackageServiceClient, p Pac
 			return err
 		}
 		if sum, err := sumOf(to); err == nil && sum == p.Sum {
-			return syncPath(to)
+			return disk.SyncPath(to)
 		}
 		_ = os.Remove(to) // else the next attempt fails too
 	}

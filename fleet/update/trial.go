@@ -7,7 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"warren/fleet/internal/durable"
+	"warren/internal/disk"
 )
 
 const (
@@ -77,12 +77,12 @@ func (h host) load() (t trial, err error) {
 func (h host) save(t trial) error {
 	data, err := json.Marshal(t)
 	if err == nil {
-		err = durable.Replace(filepath.Join(h.folder(), trialName), data)
+		err = disk.Save(filepath.Join(h.folder(), trialName), data)
 	}
 	if err != nil {
 		return err
 	}
-	return syncPath(h.folder())
+	return disk.SyncPath(h.folder())
 }
 
 func (h host) folder() string { return h.manager().folder() }

@@ -8,6 +8,8 @@ import (
 	"os"
 	"slices"
 	"strings"
+
+	"warren/internal/disk"
 )
 
 // switches are the forwarding sysctls. They are turned on so that the "default"
@@ -54,10 +56,7 @@ func (s *switches) claim(interfaces []string, needIPv6 bool) {
 		return
 	}
 	s.saved = string(text)
-	err := os.WriteFile(s.cfg.Journal+".new", text, 0o600)
-	if err == nil {
-		err = os.Rename(s.cfg.Journal+".new", s.cfg.Journal)
-	}
+	err := disk.Replace(s.cfg.Journal, text, 0o600, disk.NoSync)
 	if err != nil { // a full disk must not cut a branch off
 		s.cfg.Log.Warn("forwarding will stay on if the node is killed", "err", err)
 	}

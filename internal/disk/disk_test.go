@@ -75,13 +75,29 @@ func TestPublishSetsTheModeAndLeavesNoTemporaryFile(t *testing.T) {
 	wantOnly(t, path, "third", 0o640)
 }
 
+func TestReplaceProgramKeepsTheOldOneAside(t *testing.T) {
+	program, fresh := filepath.Join(t.TempDir(), "warren.exe"), filepath.Join(t.TempDir(), "fresh")
+	for _, text := range []string{"first", "second"} {
+		must(t, Save(fresh, []byte(text)))
+		must(t, ReplaceProgram(fresh, program))
+	}
+	if err := ReplaceProgram(fresh, program); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("without a new program: %v", err)
+	}
+	if aside, _ := filepath.Glob(program + ".*.old"); len(aside) != 1 {
+		t.Errorf("aside are %v, want the first program", aside)
+	}
+	RemoveAside(program)
+	wantOnly(t, program, "second", 0o600)
+}
+
 func TestLockKeepsOthersOutUntilUnlock(t *testing.T) {
 	for _, at := range []LockByte{FirstByte, FarByte} {
 		path := filepath.Join(t.TempDir(), "lock")
 		must(t, Save(path, []byte("42")))
-		first, err := Open(path)
+		first, err := os.Open(path)
 		must(t, err)
-		second, err := Open(path)
+		second, err := os.Open(path)
 		must(t, err)
 		must(t, Lock(first, at))
 		if err := Lock(second, at); !errors.Is(err, ErrLocked) || TryLock(second, at) {

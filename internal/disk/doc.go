@@ -8,6 +8,7 @@
 //	Save                   Replace for private state, in a folder that it creates
 //	Publish                files that people and other programs write too
 //	Commit                 the caller creates the temporary file
+//	ReplaceProgram         a program that may be running, on Windows
 //
 // Locks never wait, and end when the file is closed or the process ends.
 //

@@ -60,7 +60,7 @@ func Commit(temp *os.File, path string, sync Sync, fill func(*os.File) error) er
 		return err
 	}
 	if sync == SyncFileAndDir {
-		return SyncDir(filepath.Dir(path))
+		return SyncPath(filepath.Dir(path))
 	}
 	return nil
 }
@@ -103,6 +103,14 @@ func finish(f *os.File, sync Sync, err error) error {
 // Rename is os.Rename, which on Windows waits a few seconds for programs that have
 // either file open.
 func Rename(from, to string) error { return Patiently(func() error { return os.Rename(from, to) }) }
+
+// Move is Rename that outlasts a power cut.
+func Move(from, to string) error {
+	if err := Rename(from, to); err != nil {
+		return err
+	}
+	return SyncPath(filepath.Dir(to))
+}
 
 // Unwritable tells whether a write failed on a full or read-only disk. The node
 // reports that once, for all that it keeps, and for as long as it lasts.

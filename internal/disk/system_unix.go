@@ -38,11 +38,11 @@ func RecordLockHolder(f *os.File) (pid int, held bool) {
 // Patiently calls do once: an open file is in nobody's way.
 func Patiently(do func() error) error { return do() }
 
-// Open is os.Open.
-func Open(path string) (*os.File, error) { return os.Open(path) }
+// PatientlyRead calls read once: no program keeps a file to itself.
+func PatientlyRead(read func() error) error { return read() }
 
-// SyncDir makes renames and removals in a folder durable.
-func SyncDir(path string) error {
+// SyncPath writes a file, or the renames and removals in a folder, to disk.
+func SyncPath(path string) error {
 	f, err := os.Open(path)
 	if err != nil {
 		return err

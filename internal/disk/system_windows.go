@@ -38,18 +38,16 @@ func Patiently(do func() error) error {
 	})
 }
 
-// Open is os.Open, repeated while another program keeps the file to itself.
-func Open(path string) (f *os.File, err error) {
-	err = retry.While(patience,
-		func() error { f, err = os.Open(path); return err },
-		func(err error) bool { return errors.Is(err, windows.ERROR_SHARING_VIOLATION) })
-	return f, err
+// PatientlyRead repeats a read while another program keeps the file to itself.
+func PatientlyRead(read func() error) error {
+	return retry.While(patience, read, func(err error) bool { return errors.Is(err, windows.ERROR_SHARING_VIOLATION) })
 }
 
-// SyncDir makes renames in a folder durable where its file system can: NTFS flushes
-// a folder that is open for writing. Its journal keeps their order either way.
-func SyncDir(path string) error {
-	if f, err := os.OpenFile(path, os.O_WRONLY|windows.FILE_FLAG_BACKUP_SEMANTICS, 0); err == nil {
+// SyncPath writes a file, or the renames and removals in a folder, to disk where it can.
+// Windows wants it open for writing, which a program that runs cannot be. The journal of
+// NTFS keeps the order of renames either way.
+func SyncPath(path string) error {
+	if f, err := os.OpenFile(path, os.O_WRONLY|windows.O_FILE_FLAG_BACKUP_SEMANTICS, 0); err == nil {
 		_, _ = f.Sync(), f.Close()
 	}
 	return nil

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"warren/internal/disk"
 )
 
 // Any user can lock the hosts file, so a node waits for lockTries times lockPause and
@@ -60,7 +62,7 @@ func openLocked(path string) (*os.File, error) {
 		if missing != nil {
 			_ = f.Chmod(0o644) // whatever the umask
 		}
-		held := errors.Is(unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB), unix.EWOULDBLOCK)
+		held := !disk.TryLock(f, disk.FarByte)
 		opened, _ := f.Stat()
 		if now, _ := os.Stat(path); !held && os.SameFile(opened, now) || try == lockTries {
 			return f, nil
@@ -90,15 +92,10 @@ func replace(f *os.File, text []byte) error {
 	if err != nil {
 		return err
 	}
-	_, err = next.Write(text)
-	err = errors.Join(err, next.Chown(int(st.Uid), int(st.Gid)), next.Chmod(os.FileMode(st.Mode).Perm()), copyAttributes(temp, path), next.Sync(), next.Close())
-	if err == nil {
-		err = os.Rename(temp, path)
-	}
-	if err != nil {
-		_ = os.Remove(temp)
-	}
-	return err
+	return disk.Commit(next, path, disk.SyncFile, func(next *os.File) error {
+		_, err := next.Write(text)
+		return errors.Join(err, next.Chown(int(st.Uid), int(st.Gid)), next.Chmod(os.FileMode(st.Mode).Perm()), copyAttributes(temp, path))
+	})
 }
 
 func copyAttributes(to, from string) error {

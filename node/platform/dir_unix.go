@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"syscall"
 
+	"warren/internal/disk"
 	"warren/node/fault"
 )
 
@@ -44,7 +45,7 @@ func (d Dir) make() error {
 		if err := os.Chmod(string(d), DirMode); err != nil {
 			return explain(err, "make state folder", string(d))
 		}
-		if err := syncDir(filepath.Dir(string(d))); err != nil {
+		if err := disk.SyncPath(filepath.Dir(string(d))); err != nil {
 			return explain(err, "make state folder", string(d))
 		}
 	case !errors.Is(err, fs.ErrExist):

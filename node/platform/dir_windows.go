@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/windows"
 
+	"warren/internal/disk"
 	"warren/node/fault"
 )
 
@@ -59,7 +60,7 @@ func (d Dir) make() error {
 	case err == nil || !d.System() || fault.Of(err).Reason != "foreign":
 		return err
 	}
-	if err := Rename(string(d), fmt.Sprintf("%s.untrusted-%d", d, time.Now().UnixMilli())); err != nil {
+	if err := disk.Rename(string(d), fmt.Sprintf("%s.untrusted-%d", d, time.Now().UnixMilli())); err != nil {
 		return fault.New(fault.Denied, "state folder %s cannot be trusted, and cannot be moved away: %w", d, errors.Unwrap(err)).
 			Try("restart the machine, then delete it")
 	}

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/windows"
 
+	"warren/internal/disk"
 	"warren/node/fault"
 )
 
@@ -178,7 +179,7 @@ func TestAWriteWaitsForAScanner(t *testing.T) {
 		t.Fatal(err)
 	}
 	refused := 0
-	err = patiently(func() error {
+	err = disk.Patiently(func() error {
 		err := os.Remove(path)
 		if err != nil {
 			if refused++; refused == 3 {

@@ -5,9 +5,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
-	"time"
 
 	"golang.org/x/sys/windows"
 )
@@ -61,48 +59,6 @@ func createPrivate(path string, personal bool) (*os.File, error) {
 		return nil, &fs.PathError{Op: "create", Path: path, Err: err}
 	}
 	return os.NewFile(uintptr(h), path), nil
-}
-
-// patiently repeats a rename or a removal while another program has the file open, as
-// virus scanners, indexers and backups do for a moment after each write.
-func patiently(do func() error) error {
-	return while(do, windows.ERROR_SHARING_VIOLATION, windows.ERROR_LOCK_VIOLATION, windows.ERROR_ACCESS_DENIED, windows.ERROR_DIR_NOT_EMPTY)
-}
-
-func openToRead(path string) (f *os.File, err error) {
-	err = while(func() error { f, err = os.Open(path); return err }, windows.ERROR_SHARING_VIOLATION)
-	return f, err
-}
-
-// while repeats do for four seconds as long as it fails by one of the causes.
-func while(do func() error, causes ...error) error {
-	for pause := time.Millisecond; ; pause *= 2 {
-		err := do()
-		if !isAny(err, causes...) || pause > 3*time.Second {
-			return err
-		}
-		<-time.After(pause)
-	}
-}
-
-func isAny(err error, causes ...error) bool {
-	return slices.ContainsFunc(causes, func(cause error) bool { return errors.Is(err, cause) })
-}
-
-func noSpace(err error) bool {
-	return isAny(err, windows.ERROR_DISK_FULL, windows.ERROR_HANDLE_DISK_FULL, windows.ERROR_DISK_QUOTA_EXCEEDED)
-}
-
-func writeProtected(err error) bool { return errors.Is(err, windows.ERROR_WRITE_PROTECT) }
-
-// syncDir makes renames in the folder durable where its file system can: NTFS flushes
-// a folder that is open for writing. Its journal keeps their order either way.
-func syncDir(path string) error {
-	if h, err := openItself(path, windows.GENERIC_WRITE); err == nil {
-		_ = windows.FlushFileBuffers(h)
-		closeHandle(h)
-	}
-	return nil
 }
 
 // Space is how many bytes and files a user may still write where d is.

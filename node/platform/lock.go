@@ -8,11 +8,9 @@ import (
 	"os"
 	"strings"
 
+	"warren/internal/disk"
 	"warren/node/fault"
 )
-
-// errHeld is what tryLock returns where another process has the lock.
-var errHeld = errors.New("held by another process")
 
 // Lock makes this process the one daemon of d until release is called or the
 // process ends, however it ends. Where another has it, the error is a conflict
@@ -29,10 +27,10 @@ func Lock(d Dir) (release func(), err error) {
 	if err != nil {
 		return nil, explain(err, "lock state folder", string(d))
 	}
-	if err := tryLock(f); err != nil {
+	if err := disk.Lock(f, disk.FarByte); err != nil {
 		holder, _ := io.ReadAll(io.LimitReader(f, 20))
 		_ = f.Close()
-		if !errors.Is(err, errHeld) {
+		if !errors.Is(err, disk.ErrLocked) {
 			return nil, explain(err, "lock state folder", string(d))
 		}
 		by := ""
@@ -49,7 +47,7 @@ func Lock(d Dir) (release func(), err error) {
 		_ = f.Close()
 		return nil, explain(err, "lock state folder", string(d))
 	}
-	return func() { unlock(f) }, nil
+	return func() { disk.Unlock(f) }, nil
 }
 
 func writeAt(f *os.File, s string) error {

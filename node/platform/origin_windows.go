@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/windows"
 	"golang.org/x/sys/windows/registry"
 
+	"warren/internal/disk"
 	"warren/node/fault"
 )
 
@@ -56,7 +57,7 @@ func (d Dir) checkOrigin() error {
 		_ = key.Close()
 	}
 	var secret []byte
-	err := while(func() (err error) { secret, err = os.ReadFile(d.Path(originFile)); return err }, windows.ERROR_SHARING_VIOLATION)
+	err := disk.PatientlyRead(func() (err error) { secret, err = os.ReadFile(d.Path(originFile)); return err })
 	if recorded == anyOrigin || err == nil && recorded == fmt.Sprintf("%x", sha256.Sum256(secret)) {
 		return nil
 	}

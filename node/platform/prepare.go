@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"syscall"
 
+	"warren/internal/disk"
 	"warren/node/fault"
 )
 
@@ -92,7 +93,7 @@ func explain(err error, doing, path string) error {
 		cause = p.Err
 	}
 	switch {
-	case writeProtected(err):
+	case disk.ReadOnly(err):
 		out := fault.New(fault.Denied, "cannot %s %s: the file system is read-only", doing, path).
 			Try("another --state DIR, or mount it writable")
 		out.Err = cause
@@ -100,7 +101,7 @@ func explain(err error, doing, path string) error {
 	case errors.Is(err, fs.ErrPermission):
 		return fault.New(fault.Denied, "cannot %s %s: %w", doing, path, cause).
 			Try("run as its owner or as " + Admin + ", or another --state DIR")
-	case noSpace(err):
+	case disk.Full(err):
 		return fault.New(fault.Unavailable, "cannot %s %s: %w", doing, path, cause).Try("free some space")
 	case errors.Is(err, syscall.ENOTDIR):
 		return fault.New(fault.Invalid, "cannot %s %s: %w", doing, path, cause).Try("another --state DIR")

@@ -56,7 +56,7 @@ func ListenSocket(_ context.Context, path string) (net.Listener, error) {
 	switch {
 	case err == nil:
 		return l, nil
-	case !isAny(err, windows.ERROR_ACCESS_DENIED, windows.ERROR_PIPE_BUSY):
+	case !errors.Is(err, windows.ERROR_ACCESS_DENIED) && !errors.Is(err, windows.ERROR_PIPE_BUSY):
 		return nil, explain(err, "listen on pipe", name)
 	}
 	return nil, fault.New(fault.Conflict, "another program has the pipe %s", name).Try("end it, or another --state DIR")

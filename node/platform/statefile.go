@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"warren/internal/disk"
 	"warren/node/fault"
 )
 
@@ -139,18 +140,18 @@ func (r *replacement) keepOld() error {
 	if err != nil {
 		return err
 	}
-	return Rename(r.path, r.path+PreviousSuffix)
+	return disk.Rename(r.path, r.path+PreviousSuffix)
 }
 
 func (r *replacement) swap() error {
-	if err := Rename(r.temp, r.path); err != nil {
+	if err := disk.Rename(r.temp, r.path); err != nil {
 		return err
 	}
 	r.temp = ""
 	return nil
 }
 
-func (r *replacement) settle() error { return syncDir(filepath.Dir(r.path)) }
+func (r *replacement) settle() error { return disk.SyncPath(filepath.Dir(r.path)) }
 
 // ReadFile gives the contents of the state file at path. Where that file is
 // damaged or gone and the generation before is whole, it gives that one and
@@ -185,7 +186,8 @@ func readSealed(path string) ([]byte, error) {
 }
 
 func readBounded(path string) ([]byte, error) {
-	f, err := openToRead(path)
+	var f *os.File
+	err := disk.PatientlyRead(func() (err error) { f, err = os.Open(path); return err })
 	if err != nil {
 		return nil, err
 	}
@@ -208,7 +210,7 @@ func Remove(path string) error {
 		if err := remove(p); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return explain(err, "remove state file", path)
 		}
-		if err := syncDir(filepath.Dir(path)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := disk.SyncPath(filepath.Dir(path)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return explain(err, "remove state file", path)
 		}
 	}
@@ -233,8 +235,4 @@ func sweep(dir string) error {
 	return nil
 }
 
-// Rename is os.Rename, which on Windows waits a few seconds for programs that have
-// either file open.
-func Rename(from, to string) error { return patiently(func() error { return os.Rename(from, to) }) }
-
-func remove(path string) error { return patiently(func() error { return os.Remove(path) }) }
+func remove(path string) error { return disk.Patiently(func() error { return os.Remove(path) }) }

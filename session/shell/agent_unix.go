@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
 
+	"warren/internal/disk"
 	"warren/session"
 	"warren/session/account"
 	"warren/session/detach"
@@ -151,7 +152,7 @@ func lockFolder(dir string) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := unix.Flock(int(folder.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
+	if err := disk.Lock(folder, disk.FirstByte); err != nil {
 		return nil, errors.Join(err, folder.Close())
 	}
 	return folder, nil

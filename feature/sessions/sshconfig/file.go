@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"warren/internal/disk"
 	"warren/node/fault"
 )
 
@@ -44,24 +45,15 @@ func replaceFile(path, text string) error {
 	if info, err := os.Stat(path); err == nil {
 		mode = info.Mode().Perm()
 	}
-	return fileFault("write", path, publish(path, text, mode, os.Rename))
+	return fileFault("write", path, publish(path, text, mode, disk.Rename))
 }
 
-// publish writes a temporary file and has move put it at path once it is complete.
+// publish is disk.Publish, in a folder that it creates.
 func publish(path, text string, mode fs.FileMode, move func(from, to string) error) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err
 	}
-	f, err := os.CreateTemp(filepath.Dir(path), ".warren-*")
-	if err != nil {
-		return err
-	}
-	defer func() { _ = os.Remove(f.Name()) }()
-	_, err = f.WriteString(text)
-	if err := errors.Join(err, f.Chmod(mode), f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	return move(f.Name(), path)
+	return disk.Publish(path, []byte(text), mode, move)
 }
 
 func fileFault(verb, path string, err error) error {

@@ -18,9 +18,9 @@ import (
 	"golang.org/x/sys/windows"
 	"golang.org/x/sys/windows/registry"
 
-	"warren/fleet/internal/durable"
 	"warren/fleet/internal/winsys"
 	"warren/fleet/job"
+	"warren/internal/disk"
 )
 
 var errNoDefender = errors.New("this machine has no Microsoft Defender; use warren run with its own scanner")
@@ -141,5 +141,5 @@ func (m machine) logFindings(found []winsys.ScanFinding, path string, complete b
 	if err = errors.Join(err, os.MkdirAll(filepath.Dir(m.scanLog), 0o700)); err != nil {
 		return err
 	}
-	return durable.Replace(m.scanLog, data)
+	return disk.Save(m.scanLog, data)
 }

@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"warren/internal/disk"
 )
 
 // system is empty, since the Host has all that tests replace.
@@ -29,16 +31,7 @@ func (m machine) write(name, text string, mode os.FileMode) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
 	}
-	f, err := os.CreateTemp(filepath.Dir(path), ".warren-*")
-	if err != nil {
-		return err
-	}
-	defer os.Remove(f.Name()) //nolint:errcheck // gone once it is renamed
-	_, err = f.WriteString(text)
-	if err := cmp.Or(err, f.Chmod(mode), f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	return os.Rename(f.Name(), path)
+	return disk.Publish(path, []byte(text), mode, disk.Rename)
 }
 
 func (m machine) has(name string) bool {

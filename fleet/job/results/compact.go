@@ -3,13 +3,12 @@ package results
 import (
 	"bufio"
 	"cmp"
-	"errors"
 	"os"
 	"slices"
 	"time"
 
 	jobv1 "warren/api/warren/job/v1"
-	"warren/fleet/internal/durable"
+	"warren/internal/disk"
 	"warren/mesh/identity"
 )
 
@@ -73,34 +72,30 @@ func (s *Store) rewrite(kept []*Entry, stripped map[*Entry]bool) error {
 		return err
 	}
 	defer from.Close()
-	to, err := os.OpenFile(s.cfg.File+durable.TempSuffix, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = os.Remove(to.Name()) }()
-	w, places := bufio.NewWriterSize(to, 256<<10), make([]Entry, len(kept))
+	places := make([]Entry, len(kept))
 	var end int64
-	write := func(frame []byte) {
-		_, _ = w.Write(frame) // Flush tells
-		end += int64(len(frame))
-	}
-	for i, e := range kept {
-		stored, err := readAt(from, e)
-		if places[i].gone = err != nil || stored == nil; places[i].gone {
-			continue
+	err = disk.ReplaceFunc(s.cfg.File, 0o600, disk.SyncFile, func(to *os.File) error {
+		w := bufio.NewWriterSize(to, 256<<10)
+		write := func(frame []byte) {
+			_, _ = w.Write(frame) // Flush tells
+			end += int64(len(frame))
 		}
-		if r := stored.GetResult(); stripped[e] {
-			r.Stdout, r.Stderr, r.Changes = nil, nil, nil
+		for i, e := range kept {
+			stored, err := readAt(from, e)
+			if places[i].gone = err != nil || stored == nil; places[i].gone {
+				continue
+			}
+			if r := stored.GetResult(); stripped[e] {
+				r.Stdout, r.Stderr, r.Changes = nil, nil, nil
+			}
+			write(places[i].place(nil, end, stored))
 		}
-		write(places[i].place(nil, end, stored))
-	}
-	for _, c := range s.cursors {
-		write(appendFrame(nil, &jobv1.ResultRecord{What: &jobv1.ResultRecord_Cursor{Cursor: c}}))
-	}
-	if err := errors.Join(w.Flush(), to.Sync(), to.Close()); err != nil {
-		return err
-	}
-	if err := os.Rename(to.Name(), s.cfg.File); err != nil {
+		for _, c := range s.cursors {
+			write(appendFrame(nil, &jobv1.ResultRecord{What: &jobv1.ResultRecord_Cursor{Cursor: c}}))
+		}
+		return w.Flush()
+	})
+	if err != nil {
 		return err
 	}
 	for _, r := range s.jobs {

@@ -15,6 +15,7 @@ import (
 
 	jobv1 "warren/api/warren/job/v1"
 	"warren/fleet/job"
+	"warren/internal/disk"
 )
 
 const (
@@ -135,7 +136,7 @@ func openJournal(path string, action *jobv1.Action) (f *os.File, err error) {
 			_, err = f.WriteAt(data, 0)
 		}
 		if path != "" {
-			syncFolder(filepath.Dir(path)) // or a checkpoint would be in a file without a name
+			_ = disk.SyncPath(filepath.Dir(path)) // or a checkpoint would be in a file without a name
 		}
 	}
 	if err != nil {

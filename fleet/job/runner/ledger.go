@@ -13,8 +13,8 @@ import (
 	"time"
 
 	jobv1 "warren/api/warren/job/v1"
-	"warren/fleet/internal/durable"
 	"warren/fleet/job"
+	"warren/internal/disk"
 )
 
 const (
@@ -174,14 +174,14 @@ func (l *ledger) rewrite() error {
 		}
 	}
 	if err == nil {
-		err = durable.Replace(l.path, data)
+		err = disk.Save(l.path, data)
 	}
 	if err != nil {
 		return err
 	}
-	syncFolder(filepath.Dir(l.path))
+	_ = disk.SyncPath(filepath.Dir(l.path)) // not every system can sync a folder
 	if l.size == 0 {
-		syncFolder(filepath.Dir(filepath.Dir(l.path)))
+		_ = disk.SyncPath(filepath.Dir(filepath.Dir(l.path)))
 	}
 	for _, e := range l.entries {
 		e.written = e.GetAssignment()
@@ -189,13 +189,6 @@ func (l *ledger) rewrite() error {
 	l.size, l.compacted, l.unsynced = int64(len(data)), int64(len(data)), false
 	l.reserve()
 	return nil
-}
-
-func syncFolder(path string) {
-	if dir, err := os.Open(path); err == nil {
-		defer dir.Close()
-		_ = dir.Sync() // not every system can sync a folder
-	}
 }
 
 // reserve makes the file and its room, as far as the disk allows.

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	jobv1 "warren/api/warren/job/v1"
-	"warren/fleet/internal/durable"
 	"warren/fleet/job"
+	"warren/internal/disk"
 )
 
 // outcome is the part of a result that says how a run has ended.
@@ -57,7 +57,7 @@ func (r *Runner) interrupted(by string) *jobv1.Result {
 // unrecorded is for a run that the ledger did not take.
 func (r *Runner) unrecorded(err error) *jobv1.Result {
 	why := "the machine cannot record jobs"
-	if durable.Unwritable(err) {
+	if disk.Unwritable(err) {
 		why = "the machine's disk is full or read-only"
 	}
 	return outcome(failed, "warren shell "+r.cfg.Name()+", which needs no disk space",

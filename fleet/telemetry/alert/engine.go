@@ -21,8 +21,8 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet"
-	"warren/fleet/internal/durable"
 	"warren/fleet/telemetry/alert/rule"
+	"warren/internal/disk"
 )
 
 const (
@@ -293,7 +293,7 @@ func (e *Engine) save(now time.Time, age time.Duration) {
 	e.state.changed, e.state.saved = false, now
 	e.mu.Unlock()
 	if err == nil {
-		err = durable.Replace(e.statePath(), content)
+		err = disk.Save(e.statePath(), content)
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -311,7 +311,7 @@ func (e *Engine) problems(withCauses bool) []string {
 	if e.rulesErr != nil {
 		out = append(out, fmt.Sprintf("the alert rules that were applied last are not in force on this controller: %v", e.rulesErr))
 	}
-	if e.saveErr != nil && (withCauses || !durable.Unwritable(e.saveErr)) {
+	if e.saveErr != nil && (withCauses || !disk.Unwritable(e.saveErr)) {
 		out = append(out, fmt.Sprintf("the state of alerts cannot be saved, so a restart would lose it: %v", e.saveErr))
 	}
 	if e.rules == nil {

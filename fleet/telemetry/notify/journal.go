@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"warren/fleet/internal/durable"
+	"warren/internal/disk"
 )
 
 // journal holds the last thing that each receiver was told on each subject. Two
@@ -192,11 +192,11 @@ func (j *journal) save() {
 	newest := entries[len(entries)-1].version
 	var err error
 	if j.room -= len(entries); j.room >= 0 {
-		err = j.write(durable.Append, entries)
+		err = j.write(disk.Append, entries)
 	} else {
 		entries = j.since(0)
 		j.room = 1000 + 2*len(entries)
-		err = j.write(durable.Replace, entries)
+		err = j.write(disk.Save, entries)
 	}
 	if err == nil {
 		j.saved = newest

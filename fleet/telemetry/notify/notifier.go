@@ -16,8 +16,8 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet"
-	"warren/fleet/internal/durable"
 	"warren/fleet/telemetry/alert/rule"
+	"warren/internal/disk"
 )
 
 // Config is what a Notifier needs.
@@ -272,7 +272,7 @@ func (n *Notifier) Problems() []string {
 	if reason := n.state(heartbeatQueue, "").GetError(); reason != "" {
 		out = append(out, "the heartbeat fails: "+reason+"; check its URL in the receivers file")
 	}
-	if err := n.journal.problem(); err != nil && !durable.Unwritable(err) {
+	if err := n.journal.problem(); err != nil && !disk.Unwritable(err) {
 		out = append(out, fmt.Sprintf("notifications may be repeated after a restart, as their journal cannot be saved: %v; check this controller's disk", err))
 	}
 	return out

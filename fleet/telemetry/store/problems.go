@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"warren/fleet/internal/durable"
+	"warren/internal/disk"
 )
 
 // problems is what went wrong in the background, until it next goes right.
@@ -19,7 +19,7 @@ type problems struct {
 func (p *problems) set(what string, err error, advice string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if err == nil || durable.Unwritable(err) {
+	if err == nil || disk.Unwritable(err) {
 		delete(p.sentences, what)
 		return
 	}

@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"warren/internal/disk"
 )
 
 // These files say what need not be sent again. Losing one costs only traffic.
@@ -31,10 +33,7 @@ func (s *Store) saveState(name string, state any) {
 	path := filepath.Join(s.cfg.Dir, name)
 	b, err := json.Marshal(state)
 	if err == nil {
-		err = os.WriteFile(path+".new", b, 0o600)
-	}
-	if err == nil {
-		err = os.Rename(path+".new", path)
+		err = disk.Replace(path, b, 0o600, disk.NoSync)
 	}
 	if err != nil {
 		s.cfg.Log.Warn("progress was not saved", "err", err)

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"syscall"
 
+	"warren/internal/disk"
 	"warren/node/fault"
 	"warren/node/platform"
 )
@@ -177,13 +178,8 @@ func safe(program string) error {
 
 // replace writes a file whole or not at all.
 func replace(path, text string) error {
-	temp := path + ".new"
-	err := os.WriteFile(temp, []byte(text), 0o644) //nolint:gosec // settings are for all to read
-	if err == nil {
-		err = os.Rename(temp, path)
-	}
-	if err != nil {
-		return errors.Join(fmt.Errorf("write %s: %w", path, err), os.RemoveAll(temp))
+	if err := disk.Replace(path, []byte(text), 0o644, disk.NoSync); err != nil {
+		return fmt.Errorf("write %s: %w", path, err)
 	}
 	return nil
 }

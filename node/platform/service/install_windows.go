@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/windows/svc/eventlog"
 	"golang.org/x/sys/windows/svc/mgr"
 
+	"warren/internal/disk"
 	"warren/node/fault"
 	"warren/node/platform"
 	"warren/session/holder"
@@ -267,7 +268,7 @@ func Uninstall(ctx context.Context) error {
 	if err := holder.End(ctx, socket); err != nil && stopped == nil {
 		return fault.New(fault.Unavailable, "the service is removed, but its terminals still run: %w", err).Try("end warren.exe in Task Manager")
 	}
-	removeOld(installedProgram())
+	disk.RemoveAside(installedProgram())
 	return stopped
 }
 

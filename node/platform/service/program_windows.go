@@ -3,15 +3,12 @@ package service
 import (
 	"bytes"
 	"errors"
-	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
-	"time"
 
+	"warren/internal/disk"
 	"warren/node/fault"
-	"warren/node/platform"
 )
 
 // MakeWay swaps the installed program for a copy that no process runs, so that an
@@ -33,7 +30,7 @@ func MakeWay() error {
 
 // place copies a program, unless it is there.
 func place(from, to string) (changed bool, err error) {
-	removeOld(to)
+	disk.RemoveAside(to)
 	if strings.EqualFold(from, to) {
 		return false, nil
 	}
@@ -51,11 +48,10 @@ func place(from, to string) (changed bool, err error) {
 	return err == nil, err
 }
 
-// replace writes a program, also over one that runs: that can be renamed but not
-// replaced, and is left to removeOld.
+// replace writes a program, also over one that runs.
 func replace(path string, program []byte) error {
-	fresh, old := path+".new", fmt.Sprintf("%s.%d.old", path, time.Now().UnixMilli())
-	defer func() { _, _ = os.Remove(fresh), os.Remove(old) }()
+	fresh := path + disk.TempSuffix
+	defer func() { _ = os.Remove(fresh) }()
 	f, err := os.Create(fresh)
 	if err != nil {
 		return err
@@ -64,20 +60,6 @@ func replace(path string, program []byte) error {
 	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
 		return err
 	}
-	if err := platform.Rename(path, old); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	if err := platform.Rename(fresh, path); err != nil {
-		_ = platform.Rename(old, path)
-		return err
-	}
-	return nil
-}
-
-// removeOld removes the earlier files of a program that no longer run.
-func removeOld(path string) {
-	leftovers, _ := filepath.Glob(path + ".*.old")
-	for _, old := range leftovers {
-		_ = os.Remove(old)
-	}
+	defer disk.RemoveAside(path)
+	return disk.ReplaceProgram(fresh, path)
 }

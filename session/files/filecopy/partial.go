@@ -10,6 +10,8 @@ import (
 	"os"
 	"strings"
 	"time"
+
+	"warren/internal/disk"
 )
 
 const (
@@ -64,7 +66,7 @@ func createPartial(dir folder, final string) (p *partial, err error) {
 
 // claim locks a new file, unless another copy took it for stale and removed it.
 func (p *partial) claim() bool {
-	if !tryLock(p.file) {
+	if !disk.TryLock(p.file, disk.FarByte) {
 		return false
 	}
 	info, err := p.file.Stat()
@@ -85,7 +87,7 @@ func openPartial(dir folder, final string, flag int) (*partial, error) {
 		return nil, err
 	case !isPrivate(file, info):
 		err = fs.ErrPermission
-	case !tryLock(file):
+	case !disk.TryLock(file, disk.FarByte):
 		err = errLocked
 	case !isNamed(dir, name, info): // its writer finished in the meantime
 		err = fs.ErrNotExist

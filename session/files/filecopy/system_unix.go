@@ -63,11 +63,6 @@ func nextData(f *os.File, offset int64) int64 {
 	return next
 }
 
-// tryLock locks f until it is closed. A file system without locks always agrees.
-func tryLock(f *os.File) bool {
-	return !errors.Is(unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB), unix.EWOULDBLOCK)
-}
-
 // inherit gives p the owner of the file it replaces, or else its group, if allowed.
 func (p *partial) inherit(_ string, old fs.FileInfo) {
 	if st := statOf(old); p.file.Chown(int(st.Uid), int(st.Gid)) != nil {

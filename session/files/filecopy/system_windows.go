@@ -3,7 +3,6 @@ package filecopy
 import (
 	"errors"
 	"io/fs"
-	"math"
 	"os"
 	"path/filepath"
 	"strings"
@@ -130,14 +129,6 @@ func isPrivate(f *os.File, _ fs.FileInfo) bool {
 		}
 	}
 	return false
-}
-
-// tryLock locks f until it is closed. Locks keep others from reading, so it is on a
-// byte that no file has.
-func tryLock(f *os.File) bool {
-	at := &windows.Overlapped{OffsetHigh: math.MaxInt32}
-	err := windows.LockFileEx(windows.Handle(f.Fd()), windows.LOCKFILE_EXCLUSIVE_LOCK|windows.LOCKFILE_FAIL_IMMEDIATELY, 0, 1, 0, at)
-	return !errors.Is(err, windows.ERROR_LOCK_VIOLATION)
 }
 
 // inherit gives p the access list of the file it replaces.

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/windows"
+
+	"warren/internal/retry"
 )
 
 // patience is how long a virus scanner or the search indexer gets to let go of a file.
@@ -22,7 +24,7 @@ func InUse(err error) bool {
 }
 
 // Patiently repeats f for a few seconds while its file is in use.
-func Patiently(f func() error) error { return repeat(f, InUse) }
+func Patiently(f func() error) error { return retry.While(patience, f, InUse) }
 
 // Replace is Patiently for a rename, which Windows answers with "access denied" while
 // the file that it would replace is open. mayDelete is MayDelete of that file,
@@ -35,21 +37,11 @@ func Replace(rename, mayDelete func() error) error {
 		err = mayDelete()
 		return err == nil || InUse(err)
 	}
-	err := repeat(rename, held)
+	err := retry.While(patience, rename, held)
 	if held(err) {
 		return ErrInUse
 	}
 	return err
-}
-
-func repeat(f func() error, again func(error) bool) error {
-	deadline := time.Now().Add(patience)
-	for pause := 5 * time.Millisecond; ; pause = min(2*pause, 200*time.Millisecond) {
-		if err := f(); !again(err) || time.Now().After(deadline) {
-			return err
-		}
-		<-time.After(pause)
-	}
 }
 
 // Portable gives the error that other systems have for err, where they have one.
