@@ -11,6 +11,7 @@ import (
 	"golang.org/x/term"
 
 	"warren/feature/sessions/transfer"
+	"warren/internal/retry"
 	"warren/node/fault"
 )
 
@@ -75,10 +76,7 @@ func (m *copyMeter) show(ctx context.Context) (hide func()) {
 				line = line[:min(len(line), width-1)]
 			}
 			m.replace(line, true)
-			select {
-			case <-ctx.Done():
-			case <-time.After(meterInterval):
-			}
+			retry.Pause(ctx, meterInterval)
 		}
 		m.replace("", false)
 	})

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/internal/retry"
 	"warren/node/client"
 	"warren/node/fault"
 	"warren/node/platform"
@@ -72,10 +73,8 @@ func stopped(ctx context.Context, d platform.Dir) (release func(), err error) {
 		if time.Now().After(deadline) {
 			return nil, fault.New(fault.Unavailable, "the running node does not stop").Try("again, or end its process")
 		}
-		select {
-		case <-ctx.Done():
+		if !retry.Pause(ctx, 20*time.Millisecond) {
 			return nil, ctx.Err()
-		case <-time.After(20 * time.Millisecond):
 		}
 	}
 }

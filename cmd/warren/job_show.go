@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	jobv1 "warren/api/warren/job/v1"
+	"warren/internal/retry"
 	"warren/node/client"
 	"warren/node/fault"
 )
@@ -154,10 +155,8 @@ func (a *app) awaitJob(ctx context.Context, c *client.Local, req *jobv1.GetJobRe
 				said = why
 			}
 		}
-		select {
-		case <-ctx.Done():
+		if !retry.Pause(ctx, pause) {
 			return ctx.Err()
-		case <-time.After(pause):
 		}
 	}
 }

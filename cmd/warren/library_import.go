@@ -14,6 +14,7 @@ import (
 
 	jobv1 "warren/api/warren/job/v1"
 	"warren/feature/jobs/scriptsource"
+	"warren/internal/retry"
 	"warren/node/client"
 	"warren/node/fault"
 )
@@ -87,10 +88,8 @@ func paced[T any](ctx context.Context, waiting func(), call func() (T, error)) (
 			return result, err
 		}
 		waiting()
-		select {
-		case <-ctx.Done():
+		if !retry.Pause(ctx, time.Second) {
 			return result, ctx.Err()
-		case <-time.After(time.Second):
 		}
 	}
 }

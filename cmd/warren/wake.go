@@ -11,6 +11,7 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	jobv1 "warren/api/warren/job/v1"
+	"warren/internal/retry"
 	"warren/node/client"
 	"warren/node/fault"
 )
@@ -84,10 +85,8 @@ func (a *app) awaitWoken(ctx context.Context, c *client.Local, results []*jobv1.
 		a.say("Sent. Waiting up to %s for %s.", timeout, count(uint64(len(asleep)), "machine"))
 	}
 	for end := time.Now().Add(timeout); len(asleep) > 0 && time.Now().Before(end); {
-		select {
-		case <-ctx.Done():
+		if !retry.Pause(ctx, time.Second) {
 			return ctx.Err()
-		case <-time.After(time.Second):
 		}
 		online, err := c.Search.Search(ctx, &fleetv1.SearchRequest{Query: "device.online", RecordsOnly: true})
 		if err != nil {

@@ -64,11 +64,11 @@ func TestUnreadIsNeitherEmptyNorAChange(t *testing.T) {
 
 	f.write("/etc/passwd", "")
 	for range tolerated {
-		f.after(retry)
+		f.after(retryAfter)
 		equal(t, f.unread("accounts"), "failed: /etc/passwd has no entries")
 		equal(t, len(f.inventory().GetAccounts()), 2)
 	}
-	f.after(retry)
+	f.after(retryAfter)
 	equal(t, len(f.inventory().GetAccounts()), 0)
 	f.write("/etc/passwd", passwd)
 	f.after(interval)

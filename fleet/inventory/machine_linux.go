@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"warren/internal/disk"
+	"warren/internal/retry"
 )
 
 // startGently starts a program at low priority, which its disk access inherits.
@@ -43,10 +44,7 @@ func takeTurn(ctx context.Context, dir string) (done func()) {
 	ctx, cancel := context.WithTimeout(ctx, readLimit/2)
 	defer cancel()
 	for ctx.Err() == nil && !disk.TryLock(f, disk.FirstByte) {
-		select {
-		case <-ctx.Done():
-		case <-time.After(time.Second):
-		}
+		retry.Pause(ctx, time.Second)
 	}
 	return func() { f.Close() }
 }

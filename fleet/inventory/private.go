@@ -11,6 +11,7 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet"
+	"warren/internal/retry"
 )
 
 // maxSent bounds the owner's log.
@@ -81,10 +82,8 @@ func (c *Collector) agreed(ctx context.Context) *fleetv1.Inventory {
 func (c *Collector) runPrivate(ctx context.Context) {
 	for {
 		c.Share(ctx)
-		select {
-		case <-ctx.Done():
+		if !retry.Pause(ctx, 15*time.Minute) {
 			return
-		case <-time.After(15 * time.Minute):
 		}
 	}
 }

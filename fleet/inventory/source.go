@@ -70,9 +70,9 @@ const (
 	// readLimit bounds one reading.
 	readLimit = 10 * time.Minute
 	// A source that fails keeps its last reading through tolerated failures, and is
-	// tried again within retry after each of them, and later within an hour.
-	tolerated = 3
-	retry     = 5 * time.Minute
+	// tried again within retryAfter of each of them, and later within an hour.
+	tolerated  = 3
+	retryAfter = 5 * time.Minute
 )
 
 const day = 24 * time.Hour
@@ -140,7 +140,7 @@ func (s *source) poll(ctx context.Context, m machine, req request, patience time
 	}
 	every := s.every
 	if s.failures > 0 {
-		every = min(every, pick(s.failures <= tolerated, retry, time.Hour))
+		every = min(every, pick(s.failures <= tolerated, retryAfter, time.Hour))
 	}
 	stamp := m.stamp(s.watch)
 	if age < every && (stamp == s.stamp || s.costly && age < time.Minute) {

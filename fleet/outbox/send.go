@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"math/rand/v2"
 	"sync"
 	"time"
 
@@ -13,6 +12,7 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/api/warren/fleet/v1/fleetv1connect"
+	"warren/internal/retry"
 )
 
 const (
@@ -46,7 +46,8 @@ func (o *Outbox) Send(ctx context.Context, to fleetv1connect.DeliveryServiceClie
 }
 
 func (l *lane) send(ctx context.Context, to fleetv1connect.DeliveryServiceClient) {
-	backoff, quiet, unknown := minBackoff, cmp.Or(l.quiet, recheck), recheck
+	backoff := retry.Backoff{First: minBackoff, Max: maxBackoff}
+	quiet, unknown := cmp.Or(l.quiet, recheck), recheck
 	for ctx.Err() == nil {
 		filled, changed := l.poll()
 		if !filled {
@@ -60,13 +61,12 @@ func (l *lane) send(ctx context.Context, to fleetv1connect.DeliveryServiceClient
 			unknown = min(2*unknown, quiet, time.Hour)
 		case err != nil:
 			l.log.Debug("delivery failed", "error", err)
-			pause(ctx, backoff, nil)
-			backoff = min(2*backoff, maxBackoff)
+			backoff.Wait(ctx)
 		case more:
-			backoff = minBackoff
+			backoff.Reset()
 			pause(ctx, min(pace+yield*time.Since(started), recheck), nil)
 		default:
-			backoff = minBackoff
+			backoff.Reset()
 			if l.failure.Load() != nil { // poll tries the disk again
 				pause(ctx, recheck, changed)
 			} else {
@@ -111,9 +111,5 @@ func (l *lane) deliver(ctx context.Context, to fleetv1connect.DeliveryServiceCli
 
 // pause waits for d, give or take a quarter, or until wake is closed.
 func pause(ctx context.Context, d time.Duration, wake <-chan struct{}) {
-	select {
-	case <-ctx.Done():
-	case <-wake:
-	case <-time.After(d*3/4 + rand.N(d/2)):
-	}
+	retry.PauseOrWake(ctx, retry.Jitter(d), wake)
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"warren/internal/disk"
+	"warren/internal/retry"
 )
 
 // lock is a file by which a package manager keeps others out.
@@ -108,10 +109,8 @@ func (r *run) await(ctx context.Context, obstacle func() string) error {
 			said = why
 			r.say("Waiting: %s.", why)
 		}
-		select {
-		case <-ctx.Done():
+		if !retry.Pause(ctx, 250*time.Millisecond) {
 			return fmt.Errorf("the package manager is still locked: %s; run the job again when that is over", why)
-		case <-time.After(250 * time.Millisecond):
 		}
 	}
 }

@@ -18,6 +18,7 @@ import (
 
 	"warren/fleet/internal/winsys"
 	"warren/fleet/inventory"
+	"warren/internal/retry"
 )
 
 // sources are where a Windows machine gets software from.
@@ -139,10 +140,8 @@ func (s *setup) awaitRemoval(ctx context.Context, p program) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.lockWait/5)
 	defer cancel()
 	for !s.needsRestart && p.listed() {
-		select {
-		case <-ctx.Done():
+		if !retry.Pause(ctx, 250*time.Millisecond) {
 			return errors.New("its uninstaller reported success, but Windows still lists it: look at the machine")
-		case <-time.After(250 * time.Millisecond):
 		}
 	}
 	return nil

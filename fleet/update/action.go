@@ -13,9 +13,9 @@ import (
 	"time"
 
 	jobv1 "warren/api/warren/job/v1"
-	"warren/fleet"
 	"warren/fleet/job"
 	"warren/internal/disk"
+	"warren/internal/retry"
 )
 
 // Action updates the node that runs as this machine's service.
@@ -221,7 +221,7 @@ func (h host) report(ctx context.Context, c job.Call, id string) error {
 				fmt.Fprintln(c.Stderr, err)
 			}
 		}
-		if !fleet.Pause(ctx, time.Second) {
+		if !retry.Pause(ctx, time.Second) {
 			return fmt.Errorf("the update goes on without this job, and is rolled back if it fails: %s shows how it ends", h.manager().record())
 		}
 	}

@@ -17,8 +17,8 @@ import (
 
 	jobv1 "warren/api/warren/job/v1"
 	"warren/api/warren/job/v1/jobv1connect"
-	"warren/fleet"
 	"warren/fleet/internal/debver"
+	"warren/internal/retry"
 )
 
 const (
@@ -206,7 +206,7 @@ func (h host) busy(format string) bool {
 
 func (h host) awaitPackageManager(ctx context.Context, format string) error {
 	for began := time.Now(); h.busy(format); {
-		if time.Since(began) > lockTime || !fleet.Pause(ctx, time.Second) {
+		if time.Since(began) > lockTime || !retry.Pause(ctx, time.Second) {
 			return errors.New("another program keeps the package manager locked")
 		}
 	}

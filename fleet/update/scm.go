@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
-	"warren/fleet"
 	"warren/internal/disk"
+	"warren/internal/retry"
 )
 
 const (
@@ -189,7 +189,7 @@ func (h windowsManager) disarm(_ context.Context, t trial) error {
 
 func (windowsManager) sweep(ctx context.Context, t trial) {
 	for range 10 {
-		if remove(watcher(t.Program)) == nil || !fleet.Pause(ctx, time.Second) {
+		if remove(watcher(t.Program)) == nil || !retry.Pause(ctx, time.Second) {
 			return
 		}
 	}

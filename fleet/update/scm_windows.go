@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/windows/svc"
 	"golang.org/x/sys/windows/svc/mgr"
 
-	"warren/fleet"
+	"warren/internal/retry"
 )
 
 const (
@@ -115,7 +115,7 @@ func (realSCM) stop(ctx context.Context, name string) error {
 			case status.State == svc.Running:
 				_, _ = s.Control(svc.Stop)
 			}
-			if !fleet.Pause(ctx, 100*time.Millisecond) {
+			if !retry.Pause(ctx, 100*time.Millisecond) {
 				return ctx.Err()
 			}
 		}

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/windows/svc"
 	"golang.org/x/sys/windows/svc/eventlog"
 
-	"warren/fleet"
+	"warren/internal/retry"
 )
 
 // place does not go by %ProgramFiles%, which whoever starts a process can set.
@@ -60,7 +60,7 @@ func (watch watching) Execute(_ []string, requests <-chan svc.ChangeRequest, sta
 	done := make(chan struct{})
 	go func() { // waited for below
 		defer close(done)
-		for wait := time.Duration(0); fleet.Pause(ctx, wait) && watch(ctx, note); {
+		for wait := time.Duration(0); retry.Pause(ctx, wait) && watch(ctx, note); {
 			wait = min(2*wait+againTime, time.Minute)
 		}
 	}()

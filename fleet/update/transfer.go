@@ -12,8 +12,8 @@ import (
 
 	jobv1 "warren/api/warren/job/v1"
 	"warren/api/warren/job/v1/jobv1connect"
-	"warren/fleet"
 	"warren/internal/disk"
+	"warren/internal/retry"
 )
 
 const (
@@ -37,7 +37,7 @@ func Upload(ctx context.Context, to jobv1connect.PackageServiceClient, controlle
 		stop()
 		if err != nil {
 			// Among these errors is the controller's limit of calls per second.
-			if failures++; failures == attempts || !passing(err) || !fleet.Pause(ctx, time.Duration(failures)*250*time.Millisecond) {
+			if failures++; failures == attempts || !passing(err) || !retry.Pause(ctx, time.Duration(failures)*250*time.Millisecond) {
 				return err
 			}
 			continue
@@ -82,7 +82,8 @@ func download(ctx context.Context, from jobv1connect.PackageServiceClient, p Pac
 }
 
 func fetch(ctx context.Context, from jobv1connect.PackageServiceClient, req *jobv1.ReadPackageRequest, size int64, to string) error {
-	for progressed, wait := time.Now(), time.Second; ; {
+	backoff := retry.Backoff{First: time.Second, Max: 30 * time.Second}
+	for progressed := time.Now(); ; {
 		if req.Offset = sizeOf(to); req.GetOffset() >= size {
 			return nil
 		}
@@ -96,13 +97,12 @@ func fetch(ctx context.Context, from jobv1connect.PackageServiceClient, req *job
 			if err := appendTo(to, r.GetData()); err != nil {
 				return err
 			}
-			progressed, wait = time.Now(), time.Second
+			progressed = time.Now()
+			backoff.Reset()
 		case connect.CodeOf(err) == connect.CodeNotFound:
 			return errors.New("no controller has the package any more: warren update uploads it again")
-		case !passing(err) || time.Since(progressed) > outageTime || !fleet.Pause(ctx, wait):
+		case !passing(err) || time.Since(progressed) > outageTime || !retry.Pause(ctx, backoff.Next()):
 			return fmt.Errorf("the package could not be fetched (%w): run the job again, which goes on where this stopped", err)
-		default:
-			wait = min(2*wait, 30*time.Second)
 		}
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"warren/fleet"
+	"warren/internal/retry"
 )
 
 const (
@@ -169,7 +169,7 @@ func (h host) prove(ctx context.Context, t trial, state monitor, steady time.Dur
 			return fmt.Errorf("%s within %d s", lack, probationTime/time.Second)
 		case late > 2*steady:
 			return errors.New("stopped answering")
-		case !fleet.Pause(ctx, time.Second):
+		case !retry.Pause(ctx, time.Second):
 			return ctx.Err()
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	gatewayv1 "warren/api/warren/gateway/v1"
 	"warren/gateway"
+	"warren/internal/retry"
 )
 
 const (
@@ -106,10 +107,7 @@ func race[T any](ctx context.Context, candidates []T, try func(context.Context, 
 	)
 	for i, c := range candidates {
 		if i == 1 {
-			select {
-			case <-ctx.Done():
-			case <-time.After(headStart):
-			}
+			retry.Pause(ctx, headStart)
 		}
 		if ctx.Err() != nil {
 			break

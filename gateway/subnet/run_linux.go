@@ -11,6 +11,8 @@ import (
 
 	"github.com/mdlayher/netlink"
 	"golang.org/x/sys/unix"
+
+	"warren/internal/retry"
 )
 
 const (
@@ -58,10 +60,7 @@ func (f *Forwarder) serve(ctx context.Context, k *kernel) {
 		if err != nil && was.Err == nil && ctx.Err() == nil {
 			f.cfg.Log.Error("forwarding was not set up", "err", err)
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(pause):
-		}
+		retry.Pause(ctx, pause)
 		select {
 		case <-ctx.Done():
 		case <-f.wake:

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"tailscale.com/net/netmon"
+
+	"warren/internal/retry"
 )
 
 // Await is New, tried again for as long as it fails with ErrNoAdapters and ctx lasts.
@@ -24,10 +26,8 @@ func await(ctx context.Context, opts Options, watch watcher, waiting func(error)
 		if pause == first {
 			waiting(err)
 		}
-		select {
-		case <-ctx.Done():
+		if !retry.Pause(ctx, pause) {
 			return nil, context.Cause(ctx)
-		case <-time.After(pause):
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"tailscale.com/types/key"
 	"tailscale.com/wgengine"
 
+	"warren/internal/retry"
 	"warren/mesh/identity"
 )
 
@@ -330,9 +331,7 @@ func (e *Engine) help(ctx context.Context) {
 
 // rejoin opens the tunnel to p, unless p does.
 func (e *Engine) rejoin(ctx context.Context, p *peer) {
-	select {
-	case <-time.After(rejoinAfter):
-	case <-ctx.Done():
+	if !retry.Pause(ctx, rejoinAfter) {
 		return
 	}
 	if e.hasKeys(p.key) {

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"warren/internal/retry"
 )
 
 const (
@@ -46,7 +48,7 @@ func (p *Pool) announce(ctx context.Context, list *memberlist.Memberlist) error 
 			}
 		case <-p.renew:
 		}
-		if !pause(ctx, max(0, time.Until(last.Add(announceLeast)))) {
+		if !retry.Pause(ctx, max(0, time.Until(last.Add(announceLeast)))) {
 			return nil
 		}
 		spoken, again := p.peers.spoken()

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"warren/internal/retry"
 	"warren/mesh/identity"
 )
 
@@ -66,7 +67,7 @@ func (p *Pool) follow(ctx context.Context) error {
 			continue
 		}
 		online, _ := p.peers.count()
-		if !pause(ctx, rand.N(min(time.Duration(online+1)*behindEach, behindMost))) {
+		if !retry.Pause(ctx, rand.N(min(time.Duration(online+1)*behindEach, behindMost))) {
 			return nil
 		}
 		if peer, _ = p.ahead(tried, time.Now()); peer.IsZero() {
@@ -77,19 +78,9 @@ func (p *Pool) follow(ctx context.Context) error {
 		} else {
 			least = min(2*least, vainMost)
 		}
-		if !pause(ctx, jitter(least)) {
+		if !retry.Pause(ctx, retry.Jitter(least)) {
 			return nil
 		}
-	}
-}
-
-// pause waits, and tells whether to go on after that.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
 	}
 }
 
@@ -110,7 +101,7 @@ func (p *Pool) ask(ctx context.Context, peer identity.NodeID, tried map[identity
 	if err := p.cfg.Behind(ctx, peer); err != nil {
 		p.cfg.Log.Debug("peer with more gave none", "node", peer.Short(), "err", err)
 	}
-	a.next = time.Now().Add(jitter(a.pause))
+	a.next = time.Now().Add(retry.Jitter(a.pause))
 	tried[peer] = a
 	return p.offers(m) != o
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
+	"warren/internal/retry"
 	"warren/mesh/identity"
 )
 
@@ -79,7 +80,7 @@ func (p *Pool) tellLeaves(ctx context.Context, list *memberlist.Memberlist) erro
 				break
 			}
 			p.send(list, to, statements)
-			if n%leavesAtOnce == 0 && !pause(ctx, leavesEvery) {
+			if n%leavesAtOnce == 0 && !retry.Pause(ctx, leavesEvery) {
 				return nil
 			}
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/memberlist"
 	"golang.org/x/sync/errgroup"
 
+	"warren/internal/retry"
 	"warren/mesh/identity"
 )
 
@@ -56,12 +57,12 @@ func (p *Pool) meet(ctx context.Context, list *memberlist.Memberlist) error {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-time.After(jitter(wait)):
+		case <-time.After(retry.Jitter(wait)):
 		case id := <-p.heard:
 			// It is up and knows us; we do not list it.
 			if !p.peers.isOnline(id) {
 				p.join(ctx, list, []identity.NodeID{id}, 1)
-				if !pause(ctx, greetPause) {
+				if !retry.Pause(ctx, greetPause) {
 					return nil
 				}
 			}
@@ -69,7 +70,7 @@ func (p *Pool) meet(ctx context.Context, list *memberlist.Memberlist) error {
 			// Those who are up already came while we did not know them, and
 			// will not come again by themselves. Somebody has them listed.
 			alone = meetShortest / 4
-			if !pause(ctx, rand.N(time.Second)+max(0, askAgain-time.Since(asked))) {
+			if !retry.Pause(ctx, rand.N(time.Second)+max(0, askAgain-time.Since(asked))) {
 				return nil
 			}
 			asked = time.Now()
@@ -97,9 +98,4 @@ func (p *Pool) join(ctx context.Context, list *memberlist.Memberlist, ids []iden
 		_ = g.Wait()
 		want -= len(answered)
 	}
-}
-
-// jitter is d, give or take a quarter.
-func jitter(d time.Duration) time.Duration {
-	return d*3/4 + rand.N(d/2+1)
 }

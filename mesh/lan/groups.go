@@ -14,6 +14,8 @@ import (
 	"golang.org/x/net/ipv4"
 	"golang.org/x/net/ipv6"
 	"golang.org/x/sync/errgroup"
+
+	"warren/internal/retry"
 )
 
 // Where calls go: an administratively scoped group of IPv4 (RFC 2365, section
@@ -240,7 +242,7 @@ func (g *groups) receive(ctx context.Context, got func(netip.Addr, []byte)) erro
 				case err != nil:
 					// A datagram the system could not deliver; the socket stays.
 					g.log.Debug("read nothing", "group", one.addr, "err", err)
-					if !rest(ctx) {
+					if !retry.Pause(ctx, 100*time.Millisecond) { // a socket that fails for good must not burn the processor
 						return nil
 					}
 				case n <= MaxDatagram && g.near(from.Addr()):
@@ -250,16 +252,6 @@ func (g *groups) receive(ctx context.Context, got func(netip.Addr, []byte)) erro
 		})
 	}
 	return all.Wait()
-}
-
-// rest keeps a socket that fails for good from burning the processor.
-func rest(ctx context.Context) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(100 * time.Millisecond):
-		return true
-	}
 }
 
 // near reports whether a source is in a network this machine is in. What is

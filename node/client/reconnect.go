@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"warren/internal/retry"
 	"warren/node/fault"
 	"warren/session"
 )
@@ -52,10 +53,8 @@ func Reconnect(ctx context.Context, patience time.Duration, attempt func(context
 	err := attempt(ctx)
 	since := time.Now()
 	for pause := firstPause; Interrupted(err) && (patience == 0 || time.Since(since) < patience); pause = min(2*pause, lastPause) {
-		select {
-		case <-ctx.Done():
+		if !retry.Pause(ctx, pause/2+rand.N(pause/2)) {
 			return context.Cause(ctx)
-		case <-time.After(pause/2 + rand.N(pause/2)):
 		}
 		err = attempt(ctx)
 	}

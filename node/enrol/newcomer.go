@@ -17,6 +17,7 @@ import (
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/invite"
 	"warren/consensus/trust"
+	"warren/internal/retry"
 	"warren/mesh/identity"
 	"warren/node/client"
 	"warren/node/fault"
@@ -310,10 +311,8 @@ func await(ctx context.Context, h statedir.Files, now bool) (statedir.Member, er
 			}
 			wait = 0
 		}
-		select {
-		case <-ctx.Done():
+		if !retry.Pause(ctx, wait) {
 			return m, ctx.Err()
-		case <-time.After(wait):
 		}
 		wait = min(max(2*wait, 200*time.Millisecond), 10*time.Second)
 	}

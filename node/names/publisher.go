@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"warren/consensus/trust"
+	"warren/internal/retry"
 )
 
 // Resolver is how other programs on this machine resolve the mesh's names.
@@ -141,20 +142,17 @@ func (p *Publisher) Run(ctx context.Context) error {
 	defer p.resolved.close()
 	defer p.clean()
 	for wait := time.Second; ctx.Err() == nil; {
-		var retry <-chan time.Time
+		var again <-chan time.Time
 		if p.publish(ctx) {
 			wait = time.Second
 		} else if wait < recheck {
-			retry, wait = time.After(wait), 2*wait
+			again, wait = time.After(wait), 2*wait
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(pause):
-		}
+		retry.Pause(ctx, pause)
 		select {
 		case <-ctx.Done():
 		case <-p.wake:
-		case <-retry:
+		case <-again:
 		case _, open := <-p.resolved.changed:
 			if !open {
 				p.resolved.close()

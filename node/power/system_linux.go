@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/godbus/dbus/v5"
+
+	"warren/internal/retry"
 )
 
 const (
@@ -86,17 +88,16 @@ func (l logind) keepAwake(ctx context.Context) (io.Closer, error) {
 }
 
 func (l logind) watch(ctx context.Context, report func(Status)) error {
-	for wait := time.Second; l.address != ""; wait = min(2*wait, retryLongest) {
+	backoff := retry.Backoff{First: time.Second, Max: retryLongest}
+	for l.address != "" {
 		began := time.Now()
 		err := l.listen(ctx, report)
 		l.log.Debug("had no connection to logind", "err", err)
 		if time.Since(began) > time.Minute {
-			wait = time.Second
+			backoff.Reset()
 		}
-		select {
-		case <-ctx.Done():
+		if !retry.Pause(ctx, backoff.Next()) {
 			return nil
-		case <-time.After(wait):
 		}
 	}
 	return nil

@@ -11,6 +11,7 @@ import (
 	"warren/consensus/command"
 	"warren/consensus/store"
 	"warren/consensus/trust"
+	"warren/internal/retry"
 	"warren/mesh/identity"
 	"warren/node/client"
 	"warren/node/fault"
@@ -81,10 +82,8 @@ func (c *Cluster) answers(ctx context.Context, node identity.NodeID) error {
 		if err == nil {
 			return c.fit(node, s)
 		}
-		select {
-		case <-ctx.Done():
+		if !retry.Pause(ctx, standTime/10) {
 			return c.silent(node, err)
-		case <-time.After(standTime / 10):
 		}
 	}
 }

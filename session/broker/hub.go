@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/pion/webrtc/v4"
+
+	"warren/internal/retry"
 )
 
 const (
@@ -185,10 +187,7 @@ func (h *Hub) read(ctx context.Context) error {
 			if failures > readFailures || errors.Is(err, net.ErrClosed) || errors.Is(err, io.EOF) {
 				return fmt.Errorf("read session socket: %w", err)
 			}
-			select {
-			case <-time.After(readPause):
-			case <-ctx.Done():
-			}
+			retry.Pause(ctx, readPause)
 			continue
 		}
 		failures = 0

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"warren/internal/pktinfo"
+	"warren/internal/retry"
 	"warren/session"
 )
 
@@ -158,10 +159,8 @@ func untilClosed(ctx context.Context, step func() error) {
 		case errors.Is(err, net.ErrClosed):
 			return
 		case err != nil:
-			select {
-			case <-ctx.Done():
+			if !retry.Pause(ctx, acceptPause) {
 				return
-			case <-time.After(acceptPause):
 			}
 		}
 	}

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/windows"
+
+	"warren/internal/retry"
 )
 
 // Conn is one end of a pipe. Package os gives an overlapped handle deadlines; the
@@ -103,10 +105,8 @@ func open(ctx context.Context, name string) (windows.Handle, error) {
 		if !errors.Is(err, windows.ERROR_PIPE_BUSY) {
 			return h, err
 		}
-		select {
-		case <-ctx.Done():
+		if !retry.Pause(ctx, 2*time.Millisecond) {
 			return 0, ctx.Err()
-		case <-time.After(2 * time.Millisecond):
 		}
 	}
 }

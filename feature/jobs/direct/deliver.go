@@ -13,6 +13,7 @@ import (
 	jobv1 "warren/api/warren/job/v1"
 	"warren/api/warren/job/v1/jobv1connect"
 	"warren/fleet/job"
+	"warren/internal/retry"
 	"warren/node/client"
 	"warren/node/fault"
 )
@@ -54,20 +55,13 @@ func (j *Job) deliver(node context.Context, m *machine) {
 	watcher.Go(func() {
 		select {
 		case <-j.cancelled:
-			sleep(ctx, cancelWait)
+			retry.Pause(ctx, cancelWait)
 			end(errUnconfirmed)
 		case <-ctx.Done():
 		}
 	})
 	d := &delivery{job: j, machine: m}
 	j.set(node, m, d.result(ctx))
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
 }
 
 // result tries until there is one, or no hope of one.
@@ -100,7 +94,7 @@ func (d *delivery) result(ctx context.Context) *jobv1.Result {
 		default:
 			return d.unknown(errors.New("the connection was lost and the machine has not come back, so the job may or may not have finished"))
 		}
-		sleep(ctx, pause/2+rand.N(pause/2))
+		retry.Pause(ctx, pause/2+rand.N(pause/2))
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	jobv1 "warren/api/warren/job/v1"
 	"warren/fleet/inventory"
 	"warren/fleet/job"
+	"warren/internal/retry"
 )
 
 // MaxArgs bounds the names that one action takes.
@@ -73,10 +74,7 @@ func checkShape(a *jobv1.Action, options ...string) error {
 
 // wait lets so many seconds pass, and is false if ctx ends first.
 func (m machine) wait(ctx context.Context, seconds float64) bool {
-	select {
-	case <-time.After(time.Duration(seconds * float64(m.second))):
-	case <-ctx.Done():
-	}
+	retry.Pause(ctx, time.Duration(seconds*float64(m.second)))
 	return ctx.Err() == nil
 }
 

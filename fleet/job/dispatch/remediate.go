@@ -7,6 +7,7 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet/job/results"
+	"warren/internal/retry"
 )
 
 const (
@@ -33,10 +34,7 @@ func (d *Dispatcher) pollAlerts(ctx context.Context, wanted <-chan struct{}, to 
 		case <-ctx.Done():
 		case to <- all:
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(alertsEvery):
-		}
+		retry.Pause(ctx, alertsEvery)
 	}
 }
 

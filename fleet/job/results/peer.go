@@ -12,7 +12,7 @@ import (
 
 	jobv1 "warren/api/warren/job/v1"
 	"warren/api/warren/job/v1/jobv1connect"
-	"warren/fleet"
+	"warren/internal/retry"
 	"warren/mesh/identity"
 )
 
@@ -102,7 +102,7 @@ func (s *Store) Run(ctx context.Context) error {
 		if time.Since(compacted) >= compactEvery {
 			compacted, _ = time.Now(), s.compact(true) // Err tells
 		}
-		if !fleet.Pause(ctx, peerRetry) {
+		if !retry.Pause(ctx, peerRetry) {
 			return nil
 		}
 	}
@@ -110,7 +110,7 @@ func (s *Store) Run(ctx context.Context) error {
 
 func (s *Store) follow(ctx context.Context, peer identity.NodeID) {
 	client := jobv1connect.NewResultPeerServiceClient(s.cfg.Peers, "http://"+peer.String()+PeerPath, connect.WithReadMaxBytes(4*pageBytes))
-	for wait := time.Duration(0); fleet.Pause(ctx, wait); {
+	for wait := time.Duration(0); retry.Pause(ctx, wait); {
 		wait = peerPause
 		if err := s.copyPage(ctx, client, peer); err != nil {
 			s.cfg.Log.Debug("could not copy from a controller", "peer", peer.Short(), "err", err)

@@ -12,6 +12,7 @@ import (
 
 	jobv1 "warren/api/warren/job/v1"
 	"warren/fleet/job"
+	"warren/internal/retry"
 )
 
 // maxRounds bounds the search for processes that were forked during the last search.
@@ -38,10 +39,8 @@ func (p *process) end(ctx context.Context, patient func(waited time.Duration) bo
 			}
 		}
 		asked = true
-		select {
-		case <-ctx.Done():
+		if !retry.Pause(ctx, min(20*time.Millisecond+time.Since(began)/20, time.Second)) {
 			return false
-		case <-time.After(min(20*time.Millisecond+time.Since(began)/20, time.Second)):
 		}
 	}
 	p.kill()

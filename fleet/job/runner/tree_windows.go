@@ -7,6 +7,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/windows"
+
+	"warren/internal/retry"
 )
 
 // limit also keeps a crash from waiting for somebody to close its dialog. A process
@@ -33,10 +35,8 @@ func pin(p any) *runtime.Pinner {
 func (p *process) end(ctx context.Context, patient func(waited time.Duration) bool, gently bool) bool {
 	_ = windows.SetEvent(p.handles[stopHandle]) // else it is killed in the end
 	for began := time.Now(); gently && !p.hasEnded() && patient(time.Since(began)); {
-		select {
-		case <-ctx.Done():
+		if !retry.Pause(ctx, pollEvery) {
 			return false
-		case <-time.After(pollEvery):
 		}
 	}
 	p.kill()

@@ -23,6 +23,7 @@ import (
 	"warren/fleet"
 	"warren/fleet/telemetry/alert/rule"
 	"warren/internal/disk"
+	"warren/internal/retry"
 )
 
 const (
@@ -217,7 +218,7 @@ func (e *Engine) inForce() *ruleSet {
 // runRules works until ctx ends or other rules come into force.
 func (e *Engine) runRules(ctx context.Context, set *ruleSet) {
 	if set == nil {
-		sleep(ctx, publishEvery, e.wake)
+		retry.PauseOrWake(ctx, publishEvery, e.wake)
 		return
 	}
 	var groups sync.WaitGroup
@@ -227,7 +228,7 @@ func (e *Engine) runRules(ctx context.Context, set *ruleSet) {
 	for _, g := range set.Groups {
 		groups.Go(func() { e.newRunner(set, g).run(ctx) })
 	}
-	for sleep(ctx, publishDelay, nil) && e.inForce() == set {
+	for retry.Pause(ctx, publishDelay) && e.inForce() == set {
 		select {
 		case <-e.wake:
 		default:
@@ -235,19 +236,9 @@ func (e *Engine) runRules(ctx context.Context, set *ruleSet) {
 		wait := e.publish(time.Now())
 		e.save(time.Now(), saveEvery)
 		if e.inForce() == set {
-			sleep(ctx, wait-publishDelay, e.wake)
+			retry.PauseOrWake(ctx, wait-publishDelay, e.wake)
 		}
 	}
-}
-
-// sleep waits for d or for wake, and tells whether ctx is still alive.
-func sleep(ctx context.Context, d time.Duration, wake signal) bool {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	case <-wake:
-	}
-	return ctx.Err() == nil
 }
 
 // publish hands out all alerts, and tells when to do so again at the latest.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/internal/retry"
 )
 
 // A controller that was new, off or out of reach sees an alert later than it began.
@@ -86,7 +87,7 @@ func (e *Engine) Register(mux *http.ServeMux) {
 // catchUp asks the other controllers about doubtful and stale alerts until ctx ends.
 func (e *Engine) catchUp(ctx context.Context) {
 	answered := map[string]time.Time{} // when each last listed its stale alerts
-	for sleep(ctx, askEvery, nil) {
+	for retry.Pause(ctx, askEvery) {
 		ids, m := e.doubtful(time.Now())
 		for _, peer := range m.GetControllers() {
 			if peer == m.GetSelf() || offline(m.Machine(peer)) {

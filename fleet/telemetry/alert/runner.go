@@ -12,6 +12,7 @@ import (
 
 	"warren/fleet/series"
 	"warren/fleet/telemetry/alert/rule"
+	"warren/internal/retry"
 )
 
 const (
@@ -46,9 +47,9 @@ func (r *runner) run(ctx context.Context) {
 		next := r.evaluate(ctx, now, tick.Equal(last))
 		last = tick
 		if r.set.presence[r.group] != nil {
-			sleep(ctx, presencePause, nil)
+			retry.Pause(ctx, presencePause)
 		}
-		sleep(ctx, time.Until(next), r.set.presence[r.group])
+		retry.PauseOrWake(ctx, time.Until(next), r.set.presence[r.group])
 	}
 }
 

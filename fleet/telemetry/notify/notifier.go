@@ -18,6 +18,7 @@ import (
 	"warren/fleet"
 	"warren/fleet/telemetry/alert/rule"
 	"warren/internal/disk"
+	"warren/internal/retry"
 )
 
 // Config is what a Notifier needs.
@@ -154,9 +155,7 @@ func (n *Notifier) Run(ctx context.Context) error {
 // maintain keeps the journal short and in step with the other controllers'.
 func (n *Notifier) maintain(ctx context.Context) {
 	for {
-		select {
-		case <-time.After(exchangeEvery):
-		case <-ctx.Done():
+		if !retry.Pause(ctx, exchangeEvery) {
 			return
 		}
 		n.mu.Lock()

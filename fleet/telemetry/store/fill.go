@@ -13,6 +13,8 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/prompb"
+
+	"warren/internal/retry"
 )
 
 const (
@@ -42,7 +44,7 @@ func (s *Store) newFiller() *filler {
 
 func (s *Store) runFill(ctx context.Context) {
 	f, last, failures := s.newFiller(), s.view.Load(), 0
-	for wait, first := fillEvery, true; pause(ctx, wait, s.peersChanged); first = false {
+	for wait, first := fillEvery, true; retry.PauseOrWake(ctx, wait, s.peersChanged); first = false {
 		// Between controllers that stay in touch, the last minute is still on its way.
 		v, until := s.view.Load(), s.now()
 		if !first && failures == 0 && v.samePeers(last) {

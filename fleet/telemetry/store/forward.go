@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/prometheus/prometheus/model/labels"
+
+	"warren/internal/retry"
 )
 
 const (
@@ -64,7 +66,7 @@ func (p *progress) set(m marks) {
 }
 
 func (s *Store) runForward(ctx context.Context) {
-	for led, wait := false, forwardEvery; pause(ctx, wait, s.settingsChanged); {
+	for led, wait := false, forwardEvery; retry.PauseOrWake(ctx, wait, s.settingsChanged); {
 		v := s.view.Load()
 		err := s.forward(ctx, v, led)
 		s.problems.set("Samples do not reach the remote storage", err, "Check it, and warren storage show.")

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"warren/fleet"
+	"warren/internal/retry"
 )
 
 // Times and durations that meet the tsdb are in milliseconds.
@@ -119,7 +120,7 @@ func (s *Store) Run(ctx context.Context) error {
 	g.Go(func() error {
 		// A failed write may have left half a record in the write-ahead log, which
 		// only opening repairs. That takes room; queries are answered meanwhile.
-		for pause(ctx, 5*time.Second, nil) {
+		for retry.Pause(ctx, 5*time.Second) {
 			if err := s.failure.Load(); err != nil && s.hasRoom(deliveryReserve) {
 				return *err
 			}
@@ -204,16 +205,6 @@ func (s *Store) oldest() int64 {
 		t = min(t, b.MinTime)
 	}
 	return max(t, s.horizon())
-}
-
-// pause waits for d or for early, and tells whether ctx is still alive.
-func pause(ctx context.Context, d time.Duration, early <-chan struct{}) bool {
-	select {
-	case <-ctx.Done():
-	case <-early:
-	case <-time.After(d):
-	}
-	return ctx.Err() == nil
 }
 
 func wake(c chan<- struct{}) {

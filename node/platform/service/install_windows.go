@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/windows/svc/mgr"
 
 	"warren/internal/disk"
+	"warren/internal/retry"
 	"warren/node/fault"
 	"warren/node/platform"
 	"warren/session/holder"
@@ -202,10 +203,8 @@ func await(ctx context.Context, s *mgr.Service, verb string, step func(svc.State
 		if done, err := step(status.State); done || err != nil {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !retry.Pause(ctx, 50*time.Millisecond) {
 			return refusal(verb, ctx.Err())
-		case <-time.After(50 * time.Millisecond):
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"warren/internal/disk"
+	"warren/internal/retry"
 )
 
 const (
@@ -112,10 +113,8 @@ func resumePartial(ctx context.Context, dir folder, final string) *partial {
 		if !errors.Is(err, errLocked) || time.Now().After(deadline) {
 			return p
 		}
-		select {
-		case <-ctx.Done():
+		if !retry.Pause(ctx, 50*time.Millisecond) {
 			return nil
-		case <-time.After(50 * time.Millisecond):
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/internal/retry"
 	"warren/session/screen"
 	"warren/session/screen/keys"
 	"warren/session/screen/words"
@@ -120,10 +121,8 @@ func (s *seat) typeText(ctx context.Context, text string) error {
 		if err := s.strike(strokes); err != nil {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !retry.Pause(ctx, typingPause) {
 			return context.Cause(ctx)
-		case <-time.After(typingPause):
 		}
 	}
 	return nil

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/internal/retry"
 	"warren/session"
 	"warren/session/screen"
 	"warren/session/screen/copies"
@@ -157,10 +158,8 @@ func (s *seat) typeText(ctx context.Context, text string) error {
 		if err := s.input(ctx, &warrenv1.ScreenInput{Input: &warrenv1.ScreenInput_Text{Text: string(part)}}); err != nil {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !retry.Pause(ctx, typingPause) {
 			return context.Cause(ctx)
-		case <-time.After(typingPause):
 		}
 	}
 	return nil

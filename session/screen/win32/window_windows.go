@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/windows"
 
+	"warren/internal/retry"
 	"warren/session/screen/notice"
 )
 
@@ -114,10 +115,8 @@ func (w *window) run(ctx context.Context) error {
 			return err
 		}
 		if !w.done {
-			select {
-			case <-ctx.Done():
+			if !retry.Pause(ctx, tendEvery) {
 				return context.Cause(ctx)
-			case <-time.After(tendEvery):
 			}
 		}
 	}

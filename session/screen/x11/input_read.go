@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/jezek/xgb/xproto"
+
+	"warren/internal/retry"
 )
 
 const (
@@ -42,7 +44,8 @@ func (s *seat) untilRead(ctx context.Context) error {
 	}
 	w, err := s.pinged(protocols, ping)
 	if err != nil || w == 0 || w == s.deaf {
-		return pause(ctx, settle)
+		retry.Pause(ctx, settle)
+		return context.Cause(ctx)
 	}
 	s.pings++
 	a := &asked{window: w, number: notOfManagers | s.pings, answers: make(chan struct{}, 1)}

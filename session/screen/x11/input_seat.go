@@ -15,6 +15,7 @@ import (
 	"github.com/jezek/xgb/xtest"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/internal/retry"
 	"warren/session"
 	"warren/session/screen"
 	"warren/session/screen/keys"
@@ -254,7 +255,8 @@ func (s *seat) strike(ctx context.Context, what func(keys.State) []keys.Stroke) 
 		}
 		if err == nil && i%typedAtOnce == typedAtOnce-1 {
 			if err = s.keys.sync(); err == nil {
-				err = pause(ctx, typingPause)
+				retry.Pause(ctx, typingPause)
+				err = context.Cause(ctx)
 			}
 		}
 		if err != nil {
@@ -285,15 +287,6 @@ func (s *seat) refresh() error {
 	}
 	s.board.SetLayout(l)
 	return nil
-}
-
-func pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	case <-time.After(d):
-		return nil
-	}
 }
 
 // button gives the server's number of a bit of ScreenPointer's buttons.
