@@ -34,17 +34,17 @@ var (
 	testMesh   = identity.MeshID{7}
 )
 
-// fleet is so many machines, of which the first twelve have the tag "web".
-type fleet []identity.NodeKey
+// testFleet is so many machines, of which the first twelve have the tag "web".
+type testFleet []identity.NodeKey
 
-func newFleet(size int) (f fleet) {
+func newFleet(size int) (f testFleet) {
 	for i := range size {
 		f = append(f, must(identity.NodeKeyFromSeed(seed(i))))
 	}
 	return f
 }
 
-func (f fleet) plan(self int) Plan {
+func (f testFleet) plan(self int) Plan {
 	machines := make([]Machine, len(f))
 	for i, key := range f {
 		if machines[i].ID = key.ID(); i < 12 {
@@ -59,7 +59,7 @@ func (f fleet) plan(self int) Plan {
 	}
 }
 
-func (f fleet) draft(targets int) Draft {
+func (f testFleet) draft(targets int) Draft {
 	d := Draft{
 		Manifest: &jobv1.Manifest{Mesh: testMesh[:], Nonce: make([]byte, 16), Version: 1, Expires: 1, User: "root"},
 		Work:     &jobv1.Work{What: &jobv1.Work_Command{Command: &jobv1.Command{Argv: []string{"true"}}}},
@@ -70,7 +70,7 @@ func (f fleet) draft(targets int) Draft {
 	return d
 }
 
-func (f fleet) accept(j *Job, self int) (Accepted, error) {
+func (f testFleet) accept(j *Job, self int) (Accepted, error) {
 	a, _ := j.Assign(f[self].ID())
 	return f.plan(self).Accept(a)
 }

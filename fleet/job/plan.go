@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	jobv1 "warren/api/warren/job/v1"
+	"warren/fleet"
 	"warren/mesh/identity"
 )
 
@@ -34,11 +35,16 @@ type Machine struct {
 
 // In tells whether a scope covers the machine, leaving its filter aside.
 func (m Machine) In(s *jobv1.Scope) bool {
-	return s.GetAll() ||
-		slices.ContainsFunc(s.GetNodes(), func(id []byte) bool { return bytes.Equal(id, m.ID[:]) }) ||
-		slices.ContainsFunc(s.GetTags(), func(tag string) bool { return slices.Contains(m.Tags, tag) }) ||
-		m.Site != "" && slices.Contains(s.GetSites(), m.Site) ||
-		m.Customer != "" && slices.Contains(s.GetCustomers(), m.Customer)
+	g := fleet.GroupsOf(s)
+	// An empty name in a scope must not run a job on all machines that have none.
+	if m.Site == "" {
+		g.Sites = nil
+	}
+	if m.Customer == "" {
+		g.Customers = nil
+	}
+	return s.GetAll() || g.Match(m.Tags, m.Site, m.Customer) ||
+		slices.ContainsFunc(s.GetNodes(), func(id []byte) bool { return bytes.Equal(id, m.ID[:]) })
 }
 
 // Technician is a person in force.

@@ -107,15 +107,18 @@ func IsExpression(text string) bool {
 
 // Group reads tag:T, site:S or customer:C. It gives nil for any other word.
 func Group(word string) func(*fleetv1.DeviceRecord) bool {
+	var g fleet.Groups
 	switch kind, name, ok := strings.Cut(word, ":"); {
 	case ok && kind == "tag":
-		return func(r *fleetv1.DeviceRecord) bool { return slices.Contains(r.GetTags(), name) }
+		g.Tags = []string{name}
 	case ok && kind == "site":
-		return func(r *fleetv1.DeviceRecord) bool { return r.GetSite() == name }
+		g.Sites = []string{name}
 	case ok && kind == "customer":
-		return func(r *fleetv1.DeviceRecord) bool { return r.GetCustomer() == name }
+		g.Customers = []string{name}
+	default:
+		return nil
 	}
-	return nil
+	return func(r *fleetv1.DeviceRecord) bool { return g.Match(r.GetTags(), r.GetSite(), r.GetCustomer()) }
 }
 
 // compileText matches machines in which every word occurs.

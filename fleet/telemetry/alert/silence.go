@@ -74,10 +74,7 @@ func (s silence) active(now time.Time) bool {
 // covers tells whether a maintenance window is for a machine.
 func (s silence) covers(m *fleetv1.Machine) bool {
 	return s.scope.Has(m.GetId()) && (len(s.machines)+len(s.GetTags())+len(s.GetSites())+len(s.GetCustomers()) == 0 ||
-		s.machines[m.GetId()] ||
-		slices.Contains(s.GetSites(), m.GetSite()) ||
-		slices.Contains(s.GetCustomers(), m.GetCustomer()) ||
-		slices.ContainsFunc(s.GetTags(), func(tag string) bool { return slices.Contains(m.GetTags(), tag) }))
+		s.machines[m.GetId()] || fleet.GroupsOf(s).Match(m.GetTags(), m.GetSite(), m.GetCustomer()))
 }
 
 // maintenanceEnd is the latest end, past or future, of a machine's windows that
