@@ -1,16 +1,14 @@
 package alert
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
-	"io"
 	"net/http"
 	"slices"
 	"time"
 
 	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet/telemetry/internal/peers"
 	"warren/internal/retry"
 )
 
@@ -129,25 +127,11 @@ func (m *mesh) acknowledged(id string, p period, now time.Time) bool {
 }
 
 func (e *Engine) ask(ctx context.Context, peer, path string, ids []string, answer any) error {
-	ctx, cancel := context.WithTimeout(ctx, askEvery)
-	defer cancel()
 	body, err := json.Marshal(ids)
 	if err != nil {
 		return err
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+peer+path, bytes.NewReader(body))
-	if err != nil {
-		return err
-	}
-	resp, err := e.cfg.Peers.Do(req)
-	if err != nil {
-		return err
-	}
-	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusOK {
-		return errors.New(resp.Status)
-	}
-	return json.NewDecoder(io.LimitReader(resp.Body, maxOnsets)).Decode(answer)
+	return peers.Post(ctx, e.cfg.Peers, peer, path, body, askEvery, peers.JSON(answer, maxOnsets))
 }
 
 // backdate takes over earlier onsets from a controller that knows better. One that

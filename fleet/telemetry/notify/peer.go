@@ -1,15 +1,14 @@
 package notify
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
-	"fmt"
-	"io"
 	"net/http"
 	"slices"
 	"sync"
 	"time"
+
+	"warren/fleet/telemetry/internal/peers"
 )
 
 // peer is another controller.
@@ -203,25 +202,11 @@ func (n *Notifier) take(x exchange) {
 }
 
 func (n *Notifier) call(ctx context.Context, id string, request exchange) (answer exchange, err error) {
-	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout)
-	defer cancel()
 	body, err := json.Marshal(request)
 	if err != nil {
 		return answer, err
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+id+exchangePath, bytes.NewReader(body))
-	if err != nil {
-		return answer, err
-	}
-	resp, err := n.client.Do(req)
-	if err != nil {
-		return answer, err
-	}
-	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusOK {
-		return answer, fmt.Errorf("controller %s answered %s", id, resp.Status)
-	}
-	err = json.NewDecoder(io.LimitReader(resp.Body, maxExchange)).Decode(&answer)
+	err = peers.Post(ctx, n.client, id, exchangePath, body, exchangeTimeout, peers.JSON(&answer, maxExchange))
 	return answer, err
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/prompb"
 
+	"warren/fleet/telemetry/internal/peers"
 	"warren/internal/retry"
 )
 
@@ -68,7 +69,7 @@ func (f *filler) fill(ctx context.Context, v *view, until int64) (failed error) 
 	maps.DeleteFunc(f.compared, func(peer string, _ map[int64]int64) bool { return !slices.Contains(v.GetControllers(), peer) })
 	for _, peer := range v.peers {
 		// A controller of an older version has no series.
-		if err := f.fillFrom(ctx, peer, until); err != nil && statusOf(err) != http.StatusNotFound {
+		if err := f.fillFrom(ctx, peer, until); err != nil && !errors.Is(err, peers.StatusError(http.StatusNotFound)) {
 			failed = fmt.Errorf("copy from %s: %w", v.Machine(peer).GetName(), err)
 		}
 		f.saveState(fillFile, f.compared)
@@ -78,7 +79,7 @@ func (f *filler) fill(ctx context.Context, v *view, until int64) (failed error) 
 
 func (f *filler) fillFrom(ctx context.Context, peer string, until int64) error {
 	var theirs changeList
-	if err := f.ask(ctx, peer, changesPath, nil, time.Minute, into(&theirs)); err != nil {
+	if err := peers.Post(ctx, f.cfg.Peers, peer, changesPath, nil, time.Minute, into(&theirs)); err != nil {
 		return err
 	}
 	if apart := max(theirs.Now-f.now(), f.now()-theirs.Now); apart > maxAhead {
@@ -128,7 +129,7 @@ func (f *filler) fetch(ctx context.Context, peer string, owners []string, from, 
 	if err != nil {
 		return err
 	}
-	return f.ask(ctx, peer, missingPath, body, 10*time.Minute, func(answer io.Reader) error {
+	return peers.Post(ctx, f.cfg.Peers, peer, missingPath, body, 10*time.Minute, func(answer io.Reader) error {
 		for {
 			runs, err := readFrame(answer)
 			if err != nil || len(runs) == 0 {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
+	"warren/fleet/telemetry/internal/peers"
 	"warren/internal/retry"
 )
 
@@ -112,7 +113,7 @@ func (s *Store) forward(ctx context.Context, v *view, led bool) error {
 // adopt moves m up to a peer's marks.
 func (s *Store) adopt(ctx context.Context, peer string, m *marks) {
 	var theirs marks
-	if err := s.ask(ctx, peer, progressPath, nil, 10*time.Second, into(&theirs)); err != nil || theirs.Target != m.Target {
+	if err := peers.Post(ctx, s.cfg.Peers, peer, progressPath, nil, 10*time.Second, into(&theirs)); err != nil || theirs.Target != m.Target {
 		return
 	}
 	m.Start = min(m.Start, theirs.Start)

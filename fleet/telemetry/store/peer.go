@@ -1,17 +1,15 @@
 package store
 
 import (
-	"bytes"
-	"context"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"maps"
 	"net/http"
 	"sync"
-	"time"
+
+	"warren/fleet/telemetry/internal/peers"
 )
 
 // What controllers ask of each other, always by POST.
@@ -54,27 +52,8 @@ func (s *Store) Register(mux *http.ServeMux) {
 	})
 }
 
-func (s *Store) ask(ctx context.Context, peer, path string, body []byte, limit time.Duration, read func(io.Reader) error) error {
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+peer+path, bytes.NewReader(body))
-	if err != nil {
-		return err
-	}
-	return exchange(s.cfg.Peers, req, read)
-}
-
 // into reads JSON into v.
-func into(v any) func(io.Reader) error {
-	return func(r io.Reader) error {
-		limited := &io.LimitedReader{R: r, N: maxFrameBytes}
-		err := json.NewDecoder(limited).Decode(v)
-		if err != nil && limited.N == 0 {
-			return fmt.Errorf("the answer is larger than %d MiB", maxFrameBytes>>20)
-		}
-		return err
-	}
-}
+func into(v any) func(io.Reader) error { return peers.JSON(v, maxFrameBytes) }
 
 func discard(io.Reader) error { return nil }
 

@@ -16,6 +16,8 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/prompb"
 	"github.com/prometheus/prometheus/tsdb/chunks"
+
+	"warren/fleet/telemetry/internal/peers"
 )
 
 // The limits of remote write.
@@ -132,7 +134,7 @@ func (s *Store) runRelay(ctx context.Context) {
 			return
 		case body := <-s.relays:
 			for _, peer := range s.view.Load().peers {
-				if err := s.ask(ctx, peer, writePath, body, 5*time.Second, discard); err != nil {
+				if err := peers.Post(ctx, s.cfg.Peers, peer, writePath, body, 5*time.Second, discard); err != nil {
 					s.cfg.Log.Debug("remote write was not passed on", "peer", peer, "err", err)
 				}
 			}
