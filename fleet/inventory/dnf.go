@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet/internal/exitcode"
 )
 
 // dnf is the package manager of Fedora, Red Hat and their relatives.
@@ -189,7 +190,7 @@ func (d dnf) upgrades(ctx context.Context, scratch string, filter ...string) (ma
 			out[row[0][:dot]] = dnfUpgrade{row[1], row[2]}
 		}
 	}, append([]string{"check-update"}, filter...)...)
-	return out, pick(exitCode(err) == 100, nil, err)
+	return out, pick(exitcode.Of(err) == 100, nil, err)
 }
 
 // urgencies are by package name, as far as dnf tells them. In dnf 4 and in dnf 5:

@@ -3,9 +3,7 @@ package inventory
 import (
 	"cmp"
 	"context"
-	"errors"
 	"os"
-	"os/exec"
 	"slices"
 	"strings"
 
@@ -90,14 +88,6 @@ func Urgency(word string) int {
 func moreUrgent(urgency, severity string) string {
 	other := map[string]string{"low": "low", "moderate": "medium", "important": "high", "critical": "critical"}[strings.ToLower(severity)]
 	return pick(Urgency(other) > Urgency(urgency), other, urgency)
-}
-
-// exitCode is that of the program behind an error; 0 where there is none.
-func exitCode(err error) int {
-	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
-		return exit.ExitCode()
-	}
-	return 0
 }
 
 // splitRelease cuts "name-version-release" behind the name.

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet/internal/exitcode"
 )
 
 // pacman is the package manager of Arch Linux.
@@ -44,7 +45,7 @@ func (p pacman) pending(ctx context.Context) (*fleetv1.Updates, error) {
 			u.Packages = append(u.Packages, &fleetv1.PendingUpdate{Name: f[0], Installed: f[1], Available: f[3]})
 		}
 	}), "pacman", "--query", "--upgrades")
-	if exitCode(err) == 1 && !strings.Contains(err.Error(), "error:") {
+	if exitcode.Of(err) == 1 && !strings.Contains(err.Error(), "error:") {
 		return u, nil // there are none
 	}
 	doubtUnclassified(u, "pacman")

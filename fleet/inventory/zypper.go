@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet/internal/exitcode"
 )
 
 // zypper is the package manager of SUSE.
@@ -80,7 +81,7 @@ func (z zypper) repositories(ctx context.Context) (aliases []string, err error) 
 			aliases = append(aliases, repository.Alias)
 		}
 	}
-	return aliases, pick(exitCode(err) == noRepositories, nil, err)
+	return aliases, pick(exitcode.Of(err) == noRepositories, nil, err)
 }
 
 // zypperUpdate is a package or a patch.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet/internal/exitcode"
 	"warren/fleet/posture"
 )
 
@@ -59,7 +60,7 @@ func (r *run) refreshEach(ctx context.Context, failed error, command func(reposi
 		switch err := r.fetch(ctx, command(repository)...); {
 		case err == nil:
 			r.live = append(r.live, repository)
-		case exitCode(err) > 0:
+		case exitcode.Of(err) > 0:
 			r.dead = append(r.dead, repository)
 		default:
 			return err

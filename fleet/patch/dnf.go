@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"warren/fleet/internal/exitcode"
 	"warren/internal/disk"
 )
 
@@ -73,7 +74,7 @@ func (d dnf) remove(ctx context.Context, packages []spec) error {
 // unneeded asks rpm whether packages can go without taking others with them.
 func (r *run) unneeded(ctx context.Context, packages []spec) error {
 	_, err := r.try(ctx, append([]string{"rpm", "--erase", "--test"}, words(packages, "-")...)...)
-	if exitCode(err) > 0 {
+	if exitcode.Of(err) > 0 {
 		return fmt.Errorf("other packages need %s: remove those too with warren software remove, if they may go", list(names(packages)))
 	}
 	return err

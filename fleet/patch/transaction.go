@@ -125,12 +125,4 @@ func orphan(cmd *exec.Cmd) (<-chan error, error) {
 type exitError int
 
 func (e exitError) Error() string { return fmt.Sprintf("exit status %d", int(e)) }
-
-// exitCode is that of the program behind an error; 0 where there is none.
-func exitCode(err error) int {
-	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
-		return exit.ExitCode()
-	}
-	code, _ := errors.AsType[exitError](err)
-	return int(code)
-}
+func (e exitError) ExitCode() int { return int(e) }

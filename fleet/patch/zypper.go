@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"slices"
 
+	"warren/fleet/internal/exitcode"
 	"warren/internal/disk"
 )
 
@@ -84,7 +85,7 @@ func (z zypper) remove(ctx context.Context, packages []spec) error {
 func (z zypper) revert(ctx context.Context, earlier, added []spec) error {
 	const notFound = 104
 	err := z.inTurn(ctx, earlier, added)
-	if exitCode(err) == notFound {
+	if exitcode.Of(err) == notFound {
 		return unavailable(earlier...)
 	}
 	return err
@@ -101,7 +102,7 @@ func (z zypper) commit(ctx context.Context, command []string, packages []spec) e
 // informational drops the exit codes for a reboot, a restart of zypper and a
 // repository that was skipped.
 func informational(err error) error {
-	if slices.Contains([]int{102, 103, 106}, exitCode(err)) {
+	if slices.Contains([]int{102, 103, 106}, exitcode.Of(err)) {
 		return nil
 	}
 	return err

@@ -8,12 +8,12 @@ import (
 	"os"
 	"path/filepath"
 	"time"
-	"unsafe"
 
 	"golang.org/x/sys/windows"
 	"golang.org/x/sys/windows/svc"
 	"golang.org/x/sys/windows/svc/mgr"
 
+	"warren/fleet/internal/winsys"
 	"warren/internal/retry"
 )
 
@@ -196,9 +196,8 @@ func (realSCM) makePrivate(dir string) error {
 	if err := os.MkdirAll(filepath.Dir(dir), 0o755); err != nil { //nolint:gosec // Program Files gives it its access list
 		return err
 	}
-	d, err := windows.SecurityDescriptorFromString("D:P(A;OICI;FA;;;SY)(A;OICI;FA;;;BA)")
+	access, err := winsys.AdminsAnd("")
 	if err == nil {
-		access := &windows.SecurityAttributes{Length: uint32(unsafe.Sizeof(windows.SecurityAttributes{})), SecurityDescriptor: d}
 		err = windows.CreateDirectory(windows.StringToUTF16Ptr(dir), access)
 	}
 	if err != nil && !errors.Is(err, fs.ErrExist) {

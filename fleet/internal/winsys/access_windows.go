@@ -14,7 +14,12 @@ func Private(more string) (*windows.SecurityAttributes, error) {
 	if err != nil {
 		return nil, err
 	}
-	d, err := windows.SecurityDescriptorFromString("D:P(A;OICI;GA;;;SY)(A;OICI;GA;;;BA)(A;OICI;GA;;;" + own.User.Sid.String() + ")" + more)
+	return AdminsAnd("(A;OICI;GA;;;" + own.User.Sid.String() + ")" + more)
+}
+
+// AdminsAnd is Private without this process's user, who may also work without elevation.
+func AdminsAnd(more string) (*windows.SecurityAttributes, error) {
+	d, err := windows.SecurityDescriptorFromString("D:P(A;OICI;GA;;;SY)(A;OICI;GA;;;BA)" + more)
 	return &windows.SecurityAttributes{Length: uint32(unsafe.Sizeof(windows.SecurityAttributes{})), SecurityDescriptor: d}, err
 }
 

@@ -151,14 +151,11 @@ func (r *runner) evaluateRule(ctx context.Context, each *rule.Rule, now time.Tim
 func evidence(r *rule.Rule) string {
 	name := r.Metrics[0]
 	switch _, ours := series.Lookup(name); {
-	case name == series.ServiceFailed:
-		return series.ServicesFailed
-	case name == series.AdminNew, name == series.ListenerNew, name == series.CheckStatus, !ours,
-		name == series.MountUnreadable, name == series.MountReadOnly, name == series.CertificateUnreadable,
-		name == series.SectionUnreadable, name == series.Omitted, name == series.DiskOverheated, name == series.ServiceRemoved:
+	case !ours, name == series.CheckStatus, name == series.MountUnreadable, name == series.MountReadOnly,
+		name == series.CertificateUnreadable, name == series.DiskOverheated, name == series.ServiceRemoved:
 		return series.Uptime
 	}
-	return name
+	return subjectOf(name).read
 }
 
 // newest gives the time of a metric's current sample for those nodes that have one.

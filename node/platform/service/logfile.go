@@ -3,6 +3,8 @@ package service
 import (
 	"os"
 	"sync"
+
+	"warren/node/platform"
 )
 
 // logFile is a log of at most twice limit bytes: the file at path, and the one before
@@ -56,3 +58,9 @@ func (l *logFile) Close() error {
 	}
 	return f.Close()
 }
+
+// LogFile is where the Windows service of dir logs.
+func LogFile(dir platform.Dir) string { return dir.Logs("warren.log") }
+
+// CrashFile is where the Windows service of dir writes its crash reports.
+func CrashFile(dir platform.Dir) string { return dir.Logs("crash.log") }

@@ -23,9 +23,6 @@ const (
 	stopTime = 20 * time.Second
 )
 
-// LogFile is where the service of dir logs.
-func LogFile(dir platform.Dir) string { return dir.Logs("warren.log") }
-
 // Run is the service: it runs node until that ends, or the service manager ends its
 // context. The process has to end when Run returns. The manager then starts it again,
 // unless it was asked to stop or can never work (see final).
@@ -134,7 +131,7 @@ func openLog(dir platform.Dir) (*logFile, error) {
 	}
 	_ = os.Mkdir(dir.Logs(), 0o700) // a node runs without a log too
 	// A service has no standard error, where Go would report a panic.
-	crashes, how := dir.Logs("crash.log"), os.O_APPEND
+	crashes, how := CrashFile(dir), os.O_APPEND
 	if info, err := os.Stat(crashes); err == nil && info.Size() > logLimit {
 		how = os.O_TRUNC
 	}
