@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"math"
-	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -72,11 +71,9 @@ func readOperands(t *transfer.Transfer, args []string) (err error) {
 	if err := checkReason(t.Reason); err != nil {
 		return err
 	}
-	sources := args[:len(args)-1]
-	if runtime.GOOS == "windows" {
-		if sources, err = expandWildcards(sources); err != nil {
-			return err
-		}
+	sources, err := localFiles(args[:len(args)-1])
+	if err != nil {
+		return err
 	}
 	t.Sources = make([]transfer.Location, len(sources))
 	for i := range t.Sources {

@@ -44,9 +44,7 @@ func jobTable(r *jobv1.ListJobsResponse, columns int, now time.Time) []string {
 		}
 	}
 	if excess(leastWork) > 0 {
-		for i := range rows {
-			rows[i] = slices.Delete(rows[i], author, author+1)
-		}
+		dropColumn(rows, author)
 	}
 	cut := func(column, by, least int) {
 		room := max(fit(rows, 0, gap)[column]-by, least)

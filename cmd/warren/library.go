@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -131,9 +130,7 @@ func scriptTable(scripts []*jobv1.LibraryScript, author string, columns int) []s
 		return []string{s.GetName(), strconv.FormatUint(s.GetVersion(), 10), s.GetAuthor(), clock(millis(s.GetTime())), system, about}
 	})...)
 	if fit(rows, columns, gap)[name] < fit(rows, 0, gap)[name] {
-		for i := range rows {
-			rows[i] = slices.Delete(rows[i], saved, saved+1)
-		}
+		dropColumn(rows, saved)
 	}
 	return layOut(rows, columns)
 }

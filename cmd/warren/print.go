@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -75,6 +76,13 @@ func layOut(rows [][]string, columns int) (lines []string) {
 		}
 	}
 	return lines
+}
+
+// dropColumn takes a column out of a table that is too wide.
+func dropColumn(rows [][]string, column int) {
+	for i := range rows {
+		rows[i] = slices.Delete(rows[i], column, column+1)
+	}
 }
 
 // fit gives each column the room it wants, and where that is too much takes it

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"runtime"
 	"strings"
 	"time"
 
@@ -20,11 +19,9 @@ func newUpdate(a *app) *cobra.Command {
 	var release client.Release
 	v := &actionVerb{action: client.UpdateAction, operand: "FILE", flags: actFlags{stored: true, destructive: true, infrastructureLast: true}}
 	v.prepare = func(action *jobv1.Action) (err error) {
-		files := action.GetArgs()
-		if runtime.GOOS == "windows" {
-			if files, err = expandWildcards(files); err != nil {
-				return err
-			}
+		files, err := localFiles(action.GetArgs())
+		if err != nil {
+			return err
 		}
 		if release, err = client.ReadRelease(files, downgrade); err != nil {
 			return err

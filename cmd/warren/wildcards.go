@@ -5,11 +5,20 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"runtime"
 	"strings"
 
 	"warren/feature/sessions/transfer"
 	"warren/node/fault"
 )
+
+// localFiles is expandWildcards on Windows. Elsewhere the shell has done that.
+func localFiles(args []string) ([]string, error) {
+	if runtime.GOOS != "windows" {
+		return args, nil
+	}
+	return expandWildcards(args)
+}
 
 // expandWildcards replaces local sources that have * or ? in their last part with the
 // names that match, as the shells of Windows leave each program to do. No name there has
