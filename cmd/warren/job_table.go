@@ -49,9 +49,7 @@ func jobTable(r *jobv1.ListJobsResponse, columns int, now time.Time) []string {
 	cut := func(column, by, least int) {
 		room := max(fit(rows, 0, gap)[column]-by, least)
 		for _, row := range rows {
-			if text := []rune(printable(row[column])); len(text) > room {
-				row[column] = string(text[:room-1]) + "…"
-			}
+			row[column] = ruler().Truncate(printable(row[column]), room, "…")
 		}
 	}
 	cut(name, excess(leastWork), 10)

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 	"unicode"
-	"unicode/utf8"
 
 	"golang.org/x/term"
 
@@ -70,7 +69,7 @@ func layOut(rows [][]string, columns int) (lines []string) {
 				if h < len(c) {
 					part = c[h]
 				}
-				fmt.Fprintf(&b, "%-*s"+gap, widths[i], part)
+				b.WriteString(ruler().FillRight(part, widths[i]) + gap)
 			}
 			lines = append(lines, strings.TrimRight(b.String(), " "))
 		}
@@ -92,7 +91,7 @@ func fit(rows [][]string, columns, gap int) []int {
 	total := gap * (len(widths) - 1)
 	for i := range widths {
 		for _, r := range rows {
-			widths[i] = max(widths[i], utf8.RuneCountInString(printable(r[i])))
+			widths[i] = max(widths[i], widthOf(printable(r[i])))
 		}
 		total += widths[i]
 	}
@@ -115,21 +114,24 @@ func fit(rows [][]string, columns, gap int) []int {
 // wrap cuts text between words, and a word only where it has no room in a line
 // of its own. It gives one line at least.
 func wrap(text string, room int) (lines []string) {
-	var line []rune
+	line := ""
 	for i, word := range strings.Split(text, " ") {
-		next := []rune(word)
 		switch {
 		case i == 0:
-		case len(line)+1+len(next) > room:
-			lines, line = append(lines, string(line)), nil
+		case widthOf(line)+1+widthOf(word) > room:
+			lines, line = append(lines, line), ""
 		default:
-			line = append(line, ' ')
+			line += " "
 		}
-		for line = append(line, next...); len(line) > max(room, 1); line = line[room:] {
-			lines = append(lines, string(line[:room]))
+		for line += word; ; {
+			head := ruler().Truncate(line, room, "")
+			if head == line || head == "" { // a character that is wider than room stays whole
+				break
+			}
+			lines, line = append(lines, head), line[len(head):]
 		}
 	}
-	return append(lines, string(line))
+	return append(lines, line)
 }
 
 // printable keeps what machines say of themselves from driving the terminal.

@@ -115,7 +115,7 @@ func topPicture(f *fleetv1.LiveFrame, o topOptions, width, height int, now time.
 		} else if row < len(lines) {
 			line = lines[row]
 		}
-		fmt.Fprintf(&b, "\x1b[%d;1H%s%-*.*s"+regular, row+1, styles[row], width, width, line)
+		fmt.Fprintf(&b, "\x1b[%d;1H%s%s"+regular, row+1, styles[row], fixedWidth(line, width))
 	}
 	return b.String()
 }

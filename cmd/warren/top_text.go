@@ -42,7 +42,7 @@ func (o topOptions) processes(f *fleetv1.LiveFrame) []*fleetv1.LiveProcess {
 // topTable is a heading and the processes. Its columns are fixed, so that they
 // stand still from second to second. On a narrow screen user and state give way.
 func topTable(f *fleetv1.LiveFrame, o topOptions, width int) []string {
-	row := "%7v %-9.9s %-8.8s %6s %10s %7v %7v %5v %s"
+	row := "%7v %s %-8.8s %6s %10s %7v %7v %5v %s"
 	if width < 80 {
 		row = "%7v%.0s%.0s %6s %10s %7v %7v %5v %s"
 	}
@@ -52,9 +52,9 @@ func topTable(f *fleetv1.LiveFrame, o topOptions, width int) []string {
 		}
 		return *n
 	}
-	lines := []string{fmt.Sprintf(row, "PID", "USER", "STATE", "CPU%", "MEMORY", "THREADS", "SOCKETS", "FILES", "NAME")}
+	lines := []string{fmt.Sprintf(row, "PID", fixedWidth("USER", 9), "STATE", "CPU%", "MEMORY", "THREADS", "SOCKETS", "FILES", "NAME")}
 	for _, p := range o.processes(f) {
-		lines = append(lines, printable(fmt.Sprintf(row, p.GetPid(), p.GetUser(), p.GetState(), fmt.Sprintf("%.1f", 100*p.GetCpu()),
+		lines = append(lines, printable(fmt.Sprintf(row, p.GetPid(), fixedWidth(printable(p.GetUser()), 9), p.GetState(), fmt.Sprintf("%.1f", 100*p.GetCpu()),
 			size(uint64(p.GetMemory())), p.GetThreads(), count(p.Sockets), count(p.Files), p.GetName())))
 	}
 	return lines
