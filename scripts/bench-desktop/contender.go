@@ -15,6 +15,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"warren/internal/retry"
 )
 
 // contender is one way to look at the display.
@@ -72,15 +74,7 @@ func within(ctx context.Context, limit time.Duration, do func() error) error {
 		if err == nil || ctx.Err() != nil || time.Now().After(deadline) {
 			return err
 		}
-		rest(ctx, 50*time.Millisecond)
-	}
-}
-
-// rest waits, or until ctx ends.
-func rest(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
+		retry.Pause(ctx, 50*time.Millisecond)
 	}
 }
 

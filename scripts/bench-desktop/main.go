@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 	"slices"
 	"time"
+
+	"warren/internal/retry"
 )
 
 func main() {
@@ -204,7 +206,7 @@ func atPlace(ctx context.Context, kids *children, at place, warren, display stri
 		return nil, err
 	}
 	defer b.close()
-	rest(ctx, 2*time.Second) // the servers listen
+	retry.Pause(ctx, 2*time.Second) // the servers listen
 	r := &run{ctx: ctx, at: at, painter: p, browser: b, all: slices.Clone(all), got: map[string]*figures{}}
 	return r.got, do(r, m, all, display)
 }

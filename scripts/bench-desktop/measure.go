@@ -9,6 +9,8 @@ import (
 	"slices"
 	"syscall"
 	"time"
+
+	"warren/internal/retry"
 )
 
 // sample is one thing measured several times, in ms.
@@ -103,7 +105,7 @@ func (r *run) look(c *contender) error {
 	if _, err := r.browser.do("ready", nil); err != nil {
 		return err
 	}
-	rest(r.ctx, 700*time.Millisecond)
+	retry.Pause(r.ctx, 700*time.Millisecond)
 	return nil
 }
 
@@ -146,7 +148,7 @@ func (r *run) glass(c *contender, early bool, length time.Duration, keys int) er
 	fmt.Printf("        glass %.1f ms, p95 %.1f, so far\n", v.glass.at(0.5), v.glass.at(0.95))
 	r.painter.listen(true)
 	defer r.painter.listen(false)
-	rest(r.ctx, 300*time.Millisecond)
+	retry.Pause(r.ctx, 300*time.Millisecond)
 	got, err = r.browser.do("keys", map[string]any{"n": keys})
 	v.rtt = append(v.rtt, got.RTT...)
 	return err
@@ -160,7 +162,7 @@ func (r *run) working(c *contender, w *work, length time.Duration) error {
 	}
 	defer r.leave()
 	stop := w.play(r.painter.next)
-	rest(r.ctx, time.Second)
+	retry.Pause(r.ctx, time.Second)
 	r.painter.forget()
 	before, err := sent(r.ctx, r.at.viewer, c.port)
 	cpu := spent(c.device)

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"warren/internal/retry"
 )
 
 // link is what a wire does to packets, each way.
@@ -137,7 +139,7 @@ func (l link) carry(ctx context.Context, from, to *os.File) {
 	var carrying sync.WaitGroup
 	carrying.Go(func() {
 		for p := range way {
-			rest(ctx, time.Until(p.at))
+			retry.Pause(ctx, time.Until(p.at))
 			_, _ = to.Write(p.data)
 		}
 	})

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/jezek/xgb/xproto"
+
+	"warren/internal/retry"
 )
 
 // work is something that happens on the screen, a step at a time.
@@ -66,7 +68,7 @@ func terminalWork(ctx context.Context, display, dir, name string, every time.Dur
 	if err != nil {
 		return nil, err
 	}
-	rest(ctx, time.Second) // its window comes
+	retry.Pause(ctx, time.Second) // its window comes
 	return &work{
 		name: name, every: every,
 		step: func() { _, _ = f.WriteString(text()) },

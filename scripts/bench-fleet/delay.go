@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"warren/internal/retry"
 	"warren/scripts/benchmesh"
 )
 
@@ -107,7 +108,7 @@ func (n *nodes) timeAlerts(ctx context.Context, first *exec.Cmd) error {
 
 func (n *nodes) awaitResult(ctx context.Context, query string) error {
 	return benchmesh.Within(ctx, patience, func() error {
-		sleep(ctx, time.Second/2)
+		retry.Pause(ctx, time.Second/2)
 		var answer struct{ Result []any }
 		if err := n.mesh.Ask(ctx, &answer, "query", query); err != nil || len(answer.Result) > 0 {
 			return err

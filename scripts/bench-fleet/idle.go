@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"warren/internal/retry"
 	"warren/scripts/benchmesh"
 )
 
@@ -34,7 +35,7 @@ func watch(ctx context.Context, devices []*exec.Cmd, period time.Duration) ([]co
 	costs, used, sent := make([]cost, len(devices)), make([]time.Duration, len(devices)), map[connection]float64{}
 	began := time.Now()
 	for look := range looks + 1 {
-		sleep(ctx, time.Until(began.Add(period*time.Duration(look)/looks)))
+		retry.Pause(ctx, time.Until(began.Add(period*time.Duration(look)/looks)))
 		sentNow, err := connections(ctx)
 		if err != nil {
 			return nil, err

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"warren/internal/releasetest"
+	"warren/internal/retry"
 	"warren/scripts/benchmesh"
 )
 
@@ -58,7 +59,7 @@ func measureNodes(ctx context.Context, o options, p *page) error {
 		devices = append(devices, d)
 	}
 	fmt.Println("measuring idle devices for", settle+n.idle)
-	sleep(ctx, settle)
+	retry.Pause(ctx, settle)
 	costs, err := watch(ctx, devices, n.idle)
 	if err != nil {
 		return err

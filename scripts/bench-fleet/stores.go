@@ -12,6 +12,7 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet/series"
+	"warren/internal/retry"
 )
 
 const (
@@ -99,7 +100,7 @@ func (r *result) month(ctx context.Context, s *subject) (err error) {
 	// The history is now written out as blocks.
 	for waited, cpu := 0, -time.Second; waited < 15 && s.cpu()-cpu > 20*time.Millisecond; waited++ {
 		cpu = s.cpu()
-		sleep(ctx, time.Second)
+		retry.Pause(ctx, time.Second)
 	}
 	if err := s.holds(ctx, minutes); err != nil {
 		return err
@@ -126,7 +127,7 @@ func (r *result) steady(ctx context.Context, s *subject) (err error) {
 	r.backlogRate = float64(r.devices*seriesPerDevice*r.backlog) / time.Since(start).Seconds()
 	start, cpu := time.Now(), s.cpu()
 	err = r.eachDevice(ctx, func(i int) error {
-		sleep(ctx, time.Until(start.Add(r.minute*time.Duration(i+1)/time.Duration(r.devices))))
+		retry.Pause(ctx, time.Until(start.Add(r.minute*time.Duration(i+1)/time.Duration(r.devices))))
 		if i%(r.devices/6+1) == 0 {
 			if err := s.announce(ctx, r.devices, fleetv1.Presence_PRESENCE_ONLINE); err != nil {
 				return err
@@ -164,7 +165,7 @@ func (s *subject) holds(ctx context.Context, readings int) (err error) {
 		if err != nil || strings.Contains(answer, fmt.Sprintf(`"%d"]`, readings)) {
 			return err
 		}
-		sleep(ctx, time.Second)
+		retry.Pause(ctx, time.Second)
 	}
 	return fmt.Errorf("%d readings were sent, but their count is %s", readings, answer)
 }
@@ -185,11 +186,4 @@ func (s *subject) median(ctx context.Context, path string) (float64, error) {
 	}
 	slices.Sort(took)
 	return took[repeats/2], nil
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
 }

@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"warren/internal/retry"
 	"warren/scripts/benchmesh"
 )
 
@@ -56,7 +57,7 @@ func (o *office) measure(ctx context.Context, idle time.Duration) error {
 		row("from starting `msiexec` with an invite to a command answered in a terminal", time.Since(began).Seconds(), 1, "s", 10)
 
 	fmt.Printf("wine: watching the idle service for %s\n", min(settle, idle)+idle)
-	sleep(ctx, min(settle, idle))
+	retry.Pause(ctx, min(settle, idle))
 	pids := [2]int{service(), process("wineserver")}
 	var used [2]time.Duration
 	var memory float64
@@ -86,7 +87,7 @@ func (o *office) measure(ctx context.Context, idle time.Duration) error {
 			}
 		}
 		if look < looks {
-			sleep(ctx, idle/looks)
+			retry.Pause(ctx, idle/looks)
 		}
 	}
 	rows += row("idle service, highest resident memory in "+idle.String(), memory, 1, "MB", 60) +

@@ -17,6 +17,7 @@ import (
 	"strings"
 	"time"
 
+	"warren/internal/retry"
 	"warren/internal/waittest"
 )
 
@@ -259,7 +260,7 @@ func process(words string) int {
 
 // until repeats a check until it passes.
 func until(ctx context.Context, what string, check func() error) error {
-	for end := time.Now().Add(patience); ; sleep(ctx, 100*time.Millisecond) {
+	for end := time.Now().Add(patience); ; retry.Pause(ctx, 100*time.Millisecond) {
 		err := check()
 		if err == nil {
 			return nil
@@ -267,13 +268,6 @@ func until(ctx context.Context, what string, check func() error) error {
 		if ctx.Err() != nil || time.Now().After(end) {
 			return fmt.Errorf("waited in vain until %s: %w", what, err)
 		}
-	}
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
 	}
 }
 
