@@ -10,5 +10,7 @@
 // depends on the verbs and the version alone, so that packages can be built
 // again bit for bit.
 //
-// Hidden verbs and flags are left out. Nothing is read from the system.
+// On the one page, flags that many verbs have in common are explained once, and
+// linked from the others. Hidden verbs and flags are left out. Nothing is read
+// from the system.
 package manual

@@ -3,6 +3,7 @@ package manual
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -13,16 +14,17 @@ func Markdown(root *cobra.Command) []byte {
 	var b bytes.Buffer
 	w := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
 	w("# All commands")
-	w("\nThe help text of every command, written by the program itself. [The command line](cli.md) explains the state folder, exit codes and JSON output.")
+	w("\nThe help text of every command, written by the program itself. [The command line](cli.md) has the conventions, exit codes and JSON output.")
 	w("\n`%s`\n", synopsis(root))
 	markdownFlags(&b, flags(root.PersistentFlags()))
 	group := ""
-	for _, c := range All(root)[1:] {
+	verbs := All(root)[1:]
+	for i, c := range verbs {
 		if g := c.GroupID; g != "" && g != group {
 			group = g
 			w("\n## %s", group)
 		}
-		w("\n### %s\n", strings.TrimPrefix(c.CommandPath(), root.Name()+" "))
+		w("\n### %s\n", heading(c))
 		w("`%s`", synopsis(c))
 		for _, p := range paragraphs(long(c)) {
 			if shown(p) {
@@ -30,15 +32,48 @@ func Markdown(root *cobra.Command) []byte {
 			}
 			w("\n%s", p)
 		}
-		if list := flags(c.NonInheritedFlags()); len(list) > 0 {
+		own, shared, earlier := split(c, verbs[:i])
+		if len(own) > 0 {
 			w("")
-			markdownFlags(&b, list)
+			markdownFlags(&b, own)
+		}
+		if earlier != nil {
+			w("\nAs for [%s](#%s): `%s`.", heading(earlier), strings.ReplaceAll(heading(earlier), " ", "-"), strings.Join(shared, "`, `"))
 		}
 		if c.Example != "" {
 			w("\n```\n%s\n```", example(c))
 		}
 	}
 	return b.Bytes()
+}
+
+func heading(cmd *cobra.Command) string {
+	return strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name()+" ")
+}
+
+// worthALink is the number of equal flags from which a link replaces their rows.
+const worthALink = 10
+
+// split finds the first of the verbs before cmd that has many of its flags with
+// the same text, as all verbs that start a job do. It returns the flags that
+// still need a row, the names of the others, and that verb, or nil.
+func split(cmd *cobra.Command, before []*cobra.Command) (own []flag, shared []string, earlier *cobra.Command) {
+	all := flags(cmd.NonInheritedFlags())
+	for _, other := range before {
+		theirs := flags(other.NonInheritedFlags())
+		own, shared = nil, nil
+		for _, f := range all {
+			if slices.Contains(theirs, f) {
+				shared = append(shared, "--"+f.name)
+			} else {
+				own = append(own, f)
+			}
+		}
+		if len(shared) >= worthALink {
+			return own, shared, other
+		}
+	}
+	return all, nil, nil
 }
 
 func markdownFlags(b *bytes.Buffer, list []flag) {

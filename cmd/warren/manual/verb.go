@@ -35,7 +35,7 @@ func below(cmd *cobra.Command) []*cobra.Command {
 }
 
 // flag is one option as it is written and what it does.
-type flag struct{ written, usage string }
+type flag struct{ name, written, usage string }
 
 // flags are those of cmd alone, or those that all verbs share.
 func flags(set *pflag.FlagSet) []flag {
@@ -55,7 +55,7 @@ func flags(set *pflag.FlagSet) []flag {
 		if d := f.DefValue; d != "" && d != "false" && d != "[]" && d != "0" && d != "0s" && !strings.Contains(usage, "default") {
 			usage += " (default " + d + ")"
 		}
-		out = append(out, flag{written, usage})
+		out = append(out, flag{f.Name, written, usage})
 	})
 	return out
 }
