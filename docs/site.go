@@ -7,6 +7,8 @@ import (
 	"html"
 	"io/fs"
 	"net/http"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -24,10 +26,52 @@ const Root = "/docs/"
 //go:embed *.md site pictures
 var files embed.FS
 
-// pages are those of the manual, in the order people need them; the first is
-// Root itself. What else lies here is for who builds warren.
+// part is a group of pages, such as Guides.
+type part struct {
+	title string
+	pages []string // without .md
+}
+
+// parts reads the manual's one list of pages, index.md: each of its sections is
+// a part, and each item that begins with a link is a page. The other files of
+// this folder are for developers.
+func parts() []part {
+	index, err := files.ReadFile("index.md")
+	if err != nil {
+		panic(err)
+	}
+	item := regexp.MustCompile(`(?m)^- \[[^]]+\]\(([a-z-]+)\.md\)`)
+	var out []part
+	for _, section := range strings.Split(string(index), "\n## ")[1:] {
+		title, items, _ := strings.Cut(section, "\n")
+		p := part{title: title}
+		for _, m := range item.FindAllStringSubmatch(items, -1) {
+			p.pages = append(p.pages, m[1])
+		}
+		out = append(out, p)
+	}
+	return out
+}
+
+// pages are the index, which is Root itself, and the pages that it lists.
 func pages() []string {
-	return []string{"index", "start", "windows", "console", "monitoring", "alerts", "sleep", "byod", "terminals", "desktop", "files", "forwards", "ssh", "jobs", "scripts", "patches", "updates", "names", "gateways", "policy", "cli", "verbs", "security", "troubleshooting", "features", "benchmarks", "benchmarks-sessions", "benchmarks-desktop", "benchmarks-fleet", "benchmarks-gateways", "benchmarks-jobs"}
+	out := []string{"index"}
+	for _, p := range parts() {
+		out = append(out, p.pages...)
+	}
+	return out
+}
+
+// moved gives the address of what used to be a page of its own at path.
+func moved(path string) (string, bool) {
+	section, ok := map[string]string{
+		Root + "benchmarks-sessions": "terminals-copies-and-forwards",
+		Root + "benchmarks-desktop":  "remote-desktop",
+		Root + "benchmarks-fleet":    "monitoring",
+		Root + "benchmarks-gateways": "gateways",
+		Root + "benchmarks-jobs":     "jobs",
+	}[path]
+	return Root + "benchmarks#" + section, ok
 }
 
 const policy = "default-src 'none'; style-src 'self'; img-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
@@ -60,6 +104,10 @@ func (s *site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.Method != http.MethodGet && r.Method != http.MethodHead {
 		h.Set("Allow", "GET, HEAD")
 		http.Error(w, "the manual is there to be read", http.StatusMethodNotAllowed)
+		return
+	}
+	if to, ok := moved(r.URL.EscapedPath()); ok {
+		http.Redirect(w, r, to, http.StatusFound)
 		return
 	}
 	s.once.Do(func() { s.body = render() })
@@ -101,22 +149,22 @@ func render() map[string][]byte {
 		"<th></th>", "<td></td>",
 	)
 	var all []page
-	var site []link
-	for _, name := range pages() {
+	names, links := pages(), map[string]link{}
+	for _, name := range names {
 		source, err := files.ReadFile(name + ".md")
 		if err != nil {
 			panic(err)
 		}
 		tree := md.Parser().Parse(text.NewReader(source))
 		p := page{Path: pathOf(name), Title: name}
-		p.shape(tree, source)
+		p.shape(tree, source, names)
 		var b bytes.Buffer
 		if err := md.Renderer().Render(&b, source, tree); err != nil {
 			panic(err)
 		}
 		p.Body = reachable.Replace(b.String()) // our own text; HTML in it is left out
 		all = append(all, p)
-		site = append(site, link{p.Path, p.Title})
+		links[name] = link{p.Path, p.Title}
 	}
 	style, err := files.ReadFile("site/style.css")
 	if err != nil {
@@ -129,22 +177,37 @@ func render() map[string][]byte {
 			panic(err)
 		}
 	}
+	groups := parts()
 	for _, p := range all {
-		out[p.Path] = []byte(p.in(string(frame), site))
+		out[p.Path] = []byte(p.in(string(frame), navigation(groups, links, p.Path)))
 	}
 	return out
 }
 
 // in is a page in its frame. There is no template: with package reflect's way
 // to methods by name the linker keeps them all.
-func (p page) in(frame string, pages []link) string {
+func (p page) in(frame, navigation string) string {
 	sections := ""
 	if len(p.Sections) > 0 {
 		sections = "<details class=\"sections\">\n<summary>On this page</summary>\n" + list(p.Sections, "") + "</details>\n"
 	}
 	return strings.NewReplacer(
-		"{{.Title}}", html.EscapeString(p.Title), "{{.Pages}}", list(pages, p.Path), "{{.Sections}}", sections, "{{.Body}}", p.Body,
+		"{{.Title}}", html.EscapeString(p.Title), "{{.Pages}}", navigation, "{{.Sections}}", sections, "{{.Body}}", p.Body,
 	).Replace(frame)
+}
+
+// navigation lists the index, then the pages of each part under its title.
+func navigation(groups []part, links map[string]link, here string) string {
+	var b strings.Builder
+	b.WriteString(list([]link{links["index"]}, here))
+	for _, g := range groups {
+		var own []link
+		for _, name := range g.pages {
+			own = append(own, links[name])
+		}
+		fmt.Fprintf(&b, "<p class=\"part\">%s</p>\n%s", html.EscapeString(g.title), list(own, here))
+	}
+	return b.String()
 }
 
 func list(links []link, here string) string {
@@ -162,7 +225,7 @@ func list(links []link, here string) string {
 }
 
 func pathOf(name string) string {
-	if name == pages()[0] {
+	if name == "index" {
 		return Root
 	}
 	return Root + name
@@ -170,7 +233,7 @@ func pathOf(name string) string {
 
 // shape reads title and sections off a page, and turns its links into those of
 // the site.
-func (p *page) shape(tree ast.Node, source []byte) {
+func (p *page) shape(tree ast.Node, source []byte, names []string) {
 	var words []*ast.Link
 	// The walker never fails.
 	_ = ast.Walk(tree, func(n ast.Node, entering bool) (ast.WalkStatus, error) {
@@ -189,7 +252,7 @@ func (p *page) shape(tree ast.Node, source []byte) {
 				}
 			}
 		case *ast.Link:
-			if to, ok := target(string(n.Destination)); ok {
+			if to, ok := target(string(n.Destination), names); ok {
 				n.Destination = []byte(to)
 			} else {
 				words = append(words, n)
@@ -207,21 +270,19 @@ func (p *page) shape(tree ast.Node, source []byte) {
 
 // target is where a link leads on the site; not ok is to a file that is not
 // part of it.
-func target(to string) (string, bool) {
+func target(to string, names []string) (string, bool) {
 	if strings.HasPrefix(to, "https://") || strings.HasPrefix(to, "#") {
 		return to, true
 	}
 	file, fragment, found := strings.Cut(to, "#")
-	for _, name := range pages() {
-		if file == name+".md" {
-			to = pathOf(name)
-			if found {
-				to += "#" + fragment
-			}
-			return to, true
-		}
+	name, ok := strings.CutSuffix(file, ".md")
+	if !ok || !slices.Contains(names, name) {
+		return "", false
 	}
-	return "", false
+	if found {
+		return pathOf(name) + "#" + fragment, true
+	}
+	return pathOf(name), true
 }
 
 // plain is the text of a node without marks.

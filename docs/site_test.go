@@ -80,8 +80,8 @@ func TestEveryLinkLeadsSomewhere(t *testing.T) {
 	}
 }
 
-// TestEveryPageIsShown: a page that somebody adds is part of the site, or named
-// here as none.
+// TestEveryPageIsShown: a page that somebody adds is listed in index.md, or
+// named here as none.
 func TestEveryPageIsShown(t *testing.T) {
 	t.Parallel()
 	found, err := files.ReadDir(".")
@@ -91,7 +91,51 @@ func TestEveryPageIsShown(t *testing.T) {
 	for _, e := range found {
 		name, ok := strings.CutSuffix(e.Name(), ".md")
 		if ok && !slices.Contains([]string{"DESIGN", "architecture"}, name) && !slices.Contains(pages(), name) {
-			t.Errorf("%s is no page of the site", e.Name())
+			t.Errorf("%s is no page of the site; try: list it in index.md", e.Name())
+		}
+	}
+}
+
+// TestNavigationFollowsTheIndex: every page shows the four parts, and each page
+// once, in the order of index.md.
+func TestNavigationFollowsTheIndex(t *testing.T) {
+	t.Parallel()
+	var titles []string
+	want := []string{Root}
+	for _, p := range parts() {
+		titles, want = append(titles, p.title), append(want, p.title)
+		for _, name := range p.pages {
+			if slices.Contains(want, Root+name) {
+				t.Errorf("index.md lists %s twice", name)
+			}
+			want = append(want, Root+name)
+		}
+	}
+	if !slices.Equal(titles, []string{"Start", "Guides", "Reference", "Operations"}) {
+		t.Errorf("the parts are %q", titles)
+	}
+	_, body := ask(t, http.MethodGet, "/docs/policy")
+	_, nav, _ := strings.Cut(body, `<div class="all">`)
+	nav, _, _ = strings.Cut(nav, "</div>")
+	var got []string
+	for _, m := range regexp.MustCompile(`href="([^"]*)"|class="part">([^<]*)`).FindAllStringSubmatch(nav, -1) {
+		got = append(got, m[1]+m[2])
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("the navigation has %q, want %q", got, want)
+	}
+}
+
+// TestEarlierAddressesWork: a bookmark of a page that has become a section leads
+// to that section.
+func TestEarlierAddressesWork(t *testing.T) {
+	t.Parallel()
+	all := render()
+	for _, name := range []string{"sessions", "desktop", "fleet", "gateways", "jobs"} {
+		w, _ := ask(t, http.MethodGet, "/docs/benchmarks-"+name)
+		path, section, _ := strings.Cut(w.Header().Get("Location"), "#")
+		if w.Code != http.StatusFound || !strings.Contains(string(all[path]), `<h2 id="`+section+`"`) {
+			t.Errorf("benchmarks-%s: %d to %q", name, w.Code, w.Header().Get("Location"))
 		}
 	}
 }
@@ -133,6 +177,7 @@ func TestNothingElseIsShown(t *testing.T) {
 	for _, path := range []string{
 		"/", "/docs", "/docs//", "/docs/start/", "/docs/START", "/docs/start.md", "/docs/DESIGN", "/docs/%73tart", "/docs/../docs/start2",
 		"/docs/site/frame.html", "/docs/start%2f", "/docs/start;x", "/docs/..%2fgo.mod", "/docs/index", "/start",
+		"/docs/dev/wine", "/docs/measured/general",
 	} {
 		if w, body := ask(t, http.MethodGet, path); w.Code != http.StatusNotFound || strings.Contains(body, "<h1") {
 			t.Errorf("%s: %d", path, w.Code)

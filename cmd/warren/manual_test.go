@@ -3,8 +3,10 @@ package main
 import (
 	"bytes"
 	"flag"
+	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -14,6 +16,7 @@ import (
 
 	"warren/cmd/warren/manual"
 	"warren/internal/needtest"
+	"warren/node/fault"
 )
 
 var update = flag.Bool("update", false, "write docs/verbs.md anew")
@@ -37,55 +40,137 @@ func TestVerbsPage(t *testing.T) {
 	}
 }
 
-// TestCommandLinePage: docs/cli.md, written by hand, knows each verb and each
-// flag in the section of its verb, and no flag that there is not.
+// TestVerbsPageHasEveryFlag: where the page links to the flags of another verb, it
+// still names them, and that verb explains them in the same words.
+func TestVerbsPageHasEveryFlag(t *testing.T) {
+	t.Parallel()
+	root := newRoot(standard())
+	sections := sectionsOf(string(manual.Markdown(root)))
+	links := 0
+	for _, cmd := range manual.All(root)[1:] {
+		_, body := section(cmd, sections)
+		link := regexp.MustCompile(`(?m)^As for \[(.+)\]\(.*$`).FindStringSubmatch(body)
+		cmd.NonInheritedFlags().VisitAll(func(f *pflag.Flag) {
+			row := regexp.MustCompile("(?m)^\\| `(-., )?--" + f.Name + "[ `]")
+			if f.Hidden || f.Name == "help" || row.MatchString(body) {
+				return
+			}
+			if link == nil || !strings.Contains(link[0], "`--"+f.Name+"`") || !row.MatchString(sections[link[1]]) {
+				t.Errorf("%s: nothing of --%s", cmd.CommandPath(), f.Name)
+				return
+			}
+			links++
+			other, _, _ := root.Find(strings.Fields(link[1]))
+			if theirs := other.Flag(f.Name); theirs.Usage != f.Usage || theirs.DefValue != f.DefValue {
+				t.Errorf("%s: --%s is not that of %s", cmd.CommandPath(), f.Name, link[1])
+			}
+		})
+	}
+	if links == 0 {
+		t.Error("the flags of jobs are repeated for each verb")
+	}
+}
+
+// TestCommandLinePage: docs/cli.md, written by hand, has each exit code, and says
+// of each verb what it prints with --json.
 func TestCommandLinePage(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile("../../docs/cli.md")
 	if err != nil {
 		t.Fatal(err)
 	}
+	for kind := fault.Internal; kind <= fault.Unavailable; kind++ {
+		if !regexp.MustCompile(fmt.Sprintf(`(?m)^\| %d \| %s`, int(kind), kind)).Match(text) {
+			t.Errorf("docs/cli.md does not explain exit code %d as %q", int(kind), kind)
+		}
+	}
+	root, sections := newRoot(standard()), sectionsOf(string(text))
+	// A section has a shape, links to the section that has it, or says that there is none.
+	shape := regexp.MustCompile(`\{"|\]\(#|no JSON`)
+	for _, cmd := range manual.All(root)[1:] {
+		if !cmd.Runnable() {
+			continue
+		}
+		name, body := section(cmd, sections)
+		if !shape.MatchString(body) {
+			t.Errorf("docs/cli.md has no JSON of %s", cmd.CommandPath())
+		}
+		named := regexp.MustCompile("`([a-z-]+ )*" + cmd.Name() + "[ `]")
+		if "warren "+name != cmd.CommandPath() && !named.MatchString(body) {
+			t.Errorf("docs/cli.md, %s: nothing of %s", name, cmd.CommandPath())
+		}
+	}
+	known := map[string]bool{"--help": true}
+	for _, cmd := range manual.All(root) {
+		for _, set := range []*pflag.FlagSet{cmd.Flags(), cmd.PersistentFlags()} {
+			set.VisitAll(func(f *pflag.Flag) { known["--"+f.Name] = true })
+		}
+	}
+	for _, f := range regexp.MustCompile("--[a-z][a-z-]+").FindAllString(string(text), -1) {
+		if !known[f] {
+			t.Errorf("docs/cli.md: there is no %s", f)
+		}
+	}
+	for name := range sections {
+		if _, rest, err := root.Find(strings.Fields(name)); name != "State folder" && (err != nil || len(rest) > 0) {
+			t.Errorf("docs/cli.md: there is no warren %s", name)
+		}
+	}
+}
+
+// TestManualNamesRealVerbs: each command line that the manual shows, in backquotes
+// or at the start of a line, has a verb and flags that exist.
+func TestManualNamesRealVerbs(t *testing.T) {
+	t.Parallel()
+	pages, err := filepath.Glob("../../docs/*.md")
+	if err != nil || len(pages) == 0 {
+		t.Fatalf("%d pages: %v", len(pages), err)
+	}
+	root := newRoot(standard())
+	line := regexp.MustCompile("(?m)`(?:sudo )?warren ([a-z][^`\n]*)`|^ *(?:\\$ |sudo )warren ([a-z].*)$|^ *warren ([a-z][^.\n]*--.*)$")
+	for _, page := range pages {
+		text, err := os.ReadFile(page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, m := range line.FindAllStringSubmatch(string(text), -1) {
+			own, _, _ := strings.Cut(m[1]+m[2]+m[3], " -- ")
+			own, _, _ = strings.Cut(own, " | ")
+			own, _, _ = strings.Cut(own, " && warren ")
+			words := strings.Fields(own)
+			if words[0] == "hold-terminals" || words[0] == "host-terminal" { // helper processes, not verbs
+				continue
+			}
+			cmd, _, err := root.Find(words)
+			if err != nil || cmd == root {
+				t.Errorf("%s: there is no warren %s", filepath.Base(page), words[0])
+				continue
+			}
+			for _, word := range words {
+				name, isFlag := strings.CutPrefix(word, "--")
+				if name, _, _ = strings.Cut(name, "="); isFlag && name != "help" && cmd.Flag(name) == nil {
+					t.Errorf("%s: %s has no --%s", filepath.Base(page), cmd.CommandPath(), name)
+				}
+			}
+		}
+	}
+}
+
+// sectionsOf gives the text under each heading of the third level, by each of the
+// names in that heading.
+func sectionsOf(page string) map[string]string {
 	sections := map[string]string{}
-	for part := range strings.SplitSeq(string(text), "\n### ") {
+	for _, part := range strings.Split(page, "\n### ")[1:] {
 		heading, body, _ := strings.Cut(part, "\n")
 		body, _, _ = strings.Cut(body, "\n## ")
 		for name := range strings.SplitSeq(heading, ", ") {
 			sections[name] = body
 		}
 	}
-	written := regexp.MustCompile("--[a-z][a-z-]+")
-	all := map[string]bool{"--help": true}
-	for _, cmd := range manual.All(newRoot(standard())) {
-		for _, set := range []*pflag.FlagSet{cmd.Flags(), cmd.PersistentFlags()} {
-			set.VisitAll(func(f *pflag.Flag) { all["--"+f.Name] = true })
-		}
-		if !cmd.HasParent() || len(cmd.Commands()) > 0 && !cmd.Runnable() {
-			continue
-		}
-		name, body := section(cmd, sections)
-		if body == "" {
-			t.Errorf("docs/cli.md has no section on %s", cmd.CommandPath())
-			continue
-		}
-		if name != cmd.Name() && !strings.Contains(body, cmd.Name()) {
-			t.Errorf("docs/cli.md, %s: nothing of %s", name, cmd.CommandPath())
-		}
-		cmd.NonInheritedFlags().VisitAll(func(f *pflag.Flag) {
-			if !f.Hidden && f.Name != "help" && !strings.Contains(body, "--"+f.Name) {
-				t.Errorf("docs/cli.md, %s: nothing of --%s", cmd.CommandPath(), f.Name)
-			}
-		})
-	}
-	for name, body := range sections {
-		for _, f := range written.FindAllString(body, -1) {
-			if !all[f] {
-				t.Errorf("docs/cli.md, %s: there is no %s", name, f)
-			}
-		}
-	}
+	return sections
 }
 
-// section finds where docs/cli.md speaks of a verb: under its own name, or that of
+// section finds where a page speaks of a verb: under its own name, or that of
 // the nearest verb above it.
 func section(cmd *cobra.Command, sections map[string]string) (name, body string) {
 	words := strings.Fields(cmd.CommandPath())[1:]

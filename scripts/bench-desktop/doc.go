@@ -1,7 +1,7 @@
 //go:build linux
 
 // Command bench-desktop measures the desktop beside two VNC servers with noVNC
-// and writes docs/benchmarks-desktop.md.
+// and writes docs/measured/desktop.md.
 //
 //	make bench-desktop
 //

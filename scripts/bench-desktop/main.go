@@ -17,7 +17,7 @@ import (
 
 func main() {
 	warren := flag.String("warren", "bin/warren", "the program under test")
-	out := flag.String("out", "docs/benchmarks-desktop.md", "where the results go")
+	out := flag.String("out", "docs/measured/desktop.md", "where the results go")
 	rounds := flag.Int("rounds", 3, "how often each contender has its turn")
 	quick := flag.Bool("quick", false, "short turns, to try the bench itself")
 	only := flag.String("only", "", "one contender alone: warren")

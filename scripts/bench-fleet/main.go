@@ -24,7 +24,7 @@ func main() {
 	flag.StringVar(&o.only, "only", "", "one part, printed and not written: stores, search or nodes")
 	flag.DurationVar(&o.idle, "idle", 4*time.Minute, "how long idle devices are watched")
 	flag.StringVar(&o.program, "program", "bin/telemetry/"+runtime.GOARCH, "the telemetry program, as make build leaves it")
-	flag.StringVar(&o.out, "out", "docs/benchmarks-fleet.md", "the page to write")
+	flag.StringVar(&o.out, "out", "docs/measured/fleet.md", "the page to write")
 	flag.IntVar(&o.devices, "devices", 10_000, "simulated devices")
 	flag.IntVar(&o.backlog, "backlog", 120, "minutes of history that the program holds in the steady state")
 	flag.IntVar(&o.days, "days", 30, "days of one metric, at most 30")

@@ -27,19 +27,19 @@ var (
 )
 
 func general() suite {
-	return suite{"Benchmarks", "bench", "docs/benchmarks.md", generalMethod, 7, generalSteps()}
+	return suite{"Benchmarks", "bench", "docs/measured/general.md", generalMethod, 7, generalSteps()}
 }
 
 func sessions() suite {
-	return suite{"Benchmarks of terminals, copies and forwards", "bench-sessions", "docs/benchmarks-sessions.md", sessionsMethod, 5, sessionSteps()}
+	return suite{"Benchmarks of terminals, copies and forwards", "bench-sessions", "docs/measured/sessions.md", sessionsMethod, 5, sessionSteps()}
 }
 
 func gateways() suite {
-	return suite{"Benchmarks of gateways", "bench-gateways", "docs/benchmarks-gateways.md", gatewaysMethod, 5, gatewaySteps()}
+	return suite{"Benchmarks of gateways", "bench-gateways", "docs/measured/gateways.md", gatewaysMethod, 5, gatewaySteps()}
 }
 
 func jobs() suite {
-	return suite{"Benchmarks of jobs", "bench-jobs", "docs/benchmarks-jobs.md", jobsMethod, 7, jobSteps()}
+	return suite{"Benchmarks of jobs", "bench-jobs", "docs/measured/jobs.md", jobsMethod, 7, jobSteps()}
 }
 
 func generalSteps() []step {

@@ -14,7 +14,7 @@
 //
 // The steps are in steps.go. Each but the first and the last finds the machine installed
 // and online, and leaves it so. They wait for conditions and judge no clock. With
-// -figures the program measures instead, and writes the figures into docs/windows.md.
+// -figures the program measures instead, and writes the figures into docs/measured/wine.md.
 //
 // Without Wine, the tools that make installers or the right to make namespaces, -short
 // says what it skips. With CI=true that is a failure.

@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	page    = "docs/windows.md"
-	heading = "\n## Figures\n"
+	figuresPage = "docs/measured/wine.md"
+	heading     = "\n## Figures\n"
 	// rowsFile carries the figures out of the namespaces.
 	rowsFile = "figures.md"
 	// settle is how long a node gets to finish starting before it counts as idle.
@@ -155,10 +155,10 @@ func publish(ctx context.Context, dir string) error {
 		"| what | under Wine | target |\n|---|---|---|\n%s\n%s",
 		time.Now().Format(time.DateOnly), processor, runtime.NumCPU(), name, runtime.Version(), text(filepath.Join(dir, rowsFile)), desktop)
 	fmt.Print(section)
-	before, rest, ok := strings.Cut(text(page), heading)
+	before, rest, ok := strings.Cut(text(figuresPage), heading)
 	_, after, more := strings.Cut(rest, "\n## ")
 	if !ok || !more {
-		return fmt.Errorf("%s has no section of figures before another section", page)
+		return fmt.Errorf("%s has no section of figures before another section", figuresPage)
 	}
-	return os.WriteFile(page, []byte(before+heading+section+"\n## "+after+"\n"), 0o644)
+	return os.WriteFile(figuresPage, []byte(before+heading+section+"\n## "+after+"\n"), 0o644)
 }

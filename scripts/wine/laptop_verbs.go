@@ -71,6 +71,9 @@ func (l *laptop) try(ctx context.Context, u use) error {
 // verbsPage is written from the program's help, and has a heading for each verb.
 const verbsPage = "docs/verbs.md"
 
+// page is the manual of Windows, which lists the verbs that do not work there.
+const page = "docs/windows.md"
+
 // missed names the verbs that the laptop has not run, and the refusals that its manual lacks.
 func (l *laptop) missed() (failed error) {
 	var verbs []string

@@ -41,7 +41,7 @@ func main() {
 		return err
 	})
 	list := flag.Bool("list", false, "name the steps")
-	flag.BoolVar(&o.figures, "figures", false, "measure, and write the figures into "+page)
+	flag.BoolVar(&o.figures, "figures", false, "measure, and write the figures into "+figuresPage)
 	flag.DurationVar(&o.idle, "idle", 4*time.Minute, "how long -figures watches the idle service")
 	flag.StringVar(&o.inside, "inside", "", "the `folder` of the installers; the program passes it to itself")
 	flag.Parse()
