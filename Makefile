@@ -230,27 +230,27 @@ cross: $(TOOLS) ## compile for the other systems, and lint what is for Windows
 demo: packages build ## a whole mesh on this machine, until Ctrl-C
 	bin/warren demo
 
-bench: build ## measure beside OpenSSH and wireguard-go, write docs/benchmarks.md
+bench: build ## measure beside OpenSSH and wireguard-go, write docs/measured/general.md
 	@scripts/setup.sh base bench
 	$(NO_UPDATES) go run ./scripts/bench $(BENCH)
 
-bench-sessions: build ## terminals, copies and forwards beside OpenSSH, as root; write docs/benchmarks-sessions.md
+bench-sessions: build ## terminals, copies and forwards beside OpenSSH, as root; write docs/measured/sessions.md
 	@scripts/setup.sh base bench
 	$(NO_UPDATES) go run ./scripts/bench -sessions $(BENCH)
 
-bench-gateways: build ## subnet routes beside Tailscale, fail-over, names, phones, as root; write docs/benchmarks-gateways.md
+bench-gateways: build ## subnet routes beside Tailscale, fail-over, names, phones, as root; write docs/measured/gateways.md
 	@scripts/setup.sh base gateways lab
 	$(NO_UPDATES) go run ./scripts/bench -gateways $(BENCH)
 
-bench-jobs: build ## a command on many machines beside parallel ssh and Ansible, write docs/benchmarks-jobs.md
+bench-jobs: build ## a command on many machines beside parallel ssh and Ansible, write docs/measured/jobs.md
 	@scripts/setup.sh base bench jobs-bench
 	$(NO_UPDATES) go run ./scripts/bench -jobs $(BENCH)
 
-bench-desktop: build ## the desktop beside VNC servers with noVNC, write docs/benchmarks-desktop.md
+bench-desktop: build ## the desktop beside VNC servers with noVNC, write docs/measured/desktop.md
 	@scripts/setup.sh base e2e desktop-bench
 	go run ./scripts/bench-desktop $(BENCH)
 
-bench-fleet: build ## telemetry beside Prometheus and VictoriaMetrics, write docs/benchmarks-fleet.md
+bench-fleet: build ## telemetry beside Prometheus and VictoriaMetrics, write docs/measured/fleet.md
 	@scripts/setup.sh base fleet
 	go run ./scripts/bench-fleet $(BENCH)
 
