@@ -69,6 +69,7 @@ that will fire if the condition lasts, and those resolved in the last day.`,
 	}
 	cmd.Flags().StringVar(&device, "device", "", "only the alerts of this device")
 	cmd.Flags().BoolVar(&active, "active", false, "leave out resolved alerts")
+	a.completeFlag(cmd, "device", devices)
 	cmd.AddCommand(newAlertsAck(a), newAlertsSilence(a), newAlertsMaintenance(a), newAlertsSilences(a), newAlertsRules(a), newAlertsNotify(a))
 	return cmd
 }

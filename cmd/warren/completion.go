@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -78,83 +77,23 @@ func after(prefix string, w words) words {
 
 func groups(n *warrenv1.NamesResponse) []string { return n.GetGroups() }
 
-// verbWords are what each verb takes, in order; verbs that are not here and take
-// arguments take files.
-func verbWords() map[string][]words {
-	sources := both(technicians, devices, after("group:", groups), after("tag:", tags), oneOf("role:admin"))
-	targets := both(devices, after("tag:", tags), oneOf("role:controller", "role:gateway", "role:device", "role:technician"))
-	return map[string][]words{
-		"warren ping": {devices}, "warren device": {devices}, "warren shell": {devices}, "warren desktop": {devices}, "warren top": {devices},
-		"warren forward": {devices}, "warren socks": {devices}, "warren proxy": {devices},
-		"warren names":   {devices},
-		"warren sharing": {oneOf("on", "off")},
-		"warren revoke":  {both(devices, technicians)}, "warren technicians remove": {technicians},
-		"warren controllers add": {devices}, "warren controllers remove": {devices},
-		"warren query":          {oneOf(client.MetricNames()...)},
-		"warren policy explain": {sources, targets, oneOf("shell", "view", "control", "files", "forward", "run", "ping", "tcp:22", "udp:53", "icmp")},
+// completeArgs completes each argument of a command with the words of its place.
+// A command that sets no ValidArgsFunction completes file names.
+func (a *app) completeArgs(places ...words) cobra.CompletionFunc {
+	return func(cmd *cobra.Command, given []string, _ string) ([]string, cobra.ShellCompDirective) {
+		if len(given) >= len(places) {
+			return nil, cobra.ShellCompDirectiveNoFileComp
+		}
+		return places[len(given)](a.names(cmd.Context())), cobra.ShellCompDirectiveNoFileComp
 	}
 }
 
-func flagWords() map[string]map[string]words {
-	return map[string]map[string]words{
-		"warren top":             {"sort": oneOf(topOrders()...)},
-		"warren report":          {"format": oneOf("html", "csv")},
-		"warren report schedule": {"format": oneOf("html", "csv"), "every": oneOf("day", "week", "month")},
-		"warren gateway clients add": {
-			"gateway": devices, "tag": tags, "owner": technicians,
-		},
-		"warren invite": {
-			"role": oneOf("device", "gateway", "controller", "technician"), "tag": tags,
-		},
-		"warren process kill": {
-			"signal": oneOf("TERM", "KILL", "HUP", "INT", "QUIT", "USR1", "USR2", "STOP", "CONT"),
-		},
-		"warren job list": {"device": devices},
-
-		"warren patches": {"by": oneOf("machine", "update")}, "warren patches log": {"format": oneOf("table", "csv")},
-		"warren patches apply": {"reboot": oneOf("auto", "never")}, "warren patches undo": {"reboot": oneOf("auto", "never")},
-		"warren alerts":  {"device": devices},
-		"warren up":      {"tun": oneOf("auto", "kernel", "userspace"), "names": oneOf("auto", "resolved", "hosts", "off")},
-		"warren devices": {"count-by": countableFields},
-	}
-}
-
-// completes tells every verb below root what it takes.
-func (a *app) completes(root *cobra.Command) {
-	args, flags := verbWords(), flagWords()
-	var visit func(cmd *cobra.Command)
-	visit = func(cmd *cobra.Command) {
-		path := cmd.CommandPath()
-		if places, ok := args[path]; ok {
-			cmd.ValidArgsFunction = func(cmd *cobra.Command, given []string, _ string) ([]string, cobra.ShellCompDirective) {
-				if len(given) >= len(places) {
-					return nil, cobra.ShellCompDirectiveNoFileComp
-				}
-				return places[len(given)](a.names(cmd.Context())), cobra.ShellCompDirectiveNoFileComp
-			}
-		}
-		if slices.Contains(hostVerbs(), path) {
-			cmd.ValidArgsFunction = a.withHosts(cmd.ValidArgsFunction)
-		}
-		for flag, w := range flags[path] {
-			// The only error is a flag that is not there: a test completes each.
-			_ = cmd.RegisterFlagCompletionFunc(flag, func(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
-				return w(a.names(cmd.Context())), cobra.ShellCompDirectiveNoFileComp
-			})
-		}
-		for _, c := range cmd.Commands() {
-			visit(c)
-		}
-	}
-	visit(root)
-}
-
-// hostVerbs take an adopted host as their first argument.
-func hostVerbs() []string {
-	return []string{
-		"warren ping", "warren shell", "warren desktop", "warren forward", "warren socks", "warren proxy",
-		"warren gateway web", "warren gateway wake", "warren gateway forget-key",
-	}
+// completeFlag completes the value of a flag, which cmd must already have.
+func (a *app) completeFlag(cmd *cobra.Command, flag string, w words) {
+	// The only error is a flag that is not there: a test completes each.
+	_ = cmd.RegisterFlagCompletionFunc(flag, func(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
+		return w(a.names(cmd.Context())), cobra.ShellCompDirectiveNoFileComp
+	})
 }
 
 // withHosts adds the adopted hosts to what others completes, which may be nil.

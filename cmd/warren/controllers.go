@@ -72,8 +72,9 @@ func newControllersAdd(a *app) *cobra.Command {
 		Short: "Make a controller a voter",
 		Long: `Make a machine that joined with the role controller a voter. The command returns
 once the machine has caught up.`,
-		Example: "  warren controllers add hq-2",
-		Args:    exactArgs("NODE"),
+		Example:           "  warren controllers add hq-2",
+		Args:              exactArgs("NODE"),
+		ValidArgsFunction: a.completeArgs(devices),
 		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
 			r, err := c.Controllers.Add(ctx, &warrenv1.AddControllerRequest{Node: args[0]})
 			if err != nil {
@@ -110,8 +111,9 @@ func newControllersRemove(a *app) *cobra.Command {
 		Long: `Remove a controller for good, whether or not it is running. To replace a failed
 one, add the new one first. The machine stays in the mesh; warren revoke removes
 it from there too.`,
-		Example: "  warren controllers remove hq-1\n  warren controllers remove hq-1 --reason 'disk failed' --yes",
-		Args:    exactArgs("NODE"),
+		Example:           "  warren controllers remove hq-1\n  warren controllers remove hq-1 --reason 'disk failed' --yes",
+		Args:              exactArgs("NODE"),
+		ValidArgsFunction: a.completeArgs(devices),
 		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
 			req := &warrenv1.RemoveControllerRequest{Node: args[0], Reason: reason, DryRun: true}
 			r, err := c.Controllers.Remove(ctx, req)

@@ -26,8 +26,9 @@ If somebody at the device has to agree, they see your reason. Without --reason
 the page asks you for one first.
 
 DEVICE may be an adopted host that runs a VNC server.`,
-		Example: "  warren desktop kiosk-1\n  warren desktop kiosk-1 --view\n  warren desktop anna-laptop --reason \"the printer\"\n  warren desktop kiosk-1 --no-open",
-		Args:    exactArgs("DEVICE"),
+		Example:           "  warren desktop kiosk-1\n  warren desktop kiosk-1 --view\n  warren desktop anna-laptop --reason \"the printer\"\n  warren desktop kiosk-1 --no-open",
+		Args:              exactArgs("DEVICE"),
+		ValidArgsFunction: a.withHosts(a.completeArgs(devices)),
 		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
 			if err := checkReason(reason); err != nil {
 				return err

@@ -51,8 +51,9 @@ func newDevice(a *app) *cobra.Command {
 		Long: `Show what a machine is, how it is doing and what changed on it lately. The flags
 print lists instead, and --json prints everything. The inventory comes from the
 controllers, so it is there while the machine is off.`,
-		Example: "  warren device web-1\n  warren device web-1 --updates --services\n  warren device set web-1 --tag +prod",
-		Args:    exactArgs("DEVICE"),
+		Example:           "  warren device web-1\n  warren device web-1 --updates --services\n  warren device set web-1 --tag +prod",
+		Args:              exactArgs("DEVICE"),
+		ValidArgsFunction: a.completeArgs(devices),
 		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
 			wanted := slices.DeleteFunc(slices.Clone(lists), func(l deviceList) bool { return !l.wanted })
 			d, err := a.describe(ctx, c, args[0], a.json || len(wanted) > 0)

@@ -81,6 +81,7 @@ it. The command says how many were left out for that reason.`,
 	cmd.Flags().StringVar(&countBy, "count-by", "", "count by a field, such as site or os.version")
 	cmd.Flags().BoolVar(&health, "health", false, "show system, CPU, memory, fullest disk and updates")
 	cmd.Flags().BoolVar(&fields, "fields", false, "list the fields that expressions can use")
+	a.completeFlag(cmd, "count-by", countableFields)
 	return cmd
 }
 

@@ -43,7 +43,8 @@ the network or either node goes down.`,
   warren forward web-1 --remote 3000:localhost:3000
   warren forward office 5300:192.168.1.1:53/udp
   warren forward db-1 5432:localhost:5432 --keep`,
-		Args: upTo(math.MaxInt, "DEVICE", "[BIND:]PORT:HOST:PORT"),
+		Args:              upTo(math.MaxInt, "DEVICE", "[BIND:]PORT:HOST:PORT"),
+		ValidArgsFunction: a.withHosts(a.completeArgs(devices)),
 		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
 			if local && remote {
 				return fault.New(fault.Invalid, "-L and -R cannot be combined").Try("one warren forward for each direction")

@@ -77,6 +77,9 @@ The gateway has to be online, and the client has to reach its UDP port 51820.`,
 	f.StringVar(&to.text, "out", "", "write the configuration to this new file instead of printing it")
 	f.StringVar(&to.png, "png", "", "write the QR code to this new PNG file instead of drawing it")
 	f.BoolVar(&to.qr, "qr", false, "draw the QR code on stderr in any case")
+	a.completeFlag(cmd, "gateway", devices)
+	a.completeFlag(cmd, "tag", tags)
+	a.completeFlag(cmd, "owner", technicians)
 	return cmd
 }
 

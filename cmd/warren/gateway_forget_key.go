@@ -16,8 +16,9 @@ func newGatewayForgetKey(a *app) *cobra.Command {
 		Long: `Forget the SSH key that you accepted for an adopted host in the console, which
 then asks you to confirm the new one. warren shell uses your own known_hosts
 file instead: there, use ssh-keygen -R.`,
-		Example: "  warren gateway forget-key nas.paris",
-		Args:    exactArgs("HOST"),
+		Example:           "  warren gateway forget-key nas.paris",
+		Args:              exactArgs("HOST"),
+		ValidArgsFunction: a.withHosts(nil),
 		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
 			host, err := adoptedHost(ctx, c, args[0])
 			if err != nil {

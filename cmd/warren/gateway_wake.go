@@ -30,8 +30,9 @@ func newGatewayWake(a *app) *cobra.Command {
 		Long: `Have the gateways of a host's site send a Wake-on-LAN packet. They use the MAC
 address given to gateway adopt, or else the one that they last saw the host
 with. Any verb that the policy grants you on the host lets you wake it.`,
-		Example: "  warren gateway wake nas.paris\n  warren gateway wake nas.paris --wait && warren shell nas.paris",
-		Args:    exactArgs("HOST"),
+		Example:           "  warren gateway wake nas.paris\n  warren gateway wake nas.paris --wait && warren shell nas.paris",
+		Args:              exactArgs("HOST"),
+		ValidArgsFunction: a.withHosts(nil),
 	}
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, args []string) error {
 		if err := checkReason(reason); err != nil {

@@ -25,8 +25,9 @@ func newGatewayWeb(a *app) *cobra.Command {
 		Long: `Forward a loopback port to the web port of an adopted host, print its address
 and open it in your browser. The forward ends after 30 minutes without a
 connection. The policy has to grant you forward on the host.`,
-		Example: "  warren gateway web printer.paris\n  warren gateway web nas.paris --port 5001 --https --no-open",
-		Args:    exactArgs("HOST"),
+		Example:           "  warren gateway web printer.paris\n  warren gateway web nas.paris --port 5001 --https --no-open",
+		Args:              exactArgs("HOST"),
+		ValidArgsFunction: a.withHosts(nil),
 	}
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, args []string) error {
 		host, err := adoptedHost(ctx, c, args[0])

@@ -79,6 +79,8 @@ until you let it in with warren approve.`,
 	f.BoolVar(&req.NoApproval, "no-approval", false, "admit devices without approval")
 	f.BoolVar(&req.Admin, "admin", false, "with --role technician: also give the admin role")
 	f.BoolVar(&qr, "qr", false, "also show a QR code")
+	a.completeFlag(cmd, "role", oneOf("device", "gateway", "controller", "technician"))
+	a.completeFlag(cmd, "tag", tags)
 	return cmd
 }
 

@@ -62,6 +62,7 @@ What was started with warren run is among them.`,
 	cmd.Flags().StringVar(&req.Device, "device", "", "only the jobs of this device")
 	cmd.Flags().StringVar(&req.Alert, "alert", "", "only the remediations that the alert with this `ID` has started")
 	cmd.Flags().Uint32Var(&req.Limit, "last", 200, "the newest `N` jobs")
+	a.completeFlag(cmd, "device", devices)
 	return cmd
 }
 

@@ -31,8 +31,9 @@ func newNames(a *app) *cobra.Command {
 		Short: "List the mesh's DNS names, or look one up",
 		Long: `List the DNS names of the mesh's devices and adopted hosts, or look up one name
 or address. It also says how other programs on this machine resolve them.`,
-		Example: "  warren names\n  warren names printer.paris\n  warren names 198.18.0.20",
-		Args:    upTo(1),
+		Example:           "  warren names\n  warren names printer.paris\n  warren names 198.18.0.20",
+		Args:              upTo(1),
+		ValidArgsFunction: a.completeArgs(devices),
 		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
 			if len(args) == 1 && args[0] == "" {
 				return fault.New(fault.Invalid, "NAME is empty").Try("warren names")

@@ -89,6 +89,7 @@ Without one, every machine that you have access to is shown.`,
 		}),
 	}
 	cmd.Flags().StringVar(&by, "by", "machine", "one row for each machine, or for each update")
+	a.completeFlag(cmd, "by", oneOf("machine", "update"))
 	cmd.AddCommand(newPatchesApply(a), newPatchesUndo(a), newPatchesLog(a))
 	return cmd
 }

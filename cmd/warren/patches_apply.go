@@ -97,6 +97,7 @@ machine that needs a reboot is done only once it is back.`,
 	f.BoolVar(&removeOldKernels, "remove-old-kernels", false, "also remove the kernels that apt marks as removable, never the running one")
 	f.StringSliceVar(&packages, "package", nil, "only this `package`, as NAME or NAME=VERSION; repeatable")
 	f.StringSliceVar(&hold, "hold", nil, "leave packages that match this `pattern` as they are; repeatable")
+	a.completeFlag(cmd, "reboot", oneOf("auto", "never"))
 	return cmd
 }
 
@@ -136,5 +137,6 @@ version has converted is not converted back.`,
 	}
 	flags.add(cmd)
 	cmd.Flags().StringVar(&name, "job", "", "undo this `job`, by its id or name (default: the last that applied updates)")
+	a.completeFlag(cmd, "reboot", oneOf("auto", "never"))
 	return cmd
 }

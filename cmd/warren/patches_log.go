@@ -86,6 +86,7 @@ see "warren report changes".`,
 	}
 	cmd.Flags().StringVar(&since, "since", "30d", "start of the period: a duration ago or a time")
 	cmd.Flags().StringVar(&format, "format", "table", "table, or csv for a spreadsheet")
+	a.completeFlag(cmd, "format", oneOf("table", "csv"))
 	return cmd
 }
 

@@ -21,10 +21,11 @@ type pingJSON struct {
 func newPing(a *app) *cobra.Command {
 	var count uint32
 	cmd := &cobra.Command{
-		Use:     "ping DEVICE",
-		Short:   "Measure the round-trip time to a device or an adopted host",
-		Example: "  warren ping web-1\n  warren ping --count 5 fd12:3456:789a::1",
-		Args:    exactArgs("DEVICE"),
+		Use:               "ping DEVICE",
+		Short:             "Measure the round-trip time to a device or an adopted host",
+		Example:           "  warren ping web-1\n  warren ping --count 5 fd12:3456:789a::1",
+		Args:              exactArgs("DEVICE"),
+		ValidArgsFunction: a.withHosts(a.completeArgs(devices)),
 		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
 			if count == 0 || count > 100 {
 				return fault.New(fault.Invalid, "--count %d is not between 1 and 100", count).Try("--count 5")

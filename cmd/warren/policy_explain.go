@@ -25,6 +25,9 @@ type explainJSON struct {
 
 func newPolicyExplain(a *app) *cobra.Command {
 	var user string
+	sources := both(technicians, devices, after("group:", groups), after("tag:", tags), oneOf("role:admin"))
+	targets := both(devices, after("tag:", tags), oneOf("role:controller", "role:gateway", "role:device", "role:technician"))
+	verbs := oneOf("shell", "view", "control", "files", "forward", "run", "ping", "tcp:22", "udp:53", "icmp")
 	cmd := &cobra.Command{
 		Use:   "explain SRC DST VERB",
 		Short: "Explain why something is allowed or denied",
@@ -36,8 +39,9 @@ device, an exit, tag:NAME or role:NAME. Either may also be a route, a host such
 as printer.paris, or an address in a route. VERB is a verb such as shell, or a
 kind of packet: tcp:443, udp:53, icmp. The exit code is 0 whether the answer is
 yes or no.`,
-		Example: "  warren policy explain anna kiosk-1 shell --user root\n  warren policy explain tag:web db-1 tcp:5432\n  warren policy explain anna printer.paris tcp:631",
-		Args:    exactArgs("SRC", "DST", "VERB"),
+		Example:           "  warren policy explain anna kiosk-1 shell --user root\n  warren policy explain tag:web db-1 tcp:5432\n  warren policy explain anna printer.paris tcp:631",
+		Args:              exactArgs("SRC", "DST", "VERB"),
+		ValidArgsFunction: a.completeArgs(sources, targets, verbs),
 		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
 			r, err := c.Meaning.Explain(ctx, &warrenv1.ExplainRequest{Src: args[0], Dst: args[1], Verb: args[2], User: user})
 			if err != nil {

@@ -39,6 +39,7 @@ SELECTOR, output and exit codes are those of warren run.`,
 		Example: example,
 	})
 	kill.Flags().StringVarP(&signal, "signal", "s", "TERM", "TERM, KILL, HUP, INT, QUIT, USR1, USR2, STOP or CONT")
+	a.completeFlag(kill, "signal", oneOf("TERM", "KILL", "HUP", "INT", "QUIT", "USR1", "USR2", "STOP", "CONT"))
 	cmd.AddCommand(kill)
 	return cmd
 }

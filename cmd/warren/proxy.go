@@ -37,8 +37,9 @@ the host's own sshd instead, under the policy's verb shell.
 
 --port is the port that ssh was asked for. 22 is the same as no port, and any
 other is connected to like PORT.`,
-		Example: "  ssh -o ProxyCommand='warren proxy %h 22' web-1\n  echo PING | warren proxy web-1 cache.lan:6379\n  ssh -o ProxyCommand='warren proxy --port %p %h' -p 2222 web-1",
-		Args:    upTo(2, "DEVICE"),
+		Example:           "  ssh -o ProxyCommand='warren proxy %h 22' web-1\n  echo PING | warren proxy web-1 cache.lan:6379\n  ssh -o ProxyCommand='warren proxy --port %p %h' -p 2222 web-1",
+		Args:              upTo(2, "DEVICE"),
+		ValidArgsFunction: a.withHosts(a.completeArgs(devices)),
 	}
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, args []string) error {
 		device, hasPort := args[0], cmd.Flags().Changed("port")

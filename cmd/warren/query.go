@@ -30,7 +30,8 @@ func newQuery(a *app) *cobra.Command {
   warren query 'warren_disk_free_bytes{device="web-1"}' --since 7d
   warren query 'avg by (site) (warren_load5)' --since 1h --step 1m --json
   warren query '{device="web-1"}'`,
-		Args: exactArgs("PROMQL"),
+		Args:              exactArgs("PROMQL"),
+		ValidArgsFunction: a.completeArgs(oneOf(client.MetricNames()...)),
 		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
 			period, err := queryPeriod(since, step, time.Now())
 			if err != nil {

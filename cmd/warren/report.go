@@ -87,6 +87,7 @@ Without one, the report covers every machine that you have access to.`,
 	f.StringVar(&file, "out", "", "file to write, replacing it (default: standard output)")
 	f.StringVar(&since, "since", "30d", "start of the period for availability and changes: a duration ago or a time")
 	f.StringVar(&req.Timezone, "timezone", "", "time zone of an HTML report, such as Europe/Berlin (default: this machine's)")
+	a.completeFlag(cmd, "format", oneOf("html", "csv"))
 	cmd.AddCommand(newReportSchedule(a), newReportSchedules(a), newReportUnschedule(a))
 	return cmd
 }
@@ -183,6 +184,8 @@ time. Only admins can schedule reports.`,
 	f.StringVar(&req.At, "at", "07:00", "time of day")
 	f.StringVar(&req.Timezone, "timezone", "UTC", "time zone, such as Europe/Berlin")
 	f.StringVar(&req.Format, "format", "html", "html or csv")
+	a.completeFlag(cmd, "format", oneOf("html", "csv"))
+	a.completeFlag(cmd, "every", oneOf("day", "week", "month"))
 	return cmd
 }
 

@@ -34,8 +34,9 @@ return, they need a new invite.
 No controller is needed: the revocation applies on this machine at once and
 spreads from machine to machine. To remove this machine itself, use warren
 leave.`,
-		Example: "  warren revoke lost-laptop --reason 'stolen on the train'",
-		Args:    exactArgs("NODE or TECHNICIAN"),
+		Example:           "  warren revoke lost-laptop --reason 'stolen on the train'",
+		Args:              exactArgs("NODE or TECHNICIAN"),
+		ValidArgsFunction: a.completeArgs(both(devices, technicians)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if reason == "" {
 				return fault.New(fault.Invalid, "a revocation needs a reason").Try("warren revoke %s --reason TEXT", args[0])

@@ -112,7 +112,6 @@ Start here:
 	group("Sessions", newShell(a), newDesktop(a), newCp(a), newForward(a), newSocks(a), newForwards(a), newProxy(a), newSSHConfig(a), newSessions(a), newConsole(a))
 	group("Other", newDemo(a), newVersion(a), newCompletion(a), newManual(a))
 	root.SetHelpCommandGroupID("Other")
-	a.completes(root)
 	return root
 }
 

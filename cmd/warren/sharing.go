@@ -43,7 +43,8 @@ func newSharing(a *app) *cobra.Command {
 see the versions of its operating system and of warren, and whether disk
 encryption and the screen lock are on. With sharing off, they see only that you
 declined. Without an argument, the command shows what was sent and when.`,
-		Example: "  warren sharing\n  warren sharing off",
+		Example:           "  warren sharing\n  warren sharing off",
+		ValidArgsFunction: a.completeArgs(oneOf("on", "off")),
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 && args[0] != "on" && args[0] != "off" {
 				return fault.New(fault.Invalid, "sharing is on or off, not %q", args[0]).Try("warren sharing on, or warren sharing off")

@@ -58,7 +58,8 @@ through a gateway, with your keys and known hosts, and does not reconnect.`,
 		Example: "  warren shell web-1\n  warren shell web-1 --user deploy\n  warren shell web-1 -- uptime\n" +
 			"  warren shell web-1 -- sh -c 'cd /tmp && ls'\n  while read d; do warren shell -n $d -- uptime; done < names\n" +
 			"  warren shell --list\n  warren shell web-1 --resume 1a2b3c4d",
-		Args: f.checkArgs,
+		Args:              f.checkArgs,
+		ValidArgsFunction: a.withHosts(a.completeArgs(devices)),
 
 		DisableFlagsInUseLine: true,
 		RunE: func(cmd *cobra.Command, args []string) error {

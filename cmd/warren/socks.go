@@ -20,8 +20,9 @@ func newSocks(a *app) *cobra.Command {
 		Long: `Run a SOCKS5 proxy on this machine, like ssh -D. The device resolves names and
 makes the connections. The proxy has no password, and listens on localhost
 unless you give BIND. It runs until you press Ctrl-C.`,
-		Example: "  warren socks office 1080\n  curl --proxy socks5h://localhost:1080 http://printer.lan/",
-		Args:    socksArgs,
+		Example:           "  warren socks office 1080\n  curl --proxy socks5h://localhost:1080 http://printer.lan/",
+		Args:              socksArgs,
+		ValidArgsFunction: a.withHosts(a.completeArgs(devices)),
 		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
 			return a.forward(ctx, c, o, args[0], args[1:])
 		}),

@@ -157,10 +157,11 @@ func newTechniciansRemove(a *app) *cobra.Command {
 	var reason string
 	var dry bool
 	cmd := &cobra.Command{
-		Use:     "remove NAME",
-		Short:   "Remove a technician for good",
-		Example: "  warren technicians remove anna --reason 'left the firm'",
-		Args:    exactArgs("NAME"),
+		Use:               "remove NAME",
+		Short:             "Remove a technician for good",
+		Example:           "  warren technicians remove anna --reason 'left the firm'",
+		Args:              exactArgs("NAME"),
+		ValidArgsFunction: a.completeArgs(technicians),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.revoke(cmd, &warrenv1.RevokeRequest{Target: args[0], Reason: reason, Technician: true}, dry)
 		},

@@ -31,8 +31,9 @@ func newTop(a *app) *cobra.Command {
 The device answers directly, so this works without controllers.
 
 On a terminal, type the first letter of a column to sort by it, and q to quit.`,
-		Example: "  warren top web-1\n  warren top web-1 --sort memory --limit 5 --count 1\n  warren top web-1 --json | jq .cpu.used_ratio",
-		Args:    exactArgs("DEVICE"),
+		Example:           "  warren top web-1\n  warren top web-1 --sort memory --limit 5 --count 1\n  warren top web-1 --json | jq .cpu.used_ratio",
+		Args:              exactArgs("DEVICE"),
+		ValidArgsFunction: a.completeArgs(devices),
 		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
 			if !slices.Contains(topOrders(), o.sort) {
 				return fault.New(fault.Invalid, "cannot sort by %q", o.sort).Try("--sort with one of %s", orders)
@@ -51,6 +52,7 @@ On a terminal, type the first letter of a column to sort by it, and q to quit.`,
 	cmd.Flags().StringVar(&o.sort, "sort", "cpu", "order of the processes: "+orders)
 	cmd.Flags().Uint32VarP(&o.count, "count", "c", 0, "print this many readings and stop")
 	cmd.Flags().Uint32Var(&o.limit, "limit", 100, "list at most this many processes")
+	a.completeFlag(cmd, "sort", oneOf(topOrders()...))
 	return cmd
 }
 

@@ -64,6 +64,8 @@ creates one, provided it runs in a terminal or with --console.`,
 	f.StringArrayVar(&given.WatchBackups, "watch-backups", nil, "report how old the newest of these files is: a path or pattern; repeatable")
 	f.BoolVar(&debug, "debug", false, "log more")
 	f.BoolVar(&asService, "service", false, "run under the service manager of Windows; warren install sets this")
+	a.completeFlag(cmd, "tun", oneOf("auto", "kernel", "userspace"))
+	a.completeFlag(cmd, "names", oneOf("auto", "resolved", "hosts", "off"))
 	return cmd
 }
 
