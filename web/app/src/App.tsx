@@ -5,6 +5,8 @@ import { line } from "./api/watch";
 import { later } from "./lib/later";
 import { pageOf, useRoute } from "./lib/router";
 import { useStore } from "./lib/store";
+import { Desktop } from "./pages/later";
+import { Overview } from "./pages/overview/Overview";
 import { useText } from "./text";
 import { Alone } from "./ui/Alone";
 import { Frame } from "./ui/Frame";
@@ -12,31 +14,29 @@ import { Gate, GateDialog } from "./ui/Gate";
 import { Fault, Loading } from "./ui/parts";
 import { Toasts } from "./ui/toast";
 import { Waiting } from "./ui/Waiting";
-import { Desktop } from "./pages/later";
-import { Overview } from "./pages/Overview";
 
 // What needs much code comes when it is looked at.
 const pages: Record<string, React.ComponentType<{ args: string[] }>> = {
 	overview: Overview,
-	devices: later(() => import("./pages/Devices"), Waiting),
-	sites: later(() => import("./pages/Sites"), Waiting),
-	jobs: later(() => import("./pages/Jobs"), Waiting),
-	scripts: later(() => import("./pages/Scripts"), Waiting),
-	patches: later(() => import("./pages/Patches"), Waiting),
-	alerts: later(() => import("./pages/Alerts"), Waiting),
-	compare: later(() => import("./pages/Compare"), Waiting),
-	reports: later(() => import("./pages/Reports"), Waiting),
-	terminal: later(() => import("./pages/Terminal"), Waiting),
-	invites: later(() => import("./pages/Invites"), Waiting),
-	sessions: later(() => import("./pages/Sessions"), Waiting),
-	audit: later(() => import("./pages/Audit"), Waiting),
-	network: later(() => import("./pages/Network"), Waiting),
-	mesh: later(() => import("./pages/Mesh"), Waiting),
-	access: later(() => import("./pages/Access"), Waiting),
-	owner: later(() => import("./pages/Owner"), Waiting),
+	devices: later(() => import("./pages/devices/Devices"), Waiting),
+	sites: later(() => import("./pages/sites/Sites"), Waiting),
+	jobs: later(() => import("./pages/jobs/Jobs"), Waiting),
+	scripts: later(() => import("./pages/scripts/Scripts"), Waiting),
+	patches: later(() => import("./pages/patches/Patches"), Waiting),
+	alerts: later(() => import("./pages/alerts/Alerts"), Waiting),
+	compare: later(() => import("./pages/compare/Compare"), Waiting),
+	reports: later(() => import("./pages/reports/Reports"), Waiting),
+	terminal: later(() => import("./pages/terminal/Terminal"), Waiting),
+	invites: later(() => import("./pages/invites/Invites"), Waiting),
+	sessions: later(() => import("./pages/sessions/Sessions"), Waiting),
+	audit: later(() => import("./pages/audit/Audit"), Waiting),
+	network: later(() => import("./pages/network/Network"), Waiting),
+	mesh: later(() => import("./pages/mesh/Mesh"), Waiting),
+	access: later(() => import("./pages/access/Access"), Waiting),
+	owner: later(() => import("./pages/owner/Owner"), Waiting),
 };
-const Device = later(() => import("./pages/Device"), Waiting);
-const First = later(() => import("./pages/First"), Waiting);
+const Device = later(() => import("./pages/device/Device"), Waiting);
+const First = later(() => import("./pages/first/First"), Waiting);
 
 export function App(): ReactElement {
 	const way = useStore(access);

@@ -1,12 +1,12 @@
-import { readFileSync } from "node:fs";
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
+import { readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
 import { caveatOf, coverageOf } from "../src/alerts/coverage";
 import { isChecked } from "../src/alerts/state";
 import { type Alert, AlertSchema, ListAlertsResponseSchema } from "../src/gen/alert_pb";
 import { DeviceSchema, type Problem, ProblemSchema } from "../src/gen/local_pb";
-import { findingsOf } from "../src/overview/findings";
-import { tally } from "../src/overview/tally";
+import { findingsOf } from "../src/pages/overview/findings";
+import { tally } from "../src/pages/overview/tally";
 import { alertWords } from "../src/text/alert";
 import { de } from "../src/text/de";
 import { en } from "../src/text/en";

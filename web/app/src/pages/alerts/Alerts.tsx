@@ -1,0 +1,132 @@
+import { Tabs } from "radix-ui";
+import { type ReactElement, useState } from "react";
+import { AlertList } from "../../alerts/AlertList";
+import { caveatOf } from "../../alerts/coverage";
+import { MaintenanceDialog } from "../../alerts/dialogs";
+import { HowToChange, NoReceivers, Receivers } from "../../alerts/Receivers";
+import { doubtOf, isChecked } from "../../alerts/state";
+import { api } from "../../api/clients";
+import { useAlerts, useCoverage, useIsTechnician } from "../../api/fleet";
+import { usePolled } from "../../api/polled";
+import type { Alert } from "../../gen/alert_pb";
+import Act from "../../jobs/Act";
+import { Haystack } from "../../lib/filter";
+import { go, href, hrefWith, useRoute } from "../../lib/router";
+import { useText } from "../../text";
+import { alertWords } from "../../text/alert";
+import { word } from "../../text/word";
+import { Answer } from "../../ui/Answer";
+import { Button, Card, Empty, Note, PageHead, Search } from "../../ui/parts";
+import { TabList } from "../../ui/TabList";
+import { Silences } from "./Silences";
+
+const tabs = ["firing", "pending", "resolved", "silences", "receivers", "rules"] as const;
+
+export default function Alerts({ args }: { args: string[] }): ReactElement {
+	const t = useText();
+	const w = t.alerts;
+	const { query } = useRoute();
+	const alerts = useAlerts();
+	const noAccess = useCoverage()?.readable === 0;
+	const maintenance = query.get("maintenance");
+	const tab = maintenance !== null ? "silences" : (tabs.find((name) => name === args[0]) ?? "firing");
+	const first = query.get("q") ?? "";
+	if (!useIsTechnician()) {
+		return <Empty icon="alerts" title={t.fleet.techniciansOnly} />;
+	}
+	return (
+		<div className="page">
+			<PageHead
+				title={t.nav.alerts}
+				sub={noAccess ? undefined : alerts.data && isChecked(alerts) ? w.count(alerts.data.firing, alerts.data.pending) : t.fleet.notAllChecked}
+				actions={<Button onClick={() => go(hrefWith("alerts", { maintenance: "" }))}>{w.plan}</Button>}
+			/>
+			<Tabs.Root value={tab} onValueChange={(v) => go(href("alerts", v))} className="stack">
+				<TabList label={t.nav.alerts} selected={tab}>
+					{tabs.map((name) => (
+						<Tabs.Trigger key={name} value={name}>
+							{w.tabs[name]}
+						</Tabs.Trigger>
+					))}
+				</TabList>
+				<Tabs.Content value={tab}>
+					{(tab === "firing" || tab === "pending" || tab === "resolved") && <Filtered key={first} first={first} state={tab} />}
+					{tab === "silences" && <Silences />}
+					{tab === "receivers" && <Receivers />}
+					{tab === "rules" && <Rules />}
+				</Tabs.Content>
+			</Tabs.Root>
+			{maintenance !== null && <MaintenanceDialog of={maintenance} close={() => location.replace(href("alerts", "silences"))} />}
+		</div>
+	);
+}
+
+function Filtered({ first, state }: { first: string; state: "firing" | "pending" | "resolved" }): ReactElement {
+	const t = useText();
+	const w = t.alerts;
+	const alerts = useAlerts();
+	const [filter, setFilter] = useState(first);
+	const words = new Haystack<Alert>((a) =>
+		[a.id, a.name, alertWords(a, t)[0], word(w.severities, a.severity), ...[a, ...a.machines].flatMap((m) => [m.device, m.site, m.customer])].join("\n"),
+	);
+	const all = alerts.data?.alerts.filter((a) => a.state === state) ?? [];
+	const shown = all.filter(words.matcher(filter));
+	const machines = [...new Set(shown.flatMap((a) => [a, ...a.machines].map((m) => m.node)))].filter(Boolean);
+	const doubt = doubtOf(alerts);
+	const caveat = caveatOf(useCoverage(), t);
+	return (
+		<div className="stack">
+			<NoReceivers />
+			{caveat?.next && <Note>{caveat.next}</Note>}
+			{[...(alerts.data?.problems ?? []), ...(doubt === "overdue" ? [t.fleet.overdue] : [])].map((p) => (
+				<Note key={p} tone="warn">
+					<bdi>{p}</bdi>
+				</Note>
+			))}
+			{all.length > 0 && (
+				<div className="bar">
+					<Search value={filter} set={setFilter} label={w.filter} />
+					{machines.length > 0 && (
+						<>
+							<span className="dim">{t.devices.shown(machines.length, machines.length)}</span>
+							<Act devices={machines} />
+						</>
+					)}
+				</div>
+			)}
+			<Card flush>
+				<Answer of={alerts}>
+					{() =>
+						shown.length > 0 ? (
+							<AlertList alerts={shown} />
+						) : all.length > 0 ? (
+							<Empty icon="search" title={t.common.noMatch} action={<Button onClick={() => setFilter("")}>{t.common.clear}</Button>} />
+						) : doubt !== undefined ? (
+							<Empty icon="alerts" title={doubt === "waiting" ? t.fleet.checking : t.fleet.notAllChecked} />
+						) : caveat && state === "firing" ? (
+							<Empty icon="alerts" title={caveat.what} />
+						) : (
+							<Empty icon={caveat ? "alerts" : "check"} title={{ firing: w.none, pending: w.nonePending, resolved: w.noneResolved }[state]} />
+						)
+					}
+				</Answer>
+			</Card>
+		</div>
+	);
+}
+
+function Rules(): ReactElement {
+	const w = useText().alerts;
+	return (
+		<Answer of={usePolled(["rules"], (call) => api.alerts.getRules({}, call), { every: 60_000 })}>
+			{(rules) => (
+				<Card title={rules.revision === 0n ? w.defaultRules : w.ownRules(Number(rules.revision), rules.author)} flush>
+					<pre className="rules" tabIndex={0}>
+						<code>{rules.text}</code>
+					</pre>
+					<HowToChange command="warren alerts rules apply FILE" />
+				</Card>
+			)}
+		</Answer>
+	);
+}

@@ -1,0 +1,61 @@
+import { type ReactElement, useState } from "react";
+import { useDevices } from "../../api/queries";
+import Charts from "../../chart/Charts";
+import { mostLines } from "../../chart/panels";
+import type { Device } from "../../gen/local_pb";
+import { deviceOf } from "../../lib/named";
+import { go, href } from "../../lib/router";
+import { useText } from "../../text";
+import { Await, Button, Card, Empty, Name, Note, PageHead, Search } from "../../ui/parts";
+
+/** The charts of the machines that the address names. */
+export default function Compare({ args }: { args: string[] }): ReactElement {
+	return <Await query={useDevices()}>{(devices) => <Page devices={devices} names={args} />}</Await>;
+}
+
+function Page({ devices, names }: { devices: Device[]; names: string[] }): ReactElement {
+	const t = useText().compare;
+	const [filter, setFilter] = useState("");
+	const chosen = [...new Set(names.flatMap((name) => deviceOf(devices, name) ?? []))].slice(0, mostLines);
+	const choose = (list: Device[]): void => go(href("compare", ...list.map((d) => d.id)));
+	const offered = devices
+		.filter((d) => !d.revoked && d.ownership !== "byod" && d.role !== "client" && d.state !== "no-access" && !chosen.includes(d))
+		.filter((d) => d.name.toLowerCase().includes(filter.trim().toLowerCase()))
+		.slice(0, 6);
+	return (
+		<div className="page">
+			<PageHead title={t.title} sub={t.sub(mostLines)} />
+			{chosen.length > 0 && (
+				<div className="bar">
+					{chosen.map((d) => (
+						<span key={d.id} className="chip">
+							<a href={href("devices", d.id)}>
+								<Name>{d.name}</Name>
+							</a>
+							<Button slim look="plain" icon="close" aria-label={t.remove(d.name)} onClick={() => choose(chosen.filter((c) => c !== d))} />
+						</span>
+					))}
+				</div>
+			)}
+			{chosen.length < mostLines ? (
+				<div className="bar">
+					<Search value={filter} set={setFilter} label={t.find} />
+					{offered.map((d) => (
+						<Button key={d.id} slim icon="plus" aria-label={t.add(d.name)} onClick={() => choose([...chosen, d])}>
+							<Name>{d.name}</Name>
+						</Button>
+					))}
+				</div>
+			) : (
+				<Note>{t.full}</Note>
+			)}
+			{chosen.length > 0 ? (
+				<Charts machines={chosen} />
+			) : (
+				<Card flush>
+					<Empty icon="compare" title={t.none} />
+				</Card>
+			)}
+		</div>
+	);
+}

@@ -1,0 +1,64 @@
+import { type ReactElement, useState } from "react";
+import { useEvents } from "../../api/fleet";
+import type { DeviceEvent } from "../../gen/catalog_pb";
+import { href, hrefWith } from "../../lib/router";
+import { useLanguage } from "../../lib/settings";
+import { dayAndMinute } from "../../lib/time";
+import { useText } from "../../text";
+import { eventWords } from "../../text/event";
+import { Answer } from "../../ui/Answer";
+import { More } from "../../ui/More";
+import { Card, Name, Search } from "../../ui/parts";
+
+/** What changed on a machine, the newest first. */
+export function Changes({ id, name }: { id: string; name: string }): ReactElement {
+	const t = useText();
+	const [filter, setFilter] = useState("");
+	const wanted = filter.trim().toLowerCase();
+	return (
+		<Answer of={useEvents(id, 2000)}>
+			{({ events, more }) => (
+				<div className="stack">
+					<div className="bar">
+						<Search value={filter} set={setFilter} label={t.changes.filter} />
+					</div>
+					<Card flush>
+						<More rows={events.filter((e) => e.event && eventWords(e.event, t).toLowerCase().includes(wanted))} first={100}>
+							{(rows) => <Lines events={rows} none={events.length > 0 ? t.common.noMatch : t.changes.none} />}
+						</More>
+					</Card>
+					{more && <a href={hrefWith("reports", { of: name, name: "changes" })}>{t.changes.older}</a>}
+				</div>
+			)}
+		</Answer>
+	);
+}
+
+export function RecentChanges({ id }: { id: string }): ReactElement {
+	const t = useText();
+	return (
+		<Card title={t.changes.recent} actions={<a href={href("devices", id, "changes")}>{t.changes.all}</a>} flush>
+			<Answer of={useEvents(id, 5)} rows={2}>
+				{({ events }) => <Lines events={events} none={t.changes.none} />}
+			</Answer>
+		</Card>
+	);
+}
+
+function Lines({ events, none }: { events: DeviceEvent[]; none: string }): ReactElement {
+	const t = useText();
+	const language = useLanguage();
+	if (events.length === 0) {
+		return <p className="pad dim">{none}</p>;
+	}
+	return (
+		<ul className="log">
+			{events.map(({ event, time }, i) => (
+				<li key={i}>
+					<Name className="whole">{event === undefined ? "" : eventWords(event, t)}</Name>
+					<span className="dim small num nowrap">{dayAndMinute(Number(time), language)}</span>
+				</li>
+			))}
+		</ul>
+	);
+}

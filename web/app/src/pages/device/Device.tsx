@@ -1,0 +1,387 @@
+import { Tabs } from "radix-ui";
+import { type ReactElement, useEffect, useState } from "react";
+import { api } from "../../api/clients";
+import { useDevices, useMine, usePeers, useWhoami } from "../../api/queries";
+import { prepareWorker } from "../../desk/spare";
+import { Revoke } from "../../device/Revoke";
+import { FilePanel } from "../../files/Panel";
+import { OpenPage } from "../../forward/OpenPage";
+import type { Device as DeviceRow, Path } from "../../gen/local_pb";
+import Act from "../../jobs/Act";
+import { useAct } from "../../lib/act";
+import { deviceOf } from "../../lib/named";
+import { go, href } from "../../lib/router";
+import { useLanguage } from "../../lib/settings";
+import { stateOf, stateWord, toneOf } from "../../lib/state";
+import { useStore } from "../../lib/store";
+import { bytes, dayOf, millis, whenMs } from "../../lib/time";
+import { allows } from "../../site/model";
+import { Resumable } from "../../term/Resumable";
+import { addTab, openTerminal, terminals } from "../../term/tabs";
+import { TerminalView } from "../../term/View";
+import { roleWord, useText } from "../../text";
+import { inWords } from "../../text/said";
+import { ActiveSessions } from "../../ui/ActiveSessions";
+import { EditDevices } from "../../ui/EditDevices";
+import { Await, Badge, Button, Card, Copy, Dot, Empty, Fault, Name, Note, PageHead, Time } from "../../ui/parts";
+import { PathBadge } from "../../ui/Path";
+import { SiteLink } from "../../ui/SiteLink";
+import { TabList } from "../../ui/TabList";
+import { UserField } from "../../ui/UserField";
+import { Desktop } from "../later";
+import { Changes } from "./Changes";
+import { ClientTunnel } from "./ClientTunnel";
+import { Health } from "./Health";
+import { History } from "./History";
+import { InventoryView } from "./InventoryView";
+import { Live } from "./Live";
+import { NoAccess } from "./NoAccess";
+import { Reported } from "./Reported";
+
+const tabs = ["facts", "path", "sessions", "terminal", "files", "desktop"];
+
+/** The tabs with what a machine reports. A private one has no series and no events. */
+function monitoringTabs(d: DeviceRow, technician: boolean): ("health" | "charts" | "live" | "inventory" | "changes")[] {
+	if (!technician || d.revoked || d.role === "client") {
+		return [];
+	}
+	return d.ownership === "byod" || stateOf(d) === "no-access" ? ["health"] : ["health", "charts", "live", "inventory", "changes"];
+}
+
+export default function Device({ args }: { args: string[] }): ReactElement {
+	const t = useText();
+	return (
+		<Await query={useDevices()}>
+			{(devices) => {
+				const device = deviceOf(devices, args[0]);
+				return device === undefined ? (
+					<Empty icon="devices" title={t.device.notFound} action={<a href={href("devices")}>{t.device.allDevices}</a>}>
+						{t.device.notFoundHint}
+					</Empty>
+				) : (
+					<Page device={device} wanted={args[1]} />
+				);
+			}}
+		</Await>
+	);
+}
+
+function Page({ device: d, wanted }: { device: DeviceRow; wanted: string | undefined }): ReactElement {
+	const t = useText();
+	const who = useWhoami().data;
+	const [revoking, setRevoking] = useState(false);
+	const [editing, setEditing] = useState(false);
+	const [browsing, setBrowsing] = useState(false);
+	const self = d.id === who?.node;
+	const client = d.role === "client";
+	const remote = !self && !client;
+	const works = who?.technician !== "";
+	const monitoring = monitoringTabs(d, works);
+	const tab = [...monitoring, ...(client ? ["facts", "path"] : tabs)].find((name) => name === wanted) ?? monitoring[0] ?? "facts";
+	const places = useMine().data?.places;
+	const mineKnown = places !== undefined;
+	const mine = places?.find((p) => p.device === d.id);
+	const may = (...verbs: string[]): boolean => allows(mine?.verbs, ...verbs);
+	const [shell, screen] = [may("shell"), may("view", "control")];
+	const state = stateOf(d);
+	const near = works && remote && !d.revoked && d.online;
+	useEffect(() => {
+		if (near) {
+			// One click away: it is there by then.
+			void Desktop.ahead();
+			prepareWorker();
+		}
+	}, [near]);
+	return (
+		<div className="page">
+			<PageHead
+				title={
+					<span className="with-dot">
+						<Dot tone={toneOf(d)} label={stateWord(d, t)} />
+						<Name>{d.name}</Name>
+					</span>
+				}
+				sub={
+					<span className="bar">
+						<a href={href("devices")}>{t.device.allDevices}</a>
+						<Badge>{roleWord(d.role, t)}</Badge>
+						{d.ownership === "byod" && <Badge tone="accent">{t.device.byod}</Badge>}
+						{state !== "online" && <Badge tone={toneOf(d) === "bad" ? "bad" : ""}>{stateWord(d, t)}</Badge>}
+						{d.tags.map((tag) => (
+							<Badge key={tag}>{tag}</Badge>
+						))}
+						<SiteLink site={d.site} />
+						{d.customer !== "" && <Name>{d.customer}</Name>}
+					</span>
+				}
+				actions={
+					works &&
+					!d.revoked && (
+						<>
+							{remote && d.ownership !== "byod" && (
+								<Button look="main" icon="terminal" disabled={!d.online || !shell} onClick={() => openTerminal(d.id, d.name)}>
+									{t.device.terminal}
+								</Button>
+							)}
+							{remote && (
+								<Button icon="devices" disabled={!d.online || !screen} onClick={() => go(href("devices", d.id, "desktop"))}>
+									{t.desk.title}
+								</Button>
+							)}
+							{remote && d.ownership !== "byod" && (
+								<Button icon="folder" disabled={!d.online || !may("files")} onClick={() => go(href("devices", d.id, "files"))}>
+									{t.files.title}
+								</Button>
+							)}
+							{remote && d.ownership !== "byod" && (
+								<Button icon="network" disabled={!d.online || !may("forward")} onClick={() => setBrowsing(true)}>
+									{t.webPage.open}
+								</Button>
+							)}
+							{!client && d.ownership !== "byod" && <Act devices={[d.id]} />}
+							{who?.admin && <Button onClick={() => setEditing(true)}>{t.edit.open}</Button>}
+							{who?.admin && !self && (
+								<Button look="danger" onClick={() => setRevoking(true)}>
+									{t.device.revoke}
+								</Button>
+							)}
+						</>
+					)
+				}
+			/>
+			{works && remote && !d.revoked && (d.ownership === "byod" || (mineKnown && !shell && !screen && !may("files", "forward", "run"))) && <NoAccess device={d} />}
+			{client && <Note>{t.clients.what}</Note>}
+			<Tabs.Root value={tab} onValueChange={(v) => go(href("devices", d.id, v))} className="stack">
+				<TabList label={d.name} selected={tab}>
+					{monitoring.map((name) => (
+						<Tabs.Trigger key={name} value={name}>
+							{name === "health" ? t.fleet.health : t[name].title}
+						</Tabs.Trigger>
+					))}
+					<Tabs.Trigger value="facts">{t.device.facts}</Tabs.Trigger>
+					<Tabs.Trigger value="path">{t.device.path}</Tabs.Trigger>
+					{!client && <Tabs.Trigger value="sessions">{t.device.sessions}</Tabs.Trigger>}
+					{remote && d.ownership !== "byod" && <Tabs.Trigger value="terminal">{t.device.terminal}</Tabs.Trigger>}
+					{remote && d.ownership !== "byod" && <Tabs.Trigger value="files">{t.files.title}</Tabs.Trigger>}
+					{remote && <Tabs.Trigger value="desktop">{t.desk.title}</Tabs.Trigger>}
+				</TabList>
+				<Tabs.Content value="health">
+					<Health device={d} />
+				</Tabs.Content>
+				<Tabs.Content value="charts">
+					<Reported id={d.id}>{(_, summary) => <History device={d} summary={summary} />}</Reported>
+				</Tabs.Content>
+				<Tabs.Content value="live">
+					<Live device={d} />
+				</Tabs.Content>
+				<Tabs.Content value="inventory">
+					<Reported id={d.id}>{(inventory, summary) => <InventoryView device={d.id} inventory={inventory} reported={Number(summary.reported)} />}</Reported>
+				</Tabs.Content>
+				<Tabs.Content value="changes">
+					<Reported id={d.id}>{() => <Changes id={d.id} name={d.name} />}</Reported>
+				</Tabs.Content>
+				<Tabs.Content value="facts">
+					<Facts device={d} />
+				</Tabs.Content>
+				<Tabs.Content value="path">
+					<PathTab device={d} self={self} />
+				</Tabs.Content>
+				<Tabs.Content value="files">
+					<FilePanel device={d} />
+				</Tabs.Content>
+				<Tabs.Content value="sessions">
+					<DeviceSessions device={d} />
+				</Tabs.Content>
+				<Tabs.Content value="terminal">
+					<div className="stack">
+						<DeviceTerminal device={d} />
+						{shell && <Resumable device={d.id} />}
+					</div>
+				</Tabs.Content>
+			</Tabs.Root>
+			{browsing && <OpenPage device={d} close={() => setBrowsing(false)} />}
+			{editing && <EditDevices devices={[d]} close={() => setEditing(false)} />}
+			{revoking && <Revoke device={d} client={client} close={() => setRevoking(false)} />}
+		</div>
+	);
+}
+
+function Facts({ device: d }: { device: DeviceRow }): ReactElement {
+	const t = useText();
+	const language = useLanguage();
+	const client = d.role === "client";
+	const expires = Number(d.expires) * 1000;
+	return (
+		<Card>
+			<dl className="facts">
+				<dt>{t.device.id}</dt>
+				<dd className="bar mono small">
+					<span>{d.id}</span> <Copy text={d.id} />
+				</dd>
+				<dt>{t.device.addresses}</dt>
+				<dd className="mono small">
+					{d.addresses.map((a) => (
+						<div key={a}>{a}</div>
+					))}
+				</dd>
+				<dt>{t.common.system}</dt>
+				<dd>
+					<Name>{d.os || "–"}</Name>
+				</dd>
+				<dt>{t.common.site}</dt>
+				<dd>{d.site === "" ? "–" : <SiteLink site={d.site} />}</dd>
+				<dt>{t.common.customer}</dt>
+				<dd>
+					<Name>{d.customer || "–"}</Name>
+				</dd>
+				<dt>{t.device.ownership}</dt>
+				<dd>{d.ownership === "byod" ? t.device.byod : t.device.managed}</dd>
+				{d.owner !== "" && (
+					<>
+						<dt>{t.device.owner}</dt>
+						<dd>
+							<Name>{d.owner}</Name>
+						</dd>
+					</>
+				)}
+				<dt>{t.device.joined}</dt>
+				<dd>{whenMs(Number(d.joined) * 1000, language)}</dd>
+				<dt>{client ? t.invites.ends : t.device.expires}</dt>
+				<dd>{expires <= 0 ? t.common.never : client ? whenMs(expires, language) : t.device.renews(dayOf(expires, language))}</dd>
+			</dl>
+		</Card>
+	);
+}
+
+function PathTab({ device: d, self }: { device: DeviceRow; self: boolean }): ReactElement {
+	const t = useText();
+	const peer = usePeers().data?.find((p) => p.id === d.id);
+	const path = peer?.path ?? d.path;
+	if (self) {
+		return <Note>{t.device.self}</Note>;
+	}
+	if (d.role === "client") {
+		return (
+			<div className="stack">
+				<ClientTunnel id={d.id} />
+				<Ping device={d} />
+			</div>
+		);
+	}
+	return (
+		<div className="stack">
+			<Card>
+				<dl className="facts">
+					<dt>{t.common.path}</dt>
+					<dd>
+						<PathBadge path={path} />
+					</dd>
+					{path?.reason && (
+						<>
+							<dt>{t.device.why}</dt>
+							<dd>
+								<bdi>{inWords(path.said, path.reason, t)}</bdi>
+							</dd>
+						</>
+					)}
+					<dt>{t.device.endpoint}</dt>
+					<dd className="mono small">{path?.endpoint || "–"}</dd>
+					<dt>{t.common.since}</dt>
+					<dd>
+						<Time ms={Number(path?.since ?? 0)} />
+					</dd>
+					{peer !== undefined && (
+						<>
+							<dt>{t.device.traffic}</dt>
+							<dd className="num">
+								{bytes(Number(peer.rxBytes), t.common.decimal)} {t.device.received} · {bytes(Number(peer.txBytes), t.common.decimal)} {t.device.sent}
+							</dd>
+						</>
+					)}
+				</dl>
+			</Card>
+			<Ping device={d} />
+		</div>
+	);
+}
+
+interface Pong {
+	at: number;
+	ok: boolean;
+	rtt: number;
+	path: Path | undefined;
+}
+
+function Ping({ device }: { device: DeviceRow }): ReactElement {
+	const t = useText();
+	const [pongs, setPongs] = useState<Pong[]>([]);
+	const { busy, error, run } = useAct();
+	const ping = async (): Promise<void> => {
+		setPongs([]);
+		for await (const p of api.node.ping({ device: device.id, count: 5 })) {
+			setPongs((old) => [...old, { at: Date.now(), ok: p.ok, rtt: p.rttMs, path: p.path }]);
+		}
+	};
+	const longest = Math.max(1, ...pongs.map((p) => p.rtt));
+	return (
+		<Card
+			title={t.device.ping}
+			actions={
+				<Button slim icon="refresh" disabled={busy} onClick={() => void run(ping)}>
+					{busy ? t.device.pinging : t.device.ping}
+				</Button>
+			}
+		>
+			{error !== null && <Fault error={error} />}
+			{pongs.length === 0 && error === null && <span className="dim">–</span>}
+			<ul className="pongs">
+				{pongs.map((p) => (
+					<li key={p.at}>
+						<meter min={0} max={longest} value={p.ok ? p.rtt : 0} aria-label={t.device.rtt} />
+						<span className="num">{p.ok ? millis(p.rtt, t.common.decimal) : t.device.noPong}</span>
+						<PathBadge path={p.path && { ...p.path, rttMs: 0 }} />
+					</li>
+				))}
+			</ul>
+		</Card>
+	);
+}
+
+function DeviceSessions({ device: d }: { device: DeviceRow }): ReactElement {
+	const t = useText();
+	const empty = (
+		<Empty icon="sessions" title={t.device.noSessions}>
+			{t.device.noSessionsHint}
+		</Empty>
+	);
+	return <ActiveSessions device={d} empty={empty} />;
+}
+
+function DeviceTerminal({ device: d }: { device: DeviceRow }): ReactElement {
+	const t = useText();
+	const tab = useStore(terminals).findLast((x) => x.device === d.id);
+	const [user, setUser] = useState("");
+	if (tab !== undefined) {
+		return (
+			<section className="card device-term">
+				<TerminalView key={tab.key} tab={tab} />
+			</section>
+		);
+	}
+	return (
+		<Card>
+			<form
+				className="stack slim-form"
+				onSubmit={(e) => {
+					e.preventDefault();
+					addTab(d.id, d.name, user.trim());
+				}}
+			>
+				<UserField device={d.id} verb="shell" user={user} set={setUser} />
+				<Button type="submit" look="main" icon="terminal" disabled={!d.online}>
+					{t.terminal.open}
+				</Button>
+			</form>
+		</Card>
+	);
+}

@@ -1,0 +1,43 @@
+import { type ReactElement, useState } from "react";
+import { useWhoami } from "../../api/queries";
+import { mostLines } from "../../chart/panels";
+import type { Device } from "../../gen/local_pb";
+import Act from "../../jobs/Act";
+import { go, href } from "../../lib/router";
+import { useText } from "../../text";
+import { EditDevices } from "../../ui/EditDevices";
+import { Button } from "../../ui/parts";
+
+/** What can be done with the machines that are selected in the list. */
+export default function Chosen({ devices, edited }: { devices: Device[]; edited: () => void }): ReactElement {
+	const t = useText();
+	const admin = useWhoami().data?.admin;
+	const [editing, setEditing] = useState(false);
+	const ids = devices.map((d) => d.id);
+	return (
+		<>
+			<Act devices={ids} slim main />
+			{admin && (
+				<Button slim onClick={() => setEditing(true)}>
+					{t.edit.open}
+				</Button>
+			)}
+			{ids.length > 1 && ids.length <= mostLines && (
+				<Button slim onClick={() => go(href("compare", ...ids))}>
+					{t.nav.compare}
+				</Button>
+			)}
+			{editing && (
+				<EditDevices
+					devices={devices}
+					close={(changed) => {
+						setEditing(false);
+						if (changed) {
+							edited();
+						}
+					}}
+				/>
+			)}
+		</>
+	);
+}

@@ -1,0 +1,49 @@
+import type { ReactElement } from "react";
+import { problemOf } from "../../api/fault";
+import { usageNames } from "../../search/usage";
+import { useText } from "../../text";
+import { Button, Name, Note } from "../../ui/parts";
+import type { Filters } from "./address";
+import type { Matches } from "./matches";
+
+/** What narrows the list besides the search box, and what the search could not decide. */
+export function Remarks({ filters, set, matches }: { filters: Filters; set: (f: Filters) => void; matches: Matches }): ReactElement {
+	const t = useText();
+	const usage = usageNames.find((u) => u === filters.usage);
+	const group = (by: "site" | "customer"): string | undefined => (filters[by] === "" ? t.fleet.without[by] : filters[by] && `${t.common[by]}: ${filters[by]}`);
+	const chips = Object.entries({
+		site: group("site"),
+		customer: group("customer"),
+		alerts: filters.alerts && (filters.alerts === "firing" ? t.fleet.alerting : t.search.ofAlert),
+		usage: usage && t.fleet.usages[usage].limit,
+	}).filter(([, label]) => label);
+	const problem = matches.error === undefined ? undefined : problemOf(matches.error);
+	return (
+		<>
+			{chips.length > 0 && (
+				<div className="bar">
+					{chips.map(([key, label = ""]) => (
+						<span key={key} className="chip">
+							<Name>{label}</Name>
+							<Button slim look="plain" icon="close" aria-label={`${t.common.clear}: ${label}`} onClick={() => set({ ...filters, [key]: undefined })} />
+						</span>
+					))}
+				</div>
+			)}
+			{problem && (
+				<div role="status">
+					<Note tone="warn">
+						<pre className="search-error">{problem.message}</pre>
+						{problem.hint !== "" && (
+							<>
+								{t.common.try} <code>{problem.hint}</code>
+							</>
+						)}
+					</Note>
+				</div>
+			)}
+			{matches.undecided > 0 && <p className="dim small">{t.search.undecided(matches.undecided)}</p>}
+			{matches.recordsOnly && <p className="dim small">{t.search.recordsOnly}</p>}
+		</>
+	);
+}

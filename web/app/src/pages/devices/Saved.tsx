@@ -1,0 +1,76 @@
+import { type ReactElement, useState } from "react";
+import { api } from "../../api/clients";
+import { useSavedSearches } from "../../api/fleet";
+import { refresh } from "../../api/polled";
+import { useWhoami } from "../../api/queries";
+import { hrefWith } from "../../lib/router";
+import { useText } from "../../text";
+import { Confirm } from "../../ui/Dialog";
+import { FormDialog } from "../../ui/FormDialog";
+import { Button, Name, TextField } from "../../ui/parts";
+import { say } from "../../ui/toast";
+
+const example = "device.disk.free < 10 * GB";
+
+/** The mesh's saved searches, and the way to save or delete the one in the box. */
+export function Saved({ text, set }: { text: string; set: (v: string) => void }): ReactElement {
+	const t = useText();
+	const w = t.search;
+	const who = useWhoami().data;
+	const saved = useSavedSearches().data ?? [];
+	const [dialog, setDialog] = useState<"save" | "delete">();
+	const [name, setName] = useState("");
+	const query = text.trim();
+	const current = saved.find((s) => s.query === query || s.name === query);
+	const close = (): void => setDialog(undefined);
+	const save = async (): Promise<void> => {
+		await api.search.saveSearch({ name, query });
+		say(w.saved(name));
+		await refresh("searches");
+	};
+	const remove = async (): Promise<void> => {
+		await api.search.removeSearch({ name: current?.name });
+		await refresh("searches");
+	};
+	return (
+		<div className="bar saved-searches" role="group" aria-label={w.title}>
+			{saved.map((s) => (
+				<Button key={s.name} slim icon="search" aria-pressed={s === current} onClick={() => set(s === current ? "" : s.query)}>
+					<Name>{s.name}</Name>
+				</Button>
+			))}
+			{query === "" && (
+				<Button slim look="plain" onClick={() => set(example)}>
+					{w.example} <code>{example}</code>
+				</Button>
+			)}
+			{query !== "" && current === undefined && (
+				<Button slim look="plain" icon="plus" onClick={() => setDialog("save")}>
+					{w.save}
+				</Button>
+			)}
+			{current && (
+				<a className="btn slim plain" href={hrefWith("reports", { of: current.name })}>
+					{t.reports.create}
+				</a>
+			)}
+			{current && (who?.admin || who?.technician === current.author) && (
+				<Button slim look="plain" icon="trash" onClick={() => setDialog("delete")}>
+					{w.delete}
+				</Button>
+			)}
+			{dialog === "save" && (
+				<FormDialog title={w.save} verb={t.edit.sign} close={close} submit={save}>
+					<code>{query}</code>
+					<p>{w.saveWhat}</p>
+					<TextField label={t.common.name} note={saved.some((s) => s.name === name) ? w.replaces : t.first.meshNote} value={name} set={setName} required autoFocus />
+				</FormDialog>
+			)}
+			{dialog === "delete" && current && (
+				<Confirm open danger close={close} title={t.fleet.deleteTitle(current.name)} verb={t.fleet.delete} act={remove}>
+					<p>{w.deleteWhat}</p>
+				</Confirm>
+			)}
+		</div>
+	);
+}

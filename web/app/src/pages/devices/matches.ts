@@ -1,0 +1,105 @@
+import { useDeferredValue, useMemo } from "react";
+import { isFiring, nodesOf } from "../../alerts/state";
+import { api } from "../../api/clients";
+import { problemOf } from "../../api/fault";
+import { useAlerts, useIsTechnician, useSavedSearches } from "../../api/fleet";
+import { usePolled } from "../../api/polled";
+import type { Device } from "../../gen/local_pb";
+import { Haystack } from "../../lib/filter";
+import { useSettled } from "../../lib/settled";
+import { stateOf } from "../../lib/state";
+import { isExpression } from "../../search/query";
+import { pastLimit, usageNames } from "../../search/usage";
+import type { Filters } from "./address";
+
+const words = new Haystack<Device>((d) =>
+	[
+		d.name,
+		d.role,
+		d.os,
+		d.site,
+		d.customer,
+		d.ownership,
+		d.owner,
+		stateOf(d).replace("-", " "),
+		d.asleep ? "asleep" : "",
+		d.path?.kind ?? "",
+		d.path?.via ?? "",
+		d.id,
+		...d.addresses,
+		...d.tags.map((t) => `tag:${t}`),
+	].join("\n"),
+);
+
+export interface Matches {
+	keep: (d: Device) => boolean;
+	/** An answer is missing, so that no rows does not mean no match. */
+	open: boolean;
+	error: unknown;
+	/** How many machines have not reported what the expression asks about. */
+	undecided: number;
+	/** Words could be looked for in the records only. */
+	recordsOnly: boolean;
+}
+
+/** Which devices pass the filters. */
+export function useMatches({ q = "", state, site, customer, alerts: alert, usage: wanted }: Filters): Matches {
+	const found = useFound(q.trim());
+	const alerts = useAlerts();
+	const listed = alert === undefined ? undefined : alerts.data?.alerts;
+	const usage = usageNames.find((u) => u === wanted);
+	const expressions = usage === undefined ? [] : [pastLimit(usage)];
+	const past = usePolled(
+		["usage", expressions],
+		async (call) => new Set((await api.query.query({ expressions, limit: 100_000 }, call)).results[0]?.series.map((s) => s.labels.node)),
+		{ every: 30_000, enabled: usage !== undefined },
+	);
+	const keep = useMemo(() => {
+		const alerting = new Set(listed?.filter((a) => (alert === "firing" ? isFiring(a) : a.id === alert)).flatMap(nodesOf));
+		return (d: Device): boolean =>
+			(state === undefined || stateOf(d) === state) &&
+			(site === undefined || d.site === site) &&
+			(customer === undefined || d.customer === customer) &&
+			(alert === undefined || alerting.has(d.id)) &&
+			(usage === undefined || past.data?.has(d.id) === true) &&
+			found.keep(d);
+	}, [state, site, customer, alert, listed, usage, past.data, found.keep]);
+	return {
+		...found,
+		keep,
+		open: found.open || (usage !== undefined && past.data === undefined) || (alert !== undefined && listed === undefined),
+		error: found.error ?? past.error ?? (alert === undefined ? undefined : alerts.error),
+	};
+}
+
+/** Words filter the rows at once, and the node adds what it finds in inventories. Expressions and saved searches are the node's alone. */
+function useFound(text: string): Matches {
+	const typed = useDeferredValue(text);
+	const query = useSettled(text);
+	const technician = useIsTechnician();
+	const saved = useSavedSearches().data;
+	const exact = isExpression(typed) || (saved?.some((s) => s.name === typed || s.query === typed) ?? false);
+	const answer = usePolled(
+		["search", query],
+		async (call) => {
+			const { hits, undecided, noInventory } = await api.search.search({ query, recordsOnly: true }, call);
+			return { ids: new Set(hits.map((h) => h.record?.id)), undecided, noInventory };
+		},
+		{ every: 15_000, enabled: query !== "" && query === typed && (exact || technician) },
+	);
+	// The node may take for a faulty expression what looks like words here.
+	const refused = exact || problemOf(answer.error).kind === "invalid";
+	const ids = answer.data?.ids;
+	const keep = useMemo(() => {
+		const match = words.matcher(typed);
+		const notExcluded = words.matcher(typed.replace(/(^|\s)[^-\s]\S*/g, ""));
+		return (d: Device): boolean => (exact ? ids?.has(d.id) === true : match(d) || (ids?.has(d.id) === true && notExcluded(d)));
+	}, [typed, exact, ids]);
+	return {
+		keep,
+		open: exact && ids === undefined,
+		error: refused ? answer.error : undefined,
+		undecided: answer.data?.undecided ?? 0,
+		recordsOnly: !refused && (answer.error !== undefined || Boolean(answer.data?.noInventory)),
+	};
+}

@@ -1,0 +1,64 @@
+import type { CallOptions } from "@connectrpc/connect";
+import { type ReactElement, useState } from "react";
+import { jobs, runs } from "../../api/jobs";
+import { refresh, usePolled } from "../../api/polled";
+import { useDevices } from "../../api/queries";
+import { State } from "../../gen/device_pb";
+import type { GetJobResponse, Job, PreviewResponse } from "../../gen/job_pb";
+import { Check } from "../../jobs/fields";
+import { Terms } from "../../jobs/parts";
+import { Targets } from "../../jobs/Targets";
+import { go, href } from "../../lib/router";
+import { useJobText } from "../../text/jobs";
+import { Answer } from "../../ui/Answer";
+import { FormDialog } from "../../ui/FormDialog";
+import { TextField } from "../../ui/parts";
+
+/** As many as a selector may have. */
+const mostWords = 1000;
+
+async function previewOf(selector: string[], continuous: boolean, user: string, call: CallOptions): Promise<PreviewResponse> {
+	// Who may run a job does not depend on its work.
+	const work = { what: { case: "command" as const, value: { argv: ["true"] } } };
+	const preview = await runs.preview({ selector: selector.slice(0, mostWords), continuous, user, work }, call);
+	if (selector.length > mostWords) {
+		preview.targets.push(...(await previewOf(selector.slice(mostWords), continuous, user, call)).targets);
+	}
+	return preview;
+}
+
+/** Signs a job's next version, for all of its machines or those where it is not done. */
+export function Again(props: { got: GetJobResponse; job: Job; close: () => void }): ReactElement {
+	const w = useJobText();
+	const [{ got, job }] = useState(props);
+	const standing = job.scope.length > 0;
+	const undone = got.results.filter((r) => r.state !== State.DONE);
+	const lasting = standing || Boolean(job.terms?.schedule?.every || job.terms?.check || job.terms?.trigger);
+	const choice = !lasting && undone.length > 0 && undone.length < got.results.length;
+	const [failed, setFailed] = useState(choice);
+	const [secrets, setSecrets] = useState<Record<string, string>>({});
+	const members = new Set(useDevices().data?.flatMap((d) => (d.revoked ? [] : d.id)));
+	const listed = (failed ? undone : got.results).map((r) => r.node).filter((id) => members.has(id));
+	// A scope's filter comes last, and is what decides.
+	const filter = job.scope.at(-1)?.match(/^where (.+)/s)?.slice(1);
+	const selector = standing ? (filter ?? job.scope) : listed;
+	const preview = usePolled(["again", job.id, failed, selector.length], (call) => previewOf(selector, standing, job.user, call), { every: 10_000 });
+	const submit = async (): Promise<void> => {
+		const next = await jobs.again({ job: job.id, digest: job.digest, failed, secrets });
+		await refresh("jobs");
+		go(href("jobs", next.id));
+	};
+	const schedule = job.terms?.schedule;
+	return (
+		<FormDialog title={w.again} verb={job.direct ? w.signNow : w.signLater} close={props.close} submit={submit} waiting={preview.data === undefined}>
+			{choice && <Check label={w.onlyUndone(undone.length)} checked={failed} set={setFailed} />}
+			<Answer of={preview} rows={2}>
+				{(p) => <Targets preview={p} waits={standing || schedule?.whenOnline} later={schedule !== undefined} />}
+			</Answer>
+			<Terms work={got.work} terms={job.terms} user={job.user} scope={job.scope} />
+			{got.work?.secrets.map((name) => (
+				<TextField key={name} label={name} note={w.secretAgain} type="password" required value={secrets[name] ?? ""} set={(value) => setSecrets({ ...secrets, [name]: value })} />
+			))}
+		</FormDialog>
+	);
+}

@@ -1,0 +1,178 @@
+import { Tabs } from "radix-ui";
+import { type ReactElement, useDeferredValue, useMemo, useState } from "react";
+import { problemOf } from "../../api/fault";
+import { jobs, useJob } from "../../api/jobs";
+import { refresh } from "../../api/polled";
+import { useWhoami } from "../../api/queries";
+import { type GetJobResponse, type Job, JobState } from "../../gen/job_pb";
+import type { Answer as Said } from "../../jobs/answers";
+import { Caveats, JobBadge, Machines, Terms, Warning } from "../../jobs/parts";
+import { isOver, type StateWord, stateWord, titleOf } from "../../jobs/state";
+import { href } from "../../lib/router";
+import { useText } from "../../text";
+import { useJobText } from "../../text/jobs";
+import { Answer } from "../../ui/Answer";
+import { Confirm } from "../../ui/Dialog";
+import { Button, Card, Empty, Name, Note, PageHead, Search, Time } from "../../ui/parts";
+import { TabList } from "../../ui/TabList";
+import { Again } from "./Again";
+import { Progress } from "./Progress";
+import { Answers, Runs } from "./Results";
+
+export function JobPage({ id }: { id: string }): ReactElement {
+	const w = useJobText();
+	const got = useJob(id);
+	if (got.data === undefined && got.error !== undefined && problemOf(got.error).kind === "not found") {
+		return <Empty icon="jobs" title={w.notFound} action={<a href={href("jobs")}>{w.allJobs}</a>} />;
+	}
+	return (
+		<div className="page">
+			<Answer of={got}>{(data) => data.job && <Found got={data} job={data.job} answers={data.answers} />}</Answer>
+		</div>
+	);
+}
+
+function Found({ got, job, answers }: { got: GetJobResponse; job: Job; answers: Said[] }): ReactElement {
+	const t = useText();
+	const w = useJobText();
+	const who = useWhoami().data;
+	const [asking, setAsking] = useState<"cancel" | "approve" | "again">();
+	const [only, setOnly] = useState<StateWord>();
+	const close = (): void => setAsking(undefined);
+	const own = job.author === who?.technician;
+	const unapproved = job.state === JobState.NEEDS_APPROVAL;
+	const terms = { work: got.work, terms: job.terms, user: job.user, scope: job.scope };
+	const time = (ms: bigint) => ms > 0n && <Time ms={Number(ms)} />;
+	return (
+		<>
+			<PageHead
+				title={<Name className="whole">{titleOf(job, w)}</Name>}
+				sub={
+					<span className="bar">
+						<a href={href("jobs")}>{w.allJobs}</a>
+						<span role="status">
+							<JobBadge job={job} />
+						</span>
+						<Name>{t.audit.byWhom(job.author)}</Name>
+						<Time ms={Number(job.created)} />
+					</span>
+				}
+				actions={
+					<>
+						{unapproved && who?.admin && !own && got.work && (
+							<Button look="main" icon="check" onClick={() => setAsking("approve")}>
+								{w.approve}
+							</Button>
+						)}
+						{isOver(job) && got.work && (
+							<Button icon="refresh" onClick={() => setAsking("again")}>
+								{w.again}
+							</Button>
+						)}
+						{!isOver(job) && (own || who?.admin) && (
+							<Button look="danger" onClick={() => setAsking("cancel")}>
+								{w.cancel}
+							</Button>
+						)}
+					</>
+				}
+			/>
+			<Caveats />
+			<Warning text={got.warning} />
+			{unapproved ? (
+				<Note tone="warn">{w.needsApproval}</Note>
+			) : (
+				job.reason !== "" && (
+					<Note tone={job.state === JobState.STOPPED ? "warn" : undefined}>
+						<bdi className="sentence">{job.reason}</bdi>
+					</Note>
+				)
+			)}
+			<div className="cards">
+				<Card title={w.progress}>
+					<Progress job={job} only={only} set={setOnly} />
+				</Card>
+				<Card title={w.work}>
+					<Terms
+						{...terms}
+						more={[
+							[w.command, got.work === undefined && job.summary],
+							[w.approvedBy, job.approvedBy],
+							[w.next, time(job.next)],
+							[t.invites.ends, !isOver(job) && time(job.expires)],
+							[t.overview.version, job.version > 1 && String(job.version)],
+							[t.device.id, job.id.slice(0, 12)],
+						]}
+					/>
+				</Card>
+			</div>
+			<Outcome got={got} answers={answers} only={only && job.counts[only] ? only : undefined} />
+			{asking === "cancel" && (
+				<Confirm open close={close} title={w.cancelTitle} verb={w.cancel} keep={w.keep} danger act={() => jobs.cancel({ job: job.id }).then(() => refresh("jobs"))}>
+					<p>{w.cancelWhat}</p>
+				</Confirm>
+			)}
+			{asking === "approve" && <Approve got={got} job={job} close={close} />}
+			{asking === "again" && <Again got={got} job={job} close={close} />}
+		</>
+	);
+}
+
+/** Shows the job as it was when the dialog opened, and signs no later version. */
+function Approve(props: { got: GetJobResponse; job: Job; close: () => void }): ReactElement {
+	const w = useJobText();
+	const [{ got, job }] = useState(props);
+	const approve = () => jobs.approve({ job: job.id, digest: job.digest }).then(() => refresh("jobs"));
+	return (
+		<Confirm open close={props.close} title={w.approveTitle(job.author)} verb={w.signApproval} act={approve}>
+			<div className="targets">
+				<h3>{w.runsOn(job.targets, job.targets)}</h3>
+				<Machines names={got.targets.length > 0 ? got.targets : got.results.map((r) => r.device)} />
+			</div>
+			<Terms work={got.work} terms={job.terms} user={job.user} scope={job.scope} />
+		</Confirm>
+	);
+}
+
+function Outcome({ got, answers, only }: { got: GetJobResponse; answers: Said[]; only: StateWord | undefined }): ReactElement {
+	const t = useText();
+	const w = useJobText();
+	const [filter, setFilter] = useState("");
+	const [tab, setTab] = useState("answers");
+	const wanted = useDeferredValue(filter).trim().toLowerCase();
+	const has = (text: string): boolean => text.toLowerCase().includes(wanted);
+	const shown = useMemo(
+		() =>
+			answers
+				.filter((a) => only === undefined || a.state === only)
+				.map((a) => (wanted === "" || [a.stdout, a.stderr, a.reason].some(has) ? a : { ...a, machines: a.machines.filter((m) => has(m.name)) }))
+				.filter((a) => a.machines.length > 0),
+		[answers, only, wanted],
+	);
+	if (got.results.length === 0) {
+		return (
+			<Card flush>
+				<Empty icon="jobs" title={w.noResults} />
+			</Card>
+		);
+	}
+	return (
+		<Tabs.Root value={tab} onValueChange={setTab} className="stack">
+			<TabList label={w.results} selected={tab}>
+				<Tabs.Trigger value="answers">{w.byAnswer}</Tabs.Trigger>
+				<Tabs.Trigger value="machines">{w.byMachine}</Tabs.Trigger>
+			</TabList>
+			{got.results.length > 1 && (
+				<div className="bar">
+					<Search value={filter} set={setFilter} label={tab === "answers" ? w.filterAnswers : w.filterMachines} />
+				</div>
+			)}
+			<Tabs.Content value="answers">
+				<Card flush>{shown.length > 0 ? <Answers answers={shown} /> : <Empty icon="search" title={t.common.noMatch} />}</Card>
+			</Tabs.Content>
+			<Tabs.Content value="machines">
+				<Runs results={got.results} keep={(r) => (only === undefined || stateWord(r.state) === only) && has(r.device)} />
+			</Tabs.Content>
+		</Tabs.Root>
+	);
+}

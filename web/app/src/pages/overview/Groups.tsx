@@ -1,0 +1,60 @@
+import type { ReactElement, ReactNode } from "react";
+import { isChecked, isFiring, nodesOf } from "../../alerts/state";
+import { useAlerts, useCoverage } from "../../api/fleet";
+import { useDevices } from "../../api/queries";
+import { hrefWith } from "../../lib/router";
+import { useText } from "../../text";
+import { List } from "../../ui/List";
+import { More } from "../../ui/More";
+import { Card, Name } from "../../ui/parts";
+import { type Tally, tally } from "./tally";
+
+/** Health by site or by customer. Each number leads to its machines. */
+export function Groups({ by }: { by: "site" | "customer" }): ReactElement | null {
+	const t = useText();
+	const w = t.fleet;
+	const alerts = useAlerts();
+	const devices = useDevices().data ?? [];
+	const coverage = useCoverage();
+	const groups = coverage === undefined ? [] : tally(devices, by, new Set(alerts.data?.alerts.filter(isFiring).flatMap(nodesOf)), coverage.hidden);
+	if (groups.length === 0) {
+		return null;
+	}
+	const count = (g: Tally, n: number, query: Record<string, string>, look = ""): ReactNode =>
+		n === 0 ? (
+			<span className="amount dim">0</span>
+		) : (
+			<a className={`amount ${look}`} href={hrefWith("devices", { [by]: g.name, ...query })}>
+				{n}
+			</a>
+		);
+	return (
+		<Card title={w.by[by]} className="groups" flush>
+			<More rows={groups} first={6}>
+				{(rows) => (
+					<List
+						rows={rows}
+						id={(g) => g.name}
+						cells={[
+							{
+								header: t.common[by],
+								cell: (g) => (
+									<a href={hrefWith("devices", { [by]: g.name })}>
+										<Name>{g.name || w.without[by]}</Name>
+									</a>
+								),
+							},
+							{ header: t.offer.where, hide: "s", cell: (g) => count(g, g.machines, {}) },
+							{ header: w.online, cell: (g) => count(g, g.online, { state: "online" }) },
+							{ header: w.offline, cell: (g) => count(g, g.offline, { state: "offline" }, "attention") },
+							{
+								header: w.alerting,
+								cell: (g) => (g.alerting === 0 && (g.hidden > 0 || !isChecked(alerts)) ? t.state.unknown : count(g, g.alerting, { alerts: "firing" }, "attention")),
+							},
+						]}
+					/>
+				)}
+			</More>
+		</Card>
+	);
+}

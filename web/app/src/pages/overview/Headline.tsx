@@ -1,0 +1,101 @@
+import type { ReactElement } from "react";
+import { caveatOf } from "../../alerts/coverage";
+import { isChecked } from "../../alerts/state";
+import { useAlerts, useCoverage, useIsTechnician } from "../../api/fleet";
+import { useWhoami } from "../../api/queries";
+import { line } from "../../api/watch";
+import type { StatusResponse } from "../../gen/local_pb";
+import { useStore } from "../../lib/store";
+import { useText } from "../../text";
+import { Icon } from "../../ui/Icon";
+import { More } from "../../ui/More";
+import { Card, Name, Time } from "../../ui/parts";
+import { type Finding, findingsOf } from "./findings";
+
+type Verdict = Omit<Finding, "key" | "tone"> & { tone: Finding["tone"] | "ok" };
+
+/** The worst that was found, then the rest. The tick is green only where the mesh and the alerts of all machines were checked. */
+export function Headline({ status, at }: { status: StatusResponse; at: number }): ReactElement {
+	const t = useText();
+	const alerts = useAlerts();
+	const technician = useIsTechnician();
+	const caveat = caveatOf(useCoverage(), t);
+	const lost = useStore(line) === "lost";
+	const findings = findingsOf(status.problems, alerts, useWhoami().data?.admin ?? false, t);
+	const quiet = (): Verdict => {
+		const next = t.overview.healthySub(status.peersOnline + 1, status.peersTotal + 1);
+		if (!status.ready) {
+			return { tone: "warn", what: t.overview.notReady };
+		}
+		if (!technician) {
+			return { tone: "off", what: t.fleet.connected, next: `${next} ${t.fleet.techniciansOnly}.` };
+		}
+		if (!isChecked(alerts)) {
+			return { tone: "off", what: t.fleet.checking, next };
+		}
+		return caveat ? { tone: "off", ...caveat } : { tone: "ok", what: t.overview.healthy, next: `${t.alerts.none}. ${next}` };
+	};
+	const v: Verdict = lost ? { tone: "off", what: t.overview.notKnown, next: t.overview.asItWas } : (findings.shift() ?? quiet());
+	const title = <bdi>{v.what}</bdi>;
+	return (
+		<>
+			<div className="health">
+				<div className={`sign ${v.tone}`}>
+					<Icon name={v.tone === "ok" ? "check" : v.tone === "off" ? "alerts" : "warn"} size={24} />
+				</div>
+				<div>
+					<div role="status">
+						<h1>{v.to === undefined ? title : <a href={v.to}>{title}</a>}</h1>
+						<p>
+							<bdi>{v.next}</bdi>
+						</p>
+					</div>
+					<p className="bar small">
+						{v.where && <Name>{v.where}</Name>}
+						{v.since ? (
+							<span>
+								{t.alerts.started} <Time ms={v.since} />
+							</span>
+						) : null}
+						<span>
+							{t.overview.checked} <Time ms={at} />
+						</span>
+					</p>
+				</div>
+			</div>
+			{findings.length > 0 && (
+				<Card title={t.overview.alsoWrong} flush>
+					<More rows={findings} first={4}>
+						{(rows) => (
+							<ul className="todo findings">
+								{rows.map((f) => (
+									<Item key={f.key} finding={f} />
+								))}
+							</ul>
+						)}
+					</More>
+				</Card>
+			)}
+		</>
+	);
+}
+
+function Item({ finding: f }: { finding: Finding }): ReactElement {
+	const row = (
+		<>
+			<span className={`tag ${f.tone}`}>
+				<Icon name={f.tone === "off" ? "alerts" : "warn"} />
+			</span>
+			<div>
+				<strong>
+					<bdi>{f.what}</bdi>
+				</strong>
+				<div className="dim small">
+					<bdi>{[f.where, f.next].filter(Boolean).join(" · ")}</bdi>
+				</div>
+			</div>
+			<span className="dim small">{f.since ? <Time ms={f.since} /> : null}</span>
+		</>
+	);
+	return <li>{f.to === undefined ? <div className="still">{row}</div> : <a href={f.to}>{row}</a>}</li>;
+}

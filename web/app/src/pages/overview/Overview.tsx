@@ -1,0 +1,281 @@
+import { useQuery } from "@tanstack/react-query";
+import type { ReactElement } from "react";
+import { NoReceivers } from "../../alerts/Receivers";
+import { isChecked } from "../../alerts/state";
+import { api } from "../../api/clients";
+import { useAlerts, useCoverage, useIsTechnician } from "../../api/fleet";
+import { useAudit, useDevices, usePeers, usePending, useSessions, useStatus, useWhoami } from "../../api/queries";
+import type { StatusResponse } from "../../gen/local_pb";
+import { outageIn } from "../../lib/outage";
+import { href } from "../../lib/router";
+import { openTerminal } from "../../term/tabs";
+import { roleWord, useText } from "../../text";
+import { problemWords } from "../../text/problem";
+import { AuditLines } from "../../ui/AuditLines";
+import { Icon, type IconName } from "../../ui/Icon";
+import { Await, Badge, Card, Dot, Name, Note } from "../../ui/parts";
+import { isDirect, isThroughMember } from "../../ui/Path";
+import { Tile } from "../../ui/Tile";
+import { isWrong } from "./findings";
+import { Groups } from "./Groups";
+import { Headline } from "./Headline";
+import { Mine } from "./Mine";
+import { Rankings } from "./Rankings";
+
+export function Overview(): ReactElement {
+	const query = useStatus();
+	return <Await query={query}>{(status) => <Loaded status={status} at={query.dataUpdatedAt} />}</Await>;
+}
+
+function Loaded({ status, at }: { status: StatusResponse; at: number }): ReactElement {
+	const who = useWhoami().data;
+	const works = who?.technician !== "";
+	return (
+		<div className="page">
+			<Headline status={status} at={at} />
+			<NoReceivers />
+			<Tiles status={status} />
+			{works && (
+				<>
+					<div className="cards">
+						<Groups by="site" />
+						<Groups by="customer" />
+					</div>
+					<Rankings />
+				</>
+			)}
+			<div className="halves">
+				<div>
+					{works && !who?.admin && <Mine />}
+					<Next status={status} />
+					{who?.admin && <Lately />}
+				</div>
+				<div>
+					<ThisNode status={status} />
+					<Checks />
+				</div>
+			</div>
+		</div>
+	);
+}
+
+function Lately(): ReactElement {
+	const t = useText();
+	return (
+		<Card title={t.overview.recent} actions={<a href={href("audit")}>{t.overview.allAudit}</a>} flush>
+			<Await query={useAudit()} of="controllers">{(a) => <AuditLines records={a.records.slice(-7).reverse()} />}</Await>
+		</Card>
+	);
+}
+
+/** Counts this machine too, as the list of devices does. */
+function Tiles({ status }: { status: StatusResponse }): ReactElement {
+	const t = useText();
+	const admin = useWhoami().data?.admin ?? false;
+	const out = outageIn(status.problems) !== undefined;
+	const pending = usePending().data?.length ?? 0;
+	const sessions = useSessions().data?.length ?? 0;
+	const peers = usePeers().data ?? [];
+	const direct = peers.filter((p) => isDirect(p.path?.kind ?? "")).length;
+	const through = peers.filter((p) => isThroughMember(p.path?.kind ?? "")).length;
+	const technician = useIsTechnician();
+	const alerts = useAlerts();
+	const readable = useCoverage()?.readable;
+	const checked = isChecked(alerts) && Boolean(readable);
+	const up = status.controllers.filter((c) => c.reachable).length;
+	return (
+		<div className="tiles">
+			<Tile
+				to={href("devices")}
+				what={t.overview.devicesUp}
+				big={
+					<>
+						{status.peersOnline + 1} <small>{t.overview.ofTotal(status.peersTotal + 1)}</small>
+					</>
+				}
+				more={`${t.overview.direct}: ${direct}${through > 0 ? ` · ${t.overview.viaMember(through)}` : ""}`}
+			/>
+			{technician && (
+				<Tile
+					to={href("alerts")}
+					what={t.nav.alerts}
+					big={alerts.data?.firing || (checked ? 0 : "–")}
+					more={checked ? t.alerts.pendingCount(alerts.data?.pending ?? 0) : t.state[readable === 0 ? "no-access" : "not-asked"]}
+				/>
+			)}
+			<Tile
+				to={href("mesh")}
+				what={t.overview.controllersUp}
+				big={
+					<>
+						{up} <small>{t.overview.ofTotal(status.controllers.length)}</small>
+					</>
+				}
+				more={<Name>{status.leader === "" ? t.overview.noLeader : t.overview.leads(status.leader)}</Name>}
+			/>
+			{admin && <Tile to={href("invites")} what={t.overview.waiting} big={out ? "–" : pending} call={pending > 0} />}
+			<Tile to={href("sessions")} what={t.overview.sessions} big={sessions} />
+		</div>
+	);
+}
+
+interface Todo {
+	key: string;
+	icon: IconName;
+	to: string;
+	title: string;
+	hint: string;
+	click?: () => void;
+}
+
+/** Where advice is followed. */
+const cures: Record<string, string> = {
+	"one-controller": "#/invites?make=controller",
+	"one-voter": "#/mesh",
+	"one-admin": "#/invites?make=technician",
+	"admin-on-controller": "#/invites?make=technician",
+};
+
+function useTodos(status: StatusResponse): Todo[] {
+	const t = useText();
+	const who = useWhoami().data;
+	const pending = usePending().data?.length ?? 0;
+	const devices = useDevices().data ?? [];
+	const todos: Todo[] = [];
+	if (pending > 0 && who?.admin) {
+		const [title, hint] = [t.overview.approveThem(pending), t.overview.approveHint];
+		todos.push({ key: "approve", icon: "check", to: href("invites"), title, hint });
+	}
+	const others = devices.filter((d) => d.id !== who?.node && d.role === "device" && !d.revoked);
+	if (others.length === 0 && who?.technician !== "") {
+		todos.push({
+			key: "invite",
+			icon: "invites",
+			to: "#/invites?make",
+			title: t.overview.inviteFirst,
+			hint: t.overview.inviteHint,
+		});
+	}
+	const first = others.find((d) => d.online);
+	if (first !== undefined && who?.admin) {
+		todos.push({
+			key: "terminal",
+			icon: "terminal",
+			to: href("terminal"),
+			title: t.overview.openTerminal,
+			hint: t.overview.openHint(first.name),
+			click: () => openTerminal(first.id, first.name),
+		});
+	}
+	for (const p of who?.admin ? status.problems.filter((x) => !isWrong(x)) : []) {
+		const [title, hint = ""] = problemWords(p, t);
+		todos.push({ key: `${p.code} ${p.target}`, icon: "mesh", to: cures[p.code] ?? href("devices"), title, hint });
+	}
+	return todos;
+}
+
+function Next({ status }: { status: StatusResponse }): ReactElement {
+	const t = useText();
+	const todos = useTodos(status);
+	return (
+		<Card title={t.overview.next} flush>
+			{todos.length === 0 ? (
+				<p className="pad dim">{t.overview.quiet}</p>
+			) : (
+				<ul className="todo">
+					{todos.map((d) => (
+						<li key={d.key}>
+							<a href={d.to} onClick={d.click}>
+								<span className="tag">
+									<Icon name={d.icon} />
+								</span>
+								<div>
+									<strong>{d.title}</strong>
+									<div className="dim small">
+										<bdi>{d.hint}</bdi>
+									</div>
+								</div>
+								<Icon name="right" />
+							</a>
+						</li>
+					))}
+				</ul>
+			)}
+		</Card>
+	);
+}
+
+function ThisNode({ status }: { status: StatusResponse }): ReactElement {
+	const t = useText();
+	const who = useWhoami().data;
+	return (
+		<Card title={t.overview.thisNode}>
+			<dl className="facts">
+				<dt>{t.common.name}</dt>
+				<dd>
+					<Name>{status.node?.name ?? ""}</Name>
+				</dd>
+				<dt>{t.common.role}</dt>
+				<dd>
+					<Badge>{roleWord(status.node?.role ?? "", t)}</Badge>
+				</dd>
+				<dt>{t.common.address}</dt>
+				<dd className="mono small addresses">
+					{status.node?.addresses.map((a) => (
+						<div key={a}>{a}</div>
+					))}
+				</dd>
+				<dt>{t.overview.revision}</dt>
+				<dd className="num">{String(status.revision)}</dd>
+				<dt>{t.overview.version}</dt>
+				<dd>
+					<Name>{who?.version ?? ""}</Name>
+				</dd>
+			</dl>
+		</Card>
+	);
+}
+
+/** Checks that an outage of the controllers makes fail. */
+const told = new Set(["udp", "contact", "advice"]);
+
+function Checks(): ReactElement {
+	const t = useText();
+	const problems = useStatus().data?.problems ?? [];
+	const out = outageIn(problems) !== undefined;
+	const checks = useQuery({
+		queryKey: ["status", "checks"],
+		queryFn: async ({ signal }) => (await api.care.examine({}, { signal })).findings,
+	});
+	return (
+		<Card title={t.overview.checks}>
+			<Await query={checks} rows={3}>
+				{(findings) => {
+					// Advice is no check: it is what stands above, or below the next steps.
+					const well = findings.filter((f) => f.ok && f.check !== "advice").length;
+					// What stands above already is not said twice, and is not well either.
+					const bad = findings.filter((f) => !f.ok && !(out && told.has(f.check)));
+					return bad.length === 0 ? (
+						<span className="with-dot">
+							<Dot tone="ok" />
+							{!problems.some(isWrong) ? t.overview.allChecksOk(well) : t.overview.otherChecksOk(well)}
+						</span>
+					) : (
+						<div className="stack">
+							{bad.map((f) => (
+								<Note key={f.check} tone="warn">
+									<strong>{f.check}</strong>: <bdi>{f.detail}</bdi>
+									{f.hint !== "" && (
+										<div>
+											{t.common.try} <code>{f.hint}</code>
+										</div>
+									)}
+								</Note>
+							))}
+						</div>
+					);
+				}}
+			</Await>
+		</Card>
+	);
+}

@@ -1,0 +1,117 @@
+import { doubtOf, isFiring, isSilenced, toneOfSeverity } from "../../alerts/state";
+import { problemOf } from "../../api/fault";
+import type { Polled } from "../../api/polled";
+import type { Alert, ListAlertsResponse } from "../../gen/alert_pb";
+import type { Problem } from "../../gen/local_pb";
+import { outageIn } from "../../lib/outage";
+import { href, hrefWith } from "../../lib/router";
+import type { Text } from "../../text";
+import { alertWords, isDown } from "../../text/alert";
+import { problemWords } from "../../text/problem";
+
+/** Something that is wrong, be it a problem of the mesh or an alert. */
+export interface Finding {
+	key: string;
+	tone: "bad" | "warn" | "off";
+	what: string;
+	next?: string;
+	/** Site, customer, and who has acknowledged it. */
+	where?: string;
+	since?: number;
+	to?: string;
+}
+
+/** What only an admin can put right: others are told whom to ask. */
+const forAdmins = new Set([
+	"one-controller", "one-voter", "two-voters", "controllers-full", "same-key", "log-differs", "history-differs",
+	"admin-on-controller", "one-admin", "audit-contradicted", "audit-refuted", "audit-unsettled",
+]);
+
+export const isWrong = (p: Problem): boolean => p.severity !== "info";
+
+const order = { bad: 0, warn: 1, off: 2 };
+
+/**
+ * All that is wrong, the worst first and nothing twice. Among equals the mesh's
+ * own problems lead, since alerts depend on it, and acknowledged alerts come last.
+ */
+export function findingsOf(problems: Problem[], alerts: Polled<ListAlertsResponse>, admin: boolean, t: Text): Finding[] {
+	const firing = alerts.data?.alerts.filter(isFiring) ?? [];
+	const down = new Set(firing.filter(isDown).flatMap((a) => (a.node === "" ? a.machines : [a]).map((m) => m.device)));
+	const alerted = (p: Problem): boolean =>
+		p.code === "devices-offline" ? down.size >= Number(p.args[0]) : (p.code === "device-offline" || p.code === "controller-down") && down.has(p.target);
+	const loud = firing.filter((a) => !isSilenced(a));
+	const silenced = firing.length - loud.length;
+	const all = [
+		...problems.filter((p) => isWrong(p) && !alerted(p)).map((p) => ofProblem(p, admin, t)),
+		...ofDoubt(alerts, problems, t),
+		...ofAlerts(loud.filter((a) => a.acknowledgedBy === ""), t),
+		...ofAlerts(loud.filter((a) => a.acknowledgedBy !== ""), t),
+	];
+	if (silenced > 0) {
+		all.push({ key: "silenced", tone: "off", what: t.fleet.silenced(silenced), next: t.fleet.silencedHint, to: href("alerts") });
+	}
+	return all.sort((a, b) => order[a.tone] - order[b.tone]);
+}
+
+function ofProblem(p: Problem, admin: boolean, t: Text): Finding {
+	const [what, next] = problemWords(p, t);
+	return {
+		key: `${p.code} ${p.target} ${p.args}`,
+		tone: toneOfSeverity(p.severity),
+		what,
+		next: !admin && forAdmins.has(p.code) ? t.overview.askAdmin : next,
+		since: Number(p.since),
+		to: pageAbout(p),
+	};
+}
+
+function pageAbout(p: Problem): string | undefined {
+	switch (p.code) {
+		case "devices-offline":
+			return hrefWith("devices", { state: "offline" });
+		case "site-unreachable":
+		case "gateway-failed-over":
+			return href("sites", p.args[0] ?? "");
+		default:
+			return p.target === "" ? undefined : href("devices", p.target, "path");
+	}
+}
+
+function ofDoubt(alerts: Polled<ListAlertsResponse>, problems: Problem[], t: Text): Finding[] {
+	const finding = (what: string, next?: string): Finding[] => [{ key: "unchecked", tone: "warn", what, next, to: href("alerts") }];
+	switch (doubtOf(alerts)) {
+		case "unanswered":
+			return finding(t.fleet.unchecked, outageIn(problems) ? t.fleet.uncheckedHint : problemOf(alerts.error).message);
+		case "overdue":
+			return finding(t.fleet.notAllChecked, t.fleet.overdue);
+		case "incomplete":
+			return finding(t.fleet.notAllChecked, alerts.data?.problems[0]);
+		default:
+			return [];
+	}
+}
+
+/** One finding for all alerts of a rule and severity. */
+function ofAlerts(alerts: Alert[], t: Text): Finding[] {
+	const rules = new Map<string, { first: Alert; more: number }>();
+	for (const a of alerts) {
+		const key = `${a.name} ${a.severity}`;
+		const rule = rules.get(key) ?? { first: a, more: -1 };
+		rule.more++;
+		rules.set(key, rule);
+	}
+	return [...rules.values()].map(({ first: a, more }) => {
+		const [what, next] = alertWords(a, t);
+		const place = more > 0 ? [] : [a.site, a.customer];
+		return {
+			key: a.id,
+			tone: toneOfSeverity(a.severity),
+			what: more > 0 ? t.fleet.andMore(what, more) : what,
+			next,
+			where: [...place, a.acknowledgedBy && t.alerts.acknowledgedBy(a.acknowledgedBy)].filter(Boolean).join(" · "),
+			since: Number(a.since),
+			to: more === 0 && a.node !== "" ? href("devices", a.node) : hrefWith("alerts", { q: a.name }),
+		};
+	});
+}

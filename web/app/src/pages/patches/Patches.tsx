@@ -1,0 +1,273 @@
+import { createClient } from "@connectrpc/connect";
+import { Tabs } from "radix-ui";
+import { type ReactElement, type ReactNode, useMemo, useState } from "react";
+import { transport } from "../../api/clients";
+import { useIsTechnician } from "../../api/fleet";
+import { useRunnable } from "../../api/jobs";
+import { usePolled } from "../../api/polled";
+import { type MachinePatches, type Patch, PatchService, type PendingPatches } from "../../gen/patch_pb";
+import { useTask } from "../../jobs/Act";
+import type { Task } from "../../jobs/JobDialog";
+import { Caveats, StateBadge, Warning } from "../../jobs/parts";
+import { stateWord } from "../../jobs/state";
+import { useAct } from "../../lib/act";
+import { download } from "../../lib/download";
+import { Haystack } from "../../lib/filter";
+import { useNarrow } from "../../lib/narrow";
+import { go, href } from "../../lib/router";
+import { useText } from "../../text";
+import { useJobText } from "../../text/jobs";
+import { word } from "../../text/word";
+import { Answer } from "../../ui/Answer";
+import { List } from "../../ui/List";
+import { More } from "../../ui/More";
+import { Badge, Button, Card, Empty, Fault, Name, Note, PageHead, Search, Time } from "../../ui/parts";
+import { TabList } from "../../ui/TabList";
+import { type Column, VirtualTable } from "../../ui/VirtualTable";
+
+const patches = createClient(PatchService, transport);
+
+const tabs = ["machines", "updates", "history"] as const;
+
+export default function Patches({ args }: { args: string[] }): ReactElement {
+	const t = useText();
+	const w = useJobText();
+	const tab = tabs.find((name) => name === args[0]) ?? "machines";
+	if (!useIsTechnician()) {
+		return <Empty icon="patches" title={w.techniciansOnly} />;
+	}
+	return (
+		<div className={`page ${tab === "history" ? "" : "tall"}`}>
+			<PageHead title={t.nav.patches} sub={w.patches.sub} />
+			<Caveats />
+			<Tabs.Root value={tab} onValueChange={(v) => go(href("patches", v))} className="stack grow-col">
+				<TabList label={t.nav.patches} selected={tab}>
+					{tabs.map((name) => (
+						<Tabs.Trigger key={name} value={name}>
+							{w.patches.tabs[name]}
+						</Tabs.Trigger>
+					))}
+				</TabList>
+				<Tabs.Content value={tab} className="stack grow-col">
+					{tab === "history" ? <History /> : <Pending updates={tab === "updates"} />}
+				</Tabs.Content>
+			</Tabs.Root>
+		</div>
+	);
+}
+
+function Pending({ updates }: { updates: boolean }): ReactElement {
+	const w = useJobText().patches;
+	const got = usePolled(["patches", updates], (call) => patches.pending({ updates }, call), { every: updates ? 60_000 : 15_000 });
+	return (
+		<Answer of={got}>
+			{(pending) => (
+				<>
+					{pending.noAccess > 0 && <Note>{w.noAccess(pending.noAccess)}</Note>}
+					{updates ? <ByUpdate pending={pending} /> : <ByMachine machines={pending.machines} />}
+				</>
+			)}
+		</Answer>
+	);
+}
+
+type MachineRow = MachinePatches & { id: string; name: string };
+
+function ByMachine({ machines }: { machines: MachinePatches[] }): ReactElement {
+	const t = useText();
+	const w = useJobText().patches;
+	const rows = useMemo(() => machines.map((m) => ({ ...m, id: m.record?.id ?? "", name: m.record?.name ?? "" })), [machines]);
+	const count = (m: MachineRow, n: number, look = ""): ReactNode => (m.unknown === "" ? <span className={n > 0 ? look : "dim"}>{n}</span> : "?");
+	const security = (m: MachineRow): ReactNode => (m.securityUnknown && m.security === 0 ? "?" : count(m, m.security, "attention"));
+	const columns: Column<MachineRow>[] = useMemo(
+		() => [
+			{ id: "security", header: w.security, value: (m) => m.security * 1e6 + m.pending, width: "84px", right: true, cell: security },
+			{ id: "pending", header: t.common.all, value: (m) => m.pending, width: "52px", right: true, cell: (m) => count(m, m.pending) },
+			{
+				id: "notes",
+				header: t.audit.detail,
+				width: "minmax(120px, 1.5fr)",
+				hide: "s",
+				cell: (m) => (
+					<span className="tags">
+						{m.rebootRequired && <Badge tone="warn">{w.rebootRequired}</Badge>}
+						{m.stale && <Badge tone="warn">{w.stale}</Badge>}
+						{m.oldKernels > 0 && <Badge tone="warn">{w.oldKernels(m.oldKernels)}</Badge>}
+						{m.securityReason !== "" && <Name>{`${t.state.unknown}: ${m.securityReason}`}</Name>}
+						{m.unknown !== "" && <Name>{`${t.state.unknown}: ${m.unknown}`}</Name>}
+					</span>
+				),
+			},
+			{ id: "os", header: t.common.system, value: (m) => m.os, width: "minmax(100px, 1.5fr)", hide: "m", cell: (m) => <Name>{m.os || "–"}</Name> },
+			{ id: "lists", header: w.lists, value: (m) => Number(m.listsTime), width: "112px", hide: "m", cell: (m) => <Time ms={Number(m.listsTime)} /> },
+		],
+		[t, w],
+	);
+	return (
+		<Choice
+			rows={rows}
+			columns={columns}
+			sorted="security"
+			label={w.tabs.machines}
+			link={(m) => href("devices", m.id, "inventory")}
+			words={(m) => [m.name, m.os, m.record?.site, m.record?.customer, m.record?.tags].join("\n")}
+			due={(m) => m.pending > 0 || m.oldKernels > 0}
+			task={(chosen) => ({ selector: chosen.map((m) => m.id), form: { kind: "patch" } })}
+			empty={<Empty icon="patches" title={w.noMachines} />}
+		/>
+	);
+}
+
+type UpdateRow = Patch & { id: string; rank: number };
+
+function ByUpdate({ pending }: { pending: PendingPatches }): ReactElement {
+	const t = useText();
+	const w = useJobText().patches;
+	const rows = useMemo(() => pending.updates.map((u, i) => ({ ...u, id: `${u.name} ${u.available}`, rank: -i })), [pending]);
+	const doubtful = pending.machines.filter((m) => m.unknown !== "" || m.stale || m.securityUnknown || m.unlisted > 0).length;
+	const columns: Column<UpdateRow>[] = useMemo(
+		() => [
+			{ id: "kind", header: t.inventory.type, value: (u) => u.rank, width: "84px", cell: (u) => (u.security ? <Badge tone="bad">{w.security}</Badge> : "–") },
+			{ id: "urgency", header: w.urgency, width: "88px", hide: "s", cell: (u) => <Name>{word(w.urgencies, u.urgency) || "–"}</Name> },
+			{ id: "version", header: t.overview.version, width: "minmax(120px, 2fr)", hide: "m", cell: (u) => <Name>{`${u.installed.join(", ")} → ${u.available}`}</Name> },
+			{ id: "count", header: t.offer.where, value: (u) => u.devices.length, width: "72px", right: true, cell: (u) => u.devices.length },
+			{ id: "names", header: w.where, width: "minmax(100px, 1.5fr)", hide: "m", cell: (u) => <Name>{u.devices.slice(0, 30).join(", ") + (u.devices.length > 30 ? ", …" : "")}</Name> },
+		],
+		[t, w],
+	);
+	return (
+		<>
+			{doubtful > 0 && <Note tone="warn">{w.doubtful(doubtful)}</Note>}
+			<Choice
+				rows={rows}
+				columns={columns}
+				sorted="kind"
+				label={w.tabs.updates}
+				words={(u) => [u.name, u.available, word(w.urgencies, u.urgency), u.security && w.security, u.devices].join("\n")}
+				due={() => true}
+				task={(chosen) => ({
+					selector: [...new Set(chosen.flatMap((u) => u.devices))],
+					form: { kind: "patch", names: [...new Set(chosen.map((u) => u.name))].join(" ") },
+				})}
+				empty={<Empty icon="patches" title={doubtful > 0 || pending.machines.length === 0 ? w.noneKnown : w.none} />}
+			/>
+		</>
+	);
+}
+
+/** A table in which to select, and then to install. Without a selection, that is all rows that match the filter and are due. */
+function Choice<T extends { id: string; name: string }>(props: {
+	rows: T[];
+	columns: Column<T>[];
+	sorted: string;
+	label: string;
+	link?: (row: T) => string;
+	words: (row: T) => string;
+	due: (row: T) => boolean;
+	task: (chosen: T[]) => Task;
+	empty: ReactNode;
+}): ReactElement {
+	const t = useText();
+	const w = useJobText().patches;
+	const [filter, setFilter] = useState("");
+	const [ids, setIds] = useState<ReadonlySet<string>>(new Set());
+	const [dialog, open] = useTask();
+	const words = useMemo(() => new Haystack(props.words), [t]);
+	const keep = useMemo(() => words.matcher(filter), [words, filter]);
+	const chosen = props.rows.filter((r) => ids.has(r.id));
+	const wanted = chosen.length > 0 ? chosen : props.rows.filter((r) => keep(r) && props.due(r));
+	const columns = useMemo((): Column<T>[] => {
+		const toggle = (id: string): void => setIds(new Set(ids.has(id) ? [...ids].filter((other) => other !== id) : [...ids, id]));
+		const cell = (r: T): ReactNode => (
+			<span className="with-dot">
+				<input type="checkbox" className="choose" aria-label={t.edit.select(r.name)} checked={ids.has(r.id)} onChange={() => toggle(r.id)} />
+				{props.link ? (
+					<a className="name" href={props.link(r)}>
+						<Name>{r.name}</Name>
+					</a>
+				) : (
+					<Name>{r.name}</Name>
+				)}
+			</span>
+		);
+		return [{ id: "name", header: t.common.name, value: (r) => r.name, width: "minmax(110px, 1.5fr)", cell }, ...props.columns];
+	}, [t, ids, props.columns]);
+	return (
+		<>
+			<div className="bar">
+				<Search value={filter} set={setFilter} label={w.filter} />
+				{chosen.length > 0 && (
+					<Button look="plain" onClick={() => setIds(new Set())}>
+						{t.edit.none}
+					</Button>
+				)}
+				<Button look="main" icon="patches" disabled={useRunnable()?.size === 0 || wanted.length === 0} onClick={() => open(props.task(wanted))}>
+					{chosen.length > 0 ? w.installChosen(chosen.length) : w.installAll(wanted.length)}
+				</Button>
+			</div>
+			<section className="card fill">
+				<VirtualTable
+					rows={props.rows}
+					keep={keep}
+					columns={columns}
+					label={props.label}
+					narrow={useNarrow()}
+					sorted={{ id: props.sorted, desc: true }}
+					empty={props.rows.length === 0 ? props.empty : <Empty icon="search" title={t.common.noMatch} />}
+				/>
+			</section>
+			{dialog}
+		</>
+	);
+}
+
+function History(): ReactElement {
+	const t = useText();
+	const w = useJobText();
+	const log = usePolled(["patches", "log"], (call) => patches.log({}, call), { every: 30_000 });
+	const { busy, error, run } = useAct();
+	const save = (
+		<Button slim icon="save" disabled={busy} onClick={() => void run(async () => download("patches.csv", (await patches.log({ csv: true })).csv))}>
+			CSV
+		</Button>
+	);
+	return (
+		<>
+			<Warning text={log.data?.warning} />
+			{error !== null && <Fault error={error} />}
+			<Card title={w.patches.lastDays} actions={save} flush>
+				<Answer of={log}>
+					{({ runs, warning }) =>
+						runs.length === 0 ? (
+							<Empty icon="patches" title={warning === "" ? w.patches.noHistory : w.noneKnown} />
+						) : (
+							<More rows={runs.flatMap(({ result, author }) => (result ? [{ ...result, author }] : []))} first={50}>
+								{(rows) => (
+									<List
+										rows={rows}
+										id={(r) => `${r.job} ${r.version} ${r.run} ${r.node}`}
+										cells={[
+											{ header: t.sessions.device, cell: (r) => <Name>{r.device}</Name> },
+											{
+												header: w.job,
+												cell: (r) => (
+													<a href={href("jobs", r.job)}>
+														<Name>{r.summary || r.job.slice(0, 12)}</Name>
+													</a>
+												),
+											},
+											{ header: t.common.state, cell: (r) => <StateBadge state={stateWord(r.state)} /> },
+											{ header: w.changed, hide: "s", cell: (r) => <Name>{r.changes.map((c) => c.subject).join(", ") || "–"}</Name> },
+											{ header: t.audit.actor, hide: "m", cell: (r) => <Name>{r.author}</Name> },
+											{ header: t.audit.when, hide: "s", cell: (r) => <Time ms={Number(r.ended)} /> },
+										]}
+									/>
+								)}
+							</More>
+						)
+					}
+				</Answer>
+			</Card>
+		</>
+	);
+}

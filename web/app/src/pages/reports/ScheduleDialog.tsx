@@ -1,0 +1,46 @@
+import { type ReactElement, useState } from "react";
+import { api } from "../../api/clients";
+import { useReceivers, useSchedules } from "../../api/fleet";
+import { refresh } from "../../api/polled";
+import type { ReportSchedule } from "../../gen/report_pb";
+import { href } from "../../lib/router";
+import { useText } from "../../text";
+import { Answer } from "../../ui/Answer";
+import { Dialog } from "../../ui/Dialog";
+import { FormDialog } from "../../ui/FormDialog";
+import { Empty, TextField } from "../../ui/parts";
+import { Select } from "../../ui/Select";
+
+/** Has the report that was chosen sent by mail. */
+export function ScheduleDialog(props: { choice: Pick<ReportSchedule, "report" | "format" | "selector" | "timezone">; close: () => void }): ReactElement {
+	const t = useText();
+	const w = t.reports;
+	const { choice, close } = props;
+	const receivers = useReceivers();
+	const mail = receivers.data?.filter((r) => r.kind === "mail").map((r) => r.name) ?? [];
+	const [name, setName] = useState(choice.report);
+	const [to = mail[0], setTo] = useState<string>();
+	const [every, setEvery] = useState("week");
+	const [at, setAt] = useState("07:00");
+	const taken = useSchedules().data?.some((s) => s.name === name);
+	if (to === undefined) {
+		return (
+			<Dialog open close={close} title={w.schedule}>
+				<Answer of={receivers}>
+					{() => <Empty icon="invites" title={w.noMail} action={<a href={href("alerts", "receivers")}>{t.receivers.add}</a>} />}
+				</Answer>
+			</Dialog>
+		);
+	}
+	const submit = (): Promise<void> => api.reports.putSchedule({ ...choice, name, to: [to], every, at }).then(() => refresh("schedules"));
+	return (
+		<FormDialog title={w.schedule} verb={t.edit.sign} close={close} submit={submit}>
+			<TextField label={t.common.name} note={taken ? w.replaces : t.first.meshNote} value={name} set={setName} required autoFocus />
+			<Select label={w.to} value={to} set={setTo} options={mail.map((r) => [r, r])} />
+			<div className="two">
+				<Select label={w.interval} value={every} set={setEvery} options={Object.entries(w.intervals)} />
+				<TextField type="time" label={w.at} note={choice.timezone} value={at} set={setAt} required />
+			</div>
+		</FormDialog>
+	);
+}

@@ -1,0 +1,60 @@
+import { type ReactElement, useState } from "react";
+import { api } from "../../api/clients";
+import { useSchedules } from "../../api/fleet";
+import { refresh } from "../../api/polled";
+import { useText } from "../../text";
+import { word } from "../../text/word";
+import { Answer } from "../../ui/Answer";
+import { Confirm } from "../../ui/Dialog";
+import { Button, Card, Empty, Name, Time } from "../../ui/parts";
+
+/** The reports that go out by mail. */
+export function Schedules(): ReactElement {
+	const t = useText();
+	const w = t.reports;
+	const [deleting, setDeleting] = useState<string>();
+	return (
+		<Card title={w.schedules} flush>
+			<Answer of={useSchedules()}>
+				{(schedules) =>
+					schedules.length === 0 ? (
+						<Empty icon="reports" title={w.noSchedules}>
+							{w.noSchedulesHint}
+						</Empty>
+					) : (
+						<ul className="todo">
+							{schedules.map((s) => (
+								<li key={s.name} className="still">
+									<div>
+										<strong>
+											<Name>{s.name}</Name>
+										</strong>
+										<p className="dim small">
+											<Name className="whole">{`${word(w.names, s.report)} · ${s.selector.join(", ") || t.offer.all} → ${s.to.join(", ")}`}</Name>
+										</p>
+										<p className="dim small">
+											{word(w.intervals, s.every)}, {s.at} {s.timezone || "UTC"} · {w.next} <Time ms={Number(s.next)} />
+										</p>
+									</div>
+									<Button slim icon="trash" aria-label={`${t.fleet.delete}: ${s.name}`} onClick={() => setDeleting(s.name)} />
+								</li>
+							))}
+						</ul>
+					)
+				}
+			</Answer>
+			{deleting !== undefined && (
+				<Confirm
+					open
+					danger
+					close={() => setDeleting(undefined)}
+					title={t.fleet.deleteTitle(deleting)}
+					verb={t.fleet.delete}
+					act={() => api.reports.deleteSchedule({ name: deleting }).then(() => refresh("schedules"))}
+				>
+					<p>{w.deleteWhat}</p>
+				</Confirm>
+			)}
+		</Card>
+	);
+}

@@ -1,0 +1,66 @@
+import { createStore } from "../../lib/store";
+
+/** A script that somebody is writing. */
+export interface Draft {
+	name: string;
+	extension: string;
+	text: string;
+	/** The version that it began from; 0 for a new script. */
+	base: number;
+}
+
+const key = "warren.scripts";
+
+const isDraft = (d: Partial<Draft> | null): boolean => [d?.name, d?.extension, d?.text].every((v) => typeof v === "string") && typeof d?.base === "number";
+
+function kept(): Map<string, Draft> {
+	try {
+		return new Map((JSON.parse(sessionStorage.getItem(key) ?? "[]") as [string, Draft][]).filter(([, d]) => isDraft(d)));
+	} catch {
+		return new Map();
+	}
+}
+
+/** The page of a new script. No script can have this name. */
+export const fresh = "_new";
+
+/** By the name of their page. They outlive it, and a reload. */
+export const drafts = createStore<ReadonlyMap<string, Draft>>(kept());
+
+export function setDraft(page: string, draft: Draft | undefined): void {
+	const next = new Map(drafts.get());
+	if (draft === undefined) {
+		next.delete(page);
+	} else {
+		next.set(page, draft);
+	}
+	drafts.set(next);
+	try {
+		sessionStorage.setItem(key, JSON.stringify([...next]));
+	} catch {
+		// Without room it lasts until a reload.
+	}
+}
+
+export const blankDraft: Draft = {
+	name: "",
+	extension: ".sh",
+	base: 0,
+	text: `#!/bin/sh
+# --- warren
+# description: Say hello.
+# parameters:
+#   WHO: {default: world}
+# tests:
+#   - {name: greets, stdout: hello world}
+# ---
+echo "hello $WHO"
+`,
+};
+
+/** The draft with another extension. A template that nobody has touched follows it. */
+export function withExtension(draft: Draft, extension: string): Draft {
+	const powershell = blankDraft.text.replace("#!/bin/sh\n", "").replace('echo "hello $WHO"', 'Write-Output "hello $env:WHO"');
+	const untouched = [blankDraft.text, powershell].includes(draft.text);
+	return { ...draft, extension, text: untouched ? (extension === ".ps1" ? powershell : blankDraft.text) : draft.text };
+}

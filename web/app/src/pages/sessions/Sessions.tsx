@@ -1,0 +1,134 @@
+import { Tabs } from "radix-ui";
+import { type ReactElement, useMemo } from "react";
+import { useAudit, useSessions, useWhoami } from "../../api/queries";
+import { useNarrow } from "../../lib/narrow";
+import { go, useRoute } from "../../lib/router";
+import { type Past, pastSessions } from "../../lib/sessions";
+import { lasted } from "../../lib/time";
+import { useText } from "../../text";
+import { rightWord } from "../../text/rights";
+import { ActiveSessions } from "../../ui/ActiveSessions";
+import { partyName } from "../../ui/AuditLines";
+import { Await, Badge, Button, Empty, Name, PageHead, Time } from "../../ui/parts";
+import { type Column, VirtualTable } from "../../ui/VirtualTable";
+
+export default function Sessions(): ReactElement {
+	const t = useText();
+	const admin = useWhoami().data?.admin ?? false;
+	// The log is the admins' to read.
+	const wanted = useRoute().args[0];
+	const tab = admin && wanted === "history" ? "history" : "live";
+	return (
+		<div className={`page ${tab === "history" ? "tall" : ""}`}>
+			<PageHead title={t.sessions.title} />
+			<Tabs.Root value={tab} onValueChange={(v) => go(`#/sessions/${v}`)} className="stack grow-col">
+				<Tabs.List className="tabs" aria-label={t.sessions.title}>
+					<Tabs.Trigger value="live">{t.sessions.live}</Tabs.Trigger>
+					{admin && <Tabs.Trigger value="history">{t.sessions.history}</Tabs.Trigger>}
+				</Tabs.List>
+				<Tabs.Content value="live">
+					<Live />
+				</Tabs.Content>
+				<Tabs.Content value="history" className="grow-col">
+					<History />
+				</Tabs.Content>
+			</Tabs.Root>
+		</div>
+	);
+}
+
+function Live(): ReactElement {
+	const t = useText();
+	const works = useWhoami().data?.technician !== "";
+	const open = (
+		<Button icon="terminal" onClick={() => go("#/terminal")}>
+			{t.terminal.new}
+		</Button>
+	);
+	const empty = (
+		<Empty icon="sessions" title={t.sessions.empty} action={works && open}>
+			{t.sessions.emptyHint}
+		</Empty>
+	);
+	return <ActiveSessions empty={empty} />;
+}
+
+function History(): ReactElement {
+	const t = useText();
+	const audit = useAudit();
+	const narrow = useNarrow();
+	const rows = useMemo(() => pastSessions(audit.data?.records ?? []), [audit.data]);
+	const live = useSessions().data;
+	const columns = useMemo((): Column<Past>[] => {
+		const who = (r: Past): string => r.first.actors.map(partyName).join(", ");
+		const device = (r: Past): string => partyName(r.first.target);
+		const running = new Set(live?.map((s) => s.id));
+		return [
+			{
+				id: "when",
+				header: t.sessions.when,
+				value: (r) => Number(r.first.time),
+				width: "112px",
+				cell: (r) => <Time ms={Number(r.first.time)} />,
+			},
+			{
+				id: "device",
+				header: t.sessions.device,
+				value: device,
+				width: "minmax(90px, 1.4fr)",
+				cell: (r) => (
+					<>
+						<Name>{device(r)}</Name>
+						{narrow === "s" && (
+							<div className="small below">
+								<Name>{t.audit.byWhom(who(r))}</Name>
+							</div>
+						)}
+					</>
+				),
+			},
+			{ id: "who", header: t.sessions.technician, value: who, width: "minmax(80px, 1fr)", hide: "s", cell: (r) => <Name>{who(r)}</Name> },
+			{ id: "verb", header: t.sessions.verb, value: (r) => r.verb, width: "minmax(80px, 150px)", hide: "s", cell: (r) => <Badge>{rightWord(r.verb, t) || "–"}</Badge> },
+			{ id: "user", header: t.sessions.user, value: (r) => r.user, width: "minmax(60px, 110px)", hide: "m", cell: (r) => <Name>{r.user || "–"}</Name> },
+			{
+				id: "lasted",
+				header: t.sessions.lasted,
+				value: (r) => (r.last === undefined ? -1 : Number(r.last.time - r.first.time)),
+				width: "minmax(76px, 110px)",
+				cell: (r) =>
+					r.refused ? (
+						<Badge tone="bad">{t.sessions.refused}</Badge>
+					) : r.last !== undefined ? (
+						<span className="num">{lasted(Number(r.last.time - r.first.time))}</span>
+					) : running.has(r.id) ? (
+						<Badge tone="ok">{t.sessions.runs}</Badge>
+					) : (
+						"–"
+					),
+			},
+			{ id: "more", header: t.audit.detail, width: "minmax(110px, 2fr)", hide: "m", cell: (r) => <Name>{[r.first.reason, r.cause].filter(Boolean).join(" · ")}</Name> },
+		];
+	}, [t, narrow, live]);
+	return (
+		<section className="card fill tall-list">
+			<Await query={audit} of="controllers">
+				{() => (
+					<VirtualTable
+						rows={rows}
+						columns={columns}
+						label={t.sessions.history}
+						narrow={narrow}
+						high={narrow === "s"}
+						linkless
+						sorted={{ id: "when", desc: true }}
+						empty={
+							<Empty icon="sessions" title={t.sessions.noHistory}>
+								{t.sessions.noHistoryHint}
+							</Empty>
+						}
+					/>
+				)}
+			</Await>
+		</section>
+	);
+}

@@ -1,0 +1,69 @@
+import { type ReactElement, useMemo } from "react";
+import { useWhoami } from "../../api/queries";
+import { useLiveSites, useSites } from "../../api/sites";
+import type { Site } from "../../gen/site_pb";
+import { href } from "../../lib/router";
+import { healthOf, toneOfState, withStates } from "../../site/model";
+import { Rows, StateBadge } from "../../site/parts";
+import { useText } from "../../text";
+import { Await, Card, Command, Empty, Fault, Name, PageHead } from "../../ui/parts";
+import { SitePage } from "./SitePage";
+
+export default function Sites({ args: [name] }: { args: string[] }): ReactElement {
+	return <Await query={useSites()}>{(sites) => (name === undefined ? <SiteList signed={sites} /> : <SitePage sites={sites} name={name} />)}</Await>;
+}
+
+const urgency = (site: Site): number => ["warn", "bad"].indexOf(toneOfState(healthOf(site)));
+
+function SiteList({ signed }: { signed: Site[] }): ReactElement {
+	const t = useText();
+	const w = t.sites;
+	const admin = useWhoami().data?.admin;
+	const { data, error } = useLiveSites("");
+	const sites = useMemo(() => {
+		const live = new Map(error === undefined ? data?.map((s) => [s.label, s]) : []);
+		return signed.map((s) => withStates(s, live.get(s.label))).sort((a, b) => urgency(b) - urgency(a));
+	}, [signed, data, error]);
+	const gateways = (s: Site): string => s.gateways.map((g) => g.name).join(", ");
+	const prefixes = (s: Site): string => s.routes.map((r) => r.prefix).join(", ");
+	return (
+		<div className="page">
+			<PageHead title={t.nav.sites} sub={w.sub} />
+			{error !== undefined && <Fault error={error} />}
+			<Card flush>
+				<Rows
+					rows={sites}
+					id={(s) => s.label}
+					words={(s) => [s.name, s.label, gateways(s), prefixes(s)].join(" ")}
+					filter={w.filter}
+					empty={
+						<Empty icon="sites" title={w.empty} action={admin && <Command text="warren invite --role gateway --site Paris" />}>
+							{w.emptyHint}
+						</Empty>
+					}
+					cells={[
+						{
+							header: t.common.name,
+							cell: (s) => (
+								<a href={href("sites", s.label)}>
+									<Name>{s.name}</Name>
+								</a>
+							),
+						},
+						{
+							header: t.common.state,
+							cell: (s) => {
+								const health = healthOf(s);
+								return health ? <StateBadge state={health} /> : <span className="dim">{w.states["no-gateway"]}</span>;
+							},
+						},
+						{ header: w.gateways, hide: "s", cell: (s) => <Name>{gateways(s) || "–"}</Name> },
+						{ header: t.routes.title, hide: "m", look: "mono", cell: (s) => <Name>{prefixes(s) || "–"}</Name> },
+						{ header: t.hosts.title, hide: "s", look: "num", cell: (s) => s.hosts.length },
+						{ header: t.offer.where, hide: "s", look: "num", cell: (s) => s.members },
+					]}
+				/>
+			</Card>
+		</div>
+	);
+}

@@ -1,0 +1,166 @@
+import { Tabs } from "radix-ui";
+import { type FormEvent, type ReactElement, useMemo, useState } from "react";
+import { useDevices, useWhoami } from "../../api/queries";
+import { useSites } from "../../api/sites";
+import { useStore } from "../../lib/store";
+import { hostName } from "../../site/model";
+import { Resumable } from "../../term/Resumable";
+import { endShell } from "../../term/shell";
+import { activeTerminal, addTab, dropTab, type Tab, terminals } from "../../term/tabs";
+import { TerminalView } from "../../term/View";
+import { useText } from "../../text";
+import { Confirm, Dialog } from "../../ui/Dialog";
+import { Button, Dot, Empty, Field, Name, type Tone } from "../../ui/parts";
+import { UserField } from "../../ui/UserField";
+
+const tones: Record<Tab["phase"], Tone> = { detached: "off", connecting: "warn", open: "ok", lost: "bad", ended: "off" };
+
+export default function Terminal(): ReactElement {
+	const t = useText();
+	const tabs = useStore(terminals);
+	const active = useStore(activeTerminal);
+	const [opening, setOpening] = useState(false);
+	const [closing, setClosing] = useState<Tab>();
+	const shown = tabs.find((tab) => tab.key === active) ?? tabs[0];
+	const phases = {
+		detached: t.terminal.detached,
+		connecting: t.terminal.connecting,
+		open: t.terminal.open_,
+		lost: t.terminal.lost,
+		ended: t.terminal.ended,
+	};
+	const close = (tab: Tab): void => {
+		if (tab.phase === "open" || (tab.terminal !== "" && tab.phase !== "ended")) {
+			setClosing(tab);
+		} else {
+			dropTab(tab.key);
+		}
+	};
+	return (
+		<div className="term-page">
+			<h1 className="only-read">{t.terminal.title}</h1>
+			{tabs.length === 0 || shown === undefined ? (
+				<div className="term-none">
+					<Empty
+						icon="terminal"
+						title={t.terminal.empty}
+						action={
+							<Button look="main" icon="plus" onClick={() => setOpening(true)}>
+								{t.terminal.new}
+							</Button>
+						}
+					>
+						{t.terminal.emptyHint}
+					</Empty>
+					<Resumable />
+				</div>
+			) : (
+				<Tabs.Root
+					className="term-page"
+					value={shown.key}
+					onValueChange={(key) => activeTerminal.set(key)}
+					activationMode="manual"
+				>
+					<div className="term-tabs">
+						<Tabs.List className="tabs" aria-label={t.terminal.tabs}>
+							{tabs.map((tab) => (
+								<Tabs.Trigger key={tab.key} value={tab.key}>
+									<Dot tone={tones[tab.phase]} label={phases[tab.phase]} />
+									<Name>{tab.name}</Name>
+								</Tabs.Trigger>
+							))}
+						</Tabs.List>
+						<Button look="plain" slim icon="plus" aria-label={t.terminal.new} onClick={() => setOpening(true)} />
+						<Button
+							look="plain"
+							slim
+							icon="close"
+							aria-label={t.terminal.closeTab(shown.name)}
+							onClick={() => close(shown)}
+						/>
+					</div>
+					<Tabs.Content value={shown.key} className="term-page" tabIndex={-1}>
+						<TerminalView key={shown.key} tab={shown} />
+					</Tabs.Content>
+				</Tabs.Root>
+			)}
+			<OpenDialog open={opening} close={() => setOpening(false)} />
+			{closing && (
+				<Confirm
+					open
+					close={() => setClosing(undefined)}
+					title={t.terminal.closeTitle(closing.name)}
+					verb={t.terminal.closeVerb}
+					danger
+					instead={closing.terminal !== "" && <Button onClick={() => (dropTab(closing.key), setClosing(undefined))}>{t.terminal.detach}</Button>}
+					act={() => endShell(closing)}
+				>
+					<p>{closing.terminal === "" ? t.terminal.closeWhat : t.terminal.closeOrDetach}</p>
+				</Confirm>
+			)}
+		</div>
+	);
+}
+
+function OpenDialog({ open, close }: { open: boolean; close: () => void }): ReactElement {
+	const t = useText();
+	return (
+		<Dialog open={open} close={close} title={t.terminal.new}>
+			<OpenForm opened={close} />
+		</Dialog>
+	);
+}
+
+function OpenForm({ opened }: { opened: () => void }): ReactElement {
+	const t = useText();
+	const self = useWhoami().data?.node;
+	const devices = useDevices().data;
+	const sites = useSites().data;
+	const [device, setDevice] = useState("");
+	const [user, setUser] = useState("");
+	const choices = useMemo(
+		() =>
+			[
+				...(devices ?? []).filter((d) => d.online && !d.revoked && d.role !== "client" && d.id !== self),
+				...(sites ?? []).flatMap((s) => s.hosts.map((h) => ({ id: hostName(s, h), name: hostName(s, h) }))),
+			].sort((a, b) => a.name.localeCompare(b.name)),
+		[devices, sites, self],
+	);
+	const found = choices.find((d) => d.name === device || d.id === device);
+	const submit = (e: FormEvent): void => {
+		e.preventDefault();
+		if (found !== undefined) {
+			addTab(found.id, found.name, user.trim());
+			opened();
+		}
+	};
+	return (
+		<form className="stack" onSubmit={submit}>
+			<Field label={t.terminal.device}>
+				{(id) => (
+					<>
+						<input
+							id={id}
+							className="input"
+							list={`${id}-list`}
+							value={device}
+							onChange={(e) => setDevice(e.target.value)}
+							placeholder={t.terminal.choose}
+							autoComplete="off"
+							autoFocus
+						/>
+						<datalist id={`${id}-list`}>
+							{choices.slice(0, 500).map((d) => (
+								<option key={d.id} value={d.name} />
+							))}
+						</datalist>
+					</>
+				)}
+			</Field>
+			<UserField device={device} verb="shell" user={user} set={setUser} />
+			<Button type="submit" look="main" disabled={found === undefined}>
+				{t.terminal.open}
+			</Button>
+		</form>
+	);
+}
