@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	jobv1 "warren/api/warren/job/v1"
+	"warren/api/warren/job/v1/jobv1connect"
 	"warren/node/client"
 	"warren/node/fault"
 )
@@ -63,7 +64,7 @@ see "warren report changes".`,
 			if req.Since, err = sinceOf(since, time.Now()); err != nil {
 				return err
 			}
-			log, err := c.Patches.Log(ctx, req)
+			log, err := client.Service(c, jobv1connect.NewPatchServiceClient).Log(ctx, req)
 			if err != nil {
 				return err
 			}

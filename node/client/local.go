@@ -19,7 +19,8 @@ import (
 // SocketHost is the only Host the local API answers to.
 const SocketHost = "warren.sock"
 
-// Local speaks to the node of one state folder.
+// Local speaks to the node of one state folder. A service that has no field here
+// is reached with Service.
 type Local struct {
 	Node     warrenv1connect.NodeServiceClient
 	Search   fleetv1connect.SearchServiceClient
@@ -29,15 +30,11 @@ type Local struct {
 	Sessions warrenv1connect.SessionServiceClient
 	Forwards warrenv1connect.ForwardServiceClient
 	Hosts    gatewayv1connect.HostServiceClient
-	Names    gatewayv1connect.NameServiceClient
 	Live     fleetv1connect.LiveServiceClient
-	Routing  gatewayv1connect.RoutingServiceClient
 	Audit    warrenv1connect.AuditServiceClient
 	Meaning  warrenv1connect.MeaningServiceClient
 	Reports  fleetv1connect.ReportServiceClient
 	Sharing  fleetv1connect.SharingServiceClient
-	Posture  fleetv1connect.PostureServiceClient
-	Wake     jobv1connect.WakeServiceClient
 	Care     warrenv1connect.CareServiceClient
 
 	Controllers warrenv1connect.ControllersServiceClient
@@ -53,7 +50,6 @@ type Local struct {
 	Runs jobv1connect.RunServiceClient
 	Jobs jobv1connect.JobServiceClient
 
-	Patches  jobv1connect.PatchServiceClient
 	Packages jobv1connect.PackageServiceClient
 	Scripts  jobv1connect.ScriptServiceClient
 
@@ -66,7 +62,7 @@ func NewLocal(d platform.Dir) *Local {
 	t := peertls.Transport(dial)
 	hc := &http.Client{Transport: t}
 	opts := connect.WithInterceptors(fault.Interceptor())
-	recent := connect.WithInterceptors(connect.UnaryInterceptorFunc(explainOlderNode), fault.Interceptor())
+	recent := recentService()
 	base := "http://" + SocketHost
 	return &Local{
 		Node:     warrenv1connect.NewNodeServiceClient(hc, base, opts),
@@ -75,17 +71,13 @@ func NewLocal(d platform.Dir) *Local {
 		Clients:  gatewayv1connect.NewClientServiceClient(hc, base, recent),
 		Policy:   warrenv1connect.NewPolicyServiceClient(hc, base, opts),
 		Sessions: warrenv1connect.NewSessionServiceClient(hc, base, opts),
-		Names:    gatewayv1connect.NewNameServiceClient(hc, base, recent),
 		Forwards: warrenv1connect.NewForwardServiceClient(hc, base, recent),
 		Hosts:    gatewayv1connect.NewHostServiceClient(hc, base, recent),
 		Live:     fleetv1connect.NewLiveServiceClient(hc, base, opts),
-		Routing:  gatewayv1connect.NewRoutingServiceClient(hc, base, recent),
 		Audit:    warrenv1connect.NewAuditServiceClient(hc, base, opts, connect.WithReadMaxBytes(maxMessage)),
 		Meaning:  warrenv1connect.NewMeaningServiceClient(hc, base, opts),
 		Reports:  fleetv1connect.NewReportServiceClient(hc, base, opts),
 		Sharing:  fleetv1connect.NewSharingServiceClient(hc, base, opts),
-		Posture:  fleetv1connect.NewPostureServiceClient(hc, base, recent),
-		Wake:     jobv1connect.NewWakeServiceClient(hc, base, recent),
 		Care:     warrenv1connect.NewCareServiceClient(hc, base, opts),
 
 		Controllers: warrenv1connect.NewControllersServiceClient(hc, base, opts),
@@ -101,12 +93,21 @@ func NewLocal(d platform.Dir) *Local {
 		Runs: jobv1connect.NewRunServiceClient(hc, base, recent),
 		Jobs: jobv1connect.NewJobServiceClient(hc, base, recent),
 
-		Patches:  jobv1connect.NewPatchServiceClient(hc, base, recent),
 		Packages: jobv1connect.NewPackageServiceClient(hc, base, recent),
 		Scripts:  jobv1connect.NewScriptServiceClient(hc, base, recent),
 
 		transport: t,
 	}
+}
+
+// Service is a client of a service of l's node, made by the service's generated
+// constructor. If the node does not have the service yet, unary calls say to restart it.
+func Service[T any](l *Local, newClient func(connect.HTTPClient, string, ...connect.ClientOption) T) T {
+	return newClient(&http.Client{Transport: l.transport}, "http://"+SocketHost, recentService())
+}
+
+func recentService() connect.Option {
+	return connect.WithInterceptors(connect.UnaryInterceptorFunc(explainOlderNode), fault.Interceptor())
 }
 
 // explainOlderNode is for services that a node lacks until it is restarted after an upgrade.
