@@ -3,7 +3,6 @@ import { describe, expect, it } from "vitest";
 import { AuditAct, type AuditRecord } from "../src/gen/audit_pb";
 import type { Problem } from "../src/gen/local_pb";
 import { outageIn } from "../src/lib/outage";
-import { pagesFor } from "../src/lib/pages";
 import { pastSessions } from "../src/lib/sessions";
 import { stateOf } from "../src/lib/state";
 import { de } from "../src/text/de";
@@ -66,13 +65,6 @@ describe("the audit log", () => {
 		expect(changeOf([], [v("role", "device"), v("admin", "false"), v("later", "x")], de)).toBe("Rolle: Gerät · later: x");
 		expect(changeOf([v("ownership", "byod")], [v("ownership", "managed"), v("admin", "true")], en)).toBe("Ownership: private → managed · Admin: – → yes");
 	});
-});
-
-it("nobody is sent to a page that refuses them", () => {
-	const pages = (who: { technician: string; admin: boolean; ownership: string }): string => pagesFor(who).map((g) => g.join(" ")).join(" | ");
-	expect(pages({ technician: "anna", admin: true, ownership: "" })).toBe("overview devices sites terminal sessions | jobs scripts patches | alerts compare reports | invites access network | audit mesh");
-	expect(pages({ technician: "ines", admin: false, ownership: "" })).toBe("overview devices sites terminal sessions | jobs scripts patches | alerts compare reports | invites access network | mesh");
-	expect(pages({ technician: "", admin: false, ownership: "owner" })).toBe("owner devices sessions | network");
 });
 
 it("says as whom a right may be used", () => {

@@ -1,18 +1,15 @@
 import { Dialog } from "radix-ui";
 import { type ReactElement, type ReactNode, useEffect, useState } from "react";
-import { isFiring, isSilenced } from "../alerts/state";
-import { useAlerts } from "../api/fleet";
-import { useDevices, usePending, useSessions, useWhoami } from "../api/queries";
 import { left, line } from "../api/watch";
 import { Transfers } from "../files/Transfers";
 import type { WhoamiResponse } from "../gen/console_pb";
-import { type PageName, pagesFor } from "../lib/pages";
+import { useTitle } from "../lib/page";
 import { href, pageOf, useRoute } from "../lib/router";
 import { useStore } from "../lib/store";
-import { terminals } from "../term/tabs";
+import { type NamedPage, pageNamed, pagesFor } from "../pages/table";
 import { useText } from "../text";
 import { Ending } from "./Gate";
-import { Icon, type IconName, Mark } from "./Icon";
+import { Icon, Mark } from "./Icon";
 import { Palette, palette } from "./Palette";
 import { Button, Dot, Name } from "./parts";
 import { Settings } from "./Settings";
@@ -26,8 +23,9 @@ export function Frame({ who, children }: { who: WhoamiResponse; children: ReactN
 	const gone = useStore(left);
 	const [drawer, setDrawer] = useState(false);
 	useEffect(() => setDrawer(false), [route]);
-	const page = pageOf(route, who.ownership) as PageName;
-	const full = page === "terminal" || (page === "devices" && route.args[1] === "desktop");
+	const page = pageNamed(pageOf(route, who.ownership));
+	const title = useTitle(page);
+	const full = page.fills?.(route.args);
 	return (
 		<div className="frame">
 			<a className="skip" href={location.hash} onClick={(e) => (e.preventDefault(), document.getElementById("main")?.focus())}>
@@ -48,7 +46,7 @@ export function Frame({ who, children }: { who: WhoamiResponse; children: ReactN
 							</Dialog.Content>
 						</Dialog.Portal>
 					</Dialog.Root>
-					<div className="where">{t.nav[page] ?? t.nav.overview}</div>
+					<div className="where">{title}</div>
 					<button type="button" className="find" onClick={() => palette.set(true)}>
 						<Icon name="search" />
 						<span>{t.common.search}</span>
@@ -92,10 +90,10 @@ function Side({ who }: { who: WhoamiResponse }): ReactElement {
 			</div>
 			<nav className="nav" aria-label={t.nav.main}>
 				{pagesFor(who).map((pages, i) => (
-					<div key={pages[0]} className="nav-group">
+					<div key={pages[0]?.name} className="nav-group">
 						{i > 0 && <div className="gap" />}
 						{pages.map((p) => (
-							<Item key={p} page={p} here={here} />
+							<Item key={p.name} page={p} here={here} />
 						))}
 					</div>
 				))}
@@ -120,57 +118,15 @@ function Side({ who }: { who: WhoamiResponse }): ReactElement {
 	);
 }
 
-function Item({ page, here }: { page: PageName; here: string }): ReactElement {
-	const t = useText();
+function Item({ page, here }: { page: NamedPage; here: string }): ReactElement {
+	const title = useTitle(page);
+	// An item stays with one page, so its hooks are the same each time.
+	const count = page.useCount?.();
 	return (
-		<a href={href(page)} aria-current={here === page ? "page" : undefined}>
-			<Icon name={page as IconName} />
-			{t.nav[page]}
-			<Count page={page} />
+		<a href={href(page.name)} aria-current={here === page.name ? "page" : undefined}>
+			<Icon name={page.icon} />
+			{title}
+			{count !== undefined && count.n > 0 && <span className={count.urgent ? "count call" : "count"}>{count.n}</span>}
 		</a>
 	);
-}
-
-function Count({ page }: { page: PageName }): ReactElement | null {
-	switch (page) {
-		case "devices":
-			return <DevicesCount />;
-		case "alerts":
-			return <AlertsCount />;
-		case "invites":
-			return <PendingCount />;
-		case "sessions":
-			return <SessionsCount />;
-		case "terminal":
-			return <TerminalsCount />;
-		default:
-			return null;
-	}
-}
-
-const plain = (n: number): ReactElement | null => (n > 0 ? <span className="count">{n}</span> : null);
-
-function DevicesCount(): ReactElement | null {
-	return plain(useDevices().data?.filter((d) => !d.revoked).length ?? 0);
-}
-
-function SessionsCount(): ReactElement | null {
-	return plain(useSessions().data?.length ?? 0);
-}
-
-function TerminalsCount(): ReactElement | null {
-	return plain(useStore(terminals).length);
-}
-
-/** It stands out while there is one that nobody has seen to. */
-function AlertsCount(): ReactElement | null {
-	const firing = useAlerts().data?.alerts.filter(isFiring) ?? [];
-	const open = firing.some((a) => a.acknowledgedBy === "" && !isSilenced(a));
-	return open ? <span className="count call">{firing.length}</span> : plain(firing.length);
-}
-
-function PendingCount(): ReactElement | null {
-	const n = usePending().data?.length ?? 0;
-	const admin = useWhoami().data?.admin;
-	return n > 0 && admin ? <span className="count call">{n}</span> : null;
 }

@@ -2,7 +2,6 @@ import type { ReactElement } from "react";
 
 // Drawn for warren on a grid of 24, in strokes of 1.8.
 const paths = {
-	overview: "M4 5h7v6H4zM13 5h7v4h-7zM13 11h7v8h-7zM4 13h7v6H4z",
 	devices: "M4 5h16v11H4zM9 20h6M12 16v4",
 	sites: "M5 20V4h9v16M14 10h5v10M3 20h18M8.500 8h2M8.500 12h2M8.500 16h2",
 	gateway: "M3 13h18v7H3zM7 16.500h.2M10.500 16.500h.2M7 13 5.500 5M17 13l1.500-8",
@@ -10,18 +9,14 @@ const paths = {
 	power: "M12 3.500v8M7.500 6.500a7.500 7.500 0 1 0 9 0",
 	terminal: "M4 5h16v14H4zM8 10l3 2.5L8 15M13 15h3",
 	jobs: "M7 4.500 19 12 7 19.500z",
-	scripts: "M8.500 7.500 4 12l4.500 4.500M15.500 7.500 20 12l-4.500 4.500M13.300 5.500l-2.600 13",
-	patches: "M4 8h16v12H4zM4 8l2.500-4h11L20 8M12 11v6M9 14l3 3 3-3",
 	invites: "M3 7h18v11H3zM3.5 7.5 12 14l8.5-6.5",
 	network: "M12 4.5v5M12 9.5 6 16M12 9.5l6 6.5M12 3a1.5 1.5 0 1 0 0 3 1.5 1.5 0 0 0 0-3zM5.5 16a2 2 0 1 0 0 4 2 2 0 0 0 0-4zM18.5 16a2 2 0 1 0 0 4 2 2 0 0 0 0-4z",
 	access: "M12 3l7 3v5c0 4.6-2.9 8.2-7 10-4.100-1.800-7-5.400-7-10V6zM9 12l2.200 2.200L15.200 10",
 	sessions: "M12 4a8 8 0 1 0 0 16 8 8 0 0 0 0-16zM12 8v4.500l3 2",
-	audit: "M6 3h9l4 4v14H6zM14.500 3v4.500H19M9 12h7M9 16h5",
 	mesh: "M12 3l8 4.500v9L12 21l-8-4.500v-9zM12 12l8-4.500M12 12v9M12 12 4 7.500",
 	owner: "M12 4a4 4 0 1 0 0 8 4 4 0 0 0 0-8zM4.500 20c.8-3.700 3.800-5.500 7.500-5.500s6.700 1.800 7.500 5.500",
 	alerts: "M4.500 17h15l-2-3v-4a5.500 5.500 0 0 0-11 0v4zM10 20.500h4",
 	compare: "M4 4v16h16M8 15l3.500-5 3 3L19 7",
-	reports: "M5 3.500h14v17H5zM9 16.500v-3M12 16.500v-9M15 16.500V11",
 	search: "M11 4.500a6.500 6.500 0 1 0 0 13 6.500 6.500 0 0 0 0-13zM15.800 15.800 20 20",
 	menu: "M4 7h16M4 12h16M4 17h16",
 	close: "M6 6l12 12M18 6 6 18",
@@ -59,7 +54,10 @@ const paths = {
 
 export type IconName = keyof typeof paths;
 
-export function Icon({ name, size = 16 }: { name: IconName; size?: number }): ReactElement {
+/** One of the icons above, or the path of an icon that one page draws on the same grid. */
+export type Drawing = IconName | { path: string };
+
+export function Icon({ name, size = 16 }: { name: Drawing; size?: number }): ReactElement {
 	return (
 		<svg
 			className="icon"
@@ -73,7 +71,7 @@ export function Icon({ name, size = 16 }: { name: IconName; size?: number }): Re
 			strokeLinejoin="round"
 			aria-hidden="true"
 		>
-			<path d={paths[name]} />
+			<path d={typeof name === "string" ? paths[name] : name.path} />
 		</svg>
 	);
 }

@@ -4,15 +4,15 @@ import { useDevices, useShells } from "../api/queries";
 import { useSites } from "../api/sites";
 import type { WhoamiResponse } from "../gen/console_pb";
 import type { Site } from "../gen/site_pb";
-import { pagesFor } from "../lib/pages";
 import { go, href } from "../lib/router";
-import { setLanguage, setTheme, useShownTheme } from "../lib/settings";
+import { type Language, setLanguage, setTheme, useLanguage, useShownTheme } from "../lib/settings";
 import { createStore, useStore } from "../lib/store";
+import { pagesFor } from "../pages/table";
 import { allows, hostName, hostPage } from "../site/model";
 import { openTerminal } from "../term/tabs";
 import { type Text, useText } from "../text";
 import { useFocusBack } from "./Dialog";
-import { Icon, type IconName } from "./Icon";
+import { type Drawing, Icon } from "./Icon";
 import { Dot, Name } from "./parts";
 
 /** Whether the palette is open. */
@@ -22,7 +22,7 @@ interface Choice {
 	id: string;
 	label: string;
 	hint: string;
-	icon: IconName;
+	icon: Drawing;
 	online?: boolean;
 	run: () => void;
 }
@@ -65,8 +65,8 @@ function typing(target: EventTarget | null): boolean {
 	return target instanceof Element && target.closest("input, textarea, select, [contenteditable], .editor-host") !== null;
 }
 
-function pagesOf(t: Text, who: WhoamiResponse): Choice[] {
-	return pagesFor(who).flat().map((p) => ({ id: `page-${p}`, label: t.nav[p], hint: t.palette.page, icon: p, run: () => go(href(p)) }));
+function pagesOf(t: Text, language: Language, who: WhoamiResponse): Choice[] {
+	return pagesFor(who).flat().map((p) => ({ id: `page-${p.name}`, label: p.title[language], hint: t.palette.page, icon: p.icon, run: () => go(href(p.name)) }));
 }
 
 function sitesAndHosts(sites: Site[], has: (text: string) => boolean, t: Text): Choice[] {
@@ -94,10 +94,11 @@ function Choices({ who }: { who: WhoamiResponse }): ReactElement {
 	const sites = useSites().data;
 	const shells = useShells();
 	const shown = useShownTheme();
+	const language = useLanguage();
 
 	const fixed = useMemo(
 		(): Choice[] => [
-			...pagesOf(t, who),
+			...pagesOf(t, language, who),
 			...(who.technician === "" ? [] : [{ id: "invite", label: t.palette.makeInvite, hint: t.palette.action, icon: "plus" as const, run: () => go("#/invites?make") }]),
 			...(who.admin ? [{ id: "verify", label: t.palette.verify, hint: t.palette.action, icon: "check" as const, run: () => go("#/audit?verify") }] : []),
 			{
@@ -110,7 +111,7 @@ function Choices({ who }: { who: WhoamiResponse }): ReactElement {
 			{ id: "de", label: t.palette.german, hint: t.palette.action, icon: "owner", run: () => setLanguage("de") },
 			{ id: "en", label: t.palette.english, hint: t.palette.action, icon: "owner", run: () => setLanguage("en") },
 		],
-		[t, who, shown],
+		[t, language, who, shown],
 	);
 	const found = useMemo((): Choice[] => {
 		const want = text.trim().toLowerCase();

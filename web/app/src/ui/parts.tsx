@@ -9,10 +9,10 @@ import { ago, whenMs } from "../lib/time";
 import { useText } from "../text";
 import { problemWords } from "../text/problem";
 import { saidOf } from "../text/said";
-import { Icon, type IconName } from "./Icon";
+import { type Drawing, Icon } from "./Icon";
 
 type ButtonProps = ButtonHTMLAttributes<HTMLButtonElement> & {
-	icon?: IconName;
+	icon?: Drawing;
 	look?: "main" | "danger" | "danger-main" | "plain";
 	slim?: boolean;
 	children?: ReactNode;
@@ -98,7 +98,7 @@ export function PageHead(props: { title: ReactNode; sub?: ReactNode; actions?: R
 	);
 }
 
-export function Empty(props: { icon: IconName; title: string; children?: ReactNode; action?: ReactNode }): ReactElement {
+export function Empty(props: { icon: Drawing; title: string; children?: ReactNode; action?: ReactNode }): ReactElement {
 	return (
 		<div className="empty">
 			<Icon name={props.icon} size={28} />

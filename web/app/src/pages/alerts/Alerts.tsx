@@ -11,6 +11,7 @@ import { usePolled } from "../../api/polled";
 import type { Alert } from "../../gen/alert_pb";
 import Act from "../../jobs/Act";
 import { Haystack } from "../../lib/filter";
+import { useTitle } from "../../lib/page";
 import { go, href, hrefWith, useRoute } from "../../lib/router";
 import { useText } from "../../text";
 import { alertWords } from "../../text/alert";
@@ -18,12 +19,14 @@ import { word } from "../../text/word";
 import { Answer } from "../../ui/Answer";
 import { Button, Card, Empty, Note, PageHead, Search } from "../../ui/parts";
 import { TabList } from "../../ui/TabList";
+import { page } from "./page";
 import { Silences } from "./Silences";
 
 const tabs = ["firing", "pending", "resolved", "silences", "receivers", "rules"] as const;
 
 export default function Alerts({ args }: { args: string[] }): ReactElement {
 	const t = useText();
+	const title = useTitle(page);
 	const w = t.alerts;
 	const { query } = useRoute();
 	const alerts = useAlerts();
@@ -37,12 +40,12 @@ export default function Alerts({ args }: { args: string[] }): ReactElement {
 	return (
 		<div className="page">
 			<PageHead
-				title={t.nav.alerts}
+				title={title}
 				sub={noAccess ? undefined : alerts.data && isChecked(alerts) ? w.count(alerts.data.firing, alerts.data.pending) : t.fleet.notAllChecked}
 				actions={<Button onClick={() => go(hrefWith("alerts", { maintenance: "" }))}>{w.plan}</Button>}
 			/>
 			<Tabs.Root value={tab} onValueChange={(v) => go(href("alerts", v))} className="stack">
-				<TabList label={t.nav.alerts} selected={tab}>
+				<TabList label={title} selected={tab}>
 					{tabs.map((name) => (
 						<Tabs.Trigger key={name} value={name}>
 							{w.tabs[name]}

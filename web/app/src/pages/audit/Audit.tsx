@@ -14,6 +14,7 @@ import { actTone, actWord, hex, partyName, targetName } from "../../ui/AuditLine
 import { Dialog } from "../../ui/Dialog";
 import { Await, Badge, Button, Empty, Fault, Name, Note, PageHead, Search } from "../../ui/parts";
 import { type Column, VirtualTable } from "../../ui/VirtualTable";
+import { page } from "./page";
 
 interface Row {
 	id: string;
@@ -32,7 +33,7 @@ export default function Audit(): ReactElement {
 		<div className="page">
 			<PageHead title={t.audit.title} sub={t.audit.sub} />
 			<section className="card">
-				<Empty icon="audit" title={t.audit.adminsOnly}>
+				<Empty icon={page.icon} title={t.audit.adminsOnly}>
 					{t.audit.adminsOnlyHint}
 				</Empty>
 			</section>
@@ -164,7 +165,7 @@ function Log(): ReactElement {
 							high={narrow === "s"}
 							sorted={{ id: "n", desc: true }}
 							empty={
-								<Empty icon="audit" title={all.length === 0 ? t.audit.empty : t.common.noMatch}>
+								<Empty icon={page.icon} title={all.length === 0 ? t.audit.empty : t.common.noMatch}>
 									{all.length === 0 ? t.audit.emptyHint : t.common.noMatchHint}
 								</Empty>
 							}

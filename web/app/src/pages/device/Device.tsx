@@ -28,7 +28,7 @@ import { PathBadge } from "../../ui/Path";
 import { SiteLink } from "../../ui/SiteLink";
 import { TabList } from "../../ui/TabList";
 import { UserField } from "../../ui/UserField";
-import { Desktop } from "../later";
+import { Desktop } from "../devices/page";
 import { Changes } from "./Changes";
 import { ClientTunnel } from "./ClientTunnel";
 import { Health } from "./Health";

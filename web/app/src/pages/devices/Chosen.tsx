@@ -3,14 +3,17 @@ import { useWhoami } from "../../api/queries";
 import { mostLines } from "../../chart/panels";
 import type { Device } from "../../gen/local_pb";
 import Act from "../../jobs/Act";
+import { useTitle } from "../../lib/page";
 import { go, href } from "../../lib/router";
 import { useText } from "../../text";
 import { EditDevices } from "../../ui/EditDevices";
 import { Button } from "../../ui/parts";
+import { page as comparePage } from "../compare/page";
 
 /** What can be done with the machines that are selected in the list. */
 export default function Chosen({ devices, edited }: { devices: Device[]; edited: () => void }): ReactElement {
 	const t = useText();
+	const compareTitle = useTitle(comparePage);
 	const admin = useWhoami().data?.admin;
 	const [editing, setEditing] = useState(false);
 	const ids = devices.map((d) => d.id);
@@ -24,7 +27,7 @@ export default function Chosen({ devices, edited }: { devices: Device[]; edited:
 			)}
 			{ids.length > 1 && ids.length <= mostLines && (
 				<Button slim onClick={() => go(href("compare", ...ids))}>
-					{t.nav.compare}
+					{compareTitle}
 				</Button>
 			)}
 			{editing && (

@@ -5,6 +5,7 @@ import { useDevices, useShells, useWhoami } from "../../api/queries";
 import type { Device } from "../../gen/local_pb";
 import { later } from "../../lib/later";
 import { useNarrow } from "../../lib/narrow";
+import { useTitle } from "../../lib/page";
 import { go, href } from "../../lib/router";
 import { stateOf, stateWord, toneOf } from "../../lib/state";
 import { millis } from "../../lib/time";
@@ -16,6 +17,7 @@ import { PathBadge } from "../../ui/Path";
 import { SiteLink } from "../../ui/SiteLink";
 import { type Column, VirtualTable } from "../../ui/VirtualTable";
 import { Waiting } from "../../ui/Waiting";
+import { page as alertsPage } from "../alerts/page";
 import { useFilters } from "./address";
 import { useMatches } from "./matches";
 import { Remarks } from "./Remarks";
@@ -125,7 +127,7 @@ function Table({ devices }: { devices: Device[] }): ReactElement {
 const capital = (s: string): string => s.charAt(0).toUpperCase() + s.slice(1);
 
 function AlertsBadge({ count, severity }: { count: number; severity: string }): ReactElement {
-	const label = `${useText().nav.alerts}: ${count}`;
+	const label = `${useTitle(alertsPage)}: ${count}`;
 	return (
 		<span className="alerts-badge" role="img" aria-label={label} title={label}>
 			<Badge tone={toneOfSeverity(severity)}>

@@ -16,7 +16,7 @@ import { Alone } from "../../ui/Alone";
 import { JoinCommand } from "../../ui/InviteDialog";
 import { Button, Command, Copy, Fault, Loading, Note, TextField } from "../../ui/parts";
 import { Phrase } from "../../ui/Phrase";
-import { Who } from "../invites/Invites";
+import { Who } from "../../ui/Who";
 
 type Key = Pick<FoundResponse, "meshId" | "recovery" | "recoveryFile">;
 

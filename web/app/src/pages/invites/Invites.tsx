@@ -11,6 +11,7 @@ import { List } from "../../ui/List";
 import { Await, Badge, Button, Card, Empty, Name, Note, PageHead, Time, type Tone } from "../../ui/parts";
 import { Phrase } from "../../ui/Phrase";
 import { say } from "../../ui/toast";
+import { Who } from "../../ui/Who";
 import { OfferGrant } from "./OfferGrant";
 
 export default function Invites(): ReactElement {
@@ -121,36 +122,6 @@ function Pending({ admin }: { admin: boolean }): ReactElement {
 				</Confirm>
 			)}
 		</Card>
-	);
-}
-
-export function Who({ claim: c }: { claim: PendingClaim }): ReactElement {
-	const t = useText();
-	const facts = Object.entries(t.invites.facts).filter(([k]) => c.facts[k] && (k !== "os" || !c.facts.system));
-	return (
-		<div className="stack">
-			<div className="who">
-				<strong className="name">
-					<Name>{c.name}</Name>
-				</strong>
-				<Badge>{roleWord(c.role, t)}</Badge>
-				{c.person !== "" && c.person !== c.name && <span className="dim">{t.invites.person(c.person)}</span>}
-				{c.ownership === "byod" && <Badge tone="accent">{t.device.byod}</Badge>}
-				{c.tags.map((tag) => (
-					<Badge key={tag}>{tag}</Badge>
-				))}
-				<span className="dim small">
-					{t.invites.from} <bdi className="mono">{c.from}</bdi> · <Time ms={Number(c.time)} />
-				</span>
-			</div>
-			<div className="dim small">
-				{facts.map(([k, word]) => (
-					<span key={k} className="fact">
-						{word} <Name>{c.facts[k] ?? ""}</Name>
-					</span>
-				))}
-			</div>
-		</div>
 	);
 }
 

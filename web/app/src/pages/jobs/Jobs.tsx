@@ -8,6 +8,7 @@ import { Caveats, JobBadge, Warning, whenText } from "../../jobs/parts";
 import { isOver, titleOf } from "../../jobs/state";
 import { Haystack } from "../../lib/filter";
 import { deviceOf } from "../../lib/named";
+import { useTitle } from "../../lib/page";
 import { href, useRoute } from "../../lib/router";
 import { useText } from "../../text";
 import { useJobText } from "../../text/jobs";
@@ -16,6 +17,7 @@ import { List } from "../../ui/List";
 import { More } from "../../ui/More";
 import { Card, Empty, Name, PageHead, Search, Time } from "../../ui/parts";
 import { JobPage } from "./JobPage";
+import { page } from "./page";
 import { StateBar } from "./Progress";
 
 export default function Jobs({ args: [id] }: { args: string[] }): ReactElement {
@@ -36,6 +38,7 @@ const views = {
 
 function All(): ReactElement {
 	const t = useText();
+	const title = useTitle(page);
 	const w = useJobText();
 	const device = useRoute().query.get("device") ?? undefined;
 	const name = deviceOf(useDevices().data ?? [], device)?.name ?? device;
@@ -48,7 +51,7 @@ function All(): ReactElement {
 	return (
 		<div className="page">
 			<PageHead
-				title={name === undefined ? t.nav.jobs : <Name>{w.jobsOn(name)}</Name>}
+				title={name === undefined ? title : <Name>{w.jobsOn(name)}</Name>}
 				sub={device === undefined ? w.sub : <a href={href("jobs")}>{w.allJobs}</a>}
 				actions={<Act main />}
 			/>

@@ -7,6 +7,7 @@ import { useAlerts, useCoverage, useIsTechnician } from "../../api/fleet";
 import { useAudit, useDevices, usePeers, usePending, useSessions, useStatus, useWhoami } from "../../api/queries";
 import type { StatusResponse } from "../../gen/local_pb";
 import { outageIn } from "../../lib/outage";
+import { useTitle } from "../../lib/page";
 import { href } from "../../lib/router";
 import { openTerminal } from "../../term/tabs";
 import { roleWord, useText } from "../../text";
@@ -16,6 +17,7 @@ import { Icon, type IconName } from "../../ui/Icon";
 import { Await, Badge, Card, Dot, Name, Note } from "../../ui/parts";
 import { isDirect, isThroughMember } from "../../ui/Path";
 import { Tile } from "../../ui/Tile";
+import { page as alertsPage } from "../alerts/page";
 import { isWrong } from "./findings";
 import { Groups } from "./Groups";
 import { Headline } from "./Headline";
@@ -71,6 +73,7 @@ function Lately(): ReactElement {
 /** Counts this machine too, as the list of devices does. */
 function Tiles({ status }: { status: StatusResponse }): ReactElement {
 	const t = useText();
+	const alertsTitle = useTitle(alertsPage);
 	const admin = useWhoami().data?.admin ?? false;
 	const out = outageIn(status.problems) !== undefined;
 	const pending = usePending().data?.length ?? 0;
@@ -98,7 +101,7 @@ function Tiles({ status }: { status: StatusResponse }): ReactElement {
 			{technician && (
 				<Tile
 					to={href("alerts")}
-					what={t.nav.alerts}
+					what={alertsTitle}
 					big={alerts.data?.firing || (checked ? 0 : "–")}
 					more={checked ? t.alerts.pendingCount(alerts.data?.pending ?? 0) : t.state[readable === 0 ? "no-access" : "not-asked"]}
 				/>

@@ -5,6 +5,7 @@ import { usePolled } from "../../api/polled";
 import { useDevices } from "../../api/queries";
 import type { QuerySeries } from "../../gen/query_pb";
 import { deviceOf } from "../../lib/named";
+import { useTitle } from "../../lib/page";
 import { href, hrefWith } from "../../lib/router";
 import { figure } from "../../lib/units";
 import { pastLimit, ranked, type Usage, usageNames } from "../../search/usage";
@@ -12,6 +13,7 @@ import { useText } from "../../text";
 import { Answer } from "../../ui/Answer";
 import { Meter } from "../../ui/Meter";
 import { Card, Name } from "../../ui/parts";
+import { page as comparePage } from "../compare/page";
 
 const expressions = usageNames.flatMap((u) => [ranked(u), `count(${pastLimit(u)})`]);
 
@@ -40,6 +42,7 @@ export function Rankings(): ReactElement | null {
 
 function Ranking({ usage, series, past }: { usage: Usage; series: QuerySeries[]; past: number }): ReactElement {
 	const t = useText();
+	const compareTitle = useTitle(comparePage);
 	const w = t.fleet.usages[usage];
 	const devices = useDevices().data ?? [];
 	const count = `${w.limit}: ${t.devices.shown(past, past)}`;
@@ -50,7 +53,7 @@ function Ranking({ usage, series, past }: { usage: Usage; series: QuerySeries[];
 		})
 		.sort((a, b) => (usage === "idle" ? a.ratio - b.ratio : b.ratio - a.ratio) || a.name.localeCompare(b.name));
 	return (
-		<Card title={w.title} actions={rows.length > 1 && <a href={href("compare", ...rows.map((r) => r.id))}>{t.nav.compare}</a>} flush>
+		<Card title={w.title} actions={rows.length > 1 && <a href={href("compare", ...rows.map((r) => r.id))}>{compareTitle}</a>} flush>
 			{rows.length === 0 && <p className="pad dim">{usage === "idle" ? t.fleet.noneIdle : t.charts.none}</p>}
 			<ul className="ranking">
 				{rows.map((r) => (

@@ -14,6 +14,7 @@ import { useAct } from "../../lib/act";
 import { download } from "../../lib/download";
 import { Haystack } from "../../lib/filter";
 import { useNarrow } from "../../lib/narrow";
+import { useTitle } from "../../lib/page";
 import { go, href } from "../../lib/router";
 import { useText } from "../../text";
 import { useJobText } from "../../text/jobs";
@@ -24,24 +25,25 @@ import { More } from "../../ui/More";
 import { Badge, Button, Card, Empty, Fault, Name, Note, PageHead, Search, Time } from "../../ui/parts";
 import { TabList } from "../../ui/TabList";
 import { type Column, VirtualTable } from "../../ui/VirtualTable";
+import { page } from "./page";
 
 const patches = createClient(PatchService, transport);
 
 const tabs = ["machines", "updates", "history"] as const;
 
 export default function Patches({ args }: { args: string[] }): ReactElement {
-	const t = useText();
+	const title = useTitle(page);
 	const w = useJobText();
 	const tab = tabs.find((name) => name === args[0]) ?? "machines";
 	if (!useIsTechnician()) {
-		return <Empty icon="patches" title={w.techniciansOnly} />;
+		return <Empty icon={page.icon} title={w.techniciansOnly} />;
 	}
 	return (
 		<div className={`page ${tab === "history" ? "" : "tall"}`}>
-			<PageHead title={t.nav.patches} sub={w.patches.sub} />
+			<PageHead title={title} sub={w.patches.sub} />
 			<Caveats />
 			<Tabs.Root value={tab} onValueChange={(v) => go(href("patches", v))} className="stack grow-col">
-				<TabList label={t.nav.patches} selected={tab}>
+				<TabList label={title} selected={tab}>
 					{tabs.map((name) => (
 						<Tabs.Trigger key={name} value={name}>
 							{w.patches.tabs[name]}
@@ -113,7 +115,7 @@ function ByMachine({ machines }: { machines: MachinePatches[] }): ReactElement {
 			words={(m) => [m.name, m.os, m.record?.site, m.record?.customer, m.record?.tags].join("\n")}
 			due={(m) => m.pending > 0 || m.oldKernels > 0}
 			task={(chosen) => ({ selector: chosen.map((m) => m.id), form: { kind: "patch" } })}
-			empty={<Empty icon="patches" title={w.noMachines} />}
+			empty={<Empty icon={page.icon} title={w.noMachines} />}
 		/>
 	);
 }
@@ -149,7 +151,7 @@ function ByUpdate({ pending }: { pending: PendingPatches }): ReactElement {
 					selector: [...new Set(chosen.flatMap((u) => u.devices))],
 					form: { kind: "patch", names: [...new Set(chosen.map((u) => u.name))].join(" ") },
 				})}
-				empty={<Empty icon="patches" title={doubtful > 0 || pending.machines.length === 0 ? w.noneKnown : w.none} />}
+				empty={<Empty icon={page.icon} title={doubtful > 0 || pending.machines.length === 0 ? w.noneKnown : w.none} />}
 			/>
 		</>
 	);
@@ -201,7 +203,7 @@ function Choice<T extends { id: string; name: string }>(props: {
 						{t.edit.none}
 					</Button>
 				)}
-				<Button look="main" icon="patches" disabled={useRunnable()?.size === 0 || wanted.length === 0} onClick={() => open(props.task(wanted))}>
+				<Button look="main" icon={page.icon} disabled={useRunnable()?.size === 0 || wanted.length === 0} onClick={() => open(props.task(wanted))}>
 					{chosen.length > 0 ? w.installChosen(chosen.length) : w.installAll(wanted.length)}
 				</Button>
 			</div>
@@ -239,7 +241,7 @@ function History(): ReactElement {
 				<Answer of={log}>
 					{({ runs, warning }) =>
 						runs.length === 0 ? (
-							<Empty icon="patches" title={warning === "" ? w.patches.noHistory : w.noneKnown} />
+							<Empty icon={page.icon} title={warning === "" ? w.patches.noHistory : w.noneKnown} />
 						) : (
 							<More rows={runs.flatMap(({ result, author }) => (result ? [{ ...result, author }] : []))} first={50}>
 								{(rows) => (

@@ -3,6 +3,7 @@ import { api } from "../../api/clients";
 import { useWhoami } from "../../api/queries";
 import { useAct } from "../../lib/act";
 import { download } from "../../lib/download";
+import { useTitle } from "../../lib/page";
 import { useRoute } from "../../lib/router";
 import { selectorOf } from "../../search/query";
 import { SelectorField } from "../../search/SelectorField";
@@ -11,11 +12,13 @@ import { word } from "../../text/word";
 import { Button, Card, Fault, PageHead } from "../../ui/parts";
 import { Select } from "../../ui/Select";
 import { say } from "../../ui/toast";
+import { page } from "./page";
 import { ScheduleDialog } from "./ScheduleDialog";
 import { Schedules } from "./Schedules";
 
 export default function Reports(): ReactElement {
 	const t = useText();
+	const title = useTitle(page);
 	const w = t.reports;
 	const admin = useWhoami().data?.admin;
 	const { query } = useRoute();
@@ -34,7 +37,7 @@ export default function Reports(): ReactElement {
 	};
 	return (
 		<div className="page">
-			<PageHead title={t.nav.reports} sub={w.sub} />
+			<PageHead title={title} sub={w.sub} />
 			<div className="cards">
 				<Card title={w.create}>
 					<form

@@ -7,6 +7,7 @@ import { word } from "../../text/word";
 import { Answer } from "../../ui/Answer";
 import { Confirm } from "../../ui/Dialog";
 import { Button, Card, Empty, Name, Time } from "../../ui/parts";
+import { page } from "./page";
 
 /** The reports that go out by mail. */
 export function Schedules(): ReactElement {
@@ -18,7 +19,7 @@ export function Schedules(): ReactElement {
 			<Answer of={useSchedules()}>
 				{(schedules) =>
 					schedules.length === 0 ? (
-						<Empty icon="reports" title={w.noSchedules}>
+						<Empty icon={page.icon} title={w.noSchedules}>
 							{w.noSchedulesHint}
 						</Empty>
 					) : (

@@ -21,6 +21,7 @@ import { List } from "../../ui/List";
 import { Badge, Button, Card, Command, Empty, Name, Note, PageHead, Time } from "../../ui/parts";
 import { drafts, fresh, setDraft } from "./draft";
 import { Edit, Views } from "./Edit";
+import { page } from "./page";
 
 /** One script: a version of it, by default the newest, or the draft of its next one. */
 export function ScriptPage({ name, version }: { name: string; version: string | undefined }): ReactElement {
@@ -37,7 +38,7 @@ export function ScriptPage({ name, version }: { name: string; version: string | 
 		return <Version key={shown.version} script={shown} newest={newest} versions={versions} />;
 	}
 	if (history.data !== undefined || (history.error !== undefined && problemOf(history.error).kind === "not found")) {
-		return <Empty icon="scripts" title={l.notFound} action={<a href={href("scripts")}>{l.all}</a>} />;
+		return <Empty icon={page.icon} title={l.notFound} action={<a href={href("scripts")}>{l.all}</a>} />;
 	}
 	return (
 		<div className="page">

@@ -6,6 +6,7 @@ import type { LibraryScript } from "../../gen/script_pb";
 import { useTask } from "../../jobs/Act";
 import { Caveats } from "../../jobs/parts";
 import { Haystack } from "../../lib/filter";
+import { useTitle } from "../../lib/page";
 import { go, href } from "../../lib/router";
 import { useStore } from "../../lib/store";
 import { System } from "../../scripts/System";
@@ -17,13 +18,14 @@ import { More } from "../../ui/More";
 import { Badge, Button, Card, Empty, Name, Note, PageHead, Search, Time } from "../../ui/parts";
 import { blankDraft, drafts, fresh } from "./draft";
 import { Edit } from "./Edit";
+import { page } from "./page";
 import { ScriptPage } from "./ScriptPage";
 
 export default function Scripts({ args: [name, version] }: { args: string[] }): ReactElement {
 	const w = useJobText();
 	const draft = useStore(drafts).get(fresh);
 	if (!useIsTechnician()) {
-		return <Empty icon="scripts" title={w.techniciansOnly} />;
+		return <Empty icon={page.icon} title={w.techniciansOnly} />;
 	}
 	if (name === fresh) {
 		return <Edit page={fresh} draft={draft ?? blankDraft} />;
@@ -33,6 +35,7 @@ export default function Scripts({ args: [name, version] }: { args: string[] }): 
 
 function All(): ReactElement {
 	const t = useText();
+	const heading = useTitle(page);
 	const l = useJobText().library;
 	const list = useScripts();
 	const [filter, setFilter] = useState("");
@@ -60,7 +63,7 @@ function All(): ReactElement {
 	return (
 		<div className="page">
 			<PageHead
-				title={t.nav.scripts}
+				title={heading}
 				sub={l.sub}
 				actions={
 					<Button look="main" icon="plus" onClick={() => go(href("scripts", fresh))}>
@@ -84,7 +87,7 @@ function All(): ReactElement {
 							) : all.some((s) => !s.starter) ? (
 								<Empty icon="search" title={t.common.noMatch} />
 							) : (
-								<Empty icon="scripts" title={l.none} action={<code>warren script import FOLDER</code>}>
+								<Empty icon={page.icon} title={l.none} action={<code>warren script import FOLDER</code>}>
 									{l.noneHint}
 								</Empty>
 							)

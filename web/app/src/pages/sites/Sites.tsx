@@ -2,11 +2,13 @@ import { type ReactElement, useMemo } from "react";
 import { useWhoami } from "../../api/queries";
 import { useLiveSites, useSites } from "../../api/sites";
 import type { Site } from "../../gen/site_pb";
+import { useTitle } from "../../lib/page";
 import { href } from "../../lib/router";
 import { healthOf, toneOfState, withStates } from "../../site/model";
 import { Rows, StateBadge } from "../../site/parts";
 import { useText } from "../../text";
 import { Await, Card, Command, Empty, Fault, Name, PageHead } from "../../ui/parts";
+import { page } from "./page";
 import { SitePage } from "./SitePage";
 
 export default function Sites({ args: [name] }: { args: string[] }): ReactElement {
@@ -17,6 +19,7 @@ const urgency = (site: Site): number => ["warn", "bad"].indexOf(toneOfState(heal
 
 function SiteList({ signed }: { signed: Site[] }): ReactElement {
 	const t = useText();
+	const title = useTitle(page);
 	const w = t.sites;
 	const admin = useWhoami().data?.admin;
 	const { data, error } = useLiveSites("");
@@ -28,7 +31,7 @@ function SiteList({ signed }: { signed: Site[] }): ReactElement {
 	const prefixes = (s: Site): string => s.routes.map((r) => r.prefix).join(", ");
 	return (
 		<div className="page">
-			<PageHead title={t.nav.sites} sub={w.sub} />
+			<PageHead title={title} sub={w.sub} />
 			{error !== undefined && <Fault error={error} />}
 			<Card flush>
 				<Rows

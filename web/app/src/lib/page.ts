@@ -1,0 +1,22 @@
+import type { ComponentType } from "react";
+import type { WhoamiResponse } from "../gen/console_pb";
+import type { Drawing } from "../ui/Icon";
+import { type Language, useLanguage } from "./settings";
+
+export type Viewer = Pick<WhoamiResponse, "technician" | "admin" | "ownership">;
+
+/** What the console knows of a page before it is opened. All of it is in the first load. */
+export interface Page {
+	title: Record<Language, string>;
+	icon: Drawing;
+	/** args are the parts of the address after the page's name. Wrap it in later, so that its code is fetched on demand. */
+	View: ComponentType<{ args: string[] }>;
+	/** Who finds it in the navigation and the palette. The default is technicians, as the node refuses most calls of others. */
+	listed?: (who: Viewer) => boolean;
+	/** Whether it takes all the room beside the navigation, without margins. */
+	fills?: (args: string[]) => boolean;
+	/** A hook for the number beside its title. 0 is not shown. */
+	useCount?: () => { n: number; urgent?: boolean };
+}
+
+export const useTitle = (page: Page): string => page.title[useLanguage()];

@@ -1,0 +1,16 @@
+import { isFiring, isSilenced } from "../../alerts/state";
+import { useAlerts } from "../../api/fleet";
+import { later } from "../../lib/later";
+import type { Page } from "../../lib/page";
+import { Waiting } from "../../ui/Waiting";
+
+export const page: Page = {
+	title: { en: "Alerts", de: "Alarme" },
+	icon: "alerts",
+	View: later(() => import("./Alerts"), Waiting),
+	useCount() {
+		const firing = useAlerts().data?.alerts.filter(isFiring) ?? [];
+		// It stands out while there is one that nobody has seen to.
+		return { n: firing.length, urgent: firing.some((a) => a.acknowledgedBy === "" && !isSilenced(a)) };
+	},
+};

@@ -1,0 +1,9 @@
+import { later } from "../../lib/later";
+import type { Page } from "../../lib/page";
+import { Waiting } from "../../ui/Waiting";
+
+export const page: Page = {
+	title: { en: "Compare", de: "Vergleichen" },
+	icon: "compare",
+	View: later(() => import("./Compare"), Waiting),
+};

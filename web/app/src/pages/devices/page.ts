@@ -1,0 +1,22 @@
+import { createElement } from "react";
+import { useDevices } from "../../api/queries";
+import { later } from "../../lib/later";
+import type { Page } from "../../lib/page";
+import { Waiting } from "../../ui/Waiting";
+
+const Devices = later(() => import("./Devices"), Waiting);
+const Device = later(() => import("../device/Device"), Waiting);
+/** One click away from a device's page, which fetches it ahead. */
+export const Desktop = later(() => import("../desktop/Desktop"), Waiting);
+
+export const page: Page = {
+	title: { en: "Devices", de: "Geräte" },
+	icon: "devices",
+	View: ({ args }) => {
+		const one = args[1] === "desktop" ? Desktop : Device;
+		return args.length === 0 ? createElement(Devices) : createElement(one, { key: args[0], args });
+	},
+	listed: () => true,
+	fills: (args) => args[1] === "desktop",
+	useCount: () => ({ n: useDevices().data?.filter((d) => !d.revoked).length ?? 0 }),
+};

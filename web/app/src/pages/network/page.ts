@@ -1,0 +1,10 @@
+import { later } from "../../lib/later";
+import type { Page } from "../../lib/page";
+import { Waiting } from "../../ui/Waiting";
+
+export const page: Page = {
+	title: { en: "Network", de: "Netzwerk" },
+	icon: "network",
+	View: later(() => import("./Network"), Waiting),
+	listed: () => true,
+};

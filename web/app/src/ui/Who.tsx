@@ -1,0 +1,35 @@
+import type { ReactElement } from "react";
+import type { PendingClaim } from "../gen/local_pb";
+import { roleWord, useText } from "../text";
+import { Badge, Name, Time } from "./parts";
+
+/** The machine that asks to join, as it describes itself. */
+export function Who({ claim: c }: { claim: PendingClaim }): ReactElement {
+	const t = useText();
+	const facts = Object.entries(t.invites.facts).filter(([k]) => c.facts[k] && (k !== "os" || !c.facts.system));
+	return (
+		<div className="stack">
+			<div className="who">
+				<strong className="name">
+					<Name>{c.name}</Name>
+				</strong>
+				<Badge>{roleWord(c.role, t)}</Badge>
+				{c.person !== "" && c.person !== c.name && <span className="dim">{t.invites.person(c.person)}</span>}
+				{c.ownership === "byod" && <Badge tone="accent">{t.device.byod}</Badge>}
+				{c.tags.map((tag) => (
+					<Badge key={tag}>{tag}</Badge>
+				))}
+				<span className="dim small">
+					{t.invites.from} <bdi className="mono">{c.from}</bdi> · <Time ms={Number(c.time)} />
+				</span>
+			</div>
+			<div className="dim small">
+				{facts.map(([k, word]) => (
+					<span key={k} className="fact">
+						{word} <Name>{c.facts[k] ?? ""}</Name>
+					</span>
+				))}
+			</div>
+		</div>
+	);
+}

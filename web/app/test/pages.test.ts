@@ -1,0 +1,36 @@
+import "./browser";
+import { posix } from "node:path";
+import { expect, it } from "vitest";
+import { pageNamed, pagesFor } from "../src/pages/table";
+
+const sources = import.meta.glob<string>(["../src/**/*.{ts,tsx}", "!../src/gen/**"], { eager: true, query: "?raw", import: "default" });
+const folderOf = (path: string): string | undefined => /^\.\.\/src\/pages\/([^/]+)\//.exec(path)?.[1];
+
+it("the page table has every page once", () => {
+	const declared = Object.keys(sources).filter((path) => path === `../src/pages/${folderOf(path)}/page.ts`);
+	const listed = (ownership: string): string[] => pagesFor({ technician: "anna", admin: true, ownership }).flatMap((g) => g.map((p) => p.name));
+	expect(["owner", ...listed("")].sort()).toEqual(declared.map(folderOf).sort());
+	expect(listed("owner")).toEqual(listed("").map((name) => (name === "overview" ? "owner" : name)));
+});
+
+it("nobody is sent to a page that refuses them", () => {
+	const pages = (who: { technician: string; admin: boolean; ownership: string }): string => pagesFor(who).map((g) => g.map((p) => p.name).join(" ")).join(" | ");
+	expect(pages({ technician: "anna", admin: true, ownership: "" })).toBe("overview devices sites terminal sessions | jobs scripts patches | alerts compare reports | invites access network | audit mesh");
+	expect(pages({ technician: "ines", admin: false, ownership: "" })).toBe("overview devices sites terminal sessions | jobs scripts patches | alerts compare reports | invites access network | mesh");
+	expect(pages({ technician: "", admin: false, ownership: "owner" })).toBe("owner devices sessions | network");
+	expect(pages({ technician: "", admin: false, ownership: "" })).toBe("overview devices sessions | network");
+});
+
+it("an address leads to its page, and an unknown one to the overview", () => {
+	expect(["jobs", "owner", "nowhere", "constructor"].map((name) => pageNamed(name).name)).toEqual(["jobs", "owner", "overview", "overview"]);
+});
+
+it("of a page's folder, other code imports only page.ts", () => {
+	const reaching = Object.entries(sources).flatMap(([path, source]) =>
+		[...source.matchAll(/ from "(\.[^"]*)"/g)]
+			.map((m) => posix.join(posix.dirname(path), m[1] ?? ""))
+			.filter((to) => folderOf(to) !== undefined && folderOf(to) !== folderOf(path) && !to.endsWith("/page"))
+			.map((to) => `${path} imports ${to}`),
+	);
+	expect(reaching).toEqual([]);
+});
