@@ -1,11 +1,19 @@
 // The words of the pages, read from their sources, to find those of the wrong
 // language on a page, and what is cut off.
+import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { runnerImport } from "vite";
 
 async function textsOf(language) {
-	const read = async (name) => (await runnerImport(fileURLToPath(new URL(`../src/text/${name}.ts`, import.meta.url)))).module[language];
-	return [await read(language), await read(`${language}.jobs`)];
+	const src = fileURLToPath(new URL("../src", import.meta.url));
+	const ofPages = (file) => readdirSync(join(src, "pages")).map((page) => join(src, "pages", page, file)).filter(existsSync);
+	// A page.ts loads only in a browser, so its title is read as text.
+	const texts = ofPages("page.ts").map((file) => ({ title: readFileSync(file, "utf8").match(`title: \\{[^}]*\\b${language}: "([^"]+)"`)[1] }));
+	for (const file of [join(src, "text", `${language}.ts`), join(src, "text", `${language}.jobs.ts`), ...ofPages(`${language}.ts`)]) {
+		texts.push((await runnerImport(file)).module[language]);
+	}
+	return texts;
 }
 
 // What stands for a name or a number in a sentence that has some.

@@ -1,10 +1,10 @@
-import { readdirSync, readFileSync } from "node:fs";
 import { create } from "@bufbuild/protobuf";
+import { readdirSync, readFileSync } from "node:fs";
 import { expect, it } from "vitest";
 import { sectionsOf } from "../src/device/sections";
 import { EventSchema, InventorySchema } from "../src/gen/inventory_pb";
+import { reasons } from "../src/pages/device/de";
 import { de } from "../src/text/de";
-import { reasons } from "../src/text/de.machine";
 import { en } from "../src/text/en";
 import { eventWords } from "../src/text/event";
 

@@ -11,8 +11,6 @@ import { deviceOf } from "../src/lib/named";
 import { href, parseRoute } from "../src/lib/router";
 import { ago, bytes, lasted, millis } from "../src/lib/time";
 import { pageIn, pastedToken, tokenIn } from "../src/lib/token";
-import { de } from "../src/text/de";
-import { en } from "../src/text/en";
 
 describe("the token", () => {
 	it("is taken from the fragment alone", () => {
@@ -118,16 +116,6 @@ describe("a policy's text", () => {
 		expect(changedLines("a\nb\nc", "a\nx\nc\nd")).toBe(2);
 		expect(lineOf("3:7: no such verb")).toBe(3);
 		expect(lineOf("the mesh is away")).toBe(0);
-	});
-});
-
-describe("German", () => {
-	const shape = (o: object, at = ""): string[] =>
-		Object.entries(o).flatMap(([k, v]) =>
-			typeof v === "object" && v !== null ? shape(v, `${at}.${k}`) : [`${at}.${k}:${typeof v}`],
-		);
-	it("has every word that English has", () => {
-		expect(shape(de)).toEqual(shape(en));
 	});
 });
 

@@ -2,14 +2,12 @@ import type { Text } from ".";
 import { e } from "./de.plural";
 
 export const fleet: Text["fleet"] = {
-	health: "Zustand",
 	checking: "Alarme werden geprüft…",
 	unchecked: "Alarme können nicht geprüft werden",
 	uncheckedHint: "Neue erscheinen, sobald ein Controller antwortet.",
 	notAllChecked: "Nicht alle Alarmregeln wurden geprüft",
 	overdue: "Die letzte Prüfung ist über zehn Minuten her, oder eine Uhr geht falsch. Führen Sie warren doctor auf den Controllern aus.",
 	unavailable: "Die Überwachung ist nicht verfügbar",
-	connected: "Dieses Gerät ist verbunden",
 	techniciansOnly: "Nur Techniker können Alarme sehen",
 	silenced: (n) => `${n} Alarm${e(n)} ${n === 1 ? "ist" : "sind"} stummgeschaltet`,
 	silencedHint: "Die Ursache besteht weiter, aber niemand wird benachrichtigt.",
@@ -17,18 +15,11 @@ export const fleet: Text["fleet"] = {
 	showMore: (n) => `${n} weitere anzeigen`,
 	delete: "Löschen",
 	deleteTitle: (name) => `${name} löschen?`,
-	online: "Online",
-	offline: "Offline",
 	alerting: "Mit Alarm",
-	by: {
-		site: "Zustand nach Standort",
-		customer: "Zustand nach Kunde",
-	},
 	without: {
 		site: "Ohne Standort",
 		customer: "Ohne Kunde",
 	},
-	noneIdle: "Kein erreichbares Gerät liegt im Mittel unter 50 % CPU.",
 	usages: {
 		hot: {
 			title: "Höchste Auslastung",
@@ -59,16 +50,11 @@ export const alerts: Text["alerts"] = {
 		warning: "Warnung",
 		info: "Hinweis",
 	},
-	count: (firing, pending) => `${firing} ausgelöst, ${pending} unter Beobachtung`,
-	pendingCount: (n) => `${n} unter Beobachtung`,
 	filter: "Gerät, Standort, Regel, Schweregrad…",
 	none: "Kein Alarm ist ausgelöst",
-	nonePending: "Nichts ist unter Beobachtung",
-	noneResolved: "In den letzten 24 Stunden wurde kein Alarm behoben",
 	noAccess: "Sie haben keinen Zugriff auf Alarme",
 	hidden: (n) => `Nicht enthalten: ${n} ${n === 1 ? "Gerät, dessen" : "Geräte, deren"} Alarme Sie nicht sehen dürfen. Ein Admin kann Ihnen Zugriff geben.`,
 	noneOfYours: "Keine Alarme auf den Geräten, auf die Sie Zugriff haben",
-	noneHere: "Keine Alarme auf diesem Gerät.",
 	outage: (n, names) => `${n} Geräte sind offline: ${names}`,
 	outageHint: "Sie stehen am selben Ort. Prüfen Sie dort Strom und Internetverbindung.",
 	started: "Beginn",
@@ -96,17 +82,6 @@ export const alerts: Text["alerts"] = {
 	planned: "Wartungsfenster gespeichert",
 	start: "Beginn",
 	startNote: "Leer lassen, um sofort zu beginnen.",
-	kinds: {
-		acknowledgement: "Bestätigt",
-		silence: "Stummgeschaltet",
-		maintenance: "Wartung",
-	},
-	untilResolved: "bis zur Behebung",
-	end: "Beenden",
-	noSilences: "Nichts ist stummgeschaltet",
-	noSilencesHint: "Bestätigungen, Stummschaltungen und Wartungsfenster stehen hier, bis sie enden.",
-	defaultRules: "Standardregeln",
-	ownRules: (revision, author) => `Revision ${revision}, signiert von ${author}`,
 	howToChange: "Admins ändern das mit",
 };
 
@@ -123,62 +98,9 @@ export const receivers: Text["receivers"] = {
 };
 
 export const search: Text["search"] = {
-	title: "Gespeicherte Suchen",
-	fields: "Felder",
-	example: "Beispiel:",
-	save: "Suche speichern",
-	saveWhat: "Eine gespeicherte Suche ist eine Gruppe, die von selbst aktuell bleibt. Alle Techniker können sie verwenden, auch für Berichte und Wartungen.",
-	replaces: "Das ersetzt die gespeicherte Suche mit diesem Namen.",
-	saved: (name) => `Suche als ${name} gespeichert`,
-	delete: "Suche löschen",
-	deleteWhat: "Sie wird für alle Techniker gelöscht. Geplante Berichte, die sie verwenden, funktionieren dann nicht mehr.",
-	ofAlert: "Vom Alarm betroffen",
-	undecided: (n) => `Nicht angezeigt: ${n} Gerät${e(n)} ohne Angabe zu einem Feld dieser Suche.`,
-	recordsOnly: "Das Inventar konnte nicht durchsucht werden, nur Namen, Tags, Standorte und Adressen.",
 	selectorNote: "Namen, gespeicherte Suchen, tag:…, site:… oder customer:…, durch Kommas getrennt. Oder ein Ausdruck.",
 };
 
 export const reports: Text["reports"] = {
-	sub: "Zum Drucken, für die Tabellenkalkulation oder per E-Mail. Berichte sind auf Englisch.",
 	create: "Bericht erstellen",
-	report: "Bericht",
-	names: {
-		health: "Zustand",
-		availability: "Verfügbarkeit",
-		inventory: "Inventar",
-		changes: "Änderungen",
-	},
-	contents: {
-		health: "Was auf jedem Gerät jetzt zu tun ist.",
-		availability: "Wie lange jedes Gerät im Zeitraum online war.",
-		inventory: "Hardware und Betriebssystem jedes Geräts.",
-		changes: "Was im Zeitraum installiert, entfernt oder geändert wurde.",
-	},
-	days: {
-		1: "Letzte 24 Stunden",
-		7: "Letzte 7 Tage",
-		30: "Letzte 30 Tage",
-	},
-	format: "Format",
-	formats: {
-		html: "HTML, zum Lesen und Drucken",
-		csv: "CSV, für die Tabellenkalkulation",
-	},
-	download: "Herunterladen",
-	schedule: "Regelmäßig senden",
-	schedules: "Geplante Berichte",
-	noSchedules: "Keine geplanten Berichte",
-	noSchedulesHint: "Jeder Bericht lässt sich täglich, wöchentlich oder monatlich per E-Mail senden.",
-	noMail: "Es gibt noch keinen E-Mail-Empfänger",
-	replaces: "Das ersetzt den geplanten Bericht mit diesem Namen.",
-	to: "Empfänger",
-	interval: "Wiederholung",
-	intervals: {
-		day: "Täglich",
-		week: "Jeden Montag",
-		month: "Am Monatsersten",
-	},
-	at: "Uhrzeit",
-	next: "wieder",
-	deleteWhat: "Dieser Bericht wird dann nicht mehr gesendet.",
 };

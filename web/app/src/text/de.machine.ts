@@ -1,40 +1,8 @@
 import type { Text } from ".";
 import { e } from "./de.plural";
-import { word } from "./word";
-
-/** The lasting reasons of Windows machines for what they could not read. */
-export const reasons: Record<string, string> = {
-	"the node has just started": "warren wurde gerade erst gestartet",
-	"the firmware has no SMBIOS table": "Die Firmware hat keine SMBIOS-Tabelle",
-	"the firmware names no memory modules": "Die Firmware nennt keine Speichermodule",
-	"Windows shows no physical disk": "Windows zeigt keinen physischen Datenträger",
-	"only administrators can read BitLocker's state": "Nur Administratoren können den Status von BitLocker lesen",
-	"BitLocker does not tell the state of the system drive": "BitLocker nennt den Status des Systemlaufwerks nicht",
-	"the service of Windows Firewall is not installed": "Der Dienst der Windows-Firewall ist nicht installiert",
-	"the service of Windows Firewall has not started yet": "Der Dienst der Windows-Firewall ist noch nicht gestartet",
-	"the firewall is another maker's, which does not show its rules": "Die Firewall stammt von einem anderen Hersteller und zeigt ihre Regeln nicht",
-	"Defender is not active, and this Windows does not list other scanners": "Defender ist nicht aktiv, und dieses Windows nennt keine anderen Virenscanner",
-	"Defender is switched off, and looks for no viruses": "Defender ist ausgeschaltet und sucht nicht nach Viren",
-	"the scanner is another maker's, which does not tell what it finds": "Der Virenscanner stammt von einem anderen Hersteller und nennt seine Funde nicht",
-	"Windows does not log all logins; set the policy Audit Logon to success and failure":
-		"Windows protokolliert nicht alle Anmeldungen. Stellen Sie die Richtlinie „Anmelden überwachen“ auf Erfolg und Fehler",
-};
 
 export const inventory: Text["inventory"] = {
-	title: "Inventar",
 	filter: "Paket, Dienst, Port, Konto…",
-	missing: {
-		nothingYet: ["Dieses Gerät hat noch nichts gemeldet", "Es meldet sich innerhalb einer Minute, sobald es online ist. Läuft dort eine ältere Version von warren, aktualisieren Sie sie."],
-		notAsked: ["Der Besitzer wurde noch nicht gefragt", "Dieses private Gerät sendet nichts, bis sein Besitzer zustimmt: in seiner Konsole oder mit warren sharing on."],
-		notShared: ["Der Besitzer teilt keine Systemangaben", "Nur er kann das ändern, auf dem Gerät selbst."],
-		noAccess: ["Sie können Inventar und Messwerte dieses Geräts nicht sehen", "Jeder Zugriff darauf außer Ping schließt sie ein."],
-		noController: ["Inventar und Verlauf sind nicht verfügbar", "Sie erscheinen, sobald ein Controller antwortet. Die Live-Ansicht funktioniert auch ohne."],
-	},
-	offline: "Dieses Gerät ist offline. Sie sehen, was es zuletzt gemeldet hat.",
-	noFreshReadings: "Von diesem Gerät gibt es keine aktuellen Messwerte.",
-	lastSeen: "Zuletzt gesehen",
-	shared: "Vom Besitzer geteilt",
-	condition: "Auf einen Blick",
 	unread: "Nicht ermittelt",
 	sections: {
 		os: "Betriebssystem",
@@ -61,9 +29,6 @@ export const inventory: Text["inventory"] = {
 		disk_encryption: "Verschlüsselung",
 		event_log: "Ereignisprotokoll",
 	},
-	reason: (english) => word(reasons, english),
-	notOnWindows: "Windows hat keine Messwerte für Last, Warten auf E/A, Steal-Zeit, Inodes, offene Dateien und Temperatur.",
-	noLoad: "Windows kennt keinen Lastwert",
 	levels: { critical: "kritisch", error: "Fehler", warning: "Warnung" },
 	logged: (errors, warnings) => `${errors} Fehler, ${warnings} Warnung${warnings === 1 ? "" : "en"}`,
 	noneLogged: "seit einem Tag weder Fehler noch Warnungen",
@@ -88,7 +53,6 @@ export const inventory: Text["inventory"] = {
 	hostname: "Hostname",
 	kernel: "Kernel",
 	booted: "Letzter Start",
-	lists: "Paketlisten geladen",
 	model: "Modell",
 	virtual: "virtuelle Maschine",
 	serial: "Seriennummer",
@@ -103,10 +67,6 @@ export const inventory: Text["inventory"] = {
 	failing: (n) => `${n} defekt`,
 	healthy: (n, all) => `${n} von ${all} in Ordnung`,
 	found: (n) => `${n} Fund${e(n)}`,
-	securityUpdates: (n) => `${n} Sicherheitsupdate${n === 1 ? "" : "s"}`,
-	fullestDisk: "Vollster Datenträger",
-	freeOn: (size, mount) => `${size} frei auf ${mount}`,
-	freeOf: (size) => `${size} frei`,
 	on: "an",
 	off: "aus",
 	nobody: "niemand",
@@ -162,7 +122,6 @@ export const changes: Text["changes"] = {
 };
 
 export const charts: Text["charts"] = {
-	title: "Verlauf",
 	period: "Zeitraum",
 	lengths: {
 		hour: "1 Std.",
@@ -210,57 +169,4 @@ export const charts: Text["charts"] = {
 		swap_used_bytes: "Belegt",
 		temperature_celsius: "Wärmster Sensor",
 	},
-};
-
-export const compare: Text["compare"] = {
-	title: "Geräte vergleichen",
-	sub: (n) => `Bis zu ${n} Geräte in denselben Diagrammen.`,
-	find: "Gerät suchen…",
-	add: (name) => `${name} hinzufügen`,
-	remove: (name) => `${name} entfernen`,
-	none: "Fügen Sie die Geräte hinzu, die Sie vergleichen möchten",
-	full: "Entfernen Sie ein Gerät, um ein anderes hinzuzufügen.",
-};
-
-export const live: Text["live"] = {
-	title: "Live",
-	offline: "Dieses Gerät ist offline",
-	offlineHint: "Die Live-Ansicht startet, sobald es wieder da ist. Sein Verlauf ist weiterhin verfügbar.",
-	filter: "Prozess suchen…",
-	pause: "Anhalten",
-	resume: "Fortsetzen",
-	byCore: "Je Kern",
-	disk: "Laufwerk",
-	noDisks: "Dieses Gerät meldet keine Werte für Laufwerke.",
-	noInterfaces: "Dieses Gerät meldet keine Werte für das Netzwerk.",
-	count: (processes, threads) => `${processes} Prozesse, ${threads} Threads.`,
-	top: (n) => `Die Liste enthält die ersten ${n} jeder Spalte.`,
-	columns: {
-		pid: "PID",
-		user: "Benutzer",
-		cpu: "CPU",
-		memory: "Speicher",
-		threads: "Threads",
-		sockets: "Sockets",
-		files: "Dateien",
-	},
-};
-
-export const sharing: Text["sharing"] = {
-	title: "Systemangaben",
-	question: "Diese Systemangaben teilen?",
-	states: {
-		notAsked: "Ihre Wahl",
-		on: "geteilt",
-		off: "nicht geteilt",
-	},
-	what: {
-		notAsked: "Daran sehen Techniker, ob dieses Gerät aktuell und geschützt ist. Ohne Ihre Zustimmung wird nichts gesendet, und Sie können sie jederzeit zurücknehmen. Das ist die ganze Liste:",
-		on: "Techniker mit Zugriff auf dieses Gerät sehen diese Angaben. Das ist die ganze Liste:",
-		off: "Techniker sehen nur, dass Sie nichts teilen. Andernfalls wäre das die ganze Liste:",
-	},
-	share: "Teilen",
-	decline: "Nicht teilen",
-	stop: "Nicht mehr teilen",
-	lastSent: "Zuletzt gesendet",
 };

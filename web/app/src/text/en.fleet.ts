@@ -1,14 +1,12 @@
 import { s } from "./en.plural";
 
 export const fleet = {
-	health: "Health",
 	checking: "Checking for alerts…",
 	unchecked: "Alerts cannot be checked",
 	uncheckedHint: "New ones appear as soon as a controller answers.",
 	notAllChecked: "Not all alert rules have been checked",
 	overdue: "The last check was more than ten minutes ago, or a clock is wrong. Run warren doctor on the controllers.",
 	unavailable: "Monitoring is not available",
-	connected: "This machine is connected",
 	techniciansOnly: "Only technicians can see alerts",
 	silenced: (n: number) => `${n} alert${s(n)} ${n === 1 ? "is" : "are"} silenced`,
 	silencedHint: "The cause is still there, but nobody is notified.",
@@ -16,18 +14,11 @@ export const fleet = {
 	showMore: (n: number) => `Show ${n} more`,
 	delete: "Delete",
 	deleteTitle: (name: string) => `Delete ${name}?`,
-	online: "Online",
-	offline: "Offline",
 	alerting: "With alerts",
-	by: {
-		site: "Health by site",
-		customer: "Health by customer",
-	},
 	without: {
 		site: "No site",
 		customer: "No customer",
 	},
-	noneIdle: "No online machine averages under 50 % CPU.",
 	usages: {
 		hot: {
 			title: "Busiest",
@@ -58,16 +49,11 @@ export const alerts = {
 		warning: "warning",
 		info: "info",
 	},
-	count: (firing: number, pending: number) => `${firing} firing, ${pending} pending`,
-	pendingCount: (n: number) => `${n} pending`,
 	filter: "Filter by machine, site, rule or severity…",
 	none: "No alerts are firing",
-	nonePending: "No alerts are pending",
-	noneResolved: "No alerts were resolved in the last 24 hours",
 	noAccess: "You cannot see any machine's alerts",
 	hidden: (n: number) => `Not included: ${n} machine${s(n)} whose alerts you may not read. An admin can give you access.`,
 	noneOfYours: "No alerts on the machines you have access to",
-	noneHere: "No alerts on this machine.",
 	outage: (n: number, names: string) => `${n} machines are offline: ${names}`,
 	outageHint: "They are in the same place. Check power and the internet connection there.",
 	started: "Started",
@@ -95,17 +81,6 @@ export const alerts = {
 	planned: "Maintenance window saved",
 	start: "Start",
 	startNote: "Leave this empty to start now.",
-	kinds: {
-		acknowledgement: "Acknowledged",
-		silence: "Silenced",
-		maintenance: "Maintenance",
-	},
-	untilResolved: "until it is resolved",
-	end: "End now",
-	noSilences: "Nothing is silenced",
-	noSilencesHint: "Acknowledgements, silences and maintenance windows are listed here until they end.",
-	defaultRules: "Default rules",
-	ownRules: (revision: number, author: string) => `Revision ${revision}, signed by ${author}`,
 	howToChange: "Admins change this with",
 };
 
@@ -122,62 +97,9 @@ export const receivers = {
 };
 
 export const search = {
-	title: "Saved searches",
-	fields: "Fields",
-	example: "Example:",
-	save: "Save search",
-	saveWhat: "A saved search is a group that keeps itself current. Every technician can use it, also for reports and maintenance.",
-	replaces: "This replaces the saved search with that name.",
-	saved: (name: string) => `Search saved as ${name}`,
-	delete: "Delete search",
-	deleteWhat: "It is deleted for every technician. Scheduled reports that use it stop working.",
-	ofAlert: "Affected by the alert",
-	undecided: (n: number) => `Not shown: ${n} machine${s(n)} for which a field in this search is unknown.`,
-	recordsOnly: "Inventories could not be searched, only names, tags, sites and addresses.",
 	selectorNote: "Names, saved searches, tag:…, site:… or customer:…, separated by commas. Or one expression.",
 };
 
 export const reports = {
-	sub: "To print, to open in a spreadsheet, or to send by mail.",
 	create: "Create report",
-	report: "Report",
-	names: {
-		health: "Health",
-		availability: "Availability",
-		inventory: "Inventory",
-		changes: "Changes",
-	},
-	contents: {
-		health: "What needs attention on each machine now.",
-		availability: "How much of the period each machine was online.",
-		inventory: "The hardware and operating system of each machine.",
-		changes: "What was installed, removed or changed in the period.",
-	},
-	days: {
-		1: "Last 24 hours",
-		7: "Last 7 days",
-		30: "Last 30 days",
-	},
-	format: "Format",
-	formats: {
-		html: "HTML, for reading and printing",
-		csv: "CSV, for spreadsheets",
-	},
-	download: "Download",
-	schedule: "Send on a schedule",
-	schedules: "Scheduled reports",
-	noSchedules: "No scheduled reports",
-	noSchedulesHint: "Any report can go out by mail every day, week or month.",
-	noMail: "There is no mail receiver yet",
-	replaces: "This replaces the scheduled report with that name.",
-	to: "Receiver",
-	interval: "Repeat",
-	intervals: {
-		day: "Every day",
-		week: "Every Monday",
-		month: "On the first of the month",
-	},
-	at: "Time of day",
-	next: "next",
-	deleteWhat: "This report will no longer be sent.",
 };

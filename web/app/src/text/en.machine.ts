@@ -1,20 +1,7 @@
 import { s } from "./en.plural";
 
 export const inventory = {
-	title: "Inventory",
 	filter: "Find a package, service, port or account…",
-	missing: {
-		nothingYet: ["This machine has not reported yet", "It reports within a minute of coming online. If it runs an older version of warren, update it."],
-		notAsked: ["The owner has not been asked yet", "This private machine sends nothing until its owner agrees, in their console or with warren sharing on."],
-		notShared: ["The owner does not share system details", "Only they can change that, on the machine itself."],
-		noAccess: ["You cannot see this machine's inventory and readings", "Any access to it other than ping includes them."],
-		noController: ["Inventory and history are not available", "They appear as soon as a controller answers. The live view works without one."],
-	},
-	offline: "This machine is offline. You see what it last reported.",
-	noFreshReadings: "There are no recent readings from this machine.",
-	lastSeen: "Last seen",
-	shared: "Shared by the owner",
-	condition: "At a glance",
 	unread: "Could not be read",
 	sections: {
 		os: "Operating system",
@@ -41,10 +28,6 @@ export const inventory = {
 		disk_encryption: "Disk encryption",
 		event_log: "Event log",
 	},
-	/** A machine's reason for what it could not read. */
-	reason: (english: string) => english,
-	notOnWindows: "Windows has no readings of load, I/O wait, steal time, inodes, open files or temperature.",
-	noLoad: "Windows has no load average",
 	levels: { critical: "critical", error: "error", warning: "warning" },
 	logged: (errors: number, warnings: number) => `${errors} error${s(errors)}, ${warnings} warning${s(warnings)}`,
 	noneLogged: "no error or warning within a day",
@@ -69,7 +52,6 @@ export const inventory = {
 	hostname: "Host name",
 	kernel: "Kernel",
 	booted: "Last boot",
-	lists: "Package lists fetched",
 	model: "Model",
 	virtual: "virtual machine",
 	serial: "Serial number",
@@ -84,10 +66,6 @@ export const inventory = {
 	failing: (n: number) => `${n} failing`,
 	healthy: (n: number, all: number) => `${n} of ${all} healthy`,
 	found: (n: number) => `${n} finding${s(n)}`,
-	securityUpdates: (n: number | "?") => `${n} security update${n === 1 ? "" : "s"}`,
-	fullestDisk: "Fullest disk",
-	freeOn: (size: string, mount: string) => `${size} free on ${mount}`,
-	freeOf: (size: string) => `${size} free`,
 	on: "on",
 	off: "off",
 	nobody: "nobody",
@@ -143,7 +121,6 @@ export const changes = {
 };
 
 export const charts = {
-	title: "Charts",
 	period: "Period",
 	lengths: {
 		hour: "1 h",
@@ -191,57 +168,4 @@ export const charts = {
 		swap_used_bytes: "Used",
 		temperature_celsius: "Hottest sensor",
 	},
-};
-
-export const compare = {
-	title: "Compare machines",
-	sub: (n: number) => `Up to ${n} machines in the same charts.`,
-	find: "Find a machine…",
-	add: (name: string) => `Add ${name}`,
-	remove: (name: string) => `Remove ${name}`,
-	none: "Add the machines you want to compare",
-	full: "Remove a machine to add another.",
-};
-
-export const live = {
-	title: "Live",
-	offline: "This machine is offline",
-	offlineHint: "The live view starts when it is back. Its history is still available.",
-	filter: "Name, user, PID…",
-	pause: "Pause",
-	resume: "Resume",
-	byCore: "By core",
-	disk: "Disk",
-	noDisks: "This machine does not report disk rates.",
-	noInterfaces: "This machine does not report network rates.",
-	count: (processes: number, threads: number) => `${processes} processes, ${threads} threads.`,
-	top: (n: number) => `The list has the top ${n} by each column.`,
-	columns: {
-		pid: "PID",
-		user: "User",
-		cpu: "CPU",
-		memory: "Memory",
-		threads: "Threads",
-		sockets: "Sockets",
-		files: "Files",
-	},
-};
-
-export const sharing = {
-	title: "System details",
-	question: "Share these system details?",
-	states: {
-		notAsked: "your choice",
-		on: "shared",
-		off: "not shared",
-	},
-	what: {
-		notAsked: "They tell technicians whether this device is up to date and protected. Nothing is sent unless you agree, and you can stop at any time. This is the whole list:",
-		on: "Technicians who have access to this device can see these details. This is the whole list:",
-		off: "Technicians see only that you do not share them. If you did, this would be the whole list:",
-	},
-	share: "Share",
-	decline: "Do not share",
-	stop: "Stop sharing",
-	lastSent: "Last sent",
 };

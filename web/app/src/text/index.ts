@@ -2,10 +2,10 @@ import { useLanguage } from "../lib/settings";
 import { de } from "./de";
 import { en } from "./en";
 
-/** The words of the pages; every language has all of them. */
+/** The words that the frame or several pages use; every language has all of them. */
 export type Text = typeof en;
 
-const languages: Record<"en" | "de", Text> = { en, de };
+export const texts: Record<"en" | "de", Text> = { en, de };
 
 /** A machine's role as the pages call it; what they do not know stays as it is. */
 export function roleWord(role: string, t: Text): string {
@@ -13,5 +13,5 @@ export function roleWord(role: string, t: Text): string {
 }
 
 export function useText(): Text {
-	return languages[useLanguage()];
+	return texts[useLanguage()];
 }

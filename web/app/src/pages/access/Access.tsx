@@ -10,13 +10,13 @@ import type { CompareResponse } from "../../gen/meaning_pb";
 import { draft } from "../../lib/draft";
 import { changedLines, lineOf, takesOwn } from "../../lib/policytext";
 import { useStore } from "../../lib/store";
-import { useText } from "../../text";
 import { Confirm } from "../../ui/Dialog";
 import { List } from "../../ui/List";
 import { Await, Badge, Button, Card, Fault, Name, Note, PageHead, Time } from "../../ui/parts";
 import { say } from "../../ui/toast";
 import { Explain } from "./Explain";
 import { Meaning } from "./Meaning";
+import { useText } from "./text";
 
 const decoder = new TextDecoder();
 const encoder = new TextEncoder();

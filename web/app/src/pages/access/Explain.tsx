@@ -3,8 +3,8 @@ import { api } from "../../api/clients";
 import { useWhoami } from "../../api/queries";
 import type { ExplainResponse } from "../../gen/meaning_pb";
 import { useAct } from "../../lib/act";
-import { useText } from "../../text";
 import { Button, Command, Fault, Note, TextField } from "../../ui/parts";
+import { useText } from "./text";
 
 /** Asks whether something is allowed, and why or why not. */
 export function Explain(): ReactElement {

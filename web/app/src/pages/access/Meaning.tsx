@@ -1,8 +1,8 @@
 import type { ReactElement } from "react";
 import type { CompareResponse, RightChange } from "../../gen/meaning_pb";
-import { type Text, useText } from "../../text";
 import { userWords, verbWord } from "../../text/rights";
 import { Note } from "../../ui/parts";
+import { type Text, useText } from "./text";
 
 /** What a policy would change in what is allowed, in words. */
 export function Meaning({ compared: c }: { compared: CompareResponse }): ReactElement {

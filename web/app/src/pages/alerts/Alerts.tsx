@@ -13,7 +13,6 @@ import Act from "../../jobs/Act";
 import { Haystack } from "../../lib/filter";
 import { useTitle } from "../../lib/page";
 import { go, href, hrefWith, useRoute } from "../../lib/router";
-import { useText } from "../../text";
 import { alertWords } from "../../text/alert";
 import { word } from "../../text/word";
 import { Answer } from "../../ui/Answer";
@@ -21,6 +20,7 @@ import { Button, Card, Empty, Note, PageHead, Search } from "../../ui/parts";
 import { TabList } from "../../ui/TabList";
 import { page } from "./page";
 import { Silences } from "./Silences";
+import { useText } from "./text";
 
 const tabs = ["firing", "pending", "resolved", "silences", "receivers", "rules"] as const;
 

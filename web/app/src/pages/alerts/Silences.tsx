@@ -7,10 +7,10 @@ import type { SilenceEntry } from "../../gen/document_pb";
 import { useAct } from "../../lib/act";
 import { useLanguage } from "../../lib/settings";
 import { dayAndMinute } from "../../lib/time";
-import { useText } from "../../text";
 import { word } from "../../text/word";
 import { Answer } from "../../ui/Answer";
 import { Button, Card, Empty, Fault, Name } from "../../ui/parts";
+import { useText } from "./text";
 
 /** Acknowledgements, silences and maintenance windows that have not ended. */
 export function Silences(): ReactElement {

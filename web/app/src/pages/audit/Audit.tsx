@@ -9,12 +9,12 @@ import { go, useRoute } from "../../lib/router";
 import { useLanguage } from "../../lib/settings";
 import { dayAndMinute, whenMs } from "../../lib/time";
 import { changeOf, valueSaid, valueWord } from "../../lib/values";
-import { useText } from "../../text";
 import { actTone, actWord, hex, partyName, targetName } from "../../ui/AuditLines";
 import { Dialog } from "../../ui/Dialog";
 import { Await, Badge, Button, Empty, Fault, Name, Note, PageHead, Search } from "../../ui/parts";
 import { type Column, VirtualTable } from "../../ui/VirtualTable";
 import { page } from "./page";
+import { useText } from "./text";
 
 interface Row {
 	id: string;

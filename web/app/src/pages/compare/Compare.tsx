@@ -5,8 +5,8 @@ import { mostLines } from "../../chart/panels";
 import type { Device } from "../../gen/local_pb";
 import { deviceOf } from "../../lib/named";
 import { go, href } from "../../lib/router";
-import { useText } from "../../text";
 import { Await, Button, Card, Empty, Name, Note, PageHead, Search } from "../../ui/parts";
+import { useText } from "./text";
 
 /** The charts of the machines that the address names. */
 export default function Compare({ args }: { args: string[] }): ReactElement {

@@ -1,11 +1,11 @@
 import { type ReactElement, useEffect, useState } from "react";
 import type { Desk, Shown } from "../../desk/desk";
-import { useText } from "../../text";
 import { Button, Dot, Name, type Tone } from "../../ui/parts";
 import { pathWord } from "../../ui/Path";
 import { say } from "../../ui/toast";
 import { Clipboard } from "./Clipboard";
 import { Menu, Screens, Specials, whyOf } from "./menus";
+import { useText } from "./text";
 
 const tones: Record<Shown["phase"], Tone> = { reason: "off", connecting: "warn", asking: "warn", password: "warn", open: "ok", lost: "bad", ended: "off" };
 

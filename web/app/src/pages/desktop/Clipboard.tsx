@@ -2,11 +2,11 @@ import { type ReactElement, useState } from "react";
 import { contentOf, png, previewOf, readClipboard, textOf } from "../../desk/clip";
 import type { Desk, Shown } from "../../desk/desk";
 import { longestText } from "../../desk/keyboard";
-import { useText } from "../../text";
 import { Dialog } from "../../ui/Dialog";
 import { Button, Field, Note } from "../../ui/parts";
 import { complain, say } from "../../ui/toast";
 import { kindOf } from "./Offer";
+import { useText } from "./text";
 
 /** Both clipboards, by hand. */
 export function Clipboard(props: { desk: Desk; shown: Shown; open: boolean; close: () => void }): ReactElement {

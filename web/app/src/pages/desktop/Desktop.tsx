@@ -3,8 +3,8 @@ import { useDevices, useMine } from "../../api/queries";
 import { deviceOf } from "../../lib/named";
 import { href, useRoute } from "../../lib/router";
 import { isHost } from "../../site/model";
-import { useText } from "../../text";
 import { Await, Empty } from "../../ui/parts";
+import { useText } from "./text";
 import { DesktopView } from "./View";
 
 export default function Desktop({ args: [name = ""] }: { args: string[] }): ReactElement {

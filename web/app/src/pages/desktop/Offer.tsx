@@ -3,9 +3,9 @@ import { type Content, previewOf, sizeOf } from "../../desk/clip";
 import type { Desk } from "../../desk/desk";
 import type { Copied } from "../../desk/exchange";
 import { bytes } from "../../lib/time";
-import { type Text, useText } from "../../text";
 import { Button } from "../../ui/parts";
 import { complain } from "../../ui/toast";
+import { type Text, useText } from "./text";
 
 /** How long the offer lies over the picture, in ms; in the clipboard's dialog it stays. */
 const lies = 8000;

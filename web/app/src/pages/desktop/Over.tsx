@@ -2,10 +2,10 @@ import { type ReactElement, type ReactNode, useState } from "react";
 import type { Problem } from "../../api/fault";
 import type { Desk, Shown } from "../../desk/desk";
 import { useNow } from "../../lib/clock";
-import { type Text, useText } from "../../text";
 import { inWords, saidOf } from "../../text/said";
 import { Button, Name, Note, TextField, Wrong } from "../../ui/parts";
 import { whose } from "./menus";
+import { type Text, useText } from "./text";
 
 /** What lies over the picture while there is none, or something is to be said. */
 export function Over(props: { desk: Desk; shown: Shown; choose: (display: string) => void }): ReactElement | null {

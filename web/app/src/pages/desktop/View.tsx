@@ -4,10 +4,10 @@ import { Drop } from "../../files/Drop";
 import { go, href } from "../../lib/router";
 import { createStore, useStore } from "../../lib/store";
 import { hostPage } from "../../site/model";
-import { useText } from "../../text";
 import { Bar } from "./Bar";
 import { Offer } from "./Offer";
 import { Over } from "./Over";
+import { useText } from "./text";
 
 const none = createStore<Shown | undefined>(undefined);
 

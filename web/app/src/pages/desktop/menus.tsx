@@ -2,10 +2,10 @@ import { DropdownMenu } from "radix-ui";
 import type { ReactElement } from "react";
 import { type Desk, limits, type Mode, type Shown } from "../../desk/desk";
 import type { ScreenQuality } from "../../gen/screen_pb";
-import { type Text, useText } from "../../text";
 import { inWords, saidOf } from "../../text/said";
 import { Icon } from "../../ui/Icon";
 import { Button, Name } from "../../ui/parts";
+import { type Text, useText } from "./text";
 
 const modes: Mode[] = ["auto", "lossless", "video"];
 

@@ -4,11 +4,11 @@ import type { DeviceEvent } from "../../gen/catalog_pb";
 import { href, hrefWith } from "../../lib/router";
 import { useLanguage } from "../../lib/settings";
 import { dayAndMinute } from "../../lib/time";
-import { useText } from "../../text";
 import { eventWords } from "../../text/event";
 import { Answer } from "../../ui/Answer";
 import { More } from "../../ui/More";
 import { Card, Name, Search } from "../../ui/parts";
+import { useText } from "./text";
 
 /** What changed on a machine, the newest first. */
 export function Changes({ id, name }: { id: string; name: string }): ReactElement {

@@ -3,9 +3,9 @@ import { useClients } from "../../api/sites";
 import { href } from "../../lib/router";
 import { bytes } from "../../lib/time";
 import { StateBadge } from "../../site/parts";
-import { useText } from "../../text";
 import { Facts } from "../../ui/Facts";
 import { Card, Fault, Loading, Time } from "../../ui/parts";
+import { useText } from "./text";
 
 /** A client's tunnel, as its gateway sees it. */
 export function ClientTunnel({ id }: { id: string }): ReactElement | null {

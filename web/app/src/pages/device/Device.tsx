@@ -19,7 +19,7 @@ import { allows } from "../../site/model";
 import { Resumable } from "../../term/Resumable";
 import { addTab, openTerminal, terminals } from "../../term/tabs";
 import { TerminalView } from "../../term/View";
-import { roleWord, useText } from "../../text";
+import { roleWord } from "../../text";
 import { inWords } from "../../text/said";
 import { ActiveSessions } from "../../ui/ActiveSessions";
 import { EditDevices } from "../../ui/EditDevices";
@@ -37,6 +37,7 @@ import { InventoryView } from "./InventoryView";
 import { Live } from "./Live";
 import { NoAccess } from "./NoAccess";
 import { Reported } from "./Reported";
+import { useText } from "./text";
 
 const tabs = ["facts", "path", "sessions", "terminal", "files", "desktop"];
 

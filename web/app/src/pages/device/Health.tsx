@@ -11,7 +11,6 @@ import { RecentJobs } from "../../jobs/Recent";
 import { href, hrefWith } from "../../lib/router";
 import { stateOf } from "../../lib/state";
 import { figure } from "../../lib/units";
-import { useText } from "../../text";
 import { Answer } from "../../ui/Answer";
 import { Facts } from "../../ui/Facts";
 import { Card, Name, Note, Time } from "../../ui/parts";
@@ -20,6 +19,7 @@ import { RecentChanges } from "./Changes";
 import { History } from "./History";
 import { Posture } from "./Posture";
 import { Reported } from "./Reported";
+import { useText } from "./text";
 
 /** What is the matter with a machine: its alerts, its readings, and what changed last. */
 export function Health({ device: d }: { device: Device }): ReactElement {

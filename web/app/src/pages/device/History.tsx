@@ -3,8 +3,8 @@ import { isWindows } from "../../device/sections";
 import type { DeviceSummary } from "../../gen/catalog_pb";
 import type { Device } from "../../gen/local_pb";
 import { later } from "../../lib/later";
-import { useText } from "../../text";
 import { Waiting } from "../../ui/Waiting";
+import { useText } from "./text";
 
 const Charts = later(() => import("../../chart/Charts"), Waiting);
 

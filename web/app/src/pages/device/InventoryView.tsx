@@ -5,7 +5,6 @@ import { type Row, type Section, sectionsOf } from "../../device/sections";
 import type { Inventory } from "../../gen/inventory_pb";
 import { useTask } from "../../jobs/Act";
 import { useLanguage } from "../../lib/settings";
-import { useText } from "../../text";
 import { useJobText } from "../../text/jobs";
 import { word } from "../../text/word";
 import { Facts } from "../../ui/Facts";
@@ -13,6 +12,7 @@ import { type Cell, List } from "../../ui/List";
 import { More } from "../../ui/More";
 import { Card, Empty, Name, Search, Time } from "../../ui/parts";
 import { ServiceMenu } from "./ServiceMenu";
+import { useText } from "./text";
 
 /** All that a machine says about itself, with one filter for every list. */
 export function InventoryView({ device, inventory, reported }: { device: string; inventory: Inventory; reported: number }): ReactElement {

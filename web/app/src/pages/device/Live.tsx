@@ -4,11 +4,11 @@ import type { Device } from "../../gen/local_pb";
 import { href } from "../../lib/router";
 import { stateOf } from "../../lib/state";
 import { figure } from "../../lib/units";
-import { useText } from "../../text";
 import { Meter } from "../../ui/Meter";
 import { Button, Card, Empty, Fault, Loading, Name, Search, Time } from "../../ui/parts";
 import { useFrames } from "./frames";
 import { Processes } from "./Processes";
+import { useText } from "./text";
 
 /** What a machine does right now, straight from the machine. */
 export function Live({ device: d }: { device: Device }): ReactElement {

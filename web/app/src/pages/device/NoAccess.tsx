@@ -4,8 +4,8 @@ import { api } from "../../api/clients";
 import { useWhoami } from "../../api/queries";
 import type { Device } from "../../gen/local_pb";
 import { href } from "../../lib/router";
-import { useText } from "../../text";
 import { Command, Note } from "../../ui/parts";
+import { useText } from "./text";
 
 /** Why nothing can be opened on a device, and the grant that would change it. */
 export function NoAccess({ device: d }: { device: Device }): ReactElement {

@@ -4,13 +4,13 @@ import type { LiveFrame, LiveProcess } from "../../gen/live_pb";
 import { useTask } from "../../jobs/Act";
 import { useNarrow } from "../../lib/narrow";
 import { figure, type Unit } from "../../lib/units";
-import { type Text, useText } from "../../text";
 import { useJobText } from "../../text/jobs";
 import { plain } from "../../text/said";
 import { word } from "../../text/word";
 import { Button, Empty, Name } from "../../ui/parts";
 import { type Column, VirtualTable } from "../../ui/VirtualTable";
 import { topProcesses } from "./frames";
+import { type Text, useText } from "./text";
 
 type Row = LiveProcess & { id: string };
 

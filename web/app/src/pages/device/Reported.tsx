@@ -2,9 +2,9 @@ import type { ReactElement, ReactNode } from "react";
 import { useDescription } from "../../api/fleet";
 import { type DeviceSummary, InventoryState } from "../../gen/catalog_pb";
 import type { Inventory } from "../../gen/inventory_pb";
-import { type Text, useText } from "../../text";
 import { Answer } from "../../ui/Answer";
 import { Card, Empty } from "../../ui/parts";
+import { type Text, useText } from "./text";
 
 const reasons: Partial<Record<InventoryState, keyof Text["inventory"]["missing"]>> = {
 	[InventoryState.NOT_ASKED]: "notAsked",

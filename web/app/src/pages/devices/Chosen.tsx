@@ -5,10 +5,10 @@ import type { Device } from "../../gen/local_pb";
 import Act from "../../jobs/Act";
 import { useTitle } from "../../lib/page";
 import { go, href } from "../../lib/router";
-import { useText } from "../../text";
 import { EditDevices } from "../../ui/EditDevices";
 import { Button } from "../../ui/parts";
 import { page as comparePage } from "../compare/page";
+import { useText } from "./text";
 
 /** What can be done with the machines that are selected in the list. */
 export default function Chosen({ devices, edited }: { devices: Device[]; edited: () => void }): ReactElement {

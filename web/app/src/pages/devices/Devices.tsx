@@ -10,7 +10,7 @@ import { go, href } from "../../lib/router";
 import { stateOf, stateWord, toneOf } from "../../lib/state";
 import { millis } from "../../lib/time";
 import { openTerminal } from "../../term/tabs";
-import { roleWord, useText } from "../../text";
+import { roleWord } from "../../text";
 import { Icon } from "../../ui/Icon";
 import { Await, Badge, Button, Dot, Empty, Loading, Name, PageHead } from "../../ui/parts";
 import { PathBadge } from "../../ui/Path";
@@ -23,6 +23,7 @@ import { useMatches } from "./matches";
 import { Remarks } from "./Remarks";
 import { Saved } from "./Saved";
 import { SearchBox } from "./SearchBox";
+import { useText } from "./text";
 
 const Chosen = later(() => import("./Chosen"), ({ failed }) => failed && <Waiting failed />);
 

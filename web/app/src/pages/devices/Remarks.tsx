@@ -1,10 +1,10 @@
 import type { ReactElement } from "react";
 import { problemOf } from "../../api/fault";
 import { usageNames } from "../../search/usage";
-import { useText } from "../../text";
 import { Button, Name, Note } from "../../ui/parts";
 import type { Filters } from "./address";
 import type { Matches } from "./matches";
+import { useText } from "./text";
 
 /** What narrows the list besides the search box, and what the search could not decide. */
 export function Remarks({ filters, set, matches }: { filters: Filters; set: (f: Filters) => void; matches: Matches }): ReactElement {

@@ -4,11 +4,11 @@ import { useSavedSearches } from "../../api/fleet";
 import { refresh } from "../../api/polled";
 import { useWhoami } from "../../api/queries";
 import { hrefWith } from "../../lib/router";
-import { useText } from "../../text";
 import { Confirm } from "../../ui/Dialog";
 import { FormDialog } from "../../ui/FormDialog";
 import { Button, Name, TextField } from "../../ui/parts";
 import { say } from "../../ui/toast";
+import { useText } from "./text";
 
 const example = "device.disk.free < 10 * GB";
 

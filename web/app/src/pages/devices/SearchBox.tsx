@@ -3,8 +3,8 @@ import { type KeyboardEvent, type ReactElement, useId, useRef, useState } from "
 import { flushSync } from "react-dom";
 import { api } from "../../api/clients";
 import { type Completion, completions, isExpression } from "../../search/query";
-import { useText } from "../../text";
 import { Icon } from "../../ui/Icon";
+import { useText } from "./text";
 
 const shown = 8;
 

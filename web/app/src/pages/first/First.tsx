@@ -10,13 +10,13 @@ import { recoveryFile, showing } from "../../lib/recovery";
 import { go } from "../../lib/router";
 import { keep, kept } from "../../lib/settings";
 import { openTerminal } from "../../term/tabs";
-import { useText } from "../../text";
 import { inWords } from "../../text/said";
 import { Alone } from "../../ui/Alone";
 import { JoinCommand } from "../../ui/InviteDialog";
 import { Button, Command, Copy, Fault, Loading, Note, TextField } from "../../ui/parts";
 import { Phrase } from "../../ui/Phrase";
 import { Who } from "../../ui/Who";
+import { useText } from "./text";
 
 type Key = Pick<FoundResponse, "meshId" | "recovery" | "recoveryFile">;
 

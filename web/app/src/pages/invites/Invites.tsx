@@ -3,7 +3,7 @@ import { api } from "../../api/clients";
 import { cache, useInvites, usePending, useWhoami } from "../../api/queries";
 import type { GrantRequest, InviteInfo, PendingClaim } from "../../gen/local_pb";
 import { go, useRoute } from "../../lib/router";
-import { roleWord, useText } from "../../text";
+import { roleWord } from "../../text";
 import { inWords } from "../../text/said";
 import { Confirm } from "../../ui/Dialog";
 import { InviteDialog } from "../../ui/InviteDialog";
@@ -13,6 +13,7 @@ import { Phrase } from "../../ui/Phrase";
 import { say } from "../../ui/toast";
 import { Who } from "../../ui/Who";
 import { OfferGrant } from "./OfferGrant";
+import { useText } from "./text";
 
 export default function Invites(): ReactElement {
 	const t = useText();

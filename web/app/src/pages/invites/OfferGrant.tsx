@@ -3,10 +3,10 @@ import { api } from "../../api/clients";
 import { cache, useDevices } from "../../api/queries";
 import type { GrantRequest } from "../../gen/local_pb";
 import { useAct } from "../../lib/act";
-import { useText } from "../../text";
 import { Dialog } from "../../ui/Dialog";
 import { Button, Fault } from "../../ui/parts";
 import { say } from "../../ui/toast";
+import { useText } from "./text";
 
 type Where = "all" | "tag" | "one";
 

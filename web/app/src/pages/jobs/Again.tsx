@@ -9,10 +9,10 @@ import { Check } from "../../jobs/fields";
 import { Terms } from "../../jobs/parts";
 import { Targets } from "../../jobs/Targets";
 import { go, href } from "../../lib/router";
-import { useJobText } from "../../text/jobs";
 import { Answer } from "../../ui/Answer";
 import { FormDialog } from "../../ui/FormDialog";
 import { TextField } from "../../ui/parts";
+import { useJobText } from "./text";
 
 /** As many as a selector may have. */
 const mostWords = 1000;

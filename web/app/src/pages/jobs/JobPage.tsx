@@ -10,7 +10,6 @@ import { Caveats, JobBadge, Machines, Terms, Warning } from "../../jobs/parts";
 import { isOver, type StateWord, stateWord, titleOf } from "../../jobs/state";
 import { href } from "../../lib/router";
 import { useText } from "../../text";
-import { useJobText } from "../../text/jobs";
 import { Answer } from "../../ui/Answer";
 import { Confirm } from "../../ui/Dialog";
 import { Button, Card, Empty, Name, Note, PageHead, Search, Time } from "../../ui/parts";
@@ -18,6 +17,7 @@ import { TabList } from "../../ui/TabList";
 import { Again } from "./Again";
 import { Progress } from "./Progress";
 import { Answers, Runs } from "./Results";
+import { useJobText } from "./text";
 
 export function JobPage({ id }: { id: string }): ReactElement {
 	const w = useJobText();

@@ -11,7 +11,6 @@ import { deviceOf } from "../../lib/named";
 import { useTitle } from "../../lib/page";
 import { href, useRoute } from "../../lib/router";
 import { useText } from "../../text";
-import { useJobText } from "../../text/jobs";
 import { Answer } from "../../ui/Answer";
 import { List } from "../../ui/List";
 import { More } from "../../ui/More";
@@ -19,6 +18,7 @@ import { Card, Empty, Name, PageHead, Search, Time } from "../../ui/parts";
 import { JobPage } from "./JobPage";
 import { page } from "./page";
 import { StateBar } from "./Progress";
+import { useJobText } from "./text";
 
 export default function Jobs({ args: [id] }: { args: string[] }): ReactElement {
 	const w = useJobText();

@@ -2,8 +2,8 @@ import type { ReactElement } from "react";
 import type { Job } from "../../gen/job_pb";
 import { ringSizes, type StateWord, stageOf } from "../../jobs/state";
 import { useText } from "../../text";
-import { type JobText, useJobText } from "../../text/jobs";
 import { Icon } from "../../ui/Icon";
+import { type JobText, useJobText } from "./text";
 
 /** From what is finished to what has not begun. */
 const order: StateWord[] = ["done", "failed", "denied", "offline", "running", "scheduled", "queued", "skipped", "cancelled"];

@@ -7,12 +7,12 @@ import { useNarrow } from "../../lib/narrow";
 import { href } from "../../lib/router";
 import { bytes, lasted } from "../../lib/time";
 import { useText } from "../../text";
-import { useJobText } from "../../text/jobs";
 import { plain } from "../../text/said";
 import { List } from "../../ui/List";
 import { More } from "../../ui/More";
 import { Badge, Copy, Empty, Name, Time } from "../../ui/parts";
 import { type Column, VirtualTable } from "../../ui/VirtualTable";
+import { useJobText } from "./text";
 
 /** Each answer once, with the machines that gave it. */
 export function Answers({ answers }: { answers: Answer[] }): ReactElement {

@@ -4,11 +4,11 @@ import { cache, useControllers, useDevices, useStatus, useTechnicians, useWhoami
 import type { ListedController } from "../../gen/controllers_pb";
 import type { Technician } from "../../gen/local_pb";
 import { go } from "../../lib/router";
-import { useText } from "../../text";
 import { Confirm } from "../../ui/Dialog";
 import { List } from "../../ui/List";
 import { Await, Badge, Button, Card, Command, Dot, Name, Note, PageHead } from "../../ui/parts";
 import { complain, say } from "../../ui/toast";
+import { useText } from "./text";
 
 export default function Mesh(): ReactElement {
 	const t = useText();

@@ -6,11 +6,12 @@ import { layout } from "../../lib/graph";
 import { useNarrow } from "../../lib/narrow";
 import { go, href, useRoute } from "../../lib/router";
 import { bytes, millis } from "../../lib/time";
-import { roleWord, useText } from "../../text";
+import { roleWord } from "../../text";
 import { inWords } from "../../text/said";
 import { Await, Badge, Card, Dot, Empty, Name, PageHead, Time } from "../../ui/parts";
 import { isThroughMember, PathBadge, pathWord } from "../../ui/Path";
 import { type Column, VirtualTable } from "../../ui/VirtualTable";
+import { useText } from "./text";
 
 export default function Network(): ReactElement {
 	const t = useText();

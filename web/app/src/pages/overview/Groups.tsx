@@ -3,11 +3,11 @@ import { isChecked, isFiring, nodesOf } from "../../alerts/state";
 import { useAlerts, useCoverage } from "../../api/fleet";
 import { useDevices } from "../../api/queries";
 import { hrefWith } from "../../lib/router";
-import { useText } from "../../text";
 import { List } from "../../ui/List";
 import { More } from "../../ui/More";
 import { Card, Name } from "../../ui/parts";
 import { type Tally, tally } from "./tally";
+import { useText } from "./text";
 
 /** Health by site or by customer. Each number leads to its machines. */
 export function Groups({ by }: { by: "site" | "customer" }): ReactElement | null {

@@ -6,11 +6,11 @@ import { useWhoami } from "../../api/queries";
 import { line } from "../../api/watch";
 import type { StatusResponse } from "../../gen/local_pb";
 import { useStore } from "../../lib/store";
-import { useText } from "../../text";
 import { Icon } from "../../ui/Icon";
 import { More } from "../../ui/More";
 import { Card, Name, Time } from "../../ui/parts";
 import { type Finding, findingsOf } from "./findings";
+import { useText } from "./text";
 
 type Verdict = Omit<Finding, "key" | "tone"> & { tone: Finding["tone"] | "ok" };
 

@@ -4,10 +4,10 @@ import { useSites } from "../../api/sites";
 import { href } from "../../lib/router";
 import { stateOf, stateWord, toneOf } from "../../lib/state";
 import { openTerminal } from "../../term/tabs";
-import { useText } from "../../text";
 import { rightWord } from "../../text/rights";
 import { Icon } from "../../ui/Icon";
 import { Await, Badge, Button, Card, Dot, Empty, Name } from "../../ui/parts";
+import { useText } from "./text";
 
 const most = 12;
 

@@ -10,7 +10,7 @@ import { outageIn } from "../../lib/outage";
 import { useTitle } from "../../lib/page";
 import { href } from "../../lib/router";
 import { openTerminal } from "../../term/tabs";
-import { roleWord, useText } from "../../text";
+import { roleWord } from "../../text";
 import { problemWords } from "../../text/problem";
 import { AuditLines } from "../../ui/AuditLines";
 import { Icon, type IconName } from "../../ui/Icon";
@@ -23,6 +23,7 @@ import { Groups } from "./Groups";
 import { Headline } from "./Headline";
 import { Mine } from "./Mine";
 import { Rankings } from "./Rankings";
+import { useText } from "./text";
 
 export function Overview(): ReactElement {
 	const query = useStatus();

@@ -9,11 +9,11 @@ import { useTitle } from "../../lib/page";
 import { href, hrefWith } from "../../lib/router";
 import { figure } from "../../lib/units";
 import { pastLimit, ranked, type Usage, usageNames } from "../../search/usage";
-import { useText } from "../../text";
 import { Answer } from "../../ui/Answer";
 import { Meter } from "../../ui/Meter";
 import { Card, Name } from "../../ui/parts";
 import { page as comparePage } from "../compare/page";
+import { useText } from "./text";
 
 const expressions = usageNames.flatMap((u) => [ranked(u), `count(${pastLimit(u)})`]);
 

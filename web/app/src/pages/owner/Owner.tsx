@@ -7,7 +7,6 @@ import { left } from "../../api/watch";
 import { AuditAct } from "../../gen/audit_pb";
 import type { Right } from "../../gen/meaning_pb";
 import { useStore } from "../../lib/store";
-import { useText } from "../../text";
 import { rightWord, userWords } from "../../text/rights";
 import { AuditLines, partyName } from "../../ui/AuditLines";
 import { Confirm } from "../../ui/Dialog";
@@ -16,6 +15,7 @@ import { Await, Badge, Button, Card, Empty, Name, PageHead } from "../../ui/part
 import { SessionTable } from "../../ui/SessionTable";
 import { say } from "../../ui/toast";
 import { SharingCard } from "./SharingCard";
+import { useText } from "./text";
 
 /** What the owner of a private device sees of it: what happens, what may happen, and the way out. */
 export default function Owner(): ReactElement {

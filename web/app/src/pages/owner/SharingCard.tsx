@@ -4,9 +4,9 @@ import { refresh, usePolled } from "../../api/polled";
 import { privateFacts } from "../../device/facts";
 import { Sharing } from "../../gen/inventory_pb";
 import { useAct } from "../../lib/act";
-import { useText } from "../../text";
 import { Facts } from "../../ui/Facts";
 import { Badge, Button, Card, Fault, Time } from "../../ui/parts";
+import { useText } from "./text";
 
 /** Asks the owner of a private machine, showing all that would be sent. Neither answer is suggested. */
 export function SharingCard(): ReactElement | null {

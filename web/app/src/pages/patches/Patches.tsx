@@ -17,7 +17,6 @@ import { useNarrow } from "../../lib/narrow";
 import { useTitle } from "../../lib/page";
 import { go, href } from "../../lib/router";
 import { useText } from "../../text";
-import { useJobText } from "../../text/jobs";
 import { word } from "../../text/word";
 import { Answer } from "../../ui/Answer";
 import { List } from "../../ui/List";
@@ -26,6 +25,7 @@ import { Badge, Button, Card, Empty, Fault, Name, Note, PageHead, Search, Time }
 import { TabList } from "../../ui/TabList";
 import { type Column, VirtualTable } from "../../ui/VirtualTable";
 import { page } from "./page";
+import { useJobText } from "./text";
 
 const patches = createClient(PatchService, transport);
 

@@ -7,7 +7,6 @@ import { useTitle } from "../../lib/page";
 import { useRoute } from "../../lib/router";
 import { selectorOf } from "../../search/query";
 import { SelectorField } from "../../search/SelectorField";
-import { useText } from "../../text";
 import { word } from "../../text/word";
 import { Button, Card, Fault, PageHead } from "../../ui/parts";
 import { Select } from "../../ui/Select";
@@ -15,6 +14,7 @@ import { say } from "../../ui/toast";
 import { page } from "./page";
 import { ScheduleDialog } from "./ScheduleDialog";
 import { Schedules } from "./Schedules";
+import { useText } from "./text";
 
 export default function Reports(): ReactElement {
 	const t = useText();

@@ -4,12 +4,12 @@ import { useReceivers, useSchedules } from "../../api/fleet";
 import { refresh } from "../../api/polled";
 import type { ReportSchedule } from "../../gen/report_pb";
 import { href } from "../../lib/router";
-import { useText } from "../../text";
 import { Answer } from "../../ui/Answer";
 import { Dialog } from "../../ui/Dialog";
 import { FormDialog } from "../../ui/FormDialog";
 import { Empty, TextField } from "../../ui/parts";
 import { Select } from "../../ui/Select";
+import { useText } from "./text";
 
 /** Has the report that was chosen sent by mail. */
 export function ScheduleDialog(props: { choice: Pick<ReportSchedule, "report" | "format" | "selector" | "timezone">; close: () => void }): ReactElement {

@@ -2,12 +2,12 @@ import { type ReactElement, useState } from "react";
 import { api } from "../../api/clients";
 import { useSchedules } from "../../api/fleet";
 import { refresh } from "../../api/polled";
-import { useText } from "../../text";
 import { word } from "../../text/word";
 import { Answer } from "../../ui/Answer";
 import { Confirm } from "../../ui/Dialog";
 import { Button, Card, Empty, Name, Time } from "../../ui/parts";
 import { page } from "./page";
+import { useText } from "./text";
 
 /** The reports that go out by mail. */
 export function Schedules(): ReactElement {

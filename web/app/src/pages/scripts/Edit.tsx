@@ -8,11 +8,11 @@ import type { LibraryScript } from "../../gen/script_pb";
 import { useAct } from "../../lib/act";
 import { go, href } from "../../lib/router";
 import { useText } from "../../text";
-import { useJobText } from "../../text/jobs";
 import { Button, Card, Fault, Name, Note, PageHead, TextField } from "../../ui/parts";
 import { Select } from "../../ui/Select";
 import { say } from "../../ui/toast";
 import { type Draft, fresh, setDraft, withExtension } from "./draft";
+import { useJobText } from "./text";
 
 /** Writes a new script, or the version after newest. */
 export function Edit({ page, draft, newest }: { page: string; draft: Draft; newest?: LibraryScript | undefined }): ReactElement {

@@ -13,7 +13,6 @@ import { go, href } from "../../lib/router";
 import { useStore } from "../../lib/store";
 import { System } from "../../scripts/System";
 import { useText } from "../../text";
-import { useJobText } from "../../text/jobs";
 import { Answer } from "../../ui/Answer";
 import { Confirm } from "../../ui/Dialog";
 import { Facts } from "../../ui/Facts";
@@ -22,6 +21,7 @@ import { Badge, Button, Card, Command, Empty, Name, Note, PageHead, Time } from 
 import { drafts, fresh, setDraft } from "./draft";
 import { Edit, Views } from "./Edit";
 import { page } from "./page";
+import { useJobText } from "./text";
 
 /** One script: a version of it, by default the newest, or the draft of its next one. */
 export function ScriptPage({ name, version }: { name: string; version: string | undefined }): ReactElement {

@@ -11,7 +11,6 @@ import { go, href } from "../../lib/router";
 import { useStore } from "../../lib/store";
 import { System } from "../../scripts/System";
 import { useText } from "../../text";
-import { useJobText } from "../../text/jobs";
 import { Answer } from "../../ui/Answer";
 import { type Cell, List } from "../../ui/List";
 import { More } from "../../ui/More";
@@ -20,6 +19,7 @@ import { blankDraft, drafts, fresh } from "./draft";
 import { Edit } from "./Edit";
 import { page } from "./page";
 import { ScriptPage } from "./ScriptPage";
+import { useJobText } from "./text";
 
 export default function Scripts({ args: [name, version] }: { args: string[] }): ReactElement {
 	const w = useJobText();

@@ -5,12 +5,12 @@ import { useNarrow } from "../../lib/narrow";
 import { go, useRoute } from "../../lib/router";
 import { type Past, pastSessions } from "../../lib/sessions";
 import { lasted } from "../../lib/time";
-import { useText } from "../../text";
 import { rightWord } from "../../text/rights";
 import { ActiveSessions } from "../../ui/ActiveSessions";
 import { partyName } from "../../ui/AuditLines";
 import { Await, Badge, Button, Empty, Name, PageHead, Time } from "../../ui/parts";
 import { type Column, VirtualTable } from "../../ui/VirtualTable";
+import { useText } from "./text";
 
 export default function Sessions(): ReactElement {
 	const t = useText();

@@ -6,11 +6,11 @@ import type { Site } from "../../gen/site_pb";
 import { useAct } from "../../lib/act";
 import { download } from "../../lib/download";
 import { words } from "../../lib/edit";
-import { useText } from "../../text";
 import { Dialog } from "../../ui/Dialog";
 import { Button, Command, Copy, Fault, Note, TextField } from "../../ui/parts";
 import { Qr } from "../../ui/Qr";
 import { Select } from "../../ui/Select";
+import { useText } from "./text";
 
 /** Adds a client and shows its configuration. The private key is in this component's state and nowhere else. */
 export function AddClient({ site, close }: { site: Site; close: () => void }): ReactElement {

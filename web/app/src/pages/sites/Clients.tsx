@@ -7,10 +7,10 @@ import type { Client } from "../../gen/client_pb";
 import type { Site } from "../../gen/site_pb";
 import { href } from "../../lib/router";
 import { EditButton, Rows, StateBadge } from "../../site/parts";
-import { useText } from "../../text";
 import { FormDialog } from "../../ui/FormDialog";
 import { Button, Card, Fault, Loading, Name, Time } from "../../ui/parts";
 import { AddClient, Lifetime } from "./AddClient";
+import { useText } from "./text";
 
 export function Clients({ site }: { site: Site }): ReactElement {
 	const t = useText();

@@ -5,10 +5,10 @@ import { refreshSites } from "../../api/sites";
 import type { EditSiteRequestSchema, EditSiteResponse, Site } from "../../gen/site_pb";
 import { useAct } from "../../lib/act";
 import { accessLines } from "../../site/model";
-import { useText } from "../../text";
 import { Dialog } from "../../ui/Dialog";
 import { Button, Fault, Note } from "../../ui/parts";
 import { say } from "../../ui/toast";
+import { useText } from "./text";
 
 /** Signs a change to a site, after showing who gains or loses access by it. */
 export function EditDialog(props: {

@@ -2,9 +2,9 @@ import { type ReactElement, useState } from "react";
 import type { Site } from "../../gen/site_pb";
 import { words } from "../../lib/edit";
 import { EditButton, Tags } from "../../site/parts";
-import { useText } from "../../text";
 import { Card, Command, TextField } from "../../ui/parts";
 import { EditDialog } from "./EditDialog";
+import { useText } from "./text";
 
 export function Exit({ site }: { site: Site }): ReactElement {
 	const t = useText();

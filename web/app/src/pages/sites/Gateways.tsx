@@ -4,12 +4,12 @@ import type { Gateway, Site } from "../../gen/site_pb";
 import { href } from "../../lib/router";
 import { millis } from "../../lib/time";
 import { StateBadge } from "../../site/parts";
-import { useText } from "../../text";
 import { problemWords } from "../../text/problem";
 import { word } from "../../text/word";
 import { Icon } from "../../ui/Icon";
 import { Badge, Card, Command, Name, Note } from "../../ui/parts";
 import { pathWord } from "../../ui/Path";
+import { useText } from "./text";
 
 const lansDrawn = 3;
 

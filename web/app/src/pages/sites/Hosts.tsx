@@ -7,11 +7,11 @@ import { go, href, useRoute } from "../../lib/router";
 import { allows, grantFor, healthOf, hostName } from "../../site/model";
 import { EditButton, MissingGrant, Rows, Tags } from "../../site/parts";
 import { openTerminal } from "../../term/tabs";
-import { useText } from "../../text";
 import type { IconName } from "../../ui/Icon";
 import { Badge, Button, Card, Name, TextField } from "../../ui/parts";
 import { complain, say } from "../../ui/toast";
 import { EditDialog } from "./EditDialog";
+import { useText } from "./text";
 
 type Action = "page" | "remove";
 

@@ -3,9 +3,9 @@ import type { Route, Site } from "../../gen/site_pb";
 import { words } from "../../lib/edit";
 import { grantFor } from "../../site/model";
 import { EditButton, MissingGrant, Rows, Tags } from "../../site/parts";
-import { useText } from "../../text";
 import { Card, Name, TextField } from "../../ui/parts";
 import { EditDialog } from "./EditDialog";
+import { useText } from "./text";
 
 export function Routes({ site }: { site: Site }): ReactElement {
 	const t = useText();

@@ -7,7 +7,6 @@ import { outageIn } from "../../lib/outage";
 import { href, hrefWith } from "../../lib/router";
 import { healthOf, siteOf, withStates } from "../../site/model";
 import { EditButton, StateBadge } from "../../site/parts";
-import { useText } from "../../text";
 import { problemWords } from "../../text/problem";
 import { Empty, Fault, Name, Note, PageHead, TextField } from "../../ui/parts";
 import { Clients } from "./Clients";
@@ -16,6 +15,7 @@ import { Exit } from "./Exit";
 import { Gateways } from "./Gateways";
 import { Hosts } from "./Hosts";
 import { Routes } from "./Routes";
+import { useText } from "./text";
 
 /** The page of the site with this name or label. It follows a rename, and keeps its open dialogs. */
 export function SitePage({ sites, name }: { sites: Site[]; name: string }): ReactElement {

@@ -6,10 +6,10 @@ import { useTitle } from "../../lib/page";
 import { href } from "../../lib/router";
 import { healthOf, toneOfState, withStates } from "../../site/model";
 import { Rows, StateBadge } from "../../site/parts";
-import { useText } from "../../text";
 import { Await, Card, Command, Empty, Fault, Name, PageHead } from "../../ui/parts";
 import { page } from "./page";
 import { SitePage } from "./SitePage";
+import { useText } from "./text";
 
 export default function Sites({ args: [name] }: { args: string[] }): ReactElement {
 	return <Await query={useSites()}>{(sites) => (name === undefined ? <SiteList signed={sites} /> : <SitePage sites={sites} name={name} />)}</Await>;

@@ -8,10 +8,10 @@ import { Resumable } from "../../term/Resumable";
 import { endShell } from "../../term/shell";
 import { activeTerminal, addTab, dropTab, type Tab, terminals } from "../../term/tabs";
 import { TerminalView } from "../../term/View";
-import { useText } from "../../text";
 import { Confirm, Dialog } from "../../ui/Dialog";
 import { Button, Dot, Empty, Field, Name, type Tone } from "../../ui/parts";
 import { UserField } from "../../ui/UserField";
+import { useText } from "./text";
 
 const tones: Record<Tab["phase"], Tone> = { detached: "off", connecting: "warn", open: "ok", lost: "bad", ended: "off" };
 

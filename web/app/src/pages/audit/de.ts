@@ -1,0 +1,26 @@
+import type { Words } from "./en";
+
+export const de: Words = {
+	audit: {
+		title: "Protokoll",
+		sub: "Wer wann was getan hat. Niemand kann es unbemerkt umschreiben.",
+		filter: "Ereignis, Person, Gerät, Grund…",
+		verify: "Prüfen",
+		verifying: "Wird geprüft…",
+		verified: (size, by) => `Alle ${size} Einträge sind unversehrt, laut ${by} und diesem Gerät.`,
+		compared: (checkpoints, devices, notes) =>
+			`Verglichen mit ${checkpoints === 1 ? "1 Prüfpunkt" : `${checkpoints} Prüfpunkten`} auf diesem Gerät und ${notes === 1 ? "1 Eintrag" : `${notes} Einträgen`}, signiert von ${devices === 1 ? "1 Gerät" : `${devices} Geräten`}.`,
+		findings: (n) => (n === 1 ? "1 Widerspruch gefunden" : `${n} Widersprüche gefunden`),
+		adminsOnly: "Nur Admins können das Protokoll lesen",
+		adminsOnlyHint: "Ihre aktiven Sitzungen finden Sie auf der Seite „Sitzungen“.",
+		emptyHint: "Es beginnt, wenn ein Mesh erstellt wird.",
+		act: "Ereignis",
+		target: "Betrifft",
+		table: "Einträge des Protokolls, die neuesten zuerst",
+		newest: (n) => `Die neuesten ${n} Einträge. Alle zeigt: warren audit`,
+		record: (n) => `Eintrag ${n}`,
+		root: "Root-Hash",
+		allActs: "Alle Ereignisse",
+		missing: (n) => `${n === 1 ? "1 früherer Eintrag" : `${n} frühere Einträge`} dieses Geräts ${n === 1 ? "ist" : "sind"} nie angekommen.`,
+	},
+};

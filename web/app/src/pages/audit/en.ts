@@ -1,0 +1,28 @@
+import { s } from "../../text/en.plural";
+
+export const en = {
+	audit: {
+		title: "Audit log",
+		sub: "Who did what, and when. Nobody can rewrite it unnoticed.",
+		filter: "Filter by event, person, machine, reason…",
+		verify: "Verify",
+		verifying: "Verifying…",
+		verified: (size: number, by: string) => `All ${size} records are intact, according to ${by} and this machine.`,
+		compared: (checkpoints: number, devices: number, notes: number) =>
+			`Compared with ${checkpoints} checkpoint${s(checkpoints)} on this machine and ${notes} record${s(notes)} signed by ${devices} device${s(devices)}.`,
+		findings: (n: number) => `${n} contradiction${s(n)} found`,
+		adminsOnly: "Only admins can read the audit log",
+		adminsOnlyHint: "Your active sessions are on the Sessions page.",
+		emptyHint: "It starts when a mesh is created.",
+		act: "Event",
+		target: "Target",
+		table: "Records of the audit log, newest first",
+		newest: (n: number) => `The latest ${n} records. To see all, run: warren audit`,
+		record: (n: number) => `Record ${n}`,
+		root: "Root hash",
+		allActs: "All events",
+		missing: (n: number) => `${n} earlier record${s(n)} from this device never arrived.`,
+	},
+};
+
+export type Words = typeof en;

@@ -1,0 +1,29 @@
+import { e } from "../../text/de.plural";
+import type { Words } from "./en";
+
+export const de: Words = {
+	search: {
+		title: "Gespeicherte Suchen",
+		fields: "Felder",
+		example: "Beispiel:",
+		save: "Suche speichern",
+		saveWhat: "Eine gespeicherte Suche ist eine Gruppe, die von selbst aktuell bleibt. Alle Techniker können sie verwenden, auch für Berichte und Wartungen.",
+		replaces: "Das ersetzt die gespeicherte Suche mit diesem Namen.",
+		saved: (name) => `Suche als ${name} gespeichert`,
+		delete: "Suche löschen",
+		deleteWhat: "Sie wird für alle Techniker gelöscht. Geplante Berichte, die sie verwenden, funktionieren dann nicht mehr.",
+		ofAlert: "Vom Alarm betroffen",
+		undecided: (n) => `Nicht angezeigt: ${n} Gerät${e(n)} ohne Angabe zu einem Feld dieser Suche.`,
+		recordsOnly: "Das Inventar konnte nicht durchsucht werden, nur Namen, Tags, Standorte und Adressen.",
+	},
+	devices: {
+		title: "Geräte",
+		filter: "Name, Tag, Seriennummer, Ausdruck…",
+		empty: "Noch keine Geräte",
+		emptyHint: "Laden Sie ein Gerät ein. Es erscheint hier, sobald es beigetreten ist.",
+		invite: "Einladung erstellen",
+		table: "Geräte im Mesh",
+		rtt: "Latenz",
+		thisOne: "hier",
+	},
+};

@@ -1,0 +1,36 @@
+import type { Words } from "./en";
+
+export const de: Words = {
+	first: {
+		title: "Mesh erstellen",
+		what: "Dieses Gerät ist noch in keinem Mesh. Erstellen Sie hier eines, oder treten Sie mit einem Einladungslink einem bei.",
+		mesh: "Name des Mesh",
+		node: "Name dieses Geräts",
+		nodeNote: (name) => `Ohne Angabe: ${name}.`,
+		found: "Mesh erstellen",
+		founding: "Wird erstellt…",
+		join: "Um stattdessen einem Mesh beizutreten, halten Sie zuerst warren an. Nutzen Sie für beide Befehle sudo, wenn Sie es mit sudo gestartet haben:",
+		recoveryTitle: "Sichern Sie den Wiederherstellungsschlüssel",
+		recoveryWhat: "Wenn die Schlüssel aller Admins verloren sind, hilft nur noch er. Drucken Sie ihn aus, oder schreiben Sie ihn ab, und lassen Sie ihn nicht auf diesem Gerät.",
+		recoveryFile: (file) => `Eine Kopie liegt in ${file}, bis Sie sie löschen.`,
+		recoveryShow: "Er liegt in einer Datei auf diesem Gerät, bis Sie sie löschen. Dieser Befehl zeigt ihn an, mit sudo, wenn warren als root läuft:",
+		kept: "Ich habe den Schlüssel sicher aufbewahrt",
+		goOn: "Weiter",
+		steps: ["Erstellen", "Sichern", "Einladen", "Genehmigen", "Verbinden"],
+		inviteTitle: "Fügen Sie Ihr erstes Gerät hinzu",
+		inviteWhat: "Installieren Sie warren auf dem Gerät, und führen Sie dort diesen Befehl aus. Mit sudo gilt er für alle Benutzer des Geräts, ohne sudo nur für Sie:",
+		waiting: "Warten auf das Gerät…",
+		waitingWhat: "Sobald es beitreten möchte, erscheinen hier seine sechs Wörter.",
+		approveTitle: (name) => `${name} möchte beitreten`,
+		terminalTitle: (name) => `${name} ist beigetreten`,
+		terminalWhat: "Sie können jetzt ein Terminal darauf öffnen.",
+		open: "Terminal öffnen",
+		skip: "Überspringen und zur Konsole",
+		waitNode: "Der warren-Dienst startet…",
+		comingUp: "Ein Schritt fehlt noch: Starten Sie warren auf dem Gerät. Danach geht es hier von selbst weiter.",
+		sudoNote: "Mit sudo, wenn Sie mit sudo beigetreten sind. Wenn warren als Paket installiert ist: sudo systemctl start warren.",
+	},
+	invites: {
+		compare: "Genehmigen Sie nur, wenn das Gerät genau dieselben sechs Wörter zeigt.",
+	},
+};

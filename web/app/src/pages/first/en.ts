@@ -1,0 +1,36 @@
+export const en = {
+	first: {
+		title: "Create a mesh",
+		what: "This machine is not in a mesh yet. Create one here, or join one with an invite link.",
+		mesh: "Name of the mesh",
+		node: "Name of this machine",
+		nodeNote: (name: string) => `Leave this empty to use ${name}.`,
+		found: "Create mesh",
+		founding: "Creating…",
+		join: "To join a mesh instead, stop this node first. Use sudo for both commands if you started it with sudo:",
+		recoveryTitle: "Save your recovery key",
+		recoveryWhat: "If you lose every admin's key, only the recovery key can help. Print it or write it down, and do not leave it on this machine.",
+		recoveryFile: (file: string) => `A copy is in ${file} until you delete it.`,
+		recoveryShow: "It is in a file on this machine until you delete it. Run this to see it, with sudo if the node runs as root:",
+		kept: "I have stored the key in a safe place",
+		goOn: "Continue",
+		steps: ["Create", "Save key", "Invite", "Approve", "Connect"],
+		inviteTitle: "Add your first machine",
+		inviteWhat: "Install warren on the machine and run this command there. With sudo it works for all users of that machine, without sudo only for you:",
+		waiting: "Waiting for the machine…",
+		waitingWhat: "Its six words appear here as soon as it asks to join.",
+		approveTitle: (name: string) => `${name} wants to join`,
+		terminalTitle: (name: string) => `${name} has joined`,
+		terminalWhat: "You can open a terminal on it now.",
+		open: "Open a terminal",
+		skip: "Skip to the console",
+		waitNode: "The node is starting…",
+		comingUp: "One step is left: start the node on that machine. This page then continues by itself.",
+		sudoNote: "Use sudo if you joined with sudo. If you installed warren as a package, run: sudo systemctl start warren.",
+	},
+	invites: {
+		compare: "Approve only if the machine shows exactly the same six words.",
+	},
+};
+
+export type Words = typeof en;

@@ -1,0 +1,41 @@
+import { machines } from "../../text/en.jobs";
+
+export const en = {
+	sub: "Commands, scripts and actions on your machines, now or on a schedule.",
+	noneHint: "Start one with New job, or select machines in the list of devices.",
+	notFound: "There is no such job",
+	jobsOn: (name: string) => `Jobs on ${name}`,
+	newest: (n: number) => `The latest ${n} jobs. For older ones, run: warren job list`,
+	views: { open: "Open", failed: "Failed" },
+	created: "Created",
+	next: "Next run",
+	progress: "Progress",
+	doneOf: (n: number) => `of ${machines(n)} done`,
+	ring: (n: number) => `Ring ${n}`,
+	approvedBy: "Approved by",
+	results: "Results",
+	byAnswer: "By answer",
+	byMachine: "By machine",
+	filterAnswers: "Filter by machine or output…",
+	filterMachines: "Filter by machine…",
+	noResults: "It has not run anywhere yet",
+	exit: "Exit code",
+	exitCode: (n: number) => `exit code ${n}`,
+	stdout: "Output",
+	stderr: "Error output",
+	noOutput: "No output.",
+	shortened: (size: string) => `Only the beginning and the end of ${size} are kept.`,
+	cancel: "Cancel job",
+	keep: "Keep it",
+	cancelTitle: "Cancel this job?",
+	cancelWhat: "Whatever it is running is ended, and it starts nowhere else. What it has already done stays.",
+	again: "Run again",
+	onlyUndone: (n: number) => `Only the ${n === 1 ? "machine" : machines(n)} where it is not done`,
+	secretAgain: "Secrets are not kept, so enter this one again.",
+	approve: "Approve",
+	approveTitle: (name: string) => `Approve this job by ${name}?`,
+	signApproval: "Sign and approve",
+
+};
+
+export type Words = typeof en;

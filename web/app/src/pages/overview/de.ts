@@ -1,0 +1,64 @@
+import { e } from "../../text/de.plural";
+import type { Words } from "./en";
+
+export const de: Words = {
+	overview: {
+		healthy: "Alles funktioniert",
+		notReady: "Der warren-Dienst startet",
+		notKnown: "Der aktuelle Status ist unbekannt",
+		healthySub: (online, total) =>
+			total === 1
+				? "Das ist bisher das einzige Gerät, das Sie erreichen können."
+				: online === total
+				? `Alle ${total} Geräte, die Sie erreichen können, sind online, und die Controller sind auf demselben Stand.`
+				: `${online} von ${total} Geräten, die Sie erreichen können, sind online, und die Controller sind auf demselben Stand. Laptops dürfen ausgeschaltet sein.`,
+		asItWas: "Der warren-Dienst auf diesem Gerät antwortet nicht. Was Sie sehen, kann veraltet sein.",
+		checked: "Geprüft",
+		alsoWrong: "Weitere Probleme",
+		devicesUp: "Geräte online",
+		ofTotal: (n) => `von ${n}`,
+		controllersUp: "Controller online",
+		leads: (name) => `Leader: ${name}`,
+		noLeader: "Kein Leader",
+		waiting: "Warten auf Genehmigung",
+		sessions: "Aktive Sitzungen",
+		next: "Nächste Schritte",
+		direct: "Direkte Verbindungen",
+		viaMember: (n) => `${n} über Relay`,
+		approveThem: (n) => `${n} Gerät${e(n)} genehmigen`,
+		approveHint: "Vergleichen Sie die sechs Wörter, bevor ein Gerät beitritt.",
+		inviteFirst: "Laden Sie Ihr erstes Gerät ein",
+		inviteHint: "Link erstellen, auf dem Gerät öffnen, sechs Wörter vergleichen.",
+		openTerminal: "Terminal öffnen",
+		openHint: (name) => `${name} ist online.`,
+		quiet: "Im Moment ist nichts zu tun.",
+		recent: "Letzte Aktivitäten",
+		allAudit: "Zum Protokoll",
+		revision: "Revision",
+		checks: "Prüfungen",
+		allChecksOk: (n) => `Alle ${n} Prüfungen bestanden`,
+		otherChecksOk: (n) => `Die anderen ${n} Prüfungen bestanden`,
+	},
+	mine: {
+		title: "Ihr Zugriff",
+		none: "Sie haben noch keinen Zugriff",
+		noneHint: "Noch hat Ihnen niemand Zugriff auf ein Gerät gegeben. Wenden Sie sich an einen Admin.",
+		more: (n) => `${n} weitere auf der Seite „Geräte“`,
+	},
+	fleet: {
+		connected: "Dieses Gerät ist verbunden",
+		online: "Online",
+		offline: "Offline",
+		by: {
+			site: "Zustand nach Standort",
+			customer: "Zustand nach Kunde",
+		},
+		noneIdle: "Kein erreichbares Gerät liegt im Mittel unter 50 % CPU.",
+	},
+	hosts: {
+		yours: (n) => `Sie haben Zugriff auf ${n} ${n === 1 ? "Host" : "Hosts"} im LAN`,
+	},
+	alerts: {
+		pendingCount: (n) => `${n} unter Beobachtung`,
+	},
+};

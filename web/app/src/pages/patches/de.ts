@@ -1,0 +1,27 @@
+import { machines, onMachines, are } from "../../text/de.jobs";
+import type { Words } from "./en";
+
+export const de: Words = {
+	patches: {
+		sub: "Welche Updates wo ausstehen und was installiert wurde.",
+		tabs: { machines: "Nach Gerät", updates: "Nach Update", history: "Verlauf" },
+		filter: "Filtern…",
+		security: "Sicherheit",
+		urgency: "Dringlichkeit",
+		urgencies: { critical: "Kritisch", high: "Hoch", medium: "Mittel", low: "Niedrig" },
+		where: "Steht aus auf",
+		lists: "Zuletzt geprüft",
+		rebootRequired: "Neustart nötig",
+		stale: "seit einer Woche ungeprüft",
+		oldKernels: (n) => `${n} ${n === 1 ? "alter" : "alte"} Kernel`,
+		installAll: (n) => `Alle aktualisieren (${n})`,
+		installChosen: (n) => `Auswahl aktualisieren (${n})`,
+		noAccess: (n) => `${machines(n)} ohne Ihren Zugriff ${are(n)} nicht aufgeführt.`,
+		doubtful: (n) => `Es kann mehr ausstehen: Auf ${onMachines(n)} fehlt die Liste der Updates, oder sie ist alt oder unvollständig.`,
+		noMachines: "Keine Geräte",
+		none: "Es stehen keine Updates aus",
+		noneKnown: "Keine Updates bekannt",
+		lastDays: "Die letzten 30 Tage",
+		noHistory: "In dieser Zeit hat kein Job Pakete geändert",
+	},
+};

@@ -1,0 +1,16 @@
+export const en = {
+	terminal: {
+		title: "Terminal",
+		empty: "No open terminals",
+		emptyHint: "Choose a device. The connection is direct and encrypted end to end.",
+		closeTab: (name: string) => `Close the terminal on ${name}`,
+		closeTitle: (name: string) => `Close the terminal on ${name}?`,
+		closeVerb: "Close and end",
+		open_: "open",
+		closeOrDetach: "Ending it stops everything running in it. If you leave it running, you can resume it within 24 hours.",
+		tabs: "Open terminals",
+		choose: "Choose a device",
+	},
+};
+
+export type Words = typeof en;
