@@ -2,22 +2,16 @@ import { Code, ConnectError, createClient, type Interceptor, type Transport } fr
 import { createConnectTransport } from "@connectrpc/connect-web";
 import { AlertService } from "../gen/alert_pb";
 import { AuditService } from "../gen/audit_pb";
-import { CareService } from "../gen/care_pb";
 import { SearchService } from "../gen/catalog_pb";
 import { ClientService } from "../gen/client_pb";
-import { ConsoleService, FoundService } from "../gen/console_pb";
-import { ControllersService } from "../gen/controllers_pb";
+import { ConsoleService } from "../gen/console_pb";
 import { SilenceService } from "../gen/document_pb";
 import { ForwardService } from "../gen/forward_pb";
-import { HostService } from "../gen/host_pb";
-import { SharingService } from "../gen/inventory_pb";
-import { LiveService } from "../gen/live_pb";
 import { InviteService, NodeService, PolicyService, SessionService } from "../gen/local_pb";
 import { MeaningService } from "../gen/meaning_pb";
 import { NotifyService } from "../gen/notify_pb";
 import { QueryService } from "../gen/query_pb";
 import { RecordService } from "../gen/records_pb";
-import { ReportService } from "../gen/report_pb";
 import { SiteService } from "../gen/site_pb";
 import { TerminalService } from "../gen/terminal_pb";
 import { UserService } from "../gen/users_pb";
@@ -45,6 +39,7 @@ function browserTransport(): Transport {
 	});
 }
 
+/** The services that the frame or several pages call. A page makes the client of its own service from transport. */
 function clientsOver(t: Transport) {
 	return {
 		node: createClient(NodeService, t),
@@ -56,21 +51,14 @@ function clientsOver(t: Transport) {
 		forwards: createClient(ForwardService, t),
 		audit: createClient(AuditService, t),
 		meaning: createClient(MeaningService, t),
-		care: createClient(CareService, t),
-		controllers: createClient(ControllersService, t),
 		console: createClient(ConsoleService, t),
 		records: createClient(RecordService, t),
-		found: createClient(FoundService, t),
 		alerts: createClient(AlertService, t),
 		silences: createClient(SilenceService, t),
 		notify: createClient(NotifyService, t),
 		search: createClient(SearchService, t),
 		query: createClient(QueryService, t),
-		live: createClient(LiveService, t),
-		reports: createClient(ReportService, t),
-		sharing: createClient(SharingService, t),
 		sites: createClient(SiteService, t),
-		hosts: createClient(HostService, t),
 		clients: createClient(ClientService, t),
 	};
 }

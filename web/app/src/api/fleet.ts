@@ -1,7 +1,7 @@
 import { useMemo } from "react";
 import { type Coverage, coverageOf } from "../alerts/coverage";
 import type { ListAlertsResponse } from "../gen/alert_pb";
-import { type DescribeResponse, type EventsResponse, InventoryState, type SavedSearch } from "../gen/catalog_pb";
+import { type DescribeResponse, InventoryState, type SavedSearch } from "../gen/catalog_pb";
 import { api } from "./clients";
 import { type Polled, refresh, usePolled } from "./polled";
 import { useDevices, useMine, useWhoami } from "./queries";
@@ -30,9 +30,6 @@ export const useDescription = (device: string, enabled = true): Polled<DescribeR
 		enabled,
 	});
 
-export const useEvents = (device: string, limit: number): Polled<EventsResponse> =>
-	usePolled(["events", device, limit], (call) => api.search.events({ nodes: [device], limit }, call), { every: 30_000 });
-
 export const useSavedSearches = (): Polled<SavedSearch[]> =>
 	usePolled(["searches"], async (call) => (await api.search.savedSearches({}, call)).searches, {
 		every: 30_000,
@@ -41,5 +38,3 @@ export const useSavedSearches = (): Polled<SavedSearch[]> =>
 
 export const useReceivers = (enabled = true) =>
 	usePolled(["receivers"], async (call) => (await api.notify.listReceivers({}, call)).receivers, { every: 15_000, enabled });
-
-export const useSchedules = () => usePolled(["schedules"], async (call) => (await api.reports.listSchedules({}, call)).schedules, { every: 60_000 });

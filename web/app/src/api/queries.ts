@@ -2,19 +2,9 @@ import { QueryClient, type UseQueryResult, useQuery } from "@tanstack/react-quer
 import { useMemo } from "react";
 import type { ListAuditResponse } from "../gen/audit_pb";
 import type { WhoamiResponse } from "../gen/console_pb";
-import type { ListedController } from "../gen/controllers_pb";
 import type { Forward } from "../gen/forward_pb";
-import type {
-	Device,
-	GetPolicyResponse,
-	InviteInfo,
-	Peer,
-	PendingClaim,
-	Session,
-	StatusResponse,
-	Technician,
-} from "../gen/local_pb";
-import type { MineResponse, PolicyRevision } from "../gen/meaning_pb";
+import type { Device, Peer, PendingClaim, Session, StatusResponse } from "../gen/local_pb";
+import type { MineResponse } from "../gen/meaning_pb";
 import type { ListTerminalsResponse } from "../gen/terminal_pb";
 import { allWindows } from "../lib/system";
 import { api } from "./clients";
@@ -59,22 +49,10 @@ export const useWindows = (chosen: string[]): boolean => allWindows(chosen, useD
 export const usePeers = (): UseQueryResult<Peer[]> =>
 	useQuery({ queryKey: ["peers"], queryFn: async ({ signal }) => (await api.node.peers({}, { signal })).peers });
 
-export const useInvites = (): UseQueryResult<InviteInfo[]> =>
-	useQuery({ queryKey: ["invites"], queryFn: async ({ signal }) => (await api.invites.list({}, { signal })).invites });
-
 export const usePending = (): UseQueryResult<PendingClaim[]> =>
 	useQuery({
 		queryKey: ["pending"],
 		queryFn: async ({ signal }) => (await api.invites.pending({}, { signal })).pending,
-	});
-
-export const usePolicy = (): UseQueryResult<GetPolicyResponse> =>
-	useQuery({ queryKey: ["policy"], queryFn: ({ signal }) => api.policy.get({}, { signal }) });
-
-export const usePolicyHistory = (): UseQueryResult<PolicyRevision[]> =>
-	useQuery({
-		queryKey: ["policy", "history"],
-		queryFn: async ({ signal }) => (await api.meaning.history({}, { signal })).revisions,
 	});
 
 /** What the technician of this page may do, and where. */
@@ -129,15 +107,3 @@ export const auditShown = 2000;
 
 export const useAudit = (): UseQueryResult<ListAuditResponse> =>
 	useQuery({ queryKey: ["audit"], queryFn: ({ signal }) => api.audit.list({ limit: auditShown }, { signal }) });
-
-export const useControllers = (): UseQueryResult<ListedController[]> =>
-	useQuery({
-		queryKey: ["controllers"],
-		queryFn: async ({ signal }) => (await api.controllers.list({}, { signal })).controllers,
-	});
-
-export const useTechnicians = (): UseQueryResult<Technician[]> =>
-	useQuery({
-		queryKey: ["technicians"],
-		queryFn: async ({ signal }) => (await api.node.technicians({}, { signal })).technicians,
-	});

@@ -9,17 +9,6 @@ export const scripts = createClient(ScriptService, transport);
 export const useScripts = (): Polled<ListScriptsResponse> =>
 	usePolled(["scripts", "list"], (call) => scripts.list({}, call), { every: (list) => (list.warning ? 5000 : 30_000) });
 
-/** The kept versions, newest first, without their texts. */
-export const useVersions = (name: string): Polled<LibraryScript[]> =>
-	usePolled(["scripts", "history", name], async (call) => (await scripts.history({ name }, call)).scripts, { every: 15_000 });
-
-/** A version with its text. */
-export const useScript = (of: LibraryScript | undefined): Polled<LibraryScript> =>
-	usePolled(["scripts", "text", of?.name, String(of?.version), String(of?.time)], (call) => scripts.get({ name: of?.name, version: of?.version }, call), {
-		every: 600_000,
-		enabled: of !== undefined,
-	});
-
 /** Has the node check the parameters of spec against a version, and puts that version's work and user into spec. */
 export async function prepare({ name, version }: LibraryScript, spec: Spec): Promise<PreparedScript> {
 	const prepared = await scripts.prepare({ script: { name, version }, parameters: spec.work?.parameters, secrets: spec.work?.secrets });

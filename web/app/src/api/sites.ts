@@ -9,10 +9,6 @@ import { cache } from "./queries";
 export const useSites = (): UseQueryResult<Site[]> =>
 	useQuery({ queryKey: ["policy", "sites"], queryFn: async ({ signal }) => (await api.sites.list({ recordsOnly: true }, { signal })).sites });
 
-/** The same with what their gateways say. An empty label stands for all. */
-export const useLiveSites = (site: string): Polled<Site[]> =>
-	usePolled(["sites", "live", site], async (call) => (await api.sites.list({ site }, call)).sites, { every: (sites) => 2000 + 100 * sites.length });
-
 export const useClients = (site: string): Polled<Client[]> =>
 	usePolled(["sites", "clients", site], async (call) => (await api.clients.list({ site }, call)).clients, { every: 5000 });
 

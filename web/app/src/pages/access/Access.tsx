@@ -3,7 +3,7 @@ import { Tabs } from "radix-ui";
 import { type ReactElement, useDeferredValue, useMemo, useState } from "react";
 import { api } from "../../api/clients";
 import { problemOf } from "../../api/fault";
-import { cache, usePolicy, usePolicyHistory, useWhoami } from "../../api/queries";
+import { cache, useWhoami } from "../../api/queries";
 import { Editor } from "../../editor/Editor";
 import type { GetPolicyResponse } from "../../gen/local_pb";
 import type { CompareResponse } from "../../gen/meaning_pb";
@@ -16,6 +16,7 @@ import { Await, Badge, Button, Card, Fault, Name, Note, PageHead, Time } from ".
 import { say } from "../../ui/toast";
 import { Explain } from "./Explain";
 import { Meaning } from "./Meaning";
+import { usePolicy, usePolicyHistory } from "./queries";
 import { useText } from "./text";
 
 const decoder = new TextDecoder();

@@ -1,5 +1,4 @@
 import { type ReactElement, useState } from "react";
-import { useEvents } from "../../api/fleet";
 import type { DeviceEvent } from "../../gen/catalog_pb";
 import { href, hrefWith } from "../../lib/router";
 import { useLanguage } from "../../lib/settings";
@@ -8,6 +7,7 @@ import { eventWords } from "../../text/event";
 import { Answer } from "../../ui/Answer";
 import { More } from "../../ui/More";
 import { Card, Name, Search } from "../../ui/parts";
+import { useEvents } from "./queries";
 import { useText } from "./text";
 
 /** What changed on a machine, the newest first. */

@@ -1,7 +1,7 @@
 import { useEffect, useState, useSyncExternalStore } from "react";
-import { api } from "../../api/clients";
 import { pause } from "../../api/watch";
 import type { LiveFrame } from "../../gen/live_pb";
+import { liveService } from "./queries";
 
 /** A frame has the first so many processes by each column. */
 export const topProcesses = 100;
@@ -24,7 +24,7 @@ export function useFrames(device: string, wanted: boolean): { frame?: LiveFrame;
 		void (async () => {
 			while (!signal.aborted) {
 				try {
-					for await (const frame of api.live.watch({ device, processes: topProcesses }, { signal })) {
+					for await (const frame of liveService.watch({ device, processes: topProcesses }, { signal })) {
 						setLast({ frame });
 					}
 				} catch (error) {

@@ -16,6 +16,7 @@ import { JoinCommand } from "../../ui/InviteDialog";
 import { Button, Command, Copy, Fault, Loading, Note, TextField } from "../../ui/parts";
 import { Phrase } from "../../ui/Phrase";
 import { Who } from "../../ui/Who";
+import { foundService } from "./queries";
 import { useText } from "./text";
 
 type Key = Pick<FoundResponse, "meshId" | "recovery" | "recoveryFile">;
@@ -80,7 +81,7 @@ function Found({ suggested, founded }: { suggested: string; founded: (f: FoundRe
 	const [node, setNode] = useState("");
 	const { busy, error, run } = useAct();
 	const found = async (): Promise<void> => {
-		const res = await api.found.found({ mesh: mesh.trim(), node: node.trim() });
+		const res = await foundService.found({ mesh: mesh.trim(), node: node.trim() });
 		go("#/first");
 		founded(res);
 		void cache.invalidateQueries();

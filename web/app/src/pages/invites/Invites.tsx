@@ -1,6 +1,6 @@
 import { type ReactElement, useState } from "react";
 import { api } from "../../api/clients";
-import { cache, useInvites, usePending, useWhoami } from "../../api/queries";
+import { cache, usePending, useWhoami } from "../../api/queries";
 import type { GrantRequest, InviteInfo, PendingClaim } from "../../gen/local_pb";
 import { go, useRoute } from "../../lib/router";
 import { roleWord } from "../../text";
@@ -13,6 +13,7 @@ import { Phrase } from "../../ui/Phrase";
 import { say } from "../../ui/toast";
 import { Who } from "../../ui/Who";
 import { OfferGrant } from "./OfferGrant";
+import { useInvites } from "./queries";
 import { useText } from "./text";
 
 export default function Invites(): ReactElement {

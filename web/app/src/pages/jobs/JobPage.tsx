@@ -1,7 +1,7 @@
 import { Tabs } from "radix-ui";
 import { type ReactElement, useDeferredValue, useMemo, useState } from "react";
 import { problemOf } from "../../api/fault";
-import { jobs, useJob } from "../../api/jobs";
+import { jobs } from "../../api/jobs";
 import { refresh } from "../../api/polled";
 import { useWhoami } from "../../api/queries";
 import { type GetJobResponse, type Job, JobState } from "../../gen/job_pb";
@@ -16,6 +16,7 @@ import { Button, Card, Empty, Name, Note, PageHead, Search, Time } from "../../u
 import { TabList } from "../../ui/TabList";
 import { Again } from "./Again";
 import { Progress } from "./Progress";
+import { useJob } from "./queries";
 import { Answers, Runs } from "./Results";
 import { useJobText } from "./text";
 

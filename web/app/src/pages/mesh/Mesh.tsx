@@ -1,6 +1,6 @@
 import { type ReactElement, useState } from "react";
 import { api } from "../../api/clients";
-import { cache, useControllers, useDevices, useStatus, useTechnicians, useWhoami } from "../../api/queries";
+import { cache, useDevices, useStatus, useWhoami } from "../../api/queries";
 import type { ListedController } from "../../gen/controllers_pb";
 import type { Technician } from "../../gen/local_pb";
 import { go } from "../../lib/router";
@@ -8,6 +8,7 @@ import { Confirm } from "../../ui/Dialog";
 import { List } from "../../ui/List";
 import { Await, Badge, Button, Card, Command, Dot, Name, Note, PageHead } from "../../ui/parts";
 import { complain, say } from "../../ui/toast";
+import { controllersService, useControllers, useTechnicians } from "./queries";
 import { useText } from "./text";
 
 export default function Mesh(): ReactElement {
@@ -56,7 +57,7 @@ function Controllers(props: { admin: boolean; query: ReturnType<typeof useContro
 	const add = async (c: ListedController): Promise<void> => {
 		setAdding(c.id);
 		try {
-			await api.controllers.add({ node: c.id });
+			await controllersService.add({ node: c.id });
 			say(t.mesh.added(c.name));
 		} catch (e) {
 			complain(e);
@@ -150,7 +151,7 @@ function Remove(props: { controller: ListedController; left: number; close: () =
 			danger
 			reasoned
 			act={async (reason) => {
-				await api.controllers.remove({ node: props.controller.id, reason });
+				await controllersService.remove({ node: props.controller.id, reason });
 				say(t.mesh.removed(props.controller.name));
 				void cache.invalidateQueries({ queryKey: ["controllers"] });
 			}}

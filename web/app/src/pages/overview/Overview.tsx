@@ -2,7 +2,6 @@ import { useQuery } from "@tanstack/react-query";
 import type { ReactElement } from "react";
 import { NoReceivers } from "../../alerts/Receivers";
 import { isChecked } from "../../alerts/state";
-import { api } from "../../api/clients";
 import { useAlerts, useCoverage, useIsTechnician } from "../../api/fleet";
 import { useAudit, useDevices, usePeers, usePending, useSessions, useStatus, useWhoami } from "../../api/queries";
 import type { StatusResponse } from "../../gen/local_pb";
@@ -22,6 +21,7 @@ import { isWrong } from "./findings";
 import { Groups } from "./Groups";
 import { Headline } from "./Headline";
 import { Mine } from "./Mine";
+import { careService } from "./queries";
 import { Rankings } from "./Rankings";
 import { useText } from "./text";
 
@@ -249,7 +249,7 @@ function Checks(): ReactElement {
 	const out = outageIn(problems) !== undefined;
 	const checks = useQuery({
 		queryKey: ["status", "checks"],
-		queryFn: async ({ signal }) => (await api.care.examine({}, { signal })).findings,
+		queryFn: async ({ signal }) => (await careService.examine({}, { signal })).findings,
 	});
 	return (
 		<Card title={t.overview.checks}>

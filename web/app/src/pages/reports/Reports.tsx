@@ -1,5 +1,4 @@
 import { type ReactElement, useState } from "react";
-import { api } from "../../api/clients";
 import { useWhoami } from "../../api/queries";
 import { useAct } from "../../lib/act";
 import { download } from "../../lib/download";
@@ -12,6 +11,7 @@ import { Button, Card, Fault, PageHead } from "../../ui/parts";
 import { Select } from "../../ui/Select";
 import { say } from "../../ui/toast";
 import { page } from "./page";
+import { reportService } from "./queries";
 import { ScheduleDialog } from "./ScheduleDialog";
 import { Schedules } from "./Schedules";
 import { useText } from "./text";
@@ -31,7 +31,7 @@ export default function Reports(): ReactElement {
 	const choice = { report, format, selector: selectorOf(machines), timezone: new Intl.DateTimeFormat().resolvedOptions().timeZone };
 	const hasPeriod = report === "availability" || report === "changes";
 	const render = async (): Promise<void> => {
-		const file = await api.reports.render({ ...choice, since: hasPeriod ? BigInt(Date.now() - Number(days) * 86_400_000) : 0n });
+		const file = await reportService.render({ ...choice, since: hasPeriod ? BigInt(Date.now() - Number(days) * 86_400_000) : 0n });
 		download(file.filename, file.content);
 		say(`${file.filename}: ${t.devices.shown(file.machines, file.machines)}`);
 	};

@@ -1,6 +1,5 @@
 import { type ReactElement, useState } from "react";
-import { api } from "../../api/clients";
-import { useReceivers, useSchedules } from "../../api/fleet";
+import { useReceivers } from "../../api/fleet";
 import { refresh } from "../../api/polled";
 import type { ReportSchedule } from "../../gen/report_pb";
 import { href } from "../../lib/router";
@@ -9,6 +8,7 @@ import { Dialog } from "../../ui/Dialog";
 import { FormDialog } from "../../ui/FormDialog";
 import { Empty, TextField } from "../../ui/parts";
 import { Select } from "../../ui/Select";
+import { reportService, useSchedules } from "./queries";
 import { useText } from "./text";
 
 /** Has the report that was chosen sent by mail. */
@@ -32,7 +32,7 @@ export function ScheduleDialog(props: { choice: Pick<ReportSchedule, "report" | 
 			</Dialog>
 		);
 	}
-	const submit = (): Promise<void> => api.reports.putSchedule({ ...choice, name, to: [to], every, at }).then(() => refresh("schedules"));
+	const submit = (): Promise<void> => reportService.putSchedule({ ...choice, name, to: [to], every, at }).then(() => refresh("schedules"));
 	return (
 		<FormDialog title={w.schedule} verb={t.edit.sign} close={close} submit={submit}>
 			<TextField label={t.common.name} note={taken ? w.replaces : t.first.meshNote} value={name} set={setName} required autoFocus />

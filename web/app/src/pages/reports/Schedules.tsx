@@ -1,12 +1,11 @@
 import { type ReactElement, useState } from "react";
-import { api } from "../../api/clients";
-import { useSchedules } from "../../api/fleet";
 import { refresh } from "../../api/polled";
 import { word } from "../../text/word";
 import { Answer } from "../../ui/Answer";
 import { Confirm } from "../../ui/Dialog";
 import { Button, Card, Empty, Name, Time } from "../../ui/parts";
 import { page } from "./page";
+import { reportService, useSchedules } from "./queries";
 import { useText } from "./text";
 
 /** The reports that go out by mail. */
@@ -51,7 +50,7 @@ export function Schedules(): ReactElement {
 					close={() => setDeleting(undefined)}
 					title={t.fleet.deleteTitle(deleting)}
 					verb={t.fleet.delete}
-					act={() => api.reports.deleteSchedule({ name: deleting }).then(() => refresh("schedules"))}
+					act={() => reportService.deleteSchedule({ name: deleting }).then(() => refresh("schedules"))}
 				>
 					<p>{w.deleteWhat}</p>
 				</Confirm>

@@ -2,7 +2,7 @@ import { type ReactElement, useState } from "react";
 import { problemOf } from "../../api/fault";
 import { refresh } from "../../api/polled";
 import { useWhoami } from "../../api/queries";
-import { scripts, useScript } from "../../api/scripts";
+import { scripts } from "../../api/scripts";
 import { Editor } from "../../editor/Editor";
 import type { LibraryScript } from "../../gen/script_pb";
 import { useAct } from "../../lib/act";
@@ -12,6 +12,7 @@ import { Button, Card, Fault, Name, Note, PageHead, TextField } from "../../ui/p
 import { Select } from "../../ui/Select";
 import { say } from "../../ui/toast";
 import { type Draft, fresh, setDraft, withExtension } from "./draft";
+import { useScript } from "./queries";
 import { useJobText } from "./text";
 
 /** Writes a new script, or the version after newest. */

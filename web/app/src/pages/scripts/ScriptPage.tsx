@@ -3,7 +3,7 @@ import { problemOf } from "../../api/fault";
 import { useRunnable } from "../../api/jobs";
 import { refresh } from "../../api/polled";
 import { useWhoami } from "../../api/queries";
-import { scripts, useScript, useVersions } from "../../api/scripts";
+import { scripts } from "../../api/scripts";
 import { Editor } from "../../editor/Editor";
 import type { LibraryScript } from "../../gen/script_pb";
 import { useTask } from "../../jobs/Act";
@@ -21,6 +21,7 @@ import { Badge, Button, Card, Command, Empty, Name, Note, PageHead, Time } from 
 import { drafts, fresh, setDraft } from "./draft";
 import { Edit, Views } from "./Edit";
 import { page } from "./page";
+import { useScript, useVersions } from "./queries";
 import { useJobText } from "./text";
 
 /** One script: a version of it, by default the newest, or the draft of its next one. */

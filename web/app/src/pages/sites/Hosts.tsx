@@ -1,5 +1,4 @@
 import { type ReactElement, useState } from "react";
-import { api } from "../../api/clients";
 import { OpenPage } from "../../forward/OpenPage";
 import type { Host, Site } from "../../gen/site_pb";
 import { words } from "../../lib/edit";
@@ -11,6 +10,7 @@ import type { IconName } from "../../ui/Icon";
 import { Badge, Button, Card, Name, TextField } from "../../ui/parts";
 import { complain, say } from "../../ui/toast";
 import { EditDialog } from "./EditDialog";
+import { hostService } from "./queries";
 import { useText } from "./text";
 
 type Action = "page" | "remove";
@@ -85,7 +85,7 @@ function Actions({ site, host, open }: { site: Site; host: Host; open: (action: 
 		</Button>
 	);
 	const desktop = href("devices", name, "desktop") + (allows(host.verbs, "control") ? "" : "?view");
-	const wake = (): void => void api.hosts.wake({ host: name }).then(() => say(w.woken(host.name)), complain);
+	const wake = (): void => void hostService.wake({ host: name }).then(() => say(w.woken(host.name)), complain);
 	return (
 		<div className="row-acts site-acts">
 			{host.verbs.length === 0 ? <Badge>{t.state["no-access"]}</Badge> : host.mac !== "" && button("power", w.wake, wake)}

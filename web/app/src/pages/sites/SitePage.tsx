@@ -1,7 +1,6 @@
 import { type ReactElement, useEffect, useRef, useState } from "react";
 import { problemOf } from "../../api/fault";
 import { useStatus } from "../../api/queries";
-import { useLiveSites } from "../../api/sites";
 import type { Site } from "../../gen/site_pb";
 import { outageIn } from "../../lib/outage";
 import { href, hrefWith } from "../../lib/router";
@@ -14,6 +13,7 @@ import { EditDialog } from "./EditDialog";
 import { Exit } from "./Exit";
 import { Gateways } from "./Gateways";
 import { Hosts } from "./Hosts";
+import { useLiveSites } from "./queries";
 import { Routes } from "./Routes";
 import { useText } from "./text";
 

@@ -1,6 +1,6 @@
 import { type ReactElement, useMemo } from "react";
 import { useWhoami } from "../../api/queries";
-import { useLiveSites, useSites } from "../../api/sites";
+import { useSites } from "../../api/sites";
 import type { Site } from "../../gen/site_pb";
 import { useTitle } from "../../lib/page";
 import { href } from "../../lib/router";
@@ -8,6 +8,7 @@ import { healthOf, toneOfState, withStates } from "../../site/model";
 import { Rows, StateBadge } from "../../site/parts";
 import { Await, Card, Command, Empty, Fault, Name, PageHead } from "../../ui/parts";
 import { page } from "./page";
+import { useLiveSites } from "./queries";
 import { SitePage } from "./SitePage";
 import { useText } from "./text";
 
