@@ -7,6 +7,7 @@
 //
 //	api/warren/... (descriptors) ──> protoc-gen-es (npm) ──> src/gen/*.ts
 //
-// It writes only files whose content has changed, and removes those that no
-// schema makes any more.
+// It generates the schemas that the pages import as gen/NAME_pb, and those that
+// they depend on. It writes only files whose content has changed, and removes
+// those that no schema makes any more.
 package main

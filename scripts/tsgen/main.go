@@ -13,14 +13,12 @@ import (
 	"google.golang.org/protobuf/reflect/protodesc"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/pluginpb"
-
-	fleetv1 "warren/api/warren/fleet/v1"
-	gatewayv1 "warren/api/warren/gateway/v1"
-	jobv1 "warren/api/warren/job/v1"
-	warrenv1 "warren/api/warren/v1"
 )
 
-const plugin = "web/app/node_modules/.bin/protoc-gen-es"
+const (
+	plugin  = "web/app/node_modules/.bin/protoc-gen-es"
+	sources = "web/app/src"
+)
 
 func main() {
 	if len(os.Args) != 2 {
@@ -34,35 +32,9 @@ func main() {
 }
 
 func generate(folder string) error {
-	// What the pages speak; the rest is what machines say to each other.
-	wanted := []protoreflect.FileDescriptor{
-		warrenv1.File_warren_v1_audit_proto,
-		warrenv1.File_warren_v1_care_proto,
-		warrenv1.File_warren_v1_console_proto,
-		warrenv1.File_warren_v1_controllers_proto,
-		warrenv1.File_warren_v1_fault_proto,
-		warrenv1.File_warren_v1_forward_proto,
-		warrenv1.File_warren_v1_local_proto,
-		warrenv1.File_warren_v1_meaning_proto,
-		warrenv1.File_warren_v1_records_proto,
-		warrenv1.File_warren_v1_screen_proto,
-		warrenv1.File_warren_v1_users_proto,
-		fleetv1.File_warren_fleet_v1_alert_proto,
-		fleetv1.File_warren_fleet_v1_catalog_proto,
-		fleetv1.File_warren_fleet_v1_document_proto,
-		fleetv1.File_warren_fleet_v1_inventory_proto,
-		fleetv1.File_warren_fleet_v1_live_proto,
-		fleetv1.File_warren_fleet_v1_notify_proto,
-		fleetv1.File_warren_fleet_v1_posture_proto,
-		fleetv1.File_warren_fleet_v1_query_proto,
-		fleetv1.File_warren_fleet_v1_report_proto,
-		gatewayv1.File_warren_gateway_v1_client_proto,
-		gatewayv1.File_warren_gateway_v1_host_proto,
-		gatewayv1.File_warren_gateway_v1_site_proto,
-		jobv1.File_warren_job_v1_job_proto,
-		jobv1.File_warren_job_v1_patch_proto,
-		jobv1.File_warren_job_v1_script_proto,
-		jobv1.File_warren_job_v1_wake_proto,
+	wanted, err := imported(os.DirFS(sources))
+	if err != nil {
+		return err
 	}
 	req := &pluginpb.CodeGeneratorRequest{Parameter: proto.String("target=ts,import_extension=none")}
 	seen := map[string]bool{}
