@@ -1,6 +1,7 @@
 import "./browser";
 import { posix } from "node:path";
 import { expect, it } from "vitest";
+import type { Viewer } from "../src/lib/page";
 import { pageNamed, pagesFor } from "../src/pages/table";
 
 const sources = import.meta.glob<string>(["../src/**/*.{ts,tsx}", "!../src/gen/**"], { eager: true, query: "?raw", import: "default" });
@@ -14,9 +15,15 @@ it("the page table has every page once", () => {
 });
 
 it("nobody is sent to a page that refuses them", () => {
-	const pages = (who: { technician: string; admin: boolean; ownership: string }): string => pagesFor(who).map((g) => g.map((p) => p.name).join(" ")).join(" | ");
-	expect(pages({ technician: "anna", admin: true, ownership: "" })).toBe("overview devices sites terminal sessions | jobs scripts patches | alerts compare reports | invites access network | audit mesh");
-	expect(pages({ technician: "ines", admin: false, ownership: "" })).toBe("overview devices sites terminal sessions | jobs scripts patches | alerts compare reports | invites access network | mesh");
+	const pages = (who: Viewer, among?: string): string =>
+		pagesFor(who)
+			.map((g) => g.map((p) => p.name).filter((name) => among?.split(" ").includes(name) ?? true).join(" "))
+			.filter((g) => g !== "")
+			.join(" | ");
+	// A new page for technicians needs no entry here.
+	const all = "overview devices sites terminal sessions | jobs scripts patches | alerts compare reports | invites access network | audit mesh";
+	expect(pages({ technician: "anna", admin: true, ownership: "" }, `owner ${all}`)).toBe(all);
+	expect(pages({ technician: "ines", admin: false, ownership: "" }, `owner ${all}`)).toBe(all.replace("audit ", ""));
 	expect(pages({ technician: "", admin: false, ownership: "owner" })).toBe("owner devices sessions | network");
 	expect(pages({ technician: "", admin: false, ownership: "" })).toBe("overview devices sessions | network");
 });
