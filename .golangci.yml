@@ -207,6 +207,28 @@ linters:
               desc: the command line knows words, not subsystems; ask through node
             - pkg: warren/fleet
               desc: the command line knows words, not subsystems; ask through node
+        scripts:
+          list-mode: lax
+          files: ["${config-path}/**", "!${config-path}/scripts/**"]
+          deny:
+            - pkg: warren/scripts
+              desc: scripts build and measure the product; what its tests need too belongs in internal
+        internal:
+          list-mode: lax
+          files: ["${config-path}/internal/**", "!${config-path}/internal/telemetrytest/**"]
+          allow: [warren/internal]
+          deny:
+            - pkg: warren
+              desc: everything may import internal, so internal imports nothing else of warren
+        # telemetrytest calls the telemetry program with the headers that the root of fleet
+        # names. A benchmark in scripts uses it too, so it cannot lie in fleet/internal.
+        telemetrytest:
+          list-mode: lax
+          files: ["${config-path}/internal/telemetrytest/**"]
+          allow: [warren/internal, warren/fleet$]
+          deny:
+            - pkg: warren
+              desc: of the subsystems, this helper knows only the root package of fleet
         pure:
           list-mode: lax
           files:
