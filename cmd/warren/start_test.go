@@ -16,6 +16,8 @@ import (
 
 	"github.com/creack/pty"
 	"golang.org/x/sys/unix"
+
+	"warren/internal/needtest"
 )
 
 // TestStart does what docs/start.md says, as it is written there: each command
@@ -24,6 +26,7 @@ import (
 // loopback, at ports that are free.
 func TestStart(t *testing.T) {
 	t.Parallel()
+	needtest.Programs(t, "uptime")
 	text, err := os.ReadFile("../../docs/start.md")
 	if err != nil {
 		t.Fatal(err)

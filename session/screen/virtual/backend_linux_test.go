@@ -31,9 +31,14 @@ func (b bare) Open(ctx context.Context, want screen.Want) (screen.Display, error
 	return b.real.Open(ctx, want)
 }
 
-// backend makes displays as a user that every Debian has.
+// newBackend makes displays as whoever runs the tests, and for root as a user that
+// every Debian has.
 func newBackend() *Backend {
-	return New(Config{Inner: bare{x11.New(x11.Config{})}, User: "games"})
+	name := "games"
+	if me, err := user.Current(); err == nil && me.Uid != "0" {
+		name = me.Username
+	}
+	return New(Config{Inner: bare{x11.New(x11.Config{})}, User: name})
 }
 
 func open(t *testing.T, k *Backend, want screen.Want) screen.Display {

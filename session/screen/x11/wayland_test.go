@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -42,6 +43,9 @@ func TestWaylandIsNamed(t *testing.T) {
 	said := func() string { b, _ := os.ReadFile(log); return string(b) }
 	display := regexp.MustCompile(`listening on display (:\d+)`)
 	waittest.Until(t, "the session listens", func() bool {
+		if strings.Contains(said(), "failed to bind") { // to a socket that root's X server left behind
+			needtest.Root(t)
+		}
 		_, err := os.Stat(filepath.Join(runtime, "wayland-7"))
 		return err == nil && display.MatchString(said())
 	})
