@@ -153,9 +153,9 @@ test-modules:
 test-libraries:
 	@go build $$($(DEPENDENCIES) | grep -v '^warren')
 
-# Go's cache of results does not see the sources of the program that these tests build.
+# These tests run the program, whose sources Go's cache of results does not see.
 test-node:
-	$(GOTEST) -short -count 1 ./node $(LOGGED)
+	WARREN_TEST_BINARY="$(CURDIR)/bin/warren" $(GOTEST) -short -count 1 ./node $(LOGGED)
 
 # The slowest start first.
 test-go:
