@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"warren/internal/needtest"
 	"warren/internal/releasetest"
 )
 
@@ -34,8 +35,9 @@ type upgrade struct {
 func meshOf(t *testing.T, commit string) *upgrade {
 	t.Helper()
 	exe, err := releasetest.Build(t.Context(), "..", commit)
-	if errors.Is(err, releasetest.ErrNoHistory) && os.Getenv("CI") != "true" {
-		t.Skip(err)
+	if errors.Is(err, releasetest.ErrNoHistory) {
+		t.Log(err)
+		needtest.Missing(t, "the history of this clone")
 	}
 	if err != nil {
 		t.Fatal(err)
