@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"warren/internal/waittest"
 	"warren/node/platform"
 	"warren/node/statedir"
 )
@@ -51,6 +52,7 @@ func sessionsOn(list []auditRecord, device string) []string {
 }
 
 func TestAuditTellsWhatWasDone(t *testing.T) {
+	waittest.Long(t)
 	t.Parallel()
 	m := newMesh(t)
 	hq := m.found()
@@ -150,6 +152,7 @@ func TestAuditTellsWhatWasDone(t *testing.T) {
 // Any controller shows the log, all compute one root, and a machine holds
 // checkpoints of all of them; the leader's death loses no note.
 func TestControllersKeepOneAudit(t *testing.T) {
+	waittest.Long(t)
 	t.Parallel()
 	m := newMesh(t)
 	hq := m.found()

@@ -330,6 +330,7 @@ func (t *tab) quiet() int {
 
 // TestWatch: a page hears of what changes, without asking.
 func TestWatch(t *testing.T) {
+	waittest.Long(t)
 	t.Parallel()
 	m := newMesh(t)
 	hq := m.found()
@@ -464,6 +465,7 @@ func TestFirstMinute(t *testing.T) {
 // TestKeyToEcho measures what the page's side adds to a keystroke: from the
 // WebSocket through two nodes to the device's terminal and back.
 func TestKeyToEcho(t *testing.T) {
+	waittest.Long(t)
 	if race {
 		t.Skip("the detector makes it slow")
 	}
@@ -501,6 +503,7 @@ func TestKeyToEcho(t *testing.T) {
 // TestWhoWorksHere: a machine that is worked on shows by whom, and ends it. It
 // needs no technician of its own for that.
 func TestWhoWorksHere(t *testing.T) {
+	waittest.Long(t)
 	t.Parallel()
 	m := newMesh(t)
 	hq := m.found()
@@ -545,6 +548,7 @@ func TestWhoWorksHere(t *testing.T) {
 // TestOwnersPage: on a machine of one's own the console is there without being
 // asked for: who may do what, and the way out.
 func TestOwnersPage(t *testing.T) {
+	waittest.Long(t)
 	t.Parallel()
 	m := newMesh(t)
 	hq := m.found()

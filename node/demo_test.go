@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"warren/internal/waittest"
 	"warren/mesh/identity"
 	"warren/node/demo"
 	"warren/node/platform"
@@ -21,6 +22,7 @@ import (
 // The demo's own story: the leader dies during a shell, then all controllers
 // stop; a device restarts and a shell opens without them; back again, all agree.
 func TestTheDemoSurvivesItsMiddle(t *testing.T) {
+	waittest.Long(t)
 	t.Parallel()
 	m := newMesh(t)
 	d := startDemo(t, m, 2)

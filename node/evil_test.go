@@ -20,6 +20,7 @@ import (
 	warrenv1 "warren/api/warren/v1"
 	"warren/api/warren/v1/warrenv1connect"
 	"warren/consensus/audit"
+	"warren/internal/waittest"
 	"warren/mesh/identity"
 	"warren/node/client"
 	"warren/node/fault"
@@ -162,6 +163,7 @@ func edited(t *testing.T, raw []byte, edit func(*warrenv1.AuditRecord)) []byte {
 }
 
 func TestEvilControllerIsFoundOut(t *testing.T) {
+	waittest.Long(t)
 	t.Parallel()
 	m := newMesh(t)
 	hq := m.found()

@@ -12,13 +12,18 @@ import (
 
 	"warren/consensus/invite"
 	"warren/internal/faulttest"
+	"warren/internal/waittest"
 )
 
 // TestFaultR03NoControllers kills every controller under live sessions. They go
 // on, new ones are authorised by the device, about as fast as before, and when
 // the controllers are back all agree.
 func TestFaultR03NoControllers(t *testing.T) {
+	waittest.Long(t)
 	run := faulttest.Begin(t, "R-03")
+	if !run.Long() { // make soak measures, and wants the machine to itself
+		t.Parallel()
+	}
 	m := newMesh(t)
 	hq := m.found()
 	controllers := append([]*daemon{hq}, m.grow(hq, "hq-2", "hq-3")...)
@@ -88,7 +93,11 @@ func newShell(o *daemon, n int) time.Duration {
 // TestFaultS08InviteTwice has many machines claim one invite at once, through
 // three controllers: one is let in to wait, the others are told why not.
 func TestFaultS08InviteTwice(t *testing.T) {
+	waittest.Long(t)
 	run := faulttest.Begin(t, "S-08")
+	if !run.Long() { // make soak measures, and wants the machine to itself
+		t.Parallel()
+	}
 	m := newMesh(t)
 	hq := m.found()
 	m.grow(hq, "hq-2", "hq-3")

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"warren/internal/faulttest"
+	"warren/internal/waittest"
 	ports "warren/mesh"
 	"warren/mesh/engine"
 	"warren/mesh/identity"
@@ -33,6 +34,7 @@ import (
 // the same process, the live session through it, the same members, bounded
 // memory.
 func TestFaultR21Flood(t *testing.T) {
+	waittest.Long(t)
 	run := faulttest.Begin(t, "R-21")
 	m := newMesh(t)
 	hq := m.found()

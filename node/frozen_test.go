@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"warren/internal/needtest"
+	"warren/internal/waittest"
 )
 
 // apart runs a test again in a process that has mounts of its own, and tells
@@ -95,6 +96,7 @@ func (o *daemon) warns(of string) bool {
 // A device and a controller whose disks are full, or read-only, when they start:
 // that is when somebody has to get in.
 func TestStartsOnADiskThatTakesNothing(t *testing.T) {
+	waittest.Long(t)
 	t.Parallel()
 	if !apart(t) {
 		return
@@ -174,6 +176,7 @@ func TestStartsOnADiskThatTakesNothing(t *testing.T) {
 // One of three controllers starts read-only, another is gone: nothing can be
 // decided until the first has its log again.
 func TestVotesOnceItsDiskTakesChanges(t *testing.T) {
+	waittest.Long(t)
 	t.Parallel()
 	if !apart(t) {
 		return

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"warren/internal/waittest"
 	overlay "warren/mesh"
 )
 
@@ -82,6 +83,7 @@ func (o *daemon) refuses(verb ...string) bool {
 // technician revokes is shut out by all within 10 s, and entered by the
 // controllers when they are back.
 func TestRevocationWithoutControllers(t *testing.T) {
+	waittest.Long(t)
 	t.Parallel()
 	if _, err := os.Stat("/proc/self"); err != nil {
 		t.Skip("needs /proc to see processes end")
@@ -173,6 +175,7 @@ func TestRevocationWithControllers(t *testing.T) {
 // TestNewPlacesThroughAThird: two machines that know only each other's old
 // addresses find each other through a third, with every controller dead.
 func TestNewPlacesThroughAThird(t *testing.T) {
+	waittest.Long(t)
 	t.Parallel()
 	m := newMesh(t)
 	hq := m.found()

@@ -7,11 +7,14 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"warren/internal/waittest"
 )
 
 // The leader dies while the canary runs. The next one learns how that ended, and
 // hands the job to the others.
 func TestARolloutOutlivesItsLeader(t *testing.T) {
+	waittest.Long(t)
 	t.Parallel()
 	m := newMesh(t)
 	hq := m.found()

@@ -15,6 +15,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"warren/internal/waittest"
 )
 
 // chance is drawn anew each time; a failing one is said, and replayed with
@@ -246,6 +248,7 @@ func (o *daemon) kill(after time.Duration, args ...string) bool {
 }
 
 func TestFoundingAndJoiningMayBeKilled(t *testing.T) {
+	waittest.Long(t)
 	t.Parallel()
 	draw := chance(t)
 	m := newMesh(t)

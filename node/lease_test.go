@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"warren/internal/waittest"
 	"warren/node/platform"
 )
 
@@ -38,6 +39,7 @@ func (p *page) ending(o *daemon, at time.Time) string {
 // TestTerminalEndsWithItsBearer: twelve hours are over for what is open, too,
 // unless the page shows another bearer before.
 func TestTerminalEndsWithItsBearer(t *testing.T) {
+	waittest.Long(t)
 	t.Parallel()
 	m := newMesh(t)
 	hq := m.found()

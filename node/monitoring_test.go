@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"warren/internal/needtest"
+	"warren/internal/waittest"
 )
 
 // sees waits until a query finds series of these machines and no others.
@@ -88,6 +89,7 @@ func (h *webhook) states() string {
 }
 
 func TestHistoryAndAlertsOutliveTheLeader(t *testing.T) {
+	waittest.Long(t)
 	t.Parallel()
 	m := newMesh(t)
 	hq := m.found()
@@ -181,6 +183,7 @@ exec unshare --mount --uts sh -ec '
 `
 
 func TestWhatACutOffMachineSawReachesEveryControllerOnce(t *testing.T) {
+	waittest.Long(t)
 	t.Parallel()
 	needtest.Root(t)
 	m := newMesh(t)

@@ -29,7 +29,8 @@ import (
 // patience bounds every wait: other tests share the machine.
 const patience = waittest.Patience
 
-// builtBinary names the program to a test that runs in a process of its own.
+// builtBinary names a program that is built already: by make, or by the test that
+// runs this one in a process of its own.
 const builtBinary = "WARREN_TEST_BINARY"
 
 // binary is the real program, built once and for all tests.
@@ -37,7 +38,7 @@ var binary = sync.OnceValues(func() (string, error) {
 	if exe := os.Getenv(builtBinary); exe != "" {
 		return exe, nil
 	}
-	args := []string{"build", "-ldflags=-w", "-o", filepath.Join(workspace, "warren")}
+	args := []string{"build", "-ldflags=-s -w", "-o", filepath.Join(workspace, "warren")}
 	if race {
 		args = append(args, "-race")
 	}
@@ -53,6 +54,9 @@ var workspace string
 
 func TestMain(m *testing.M) {
 	sessiontest.PlainLogin()
+	if !race {
+		waittest.Together(4) // a story mostly waits for its nodes
+	}
 	var err error
 	if workspace, err = os.MkdirTemp("", "warren-story"); err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -220,6 +224,9 @@ func (o *daemon) command(ctx context.Context, args ...string) *exec.Cmd {
 	}
 	cmd := exec.CommandContext(ctx, exe, append([]string{"--state", o.dir}, args...)...)
 	cmd.Env = append(os.Environ(), "GORACE=atexit_sleep_ms=0", "WARREN_STATE=")
+	if testing.Short() { // a node that starts collects garbage all the time, to stay small
+		cmd.Env = append(cmd.Env, "GOGC=400")
+	}
 	cmd.Env = append(cmd.Env, o.env...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{}
 	endWithTest(cmd.SysProcAttr)

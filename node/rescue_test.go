@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/internal/waittest"
 	"warren/node/platform"
 	"warren/node/statedir"
 )
@@ -20,6 +21,7 @@ import (
 // Two of three are lost; the last goes on alone, and what comes back of the
 // others is no second mesh.
 func TestRecoveryOfTheLastController(t *testing.T) {
+	waittest.Long(t)
 	t.Parallel()
 	m := newMesh(t)
 	hq := m.found()
@@ -69,6 +71,7 @@ func TestRecoveryOfTheLastController(t *testing.T) {
 // A controller's disk is lost with everybody else's; a backup brings back the
 // mesh, and the machines need not join again.
 func TestRestoreFromBackup(t *testing.T) {
+	waittest.Long(t)
 	t.Parallel()
 	m := newMesh(t)
 	hq := m.found()

@@ -12,12 +12,14 @@ import (
 	"testing"
 	"time"
 
+	"warren/internal/waittest"
 	"warren/node/peertls"
 	"warren/node/platform"
 	"warren/node/statedir"
 )
 
 func TestControllersAreRemovedAndReplaced(t *testing.T) {
+	waittest.Long(t)
 	t.Parallel()
 	m := newMesh(t)
 	hq := m.found()
@@ -74,6 +76,7 @@ func TestControllersAreRemovedAndReplaced(t *testing.T) {
 // The Raft port refuses machines that are no controllers, and controllers that
 // were removed; those connections that they have are ended.
 func TestRaftPortIsForControllers(t *testing.T) {
+	waittest.Long(t)
 	t.Parallel()
 	m := newMesh(t)
 	hq := m.found()

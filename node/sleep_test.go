@@ -70,6 +70,7 @@ func (o *daemon) down() (devices []string) {
 }
 
 func TestASleepingDeskIsNoFault(t *testing.T) {
+	waittest.Long(t)
 	t.Parallel()
 	m := newMesh(t)
 	hq := m.found()
@@ -109,6 +110,7 @@ func TestASleepingDeskIsNoFault(t *testing.T) {
 }
 
 func TestSessionsAndJobsKeepAMachineAwake(t *testing.T) {
+	waittest.Long(t)
 	t.Parallel()
 	m := newMesh(t)
 	hq := m.found()
@@ -129,6 +131,7 @@ func TestSessionsAndJobsKeepAMachineAwake(t *testing.T) {
 }
 
 func TestSleepAndUsersAmongOlderMembers(t *testing.T) {
+	waittest.Long(t)
 	t.Parallel()
 	needtest.Root(t)
 	u := meshOf(t, format7)

@@ -68,6 +68,7 @@ func TestFirstShell(t *testing.T) {
 }
 
 func TestEverythingGoesOnWithoutControllers(t *testing.T) {
+	waittest.Long(t)
 	t.Parallel()
 	m := newMesh(t)
 	hq := m.found()
@@ -178,6 +179,7 @@ func (s *session) endsWithin(limit time.Duration, why string) {
 }
 
 func TestWhatLosesItsRightsLosesItsSessions(t *testing.T) {
+	waittest.Long(t)
 	t.Parallel()
 	if _, err := os.Stat("/proc/self"); err != nil {
 		t.Skip("needs /proc to see processes end")

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"warren/internal/waittest"
 )
 
 // format7 is the release with monitoring, jobs, sites and WireGuard clients.
@@ -21,6 +23,7 @@ const format7 = "fa7447a7ed0f486bc8896c4b30dcbb4a2b1de20c"
 // clients is upgraded one machine at a time. People go on working at every step, and
 // afterwards every list says all that it said before.
 func TestUpgradeFromFormat7(t *testing.T) {
+	waittest.Long(t)
 	t.Parallel()
 	u := meshOf(t, format7)
 	u.hq = u.found()

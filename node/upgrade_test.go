@@ -14,6 +14,7 @@ import (
 
 	"warren/internal/needtest"
 	"warren/internal/releasetest"
+	"warren/internal/waittest"
 )
 
 // oldest is the commit whose members, state folders, backups and links every
@@ -281,6 +282,7 @@ func (u *upgrade) to(o *daemon) {
 // folders of every role, a machine that waits for its approval, a link, a
 // backup.
 func TestRollingUpgrade(t *testing.T) {
+	waittest.Long(t)
 	t.Parallel()
 	u := meshOf(t, oldest)
 	m := u.mesh

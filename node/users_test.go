@@ -12,6 +12,7 @@ import (
 )
 
 func TestTheFirstClickNamesTheUsers(t *testing.T) {
+	waittest.Long(t)
 	t.Parallel()
 	needtest.Root(t)
 	others := account.Names()

@@ -55,6 +55,9 @@ func TestMain(m *testing.M) {
 	if len(os.Args) == 2 && os.Args[1] == "perform-action" { // a job starts it by a descriptor, not by its name
 		main()
 	}
+	if !race {
+		waittest.Together(8) // a script mostly waits for its nodes
+	}
 	testscript.Main(m, map[string]func(){"warren": main})
 }
 
@@ -101,6 +104,9 @@ func setup(env *testscript.Env) error {
 	env.Setenv("WARREN_STATE", filepath.Join(env.WorkDir, "hq"))
 	env.Setenv("GORACE", "atexit_sleep_ms=0")
 	env.Setenv("APT_CONFIG", os.Getenv("APT_CONFIG")) // see the Makefile
+	if testing.Short() {                              // a node that starts collects garbage all the time, to stay small
+		env.Setenv("GOGC", "400")
+	}
 	env.Setenv("HOME", env.WorkDir)
 	env.Setenv("LANG", "C.UTF-8")
 	me, err := user.Current()

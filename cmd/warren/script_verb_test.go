@@ -32,7 +32,7 @@ func (s *story) command(ctx context.Context, ts *testscript.TestScript, args []s
 	ts.Check(err)
 	cmd := exec.CommandContext(ctx, path, args...)
 	cmd.Dir = ts.Getenv("WORK")
-	for _, name := range []string{"PATH", "HOME", "LANG", "TMPDIR", "TERM", "WARREN_STATE", "XDG_STATE_HOME", "SUDO_UID", "DISPLAY", "GORACE", "APT_CONFIG", "GOCOVERDIR", "JOURNAL_STREAM", "VISUAL", "TOKEN", "PASSWORD"} {
+	for _, name := range []string{"PATH", "HOME", "LANG", "TMPDIR", "TERM", "WARREN_STATE", "XDG_STATE_HOME", "SUDO_UID", "DISPLAY", "GORACE", "GOGC", "APT_CONFIG", "GOCOVERDIR", "JOURNAL_STREAM", "VISUAL", "TOKEN", "PASSWORD"} {
 		if v := ts.Getenv(name); v != "" {
 			cmd.Env = append(cmd.Env, name+"="+v)
 		}
@@ -161,18 +161,19 @@ func exits(ts *testscript.TestScript, neg bool, args []string) {
 
 func until(ts *testscript.TestScript, neg bool, args []string) {
 	usage(ts, neg, len(args) > 1, "until REGEXP VERB ...")
-	pattern, deadline := compile(ts, args[0]), time.Now().Add(patience)
+	pattern, began := compile(ts, args[0]), time.Now()
 	for {
 		r := of(ts).run(ts, args[1:])
 		if r.code == 0 && pattern.MatchString(r.out) {
 			r.show(ts)
 			return
 		}
-		if time.Now().After(deadline) {
+		if time.Since(began) > patience {
 			r.show(ts)
 			ts.Fatalf("exit code %d, and no match for %q in\n%s\n%s", r.code, args[0], r.out, r.errors)
 		}
-		time.Sleep(100 * time.Millisecond)
+		// Each attempt is a process, so a long wait asks less often.
+		time.Sleep(min(100*time.Millisecond+time.Since(began)/20, time.Second))
 	}
 }
 
