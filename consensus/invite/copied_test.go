@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"warren/consensus/invite"
+	"warren/internal/waittest"
 )
 
 // copying is what happens to a link between two people. Each gives back a text
@@ -100,7 +101,7 @@ func anyLink(r *rand.Rand) (invite.Link, string) {
 // after the other, and after a scanner has wrapped it.
 func TestCopiedLinks(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
-	for range 40 {
+	for range waittest.Rounds(8, 40) {
 		l, public := anyLink(r)
 		for _, first := range copyings() {
 			for _, more := range append(copyings(), scanners()...) {

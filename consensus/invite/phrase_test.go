@@ -57,8 +57,9 @@ func TestPhrase(t *testing.T) {
 	}
 	// Every word has its turn, at every place.
 	seen := make([]map[string]bool, 6)
+	node := key(1)
 	for n := range 20_000 {
-		list := strings.Fields(invite.Phrase(key(1), invite.ID{byte(n), byte(n >> 8)}, identity.MeshID{}))
+		list := strings.Fields(invite.Phrase(node, invite.ID{byte(n), byte(n >> 8)}, identity.MeshID{}))
 		if len(list) != 6 {
 			t.Fatalf("phrase %q", list)
 		}

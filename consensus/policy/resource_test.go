@@ -12,6 +12,7 @@ import (
 
 	"warren/consensus/policy"
 	"warren/consensus/trust"
+	"warren/internal/waittest"
 	"warren/mesh/identity"
 )
 
@@ -125,7 +126,8 @@ func branchChanges(changes []policy.Change) map[string]bool {
 func TestComparisonsWithResourcesAgreeWithBruteForce(t *testing.T) {
 	few, all := readMembers(t, branchMembers), readMembers(t, branchMembers+branchResources)
 	widened := 0
-	for seed := range uint64(400) {
+	seeds := waittest.Rounds(100, 400)
+	for seed := range uint64(seeds) {
 		r := random{rand.New(rand.NewPCG(seed, 14))}
 		shared := `{"grants": [` + r.branchGrant() + r.branchGrant()
 		one, other := shared+r.branchGrant()+"]}", shared+r.branchGrant()+"]}"
@@ -153,7 +155,7 @@ func TestComparisonsWithResourcesAgreeWithBruteForce(t *testing.T) {
 			}
 		}
 	}
-	if widened < 100 {
+	if widened < seeds/4 {
 		t.Errorf("only %d policies widened", widened)
 	}
 }

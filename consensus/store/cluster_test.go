@@ -223,6 +223,7 @@ func TestCutOffLeader(t *testing.T) {
 // Where disks need longer for a vote than an election may take, elections get
 // longer until one ends.
 func TestSlowDisks(t *testing.T) {
+	waittest.Long(t)
 	c := &cluster{Mesh: statetest.New(t, "acme")}
 	for n := range 3 {
 		cfg := config(t.TempDir(), c.Machine(n).ID(), &c.net)

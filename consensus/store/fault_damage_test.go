@@ -74,6 +74,7 @@ func stateHash(t *testing.T, s *Store) string {
 // TestFaultR11Folder flips bits and cuts the files that the store keeps. It
 // starts with all it had, or says in one sentence that its folder is damaged.
 func TestFaultR11Folder(t *testing.T) {
+	waittest.Long(t)
 	run := faulttest.Begin(t, "R-11-raft")
 	m := statetest.New(t, "acme")
 	whole := filepath.Join(t.TempDir(), "whole")

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"warren/internal/faulttest"
+	"warren/internal/waittest"
 )
 
 // ledger is what was acknowledged, for whoever reads meanwhile.
@@ -118,6 +119,7 @@ func (c *cluster) underFaults(t *testing.T, run *faulttest.Run, faults func(*led
 // hear, or hears and is not heard, by one other or by both. The two others can
 // decide, so writes go on.
 func TestFaultR04OneWay(t *testing.T) {
+	waittest.Long(t)
 	run := faulttest.Begin(t, "R-04-one-way")
 	c := three(t)
 	r := run.Rand(1)
@@ -179,6 +181,7 @@ func (c *cluster) leaders() string {
 // TestFaultR04Flapping has links that come and go, each by itself, one way or
 // both, every 0.2 to 2 s.
 func TestFaultR04Flapping(t *testing.T) {
+	waittest.Long(t)
 	run := faulttest.Begin(t, "R-04-flapping")
 	c := three(t)
 	last := time.Duration(run.Pick(6, 180)) * time.Second

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"warren/consensus/trust"
+	"warren/internal/waittest"
 	"warren/mesh/identity"
 )
 
@@ -13,7 +14,7 @@ import (
 // again as it was, a follower who gets it in pieces ends where it ended, and
 // no two machines in force share anything.
 func TestRandomHistories(t *testing.T) {
-	for seed := range uint64(12) {
+	for seed := range waittest.Rounds[uint64](3, 12) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { history(t, seed) })
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/internal/needtest"
+	"warren/internal/waittest"
 )
 
 // otherPrograms are commands that leave rules of the shape that those programs have.
@@ -46,6 +47,7 @@ func withRules(t *testing.T, iptables string) (*fakeMachine, func(commands strin
 }
 
 func TestRulesOfOtherProgramsAreNoFirewallAndNoDrift(t *testing.T) {
+	waittest.Long(t)
 	for _, c := range []struct{ iptables, own, change string }{
 		{"iptables-nft", "ipt -A INPUT -p tcp --dport 23 -j DROP", ""},
 		{"iptables-legacy", "ipt -P INPUT DROP", ""},

@@ -11,6 +11,7 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet/series"
 	"warren/internal/needtest"
+	"warren/internal/waittest"
 )
 
 // confined runs what follows without a network and with $ROOT read-only, as the
@@ -18,6 +19,7 @@ import (
 const confined = `exec unshare --mount --net sh -ec 'mount --bind -o ro "$ROOT" "$ROOT"; exec "$@"' sh `
 
 func TestUpdatesWithRealApt(t *testing.T) {
+	waittest.Long(t)
 	needtest.Programs(t, "apt-get", "dpkg", "dpkg-deb")
 	needtest.Root(t)
 	f := newFakeMachine(t)
@@ -52,6 +54,7 @@ func TestUpdatesWithRealApt(t *testing.T) {
 }
 
 func TestUpdatesWithRealDnf(t *testing.T) {
+	waittest.Long(t)
 	needtest.Programs(t, "rpm", "rpmbuild", "dnf", "createrepo_c")
 	needtest.Root(t)
 	f := newFakeMachine(t)
@@ -79,6 +82,7 @@ func TestUpdatesWithRealDnf(t *testing.T) {
 }
 
 func TestFirewallWithRealNftables(t *testing.T) {
+	waittest.Long(t)
 	needtest.Programs(t, "nft")
 	needtest.Root(t)
 	f := newFakeMachine(t)
@@ -141,6 +145,7 @@ func ataSession(failing, sleeping bool) string {
 }
 
 func TestDiskHealthWithRealSmartctl(t *testing.T) {
+	waittest.Long(t)
 	needtest.Programs(t, "smartctl")
 	f := newFakeMachine(t)
 	f.write("/sys/block/sda/size", "1000")
@@ -174,6 +179,7 @@ func TestDiskHealthWithRealSmartctl(t *testing.T) {
 }
 
 func TestAntivirusWithRealClamAV(t *testing.T) {
+	waittest.Long(t)
 	needtest.Programs(t, "clamscan")
 	f := newFakeMachine(t)
 	f.start()

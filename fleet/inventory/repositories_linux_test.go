@@ -13,6 +13,7 @@ import (
 	"warren/fleet/posture"
 	"warren/fleet/series"
 	"warren/internal/needtest"
+	"warren/internal/waittest"
 )
 
 // newAptMachine has the real apt, and no source yet.
@@ -55,6 +56,7 @@ func (f *fakeMachine) expectCheck(id string, state fleetv1.PostureState, reason 
 const checkPasses, checkUnknown = fleetv1.PostureState_POSTURE_STATE_PASS, fleetv1.PostureState_POSTURE_STATE_UNKNOWN
 
 func TestAVendorHidesNoOldSecuritySuite(t *testing.T) {
+	waittest.Long(t)
 	f := newAptMachine(t)
 	f.publish("stable", 400*day, "")
 	f.publish("stable-security", 90*day, "")
@@ -80,6 +82,7 @@ func TestAVendorHidesNoOldSecuritySuite(t *testing.T) {
 }
 
 func TestAptNeedsASecuritySuite(t *testing.T) {
+	waittest.Long(t)
 	f := newAptMachine(t)
 	f.publish("stable", 0, "")
 	equal(t, f.fetch().GetSecurityUnknown(), true)
@@ -96,6 +99,7 @@ func TestAptNeedsASecuritySuite(t *testing.T) {
 }
 
 func TestSignedSourcesAreDatedByTheirLastCheck(t *testing.T) {
+	waittest.Long(t)
 	needtest.Programs(t, "gpg", "gpgv")
 	f := newAptMachine(t)
 	f.publish("stable", 400*day, "")

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"warren/internal/waittest"
 )
 
 // debian has the real apt and dpkg, and a repository with two suites.
@@ -164,6 +166,7 @@ func TestAptWaitsForItsLock(t *testing.T) {
 }
 
 func TestAptFinishesAnInterruptedDpkg(t *testing.T) {
+	waittest.Long(t)
 	for _, script := range []string{"preinst", "postinst"} {
 		t.Run(script, func(t *testing.T) {
 			d := newDebian(t)

@@ -6,6 +6,7 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet/inventory"
+	"warren/internal/waittest"
 )
 
 // updates are those that the inventory would have.
@@ -32,6 +33,7 @@ func TestAptWithoutASecuritySuite(t *testing.T) {
 }
 
 func TestAptInstallsWhatADeadSourceDoesNotHold(t *testing.T) {
+	waittest.Long(t)
 	for _, line := range []string{"patch.apply", "patch.apply --security=true"} {
 		t.Run(line, func(t *testing.T) {
 			d := newDebian(t)
@@ -88,6 +90,7 @@ func TestAptShowsSecurityUpdatesThatAreHeldBack(t *testing.T) {
 }
 
 func TestAptRemovesOldKernels(t *testing.T) {
+	waittest.Long(t)
 	d := newDebian(t)
 	d.sh("cp /etc/apt/apt.conf.d/01autoremove etc/apt/apt.conf.d")
 	image := func(n string) string { return "linux-image-6.1.0-" + n + "-amd64" }

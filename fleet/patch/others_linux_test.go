@@ -8,9 +8,11 @@ import (
 	"time"
 
 	"warren/fleet/job"
+	"warren/internal/waittest"
 )
 
 func TestPacman(t *testing.T) {
+	waittest.Long(t)
 	p := newPrivateRoot(t, "pacman")
 	p.write("pacman.conf", "[options]\nSigLevel = Never\n[test]\nServer = file://"+p.path("repo")+"\n")
 	p.programs["pacman"] = `exec pacman --config pacman.conf --root "$ROOT" --dbpath "$ROOT/var/lib/pacman" --cachedir "$ROOT/var/cache/pacman/pkg" --logfile "$ROOT/log" --hookdir "$ROOT/hooks" "$@"`

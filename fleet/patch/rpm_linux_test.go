@@ -5,6 +5,8 @@ import (
 	"os"
 	"testing"
 	"time"
+
+	"warren/internal/waittest"
 )
 
 // newRPMRoot has nginx, vim, kernel-tools and tool in version 1, and a repository with
@@ -28,6 +30,7 @@ func newRPMRoot(t *testing.T, manager string) *privateRoot {
 }
 
 func TestDnf(t *testing.T) {
+	waittest.Long(t)
 	p := newRPMRoot(t, "dnf")
 	p.write("/etc/yum.repos.d/test.repo", "[test]\nname=test\ngpgcheck=0\nbaseurl=file://"+p.path("RPMS")+"\n")
 	p.write("/etc/dnf/dnf.conf", "[main]\nbest=True\n")
@@ -42,6 +45,7 @@ func TestDnf(t *testing.T) {
 }
 
 func TestZypper(t *testing.T) {
+	waittest.Long(t)
 	p := newRPMRoot(t, "zypper")
 	p.write("/etc/os-release", "ID=\"opensuse-leap\"\nID_LIKE=\"suse opensuse\"\n")
 	p.write("/etc/zypp/repos.d/test.repo", "[test]\nenabled=1\ngpgcheck=0\ntype=rpm-md\nbaseurl=dir://"+p.path("RPMS")+"\n")

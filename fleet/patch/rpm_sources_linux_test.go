@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"warren/internal/waittest"
 )
 
 // withEachRPMManager runs a story on a machine of newRPMRoot whose repository is "test".
@@ -51,6 +53,7 @@ func (m *rpmMachine) refresh() {
 }
 
 func TestOneDeadRepository(t *testing.T) {
+	waittest.Long(t)
 	withEachRPMManager(t, func(m *rpmMachine) {
 		m.split("a-vendor", "kernel-tools")
 		m.refresh()
@@ -64,6 +67,7 @@ func TestOneDeadRepository(t *testing.T) {
 }
 
 func TestAVendorHidesNoOldRepository(t *testing.T) {
+	waittest.Long(t)
 	withEachRPMManager(t, func(m *rpmMachine) {
 		m.split("vendor", "kernel-tools")
 		m.refresh()
@@ -78,6 +82,7 @@ func TestAVendorHidesNoOldRepository(t *testing.T) {
 }
 
 func TestWithoutAdvisories(t *testing.T) {
+	waittest.Long(t)
 	withEachRPMManager(t, func(m *rpmMachine) {
 		m.sh("rm -r RPMS/repodata; createrepo_c --no-database RPMS")
 		m.fails("patch.apply --security=true", `no repository has advisories \(updateinfo\)`)
@@ -85,6 +90,7 @@ func TestWithoutAdvisories(t *testing.T) {
 }
 
 func TestDnfWithAdvisoriesOfAnAdditionOnly(t *testing.T) {
+	waittest.Long(t)
 	m := newRPMMachine(t, "dnf")
 	m.split("vendor", "kernel-tools")
 	m.refresh()
@@ -109,6 +115,7 @@ class Lock(dnf.Plugin):
 `
 
 func TestLockedVersions(t *testing.T) {
+	waittest.Long(t)
 	withEachRPMManager(t, func(m *rpmMachine) {
 		m.write("plugins/versionlock.py", fakeVersionlock)
 		m.write("/etc/dnf/plugins/versionlock.list", "nginx-0:1-1.*\n")
@@ -124,6 +131,7 @@ func TestLockedVersions(t *testing.T) {
 
 // dnf 4 stands in for dnf 5, which Debian 12 lacks, and is given its cache.
 func TestDnfBesideOtherCaches(t *testing.T) {
+	waittest.Long(t)
 	m := newRPMMachine(t, "dnf")
 	m.sh("mv RPMS new; mkdir RPMS; cp new/noarch/*-1-1.* RPMS; createrepo_c --no-database RPMS")
 	m.refresh()

@@ -115,6 +115,7 @@ func TestCharts(t *testing.T) {
 }
 
 func TestPrometheusFederatesAndPromtoolQueries(t *testing.T) {
+	waittest.Long(t)
 	needtest.Programs(t, "prometheus")
 	p := startWithSamples(t)
 	target, err := url.Parse(p.URL)

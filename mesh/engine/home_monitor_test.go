@@ -97,6 +97,7 @@ func (m *machine) hears(h *member, after time.Time) {
 // TestHomeFallsSilent has a home that goes on answering STUN and keeps its
 // connections, and carries nothing any more.
 func TestHomeFallsSilent(t *testing.T) {
+	waittest.Long(t)
 	one, two := host(t, 1, "one"), host(t, 2, "two")
 	all := []*member{one, two}
 	proxies := map[*member]*silencingProxy{one: proxyBefore(t, one), two: proxyBefore(t, two)}
@@ -133,6 +134,7 @@ func TestHomeFallsSilent(t *testing.T) {
 // TestConnectionFallsSilent has no other home than the one to which the
 // connection has died.
 func TestConnectionFallsSilent(t *testing.T) {
+	waittest.Long(t)
 	hq := host(t, 1, "hq")
 	d := proxyBefore(t, hq)
 	a := start(t, 2, Options{Loopback: true})

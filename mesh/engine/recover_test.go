@@ -14,6 +14,7 @@ import (
 // try: it knows nothing, and its session keys are dead. For ten seconds after
 // the last answer it trusts them.
 func TestRestartWithTheSameKeysReconnects(t *testing.T) {
+	waittest.Long(t)
 	a, b := pair(t, allowAll(), allowAll())
 	b.echo(b.at(2200))
 	a.mustSay(b.at(2200), "before")

@@ -11,6 +11,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"warren/internal/waittest"
 	"warren/mesh/identity"
 )
 
@@ -167,6 +168,7 @@ func TestRestart(t *testing.T) {
 // TestPartition: two halves forget each other and heal, a revocation made on
 // one side crosses, and the revoked one never comes back.
 func TestPartition(t *testing.T) {
+	waittest.Long(t)
 	n, apart := 30, 10*time.Minute
 	simulate(t, n, 6, func(t *testing.T, f *fleet) {
 		f.startAll()

@@ -12,10 +12,12 @@ import (
 	"testing"
 
 	"warren/fleet/update"
+	"warren/internal/waittest"
 	"warren/scripts/msi/msitest"
 )
 
 func TestWindowsFilesAreTheSameTwice(t *testing.T) {
+	waittest.Long(t)
 	t.Parallel()
 	p := msitest.Fake(t)
 	var base string

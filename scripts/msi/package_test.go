@@ -19,6 +19,7 @@ import (
 	"testing"
 	"time"
 
+	"warren/internal/waittest"
 	"warren/scripts/msi"
 	"warren/scripts/msi/msitest"
 )
@@ -94,6 +95,7 @@ func write(t *testing.T, path string, content []byte) {
 }
 
 func TestTheSameBytesTwice(t *testing.T) {
+	waittest.Long(t)
 	p := msitest.Fake(t)
 	first, _ := build(t, p)
 	time.Sleep(2 * time.Second) // a cabinet's times are in steps of two seconds
@@ -117,6 +119,7 @@ func TestTheSameBytesTwice(t *testing.T) {
 
 // TestTables holds what matters on Windows and makes no difference under Wine.
 func TestTables(t *testing.T) {
+	waittest.Long(t)
 	t.Parallel()
 	installer, _ := build(t, msitest.Fake(t))
 	for table, rows := range map[string][]string{
@@ -142,6 +145,7 @@ func TestTables(t *testing.T) {
 
 // The variables of a user who repairs must not reach a warren.exe that runs as SYSTEM.
 func TestLibraryMakesItsOwnEnvironment(t *testing.T) {
+	waittest.Long(t)
 	t.Parallel()
 	installer, _ := build(t, msitest.Fake(t))
 	if !strings.Contains(output(t, "msiinfo", "extract", installer, "Binary.run.dll"), "CreateEnvironmentBlock") {
@@ -150,6 +154,7 @@ func TestLibraryMakesItsOwnEnvironment(t *testing.T) {
 }
 
 func TestSectionsStartAtPages(t *testing.T) {
+	waittest.Long(t)
 	t.Parallel()
 	p := msitest.Fake(t)
 	_, program := build(t, p)
@@ -182,6 +187,7 @@ func TestSectionsStartAtPages(t *testing.T) {
 }
 
 func TestProgramHasVersionAndManifest(t *testing.T) {
+	waittest.Long(t)
 	t.Parallel()
 	p := msitest.Fake(t)
 	_, program := build(t, p)
@@ -226,6 +232,7 @@ func certificate(t *testing.T) (cert, key string) {
 }
 
 func TestSignaturesCatchAChangedByte(t *testing.T) {
+	waittest.Long(t)
 	t.Parallel()
 	p := msitest.Fake(t)
 	cert, key := certificate(t)

@@ -66,6 +66,7 @@ func TestNarrowedRightsEndWhatIsLive(t *testing.T) {
 // TestOpenedWhileRevoked: of sessions that are being opened while the right to
 // them goes, none is left.
 func TestOpenedWhileRevoked(t *testing.T) {
+	t.Parallel()
 	p := sessiontest.NewPair(t, echo{})
 	none := p.Plan()
 	none.Technicians = nil

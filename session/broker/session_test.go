@@ -158,6 +158,7 @@ func TestOneHubBothRoles(t *testing.T) {
 // TestLastWordsArrive has a kind return right after it has sent, and the
 // technician read late.
 func TestLastWordsArrive(t *testing.T) {
+	t.Parallel()
 	var sent atomic.Int64
 	k := source{count: 64, size: session.MaxMessage, sent: &sent} // 1 MiB, more than is queued anywhere at once
 	p := sessiontest.NewPair(t, k)
@@ -268,6 +269,7 @@ func TestEndReason(t *testing.T) {
 }
 
 func TestKindThatFails(t *testing.T) {
+	t.Parallel()
 	for _, panics := range []bool{false, true} {
 		p := sessiontest.NewPair(t, failing{panics})
 		_, err := dial(t, p, "failing").Stream().Receive(t.Context())
@@ -393,6 +395,7 @@ func (noting) Serve(_ context.Context, _ session.Stream, r session.Request) erro
 
 // TestNote: what a kind notes stands between a session's beginning and end.
 func TestNote(t *testing.T) {
+	t.Parallel()
 	p := sessiontest.NewPair(t, noting{})
 	c := dial(t, p, "echo")
 	waitEnd(t, p, 1)

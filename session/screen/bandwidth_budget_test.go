@@ -10,6 +10,7 @@ import (
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/internal/waittest"
 	"warren/session"
 	"warren/session/screen"
 	"warren/session/screen/codec"
@@ -115,6 +116,7 @@ func filmAtMost(t *testing.T, kbit uint32, mode string, coder func(context.Conte
 // TestAtMost: what the viewer allows is kept in each second, and used, whatever
 // the link carries and the codec makes.
 func TestAtMost(t *testing.T) {
+	waittest.Long(t)
 	for _, kbit := range []uint32{500, 2000, 10_000} {
 		synctest.Test(t, func(t *testing.T) { filmAtMost(t, kbit, "lossless", noVideo) })
 	}
@@ -146,6 +148,7 @@ func (m *moody) Encode(ctx context.Context, at time.Duration, key bool) (codec.P
 
 // TestAtMostOfUnevenVideo: what quiet pictures have left is not spent at once.
 func TestAtMostOfUnevenVideo(t *testing.T) {
+	waittest.Long(t)
 	s := newStudio(func(int) (*coder, error) { return &coder{}, nil })
 	synctest.Test(t, func(t *testing.T) {
 		filmAtMost(t, 2000, "video", func(ctx context.Context, o codec.Options) (screen.Coder, error) {
@@ -172,6 +175,7 @@ func (b busy) Encode(ctx context.Context, at time.Duration, key bool) (codec.Pac
 // TestAtMostOfSlowVideo: what could have gone out while a picture was encoded is
 // not spent on top of what a second may have.
 func TestAtMostOfSlowVideo(t *testing.T) {
+	waittest.Long(t)
 	s := newStudio(func(int) (*coder, error) { return &coder{}, nil })
 	synctest.Test(t, func(t *testing.T) {
 		filmAtMost(t, 2000, "video", func(ctx context.Context, o codec.Options) (screen.Coder, error) {
@@ -184,6 +188,7 @@ func TestAtMostOfSlowVideo(t *testing.T) {
 // TestAtMostOfRealVideo is the same with the helper that this build carries. How
 // long that takes is the machine's affair.
 func TestAtMostOfRealVideo(t *testing.T) {
+	waittest.Long(t)
 	real := realVideo(t)
 	synctest.Test(t, func(t *testing.T) { filmAtMost(t, 2000, "video", real.start) })
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/internal/waittest"
 	"warren/session"
 	"warren/session/screen"
 	"warren/session/screen/codec"
@@ -164,6 +165,7 @@ func onThinLink(t *testing.T, backend *screentest.Backend, kbit int, delay time.
 // TestNoiseOnThinLinks: a picture that cannot be sent in time is sent as it is
 // by then, and nothing piles up.
 func TestNoiseOnThinLinks(t *testing.T) {
+	waittest.Long(t)
 	for _, link := range []struct {
 		kbit  int
 		delay time.Duration
@@ -209,6 +211,7 @@ func TestNoiseOnThinLinks(t *testing.T) {
 
 // TestWorkOnThinLinks: what people do at a backend is at most 250 ms behind.
 func TestWorkOnThinLinks(t *testing.T) {
+	waittest.Long(t)
 	synctest.Test(t, func(t *testing.T) {
 		backend := screentest.New(image.Pt(640, 400))
 		random := rand.New(rand.NewPCG(1, 1))

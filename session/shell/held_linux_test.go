@@ -208,6 +208,7 @@ func TestUnheldFallback(t *testing.T) {
 }
 
 func TestThousandLeaveNothing(t *testing.T) {
+	waittest.Long(t)
 	d := newHoldingDevice(t, limits{})
 	files := func() int { return len(must(os.ReadDir("/proc/self/fd"))) }
 	before := files()

@@ -406,6 +406,7 @@ func TestOutputAfterTheEnd(t *testing.T) {
 // TestIdleAfterTheEnd: what neither prints nor computes is waited for some time,
 // and not for ever as with ssh. The person is told.
 func TestIdleAfterTheEnd(t *testing.T) {
+	waittest.Long(t)
 	t.Parallel()
 	r := play(t, me(t), argv("sh", "-c", "sleep 25 & echo started"), nil)
 	if r.err != nil || r.exit.Code != 0 || string(r.stdout) != "started\n" || !strings.Contains(string(r.stderr), "keeps its output open") {

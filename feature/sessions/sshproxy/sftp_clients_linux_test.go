@@ -106,6 +106,7 @@ func TestFilesWithCurl(t *testing.T) {
 }
 
 func TestFilesWithParamiko(t *testing.T) {
+	waittest.Long(t)
 	scriptPasses(t, sftpScript(t, "paramiko", "/usr/bin/python3 -c 'import paramiko'", `/usr/bin/python3 - <<'END'
 import io, os, paramiko
 transport = paramiko.Transport(("127.0.0.1", int(os.environ["PORT"])))

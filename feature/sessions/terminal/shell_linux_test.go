@@ -107,6 +107,7 @@ func config(n *fakeNode, script string) Config {
 }
 
 func TestFiftyCutsLoseNothing(t *testing.T) {
+	waittest.Long(t)
 	n := newFakeNode(t)
 	n.cuts = 50
 	typed := make([]byte, 6<<20)

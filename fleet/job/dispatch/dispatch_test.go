@@ -16,6 +16,7 @@ import (
 	"warren/fleet/job"
 	"warren/fleet/job/dispatch"
 	"warren/internal/faulttest"
+	"warren/internal/waittest"
 )
 
 func whenOnline() *jobv1.Terms { return &jobv1.Terms{Schedule: &jobv1.Schedule{WhenOnline: true}} }
@@ -32,6 +33,7 @@ func (m *mesh) tag(one *machine, tags ...string) {
 }
 
 func TestOfflineMachines(t *testing.T) {
+	waittest.Long(t)
 	play(t, 3, func(m *mesh) {
 		m.machines[1].disconnect()
 		m.machines[2].disconnect()
@@ -385,7 +387,7 @@ func TestOnlyItsAuthorStoresAJob(t *testing.T) {
 // lose their disks. Each machine starts each job once, and each controller has its end.
 func TestFaultR25Controllers(t *testing.T) {
 	f := faulttest.Begin(t, "R-25")
-	const jobs = 1000
+	jobs := waittest.Rounds(200, 1000)
 	rounds, faults := f.Pick(1, 10), 0
 	for round := range uint64(rounds) {
 		faults += killWhileDispatching(t, jobs, f.Rand(round))

@@ -10,6 +10,7 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet/telemetry/alert/rule"
+	"warren/internal/waittest"
 )
 
 const soon = 5 * time.Second
@@ -225,6 +226,7 @@ func TestRefusedMessageBlocksNoLaterOne(t *testing.T) {
 }
 
 func TestTenThousandAlertsAreOneMessage(t *testing.T) {
+	waittest.Long(t)
 	inCluster(t, deskOnly, func(c *cluster) {
 		c.kill("a")
 		c.pass(time.Minute)

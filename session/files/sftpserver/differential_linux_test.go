@@ -18,6 +18,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"warren/internal/needtest"
+	"warren/internal/waittest"
 )
 
 var seeds = flag.Int("seeds", 20, "how many sequences TestSameAsOpenSSH compares")
@@ -46,7 +47,7 @@ func openSSH(t *testing.T) *peer {
 // compares the answers and the trees. It steps around the differences that the
 // package's documentation lists; server_linux_test.go has those.
 func TestSameAsOpenSSH(t *testing.T) {
-	for seed := range uint64(*seeds) {
+	for seed := range uint64(waittest.Rounds(min(3, *seeds), *seeds)) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			c := comparison{t: t, Rand: rand.New(rand.NewPCG(seed, 23)), theirs: openSSH(t), ours: warren(t), writable: map[slot]bool{}}
 			for _, p := range []*peer{c.theirs, c.ours} {

@@ -17,10 +17,12 @@ import (
 	"time"
 
 	"warren/internal/needtest"
+	"warren/internal/waittest"
 )
 
 // TestBrowserDecodes: Chromium shows what was encoded, in its colours.
 func TestBrowserDecodes(t *testing.T) {
+	waittest.Long(t)
 	needtest.Programs(t, "chromium")
 	text := plain(t)
 	const w, h = 639, 361

@@ -51,6 +51,7 @@ func TestHelperCannot(t *testing.T) {
 // TestWithoutSeccomp: files stay out of reach without the filter too, and a
 // helper that is not confined is not used.
 func TestWithoutSeccomp(t *testing.T) {
+	waittest.Long(t)
 	text := build(t, "-DTRIES", "-DWITHOUT_SECCOMP")
 	o := Options{Codec: VP9, Width: 64, Height: 64}
 	if err := o.check(); err != nil {

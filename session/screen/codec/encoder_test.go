@@ -17,6 +17,7 @@ import (
 // TestHelperIsReplaced: crash, hang, nonsense. The next picture is a key, and
 // the one after it is none.
 func TestHelperIsReplaced(t *testing.T) {
+	waittest.Long(t)
 	text := trying(t)
 	for _, c := range []struct {
 		what byte
@@ -132,6 +133,7 @@ func TestEndInTheMiddle(t *testing.T) {
 }
 
 func TestRateChanges(t *testing.T) {
+	waittest.Long(t)
 	text := plain(t)
 	for _, c := range []Codec{VP9, AV1} {
 		e := begin(t, text, Options{Codec: c, Width: 640, Height: 360, Kbit: 8000})

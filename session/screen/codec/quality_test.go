@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"warren/internal/needtest"
+	"warren/internal/waittest"
 )
 
 // decoder compiles testdata/decode.c, on the codecs' own decoders.
@@ -87,6 +88,7 @@ func (d decoded) rgb(x, y int) (r, g, b float64) {
 // TestDecoded: what comes out is what went in, in brightness and colour, also
 // after the helper was replaced, and a picture that rests becomes better.
 func TestDecoded(t *testing.T) {
+	waittest.Long(t)
 	program, text := decoder(t), trying(t)
 	const w, h, frames = 639, 361, 30
 	for _, c := range []Codec{VP9, AV1} {
@@ -156,6 +158,7 @@ func TestDecoded(t *testing.T) {
 // TestFilmBecomesSmaller: a film that takes too long comes with fewer pixels,
 // without a key in between, and what is no film any more has all of them.
 func TestFilmBecomesSmaller(t *testing.T) {
+	waittest.Long(t)
 	program := decoder(t)
 	const w, h, rests = 1280, 722, 40
 	e := begin(t, build(t, "-DTOO_LONG=1"), Options{Codec: VP9, Width: w, Height: h, Kbit: 4000, Threads: 1})

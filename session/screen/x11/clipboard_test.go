@@ -201,6 +201,7 @@ func TestClipboardDirections(t *testing.T) {
 // TestCopiesWhileASeatIsTaken: events come before all of the seat is there; the
 // race detector looks on.
 func TestCopiesWhileASeatIsTaken(t *testing.T) {
+	waittest.Long(t)
 	s := startServer(t, "-screen", "0", "640x480x24")
 	owner, _ := s.window(t)
 	name, err := xproto.InternAtom(s.link.Conn, false, 9, "CLIPBOARD").Reply()

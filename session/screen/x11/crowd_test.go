@@ -93,6 +93,7 @@ func TestOneUserCrowdsOutNobody(t *testing.T) {
 
 // TestManyServersThatHang: of a user's that one does, the rest are not waited for.
 func TestManyServersThatHang(t *testing.T) {
+	waittest.Long(t)
 	s := startServer(t, "-screen", "0", "300x200x24")
 	var f finding
 	var hanging []silent
@@ -122,6 +123,7 @@ func TestManyServersThatHang(t *testing.T) {
 
 // TestServerThatHangsLater lets in, and says nothing from then on.
 func TestServerThatHangsLater(t *testing.T) {
+	waittest.Long(t)
 	s := startServer(t, "-screen", "0", "300x200x24")
 	at := between(t, s.place(t), func(c, x net.Conn) {
 		greeting := make([]byte, 4<<10)

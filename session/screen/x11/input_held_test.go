@@ -44,6 +44,7 @@ func (y typist) held() {
 // that never says so. Who comes back finds Shift where it holds it, and presses
 // a button by pressing it.
 func TestSilentViewer(t *testing.T) {
+	waittest.Long(t)
 	t.Parallel()
 	start := func() (*server, typist) {
 		s := startServer(t, "-screen", "0", "640x480x24")
@@ -104,6 +105,7 @@ func TestSilentViewer(t *testing.T) {
 // TestLettingGoIsExplained: a viewer that was away finds why a key or a button is
 // up; one that was there, and a Shift that counts on, are not spoken of.
 func TestLettingGoIsExplained(t *testing.T) {
+	waittest.Long(t)
 	t.Parallel()
 	for _, test := range []struct {
 		name  string
@@ -149,6 +151,7 @@ func TestLettingGoIsExplained(t *testing.T) {
 
 // TestHeldForLong: who says so holds a button for as long as it likes.
 func TestHeldForLong(t *testing.T) {
+	waittest.Long(t)
 	t.Parallel()
 	s := startServer(t, "-screen", "0", "640x480x24")
 	w := watchAs(t, screen.Control, &warrenv1.ScreenRequest{Display: s.name})

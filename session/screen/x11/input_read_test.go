@@ -110,6 +110,7 @@ func (r *reader) read() string {
 // TestSlowReader: a long text of characters that no key has arrives in a program
 // that takes longer to read it than others are given.
 func TestSlowReader(t *testing.T) {
+	waittest.Long(t)
 	s := startServer(t, "-screen", "0", "640x480x24")
 	y := s.sit(t, session.Rights{}, nil)
 	r := s.reader(t, 40*time.Millisecond) // for each of 16 changes: 0.6 s for all keycodes that can be had

@@ -120,6 +120,7 @@ func (s *server) xterm(t *testing.T, y typist) (typed func() string) {
 // TestTyping: what a person types on their keyboard arrives in a program, on
 // five keyboards of the machine, through text, keys and borrowed keycodes.
 func TestTyping(t *testing.T) {
+	waittest.Long(t)
 	s := startServer(t, "-screen", "0", "1024x768x24")
 	const text = "Grüße ÄÖÜ ß, ça coûte 10 €; ação à São ¥ @|\\~^`´ {[]} äöü \"quoted\" 日本 Привет ☃"
 	for _, layout := range []string{"de", "fr", "br", "us", "jp"} {

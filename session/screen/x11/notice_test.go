@@ -118,6 +118,7 @@ func answered(t *testing.T, answer <-chan error) error {
 
 // TestConsent: yes only by the button or the keyboard on it; all else is a no.
 func TestConsent(t *testing.T) {
+	waittest.Long(t)
 	s := startServer(t, "-screen", "0", "1024x768x24")
 	click := func(y typist, r, b image.Rectangle) {
 		c := r.Min.Add(b.Min).Add(b.Size().Div(2))

@@ -86,6 +86,7 @@ func TestDeadServersTakeNoRoom(t *testing.T) {
 // begins, and that it has ended, in order or not; and of what is left when
 // their own ends.
 func TestDisplaysComeAndGo(t *testing.T) {
+	waittest.Long(t)
 	one := startNumbered(t)
 	d := one.open(t)
 	names := func() (out []string) {

@@ -253,6 +253,7 @@ func (s silent) asked(t *testing.T) (n int) {
 
 // TestServerThatHangsIsTriedOnce: each key would take its time.
 func TestServerThatHangsIsTriedOnce(t *testing.T) {
+	waittest.Long(t)
 	s, socket := startSilent(t)
 	if _, err := connect(t.Context(), place{name: ":1", socket: socket, cookies: make([]cookie, 16)}, func(*link, event) {}); err == nil {
 		t.Fatal("a server that says nothing lets in")

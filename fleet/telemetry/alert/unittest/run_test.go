@@ -9,6 +9,7 @@ import (
 
 	"warren/fleet/telemetry/alert/rule"
 	"warren/internal/needtest"
+	"warren/internal/waittest"
 )
 
 func must[T any](v T, err error) T {
@@ -50,6 +51,7 @@ func TestEveryDefaultRulePassesItsUnitTests(t *testing.T) {
 }
 
 func TestPromtoolPassesTheDefaultRules(t *testing.T) {
+	waittest.Long(t)
 	for _, args := range [][]string{{"check", "rules", "../rule/default.yaml"}, append([]string{"test", "rules"}, testsOfDefaults...)} {
 		if ok, out := promtool(t, args...); !ok {
 			t.Error(out)
