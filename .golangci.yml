@@ -84,7 +84,7 @@ linters:
               desc: it calls methods by name, so that the linker keeps all there are; 13 MB of binary, 20 MB of memory
             - pkg: html/template
               desc: it calls methods by name, so that the linker keeps all there are; 13 MB of binary, 20 MB of memory
-        # Imports: cmd -> node -> {session, gateway, fleet, mesh, consensus} ->
+        # Imports: cmd -> feature -> node -> {session, gateway, fleet, mesh, consensus} ->
         # mesh/identity, api. A longer allow wins over a shorter deny.
         identity:
           list-mode: lax
@@ -101,6 +101,8 @@ linters:
               desc: imports point down; only main is above cmd
             - pkg: warren/node
               desc: imports point down; node passes in what a subsystem needs
+            - pkg: warren/feature
+              desc: imports point down; a feature passes in what a subsystem needs
             - pkg: warren/web
               desc: the console is served by node; subsystems do not know it
             - pkg: warren/consensus
@@ -120,6 +122,8 @@ linters:
               desc: imports point down; only main is above cmd
             - pkg: warren/node
               desc: imports point down; node passes in what a subsystem needs
+            - pkg: warren/feature
+              desc: imports point down; a feature passes in what a subsystem needs
             - pkg: warren/web
               desc: the console is served by node; subsystems do not know it
             - pkg: warren/mesh
@@ -139,6 +143,8 @@ linters:
               desc: imports point down; only main is above cmd
             - pkg: warren/node
               desc: imports point down; node passes in what a subsystem needs
+            - pkg: warren/feature
+              desc: imports point down; a feature passes in what a subsystem needs
             - pkg: warren/web
               desc: the console is served by node; subsystems do not know it
             - pkg: warren/mesh
@@ -158,6 +164,8 @@ linters:
               desc: imports point down; only main is above cmd
             - pkg: warren/node
               desc: imports point down; node passes in what a subsystem needs
+            - pkg: warren/feature
+              desc: imports point down; a feature passes in what a subsystem needs
             - pkg: warren/web
               desc: the console is served by node; subsystems do not know it
             - pkg: warren/mesh
@@ -177,6 +185,8 @@ linters:
               desc: imports point down; only main is above cmd
             - pkg: warren/node
               desc: imports point down; node passes in what a subsystem needs
+            - pkg: warren/feature
+              desc: imports point down; a feature passes in what a subsystem needs
             - pkg: warren/web
               desc: the console is served by node; subsystems do not know it
             - pkg: warren/mesh
@@ -193,6 +203,22 @@ linters:
           deny:
             - pkg: warren/cmd
               desc: imports point down; node must work without its command line
+        kernel:
+          list-mode: lax
+          files: ["${config-path}/node/**", "!$test"]
+          deny:
+            - pkg: warren/feature
+              desc: the kernel knows no feature; declare what it needs in node/host
+        feature:
+          list-mode: lax
+          files: ["${config-path}/feature/**", "!$test"]
+          deny:
+            - pkg: warren/cmd
+              desc: imports point down; a feature must work without its command line
+            - pkg: warren/node$
+              desc: a feature gets the kernel through node/host
+            - pkg: warren/node/api
+              desc: a feature gets the kernel through node/host
         cmd:
           list-mode: lax
           files: ["${config-path}/cmd/**"]

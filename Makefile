@@ -38,7 +38,7 @@ HELPER := session/screen/codec/built/$(GOARCH_HERE)/helper.zst
 HELPER_SOURCES := $(wildcard session/screen/codec/sandbox/* scripts/codec/*.go /var/lib/dpkg/status)
 
 # The telemetry program that controllers run: a module of its own.
-TELEMETRY := node/monitor/built/$(GOARCH_HERE)/telemetry.zst
+TELEMETRY := feature/monitoring/program/built/$(GOARCH_HERE)/telemetry.zst
 TELEMETRY_SOURCES := $(shell find fleet internal api/warren/fleet scripts/pack -type f -not -name '*_test.go' -not -name '*.md' -not -path '*/testdata/*')
 
 .PHONY: help setup packages build pages codec telemetry bench-fleet dist reproduce e2e check test ci install uninstall race cross demo bench bench-sessions bench-gateways bench-jobs bench-desktop fuzz generate baseline lab lab-systemd wine powershell soak clean
@@ -76,7 +76,7 @@ session/screen/codec/built/%/helper.zst: $(HELPER_SOURCES)
 codec: $(HELPER) ## the video codecs, which the binary carries where it can
 
 # Without the version: it is not rebuilt for each commit, and linker flags change its build ID.
-node/monitor/built/%/telemetry.zst: $(TELEMETRY_SOURCES)
+feature/monitoring/program/built/%/telemetry.zst: $(TELEMETRY_SOURCES)
 	cd fleet/telemetry && GOOS=linux GOARCH=$* go build -ldflags "-s -w" -o ../../bin/telemetry/$* .
 	@go run ./scripts/pack bin/telemetry/$* $@
 
@@ -99,7 +99,7 @@ SOURCE_DATE_EPOCH ?= $(shell git log -1 --format=%ct 2>/dev/null)
 	cd tools/pack && GOBIN="$(CURDIR)/.bin" go install tool
 	@touch $@
 
-dist: pages $(foreach arch,amd64 arm64,session/screen/codec/built/$(arch)/helper.zst node/monitor/built/$(arch)/telemetry.zst) .bin/nfpm ## deb, rpm and tarballs, MSI and zip, SBOM, sums: in dist/
+dist: pages $(foreach arch,amd64 arm64,session/screen/codec/built/$(arch)/helper.zst feature/monitoring/program/built/$(arch)/telemetry.zst) .bin/nfpm ## deb, rpm and tarballs, MSI and zip, SBOM, sums: in dist/
 	@scripts/setup.sh msi
 	@for arch in amd64 arm64; do \
 		GOOS=linux GOARCH=$$arch $(GOBUILD) -o bin/dist/$$arch/warren ./cmd/warren; \
@@ -294,4 +294,4 @@ e2e: packages build ## the console in Debian's Chromium and Firefox, against a d
 
 clean: ## remove what was built
 	rm -rf bin dist .bin web/app/node_modules web/app/src/gen web/dist
-	find web/built session/screen/codec/built node/monitor/built -type f -not -name .keep -delete
+	find web/built session/screen/codec/built feature/monitoring/program/built -type f -not -name .keep -delete

@@ -18,6 +18,10 @@ const (
 	SessionPort = 418
 	// GossipPort is UDP and TCP: the pool of package gossip.
 	GossipPort = 419
+	// MetricsPort is where programs read a machine's metrics, and a controller's
+	// Prometheus API. It is closed until an ip grant opens it. Below 1024 no other
+	// user can take it first, and no exporter has it.
+	MetricsPort = 420
 )
 
 // OwnPort reports whether a port inside the overlay belongs to the mesh itself.

@@ -15,16 +15,14 @@ import (
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/audit"
-	"warren/fleet/job"
-	"warren/fleet/job/runner"
+	"warren/internal/disk"
+	"warren/internal/retry"
 	"warren/mesh/identity"
 	"warren/node/api"
 	"warren/node/auditqueue"
 	"warren/node/client"
 	"warren/node/fault"
-	"warren/node/platform"
 	"warren/node/problem"
-	"warren/session/broker"
 )
 
 const (
@@ -78,47 +76,6 @@ func (m *member) openAuditor() *auditor {
 	return a
 }
 
-// note is told of every session by the broker.
-func (a *auditor) note(e broker.Event) {
-	n := auditqueue.Event{
-		Session: e.Session, Technician: e.Technician, From: e.From, Verb: e.Verb, OSUser: e.OSUser, Reason: e.Reason, Time: e.Time,
-	}
-	switch e.Kind {
-	case broker.SessionOpened:
-		n.Kind, n.Cause = warrenv1.NoteKind_NOTE_KIND_OPENED, e.What
-	case broker.SessionEnded:
-		n.Kind, n.Cause = warrenv1.NoteKind_NOTE_KIND_ENDED, e.What
-	case broker.OfferRefused:
-		n.Kind = warrenv1.NoteKind_NOTE_KIND_REFUSED
-	case broker.SessionNoted:
-		n.Kind, n.Cause = warrenv1.NoteKind_NOTE_KIND_NOTED, e.What
-	default:
-		return
-	}
-	if e.Err != nil {
-		n.Cause = e.Err.Error()
-		if e.What != "" {
-			n.Cause += "; " + e.What
-		}
-	}
-	a.queue.Add(n)
-}
-
-// noteRun is told of every run of a job, which the log has as a session.
-func (a *auditor) noteRun(n runner.Note) {
-	kind := warrenv1.NoteKind_NOTE_KIND_OPENED
-	switch n.Kind {
-	case runner.Opened:
-	case runner.Ended:
-		kind = warrenv1.NoteKind_NOTE_KIND_ENDED
-	case runner.Refused:
-		kind = warrenv1.NoteKind_NOTE_KIND_REFUSED
-	}
-	a.queue.Add(auditqueue.Event{
-		Kind: kind, Session: n.Session, Technician: n.Author, From: n.From, Verb: job.Verb, OSUser: n.User, Reason: n.Reason, Cause: n.What, Time: n.Time,
-	})
-}
-
 // run does its part until ctx ends. Nothing of it ends the node: without an
 // audit log machines still have to be reached.
 func (a *auditor) run(ctx context.Context) error {
@@ -137,7 +94,7 @@ func (a *auditor) api() api.Audit {
 // close writes what was noted while all else ended.
 func (a *auditor) close() error {
 	err := a.queue.Save()
-	if platform.Unwritable(err) {
+	if disk.Unwritable(err) {
 		a.member.log.Error("newest notes of sessions are lost", "part", "audit", "err", err)
 		return nil
 	}
@@ -170,21 +127,17 @@ func (a *auditor) ways() []api.Way {
 
 // deliver hands notes to a controller, oldest first, until ctx ends.
 func (a *auditor) deliver(ctx context.Context) {
-	const shortest, longest = 500 * time.Millisecond, 15 * time.Second
-	wait := shortest
+	backoff := retry.Backoff{First: 500 * time.Millisecond, Max: 15 * time.Second}
 	for {
 		watch := a.queue.Watch()
 		if notes := a.queue.Waiting(); len(notes) > 0 {
 			if a.hand(ctx, notes) {
-				wait = shortest
+				backoff.Reset()
 				continue
 			}
-			select {
-			case <-ctx.Done():
+			if !backoff.Wait(ctx) {
 				return
-			case <-time.After(jitter(wait)):
 			}
-			wait = min(2*wait, longest)
 			continue
 		}
 		select {
@@ -316,9 +269,7 @@ func (a *auditor) vouch(ctx context.Context, r *replica) {
 	// A replica that has just started reads its log anew: until it holds all
 	// that was ordered, it would vouch for less than it did before.
 	for r.cluster.Current(ctx) != nil {
-		select {
-		case <-time.After(vouchPause):
-		case <-ctx.Done():
+		if !retry.Pause(ctx, vouchPause) {
 			return
 		}
 	}
@@ -343,10 +294,8 @@ func (a *auditor) vouch(ctx context.Context, r *replica) {
 			return
 		case <-time.After(time.Until(due)):
 		case <-watch:
-			select {
-			case <-ctx.Done():
+			if !retry.Pause(ctx, vouchPause) {
 				return
-			case <-time.After(vouchPause):
 			}
 		}
 	}
@@ -376,10 +325,8 @@ func (a *auditor) compare(ctx context.Context) {
 		a.remember(false)
 		wait := time.Duration(-1)
 		if len(a.witness.Due()) > 0 {
-			select {
-			case <-ctx.Done():
+			if !retry.Pause(ctx, rand.N(compareWithin(a.members()))) {
 				return
-			case <-time.After(rand.N(compareWithin(a.members()))):
 			}
 			if a.settle(ctx) {
 				continue
@@ -388,7 +335,7 @@ func (a *auditor) compare(ctx context.Context) {
 		}
 		var again <-chan time.Time
 		if wait >= 0 {
-			again = time.After(jitter(wait))
+			again = time.After(retry.Jitter(wait))
 		}
 		select {
 		case <-ctx.Done():

@@ -37,7 +37,7 @@ func (m *member) clocks(ctx context.Context) []api.Clock {
 		})
 	}
 	peers := 0
-	for _, p := range m.presence.Look(ctx) {
+	for _, p := range m.host.Peers.Look(ctx) {
 		if !p.Online || log.IsController(p.ID) || peers == clockPeers {
 			continue
 		}

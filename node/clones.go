@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"time"
 
+	"warren/internal/retry"
 	"warren/mesh/identity"
 	"warren/node/clone"
 	"warren/node/problem"
@@ -42,7 +43,7 @@ func (m *member) watchClones(ctx context.Context) error {
 			}
 			m.clones.See(e, time.Now())
 			if id == own && e.Counter > start.Counter && clone.RunOf(e.Counter) != m.run && repeat == nil {
-				repeat = time.After(jitter(wait))
+				repeat = time.After(retry.Jitter(wait))
 				wait = min(2*wait, repeatLate)
 			}
 		}

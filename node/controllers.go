@@ -2,10 +2,14 @@ package node
 
 import (
 	"context"
+	"net/http"
+	"net/netip"
 	"slices"
 
 	"warren/mesh/identity"
 	"warren/node/api"
+	"warren/node/client"
+	"warren/node/peertls"
 	"warren/node/proposer"
 )
 
@@ -70,4 +74,44 @@ func (m *member) controllerStates(context.Context) []api.Controller {
 		})
 	}
 	return out
+}
+
+// controllerAddresses leaves out names, whose addresses controllers state as well.
+func (m *member) controllerAddresses() []netip.AddrPort {
+	var out []netip.AddrPort
+	for _, c := range m.knownControllers() {
+		for _, text := range c.Addresses {
+			if a, err := netip.ParseAddrPort(text); err == nil {
+				out = append(out, a)
+			}
+		}
+	}
+	return out
+}
+
+// nearestControllers lists the controllers: this machine if it is one, then those
+// that it follows.
+func (m *member) nearestControllers() []identity.NodeID {
+	var self, followed, others []identity.NodeID
+	for _, id := range m.view.Now().Log.Controllers() {
+		switch {
+		case id == m.key.ID():
+			self = append(self, id)
+		case m.follower.follows(id):
+			followed = append(followed, id)
+		default:
+			others = append(others, id)
+		}
+	}
+	if m.controller == nil {
+		self = nil
+	}
+	return slices.Concat(self, followed, others)
+}
+
+func (m *member) connect(id identity.NodeID) *http.Transport {
+	if id == m.key.ID() {
+		return peertls.Transport(m.controller.Dial)
+	}
+	return client.Transport(m.key, id, peertls.Node, func() []string { return m.addressesOf(id) })
 }

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -38,8 +37,6 @@ func (m *member) watch(ctx context.Context) error {
 			return nil
 		case <-agreed:
 			m.view.Facts().Prune()
-		case change := <-m.exit.changes:
-			change.done <- cmp.Or(m.exit.store(change.name), m.converge())
 		case <-time.After(wait):
 		case <-facts:
 			select {
@@ -55,14 +52,22 @@ func (m *member) watch(ctx context.Context) error {
 // converge computes the plan and gives every part its share. One that fails
 // keeps what it had; the others still converge.
 func (m *member) converge() error {
+	m.converging.Lock()
+	defer m.converging.Unlock()
 	now := m.view.Now()
 	if now.Log == nil {
 		return nil
 	}
+	self := plan.Self{ID: m.key.ID(), RefuseRoutes: m.cfg.Up.RefuseRoutes}
+	for _, f := range m.cfg.Features {
+		if f.Wants != nil {
+			f.Wants(&self)
+		}
+	}
 	p, err := plan.For(plan.View{
 		Revision: now.Revision, Log: now.Log, Policy: now.Policy,
 		Keys: m.view.Facts().Keys, Endpoints: m.view.Facts().Endpoints, Now: time.Now(),
-	}, m.planSelf())
+	}, self)
 	if errors.Is(err, plan.ErrNotMember) {
 		return fault.New(fault.Invalid, "the state folder %s does not fit together: the mesh has no record of node %s", m.cfg.Dir, m.key.ID().Short()).
 			Try("restore it from a backup, or warren leave and join anew")
@@ -72,11 +77,11 @@ func (m *member) converge() error {
 	}
 	m.plan.Store(&p)
 	for _, part := range m.active {
-		if part.apply == nil {
+		if part.Apply == nil {
 			continue
 		}
-		if err := part.apply(now, p); err != nil {
-			m.log.Error("a part did not take the plan", "part", part.name, "err", err)
+		if err := part.Apply(now, p); err != nil {
+			m.log.Error("a part did not take the plan", "part", part.Name, "err", err)
 		}
 	}
 	return nil

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/internal/retry"
 	"warren/mesh/identity"
 	"warren/node/client"
 	"warren/node/fault"
@@ -102,18 +103,14 @@ func (f *follower) run(ctx context.Context) error {
 	if f.member.isController() {
 		f.all(ctx) // until the right to order is revoked
 	}
-	wait := shortestWait
+	backoff := retry.Backoff{First: shortestWait, Max: longestWait}
 	for ctx.Err() == nil {
 		for _, controller := range f.member.knownControllers() {
 			if f.try(ctx, controller) {
-				wait = shortestWait
+				backoff.Reset()
 			}
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(jitter(wait)):
-		}
-		wait = min(2*wait, longestWait)
+		backoff.Wait(ctx)
 	}
 	return nil
 }
@@ -185,16 +182,12 @@ func (m *member) withEach(ctx context.Context, work func(context.Context, identi
 
 // keep follows one controller wherever it is, until ctx ends.
 func (f *follower) keep(ctx context.Context, id identity.NodeID) {
-	wait := shortestWait
+	backoff := retry.Backoff{First: shortestWait, Max: longestWait / 3} // a controller that is back soon finds the others
 	for ctx.Err() == nil {
 		if f.try(ctx, proposer.Controller{Node: id, Addresses: f.member.addressesOf(id)}) {
-			wait = shortestWait
+			backoff.Reset()
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(jitter(wait)):
-		}
-		wait = min(2*wait, longestWait/3) // a controller that is back soon finds the others
+		backoff.Wait(ctx)
 	}
 }
 

@@ -10,8 +10,10 @@ import (
 
 	"connectrpc.com/connect"
 
+	"warren/internal/disk"
+	"warren/internal/retry"
 	"warren/node/fault"
-	"warren/node/platform"
+	"warren/node/host"
 	"warren/node/problem"
 	"warren/node/view"
 	"warren/session/detach"
@@ -27,7 +29,7 @@ type patientStorage struct{ view.Storage }
 // Store implements view.Storage.
 func (s patientStorage) Store(data []byte) error {
 	err := s.Storage.Store(data)
-	if platform.Unwritable(err) {
+	if disk.Unwritable(err) {
 		return fmt.Errorf("%w: %w", view.ErrLater, err)
 	}
 	return err
@@ -47,10 +49,8 @@ func (d *daemon) followMount(ctx context.Context) error {
 		if ok || err != nil {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if !retry.Pause(ctx, thawEvery) {
 			return nil
-		case <-time.After(thawEvery):
 		}
 	}
 }
@@ -79,15 +79,13 @@ func (m *member) awaitLog(ctx context.Context) {
 	defer stop()
 	following.Go(func() { _ = m.follower.run(ctx) })
 	// A log that turns out to be damaged does not end the node either.
-	keepRunning(ctx, part{name: "controller", run: m.thaw}, m.wrong, m.log)
+	keepRunning(ctx, host.Part{Name: "controller", Run: m.thaw}, m.wrong, m.log)
 }
 
 func (m *member) thaw(ctx context.Context) error {
 	for {
-		select {
-		case <-ctx.Done():
+		if !retry.Pause(ctx, thawEvery) {
 			return nil
-		case <-time.After(thawEvery):
 		}
 		err := m.openReplica()
 		if err == nil {
@@ -95,7 +93,7 @@ func (m *member) thaw(ctx context.Context) error {
 			m.log.Info("controller has its log again: its folder takes changes")
 			return nil
 		}
-		if !platform.Unwritable(err) {
+		if !disk.Unwritable(err) {
 			return err
 		}
 	}

@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"time"
 
+	"warren/internal/retry"
+	"warren/node/host"
 	"warren/node/problem"
 )
 
@@ -19,31 +21,29 @@ const (
 
 // keepRunning runs an optional part until ctx ends or it has nothing to do, and
 // starts it again where it fails.
-func keepRunning(ctx context.Context, p part, wrong *problem.List, log *slog.Logger) {
+func keepRunning(ctx context.Context, p host.Part, wrong *problem.List, log *slog.Logger) {
 	for wait := restartSoon; ; wait = min(2*wait, restartLate) {
 		began := time.Now()
-		over := time.AfterFunc(steady, func() { wrong.Resolve(problem.PartFailed, p.name) })
-		err := p.run(ctx)
+		over := time.AfterFunc(steady, func() { wrong.Resolve(problem.PartFailed, p.Name) })
+		err := p.Run(ctx)
 		over.Stop()
 		if ctx.Err() != nil {
 			return
 		}
 		if err == nil {
-			wrong.Resolve(problem.PartFailed, p.name)
+			wrong.Resolve(problem.PartFailed, p.Name)
 			return
 		}
 		if time.Since(began) >= steady {
 			wait = restartSoon
 		}
-		log.Warn("an optional part failed and starts again", "part", p.name, "err", err, "wait", wait)
+		log.Warn("an optional part failed and starts again", "part", p.Name, "err", err, "wait", wait)
 		wrong.Report(problem.Problem{
-			Code: problem.PartFailed, Severity: problem.Warning, Target: p.name,
-			Summary: p.name + " does not work: " + err.Error() + "; the node keeps trying", Hint: "warren doctor", Args: []string{p.name, err.Error()},
+			Code: problem.PartFailed, Severity: problem.Warning, Target: p.Name,
+			Summary: p.Name + " does not work: " + err.Error() + "; the node keeps trying", Hint: "warren doctor", Args: []string{p.Name, err.Error()},
 		})
-		select {
-		case <-ctx.Done():
+		if !retry.Pause(ctx, retry.Jitter(wait)) {
 			return
-		case <-time.After(jitter(wait)):
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"warren/node/host"
 	"warren/node/problem"
 )
 
@@ -24,7 +25,7 @@ func TestKeepRunning(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		var wrong problem.List
 		var starts []time.Time
-		p := part{name: "probe", optional: true, run: func(ctx context.Context) error {
+		p := host.Part{Name: "probe", Optional: true, Run: func(ctx context.Context) error {
 			if starts = append(starts, time.Now()); len(starts) < 5 {
 				return errors.New("no such sensor")
 			}
@@ -62,7 +63,7 @@ func TestKeepRunning(t *testing.T) {
 func TestKeepRunningWithoutWork(t *testing.T) {
 	t.Parallel()
 	starts := 0
-	keepRunning(t.Context(), part{name: "probe", run: func(context.Context) error { starts++; return nil }}, nil, slog.New(slog.DiscardHandler))
+	keepRunning(t.Context(), host.Part{Name: "probe", Run: func(context.Context) error { starts++; return nil }}, nil, slog.New(slog.DiscardHandler))
 	if starts != 1 {
 		t.Errorf("started %d times", starts)
 	}
@@ -75,9 +76,9 @@ func TestEndIsNoFailure(t *testing.T) {
 	for _, want := range []error{nil, io.ErrShortWrite} {
 		ctx, cancel := context.WithCancel(t.Context())
 		g, ctx := errgroup.WithContext(ctx)
-		(&member{}).start(ctx, g, []part{
-			{name: "serves", run: func(ctx context.Context) error { <-ctx.Done(); return fmt.Errorf("serve: %w", net.ErrClosed) }},
-			{name: "saves", run: func(ctx context.Context) error { <-ctx.Done(); return want }},
+		(&member{}).start(ctx, g, []host.Part{
+			{Name: "serves", Run: func(ctx context.Context) error { <-ctx.Done(); return fmt.Errorf("serve: %w", net.ErrClosed) }},
+			{Name: "saves", Run: func(ctx context.Context) error { <-ctx.Done(); return want }},
 		})
 		cancel()
 		if err := g.Wait(); !errors.Is(err, want) {

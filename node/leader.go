@@ -10,6 +10,7 @@ import (
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/command"
 	"warren/consensus/trust"
+	"warren/internal/retry"
 	"warren/node/view"
 )
 
@@ -33,10 +34,8 @@ func (r *replica) lead(ctx context.Context) error {
 			}
 			cancel()
 		}
-		select {
-		case <-ctx.Done():
+		if !retry.Pause(ctx, leadPause) {
 			return nil
-		case <-time.After(leadPause):
 		}
 		select {
 		case <-ctx.Done():

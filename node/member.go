@@ -6,33 +6,24 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/netip"
 	"os"
 	"runtime"
 	"runtime/debug"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
-	"warren/consensus/trust"
-	"warren/feature/jobs/direct"
-	"warren/feature/sessions/forwards"
-	"warren/feature/sessions/hostshell"
-	"warren/gateway"
-	"warren/gateway/clients"
-	"warren/gateway/dial"
-	"warren/gateway/reach"
-	"warren/gateway/subnet"
-	"warren/gateway/wake"
-	"warren/mesh"
+	"warren/fleet/outbox"
+	"warren/internal/disk"
 	"warren/mesh/engine"
 	"warren/mesh/identity"
 	"warren/mesh/relay"
 	"warren/node/api"
 	"warren/node/clone"
 	"warren/node/fault"
-	"warren/node/names"
+	"warren/node/host"
 	"warren/node/peertls"
 	"warren/node/plan"
 	"warren/node/platform"
@@ -40,10 +31,6 @@ import (
 	"warren/node/problem"
 	"warren/node/proposer"
 	"warren/node/view"
-	"warren/session"
-	"warren/session/broker"
-	"warren/session/holder"
-	"warren/session/shell"
 )
 
 // saveEvery is how often new endpoints of others reach the disk at most.
@@ -52,33 +39,19 @@ const saveEvery = 200 * time.Millisecond
 // member is a member at work: its parts, and what joins them.
 type member struct {
 	*daemon
-	view      *view.Cache
-	engine    *engine.Engine
-	clients   *clients.Server
-	hub       *broker.Hub
-	broker    *broker.Broker
-	terminals *shell.Terminals
-	gossip    *gossiper
-	auditor   *auditor
-	power     *power.Monitor
-	port      *peertls.Listener
-	presence  *api.Presence
-	proposer  proposer.Proposer
-	follower  *follower
-	lans      *reach.Monitor
-	reporting *reporting
-	forwards  *forwards.Table
-	direct    *direct.Table
-	names     *names.Publisher
-	exit      *exitChoice
-	// ownRunner is how this node reaches its own jobs.
-	ownRunner *peertls.Pipe
-	// subnet is nil in userspace mode.
-	subnet *subnet.Forwarder
-	// neighbours are the MAC addresses of a gateway's hosts.
-	neighbours *wake.Neighbours
-	// monitoring is nil but on controllers.
-	monitoring *monitoring
+	view     *view.Cache
+	engine   *engine.Engine
+	gossip   *gossiper
+	auditor  *auditor
+	power    *power.Monitor
+	port     *peertls.Listener
+	proposer proposer.Proposer
+	follower *follower
+	outbox   *outbox.Outbox
+	// host is what features and handlers use of all this.
+	host host.Host
+	// controller is nil but on controllers.
+	controller *serving
 	// On controllers: their way to the leader, and their copy of the log once it
 	// is open.
 	cluster *proposer.Cluster
@@ -94,13 +67,15 @@ type member struct {
 	relay    *relay.Server
 	services *identity.RelayService
 	// active are the parts that take plans and report problems.
-	active []part
+	active []host.Part
+	// converging lets one plan at a time reach them.
+	converging sync.Mutex
 }
 
 // runMember runs a member until ctx ends. Parts start in the order in which they
 // need each other, and end together with ctx.
 func (d *daemon) runMember(ctx context.Context, listeners []net.Listener) error {
-	m := &member{daemon: d, run: clone.NewRun(), repeat: make(chan struct{}, 1), ownRunner: peertls.NewPipe()}
+	m := &member{daemon: d, run: clone.NewRun(), repeat: make(chan struct{}, 1)}
 	defer m.close()
 	if err := m.open(ctx); err != nil {
 		return err
@@ -113,6 +88,7 @@ func (d *daemon) runMember(ctx context.Context, listeners []net.Listener) error 
 			return err
 		}
 	}
+	m.openFeatures()
 	if m.cluster == nil && os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(collectFrom(m.engine.Mode()))
 	}
@@ -134,7 +110,7 @@ func (d *daemon) runMember(ctx context.Context, listeners []net.Listener) error 
 
 // runParts runs everything but the tunnels.
 func (m *member) runParts(ctx context.Context, listeners []net.Listener) error {
-	m.active = []part{m.tunnels()}
+	m.active = []host.Part{m.tunnels()}
 	if err := m.converge(); err != nil { // the overlay's addresses, before anybody listens on them
 		return err
 	}
@@ -143,26 +119,20 @@ func (m *member) runParts(ctx context.Context, listeners []net.Listener) error {
 		return fault.New(fault.Denied, "this machine was revoked and is no longer in mesh %q", m.membership().MeshName).
 			Try("warren leave, then join with a new link").Because("revoked")
 	}
-	if err := m.sessions(ctx); err != nil {
-		return err
-	}
 	if err := m.openGossip(ctx); err != nil {
 		return err
 	}
-	m.reporting = m.openReporting()
-	m.forwards = m.openForwards()
-	m.direct = direct.NewTable()
-	m.names = m.openNames()
-	if m.cluster != nil {
-		m.monitoring = m.openMonitoring()
+	parts, err := m.parts(listeners)
+	if err != nil {
+		return err
 	}
-	m.active = m.parts(listeners)
+	m.active = parts
 	if err := m.converge(); err != nil {
 		return err
 	}
 	g, ctx := errgroup.WithContext(ctx)
 	m.start(ctx, g, m.active)
-	if m.owned() {
+	if m.host.Machine.Private() { // its owner sees there who may do what
 		m.offerConsole(ctx)
 	}
 	m.running.Store(m.api())
@@ -170,7 +140,7 @@ func (m *member) runParts(ctx context.Context, listeners []net.Listener) error {
 	if m.cfg.Ready != nil {
 		m.cfg.Ready()
 	}
-	err := errors.Join(g.Wait(), m.auditor.close())
+	err = errors.Join(g.Wait(), m.auditor.close())
 	m.running.Store(nil)
 	m.ready.Store(false)
 	return err
@@ -187,12 +157,9 @@ func (m *member) open(ctx context.Context) error {
 	}
 	m.auditor = m.openAuditor()
 	m.power = m.openPower()
-	m.exit = m.openExitChoice()
 	if err := m.openEngine(ctx); err != nil {
 		return err
 	}
-	m.clients = m.openClients()
-	m.presence = api.NewPresence(m.engine, m.now)
 	anyone, browsers, err := m.openRelay()
 	if err != nil {
 		return err
@@ -224,7 +191,7 @@ func (m *member) openController() error {
 	m.cluster = &proposer.Cluster{Remote: m.remote(), Self: m.key.ID(), IsController: m.isController}
 	m.proposer = m.cluster
 	err := m.openReplica()
-	if platform.Unwritable(err) {
+	if disk.Unwritable(err) {
 		m.wrong.Report(idle())
 		m.log.Error("controller keeps no log, since its folder takes no changes", "err", err)
 		return nil
@@ -287,40 +254,7 @@ func (m *member) openEngine(ctx context.Context) error {
 	if errors.Is(err, engine.ErrNoDevice) {
 		return fault.New(fault.Unavailable, "%w", err).Try("--tun userspace, or auto")
 	}
-	if err != nil {
-		return err
-	}
-	if platform.MayBe(trust.RoleGateway) != nil { // forwarding says so, should its record make it one
-		return nil
-	}
-	lan := dial.Dialer{Plan: func() gateway.Plan { return m.now().Gateway }, Loopback: m.cfg.Up.Loopback}
-	m.engine.Forward(engine.Forwarder{Dial: lan.Dial, Ping: lan.Ping, InLAN: lan.InLAN, Join: session.Join})
-	return nil
-}
-
-// sessions opens the overlay sockets of the sessions.
-func (m *member) sessions(ctx context.Context) error {
-	at := netip.AddrPortFrom(m.mesh.Address(m.key.ID()), mesh.SessionPort)
-	socket, err := m.engine.ListenPacket(at)
-	if err != nil {
-		return fmt.Errorf("session socket: %w", err)
-	}
-	m.hub, err = broker.NewHub(broker.HubConfig{
-		Socket: socket, AllowCandidate: m.mesh.Prefix().Contains, AckPause: time.Millisecond, Log: m.log,
-	})
-	if err != nil {
-		return err
-	}
-	m.terminals = shell.NewTerminals(&holder.Dialer{Socket: m.cfg.Dir.HolderSocket(), Helper: m.cfg.Helper, HostFiles: m.cfg.Up.HostFiles}, m.log)
-	m.neighbours = m.openNeighbours()
-	m.broker, err = broker.New(broker.Config{
-		Key: m.key, Mesh: m.mesh, Hub: m.hub, Kinds: m.kinds(), HostKinds: m.hostKinds(), Serves: m.servesHost, Audit: m.onSession, Log: m.log,
-	})
-	if err != nil {
-		return err
-	}
-	m.broker.Apply(m.now().Session)
-	return nil
+	return err
 }
 
 // admit decides who may speak which protocol on the node port.
@@ -348,18 +282,6 @@ func (m *member) admit(id identity.NodeID, _ ed25519.PublicKey, protocol string)
 	return fmt.Errorf("unknown protocol %q", protocol)
 }
 
-// peerAt names the peer with an overlay address.
-func (m *member) peerAt(a netip.Addr) (identity.NodeID, bool) {
-	for _, p := range m.now().Mesh.Peers {
-		for _, own := range p.Addresses {
-			if own == a {
-				return p.ID, true
-			}
-		}
-	}
-	return identity.NodeID{}, false
-}
-
 // now is the plan in force.
 func (m *member) now() plan.Plan {
 	if p := m.plan.Load(); p != nil {
@@ -368,17 +290,14 @@ func (m *member) now() plan.Plan {
 	return plan.Plan{}
 }
 
-// api is this member as handlers see it.
+// api is this member as the kernel's handlers see it.
 func (m *member) api() *api.Member {
+	h := m.host
 	return &api.Member{
-		Self: m.key.ID(), Files: m.files, View: m.view, Plan: m.now, Proposer: m.proposer, Clients: m.clientGateway(),
-		Engine: m.engine, Presence: m.presence, Gossip: m.gossip, Hub: m.hub, Broker: m.broker, Opened: api.NewOpened(), SharedReads: api.NewSharedReads(m.key.ID(), runtime.GOOS),
-		Controllers: m.controllerStates, Contact: m.follower.contact, Clocks: m.clocks, Audit: m.auditor.api(),
-		HostKeys: &hostshell.Keys{Path: m.files.HostKeysPath()}, HostProber: m.hostProber(),
-		Backup: m.backup, GatewayState: m.gatewayState, Problems: m.problems, Forwards: m.forwards, Names: m.names, Exit: m.exit,
-		Direct: m.direct, Actions: actions, Links: m.reporting.links,
-		Terminals: m.terminals, TerminalHosts: api.NewTerminalHosts(m.files),
-		Fleet: m.reporting.links, Metrics: m.reporting.metrics, Inventory: m.reporting.inventory,
-		OwnRunner: m.ownRunner.Dial, Log: m.log.With("part", "api"),
+		Self: m.key.ID(), Files: m.files, View: m.view, Plan: m.now, Proposer: m.proposer, Engine: m.engine, Gossip: m.gossip,
+		Caller: h.Caller, Devices: h.Devices, Peers: h.Peers, Documents: h.Documents, Records: h.Records,
+		SharedReads: api.NewSharedReads(m.key.ID(), runtime.GOOS), Audit: m.auditor.api(),
+		Controllers: m.controllerStates, Contact: m.follower.contact, Clocks: m.clocks, Backup: m.backup, Problems: m.problems,
+		Log: m.log.With("part", "api"),
 	}
 }

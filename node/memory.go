@@ -8,6 +8,7 @@ import (
 	"runtime/metrics"
 	"time"
 
+	"warren/internal/retry"
 	"warren/mesh/engine"
 )
 
@@ -124,10 +125,8 @@ func keepSmall(ctx context.Context, clients func() int) error {
 		for working := true; working; {
 			debug.SetGCPercent(percentAtWork(clients()))
 			was = allocated()
-			select {
-			case <-ctx.Done():
+			if !retry.Pause(ctx, busyTime) {
 				return nil
-			case <-time.After(busyTime):
 			}
 			working = busy(allocated()-was, busyTime)
 		}

@@ -14,12 +14,14 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"warren/internal/disk"
 	"warren/mesh/identity"
 	"warren/node/api"
 	"warren/node/console"
 	"warren/node/diagnostics"
 	"warren/node/enrol"
 	"warren/node/fault"
+	"warren/node/host"
 	"warren/node/peertls"
 	"warren/node/platform"
 	"warren/node/problem"
@@ -29,6 +31,8 @@ import (
 // Config of a node.
 type Config struct {
 	Dir platform.Dir
+	// Features are the capabilities that it runs beside the kernel.
+	Features host.Features
 	// Up are the options of the verb up, file and flags together.
 	Up platform.Config
 	// Ready is called once, when the socket serves and the overlay is up.
@@ -43,7 +47,7 @@ type Config struct {
 	// Waiting is called where this machine waits for its approval first; may be
 	// nil, as Ready may.
 	Waiting func()
-	// Helper is how this program is started so that it calls RunHelper first: its
+	// Helper is how this program is started so that it calls Features.RunHelper first: its
 	// path, its name and more arguments. Where none is given, keys that a
 	// technician holds on a display stay down when this process is killed, until
 	// somebody else calls RunHelper or controls that display.
@@ -95,7 +99,7 @@ func Run(ctx context.Context, cfg Config) error {
 		prepare = cfg.Dir.Create
 	}
 	frozen := prepare()
-	if frozen != nil && !platform.Unwritable(frozen) {
+	if frozen != nil && !disk.Unwritable(frozen) {
 		return frozen
 	}
 	release, err := platform.Lock(cfg.Dir)
@@ -202,9 +206,6 @@ func (d *daemon) become() error {
 	if err != nil {
 		return err
 	}
-	if err := d.hostsFile().Remove(); err != nil {
-		d.log.Warn("names of an earlier run may be left in the hosts file", "err", err)
-	}
 	close(d.founded)
 	return nil
 }
@@ -212,7 +213,7 @@ func (d *daemon) become() error {
 // local is what the local socket works with.
 func (d *daemon) local() *api.Local {
 	return &api.Local{
-		Files: d.files, Membership: d.membership, Joined: &d.running, Ready: d.ready.Load,
+		Features: d.cfg.Features, Files: d.files, Membership: d.membership, Joined: &d.running, Ready: d.ready.Load,
 		Up: d.cfg.Up, Started: d.started, Lines: d.journal.Text, Version: d.cfg.Version,
 		Errors: api.NewErrors(d.log.With("part", "api")), Problems: d.wrong,
 		Stop: func(leave bool) {

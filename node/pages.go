@@ -54,13 +54,6 @@ func (d *daemon) offerConsole(ctx context.Context) {
 	}
 }
 
-// owned tells that this machine is a person's own, who sees on its console who
-// may do what here.
-func (m *member) owned() bool {
-	d, ok := m.view.Now().Log.Device(m.key.ID())
-	return ok && d.Ownership == warrenv1.Ownership_OWNERSHIP_BYOD
-}
-
 // begin waits until this machine is in a mesh.
 func (d *daemon) begin(ctx context.Context) error {
 	select {

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"warren/internal/retry"
 	"warren/node/platform"
 )
 
@@ -99,10 +100,8 @@ func (p *public) run(ctx context.Context, changed func()) error {
 		} else if p.take(found) {
 			changed()
 		}
-		select {
-		case <-ctx.Done():
+		if !retry.Pause(ctx, retry.Jitter(wait)) {
 			return nil
-		case <-time.After(jitter(wait)):
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/trust"
 	"warren/gateway/clients"
+	"warren/internal/retry"
 	"warren/mesh/identity"
 	"warren/node/fault"
 )
@@ -29,10 +30,8 @@ func (m *member) renew(ctx context.Context) error {
 			}
 		}
 		m.renewClients(ctx)
-		select {
-		case <-ctx.Done():
+		if !retry.Pause(ctx, retry.Jitter(every)) {
 			return nil
-		case <-time.After(jitter(every)):
 		}
 	}
 }

@@ -17,6 +17,7 @@ import (
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/trust"
+	"warren/feature"
 	"warren/gateway/clients"
 	"warren/mesh/identity"
 	"warren/node"
@@ -103,7 +104,7 @@ func TestRecordIsRenewed(t *testing.T) {
 	run := func(h statedir.Files, port int, log *spoken) {
 		running.Go(func() {
 			err := node.Run(ctx, node.Config{
-				Dir: h.Dir(), Up: platform.Config{Listen: fmt.Sprintf(":%d", port), Loopback: true},
+				Features: feature.All(), Dir: h.Dir(), Up: platform.Config{Listen: fmt.Sprintf(":%d", port), Loopback: true},
 				RenewEvery: 50 * time.Millisecond, Log: slog.New(slog.NewTextHandler(log, nil)),
 			})
 			if err != nil && ctx.Err() == nil {

@@ -10,6 +10,7 @@ import (
 	"connectrpc.com/connect"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/internal/retry"
 	"warren/mesh"
 	"warren/mesh/gossip"
 	"warren/mesh/identity"
@@ -60,10 +61,8 @@ func (m *member) trackSleepers(ctx context.Context) error {
 				}
 			}
 		}
-		select {
-		case <-ctx.Done():
+		if !retry.Pause(ctx, absentLeast) {
 			return nil
-		case <-time.After(absentLeast):
 		}
 		select {
 		case <-ctx.Done():

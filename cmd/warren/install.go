@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"warren/node"
+	"warren/feature/jobs"
 	"warren/node/fault"
 	"warren/node/platform"
 	"warren/node/platform/service"
@@ -141,7 +141,7 @@ func newUninstall(a *app) *cobra.Command {
 				if err := a.confirm("Stop the node and remove its service? This closes the terminals that are open here."); err != nil {
 					return err
 				}
-				if err := node.RemoveJobFiles(cmd.Context()); err != nil { // first: an update would start the service again
+				if err := jobs.RemoveFiles(cmd.Context()); err != nil { // first: an update would start the service again
 					a.say("Remove what jobs have left by hand: %v.", err)
 				}
 				if err := service.Uninstall(cmd.Context()); err != nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	warrenv1 "warren/api/warren/v1"
-	"warren/node"
+	"warren/feature/sites"
 	"warren/node/client"
 	"warren/node/enrol"
 	"warren/node/fault"
@@ -105,10 +105,10 @@ and leaves the original in the mesh. Without it, both are removed.`,
 // cleanUp removes from the system what a node that was killed has left. A failure stops
 // no verb.
 func (a *app) cleanUp(ctx context.Context, d platform.Dir) {
-	if err := node.RemoveNames(d); err != nil {
+	if err := sites.RemoveNames(d); err != nil {
 		a.say("Remove warren's block from /etc/hosts by hand: %v.", err)
 	}
-	if err := node.UndoForwarding(ctx, d); err != nil {
+	if err := sites.UndoForwarding(ctx, d); err != nil {
 		a.say("This gateway's forwarding rules stay until the machine restarts: %v.", err)
 	}
 }

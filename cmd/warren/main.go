@@ -15,14 +15,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"warren/node"
+	"warren/feature"
 	"warren/node/fault"
 )
 
 func main() {
 	crashLoudly()
 	runtime.MemProfileRate = 0 // nothing of warren reads that profile, whose table takes 1.4 MB
-	if code, ours := node.RunHelper(os.Args); ours {
+	if code, ours := feature.All().RunHelper(os.Args); ours {
 		os.Exit(code)
 	}
 	if restoreTerminal(os.Args) {

@@ -11,9 +11,10 @@ import (
 	"github.com/spf13/cobra"
 
 	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/feature/monitoring/program"
 	"warren/node/client"
+	"warren/node/controller"
 	"warren/node/fault"
-	"warren/node/monitor"
 )
 
 // maxSettings bounds the text of a settings file, in bytes.
@@ -150,8 +151,8 @@ func withChecker(ctx context.Context, c *client.Local, work func(context.Context
 	}
 	ctx, stop := untilSignal(ctx)
 	defer stop()
-	return monitor.Alone(ctx, func(hc connect.HTTPClient) error {
-		return work(ctx, client.NewChecker(hc, monitor.URL, client.Options()...))
+	return program.Alone(ctx, func(hc connect.HTTPClient) error {
+		return work(ctx, client.NewChecker(hc, controller.URL, client.Options()...))
 	})
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"warren/feature"
 	"warren/node"
 	"warren/node/fault"
 	"warren/node/platform"
@@ -166,5 +167,6 @@ func (a *app) begins(up platform.Config) func(url string) {
 func (a *app) run(ctx context.Context, cfg node.Config) error {
 	// A folder for programs of other users to pass through, files for nobody.
 	_ = os.Chdir(string(cfg.Dir))
+	cfg.Features = feature.All()
 	return service.Verdict(node.Run(ctx, cfg))
 }

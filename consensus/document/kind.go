@@ -31,9 +31,24 @@ type Kind struct {
 	// attached. That one's author or an admin writes it, and they are forgotten
 	// together.
 	Of string
+	// InRoster kinds are given to the features on a controller with each roster. The
+	// others are read by people alone.
+	InRoster bool
+	// Readers is who may read the kind.
+	Readers Readers
 
 	quota quota
 }
+
+// Readers are the technicians to whom controllers show a kind of document.
+type Readers int
+
+const (
+	// Everybody is every technician.
+	Everybody Readers = iota
+	// Admins alone read what names customers and their addresses.
+	Admins
+)
 
 // quota bounds the named kinds that share it, with their history. Sizes are in bytes.
 type quota struct{ perAuthor, bytes, documents int }
@@ -67,23 +82,23 @@ func KindOf(kind string) (Kind, bool) {
 	settings := quota{perAuthor: MaxPerAuthor, bytes: MaxNamed}
 	switch kind {
 	case "rules":
-		return Kind{MaxBody: 256 << 10, History: 10, Admin: true}, true
+		return Kind{MaxBody: 256 << 10, History: 10, Admin: true, InRoster: true}, true
 	case "receivers":
-		return Kind{MaxBody: 256 << 10, History: 10, Admin: true, Sealed: true}, true
+		return Kind{MaxBody: 256 << 10, History: 10, Admin: true, Sealed: true, InRoster: true, Readers: Admins}, true
 	case "storage":
-		return Kind{MaxBody: 64 << 10, History: 10, Admin: true, Sealed: true}, true
+		return Kind{MaxBody: 64 << 10, History: 10, Admin: true, Sealed: true, InRoster: true, Readers: Admins}, true
 	case "report":
-		return Kind{MaxBody: 16 << 10, History: 3, Named: true, Admin: true, quota: settings}, true
+		return Kind{MaxBody: 16 << 10, History: 3, Named: true, Admin: true, Readers: Admins, InRoster: true, quota: settings}, true
 	case "search":
-		return Kind{MaxBody: 8 << 10, History: 3, Named: true, quota: settings}, true
+		return Kind{MaxBody: 8 << 10, History: 3, Named: true, InRoster: true, quota: settings}, true
 	case "silence":
-		return Kind{MaxBody: 128 << 10, History: 1, Named: true, quota: settings}, true
+		return Kind{MaxBody: 128 << 10, History: 1, Named: true, InRoster: true, quota: settings}, true
 	case "script":
 		return Kind{MaxBody: 320 << 10, History: 20, Named: true, Since: jobsSince, quota: quota{MaxScriptBytes / 2, MaxScriptBytes, 0}}, true
 	case Job:
 		return Kind{MaxBody: 960 << 10, History: 1, Named: true, Since: jobsSince, Job: true, quota: quota{MaxJobBytes / 2, MaxJobBytes, MaxJobs}}, true
 	case JobApproval:
-		return Kind{MaxBody: 128, History: 1, Named: true, Admin: true, Since: jobsSince, Job: true, Of: Job}, true
+		return Kind{MaxBody: 128, History: 1, Named: true, Admin: true, Readers: Admins, Since: jobsSince, Job: true, Of: Job}, true
 	case JobCancellation:
 		return Kind{MaxBody: 256, History: 1, Named: true, Since: jobsSince, Job: true, Of: Job}, true
 	default:

@@ -13,10 +13,20 @@ import (
 // MaxEntry is the size of the largest entry, in bytes.
 const MaxEntry = 3 << 20
 
+// Lane bounds what waits of one kind of entries.
+type Lane struct {
+	Name                 fleet.Lane
+	MaxEntries, MaxBytes int
+	// Quiet is how long a lane without new entries waits before it asks a controller
+	// what it holds; 0 is the usual time.
+	Quiet time.Duration
+}
+
 // Config is what an Outbox needs.
 type Config struct {
 	// Dir is a folder for this Outbox alone. It is created when needed.
-	Dir string
+	Dir   string
+	Lanes []Lane
 	// Log may be nil.
 	Log *slog.Logger
 }
@@ -28,18 +38,12 @@ type Outbox struct{ lanes []*lane }
 func Open(cfg Config) *Outbox { return open(cfg, systemClock()) }
 
 func open(cfg Config, c clock) *Outbox {
-	const minutesInWeek = 7 * 24 * 60
-	o := &Outbox{lanes: []*lane{
-		{name: fleet.Samples, maxEntries: minutesInWeek, maxBytes: 32 << 20},
-		{name: fleet.Inventory, maxEntries: 1, maxBytes: MaxEntry},
-		{name: fleet.Packages, maxEntries: 1, maxBytes: MaxEntry},
-		{name: fleet.Events, maxEntries: 20_000, maxBytes: 8 << 20},
-		// Controllers also get results from each other, so an idle machine seldom has to ask.
-		{name: fleet.Results, maxEntries: 20_000, maxBytes: 16 << 20, quiet: 6 * time.Hour},
-	}}
+	o := &Outbox{}
 	log := cmp.Or(cfg.Log, slog.New(slog.DiscardHandler)).With("part", "outbox")
 	times := &timeline{clock: c}
-	for _, l := range o.lanes {
+	for _, bounds := range cfg.Lanes {
+		l := &lane{name: bounds.Name, maxEntries: bounds.MaxEntries, maxBytes: bounds.MaxBytes, quiet: bounds.Quiet}
+		o.lanes = append(o.lanes, l)
 		l.dir, l.times, l.log = filepath.Join(cfg.Dir, string(l.name)), times, log.With("lane", l.name)
 		l.load()
 	}

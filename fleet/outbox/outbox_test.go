@@ -105,7 +105,7 @@ func (m *machine) boot() {
 }
 
 func (m *machine) start() {
-	m.Outbox = open(Config{Dir: m.dir}, clock{
+	m.Outbox = open(Config{Dir: m.dir, Lanes: lanes()}, clock{
 		bootID: m.boots, uptime: func() time.Duration { return time.Since(m.booted) },
 		now: func() time.Time { return time.Now().Add(m.skew) },
 	})
@@ -432,4 +432,15 @@ func FuzzParse(f *testing.F) {
 			t.Errorf("read %q as %q", b[:size], again)
 		}
 	})
+}
+
+// lanes have the bounds that the features give them.
+func lanes() []Lane {
+	return []Lane{
+		{Name: fleet.Samples, MaxEntries: 7 * 24 * 60, MaxBytes: 32 << 20},
+		{Name: fleet.Inventory, MaxEntries: 1, MaxBytes: MaxEntry},
+		{Name: fleet.Packages, MaxEntries: 1, MaxBytes: MaxEntry},
+		{Name: fleet.Events, MaxEntries: 20_000, MaxBytes: 8 << 20},
+		{Name: fleet.Results, MaxEntries: 20_000, MaxBytes: 16 << 20, Quiet: 6 * time.Hour},
+	}
 }

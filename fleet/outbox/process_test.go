@@ -21,7 +21,7 @@ import (
 func TestKilledProcessLosesNothingThatItPut(t *testing.T) {
 	const variable, size = "WARREN_TEST_OUTBOX", 3000
 	if dir := os.Getenv(variable); dir != "" {
-		o := Open(Config{Dir: dir})
+		o := Open(Config{Dir: dir, Lanes: lanes()})
 		for i, body := range numbered(2000, size) {
 			must(t, o.Put(fleet.Samples, []byte(body)))
 			fmt.Println(i + 1)
@@ -42,7 +42,7 @@ func TestKilledProcessLosesNothingThatItPut(t *testing.T) {
 		}
 	}
 	_ = child.Wait() // it was killed
-	c, samples := &fakeController{}, Open(Config{Dir: dir}).lanes[0]
+	c, samples := &fakeController{}, Open(Config{Dir: dir, Lanes: lanes()}).lanes[0]
 	for more := true; more; {
 		more, err = samples.sendNext(t.Context(), c)
 		must(t, err)
@@ -76,7 +76,7 @@ func TestIdleMachineSendsUnder2kBAMinute(t *testing.T) {
 		return meteredConn{c, &sent}, err
 	}}
 	defer transport.CloseIdleConnections()
-	client, o := fleetv1connect.NewDeliveryServiceClient(&http.Client{Transport: transport}, server.URL), Open(Config{Dir: t.TempDir()})
+	client, o := fleetv1connect.NewDeliveryServiceClient(&http.Client{Transport: transport}, server.URL), Open(Config{Dir: t.TempDir(), Lanes: lanes()})
 	for minute, body := range numbered(minutes, 250) {
 		must(t, o.Put(fleet.Samples, []byte(body)))
 		for _, l := range o.lanes {

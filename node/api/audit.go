@@ -12,6 +12,7 @@ import (
 	"warren/mesh/identity"
 	"warren/node/client"
 	"warren/node/fault"
+	"warren/node/host"
 )
 
 // Audit is this machine's part in the audit log.
@@ -34,7 +35,7 @@ type Way struct {
 // askFor bounds one question to one controller.
 const askFor = 10 * time.Second
 
-type auditService struct{ *Local }
+type auditService struct{ joined host.Joined[Member] }
 
 // anyway asks one controller after the other until one answers. A refusal is
 // an answer; a connection that is cut, by one that just lost its right say, is
@@ -60,12 +61,12 @@ func (s auditService) List(ctx context.Context, req *warrenv1.ListAuditRequest) 
 	if err != nil {
 		return nil, err
 	}
-	if _, _, err := m.admin(ctx); err != nil {
+	if _, _, err := m.Caller.Admin(ctx); err != nil {
 		return nil, err
 	}
 	var out *warrenv1.ListAuditResponse
 	err = m.Audit.anyway(ctx, func(ctx context.Context, w Way) error {
-		out = &warrenv1.ListAuditResponse{Controller: m.nameOf(w.Node)}
+		out = &warrenv1.ListAuditResponse{Controller: m.Devices.NameOf(w.Node)}
 		ask := &warrenv1.RecordsRequest{Since: req.GetSince(), Count: req.GetLimit(), Newest: true}
 		c, err := fetch(ctx, w, ask, m.log().Mesh())
 		if err != nil {
@@ -116,13 +117,6 @@ func fetch(ctx context.Context, w Way, ask *warrenv1.RecordsRequest, mesh identi
 	}
 }
 
-func (m *Member) nameOf(id identity.NodeID) string {
-	if d, ok := m.log().Device(id); ok {
-		return d.Name
-	}
-	return "node " + id.Short()
-}
-
 // Verify implements AuditService: it compares a controller's whole log with
 // what this machine holds, and with what the other controllers vouch for.
 func (s auditService) Verify(ctx context.Context, _ *warrenv1.VerifyAuditRequest) (*warrenv1.VerifyAuditResponse, error) {
@@ -130,11 +124,11 @@ func (s auditService) Verify(ctx context.Context, _ *warrenv1.VerifyAuditRequest
 	if err != nil {
 		return nil, err
 	}
-	if _, _, err := m.admin(ctx); err != nil {
+	if _, _, err := m.Caller.Admin(ctx); err != nil {
 		return nil, err
 	}
 	now := m.View.Now()
-	held := audit.Held{Mesh: now.Log.Mesh(), Log: now.Log, Revision: now.Revision, Name: m.nameOf}
+	held := audit.Held{Mesh: now.Log.Mesh(), Log: now.Log, Revision: now.Revision, Name: m.Devices.NameOf}
 	var out *warrenv1.VerifyAuditResponse
 	err = m.Audit.anyway(ctx, func(ctx context.Context, w Way) error {
 		c, err := fetch(ctx, w, &warrenv1.RecordsRequest{Leaves: true}, held.Mesh)
@@ -173,12 +167,12 @@ func (m *Member) gather(ctx context.Context, asked identity.NodeID) {
 
 func (m *Member) report(w Way, c audit.Copy, found audit.Report) *warrenv1.VerifyAuditResponse {
 	out := &warrenv1.VerifyAuditResponse{
-		Controller: m.nameOf(w.Node), Size: found.Size, Root: found.Root[:], HashesOnly: c.First,
+		Controller: m.Devices.NameOf(w.Node), Size: found.Size, Root: found.Root[:], HashesOnly: c.First,
 		Checkpoints: uint32(found.Checkpoints), Devices: uint32(found.Devices), Notes: uint64(found.Notes), //nolint:gosec // counts
 		Entries: uint64(found.Entries), //nolint:gosec // a count
 	}
 	for _, id := range found.Vouchers {
-		out.Vouchers = append(out.Vouchers, m.nameOf(id))
+		out.Vouchers = append(out.Vouchers, m.Devices.NameOf(id))
 	}
 	for _, f := range found.Findings {
 		out.Findings = append(out.Findings, &warrenv1.AuditFinding{First: f.First, Last: f.Last, Text: f.Text})
@@ -186,7 +180,7 @@ func (m *Member) report(w Way, c audit.Copy, found audit.Report) *warrenv1.Verif
 	for _, k := range m.Audit.Witness.Contradictions() {
 		first, last := min(k.Held.Size, k.Told.Size), max(k.Held.Size, k.Told.Size)
 		out.Findings = append(out.Findings, &warrenv1.AuditFinding{
-			First: first - 1, Last: last - 1, Text: Contradicts(k, m.nameOf),
+			First: first - 1, Last: last - 1, Text: Contradicts(k, m.Devices.NameOf),
 		})
 	}
 	return out

@@ -14,7 +14,9 @@ import (
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/api/warren/v1/warrenv1connect"
+	"warren/node/caller"
 	"warren/node/fault"
+	"warren/node/host"
 	"warren/node/problem"
 )
 
@@ -26,17 +28,17 @@ type Console interface {
 	Problems() []problem.Problem
 }
 
-type consoleService struct{ *Local }
+type consoleService struct{ local *Local }
 
 // Enter implements ConsoleService.
 func (s consoleService) Enter(ctx context.Context, _ *warrenv1.EnterRequest) (*warrenv1.EnterResponse, error) {
-	if s.Console == nil {
+	if s.local.Console == nil {
 		return nil, fault.New(fault.Unavailable, "this node serves no console").Try("warren up --console localhost:7780")
 	}
-	if err := s.stillTrusted(); err != nil {
+	if err := s.local.stillTrusted(); err != nil {
 		return nil, err
 	}
-	url, expires, err := s.Console.Enter(callerOf(ctx))
+	url, expires, err := s.local.Console.Enter(caller.UID(ctx))
 	if err != nil {
 		return nil, err
 	}
@@ -45,14 +47,14 @@ func (s consoleService) Enter(ctx context.Context, _ *warrenv1.EnterRequest) (*w
 
 // Whoami implements ConsoleService.
 func (s consoleService) Whoami(ctx context.Context, _ *warrenv1.WhoamiRequest) (*warrenv1.WhoamiResponse, error) {
-	own := s.Membership()
+	own := s.local.Membership()
 	out := &warrenv1.WhoamiResponse{
-		Mesh: own.MeshName, Name: own.Name, Role: own.Role, Version: s.Version, Founded: !s.Founding(),
+		Mesh: own.MeshName, Name: own.Name, Role: own.Role, Version: s.local.Version, Founded: !s.local.Founding(),
 	}
-	if s.Founding() {
-		out.Suggested = s.Suggested
+	if s.local.Founding() {
+		out.Suggested = s.local.Suggested
 	}
-	m := s.Joined.Load()
+	m := s.local.Joined.Load()
 	if m == nil {
 		return out, nil
 	}
@@ -64,7 +66,7 @@ func (s consoleService) Whoami(ctx context.Context, _ *warrenv1.WhoamiRequest) (
 				out.Ownership = "owner"
 			}
 		}
-		if t, _, err := m.person(ctx); err == nil {
+		if t, _, err := m.Caller.Person(ctx); err == nil {
 			out.Technician, out.Admin = t.Name, t.Admin
 		}
 	}
@@ -107,12 +109,33 @@ func (l *Local) stillTrusted() error {
 	return nil
 }
 
+// Sessions opens sessions for pages, once this machine is a member.
+func (l *Local) Sessions() (host.Opener, error) {
+	if _, err := l.joined(); err != nil {
+		return nil, err
+	}
+	if opener := l.Features.Opener(); opener != nil {
+		return opener, nil
+	}
+	return nil, fault.New(fault.Unavailable, "this node was built without sessions")
+}
+
+// IsHost reports whether word names an adopted host.
+func (l *Local) IsHost(word string) bool {
+	m, err := l.joined()
+	if err != nil {
+		return false
+	}
+	h, _ := m.Devices.Host(word)
+	return h != nil
+}
+
 // Procedures are the paths of what a page may call: all that the local socket
 // has but what lets pages in, and what browsers cannot speak.
 func (l *Local) Procedures() []string {
 	var out []string
-	for _, s := range l.services() {
-		out = append(out, methods(s.path)...)
+	for _, r := range l.routes() {
+		out = append(out, methods(r.Path)...)
 	}
 	return slices.DeleteFunc(out, func(p string) bool { return p == warrenv1connect.ConsoleServiceEnterProcedure })
 }
@@ -146,16 +169,16 @@ func (l *Local) Beginning() (procedures []string, h http.Handler) {
 	return append(methods(path), warrenv1connect.ConsoleServiceWhoamiProcedure), mux
 }
 
-type foundService struct{ *Local }
+type foundService struct{ local *Local }
 
 // Found implements FoundService.
 func (s foundService) Found(ctx context.Context, req *warrenv1.FoundRequest) (*warrenv1.FoundResponse, error) {
-	if !s.Founding() {
+	if !s.local.Founding() {
 		return nil, fault.New(fault.NotFound, "this machine is already in a mesh")
 	}
 	name := req.GetNode()
 	if name == "" {
-		name = s.Suggested
+		name = s.local.Suggested
 	}
-	return s.Local.Found(callerOf(ctx), req.GetMesh(), name)
+	return s.local.Found(caller.UID(ctx), req.GetMesh(), name)
 }

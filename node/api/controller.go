@@ -15,19 +15,20 @@ import (
 	"warren/consensus/trust"
 	"warren/mesh/identity"
 	"warren/node/fault"
+	"warren/node/host"
 	"warren/node/peertls"
 	"warren/node/proposer"
 	"warren/node/view"
 )
 
 // ControllerServer serves members on the node port of a controller.
-func ControllerServer(s ClusterService, w WitnessService, monitoring http.Handler) *http.Server {
+func ControllerServer(s ClusterService, w WitnessService, features http.Handler) *http.Server {
 	mux := http.NewServeMux()
-	mux.Handle("/", monitoring)
-	opts := far(maxLocal)
+	mux.Handle("/", features)
+	opts := host.PeerOptions(maxLocal)
 	mux.Handle(warrenv1connect.NewControllerServiceHandler(s.ControllerService, opts...))
 	mux.Handle(warrenv1connect.NewCouncilServiceHandler(s, opts...))
-	mux.Handle(warrenv1connect.NewWitnessServiceHandler(w, far(maxNotes)...))
+	mux.Handle(warrenv1connect.NewWitnessServiceHandler(w, host.PeerOptions(maxNotes)...))
 	return peertls.Server(mux, peertls.PeerContext)
 }
 
@@ -35,7 +36,7 @@ func ControllerServer(s ClusterService, w WitnessService, monitoring http.Handle
 func EnrolServer(server warrenv1connect.EnrolServiceHandler) *http.Server {
 	const maxClaim = 256 << 10
 	mux := http.NewServeMux()
-	mux.Handle(warrenv1connect.NewEnrolServiceHandler(server, far(maxClaim)...))
+	mux.Handle(warrenv1connect.NewEnrolServiceHandler(server, host.PeerOptions(maxClaim)...))
 	return peertls.Server(mux, peertls.PeerContext)
 }
 

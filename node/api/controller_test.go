@@ -32,9 +32,9 @@ import (
 	"warren/node/proposer"
 )
 
-// controller is a world whose hub serves members on a real node port, with a
+// leader is a world whose hub serves members on a real node port, with a
 // real store of one voter.
-type controller struct {
+type leader struct {
 	*world
 	service ControllerService
 	witness WitnessService
@@ -42,10 +42,10 @@ type controller struct {
 	spread  chan *warrenv1.Statement // what was told on
 }
 
-func newController(t *testing.T) *controller {
+func newController(t *testing.T) *leader {
 	t.Helper()
-	c := &controller{world: newWorld(t), spread: make(chan *warrenv1.Statement, 16)}
-	key, err := c.home.NodeKey()
+	c := &leader{world: newWorld(t), spread: make(chan *warrenv1.Statement, 16)}
+	key, err := c.Home.NodeKey()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -71,12 +71,12 @@ func newController(t *testing.T) *controller {
 		Remote: proposer.Remote{Key: key, Controllers: func() []proposer.Controller { return nil }}, IsController: func() bool { return true },
 	}
 	c.service = ControllerService{
-		Self: key.ID(), View: c.view, Proposer: cluster, Rates: NewRates(),
+		Self: key.ID(), View: c.View, Proposer: cluster, Rates: NewRates(),
 		Spread: func(s *warrenv1.Statement) { c.spread <- s },
 		Enter:  func(context.Context, any, func(*trust.Log) bool) error { return nil },
 	}
 	c.witness = WitnessService{
-		View: c.view, Replica: ordered{cluster}, Witness: audit.NewWitness(c.log().Mesh(), c.log().IsController), Key: key,
+		View: c.View, Replica: ordered{cluster}, Witness: audit.NewWitness(c.Log().Mesh(), c.Log().IsController), Key: key,
 		Caller: Caller, Rates: NewRates(),
 	}
 	ctx, cancel := context.WithCancel(context.Background())
@@ -88,7 +88,7 @@ func newController(t *testing.T) *controller {
 	})
 	t.Cleanup(func() { cancel(); wg.Wait() })
 
-	founding, err := command.New(&warrenv1.MeshFounded{Entries: c.log().Entries(0), Policy: c.view.Now().PolicyText})
+	founding, err := command.New(&warrenv1.MeshFounded{Entries: c.Log().Entries(0), Policy: c.View.Now().PolicyText})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -99,11 +99,11 @@ func newController(t *testing.T) *controller {
 	return c
 }
 
-func (c *controller) patient() context.Context { return waittest.Context(c.t) }
+func (c *leader) patient() context.Context { return waittest.Context(c.t) }
 
 // as is a client that holds the key of a machine.
-func (c *controller) as(key identity.NodeKey) *client.Controller {
-	hub, err := c.home.NodeKey()
+func (c *leader) as(key identity.NodeKey) *client.Controller {
+	hub, err := c.Home.NodeKey()
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -112,7 +112,7 @@ func (c *controller) as(key identity.NodeKey) *client.Controller {
 	return out
 }
 
-func (c *controller) propose(key identity.NodeKey, body proto.Message) error {
+func (c *leader) propose(key identity.NodeKey, body proto.Message) error {
 	c.t.Helper()
 	cmd, err := command.New(body)
 	if err != nil {
@@ -126,29 +126,29 @@ func (c *controller) propose(key identity.NodeKey, body proto.Message) error {
 	return err
 }
 
-func (c *controller) invitation() *warrenv1.InviteMade {
+func (c *leader) invitation() *warrenv1.InviteMade {
 	c.t.Helper()
 	secret, err := invite.NewSecret(rand.Reader)
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	id, log := make([]byte, 8), c.log()
+	id, log := make([]byte, 8), c.Log()
 	_, _ = rand.Read(id)
 	mesh, head, now := log.Mesh(), log.Entries(0), time.Now().Unix()
 	hash := identity.HashOf(head[3])
 	s, err := invite.Sign(&warrenv1.Invite{
 		Mesh: mesh[:], Id: id, Key: invite.Key(secret).Public().(ed25519.PublicKey), Role: "device", Uses: 1, Approval: true,
 		Ownership: warrenv1.Ownership_OWNERSHIP_MANAGED, NotBefore: now, NotAfter: now + 3600, Head: hash[:], HeadSequence: 3, Inviter: enrol.Owner,
-	}, c.owner)
+	}, c.Owner)
 	if err != nil {
 		c.t.Fatal(err)
 	}
 	return &warrenv1.InviteMade{Invite: s}
 }
 
-func (c *controller) revocation(id identity.NodeID, key ed25519.PrivateKey) *warrenv1.Revoked {
+func (c *leader) revocation(id identity.NodeID, key ed25519.PrivateKey) *warrenv1.Revoked {
 	c.t.Helper()
-	s, err := trust.SignRevocation(c.log().Mesh(), warrenv1.RevocationKind_REVOCATION_KIND_NODE, id[:], "test", time.Now(), key)
+	s, err := trust.SignRevocation(c.Log().Mesh(), warrenv1.RevocationKind_REVOCATION_KIND_NODE, id[:], "test", time.Now(), key)
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -158,14 +158,14 @@ func (c *controller) revocation(id identity.NodeID, key ed25519.PrivateKey) *war
 func TestWhoMayOrder(t *testing.T) {
 	t.Parallel()
 	c := newController(t)
-	hub, err := c.home.NodeKey()
+	hub, err := c.Home.NodeKey()
 	if err != nil {
 		t.Fatal(err)
 	}
-	cam, box := c.device("cam", "cam"), c.device("box", "box")
-	gone := c.device("gone", "gone")
-	c.revokeNode(gone)
-	camKey := c.node("cam")
+	cam, box := c.Device("cam", "cam"), c.Device("box", "box")
+	gone := c.Device("gone", "gone")
+	c.RevokeNode(gone)
+	camKey := c.Node("cam")
 	for name, tt := range map[string]struct {
 		key    identity.NodeKey
 		body   proto.Message
@@ -173,13 +173,13 @@ func TestWhoMayOrder(t *testing.T) {
 	}{
 		"the controller's technician":        {hub, c.invitation(), ""},
 		"a plain machine":                    {camKey, c.invitation(), "no-technician"},
-		"a stranger":                         {c.node("stranger"), c.invitation(), "no-member"},
-		"a revoked machine":                  {c.node("gone"), c.invitation(), "revoked"},
-		"a founding":                         {hub, &warrenv1.MeshFounded{Entries: c.log().Entries(0)}, "-"},
+		"a stranger":                         {c.Node("stranger"), c.invitation(), "no-member"},
+		"a revoked machine":                  {c.Node("gone"), c.invitation(), "revoked"},
+		"a founding":                         {hub, &warrenv1.MeshFounded{Entries: c.Log().Entries(0)}, "-"},
 		"a claim":                            {hub, &warrenv1.InviteClaimed{Claim: &warrenv1.Statement{}}, "-"},
-		"another's farewell":                 {camKey, c.revocation(box.ID, c.node("box").Signer()), "no-technician"},
-		"a farewell that another signed":     {camKey, c.revocation(cam.ID, c.node("box").Signer()), "no-technician"},
-		"an admin's word by a plain machine": {camKey, c.revocation(box.ID, c.owner), "no-technician"},
+		"another's farewell":                 {camKey, c.revocation(box.ID, c.Node("box").Signer()), "no-technician"},
+		"a farewell that another signed":     {camKey, c.revocation(cam.ID, c.Node("box").Signer()), "no-technician"},
+		"an admin's word by a plain machine": {camKey, c.revocation(box.ID, c.Owner), "no-technician"},
 	} {
 		err := c.propose(tt.key, tt.body)
 		switch f := fault.Of(err); {
@@ -204,11 +204,11 @@ func TestWhoMayOrder(t *testing.T) {
 func TestWhoMayReadTheLedger(t *testing.T) {
 	t.Parallel()
 	c := newController(t)
-	hub, err := c.home.NodeKey()
+	hub, err := c.Home.NodeKey()
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.device("cam", "cam")
+	c.Device("cam", "cam")
 	if err := c.propose(hub, c.invitation()); err != nil {
 		t.Fatal(err)
 	}
@@ -217,7 +217,7 @@ func TestWhoMayReadTheLedger(t *testing.T) {
 		t.Errorf("%v, %v", r, err)
 	}
 	for name, reason := range map[string]string{"cam": "no-technician", "stranger": "no-member"} {
-		_, err := c.as(c.node(name)).Ledger(c.patient(), &warrenv1.LedgerRequest{})
+		_, err := c.as(c.Node(name)).Ledger(c.patient(), &warrenv1.LedgerRequest{})
 		if fault.KindOf(err) != fault.Denied || fault.Of(err).Reason != reason {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -227,25 +227,25 @@ func TestWhoMayReadTheLedger(t *testing.T) {
 func TestAMemberStatesItsOwnEndpointsOnly(t *testing.T) {
 	t.Parallel()
 	c := newController(t)
-	cam, box := c.device("cam", "cam"), c.device("box", "box")
+	cam, box := c.Device("cam", "cam"), c.Device("box", "box")
 	at := []netip.AddrPort{netip.MustParseAddrPort("192.0.2.7:41820")}
 	var facts []*warrenv1.Statement
 	for _, name := range []string{"cam", "box"} {
-		s, err := identity.SignEndpoints(c.node(name), c.log().Mesh(), at, 1, time.Now())
+		s, err := identity.SignEndpoints(c.Node(name), c.Log().Mesh(), at, 1, time.Now())
 		if err != nil {
 			t.Fatal(err)
 		}
 		facts = append(facts, s)
 	}
 	for range 2 {
-		if _, err := c.as(c.node("cam")).Announce(c.patient(), &warrenv1.AnnounceRequest{Facts: facts}); err != nil {
+		if _, err := c.as(c.Node("cam")).Announce(c.patient(), &warrenv1.AnnounceRequest{Facts: facts}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if e, ok := c.view.Facts().Endpoints(cam.ID); !ok || len(e.Addresses) != 1 {
+	if e, ok := c.View.Facts().Endpoints(cam.ID); !ok || len(e.Addresses) != 1 {
 		t.Errorf("its own: %v, %v", e, ok)
 	}
-	if _, ok := c.view.Facts().Endpoints(box.ID); ok {
+	if _, ok := c.View.Facts().Endpoints(box.ID); ok {
 		t.Error("it spoke for another")
 	}
 	// Members that follow another controller hear of it too, once.
@@ -257,8 +257,8 @@ func TestAMemberStatesItsOwnEndpointsOnly(t *testing.T) {
 func TestFollowTellsWhatIsNewAndARevokedMachineOnlyThat(t *testing.T) {
 	t.Parallel()
 	c := newController(t)
-	cam := c.device("cam", "cam")
-	stream, err := c.as(c.node("cam")).Follow(c.patient(), &warrenv1.FollowRequest{})
+	cam := c.Device("cam", "cam")
+	stream, err := c.as(c.Node("cam")).Follow(c.patient(), &warrenv1.FollowRequest{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -270,15 +270,15 @@ func TestFollowTellsWhatIsNewAndARevokedMachineOnlyThat(t *testing.T) {
 		}
 		return stream.Msg()
 	}
-	if v := next(); len(v.GetEntries()) != int(c.log().Len()) || len(v.GetPolicy()) == 0 {
+	if v := next(); len(v.GetEntries()) != int(c.Log().Len()) || len(v.GetPolicy()) == 0 {
 		t.Errorf("at first: %d entries, %d bytes of policy", len(v.GetEntries()), len(v.GetPolicy()))
 	}
-	held := c.log().Len()
-	c.device("box", "box")
+	held := c.Log().Len()
+	c.Device("box", "box")
 	if v := next(); v.GetFromSequence() != held || len(v.GetEntries()) != 1 || len(v.GetPolicy()) != 0 {
 		t.Errorf("then: %d entries from %d, want one from %d", len(v.GetEntries()), v.GetFromSequence(), held)
 	}
-	c.revokeNode(cam)
+	c.RevokeNode(cam)
 	v := next()
 	if len(v.GetRevocations()) != 1 || len(v.GetEntries()) != 0 || len(v.GetFacts()) != 0 || len(v.GetPolicy()) != 0 {
 		t.Errorf("the last word: %v", v)
@@ -289,7 +289,7 @@ func TestFollowTellsWhatIsNewAndARevokedMachineOnlyThat(t *testing.T) {
 
 	// Who comes back later is told as well, and a stranger nothing.
 	for name, want := range map[string]int{"cam": 1, "stranger": 0} {
-		stream, err := c.as(c.node(name)).Follow(c.patient(), &warrenv1.FollowRequest{})
+		stream, err := c.as(c.Node(name)).Follow(c.patient(), &warrenv1.FollowRequest{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -311,11 +311,11 @@ func TestFollowTellsWhatIsNewAndARevokedMachineOnlyThat(t *testing.T) {
 func TestAControllerStatesItsOwnFormatOnly(t *testing.T) {
 	t.Parallel()
 	c := newController(t)
-	other := c.device("cam", "cam").ID
-	if _, err := c.view.Merge(&warrenv1.View{FromSequence: c.log().Len(), Controller: other[:]}); err != nil {
+	other := c.Device("cam", "cam").ID
+	if _, err := c.View.Merge(&warrenv1.View{FromSequence: c.Log().Len(), Controller: other[:]}); err != nil {
 		t.Fatal(err)
 	}
-	stream, err := c.as(c.node("cam")).Follow(c.patient(), &warrenv1.FollowRequest{})
+	stream, err := c.as(c.Node("cam")).Follow(c.patient(), &warrenv1.FollowRequest{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -332,10 +332,10 @@ func TestAControllerStatesItsOwnFormatOnly(t *testing.T) {
 func TestWhoMovesIsToldWithoutTheRevoked(t *testing.T) {
 	t.Parallel()
 	c := newController(t)
-	c.revokeNode(c.device("gone", "gone"))
-	c.device("cam", "cam")
-	box := c.device("box", "box")
-	stream, err := c.as(c.node("cam")).Follow(c.patient(), &warrenv1.FollowRequest{})
+	c.RevokeNode(c.Device("gone", "gone"))
+	c.Device("cam", "cam")
+	box := c.Device("box", "box")
+	stream, err := c.as(c.Node("cam")).Follow(c.patient(), &warrenv1.FollowRequest{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -350,15 +350,15 @@ func TestWhoMovesIsToldWithoutTheRevoked(t *testing.T) {
 		}
 	}
 	next(0, 1)
-	s, err := identity.SignEndpoints(c.node("box"), c.log().Mesh(), []netip.AddrPort{netip.MustParseAddrPort("192.0.2.7:41820")}, 1, time.Now())
+	s, err := identity.SignEndpoints(c.Node("box"), c.Log().Mesh(), []netip.AddrPort{netip.MustParseAddrPort("192.0.2.7:41820")}, 1, time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.view.Facts().Merge(s); err != nil {
+	if _, err := c.View.Facts().Merge(s); err != nil {
 		t.Fatal(err)
 	}
 	next(1, 0)
-	c.revokeNode(box)
+	c.RevokeNode(box)
 	next(0, 2)
 }
 
@@ -367,24 +367,24 @@ func TestWhoMovesIsToldWithoutTheRevoked(t *testing.T) {
 func TestAMemberThatComesBackIsSentWhatItLacks(t *testing.T) {
 	t.Parallel()
 	c := newController(t)
-	c.device("cam", "cam")
-	c.device("box", "box")
+	c.Device("cam", "cam")
+	c.Device("box", "box")
 	endpoints := func(name string, counter uint64) *warrenv1.Statement {
 		at := []netip.AddrPort{netip.MustParseAddrPort("192.0.2.7:41820")}
-		s, err := identity.SignEndpoints(c.node(name), c.log().Mesh(), at, counter, time.Now())
+		s, err := identity.SignEndpoints(c.Node(name), c.Log().Mesh(), at, counter, time.Now())
 		if err != nil {
 			t.Fatal(err)
 		}
 		return s
 	}
 	state := func(s *warrenv1.Statement) {
-		if _, err := c.view.Facts().Merge(s); err != nil {
+		if _, err := c.View.Facts().Merge(s); err != nil {
 			t.Fatal(err)
 		}
 	}
 	state(endpoints("box", 1))
 	follow := func(digest []byte, own ...*warrenv1.Statement) (first int, next func() int) {
-		stream, err := c.as(c.node("cam")).Follow(c.patient(), &warrenv1.FollowRequest{FactsDigest: digest, Facts: own})
+		stream, err := c.as(c.Node("cam")).Follow(c.patient(), &warrenv1.FollowRequest{FactsDigest: digest, Facts: own})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -397,11 +397,11 @@ func TestAMemberThatComesBackIsSentWhatItLacks(t *testing.T) {
 		}
 		return next(), next
 	}
-	all := len(c.view.Facts().All())
+	all := len(c.View.Facts().All())
 	if n, _ := follow(nil); n != all {
 		t.Errorf("a member that says nothing of what it holds gets %d statements, want all %d", n, all)
 	}
-	held, _ := c.view.Facts().Digest()
+	held, _ := c.View.Facts().Digest()
 	n, next := follow(held[:])
 	if n != 0 {
 		t.Errorf("a member that holds everything gets %d statements", n)
@@ -415,8 +415,8 @@ func TestAMemberThatComesBackIsSentWhatItLacks(t *testing.T) {
 	}
 	// It has moved while it was away: that is news to the controller alone.
 	moved := endpoints("cam", 1)
-	own := mesh.NewDirectory(c.log().Mesh(), func(identity.NodeID) bool { return true })
-	for _, s := range append(c.view.Facts().All(), moved) {
+	own := mesh.NewDirectory(c.Log().Mesh(), func(identity.NodeID) bool { return true })
+	for _, s := range append(c.View.Facts().All(), moved) {
 		if _, err := own.Merge(s); err != nil {
 			t.Fatal(err)
 		}

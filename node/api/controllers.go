@@ -11,12 +11,15 @@ import (
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/trust"
 	"warren/mesh/identity"
+	"warren/node/caller"
 	"warren/node/fault"
+	"warren/node/host"
 	"warren/node/platform"
 	"warren/node/proposer"
+	"warren/node/records"
 )
 
-type controllersService struct{ *Local }
+type controllersService struct{ joined host.Joined[Member] }
 
 // listControllers lists the controllers as this machine knows them: who it follows
 // answers, and who answered in the overlay when it was asked last is up. Where
@@ -26,7 +29,7 @@ func (m *Member) listControllers(ctx context.Context) []*warrenv1.ListedControll
 	var out []*warrenv1.ListedController
 	reached := false
 	for _, c := range m.Controllers(ctx) {
-		last, _ := m.Presence.Last(c.ID)
+		last, _ := m.Peers.Last(c.ID)
 		up := c.Reachable || last.Online
 		reached = reached || up
 		name := c.ID.Short()
@@ -50,7 +53,7 @@ func (s controllersService) List(ctx context.Context, _ *warrenv1.ListController
 	if err != nil {
 		return nil, err
 	}
-	m.Presence.Look(ctx)
+	m.Peers.Look(ctx)
 	return &warrenv1.ListControllersResponse{Controllers: m.listControllers(ctx)}, nil
 }
 
@@ -71,10 +74,10 @@ func (s controllersService) Add(ctx context.Context, req *warrenv1.AddController
 	if err != nil {
 		return nil, err
 	}
-	if _, _, err := m.admin(ctx); err != nil {
+	if _, _, err := m.Caller.Admin(ctx); err != nil {
 		return nil, err
 	}
-	d, err := m.device(req.GetNode())
+	d, err := m.Devices.Live(req.GetNode())
 	if err != nil {
 		return nil, err
 	}
@@ -101,7 +104,7 @@ func (s controllersService) Add(ctx context.Context, req *warrenv1.AddController
 
 // await waits a little for this machine's view to show what was ordered.
 func (m *Member) await(ctx context.Context, shown func() bool) {
-	ctx, cancel := context.WithTimeout(ctx, settle)
+	ctx, cancel := context.WithTimeout(ctx, records.Settle)
 	defer cancel()
 	for {
 		watch := m.View.Watch()
@@ -122,11 +125,11 @@ func (s controllersService) Remove(ctx context.Context, req *warrenv1.RemoveCont
 	if err != nil {
 		return nil, err
 	}
-	_, key, err := m.admin(ctx)
+	_, key, err := m.Caller.Admin(ctx)
 	if err != nil {
 		return nil, err
 	}
-	d, err := m.device(req.GetNode())
+	d, err := m.Devices.Live(req.GetNode())
 	if err != nil {
 		return nil, err
 	}
@@ -163,7 +166,7 @@ func (s controllersService) Snapshot(ctx context.Context, _ *warrenv1.SnapshotRe
 	if err != nil {
 		return err
 	}
-	if uid := callerOf(ctx); uid != 0 && uid != platform.OwnUID() { // it holds the whole audit log
+	if uid := caller.UID(ctx); uid != 0 && uid != platform.OwnUID() { // it holds the whole audit log
 		return fault.New(fault.Denied, "only root and the user this node runs as can make a backup").Try("again as one of them")
 	}
 	part, stale, err := m.Backup(ctx)

@@ -13,6 +13,7 @@ import (
 	"warren/consensus/trust"
 	"warren/mesh/engine"
 	"warren/node/diagnostics"
+	"warren/node/presence"
 	"warren/node/problem"
 )
 
@@ -26,20 +27,20 @@ type Clock struct {
 }
 
 // diagnosticsService helps people find out what is wrong.
-type diagnosticsService struct{ *Local }
+type diagnosticsService struct{ local *Local }
 
 // Examine implements CareService.
 func (s diagnosticsService) Examine(ctx context.Context, _ *warrenv1.ExamineRequest) (*warrenv1.ExamineResponse, error) {
-	out := &warrenv1.ExamineResponse{Listen: s.Up.Listen, Loopback: s.Up.Loopback, Tun: s.Up.Tun, Public: s.Up.Public}
-	m := s.Joined.Load()
+	out := &warrenv1.ExamineResponse{Listen: s.local.Up.Listen, Loopback: s.local.Up.Loopback, Tun: s.local.Up.Tun, Public: s.local.Up.Public}
+	m := s.local.Joined.Load()
 	if m == nil {
-		_, err := s.joined()
+		_, err := s.local.joined()
 		out.Findings = append(out.Findings, findingOf("mesh", false, "", "%v", err))
 		return out, nil
 	}
 	clocks := m.Clocks(ctx)
 	out.Findings = append(out.Findings, m.udp(ctx, clocks), m.contact(clocks), clock(clocks), m.record(time.Now()), m.lawful())
-	for _, p := range s.problems(ctx) {
+	for _, p := range s.local.problems(ctx) {
 		switch p.Code {
 		case problem.DeviceOffline, problem.DevicesOffline, problem.DeviceNeverUp, problem.ControllerDown, problem.NoController:
 			// Status has how others are; contact says it of controllers.
@@ -65,7 +66,7 @@ func findingOf(check string, ok bool, hint, format string, args ...any) *warrenv
 func (m *Member) udp(ctx context.Context, clocks []Clock) *warrenv1.Finding {
 	log := m.log()
 	var reached, relayed, silent []string
-	for _, p := range m.Presence.Look(ctx) {
+	for _, p := range m.Peers.Look(ctx) {
 		if !log.IsController(p.ID) {
 			continue
 		}
@@ -76,7 +77,7 @@ func (m *Member) udp(ctx context.Context, clocks []Clock) *warrenv1.Finding {
 		case p.Pong.Kind == engine.KindMemberTLS:
 			relayed = append(relayed, d.Name)
 		default:
-			reached = append(reached, fmt.Sprintf("%s (%s, %.1f ms)", d.Name, p.Pong.Kind, milliseconds(p.Pong.RTT)))
+			reached = append(reached, fmt.Sprintf("%s (%s, %.1f ms)", d.Name, p.Pong.Kind, presence.Milliseconds(p.Pong.RTT)))
 		}
 	}
 	answers := func(name string) bool {
@@ -189,15 +190,15 @@ func (s diagnosticsService) Evidence(context.Context, *warrenv1.EvidenceRequest)
 	if err := pprof.Lookup("goroutine").WriteTo(&stacks, 1); err != nil {
 		return nil, fmt.Errorf("dump goroutines: %w", err)
 	}
-	hide := diagnostics.Of(s.Files)
+	hide := diagnostics.Of(s.local.Files)
 	return &warrenv1.EvidenceResponse{
-		Log: hide.Text(s.Lines()), Goroutines: hide.Text(stacks.String()), Started: s.Started.UnixMilli(),
+		Log: hide.Text(s.local.Lines()), Goroutines: hide.Text(stacks.String()), Started: s.local.Started.UnixMilli(),
 	}, nil
 }
 
 // Names implements CareService.
 func (s diagnosticsService) Names(context.Context, *warrenv1.NamesRequest) (*warrenv1.NamesResponse, error) {
-	m, err := s.joined()
+	m, err := s.local.joined()
 	if err != nil {
 		return nil, err
 	}

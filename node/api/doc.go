@@ -2,9 +2,9 @@
 // machine over the local socket, members over the node port when this machine
 // is a controller, and members inside the overlay.
 //
-//	local socket   NodeService, InviteService, PolicyService, SessionService ...
+//	local socket   NodeService, InviteService, PolicyService ..., and the features' routes
 //	node port      EnrolService (package enrol), ControllerService
-//	overlay        PeerService, NewsService
+//	overlay        NewsService
 //
 // One file answers for one resource. Who may call what is decided here, from
 // the credentials the connection proved: a local user's uid, or a node key.
@@ -13,6 +13,5 @@
 //
 // Promises: a read answers from this machine's own View and says what it does
 // not know; a write returns when the change is ordered and this machine has
-// it. It starts no goroutine that outlives a call, but for the first look at the
-// peers, which ends within seconds.
+// it. It starts no goroutine that outlives a call.
 package api

@@ -11,6 +11,7 @@ import (
 	"connectrpc.com/connect"
 	"golang.org/x/time/rate"
 
+	"warren/node/caller"
 	"warren/node/fault"
 )
 
@@ -57,7 +58,7 @@ func (e *Errors) Tell(ctx context.Context, call string, known bool, err error) e
 	if f.Kind == fault.Internal {
 		level = slog.LevelError
 	}
-	e.log.Log(ctx, level, "told an error", "id", f.ID, "call", call, "user", callerOf(ctx), "kind", f.Kind.String(), "err", f.Error())
+	e.log.Log(ctx, level, "told an error", "id", f.ID, "call", call, "user", caller.UID(ctx), "kind", f.Kind.String(), "err", f.Error())
 	return f
 }
 

@@ -12,38 +12,9 @@ import (
 
 	"warren/api/warren/v1/warrenv1connect"
 	"warren/node/fault"
-	"warren/session"
 )
 
 var anID = regexp.MustCompile(`"id":"([a-z2-7]{8})"`)
-
-// TestWhatEndedASession: a refusal is one, a display that has ended is none.
-func TestWhatEndedASession(t *testing.T) {
-	t.Parallel()
-	for _, test := range []struct {
-		err  error
-		want fault.Kind
-	}{
-		{&session.EndError{Reason: session.ReasonRevoked}, fault.Denied},
-		{&session.EndError{Reason: "the display has ended", Unavailable: true}, fault.Unavailable},
-		{session.ErrLost, fault.Unavailable},
-	} {
-		if got := fault.KindOf(endedBy(t.Context(), test.err)); got != test.want {
-			t.Errorf("%v is %v, want %v", test.err, got, test.want)
-		}
-	}
-	// What a person or the policy ended here is not opened again by itself.
-	for cause, want := range map[error]fault.Kind{
-		errEndedHere: fault.Denied, fault.New(fault.Denied, "device %q was revoked", "kiosk"): fault.Denied,
-		errViewerGone: fault.Unavailable, context.Canceled: fault.Unavailable,
-	} {
-		ctx, end := context.WithCancelCause(t.Context())
-		end(cause)
-		if got := fault.KindOf(endedBy(ctx, session.ErrLost)); got != want {
-			t.Errorf("%v is %v, want %v", cause, got, want)
-		}
-	}
-}
 
 // TestErrorsAreInTheLog asks for what is not there, and looks the id up.
 func TestErrorsAreInTheLog(t *testing.T) {

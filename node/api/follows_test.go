@@ -14,11 +14,11 @@ import (
 func TestTheOldestOfTooManyFollowsEnds(t *testing.T) {
 	t.Parallel()
 	c := newController(t)
-	c.device("cam", "cam")
-	c.device("box", "box")
+	c.Device("cam", "cam")
+	c.Device("box", "box")
 	follow := func(name string) (next func() error) {
 		t.Helper()
-		stream, err := c.as(c.node(name)).Follow(c.patient(), &warrenv1.FollowRequest{})
+		stream, err := c.as(c.Node(name)).Follow(c.patient(), &warrenv1.FollowRequest{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -43,7 +43,7 @@ func TestTheOldestOfTooManyFollowsEnds(t *testing.T) {
 	if fault.KindOf(err) != fault.Unavailable || !strings.Contains(err.Error(), "follows in 4 newer streams") {
 		t.Errorf("the oldest stream: %v", err)
 	}
-	c.device("tv", "tv")
+	c.Device("tv", "tv")
 	for i, next := range append(streams[1:], other) {
 		if err := next(); err != nil {
 			t.Errorf("stream %d of those that may live: %v", i+1, err)

@@ -15,9 +15,11 @@ import (
 	"warren/consensus/trust"
 	"warren/mesh/identity"
 	"warren/node/fault"
+	"warren/node/host"
+	"warren/node/records"
 )
 
-type inviteService struct{ *Local }
+type inviteService struct{ joined host.Joined[Member] }
 
 // Create implements InviteService.
 func (s inviteService) Create(ctx context.Context, req *warrenv1.CreateInviteRequest) (*warrenv1.CreateInviteResponse, error) {
@@ -25,17 +27,17 @@ func (s inviteService) Create(ctx context.Context, req *warrenv1.CreateInviteReq
 	if err != nil {
 		return nil, err
 	}
-	t, key, err := m.person(ctx)
+	t, key, err := m.Caller.Person(ctx)
 	if err != nil {
 		return nil, err
 	}
 	if err := checkInvite(req, t); err != nil {
 		return nil, err
 	}
-	if err := checkSpelling(m.log(), m.log(), req.GetSite()); err != nil {
+	if err := records.CheckSpelling(m.log(), m.log(), req.GetSite()); err != nil {
 		return nil, err
 	}
-	if err := checkNewGateway(m.log(), "the new one", invite.Invite{Role: req.GetRole(), Site: req.GetSite(), Customer: req.GetCustomer()}); err != nil {
+	if err := records.CheckNewGateway(m.log(), "the new one", invite.Invite{Role: req.GetRole(), Site: req.GetSite(), Customer: req.GetCustomer()}); err != nil {
 		return nil, err
 	}
 	public, endpoints := m.awaitControllerEndpoints(ctx)
@@ -67,7 +69,7 @@ func (s inviteService) Create(ctx context.Context, req *warrenv1.CreateInviteReq
 	if err != nil {
 		return nil, fault.New(fault.Invalid, "%w", err)
 	}
-	if _, err := m.propose(ctx, &warrenv1.InviteMade{Invite: stmt}); err != nil {
+	if _, err := m.Records.Propose(ctx, &warrenv1.InviteMade{Invite: stmt}); err != nil {
 		return nil, err
 	}
 	return &warrenv1.CreateInviteResponse{
@@ -148,7 +150,7 @@ func (m *Member) controllerEndpoints() (public string, out []invite.Endpoint) {
 // awaitControllerEndpoints waits a moment for the first: a controller that has just started
 // has not told yet where it is.
 func (m *Member) awaitControllerEndpoints(ctx context.Context) (public string, out []invite.Endpoint) {
-	ctx, cancel := context.WithTimeout(ctx, settle)
+	ctx, cancel := context.WithTimeout(ctx, records.Settle)
 	defer cancel()
 	for {
 		watch := m.View.Facts().Watch()
@@ -184,7 +186,7 @@ func (s inviteService) List(ctx context.Context, _ *warrenv1.ListInvitesRequest)
 	if err != nil {
 		return nil, err
 	}
-	if _, _, err := m.person(ctx); err != nil {
+	if _, _, err := m.Caller.Person(ctx); err != nil {
 		return nil, err
 	}
 	ledger, err := m.Proposer.Ledger(ctx)
@@ -236,7 +238,7 @@ func (s inviteService) Revoke(ctx context.Context, req *warrenv1.RevokeInviteReq
 	if err != nil {
 		return nil, err
 	}
-	_, key, err := m.admin(ctx)
+	_, key, err := m.Caller.Admin(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -267,6 +269,6 @@ func (s inviteService) Revoke(ctx context.Context, req *warrenv1.RevokeInviteReq
 	if err != nil {
 		return nil, err
 	}
-	_, err = m.propose(ctx, &warrenv1.Revoked{Revocation: stmt})
+	_, err = m.Records.Propose(ctx, &warrenv1.Revoked{Revocation: stmt})
 	return out, err
 }

@@ -10,43 +10,19 @@ import (
 	"connectrpc.com/connect"
 
 	"warren/api/warren/fleet/v1/fleetv1connect"
-	"warren/api/warren/gateway/v1/gatewayv1connect"
-	"warren/api/warren/job/v1/jobv1connect"
 	"warren/api/warren/v1/warrenv1connect"
+	"warren/node/caller"
 	"warren/node/client"
+	"warren/node/directory"
 	"warren/node/fault"
-	"warren/node/monitor"
+	"warren/node/host"
 	"warren/node/peertls"
 	"warren/node/platform"
+	"warren/node/records"
 )
 
 // maxLocal bounds one message of a local program.
 const maxLocal = 4 << 20
-
-type callerKey struct{}
-
-// nobody is the uid of a caller whose credentials the system did not give.
-const nobody = -1
-
-// callerOf is the local uid a request comes from.
-func callerOf(ctx context.Context) int {
-	if uid, ok := ctx.Value(callerKey{}).(int); ok {
-		return uid
-	}
-	return nobody
-}
-
-// As puts the local user uid into ctx as the caller. Whoever uses it has
-// proof of that.
-func As(ctx context.Context, uid int) context.Context {
-	return context.WithValue(ctx, callerKey{}, uid)
-}
-
-// service is one Connect service of the local API.
-type service struct {
-	path    string // "/warren.v1.NodeService/"
-	handler http.Handler
-}
 
 // options are those of every service of the local API. Nothing is compressed
 // on the way to a program of this machine.
@@ -57,71 +33,84 @@ func (l *Local) options() []connect.HandlerOption {
 	}
 }
 
-func (l *Local) services() []service {
+// routes are those of the kernel and of all features.
+func (l *Local) routes() []host.Route {
 	opts := l.options()
-	var out []service
-	add := func(path string, h http.Handler) { out = append(out, service{path, h}) }
-	for _, name := range passedOn() {
-		add("/"+name+"/", l.toController())
+	routes := []host.Route{
+		host.Service(warrenv1connect.NewNodeServiceHandler(nodeService{l}, opts...)),
+		host.Service(warrenv1connect.NewConsoleServiceHandler(consoleService{l}, opts...)),
+		host.Service(warrenv1connect.NewCareServiceHandler(diagnosticsService{l}, opts...)),
+		host.Service(warrenv1connect.NewInviteServiceHandler(inviteService{l.joined}, opts...)),
+		host.Service(warrenv1connect.NewPolicyServiceHandler(policyService{l.joined}, opts...)),
+		host.Service(warrenv1connect.NewMeaningServiceHandler(meaningService{l.joined}, opts...)),
+		host.Service(warrenv1connect.NewAuditServiceHandler(auditService{l.joined}, opts...)),
+		host.Service(warrenv1connect.NewControllersServiceHandler(controllersService{l.joined}, opts...)),
+		host.Service(fleetv1connect.NewDocumentServiceHandler(documentService{l.joined}, opts...)),
+		host.Service(warrenv1connect.NewRecordServiceHandler(records.Service{Joined: l.machines}, opts...)),
+		host.Service(fleetv1connect.NewSearchServiceHandler(directory.Service{Joined: l.devices}, opts...)),
 	}
-	add(warrenv1connect.NewNodeServiceHandler(nodeService{l}, opts...))
-	add(fleetv1connect.NewSearchServiceHandler(searchService{l}, opts...))
-	add(warrenv1connect.NewInviteServiceHandler(inviteService{l}, opts...))
-	add(gatewayv1connect.NewClientServiceHandler(clientService{l}, opts...))
-	add(warrenv1connect.NewPolicyServiceHandler(policyService{l}, opts...))
-	add(warrenv1connect.NewSessionServiceHandler(sessionService{l}, opts...))
-	add(gatewayv1connect.NewNameServiceHandler(nameService{l}, opts...))
-	add(jobv1connect.NewRunServiceHandler(runService{l}, opts...))
-	add(jobv1connect.NewJobServiceHandler(jobService{l}, opts...))
-	add(jobv1connect.NewPackageServiceHandler(packageService{l}, opts...))
-	add(jobv1connect.NewScriptServiceHandler(scriptService{l}, opts...))
-	add(jobv1connect.NewPatchServiceHandler(patchService{l}, opts...))
-	add(warrenv1connect.NewForwardServiceHandler(forwardService{l}, opts...))
-	add(gatewayv1connect.NewHostServiceHandler(hostService{l}, opts...))
-	add(fleetv1connect.NewLiveServiceHandler(liveService{l}, opts...))
-	add(warrenv1connect.NewTerminalServiceHandler(terminalService{l}, opts...))
-	add(warrenv1connect.NewUserServiceHandler(userService{l}, opts...))
-	add(gatewayv1connect.NewRoutingServiceHandler(routingService{l}, opts...))
-	add(warrenv1connect.NewAuditServiceHandler(auditService{l}, opts...))
-	add(warrenv1connect.NewMeaningServiceHandler(meaningService{l}, opts...))
-	add(warrenv1connect.NewCareServiceHandler(diagnosticsService{l}, opts...))
-	add(warrenv1connect.NewControllersServiceHandler(controllersService{l}, opts...))
-	add(warrenv1connect.NewConsoleServiceHandler(consoleService{l}, opts...))
-	add(fleetv1connect.NewReportServiceHandler(reportService{l}, opts...))
-	add(fleetv1connect.NewPostureServiceHandler(postureService{l}, opts...))
-	add(jobv1connect.NewWakeServiceHandler(wakeService{l}, opts...))
-	add(fleetv1connect.NewSharingServiceHandler(sharingService{l}, opts...))
-	add(gatewayv1connect.NewSiteServiceHandler(siteService{l}, opts...))
-	add(warrenv1connect.NewRecordServiceHandler(recordService{l}, opts...))
-	add(fleetv1connect.NewDocumentServiceHandler(documentService{l}, opts...))
-	add(fleetv1connect.NewSilenceServiceHandler(silenceService{l}, opts...))
-	return out
+	local := host.Local{Options: opts, Joined: func() error { _, err := l.joined(); return err }, Guard: l.guard}
+	for _, f := range l.Features {
+		if f.Local != nil {
+			routes = append(routes, f.Local(local)...)
+		}
+	}
+	return routes
+}
+
+func (l *Local) devices() (*directory.Devices, error) {
+	m, err := l.joined()
+	if err != nil {
+		return nil, err
+	}
+	return m.Devices, nil
+}
+
+func (l *Local) machines() (*records.Machines, error) {
+	m, err := l.joined()
+	if err != nil {
+		return nil, err
+	}
+	return &records.Machines{Editor: m.Records, Caller: m.Caller, Devices: m.Devices, MayBe: m.mayBe}, nil
 }
 
 // Services answers the local API for the caller of the request's context (see
-// As). Every local user may ask for the status; all else is for root, the user
+// caller.As). Every local user may ask for the status; all else is for root, the user
 // the node runs as, the technician who joined from here, and who joined a
 // machine of their own.
 func (l *Local) Services() http.Handler {
 	mux := http.NewServeMux()
-	for _, s := range l.services() {
-		mux.Handle(s.path, s.handler)
+	for _, r := range l.routes() {
+		if !r.Raw {
+			mux.Handle(r.Path, r.Handler)
+		}
 	}
-	for _, path := range monitor.PrometheusPaths() {
-		mux.Handle(path, l.toController())
-	}
-	mux.HandleFunc("GET /metrics", l.ownMetrics)
 	return l.known(mux)
+}
+
+// guard implements host.Local's Guard.
+func (l *Local) guard(ctx context.Context, path string, serve func() error) error {
+	if err := l.knows(caller.UID(ctx)); err != nil {
+		return l.Errors.Tell(ctx, path, false, err)
+	}
+	return l.Errors.Tell(ctx, path, true, serve())
 }
 
 // LocalServer serves the local socket.
 func LocalServer(l *Local) *http.Server {
-	return peertls.Server(fromHere(l.withStreams(l.Services())), func(ctx context.Context, c net.Conn) context.Context {
+	mux := http.NewServeMux()
+	mux.Handle("/", l.Services())
+	for _, r := range l.routes() {
+		if r.Raw {
+			mux.Handle(r.Path, r.Handler)
+		}
+	}
+	return peertls.Server(fromHere(mux), func(ctx context.Context, c net.Conn) context.Context {
 		uid, _, _, err := platform.PeerUID(c)
 		if err != nil {
-			uid = nobody
+			uid = caller.Nobody
 		}
-		return As(ctx, uid)
+		return caller.As(ctx, uid)
 	})
 }
 
@@ -150,7 +139,7 @@ func addressed(r *http.Request) bool {
 // known lets strangers among the local users ask for the status only.
 func (l *Local) known(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		err := l.knows(callerOf(r.Context()))
+		err := l.knows(caller.UID(r.Context()))
 		if err == nil || r.URL.Path == warrenv1connect.NodeServiceStatusProcedure {
 			next.ServeHTTP(w, r)
 			return
@@ -174,7 +163,7 @@ func (l *Local) Knows(uid int) bool { return l.knows(uid) == nil }
 func (l *Local) technicianUID() int {
 	t, err := l.Files.Technician()
 	if err != nil {
-		return nobody
+		return caller.Nobody
 	}
 	return t.UID
 }

@@ -14,6 +14,7 @@ import (
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/api/warren/v1/warrenv1connect"
+	"warren/node/caller"
 	"warren/node/client"
 	"warren/node/fault"
 	"warren/node/peertls"
@@ -23,7 +24,7 @@ import (
 
 // ask sends one request to the local server as a user, and gives the answer.
 func (w *world) ask(uid int, procedure string, edit ...func(*http.Request)) *httptest.ResponseRecorder {
-	r := httptest.NewRequest(http.MethodPost, procedure, strings.NewReader("{}")).WithContext(by(w.t.Context(), uid))
+	r := httptest.NewRequest(http.MethodPost, procedure, strings.NewReader("{}")).WithContext(caller.As(w.t.Context(), uid))
 	r.Host = client.SocketHost
 	r.Header.Set("Content-Type", "application/json")
 	for _, e := range edit {
@@ -47,7 +48,7 @@ func TestWhichLocalUsersMayAskWhat(t *testing.T) {
 		"the node's own": {os.Getuid(), true, os.Getuid() == 0},
 		"the technician": {technician, true, true},
 		"a stranger":     {stranger, false, false},
-		"nobody knows":   {nobody, false, false},
+		"nobody knows":   {caller.Nobody, false, false},
 	}
 	for name, u := range users {
 		t.Run(name, func(t *testing.T) {
@@ -71,7 +72,7 @@ func TestWhichLocalUsersMayAskWhat(t *testing.T) {
 		})
 	}
 	// Without a key nobody signs, and the technician is a stranger.
-	if err := os.Remove(w.home.Dir().TechnicianKey()); err != nil {
+	if err := os.Remove(w.Home.Dir().TechnicianKey()); err != nil {
 		t.Fatal(err)
 	}
 	if res := w.ask(0, warrenv1connect.InviteServiceListProcedure); !strings.Contains(res.Body.String(), "no technician works from this machine") {
@@ -89,21 +90,6 @@ func TestWhichLocalUsersMayAskWhat(t *testing.T) {
 	}
 	if res := w.ask(stranger+1, warrenv1connect.MeaningServiceRightsProcedure); res.Code != http.StatusForbidden {
 		t.Errorf("a stranger on an owner's machine: status %d", res.Code)
-	}
-}
-
-func TestStrangersGetNoPlainConnection(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	for _, path := range []string{client.StreamPath, client.AttachPath} {
-		res := w.ask(4712, path, func(r *http.Request) {
-			r.Body = http.NoBody
-			r.Header.Set("Upgrade", "warren")
-		})
-		err := fault.Unmarshal(res.Body.Bytes())
-		if fault.KindOf(err) != fault.Denied || !strings.Contains(err.Error(), "does not answer to user 4712") {
-			t.Errorf("%s: status %d, %v", path, res.Code, err)
-		}
 	}
 }
 
@@ -180,7 +166,7 @@ func TestLimits(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	mux := httptest.NewUnstartedServer(LocalServer(w.local).Handler)
-	mux.Config.ConnContext = func(ctx context.Context, _ net.Conn) context.Context { return by(ctx, 0) }
+	mux.Config.ConnContext = func(ctx context.Context, _ net.Conn) context.Context { return caller.As(ctx, 0) }
 	mux.Start()
 	defer mux.Close()
 	c := warrenv1connect.NewPolicyServiceClient(&http.Client{Transport: renamed{}}, mux.URL)

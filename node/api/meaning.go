@@ -16,13 +16,16 @@ import (
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/policy"
 	"warren/consensus/trust"
+	"warren/node/directory"
 	"warren/node/fault"
+	"warren/node/host"
 	dns "warren/node/names"
+	"warren/node/records"
 )
 
 // meaningService answers questions about policies, from what this machine
 // holds.
-type meaningService struct{ *Local }
+type meaningService struct{ joined host.Joined[Member] }
 
 // Explain implements MeaningService.
 func (s meaningService) Explain(_ context.Context, req *warrenv1.ExplainRequest) (*warrenv1.ExplainResponse, error) {
@@ -112,8 +115,8 @@ func (n names) unknown(s policy.Selector) error {
 func (n names) swapped(req *warrenv1.ExplainRequest) error {
 	person, isPerson := n.log.TechnicianByName(req.GetDst())
 	_, both := n.log.TechnicianByName(req.GetSrc())
-	machine, err := FindDevice(n.log, req.GetSrc())
-	if _, notMachine := FindDevice(n.log, req.GetDst()); !isPerson || both || err != nil || notMachine == nil {
+	machine, err := directory.Find(n.log, req.GetSrc())
+	if _, notMachine := directory.Find(n.log, req.GetDst()); !isPerson || both || err != nil || notMachine == nil {
 		return nil
 	}
 	return fault.New(fault.NotFound, "%s is a technician, and %s a machine: the technician comes first", person.Name, machine.Name).
@@ -148,7 +151,7 @@ func (n names) source(word string) (selector string, gone []string) {
 
 // target is source for what can only be a machine.
 func (n names) target(word string) (selector string, gone []string) {
-	d, err := FindDevice(n.log, word)
+	d, err := directory.Find(n.log, word)
 	if err != nil {
 		if word = strings.TrimSpace(word); strings.Contains(word, ".") {
 			word, _ = dns.Short(n.log, word)
@@ -183,27 +186,12 @@ func (s meaningService) Compare(_ context.Context, req *warrenv1.CompareRequest)
 	members, _ := policy.Members(now.Log, time.Now())
 	diff := policy.Compare(now.Policy, p, members)
 	out := &warrenv1.CompareResponse{
-		Allowed: changesOf(diff.Allowed), Denied: changesOf(diff.Denied),
+		Allowed: records.ChangesOf(diff.Allowed), Denied: records.ChangesOf(diff.Denied),
 		SameText: bytes.Equal(now.PolicyText, text),
 		Devices:  uint32(len(members.Devices)), //nolint:gosec // thousands
 	}
 	_, out.Revision = now.Log.Policy()
 	return out, nil
-}
-
-func changesOf(list []policy.Change) []*warrenv1.RightChange {
-	var out []*warrenv1.RightChange
-	for _, c := range list {
-		change := &warrenv1.RightChange{Who: c.Who, On: c.On, Users: c.Users, Except: c.Except, Later: c.Later}
-		for _, v := range c.Verbs {
-			change.Verbs = append(change.Verbs, string(v))
-		}
-		for _, p := range c.IP {
-			change.Ip = append(change.Ip, p.String())
-		}
-		out = append(out, change)
-	}
-	return out
 }
 
 // History implements MeaningService.

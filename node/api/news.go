@@ -5,6 +5,7 @@ import (
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/mesh/gossip"
+	"warren/node/caller"
 	"warren/node/fault"
 	"warren/node/view"
 )
@@ -34,7 +35,7 @@ func NewNewsService(v *view.Cache, absent func() []gossip.Absentee) NewsService 
 // Newer implements NewsService. A caller that is further, or holds another
 // history, gets revocations and facts only.
 func (s NewsService) Newer(ctx context.Context, req *warrenv1.NewerRequest) (*warrenv1.View, error) {
-	p, err := callingPeer(ctx)
+	p, err := caller.Peer(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -66,7 +67,7 @@ func (s NewsService) Newer(ctx context.Context, req *warrenv1.NewerRequest) (*wa
 
 // Absent implements NewsService.
 func (s NewsService) Absent(ctx context.Context, req *warrenv1.AbsentRequest) (*warrenv1.AbsentResponse, error) {
-	p, err := callingPeer(ctx)
+	p, err := caller.Peer(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -12,8 +12,8 @@ import (
 
 // lacks is the request of a machine that holds the log as it is now.
 func (w *world) lacks() *warrenv1.NewerRequest {
-	id, head, policy := w.log().Mesh(), w.log().Head(), w.view.Now().PolicyHash()
-	return &warrenv1.NewerRequest{Mesh: id[:], Entries: w.log().Len(), Head: head[:], Policy: policy[:]}
+	id, head, policy := w.Log().Mesh(), w.Log().Head(), w.View.Now().PolicyHash()
+	return &warrenv1.NewerRequest{Mesh: id[:], Entries: w.Log().Len(), Head: head[:], Policy: policy[:]}
 }
 
 func from(ctx context.Context, id identity.NodeID) context.Context {
@@ -23,14 +23,14 @@ func from(ctx context.Context, id identity.NodeID) context.Context {
 func TestNewerIsWhatThePeerLacks(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	s := NewNewsService(w.view, nil)
-	if _, err := w.view.Merge(&warrenv1.View{Voters: [][]byte{make([]byte, 16)}}); err != nil {
+	s := NewNewsService(w.View, nil)
+	if _, err := w.View.Merge(&warrenv1.View{Voters: [][]byte{make([]byte, 16)}}); err != nil {
 		t.Fatal(err)
 	}
 	early := w.lacks()
-	cam := w.device("cam", "cam")
-	box := w.device("box", "box")
-	w.revokeNode(box)
+	cam := w.Device("cam", "cam")
+	box := w.Device("box", "box")
+	w.RevokeNode(box)
 	ctx := from(t.Context(), cam.ID)
 
 	v, err := s.Newer(ctx, early)
@@ -70,8 +70,8 @@ func TestNewerIsWhatThePeerLacks(t *testing.T) {
 func TestNewerIsForPeersAndNotForEver(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	s := NewNewsService(w.view, nil)
-	cam, box := w.device("cam", "cam"), w.device("box", "box")
+	s := NewNewsService(w.View, nil)
+	cam, box := w.Device("cam", "cam"), w.Device("box", "box")
 	if _, err := s.Newer(t.Context(), w.lacks()); fault.KindOf(err) != fault.Denied {
 		t.Errorf("a caller without a name: %v", err)
 	}

@@ -12,9 +12,11 @@ import (
 	"warren/consensus/invite"
 	"warren/consensus/state"
 	"warren/mesh/identity"
+	"warren/node/directory"
 	"warren/node/enrol"
 	"warren/node/fault"
 	"warren/node/platform"
+	"warren/node/records"
 )
 
 // waiting is a claim that waits, verified by this machine.
@@ -83,7 +85,7 @@ func (s inviteService) Pending(ctx context.Context, _ *warrenv1.PendingRequest) 
 	if err != nil {
 		return nil, err
 	}
-	if _, _, err := m.person(ctx); err != nil {
+	if _, _, err := m.Caller.Person(ctx); err != nil {
 		return nil, err
 	}
 	list, err := m.waiting(ctx)
@@ -152,7 +154,7 @@ func (s inviteService) Approve(ctx context.Context, req *warrenv1.ApproveRequest
 	if err != nil {
 		return nil, err
 	}
-	_, key, err := m.admin(ctx)
+	_, key, err := m.Caller.Admin(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -169,16 +171,16 @@ func (s inviteService) Approve(ctx context.Context, req *warrenv1.ApproveRequest
 	const tries = 10
 	for range tries {
 		before := m.log()
-		if err := checkNewGateway(before, w.claim.Name, w.invite); err != nil {
+		if err := records.CheckNewGateway(before, w.claim.Name, w.invite); err != nil {
 			return nil, err
 		}
 		entries, err := enrol.Admit(before, w.invite, w.claim, key, time.Now())
 		if err != nil {
 			return nil, fault.New(fault.Conflict, "%q cannot join: %w", w.claim.Name, err).Try("warren reject %s, then join under another name", w.claim.Node.Short())
 		}
-		_, err = m.propose(ctx, &warrenv1.EntriesAppended{Entries: entries})
+		_, err = m.Records.Propose(ctx, &warrenv1.EntriesAppended{Entries: entries})
 		if errors.Is(err, state.ErrStale) {
-			if err := m.catchUp(ctx); err != nil {
+			if err := m.Records.CatchUp(ctx); err != nil {
 				return nil, err
 			}
 			continue
@@ -193,7 +195,7 @@ func (s inviteService) Approve(ctx context.Context, req *warrenv1.ApproveRequest
 			return nil, err
 		}
 		if d, ok := after.Device(w.claim.Node); ok {
-			out.Addresses = addresses(after, d)
+			out.Addresses = directory.Addresses(after, d)
 		}
 		if t, ok := after.Technician(w.claim.Technician); ok {
 			out.Person, out.Offer = t.Name, m.offer(t)
@@ -203,25 +205,13 @@ func (s inviteService) Approve(ctx context.Context, req *warrenv1.ApproveRequest
 	return nil, fault.New(fault.Unavailable, "too many changes at once").Try("again")
 }
 
-// catchUp waits a moment for the change that made ours stale.
-func (m *Member) catchUp(ctx context.Context) error {
-	select {
-	case <-m.View.Watch():
-		return nil
-	case <-time.After(200 * time.Millisecond):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
 // Reject implements InviteService.
 func (s inviteService) Reject(ctx context.Context, req *warrenv1.RejectRequest) (*warrenv1.RejectResponse, error) {
 	m, err := s.joined()
 	if err != nil {
 		return nil, err
 	}
-	_, key, err := m.admin(ctx)
+	_, key, err := m.Caller.Admin(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -233,7 +223,7 @@ func (s inviteService) Reject(ctx context.Context, req *warrenv1.RejectRequest) 
 	if err != nil {
 		return nil, err
 	}
-	if _, err := m.propose(ctx, &warrenv1.ClaimRejected{Rejection: stmt}); err != nil {
+	if _, err := m.Records.Propose(ctx, &warrenv1.ClaimRejected{Rejection: stmt}); err != nil {
 		return nil, err
 	}
 	return &warrenv1.RejectResponse{Id: w.claim.Node.String(), Name: w.claim.Name}, nil

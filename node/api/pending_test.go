@@ -1,7 +1,6 @@
 package api
 
 import (
-	"context"
 	"crypto/ed25519"
 	"crypto/rand"
 	"slices"
@@ -11,23 +10,14 @@ import (
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/invite"
 	"warren/mesh/identity/identitytest"
+	"warren/node/caller"
 	"warren/node/enrol"
 )
-
-// ledgerProposer is a Proposer with a ledger, whose commands come back later.
-type ledgerProposer struct {
-	fakeProposer
-	ledger *warrenv1.LedgerResponse
-}
-
-func (h ledgerProposer) Ledger(context.Context) (*warrenv1.LedgerResponse, error) {
-	return h.ledger, nil
-}
 
 func TestApprovalOffersWhatIsMissing(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	mesh, head, joiner, now := w.log().Mesh(), w.log().Head(), w.node("anna-pc"), time.Now()
+	mesh, head, joiner, now := w.Log().Mesh(), w.Log().Head(), w.Node("anna-pc"), time.Now()
 	secret, err := invite.NewSecret(rand.Reader)
 	if err != nil {
 		t.Fatal(err)
@@ -36,8 +26,8 @@ func TestApprovalOffersWhatIsMissing(t *testing.T) {
 	made, err := invite.Sign(&warrenv1.Invite{
 		Mesh: mesh[:], Id: id[:], Key: invite.Key(secret).Public().(ed25519.PublicKey), Role: invite.RoleTechnician, Uses: 1,
 		Ownership: warrenv1.Ownership_OWNERSHIP_MANAGED, Approval: true, NotBefore: now.Unix(), NotAfter: now.Add(time.Hour).Unix(),
-		Head: head[:], HeadSequence: w.log().Len() - 1, Inviter: enrol.Owner,
-	}, w.owner)
+		Head: head[:], HeadSequence: w.Log().Len() - 1, Inviter: enrol.Owner,
+	}, w.Owner)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -52,14 +42,12 @@ func TestApprovalOffersWhatIsMissing(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := w.member()
-	r.Proposer = ledgerProposer{fakeProposer{w}, &warrenv1.LedgerResponse{
+	w.Ledger = &warrenv1.LedgerResponse{
 		Invites: []*warrenv1.Statement{made},
 		Claims:  []*warrenv1.StoredClaim{{Claim: claim, State: warrenv1.ClaimState_CLAIM_STATE_PENDING, From: "192.0.2.1:7"}},
-	}}
-	w.local.Joined.Store(r)
+	}
 
-	s, ctx := inviteService{w.local}, by(t.Context(), 4711)
+	s, ctx := inviteService{w.local.joined}, caller.As(t.Context(), 4711)
 	list, err := s.Pending(ctx, &warrenv1.PendingRequest{})
 	if err != nil || len(list.GetPending()) != 1 {
 		t.Fatalf("%v waits, %v", list, err)

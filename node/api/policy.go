@@ -13,9 +13,10 @@ import (
 	"warren/consensus/trust"
 	"warren/mesh/identity"
 	"warren/node/fault"
+	"warren/node/host"
 )
 
-type policyService struct{ *Local }
+type policyService struct{ joined host.Joined[Member] }
 
 // Get implements PolicyService.
 func (s policyService) Get(context.Context, *warrenv1.GetPolicyRequest) (*warrenv1.GetPolicyResponse, error) {
@@ -50,7 +51,7 @@ func (s policyService) Apply(ctx context.Context, req *warrenv1.ApplyPolicyReque
 	}
 	_, revision := log.Policy()
 	out := &warrenv1.ApplyPolicyResponse{Revision: revision}
-	if t, _, err := m.person(ctx); err == nil && !p.Gives(t.Name, t.Admin) {
+	if t, _, err := m.Caller.Person(ctx); err == nil && !p.Gives(t.Name, t.Admin) {
 		if now := m.View.Now().Policy; now != nil && now.Gives(t.Name, t.Admin) {
 			out.Notes = append(out.Notes, "this policy takes away all access of "+t.Name+", who would sign it: no more terminals, screens or files on any machine")
 		}
@@ -64,7 +65,7 @@ func (s policyService) Apply(ctx context.Context, req *warrenv1.ApplyPolicyReque
 	if req.GetDryRun() {
 		return out, nil
 	}
-	_, key, err := m.admin(ctx)
+	_, key, err := m.Caller.Admin(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -79,7 +80,7 @@ func (s policyService) Apply(ctx context.Context, req *warrenv1.ApplyPolicyReque
 		if err != nil {
 			return nil, err
 		}
-		_, err = m.propose(ctx, &warrenv1.PolicyReplaced{Entry: entry, Policy: text, IfRevision: revision})
+		_, err = m.Records.Propose(ctx, &warrenv1.PolicyReplaced{Entry: entry, Policy: text, IfRevision: revision})
 		if err == nil {
 			out.Revision = revision + 1
 			return out, nil
@@ -87,7 +88,7 @@ func (s policyService) Apply(ctx context.Context, req *warrenv1.ApplyPolicyReque
 		if !errors.Is(err, state.ErrStale) {
 			return nil, err
 		}
-		if err := m.catchUp(ctx); err != nil {
+		if err := m.Records.CatchUp(ctx); err != nil {
 			return nil, err
 		}
 		if _, now := m.log().Policy(); now != revision {

@@ -10,8 +10,9 @@ import (
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/trust"
+	"warren/node/controller"
 	"warren/node/fault"
-	"warren/node/monitor"
+	"warren/node/presence"
 	"warren/node/problem"
 )
 
@@ -115,10 +116,10 @@ func (m *Member) advised(list []problem.Problem) []problem.Problem {
 // cutOff says that no other machine answers, where that tells more of this one
 // than of the others: then nobody knows how they are.
 func (m *Member) cutOff(ctx context.Context) []problem.Problem {
-	paths, heard := m.Presence.Look(ctx), m.heard()
+	paths, heard := m.Peers.Look(ctx), m.Peers.Heard()
 	asked := 0
 	for _, p := range paths {
-		if online, _ := presence(p, heard[p.ID]); online {
+		if online, _ := presence.Online(p, heard[p.ID]); online {
 			return nil
 		}
 		if p.Said.Code != fault.NotUp && !heard[p.ID].Asleep() {
@@ -188,17 +189,17 @@ const namedOffline = 10
 // peersDown says which machines this one should reach and does not. People shut
 // their laptops, so technicians' machines, private ones and sleeping desks are none of them.
 func (m *Member) peersDown(ctx context.Context) []problem.Problem {
-	log, heard := m.log(), m.heard()
+	log, heard := m.log(), m.Peers.Heard()
 	var out []problem.Problem
 	var names []string
-	paths := m.Presence.Look(ctx)
+	paths := m.Peers.Look(ctx)
 	for _, p := range paths {
 		d, ok := log.Device(p.ID)
-		online, since := presence(p, heard[p.ID])
+		online, since := presence.Online(p, heard[p.ID])
 		if !ok || online || log.IsController(p.ID) || d.Ownership == warrenv1.Ownership_OWNERSHIP_BYOD || d.Role() == trust.RoleTechnician {
 			continue
 		}
-		if heard[p.ID].Asleep() && !monitor.SleepingServer(d, heard[p.ID]) {
+		if heard[p.ID].Asleep() && !controller.SleepingServer(d, heard[p.ID]) {
 			continue
 		}
 		found := problem.Problem{

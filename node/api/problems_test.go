@@ -12,37 +12,31 @@ import (
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/trust"
+	"warren/mesh"
 	"warren/mesh/identity"
 	"warren/node/fault"
+	"warren/node/presence"
 	"warren/node/problem"
 )
 
-// saw makes a look at the peers whose answers are these, good for the test.
-func (w *world) saw(r *Member, paths ...Path) {
-	r.Presence.at, r.Presence.list = time.Now().Add(time.Hour), paths
-	for _, p := range paths {
-		r.Presence.last[p.ID] = p
-	}
-}
-
 func TestProblems(t *testing.T) {
 	t.Parallel()
-	up := func(d trust.Device) Path { return Path{ID: d.ID, Online: true} }
-	down := func(d trust.Device) Path {
-		return Path{ID: d.ID, Since: time.Now(), Said: fault.Said{Code: fault.NoPong}}
+	up := func(d trust.Device) presence.Path { return presence.Path{ID: d.ID, Online: true} }
+	down := func(d trust.Device) presence.Path {
+		return presence.Path{ID: d.ID, Since: time.Now(), Said: fault.Said{Code: fault.NoPong}}
 	}
 	roles := func(r ...string) func(*warrenv1.DeviceRecord) {
 		return func(d *warrenv1.DeviceRecord) { d.Roles = r }
 	}
 	private := func(d *warrenv1.DeviceRecord) { d.Ownership = warrenv1.Ownership_OWNERSHIP_BYOD }
 	w := newWorld(t)
-	kiosk, cam := w.device("kiosk-1", "kiosk"), w.device("cam-1", "cam")
-	laptop, anna := w.device("laptop", "laptop", private), w.device("anna-pc", "anna", roles("technician"))
-	second, third := w.device("ctl-2", "ctl-2", roles("controller")), w.device("ctl-3", "ctl-3", roles("controller"))
+	kiosk, cam := w.Device("kiosk-1", "kiosk"), w.Device("cam-1", "cam")
+	laptop, anna := w.Device("laptop", "laptop", private), w.Device("anna-pc", "anna", roles("technician"))
+	second, third := w.Device("ctl-2", "ctl-2", roles("controller")), w.Device("ctl-3", "ctl-3", roles("controller"))
 	for _, word := range []string{"ctl-2", "ctl-3"} {
-		w.add(&warrenv1.ControllerRecord{Key: w.node(word).Public()})
+		w.Add(&warrenv1.ControllerRecord{Key: w.Node(word).Public()})
 	}
-	hub, _ := w.log().DeviceByName("hub")
+	hub, _ := w.Log().DeviceByName("hub")
 	led := func(leader identity.NodeID, reachable ...identity.NodeID) func(context.Context) []Controller {
 		return func(context.Context) []Controller {
 			var out []Controller
@@ -56,60 +50,60 @@ func TestProblems(t *testing.T) {
 			return out
 		}
 	}
-	never := Path{ID: cam.ID, Said: fault.Said{Code: fault.NotUp}}
+	never := presence.Path{ID: cam.ID, Said: fault.Said{Code: fault.NotUp}}
 	if found := w.local.problems(t.Context()); !slices.ContainsFunc(found, func(p problem.Problem) bool {
-		return p.Code == problem.RecoveryKey && p.Severity == problem.Warning && strings.Contains(p.Hint, w.home.Dir().Recovery())
+		return p.Code == problem.RecoveryKey && p.Severity == problem.Warning && strings.Contains(p.Hint, w.Home.Dir().Recovery())
 	}) {
 		t.Errorf("the recovery key is on the machine that founded the mesh, and it says %v", found)
 	}
-	if err := os.Remove(w.home.Dir().Recovery()); err != nil {
+	if err := os.Remove(w.Home.Dir().Recovery()); err != nil {
 		t.Fatal(err)
 	}
 	tests := map[string]struct {
 		controllers func(context.Context) []Controller
-		paths       []Path
+		paths       []presence.Path
 		leader      string
 		want        []string
 	}{
 		"all is well": {
-			led(second.ID, hub.ID, second.ID, third.ID), []Path{up(kiosk), up(cam), up(laptop), up(anna), up(second), up(third)}, "ctl-2", nil,
+			led(second.ID, hub.ID, second.ID, third.ID), []presence.Path{up(kiosk), up(cam), up(laptop), up(anna), up(second), up(third)}, "ctl-2", nil,
 		},
 		"a device is dead": {
 			led(second.ID, hub.ID, second.ID, third.ID),
-			[]Path{down(kiosk), up(cam), up(second), up(third)},
+			[]presence.Path{down(kiosk), up(cam), up(second), up(third)},
 			"ctl-2",
 			[]string{"warning device-offline kiosk-1"},
 		},
 		"laptops are shut": {
-			led(second.ID, hub.ID, second.ID, third.ID), []Path{up(kiosk), down(laptop), down(anna), up(second), up(third)}, "ctl-2", nil,
+			led(second.ID, hub.ID, second.ID, third.ID), []presence.Path{up(kiosk), down(laptop), down(anna), up(second), up(third)}, "ctl-2", nil,
 		},
 		"one has never been up": {
 			led(second.ID, hub.ID, second.ID, third.ID),
-			[]Path{up(kiosk), never, up(second), up(third)},
+			[]presence.Path{up(kiosk), never, up(second), up(third)},
 			"ctl-2",
 			[]string{"info device-never-up cam-1"},
 		},
 		"one controller is down": {
 			led(second.ID, hub.ID, second.ID),
-			[]Path{up(kiosk), up(second), down(third)},
+			[]presence.Path{up(kiosk), up(second), down(third)},
 			"ctl-2",
 			[]string{"warning controller-down ctl-3"},
 		},
 		"two controllers are down": {
 			led(identity.NodeID{}, hub.ID),
-			[]Path{up(kiosk), down(second), down(third)},
+			[]presence.Path{up(kiosk), down(second), down(third)},
 			"",
 			[]string{"critical no-leader ", "warning controller-down ctl-2", "warning controller-down ctl-3"},
 		},
 		"all controllers are down": {
 			led(second.ID),
-			[]Path{up(kiosk), down(second), down(third)},
+			[]presence.Path{up(kiosk), down(second), down(third)},
 			"",
 			[]string{"critical no-controller "},
 		},
 		"this machine is cut off": {
 			led(second.ID),
-			[]Path{down(kiosk), down(cam), down(second), down(third)},
+			[]presence.Path{down(kiosk), down(cam), down(second), down(third)},
 			"",
 			[]string{"critical alone hub"},
 		},
@@ -117,7 +111,7 @@ func TestProblems(t *testing.T) {
 	for name, tt := range tests {
 		r := w.member()
 		r.Controllers, r.Contact = tt.controllers, func() time.Time { return time.Now().Add(-time.Minute) }
-		w.saw(r, tt.paths...)
+		w.saw(tt.paths...)
 		w.local.Joined.Store(r)
 		s, err := nodeService{w.local}.Status(t.Context(), &warrenv1.StatusRequest{})
 		if err != nil {
@@ -147,9 +141,9 @@ func TestProblems(t *testing.T) {
 func TestProblemsOfTheRevoked(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	cam := w.device("cam-1", "cam")
-	key := w.node("anna").Public()
-	w.add(&warrenv1.TechnicianRecord{Name: "anna", Key: key, Node: cam.ID[:], NotBefore: time.Now().Unix()})
+	cam := w.Device("cam-1", "cam")
+	key := w.Node("anna").Public()
+	w.Add(&warrenv1.TechnicianRecord{Name: "anna", Key: key, Node: cam.ID[:], NotBefore: time.Now().Unix()})
 	r := w.member()
 	r.Self = cam.ID
 	codes := func() (out []string) {
@@ -162,11 +156,11 @@ func TestProblemsOfTheRevoked(t *testing.T) {
 	if diff := cmp.Diff([]string{advice}, codes()); diff != "" {
 		t.Errorf("at first: %s", diff)
 	}
-	w.revoke(warrenv1.RevocationKind_REVOCATION_KIND_TECHNICIAN, key)
+	w.Revoke(warrenv1.RevocationKind_REVOCATION_KIND_TECHNICIAN, key)
 	if got := codes(); len(got) != 2 || got[0] != advice || !strings.HasPrefix(got[1], "technician-revoked: warren leave") {
 		t.Errorf("without its technician: %q", got)
 	}
-	w.revokeNode(cam)
+	w.RevokeNode(cam)
 	if got := codes(); len(got) != 0 {
 		t.Errorf("revoked itself: %q", got)
 	}
@@ -176,8 +170,8 @@ func TestProblemsOfTheRevoked(t *testing.T) {
 func TestHintsForAdmins(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	cam := w.device("cam-1", "cam")
-	w.add(&warrenv1.TechnicianRecord{Name: "ines", Key: w.node("ines").Public(), Node: cam.ID[:], NotBefore: time.Now().Unix()})
+	cam := w.Device("cam-1", "cam")
+	w.Add(&warrenv1.TechnicianRecord{Name: "ines", Key: w.Node("ines").Public(), Node: cam.ID[:], NotBefore: time.Now().Unix()})
 	r := w.member()
 	r.Problems = func() []problem.Problem {
 		return []problem.Problem{{Code: problem.OneAdmin, Hint: "warren invite"}, {Code: problem.RecordEnds, Hint: "warren doctor"}}
@@ -191,7 +185,7 @@ func TestHintsForAdmins(t *testing.T) {
 		}
 		return out
 	}
-	hub, _ := w.log().DeviceByName("hub")
+	hub, _ := w.Log().DeviceByName("hub")
 	if diff := cmp.Diff([]string{"warren invite", "warren doctor"}, hints(hub.ID)); diff != "" {
 		t.Errorf("an admin: %s", diff)
 	}
@@ -205,15 +199,27 @@ func TestManyOffline(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	r := w.member()
-	hub, _ := w.log().DeviceByName("hub")
-	paths := []Path{{ID: hub.ID, Online: true}}
+	hub, _ := w.Log().DeviceByName("hub")
+	paths := []presence.Path{{ID: hub.ID, Online: true}}
 	for i := range namedOffline + 1 {
 		name := "cam-" + string(rune('a'+i))
-		paths = append(paths, Path{ID: w.device(name, name).ID})
+		paths = append(paths, presence.Path{ID: w.Device(name, name).ID})
 	}
-	w.saw(r, paths...)
+	w.saw(paths...)
 	got := r.peersDown(t.Context())
 	if len(got) != 1 || got[0].Summary != "11 machines are offline, including cam-a, cam-b, cam-c" {
 		t.Errorf("eleven are offline, and it says %v", got)
+	}
+}
+
+// saw makes the peers of these paths be met, and answer or not.
+func (w *world) saw(paths ...presence.Path) {
+	w.Plan.Mesh.Peers, w.Plan.Silent = nil, nil
+	for _, p := range paths {
+		if w.Answers[p.ID] = p.Online; p.Said.Code == fault.NotUp {
+			w.Plan.Silent = append(w.Plan.Silent, p.ID)
+		} else {
+			w.Plan.Mesh.Peers = append(w.Plan.Mesh.Peers, mesh.Peer{ID: p.ID})
+		}
 	}
 }

@@ -1,59 +1,27 @@
 package api
 
 import (
-	"context"
 	"crypto/sha256"
 	"strings"
 	"testing"
 	"time"
-
-	"google.golang.org/protobuf/proto"
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/command"
 	"warren/consensus/policy"
 	"warren/consensus/state"
 	"warren/consensus/trust"
+	"warren/node/caller"
 	"warren/node/fault"
+	"warren/node/host/hosttest"
+	"warren/node/records"
 )
-
-// recordingProposer is a Proposer whose commands come back in the View.
-type recordingProposer struct {
-	fakeProposer
-	refuse []error
-	lacks  int // of the changes that this machine holds
-}
-
-func (o *recordingProposer) Propose(_ context.Context, body proto.Message) (uint64, error) {
-	if len(o.refuse) > 0 {
-		err := o.refuse[0]
-		o.refuse = o.refuse[1:]
-		return 0, err
-	}
-	m, _ := body.(*warrenv1.MembersChanged)
-	if len(m.GetChanges()) <= o.lacks {
-		return 0, state.ErrStale
-	}
-	m.Changes, o.lacks = m.GetChanges()[o.lacks:], 0
-	o.w.merge(&warrenv1.View{FromSequence: o.w.log().Len(), FromChange: o.w.log().Changed(), Changes: m.GetChanges()})
-	return 0, nil
-}
-
-func editing(t *testing.T) (*world, recordService, *recordingProposer) {
-	t.Helper()
-	w := newWorld(t)
-	o := &recordingProposer{fakeProposer: fakeProposer{w}}
-	r := w.member()
-	r.Proposer = o
-	w.local.Joined.Store(r)
-	return w, recordService{w.local}, o
-}
 
 // TestNameThatCannotBe: the page says it in its own language, by the code.
 func TestNameThatCannotBe(t *testing.T) {
 	t.Parallel()
 	w, s, _ := editing(t)
-	kiosk, name := w.device("kiosk-1", "kiosk").ID.String(), "Kiosk Eins"
+	kiosk, name := w.Device("kiosk-1", "kiosk").ID.String(), "Kiosk Eins"
 	for want, edit := range map[fault.Code]*warrenv1.RecordEdit{
 		fault.BadName: {Devices: []string{kiosk}, Name: &name},
 		fault.BadTag:  {Devices: []string{kiosk}, AddTags: []string{"Vorne!"}},
@@ -72,25 +40,25 @@ func TestManyRecordsAtOnce(t *testing.T) {
 	const many = 300 // more than one statement takes
 	for n := range many {
 		name := "cam-" + strings.Repeat("x", n/60) + string(rune('a'+n%26)) + string(rune('a'+n/26%26))
-		edit.Devices = append(edit.Devices, w.device(name, name).ID.String())
+		edit.Devices = append(edit.Devices, w.Device(name, name).ID.String())
 	}
 	edit.Devices = append(edit.Devices, edit.GetDevices()[0])
 	p, err := s.Preview(t.Context(), &warrenv1.PreviewRecordsRequest{Edit: edit})
-	if err != nil || len(p.GetEffect().GetRecords()) != many || w.log().Changed() != 0 {
-		t.Fatalf("%d records, %d changes, %v", len(p.GetEffect().GetRecords()), w.log().Changed(), err)
+	if err != nil || len(p.GetEffect().GetRecords()) != many || w.Log().Changed() != 0 {
+		t.Fatalf("%d records, %d changes, %v", len(p.GetEffect().GetRecords()), w.Log().Changed(), err)
 	}
-	o.refuse = []error{state.ErrStale} // somebody signs at the same moment
-	if _, err := s.Change(by(t.Context(), 4711), &warrenv1.ChangeRecordsRequest{Edit: edit, Shown: p.GetShown()}); err != nil {
+	o.Refuse = []error{state.ErrStale} // somebody signs at the same moment
+	if _, err := s.Change(caller.As(t.Context(), 4711), &warrenv1.ChangeRecordsRequest{Edit: edit, Shown: p.GetShown()}); err != nil {
 		t.Fatal(err)
 	}
 	n := 0
-	for d := range w.log().Devices() {
+	for d := range w.Log().Devices() {
 		n += len(d.Tags)
 	}
-	if n != many || w.log().Changed() != 2 {
-		t.Errorf("%d machines bear the tag, by %d changes", n, w.log().Changed())
+	if n != many || w.Log().Changed() != 2 {
+		t.Errorf("%d machines bear the tag, by %d changes", n, w.Log().Changed())
 	}
-	if _, err := s.Change(by(t.Context(), 4712), &warrenv1.ChangeRecordsRequest{Edit: edit}); fault.KindOf(err) != fault.Denied {
+	if _, err := s.Change(caller.As(t.Context(), 4712), &warrenv1.ChangeRecordsRequest{Edit: edit}); fault.KindOf(err) != fault.Denied {
 		t.Errorf("another user of this machine: %v", err)
 	}
 }
@@ -99,14 +67,14 @@ func TestManyRecordsAtOnce(t *testing.T) {
 func TestControllersLackChanges(t *testing.T) {
 	t.Parallel()
 	w, s, o := editing(t)
-	w.device("cam", "cam")
+	w.Device("cam", "cam")
 	for i, tag := range []string{"a", "b", "c"} {
-		o.lacks = []int{0, 0, 2}[i]
-		if _, err := s.Change(by(t.Context(), 0), &warrenv1.ChangeRecordsRequest{Edit: &warrenv1.RecordEdit{Devices: []string{"cam"}, AddTags: []string{tag}}}); err != nil {
+		o.Lacks = []int{0, 0, 2}[i]
+		if _, err := s.Change(caller.As(t.Context(), 0), &warrenv1.ChangeRecordsRequest{Edit: &warrenv1.RecordEdit{Devices: []string{"cam"}, AddTags: []string{tag}}}); err != nil {
 			t.Fatalf("%s: %v", tag, err)
 		}
 	}
-	if d, _ := w.log().DeviceByName("cam"); strings.Join(d.Tags, "") != "abc" {
+	if d, _ := w.Log().DeviceByName("cam"); strings.Join(d.Tags, "") != "abc" {
 		t.Errorf("cam bears %q", d.Tags)
 	}
 }
@@ -115,19 +83,19 @@ func TestControllersLackChanges(t *testing.T) {
 func TestEditThatWasOvertaken(t *testing.T) {
 	t.Parallel()
 	w, s, _ := editing(t)
-	w.device("cam", "cam")
+	w.Device("cam", "cam")
 	edit := &warrenv1.RecordEdit{Devices: []string{"cam"}, AddTags: []string{"a"}}
 	p, err := s.Preview(t.Context(), &warrenv1.PreviewRecordsRequest{Edit: edit})
 	if err != nil {
 		t.Fatal(err)
 	}
 	other := &warrenv1.RecordEdit{Devices: []string{"cam"}, AddTags: []string{"b"}}
-	if _, err := s.Change(by(t.Context(), 0), &warrenv1.ChangeRecordsRequest{Edit: other}); err != nil {
+	if _, err := s.Change(caller.As(t.Context(), 0), &warrenv1.ChangeRecordsRequest{Edit: other}); err != nil {
 		t.Fatal(err)
 	}
-	_, err = s.Change(by(t.Context(), 0), &warrenv1.ChangeRecordsRequest{Edit: edit, Shown: p.GetShown()})
-	if fault.KindOf(err) != fault.Conflict || w.log().Changed() != 1 {
-		t.Errorf("%v, %d changes", err, w.log().Changed())
+	_, err = s.Change(caller.As(t.Context(), 0), &warrenv1.ChangeRecordsRequest{Edit: edit, Shown: p.GetShown()})
+	if fault.KindOf(err) != fault.Conflict || w.Log().Changed() != 1 {
+		t.Errorf("%v, %d changes", err, w.Log().Changed())
 	}
 }
 
@@ -135,11 +103,11 @@ func TestEditThatWasOvertaken(t *testing.T) {
 func TestOlderMembersAreNamed(t *testing.T) {
 	t.Parallel()
 	w, s, o := editing(t)
-	cam, box := w.device("cam", "cam"), w.device("box", "box")
+	cam, box := w.Device("cam", "cam"), w.Device("box", "box")
 	text := []byte(`{"grants": [{"src": ["*"], "dst": ["tag:lobby"], "verbs": ["shell"]}]}`)
 	edit := func(e *warrenv1.RecordEdit) *warrenv1.RecordEffect {
 		t.Helper()
-		r, err := s.Change(by(t.Context(), 0), &warrenv1.ChangeRecordsRequest{Edit: e})
+		r, err := s.Change(caller.As(t.Context(), 0), &warrenv1.ChangeRecordsRequest{Edit: e})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -151,8 +119,8 @@ func TestOlderMembersAreNamed(t *testing.T) {
 		e.GetAccess()[0].GetText() != "hub may now open shells on 2 more machines" && e.GetAccess()[0].GetText() != "owner may now open shells on 2 more machines" {
 		t.Errorf("access %v", e.GetAccess())
 	}
-	w.view.Heard(cam.ID, 0, time.Now())
-	w.view.Heard(box.ID, command.Newest, time.Now())
+	w.View.Heard(cam.ID, 0, time.Now())
+	w.View.Heard(box.ID, command.Newest, time.Now())
 	e := edit(&warrenv1.RecordEdit{Devices: both, RemoveTags: []string{"lobby"}})
 	if len(e.GetBehind()) != 1 || e.GetBehind()[0] != "cam" {
 		t.Errorf("it still holds on %q", e.GetBehind())
@@ -161,16 +129,16 @@ func TestOlderMembersAreNamed(t *testing.T) {
 	if found := r.older(); len(found) != 1 || !strings.HasSuffix(found[0].Summary, "cam runs an older one") {
 		t.Errorf("problems are %v", found)
 	}
-	w.view.Heard(cam.ID, command.Newest, time.Now().Add(time.Second))
+	w.View.Heard(cam.ID, command.Newest, time.Now().Add(time.Second))
 	if found := r.older(); found != nil {
 		t.Errorf("after its update: %v", found)
 	}
 
 	// An older controller: nothing is written, and it is named.
-	w.view.Heard(r.Self, 0, time.Now())
+	w.View.Heard(r.Self, 0, time.Now())
 	for _, refusal := range []error{state.ErrEarly, fault.New(fault.Invalid, "the command: kind 13 version 1: %w", command.ErrUnknownKind)} {
-		o.refuse = []error{refusal}
-		_, err := s.Change(by(t.Context(), 0), &warrenv1.ChangeRecordsRequest{Edit: &warrenv1.RecordEdit{Devices: both, AddTags: []string{"x"}}})
+		o.Refuse = []error{refusal}
+		_, err := s.Change(caller.As(t.Context(), 0), &warrenv1.ChangeRecordsRequest{Edit: &warrenv1.RecordEdit{Devices: both, AddTags: []string{"x"}}})
 		if fault.KindOf(err) != fault.Unavailable || !strings.Contains(err.Error(), "hub runs an older one") {
 			t.Errorf("%v", err)
 		}
@@ -183,16 +151,16 @@ func (w *world) policy(text []byte) {
 	if _, err := policy.Parse(text); err != nil {
 		w.t.Fatal(err)
 	}
-	_, revision := w.log().Policy()
+	_, revision := w.Log().Policy()
 	hash := sha256.Sum256(text)
-	s := w.sign(&warrenv1.PolicyRecord{Hash: hash[:], Revision: revision + 1})
-	w.merge(&warrenv1.View{FromSequence: w.log().Len(), Entries: []*warrenv1.Statement{s}, Policy: text})
+	s := w.Sign(&warrenv1.PolicyRecord{Hash: hash[:], Revision: revision + 1})
+	w.Merge(&warrenv1.View{FromSequence: w.Log().Len(), Entries: []*warrenv1.Statement{s}, Policy: text})
 }
 
 func TestAWindowsMachineBecomesNeitherGatewayNorController(t *testing.T) {
 	t.Parallel()
 	w, s, _ := editing(t)
-	desk, server := w.device("desk-1", "desk"), w.device("server-1", "server")
+	desk, server := w.Device("desk-1", "desk"), w.Device("server-1", "server")
 	m := w.local.Joined.Load()
 	m.SharedReads = NewSharedReads(desk.ID, "windows")
 	for d, refused := range map[*trust.Device]bool{&desk: true, &server: false} {
@@ -204,4 +172,10 @@ func TestAWindowsMachineBecomesNeitherGatewayNorController(t *testing.T) {
 			}
 		}
 	}
+}
+
+// editing is a world whose changes take effect.
+func editing(t *testing.T) (*world, records.Service, *hosttest.FakeLeader) {
+	w := newWorld(t)
+	return w, records.Service{Joined: w.local.machines}, w.WithLeader()
 }

@@ -12,7 +12,9 @@ import (
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/trust"
 	"warren/mesh/identity"
+	"warren/node/directory"
 	"warren/node/fault"
+	"warren/node/presence"
 	"warren/node/proposer"
 )
 
@@ -34,7 +36,7 @@ func (m *Member) target(word string, technicianOnly bool) (target, error) {
 			return t, fault.New(fault.NotFound, "no technician %q in this mesh", word).Try("warren technicians")
 		}
 	} else {
-		d, err := FindDevice(log, word)
+		d, err := directory.Find(log, word)
 		switch {
 		case err == nil:
 			t.device = &d
@@ -61,11 +63,11 @@ func (m *Member) target(word string, technicianOnly bool) (target, error) {
 
 // Revoke implements NodeService.
 func (s nodeService) Revoke(ctx context.Context, req *warrenv1.RevokeRequest) (*warrenv1.RevokeResponse, error) {
-	m, err := s.joined()
+	m, err := s.local.joined()
 	if err != nil {
 		return nil, err
 	}
-	_, key, err := m.admin(ctx)
+	_, key, err := m.Caller.Admin(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -86,7 +88,7 @@ func (s nodeService) Revoke(ctx context.Context, req *warrenv1.RevokeRequest) (*
 			return nil, err
 		}
 		// Older members take a gateway's clients for machines, whose keys the gateway has.
-		for _, d := range clientsIn(m.log()) {
+		for _, d := range presence.ClientsIn(m.log()) {
 			if d.Client.Gateway != t.device.ID {
 				continue
 			}
@@ -189,7 +191,7 @@ func (m *Member) enter(ctx context.Context, all []*warrenv1.Statement, device *t
 			return fault.New(fault.Unavailable, "%w", err)
 		}
 		ctx, cancel := context.WithTimeout(ctx, enterWait)
-		_, err := m.propose(ctx, &warrenv1.Revoked{Revocation: stmt})
+		_, err := m.Records.Propose(ctx, &warrenv1.Revoked{Revocation: stmt})
 		if err != nil && ctx.Err() != nil {
 			err = fault.New(fault.Unavailable, "%w", err)
 		}

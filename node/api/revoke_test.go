@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/node/caller"
 	"warren/node/fault"
 )
 
@@ -23,9 +24,9 @@ func TestRevokeOutcome(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
-			cam := w.device("cam", "cam")
-			w.answer = tt.answer
-			ctx := by(t.Context(), 4711)
+			cam := w.Device("cam", "cam")
+			w.Refuse(tt.answer)
+			ctx := caller.As(t.Context(), 4711)
 			dry := &warrenv1.RevokeRequest{Target: "cam", Reason: "stolen", DryRun: true}
 			if r, err := (nodeService{w.local}).Revoke(ctx, dry); err != nil || r.GetOutcome() != "" || len(w.said) != 0 {
 				t.Fatalf("dry run: %v, %v, %d said", r, err, len(w.said))
@@ -34,7 +35,7 @@ func TestRevokeOutcome(t *testing.T) {
 			if r.GetOutcome() != tt.outcome || (err != nil) != (tt.outcome == "") || err != nil && fault.KindOf(err) != tt.kind {
 				t.Errorf("got %v, %v", r, err)
 			}
-			if d, _ := w.log().Device(cam.ID); d.Revoked != tt.holds {
+			if d, _ := w.Log().Device(cam.ID); d.Revoked != tt.holds {
 				t.Errorf("it holds here: %v", d.Revoked)
 			}
 			if len(w.said) != 1 {
@@ -57,13 +58,13 @@ func TestRevokeAController(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
-			w.answer = tt.answer
-			hub := w.log().Controllers()[0]
-			r, err := nodeService{w.local}.Revoke(by(t.Context(), 4711), &warrenv1.RevokeRequest{Target: hub.String(), Reason: "stolen"})
+			w.Refuse(tt.answer)
+			hub := w.Log().Controllers()[0]
+			r, err := nodeService{w.local}.Revoke(caller.As(t.Context(), 4711), &warrenv1.RevokeRequest{Target: hub.String(), Reason: "stolen"})
 			if (err == nil) != tt.holds {
 				t.Errorf("got %v, %v", r, err)
 			}
-			if d, _ := w.log().Device(hub); d.Revoked != tt.holds || len(w.said) > 0 != tt.holds {
+			if d, _ := w.Log().Device(hub); d.Revoked != tt.holds || len(w.said) > 0 != tt.holds {
 				t.Errorf("it holds here: %v; %d said", d.Revoked, len(w.said))
 			}
 		})

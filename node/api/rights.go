@@ -5,12 +5,8 @@ import (
 	"context"
 	"slices"
 	"strings"
-	"time"
 
 	warrenv1 "warren/api/warren/v1"
-	"warren/consensus/policy"
-	"warren/consensus/trust"
-	"warren/node/fault"
 	"warren/session"
 )
 
@@ -27,62 +23,17 @@ func asked(g session.Grant) []string {
 	return out
 }
 
-// private refuses what no policy can allow: a private machine's user can be
-// asked to show the screen, and for nothing else.
-func private(d trust.Device, verb string) error {
-	if d.Ownership != warrenv1.Ownership_OWNERSHIP_BYOD || policy.Verb(verb).Watches() {
-		return nil
-	}
-	return fault.New(fault.Denied, "%q is a private device: you can only ask its owner to share the screen", d.Name).
-		Try("warren desktop %s", d.Name).Because("private").Says(fault.PrivateDevice, d.Name)
-}
-
 // Mine implements MeaningService.
 func (s meaningService) Mine(ctx context.Context, _ *warrenv1.MineRequest) (*warrenv1.MineResponse, error) {
 	m, err := s.joined()
 	if err != nil {
 		return nil, err
 	}
-	t, _, err := m.person(ctx)
+	t, _, err := m.Caller.Person(ctx)
 	if err != nil {
 		return nil, err
 	}
-	now := m.View.Now()
-	members, _ := policy.Members(now.Log, time.Now())
-	compiled := policy.Compile(now.Policy, members)
-	out := &warrenv1.MineResponse{Technician: t.Name}
-	for _, d := range members.Devices {
-		place := &warrenv1.Place{Device: d.ID.String(), Name: d.Name}
-		for _, g := range compiled.Sessions(d.ID) {
-			if !g.Technician.Key.Equal(t.Key) {
-				continue
-			}
-			for _, v := range g.Verbs {
-				word := string(v)
-				if g.Consent && v.Watches() {
-					word += " by consent"
-				}
-				place.Verbs = append(place.Verbs, word)
-			}
-			place.Users = append(place.Users, g.Users...)
-		}
-		if len(place.GetVerbs()) > 0 {
-			place.Verbs, place.Users = once(place.GetVerbs()), once(place.GetUsers())
-			out.Places = append(out.Places, place)
-		}
-	}
-	slices.SortFunc(out.Places, func(a, b *warrenv1.Place) int { return strings.Compare(a.GetName(), b.GetName()) })
-	return out, nil
-}
-
-// once is list without what it has had before.
-func once(list []string) (out []string) {
-	for _, s := range list {
-		if !slices.Contains(out, s) {
-			out = append(out, s)
-		}
-	}
-	return out
+	return &warrenv1.MineResponse{Technician: t.Name, Places: m.Devices.Places(t)}, nil
 }
 
 // Rights implements MeaningService: what the broker of this machine goes by.

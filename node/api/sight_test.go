@@ -11,32 +11,28 @@ import (
 	"warren/mesh/identity"
 )
 
-// picture is gossip that tells this of peers.
-type picture struct{ members []gossip.Member }
-
-func (p picture) Picture() []gossip.Member { return p.members }
-func (picture) Say(*warrenv1.Statement)    {}
-
 // TestStates: "offline", "no access", "not asked" and "unknown" are four things.
 func TestStates(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	r := w.member()
-	up, down := w.device("up", "up"), w.device("down", "down")
-	never, fresh := w.device("never", "never"), w.device("fresh", "fresh")
-	w.device("hidden", "hidden")
-	gone := w.device("gone", "gone")
-	w.revoke(warrenv1.RevocationKind_REVOCATION_KIND_NODE, gone.ID[:])
+	up, down := w.Device("up", "up"), w.Device("down", "down")
+	never, fresh := w.Device("never", "never"), w.Device("fresh", "fresh")
+	w.Device("hidden", "hidden")
+	gone := w.Device("gone", "gone")
+	w.Revoke(warrenv1.RevocationKind_REVOCATION_KIND_NODE, gone.ID[:])
 	for _, d := range []trust.Device{up, down, fresh} {
-		w.plan.Mesh.Peers = append(w.plan.Mesh.Peers, mesh.Peer{ID: d.ID})
+		w.Plan.Mesh.Peers = append(w.Plan.Mesh.Peers, mesh.Peer{ID: d.ID})
 	}
-	w.plan.Silent = []identity.NodeID{never.ID}
+	w.Plan.Silent = []identity.NodeID{never.ID}
 	since := time.Now().Add(-time.Minute)
-	r.Gossip = picture{[]gossip.Member{{ID: up.ID, Online: true, Since: since}, {ID: down.ID, Since: since}, {ID: fresh.ID}}}
+	w.Picture = func() []gossip.Member {
+		return []gossip.Member{{ID: up.ID, Online: true, Since: since}, {ID: down.ID, Since: since}, {ID: fresh.ID}}
+	}
 	states := func() map[string]string {
-		out, seen := map[string]string{}, r.sight()
-		for d := range w.log().Devices() {
-			out[d.Name] = r.deviceNow(w.log(), d, seen).GetState()
+		out, seen := map[string]string{}, r.Peers.Sight()
+		for d := range w.Log().Devices() {
+			out[d.Name] = r.deviceNow(w.Log(), d, seen).GetState()
 		}
 		return out
 	}
@@ -53,21 +49,8 @@ func TestStates(t *testing.T) {
 		"hub": "online", "up": "online", "down": "offline", "never": "offline",
 		"hidden": "no-access", "fresh": "not-asked", "gone": "revoked",
 	})
-	r.Presence.last[fresh.ID] = Path{ID: fresh.ID}
+	r.Peers.Ask(t.Context(), mesh.Peer{ID: fresh.ID})
 	check("asked", map[string]string{"fresh": "offline", "hidden": "no-access"})
-	r.Gossip = picture{[]gossip.Member{{ID: up.ID, Since: since}, {ID: down.ID, Since: since}}}
+	w.Picture = func() []gossip.Member { return []gossip.Member{{ID: up.ID, Since: since}, {ID: down.ID, Since: since}} }
 	check("cut off", map[string]string{"hub": "online", "up": "unknown", "down": "unknown", "hidden": "no-access"})
-}
-
-func TestPrivateDevice(t *testing.T) {
-	t.Parallel()
-	d := trust.Device{Name: "laptop", Ownership: warrenv1.Ownership_OWNERSHIP_BYOD}
-	for verb, refused := range map[string]bool{"shell": true, "files": true, "view": false, "control": false} {
-		if err := private(d, verb); (err != nil) != refused {
-			t.Errorf("%s on a private device: %v", verb, err)
-		}
-		if err := private(trust.Device{Name: "kiosk"}, verb); err != nil {
-			t.Errorf("%s on a managed device: %v", verb, err)
-		}
-	}
 }

@@ -6,15 +6,19 @@ import (
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/node/directory"
 	"warren/node/fault"
+	"warren/node/host"
 	"warren/node/platform"
+	"warren/node/presence"
 	"warren/node/problem"
 	"warren/node/statedir"
 )
 
 // Local is what the local socket needs.
 type Local struct {
-	Files statedir.Files
+	Features host.Features
+	Files    statedir.Files
 	// Membership is what the state folder says of this machine. Joined is the machine
 	// as a member, and empty while it is none, waits for approval, or starts.
 	Membership func() statedir.Member
@@ -56,34 +60,34 @@ func (l *Local) joined() (*Member, error) {
 	return nil, fault.New(fault.Unavailable, "the node is starting").Try("again in a moment").Says(fault.Starting)
 }
 
-type nodeService struct{ *Local }
+type nodeService struct{ local *Local }
 
 // Status implements NodeService.
 func (s nodeService) Status(ctx context.Context, _ *warrenv1.StatusRequest) (*warrenv1.StatusResponse, error) {
-	own := s.Membership()
+	own := s.local.Membership()
 	out := &warrenv1.StatusResponse{
-		Mesh: own.MeshName, MeshId: own.Mesh, Ready: s.Ready(),
+		Mesh: own.MeshName, MeshId: own.Mesh, Ready: s.local.Ready(),
 		Node: &warrenv1.Node{Name: own.Name, Role: own.Role},
 	}
 	if own.Pending != nil {
 		out.PendingPhrase = own.Pending.Phrase
 	}
-	m := s.Joined.Load()
+	m := s.local.Joined.Load()
 	if m == nil {
-		tell(out, s.problems(ctx))
+		tell(out, s.local.problems(ctx))
 		return out, nil
 	}
 	now := m.View.Now()
 	out.Node.Id = m.Self.String()
 	if d, ok := now.Log.Device(m.Self); ok {
 		out.Node.Name, out.Node.Role = d.Name, d.Role()
-		out.Node.Addresses = addresses(now.Log, d)
+		out.Node.Addresses = directory.Addresses(now.Log, d)
 	}
 	out.Revision = now.Revision
-	paths, heard := m.Presence.Look(ctx), m.heard()
+	paths, heard := m.Peers.Look(ctx), m.Peers.Heard()
 	out.PeersTotal = uint32(len(paths)) //nolint:gosec // a count of peers
 	for _, p := range paths {
-		if online, _ := presence(p, heard[p.ID]); online {
+		if online, _ := presence.Online(p, heard[p.ID]); online {
 			out.PeersOnline++
 		}
 	}
@@ -95,19 +99,19 @@ func (s nodeService) Status(ctx context.Context, _ *warrenv1.StatusRequest) (*wa
 			Name: c.GetName(), Id: c.GetId(), Voter: c.GetVoter(), Reachable: c.GetReachable(), Leader: c.GetLeader(),
 		})
 	}
-	tell(out, s.problems(ctx))
+	tell(out, s.local.problems(ctx))
 	return out, nil
 }
 
 // Down implements NodeService.
 func (s nodeService) Down(ctx context.Context, req *warrenv1.DownRequest) (*warrenv1.DownResponse, error) {
 	if req.GetLeave() {
-		if m := s.Joined.Load(); m != nil {
+		if m := s.local.Joined.Load(); m != nil {
 			if err := m.farewell(ctx); err != nil {
 				m.Log.Warn("left without telling the mesh", "err", err)
 			}
 		}
 	}
-	s.Stop(req.GetLeave())
+	s.local.Stop(req.GetLeave())
 	return &warrenv1.DownResponse{}, nil
 }

@@ -9,7 +9,7 @@ import (
 
 // Technicians implements NodeService.
 func (s nodeService) Technicians(context.Context, *warrenv1.TechniciansRequest) (*warrenv1.TechniciansResponse, error) {
-	m, err := s.joined()
+	m, err := s.local.joined()
 	if err != nil {
 		return nil, err
 	}

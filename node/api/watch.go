@@ -13,8 +13,13 @@ import (
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/trust"
+	"warren/internal/retry"
 	"warren/mesh/identity"
-	"warren/node/monitor"
+	"warren/node/caller"
+	"warren/node/controller"
+	"warren/node/directory"
+	"warren/node/host"
+	"warren/node/presence"
 	"warren/node/view"
 )
 
@@ -46,6 +51,7 @@ func topics() []string {
 //	paths (5 s), ledger (3 s) ----+
 type watcher struct {
 	member  *Member
+	opener  host.Opener // nil where there are no sessions
 	now     view.Now
 	devices map[identity.NodeID]*warrenv1.Device // as the page knows them
 	peers   map[identity.NodeID]*warrenv1.Peer
@@ -61,25 +67,25 @@ type watcher struct {
 
 // Watch implements ConsoleService.
 func (s consoleService) Watch(ctx context.Context, _ *warrenv1.WatchRequest, stream *connect.ServerStream[warrenv1.WatchResponse]) error {
-	m, err := s.joined()
+	m, err := s.local.joined()
 	if err != nil {
 		return err
 	}
-	w := &watcher{member: m, changed: map[string]bool{}, rows: map[identity.NodeID]bool{}, paths: map[identity.NodeID]bool{}}
-	uid := callerOf(ctx)
+	w := &watcher{member: m, opener: s.local.Features.Opener(), changed: map[string]bool{}, rows: map[identity.NodeID]bool{}, paths: map[identity.NodeID]bool{}}
+	uid := caller.UID(ctx)
 	g, ctx := errgroup.WithContext(ctx)
-	looked, ledgers := make(chan []Path), make(chan *warrenv1.LedgerResponse)
+	looked, ledgers := make(chan []presence.Path), make(chan *warrenv1.LedgerResponse)
 	// Who is asked may not answer for long; the rest goes on meanwhile.
 	g.Go(func() error {
-		pause := func(paths []Path) time.Duration { return lookEvery + time.Duration(len(paths))*lookEach }
-		return every(ctx, looked, m.lookAtAll, pause)
+		pause := func(paths []presence.Path) time.Duration { return lookEvery + time.Duration(len(paths))*lookEach }
+		return every(ctx, looked, m.Peers.LookAtAll, pause)
 	})
 	g.Go(func() error {
 		pause := func(*warrenv1.LedgerResponse) time.Duration { return ledgerEvery }
 		return every(ctx, ledgers, m.ledger, pause)
 	})
 	g.Go(func() error {
-		return w.work(ctx, stream.Send, func() error { return s.Admit(uid) }, looked, ledgers)
+		return w.work(ctx, stream.Send, func() error { return s.local.Admit(uid) }, looked, ledgers)
 	})
 	return g.Wait()
 }
@@ -93,9 +99,7 @@ func every[T any](ctx context.Context, to chan<- T, ask func(context.Context) T,
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-		select {
-		case <-time.After(pause(heard)):
-		case <-ctx.Done():
+		if !retry.Pause(ctx, pause(heard)) {
 			return ctx.Err()
 		}
 	}
@@ -104,7 +108,7 @@ func every[T any](ctx context.Context, to chan<- T, ask func(context.Context) T,
 // ledger is what a controller has of invites and claims; nil where none
 // answers, or the caller may not know.
 func (m *Member) ledger(ctx context.Context) *warrenv1.LedgerResponse {
-	if _, _, err := m.person(ctx); err != nil || m.SharedReads == nil {
+	if _, _, err := m.Caller.Person(ctx); err != nil || m.SharedReads == nil {
 		return nil
 	}
 	return m.SharedReads.look(ctx, m)
@@ -112,7 +116,7 @@ func (m *Member) ledger(ctx context.Context) *warrenv1.LedgerResponse {
 
 // work sends what is news until ctx ends, the page is gone, or admit says that
 // it is not answered any more.
-func (w *watcher) work(ctx context.Context, send func(*warrenv1.WatchResponse) error, admit func() error, looked <-chan []Path, ledgers <-chan *warrenv1.LedgerResponse) error {
+func (w *watcher) work(ctx context.Context, send func(*warrenv1.WatchResponse) error, admit func() error, looked <-chan []presence.Path, ledgers <-chan *warrenv1.LedgerResponse) error {
 	w.begin()
 	hear := time.NewTicker(hearEvery)
 	defer hear.Stop()
@@ -126,9 +130,7 @@ func (w *watcher) work(ctx context.Context, send func(*warrenv1.WatchResponse) e
 				return err
 			}
 			quiet.Reset(keepAlive)
-			select {
-			case <-time.After(watchPause):
-			case <-ctx.Done():
+			if !retry.Pause(ctx, watchPause) {
 				return ctx.Err()
 			}
 			continue // what changed meanwhile goes next
@@ -159,7 +161,7 @@ func (w *watcher) work(ctx context.Context, send func(*warrenv1.WatchResponse) e
 func (w *watcher) begin() {
 	w.now = w.member.View.Now()
 	w.devices, w.peers = map[identity.NodeID]*warrenv1.Device{}, map[identity.NodeID]*warrenv1.Peer{}
-	seen := w.member.sight()
+	seen := w.member.Peers.Sight()
 	for d := range w.now.Log.Devices() {
 		w.devices[d.ID] = w.member.deviceNow(w.now.Log, d, seen)
 	}
@@ -202,7 +204,7 @@ func (w *watcher) hear() {
 
 // compare finds the devices whose records are not as the page knows them.
 func (w *watcher) compare() {
-	seen := w.member.sight()
+	seen := w.member.Peers.Sight()
 	gone := maps.Clone(w.devices)
 	for d := range w.now.Log.Devices() {
 		delete(gone, d.ID)
@@ -222,12 +224,12 @@ func (w *watcher) compare() {
 // refresh finds the devices that came or went, or are reached in another way.
 // How long the way takes is never the same, and no news.
 func (w *watcher) refresh() {
-	seen := w.member.sight()
+	seen := w.member.Peers.Sight()
 	for d := range w.now.Log.Devices() {
 		before := w.devices[d.ID]
-		if before.GetState() != seen.state(d) || before.GetAsleep() != seen.asleep(d) {
+		if before.GetState() != seen.State(d) || before.GetAsleep() != seen.Asleep(d) {
 			w.changed["status"] = true
-		} else if before.GetOs() == w.member.SharedReads.system(d.ID) && sameWay(before.GetPath(), w.member.pathTo(d)) {
+		} else if before.GetOs() == w.member.SharedReads.system(d.ID) && presence.SameWay(before.GetPath(), w.member.pathTo(d)) {
 			continue
 		}
 		w.row(d.ID, w.member.deviceNow(w.now.Log, d, seen))
@@ -240,8 +242,8 @@ func (w *watcher) row(id identity.NodeID, next *warrenv1.Device) {
 }
 
 // look finds the peers that are reached in another way, or not any more.
-func (w *watcher) look(paths []Path) {
-	heard := w.member.heard()
+func (w *watcher) look(paths []presence.Path) {
+	heard := w.member.Peers.Heard()
 	first := len(w.peers) == 0
 	for _, p := range paths {
 		d, ok := w.now.Log.Device(p.ID)
@@ -250,7 +252,7 @@ func (w *watcher) look(paths []Path) {
 		}
 		next := w.member.peerNow(w.now.Log, d, p, heard[p.ID])
 		before := w.peers[p.ID]
-		if before != nil && before.GetOnline() == next.GetOnline() && before.GetAsleep() == next.GetAsleep() && sameWay(before.GetPath(), next.GetPath()) {
+		if before != nil && before.GetOnline() == next.GetOnline() && before.GetAsleep() == next.GetAsleep() && presence.SameWay(before.GetPath(), next.GetPath()) {
 			continue
 		}
 		w.peers[p.ID] = next
@@ -293,7 +295,10 @@ func (w *watcher) count(ledger *warrenv1.LedgerResponse) {
 
 // sessions names the live sessions in a few bytes.
 func (w *watcher) sessions() [sha256.Size]byte {
-	text, _ := proto.MarshalOptions{Deterministic: true}.Marshal(&warrenv1.ListSessionsResponse{Sessions: w.member.sessions()})
+	if w.opener == nil {
+		return [sha256.Size]byte{}
+	}
+	text, _ := proto.MarshalOptions{Deterministic: true}.Marshal(&warrenv1.ListSessionsResponse{Sessions: w.opener.Live()})
 	return sha256.Sum256(text)
 }
 
@@ -322,10 +327,9 @@ func (w *watcher) take() *warrenv1.WatchResponse {
 }
 
 // deviceNow is a machine's record with what this node knows of it beyond that.
-func (m *Member) deviceNow(log *trust.Log, d trust.Device, seen sight) *warrenv1.Device {
-	out := deviceOf(log, d, seen.online(d))
-	out.State, out.Asleep = seen.state(d), seen.asleep(d)
-	out.Server = out.Asleep && monitor.SleepingServer(d, seen.heard[d.ID])
+func (m *Member) deviceNow(log *trust.Log, d trust.Device, seen presence.Sight) *warrenv1.Device {
+	out := directory.Describe(log, d, seen)
+	out.Server = out.Asleep && controller.SleepingServer(d, seen.Heard(d.ID))
 	out.Os, out.Path = m.SharedReads.system(d.ID), m.pathTo(d)
 	return out
 }
@@ -333,8 +337,8 @@ func (m *Member) deviceNow(log *trust.Log, d trust.Device, seen sight) *warrenv1
 // pathTo is how a machine was reached when it was asked last; nil where that
 // is unknown.
 func (m *Member) pathTo(d trust.Device) *warrenv1.Path {
-	if p, ok := m.Presence.Last(d.ID); ok && !d.Revoked {
-		return pathOf(p)
+	if p, ok := m.Peers.Last(d.ID); ok && !d.Revoked {
+		return p.Wire()
 	}
 	return nil
 }

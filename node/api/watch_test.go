@@ -14,11 +14,11 @@ import (
 	"warren/mesh/engine"
 	"warren/mesh/gossip"
 	"warren/mesh/identity"
+	"warren/node/presence"
 )
 
 // told is gossip that a test writes.
 type told struct {
-	*world
 	mu sync.Mutex
 	up map[identity.NodeID]bool
 }
@@ -40,12 +40,12 @@ func newWatcher(r *Member) *watcher {
 func TestWatcher(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	kiosk := w.device("kiosk", "kiosk")
+	kiosk := w.Device("kiosk", "kiosk")
 	r := w.member()
-	g := &told{world: w, up: map[identity.NodeID]bool{}}
-	r.Gossip, r.SharedReads = g, NewSharedReads(r.Self, "linux")
+	g := &told{up: map[identity.NodeID]bool{}}
+	w.Picture, r.SharedReads = g.Picture, NewSharedReads(r.Self, "linux")
 	ctx, cancel := context.WithCancel(t.Context())
-	sent, looked, ledgers := make(chan *warrenv1.WatchResponse), make(chan []Path), make(chan *warrenv1.LedgerResponse)
+	sent, looked, ledgers := make(chan *warrenv1.WatchResponse), make(chan []presence.Path), make(chan *warrenv1.LedgerResponse)
 	send := func(m *warrenv1.WatchResponse) error {
 		select {
 		case sent <- m:
@@ -86,7 +86,7 @@ func TestWatcher(t *testing.T) {
 	if m := hears("the beginning"); len(m.GetChanged()) != len(topics()) || len(m.GetDevices()) != 0 {
 		t.Errorf("the beginning: %v", m)
 	}
-	web := w.device("web", "web")
+	web := w.Device("web", "web")
 	m := hears("a new device")
 	want("a new device", m, "status", "devices", "controllers", "technicians", "invites")
 	if len(m.GetDevices()) != 1 || m.GetDevices()[0].GetName() != "web" {
@@ -100,15 +100,15 @@ func TestWatcher(t *testing.T) {
 	if len(m.GetDevices()) != 1 || m.GetDevices()[0].GetName() != "kiosk" || !m.GetDevices()[0].GetOnline() {
 		t.Errorf("rows of one that comes up: %v", m.GetDevices())
 	}
-	lan := Path{ID: kiosk.ID, Online: true, Pong: engine.Pong{Kind: engine.KindLAN}}
-	looked <- []Path{lan}
+	lan := presence.Path{ID: kiosk.ID, Online: true, Pong: engine.Pong{Kind: engine.KindLAN}}
+	looked <- []presence.Path{lan}
 	slower := lan
 	slower.Pong.RTT = time.Second
-	looked <- []Path{slower}
+	looked <- []presence.Path{slower}
 	// The same way, only slower, is no news; another way is.
 	other := lan
 	other.Pong.Kind = engine.KindMemberUDP
-	looked <- []Path{other}
+	looked <- []presence.Path{other}
 	m = hears("another way")
 	want("another way", m, "status", "peers")
 	if len(m.GetPeers()) != 1 || m.GetPeers()[0].GetPath().GetKind() != "member-udp" {
@@ -118,7 +118,7 @@ func TestWatcher(t *testing.T) {
 	ledgers <- nil
 	ledgers <- &warrenv1.LedgerResponse{Claims: []*warrenv1.StoredClaim{{From: "x"}}}
 	want("a claim", hears("a claim"), "pending", "invites")
-	w.revokeNode(web)
+	w.RevokeNode(web)
 	m = hears("a revocation")
 	if len(m.GetDevices()) != 1 || !m.GetDevices()[0].GetRevoked() {
 		t.Errorf("rows of a revocation: %v", m.GetDevices())
@@ -138,7 +138,7 @@ func BenchmarkRefresh(b *testing.B) {
 	world := newWorld(b)
 	for i := range devices {
 		name := fmt.Sprintf("d-%d", i)
-		world.device(name, name)
+		world.Device(name, name)
 	}
 	r := world.member()
 	w := newWatcher(r)

@@ -211,7 +211,7 @@ func (s WitnessService) Records(ctx context.Context, req *warrenv1.RecordsReques
 		return nil, err
 	}
 	out := &warrenv1.RecordsResponse{Checkpoint: c.Statement}
-	records(out, v.Audit(), req)
+	pageOfRecords(out, v.Audit(), req)
 	return out, nil
 }
 
@@ -223,8 +223,8 @@ func renamedSinceSites(log *trust.Log) bool {
 	})
 }
 
-// records fills an answer with the part of the log that was asked for.
-func records(out *warrenv1.RecordsResponse, log audit.Log, req *warrenv1.RecordsRequest) {
+// pageOfRecords fills an answer with the part of the log that was asked for.
+func pageOfRecords(out *warrenv1.RecordsResponse, log audit.Log, req *warrenv1.RecordsRequest) {
 	from := req.GetFrom()
 	if since := req.GetSince(); since > 0 {
 		held := int(log.Size() - log.First()) //nolint:gosec // at most audit.KeepRecords

@@ -16,6 +16,7 @@ import (
 	"warren/node/client"
 	"warren/node/fault"
 	"warren/node/proposer"
+	"warren/node/records"
 )
 
 // ordered is a Replica that one cluster orders for.
@@ -24,8 +25,8 @@ type ordered struct{ *proposer.Cluster }
 func (o ordered) State() *state.State { return o.Store.State() }
 
 // asWitness is a client of the log that holds the key of a machine.
-func (c *controller) asWitness(key identity.NodeKey) *client.Witness {
-	hub, err := c.home.NodeKey()
+func (c *leader) asWitness(key identity.NodeKey) *client.Witness {
+	hub, err := c.Home.NodeKey()
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -35,15 +36,15 @@ func (c *controller) asWitness(key identity.NodeKey) *client.Witness {
 }
 
 // admit lets a machine in, for the view and for the replica.
-func (c *controller) admit(name string) identity.NodeKey {
+func (c *leader) admit(name string) identity.NodeKey {
 	c.t.Helper()
-	before := c.log().Len()
-	c.device(name, name)
-	c.order(&warrenv1.EntriesAppended{Entries: c.log().Entries(before)})
-	return c.node(name)
+	before := c.Log().Len()
+	c.Device(name, name)
+	c.order(&warrenv1.EntriesAppended{Entries: c.Log().Entries(before)})
+	return c.Node(name)
 }
 
-func (c *controller) order(body proto.Message) {
+func (c *leader) order(body proto.Message) {
 	c.t.Helper()
 	if _, err := c.witness.Replica.Propose(c.patient(), body); err != nil {
 		c.t.Fatal(err)
@@ -51,10 +52,10 @@ func (c *controller) order(body proto.Message) {
 }
 
 // chain makes notes of a machine, one after the other.
-func (c *controller) chain(key identity.NodeKey, number uint64, count int) []*warrenv1.Statement {
+func (c *leader) chain(key identity.NodeKey, number uint64, count int) []*warrenv1.Statement {
 	c.t.Helper()
 	var out []*warrenv1.Statement
-	mesh, from := c.log().Mesh(), key.ID()
+	mesh, from := c.Log().Mesh(), key.ID()
 	var previous []byte
 	for i := range count {
 		s, err := audit.SignNote(&warrenv1.Note{
@@ -83,7 +84,7 @@ func TestNotesAreShownInTheLog(t *testing.T) {
 		if err != nil {
 			t.Fatalf("call %d: %v", call, err)
 		}
-		if last, err = audit.OpenCheckpoint(res.GetCheckpoint(), c.log().Mesh()); err != nil {
+		if last, err = audit.OpenCheckpoint(res.GetCheckpoint(), c.Log().Mesh()); err != nil {
 			t.Fatal(err)
 		}
 		for i, n := range res.GetNoted() {
@@ -159,7 +160,7 @@ func TestOneDeviceCannotFillTheLog(t *testing.T) {
 func TestWitnessRefuses(t *testing.T) {
 	c := newController(t)
 	web, mail := c.admit("web"), c.admit("mail")
-	stranger := c.node("stranger")
+	stranger := c.Node("stranger")
 	note := func(key identity.NodeKey, notes ...*warrenv1.Statement) error {
 		_, err := c.asWitness(key).Note(c.patient(), &warrenv1.NoteRequest{Notes: notes})
 		return err
@@ -206,7 +207,7 @@ func TestRecordsComeInPages(t *testing.T) {
 			Sequence: n, Time: int64(1000 + n/2), Act: warrenv1.AuditAct_AUDIT_ACT_INVITE_MADE, Reason: string(bytes.Repeat([]byte("x"), 500)), //nolint:gosec // few
 		}))
 	}
-	key := newWorld(t).node("hub")
+	key := newWorld(t).Node("hub")
 	p := pages{t: t, log: log, key: key}
 	way := Way{Node: key.ID(), WitnessServiceClient: &p, Close: func() {}}
 	for name, test := range map[string]struct {
@@ -259,28 +260,28 @@ func (p *pages) Records(_ context.Context, req *warrenv1.RecordsRequest) (*warre
 		p.t.Fatal(err)
 	}
 	out := &warrenv1.RecordsResponse{Checkpoint: s.Statement}
-	records(out, p.log, req)
+	pageOfRecords(out, p.log, req)
 	return out, nil
 }
 
 // An older admin would take the name for forged that it was not sent.
 func TestOlderAdminVerifiesUntilAMachineIsRenamed(t *testing.T) {
 	c := newController(t)
-	hub, err := c.home.NodeKey()
+	hub, err := c.Home.NodeKey()
 	if err != nil {
 		t.Fatal(err)
 	}
 	id, witness := hub.ID(), c.asWitness(hub)
-	c.view.Heard(id, 5, time.Now())
-	for i, a := range []amendment{
-		{sites: []*warrenv1.SiteChange{{Site: "Paris", Exit: &warrenv1.ExitRecord{}}}},
-		{members: []*warrenv1.MemberChange{{Node: id[:], Name: new("hq")}}},
+	c.View.Heard(id, 5, time.Now())
+	for i, a := range []records.Amendment{
+		{Sites: []*warrenv1.SiteChange{{Site: "Paris", Exit: &warrenv1.ExitRecord{}}}},
+		{Members: []*warrenv1.MemberChange{{Node: id[:], Name: new("hq")}}},
 	} {
-		log, err := a.sign(c.log(), c.owner)
+		log, err := a.Sign(c.Log(), c.Owner)
 		if err != nil {
 			t.Fatal(err)
 		}
-		c.merge(&warrenv1.View{Changes: log.Changes(0)})
+		c.Merge(&warrenv1.View{Changes: log.Changes(0)})
 		_, list := witness.Records(c.patient(), &warrenv1.RecordsRequest{})
 		_, verify := witness.Records(c.patient(), &warrenv1.RecordsRequest{Leaves: true})
 		if list != nil || (verify != nil) != (i == 1) {

@@ -17,8 +17,8 @@ import (
 	"golang.org/x/time/rate"
 
 	"warren/node/api"
-	"warren/node/client"
 	"warren/node/fault"
+	"warren/node/host"
 	"warren/node/peertls"
 	"warren/node/platform"
 	"warren/node/problem"
@@ -64,7 +64,7 @@ type Server struct {
 	begin     http.Handler
 	known     *rate.Limiter
 	others    *paces
-	sessions  client.Opener
+	sessions  func() (host.Opener, error)
 	downloads sync.Map // *offered, by path
 
 	terminals atomic.Int32   // how many are open
@@ -98,7 +98,7 @@ func New(cfg Config) (*Server, error) {
 		cfg: cfg, port: int(n), keys: newKeyring(cfg.Key, cfg.Now), listening: make(chan struct{}),
 		hosts: []string{"localhost:" + text, "127.0.0.1:" + text, "[::1]:" + text},
 		known: rate.NewLimiter(knownRate, knownBurst), others: &paces{limit: othersRate, of: map[int]*rate.Limiter{}},
-		calls: map[string]bool{}, begins: map[string]bool{}, api: cfg.Local.Services(), sessions: cfg.Local,
+		calls: map[string]bool{}, begins: map[string]bool{}, api: cfg.Local.Services(), sessions: cfg.Local.Sessions,
 	}
 	if s.pages, err = listPages(cfg.Pages); err != nil {
 		return nil, err

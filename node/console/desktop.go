@@ -11,8 +11,8 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	warrenv1 "warren/api/warren/v1"
-	"warren/node/api"
 	"warren/node/fault"
+	"warren/node/host"
 	"warren/session"
 	"warren/session/screen"
 )
@@ -51,9 +51,13 @@ func (s *Server) carryDesktop(ctx context.Context, conn *websocket.Conn) error {
 		return err
 	}
 	defer lease.end()
+	sessions, err := s.sessions()
+	if err != nil {
+		return err
+	}
 	conn.SetReadLimit(session.MaxMessage)
 	return lease.during(ctx, func(bounded context.Context) error {
-		return s.cfg.Local.Desktop(bounded, m.open(), newViewer(ctx, conn, lease))
+		return sessions.Desktop(bounded, m.open(), newViewer(ctx, conn, lease))
 	})
 }
 
@@ -87,8 +91,8 @@ func readDesktop(text []byte) (firstOfDesktop, error) {
 	return m, nil
 }
 
-func (m firstOfDesktop) open() api.DesktopOpen {
-	return api.DesktopOpen{
+func (m firstOfDesktop) open() host.DesktopOpen {
+	return host.DesktopOpen{
 		Device: m.Open.Device, Verb: m.Open.Verb, Reason: m.Open.Reason,
 		Screen: &warrenv1.ScreenRequest{
 			Display: m.Open.Display, Monitor: m.Open.Monitor,
@@ -101,7 +105,7 @@ func (m firstOfDesktop) open() api.DesktopOpen {
 // maxPixels bounds the width and height that are passed on.
 const maxPixels = 16_384
 
-// viewer is a page that looks at a desktop, as api.Viewer.
+// viewer is a page that looks at a desktop, as host.Viewer.
 type viewer struct {
 	ctx    context.Context //nolint:containedctx // Viewer has none: the connection's, for as long as the handler runs
 	conn   *websocket.Conn
@@ -135,7 +139,7 @@ func (v *viewer) pass(whole []byte) error {
 	return v.events.Wait(v.ctx)
 }
 
-// Receive implements api.Viewer.
+// Receive implements host.Viewer.
 func (v *viewer) Receive() ([]byte, error) {
 	for {
 		kind, data, err := v.conn.Read(v.ctx)
@@ -171,7 +175,7 @@ func readBearer(text []byte) (string, error) {
 	return m.Bearer, nil
 }
 
-// Opened implements api.Viewer.
+// Opened implements host.Viewer.
 func (v *viewer) Opened(id string, path *warrenv1.Path) error {
 	text, err := protojson.Marshal(path)
 	if err != nil {
@@ -180,7 +184,7 @@ func (v *viewer) Opened(id string, path *warrenv1.Path) error {
 	return v.say(map[string]any{"opened": map[string]any{"session": id, "path": json.RawMessage(text)}})
 }
 
-// Moved implements api.Viewer.
+// Moved implements host.Viewer.
 func (v *viewer) Moved(path *warrenv1.Path) error {
 	text, err := protojson.Marshal(path)
 	if err != nil {
@@ -197,7 +201,7 @@ func (v *viewer) say(word any) error {
 	return v.conn.Write(v.ctx, websocket.MessageText, text)
 }
 
-// Send implements api.Viewer.
+// Send implements host.Viewer.
 func (v *viewer) Send(message []byte) error {
 	whole, err := v.joiner.Add(message)
 	if err != nil {
@@ -212,5 +216,5 @@ func (v *viewer) Send(message []byte) error {
 	return v.conn.Write(v.ctx, websocket.MessageBinary, whole)
 }
 
-// Leave implements api.Viewer.
+// Leave implements host.Viewer.
 func (v *viewer) Leave() { _ = v.conn.CloseNow() }

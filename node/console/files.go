@@ -9,8 +9,8 @@ import (
 
 	"github.com/coder/websocket"
 
-	"warren/feature/sessions/remotefs"
 	"warren/node/client"
+	"warren/node/console/remotefs"
 	"warren/node/fault"
 	"warren/session"
 	"warren/session/files"
@@ -112,7 +112,11 @@ func (p *panel) run(ctx context.Context, requests <-chan fileRequest, ask client
 			_ = p.conn.Write(writing, websocket.MessageText, text) // read notices a page that has gone
 		}
 	}
-	stream, err := p.server.sessions.OpenSession(lasting, ask)
+	sessions, err := p.server.sessions()
+	if err != nil {
+		return err
+	}
+	stream, err := sessions.OpenSession(lasting, ask)
 	if err != nil {
 		return err
 	}

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"warren/feature/sessions/remotefs"
+	"warren/node/console/remotefs"
 	"warren/node/fault"
 )
 

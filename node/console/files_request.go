@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"context"
 
-	"warren/feature/sessions/remotefs"
+	"warren/node/console/remotefs"
 	"warren/node/fault"
 )
 

@@ -18,6 +18,7 @@ import (
 	"warren/internal/waittest"
 	"warren/node/client"
 	"warren/node/fault"
+	"warren/node/host"
 	"warren/node/platform"
 	"warren/session"
 	"warren/session/files/sftpserver"
@@ -26,6 +27,7 @@ import (
 
 // fakeDevice is one session with the real SFTP server, and no mesh in between.
 type fakeDevice struct {
+	host.Opener
 	session.Stream
 	far   session.Stream
 	cut   func()
@@ -73,7 +75,7 @@ type object = map[string]any
 func dialPanel(t *testing.T) *panelPage {
 	p := &panelPage{world: newWorld(t, true), fakeDevice: &fakeDevice{home: t.TempDir(), ended: make(chan struct{}, 1)}}
 	p.Stream, p.far, p.cut = sessiontest.Pipe()
-	p.console.sessions = p.fakeDevice
+	p.console.sessions = func() (host.Opener, error) { return p.fakeDevice, nil }
 	p.bearer = p.enter(technician, platform.OwnUID())
 	p.base = p.served()
 	t.Cleanup(p.console.open.Wait)

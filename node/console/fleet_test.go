@@ -1,32 +1,28 @@
 package console
 
 import (
+	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"testing"
 
 	"warren/api/warren/fleet/v1/fleetv1connect"
-	"warren/fleet/inventory"
 	"warren/node/platform"
 )
 
 // fakeController answers every question with an empty message, and keeps it.
 type fakeController struct{ asked []*http.Request }
 
-func (c *fakeController) Do(r *http.Request) (*http.Response, error) {
+func (c *fakeController) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c.asked = append(c.asked, r)
-	answer := httptest.NewRecorder()
-	answer.Header().Set("Content-Type", "application/json")
-	answer.Body.WriteString("{}")
-	return answer.Result(), nil
+	w.Header().Set("Content-Type", "application/json")
+	fmt.Fprint(w, "{}")
 }
 
 func TestOnlyATechniciansPageAsksControllers(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, true)
 	controller := &fakeController{}
-	m := w.local.Joined.Load()
-	m.Fleet, m.Inventory = controller, inventory.New(inventory.Config{Dir: t.TempDir()})
+	w.mesh.Controller = controller
 	owner := platform.OwnUID() + stranger
 	w.member.OwnerUID = owner
 	technicians, owners := w.enter(technician, 1), w.enter(owner, 1)

@@ -15,7 +15,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"warren/api/warren/v1/warrenv1connect"
-	"warren/node/api"
+	"warren/node/caller"
 	"warren/node/fault"
 	"warren/node/platform"
 )
@@ -383,7 +383,7 @@ func (w *world) askForToken(uid int) *httptest.ResponseRecorder {
 	req := httptest.NewRequest(http.MethodPost, warrenv1connect.ConsoleServiceEnterProcedure, strings.NewReader("{}"))
 	req.Header.Set("Content-Type", "application/json")
 	out := httptest.NewRecorder()
-	w.local.Services().ServeHTTP(out, req.WithContext(api.As(w.t.Context(), uid)))
+	w.local.Services().ServeHTTP(out, req.WithContext(caller.As(w.t.Context(), uid)))
 	return out
 }
 

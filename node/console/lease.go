@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"warren/node/api"
+	"warren/node/caller"
 	"warren/node/fault"
 )
 
@@ -35,7 +35,7 @@ func (s *Server) lease(p pass, owner int, end func()) *lease {
 // during calls what the lease is for, as its local user, and errOver ends it
 // with the lease.
 func (l *lease) during(ctx context.Context, what func(context.Context) error) error {
-	bounded, cancel := context.WithCancelCause(api.As(ctx, l.uid))
+	bounded, cancel := context.WithCancelCause(caller.As(ctx, l.uid))
 	watched := make(chan struct{})
 	go func() { // ends with bounded, which is waited for
 		defer close(watched)
@@ -73,7 +73,11 @@ func (l *lease) user(ctx context.Context, chosen, device, verb string) (string, 
 	if chosen != "" {
 		return chosen, nil
 	}
-	return l.server.cfg.Local.DefaultUser(api.As(ctx, l.uid), device, verb)
+	sessions, err := l.server.sessions()
+	if err != nil {
+		return "", err
+	}
+	return sessions.DefaultUser(caller.As(ctx, l.uid), device, verb)
 }
 
 // over is what a page is told whose time has ended under it.

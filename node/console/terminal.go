@@ -55,9 +55,13 @@ func (s *Server) carry(ctx context.Context, conn *websocket.Conn) error {
 			return err
 		}
 	}
+	sessions, err := s.sessions()
+	if err != nil {
+		return err
+	}
 	conn.SetReadLimit(maxMessage)
 	return lease.during(ctx, func(bounded context.Context) error {
-		return s.cfg.Local.Shell(bounded, &program{ctx: ctx, conn: conn, open: open, lease: lease})
+		return sessions.Shell(bounded, &program{ctx: ctx, conn: conn, open: open, lease: lease})
 	})
 }
 
@@ -73,7 +77,7 @@ type program struct {
 	taken atomic.Uint64 // bytes of input the device has taken
 }
 
-// Receive implements api.Program.
+// Receive implements host.Program.
 func (s *program) Receive() (*warrenv1.ShellInput, error) {
 	if open := s.open; open != nil {
 		s.open = nil
@@ -106,7 +110,7 @@ func (s *program) Receive() (*warrenv1.ShellInput, error) {
 	}
 }
 
-// Send implements api.Program.
+// Send implements host.Program.
 func (s *program) Send(out *warrenv1.ShellOutput) error {
 	data, binary, err := write(out)
 	if err != nil {

@@ -22,11 +22,12 @@ import (
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/trust"
 	"warren/docs"
-	"warren/mesh/gossip"
+	"warren/feature"
 	"warren/mesh/identity"
 	"warren/node/api"
 	"warren/node/enrol"
-	"warren/node/plan"
+	"warren/node/host"
+	"warren/node/host/hosttest"
 	"warren/node/platform"
 	"warren/node/statedir"
 	"warren/node/view"
@@ -43,6 +44,7 @@ const (
 type world struct {
 	t       testing.TB
 	home    statedir.Files
+	mesh    *hosttest.World
 	view    *view.Cache
 	local   *api.Local
 	console *Server
@@ -57,7 +59,7 @@ func newWorld(t testing.TB, founded bool) *world {
 	w := &world{t: t, home: statedir.At(platform.Dir(t.TempDir())), now: time.Now()}
 	var joined atomic.Pointer[api.Member]
 	w.local = &api.Local{
-		Files: w.home, Joined: &joined, Ready: func() bool { return true }, Stop: func(bool) {},
+		Features: feature.All(), Files: w.home, Joined: &joined, Ready: func() bool { return true }, Stop: func(bool) {},
 		Version: "1.2.3", Suggested: "hub",
 		Membership: func() statedir.Member {
 			w.mu.Lock()
@@ -115,22 +117,20 @@ func (w *world) found(uid int, mesh, node string) (*warrenv1.FoundResponse, erro
 	if err != nil {
 		return nil, err
 	}
-	id, err := m.MeshID()
-	if err != nil {
-		return nil, err
+	w.mesh = hosttest.Open(w.t, w.home, m)
+	h := w.mesh.Host
+	for i, f := range w.local.Features {
+		if f.Gateways == nil { // that one needs a network
+			f.Open(h)
+		}
+		if f.Opener != nil {
+			w.local.Features[i].Opener = idle{f.Opener}
+		}
 	}
-	if w.view, err = view.Open(id, w.home.View()); err != nil {
-		return nil, err
-	}
-	key, err := w.home.NodeKey()
-	if err != nil {
-		return nil, err
-	}
-	now := func() plan.Plan { return plan.Plan{} }
+	w.view = w.mesh.View
 	w.local.Joined.Store(&api.Member{
-		Self: key.ID(), Files: w.home, View: w.view, Plan: now, Presence: api.NewPresence(nil, now), Gossip: silent{},
-		Opened: api.NewOpened(), Controllers: func(context.Context) []api.Controller { return nil },
-		Log: slog.New(slog.DiscardHandler),
+		Self: h.Machine.ID, Files: w.home, View: w.view, Plan: h.Machine.Plan, Caller: h.Caller, Devices: h.Devices, Peers: h.Peers, Documents: h.Documents,
+		Controllers: func(context.Context) []api.Controller { return nil }, Log: h.Machine.Log,
 	})
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -202,11 +202,10 @@ func (w *world) demote() {
 	}
 }
 
-// silent is gossip without peers.
-type silent struct{}
+// idle has no live sessions, since none of its parts runs.
+type idle struct{ host.Opener }
 
-func (silent) Picture() []gossip.Member { return nil }
-func (silent) Say(*warrenv1.Statement)  {}
+func (idle) Live() []*warrenv1.Session { return nil }
 
 // request is one from a program of owner.
 type request struct {

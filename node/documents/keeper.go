@@ -17,7 +17,6 @@ import (
 	"warren/consensus/document"
 	"warren/consensus/state"
 	"warren/consensus/trust"
-	"warren/fleet"
 	"warren/mesh/identity"
 	"warren/node/platform"
 )
@@ -91,7 +90,7 @@ func (k *Keeper) advance(set document.Set) held {
 	}
 	next := held{Set: set, opened: map[[32]byte]*fleetv1.Document{}}
 	for v := range set.Newest() {
-		if v.Kind == fleet.ScriptDocument { // which only people read
+		if kind, _ := document.KindOf(v.Kind); !kind.InRoster {
 			continue
 		}
 		if v.Sealed() {
@@ -110,7 +109,7 @@ func (k *Keeper) advance(set document.Set) held {
 }
 
 // InForce lists the documents that count at that time, unsealed, by kind and name,
-// without scripts and jobs. They are shared: an unchanged document is the same
+// of the kinds that rosters have. They are shared: an unchanged document is the same
 // pointer in every call.
 func (k *Keeper) InForce(now time.Time) []*fleetv1.Document {
 	var out []*fleetv1.Document

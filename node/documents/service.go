@@ -60,7 +60,7 @@ func (s Service) Read(ctx context.Context, req *fleetv1.ReadDocumentsRequest) (*
 	return out, nil
 }
 
-// mayRead keeps to admins what names customers and their addresses.
+// mayRead refuses a reader who is not among the kind's.
 func mayRead(scope fleet.Scope, kind string) error {
 	rules, known := document.KindOf(kind)
 	switch {
@@ -68,7 +68,7 @@ func mayRead(scope fleet.Scope, kind string) error {
 		return fault.New(fault.Invalid, "there are no documents of kind %.40q", kind).Try("rules, receivers, storage, silence, search or report")
 	case scope.Name == "" && !scope.All:
 		return fault.New(fault.Denied, "no technician works from this machine").Try("again on a technician's machine").Says(fault.NoTechnician)
-	case scope.Name != "" && !scope.Admin && rules.Admin && kind != fleet.RulesDocument:
+	case scope.Name != "" && !scope.Admin && rules.Readers == document.Admins:
 		return fault.New(fault.Denied, "technician %q is not an admin", scope.Name).
 			Try("again on an admin's machine; warren technicians lists them").Says(fault.NotAdmin)
 	}
@@ -103,8 +103,7 @@ func concerns(v *document.Version, reader fleet.Scope, roster *fleet.Roster) boo
 		return true
 	}
 	return s.GetKind() == fleetv1.SilenceKind_SILENCE_KIND_MAINTENANCE && slices.ContainsFunc(roster.GetMachines(), func(m *fleetv1.Machine) bool {
-		return shared(m.GetId()) && (slices.Contains(s.GetSites(), m.GetSite()) || slices.Contains(s.GetCustomers(), m.GetCustomer()) ||
-			slices.ContainsFunc(m.GetTags(), func(tag string) bool { return slices.Contains(s.GetTags(), tag) }))
+		return shared(m.GetId()) && fleet.GroupsOf(&s).Match(m.GetTags(), m.GetSite(), m.GetCustomer())
 	})
 }
 

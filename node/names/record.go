@@ -29,10 +29,11 @@ func OfHost(log *trust.Log, site, host string) string { return host + "." + site
 // Short gives a name in lower case, without the final dot and the mesh's domain, and
 // tells whether it had that domain.
 func Short(log *trust.Log, name string) (short string, ours bool) {
-	return strings.CutSuffix(canonical(name), "."+Domain(log))
+	return strings.CutSuffix(Canonical(name), "."+Domain(log))
 }
 
-func canonical(name string) string { return strings.ToLower(strings.TrimSuffix(name, ".")) }
+// Canonical is a name in lower case and without the final dot.
+func Canonical(name string) string { return strings.ToLower(strings.TrimSuffix(name, ".")) }
 
 // Lookup finds a full name, in any letter case and with or without the final dot.
 func Lookup(log *trust.Log, name string) (Record, bool) {

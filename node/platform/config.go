@@ -320,3 +320,10 @@ func isHostname(s string) bool {
 	}
 	return true
 }
+
+// ConsolePort is the port of the console, which Check has found valid.
+func (c Config) ConsolePort() uint16 {
+	_, digits, _ := net.SplitHostPort(cmp.Or(c.Console, DefaultConsole))
+	port, _ := strconv.ParseUint(digits, 10, 16)
+	return uint16(port)
+}

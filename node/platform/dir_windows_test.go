@@ -216,7 +216,7 @@ func TestAFileThatAScannerNeverReleasesKeepsItsContents(t *testing.T) {
 func TestAFullDiskIsToldAsOne(t *testing.T) {
 	t.Parallel()
 	err := explain(&fs.PathError{Op: "write", Path: "view", Err: windows.ERROR_DISK_FULL}, "write state file", "view")
-	if !Unwritable(err) || fault.Of(err).Hint != "free some space" {
+	if !disk.Unwritable(err) || fault.Of(err).Hint != "free some space" {
 		t.Errorf("got %s", fault.Format(err))
 	}
 }

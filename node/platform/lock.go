@@ -18,7 +18,7 @@ import (
 // system takes that.
 func Lock(d Dir) (release func(), err error) {
 	f, err := os.OpenFile(d.lock(), os.O_RDWR|os.O_CREATE, KeyMode)
-	frozen := Unwritable(err)
+	frozen := disk.Unwritable(err)
 	if frozen {
 		if f, err = os.Open(d.lock()); errors.Is(err, fs.ErrNotExist) {
 			f, err = os.Open(string(d))
@@ -43,7 +43,7 @@ func Lock(d Dir) (release func(), err error) {
 	if !frozen { // the number only serves the sentence above
 		err = errors.Join(writeAt(f, fmt.Sprintf("%-20d", os.Getpid())), sweep(string(d)))
 	}
-	if err != nil && !Unwritable(err) {
+	if err != nil && !disk.Unwritable(err) {
 		_ = f.Close()
 		return nil, explain(err, "lock state folder", string(d))
 	}

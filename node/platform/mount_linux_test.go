@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"warren/internal/disk"
 	"warren/internal/needtest"
 	"warren/node/fault"
 )
@@ -59,11 +60,11 @@ func TestReadOnlyMount(t *testing.T) {
 			"check": Dir(dir).Check(),
 			"write": WriteFile(key, []byte("new"), KeyMode),
 		} {
-			if fault.KindOf(err) != fault.Denied || !strings.Contains(err.Error(), "read-only") || !Unwritable(err) {
+			if fault.KindOf(err) != fault.Denied || !strings.Contains(err.Error(), "read-only") || !disk.Unwritable(err) {
 				t.Errorf("%s: got %v, want denied and read-only", what, err)
 			}
 		}
-		if err := Dir(dir).Full(); !Unwritable(err) {
+		if err := Dir(dir).Full(); !disk.Unwritable(err) {
 			t.Errorf("full: %v, want that it is read-only", err)
 		}
 		// A node starts there all the same, and one only.

@@ -77,7 +77,7 @@ func (d Dir) Full() error {
 	if free, files, err := Space(d); err == nil && free > plenty && files > 0 && !readOnly(d) {
 		return nil
 	}
-	if err := d.Writes(); Unwritable(err) {
+	if err := d.Writes(); disk.Unwritable(err) {
 		return err
 	}
 	return nil

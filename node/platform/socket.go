@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"warren/internal/disk"
 	"warren/node/fault"
 )
 
@@ -18,7 +19,7 @@ var errImpostor = errors.New("which is not the user of this node")
 // where clients look next.
 func Listen(ctx context.Context, d Dir) (net.Listener, error) {
 	l, err := ListenSocket(ctx, d.Socket())
-	if !Unwritable(err) {
+	if !disk.Unwritable(err) {
 		return l, err
 	}
 	for _, path := range d.spareSockets() {

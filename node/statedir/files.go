@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 
+	"warren/internal/disk"
 	"warren/mesh/identity"
 	"warren/node/fault"
 	"warren/node/platform"
@@ -200,7 +201,7 @@ func (f Files) EnsureConsoleKey() ([]byte, error) {
 	if _, err := rand.Read(key); err != nil {
 		return nil, fmt.Errorf("make console key: %w", err)
 	}
-	if err := platform.WriteFile(f.consolePath(), key, 0o600); err != nil && !platform.Unwritable(err) {
+	if err := platform.WriteFile(f.consolePath(), key, 0o600); err != nil && !disk.Unwritable(err) {
 		return nil, err
 	}
 	return key, nil // where it is not on disk, bearers end with the node

@@ -90,12 +90,11 @@ func (c *Cache) mergeFormats(list []*warrenv1.MemberFormat) {
 // as far as this machine was told; of controllers only, or of all.
 func (c *Cache) Older(controllers bool) []string { return c.before(changesSince, controllers) }
 
-// WithoutDocuments are the names of the controllers that are too old for signed
-// documents. Other members are never sent any, and hold nothing back.
-func (c *Cache) WithoutDocuments() []string { return c.before(command.DocumentChanged.Format(), true) }
 
-// WithoutJobs is WithoutDocuments for jobs and scripts.
-func (c *Cache) WithoutJobs() []string { return c.before(command.JobsSince, true) }
+
+// ControllersBefore are the names of the controllers that are too old for a format of
+// commands. Documents wait for those alone: other members are never sent any.
+func (c *Cache) ControllersBefore(format uint32) []string { return c.before(format, true) }
 
 // WithoutSites is Older for sites and WireGuard clients.
 func (c *Cache) WithoutSites(controllers bool) []string {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/command"
 	"warren/node/view"
 )
 
@@ -66,7 +67,7 @@ func TestOnlyControllersHoldDocumentsBack(t *testing.T) {
 	for _, name := range []string{"hub", "cam"} {
 		c.Heard(node(t, name).ID(), 4, time.Now())
 	}
-	if got := c.WithoutDocuments(); !slices.Equal(got, []string{"hub"}) || c.Older(false) != nil || !c.Reads(node(t, "cam").ID()) {
+	if got := c.ControllersBefore(command.DocumentChanged.Format()); !slices.Equal(got, []string{"hub"}) || c.Older(false) != nil || !c.Reads(node(t, "cam").ID()) {
 		t.Errorf("without documents are %q, older %q", got, c.Older(false))
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/windows/svc"
 	"golang.org/x/sys/windows/svc/eventlog"
 
+	"warren/internal/disk"
 	"warren/node/fault"
 	"warren/node/platform"
 )
@@ -126,7 +127,7 @@ func openLog(dir platform.Dir) (*logFile, error) {
 	if fault.KindOf(err) == fault.NotFound {
 		err = dir.Create()
 	}
-	if err != nil && !platform.Unwritable(err) {
+	if err != nil && !disk.Unwritable(err) {
 		return nil, err
 	}
 	_ = os.Mkdir(dir.Logs(), 0o700) // a node runs without a log too

@@ -1,0 +1,21 @@
+package feature
+
+import (
+	"warren/feature/jobs"
+	"warren/feature/monitoring"
+	"warren/feature/sessions"
+	"warren/feature/sites"
+	"warren/node/host"
+)
+
+// All is every feature, for one node. A new plan reaches them in this order: packets are
+// routed before sessions are ended or begun.
+func All() host.Features {
+	gateways, people, work := new(sites.Sites), new(sessions.Sessions), new(jobs.Jobs)
+	return host.Features{
+		gateways.Feature(people),
+		people.Feature(gateways),
+		work.Feature(),
+		monitoring.Feature(work),
+	}
+}

@@ -1,0 +1,89 @@
+package feature_test
+
+import (
+	"fmt"
+	"go/parser"
+	"go/token"
+	"io/fs"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"warren/api/warren/fleet/v1/fleetv1connect"
+	"warren/api/warren/gateway/v1/gatewayv1connect"
+	"warren/api/warren/job/v1/jobv1connect"
+	"warren/api/warren/v1/warrenv1connect"
+	"warren/feature"
+	"warren/node/api"
+	"warren/node/caller"
+	"warren/node/host/hosttest"
+	"warren/node/statedir"
+)
+
+// TestFeaturesMeetOnlyInTheList reads the imports of every package below this one.
+func TestFeaturesMeetOnlyInTheList(t *testing.T) {
+	list, err := os.ReadFile("all.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = filepath.WalkDir(".", func(path string, _ fs.DirEntry, err error) error {
+		own, _, below := strings.Cut(filepath.ToSlash(path), "/")
+		if err != nil || !below || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
+			return err
+		}
+		if !strings.Contains(string(list), `"warren/feature/`+own+`"`) {
+			return fmt.Errorf("all.go does not list the feature %s", own)
+		}
+		file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.ImportsOnly)
+		if err != nil {
+			return err
+		}
+		for _, i := range file.Imports {
+			rest, isFeature := strings.CutPrefix(strings.Trim(i.Path.Value, `"`), "warren/feature/")
+			if other, _, _ := strings.Cut(rest, "/"); isFeature && other != own {
+				t.Errorf("%s imports the feature %s; declare an interface, and let all.go pass it in", path, other)
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		t.Error(err)
+	}
+}
+
+// A machine that waits for its approval has opened no feature, and must still answer.
+func TestEveryCallIsAnsweredBeforeTheMachineIsAMember(t *testing.T) {
+	w := hosttest.New(t)
+	w.Member.Pending = &statedir.Pending{Phrase: "six words"}
+	local := &api.Local{
+		Features: feature.All(), Files: w.Home, Joined: new(atomic.Pointer[api.Member]),
+		Membership: func() statedir.Member { return w.Member }, Ready: func() bool { return false }, Stop: func(bool) {},
+	}
+	services, answers := local.Services(), map[string]string{}
+	for _, path := range append(local.Procedures(), "/api/v1/query") {
+		if strings.HasPrefix(path, "/"+warrenv1connect.CareServiceName) { // it examines this computer
+			continue
+		}
+		r := httptest.NewRequestWithContext(caller.As(t.Context(), 0), http.MethodPost, path, strings.NewReader("{}"))
+		r.Header.Set("Content-Type", "application/json")
+		answer := httptest.NewRecorder()
+		services.ServeHTTP(answer, r)
+		answers[path] = answer.Body.String()
+	}
+	for path, want := range map[string]string{
+		"/api/v1/query":                             "waiting for approval",
+		jobv1connect.JobServiceListProcedure:        "waiting for approval",
+		gatewayv1connect.SiteServiceListProcedure:   "waiting for approval",
+		warrenv1connect.SessionServiceListProcedure: "waiting for approval",
+		fleetv1connect.SilenceServiceListProcedure:  "waiting for approval",
+		jobv1connect.ScriptServiceListProcedure:     "only the starter scripts are listed",
+	} {
+		if !strings.Contains(answers[path], want) {
+			t.Errorf("%s answers %.200s, want %q", path, answers[path], want)
+		}
+	}
+}

@@ -1,0 +1,55 @@
+package jobs
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"runtime"
+	"slices"
+
+	jobv1 "warren/api/warren/job/v1"
+	"warren/fleet/job"
+	"warren/fleet/job/action"
+	"warren/fleet/job/runner"
+	"warren/fleet/patch"
+	"warren/fleet/script"
+	"warren/fleet/update"
+	"warren/gateway/wake"
+)
+
+// actions is the work that this feature has built in.
+func actions() []job.Action {
+	return slices.Concat(
+		patch.Actions(),
+		action.System(),
+		[]job.Action{action.Wake(wake.Send), update.Action(nodeToUpdate)},
+	)
+}
+
+// permitWork keeps a demo from changing the computer that it runs on, other than by
+// what its user has written. No machine takes a starter script for another system.
+func (js *Jobs) permitWork(w *jobv1.Work) error {
+	if other := script.Counterpart(w, runtime.GOOS); other != "" {
+		reason := "this machine runs Linux, and the starter script is for Windows"
+		if runtime.GOOS == script.Windows {
+			reason = "this machine runs Windows, and the starter script is for Linux"
+		}
+		return &runner.Refusal{Reason: reason, Hint: "--library " + other}
+	}
+	_, err := os.Lstat(js.machine.Files.Dir().Demo())
+	switch demo := !errors.Is(err, fs.ErrNotExist); {
+	case demo && script.ChangesMachine(w):
+		return &runner.Refusal{
+			Reason: "this is a demo machine, which runs on your own computer, so it refuses starter scripts that would change that computer",
+			Hint:   "again with the parameter DRY_RUN=yes",
+		}
+	case w.GetAction() == nil:
+		return nil
+	case !demo:
+		return permitUpdate(w.GetAction())
+	}
+	return &runner.Refusal{
+		Reason: "this is a demo machine, which runs on your own computer, so it refuses actions that would change that computer",
+		Hint:   "warren run tag:kiosk -- uptime",
+	}
+}

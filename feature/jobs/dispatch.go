@@ -1,0 +1,113 @@
+package jobs
+
+import (
+	"context"
+	"iter"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/api/warren/fleet/v1/fleetv1connect"
+	"warren/api/warren/job/v1/jobv1connect"
+	"warren/consensus/policy"
+	"warren/consensus/trust"
+	"warren/fleet"
+	"warren/fleet/job"
+	"warren/fleet/job/dispatch"
+	"warren/fleet/job/results"
+	"warren/fleet/update"
+	"warren/internal/disk"
+	"warren/mesh/identity"
+	"warren/node/controller"
+	"warren/node/host"
+	"warren/node/view"
+)
+
+// openDispatch makes what a controller does for jobs.
+func (js *Jobs) openDispatch(c host.Controller) {
+	own := sync.OnceValue(func() unfiltered { return unfiltered{c.Unguarded()} })
+	js.results = results.New(results.Config{
+		File: js.machine.Files.Dir().Fleet("results"), Roster: c.Roster, Peers: &http.Client{Transport: js.controllers}, Log: js.machine.Log,
+		InForce: func() func(job.ID, uint32) bool { return js.dispatcher.InForce() },
+	})
+	js.dispatcher = dispatch.New(dispatch.Config{
+		Jobs:    func() (uint64, iter.Seq[dispatch.Document]) { return jobsIn(c.State().Snapshot().Jobs()) },
+		Changed: func() <-chan struct{} { return c.State().Watch() },
+		Members: (&jobMembers{view: js.machine.View}).now, Roster: c.Roster, Results: js.results, Machines: machines{js}, Zone: time.Local, Log: js.machine.Log,
+		Match: func(ctx context.Context, filter string) (out []identity.NodeID, _ error) {
+			found, err := js.devices.SearchThrough(ctx, fleetv1connect.NewCatalogServiceClient(own(), controller.URL), &fleetv1.SearchRequest{Query: filter, RecordsOnly: true})
+			for _, hit := range found.GetHits() {
+				if id, err := identity.ParseNodeID(hit.GetRecord().GetId()); err == nil {
+					out = append(out, id)
+				}
+			}
+			return out, err
+		},
+		Alerts: func(ctx context.Context) ([]*fleetv1.Alert, error) {
+			r, err := fleetv1connect.NewAlertServiceClient(own(), controller.URL).List(ctx, &fleetv1.ListAlertsRequest{})
+			return r.GetAlerts(), err
+		},
+	})
+}
+
+func (js *Jobs) controllerRoutes() []controller.Route {
+	path, store := jobv1connect.NewJobStoreServiceHandler(dispatch.Service{Dispatcher: js.dispatcher}, controller.Options()...)
+	_, packages := jobv1connect.NewPackageServiceHandler(update.NewStore(js.machine.Files.Dir().Fleet("updates")), controller.BulkOptions()...)
+	return []controller.Route{
+		{Path: path, Access: controller.People, Handler: store},
+		{Path: results.PeerPath, Access: controller.Controllers, Handler: js.results.Handler()},
+		{Path: jobv1connect.PackageServiceReadProcedure, Access: controller.Members, Handler: packages},
+		{Path: jobv1connect.PackageServiceWriteProcedure, Access: controller.Admins, Handler: packages},
+	}
+}
+
+// Unstored says why this controller cannot store results.
+func (js *Jobs) Unstored() []string {
+	if err := js.results.Err(); err != nil && !disk.Unwritable(err) { // which is a problem of its own
+		return []string{"results of jobs cannot be stored: " + err.Error()}
+	}
+	return nil
+}
+
+// unfiltered asks this controller about all machines.
+type unfiltered struct{ *http.Client }
+
+func (u unfiltered) Do(r *http.Request) (*http.Response, error) {
+	r.Header.Set(fleet.UnfilteredHeader, "1")
+	return u.Client.Do(r)
+}
+
+// jobMembers makes dispatch.Members anew when the log or the policy has changed, or a
+// membership has begun or ended.
+type jobMembers struct {
+	view *view.Cache
+
+	mu      sync.Mutex
+	members *dispatch.Members
+	log     *trust.Log
+	policy  *policy.Policy
+	until   time.Time
+}
+
+func (c *jobMembers) now() *dispatch.Members {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	v, now := c.view.Now(), time.Now()
+	if v.Log == c.log && v.Policy == c.policy && (c.until.IsZero() || now.Before(c.until)) {
+		return c.members
+	}
+	inForce, until := policy.Members(v.Log, now)
+	rules := policy.Compile(v.Policy, inForce)
+	out := &dispatch.Members{Members: membersOf(v.Log, now), Known: map[[32]byte]string{}}
+	out.Machines = slices.Values(slices.Collect(out.Machines))
+	out.MayRun = func(technician string, node identity.NodeID, user string) bool {
+		return rules.Verb(technician, node, policy.Run, user).Allowed
+	}
+	for _, t := range v.Log.Technicians() {
+		out.Known[[32]byte(t.Key)] = t.Name
+	}
+	c.members, c.log, c.policy, c.until = out, v.Log, v.Policy, until
+	return out
+}

@@ -1,0 +1,240 @@
+package jobs
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/ed25519"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	jobv1 "warren/api/warren/job/v1"
+	"warren/consensus/policy"
+	"warren/consensus/trust"
+	"warren/fleet/job"
+	"warren/mesh/identity"
+	"warren/node/caller"
+	"warren/node/client"
+	"warren/node/directory"
+	"warren/node/fault"
+	"warren/node/platform"
+)
+
+// How long a job that runs once is good for, unless its author says otherwise. The
+// shorter is for one that starts everywhere at once, and allows for wrong clocks.
+const immediateLife, jobLife = 24 * time.Hour, 7 * 24 * time.Hour
+
+// jobDraft is a job that a local person asks for, ready to be signed. Its Targets
+// are only those on which the policy lets the author run it.
+type jobDraft struct {
+	job.Draft
+	jobs   *Jobs
+	author trust.Technician
+	key    ed25519.PrivateKey
+	// matches are all machines that the selector gives, in the order of the roll-out.
+	matches []jobTarget
+	preview *jobv1.PreviewResponse
+}
+
+type jobTarget struct {
+	trust.Device
+	online bool
+	// refusal is why the author may not run the job there; nil where they may.
+	refusal *fault.Error
+}
+
+// draftJob turns a spec into version 1 of a new job of the technician of ctx.
+func (js *Jobs) draftJob(ctx context.Context, spec *jobv1.Spec, direct bool) (*jobDraft, error) {
+	d := &jobDraft{jobs: js}
+	var err error
+	if d.author, d.key, err = js.caller.Person(ctx); err != nil {
+		return nil, err
+	}
+	if err := js.checkAction(spec.GetWork().GetAction()); err != nil {
+		return nil, err
+	}
+	if d.Manifest, err = newManifest(ctx, js.machine.Trust().Mesh(), spec, direct); err != nil {
+		return nil, err
+	}
+	d.Work, d.Secrets = cmp.Or(spec.GetWork(), &jobv1.Work{}), spec.GetSecrets()
+	selection, err := js.selectTargets(ctx, spec)
+	if err != nil {
+		return nil, err
+	}
+	d.Manifest.Scope = selection.scope
+	if d.Manifest.Expires, err = jobExpiry(d.Manifest, spec.GetExpires(), time.Now()); err != nil {
+		return nil, err
+	}
+	if err := d.check(); err != nil {
+		return nil, err
+	}
+	d.admit(selection.devices)
+	d.preview.Single, d.preview.Everything, d.preview.LeftOut = selection.single, selection.everything, selection.leftOut
+	if len(spec.GetPreviewed()) > 0 && !bytes.Equal(spec.GetPreviewed(), d.preview.GetDigest()) {
+		return nil, fault.New(fault.Conflict, "the selector now gives other machines than those that were shown, so nothing was started").Try("again")
+	}
+	return d, nil
+}
+
+func (js *Jobs) checkAction(a *jobv1.Action) error {
+	if a == nil {
+		return nil
+	}
+	actions := js.actions()
+	i := slices.IndexFunc(actions, func(known job.Action) bool { return known.Name == a.GetName() })
+	if i < 0 {
+		var names []string
+		for _, known := range actions {
+			names = append(names, known.Name)
+		}
+		return fault.New(fault.Invalid, "there is no action %.60q", a.GetName()).Try("one of %s", strings.Join(names, ", "))
+	}
+	if err := actions[i].Check(a); err != nil {
+		return fault.New(fault.Invalid, "%w", err)
+	}
+	return nil
+}
+
+func newManifest(ctx context.Context, mesh identity.MeshID, spec *jobv1.Spec, direct bool) (*jobv1.Manifest, error) {
+	m := &jobv1.Manifest{
+		Mesh: mesh[:], Version: 1, Created: time.Now().UnixMilli(), User: spec.GetUser(), Direct: direct, Terms: spec.GetTerms(),
+	}
+	switch {
+	case m.GetUser() != "":
+	case spec.GetWork().GetAction() != nil, caller.UID(ctx) == 0:
+		m.User = "root"
+	default:
+		u, err := platform.LookupUID(caller.UID(ctx))
+		if err != nil {
+			return nil, fault.New(fault.Invalid, "cannot find your user name: %w", err).Try("--user NAME")
+		}
+		m.User = platform.LoginName(u)
+	}
+	return m, nil
+}
+
+// jobExpiry checks a job's times, and gives when it expires. asked may be 0.
+func jobExpiry(m *jobv1.Manifest, asked int64, now time.Time) (int64, error) {
+	terms := m.GetTerms().GetSchedule()
+	schedule, err := job.ParseSchedule(terms)
+	if err = cmp.Or(err, job.CheckNewCron(terms.GetEvery())); err != nil {
+		return 0, jobFault(err)
+	}
+	zone, err := schedule.Zone(now.Location())
+	if err != nil {
+		return 0, jobFault(err)
+	}
+	now = now.In(zone)
+	start := schedule.Start(0, now)
+	at, _ := time.Parse(job.AtLayout, terms.GetAt())
+	if schedule.Recurs() {
+		start = schedule.Start(schedule.Next(job.Minute(now)), now)
+	}
+	switch {
+	case terms.GetAt() != "" && !job.Lasting(m) && job.Minute(at)+1 < job.Minute(now):
+		return 0, fault.New(fault.Invalid, "%s is in the past", terms.GetAt()).Try("a later --at, or --zone if another time zone is meant")
+	case schedule.Recurs() && schedule.Next(job.Minute(now)) == 0:
+		return 0, fault.New(fault.Invalid, "the schedule %q never comes due", terms.GetEvery())
+	case asked != 0 && asked <= start.UnixMilli():
+		return 0, fault.New(fault.Invalid, "the job would expire before it can start").Try("a later --expires")
+	case asked != 0 || job.Lasting(m):
+		return asked, nil
+	case m.GetDirect() && !(job.Header{Manifest: m}).Staged():
+		return now.Add(immediateLife).UnixMilli(), nil
+	}
+	return start.Add(jobLife).UnixMilli(), nil
+}
+
+// check finds what signing would refuse, with a key that means nothing.
+func (d *jobDraft) check() error {
+	trial, key := d.Draft, ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
+	if trial.Manifest.GetScope() == nil {
+		trial.Targets = []ed25519.PublicKey{d.author.Key}
+	}
+	_, err := trial.Sign(key)
+	return jobFault(err)
+}
+
+// admit asks the policy about each machine, and makes the preview. devices are
+// sorted by name.
+func (d *jobDraft) admit(devices []trust.Device) {
+	now, seen, as := d.jobs.machine.View.Now(), d.jobs.peers.Sight(), d.Manifest.GetUser()
+	members, _ := policy.Members(now.Log, time.Now())
+	rules := policy.Compile(now.Policy, members)
+	d.matches, d.Targets, d.preview = nil, nil, &jobv1.PreviewResponse{User: as}
+	for _, device := range devices {
+		t := jobTarget{Device: device, online: seen.Online(device), refusal: jobRefusal(rules, d.author.Name, device, as)}
+		d.matches, d.preview.Targets = append(d.matches, t), append(d.preview.Targets, t.result())
+	}
+	// The mesh depends on its controllers and a direct job on this machine, so they
+	// are the last to be canaries.
+	late := func(t jobTarget) int {
+		switch {
+		case t.ID == d.jobs.machine.ID:
+			return 2
+		case now.Log.IsController(t.ID):
+			return 1
+		}
+		return 0
+	}
+	slices.SortStableFunc(d.matches, func(a, b jobTarget) int { return late(a) - late(b) })
+	digest, scope := sha256.New(), d.Manifest.GetScope()
+	fmt.Fprintf(digest, "%q %t %q %q %q %q %q", as, scope.GetAll(), scope.GetNodes(), scope.GetTags(), scope.GetSites(), scope.GetCustomers(), scope.GetFilter())
+	for _, t := range d.matches {
+		if scope == nil && t.refusal == nil {
+			d.Targets = append(d.Targets, t.Key)
+			digest.Write(t.ID[:])
+		}
+	}
+	d.preview.Digest = digest.Sum(nil)
+	d.preview.NeedsApproval = membersOf(now.Log, time.Now()).NeedsSecond(&jobv1.Manifest{Scope: scope, TargetCount: uint32(len(d.Targets))})
+}
+
+func jobRefusal(rules *policy.Compiled, technician string, d trust.Device, as string) *fault.Error {
+	if err := directory.CheckPrivate(d, job.Verb); err != nil {
+		return fault.Of(err)
+	}
+	switch decision := rules.Verb(technician, d.ID, policy.Run, as); {
+	case decision.Allowed:
+		return nil
+	case d.Client != nil:
+		return fault.New(fault.Denied, "%q is a WireGuard client: it does not run warren, so it runs no jobs", d.Name).Try("warren devices")
+	case !rules.Has(d.ID):
+		return fault.New(fault.Denied, "the membership of %q has expired", d.Name).Try("a new invite, to let it join again")
+	default:
+		return fault.New(fault.Denied, "%s", decision.Reason).Try("%s", client.ExplainCommand(technician, d.Name, job.Verb, as))
+	}
+}
+
+func (t jobTarget) result() *jobv1.Result {
+	r := &jobv1.Result{Node: t.ID.String(), Device: t.Name, State: jobv1.State_STATE_QUEUED}
+	switch {
+	case t.refusal != nil:
+		r.State, r.Reason, r.Hint = jobv1.State_STATE_DENIED, t.refusal.Message, t.refusal.Hint
+	case !t.online:
+		r.State, r.Reason, r.Hint = jobv1.State_STATE_OFFLINE, "it is offline", "warren ping "+t.Name
+	}
+	return r
+}
+
+// sign signs the job. It refuses one that the author may run on none of the
+// machines that match.
+func (d *jobDraft) sign() (*job.Job, error) {
+	if len(d.matches) > 0 && !slices.ContainsFunc(d.matches, func(t jobTarget) bool { return t.refusal == nil }) {
+		return nil, d.matches[0].refusal
+	}
+	j, err := d.Sign(d.key)
+	return j, jobFault(err)
+}
+
+// jobFault gives what package job finds wrong as invalid input.
+func jobFault(err error) error {
+	if errors.Is(err, job.ErrInvalid) {
+		return fault.New(fault.Invalid, "%w", err)
+	}
+	return err
+}

@@ -1,0 +1,103 @@
+package jobs
+
+import (
+	"context"
+	"time"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/api/warren/job/v1/jobv1connect"
+	"warren/feature/jobs/direct"
+	"warren/fleet"
+	"warren/fleet/job"
+	"warren/fleet/job/dispatch"
+	"warren/fleet/job/results"
+	"warren/fleet/job/runner"
+	"warren/fleet/outbox"
+	"warren/fleet/update"
+	"warren/node/caller"
+	"warren/node/controller"
+	"warren/node/directory"
+	"warren/node/documents"
+	"warren/node/host"
+	"warren/node/peertls"
+	"warren/node/plan"
+	"warren/node/presence"
+	"warren/node/view"
+)
+
+// Jobs is the feature on one member. The zero value is ready for Feature.
+type Jobs struct {
+	machine     *host.Machine
+	caller      caller.Keys
+	devices     *directory.Devices
+	peers       *presence.Tracker
+	documents   *documents.Client
+	controllers *controller.Links
+	activity    host.Activity
+	actions     func() []job.Action
+
+	runner *runner.Runner
+	// ownRunner is how this node reaches that runner.
+	ownRunner *peertls.Pipe
+	// direct are the jobs that this node hands out itself.
+	direct *direct.Table
+
+	// These are nil but on controllers.
+	dispatcher *dispatch.Dispatcher
+	results    *results.Store
+}
+
+// Feature is what jobs add to a node.
+func (js *Jobs) Feature() host.Feature {
+	return host.Feature{
+		Open: js.open, Parts: js.parts, Local: js.localRoutes, Controller: js.controllerRoutes,
+		Peer: func() []host.Route { return []host.Route{js.runnerRoute()} },
+		Lanes: []controller.Lane{{
+			// Controllers also get results from each other, so an idle machine seldom has to ask.
+			Lane: outbox.Lane{Name: fleet.Results, MaxEntries: 20_000, MaxBytes: 16 << 20, Quiet: 6 * time.Hour},
+			Receive: func(ctx context.Context, batch *fleetv1.Batch) (*fleetv1.Receipt, error) {
+				return js.results.Deliver(ctx, batch)
+			},
+		}},
+		Actions: actions(),
+		Helper:  runHelper,
+	}
+}
+
+func (js *Jobs) open(h host.Host) {
+	js.machine, js.caller, js.devices, js.peers = &h.Machine, h.Caller, h.Devices, h.Peers
+	js.documents, js.controllers, js.activity, js.actions = h.Documents, h.Controllers, h.Activity, h.Features.Actions
+	js.runner, js.ownRunner, js.direct = js.openRunner(h.Outbox), peertls.NewPipe(), direct.NewTable()
+	if h.Controller != nil {
+		js.openDispatch(h.Controller)
+	}
+}
+
+func (js *Jobs) parts() ([]host.Part, error) {
+	return []host.Part{
+		{Name: "direct jobs", Run: js.direct.Run},
+		{Name: "jobs", Run: js.runner.Run, Apply: func(view.Now, plan.Plan) error { js.runner.Recheck(); return nil }, Optional: true},
+		{Name: "own jobs", Run: js.serveSelf},
+		{Name: "job results", On: host.OnController, Run: js.results.Run, Optional: true},
+		{Name: "dispatch", On: host.OnLeader, Run: func(ctx context.Context) error { js.dispatcher.Lead(ctx); return nil }, Optional: true},
+	}, nil
+}
+
+func (js *Jobs) localRoutes(l host.Local) []host.Route {
+	joined := host.WhenJoined(l, js)
+	return []host.Route{
+		host.Service(jobv1connect.NewRunServiceHandler(runService{joined}, l.Options...)),
+		host.Service(jobv1connect.NewJobServiceHandler(jobService{joined}, l.Options...)),
+		host.Service(jobv1connect.NewPackageServiceHandler(packageService{joined}, l.Options...)),
+		host.Service(jobv1connect.NewScriptServiceHandler(scriptService{joined}, l.Options...)),
+		host.Service(jobv1connect.NewPatchServiceHandler(patchService{joined}, l.Options...)),
+		host.Service(jobv1connect.NewWakeServiceHandler(wakeService{joined}, l.Options...)),
+	}
+}
+
+func runHelper(args []string, actions func() []job.Action) (code int, ours bool) {
+	if code, ours := runner.RunHelper(args, actions); ours {
+		return code, true
+	}
+	return update.RunHelper(args, nodeToUpdate)
+}

@@ -1,0 +1,72 @@
+package jobs
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+
+	"connectrpc.com/connect"
+
+	jobv1 "warren/api/warren/job/v1"
+	"warren/api/warren/job/v1/jobv1connect"
+	warrenv1 "warren/api/warren/v1"
+	"warren/feature/jobs/direct"
+	"warren/fleet/job"
+	"warren/fleet/job/dispatch"
+	"warren/mesh/identity"
+	"warren/node/fault"
+)
+
+// machines implements dispatch.Machines, with a connection for each call.
+type machines struct{ jobs *Jobs }
+
+func (m machines) call(ctx context.Context, node identity.NodeID, do func(jobv1connect.RunnerServiceClient) error) error {
+	runner, err := m.jobs.linkRunner(ctx, node, &direct.Links{})
+	if err != nil {
+		return fmt.Errorf("%w: %w", dispatch.ErrUnreached, err)
+	}
+	defer runner.Close()
+	switch err = do(runner); {
+	case connect.CodeOf(err) == connect.CodeUnimplemented:
+		return dispatch.ErrOlder
+	case !connect.IsWireError(err):
+		return err
+	case fault.KindOf(err) == fault.Denied, fault.KindOf(err) == fault.Invalid:
+		return &dispatch.RefusedError{Reason: fault.Of(err).Message, Hint: fault.Of(err).Hint}
+	}
+	return err
+}
+
+// Submit implements dispatch.Machines.
+func (m machines) Submit(ctx context.Context, node identity.NodeID, req *jobv1.SubmitRequest) (result *jobv1.Result, err error) {
+	err = m.call(ctx, node, func(c jobv1connect.RunnerServiceClient) error {
+		updates, err := c.Submit(ctx, req)
+		if err != nil {
+			return err
+		}
+		defer updates.Close()
+		if !updates.Receive() {
+			return cmp.Or(updates.Err(), io.ErrUnexpectedEOF)
+		}
+		result = updates.Msg().GetResult()
+		return nil
+	})
+	return result, err
+}
+
+// Cancel implements dispatch.Machines.
+func (m machines) Cancel(ctx context.Context, node identity.NodeID, cancellation *warrenv1.Statement) error {
+	return m.call(ctx, node, func(c jobv1connect.RunnerServiceClient) error {
+		_, err := c.Cancel(ctx, &jobv1.CancelRunsRequest{Cancellation: cancellation})
+		return err
+	})
+}
+
+// Withdraw implements dispatch.Machines.
+func (m machines) Withdraw(ctx context.Context, node identity.NodeID, id job.ID) error {
+	return m.call(ctx, node, func(c jobv1connect.RunnerServiceClient) error {
+		_, err := c.Withdraw(ctx, &jobv1.WithdrawRequest{Id: id[:]})
+		return err
+	})
+}

@@ -1,0 +1,36 @@
+package jobs
+
+import (
+	"sync"
+	"time"
+
+	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/policy"
+	"warren/consensus/trust"
+	"warren/fleet/job"
+)
+
+// membersOf are the technicians in force at now, and the machines that can run
+// jobs. Those are listed only once they are iterated: a machine that checks a job for
+// itself does not need them.
+func membersOf(log *trust.Log, now time.Time) job.Members {
+	members := job.Members{Mesh: log.Mesh()}
+	for _, t := range log.Technicians() {
+		if policy.InForce(t, now) {
+			members.Technicians = append(members.Technicians, job.Technician{Key: t.Key, Name: t.Name, Node: t.Node, Admin: t.Admin})
+		}
+	}
+	devices := sync.OnceValue(func() []policy.Device {
+		inForce, _ := policy.Members(log, now)
+		return inForce.Devices
+	})
+	members.Machines = func(yield func(job.Machine) bool) {
+		for _, d := range devices() {
+			runsJobs := d.Client == nil && d.Ownership != warrenv1.Ownership_OWNERSHIP_BYOD
+			if runsJobs && !yield(job.Machine{ID: d.ID, Tags: d.Tags, Site: d.Site, Customer: d.Customer}) {
+				return
+			}
+		}
+	}
+	return members
+}

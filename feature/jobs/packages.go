@@ -1,0 +1,69 @@
+package jobs
+
+import (
+	"context"
+	"net/http"
+	"slices"
+
+	"connectrpc.com/connect"
+
+	jobv1 "warren/api/warren/job/v1"
+	"warren/api/warren/job/v1/jobv1connect"
+	"warren/mesh/identity"
+	"warren/node/client"
+	"warren/node/controller"
+	"warren/node/fault"
+	"warren/node/host"
+)
+
+// packageService passes warren's own packages on to the controllers, and from them.
+type packageService struct{ joined host.Joined[Jobs] }
+
+func (js *Jobs) packagesOn(id identity.NodeID) jobv1connect.PackageServiceClient {
+	return jobv1connect.NewPackageServiceClient(&http.Client{Transport: js.controllers.To(id)}, controller.URL, client.Options()...)
+}
+
+// Write implements PackageService.
+func (s packageService) Write(ctx context.Context, req *jobv1.WritePackageRequest) (*jobv1.WritePackageResponse, error) {
+	js, err := s.joined()
+	if err != nil {
+		return nil, err
+	}
+	if _, _, err := js.caller.Admin(ctx); err != nil {
+		return nil, err
+	}
+	id, err := identity.ParseNodeID(req.GetController())
+	if err != nil || !slices.Contains(js.controllers.Controllers(), id) {
+		return nil, fault.New(fault.NotFound, "%.40q is not a controller", req.GetController()).Try("warren controllers")
+	}
+	r, err := js.packagesOn(id).Write(ctx, req)
+	if connect.CodeOf(err) == connect.CodeUnimplemented {
+		return nil, fault.New(fault.Conflict, "it runs a version of warren that keeps no packages").Try("again after upgrading it by hand")
+	}
+	return r, err
+}
+
+// Read implements PackageService. A package is not found only if all controllers say so.
+func (s packageService) Read(ctx context.Context, req *jobv1.ReadPackageRequest) (*jobv1.ReadPackageResponse, error) {
+	js, err := s.joined()
+	if err != nil {
+		return nil, err
+	}
+	var missing, silent error
+	all := js.controllers.Controllers()
+	for i := range all {
+		r, err := js.packagesOn(all[(i+int(req.GetSkip()&0xff))%len(all)]).Read(ctx, req)
+		switch kind := fault.KindOf(err); {
+		case err == nil, kind == fault.Invalid:
+			return r, err
+		case kind == fault.NotFound:
+			missing = err
+		default:
+			silent = err
+		}
+	}
+	if silent == nil && missing != nil {
+		return nil, missing
+	}
+	return nil, client.Unanswered(silent)
+}

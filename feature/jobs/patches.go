@@ -1,0 +1,53 @@
+package jobs
+
+import (
+	"context"
+	"time"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/api/warren/fleet/v1/fleetv1connect"
+	jobv1 "warren/api/warren/job/v1"
+	"warren/fleet/patch"
+	"warren/node/client"
+	"warren/node/controller"
+	"warren/node/host"
+)
+
+// patchService tells which updates wait, and what jobs have installed.
+type patchService struct{ joined host.Joined[Jobs] }
+
+// Pending implements PatchService.
+func (s patchService) Pending(ctx context.Context, req *jobv1.PendingPatchesRequest) (*jobv1.PendingPatches, error) {
+	js, err := s.joined()
+	if err != nil {
+		return nil, err
+	}
+	catalog, err := controller.ClientFor(ctx, js.caller, js.controllers, fleetv1connect.NewCatalogServiceClient)
+	if err != nil {
+		return nil, err
+	}
+	found, err := js.devices.Search(ctx, &fleetv1.SearchRequest{Selector: req.GetSelector()})
+	if err != nil {
+		return nil, err
+	}
+	return patch.Overview(ctx, found, req.GetUpdates(), time.Now(), catalog.Inventory)
+}
+
+// Log implements PatchService. Without a selector it has revoked machines too.
+func (s patchService) Log(ctx context.Context, req *jobv1.PatchLogRequest) (*jobv1.PatchLog, error) {
+	js, err := s.joined()
+	if err != nil {
+		return nil, err
+	}
+	found, err := js.devices.Search(ctx, &fleetv1.SearchRequest{Selector: req.GetSelector(), RecordsOnly: true})
+	if err != nil {
+		return nil, err
+	}
+	var machines []*fleetv1.DeviceRecord
+	for _, hit := range found.GetHits() {
+		if hit.GetRecord().GetRole() != client.RoleClient {
+			machines = append(machines, hit.GetRecord())
+		}
+	}
+	return patch.Log(ctx, jobService(s), machines, req, time.Now())
+}

@@ -1,0 +1,162 @@
+package jobs
+
+import (
+	"context"
+	"net"
+	"time"
+
+	"connectrpc.com/connect"
+
+	jobv1 "warren/api/warren/job/v1"
+	"warren/api/warren/job/v1/jobv1connect"
+	"warren/consensus/trust"
+	"warren/feature/jobs/direct"
+	"warren/fleet/job"
+	"warren/mesh/identity"
+	"warren/node/client"
+	"warren/node/fault"
+	"warren/node/host"
+)
+
+// settling is how long after its start a node, or after its admission a machine, may
+// be online without gossip having said so.
+const settling = time.Minute
+
+// runService runs jobs straight from this node.
+type runService struct{ joined host.Joined[Jobs] }
+
+// Preview implements RunService.
+func (s runService) Preview(ctx context.Context, spec *jobv1.Spec) (*jobv1.PreviewResponse, error) {
+	js, err := s.joined()
+	if err != nil {
+		return nil, err
+	}
+	d, err := js.draftJob(ctx, spec, false)
+	if err != nil {
+		return nil, err
+	}
+	if err := d.checkControllers(ctx); err != nil {
+		return nil, err
+	}
+	d.markOlderTargets(ctx)
+	return d.preview, nil
+}
+
+// Run implements RunService.
+func (s runService) Run(ctx context.Context, req *jobv1.RunRequest, out *connect.ServerStream[jobv1.RunEvent]) error {
+	js, err := s.joined()
+	if err != nil {
+		return err
+	}
+	d, err := js.draftJob(ctx, req.GetSpec(), true)
+	if err != nil {
+		return err
+	}
+	events := make(chan *jobv1.RunEvent, 16)
+	j, err := js.startDirect(ctx, d, events)
+	if err != nil {
+		return err
+	}
+	defer j.Leave()
+	if req.GetDetach() {
+		return out.Send(&jobv1.RunEvent{Job: j.Summary()})
+	}
+	defer j.Cancel() // harmless once it is over
+	for {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case e, open := <-events:
+			if !open {
+				return nil
+			}
+			if err := out.Send(e); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// startDirect signs a draft and begins to roll it out. events may be nil.
+func (js *Jobs) startDirect(ctx context.Context, d *jobDraft, events chan<- *jobv1.RunEvent) (_ *direct.Job, err error) {
+	if d.preview.GetNeedsApproval() {
+		return nil, client.NeedsApproval(len(d.Targets))
+	}
+	job.SetAuthor(d.Manifest, d.author.Key) // a job that no machine may run has an ID too
+	req := direct.Request{Manifest: d.Manifest, Work: d.Work, Author: d.author.Name, Key: d.key, Connect: js.connectRunner, Events: events}
+	if len(d.Targets) > 0 {
+		if req.Signed, err = d.sign(); err != nil {
+			return nil, err
+		}
+		req.Manifest, req.Work = req.Signed.Manifest, req.Signed.Work
+	}
+	heard := js.peers.Heard()
+	for _, t := range d.matches {
+		unsure := heard[t.ID].Since.IsZero() && (time.Since(js.machine.Started) < settling || time.Since(t.NotBefore) < settling)
+		req.Targets = append(req.Targets, direct.Target{Node: t.ID, Name: t.Name, Offline: !t.online && !unsure, Refusal: t.refusal})
+	}
+	return js.direct.Start(ctx, req)
+}
+
+// connectRunner reaches a machine for a direct job, and keeps the connection for the next.
+func (js *Jobs) connectRunner(ctx context.Context, node identity.NodeID) (jobv1connect.RunnerServiceClient, func(), error) {
+	link, err := js.linkRunner(ctx, node, &js.direct.Links)
+	if err != nil {
+		return nil, nil, err
+	}
+	return link, func() { js.direct.Links.Put(node, link) }, nil
+}
+
+// linkRunner reaches a machine's RunnerService within ctx. It takes a connection from
+// idle only once the machine has answered, or one that is off would seem to have the job.
+func (js *Jobs) linkRunner(ctx context.Context, node identity.NodeID, idle *direct.Links) (*direct.Link, error) {
+	d, err := js.devices.Live(node.String())
+	if err != nil {
+		return nil, err
+	}
+	dial := js.ownRunner.Dial
+	if d.ID != js.machine.ID {
+		if _, err := js.peers.ReachOnline(ctx, d); err != nil {
+			return nil, err
+		}
+		dial = func(ctx context.Context) (net.Conn, error) { return js.peers.Dial(ctx, d) }
+	}
+	if link := idle.Take(node); link != nil {
+		return link, nil
+	}
+	conn, err := dial(ctx)
+	if err != nil {
+		return nil, client.Lost(d.Name)
+	}
+	return direct.NewLink(conn, d.Name), nil
+}
+
+// runAgain starts the next version of a direct job, which goes on in the node.
+func (js *Jobs) runAgain(ctx context.Context, before *direct.Job, req *jobv1.AgainRequest) (*direct.Job, error) {
+	id := before.ID.Short()
+	if !before.Over() {
+		return nil, fault.New(fault.Conflict, "job %s is still running", id).Try("again when it has ended, or warren job cancel %s", id)
+	}
+	if err := sameSecrets(before.ID, before.Work, req); err != nil {
+		return nil, err
+	}
+	d := &jobDraft{jobs: js}
+	var err error
+	if d.author, d.key, err = js.caller.Person(ctx); err != nil {
+		return nil, err
+	}
+	d.Work, d.Secrets = before.Work, req.GetSecrets()
+	if d.Manifest, err = nextManifest(job.Header{Manifest: before.Manifest}, d.author, time.Now()); err != nil {
+		return nil, err
+	}
+	var devices []trust.Device
+	for _, r := range before.Results(false) {
+		if device, err := js.devices.Live(r.GetNode()); err == nil && (!req.GetFailed() || r.GetState() != jobv1.State_STATE_DONE) {
+			devices = append(devices, device)
+		}
+	}
+	if err := d.admitAgain(before.ID, devices); err != nil {
+		return nil, err
+	}
+	return js.startDirect(ctx, d, nil)
+}

@@ -1,0 +1,103 @@
+package jobs
+
+import (
+	"context"
+	"crypto/ed25519"
+	"errors"
+	"net"
+	"time"
+
+	"warren/api/warren/job/v1/jobv1connect"
+	warrenv1 "warren/api/warren/v1"
+	"warren/fleet"
+	"warren/fleet/job"
+	"warren/fleet/job/runner"
+	"warren/mesh/identity"
+	"warren/node/auditqueue"
+	"warren/node/host"
+	"warren/node/peertls"
+	"warren/session"
+	"warren/session/account"
+	"warren/session/detach"
+)
+
+func (js *Jobs) openRunner(box fleet.Outbox) *runner.Runner {
+	return runner.New(runner.Config{
+		Dir: js.machine.Files.Dir().Fleet("runs"), Key: js.machine.Key, Name: js.machine.Name, Plan: js.jobPlan, User: js.jobUser, Permit: js.permitWork, Confine: detach.Confine,
+		Files: js.jobFiles,
+		Caller: func(ctx context.Context) (identity.NodeID, bool) {
+			p, ok := peertls.PeerFrom(ctx)
+			return p.ID, ok
+		},
+		IsController: func(id identity.NodeID) bool { return js.machine.Trust().IsController(id) },
+		Helper:       js.machine.Helper, Actions: js.actions, Outbox: box, Note: js.onRun, PerHour: js.machine.Options.JobsPerHour, Log: js.machine.Log,
+	})
+}
+
+// runnerRoute serves this machine's runs.
+func (js *Jobs) runnerRoute() host.Route {
+	return host.Service(jobv1connect.NewRunnerServiceHandler(js.runner, host.PeerOptions(job.MaxWork+64<<10)...))
+}
+
+// serveSelf lets this node reach its own runner through a pipe, as peers do on the peer port.
+func (js *Jobs) serveSelf(ctx context.Context) error {
+	return peertls.Serve(ctx, peertls.Server(js.runnerRoute().Handler, func(ctx context.Context, _ net.Conn) context.Context {
+		return peertls.WithPeer(ctx, peertls.Peer{ID: js.machine.ID})
+	}), js.ownRunner)
+}
+
+// onRun enters a run into the audit log as a session, and keeps the machine awake for
+// it. Checks make no notes, or they would keep a machine awake for good.
+func (js *Jobs) onRun(n runner.Note) {
+	e := auditqueue.Event{Session: n.Session, Technician: n.Author, From: n.From, Verb: job.Verb, OSUser: n.User, Reason: n.Reason, Cause: n.What, Time: n.Time}
+	switch n.Kind {
+	case runner.Opened:
+		e.Kind = warrenv1.NoteKind_NOTE_KIND_OPENED
+		defer js.activity.Hold(n.Session)
+	case runner.Ended:
+		e.Kind = warrenv1.NoteKind_NOTE_KIND_ENDED
+		defer js.activity.Release(n.Session)
+	case runner.Refused:
+		e.Kind = warrenv1.NoteKind_NOTE_KIND_REFUSED
+	}
+	js.activity.Note(e)
+}
+
+// Samples are the states of this machine's checks.
+func (js *Jobs) Samples() []fleet.Sample { return js.runner.Samples() }
+
+// Complaints are what its failing checks say.
+func (js *Jobs) Complaints() map[string]string { return js.runner.Complaints() }
+
+// jobPlan is what this machine accepts jobs by.
+func (js *Jobs) jobPlan() job.Plan {
+	log, sessions, private := js.machine.Trust(), js.machine.Plan().Session, js.machine.Private()
+	self, _ := log.Device(js.machine.ID)
+	return job.Plan{
+		Members: membersOf(log, time.Now()),
+		Self:    job.Machine{ID: self.ID, Tags: self.Tags, Site: self.Site, Customer: self.Customer},
+		Authorise: func(technician ed25519.PublicKey, user string) error {
+			if private {
+				return &runner.Refusal{Reason: "a private machine runs no jobs", Hint: "leave it out of the selection"}
+			}
+			_, err := sessions.Authorise(technician, "", job.Verb, user)
+			return err
+		},
+	}
+}
+
+// jobUser finds the account that a terminal would run as.
+func (js *Jobs) jobUser(name string) (runner.User, error) {
+	a, err := account.Find(session.Request{Verb: job.Verb, OSUser: name})
+	if refusal := (*session.Refusal)(nil); errors.As(err, &refusal) {
+		hint := "--user NAME"
+		if refusal.Offered != "" {
+			hint = "--user " + refusal.Offered
+		}
+		return runner.User{}, &runner.Refusal{Reason: err.Error(), Hint: hint}
+	}
+	if err != nil {
+		return runner.User{}, err
+	}
+	return js.runAs(a)
+}

@@ -1,0 +1,35 @@
+//go:build unix
+
+package jobs
+
+import (
+	"os"
+
+	"warren/fleet/job/runner"
+	"warren/session/account"
+	"warren/session/detach"
+	"warren/session/login"
+)
+
+// runAs starts programs as a terminal does: outside the service's view of the files,
+// and with the environment of a login.
+func (js *Jobs) runAs(a account.Account) (runner.User, error) {
+	v := login.Variables{}
+	v.Login(a.Name, a.Home, a.Shell, a.UID, login.Files())
+	start := func(path string, argv, environment []string, files []*os.File) (p *os.Process, err error) {
+		err = js.jobFiles(func() (err error) {
+			p, err = a.Start(account.Command{Path: path, Argv: argv, Env: environment, Files: files})
+			return err
+		})
+		return p, err
+	}
+	return runner.User{UID: int(a.UID), Environment: v.List(), Start: start}, nil
+}
+
+// jobFiles runs f where the programs of jobs see their files.
+func (js *Jobs) jobFiles(f func() error) error {
+	if js.machine.Options.HostFiles {
+		return detach.Files(f)
+	}
+	return f()
+}

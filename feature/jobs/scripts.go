@@ -1,0 +1,291 @@
+package jobs
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	jobv1 "warren/api/warren/job/v1"
+	"warren/consensus/document"
+	"warren/consensus/trust"
+	"warren/fleet"
+	"warren/fleet/script"
+	"warren/mesh/identity"
+	"warren/node/client"
+	"warren/node/directory"
+	"warren/node/documents"
+	"warren/node/fault"
+	"warren/node/host"
+)
+
+// scriptService is the library: starter scripts, and documents of the kind "script".
+type scriptService struct{ joined host.Joined[Jobs] }
+
+// libraryScript reads a verified version. Controllers do not look into bodies, so one
+// that cannot be read is a script with a problem, and no error.
+func libraryScript(v *fleetv1.DocumentVersion) *jobv1.LibraryScript {
+	s := &jobv1.LibraryScript{}
+	var stored jobv1.StoredScript
+	switch {
+	case v.GetDeleted():
+	case proto.Unmarshal(v.GetBody(), &stored) != nil || identity.Unknown(stored.ProtoReflect()):
+		s.Problem = "this version of warren cannot read it"
+	default:
+		var err error
+		if s, err = script.Parse(stored.GetExtension(), string(stored.GetText())); err != nil {
+			s = &jobv1.LibraryScript{Problem: err.Error(), Text: strings.ToValidUTF8(string(stored.GetText()), "\ufffd")}
+		} else if v.GetAuthorRevoked() {
+			// Whoever has that key and a controller can still sign in its name.
+			s.Problem = "its author was revoked, so an admin has to read it and save it again"
+		}
+	}
+	s.Name, s.Version, s.Author, s.Time, s.Removed = v.GetName(), v.GetRevision(), v.GetAuthor(), v.GetTime(), v.GetDeleted()
+	return s
+}
+
+func withoutText(s *jobv1.LibraryScript) *jobv1.LibraryScript {
+	s.Text = ""
+	return s
+}
+
+// stored reads all scripts, or the history of one.
+func (s scriptService) stored(ctx context.Context, name *string) (documents.Stored, error) {
+	js, err := s.joined()
+	if err != nil {
+		return documents.Stored{}, err
+	}
+	wait := directory.RequiredWait
+	if name == nil {
+		wait = 2 * directory.OptionalWait
+	}
+	ctx, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	stored, err := js.documents.Read(ctx, fleet.ScriptDocument, name)
+	switch {
+	case err == nil:
+	case ctx.Err() != nil:
+		err = fault.New(fault.Unavailable, "no controller answered within %s", wait).Try("warren status")
+	case fault.KindOf(err) == fault.Invalid: // an older controller does not know the kind
+		err = fault.New(fault.Unavailable, "%s", documents.NeedsJobs).Try("warren controllers")
+	}
+	return stored, err
+}
+
+// history gives the kept versions of a script, newest first: at least one.
+func (s scriptService) history(ctx context.Context, name string) ([]*jobv1.LibraryScript, error) {
+	if starter := script.Starter(name); starter != nil {
+		return []*jobv1.LibraryScript{starter}, nil
+	}
+	if !identity.ValidName(name) {
+		return nil, noScript(name)
+	}
+	stored, err := s.stored(ctx, &name)
+	switch {
+	case fault.KindOf(err) == fault.Unavailable:
+		return nil, fault.New(fault.Unavailable, "the script %s is kept by the controllers, but %s", name, fault.Of(err).Message).
+			Try("warren status; starter scripts and warren run --script FILE need no controller")
+	case err != nil:
+		return nil, err
+	case len(stored.Versions) == 0:
+		return nil, noScript(name)
+	}
+	var out []*jobv1.LibraryScript
+	for _, v := range stored.Versions {
+		out = append(out, libraryScript(v))
+	}
+	return out, nil
+}
+
+func noScript(name string) error {
+	return fault.New(fault.NotFound, "there is no script %.70q in the library", name).Try("warren script list")
+}
+
+// List implements ScriptService.
+func (s scriptService) List(ctx context.Context, _ *jobv1.ListScriptsRequest) (*jobv1.ListScriptsResponse, error) {
+	out := &jobv1.ListScriptsResponse{}
+	stored, err := s.stored(ctx, nil)
+	if fault.KindOf(err) == fault.Unavailable {
+		out.Warning = "only the starter scripts are listed: " + fault.Of(err).Message
+	} else if err != nil {
+		return nil, err
+	}
+	for _, v := range stored.Versions {
+		if script.Starter(v.GetName()) == nil {
+			out.Scripts = append(out.Scripts, withoutText(libraryScript(v)))
+		}
+	}
+	for _, starter := range script.Starters() {
+		out.Scripts = append(out.Scripts, withoutText(starter))
+	}
+	return out, nil
+}
+
+// Get implements ScriptService. The earlier versions of a removed script can be read
+// for as long as they are kept.
+func (s scriptService) Get(ctx context.Context, req *jobv1.ScriptRequest) (*jobv1.LibraryScript, error) {
+	versions, err := s.history(ctx, req.GetName())
+	if err != nil {
+		return nil, err
+	}
+	return scriptVersion(versions, req.GetVersion())
+}
+
+func scriptVersion(versions []*jobv1.LibraryScript, version uint64) (*jobv1.LibraryScript, error) {
+	newest := versions[0]
+	i := slices.IndexFunc(versions, func(v *jobv1.LibraryScript) bool { return v.GetVersion() == cmp.Or(version, newest.GetVersion()) })
+	switch {
+	case i < 0:
+		return nil, fault.New(fault.NotFound, "the library has no version %d of %s", version, newest.GetName()).Try("warren script history %s", newest.GetName())
+	case versions[i].GetRemoved():
+		return nil, fault.New(fault.NotFound, "%s has removed the script %s", versions[i].GetAuthor(), newest.GetName()).Try("warren script history %s", newest.GetName())
+	}
+	return versions[i], nil
+}
+
+// History implements ScriptService.
+func (s scriptService) History(ctx context.Context, req *jobv1.ScriptRequest) (*jobv1.ListScriptsResponse, error) {
+	versions, err := s.history(ctx, req.GetName())
+	for _, v := range versions {
+		withoutText(v)
+	}
+	return &jobv1.ListScriptsResponse{Scripts: versions}, err
+}
+
+// Prepare implements ScriptService.
+func (s scriptService) Prepare(ctx context.Context, req *jobv1.PrepareScriptRequest) (*jobv1.PreparedScript, error) {
+	js, err := s.joined()
+	if err != nil {
+		return nil, err
+	}
+	caller, _, err := js.caller.Person(ctx)
+	if err != nil {
+		return nil, err
+	}
+	versions, err := s.history(ctx, req.GetScript().GetName())
+	if err != nil {
+		return nil, err
+	}
+	version := req.GetScript().GetVersion()
+	for _, later := range versions { // what was removed stays so when its name is used again
+		if version != 0 && later.GetRemoved() && later.GetVersion() > version {
+			version = later.GetVersion()
+		}
+	}
+	v, err := scriptVersion(versions, version)
+	if err != nil {
+		return nil, err
+	}
+	if v.GetProblem() != "" {
+		return nil, fault.New(fault.Conflict, "%s by %s cannot be run: %s", script.Label(v), v.GetAuthor(), v.GetProblem()).Try("warren script edit %s", v.GetName())
+	}
+	work, err := script.Bind(v, req.GetParameters(), req.GetSecrets(), req.GetArgs())
+	if err != nil {
+		return nil, fault.New(fault.Invalid, "%w", err).Try("warren script show %s", script.Label(v))
+	}
+	byAdmin := slices.ContainsFunc(js.machine.Trust().Technicians(), func(t trust.Technician) bool { return t.Name == v.GetAuthor() && t.Admin && !t.Revoked })
+	return &jobv1.PreparedScript{
+		Script: withoutText(v), Work: work, Changes: script.ChangesMachine(work), Foreign: !v.GetStarter() && v.GetAuthor() != caller.Name && !byAdmin,
+	}, nil
+}
+
+// Put implements ScriptService.
+func (s scriptService) Put(ctx context.Context, req *jobv1.PutScriptRequest) (*jobv1.PutScriptResponse, error) {
+	next, err := client.ParseScript(req.GetFile(), req.GetText())
+	if err != nil {
+		return nil, err
+	}
+	switch next.Name = cmp.Or(req.GetName(), next.GetName()); {
+	case next.GetName() == "":
+		return nil, fault.New(fault.Invalid, "the script needs a name of a-z, 0-9 and -").Try("--name NAME, or name: in its header")
+	case script.Starter(next.GetName()) != nil:
+		return nil, fault.New(fault.Conflict, "%s is a starter script, which is built in", next.GetName()).Try("another name for your copy")
+	}
+	js, err := s.joined()
+	if err != nil {
+		return nil, err
+	}
+	w, err := js.documents.NewWriter(ctx, document.Draft{Kind: fleet.ScriptDocument, Name: next.GetName()})
+	if err != nil {
+		return nil, err
+	}
+	stored, err := s.stored(ctx, &next.Name)
+	if err != nil {
+		return nil, err
+	}
+	out, old := &jobv1.PutScriptResponse{Script: next, Outcome: client.ScriptAdded}, stored.InForce()
+	if old != nil {
+		before := libraryScript(old)
+		if out.Outcome = client.ScriptChanged; req.GetFile() == "" {
+			next.Extension = before.GetExtension()
+		}
+		if before.GetText() == next.GetText() && before.GetExtension() == next.GetExtension() && before.GetProblem() == "" && (req.IfVersion == nil || req.GetIfVersion() != 0) {
+			return &jobv1.PutScriptResponse{Script: withoutText(before), Outcome: client.ScriptUnchanged}, nil
+		}
+	}
+	if _, err := script.Parse(next.GetExtension(), next.GetText()); err != nil { // with the extension that it has kept
+		return nil, fault.New(fault.Invalid, "%w", err)
+	}
+	if err := mayReplaceScript(old, w.Author, req); err != nil {
+		return nil, err
+	}
+	if w.Draft.Body, err = proto.Marshal(&jobv1.StoredScript{Extension: next.GetExtension(), Text: []byte(next.GetText())}); err != nil {
+		return nil, err
+	}
+	next.Text, next.Author, next.Version = "", w.Author.Name, 1
+	if len(stored.Versions) > 0 {
+		next.Version += stored.Versions[0].GetRevision()
+	}
+	if req.GetDryRun() {
+		return out, nil
+	}
+	w.IfRevision, w.Known = new(old.GetRevision()), &stored
+	written, err := w.Write(ctx)
+	next.Version, next.Time = written.GetRevision(), written.GetTime()
+	return out, err
+}
+
+// mayReplaceScript judges a request by the version in force, which may be nil.
+func mayReplaceScript(old *fleetv1.DocumentVersion, by trust.Technician, req *jobv1.PutScriptRequest) error {
+	name, owner := old.GetName(), old.GetAuthor()
+	switch expected := req.GetIfVersion(); {
+	case old == nil && expected != 0:
+		return fault.New(fault.Conflict, "the script has been removed meanwhile").Try("add it anew")
+	case old == nil:
+	case req.IfVersion != nil && expected == 0:
+		return fault.New(fault.Conflict, "there is already a script %s, which belongs to %s", name, owner).Try("another name")
+	case req.IfVersion != nil && expected != old.GetRevision():
+		return fault.New(fault.Conflict, "%s has saved version %d of %s meanwhile", owner, old.GetRevision(), name).Try("again after reading that version")
+	case owner != by.Name && !by.Admin:
+		return fault.New(fault.Denied, "the script %s belongs to %s", name, owner).Because(client.OthersScript).
+			Try("ask %s or an admin, or save a copy under another name", owner)
+	case owner != by.Name && !req.GetTakeOver():
+		return fault.New(fault.Conflict, "the script %s belongs to %s, and saving it would make you its owner", name, owner).Try("--take-over")
+	}
+	return nil
+}
+
+// Remove implements ScriptService.
+func (s scriptService) Remove(ctx context.Context, req *jobv1.RemoveScriptRequest) (*jobv1.LibraryScript, error) {
+	v, err := s.Get(ctx, &jobv1.ScriptRequest{Name: req.GetName()})
+	if err != nil {
+		return nil, err
+	}
+	if v.GetStarter() {
+		return nil, fault.New(fault.Conflict, "%s is a starter script, which is built in and cannot be removed", v.GetName()).Try("warren script list")
+	}
+	js, err := s.joined()
+	if err != nil {
+		return nil, err
+	}
+	w, err := js.documents.NewWriter(ctx, document.Draft{Kind: fleet.ScriptDocument, Name: v.GetName(), Deleted: true})
+	if err != nil {
+		return nil, err
+	}
+	w.DryRun = req.GetDryRun()
+	_, err = w.Write(ctx)
+	return withoutText(v), err
+}

@@ -1,0 +1,55 @@
+package jobs
+
+import (
+	"testing"
+
+	jobv1 "warren/api/warren/job/v1"
+	"warren/node/caller"
+	"warren/node/fault"
+	"warren/node/host/hosttest"
+)
+
+func TestScriptsDoNotTrustTheController(t *testing.T) {
+	t.Parallel()
+	w, ctx := hosttest.New(t), caller.As(t.Context(), 0)
+	f, library := w.WithDocuments("script", "tidy"), scriptService{hosttest.Joined(jobsOf(w))}
+	for _, text := range []string{"echo first", "echo second"} {
+		if _, err := library.Put(ctx, &jobv1.PutScriptRequest{File: "tidy.sh", Text: []byte(text)}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, err := library.Put(ctx, &jobv1.PutScriptRequest{File: "tidy.sh", Text: []byte("echo late"), IfVersion: new(uint64(1))}); fault.KindOf(err) != fault.Conflict {
+		t.Errorf("an edit of an earlier version: %v", err)
+	}
+	prepare := func(name string) (*jobv1.PreparedScript, error) {
+		return library.Prepare(ctx, &jobv1.PrepareScriptRequest{Script: &jobv1.ScriptRequest{Name: name}})
+	}
+	if p, err := prepare("tidy"); err != nil || string(p.GetWork().GetScript().GetText()) != "echo second" || p.GetScript().GetVersion() != 2 {
+		t.Errorf("%v, %v", p, err)
+	}
+	if _, err := prepare("report"); fault.KindOf(err) != fault.Conflict {
+		t.Errorf("another script than was asked for: %v", err)
+	}
+	f.Forges = true
+	if _, err := prepare("tidy"); fault.KindOf(err) != fault.Conflict {
+		t.Errorf("an altered script: %v", err)
+	}
+}
+
+func TestAScriptThatCannotBeReadIsShownAndNotRun(t *testing.T) {
+	t.Parallel()
+	w, ctx := hosttest.New(t), caller.As(t.Context(), 0)
+	w.WithDocuments("script", "odd")
+	library, ref := scriptService{hosttest.Joined(jobsOf(w))}, &jobv1.ScriptRequest{Name: "odd"}
+	for _, body := range []string{"\xff", "\x12\x04\x1b[2J", "\x12\x01\xff", "\x12\x04true\x78\x01"} {
+		if _, err := w.Host.Documents.Put(ctx, "script", "odd", []byte(body)); err != nil {
+			t.Fatal(err)
+		}
+		if s, err := library.Get(ctx, ref); err != nil || s.GetProblem() == "" {
+			t.Errorf("%q: %v, %v", body, s, err)
+		}
+		if _, err := library.Prepare(ctx, &jobv1.PrepareScriptRequest{Script: ref}); fault.KindOf(err) != fault.Conflict {
+			t.Errorf("%q: %v", body, err)
+		}
+	}
+}

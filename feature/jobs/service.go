@@ -1,0 +1,259 @@
+package jobs
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	jobv1 "warren/api/warren/job/v1"
+	"warren/api/warren/job/v1/jobv1connect"
+	"warren/consensus/command"
+	"warren/consensus/document"
+	"warren/feature/jobs/direct"
+	"warren/fleet/job"
+	"warren/mesh/identity"
+	"warren/node/controller"
+	"warren/node/directory"
+	"warren/node/fault"
+	"warren/node/host"
+)
+
+// defaultJobs is how many jobs a list has.
+const defaultJobs = 200
+
+// hiddenWork stands for a summary that controllers keep from this reader.
+const hiddenWork = "(hidden)"
+
+// jobService answers for the jobs that controllers know, and this node's direct ones.
+type jobService struct{ joined host.Joined[Jobs] }
+
+func (js *Jobs) jobStore() jobv1connect.JobStoreServiceClient {
+	return controller.Client(js.controllers, jobv1connect.NewJobStoreServiceClient)
+}
+
+// jobsUnanswered blames older controllers, if there are any.
+func (js *Jobs) jobsUnanswered(err error) error {
+	if fault.KindOf(err) == fault.Unavailable && len(js.machine.View.ControllersBefore(command.JobsSince)) > 0 {
+		return js.documents.HeldBack(document.Job, command.JobsSince)
+	}
+	return err
+}
+
+// nodeOf is the NodeID of a device, which may be revoked; empty for none.
+func (js *Jobs) nodeOf(device string) (string, error) {
+	if device == "" {
+		return "", nil
+	}
+	d, err := directory.Find(js.machine.Trust(), device)
+	return d.ID.String(), err
+}
+
+// List implements JobService.
+func (s jobService) List(ctx context.Context, req *jobv1.ListJobsRequest) (*jobv1.ListJobsResponse, error) {
+	js, err := s.joined()
+	if err != nil {
+		return nil, err
+	}
+	if err := js.caller.Reader(ctx); err != nil {
+		return nil, err
+	}
+	if req.Device, err = js.nodeOf(req.GetDevice()); err != nil {
+		return nil, err
+	}
+	out, own := &jobv1.ListJobsResponse{}, map[string]bool{}
+	for _, j := range js.direct.List() {
+		results := resultsOn(j, req.GetDevice(), false)
+		if req.GetAlert() != "" || req.GetRemediations() || len(results) == 0 {
+			continue
+		}
+		out.Jobs, own[j.ID.String()] = append(out.Jobs, j.Summary()), true
+		if req.GetDevice() != "" {
+			out.Results = append(out.Results, results...)
+		}
+	}
+	wait := directory.RequiredWait
+	if len(own) > 0 {
+		wait = directory.OptionalWait
+	}
+	asking, stop := context.WithTimeout(ctx, wait)
+	defer stop()
+	req.ExtendedSchedules = true
+	stored, err := js.jobStore().List(asking, req)
+	if err != nil && asking.Err() != nil {
+		err = fault.New(fault.Unavailable, "no controller answered within %s", wait).Try("warren status")
+	}
+	switch err = js.jobsUnanswered(err); {
+	case err == nil:
+		out.Warning = stored.GetWarning()
+	case len(own) == 0:
+		return nil, err
+	default:
+		out.Warning = "only the jobs that were run from this machine are listed: " + fault.Of(err).Message
+	}
+	for _, one := range stored.GetJobs() {
+		j, _, err := js.verifyJob(one)
+		if err != nil {
+			return nil, err
+		}
+		if !own[j.GetId()] {
+			out.Jobs = append(out.Jobs, j)
+		}
+	}
+	// Of a job that this node still has, controllers add only earlier versions.
+	versions := map[string]uint32{}
+	slices.SortStableFunc(out.Jobs, func(a, b *jobv1.Job) int { return cmp.Compare(b.GetCreated(), a.GetCreated()) })
+	out.Jobs = out.GetJobs()[:min(len(out.GetJobs()), int(cmp.Or(req.GetLimit(), defaultJobs)))]
+	for _, j := range out.GetJobs() {
+		versions[j.GetId()] = j.GetVersion()
+	}
+	for _, r := range stored.GetResults() {
+		if !own[r.GetJob()] || r.GetVersion() < versions[r.GetJob()] {
+			out.Results = append(out.Results, r)
+		}
+	}
+	out.Results = slices.DeleteFunc(out.Results, func(r *jobv1.Result) bool { return versions[r.GetJob()] == 0 })
+	return out, nil
+}
+
+// resultsOn are a direct job's results on one machine, or on all if node is empty.
+func resultsOn(j *direct.Job, node string, output bool) []*jobv1.Result {
+	return slices.DeleteFunc(j.Results(output), func(r *jobv1.Result) bool { return node != "" && r.GetNode() != node })
+}
+
+// ownJob is the direct job that word names, if this node has it.
+func (js *Jobs) ownJob(word string) (*direct.Job, error) {
+	const shortest = 4
+	switch found := js.direct.Find(word); {
+	case len(found) == 0 || len(word) < shortest:
+		return nil, nil
+	case len(found) > 1 && strings.HasPrefix(found[0].ID.String(), strings.ToLower(word)):
+		return nil, fault.New(fault.Invalid, "%.70q stands for more than one job", word).Try("the job's id; warren job list shows them")
+	default:
+		return found[0], nil
+	}
+}
+
+// Get implements JobService.
+func (s jobService) Get(ctx context.Context, req *jobv1.GetJobRequest) (*jobv1.GetJobResponse, error) {
+	js, err := s.joined()
+	if err != nil {
+		return nil, err
+	}
+	if err := js.caller.Reader(ctx); err != nil {
+		return nil, err
+	}
+	if req.Device, err = js.nodeOf(req.GetDevice()); err != nil {
+		return nil, err
+	}
+	own, err := js.ownJob(req.GetJob())
+	if err != nil {
+		return nil, err
+	}
+	if own != nil {
+		return &jobv1.GetJobResponse{Job: own.Summary(), Work: own.Work, Results: resultsOn(own, req.GetDevice(), req.GetOutput())}, nil
+	}
+	j, err := js.heldJob(ctx, req)
+	if err != nil {
+		return nil, err
+	}
+	return j.shown, nil
+}
+
+// heldJob is a controller's answer for one job, verified.
+type heldJob struct {
+	job.Header
+	shown *jobv1.GetJobResponse
+	// whole is nil for a direct job, and where the caller may not read the work.
+	whole *job.Job
+}
+
+func (js *Jobs) heldJob(ctx context.Context, req *jobv1.GetJobRequest) (*heldJob, error) {
+	stored, err := js.jobStore().Get(ctx, req)
+	if err != nil {
+		return nil, js.jobsUnanswered(err)
+	}
+	if len(stored.GetJobs()) != 1 {
+		return nil, unverifiedJob(errors.New("the answer has no job"))
+	}
+	one, out := stored.GetJobs()[0], &heldJob{shown: &jobv1.GetJobResponse{Results: stored.GetResults(), Warning: stored.GetWarning()}}
+	if out.shown.Job, out.Header, err = js.verifyJob(one); err != nil {
+		return nil, err
+	}
+	if word := req.GetJob(); out.GetTerms().GetName() != word && !strings.HasPrefix(out.ID.String(), strings.ToLower(word)) {
+		return nil, unverifiedJob(errors.New("it is not the one that was asked for"))
+	}
+	if len(one.GetSigned().GetWork()) == 0 {
+		return out, nil
+	}
+	if out.whole, err = job.Open(one.GetSigned()); err != nil {
+		return nil, unverifiedJob(err)
+	}
+	out.shown.Work, out.shown.Job.Summary = out.whole.Work, job.Summary(out.whole.Work)
+	for _, id := range out.whole.Targets {
+		out.shown.Targets = append(out.shown.Targets, js.targetName(id))
+	}
+	return out, nil
+}
+
+func (js *Jobs) targetName(id identity.NodeID) string {
+	if d, ok := js.machine.Trust().Device(id); ok {
+		return d.Name
+	}
+	return id.String()
+}
+
+func unverifiedJob(err error) error {
+	return fault.New(fault.Conflict, "a controller sent a job that this machine cannot verify: %w", err).Try("again in a moment, then warren audit verify")
+}
+
+// verifyJob takes from the signed manifest all that it says, and only a job's
+// progress from the controller.
+func (js *Jobs) verifyJob(stored *jobv1.StoredJob) (*jobv1.Job, job.Header, error) {
+	h, err := job.OpenManifest(stored.GetSigned().GetManifest())
+	if err != nil {
+		return nil, h, unverifiedJob(err)
+	}
+	log, p, digest := js.machine.Trust(), stored.GetProgress(), identity.HashOf(stored.GetSigned().GetManifest())
+	author, known := log.Technician(h.GetAuthor())
+	if mesh := log.Mesh(); !known || !bytes.Equal(h.GetMesh(), mesh[:]) {
+		return nil, h, unverifiedJob(job.ErrStranger)
+	}
+	out := &jobv1.Job{
+		Id: h.ID.String(), Version: h.GetVersion(), Digest: digest[:], Author: author.Name, Created: h.GetCreated(), Expires: h.GetExpires(),
+		User: h.GetUser(), Terms: h.GetTerms(), Direct: h.GetDirect(), Scope: js.scopeWords(h.GetScope()), Targets: cmp.Or(h.GetTargetCount(), p.GetTargets()),
+		Summary: cmp.Or(p.GetSummary(), hiddenWork), State: p.GetState(), Reason: p.GetReason(), Counts: p.GetCounts(), Ring: p.GetRing(), Rings: p.GetRings(), Next: p.GetNext(),
+	}
+	for _, key := range h.Signers {
+		if t, ok := log.Technician(key); ok && t.Admin && !bytes.Equal(key, h.GetAuthor()) {
+			out.ApprovedBy = t.Name
+		}
+	}
+	return out, h, nil
+}
+
+// scopeWords is a scope as a selector. A filter, which only narrows, comes last.
+func (js *Jobs) scopeWords(s *jobv1.Scope) (out []string) {
+	if s.GetAll() {
+		out = append(out, "true")
+	}
+	for _, node := range s.GetNodes() {
+		var id identity.NodeID
+		copy(id[:], node)
+		out = append(out, js.targetName(id))
+	}
+	add := func(prefix string, names []string) {
+		for _, name := range names {
+			out = append(out, prefix+name)
+		}
+	}
+	add("tag:", s.GetTags())
+	add("site:", s.GetSites())
+	add("customer:", s.GetCustomers())
+	if s.GetFilter() != "" {
+		out = append(out, "where "+s.GetFilter())
+	}
+	return out
+}

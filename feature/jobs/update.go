@@ -1,0 +1,68 @@
+package jobs
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	jobv1 "warren/api/warren/job/v1"
+	"warren/api/warren/job/v1/jobv1connect"
+	warrenv1 "warren/api/warren/v1"
+	"warren/api/warren/v1/warrenv1connect"
+	"warren/consensus/trust"
+	"warren/fleet/job/runner"
+	"warren/fleet/patch"
+	"warren/fleet/update"
+	"warren/node/client"
+	"warren/node/platform"
+	"warren/node/platform/service"
+)
+
+// permitUpdate refuses an update that is not for this machine. Unlike a failure, that
+// stops no roll-out.
+func permitUpdate(a *jobv1.Action) error {
+	if a.GetName() != update.Name {
+		return nil
+	}
+	if r := update.Admit(context.Background(), a); r != nil {
+		return &runner.Refusal{Reason: r.Reason, Hint: r.Hint}
+	}
+	return nil
+}
+
+// updatedNode is the node as an update sees it, from another process.
+type updatedNode struct {
+	jobv1connect.PackageServiceClient
+	node warrenv1connect.NodeServiceClient
+	dir  platform.Dir
+}
+
+func nodeToUpdate(state string) update.Node {
+	d := platform.Dir(state)
+	if d == "" {
+		d = platform.SystemDir()
+	}
+	c := client.NewLocal(d)
+	return updatedNode{c.Packages, c.Node, d}
+}
+
+func (n updatedNode) Health(ctx context.Context) (update.Health, error) {
+	s, err := n.node.Status(ctx, &warrenv1.StatusRequest{})
+	if err == nil && !s.GetReady() {
+		err = errors.New("it is not ready")
+	}
+	return update.Health{
+		Peer:       s.GetPeersOnline() > 0,
+		Controller: slices.ContainsFunc(s.GetControllers(), (*warrenv1.Controller).GetReachable),
+		Leader:     s.GetNode().GetRole() == trust.RoleController && s.GetLeader() != "",
+	}, err
+}
+
+func (n updatedNode) Logs() (log, crashes string) {
+	return service.LogFile(n.dir), service.CrashFile(n.dir)
+}
+
+// RemoveFiles deletes what built-in actions keep outside the state folder.
+func RemoveFiles(ctx context.Context) error {
+	return errors.Join(update.Remove(ctx), patch.RemoveJournal())
+}

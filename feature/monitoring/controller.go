@@ -1,0 +1,104 @@
+package monitoring
+
+import (
+	"context"
+	"net/http"
+	"strings"
+	"time"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/api/warren/fleet/v1/fleetv1connect"
+	"warren/feature/monitoring/program"
+	"warren/fleet/catalog"
+	"warren/fleet/report"
+	"warren/internal/disk"
+	"warren/internal/retry"
+	"warren/node/controller"
+	"warren/node/host"
+	"warren/node/problem"
+)
+
+// openStorage makes what keeps the reports of all members on a controller.
+func (m *Monitor) openStorage() {
+	dir, log := m.machine.Files.Dir(), m.machine.Log
+	m.catalog = catalog.New(catalog.Config{Dir: dir.Fleet("catalog"), Peers: &http.Client{Transport: m.controllers}, Log: log})
+	m.telemetry = program.NewSupervisor(dir.Fleet("telemetry"), m.controllers, log)
+}
+
+func (m *Monitor) controllerParts() []host.Part {
+	reports := report.NewScheduler(report.SchedulerConfig{Roster: m.controller.Roster, Controller: m.controller.Unguarded(), Search: m.devices.SearchThrough})
+	unstored := func() []string {
+		if err := m.catalog.Err(); err != nil && !disk.Unwritable(err) { // which is a problem of its own
+			return []string{"inventories and events cannot be stored: " + err.Error()}
+		}
+		return nil
+	}
+	return []host.Part{
+		{Name: "catalogue", On: host.OnController, Run: m.catalog.Run, Roster: m.catalog.Apply, Optional: true},
+		{Name: "reports", On: host.OnController, Run: reports.Run, Optional: true},
+		{
+			Name: "telemetry", On: host.OnController, Run: m.runTelemetry, Roster: m.telemetry.Apply, Optional: true,
+			Problems: impaired(m.telemetry.Problems, unstored, m.jobs.Unstored, reports.Problems),
+		},
+	}
+}
+
+// runTelemetry waits while the disk is full or read-only. The program then starts within
+// seconds of the cure, and not after a back-off that has grown meanwhile.
+func (m *Monitor) runTelemetry(ctx context.Context) error {
+	writable := func() bool { return m.machine.Files.Dir().Full() == nil }
+	for {
+		for !writable() {
+			if !retry.Pause(ctx, 5*time.Second) {
+				return nil
+			}
+		}
+		m.controller.Refresh()
+		if err := m.telemetry.Run(ctx); err == nil || writable() {
+			return err
+		}
+	}
+}
+
+// telemetryPaths are what people ask of the telemetry program.
+func telemetryPaths() []string {
+	return append(prometheusPaths(),
+		"/"+fleetv1connect.QueryServiceName+"/", "/"+fleetv1connect.AlertServiceName+"/", "/"+fleetv1connect.NotifyServiceName+"/")
+}
+
+func (m *Monitor) controllerRoutes() []controller.Route {
+	telemetry, catalog := controller.Proxy(m.telemetry.Do), m.catalog.Handler()
+	routes := []controller.Route{
+		{Path: "/peer/", Access: controller.Controllers, Handler: telemetry},
+		{Path: "/peer/catalog/", Access: controller.Controllers, Handler: catalog},
+		{Path: "/" + fleetv1connect.CatalogServiceName + "/", Access: controller.People, Handler: catalog},
+	}
+	for _, path := range telemetryPaths() {
+		routes = append(routes, controller.Route{Path: path, Access: controller.People, Handler: telemetry})
+	}
+	return routes
+}
+
+func (m *Monitor) receive(ctx context.Context, batch *fleetv1.Batch) (*fleetv1.Receipt, error) {
+	return m.catalog.Deliver(ctx, batch)
+}
+
+func (m *Monitor) receiveSamples(ctx context.Context, batch *fleetv1.Batch) (*fleetv1.Receipt, error) {
+	_, _ = m.catalog.Deliver(ctx, batch) // it only notes the newest
+	return m.telemetry.Deliver(ctx, batch)
+}
+
+// impaired makes one problem of the sentences that the fleet's parts say.
+func impaired(sources ...func() []string) func() []problem.Problem {
+	return func() []problem.Problem {
+		var all []string
+		for _, source := range sources {
+			all = append(all, source()...)
+		}
+		if len(all) == 0 {
+			return nil
+		}
+		said := strings.Join(all, "; ")
+		return []problem.Problem{{Code: problem.MonitoringImpaired, Severity: problem.Warning, Target: problem.Here, Summary: said, Args: []string{said}}}
+	}
+}

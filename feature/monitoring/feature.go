@@ -1,0 +1,150 @@
+package monitoring
+
+import (
+	"net/http"
+	"slices"
+	"time"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/api/warren/fleet/v1/fleetv1connect"
+	"warren/feature/monitoring/program"
+	"warren/fleet"
+	"warren/fleet/catalog"
+	"warren/fleet/inventory"
+	"warren/fleet/metrics"
+	"warren/fleet/outbox"
+	"warren/mesh/engine"
+	"warren/node/caller"
+	"warren/node/controller"
+	"warren/node/directory"
+	"warren/node/documents"
+	"warren/node/fault"
+	"warren/node/host"
+	"warren/node/presence"
+)
+
+// Jobs is what monitoring shows of the jobs on this machine.
+type Jobs interface {
+	// Samples are the states of its checks, and Complaints what the failing ones say.
+	Samples() []fleet.Sample
+	Complaints() map[string]string
+	// Unstored says why a controller cannot store results.
+	Unstored() []string
+}
+
+// Monitor is monitoring on one member.
+type Monitor struct {
+	machine     *host.Machine
+	caller      caller.Keys
+	devices     *directory.Devices
+	peers       *presence.Tracker
+	documents   *documents.Client
+	controllers *controller.Links
+	engine      *engine.Engine
+	jobs        Jobs
+
+	inventory *inventory.Collector
+	metrics   http.Handler
+	// sampler is nil on a private machine.
+	sampler *metrics.Sampler
+
+	// These are nil but on controllers.
+	controller host.Controller
+	catalog    *catalog.Catalog
+	telemetry  *program.Supervisor
+}
+
+// Feature is monitoring for one node.
+func Feature(jobs Jobs) host.Feature {
+	const minutesInWeek = 7 * 24 * 60
+	m := &Monitor{jobs: jobs}
+	return host.Feature{
+		Open: m.open, Parts: m.parts, Local: m.localRoutes, Peer: m.peerRoutes, Controller: m.controllerRoutes,
+		Lanes: []controller.Lane{
+			{Lane: outbox.Lane{Name: fleet.Samples, MaxEntries: minutesInWeek, MaxBytes: 32 << 20}, Receive: m.receiveSamples},
+			{Lane: outbox.Lane{Name: fleet.Inventory, MaxEntries: 1, MaxBytes: outbox.MaxEntry}, Receive: m.receive, Private: true},
+			{Lane: outbox.Lane{Name: fleet.Packages, MaxEntries: 1, MaxBytes: outbox.MaxEntry}, Receive: m.receive},
+			{Lane: outbox.Lane{Name: fleet.Events, MaxEntries: 20_000, MaxBytes: 8 << 20}, Receive: m.receive},
+		},
+		LastSeen: func(node string) time.Time { return m.catalog.LastSeen(node) },
+	}
+}
+
+func (m *Monitor) open(h host.Host) {
+	m.machine, m.caller, m.devices, m.peers = &h.Machine, h.Caller, h.Devices, h.Peers
+	m.documents, m.controllers, m.engine = h.Documents, h.Controllers, h.Engine
+	m.openReadings(h.Outbox)
+	if m.controller = h.Controller; m.controller != nil {
+		m.openStorage()
+	}
+}
+
+// openReadings makes what reads this machine.
+func (m *Monitor) openReadings(box fleet.Outbox) {
+	self, options := m.machine, m.machine.Options
+	m.inventory = inventory.New(inventory.Config{
+		Dir: self.Files.Dir().Fleet("inventory"), Outbox: box, Version: self.Version, Log: self.Log,
+		Private: self.Private(), OwnerUID: self.OwnerUID, Sharing: func() fleetv1.Sharing { return sharingOf(self.Files) },
+		Certificates: options.WatchCertificates, Backups: options.WatchBackups, SessionChanges: self.SessionChanges,
+	})
+	if self.Private() {
+		m.metrics = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			controller.Refuse(w, r, fault.New(fault.Denied, "a private machine has no metrics"))
+		})
+		return
+	}
+	m.sampler = metrics.New(metrics.Config{
+		Outbox: withComplaints{box, m.jobs}, Every: time.Duration(options.SampleSeconds) * time.Second, Log: self.Log,
+		More: func() []fleet.Sample { return slices.Concat(m.inventory.Samples(), m.jobs.Samples()) },
+	})
+	m.metrics = m.sampler
+}
+
+func (m *Monitor) parts() ([]host.Part, error) {
+	all := []host.Part{{Name: "inventory", Run: m.inventory.Run, Optional: true}}
+	if m.sampler != nil {
+		all = append(all,
+			host.Part{Name: "metrics", Run: m.sampler.Run, Optional: true},
+			host.Part{Name: "metrics port", Run: m.serveMetrics, Optional: true})
+	}
+	if m.controller != nil {
+		all = append(all, m.controllerParts()...)
+	}
+	return all, nil
+}
+
+func (m *Monitor) localRoutes(l host.Local) []host.Route {
+	joined := host.WhenJoined(l, m)
+	passOn := controller.Proxy(func(r *http.Request) (*http.Response, error) {
+		if err := l.Joined(); err != nil {
+			return nil, err
+		}
+		if err := m.caller.Reader(r.Context()); err != nil {
+			return nil, err
+		}
+		return m.controllers.Do(r)
+	})
+	routes := []host.Route{
+		host.Service(fleetv1connect.NewLiveServiceHandler(liveService{joined}, l.Options...)),
+		host.Service(fleetv1connect.NewReportServiceHandler(reportService{joined}, l.Options...)),
+		host.Service(fleetv1connect.NewPostureServiceHandler(postureService{joined}, l.Options...)),
+		host.Service(fleetv1connect.NewSharingServiceHandler(sharingService{joined}, l.Options...)),
+		host.Service(fleetv1connect.NewSilenceServiceHandler(silenceService{joined}, l.Options...)),
+		{Path: "GET /metrics", Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if err := l.Joined(); err != nil {
+				controller.Refuse(w, r, err)
+				return
+			}
+			m.metrics.ServeHTTP(w, r)
+		})},
+	}
+	for _, path := range telemetryPaths() {
+		routes = append(routes, host.Route{Path: path, Handler: passOn})
+	}
+	return routes
+}
+
+func (m *Monitor) peerRoutes() []host.Route {
+	live := newLiveSource(m.machine.View, m.machine.Plan)
+	return []host.Route{host.Service(fleetv1connect.NewLiveServiceHandler(live, host.PeerOptions(host.MaxPeerMessage)...))}
+}

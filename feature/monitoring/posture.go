@@ -1,0 +1,44 @@
+package monitoring
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"slices"
+	"time"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet/posture"
+	"warren/node/host"
+)
+
+// postureService judges machines by the summaries that controllers have of them.
+type postureService struct{ joined host.Joined[Monitor] }
+
+// Posture implements PostureService.
+func (s postureService) Posture(ctx context.Context, req *fleetv1.PostureRequest) (*fleetv1.PostureResponse, error) {
+	m, err := s.joined()
+	if err != nil {
+		return nil, err
+	}
+	f := m.devices.Finder(ctx)
+	_, devices, err := f.Summarised(ctx, req.GetSelector(), "posture is judged by the machines' inventories")
+	if err != nil {
+		return nil, err
+	}
+	out, now := &fleetv1.PostureResponse{}, time.Now()
+	for _, d := range devices {
+		hit := f.Hit(d)
+		p := &fleetv1.DevicePosture{
+			Node: d.Record.GetId(), Device: d.Record.GetName(), Online: d.Record.GetOnline(),
+			InventoryState: hit.GetInventoryState(), Reported: hit.GetSummary().GetReported(), Checks: posture.Judge(hit.GetSummary(), now),
+		}
+		if score, known := posture.Score(p.GetChecks()); known {
+			p.Score = &score
+		}
+		out.Devices = append(out.Devices, p)
+	}
+	rank := func(p *fleetv1.DevicePosture) uint32 { return *cmp.Or(p.Score, new(uint32(math.MaxUint32))) }
+	slices.SortStableFunc(out.Devices, func(a, b *fleetv1.DevicePosture) int { return cmp.Compare(rank(a), rank(b)) })
+	return out, nil
+}

@@ -1,0 +1,40 @@
+package program
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+	"os"
+
+	"connectrpc.com/connect"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet"
+	"warren/node/controller"
+	"warren/node/fault"
+)
+
+// Alone runs the telemetry program in no mesh, for as long as use takes, which
+// asks it as an admin. That is enough to check and test files.
+func Alone(ctx context.Context, use func(connect.HTTPClient) error) error {
+	const self = "alone"
+	dir, err := os.MkdirTemp("", "warren-telemetry")
+	if err != nil {
+		return fault.New(fault.Unavailable, "no temporary folder: %w", err).Try("again with TMPDIR set to a folder that you can write to")
+	}
+	defer func() { _ = os.RemoveAll(dir) }()
+	p := program{dir: dir, peers: http.NotFoundHandler(), log: slog.New(slog.DiscardHandler)}
+	return p.run(ctx, func(ctx context.Context, way http.RoundTripper) error {
+		_, err := apply(ctx, way, &fleetv1.Roster{
+			Self: self, Controllers: []string{self}, Readers: []*fleetv1.Reader{{Node: self, Name: self, Admin: true, All: true}},
+		})
+		if err != nil {
+			return err
+		}
+		return use(&http.Client{Transport: controller.RoundTripper(func(r *http.Request) (*http.Response, error) {
+			r = r.Clone(r.Context())
+			r.Header.Set(fleet.CallerHeader, self)
+			return way.RoundTrip(r)
+		})})
+	})
+}

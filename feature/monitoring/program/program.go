@@ -1,0 +1,125 @@
+package program
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"os"
+	"runtime"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"warren/node/peertls"
+)
+
+var errMissing = errors.New("this build of warren carries no telemetry program; make build adds it")
+
+const (
+	// The sockets in the program's folder: its own, and the node's for it.
+	programSocket, peersSocket = "program.sock", "peers.sock"
+	// stopTime is what the program gets to save its state: less than the service
+	// manager gives the node.
+	stopTime = 8 * time.Second
+)
+
+// program is the telemetry program and its folder.
+type program struct {
+	dir string
+	// peers answers what the program asks of other controllers.
+	peers http.Handler
+	log   *slog.Logger
+}
+
+// run starts the program and calls use with the way to it. It returns once the
+// program has ended: by itself, or because use has returned.
+func (p program) run(ctx context.Context, use func(context.Context, http.RoundTripper) error) error {
+	if err := os.MkdirAll(p.dir, 0o700); err != nil {
+		return err
+	}
+	dir, err := os.Open(p.dir)
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	// The folder's own path may be too long for a socket's address.
+	short := fmt.Sprintf("/proc/self/fd/%d/", dir.Fd())
+	own, err := listen(short + programSocket)
+	if err != nil {
+		return err
+	}
+	defer own.Close()
+	peers, err := listen(short + peersSocket)
+	if err != nil {
+		return err
+	}
+	defer peers.Close()
+	way := peertls.Transport(func(ctx context.Context) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "unix", short+programSocket)
+	})
+	way.DisableCompression = true
+	defer way.CloseIdleConnections()
+
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error { return peertls.Serve(ctx, peertls.Server(p.peers, nil), peers) })
+	g.Go(func() error { return p.execute(ctx, own) })
+	g.Go(func() error {
+		defer stop()
+		defer way.CloseIdleConnections()
+		return use(ctx, way)
+	})
+	return g.Wait()
+}
+
+func listen(path string) (*net.UnixListener, error) {
+	_ = os.Remove(path) // left by a node that was killed
+	return net.ListenUnix("unix", &net.UnixAddr{Net: "unix", Name: path})
+}
+
+// execute runs the process until ctx ends. It serves on the listener.
+func (p program) execute(ctx context.Context, on *net.UnixListener) error {
+	cmd, image, err := command()
+	if err != nil {
+		return err
+	}
+	defer image.Close()
+	socket, err := on.File()
+	if err != nil {
+		return err
+	}
+	defer socket.Close()
+	cmd.Args = append(cmd.Args, "--dir", p.dir, "--peers", peersSocket)
+	cmd.Dir, cmd.ExtraFiles = p.dir, []*os.File{socket, image}
+	input, err := cmd.StdinPipe()
+	if err != nil {
+		return err
+	}
+	output, err := cmd.StderrPipe()
+	if err != nil {
+		return err
+	}
+	// The process is killed when the thread that started it ends.
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	if err := cmd.Start(); err != nil {
+		return fmt.Errorf("start the telemetry program: %w", err)
+	}
+	defer context.AfterFunc(ctx, func() {
+		_ = input.Close()
+		time.AfterFunc(stopTime, func() { _ = cmd.Process.Kill() })
+	})()
+	why := relayLog(ctx, output, p.log)
+	_ = cmd.Wait() // ProcessState says it
+	if ctx.Err() != nil {
+		return nil
+	}
+	if why == "" {
+		why = cmd.ProcessState.String()
+	}
+	return fmt.Errorf("the telemetry program ended: %s", why)
+}

@@ -1,0 +1,150 @@
+package program
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/api/warren/fleet/v1/fleetv1connect"
+	"warren/fleet"
+	"warren/node/controller"
+	"warren/node/fault"
+)
+
+const (
+	// askEvery is how often the program is asked what it finds wrong.
+	askEvery = 10 * time.Second
+	// readyTime is how long a request waits for a program that is starting.
+	readyTime = 10 * time.Second
+)
+
+// Supervisor runs the program, and is the way to it while it comes and goes.
+type Supervisor struct {
+	program program
+	samples fleetv1connect.DeliveryServiceClient
+	roster  atomic.Pointer[fleet.Roster]
+	// wake asks that the program be told the roster.
+	wake chan struct{}
+
+	mu      sync.Mutex
+	state   programState
+	changed chan struct{} // closed when state is another
+}
+
+// NewSupervisor starts nothing. dir is the program's folder, and peers reaches the other
+// controllers for it.
+func NewSupervisor(dir string, peers http.RoundTripper, log *slog.Logger) *Supervisor {
+	s := &Supervisor{program: program{dir: dir, peers: controller.Proxy(peers.RoundTrip), log: log}, wake: make(chan struct{}, 1), changed: make(chan struct{})}
+	s.samples = fleetv1connect.NewDeliveryServiceClient(s, controller.URL)
+	s.roster.Store(fleet.NewRoster(nil))
+	return s
+}
+
+// Apply passes a new roster on to the program, and does not wait for that.
+func (s *Supervisor) Apply(r *fleet.Roster) {
+	s.roster.Store(r)
+	select {
+	case s.wake <- struct{}{}:
+	default:
+	}
+}
+
+// Deliver gives the program a batch of samples.
+func (s *Supervisor) Deliver(ctx context.Context, batch *fleetv1.Batch) (*fleetv1.Receipt, error) {
+	return s.samples.Deliver(ctx, batch)
+}
+
+// Problems are what the program finds wrong.
+func (s *Supervisor) Problems() []string {
+	state, _ := s.now()
+	return state.problems
+}
+
+// programState is how the program is. The zero value is that it starts.
+type programState struct {
+	way      http.RoundTripper
+	told     *fleet.Roster
+	problems []string
+	ended    error
+}
+
+func (s *Supervisor) now() (programState, <-chan struct{}) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.state, s.changed
+}
+
+func (s *Supervisor) set(state programState) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	close(s.changed)
+	s.state, s.changed = state, make(chan struct{})
+}
+
+// Run runs the program and keeps its roster current, until ctx ends or it fails.
+func (s *Supervisor) Run(ctx context.Context) error {
+	s.set(programState{})
+	err := s.program.run(ctx, func(ctx context.Context, way http.RoundTripper) error {
+		for {
+			roster, wait := s.roster.Load(), askEvery
+			if problems, err := apply(ctx, way, roster.Roster); err == nil {
+				s.set(programState{way: way, told: roster, problems: problems})
+			} else { // it may be reading a long log
+				s.set(programState{problems: []string{"the telemetry program does not answer, so this controller raises no alerts"}})
+				wait = time.Second
+			}
+			select {
+			case <-ctx.Done():
+				return nil
+			case <-s.wake:
+			case <-time.After(wait):
+			}
+		}
+	})
+	s.set(programState{ended: err})
+	return err
+}
+
+func apply(ctx context.Context, way http.RoundTripper, r *fleetv1.Roster) (problems []string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	res, err := fleetv1connect.NewRosterServiceClient(&http.Client{Transport: way}, controller.URL).Apply(ctx, r)
+	return res.GetProblems(), err
+}
+
+// Do sends a request to the program, once that has the current roster.
+func (s *Supervisor) Do(r *http.Request) (*http.Response, error) {
+	unavailable := func(format string, args ...any) error {
+		return fault.New(fault.Unavailable, format, args...).Because(controller.NotReady)
+	}
+	late := time.NewTimer(readyTime)
+	defer late.Stop()
+	for wanted := s.roster.Load(); ; {
+		state, changed := s.now()
+		switch {
+		case state.ended != nil:
+			return nil, unavailable("the controller keeps no history: %w", state.ended)
+		case state.told == wanted, state.told == s.roster.Load():
+			res, err := controller.Attempt(state.way, r)
+			if errors.Is(err, controller.ErrInDoubt) {
+				return nil, err
+			}
+			if err != nil {
+				return nil, unavailable("the controller's telemetry program does not answer: %w", err)
+			}
+			return res, nil
+		}
+		select {
+		case <-changed:
+		case <-r.Context().Done():
+			return nil, r.Context().Err()
+		case <-late.C:
+			return nil, unavailable("the controller is still loading its history, or its disk cannot be written to")
+		}
+	}
+}

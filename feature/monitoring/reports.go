@@ -1,0 +1,121 @@
+package monitoring
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/api/warren/fleet/v1/fleetv1connect"
+	"warren/fleet"
+	"warren/fleet/report"
+	"warren/node/controller"
+	"warren/node/fault"
+	"warren/node/host"
+)
+
+type reportService struct{ joined host.Joined[Monitor] }
+
+func (s reportService) Render(ctx context.Context, req *fleetv1.RenderReportRequest) (*fleetv1.RenderedReport, error) {
+	m, err := s.joined()
+	if err != nil {
+		return nil, err
+	}
+	if err := m.caller.Reader(ctx); err != nil {
+		return nil, err
+	}
+	return report.Render(ctx, report.Source{
+		Mesh:    m.machine.MeshName,
+		Search:  m.devices.Search,
+		Catalog: controller.Client(m.controllers, fleetv1connect.NewCatalogServiceClient),
+		Query:   controller.Client(m.controllers, fleetv1connect.NewQueryServiceClient),
+		Alerts:  controller.Client(m.controllers, fleetv1connect.NewAlertServiceClient),
+	}, req, time.Now())
+}
+
+func (s reportService) ListSchedules(ctx context.Context, _ *fleetv1.ListReportSchedulesRequest) (*fleetv1.ReportSchedules, error) {
+	m, err := s.joined()
+	if err != nil {
+		return nil, err
+	}
+	docs, err := m.documents.List(ctx, fleet.ReportDocument)
+	if err != nil {
+		return nil, err
+	}
+	out := &fleetv1.ReportSchedules{}
+	for _, doc := range docs {
+		out.Schedules = append(out.Schedules, scheduleOf(doc))
+	}
+	return out, nil
+}
+
+func (s reportService) PutSchedule(ctx context.Context, req *fleetv1.ReportSchedule) (*fleetv1.ReportSchedule, error) {
+	req.Format, req.Timezone, req.Author, req.Next = cmp.Or(req.GetFormat(), "html"), cmp.Or(req.GetTimezone(), "UTC"), "", 0
+	if _, err := report.NewSchedule(req); err != nil {
+		return nil, err
+	}
+	m, err := s.joined()
+	if err != nil {
+		return nil, err
+	}
+	notifier, err := controller.ClientFor(ctx, m.caller, m.controllers, fleetv1connect.NewNotifyServiceClient)
+	if err != nil {
+		return nil, err
+	}
+	known, err := notifier.ListReceivers(ctx, &fleetv1.ListReceiversRequest{})
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range req.GetTo() {
+		if !slices.ContainsFunc(known.GetReceivers(), func(r *fleetv1.ReceiverState) bool { return r.GetName() == name && r.GetKind() == "mail" }) {
+			return nil, fault.New(fault.NotFound, "there is no mail receiver named %q", name).Try("warren alerts notify show, or add one with warren alerts notify apply FILE")
+		}
+	}
+	if _, err := m.devices.Select(ctx, req.GetSelector()); err != nil {
+		return nil, err
+	}
+	body, err := proto.Marshal(req)
+	if err != nil {
+		return nil, fmt.Errorf("encode schedule: %w", err)
+	}
+	doc, err := m.documents.Put(ctx, fleet.ReportDocument, req.GetName(), body)
+	if err != nil {
+		return nil, err
+	}
+	return scheduleOf(doc), nil
+}
+
+func (s reportService) DeleteSchedule(ctx context.Context, req *fleetv1.DeleteReportScheduleRequest) (*fleetv1.ReportSchedule, error) {
+	m, err := s.joined()
+	if err != nil {
+		return nil, err
+	}
+	doc, err := m.documents.Get(ctx, fleet.ReportDocument, req.GetName())
+	if err == nil && !req.GetDryRun() {
+		_, err = m.documents.Delete(ctx, fleet.ReportDocument, req.GetName())
+	}
+	switch {
+	case err == nil:
+		return scheduleOf(doc), nil
+	case fault.KindOf(err) == fault.NotFound:
+		return nil, fault.New(fault.NotFound, "there is no schedule named %q", req.GetName()).Try("warren report schedules")
+	}
+	return nil, err
+}
+
+// scheduleOf leaves Next at 0 for a schedule that this machine cannot read, which
+// can still be listed and removed.
+func scheduleOf(doc *fleetv1.DocumentVersion) *fleetv1.ReportSchedule {
+	out := &fleetv1.ReportSchedule{}
+	if proto.Unmarshal(doc.GetBody(), out) == nil {
+		if schedule, err := report.NewSchedule(out); err == nil {
+			out.Next = schedule.Next(time.Now()).UnixMilli()
+		}
+	}
+	out.Name, out.Author = doc.GetName(), doc.GetAuthor()
+	return out
+}

@@ -1,0 +1,332 @@
+package monitoring
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/hex"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/api/warren/fleet/v1/fleetv1connect"
+	"warren/consensus/document"
+	"warren/consensus/trust"
+	"warren/fleet"
+	"warren/mesh/identity"
+	"warren/node/controller"
+	"warren/node/fault"
+	"warren/node/host"
+)
+
+const (
+	defaultSilence = 2 * time.Hour
+	// maxSilence bounds how long a silence lasts, and how far ahead it begins.
+	maxSilence = 366 * 24 * time.Hour
+	// acknowledgedFor is how long an acknowledgement without an end is kept.
+	acknowledgedFor  = 30 * 24 * time.Hour
+	maxSilenceReason = 512
+	// maxSilenced bounds the machines that one silence lists.
+	maxSilenced = 3000
+)
+
+type silenceService struct{ joined host.Joined[Monitor] }
+
+// keptSilence is a silence with the document that holds it.
+type keptSilence struct {
+	*fleetv1.Silence
+	document *fleetv1.DocumentVersion
+}
+
+// silences lists those that have not ended, and gives the controller's clock: a
+// silence of two hours lasts that long whatever this machine's says.
+func (m *Monitor) silences(ctx context.Context) ([]keptSilence, time.Time, error) {
+	stored, err := m.documents.Read(ctx, fleet.SilenceDocument, nil)
+	var out []keptSilence
+	for _, v := range stored.Versions {
+		if one := (keptSilence{&fleetv1.Silence{}, v}); proto.Unmarshal(v.GetBody(), one.Silence) == nil {
+			out = append(out, one)
+		}
+	}
+	return out, stored.Now, err
+}
+
+// alerts lists those whose id has a prefix.
+func (m *Monitor) alerts(ctx context.Context, prefix string) ([]*fleetv1.Alert, error) {
+	c, err := controller.ClientFor(ctx, m.caller, m.controllers, fleetv1connect.NewAlertServiceClient)
+	if err != nil {
+		return nil, err
+	}
+	r, err := c.List(ctx, &fleetv1.ListAlertsRequest{Id: prefix})
+	return r.GetAlerts(), err
+}
+
+func (m *Monitor) findAlert(ctx context.Context, prefix string) (*fleetv1.Alert, error) {
+	if prefix == "" {
+		return nil, fault.New(fault.Invalid, "the alert's id is empty").Try("warren alerts")
+	}
+	found, err := m.alerts(ctx, strings.ToLower(prefix))
+	switch {
+	case err != nil:
+		return nil, err
+	case len(found) == 0:
+		return nil, fault.New(fault.NotFound, "no alert has the id %.40q", prefix).Try("warren alerts")
+	case slices.ContainsFunc(found, func(a *fleetv1.Alert) bool { return a.GetId() != found[0].GetId() }):
+		return nil, fault.New(fault.Invalid, "the ids of %d alerts begin with %q", len(found), prefix).Try("more of the id")
+	}
+	return found[0], nil
+}
+
+// silencer is the member and its technician, if the terms of a silence are acceptable.
+func (s silenceService) silencer(ctx context.Context, durationMs int64, reason string) (*Monitor, trust.Technician, error) {
+	m, err := s.joined()
+	switch {
+	case err != nil:
+	case durationMs < 0 || durationMs > maxSilence.Milliseconds():
+		err = fault.New(fault.Invalid, "the duration must be positive and at most a year").Try("2h, or 7d")
+	case !identity.ValidText(reason, maxSilenceReason):
+		err = fault.New(fault.Invalid, "the reason must be one line of at most %d bytes", maxSilenceReason).Try("a shorter one")
+	}
+	if err != nil {
+		return nil, trust.Technician{}, err
+	}
+	t, _, err := m.caller.Person(ctx)
+	return m, t, err
+}
+
+// Acknowledge implements SilenceService.
+func (s silenceService) Acknowledge(ctx context.Context, req *fleetv1.SilenceAlertRequest) (*fleetv1.SilenceEntry, error) {
+	return s.silenceAlert(ctx, fleetv1.SilenceKind_SILENCE_KIND_ACKNOWLEDGEMENT, req, req.GetDurationMs())
+}
+
+// Silence implements SilenceService.
+func (s silenceService) Silence(ctx context.Context, req *fleetv1.SilenceAlertRequest) (*fleetv1.SilenceEntry, error) {
+	return s.silenceAlert(ctx, fleetv1.SilenceKind_SILENCE_KIND_SILENCE, req, cmp.Or(req.GetDurationMs(), defaultSilence.Milliseconds()))
+}
+
+// silenceAlert replaces the technician's own entry of that kind for the alert, if any.
+func (s silenceService) silenceAlert(ctx context.Context, kind fleetv1.SilenceKind, req *fleetv1.SilenceAlertRequest, durationMs int64) (*fleetv1.SilenceEntry, error) {
+	m, author, err := s.silencer(ctx, durationMs, req.GetReason())
+	if err != nil {
+		return nil, err
+	}
+	alert, err := m.findAlert(ctx, req.GetAlert())
+	if err != nil {
+		return nil, m.documents.Refused(err)
+	}
+	if kind == fleetv1.SilenceKind_SILENCE_KIND_ACKNOWLEDGEMENT && alert.GetResolvedAt() != 0 {
+		return nil, fault.New(fault.Conflict, "alert %s is already resolved", alert.GetId()).Try("warren alerts")
+	}
+	existing, now, err := m.silences(ctx)
+	if err != nil {
+		return nil, err
+	}
+	silence := &fleetv1.Silence{Kind: kind, Alert: alert.GetId(), Since: alert.GetSince(), Reason: req.GetReason()}
+	if durationMs > 0 {
+		silence.End = now.UnixMilli() + durationMs
+	}
+	// The machines decide who is shown the entry.
+	if alert.GetNode() != "" {
+		silence.Machines = []string{alert.GetNode()}
+	}
+	for _, machine := range alert.GetMachines()[:min(len(alert.GetMachines()), maxSilenced)] {
+		silence.Machines = append(silence.Machines, machine.GetNode())
+	}
+	id := newSilenceID()
+	for _, old := range existing {
+		if old.GetKind() == kind && old.GetAlert() == alert.GetId() && old.document.GetAuthor() == author.Name {
+			id = old.document.GetName()
+		}
+	}
+	kept, err := m.keep(ctx, id, silence, now)
+	if err != nil {
+		return nil, err
+	}
+	return kept.entry(m, alert), nil
+}
+
+func newSilenceID() string {
+	var id [6]byte
+	_, _ = rand.Read(id[:]) // never fails
+	return hex.EncodeToString(id[:])
+}
+
+func (m *Monitor) keep(ctx context.Context, id string, silence *fleetv1.Silence, now time.Time) (keptSilence, error) {
+	body, err := proto.Marshal(silence)
+	if err != nil {
+		return keptSilence{}, err
+	}
+	expires := time.UnixMilli(cmp.Or(silence.GetEnd(), now.Add(acknowledgedFor).UnixMilli()))
+	v, err := m.documents.Write(ctx, document.Draft{Kind: fleet.SilenceDocument, Name: id, Body: body, Expires: expires})
+	return keptSilence{silence, v}, err
+}
+
+// Maintenance implements SilenceService.
+func (s silenceService) Maintenance(ctx context.Context, req *fleetv1.MaintenanceRequest) (*fleetv1.SilenceEntry, error) {
+	m, author, err := s.silencer(ctx, req.GetDurationMs(), req.GetReason())
+	if err != nil {
+		return nil, err
+	}
+	window := &fleetv1.Silence{Kind: fleetv1.SilenceKind_SILENCE_KIND_MAINTENANCE, Start: req.GetStart(), Reason: req.GetReason()}
+	if err := m.cover(ctx, author, window, req.GetSelector()); err != nil {
+		return nil, err
+	}
+	id := newSilenceID()
+	stored, err := m.documents.Read(ctx, fleet.SilenceDocument, &id)
+	if err != nil {
+		return nil, m.documents.Refused(err)
+	}
+	now := stored.Now
+	window.End = cmp.Or(req.GetStart(), now.UnixMilli()) + cmp.Or(req.GetDurationMs(), defaultSilence.Milliseconds())
+	switch {
+	case req.GetStart() > now.Add(maxSilence).UnixMilli():
+		return nil, fault.New(fault.Invalid, "the window would begin more than a year from now").Try("an earlier start")
+	case window.GetEnd() <= now.UnixMilli():
+		return nil, fault.New(fault.Invalid, "the window would already be over").Try("a later start")
+	}
+	kept, err := m.keep(ctx, id, window, now)
+	if err != nil {
+		return nil, err
+	}
+	return kept.entry(m, nil), nil
+}
+
+// cover enters a selector into a window. Tags, sites and customers stay what they
+// are, so that they cover machines that come later; all else is resolved now.
+func (m *Monitor) cover(ctx context.Context, author trust.Technician, window *fleetv1.Silence, selector []string) error {
+	if len(selector) == 0 || slices.ContainsFunc(selector, func(word string) bool { return strings.TrimSpace(word) == "" }) {
+		return fault.New(fault.Invalid, "the selector is empty").Try("a device, tag:T, site:S or customer:C")
+	}
+	readable := map[string]bool{} // the machines on which the author's silences count
+	for _, place := range m.devices.Places(author) {
+		readable[place.GetDevice()] = slices.ContainsFunc(place.GetVerbs(), func(verb string) bool { return verb != "ping" })
+	}
+	for _, word := range selector {
+		devices, err := m.devices.Select(ctx, []string{word})
+		if err != nil {
+			return err
+		}
+		if len(devices) == 0 {
+			return fault.New(fault.NotFound, "no machine matches %.80q", word).Try("warren devices")
+		}
+		if devices = slices.DeleteFunc(devices, func(d trust.Device) bool { return !readable[d.ID.String()] }); len(devices) == 0 {
+			return fault.New(fault.Denied, "the policy grants you no access to %.80q", word).Try("ask an admin")
+		}
+		for _, d := range devices {
+			switch tag, isTag := strings.CutPrefix(word, "tag:"); {
+			case isTag && slices.Contains(d.Tags, tag):
+				window.Tags = append(window.Tags, tag)
+			case strings.HasPrefix(word, "site:"):
+				window.Sites = append(window.Sites, d.Site)
+			case strings.HasPrefix(word, "customer:"):
+				window.Customers = append(window.Customers, d.Customer)
+			default:
+				window.Machines = append(window.Machines, d.ID.String())
+			}
+		}
+	}
+	for _, list := range []*[]string{&window.Tags, &window.Sites, &window.Customers, &window.Machines} {
+		slices.Sort(*list)
+		*list = slices.Compact(*list)
+	}
+	if n := len(window.GetMachines()); n > maxSilenced {
+		return fault.New(fault.Invalid, "the selector names %d machines, but a window may list at most %d", n, maxSilenced).Try("tag:T, site:S or customer:C")
+	}
+	return nil
+}
+
+// List implements SilenceService. It gives only what has an effect.
+func (s silenceService) List(ctx context.Context, _ *fleetv1.ListSilencesRequest) (*fleetv1.ListSilencesResponse, error) {
+	m, err := s.joined()
+	if err != nil {
+		return nil, err
+	}
+	return m.listSilences(ctx, keptSilence.inEffect)
+}
+
+// listSilences passes each entry through shown, which may narrow it or leave it out.
+func (m *Monitor) listSilences(ctx context.Context, shown func(keptSilence, *fleet.Roster) (keptSilence, bool)) (*fleetv1.ListSilencesResponse, error) {
+	all, now, err := m.silences(ctx)
+	if err != nil {
+		return nil, err
+	}
+	// A machine that cannot read the policy does not know who may read what.
+	if v := m.machine.View.Now(); len(all) > 0 && v.PolicyErr == nil {
+		roster, stored := controller.Scopes(v, now), all
+		all = nil
+		for _, one := range stored {
+			if one, ok := shown(one, roster); ok {
+				all = append(all, one)
+			}
+		}
+	}
+	alerts, err := m.alerts(ctx, "") // the list is of use without them, too
+	known, byID := err == nil, map[string]*fleetv1.Alert{}
+	for _, a := range slices.Backward(alerts) {
+		byID[a.GetId()] = a
+	}
+	out := &fleetv1.ListSilencesResponse{}
+	for _, one := range all {
+		alert := byID[one.GetAlert()]
+		spent := one.GetKind() == fleetv1.SilenceKind_SILENCE_KIND_ACKNOWLEDGEMENT && known &&
+			(alert.GetAcknowledgedBy() == "" || alert.GetResolvedAt() != 0)
+		if !spent {
+			out.Silences = append(out.Silences, one.entry(m, alert))
+		}
+	}
+	slices.SortStableFunc(out.Silences, func(a, b *fleetv1.SilenceEntry) int { return cmp.Compare(a.GetStart(), b.GetStart()) })
+	return out, nil
+}
+
+// End implements SilenceService. It also ends an entry that has no effect at present,
+// since that would come back with its author's access.
+func (s silenceService) End(ctx context.Context, req *fleetv1.EndSilenceRequest) (*fleetv1.SilenceEntry, error) {
+	m, err := s.joined()
+	if err != nil {
+		return nil, err
+	}
+	all, err := m.listSilences(ctx, func(k keptSilence, _ *fleet.Roster) (keptSilence, bool) { return k, true })
+	if err != nil {
+		return nil, err
+	}
+	prefix := strings.ToLower(req.GetId())
+	found := slices.DeleteFunc(all.GetSilences(), func(e *fleetv1.SilenceEntry) bool {
+		return prefix == "" || !strings.HasPrefix(e.GetId(), prefix) && !strings.HasPrefix(e.GetAlert(), prefix)
+	})
+	switch {
+	case len(found) == 0:
+		return nil, fault.New(fault.NotFound, "no silence has the id %.40q", req.GetId()).Try("warren alerts silences")
+	case len(found) > 1:
+		return nil, fault.New(fault.Invalid, "%d entries match %q", len(found), req.GetId()).Try("an id from warren alerts silences")
+	}
+	v, err := m.documents.Delete(ctx, fleet.SilenceDocument, found[0].GetId())
+	if err != nil {
+		return nil, err
+	}
+	found[0].End = v.GetTime()
+	return found[0], nil
+}
+
+// entry is the silence as people see it; alert may be nil.
+func (k keptSilence) entry(m *Monitor, alert *fleetv1.Alert) *fleetv1.SilenceEntry {
+	e := &fleetv1.SilenceEntry{
+		Id: k.document.GetName(), Kind: strings.ToLower(strings.TrimPrefix(k.GetKind().String(), "SILENCE_KIND_")),
+		Alert: k.GetAlert(), AlertName: alert.GetName(), Author: k.document.GetAuthor(),
+		Start: cmp.Or(k.GetStart(), k.document.GetTime()), End: k.GetEnd(), Reason: k.GetReason(),
+	}
+	for _, text := range k.GetMachines() {
+		if id, err := identity.ParseNodeID(text); err == nil {
+			e.Targets = append(e.Targets, m.devices.NameOf(id))
+		}
+	}
+	for prefix, words := range map[string][]string{"tag:": k.GetTags(), "site:": k.GetSites(), "customer:": k.GetCustomers()} {
+		for _, word := range words {
+			e.Targets = append(e.Targets, prefix+word)
+		}
+	}
+	slices.Sort(e.Targets)
+	return e
+}

@@ -1,0 +1,125 @@
+package sessions
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"time"
+
+	"warren/api/warren/v1/warrenv1connect"
+	"warren/consensus/trust"
+	"warren/feature/sessions/forwards"
+	"warren/feature/sessions/hostshell"
+	"warren/mesh"
+	"warren/mesh/engine"
+	"warren/node/caller"
+	"warren/node/client"
+	"warren/node/directory"
+	"warren/node/host"
+	"warren/node/plan"
+	"warren/node/presence"
+	"warren/node/rawconn"
+	"warren/node/view"
+	"warren/session"
+	"warren/session/broker"
+	"warren/session/holder"
+	"warren/session/shell"
+)
+
+// Gateways is what sessions on adopted hosts need of sites.
+type Gateways interface {
+	// ServesHost tells whether this machine connects to an adopted host at that address.
+	ServesHost(netip.Addr) bool
+	// GatewayFor chooses the gateway through which a session goes to a host.
+	GatewayFor(ctx context.Context, h *directory.Host) (trust.Device, error)
+	// FollowHost gives an error once another gateway should be used for the host with
+	// that ID, and nil when ctx ends.
+	FollowHost(ctx context.Context, gateway trust.Device, id string) error
+}
+
+// Sessions is the feature on one member. The zero value is ready for Feature.
+type Sessions struct {
+	machine  *host.Machine
+	caller   caller.Keys
+	devices  *directory.Devices
+	peers    *presence.Tracker
+	engine   *engine.Engine
+	activity host.Activity
+	gateways Gateways
+	allKinds func() (own, onHosts []session.Kind)
+
+	hub    *broker.Hub
+	broker *broker.Broker
+	// terminals are those held on this machine; terminalHosts hold ours.
+	terminals     *shell.Terminals
+	terminalHosts *terminalHosts
+	opened        *Opened
+	forwards      *forwards.Table
+	// hostKeys are the SSH keys of adopted hosts.
+	hostKeys *hostshell.Keys
+}
+
+// Feature is what sessions add to a node.
+func (ss *Sessions) Feature(gateways Gateways) host.Feature {
+	ss.gateways = gateways
+	return host.Feature{
+		Open: ss.open, Parts: ss.parts, Local: ss.localRoutes, Peer: ss.peerRoutes, Sessions: ss.kinds, Helper: runHelper, Opener: ss,
+	}
+}
+
+func (ss *Sessions) open(h host.Host) {
+	self := &h.Machine
+	ss.machine, ss.caller, ss.devices, ss.peers = self, h.Caller, h.Devices, h.Peers
+	ss.engine, ss.activity, ss.allKinds = h.Engine, h.Activity, h.Features.Sessions
+	ss.terminals = shell.NewTerminals(&holder.Dialer{Socket: self.Files.Dir().HolderSocket(), Helper: self.Helper, HostFiles: self.Options.HostFiles}, self.Log)
+	ss.terminalHosts, ss.opened, ss.forwards = newTerminalHosts(self.Files), newOpened(), ss.openForwards()
+	ss.hostKeys = &hostshell.Keys{Path: self.Files.HostKeysPath()}
+}
+
+// parts opens the sessions' socket in the overlay.
+func (ss *Sessions) parts() ([]host.Part, error) {
+	self := ss.machine
+	socket, err := ss.engine.ListenPacket(netip.AddrPortFrom(self.Mesh.Address(self.ID), mesh.SessionPort))
+	if err != nil {
+		return nil, fmt.Errorf("session socket: %w", err)
+	}
+	ss.hub, err = broker.NewHub(broker.HubConfig{Socket: socket, AllowCandidate: self.Mesh.Prefix().Contains, AckPause: time.Millisecond, Log: self.Log})
+	if err != nil {
+		return nil, err
+	}
+	own, onHosts := ss.allKinds()
+	ss.broker, err = broker.New(broker.Config{
+		Key: self.Key, Mesh: self.Mesh, Hub: ss.hub, Kinds: own, HostKinds: onHosts, Serves: ss.gateways.ServesHost, Audit: ss.onSession, Log: self.Log,
+	})
+	if err != nil {
+		return nil, err
+	}
+	return []host.Part{
+		{Name: "session socket", Run: ss.hub.Run},
+		{Name: "sessions", Run: ss.broker.Run, Apply: func(_ view.Now, p plan.Plan) error { ss.broker.Apply(p.Session); return nil }},
+		{Name: "terminals", Run: ss.terminals.Run, Apply: func(_ view.Now, p plan.Plan) error { ss.terminals.Apply(p.Session); return nil }},
+		ss.forwardsPart(),
+	}, nil
+}
+
+func (ss *Sessions) localRoutes(l host.Local) []host.Route {
+	joined := host.WhenJoined(l, ss)
+	return []host.Route{
+		host.Service(warrenv1connect.NewSessionServiceHandler(sessionService{joined}, l.Options...)),
+		host.Service(warrenv1connect.NewForwardServiceHandler(forwardService{joined}, l.Options...)),
+		host.Service(warrenv1connect.NewTerminalServiceHandler(terminalService{joined}, l.Options...)),
+		host.Service(warrenv1connect.NewUserServiceHandler(userService{joined}, l.Options...)),
+		rawRoute(l, client.StreamPath, ss.passStream),
+		rawRoute(l, client.AttachPath, ss.passConnection),
+	}
+}
+
+func (ss *Sessions) peerRoutes() []host.Route {
+	options, users := host.PeerOptions(host.MaxPeerMessage), newPeerUsers(func() session.Plan { return ss.machine.Plan().Session })
+	return []host.Route{
+		host.Service(warrenv1connect.NewPeerServiceHandler(peerService{ss.broker}, options...)),
+		{Path: "POST " + client.AttachPath, Handler: rawconn.Handler(peerService{ss.broker}.attach)},
+		host.Service(warrenv1connect.NewPeerTerminalServiceHandler(peerTerminals{ss.terminals}, options...)),
+		host.Service(warrenv1connect.NewPeerUserServiceHandler(users, options...)),
+	}
+}

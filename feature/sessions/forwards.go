@@ -1,0 +1,118 @@
+package sessions
+
+import (
+	"cmp"
+	"context"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
+
+	warrenv1 "warren/api/warren/v1"
+	"warren/feature/sessions/forwards"
+	"warren/node/caller"
+	"warren/node/host"
+	"warren/session/forward"
+)
+
+// forwardService starts, lists and ends the forwards of this node.
+type forwardService struct{ joined host.Joined[Sessions] }
+
+// prepare checks that the caller is the technician, and looks up the devices.
+func (s forwardService) prepare(ctx context.Context, list ...*warrenv1.Forward) (*forwards.Table, error) {
+	ss, err := s.joined()
+	if err != nil {
+		return nil, err
+	}
+	if _, _, err := ss.caller.Person(ctx); err != nil {
+		return nil, err
+	}
+	for _, f := range list {
+		if f.Device, f.DeviceId, err = ss.nameAndID(cmp.Or(f.GetDeviceId(), f.GetDevice())); err != nil {
+			return nil, err
+		}
+	}
+	return ss.forwards, nil
+}
+
+// nameAndID are those of the device or adopted host that word names.
+func (ss *Sessions) nameAndID(word string) (name, id string, err error) {
+	if h, _ := ss.devices.Host(word); h != nil {
+		return h.String(), h.ID(), nil
+	}
+	d, err := ss.devices.Live(word)
+	return d.Name, d.ID.String(), err
+}
+
+// withForwards brings the details of sessions up to date: a device may have chosen
+// a forward's port after its session was opened.
+func (ss *Sessions) withForwards(sessions []*warrenv1.Session) []*warrenv1.Session {
+	details := map[string]string{}
+	for _, f := range ss.forwards.List() {
+		if f.GetKind() == forwards.Remote {
+			details[f.GetSession()] = forwards.Describe(f)
+		}
+	}
+	for i, s := range sessions {
+		if detail, ok := details[s.GetId()]; ok {
+			sessions[i] = proto.CloneOf(s)
+			sessions[i].Detail = detail
+		}
+	}
+	return sessions
+}
+
+// Run implements ForwardService.
+func (s forwardService) Run(ctx context.Context, req *warrenv1.ForwardList, events *connect.ServerStream[warrenv1.ForwardEvent]) error {
+	table, err := s.prepare(ctx, req.GetForwards()...)
+	if err != nil {
+		return err
+	}
+	return table.Hold(ctx, caller.UID(ctx), req.GetForwards(), events.Send)
+}
+
+// Keep implements ForwardService.
+func (s forwardService) Keep(ctx context.Context, req *warrenv1.ForwardList) (*warrenv1.ForwardList, error) {
+	table, err := s.prepare(ctx, req.GetForwards()...)
+	if err != nil {
+		return nil, err
+	}
+	kept, err := table.Keep(ctx, caller.UID(ctx), req.GetForwards())
+	return &warrenv1.ForwardList{Forwards: kept}, err
+}
+
+// OpenPage implements ForwardService.
+func (s forwardService) OpenPage(ctx context.Context, req *warrenv1.OpenPageRequest) (*warrenv1.Forward, error) {
+	f := &warrenv1.Forward{
+		Device: req.GetDevice(), Kind: forwards.Local, Bind: cmp.Or(req.GetBind(), forward.Localhost),
+		Host: cmp.Or(req.GetHost(), forward.Localhost), HostPort: req.GetPort(),
+	}
+	table, err := s.prepare(ctx, f)
+	if err != nil {
+		return nil, err
+	}
+	return table.OpenPage(ctx, caller.UID(ctx), f)
+}
+
+// List implements ForwardService.
+func (s forwardService) List(context.Context, *warrenv1.ListForwardsRequest) (*warrenv1.ForwardList, error) {
+	ss, err := s.joined()
+	if err != nil {
+		return nil, err
+	}
+	list := ss.forwards.List()
+	for _, f := range list {
+		if name, _, err := ss.nameAndID(f.GetDeviceId()); err == nil {
+			f.Device = name // it may have been renamed
+		}
+	}
+	return &warrenv1.ForwardList{Forwards: list}, nil
+}
+
+// End implements ForwardService. As with sessions, it takes no technician.
+func (s forwardService) End(_ context.Context, req *warrenv1.EndForwardRequest) (*warrenv1.Forward, error) {
+	ss, err := s.joined()
+	if err != nil {
+		return nil, err
+	}
+	return ss.forwards.End(req.GetId())
+}

@@ -1,0 +1,71 @@
+package sessions
+
+import (
+	warrenv1 "warren/api/warren/v1"
+	"warren/fleet/job"
+	"warren/node/auditqueue"
+	"warren/session"
+	"warren/session/broker"
+	"warren/session/files"
+	"warren/session/forward"
+	"warren/session/screen"
+	"warren/session/shell"
+)
+
+// kinds are the sessions this machine serves.
+func (ss *Sessions) kinds() (own, onHosts []session.Kind) {
+	options := []shell.Option{shell.Named(ss.machine.Name), shell.Holding(ss.terminals)}
+	if ss.machine.Options.HostFiles {
+		options = append(options, shell.HostFiles)
+	}
+	log := ss.machine.Log.With("part", "screen")
+	return append(screen.Kinds(screen.Config{Backend: ss.displays(log), Mesh: ss.machine.MeshName, Log: log}), shell.New(options...), forward.New(ss.forwardNetwork()),
+		files.New(files.Config{Helper: ss.machine.Helper, HostFiles: ss.machine.Options.HostFiles})), nil
+}
+
+func runHelper(args []string, _ func() []job.Action) (code int, ours bool) {
+	if code, ours := files.RunHelper(args); ours {
+		return code, true
+	}
+	if code, ours := shell.RunHelper(args); ours {
+		return code, true
+	}
+	return runScreenHelper(args)
+}
+
+// onSession audits a session, and keeps the machine awake for it. When a private
+// machine sleeps is up to its owner.
+func (ss *Sessions) onSession(e broker.Event) {
+	ss.note(e)
+	if e.Kind == broker.SessionOpened && !ss.machine.Private() {
+		ss.activity.Hold(e.Session)
+	} else if e.Kind == broker.SessionEnded {
+		ss.activity.Release(e.Session)
+	}
+}
+
+// note enters what the broker tells of a session into the audit log.
+func (ss *Sessions) note(e broker.Event) {
+	n := auditqueue.Event{
+		Session: e.Session, Technician: e.Technician, From: e.From, Verb: e.Verb, OSUser: e.OSUser, Reason: e.Reason, Time: e.Time,
+	}
+	switch e.Kind {
+	case broker.SessionOpened:
+		n.Kind, n.Cause = warrenv1.NoteKind_NOTE_KIND_OPENED, e.What
+	case broker.SessionEnded:
+		n.Kind, n.Cause = warrenv1.NoteKind_NOTE_KIND_ENDED, e.What
+	case broker.OfferRefused:
+		n.Kind = warrenv1.NoteKind_NOTE_KIND_REFUSED
+	case broker.SessionNoted:
+		n.Kind, n.Cause = warrenv1.NoteKind_NOTE_KIND_NOTED, e.What
+	default:
+		return
+	}
+	if e.Err != nil {
+		n.Cause = e.Err.Error()
+		if e.What != "" {
+			n.Cause += "; " + e.What
+		}
+	}
+	ss.activity.Note(n)
+}

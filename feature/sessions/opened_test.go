@@ -1,0 +1,31 @@
+package sessions
+
+import (
+	"strings"
+	"sync"
+	"testing"
+
+	warrenv1 "warren/api/warren/v1"
+	"warren/node/caller"
+	"warren/node/host/hosttest"
+	"warren/session"
+)
+
+func TestEndReportsASurvivingTerminal(t *testing.T) {
+	w := hosttest.New(t)
+	ss, id, device := new(Sessions), session.NewID(), "unknown"
+	own := &opened{info: &warrenv1.Session{Id: id.String(), Verb: "shell"}, end: func(error) {}}
+	ss.Feature(nil).Open(w.Host)
+	var running sync.WaitGroup
+	t.Cleanup(running.Wait)
+	running.Go(func() { _ = ss.forwards.Run(t.Context()) })
+	ss.opened = &Opened{live: map[session.ID]*opened{id: own}}
+	service, req := sessionService{hosttest.Joined(ss)}, &warrenv1.EndSessionRequest{Id: id.String()}
+	if _, err := service.End(caller.As(t.Context(), 0), req); err != nil {
+		t.Errorf("a command: %v", err)
+	}
+	own.heldOn.Store(&device)
+	if _, err := service.End(caller.As(t.Context(), 0), req); err == nil || !strings.Contains(err.Error(), "may still be running") {
+		t.Errorf("a terminal that cannot be hung up: %v", err)
+	}
+}

@@ -1,0 +1,120 @@
+package sites
+
+import (
+	"context"
+	"time"
+
+	gatewayv1 "warren/api/warren/gateway/v1"
+	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/trust"
+	"warren/mesh/identity"
+	"warren/node/directory"
+	"warren/node/fault"
+	"warren/node/host"
+	"warren/node/presence"
+	"warren/node/records"
+	"warren/node/view"
+)
+
+// clientService manages stock WireGuard clients.
+type clientService struct{ joined host.Joined[Sites] }
+
+// List implements ClientService.
+func (s clientService) List(ctx context.Context, req *gatewayv1.ListClientsRequest) (*gatewayv1.ListClientsResponse, error) {
+	st, err := s.joined()
+	if err != nil {
+		return nil, err
+	}
+	log, site := st.machine.Trust(), trust.SiteLabel(req.GetSite())
+	var listed []trust.Device
+	for _, d := range presence.ClientsIn(log) {
+		if gateway, _ := log.Device(d.Client.Gateway); req.GetSite() == "" || trust.SiteLabel(gateway.Site) == site {
+			listed = append(listed, d)
+		}
+	}
+	out, reports := &gatewayv1.ListClientsResponse{}, presence.ClientReports{}
+	if !req.GetRecordsOnly() {
+		reports = st.AskAbout(ctx, listed)
+	}
+	for _, d := range listed {
+		out.Clients = append(out.Clients, clientOf(log, d, reports))
+	}
+	return out, nil
+}
+
+// SetExpiry implements ClientService.
+func (s clientService) SetExpiry(ctx context.Context, req *gatewayv1.SetClientExpiryRequest) (*gatewayv1.SetClientExpiryResponse, error) {
+	st, err := s.joined()
+	if err != nil {
+		return nil, err
+	}
+	_, key, err := st.caller.Admin(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err := checkClientLifetime(req.GetExpiresInSeconds()); err != nil {
+		return nil, err
+	}
+	d, err := st.devices.Live(req.GetClient())
+	switch {
+	case err != nil:
+		return nil, err
+	case d.Client == nil:
+		return nil, fault.New(fault.Invalid, "%q is not a WireGuard client", d.Name).Try("warren gateway clients")
+	case presence.RecordLapsed(d):
+		return nil, fault.New(fault.Conflict, "the record of %q ended on %s and can no longer be renewed", d.Name, d.NotAfter.Format(time.DateOnly)).
+			Try("warren gateway clients remove %s, then add it again", d.Name)
+	}
+	d.Client = &trust.Client{Gateway: d.Client.Gateway, WireGuard: d.Client.WireGuard, Expires: expiryIn(req.GetExpiresInSeconds())}
+	_, err = st.records.Amend(ctx, key, func(view.Now) (records.Amendment, error) {
+		return records.Amendment{Members: clientChange(d.ID, *d.Client)}, nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return &gatewayv1.SetClientExpiryResponse{Client: clientOf(st.machine.Trust(), d, st.AskAbout(ctx, []trust.Device{d}))}, nil
+}
+
+func checkClientLifetime(seconds int64) error {
+	const years = 100
+	if seconds < 0 || seconds > years*366*24*60*60 {
+		return fault.New(fault.Invalid, "a client has to expire within the next %d years, or never", years).Try("--expires 30d")
+	}
+	return nil
+}
+
+// expiryIn is zero for 0 seconds, which means never.
+func expiryIn(seconds int64) time.Time {
+	if seconds == 0 {
+		return time.Time{}
+	}
+	return time.Unix(time.Now().Unix()+seconds, 0)
+}
+
+func clientChange(id identity.NodeID, c trust.Client) []*warrenv1.MemberChange {
+	return []*warrenv1.MemberChange{{
+		Node: id[:], Client: &warrenv1.ClientRecord{Gateway: c.Gateway[:], Wireguard: c.WireGuard[:], Expires: directory.UnixOrZero(c.Expires)},
+	}}
+}
+
+func clientOf(log *trust.Log, d trust.Device, reports presence.ClientReports) *gatewayv1.Client {
+	gateway, _ := log.Device(d.Client.Gateway)
+	tunnel, answered := reports[d.ID]
+	out := &gatewayv1.Client{
+		Id: d.ID.String(), Name: d.Name, Gateway: gateway.Name, Addresses: directory.Addresses(log, d), Owner: d.Owner, Tags: d.Tags,
+		Expires: directory.UnixOrZero(d.Client.Expires), LastHandshake: tunnel.GetLastHandshake(), RxBytes: tunnel.GetRxBytes(), TxBytes: tunnel.GetTxBytes(),
+	}
+	switch {
+	case tunnel.GetConnected(): // the gateway's clock decides, not ours
+		out.State = "connected"
+	case presence.ClientExpired(d):
+		out.State = presence.StateExpired
+	case !answered:
+		out.State = presence.StateUnknown
+	case tunnel.GetSeen():
+		out.State = "idle"
+	default:
+		out.State = "never"
+	}
+	return out
+}

@@ -1,0 +1,154 @@
+package sites
+
+import (
+	"context"
+	"fmt"
+	"reflect"
+	"strings"
+	"time"
+
+	gatewayv1 "warren/api/warren/gateway/v1"
+	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/policy"
+	"warren/consensus/trust"
+	"warren/node/fault"
+	"warren/node/records"
+	"warren/node/view"
+)
+
+// Edit implements SiteService.
+func (s siteService) Edit(ctx context.Context, req *gatewayv1.EditSiteRequest) (*gatewayv1.EditSiteResponse, error) {
+	st, err := s.joined()
+	if err != nil {
+		return nil, err
+	}
+	_, key, err := st.caller.Admin(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var out *gatewayv1.EditSiteResponse
+	_, err = st.records.Amend(ctx, key, func(now view.Now) (records.Amendment, error) {
+		e := &siteEdit{log: now.Log, req: req, loopback: st.machine.Options.Loopback}
+		a, err := e.draft()
+		if err != nil {
+			return a, err
+		}
+		after, err := a.Preview(now.Log)
+		if err != nil {
+			return a, err
+		}
+		if out = st.siteEffect(now, after, e); req.GetDryRun() || !out.GetChanged() {
+			return records.Amendment{}, nil
+		}
+		return a, nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// siteEdit turns one request into an amendment.
+type siteEdit struct {
+	log      *trust.Log
+	req      *gatewayv1.EditSiteRequest
+	loopback bool
+
+	// site is the one meant, as it is before the edit. It need not have a record.
+	site    trust.Site
+	members []*warrenv1.MemberChange
+	change  *warrenv1.SiteChange // nil where the site's record stays
+}
+
+func (e *siteEdit) draft() (records.Amendment, error) {
+	var err error
+	switch edit := e.req.GetEdit().(type) {
+	case *gatewayv1.EditSiteRequest_AddRoute:
+		err = e.addRoutes(edit.AddRoute)
+	case *gatewayv1.EditSiteRequest_RemoveRoute:
+		err = e.removeRoutes(edit.RemoveRoute)
+	case *gatewayv1.EditSiteRequest_Adopt:
+		err = e.adopt(edit.Adopt)
+	case *gatewayv1.EditSiteRequest_RemoveHost:
+		err = e.removeHost(edit.RemoveHost)
+	case *gatewayv1.EditSiteRequest_EnableExit:
+		err = e.enableExit(edit.EnableExit)
+	case *gatewayv1.EditSiteRequest_DisableExit:
+		err = e.disableExit()
+	case *gatewayv1.EditSiteRequest_Rename:
+		err = e.rename(strings.TrimSpace(edit.Rename))
+	default:
+		err = fault.New(fault.Invalid, "there is nothing to change").Try("warren gateway --help")
+	}
+	a := records.Amendment{Members: e.members}
+	if e.change != nil {
+		e.change.Site = e.site.Name
+		a.Sites = append(a.Sites, e.change)
+	}
+	return a, err
+}
+
+// siteEffect says what an edit does.
+func (st *Sites) siteEffect(now view.Now, after *trust.Log, e *siteEdit) *gatewayv1.EditSiteResponse {
+	label, renamed := e.site.Label, strings.TrimSpace(e.req.GetRename())
+	if renamed != "" {
+		label = trust.SiteLabel(renamed)
+	}
+	was, _ := now.Log.Site(e.site.Label)
+	is, _ := after.Site(label)
+	out := &gatewayv1.EditSiteResponse{
+		Site: st.siteRecord(after, label), Changed: len(e.members) > 0 || !reflect.DeepEqual(was, is),
+		Behind: st.machine.View.WithoutSites(false),
+	}
+	if renamed != "" { // the policy knows no site by name
+		return out
+	}
+	at := time.Now()
+	before, _ := policy.Members(now.Log, at)
+	then, _ := policy.Members(after, at)
+	diff := policy.CompareMembers(now.Policy, before, then)
+	out.AccessChanges = append(records.AccessOf(diff.Allowed, false), records.AccessOf(diff.Denied, true)...)
+	out.Access = append(accessByName(diff.Allowed, "now"), accessByName(diff.Denied, "no longer")...)
+	out.SuggestedGrant = suggestedGrant(is, e.change, policy.Compile(now.Policy, then).Granted)
+	return out
+}
+
+// accessByName says who gains or loses what, and names the targets.
+func accessByName(changes []policy.Change, when string) []string {
+	var out []string
+	for _, c := range changes {
+		does := "use " + strings.Join(c.Verbs, ", ") + " on"
+		if len(c.IP) > 0 {
+			var packets []string
+			for _, p := range c.IP {
+				packets = append(packets, p.String())
+			}
+			does = "send " + strings.Join(packets, ", ") + " to"
+		}
+		out = append(out, fmt.Sprintf("%s may %s %s %s", fault.FirstNames(c.Who), when, does, fault.FirstNames(c.On)))
+	}
+	return out
+}
+
+// suggestedGrant opens to admins what c adds to s, unless a grant names it already.
+func suggestedGrant(s trust.Site, c *warrenv1.SiteChange, granted func(name string, tags []string) bool) string {
+	const everything = `"ip": ["*"], "verbs": ["*"], "users": ["*", "root"]`
+	grant := func(name, rights string) string {
+		return fmt.Sprintf(`{"src": ["role:admin"], "dst": [%q], %s}`, name, rights)
+	}
+	for _, r := range c.GetRoutes() {
+		if !granted(r.GetName(), r.GetTags()) {
+			return grant(r.GetName(), everything)
+		}
+	}
+	for _, added := range c.GetHosts() {
+		h, _ := s.Host(added.GetName())
+		if r, routed := s.RouteOf(h.Address); !granted(h.Name, h.Tags) && (!routed || !granted(r.Name, r.Tags)) {
+			return grant(h.Name, everything)
+		}
+	}
+	if e := c.GetExit(); e != nil && !granted(e.GetName(), e.GetTags()) {
+		return grant(e.GetName(), `"ip": ["*"]`)
+	}
+	return ""
+}

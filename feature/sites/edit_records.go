@@ -1,0 +1,254 @@
+package sites
+
+import (
+	"cmp"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+
+	gatewayv1 "warren/api/warren/gateway/v1"
+	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/trust"
+	"warren/gateway"
+	"warren/node/fault"
+	"warren/node/names"
+	"warren/node/records"
+)
+
+func parseRoute(text string) (netip.Prefix, error) {
+	p, err := netip.ParsePrefix(strings.TrimSpace(text))
+	if a, err := netip.ParseAddr(text); err == nil {
+		return p, fault.New(fault.Invalid, "%.60q is an address, not a prefix", text).Try("adding the LAN's prefix length, such as /24, or %s for this address alone", netip.PrefixFrom(a, a.BitLen()))
+	}
+	switch {
+	case err != nil:
+		return p, fault.New(fault.Invalid, "%.60q is not a prefix", text).Try("one like 192.168.1.0/24 or fd00:1::/64")
+	case p.Bits() <= 1:
+		return p, fault.New(fault.Invalid, "%s is a default route or half of one, not a LAN", p).Try("warren gateway exit --help")
+	case p != p.Masked():
+		return p, fault.New(fault.Invalid, "%s has host bits set", p).
+			Try("%s for the network, or %s for this address alone", p.Masked(), netip.PrefixFrom(p.Addr(), p.Addr().BitLen()))
+	}
+	return p, nil
+}
+
+// prefixes are those of the request, each once.
+func (e *siteEdit) prefixes(first string) ([]netip.Prefix, error) {
+	if len(e.req.GetMorePrefixes()) >= trust.MaxSiteRoutes {
+		return nil, fault.New(fault.Invalid, "a site has at most %d routes", trust.MaxSiteRoutes).Try("fewer, wider prefixes")
+	}
+	var out []netip.Prefix
+	for _, text := range append([]string{first}, e.req.GetMorePrefixes()...) {
+		p, err := parseRoute(text)
+		if err != nil {
+			return nil, err
+		}
+		if !slices.Contains(out, p) {
+			out = append(out, p)
+		}
+	}
+	return out, nil
+}
+
+// checkLAN refuses what no LAN has. Loopback stands for a LAN in the demo.
+func (e *siteEdit) checkLAN(p netip.Prefix) error {
+	if p.Addr().IsLoopback() && !e.loopback {
+		return fault.New(fault.Invalid, "%s is in the loopback range", p).Try("an address in the site's LAN")
+	}
+	if err := e.log.CheckPrefix(p); err != nil {
+		return fault.Of(records.Unchangeable(err)).Try("the addresses of the site's LAN; ip route on its gateway shows them")
+	}
+	return nil
+}
+
+func (e *siteEdit) addRoutes(want *gatewayv1.Route) error {
+	prefixes, err := e.prefixes(want.GetPrefix())
+	if err != nil {
+		return err
+	}
+	if len(prefixes) > 1 && (want.GetVirtual() != "" || len(want.GetProbes()) > 0) {
+		return fault.New(fault.Invalid, "--virtual and --probe are for a single route").Try("one route at a time")
+	}
+	for _, p := range prefixes {
+		if err := e.checkLAN(p); err != nil {
+			return err
+		}
+	}
+	// That a site has the prefix says nothing: many have the same.
+	if err := cmp.Or(records.CheckWords(want.GetName(), want.GetTags()), e.chooseToAdd(nil)); err != nil {
+		return err
+	}
+	e.change = &warrenv1.SiteChange{}
+	log := e.log // with the routes so far, whose virtual prefixes are taken
+	for _, p := range prefixes {
+		r, err := e.route(log, p, want)
+		if err != nil {
+			return err
+		}
+		one := &warrenv1.SiteChange{Site: e.site.Name, Routes: []*warrenv1.RouteRecord{r}}
+		if log, err = (records.Amendment{Sites: []*warrenv1.SiteChange{one}}).Preview(log); err != nil {
+			return err
+		}
+		e.change.Routes = append(e.change.Routes, r)
+	}
+	return nil
+}
+
+// route is the record of a new route, or of one that exists with what want sets.
+func (e *siteEdit) route(log *trust.Log, p netip.Prefix, want *gatewayv1.Route) (*warrenv1.RouteRecord, error) {
+	was, _ := e.site.RouteOf(p.Addr())
+	if was.Prefix != p {
+		was = trust.Route{Name: e.defaultName("lan")}
+		was.Virtual, _ = log.FreeVirtual(e.site.Label, p)
+	}
+	virtual := was.Virtual
+	if text := want.GetVirtual(); text != "" {
+		var err error
+		if virtual, err = parseRoute(text); err != nil {
+			return nil, err
+		}
+	}
+	if !virtual.IsValid() {
+		return nil, fault.New(fault.Conflict, "no /%d is free as a virtual prefix for %s", p.Bits(), p).
+			Try("a narrower route, or --virtual with a prefix that none of your networks uses")
+	}
+	var probes []string
+	for _, a := range was.Probes {
+		probes = append(probes, a.String())
+	}
+	return &warrenv1.RouteRecord{
+		Prefix: p.String(), Virtual: virtual.String(), Name: cmp.Or(want.GetName(), was.Name),
+		Tags: replaced(was.Tags, want.GetTags(), e.req.GetClearTags()), Probes: replaced(probes, want.GetProbes(), e.req.GetClearProbes()),
+	}, nil
+}
+
+func replaced(was, want []string, empty bool) []string {
+	if len(want) > 0 || empty {
+		return slices.Compact(slices.Sorted(slices.Values(want)))
+	}
+	return was
+}
+
+// defaultName is "paris-lan" or "paris-exit". It gets a number where something else has
+// that name, such as a site that was called Paris, whose grants must not carry over.
+func (e *siteEdit) defaultName(suffix string) string {
+	name := fmt.Sprintf("%.58s-%s", e.site.Label, suffix)
+	if slices.ContainsFunc(e.site.Routes, func(r trust.Route) bool { return r.Name == name }) {
+		return name
+	}
+	return e.log.FreeName(name, false)
+}
+
+func (e *siteEdit) removeRoutes(first string) error {
+	prefixes, err := e.prefixes(first)
+	if err != nil {
+		return err
+	}
+	index := func(s trust.Site, p netip.Prefix) int {
+		return slices.IndexFunc(s.Routes, func(r trust.Route) bool { return r.Prefix == p || r.Virtual == p })
+	}
+	if err := e.chooseToRemove("the route "+prefixes[0].String(), func(s trust.Site) bool { return index(s, prefixes[0]) >= 0 }); err != nil {
+		return err
+	}
+	e.change = &warrenv1.SiteChange{}
+	for _, p := range prefixes {
+		i := index(e.site, p)
+		if i < 0 {
+			return fault.New(fault.NotFound, "site %q has no route %s", e.site.Name, p).Try("warren gateway routes")
+		}
+		if own := e.site.Routes[i].Prefix.String(); !slices.Contains(e.change.GetRemoveRoutes(), own) {
+			e.change.RemoveRoutes = append(e.change.RemoveRoutes, own)
+		}
+	}
+	return nil
+}
+
+// lanAddress translates a virtual address of a site, and leaves any other as it is.
+func lanAddress(s trust.Site, a netip.Addr) netip.Addr {
+	for _, r := range s.Routes {
+		if r.Virtual.Contains(a) {
+			return gateway.Translate(a, r.Prefix)
+		}
+	}
+	return a
+}
+
+func (e *siteEdit) hostAddress(text string) (netip.Addr, error) {
+	a, err := netip.ParseAddr(strings.TrimSpace(text))
+	switch a = a.Unmap(); {
+	case err != nil || a.Zone() != "":
+		return a, fault.New(fault.Invalid, "%.60q is not an IP address", text).Try("one like 192.168.1.20, without a port")
+	case a.IsLoopback() && e.loopback:
+		return a, nil
+	}
+	return a, e.checkLAN(netip.PrefixFrom(a, a.BitLen()))
+}
+
+func (e *siteEdit) adopt(want *gatewayv1.Host) error {
+	a, err := e.hostAddress(want.GetAddress())
+	if err := cmp.Or(records.CheckName(want.GetName()), records.CheckWords("", want.GetTags()), err); err != nil {
+		return err
+	}
+	mac, _ := net.ParseMAC(want.GetMac())
+	if want.GetMac() != "" && (len(mac) != 6 || mac[0]&1 != 0) { // the bit marks a group
+		return fault.New(fault.Invalid, "%.60q is not a host's MAC address", want.GetMac()).Try("one like 00:11:22:aa:bb:cc")
+	}
+	err = e.chooseToAdd(func(s trust.Site) bool {
+		_, routed := s.RouteOf(lanAddress(s, a))
+		h, _ := s.Host(want.GetName())
+		return routed || h.Address == a
+	})
+	if err != nil {
+		return err
+	}
+	was, _ := e.site.Host(want.GetName())
+	if mac == nil && was.MAC != [6]byte{} {
+		mac = was.MAC[:]
+	}
+	e.change = &warrenv1.SiteChange{Hosts: []*warrenv1.HostRecord{{
+		Name: want.GetName(), Address: lanAddress(e.site, a).String(), Tags: replaced(was.Tags, want.GetTags(), e.req.GetClearTags()), Mac: mac,
+		SshPort: cmp.Or(want.GetSshPort(), uint32(was.SSH)),
+		WebPort: cmp.Or(want.GetWebPort(), uint32(was.Web)),
+		VncPort: cmp.Or(want.GetVncPort(), uint32(was.VNC)),
+	}}}
+	return nil
+}
+
+// removeHost takes "printer", "printer.paris" or the whole DNS name.
+func (e *siteEdit) removeHost(word string) error {
+	short, _ := names.Short(e.log, word)
+	name, label, _ := strings.Cut(short, ".")
+	has := func(s trust.Site) bool {
+		_, ok := s.Host(name)
+		return ok && (label == "" || label == s.Label)
+	}
+	if err := e.chooseToRemove(fmt.Sprintf("a host %.200q", word), has); err != nil {
+		return err
+	}
+	if !has(e.site) {
+		return fault.New(fault.NotFound, "site %q has no host %.200q", e.site.Name, word).Try("warren gateway hosts")
+	}
+	e.change = &warrenv1.SiteChange{RemoveHosts: []string{name}}
+	return nil
+}
+
+func (e *siteEdit) enableExit(want *gatewayv1.Exit) error {
+	if err := cmp.Or(records.CheckWords(want.GetName(), want.GetTags()), e.chooseToAdd(nil)); err != nil {
+		return err
+	}
+	was := cmp.Or(e.site.Exit, &trust.Exit{Name: e.defaultName("exit")})
+	e.change = &warrenv1.SiteChange{Exit: &warrenv1.ExitRecord{
+		Name: cmp.Or(want.GetName(), was.Name), Tags: replaced(was.Tags, want.GetTags(), e.req.GetClearTags()),
+	}}
+	return nil
+}
+
+func (e *siteEdit) disableExit() error {
+	err := e.chooseToRemove("an exit", func(s trust.Site) bool { return s.Exit != nil })
+	if err == nil && e.site.Exit != nil {
+		e.change = &warrenv1.SiteChange{RemoveExit: true}
+	}
+	return err
+}

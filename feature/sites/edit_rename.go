@@ -1,0 +1,30 @@
+package sites
+
+import (
+	warrenv1 "warren/api/warren/v1"
+	"warren/node/fault"
+	"warren/node/records"
+)
+
+// rename moves a site's record and all its members. The gateways come first, so that
+// they are in the same change as the record however many members there are.
+func (e *siteEdit) rename(name string) error {
+	if name == "" {
+		return fault.New(fault.Invalid, "the site's new name is empty").Try("a name like Paris")
+	}
+	if err := e.chooseCalled(e.req.GetSite()); err != nil {
+		return err
+	}
+	if other, taken := siteCalled(e.log, name); taken && other.Label != e.site.Label {
+		return fault.New(fault.Conflict, "there is already a site %q with the label %s", other.Name, other.Label).Try("another name")
+	}
+	for _, d := range records.MembersAt(e.log, e.site.Label) {
+		if d.Site != name {
+			e.members = append(e.members, &warrenv1.MemberChange{Node: d.ID[:], Site: &name})
+		}
+	}
+	if _, recorded := e.log.Site(e.site.Label); recorded && e.site.Name != name {
+		e.change = &warrenv1.SiteChange{Rename: &name}
+	}
+	return nil
+}

@@ -1,0 +1,143 @@
+package sites
+
+import (
+	"cmp"
+	"context"
+	"runtime"
+	"slices"
+	"time"
+
+	gatewayv1 "warren/api/warren/gateway/v1"
+	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/policy"
+	"warren/consensus/trust"
+	"warren/mesh"
+	"warren/mesh/engine"
+	"warren/node/fault"
+	"warren/node/host"
+)
+
+type routingService struct{ joined host.Joined[Sites] }
+
+func (s routingService) ListExits(context.Context, *gatewayv1.ListExitsRequest) (*gatewayv1.ListExitsResponse, error) {
+	st, err := s.joined()
+	if err != nil {
+		return nil, err
+	}
+	x, out := st.exits(), &gatewayv1.ListExitsResponse{}
+	for _, site := range x.log.Sites() {
+		if site.Exit != nil {
+			out.Exits = append(out.Exits, x.describe(site))
+		}
+	}
+	if name := st.exit.Chosen(); name != "" && !slices.ContainsFunc(out.Exits, (*gatewayv1.ExitChoice).GetUsed) {
+		out.Exits = append(out.Exits, &gatewayv1.ExitChoice{Name: name, Used: true, Refusal: exitGone})
+	}
+	return out, nil
+}
+
+func (s routingService) UseExit(ctx context.Context, req *gatewayv1.UseExitRequest) (*gatewayv1.UseExitResponse, error) {
+	st, err := s.joined()
+	if err != nil {
+		return nil, err
+	}
+	before := st.exit.Chosen()
+	if req.GetSite() == "" {
+		return &gatewayv1.UseExitResponse{Changed: before != ""}, st.exit.Choose(ctx, "")
+	}
+	x := st.exits()
+	site, _ := x.log.Site(req.GetSite())
+	if site.Exit == nil {
+		site = x.named(req.GetSite())
+	}
+	if site.Exit == nil {
+		return nil, fault.New(fault.NotFound, "there is no exit at %.80q", req.GetSite()).Try("warren gateway exit, to list the exits")
+	}
+	if err := x.refusal(site); err != nil {
+		return nil, err
+	}
+	if err := st.exit.Choose(ctx, site.Exit.Name); err != nil {
+		return nil, err
+	}
+	if _, refused := st.engine.Unrouted(); refused != nil {
+		return nil, cmp.Or[error](st.exit.Choose(ctx, before),
+			fault.New(fault.Unavailable, "the kernel refuses the exit's routes: %w", refused).Try("a kernel with policy routing for IPv4 and IPv6"))
+	}
+	return &gatewayv1.UseExitResponse{Exit: x.describe(site), Changed: before != site.Exit.Name}, nil
+}
+
+const exitGone = "it was disabled or renamed"
+
+// exitTrouble is why the exit in use carries nothing, as far as is known here.
+func (st *Sites) exitTrouble(name string) error {
+	x := st.exits()
+	site := x.named(name)
+	if site.Exit == nil {
+		return fault.New(fault.NotFound, exitGone)
+	}
+	if err := x.refusal(site); err != nil {
+		return err
+	}
+	for _, n := range st.machine.Plan().Mesh.Networks {
+		if n.ID == mesh.ExitNetwork && len(n.Gateways) == 0 {
+			return fault.New(fault.Unavailable, "no gateway of %s is in service", site.Name)
+		}
+	}
+	return nil
+}
+
+// exits judges them all by one view.
+type exits struct {
+	sites  *Sites
+	log    *trust.Log
+	policy *policy.Compiled
+}
+
+func (st *Sites) exits() exits {
+	now := st.machine.View.Now()
+	members, _ := policy.Members(now.Log, time.Now())
+	return exits{st, now.Log, policy.Compile(now.Policy, members)}
+}
+
+// named is the site of an exit, or the zero Site.
+func (x exits) named(name string) trust.Site {
+	for _, site := range x.log.Sites() {
+		if site.Exit != nil && site.Exit.Name == name {
+			return site
+		}
+	}
+	return trust.Site{}
+}
+
+func (x exits) describe(site trust.Site) *gatewayv1.ExitChoice {
+	out := &gatewayv1.ExitChoice{Site: site.Name, Name: site.Exit.Name, Tags: site.Exit.Tags, Used: x.sites.exit.Chosen() == site.Exit.Name}
+	for _, g := range x.log.Gateways(site.Label) {
+		out.Gateways = append(out.Gateways, g.Name)
+	}
+	if err := x.refusal(site); err != nil {
+		out.Refusal = fault.Of(err).Message
+	}
+	return out
+}
+
+// refusal is why this machine cannot use a site's exit.
+func (x exits) refusal(site trust.Site) error {
+	switch self, _ := x.log.Device(x.sites.machine.ID); {
+	case self.Ownership == warrenv1.Ownership_OWNERSHIP_BYOD:
+		return fault.New(fault.Denied, "a private machine never sends its internet traffic through the mesh").Try("a managed machine")
+	case self.IsGateway():
+		return fault.New(fault.Conflict, "a gateway needs its own uplink and cannot use an exit").Try("a machine that is not a gateway")
+	case len(x.log.Gateways(site.Label)) == 0:
+		return fault.New(fault.Unavailable, "site %s has no gateway", site.Name).Try("warren device set NAME --gateway --site %s", site.Label)
+	case !x.policy.MayExit(self.ID, site.Exit.Name):
+		return fault.New(fault.Denied, "the policy does not let %s use %s", self.Name, site.Exit.Name).
+			Try(`ask an admin for the grant {"src": [%q], "dst": [%q], "ip": ["*"]}`, self.Name, site.Exit.Name)
+	case x.sites.engine.Mode() != engine.ModeKernel:
+		hint := "run it as root, with --tun kernel"
+		if runtime.GOOS == "windows" {
+			hint = "warren socks GATEWAY; Windows has no other mode"
+		}
+		return fault.New(fault.Conflict, "this node runs in userspace mode, so it cannot route the machine's traffic").Try("%s", hint)
+	}
+	return nil
+}

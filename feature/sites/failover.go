@@ -1,0 +1,87 @@
+package sites
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/netip"
+
+	"connectrpc.com/connect"
+
+	gatewayv1 "warren/api/warren/gateway/v1"
+	"warren/consensus/trust"
+	"warren/gateway/failover"
+	"warren/gateway/reach"
+	"warren/mesh"
+	"warren/mesh/identity"
+	"warren/node/client"
+	"warren/node/host"
+	"warren/node/plan"
+	"warren/node/problem"
+	"warren/node/view"
+)
+
+// failoverPart chooses the gateway of each network that this machine uses.
+func (st *Sites) failoverPart() host.Part {
+	s := failover.New(failover.Config{Router: st.engine, Connect: st.connectGateway})
+	return host.Part{
+		Name: "fail-over", Run: s.Run,
+		Apply: func(_ view.Now, p plan.Plan) error {
+			networks := make(map[string][]identity.NodeID, len(p.Mesh.Networks))
+			for _, n := range p.Mesh.Networks {
+				networks[n.ID] = n.Gateways
+			}
+			s.Apply(networks)
+			return nil
+		},
+		Problems: func() []problem.Problem { return failoverProblems(st.machine.Trust(), s.Status()) },
+	}
+}
+
+func (st *Sites) connectGateway(id identity.NodeID) (failover.Ask, func()) {
+	at := netip.AddrPortFrom(st.machine.Mesh.Address(id), mesh.PeerPort)
+	c, hangUp := client.NewGatewayState(func(ctx context.Context) (net.Conn, error) { return st.engine.Dial(ctx, "tcp", at) })
+	return func(ctx context.Context) (map[string]gatewayv1.Reach, error) {
+		state, err := reach.Ask(ctx, c, id, false)
+		if connect.CodeOf(err) == connect.CodeUnimplemented {
+			err = nil // an older version, which serves nothing
+		}
+		return reach.Networks(state), err
+	}, hangUp
+}
+
+// failoverProblems names the networks in use that their first gateway does not serve.
+func failoverProblems(log *trust.Log, all []failover.Status) (out []problem.Problem) {
+	for _, s := range all {
+		first, _ := log.Device(s.First)
+		serving, _ := log.Device(s.Gateway)
+		site, _ := log.Site(first.Site)
+		p := problem.Problem{Severity: problem.Warning, Target: first.Name, Hint: "warren gateway sites " + site.Label}
+		switch {
+		case s.Unreachable:
+			network := networkName(site, s.Network)
+			p.Code, p.Args = problem.SiteUnreachable, []string{site.Name, network}
+			p.Summary = fmt.Sprintf("no gateway of site %s answers and reaches %s", site.Name, network)
+		case s.Gateway != s.First:
+			p.Code, p.Args = problem.GatewayFailedOver, []string{site.Name, serving.Name, first.Name}
+			p.Summary = fmt.Sprintf("traffic to site %s goes through gateway %s until %s is steady again", site.Name, serving.Name, first.Name)
+		default:
+			continue
+		}
+		out = append(out, p)
+	}
+	return out
+}
+
+// networkName is what people call a network of a site.
+func networkName(site trust.Site, id string) string {
+	if id == mesh.ExitNetwork && site.Exit != nil {
+		return site.Exit.Name
+	}
+	for _, r := range site.Routes {
+		if r.Virtual.String() == id {
+			return r.Prefix.String()
+		}
+	}
+	return id
+}

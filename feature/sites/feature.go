@@ -1,0 +1,98 @@
+package sites
+
+import (
+	"context"
+
+	"warren/api/warren/gateway/v1/gatewayv1connect"
+	"warren/consensus/trust"
+	"warren/feature/sites/resolver"
+	"warren/gateway"
+	"warren/gateway/clients"
+	"warren/gateway/dial"
+	"warren/gateway/reach"
+	"warren/gateway/subnet"
+	"warren/gateway/wake"
+	"warren/mesh/engine"
+	"warren/node/caller"
+	"warren/node/client"
+	"warren/node/directory"
+	"warren/node/host"
+	"warren/node/platform"
+	"warren/node/presence"
+	"warren/node/records"
+	"warren/session"
+)
+
+// Sessions is what sites needs of the technician's end of sessions.
+type Sessions interface {
+	// OpenOnHost opens a session on h through a gateway. The context that it gives ends
+	// with the session, and end ends that.
+	OpenOnHost(ctx context.Context, gateway trust.Device, h *directory.Host, r client.SessionRequest) (_ context.Context, _ session.Stream, end func(), _ error)
+	// ForgetHostKey drops the SSH key that is known of a host, and gives its fingerprint.
+	ForgetHostKey(name string) (string, error)
+}
+
+// Sites is the feature on one member. The zero value is ready for Feature.
+type Sites struct {
+	machine  *host.Machine
+	caller   caller.Keys
+	devices  *directory.Devices
+	peers    *presence.Tracker
+	records  *records.Editor
+	engine   *engine.Engine
+	sessions Sessions
+
+	exit    *exitChoice
+	names   *resolver.Publisher
+	clients *clients.Server
+	lans    *reach.Monitor
+	// subnet is nil in userspace mode.
+	subnet *subnet.Forwarder
+	// neighbours are the MAC addresses of a gateway's hosts.
+	neighbours *wake.Neighbours
+}
+
+// Feature is what sites add to a node.
+func (st *Sites) Feature(sessions Sessions) host.Feature {
+	st.sessions = sessions
+	return host.Feature{
+		Open: st.open, Parts: st.parts, Local: st.localRoutes, Peer: st.peerRoutes, Sessions: st.hostKinds,
+		Helper: runNamesHelper, Wants: st.wantExit, Gateways: st,
+	}
+}
+
+func (st *Sites) open(h host.Host) {
+	st.machine, st.caller, st.devices, st.peers, st.records, st.engine = &h.Machine, h.Caller, h.Devices, h.Peers, h.Records, h.Engine
+	loopback := st.machine.Options.Loopback
+	st.exit, st.names, st.clients, st.neighbours = st.openExitChoice(h.Replan), st.openNames(), st.openClients(), st.openNeighbours()
+	st.lans = reach.New(reach.Config{System: reach.OS{Tunnel: st.engine.Device()}, Loopback: loopback})
+	st.engine.ToClients(st.clients.Deliver)
+	if platform.MayBe(trust.RoleGateway) == nil { // else forwarding says so, should its record make it one
+		lan := dial.Dialer{Plan: func() gateway.Plan { return st.machine.Plan().Gateway }, Loopback: loopback}
+		st.engine.Forward(engine.Forwarder{Dial: lan.Dial, Ping: lan.Ping, InLAN: lan.InLAN, Join: session.Join})
+	}
+}
+
+func (st *Sites) parts() ([]host.Part, error) {
+	return []host.Part{st.subnetPart(), st.routesPart(), st.clientsPart(), st.neighboursPart(), st.namesPart(), st.reachPart(), st.failoverPart()}, nil
+}
+
+func (st *Sites) localRoutes(l host.Local) []host.Route {
+	joined := host.WhenJoined(l, st)
+	return []host.Route{
+		host.Service(gatewayv1connect.NewSiteServiceHandler(siteService{joined}, l.Options...)),
+		host.Service(gatewayv1connect.NewHostServiceHandler(hostService{joined}, l.Options...)),
+		host.Service(gatewayv1connect.NewClientServiceHandler(clientService{joined}, l.Options...)),
+		host.Service(gatewayv1connect.NewRoutingServiceHandler(routingService{joined}, l.Options...)),
+		host.Service(gatewayv1connect.NewNameServiceHandler(nameService{joined}, l.Options...)),
+	}
+}
+
+func (st *Sites) peerRoutes() []host.Route {
+	options, state := host.PeerOptions(host.MaxPeerMessage), stateService{Key: st.machine.Key, View: st.machine.View, State: st.ownState}
+	return []host.Route{
+		host.Service(gatewayv1connect.NewPeerHostServiceHandler(st.hostProber(), options...)),
+		host.Service(gatewayv1connect.NewPeerClientServiceHandler(st.clientGateway(), options...)),
+		host.Service(gatewayv1connect.NewStateServiceHandler(state, options...)),
+	}
+}

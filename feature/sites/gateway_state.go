@@ -1,0 +1,69 @@
+package sites
+
+import (
+	"context"
+	"net"
+	"net/netip"
+
+	gatewayv1 "warren/api/warren/gateway/v1"
+	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/trust"
+	"warren/gateway/reach"
+	"warren/mesh/identity"
+	"warren/node/caller"
+	"warren/node/client"
+	"warren/node/fault"
+	"warren/node/view"
+)
+
+// maxTroubles is how many are shown of one gateway.
+const maxTroubles = 16
+
+// stateService tells peers how this gateway fares.
+type stateService struct {
+	Key  identity.NodeKey
+	View *view.Cache
+	// State gives a new message each time, at once.
+	State func(details bool) *gatewayv1.State
+}
+
+// Get implements StateService.
+func (s stateService) Get(ctx context.Context, req *gatewayv1.GetStateRequest) (*warrenv1.Statement, error) {
+	p, err := caller.Peer(ctx)
+	if err != nil {
+		return nil, err
+	}
+	log, state := s.View.Now().Log, &gatewayv1.State{}
+	if self, _ := log.Device(s.Key.ID()); self.IsGateway() {
+		state = s.State(req.GetDetails())
+	}
+	if t, ok := log.TechnicianOfNode(p.ID); (!ok || t.Revoked) && !log.IsController(p.ID) {
+		state.Troubles = nil
+	}
+	signed, err := reach.Sign(s.Key, req, state)
+	if err != nil {
+		return nil, fault.New(fault.Invalid, "%w", err)
+	}
+	return signed, nil
+}
+
+// gatewayState asks a gateway, which may be this machine, for its state in detail.
+func (st *Sites) gatewayState(ctx context.Context, d trust.Device) (*gatewayv1.State, error) {
+	if d.ID == st.machine.ID {
+		return st.ownState(true), nil
+	}
+	c, done := client.NewGatewayState(func(ctx context.Context) (net.Conn, error) { return st.peers.Dial(ctx, d) })
+	defer done()
+	state, err := reach.Ask(ctx, c, d.ID, true)
+	if err != nil {
+		return nil, err
+	}
+	if a, err := netip.ParseAddr(state.GetPublicAddress()); err != nil || a.Zone() != "" {
+		state.PublicAddress = ""
+	}
+	if state.GetMode() != "kernel" && state.GetMode() != "userspace" {
+		state.Mode = ""
+	}
+	state.Troubles = state.Troubles[:min(len(state.Troubles), maxTroubles)]
+	return state, nil
+}

@@ -1,0 +1,58 @@
+package sites
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+
+	gatewayv1 "warren/api/warren/gateway/v1"
+	"warren/consensus/trust"
+	"warren/node/fault"
+	"warren/node/host"
+	"warren/node/names"
+)
+
+// nameService lists the mesh's DNS names.
+type nameService struct{ joined host.Joined[Sites] }
+
+// List implements gatewayv1connect.NameServiceHandler.
+func (s nameService) List(ctx context.Context, req *gatewayv1.ListNamesRequest) (*gatewayv1.ListNamesResponse, error) {
+	st, err := s.joined()
+	if err != nil {
+		return nil, err
+	}
+	state, err := st.names.State(ctx)
+	if err != nil {
+		return nil, err
+	}
+	log := st.machine.Trust()
+	out := &gatewayv1.ListNamesResponse{Domain: names.Domain(log), Resolver: string(state.Resolver)}
+	if state.Server.IsValid() {
+		out.Server = state.Server.String()
+	}
+	records := names.All(log)
+	if word := req.GetName(); word != "" {
+		r, ok := findName(log, word)
+		if !ok {
+			return nil, fault.New(fault.NotFound, "no name or address %.80q in %s", word, out.GetDomain()).Try("warren names")
+		}
+		records = slices.Values([]names.Record{r})
+	}
+	for r := range records {
+		name := &gatewayv1.Name{Name: r.Name, Kind: r.Kind}
+		for _, a := range r.Addresses {
+			name.Addresses = append(name.Addresses, a.String())
+		}
+		out.Names = append(out.Names, name)
+	}
+	return out, nil
+}
+
+// findName takes an address, or a name with or without the domain.
+func findName(log *trust.Log, word string) (names.Record, bool) {
+	if a, err := netip.ParseAddr(word); err == nil {
+		return names.Reverse(log, a.Unmap())
+	}
+	short, _ := names.Short(log, word)
+	return names.Lookup(log, short+"."+names.Domain(log))
+}

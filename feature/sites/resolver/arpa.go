@@ -1,0 +1,59 @@
+package resolver
+
+import (
+	"encoding/hex"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	"warren/consensus/trust"
+)
+
+// The domains of reverse look-ups (RFC 1035 section 3.5, RFC 3596 section 2.5).
+const (
+	arpa4 = ".in-addr.arpa"
+	arpa6 = ".ip6.arpa"
+)
+
+// prefixes are where the mesh takes its addresses from.
+func prefixes(log *trust.Log) []netip.Prefix {
+	return append([]netip.Prefix{log.Mesh().Prefix(), log.IPv4Range()}, log.VirtualPools()...)
+}
+
+// addressOf reads the canonical name of a reverse look-up.
+func addressOf(name string) (netip.Addr, bool) {
+	if rest, ok := strings.CutSuffix(name, arpa4); ok {
+		labels := strings.Split(rest, ".")
+		slices.Reverse(labels)
+		a, _ := netip.ParseAddr(strings.Join(labels, "."))
+		return a, a.Is4()
+	}
+	rest, ok := strings.CutSuffix(name, arpa6)
+	labels := strings.Split(rest, ".")
+	slices.Reverse(labels)
+	raw, err := hex.DecodeString(strings.Join(labels, ""))
+	a, _ := netip.AddrFromSlice(raw)
+	return a, ok && err == nil && len(labels) == 32 && a.Is6()
+}
+
+// reverseZones cover a prefix exactly. A label stands for 8 bits of IPv4 or 4 of IPv6,
+// so a prefix that ends inside a label needs several zones.
+func reverseZones(p netip.Prefix) (zones []string) {
+	width, base, parent := 8, 10, arpa4
+	digits := p.Masked().Addr().AsSlice()
+	if p.Addr().Is6() {
+		width, base, parent, digits = 4, 16, arpa6, nil
+		for _, b := range p.Masked().Addr().As16() {
+			digits = append(digits, b>>4, b&0xf)
+		}
+	}
+	last := (p.Bits() - 1) / width
+	for _, d := range digits[:last] {
+		parent = "." + strconv.FormatInt(int64(d), base) + parent
+	}
+	for i := range int64(1) << ((last+1)*width - p.Bits()) {
+		zones = append(zones, strconv.FormatInt(int64(digits[last])+i, base)+parent)
+	}
+	return zones
+}

@@ -1,0 +1,52 @@
+package api
+
+import (
+	"strings"
+
+	"warren/consensus/command"
+	"warren/node/documents"
+	"warren/node/fault"
+	"warren/node/problem"
+)
+
+// older names the machines that hold a feature back, for those who can update
+// them.
+func (m *Member) older() []problem.Problem {
+	log := m.log()
+	if t, ok := log.TechnicianOfNode(m.Self); (!ok || t.Revoked) && !log.IsController(m.Self) {
+		return nil
+	}
+	if names := m.View.Older(true); len(names) > 0 {
+		return []problem.Problem{{
+			Code: problem.OlderControllers, Severity: problem.Info, Args: []string{strings.Join(names, ", ")},
+			Summary: "names, tags and sites of machines can be changed once every controller has this version of warren, but " + fault.RunOlder(names),
+			Hint:    "upgrade " + names[0],
+		}}
+	}
+	if names := m.View.Behind(); len(names) > 0 && log.Changed() > 0 {
+		routes := ""
+		if log.HasSiteChanges() {
+			routes = ", nor any routes, hosts or WireGuard clients"
+		}
+		return []problem.Problem{{
+			Code: problem.OlderMembers, Severity: problem.Warning, Args: []string{strings.Join(names, ", ")},
+			Summary: "machines with an older version of warren do not know the changed names, tags and sites" + routes + ": " + fault.RunOlder(names),
+			Hint:    "upgrade " + names[0],
+		}}
+	}
+	if names := m.View.ControllersBefore(command.DocumentChanged.Format()); len(names) > 0 {
+		return []problem.Problem{{
+			Code: problem.OlderMonitoring, Severity: problem.Info, Args: []string{strings.Join(names, ", ")},
+			Summary: documents.NeedsDocuments + ", but " + fault.RunOlder(names),
+			Hint:    "upgrade " + names[0],
+		}}
+	}
+	if names := m.View.ControllersBefore(command.JobsSince); len(names) > 0 {
+		return []problem.Problem{{
+			Code: problem.OlderJobs, Severity: problem.Info, Args: []string{strings.Join(names, ", ")},
+			Summary: documents.NeedsJobs + ", but " + fault.RunOlder(names),
+			Hint:    "upgrade " + names[0],
+		}}
+	}
+	return nil
+}

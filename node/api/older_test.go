@@ -1,0 +1,52 @@
+package api
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"warren/consensus/command"
+	"warren/consensus/state"
+	"warren/node/caller"
+	"warren/node/fault"
+	"warren/node/problem"
+)
+
+func TestDocumentsNameTheOlderController(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.WithDocuments("search", "tills")
+	w.View.Heard(w.Device("cam", "cam").ID, 4, time.Now())
+	if found := w.member().older(); found != nil {
+		t.Errorf("a device is named: %v", found)
+	}
+	w.View.Heard(w.Self, 4, time.Now())
+	w.Refuse(state.ErrEarly)
+	_, err := w.Host.Documents.Put(caller.As(t.Context(), 0), "search", "tills", nil)
+	if fault.KindOf(err) != fault.Unavailable || !strings.HasSuffix(err.Error(), "but hub runs an older one") || len(w.member().older()) != 1 {
+		t.Errorf("%v; problems %v", err, w.member().older())
+	}
+}
+
+func TestJobsNameTheOlderController(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.WithDocuments("search", "tills")
+	w.View.Heard(w.Device("cam", "cam").ID, command.JobsSince-1, time.Now())
+	if found := w.member().older(); found != nil {
+		t.Errorf("a device is named: %v", found)
+	}
+	w.View.Heard(w.Self, command.JobsSince-1, time.Now())
+	for _, kind := range []string{"job", "script"} {
+		_, err := w.Host.Documents.Put(caller.As(t.Context(), 0), kind, "a", nil)
+		if fault.KindOf(err) != fault.Unavailable || !strings.HasSuffix(err.Error(), "but hub runs an older one") {
+			t.Errorf("a %s: %v", kind, err)
+		}
+	}
+	if found := w.member().older(); len(found) != 1 || found[0].Code != problem.OlderJobs {
+		t.Errorf("the problems are %v", found)
+	}
+	if _, err := w.Host.Documents.Put(caller.As(t.Context(), 0), "search", "tills", nil); err != nil {
+		t.Errorf("a search is held back too: %v", err)
+	}
+}

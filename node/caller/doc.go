@@ -1,0 +1,10 @@
+// Package caller tells who asks, and which keys they may use.
+//
+// A listener proves its caller and puts them into the request's context: a local user
+// by As, another machine by package peertls. Handlers read the caller from there, and
+// never look at addresses or certificates.
+//
+// Keys gives a local user the technician's key, with which they sign what they ask
+// for. What is signed is checked again by the machines that it concerns, so a mistake
+// here grants nothing.
+package caller

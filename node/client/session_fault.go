@@ -1,0 +1,71 @@
+package client
+
+import (
+	"errors"
+
+	"warren/node/fault"
+	"warren/session"
+)
+
+// SessionFault gives a session's refusal as a fault.
+func SessionFault(err error) error {
+	var refusal *session.Refusal
+	switch {
+	case err == nil:
+		return nil
+	case errors.As(err, &refusal):
+		code, args := refusalCode(refusal)
+		f := fault.New(fault.Denied, "%w", err).Because("refused").Says(code, args...)
+		switch refusal.Cause {
+		case session.CauseUser, session.CauseNoUser, session.CauseNoLogin, session.CauseOtherUser, session.CauseNotLoggedIn, session.CauseAmbiguous:
+			return f.Try("%s", refusal.UserFlag())
+		case session.CauseTechnician, session.CauseVerb:
+			return f.Try("warren policy show")
+		case session.CauseNoHost:
+			return fault.New(fault.Unavailable, "%w", err).Try("again in a moment; if it lasts, warren status on the gateway")
+		case session.CauseHostAddress:
+			return f.Try("an address other than the gateway's own; a gateway serves loopback addresses with --loopback, and then no others")
+		case session.CauseNoVerb, session.CauseUnsupported:
+		}
+		return f
+	case errors.Is(err, session.ErrRefused), errors.Is(err, session.ErrDenied), errors.Is(err, session.ErrNoAnswer):
+		f := fault.New(fault.Denied, "%w", err).Because("refused").Try("the log on the device, which gives the reason")
+		if errors.Is(err, session.ErrNoAnswer) {
+			return f.Says(fault.AnswerRefused)
+		}
+		return f.Says(fault.OfferRefused)
+	case errors.Is(err, session.ErrBusy):
+		return fault.New(fault.Unavailable, "%w", err).Try("again in a moment").Says(fault.DeviceBusy)
+	case errors.Is(err, session.ErrUnreachable), errors.Is(err, session.ErrLost):
+		return fault.New(fault.Unavailable, "%w", err).Try("again in a moment").Says(fault.NoConnection)
+	case errors.Is(err, session.ErrInvalid):
+		return fault.New(fault.Invalid, "%w", err)
+	}
+	return err
+}
+
+// refusalCode is a refusal's code, and what stands in it.
+func refusalCode(r *session.Refusal) (fault.Code, []string) {
+	switch r.Cause {
+	case session.CauseTechnician:
+		return fault.NoGrant, nil
+	case session.CauseVerb:
+		return fault.NoGrantVerb, []string{r.Verb}
+	case session.CauseUser:
+		return fault.NoGrantUser, []string{r.Verb, r.User}
+	case session.CauseNoVerb:
+		return fault.NotOffered, []string{r.Verb}
+	case session.CauseNoUser:
+		return fault.NoUser, []string{r.User}
+	case session.CauseNoLogin:
+		return fault.NoLogin, []string{r.User}
+	case session.CauseOtherUser:
+		return fault.OwnUserOnly, []string{r.Offered, r.User}
+	case session.CauseUnsupported:
+		return fault.NotSupported, []string{r.Verb}
+	case session.CauseNotLoggedIn:
+		return fault.NotLoggedIn, []string{r.User, r.Offered}
+	case session.CauseNoHost, session.CauseHostAddress, session.CauseAmbiguous:
+	}
+	return "", nil
+}

@@ -1,0 +1,110 @@
+package controller
+
+import (
+	"context"
+	"net"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+	"google.golang.org/protobuf/proto"
+
+	"warren/fleet"
+	"warren/internal/retry"
+	"warren/mesh/identity"
+	"warren/node/peertls"
+)
+
+// lookEvery is how often a controller looks whether its roster has changed.
+const lookEvery = time.Second
+
+// Config of a Controller.
+type Config struct {
+	Self identity.NodeID
+	// Mesh tells how things are now.
+	Mesh func() Mesh
+	// Routes is called before the first request.
+	Routes func() []Route
+	Lanes  []Lane
+	// Apply is given each new roster before any request is judged by it.
+	Apply func(*fleet.Roster)
+	// Allow counts a member's request, or turns it away.
+	Allow func(identity.NodeID) error
+}
+
+// Controller answers members with the routes and lanes of the features.
+type Controller struct {
+	cfg    Config
+	routes func() http.Handler
+	// This machine reaches itself through these. inside applies access checks, and
+	// unguarded skips them.
+	inside, unguarded *peertls.Pipe
+	roster            atomic.Pointer[fleet.Roster]
+	// addresses are where machines reported from last, by NodeID.
+	addresses sync.Map
+
+	mu      sync.Mutex
+	rosters rosters
+}
+
+// New starts nothing.
+func New(cfg Config) *Controller {
+	c := &Controller{cfg: cfg, inside: peertls.NewPipe(), unguarded: peertls.NewPipe(), rosters: rosters{self: cfg.Self, awaited: map[identity.NodeID]time.Time{}}}
+	c.roster.Store(fleet.NewRoster(nil))
+	c.routes = sync.OnceValue(func() http.Handler { return c.route(c.Guard) })
+	return c
+}
+
+// Run keeps the roster current and answers this machine itself, until ctx ends.
+func (c *Controller) Run(ctx context.Context) error {
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error {
+		return peertls.Serve(ctx, peertls.Server(c, func(ctx context.Context, _ net.Conn) context.Context {
+			return peertls.WithPeer(ctx, peertls.Peer{ID: c.cfg.Self})
+		}), c.inside)
+	})
+	g.Go(func() error {
+		open := c.route(func(_ Access, next http.Handler) http.Handler { return next })
+		return peertls.Serve(ctx, peertls.Server(open, nil), c.unguarded)
+	})
+	for {
+		c.Refresh()
+		if !retry.Pause(ctx, lookEvery) {
+			return g.Wait()
+		}
+	}
+}
+
+// Dial connects this machine to itself.
+func (c *Controller) Dial(ctx context.Context) (net.Conn, error) { return c.inside.Dial(ctx) }
+
+// Unguarded is for parts of this node that say by themselves, in fleet's headers, for
+// whom they ask.
+func (c *Controller) Unguarded() *http.Client {
+	return &http.Client{Transport: peertls.Transport(c.unguarded.Dial)}
+}
+
+// Roster is the newest one.
+func (c *Controller) Roster() *fleet.Roster { return c.roster.Load() }
+
+// Refresh makes the roster anew, and hands it out if it is another.
+func (c *Controller) Refresh() *fleet.Roster {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	next := c.rosters.next(c.cfg.Mesh(), c.addressOf, time.Now())
+	if held := c.Roster(); proto.Equal(held.Roster, next) {
+		return held
+	}
+	roster := fleet.NewRoster(next)
+	c.cfg.Apply(roster)
+	c.roster.Store(roster)
+	return roster
+}
+
+func (c *Controller) addressOf(id identity.NodeID) string {
+	held, _ := c.addresses.Load(id)
+	address, _ := held.(string)
+	return address
+}

@@ -1,0 +1,156 @@
+package controller
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"net/http"
+	"net/http/httptrace"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"warren/api/warren/fleet/v1/fleetv1connect"
+	"warren/mesh/identity"
+	"warren/node/client"
+	"warren/node/fault"
+)
+
+const (
+	// maxRequest bounds what is passed on to a controller, in bytes.
+	maxRequest = 16 << 20
+	// A controller that cannot answer just now says so by this header, and by this
+	// reason: the next one is asked.
+	notReadyHeader, NotReady = "Warren-Not-Ready", "not-ready"
+)
+
+// Links are this machine's connections to the controllers, one to each.
+type Links struct {
+	// Controllers lists them, the most promising first; this machine too if it is one.
+	Controllers func() []identity.NodeID
+	// Connect prepares the way to one.
+	Connect func(identity.NodeID) *http.Transport
+	// Reachable tells whether any of them is heard from just now.
+	Reachable func() bool
+
+	mu       sync.Mutex
+	open     map[identity.NodeID]*http.Transport
+	answered identity.NodeID // the last one that did
+}
+
+// To is the way to one controller.
+func (l *Links) To(id identity.NodeID) *http.Transport {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.open == nil {
+		l.open = map[identity.NodeID]*http.Transport{}
+	}
+	if l.open[id] == nil {
+		l.open[id] = l.Connect(id)
+	}
+	return l.open[id]
+}
+
+// RoundTrip sends a request to the controller whose NodeID is its host.
+func (l *Links) RoundTrip(r *http.Request) (*http.Response, error) {
+	id, err := identity.ParseNodeID(r.URL.Host)
+	if err != nil || !slices.Contains(l.Controllers(), id) {
+		return nil, fault.New(fault.NotFound, "%.40q is not a controller", r.URL.Host)
+	}
+	return l.To(id).RoundTrip(r)
+}
+
+// Do sends a request to the first controller that answers it. It stays with that
+// one, so that a person reads what they have just written. A request that must not
+// take effect twice goes no further than the first that may have got it.
+func (l *Links) Do(r *http.Request) (*http.Response, error) {
+	body, err := bodyOf(r)
+	if err != nil {
+		return nil, err
+	}
+	var silent, refusal error
+	for _, id := range l.order() {
+		again := r.Clone(r.Context())
+		again.Body, again.ContentLength, again.GetBody = io.NopCloser(bytes.NewReader(body)), int64(len(body)), nil
+		res, err := Attempt(l.To(id), again)
+		if errors.Is(err, ErrInDoubt) {
+			return nil, err
+		}
+		if err != nil {
+			silent = err
+			continue
+		}
+		if err := unable(res); err != nil {
+			refusal = err
+			_ = res.Body.Close()
+			continue
+		}
+		l.mu.Lock()
+		l.answered = id
+		l.mu.Unlock()
+		return res, nil
+	}
+	l.mu.Lock()
+	l.answered = identity.NodeID{}
+	l.mu.Unlock()
+	if refusal != nil {
+		return nil, refusal
+	}
+	return nil, client.Unanswered(silent)
+}
+
+// ErrInDoubt is the failure of a request that may have taken effect.
+var ErrInDoubt = errors.New("the connection to the controller broke, so the test notification may or may not have been sent")
+
+// Attempt sends r. It fails with ErrInDoubt where r may have arrived and must not be
+// repeated. That holds for a test notification alone: all else reads, or counts once.
+func Attempt(way http.RoundTripper, r *http.Request) (*http.Response, error) {
+	if r.URL.Path != fleetv1connect.NotifyServiceTestProcedure {
+		return way.RoundTrip(r)
+	}
+	var connected atomic.Bool
+	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}
+	res, err := way.RoundTrip(r.WithContext(httptrace.WithClientTrace(r.Context(), trace)))
+	if err != nil && connected.Load() {
+		return nil, fault.New(fault.Unavailable, "%w", ErrInDoubt).Try("again if it does not arrive")
+	}
+	return res, err
+}
+
+func (l *Links) order() []identity.NodeID {
+	all := l.Controllers()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if i := slices.Index(all, l.answered); i > 0 {
+		return slices.Concat(all[i:i+1], all[:i], all[i+1:])
+	}
+	return all
+}
+
+func bodyOf(r *http.Request) ([]byte, error) {
+	if r.Body == nil {
+		return nil, nil
+	}
+	defer r.Body.Close()
+	body, err := io.ReadAll(io.LimitReader(r.Body, maxRequest+1))
+	if len(body) > maxRequest {
+		return nil, fault.New(fault.Invalid, "the request is larger than %d MiB", maxRequest>>20).Try("several smaller ones")
+	}
+	return body, err
+}
+
+// unable is why a controller did not deal with a request, where another one might.
+func unable(res *http.Response) error {
+	switch {
+	case res.Header.Get(notReadyHeader) != "":
+		said, _, _ := strings.Cut(fault.Of(refusalIn(res)).Message, "; try: ")
+		return fault.New(fault.Unavailable, "%s", said).Try("again in a moment, then warren status on a controller")
+	case res.Header.Get(ServedHeader) != "":
+		return nil
+	case res.StatusCode == http.StatusNotFound:
+		return fault.New(fault.Unavailable, "the controllers run a version of warren without monitoring").Try("again once one of them is upgraded")
+	default:
+		return fault.New(fault.Unavailable, "no controller is ready to answer").Try("warren status")
+	}
+}

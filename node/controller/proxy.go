@@ -1,0 +1,96 @@
+package controller
+
+import (
+	"encoding/json"
+	"errors"
+	"io"
+	"log/slog"
+	"maps"
+	"net/http"
+	"net/http/httputil"
+	"slices"
+	"strings"
+
+	"connectrpc.com/connect"
+
+	"warren/fleet"
+	"warren/node/fault"
+)
+
+// URL is the base of requests whose transport knows where they go.
+const URL = "http://controller"
+
+// RoundTripper is a function as an http.RoundTripper.
+type RoundTripper func(*http.Request) (*http.Response, error)
+
+// RoundTrip implements http.RoundTripper.
+func (f RoundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
+
+// Proxy passes requests on as they are. Refusals come back as faults.
+func Proxy(send func(*http.Request) (*http.Response, error)) http.Handler {
+	return &httputil.ReverseProxy{
+		Rewrite: func(r *httputil.ProxyRequest) {
+			r.Out.URL.Scheme, r.Out.URL.Host = "http", r.In.Host
+			// A page's bearer is for this machine alone.
+			r.Out.Header.Del("Authorization")
+			r.Out.Header.Del("Cookie")
+		},
+		Transport:      RoundTripper(send),
+		ModifyResponse: screen,
+		ErrorHandler:   Refuse,
+		ErrorLog:       slog.NewLogLogger(slog.DiscardHandler, slog.LevelDebug), // of callers that have gone
+	}
+}
+
+// screen passes on an answer's content alone. It may reach a browser as the console's
+// own, where no controller is to set cookies or send anybody elsewhere.
+func screen(res *http.Response) error {
+	if res.Header.Get(fleet.HintHeader) != "" {
+		return refusalIn(res)
+	}
+	maps.DeleteFunc(res.Header, func(name string, _ []string) bool {
+		return !slices.Contains([]string{"Content-Type", "Content-Length", "Content-Encoding", "Connect-Content-Encoding", "Retry-After"}, name)
+	})
+	return nil
+}
+
+// refusalIn reads an error that fleet.Refuse or Refuse made.
+func refusalIn(res *http.Response) error {
+	const longest = 1 << 20
+	said := struct {
+		Code           connect.Code
+		Message, Error string
+	}{Code: connect.CodeUnavailable}
+	if err := json.NewDecoder(io.LimitReader(res.Body, longest)).Decode(&said); err != nil {
+		return errors.New(res.Status)
+	}
+	return fleet.Refuse(said.Code, res.Header.Get(fleet.HintHeader), "%s", said.Message+said.Error)
+}
+
+// Refuse answers with err in the form that the caller reads: Connect's, or that of
+// the Prometheus API.
+func Refuse(w http.ResponseWriter, r *http.Request, err error) {
+	f := fault.Of(err)
+	if f.Reason == NotReady {
+		w.Header().Set(notReadyHeader, "1")
+	}
+	if strings.HasPrefix(r.URL.Path, "/warren.") {
+		_ = connect.NewErrorWriter().Write(w, r, fault.Wire(f))
+		return
+	}
+	status, kind := http.StatusServiceUnavailable, "unavailable"
+	switch f.Kind {
+	case fault.Denied:
+		status, kind = http.StatusForbidden, "forbidden"
+	case fault.Invalid:
+		status, kind = http.StatusBadRequest, "bad_data"
+	default:
+	}
+	text := f.Message
+	if f.Hint != "" {
+		text += "; try: " + f.Hint
+	}
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(status)
+	_ = json.NewEncoder(w).Encode(map[string]string{"status": "error", "errorType": kind, "error": text})
+}

@@ -1,0 +1,53 @@
+package directory
+
+import (
+	"time"
+
+	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/trust"
+	"warren/node/client"
+	"warren/node/presence"
+)
+
+// Describe is a machine as lists show it, as far as its record and this sight tell.
+func Describe(log *trust.Log, d trust.Device, seen presence.Sight) *warrenv1.Device {
+	out := &warrenv1.Device{
+		Id: d.ID.String(), Name: d.Name, Role: d.Role(), Addresses: Addresses(log, d), Tags: d.Tags,
+		Site: d.Site, Customer: d.Customer, Ownership: "managed", Owner: d.Owner, Routes: RouteTexts(d),
+		Online: seen.Online(d), State: seen.State(d), Asleep: seen.Asleep(d), Revoked: d.Revoked, Joined: d.NotBefore.Unix(),
+	}
+	if d.Ownership == warrenv1.Ownership_OWNERSHIP_BYOD {
+		out.Ownership = "byod"
+	}
+	out.Expires = UnixOrZero(d.NotAfter)
+	if d.Client != nil {
+		out.Role, out.Expires = client.RoleClient, UnixOrZero(d.Client.Expires)
+	}
+	return out
+}
+
+// RouteTexts are the routes of a gateway.
+func RouteTexts(d trust.Device) []string {
+	var out []string
+	for _, p := range d.Routes {
+		out = append(out, p.String())
+	}
+	return out
+}
+
+// Addresses are a machine's overlay addresses, IPv6 first.
+func Addresses(log *trust.Log, d trust.Device) []string {
+	out := []string{log.Mesh().Address(d.ID).String()}
+	if d.IPv4.IsValid() {
+		out = append(out, d.IPv4.String())
+	}
+	return out
+}
+
+// UnixOrZero is a time as the API has it: 0 stands for none.
+func UnixOrZero(t time.Time) int64 {
+	if t.IsZero() {
+		return 0
+	}
+	return t.Unix()
+}

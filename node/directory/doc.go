@@ -1,0 +1,10 @@
+// Package directory finds the machines that people name.
+//
+//	a word      --> Find, FindHost      from this machine's trust log
+//	a selector  --> Devices.Select      also tags, sites, customers and searches
+//	a query     --> Service.Search      with inventories from a controller's catalogue
+//
+// A Finder answers one request, and asks a controller only for what that request
+// needs. Where no controller answers, it uses the records alone if that gives the same
+// result, and otherwise says what is missing. A mistyped name selects nothing.
+package directory

@@ -1,0 +1,110 @@
+package directory
+
+import (
+	"net/netip"
+	"strconv"
+	"strings"
+
+	"connectrpc.com/connect"
+
+	"warren/consensus/trust"
+	"warren/fleet/search"
+	"warren/mesh/identity"
+	"warren/node/caller"
+	"warren/node/documents"
+	"warren/node/fault"
+	"warren/node/names"
+	"warren/node/presence"
+	"warren/node/view"
+)
+
+// Devices finds machines for the callers of one member.
+type Devices struct {
+	View      *view.Cache
+	Caller    caller.Keys
+	Peers     *presence.Tracker
+	Documents *documents.Client
+	// Controllers has the catalogue.
+	Controllers connect.HTTPClient
+
+	// summaries are the catalogue's as of the last search.
+	summaries search.Mirror
+}
+
+func (x *Devices) log() *trust.Log { return x.View.Now().Log }
+
+// Host gives the adopted host that word names, or nil.
+func (x *Devices) Host(word string) (*Host, error) { return FindHost(x.log(), word) }
+
+// Live finds the one live machine that word names.
+func (x *Devices) Live(word string) (trust.Device, error) {
+	d, err := Find(x.log(), word)
+	if err != nil {
+		return d, err
+	}
+	if d.Revoked {
+		return d, fault.New(fault.Denied, "device %q was revoked", d.Name).Because("revoked").Try("a new invite, to let it join again").Says(fault.DeviceRevoked, d.Name)
+	}
+	return d, nil
+}
+
+// Find finds the one machine that word names: by name, NAME.MESH.internal,
+// overlay address, or NodeID prefix.
+// Live machines come before revoked ones of the same name.
+func Find(log *trust.Log, word string) (trust.Device, error) {
+	word, _ = names.Short(log, strings.TrimSpace(word))
+	if d, ok := log.DeviceByName(word); ok {
+		return d, nil
+	}
+	if id, err := identity.ParseNodeID(word); err == nil { // as pages name them, hundreds at once
+		if d, ok := log.Device(id); ok {
+			return d, nil
+		}
+	}
+	addr, err := netip.ParseAddr(word)
+	isAddr := err == nil
+	var found []trust.Device
+	for d := range log.Devices() {
+		switch {
+		case isAddr && !d.Revoked && (d.IPv4 == addr || log.Mesh().Address(d.ID) == addr),
+			d.ID.HasPrefix(word),
+			d.Name == word:
+			found = append(found, d)
+		}
+	}
+	switch len(found) {
+	case 0:
+		if h, err := FindHost(log, word); err != nil {
+			return trust.Device{}, err
+		} else if h != nil {
+			return trust.Device{}, NotForHosts(h)
+		}
+		err := fault.New(fault.NotFound, "no device %q in this mesh", word).Says(fault.NoDevice, word)
+		if d, ok := log.FormerlyNamed(word); ok {
+			return trust.Device{}, err.Try("%s, which is its new name", d.Name)
+		}
+		if len(word) > 0 && len(word) < identity.MinNodePrefix && strings.Trim(word, "0123456789abcdef") == "" {
+			return trust.Device{}, err.Try("warren devices; an ID needs at least %d characters", identity.MinNodePrefix)
+		}
+		if (isAddr || strings.Contains(word, ".")) && len(log.Sites()) > 0 {
+			return trust.Device{}, err.Try("warren devices, or warren gateway hosts; a LAN host has to be adopted first")
+		}
+		return trust.Device{}, err.Try("warren devices")
+	case 1:
+		return found[0], nil
+	}
+	for _, d := range found {
+		if d.Name == word && !d.Revoked {
+			return d, nil
+		}
+	}
+	return trust.Device{}, fault.New(fault.Conflict, "%q matches %d devices", word, len(found)).Try("warren devices, then use more of the ID").Says(fault.ManyDevices, word, strconv.Itoa(len(found)))
+}
+
+// NameOf is what a machine is called, even one that has no record.
+func (x *Devices) NameOf(id identity.NodeID) string {
+	if d, ok := x.log().Device(id); ok {
+		return d.Name
+	}
+	return "node " + id.Short()
+}

@@ -1,0 +1,61 @@
+package directory
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/policy"
+	"warren/consensus/trust"
+	"warren/node/fault"
+)
+
+// CheckPrivate refuses what no policy can allow: a private machine's user can be
+// asked to show the screen, and for nothing else.
+func CheckPrivate(d trust.Device, verb string) error {
+	if d.Ownership != warrenv1.Ownership_OWNERSHIP_BYOD || policy.Verb(verb).Watches() {
+		return nil
+	}
+	return fault.New(fault.Denied, "%q is a private device: you can only ask its owner to share the screen", d.Name).
+		Try("warren desktop %s", d.Name).Because("private").Says(fault.PrivateDevice, d.Name)
+}
+
+// once is list without what it has had before.
+func once(list []string) (out []string) {
+	for _, s := range list {
+		if !slices.Contains(out, s) {
+			out = append(out, s)
+		}
+	}
+	return out
+}
+
+// Places are the machines on which a technician has any verb, by name.
+func (x *Devices) Places(t trust.Technician) (out []*warrenv1.Place) {
+	now := x.View.Now()
+	members, _ := policy.Members(now.Log, time.Now())
+	compiled := policy.Compile(now.Policy, members)
+	for _, d := range members.Devices {
+		place := &warrenv1.Place{Device: d.ID.String(), Name: d.Name}
+		for _, g := range compiled.Sessions(d.ID) {
+			if !g.Technician.Key.Equal(t.Key) {
+				continue
+			}
+			for _, v := range g.Verbs {
+				word := string(v)
+				if g.Consent && v.Watches() {
+					word += " by consent"
+				}
+				place.Verbs = append(place.Verbs, word)
+			}
+			place.Users = append(place.Users, g.Users...)
+		}
+		if len(place.GetVerbs()) > 0 {
+			place.Verbs, place.Users = once(place.GetVerbs()), once(place.GetUsers())
+			out = append(out, place)
+		}
+	}
+	slices.SortFunc(out, func(a, b *warrenv1.Place) int { return strings.Compare(a.GetName(), b.GetName()) })
+	return out
+}

@@ -1,0 +1,132 @@
+package directory
+
+import (
+	"context"
+	"strings"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet"
+	"warren/fleet/search"
+	"warren/mesh/identity"
+	"warren/node/fault"
+)
+
+// Service finds and describes machines.
+type Service struct{ Joined func() (*Devices, error) }
+
+// Search implements SearchService.
+func (s Service) Search(ctx context.Context, req *fleetv1.SearchRequest) (*fleetv1.SearchResponse, error) {
+	x, err := s.Joined()
+	if err != nil {
+		return nil, err
+	}
+	return x.Search(ctx, req)
+}
+
+// Fields implements SearchService.
+func (Service) Fields(context.Context, *fleetv1.SearchFieldsRequest) (*fleetv1.SearchFieldsResponse, error) {
+	return &fleetv1.SearchFieldsResponse{Fields: search.Fields()}, nil
+}
+
+// Describe implements SearchService.
+func (s Service) Describe(ctx context.Context, req *fleetv1.DescribeRequest) (*fleetv1.DescribeResponse, error) {
+	x, err := s.Joined()
+	if err != nil {
+		return nil, err
+	}
+	f := x.Finder(ctx)
+	found, err := Find(x.log(), req.GetDevice())
+	if err != nil {
+		return nil, err
+	}
+	x.Peers.LookFirst(ctx)
+	d := search.Device{Record: searchRecord(x.log(), found, x.Peers.Sight())}
+	if !found.Revoked && found.Client == nil {
+		f.ask(ctx, false, func(ctx context.Context) error {
+			res, err := f.catalog.Inventory(ctx, &fleetv1.InventoryRequest{Node: d.Record.GetId()})
+			d.Summary, d.Inventory = res.GetSummary(), res.GetInventory()
+			return err
+		})
+	}
+	out := &fleetv1.DescribeResponse{Hit: f.hit(d, f.blind == nil), NoInventory: f.noInventory()}
+	if out.GetHit().GetInventoryState() != fleetv1.InventoryState_INVENTORY_STATE_REPORTED {
+		return out, nil
+	}
+	out.Inventory = d.Inventory
+	if req.GetJson() {
+		out.Hit.InventoryJson, err = search.NewEncoder(search.Packages).Encode(&d)
+	}
+	return out, err
+}
+
+// Events implements SearchService.
+func (s Service) Events(ctx context.Context, req *fleetv1.EventsRequest) (out *fleetv1.EventsResponse, _ error) {
+	x, err := s.Joined()
+	if err != nil {
+		return nil, err
+	}
+	f := x.Finder(ctx)
+	f.ask(ctx, true, func(ctx context.Context) (err error) {
+		out, err = f.catalog.Events(ctx, req)
+		return err
+	})
+	return out, f.blind
+}
+
+// SavedSearches implements SearchService.
+func (s Service) SavedSearches(ctx context.Context, _ *fleetv1.SavedSearchesRequest) (*fleetv1.SavedSearchesResponse, error) {
+	x, err := s.Joined()
+	if err != nil {
+		return nil, err
+	}
+	versions, err := x.Documents.List(ctx, fleet.SearchDocument)
+	out := &fleetv1.SavedSearchesResponse{}
+	for _, v := range versions {
+		out.Searches = append(out.Searches, savedSearch(v))
+	}
+	return out, err
+}
+
+// SaveSearch implements SearchService. It runs the query first, since a mistyped
+// field shows only then.
+func (s Service) SaveSearch(ctx context.Context, req *fleetv1.SaveSearchRequest) (*fleetv1.SavedSearch, error) {
+	x, err := s.Joined()
+	if err != nil {
+		return nil, err
+	}
+	f := x.Finder(ctx)
+	name, query := req.GetName(), strings.TrimSpace(req.GetQuery())
+	switch _, noDevice := f.devices.Live(name); {
+	case !isSearchName(name):
+		return nil, fault.New(fault.Invalid, "a search cannot be called %.70q", name).Try("1 to %d of a-z, 0-9 and -, such as low-disk", identity.MaxName)
+	case noDevice == nil:
+		return nil, fault.New(fault.Invalid, "%q is a device", name).Try("another name for the search")
+	case query == "":
+		return nil, fault.New(fault.Invalid, "the search is empty").Try("true, to match every machine")
+	}
+	if _, err := f.judge(ctx, query, f.All(ctx)); err != nil {
+		return nil, err
+	}
+	v, err := x.Documents.Put(ctx, fleet.SearchDocument, name, []byte(query))
+	return savedSearch(v), err
+}
+
+// RemoveSearch implements SearchService.
+func (s Service) RemoveSearch(ctx context.Context, req *fleetv1.RemoveSearchRequest) (*fleetv1.SavedSearch, error) {
+	x, err := s.Joined()
+	if err != nil {
+		return nil, err
+	}
+	v, err := x.Documents.Get(ctx, fleet.SearchDocument, req.GetName())
+	switch {
+	case fault.KindOf(err) == fault.NotFound:
+		err = fault.Of(err).Try("warren searches")
+	case err == nil && !req.GetDryRun():
+		_, err = x.Documents.Delete(ctx, fleet.SearchDocument, req.GetName())
+	}
+	return savedSearch(v), err
+}
+
+func savedSearch(v *fleetv1.DocumentVersion) *fleetv1.SavedSearch {
+	return &fleetv1.SavedSearch{Name: v.GetName(), Query: string(v.GetBody()), Author: v.GetAuthor(), Time: v.GetTime()}
+}

@@ -1,0 +1,239 @@
+package documents
+
+import (
+	"bytes"
+	"context"
+	"crypto/ed25519"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/command"
+	"warren/consensus/document"
+	"warren/consensus/state"
+	"warren/consensus/trust"
+	"warren/mesh/identity"
+	"warren/node/fault"
+	"warren/node/proposer"
+)
+
+// Writer signs one draft as this machine's technician.
+type Writer struct {
+	client *Client
+	Author trust.Technician
+	key    ed25519.PrivateKey
+	Kind   document.Kind
+	Draft  document.Draft
+	// IfRevision, if set, is the only revision that may be replaced.
+	IfRevision *uint64
+	DryRun     bool
+	// Known, if set, is the history that the caller has just read. It saves the first
+	// attempt a call.
+	Known *Stored
+}
+
+// Put creates or replaces a document whose body the caller has checked.
+func (c *Client) Put(ctx context.Context, kind, name string, body []byte) (*fleetv1.DocumentVersion, error) {
+	return c.Write(ctx, document.Draft{Kind: kind, Name: name, Body: body})
+}
+
+// Delete removes a document.
+func (c *Client) Delete(ctx context.Context, kind, name string) (*fleetv1.DocumentVersion, error) {
+	return c.Write(ctx, document.Draft{Kind: kind, Name: name, Deleted: true})
+}
+
+// Write signs and stores a draft.
+func (c *Client) Write(ctx context.Context, d document.Draft) (*fleetv1.DocumentVersion, error) {
+	w, err := c.NewWriter(ctx, d)
+	if err != nil {
+		return nil, err
+	}
+	return w.Write(ctx)
+}
+
+// NewWriter refuses what can be refused without asking a controller.
+func (c *Client) NewWriter(ctx context.Context, d document.Draft) (*Writer, error) {
+	kind, known := document.KindOf(d.Kind)
+	signer := c.Caller.Person
+	if kind.Admin {
+		signer = c.Caller.Admin
+	}
+	author, key, err := signer(ctx)
+	switch {
+	case err != nil:
+		return nil, err
+	case !known:
+		return nil, fault.New(fault.Invalid, "there are no documents of kind %.40q", d.Kind).Try("rules, receivers, storage, silence, search or report")
+	case kind.Since != 0 && len(c.View.ControllersBefore(kind.Since)) > 0:
+		return nil, c.HeldBack(d.Kind, kind.Since)
+	case kind.Named && !identity.ValidName(d.Name):
+		return nil, fault.New(fault.Invalid, "a %s cannot be named %.70q", d.Kind, d.Name).Try("up to %d of a-z, 0-9 and '-'", identity.MaxName)
+	case len(d.Body) > kind.MaxBody:
+		return nil, fault.New(fault.Invalid, "a %s document may have at most %d KiB", d.Kind, kind.MaxBody>>10).Try("a shorter one")
+	}
+	return &Writer{client: c, Author: author, key: key, Kind: kind, Draft: d}, nil
+}
+
+// Write orders the draft as the next revision. It signs anew where somebody else
+// came first, or the controller that it read from was behind.
+func (w *Writer) Write(ctx context.Context) (*fleetv1.DocumentVersion, error) {
+	patience := time.After(proposer.Patience)
+	for pause := 20 * time.Millisecond; ; pause = min(2*pause, time.Second) {
+		v, err := w.attempt(ctx)
+		if !errors.Is(err, state.ErrStale) {
+			return v, w.refused(err)
+		}
+		select {
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		case <-patience:
+			return nil, fault.New(fault.Unavailable, "the document keeps changing, or a controller is behind the others").Try("again, then warren controllers")
+		case <-time.After(pause):
+		}
+	}
+}
+
+func (w *Writer) attempt(ctx context.Context) (*fleetv1.DocumentVersion, error) {
+	d, c := w.Draft, w.client
+	stored, err := w.history(ctx)
+	if err != nil {
+		return nil, err
+	}
+	old := stored.InForce()
+	if err := w.mayReplace(old); err != nil {
+		return nil, err
+	}
+	if w.DryRun {
+		return old, nil
+	}
+	d.Revision, d.Seen = 1, stored.sequence
+	if len(stored.Versions) > 0 {
+		d.Revision = stored.Versions[0].GetRevision() + 1
+	}
+	if w.repeats(old) {
+		// It does only if the controller that said so is not behind the leader.
+		if err := w.confirm(ctx, old); err != nil {
+			return nil, err
+		}
+		return old, nil
+	}
+	signed, err := d.Sign(c.View.Now().Log, w.key)
+	if err != nil {
+		return nil, err
+	}
+	revision, err := c.Proposer.Propose(ctx, &warrenv1.DocumentChanged{Change: &warrenv1.DocumentChanged_Document{Document: signed}})
+	if err != nil {
+		return nil, err
+	}
+	if _, err := c.store().Await(ctx, &fleetv1.AwaitDocumentsRequest{Revision: revision}); err != nil {
+		c.Log.Warn("change was ordered but has not come back yet", "revision", revision)
+	}
+	return &fleetv1.DocumentVersion{
+		Kind: d.Kind, Name: d.Name, Revision: d.Revision, Author: w.Author.Name, Time: stored.Now.UnixMilli(),
+		Body: d.Body, Expires: max(0, d.Expires.UnixMilli()), Deleted: d.Deleted,
+	}, nil
+}
+
+func (w *Writer) history(ctx context.Context) (Stored, error) {
+	if known := w.Known; known != nil {
+		w.Known = nil
+		return *known, nil
+	}
+	return w.client.Read(ctx, w.Draft.Kind, &w.Draft.Name)
+}
+
+// mayReplace judges the draft by the version in force, which may be nil.
+func (w *Writer) mayReplace(old *fleetv1.DocumentVersion) error {
+	switch d := w.Draft; {
+	case w.IfRevision != nil && *w.IfRevision != old.GetRevision():
+		return fault.New(fault.Conflict, "revision %d is in force, not %d", old.GetRevision(), *w.IfRevision).Try("again after looking at what has changed")
+	case old == nil && d.Deleted:
+		return noDocument(d.Kind, d.Name)
+	case old != nil && w.Kind.Of == "" && !w.Author.Admin && old.GetAuthor() != w.Author.Name:
+		return fault.New(fault.Denied, "%s %q belongs to %s", d.Kind, d.Name, old.GetAuthor()).Try("ask %s or an admin", old.GetAuthor())
+	}
+	return nil
+}
+
+// repeats tells whether the draft would add nothing but a line to the history. Of
+// secrets that cannot be known.
+func (w *Writer) repeats(old *fleetv1.DocumentVersion) bool {
+	return old != nil && !w.Kind.Sealed && !w.Kind.Named && !w.Draft.Deleted && bytes.Equal(old.GetBody(), w.Draft.Body)
+}
+
+// confirm is state.ErrStale unless the leader has old in force too.
+func (w *Writer) confirm(ctx context.Context, old *fleetv1.DocumentVersion) error {
+	ledger, err := w.client.Proposer.Ledger(ctx)
+	if err != nil {
+		return err
+	}
+	if _, err := w.client.store().Await(ctx, &fleetv1.AwaitDocumentsRequest{Revision: ledger.GetRevision()}); err != nil {
+		return err
+	}
+	stored, err := w.client.Read(ctx, old.GetKind(), &old.Name)
+	if err == nil && stored.InForce().GetRevision() != old.GetRevision() {
+		return state.ErrStale
+	}
+	return err
+}
+
+// refused says for people why the draft was not written.
+func (w *Writer) refused(err error) error {
+	switch {
+	case w.Kind.Since == 0:
+		return w.client.Refused(err)
+	case errors.Is(err, state.ErrEarly):
+		return w.client.HeldBack(w.Draft.Kind, w.Kind.Since)
+	case errors.Is(err, state.ErrFull) && w.Kind.Job:
+		return fault.New(fault.Conflict, "the controllers have no room for more jobs").Because("full").
+			Try("warren run, which needs none; a job makes room %d days after it has expired or was cancelled", document.JobRetention/(24*time.Hour))
+	case errors.Is(err, state.ErrFull):
+		return fault.New(fault.Conflict, "there is no room for more %ss", w.Draft.Kind).Because("full").Try("again after removing some")
+	case errors.Is(err, state.ErrOften):
+		return fault.New(fault.Conflict, "you have made too many changes in a short time").Because("often").Try("again in a minute")
+	}
+	return err
+}
+
+// NeedsJobs is NeedsDocuments for jobs.
+const NeedsJobs = "jobs and scripts can be stored once every controller has this version of warren"
+
+// HeldBack says that a controller is too old for a kind, which came with the format since.
+func (c *Client) HeldBack(kind string, since uint32) error {
+	needs, meanwhile := fmt.Sprintf("documents of kind %q can be stored once every controller has this version of warren", kind), ""
+	if since == command.JobsSince {
+		needs, meanwhile = NeedsJobs, "; warren run works without"
+	}
+	if older := c.View.ControllersBefore(since); len(older) > 0 {
+		return fault.New(fault.Unavailable, "%s, but %s", needs, fault.RunOlder(older)).Because("early").Try("upgrade %s%s", older[0], meanwhile)
+	}
+	return fault.New(fault.Unavailable, "%s", needs).Because("early").Try("again in a moment; warren controllers lists them")
+}
+
+// NeedsDocuments begins the sentence that names controllers which are too old.
+const NeedsDocuments = "alert rules, receivers, silences and other monitoring settings can be changed once every controller has this version of warren"
+
+// Refused says for people why a document was not written.
+func (c *Client) Refused(err error) error {
+	if err == nil {
+		return nil
+	}
+	older := c.View.ControllersBefore(command.DocumentChanged.Format())
+	early := errors.Is(err, state.ErrEarly) || strings.Contains(err.Error(), command.ErrUnknownKind.Error()) // the latter by an older controller
+	switch {
+	case len(older) > 0 && (early || fault.KindOf(err) == fault.Unavailable):
+		return fault.New(fault.Unavailable, "%s, but %s", NeedsDocuments, fault.RunOlder(older)).Because("early").Try("upgrade %s", older[0])
+	case early:
+		return fault.New(fault.Unavailable, "%s", NeedsDocuments).Because("early").Try("again in a moment; warren controllers lists them")
+	case errors.Is(err, state.ErrFull):
+		return fault.New(fault.Conflict, "there is no room for more silences, saved searches and report schedules").Because("full").
+			Try("again after removing some; warren alerts silences lists the silences")
+	case errors.Is(err, state.ErrOften):
+		return fault.New(fault.Conflict, "you have made too many changes in a short time").Because("often").
+			Try("again in a minute; warren alerts maintenance silences many machines at once")
+	}
+	return err
+}

@@ -1,0 +1,108 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/netip"
+	"slices"
+
+	"warren/api/warren/v1/warrenv1connect"
+	"warren/mesh"
+	"warren/mesh/gossip"
+	"warren/node/api"
+	"warren/node/auditqueue"
+	"warren/node/caller"
+	"warren/node/controller"
+	"warren/node/directory"
+	"warren/node/documents"
+	"warren/node/host"
+	"warren/node/peertls"
+	"warren/node/power"
+	"warren/node/presence"
+	"warren/node/records"
+)
+
+// openFeatures makes what features and the kernel's own handlers use of this member, and
+// opens every feature with it.
+func (m *member) openFeatures() {
+	features, self, own := m.cfg.Features, m.key.ID(), m.membership()
+	keys := caller.Keys{Self: self, Files: m.files, View: m.view}
+	links := &controller.Links{Controllers: m.nearestControllers, Connect: m.connect, Reachable: func() bool {
+		return slices.ContainsFunc(m.controllerStates(context.Background()), func(c api.Controller) bool { return c.Reachable })
+	}}
+	tracking := presence.Config{Self: self, View: m.view, Plan: m.now, Engine: m.engine, Caller: keys, Picture: func() []gossip.Member { return m.gossip.Picture() }}
+	if gateways := features.Gateways(); gateways != nil {
+		tracking.AskGateways = gateways.AskAbout
+	}
+	peers := presence.New(tracking)
+	signed := &documents.Client{Caller: keys, View: m.view, Controllers: links, Proposer: m.proposer, Log: m.log.With("part", "api")}
+	m.outbox = m.openOutbox()
+	m.host = host.Host{
+		Machine: host.Machine{
+			ID: self, Key: m.key, Mesh: m.mesh, MeshName: own.MeshName, OwnerUID: own.OwnerUID, Files: m.files,
+			Options: m.cfg.Up, Version: m.cfg.Version, Helper: m.cfg.Helper, SessionChanges: m.cfg.SessionChanges, Started: m.started,
+			View: m.view, Plan: m.now, Log: m.log,
+		},
+		Caller: keys, Peers: peers, Documents: signed, Controllers: links,
+		Devices: &directory.Devices{View: m.view, Caller: keys, Peers: peers, Documents: signed, Controllers: links},
+		Records: &records.Editor{View: m.view, Proposer: m.proposer, Log: m.log.With("part", "api")},
+		Engine:  m.engine, Outbox: m.outbox, Activity: activity{m.power, m.auditor.queue}, Replan: m.converge, Features: features,
+	}
+	if m.cluster != nil {
+		m.controller = m.openServing()
+		m.host.Controller = m.controller
+	}
+	for _, f := range features {
+		if f.Open != nil {
+			f.Open(m.host)
+		}
+	}
+}
+
+// featureParts are the parts of all features that run on this machine.
+func (m *member) featureParts() (out []host.Part, _ error) {
+	for _, f := range m.cfg.Features {
+		if f.Parts == nil {
+			continue
+		}
+		parts, err := f.Parts()
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, parts...)
+	}
+	return out, nil
+}
+
+// peerPort answers peers inside the overlay.
+func (m *member) peerPort() host.Part {
+	mux := http.NewServeMux()
+	mux.Handle(warrenv1connect.NewNewsServiceHandler(api.NewNewsService(m.view, m.gossip.pool.Absent), host.PeerOptions(host.MaxPeerMessage)...))
+	for _, f := range m.cfg.Features {
+		if f.Peer == nil {
+			continue
+		}
+		for _, r := range f.Peer() {
+			mux.Handle(r.Path, r.Handler)
+		}
+	}
+	return host.Part{Name: "peer port", Run: func(ctx context.Context) error {
+		on, err := m.engine.Listen(ctx, netip.AddrPortFrom(m.mesh.Address(m.key.ID()), mesh.PeerPort))
+		switch {
+		case ctx.Err() != nil:
+			return nil
+		case err != nil:
+			return fmt.Errorf("peer port: %w", err)
+		}
+		return peertls.Serve(ctx, peertls.Server(mux, m.host.Peers.Identify), on)
+	}}
+}
+
+// activity implements host.Activity.
+type activity struct {
+	*power.Monitor
+	queue *auditqueue.Queue
+}
+
+func (a activity) Note(e auditqueue.Event) { a.queue.Add(e) }

@@ -1,0 +1,123 @@
+package host
+
+import (
+	"context"
+	"time"
+
+	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/trust"
+	"warren/fleet/job"
+	"warren/node/controller"
+	"warren/node/directory"
+	"warren/node/plan"
+	"warren/node/presence"
+	"warren/session"
+)
+
+// Feature is all that one capability adds to a node. It serves one node, and every
+// field may be left out.
+type Feature struct {
+	// Open takes what the feature needs from the Host. It starts nothing.
+	Open func(Host)
+	// Parts are what it runs. An error ends the node.
+	Parts func() ([]Part, error)
+
+	// Local answers programs and pages on this machine, Peer answers members inside the
+	// overlay, and Controller answers them where this machine is a controller.
+	Local      func(Local) []Route
+	Peer       func() []Route
+	Controller func() []controller.Route
+	// Lanes carry what machines report to the controllers.
+	Lanes []controller.Lane
+	// Actions are built-in work for jobs.
+	Actions []job.Action
+	// Sessions are the kinds of session that it serves on this machine, and as a gateway
+	// on adopted hosts.
+	Sessions func() (own, onHosts []session.Kind)
+	// Helper is main where the feature has started this program anew; else ours is
+	// false. actions are those of all features.
+	Helper func(args []string, actions func() []job.Action) (code int, ours bool)
+
+	// The kernel asks one feature each for the following.
+
+	// Wants adds to what this machine asks of its plan.
+	Wants func(*plan.Self)
+	// LastSeen is when a machine last reported to this controller; zero is never.
+	LastSeen func(node string) time.Time
+	Gateways Gateways
+	Opener   Opener
+}
+
+// Features are those of one node, in the order in which a new plan reaches them.
+type Features []Feature
+
+// Actions are those of all features.
+func (all Features) Actions() (out []job.Action) {
+	for _, f := range all {
+		out = append(out, f.Actions...)
+	}
+	return out
+}
+
+// Lanes are those of all features.
+func (all Features) Lanes() (out []controller.Lane) {
+	for _, f := range all {
+		out = append(out, f.Lanes...)
+	}
+	return out
+}
+
+// Sessions are the kinds of all features.
+func (all Features) Sessions() (own, onHosts []session.Kind) {
+	for _, f := range all {
+		if f.Sessions != nil {
+			here, there := f.Sessions()
+			own, onHosts = append(own, here...), append(onHosts, there...)
+		}
+	}
+	return own, onHosts
+}
+
+// Gateways is nil where no feature has them.
+func (all Features) Gateways() Gateways {
+	for _, f := range all {
+		if f.Gateways != nil {
+			return f.Gateways
+		}
+	}
+	return nil
+}
+
+// Opener is nil where no feature opens sessions.
+func (all Features) Opener() Opener {
+	for _, f := range all {
+		if f.Opener != nil {
+			return f.Opener
+		}
+	}
+	return nil
+}
+
+// RunHelper is main for what a feature or the service manager has started this program
+// anew for; else ours is false. Call it first.
+func (all Features) RunHelper(args []string) (code int, ours bool) {
+	for _, f := range all {
+		if f.Helper == nil {
+			continue
+		}
+		if code, ours := f.Helper(args, all.Actions); ours {
+			return code, true
+		}
+	}
+	return 0, false
+}
+
+// Gateways reach what runs no node: stock WireGuard clients and adopted hosts.
+type Gateways interface {
+	// AskAbout asks the gateways of some clients how those are.
+	AskAbout(ctx context.Context, clients []trust.Device) presence.ClientReports
+	// PingClient returns when the client has answered, or ctx ends.
+	PingClient(ctx context.Context, d trust.Device) (presence.Path, error)
+	// PingHost sends up to count replies.
+	PingHost(ctx context.Context, h *directory.Host, count uint32, send func(*warrenv1.PingResponse) error) error
+}

@@ -1,0 +1,107 @@
+package host
+
+import (
+	"log/slog"
+	"net/http"
+	"time"
+
+	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/state"
+	"warren/consensus/trust"
+	"warren/fleet"
+	"warren/mesh/engine"
+	"warren/mesh/identity"
+	"warren/node/auditqueue"
+	"warren/node/caller"
+	"warren/node/controller"
+	"warren/node/directory"
+	"warren/node/documents"
+	"warren/node/plan"
+	"warren/node/platform"
+	"warren/node/presence"
+	"warren/node/records"
+	"warren/node/statedir"
+	"warren/node/view"
+)
+
+// Host is what a feature may use of the kernel.
+type Host struct {
+	Machine Machine
+
+	Caller      caller.Keys
+	Devices     *directory.Devices
+	Peers       *presence.Tracker
+	Documents   *documents.Client
+	Records     *records.Editor
+	Controllers *controller.Links
+	// Controller is nil but on controllers.
+	Controller Controller
+
+	Engine   *engine.Engine
+	Outbox   fleet.Outbox
+	Activity Activity
+	// Replan returns when a plan with what features want now is in force.
+	Replan func() error
+	// Features are all of them, for one that carries out what others declare.
+	Features Features
+}
+
+// Machine is this member: who it is, how it was started, and what it knows.
+type Machine struct {
+	ID       identity.NodeID
+	Key      identity.NodeKey
+	Mesh     identity.MeshID
+	MeshName string
+	// OwnerUID is the local user who has joined a private machine.
+	OwnerUID int
+	Files    statedir.Files
+
+	// Options, Version, Helper and SessionChanges are those of node.Config.
+	Options        platform.Config
+	Version        string
+	Helper         []string
+	SessionChanges <-chan struct{}
+	Started        time.Time
+
+	View *view.Cache
+	// Plan is the one in force. It is empty during Open.
+	Plan func() plan.Plan
+	Log  *slog.Logger
+}
+
+// Trust is the trust log in force.
+func (m *Machine) Trust() *trust.Log { return m.View.Now().Log }
+
+// Name is what this machine is called in the mesh.
+func (m *Machine) Name() string {
+	d, _ := m.Trust().Device(m.ID)
+	return d.Name
+}
+
+// Private tells that this machine is a person's own.
+func (m *Machine) Private() bool {
+	d, _ := m.Trust().Device(m.ID)
+	return d.Ownership == warrenv1.Ownership_OWNERSHIP_BYOD
+}
+
+// Controller is this machine as a controller.
+type Controller interface {
+	// Roster is the newest one, and Refresh makes it anew first.
+	Roster() *fleet.Roster
+	Refresh() *fleet.Roster
+	// Guard applies an access rule to a handler that is served on another port.
+	Guard(controller.Access, http.Handler) http.Handler
+	// Unguarded asks this controller's own routes without access checks.
+	Unguarded() *http.Client
+	// State is the replicated state; an empty one until the log is open.
+	State() *state.State
+}
+
+// Activity is told of what people do on this machine.
+type Activity interface {
+	// Note adds to the audit log, and does not block.
+	Note(auditqueue.Event)
+	// Hold keeps the machine awake until Release is called with the same key.
+	Hold(key any)
+	Release(key any)
+}

@@ -1,0 +1,63 @@
+package host
+
+import (
+	"context"
+	"net/http"
+
+	"connectrpc.com/connect"
+
+	"warren/node/fault"
+)
+
+// Route is a handler and where it answers.
+type Route struct {
+	// Path is a pattern of http.ServeMux.
+	Path    string
+	Handler http.Handler
+	// Raw is a local route that takes over the connection. Pages do not get it, and its
+	// handler has to call Local.Guard.
+	Raw bool
+}
+
+// Service is the route for what a generated New...Handler gives.
+func Service(path string, h http.Handler) Route { return Route{Path: path, Handler: h} }
+
+// compressFrom is the size from which a message to another machine is
+// compressed, in bytes. Compressing a key's echo took longer than the way.
+const compressFrom = 4 << 10
+
+// MaxPeerMessage is the usual bound for PeerOptions, in bytes.
+const MaxPeerMessage = 128 << 10
+
+// PeerOptions are for a service that answers other machines, with messages of at most
+// limit bytes.
+func PeerOptions(limit int) []connect.HandlerOption {
+	return []connect.HandlerOption{
+		connect.WithInterceptors(fault.Interceptor()), connect.WithReadMaxBytes(limit),
+		connect.WithCompressMinBytes(compressFrom),
+	}
+}
+
+// Local is what local routes are made with. Only users whom the node answers to reach
+// them; what more they may do is for the handler to decide, by package caller.
+type Local struct {
+	// Options are for every local service.
+	Options []connect.HandlerOption
+	// Joined is nil while the features run, and else says why they do not.
+	Joined func() error
+	// Guard calls serve if the node answers to the caller, and logs the error.
+	Guard func(ctx context.Context, path string, serve func() error) error
+}
+
+// Joined gives a feature to its local handlers once the machine is a member.
+type Joined[T any] func() (*T, error)
+
+// WhenJoined holds feature back until then.
+func WhenJoined[T any](l Local, feature *T) Joined[T] {
+	return func() (*T, error) {
+		if err := l.Joined(); err != nil {
+			return nil, err
+		}
+		return feature, nil
+	}
+}

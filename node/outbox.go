@@ -1,0 +1,46 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+
+	"warren/api/warren/fleet/v1/fleetv1connect"
+	"warren/fleet/outbox"
+	"warren/internal/disk"
+	"warren/mesh/identity"
+	"warren/node/controller"
+	"warren/node/host"
+	"warren/node/problem"
+)
+
+// openOutbox has the lanes of all features.
+func (m *member) openOutbox() *outbox.Outbox {
+	cfg := outbox.Config{Dir: m.cfg.Dir.Fleet("outbox"), Log: m.log}
+	for _, l := range m.cfg.Features.Lanes() {
+		cfg.Lanes = append(cfg.Lanes, l.Lane)
+	}
+	return outbox.Open(cfg)
+}
+
+// outboxPart sends what this machine reports to each controller.
+func (m *member) outboxPart() host.Part {
+	send := func(ctx context.Context, id identity.NodeID) {
+		to := &http.Client{Transport: m.host.Controllers.To(id)}
+		defer to.CloseIdleConnections()
+		_ = m.outbox.Send(ctx, fleetv1connect.NewDeliveryServiceClient(to, controller.URL)) // ends with ctx alone
+	}
+	return host.Part{
+		Name: "outbox", Run: func(ctx context.Context) error { m.withEach(ctx, send, m.nearestControllers); return nil },
+		Problems: func() []problem.Problem {
+			err := m.outbox.Err()
+			if err == nil || disk.Unwritable(err) { // which is a problem of its own
+				return nil
+			}
+			return []problem.Problem{{
+				Code: problem.ReadingsUnsaved, Severity: problem.Warning, Target: problem.Here,
+				Summary: fmt.Sprintf("this machine's readings cannot be saved (%v); a restart loses those that no controller has yet", err), Hint: "check the disk",
+			}}
+		},
+	}
+}

@@ -1,0 +1,128 @@
+package presence
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"time"
+
+	"warren/consensus/policy"
+	"warren/consensus/trust"
+	"warren/internal/retry"
+	"warren/mesh"
+	"warren/node/client"
+	"warren/node/fault"
+	"warren/node/peertls"
+)
+
+// PingLimit is when a ping ends by itself, whoever does not answer.
+const PingLimit = 4500 * time.Millisecond
+
+// Reach asks d until it answers or ctx ends. A machine that was just let in,
+// or has just come up, is given the time to tell where it is.
+func (t *Tracker) Reach(ctx context.Context, d trust.Device) (Path, error) {
+	const again = 50 * time.Millisecond
+	for {
+		peer, err := t.Peer(ctx, d)
+		if err != nil {
+			return Path{}, err
+		}
+		p := t.Ask(ctx, peer)
+		if p.Online {
+			return p, nil
+		}
+		retry.Pause(ctx, again)
+		if ctx.Err() == nil {
+			continue
+		}
+		if t.Heard()[d.ID].Asleep() {
+			p.Reason, p.Said = "it is asleep", fault.Said{Code: fault.Asleep}
+		}
+		return p, nil
+	}
+}
+
+// NotMet is the refusal of a machine that the policy keeps from this one.
+func (t *Tracker) NotMet(d trust.Device) error {
+	return fault.New(fault.Denied, "the policy does not let this machine connect to %q", d.Name).Try("%s", t.whyNot(d, policy.Ping)).Says(fault.NotMet, d.Name)
+}
+
+// whyNot is the command that says why the policy keeps this machine from d.
+func (t *Tracker) whyNot(d trust.Device, verb policy.Verb) string {
+	if person, ok := t.cfg.View.Now().Log.TechnicianOfNode(t.cfg.Self); ok && !person.Revoked && d.Client == nil {
+		return fmt.Sprintf("warren policy explain %s %s %s", person.Name, d.Name, verb)
+	}
+	self, _ := t.cfg.View.Now().Log.Device(t.cfg.Self)
+	return fmt.Sprintf("warren policy explain %s %s icmp", self.Name, d.Name)
+}
+
+// peerWait is how long a machine that was just let in has to show up.
+const peerWait = 3 * time.Second
+
+// Peer is d as the plan's peer. A member that has stated no keys yet gets a
+// moment to do so.
+func (t *Tracker) Peer(ctx context.Context, d trust.Device) (mesh.Peer, error) {
+	if d.Client != nil {
+		return mesh.Peer{}, client.NoSessions(d.Name)
+	}
+	deadline := time.Now().Add(peerWait)
+	for {
+		now := t.cfg.Plan()
+		for _, p := range now.Mesh.Peers {
+			if p.ID == d.ID {
+				return p, nil
+			}
+		}
+		if !slices.Contains(now.Silent, d.ID) {
+			return mesh.Peer{}, t.NotMet(d)
+		}
+		if time.Now().After(deadline) || ctx.Err() != nil {
+			return mesh.Peer{}, fault.New(fault.Unavailable, "device %q is offline: %s", d.Name, NotUp).Try("warren up, on that machine").Says(fault.DeviceOffline, d.Name, string(fault.NotUp))
+		}
+		retry.Pause(ctx, 20*time.Millisecond)
+	}
+}
+
+// reachWait is how long a machine has to answer before it counts as offline.
+const reachWait = 5 * time.Second
+
+// ReachOnline is the path to another machine, or a fault where it is offline.
+func (t *Tracker) ReachOnline(ctx context.Context, d trust.Device) (Path, error) {
+	ask, cancel := context.WithTimeout(ctx, reachWait)
+	defer cancel()
+	p, err := t.Reach(ask, d)
+	if err != nil {
+		return p, err
+	}
+	if !p.Online {
+		hint := "check that it is on and connected, then run warren doctor there"
+		if p.Said.Code == fault.Asleep {
+			hint = "warren wake " + d.Name
+		}
+		return p, fault.New(fault.Unavailable, "device %q is offline: %s", d.Name, p.Reason).Try("%s", hint).
+			Says(fault.DeviceOffline, append([]string{d.Name, string(p.Said.Code)}, p.Said.Args...)...)
+	}
+	return p, nil
+}
+
+// Dial connects to the peer port of d.
+func (t *Tracker) Dial(ctx context.Context, d trust.Device) (net.Conn, error) {
+	return t.cfg.Engine.Dial(ctx, "tcp", netip.AddrPortFrom(t.cfg.View.Now().Log.Mesh().Address(d.ID), mesh.PeerPort))
+}
+
+// Identify puts the peer that a connection inside the overlay comes from into its
+// context. The tunnel has proven the source address, and the address names the node.
+func (t *Tracker) Identify(ctx context.Context, c net.Conn) context.Context {
+	from, err := netip.ParseAddrPort(c.RemoteAddr().String())
+	if err != nil {
+		return ctx
+	}
+	for _, p := range t.cfg.Plan().Mesh.Peers {
+		if slices.Contains(p.Addresses, from.Addr().Unmap()) {
+			return peertls.WithPeer(ctx, peertls.Peer{ID: p.ID, Address: from})
+		}
+	}
+	return ctx
+}

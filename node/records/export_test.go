@@ -1,0 +1,4 @@
+package records
+
+// CheckRoles is for tests that need package hosttest, which imports this one.
+var CheckRoles = checkRoles

@@ -1,0 +1,282 @@
+package records
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/trust"
+	"warren/mesh/identity"
+	"warren/node/caller"
+	"warren/node/directory"
+	"warren/node/fault"
+	"warren/node/view"
+)
+
+// maxEdited bounds the devices of one edit.
+const maxEdited = 1000
+
+// Service changes members' records.
+type Service struct{ Joined func() (*Machines, error) }
+
+// Machines is what editing the records of machines takes.
+type Machines struct {
+	Editor  *Editor
+	Caller  caller.Keys
+	Devices *directory.Devices
+	// MayBe refuses a role that the system of a machine cannot have.
+	MayBe func(ctx context.Context, d trust.Device, role string) error
+}
+
+// Preview implements RecordService.
+func (s Service) Preview(ctx context.Context, req *warrenv1.PreviewRecordsRequest) (*warrenv1.PreviewRecordsResponse, error) {
+	m, err := s.Joined()
+	if err != nil {
+		return nil, err
+	}
+	edit, err := m.resolved(ctx, req.GetEdit())
+	if err != nil {
+		return nil, err
+	}
+	if err := m.mayRoute(ctx, edit); err != nil {
+		return nil, err
+	}
+	_, effect, err := m.edited(m.Editor.View.Now(), edit)
+	if err != nil {
+		return nil, err
+	}
+	return &warrenv1.PreviewRecordsResponse{Effect: effect, Shown: shownEffect(effect)}, nil
+}
+
+// Change implements RecordService. Where others sign at the same moment it
+// signs anew on top of theirs, as long as the edit does what was shown.
+func (s Service) Change(ctx context.Context, req *warrenv1.ChangeRecordsRequest) (*warrenv1.ChangeRecordsResponse, error) {
+	m, err := s.Joined()
+	if err != nil {
+		return nil, err
+	}
+	_, key, err := m.Caller.Admin(ctx)
+	if err != nil {
+		return nil, err
+	}
+	edit, err := m.resolved(ctx, req.GetEdit())
+	if err != nil {
+		return nil, err
+	}
+	if err := m.mayRoute(ctx, edit); err != nil {
+		return nil, err
+	}
+	out := &warrenv1.ChangeRecordsResponse{}
+	out.Revision, err = m.Editor.Amend(ctx, key, func(now view.Now) (a Amendment, err error) {
+		if a, out.Effect, err = m.edited(now, edit); err != nil {
+			return a, err
+		}
+		if shown := req.GetShown(); shown != "" && shown != shownEffect(out.GetEffect()) {
+			return a, fault.New(fault.Conflict, "something has changed in the meantime, and the effect would differ from what was shown").Try("again")
+		}
+		return a, nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// resolved is an edit with NodeIDs in place of its selector.
+func (m *Machines) resolved(ctx context.Context, e *warrenv1.RecordEdit) (*warrenv1.RecordEdit, error) {
+	if err := CheckEdit(e); err != nil {
+		return nil, err
+	}
+	f := m.Devices.Finder(ctx)
+	f.ExpectsDevices = true
+	devices, err := f.Selected(ctx, e.GetDevices(), f.All(ctx))
+	if err != nil {
+		return nil, err
+	}
+	if len(devices) == 0 {
+		return nil, f.NoMatch(e.GetDevices())
+	}
+	e = proto.CloneOf(e)
+	e.Devices = nil
+	for _, d := range devices {
+		e.Devices = append(e.Devices, d.Record.GetId())
+	}
+	return e, nil
+}
+
+// edited is what an edit comes to: the changes to sign, and what they do.
+func (m *Machines) edited(now view.Now, e *warrenv1.RecordEdit) (a Amendment, _ *warrenv1.RecordEffect, err error) {
+	if a.Members, err = m.memberChanges(now, e); err != nil {
+		return a, nil, err
+	}
+	after, err := a.Preview(now.Log)
+	if err != nil {
+		return a, nil, err
+	}
+	if a.Sites, err = followGateways(now.Log, after); err != nil {
+		return a, nil, err
+	}
+	if after, err = (Amendment{Sites: a.Sites}).Preview(after); err != nil {
+		return a, nil, err
+	}
+	if err := cmp.Or(CheckSpelling(now.Log, after, strings.TrimSpace(e.GetSite())), checkRoles(now.Log, a.Members)); err != nil {
+		return a, nil, err
+	}
+	return a, m.effectOf(now, after, a.Members), nil
+}
+
+func (m *Machines) memberChanges(now view.Now, e *warrenv1.RecordEdit) ([]*warrenv1.MemberChange, error) {
+	if err := CheckEdit(e); err != nil {
+		return nil, err
+	}
+	var devices []trust.Device
+	var ids []identity.NodeID
+	for _, word := range e.GetDevices() {
+		d, err := m.Devices.Live(word)
+		if err != nil {
+			return nil, err
+		}
+		if !slices.Contains(ids, d.ID) {
+			devices, ids = append(devices, d), append(ids, d.ID)
+		}
+	}
+	var before map[identity.NodeID]*warrenv1.MemberChange
+	if e.GetUndo() {
+		var err error
+		if before, err = now.Log.Reversals(ids); err != nil {
+			return nil, err
+		}
+	}
+	var changes []*warrenv1.MemberChange
+	for _, d := range devices {
+		change := changeOf(d, e)
+		if e.GetUndo() {
+			if change = before[d.ID]; change == nil {
+				return nil, fault.New(fault.Conflict, "%s was never changed, so there is nothing to undo", d.Name).Try("warren device %s", d.Name)
+			}
+		}
+		if change != nil {
+			changes = append(changes, change)
+		}
+	}
+	return append(changes, clientsFollowing(now.Log, changes)...), nil
+}
+
+// mayRoute refuses an edit that makes a gateway of a machine whose system cannot be one.
+func (m *Machines) mayRoute(ctx context.Context, e *warrenv1.RecordEdit) error {
+	if !e.GetGateway() || CheckEdit(e) != nil {
+		return nil
+	}
+	for _, word := range e.GetDevices() {
+		if d, err := m.Devices.Live(word); err == nil && !d.IsGateway() {
+			if err := m.MayBe(ctx, d, trust.RoleGateway); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// checkRoles refuses to make a private machine a gateway, or to leave clients without one.
+func checkRoles(log *trust.Log, changes []*warrenv1.MemberChange) error {
+	retired := map[identity.NodeID]string{}
+	for _, c := range changes {
+		switch d, _ := log.Device(identity.NodeID(c.GetNode())); {
+		case c.GetGateway() && d.Ownership == warrenv1.Ownership_OWNERSHIP_BYOD:
+			return fault.New(fault.Denied, "%s is a private machine, so it cannot be a gateway", d.Name).Try("a managed machine in that LAN")
+		case c.Gateway != nil && !c.GetGateway():
+			retired[d.ID] = d.Name
+		}
+	}
+	for d := range log.Devices() {
+		if d.Client != nil && !d.Revoked && retired[d.Client.Gateway] != "" {
+			return fault.New(fault.Conflict, "%s is the gateway of the WireGuard client %s", retired[d.Client.Gateway], d.Name).Try("warren revoke %s", d.Name)
+		}
+	}
+	return nil
+}
+
+// CheckEdit refuses an edit that is wrong whatever the mesh is like.
+func CheckEdit(e *warrenv1.RecordEdit) error {
+	set := e.Name != nil || e.Site != nil || e.Customer != nil || e.Owner != nil || e.Gateway != nil || len(e.GetAddTags())+len(e.GetRemoveTags()) > 0
+	switch n := len(e.GetDevices()); {
+	case n == 0 || n > maxEdited:
+		return fault.New(fault.Invalid, "%d devices, but 1 to %d can be changed at once", n, maxEdited)
+	case e.GetUndo() && set:
+		return fault.New(fault.Invalid, "--undo cannot be combined with other changes")
+	case !e.GetUndo() && !set:
+		return fault.New(fault.Invalid, "there is nothing to change").Try("warren device set --help")
+	case e.Name != nil && n > 1:
+		return fault.New(fault.Invalid, "%d devices cannot have the same name", n).Try("one device at a time")
+	}
+	if e.Name != nil {
+		if err := CheckName(strings.TrimSpace(e.GetName())); err != nil {
+			return err
+		}
+	}
+	for _, t := range e.GetAddTags() {
+		if slices.Contains(e.GetRemoveTags(), t) {
+			return fault.New(fault.Invalid, "tag %q cannot be both added and removed", t)
+		}
+	}
+	return CheckWords("", e.GetAddTags())
+}
+
+// CheckName refuses what no machine can be called.
+func CheckName(name string) error {
+	if !identity.ValidName(name) {
+		return fault.New(fault.Invalid, "name %.200q is not valid: use 1 to %d of a-z, 0-9 and -, not starting or ending with -", name, identity.MaxName).
+			Try("a name like web-1").Says(fault.BadName, name)
+	}
+	return nil
+}
+
+// CheckWords checks tags, and a name unless it is empty.
+func CheckWords(name string, tags []string) error {
+	for _, t := range tags {
+		if !identity.ValidName(t) {
+			return fault.New(fault.Invalid, "tag %.200q is not valid: use 1 to %d of a-z, 0-9 and -", t, identity.MaxName).Says(fault.BadTag, t)
+		}
+	}
+	if name == "" {
+		return nil
+	}
+	return CheckName(name)
+}
+
+// changeOf is what an edit changes in a record; nil where it is so already.
+func changeOf(d trust.Device, e *warrenv1.RecordEdit) *warrenv1.MemberChange {
+	m := &warrenv1.MemberChange{Node: bytes.Clone(d.ID[:])}
+	differs := false
+	text := func(into **string, want *string, have string) {
+		if want != nil && strings.TrimSpace(*want) != have {
+			w := strings.TrimSpace(*want)
+			*into, differs = &w, true
+		}
+	}
+	text(&m.Name, e.Name, d.Name)
+	text(&m.Site, e.Site, d.Site)
+	text(&m.Customer, e.Customer, d.Customer)
+	text(&m.Owner, e.Owner, d.Owner)
+	tags := slices.DeleteFunc(slices.Clone(d.Tags), func(t string) bool { return slices.Contains(e.GetRemoveTags(), t) })
+	for _, t := range e.GetAddTags() {
+		if !slices.Contains(tags, t) {
+			tags = append(tags, t)
+		}
+	}
+	if !slices.Equal(tags, d.Tags) {
+		m.Tags, differs = &warrenv1.TextList{Values: tags}, true
+	}
+	if e.Gateway != nil && e.GetGateway() != d.IsGateway() {
+		m.Gateway, differs = e.Gateway, true
+	}
+	if !differs {
+		return nil
+	}
+	return m
+}
