@@ -1,12 +1,12 @@
-// Package node is this machine: the one place where the subsystems meet. It owns
-// every lifetime and decides nothing that a subsystem or the plan can decide.
+// Package node is the kernel of a machine. It owns every lifetime, runs the features
+// that it is given, and decides nothing that a subsystem or the plan can decide.
 //
 // The heart is a loop. What all agree on changes; the pure function plan.For
 // says what this machine is to be; every subsystem converges to its part:
 //
 //	store (controllers) --+
 //	follow (the others) --+-> view.Cache -> plan.For -> mesh/engine
-//	disk (at start)     --+                          -> session/broker
+//	disk (at start)     --+                          -> the parts of the features
 //	                                                 -> node/peertls (who may connect)
 //
 // All that a member runs is a list of parts (parts.go). Others reach it at four
