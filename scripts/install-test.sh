@@ -33,6 +33,10 @@ for file in man/man1/warren.1 man/man1/warren-shell.1 bash-completion/completion
 done
 said=$(bare_make install DESTDIR="$dir/stage") || fail "$said"
 cmp bin/warren "$dir/stage/usr/local/bin/warren"
+# zsh and dash pass the tilde on as it is.
+said=$(HOME=$dir bare_make uninstall DESTDIR="~/stage") || fail "$said"
+[ ! -e "$dir/stage/usr/local/bin/warren" ] || fail "DESTDIR=~/stage is not in the home folder: $said"
+[[ $(bare_make install PREFIX=usr DESTDIR="$dir/stage") == *"try: PREFIX=/usr"* ]] || fail "a relative PREFIX was appended to DESTDIR"
 if [ "$(id -u)" != 0 ]; then
 	mkdir -m 555 "$dir/locked"
 	[[ $(bare_make install PREFIX="$dir/locked") == *'try: make install PREFIX=~/.local'* ]] || fail "no advice without write access"

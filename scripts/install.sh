@@ -4,7 +4,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 verb=$1 prefix=${2/#\~/$HOME} stage=${3:-}
-prefix=${prefix%/}
+prefix=${prefix%/} stage=${stage/#\~/$HOME}
 root=$stage$prefix
 program=$root/bin/warren
 pages=$root/share/man/man1
@@ -40,6 +40,7 @@ put() {
 	install -m "$1" "$2" "$3"
 }
 
+[[ -z $stage || $prefix/ == /* ]] || fail "with DESTDIR, PREFIX must be an absolute path; try: PREFIX=/$prefix"
 writable "$program"
 writable "$pages/warren.1"
 for c in "${completions[@]}"; do writable "$root/${c#*:}"; done
