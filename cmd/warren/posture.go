@@ -176,7 +176,7 @@ Without PATH it scans /home, /root, /tmp, /var/tmp, /srv, /var/www, /opt and
 /usr/local. SELECTOR, output and exit codes are those of warren run.
 
 On Windows, Defender scans, by default C:\Users and C:\ProgramData, and findings
-are in the job's result only.`,
+enter the inventory within five minutes.`,
 		Example: "  warren posture scan web-1 -- /var/www\n  warren posture scan tag:desk --every '0 12 * * fri' --name weekly-scan",
 	})
 	cmd.Flags().Lookup("timeout").Usage = "end it on a machine after this long"
