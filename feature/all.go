@@ -9,7 +9,8 @@ import (
 )
 
 // All is every feature, for one node. A new plan reaches them in this order: packets are
-// routed before sessions are ended or begun.
+// routed before sessions are ended or begun. Every command calls All at its start, so a
+// feature asks the system for nothing until one of its functions is called.
 func All() host.Features {
 	gateways, people, work := new(sites.Sites), new(sessions.Sessions), new(jobs.Jobs)
 	return host.Features{

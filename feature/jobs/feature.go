@@ -59,7 +59,7 @@ func (js *Jobs) Feature() host.Feature {
 				return js.results.Deliver(ctx, batch)
 			},
 		}},
-		Actions: actions(),
+		Actions: actions,
 		Helper:  runHelper,
 	}
 }

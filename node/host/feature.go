@@ -29,8 +29,9 @@ type Feature struct {
 	Controller func() []controller.Route
 	// Lanes carry what machines report to the controllers.
 	Lanes []controller.Lane
-	// Actions are built-in work for jobs.
-	Actions []job.Action
+	// Actions are built-in work for jobs. It is also called in a job's helper process,
+	// where Open is not.
+	Actions func() []job.Action
 	// Sessions are the kinds of session that it serves on this machine, and as a gateway
 	// on adopted hosts.
 	Sessions func() (own, onHosts []session.Kind)
@@ -54,7 +55,9 @@ type Features []Feature
 // Actions are those of all features.
 func (all Features) Actions() (out []job.Action) {
 	for _, f := range all {
-		out = append(out, f.Actions...)
+		if f.Actions != nil {
+			out = append(out, f.Actions()...)
+		}
 	}
 	return out
 }
