@@ -19,13 +19,13 @@ import (
 )
 
 // openStorage makes what keeps the reports of all members on a controller.
-func (m *Monitor) openStorage() {
+func (m *monitor) openStorage() {
 	dir, log := m.machine.Files.Dir(), m.machine.Log
 	m.catalog = catalog.New(catalog.Config{Dir: dir.Fleet("catalog"), Peers: &http.Client{Transport: m.controllers}, Log: log})
 	m.telemetry = program.NewSupervisor(dir.Fleet("telemetry"), m.controllers, log)
 }
 
-func (m *Monitor) controllerParts() []host.Part {
+func (m *monitor) controllerParts() []host.Part {
 	reports := report.NewScheduler(report.SchedulerConfig{Roster: m.controller.Roster, Controller: m.controller.Unguarded(), Search: m.devices.SearchThrough})
 	unstored := func() []string {
 		if err := m.catalog.Err(); err != nil && !disk.Unwritable(err) { // which is a problem of its own
@@ -45,7 +45,7 @@ func (m *Monitor) controllerParts() []host.Part {
 
 // runTelemetry waits while the disk is full or read-only. The program then starts within
 // seconds of the cure, and not after a back-off that has grown meanwhile.
-func (m *Monitor) runTelemetry(ctx context.Context) error {
+func (m *monitor) runTelemetry(ctx context.Context) error {
 	writable := func() bool { return m.machine.Files.Dir().Full() == nil }
 	for {
 		for !writable() {
@@ -66,7 +66,7 @@ func telemetryPaths() []string {
 		"/"+fleetv1connect.QueryServiceName+"/", "/"+fleetv1connect.AlertServiceName+"/", "/"+fleetv1connect.NotifyServiceName+"/")
 }
 
-func (m *Monitor) controllerRoutes() []controller.Route {
+func (m *monitor) controllerRoutes() []controller.Route {
 	telemetry, catalog := controller.Proxy(m.telemetry.Do), m.catalog.Handler()
 	routes := []controller.Route{
 		{Path: "/peer/", Access: controller.Controllers, Handler: telemetry},
@@ -79,11 +79,11 @@ func (m *Monitor) controllerRoutes() []controller.Route {
 	return routes
 }
 
-func (m *Monitor) receive(ctx context.Context, batch *fleetv1.Batch) (*fleetv1.Receipt, error) {
+func (m *monitor) receive(ctx context.Context, batch *fleetv1.Batch) (*fleetv1.Receipt, error) {
 	return m.catalog.Deliver(ctx, batch)
 }
 
-func (m *Monitor) receiveSamples(ctx context.Context, batch *fleetv1.Batch) (*fleetv1.Receipt, error) {
+func (m *monitor) receiveSamples(ctx context.Context, batch *fleetv1.Batch) (*fleetv1.Receipt, error) {
 	_, _ = m.catalog.Deliver(ctx, batch) // it only notes the newest
 	return m.telemetry.Deliver(ctx, batch)
 }

@@ -32,8 +32,8 @@ type Jobs interface {
 	Unstored() []string
 }
 
-// Monitor is monitoring on one member.
-type Monitor struct {
+// monitor is monitoring on one member.
+type monitor struct {
 	machine     *host.Machine
 	caller      caller.Keys
 	devices     *directory.Devices
@@ -57,7 +57,7 @@ type Monitor struct {
 // Feature is monitoring for one node.
 func Feature(jobs Jobs) host.Feature {
 	const minutesInWeek = 7 * 24 * 60
-	m := &Monitor{jobs: jobs}
+	m := &monitor{jobs: jobs}
 	return host.Feature{
 		Open: m.open, Parts: m.parts, Local: m.localRoutes, Peer: m.peerRoutes, Controller: m.controllerRoutes,
 		Lanes: []controller.Lane{
@@ -70,7 +70,7 @@ func Feature(jobs Jobs) host.Feature {
 	}
 }
 
-func (m *Monitor) open(h host.Host) {
+func (m *monitor) open(h host.Host) {
 	m.machine, m.caller, m.devices, m.peers = &h.Machine, h.Caller, h.Devices, h.Peers
 	m.documents, m.controllers, m.engine = h.Documents, h.Controllers, h.Engine
 	m.openReadings(h.Outbox)
@@ -80,7 +80,7 @@ func (m *Monitor) open(h host.Host) {
 }
 
 // openReadings makes what reads this machine.
-func (m *Monitor) openReadings(box fleet.Outbox) {
+func (m *monitor) openReadings(box fleet.Outbox) {
 	self, options := m.machine, m.machine.Options
 	m.inventory = inventory.New(inventory.Config{
 		Dir: self.Files.Dir().Fleet("inventory"), Outbox: box, Version: self.Version, Log: self.Log,
@@ -100,7 +100,7 @@ func (m *Monitor) openReadings(box fleet.Outbox) {
 	m.metrics = m.sampler
 }
 
-func (m *Monitor) parts() ([]host.Part, error) {
+func (m *monitor) parts() ([]host.Part, error) {
 	all := []host.Part{{Name: "inventory", Run: m.inventory.Run, Optional: true}}
 	if m.sampler != nil {
 		all = append(all,
@@ -113,7 +113,7 @@ func (m *Monitor) parts() ([]host.Part, error) {
 	return all, nil
 }
 
-func (m *Monitor) localRoutes(l host.Local) []host.Route {
+func (m *monitor) localRoutes(l host.Local) []host.Route {
 	joined := host.WhenJoined(l, m)
 	passOn := controller.Proxy(func(r *http.Request) (*http.Response, error) {
 		if err := l.Joined(); err != nil {
@@ -144,7 +144,7 @@ func (m *Monitor) localRoutes(l host.Local) []host.Route {
 	return routes
 }
 
-func (m *Monitor) peerRoutes() []host.Route {
+func (m *monitor) peerRoutes() []host.Route {
 	live := newLiveSource(m.machine.View, m.machine.Plan)
 	return []host.Route{host.Service(fleetv1connect.NewLiveServiceHandler(live, host.PeerOptions(host.MaxPeerMessage)...))}
 }

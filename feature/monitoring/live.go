@@ -29,7 +29,7 @@ const (
 )
 
 // liveService brings a device's live view to pages and verbs.
-type liveService struct{ joined host.Joined[Monitor] }
+type liveService struct{ joined host.Joined[monitor] }
 
 // Watch implements LiveService.
 func (s liveService) Watch(ctx context.Context, req *fleetv1.LiveRequest, out *connect.ServerStream[fleetv1.LiveFrame]) error {
@@ -66,7 +66,7 @@ func (s liveService) Watch(ctx context.Context, req *fleetv1.LiveRequest, out *c
 }
 
 // watchLive follows another machine for as long as the technician of ctx may.
-func (m *Monitor) watchLive(ctx context.Context, d trust.Device, req *fleetv1.LiveRequest, send func(*fleetv1.LiveFrame) error) error {
+func (m *monitor) watchLive(ctx context.Context, d trust.Device, req *fleetv1.LiveRequest, send func(*fleetv1.LiveFrame) error) error {
 	if _, err := m.peers.ReachOnline(ctx, d); err != nil {
 		return err
 	}

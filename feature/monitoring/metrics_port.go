@@ -14,7 +14,7 @@ import (
 )
 
 // serveMetrics answers on the metrics port until ctx ends.
-func (m *Monitor) serveMetrics(ctx context.Context) error {
+func (m *monitor) serveMetrics(ctx context.Context) error {
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", m.metrics)
 	if m.controller != nil {

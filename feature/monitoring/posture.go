@@ -13,7 +13,7 @@ import (
 )
 
 // postureService judges machines by the summaries that controllers have of them.
-type postureService struct{ joined host.Joined[Monitor] }
+type postureService struct{ joined host.Joined[monitor] }
 
 // Posture implements PostureService.
 func (s postureService) Posture(ctx context.Context, req *fleetv1.PostureRequest) (*fleetv1.PostureResponse, error) {

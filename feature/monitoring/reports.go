@@ -18,7 +18,7 @@ import (
 	"warren/node/host"
 )
 
-type reportService struct{ joined host.Joined[Monitor] }
+type reportService struct{ joined host.Joined[monitor] }
 
 func (s reportService) Render(ctx context.Context, req *fleetv1.RenderReportRequest) (*fleetv1.RenderedReport, error) {
 	m, err := s.joined()

@@ -11,7 +11,7 @@ import (
 )
 
 // sharingService lets the owner of a private machine see and decide what it reports.
-type sharingService struct{ joined host.Joined[Monitor] }
+type sharingService struct{ joined host.Joined[monitor] }
 
 // sharingOf is the answer of the owner of a private machine.
 func sharingOf(files statedir.Files) fleetv1.Sharing {
@@ -53,7 +53,7 @@ func (s sharingService) SetSharing(ctx context.Context, req *fleetv1.SetSharingR
 }
 
 // sharingStatus first sends what is due, so that the log agrees with the answer.
-func (m *Monitor) sharingStatus(ctx context.Context) *fleetv1.SharingStatus {
+func (m *monitor) sharingStatus(ctx context.Context) *fleetv1.SharingStatus {
 	status := &fleetv1.SharingStatus{Sharing: sharingOf(m.machine.Files), Sent: m.inventory.Share(ctx), Preview: m.inventory.Preview(ctx)}
 	if s, answered := m.machine.Files.Sharing(); answered {
 		status.Since = s.Time.UnixMilli()

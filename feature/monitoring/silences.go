@@ -33,7 +33,7 @@ const (
 	maxSilenced = 3000
 )
 
-type silenceService struct{ joined host.Joined[Monitor] }
+type silenceService struct{ joined host.Joined[monitor] }
 
 // keptSilence is a silence with the document that holds it.
 type keptSilence struct {
@@ -43,7 +43,7 @@ type keptSilence struct {
 
 // silences lists those that have not ended, and gives the controller's clock: a
 // silence of two hours lasts that long whatever this machine's says.
-func (m *Monitor) silences(ctx context.Context) ([]keptSilence, time.Time, error) {
+func (m *monitor) silences(ctx context.Context) ([]keptSilence, time.Time, error) {
 	stored, err := m.documents.Read(ctx, fleet.SilenceDocument, nil)
 	var out []keptSilence
 	for _, v := range stored.Versions {
@@ -55,7 +55,7 @@ func (m *Monitor) silences(ctx context.Context) ([]keptSilence, time.Time, error
 }
 
 // alerts lists those whose id has a prefix.
-func (m *Monitor) alerts(ctx context.Context, prefix string) ([]*fleetv1.Alert, error) {
+func (m *monitor) alerts(ctx context.Context, prefix string) ([]*fleetv1.Alert, error) {
 	c, err := controller.ClientFor(ctx, m.caller, m.controllers, fleetv1connect.NewAlertServiceClient)
 	if err != nil {
 		return nil, err
@@ -64,7 +64,7 @@ func (m *Monitor) alerts(ctx context.Context, prefix string) ([]*fleetv1.Alert, 
 	return r.GetAlerts(), err
 }
 
-func (m *Monitor) findAlert(ctx context.Context, prefix string) (*fleetv1.Alert, error) {
+func (m *monitor) findAlert(ctx context.Context, prefix string) (*fleetv1.Alert, error) {
 	if prefix == "" {
 		return nil, fault.New(fault.Invalid, "the alert's id is empty").Try("warren alerts")
 	}
@@ -80,8 +80,8 @@ func (m *Monitor) findAlert(ctx context.Context, prefix string) (*fleetv1.Alert,
 	return found[0], nil
 }
 
-// silencer is the member and its technician, if the terms of a silence are acceptable.
-func (s silenceService) silencer(ctx context.Context, durationMs int64, reason string) (*Monitor, trust.Technician, error) {
+// silencer gives the feature and the calling technician, if the terms of a silence are acceptable.
+func (s silenceService) silencer(ctx context.Context, durationMs int64, reason string) (*monitor, trust.Technician, error) {
 	m, err := s.joined()
 	switch {
 	case err != nil:
@@ -154,7 +154,7 @@ func newSilenceID() string {
 	return hex.EncodeToString(id[:])
 }
 
-func (m *Monitor) keep(ctx context.Context, id string, silence *fleetv1.Silence, now time.Time) (keptSilence, error) {
+func (m *monitor) keep(ctx context.Context, id string, silence *fleetv1.Silence, now time.Time) (keptSilence, error) {
 	body, err := proto.Marshal(silence)
 	if err != nil {
 		return keptSilence{}, err
@@ -196,7 +196,7 @@ func (s silenceService) Maintenance(ctx context.Context, req *fleetv1.Maintenanc
 
 // cover enters a selector into a window. Tags, sites and customers stay what they
 // are, so that they cover machines that come later; all else is resolved now.
-func (m *Monitor) cover(ctx context.Context, author trust.Technician, window *fleetv1.Silence, selector []string) error {
+func (m *monitor) cover(ctx context.Context, author trust.Technician, window *fleetv1.Silence, selector []string) error {
 	if len(selector) == 0 || slices.ContainsFunc(selector, func(word string) bool { return strings.TrimSpace(word) == "" }) {
 		return fault.New(fault.Invalid, "the selector is empty").Try("a device, tag:T, site:S or customer:C")
 	}
@@ -248,7 +248,7 @@ func (s silenceService) List(ctx context.Context, _ *fleetv1.ListSilencesRequest
 }
 
 // listSilences passes each entry through shown, which may narrow it or leave it out.
-func (m *Monitor) listSilences(ctx context.Context, shown func(keptSilence, *fleet.Roster) (keptSilence, bool)) (*fleetv1.ListSilencesResponse, error) {
+func (m *monitor) listSilences(ctx context.Context, shown func(keptSilence, *fleet.Roster) (keptSilence, bool)) (*fleetv1.ListSilencesResponse, error) {
 	all, now, err := m.silences(ctx)
 	if err != nil {
 		return nil, err
@@ -311,7 +311,7 @@ func (s silenceService) End(ctx context.Context, req *fleetv1.EndSilenceRequest)
 }
 
 // entry is the silence as people see it; alert may be nil.
-func (k keptSilence) entry(m *Monitor, alert *fleetv1.Alert) *fleetv1.SilenceEntry {
+func (k keptSilence) entry(m *monitor, alert *fleetv1.Alert) *fleetv1.SilenceEntry {
 	e := &fleetv1.SilenceEntry{
 		Id: k.document.GetName(), Kind: strings.ToLower(strings.TrimPrefix(k.GetKind().String(), "SILENCE_KIND_")),
 		Alert: k.GetAlert(), AlertName: alert.GetName(), Author: k.document.GetAuthor(),

@@ -53,7 +53,7 @@ type Sessions struct {
 	// terminals are those held on this machine; terminalHosts hold ours.
 	terminals     *shell.Terminals
 	terminalHosts *terminalHosts
-	opened        *Opened
+	opened        *openedSessions
 	forwards      *forwards.Table
 	// hostKeys are the SSH keys of adopted hosts.
 	hostKeys *hostshell.Keys
@@ -72,7 +72,7 @@ func (ss *Sessions) open(h host.Host) {
 	ss.machine, ss.caller, ss.devices, ss.peers = self, h.Caller, h.Devices, h.Peers
 	ss.engine, ss.activity, ss.allKinds = h.Engine, h.Activity, h.Features.Sessions
 	ss.terminals = shell.NewTerminals(&holder.Dialer{Socket: self.Files.Dir().HolderSocket(), Helper: self.Helper, HostFiles: self.Options.HostFiles}, self.Log)
-	ss.terminalHosts, ss.opened, ss.forwards = newTerminalHosts(self.Files), newOpened(), ss.openForwards()
+	ss.terminalHosts, ss.opened, ss.forwards = newTerminalHosts(self.Files), newOpenedSessions(), ss.openForwards()
 	ss.hostKeys = &hostshell.Keys{Path: self.Files.HostKeysPath()}
 }
 

@@ -22,18 +22,18 @@ import (
 	"warren/session/shell"
 )
 
-// Opened are the live sessions that this node opened.
-type Opened struct {
+// openedSessions are the live sessions that this node opened.
+type openedSessions struct {
 	mu   sync.Mutex
 	live map[session.ID]*opened
 }
 
-// newOpened is empty.
-func newOpened() *Opened { return &Opened{live: map[session.ID]*opened{}} }
+// newOpenedSessions is empty.
+func newOpenedSessions() *openedSessions { return &openedSessions{live: map[session.ID]*opened{}} }
 
 // opened is one of them; its info is guarded by the list's mutex.
 type opened struct {
-	list *Opened
+	list *openedSessions
 	conn *broker.Conn
 	info *warrenv1.Session // replaced whole, never changed
 	end  context.CancelCauseFunc
@@ -44,7 +44,7 @@ type opened struct {
 // errEndedHere ends a session of this node at a person's word.
 var errEndedHere = fault.New(fault.Denied, "the session was ended from this machine").Says(fault.EndedHere)
 
-func (o *Opened) add(info *warrenv1.Session, conn *broker.Conn, end context.CancelCauseFunc) *opened {
+func (o *openedSessions) add(info *warrenv1.Session, conn *broker.Conn, end context.CancelCauseFunc) *opened {
 	own := &opened{list: o, conn: conn, info: info, end: end}
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -73,7 +73,7 @@ func (o *opened) travels(path *warrenv1.Path) bool {
 	return true
 }
 
-func (o *Opened) list() (out []*warrenv1.Session) {
+func (o *openedSessions) list() (out []*warrenv1.Session) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for _, own := range o.live {
@@ -82,14 +82,14 @@ func (o *Opened) list() (out []*warrenv1.Session) {
 	return out
 }
 
-func (o *Opened) find(id session.ID) *opened {
+func (o *openedSessions) find(id session.ID) *opened {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.live[id]
 }
 
 // stop ends the one that id names.
-func (o *Opened) stop(id session.ID) bool {
+func (o *openedSessions) stop(id session.ID) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	own, ok := o.live[id]

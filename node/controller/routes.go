@@ -63,7 +63,7 @@ func Options() []connect.HandlerOption {
 	return []connect.HandlerOption{connect.WithInterceptors(fault.Interceptor()), connect.WithReadMaxBytes(64 << 10)}
 }
 
-// BulkOptions are for one that takes and gives large messages that are compressed already.
+// BulkOptions are for a service that takes and gives large messages that are compressed already.
 func BulkOptions() []connect.HandlerOption {
 	return []connect.HandlerOption{connect.WithInterceptors(fault.Interceptor()), connect.WithReadMaxBytes(maxBatch), connect.WithCompressMinBytes(maxBatch)}
 }

@@ -106,7 +106,7 @@ func (f *Finder) All(ctx context.Context) []search.Device {
 	return f.Known()
 }
 
-// Known is all without asking anybody who is online.
+// Known is All without asking anybody who is online.
 func (f *Finder) Known() []search.Device {
 	log, seen := f.devices.log(), f.devices.Peers.Sight()
 	var out []search.Device

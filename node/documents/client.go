@@ -63,7 +63,7 @@ func (c *Client) Read(ctx context.Context, kind string, name *string) (Stored, e
 	return c.ReadAsMachine(ctx, kind, name)
 }
 
-// ReadAsMachine is Read without a look at who asks.
+// ReadAsMachine is Read without the check of the local caller.
 func (c *Client) ReadAsMachine(ctx context.Context, kind string, name *string) (Stored, error) {
 	r, err := c.store().Read(ctx, &fleetv1.ReadDocumentsRequest{Kind: kind, Name: name})
 	if err != nil {
@@ -100,13 +100,13 @@ func openVersion(raw []byte, log *trust.Log) (*fleetv1.DocumentVersion, error) {
 	}, nil
 }
 
-// List lists those of a kind that are in force, by name.
+// List gives the documents of a kind that are in force, by name.
 func (c *Client) List(ctx context.Context, kind string) ([]*fleetv1.DocumentVersion, error) {
 	stored, err := c.Read(ctx, kind, nil)
 	return stored.Versions, err
 }
 
-// Get is the version in force of one.
+// Get gives the version of a document that is in force.
 func (c *Client) Get(ctx context.Context, kind, name string) (*fleetv1.DocumentVersion, error) {
 	stored, err := c.Read(ctx, kind, &name)
 	if err == nil && stored.InForce() == nil {

@@ -60,7 +60,7 @@ func (s Service) Read(ctx context.Context, req *fleetv1.ReadDocumentsRequest) (*
 	return out, nil
 }
 
-// mayRead refuses a reader who is not among the kind's.
+// mayRead refuses a caller who is not among the Readers of the kind.
 func mayRead(scope fleet.Scope, kind string) error {
 	rules, known := document.KindOf(kind)
 	switch {

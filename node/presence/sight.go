@@ -30,7 +30,7 @@ type Sight struct {
 	clients ClientReports
 }
 
-// Sight asks nobody.
+// Sight gives what is known just now, and asks nobody.
 func (t *Tracker) Sight() Sight {
 	now := t.cfg.Plan()
 	s := Sight{tracker: t, heard: t.Heard(), clients: t.clients.last(), meets: make(map[identity.NodeID]bool, len(now.Mesh.Peers)+len(now.Silent))}

@@ -66,11 +66,11 @@ type Tracker struct {
 	list []Path
 }
 
-// New has asked nobody yet.
+// New makes a Tracker, and starts nothing.
 func New(cfg Config) *Tracker { return &Tracker{cfg: cfg, last: map[identity.NodeID]Path{}} }
 
 // Look tells about every peer, in the order of the plan: at most lookFresh
-// old, and within little more than lookWait.
+// old, and within little more than LookWait.
 func (t *Tracker) Look(ctx context.Context) []Path {
 	t.looking.Lock()
 	defer t.looking.Unlock()
