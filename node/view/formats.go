@@ -90,8 +90,6 @@ func (c *Cache) mergeFormats(list []*warrenv1.MemberFormat) {
 // as far as this machine was told; of controllers only, or of all.
 func (c *Cache) Older(controllers bool) []string { return c.before(changesSince, controllers) }
 
-
-
 // ControllersBefore are the names of the controllers that are too old for a format of
 // commands. Documents wait for those alone: other members are never sent any.
 func (c *Cache) ControllersBefore(format uint32) []string { return c.before(format, true) }
