@@ -148,6 +148,9 @@ func render() map[string][]byte {
 		"<table>", `<div class="wide" tabindex="0" role="group" aria-label="Table"><table>`, "</table>", "</table></div>",
 		"<th></th>", "<td></td>",
 	)
+	// Screenshots and generated tables are not built in, so a parenthesis that only
+	// links to them would be left as words that lead nowhere.
+	aside := regexp.MustCompile(` \((\[[^]]+\]\((screens|measured)/[^)]+\)(, )?)+\)`)
 	var all []page
 	names, links := pages(), map[string]link{}
 	for _, name := range names {
@@ -155,6 +158,7 @@ func render() map[string][]byte {
 		if err != nil {
 			panic(err)
 		}
+		source = aside.ReplaceAll(source, nil)
 		tree := md.Parser().Parse(text.NewReader(source))
 		p := page{Path: pathOf(name), Title: name}
 		p.shape(tree, source, names)

@@ -80,6 +80,23 @@ func TestEveryLinkLeadsSomewhere(t *testing.T) {
 	}
 }
 
+// TestAsidesToTheRepositoryAreLeftOut: the sentence around them stays whole, and so
+// does one in which such a link is a word.
+func TestAsidesToTheRepositoryAreLeftOut(t *testing.T) {
+	t.Parallel()
+	all := render()
+	for path, body := range all {
+		if aside := regexp.MustCompile(`\((screenshot|tables)[,)]`).Find(body); aside != nil {
+			t.Errorf("%s says %q, which leads nowhere", path, aside)
+		}
+	}
+	for _, want := range []string{"on a device's page. Watching", "enter a reason before"} {
+		if !strings.Contains(string(all[Root+"desktop"]), want) {
+			t.Errorf("the page on desktops does not say %q", want)
+		}
+	}
+}
+
 // TestEveryPageIsShown: a page that somebody adds is listed in index.md, or
 // named here as none.
 func TestEveryPageIsShown(t *testing.T) {
