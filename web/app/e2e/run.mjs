@@ -4,12 +4,13 @@
 //
 //	npm run e2e [-- STORY...]
 //
-// WARREN_SCREENS=FOLDER keeps pictures there (docs/screens); WARREN_BIN names
+// WARREN_SCREENS=FOLDER keeps screenshots there (screens.mjs); WARREN_BIN names
 // another binary, WARREN_E2E_STATE a desk of a demo that runs already.
 import { spawn, spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
+import { forDocs, settling } from "./screens.mjs";
 import { begin } from "./stories/begin.mjs";
 import { clips } from "./stories/clips.mjs";
 import { desktop } from "./stories/desktop.mjs";
@@ -47,7 +48,7 @@ if (unknown.length > 0) {
 	console.error(`e2e: there is no story ${unknown.join(", ")}; these there are: ${Object.keys(known).sort().join(", ")}`);
 	process.exit(2);
 }
-const limit = 30 * 60_000;
+const limit = 30 * 60_000 + (forDocs ? settling : 0);
 const children = [];
 let story;
 
@@ -69,7 +70,7 @@ async function demo() {
 	if (process.env.WARREN_E2E_STATE) {
 		return { state: process.env.WARREN_E2E_STATE, dir: dirname(process.env.WARREN_E2E_STATE), stop: async () => {} };
 	}
-	const dir = join(mkdtempSync(join(tmpdir(), "warren-e2e-")), "mesh");
+	const dir = mkdtempSync(join(tmpdir(), "warren-demo-"));
 	const child = spawn(bin, ["demo", "--devices", "4", "--dir", dir], { stdio: ["ignore", "pipe", "pipe"] });
 	children.push(child);
 	let said = "";
@@ -94,7 +95,7 @@ async function demo() {
 						stop: async () => {
 							child.kill("SIGTERM");
 							await gone;
-							rmSync(resolve(dir, ".."), { recursive: true, force: true });
+							rmSync(dir, { recursive: true, force: true });
 						},
 					};
 				}

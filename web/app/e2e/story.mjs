@@ -1,17 +1,15 @@
 // What a story has at hand: a page that is let in, the command line, axe, and
 // pictures in both themes at two widths.
 import { spawn, spawnSync } from "node:child_process";
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
-import { dirname, join, resolve } from "node:path";
-import { fileURLToPath } from "node:url";
+import { join } from "node:path";
 import { chromium } from "playwright-core";
+import { screenshotPath } from "./screens.mjs";
 
-const here = dirname(fileURLToPath(import.meta.url));
 const axe = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
-const screens = process.env.WARREN_SCREENS;
 
 export const desktop = { width: 1280, height: 800 };
 export const phone = { width: 390, height: 844 };
@@ -191,7 +189,8 @@ export class Story {
 				await page.emulateMedia({ colorScheme: theme, reducedMotion: "reduce" });
 				await page.setViewportSize(size);
 				await ready?.(page);
-				await page.waitForFunction((t) => document.documentElement.dataset.theme === t, theme);
+				// The manual has no script, and follows the theme by its stylesheet alone.
+				await page.waitForFunction((t) => document.scripts.length === 0 || document.documentElement.dataset.theme === t, theme);
 				await this.fits(page, where);
 				await this.axe(page, where);
 				await this.picture(page, `${as}-${theme}-${device}`);
@@ -202,9 +201,9 @@ export class Story {
 	}
 
 	async picture(page, as) {
-		if (screens) {
-			mkdirSync(screens, { recursive: true });
-			await page.screenshot({ path: resolve(screens, `${as}.png`) });
+		const path = screenshotPath(as);
+		if (path !== undefined) {
+			await page.screenshot({ path });
 		}
 	}
 

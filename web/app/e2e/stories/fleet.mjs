@@ -41,7 +41,7 @@ async function overview(s, page) {
 	const idle = await card(page, "Least busy").locator(".num").allInnerTexts();
 	assert(idle.every((share) => Number.parseFloat(share) <= 50), `among the least busy: ${idle}`);
 	await visible(page, nobody);
-	await s.show(page, "overview");
+	await s.show(page, "overview-alert");
 	await card(page, "Health by site").getByRole("row", { name: /Bremen/ }).getByRole("link").last().click();
 	await listed(page, "kiosk-1");
 	await button(page, "Clear filter: With alerts").waitFor();

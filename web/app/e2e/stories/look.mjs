@@ -1,22 +1,38 @@
 // What is looked at: a page shows what the node tells, and its controls do what they say.
-import { assert, phone, until, visible } from "../story.mjs";
+import { forDocs, rest } from "../screens.mjs";
+import { assert, desktop, phone, until, visible } from "../story.mjs";
 
 export const look = {
+	// The README shows this page, so it comes before any story that changes the demo.
 	async overview(s) {
+		if (forDocs) {
+			await rest(s);
+		}
 		const page = await s.enter();
 		await page.locator(".health h1").waitFor();
 		await visible(page, "Next steps");
+		if (forDocs) {
+			await page.getByRole("region", { name: "Busiest" }).getByRole("listitem").nth(4).waitFor();
+			await until("every card has loaded", async () => (await page.locator(".skeleton").count()) === 0);
+		}
 		await s.show(page, "overview");
+	},
 
-		// The manual on a phone: its text first, its pages folded away.
-		await page.setViewportSize(phone);
+	async manual(s) {
+		const page = await s.enter();
 		await page.goto(new URL("/docs/desktop", page.url()).href);
+		await s.show(page, "manual");
 		const nav = page.getByRole("navigation", { name: "Manual" });
+		const { y } = await nav.locator(".all .part").last().boundingBox();
+		assert(y < desktop.height, `the last part of the navigation begins below the window, at ${y} pixels`);
+
+		// On a phone: its text first, its pages folded away.
+		await page.setViewportSize(phone);
 		const { height } = await nav.boundingBox();
 		assert(height < phone.height * 0.1, `the list of pages takes ${height} pixels`);
-		await s.fits(page, "the manual");
-		await s.axe(page, "the manual");
 		await nav.getByText("All pages").click();
+		await s.fits(page, "the manual's list of pages");
+		await s.axe(page, "the manual's list of pages");
 		await nav.getByRole("link", { name: "Policies" }).click();
 		await page.getByRole("heading", { name: "Policies", level: 1 }).waitFor();
 	},
