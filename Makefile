@@ -13,11 +13,15 @@ PREFIX ?= /usr/local
 TAGS := -tags=ts_omit_cloud
 
 # The product is one static file without paths of the machine that built it. Tests,
-# linters and tools get the same flags, so that each package is compiled once.
-FLAGS := $(TAGS) -trimpath -buildvcs=false
+# linters and tools get the same flags, so that each package is compiled once. The
+# linker strips debugging information, so the compiler need not write any.
+NO_DWARF := -gcflags=all=-dwarf=false
+FLAGS := $(TAGS) $(NO_DWARF) -trimpath -buildvcs=false
 export GOFLAGS := $(strip $(filter-out $(FLAGS),$(GOFLAGS)) $(FLAGS))
 export CGO_ENABLED := 0
-GOBUILD := go build -ldflags "-s -w -X main.version=$(VERSION)"
+# The compiler is faster when it collects garbage only at a limit. Tests run without that.
+GO := env GOGC=off GOMEMLIMIT=1500MiB go
+GOBUILD := $(GO) build -ldflags "-s -w -X main.version=$(VERSION)"
 
 # Many nodes on one machine would each ask apt for updates, for seconds.
 NO_UPDATES := APT_CONFIG="$(CURDIR)/scripts/testdata/apt.conf"
@@ -54,7 +58,7 @@ packages:
 # Rebuilt where a tool is missing or older than the versions it is pinned to.
 $(TOOLS) &: tools/go.mod tools/go.sum
 	@echo "building the pinned tools into .bin (once, a few minutes)"
-	cd tools && GOBIN="$(CURDIR)/.bin" go install tool
+	cd tools && GOBIN="$(CURDIR)/.bin" $(GO) install tool
 	@touch $(TOOLS)
 
 $(NODE_MODULES): web/app/package.json web/app/package-lock.json
@@ -77,7 +81,7 @@ codec: $(HELPER) ## the video codecs, which the binary carries where it can
 
 # Without the version: it is not rebuilt for each commit, and linker flags change its build ID.
 feature/monitoring/program/built/%/telemetry.zst: $(TELEMETRY_SOURCES)
-	cd fleet/telemetry && GOOS=linux GOARCH=$* go build -ldflags "-s -w" -o ../../bin/telemetry/$* .
+	cd fleet/telemetry && GOOS=linux GOARCH=$* $(GO) build -ldflags "-s -w" -o ../../bin/telemetry/$* .
 	@go run ./scripts/pack bin/telemetry/$* $@
 
 telemetry: $(TELEMETRY) ## the controllers' time series and alerts, which the binary carries
@@ -96,7 +100,7 @@ SOURCE_DATE_EPOCH ?= $(shell git log -1 --format=%ct 2>/dev/null)
 
 # Apart from the other tools: only who makes packages builds it.
 .bin/nfpm: tools/pack/go.mod tools/pack/go.sum
-	cd tools/pack && GOBIN="$(CURDIR)/.bin" go install tool
+	cd tools/pack && GOBIN="$(CURDIR)/.bin" $(GO) install tool
 	@touch $@
 
 dist: pages $(foreach arch,amd64 arm64,session/screen/codec/built/$(arch)/helper.zst feature/monitoring/program/built/$(arch)/telemetry.zst) .bin/nfpm ## deb, rpm and tarballs, MSI and zip, SBOM, sums: in dist/
@@ -117,7 +121,7 @@ check: $(TOOLS) ## format, vet, lint, schemas, shape
 # Tests wait far more than they work, and judge no clock (internal/waittest), so
 # that several packages run at a time. check vets them. The summary of every
 # package is kept for .ci/run to repeat at the end.
-GOTEST := $(NO_UPDATES) go test -p 4 -vet=off -timeout 45m
+GOTEST := $(NO_UPDATES) $(GO) test -exec "env -u GOGC -u GOMEMLIMIT" -p 4 -vet=off -timeout 45m
 LOGGED := 2>&1 | tee -a bin/test.log
 # Where a test lacks a program, it notes that in this file (internal/needtest). The name
 # is new each time, so that Go never takes such a package's result from its cache.
@@ -151,7 +155,7 @@ test-modules:
 
 # They do not depend on the files that the binary embeds, which are made meanwhile.
 test-libraries:
-	@go build $$($(DEPENDENCIES) | grep -v '^warren')
+	@$(GO) build $$($(DEPENDENCIES) | grep -v '^warren')
 
 # These tests run the program, whose sources Go's cache of results does not see.
 test-node:
@@ -209,7 +213,7 @@ ci-long:
 PURE := warren/(consensus/(command|document|invite|policy|state|trust)|mesh/(filter|identity)|node/plan)
 # Nor in the arithmetic behind signatures, where nodes spend much of their time.
 # GOFLAGS reaches the programs that tests build, too.
-RACETEST := CGO_ENABLED=1 GOFLAGS="$(filter-out $(FLAGS),$(GOFLAGS)) $(TAGS) -gcflags=crypto/internal/fips140/edwards25519/...=-race=false" $(GOTEST) -shuffle=on -race
+RACETEST := CGO_ENABLED=1 GOFLAGS="$(filter-out $(FLAGS),$(GOFLAGS)) $(TAGS) $(NO_DWARF) -gcflags=crypto/internal/fips140/edwards25519/...=-race=false" $(GOTEST) -shuffle=on -race
 # The stories of package node run a dozen nodes each. Under the race detector, beside
 # other tests, they miss Raft's heartbeats on two slow cores.
 STORIES ?= ^TestHistoryAndAlertsOutliveTheLeader$$
@@ -221,8 +225,8 @@ race: prepare ## the Go tests under the race detector; STORIES=. for all of pack
 cross: $(TOOLS) ## compile for the other systems, and lint what is for Windows
 	@for target in $(CROSS); do \
 		export GOOS=$${target%/*} GOARCH=$${target#*/}; \
-		go build ./...; \
-		go vet ./...; \
+		$(GO) build ./...; \
+		$(GO) vet ./...; \
 		echo "$$target compiles"; \
 	done
 	GOOS=windows .bin/golangci-lint run ./...
