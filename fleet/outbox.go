@@ -3,7 +3,7 @@ package fleet
 // Lane is one kind of what a machine reports. Lanes do not wait for each other.
 type Lane string
 
-// The lanes there are.
+// The lanes of monitoring and jobs. Each feature declares the bounds of its own.
 const (
 	Samples   Lane = "samples"
 	Inventory Lane = "inventory"

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"warren/feature"
+	"warren/feature/sites"
 	"warren/node"
 	"warren/node/fault"
 	"warren/node/platform"
@@ -168,5 +169,9 @@ func (a *app) run(ctx context.Context, cfg node.Config) error {
 	// A folder for programs of other users to pass through, files for nobody.
 	_ = os.Chdir(string(cfg.Dir))
 	cfg.Features = feature.All()
-	return service.Verdict(node.Run(ctx, cfg))
+	err := node.Run(ctx, cfg)
+	if err != nil { // it may have failed before it removed what a killed node had left
+		_ = sites.RemoveNames(cfg.Dir)
+	}
+	return service.Verdict(err)
 }
