@@ -20,7 +20,7 @@ if [ ! -e "$old/done" ]; then
 		for arch in amd64 arm64; do # dist makes both, and only this machine's is installed
 			mkdir -p "bin/dist/$arch"
 			[ "$arch" = "$(dpkg --print-architecture)" ] || continue
-			CGO_ENABLED=0 GOFLAGS=-tags=ts_omit_cloud go build -trimpath -buildvcs=false -ldflags "-s -w -X main.version=$oldest" -o "bin/dist/$arch/warren" ./cmd/warren
+			CGO_ENABLED=0 go build -tags=ts_omit_cloud -trimpath -buildvcs=false -ldflags "-s -w -X main.version=$oldest" -o "bin/dist/$arch/warren" ./cmd/warren
 		done
 		cp -n "bin/dist/$(dpkg --print-architecture)/warren" bin/dist/amd64/ || true
 		cp -n "bin/dist/$(dpkg --print-architecture)/warren" bin/dist/arm64/ || true
