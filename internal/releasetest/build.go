@@ -35,7 +35,7 @@ func Build(ctx context.Context, root, commit string) (string, error) {
 	for _, args := range [][]string{
 		{"git", "-C", root, "archive", "-o", archive, commit},
 		{"tar", "-C", source, "-xf", archive},
-		{"sh", "-c", `cd "$0" && if [ -d feature/monitoring/program/built ]; then make telemetry; fi`, source},
+		{"sh", "-c", `cd "$0" && if grep -q ^telemetry: Makefile; then make telemetry; fi`, source},
 		// Under another name first: what has the right one is whole.
 		{"go", "-C", source, "build", "-tags=ts_omit_cloud", "-trimpath", "-buildvcs=false", "-ldflags=-s -w", "-o", unfinished, "./cmd/warren"},
 	} {
