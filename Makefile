@@ -177,7 +177,7 @@ test-product:
 # Linters and cross builds get the processor time that the tests leave while they wait.
 ci: test ## make test, then lint, long tests, race detector, Wine, cross builds; as root
 	@[ "$$(id -u)" = 0 ] || { echo "ci: it installs packages and makes namespaces, which needs root; try: sudo make ci" >&2; exit 1; }
-	@$(MAKE) pwsh prepare
+	@$(MAKE) -j 2 pwsh ci-packages
 	@$(MAKE) build
 	@$(MAKE) -j 2 ci-tests ci-static
 
