@@ -75,9 +75,14 @@ func NewLogind(t *testing.T, address, chassis string, version int) *Logind {
 	bus.Eavesdrop(messages)
 	var serving sync.WaitGroup
 	serving.Go(func() {
-		for m := range messages {
-			if m.Type == dbus.TypeMethodCall {
-				l.answer(m)
+		for {
+			select {
+			case <-bus.Context().Done():
+				return
+			case m := <-messages:
+				if m != nil && m.Type == dbus.TypeMethodCall {
+					l.answer(m)
+				}
 			}
 		}
 	})
@@ -89,7 +94,10 @@ func NewLogind(t *testing.T, address, chassis string, version int) *Logind {
 }
 
 // Stop leaves the bus.
-func (l *Logind) Stop() { _ = l.bus.Close() }
+func (l *Logind) Stop() {
+	l.bus.Eavesdrop(nil) // Close would close the channel while a message may still be sent to it
+	_ = l.bus.Close()
+}
 
 func (l *Logind) answer(call *dbus.Message) {
 	reply := &dbus.Message{Type: dbus.TypeMethodReply, Headers: map[dbus.HeaderField]dbus.Variant{
