@@ -19,6 +19,7 @@ import (
 	"warren/fleet/telemetry/notify"
 	"warren/fleet/telemetry/query"
 	"warren/fleet/telemetry/store"
+	"warren/internal/child"
 )
 
 // part is what the store, the alert engine and the notifier have in common.
@@ -64,37 +65,11 @@ func serve(ctx context.Context, listener net.Listener, dir string, peers *http.C
 	for _, p := range parts {
 		g.Go(func() error { return p.Run(ctx) })
 	}
-	g.Go(func() error { return serveHTTP(ctx, listener, mux, log) })
+	g.Go(func() error { return child.Serve(ctx, listener, mux, log) })
 	if err := g.Wait(); !errors.Is(err, context.Canceled) {
 		return err
 	}
 	return nil
-}
-
-// serveHTTP returns once ctx has ended and no handler runs any more.
-func serveHTTP(ctx context.Context, listener net.Listener, handler http.Handler, log *slog.Logger) error {
-	var serving sync.RWMutex
-	server := &http.Server{
-		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if !serving.TryRLock() {
-				panic(http.ErrAbortHandler)
-			}
-			defer serving.RUnlock()
-			handler.ServeHTTP(w, r)
-		}),
-		Protocols:   new(http.Protocols),
-		BaseContext: func(net.Listener) context.Context { return ctx },
-		ErrorLog:    slog.NewLogLogger(log.Handler(), slog.LevelWarn),
-	}
-	server.Protocols.SetHTTP1(true)
-	server.Protocols.SetUnencryptedHTTP2(true)
-	defer context.AfterFunc(ctx, func() { server.Close() })()
-	err := server.Serve(listener)
-	serving.Lock()
-	if errors.Is(err, http.ErrServerClosed) {
-		return nil
-	}
-	return err
 }
 
 // rosterService gives each roster to all parts, in their order.

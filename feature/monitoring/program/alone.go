@@ -11,6 +11,7 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet"
 	"warren/node/controller"
+	"warren/node/embedded"
 	"warren/node/fault"
 )
 
@@ -23,8 +24,8 @@ func Alone(ctx context.Context, use func(connect.HTTPClient) error) error {
 		return fault.New(fault.Unavailable, "no temporary folder: %w", err).Try("again with TMPDIR set to a folder that you can write to")
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
-	p := program{dir: dir, peers: http.NotFoundHandler(), log: slog.New(slog.DiscardHandler)}
-	return p.run(ctx, func(ctx context.Context, way http.RoundTripper) error {
+	p := embedded.Program{Name: name, Built: built, Dir: dir, Log: slog.New(slog.DiscardHandler)}
+	return p.Run(ctx, func(ctx context.Context, way http.RoundTripper) error {
 		_, err := apply(ctx, way, &fleetv1.Roster{
 			Self: self, Controllers: []string{self}, Readers: []*fleetv1.Reader{{Node: self, Name: self, Admin: true, All: true}},
 		})

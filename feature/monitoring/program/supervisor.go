@@ -13,10 +13,12 @@ import (
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/fleet"
 	"warren/node/controller"
+	"warren/node/embedded"
 	"warren/node/fault"
 )
 
 const (
+	name = "telemetry"
 	// askEvery is how often the program is asked what it finds wrong.
 	askEvery = 10 * time.Second
 	// readyTime is how long a request waits for a program that is starting.
@@ -25,7 +27,7 @@ const (
 
 // Supervisor runs the program, and is the way to it while it comes and goes.
 type Supervisor struct {
-	program program
+	program embedded.Program
 	samples fleetv1connect.DeliveryServiceClient
 	roster  atomic.Pointer[fleet.Roster]
 	// wake asks that the program be told the roster.
@@ -39,7 +41,8 @@ type Supervisor struct {
 // NewSupervisor starts nothing. dir is the program's folder, and peers reaches the other
 // controllers for it.
 func NewSupervisor(dir string, peers http.RoundTripper, log *slog.Logger) *Supervisor {
-	s := &Supervisor{program: program{dir: dir, peers: controller.Proxy(peers.RoundTrip), log: log}, wake: make(chan struct{}, 1), changed: make(chan struct{})}
+	s := &Supervisor{wake: make(chan struct{}, 1), changed: make(chan struct{})}
+	s.program = embedded.Program{Name: name, Built: built, Dir: dir, Peers: controller.Proxy(peers.RoundTrip), Log: log}
 	s.samples = fleetv1connect.NewDeliveryServiceClient(s, controller.URL)
 	s.roster.Store(fleet.NewRoster(nil))
 	return s
@@ -89,7 +92,7 @@ func (s *Supervisor) set(state programState) {
 // Run runs the program and keeps its roster current, until ctx ends or it fails.
 func (s *Supervisor) Run(ctx context.Context) error {
 	s.set(programState{})
-	err := s.program.run(ctx, func(ctx context.Context, way http.RoundTripper) error {
+	err := s.program.Run(ctx, func(ctx context.Context, way http.RoundTripper) error {
 		for {
 			roster, wait := s.roster.Load(), askEvery
 			if problems, err := apply(ctx, way, roster.Roster); err == nil {

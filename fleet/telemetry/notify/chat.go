@@ -22,6 +22,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"warren/fleet/telemetry/internal/outbound"
+	"warren/internal/destination"
 )
 
 // chat sends plain text to a chat or push service, named by a shoutrrr URL.
@@ -66,7 +67,7 @@ func (p *parser) chat(n *yaml.Node) (kind string, to sender) {
 			to, err = c.sender(u)
 			return err
 		})
-		if err = cmp.Or(outbound.CheckHost(u.Hostname()), err); err != nil {
+		if err = cmp.Or(destination.CheckHost(u.Hostname()), err); err != nil {
 			p.fail(n.Line, "not a valid %s URL: %v", scheme, err)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/oauth2/clientcredentials"
 
 	"warren/fleet/telemetry/internal/outbound"
+	"warren/internal/destination"
 )
 
 // oauthClient gets access tokens for SMTP with client credentials (RFC 6749,
@@ -39,7 +40,7 @@ func (p *parser) oauth(n *yaml.Node) *oauthClient {
 	if f["scopes"] == nil {
 		c.config.Scopes = []string{exchangeOnlineScope}
 	}
-	switch u, err := outbound.ParseURL(c.config.TokenURL); {
+	switch u, err := destination.ParseURL(c.config.TokenURL); {
 	case err != nil:
 		p.fail(address.Line, "%v", err)
 	case u.Scheme != "https" && !isLocal(u.Hostname()):

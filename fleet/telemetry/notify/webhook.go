@@ -14,6 +14,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"warren/fleet/telemetry/internal/outbound"
+	"warren/internal/destination"
 )
 
 // endpoint is an HTTP address. All of it but the host counts as secret.
@@ -23,7 +24,7 @@ type endpoint struct {
 
 func (p *parser) endpoint(n *yaml.Node) *endpoint {
 	e := &endpoint{url: strings.TrimSpace(p.secret(n))}
-	u, err := outbound.ParseURL(e.url)
+	u, err := destination.ParseURL(e.url)
 	switch {
 	case err != nil:
 		p.fail(n.Line, "%v", err)

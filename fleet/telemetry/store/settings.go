@@ -14,8 +14,8 @@ import (
 	"github.com/prometheus/common/model"
 	"go.yaml.in/yaml/v3"
 
-	"warren/fleet/telemetry/internal/outbound"
 	"warren/fleet/telemetry/internal/yamlfile"
+	"warren/internal/destination"
 )
 
 const (
@@ -115,7 +115,7 @@ func text(to *string) func(*yaml.Node) error {
 
 func address(to *string) func(*yaml.Node) error {
 	return scalar(func(v string) error {
-		switch u, err := outbound.ParseURL(v); {
+		switch u, err := destination.ParseURL(v); {
 		case err != nil:
 			return err
 		case u.User != nil:

@@ -1,4 +1,4 @@
-package program
+package embedded
 
 import (
 	"bufio"
@@ -23,7 +23,7 @@ func relayLog(ctx context.Context, from io.Reader, log *slog.Logger) (last strin
 		var fields map[string]any
 		var level slog.Level
 		if json.Unmarshal(line, &fields) != nil || level.UnmarshalText(fmt.Append(nil, fields[slog.LevelKey])) != nil {
-			log.Error("the telemetry program printed a line", "line", string(line[:len(line)-1]))
+			log.Error("an embedded program printed a line", "line", string(line[:len(line)-1]))
 			continue
 		}
 		var attrs []slog.Attr

@@ -1,6 +1,6 @@
 //go:build amd64 || arm64
 
-package program
+package embedded
 
 import (
 	"errors"
@@ -15,14 +15,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-const programName = "warren-telemetry"
-
 // command unpacks the program into a file in memory, since a state folder may be
 // mounted noexec. The caller passes the file on as descriptor 4, and closes it.
-func command() (*exec.Cmd, *os.File, error) {
-	packed, err := built.Open("built/" + runtime.GOARCH + "/telemetry.zst")
+func (p Program) command() (*exec.Cmd, *os.File, error) {
+	programName := "warren-" + p.Name
+	packed, err := p.Built.Open("built/" + runtime.GOARCH + "/" + p.Name + ".zst")
 	if err != nil {
-		return nil, nil, errMissing
+		return nil, nil, p.missing()
 	}
 	defer packed.Close()
 	fd, err := unix.MemfdCreate(programName, unix.MFD_CLOEXEC|unix.MFD_EXEC)
@@ -30,11 +29,11 @@ func command() (*exec.Cmd, *os.File, error) {
 		fd, err = unix.MemfdCreate(programName, unix.MFD_CLOEXEC)
 	}
 	if err != nil {
-		return nil, nil, fmt.Errorf("make room for the telemetry program: %w", err)
+		return nil, nil, fmt.Errorf("make room for the %s program: %w", p.Name, err)
 	}
 	file := os.NewFile(uintptr(fd), programName)
 	if err := unpack(file, packed); err != nil {
-		return nil, nil, errors.Join(fmt.Errorf("unpack the telemetry program: %w", err), file.Close())
+		return nil, nil, errors.Join(fmt.Errorf("unpack the %s program: %w", p.Name, err), file.Close())
 	}
 	return &exec.Cmd{
 		Path: "/proc/self/fd/4", Args: []string{programName},

@@ -1,9 +1,10 @@
-package program
+package embedded
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"net"
 	"net/http"
@@ -16,8 +17,6 @@ import (
 	"warren/node/peertls"
 )
 
-var errMissing = errors.New("this build of warren carries no telemetry program; make build adds it")
-
 const (
 	// The sockets in the program's folder: its own, and the node's for it.
 	programSocket, peersSocket = "program.sock", "peers.sock"
@@ -26,21 +25,28 @@ const (
 	stopTime = 8 * time.Second
 )
 
-// program is the telemetry program and its folder.
-type program struct {
-	dir string
-	// peers answers what the program asks of other controllers.
-	peers http.Handler
-	log   *slog.Logger
+// Program is one embedded program and its folder.
+type Program struct {
+	// Name is "telemetry" for the file built/GOARCH/telemetry.zst in Built.
+	Name  string
+	Built fs.FS
+	Dir   string
+	// Peers answers what the program asks of the node. It may be nil.
+	Peers http.Handler
+	Log   *slog.Logger
 }
 
-// run starts the program and calls use with the way to it. It returns once the
+func (p Program) missing() error {
+	return fmt.Errorf("this build of warren carries no %s program; make build adds it", p.Name)
+}
+
+// Run starts the program and calls use with the way to it. It returns once the
 // program has ended: by itself, or because use has returned.
-func (p program) run(ctx context.Context, use func(context.Context, http.RoundTripper) error) error {
-	if err := os.MkdirAll(p.dir, 0o700); err != nil {
+func (p Program) Run(ctx context.Context, use func(context.Context, http.RoundTripper) error) error {
+	if err := os.MkdirAll(p.Dir, 0o700); err != nil {
 		return err
 	}
-	dir, err := os.Open(p.dir)
+	dir, err := os.Open(p.Dir)
 	if err != nil {
 		return err
 	}
@@ -66,7 +72,9 @@ func (p program) run(ctx context.Context, use func(context.Context, http.RoundTr
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return peertls.Serve(ctx, peertls.Server(p.peers, nil), peers) })
+	g.Go(func() error {
+		return peertls.Serve(ctx, peertls.Server(cmp.Or(p.Peers, http.NotFoundHandler()), nil), peers)
+	})
 	g.Go(func() error { return p.execute(ctx, own) })
 	g.Go(func() error {
 		defer stop()
@@ -82,8 +90,8 @@ func listen(path string) (*net.UnixListener, error) {
 }
 
 // execute runs the process until ctx ends. It serves on the listener.
-func (p program) execute(ctx context.Context, on *net.UnixListener) error {
-	cmd, image, err := command()
+func (p Program) execute(ctx context.Context, on *net.UnixListener) error {
+	cmd, image, err := p.command()
 	if err != nil {
 		return err
 	}
@@ -93,8 +101,8 @@ func (p program) execute(ctx context.Context, on *net.UnixListener) error {
 		return err
 	}
 	defer socket.Close()
-	cmd.Args = append(cmd.Args, "--dir", p.dir, "--peers", peersSocket)
-	cmd.Dir, cmd.ExtraFiles = p.dir, []*os.File{socket, image}
+	cmd.Args = append(cmd.Args, "--dir", p.Dir, "--peers", peersSocket)
+	cmd.Dir, cmd.ExtraFiles = p.Dir, []*os.File{socket, image}
 	input, err := cmd.StdinPipe()
 	if err != nil {
 		return err
@@ -107,13 +115,13 @@ func (p program) execute(ctx context.Context, on *net.UnixListener) error {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	if err := cmd.Start(); err != nil {
-		return fmt.Errorf("start the telemetry program: %w", err)
+		return fmt.Errorf("start the %s program: %w", p.Name, err)
 	}
 	defer context.AfterFunc(ctx, func() {
 		_ = input.Close()
 		time.AfterFunc(stopTime, func() { _ = cmd.Process.Kill() })
 	})()
-	why := relayLog(ctx, output, p.log)
+	why := relayLog(ctx, output, p.Log)
 	_ = cmd.Wait() // ProcessState says it
 	if ctx.Err() != nil {
 		return nil
@@ -121,5 +129,5 @@ func (p program) execute(ctx context.Context, on *net.UnixListener) error {
 	if why == "" {
 		why = cmd.ProcessState.String()
 	}
-	return fmt.Errorf("the telemetry program ended: %s", why)
+	return fmt.Errorf("the %s program ended: %s", p.Name, why)
 }

@@ -1,0 +1,85 @@
+package child
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"os"
+	"os/signal"
+	"sync"
+	"syscall"
+	"time"
+)
+
+// Program works until ctx ends. It answers on listener and keeps its files in dir, and peers
+// leads to the node.
+type Program func(ctx context.Context, listener net.Listener, dir string, peers *http.Client, log *slog.Logger) error
+
+// Main runs a program until its standard input ends, and gives the exit code.
+func Main(program Program) int {
+	dir := flag.String("dir", "", "the state directory")
+	peers := flag.String("peers", "", "the Unix socket that leads to the node")
+	flag.Parse()
+	log := slog.New(slog.NewJSONHandler(os.Stderr, nil))
+	if err := run(program, *dir, *peers, log); err != nil {
+		log.Error("an embedded program failed", "err", err)
+		return 1
+	}
+	return 0
+}
+
+func run(program Program, dir, peerSocket string, log *slog.Logger) error {
+	if dir == "" {
+		return errors.New("--dir is missing; this program is started by warren up")
+	}
+	listener, err := net.FileListener(os.NewFile(3, "listener"))
+	if err != nil {
+		return fmt.Errorf("take the socket from the node: %w", err)
+	}
+	// ps would show the number of the descriptor that it was started from.
+	_ = os.WriteFile("/proc/self/comm", []byte(os.Args[0]), 0)
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	go func() { // a read cannot be cancelled; it ends with the process
+		_, _ = io.Copy(io.Discard, os.Stdin)
+		stop()
+	}()
+	peers := &http.Client{Transport: &http.Transport{
+		IdleConnTimeout: time.Minute,
+		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, "unix", peerSocket)
+		},
+	}}
+	return program(ctx, listener, dir, peers, log)
+}
+
+// Serve returns once ctx has ended and no handler runs any more.
+func Serve(ctx context.Context, listener net.Listener, handler http.Handler, log *slog.Logger) error {
+	var serving sync.RWMutex
+	server := &http.Server{
+		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if !serving.TryRLock() {
+				panic(http.ErrAbortHandler)
+			}
+			defer serving.RUnlock()
+			handler.ServeHTTP(w, r)
+		}),
+		Protocols:   new(http.Protocols),
+		BaseContext: func(net.Listener) context.Context { return ctx },
+		ErrorLog:    slog.NewLogLogger(log.Handler(), slog.LevelWarn),
+	}
+	server.Protocols.SetHTTP1(true)
+	server.Protocols.SetUnencryptedHTTP2(true)
+	defer context.AfterFunc(ctx, func() { server.Close() })()
+	err := server.Serve(listener)
+	serving.Lock()
+	if errors.Is(err, http.ErrServerClosed) {
+		return nil
+	}
+	return err
+}
