@@ -43,9 +43,14 @@ HELPER_SOURCES := $(wildcard session/screen/codec/sandbox/* scripts/codec/*.go /
 
 # The telemetry program that controllers run: a module of its own.
 TELEMETRY := feature/monitoring/program/built/$(GOARCH_HERE)/telemetry.zst
-TELEMETRY_SOURCES := $(shell find fleet internal api/warren/fleet scripts/pack -type f -not -name '*_test.go' -not -name '*.md' -not -path '*/testdata/*')
+sources = $(shell find $(1) internal api/warren/fleet api/warren/agentless scripts/pack -type f -not -name '*_test.go' -not -name '*.md' -not -path '*/testdata/*')
+TELEMETRY_SOURCES := $(filter-out fleet/poller/%,$(call sources,fleet))
 
-.PHONY: help setup packages build pages codec telemetry bench-fleet dist reproduce e2e check test ci install uninstall race cross demo bench bench-sessions bench-gateways bench-jobs bench-desktop fuzz generate baseline lab lab-systemd wine powershell soak clean
+# The program that pollers run: another module.
+POLLER := feature/agentless/polling/built/$(GOARCH_HERE)/poller.zst
+POLLER_SOURCES := $(call sources,fleet/poller fleet/source fleet/series $(wildcard fleet/*.go))
+
+.PHONY: help setup packages build pages codec telemetry poller bench-agentless bench-fleet dist reproduce e2e check test ci install uninstall race cross demo bench bench-sessions bench-gateways bench-jobs bench-desktop fuzz generate baseline lab lab-systemd wine powershell soak clean
 
 help: ## show this list
 	@sed -n 's/^\([a-z0-9-]*\):.*## /\1\t/p' Makefile | expand -t 12
@@ -86,7 +91,13 @@ feature/monitoring/program/built/%/telemetry.zst: $(TELEMETRY_SOURCES)
 
 telemetry: $(TELEMETRY) ## the controllers' time series and alerts, which the binary carries
 
-build: pages codec telemetry ## bin/warren, static and stripped
+feature/agentless/polling/built/%/poller.zst: $(POLLER_SOURCES)
+	cd fleet/poller && GOOS=linux GOARCH=$* $(GO) build -ldflags "-s -w" -o ../../bin/poller/$* .
+	@go run ./scripts/pack bin/poller/$* $@
+
+poller: $(POLLER) ## the program that polls devices without an agent, which the binary carries
+
+build: pages codec telemetry poller ## bin/warren, static and stripped
 	$(GOBUILD) -o bin/warren ./cmd/warren
 
 install: ## the program, its manual pages and completions, under PREFIX (/usr/local)
@@ -103,7 +114,7 @@ SOURCE_DATE_EPOCH ?= $(shell git log -1 --format=%ct 2>/dev/null)
 	cd tools/pack && GOBIN="$(CURDIR)/.bin" $(GO) install tool
 	@touch $@
 
-dist: pages $(foreach arch,amd64 arm64,session/screen/codec/built/$(arch)/helper.zst feature/monitoring/program/built/$(arch)/telemetry.zst) .bin/nfpm ## deb, rpm and tarballs, MSI and zip, SBOM, sums: in dist/
+dist: pages $(foreach arch,amd64 arm64,session/screen/codec/built/$(arch)/helper.zst feature/monitoring/program/built/$(arch)/telemetry.zst feature/agentless/polling/built/$(arch)/poller.zst) .bin/nfpm ## deb, rpm and tarballs, MSI and zip, SBOM, sums: in dist/
 	@scripts/setup.sh msi
 	@for arch in amd64 arm64; do \
 		GOOS=linux GOARCH=$$arch $(GOBUILD) -o bin/dist/$$arch/warren ./cmd/warren; \
@@ -143,7 +154,7 @@ test: ## build, and run the short tests and one browser story; needs no root
 
 .PHONY: test-downloads test-embedded test-packages test-modules test-libraries test-node test-go test-telemetry test-product
 test-downloads: test-packages test-modules $(NODE_MODULES) telemetry
-test-embedded: test-libraries pages codec
+test-embedded: test-libraries pages codec poller
 
 test-packages:
 	@scripts/setup.sh codec test
@@ -167,6 +178,7 @@ test-go:
 
 test-telemetry:
 	(cd fleet/telemetry && $(GOTEST) -short ./...) $(LOGGED)
+	(cd fleet/poller && $(GOTEST) -short ./...) $(LOGGED)
 
 test-product:
 	cd web/app && npm run --silent test
@@ -188,10 +200,10 @@ prepare:
 	@$(MAKE) -j 4 ci-downloads
 	@$(MAKE) -s codec
 
-ci-downloads: ci-packages $(TOOLS) pages telemetry
+ci-downloads: ci-packages $(TOOLS) pages telemetry poller
 
 ci-packages:
-	@scripts/setup.sh base ci codec e2e fleet sessions gateways msi wine
+	@scripts/setup.sh base ci codec e2e fleet sessions gateways agentless msi wine
 
 ci-tests:
 	@WARREN_TEST_ALL=1 $(MAKE) ci-long
@@ -221,6 +233,7 @@ race: prepare ## the Go tests under the race detector; STORIES=. for all of pack
 	$(RACETEST) $$(go list ./... | grep -vxE '$(PURE)|warren/node') $(LOGGED)
 	$(RACETEST) -parallel 1 -run '$(STORIES)' ./node $(LOGGED)
 	(cd fleet/telemetry && $(RACETEST) ./...) $(LOGGED)
+	(cd fleet/poller && $(RACETEST) ./...) $(LOGGED)
 
 cross: $(TOOLS) ## compile for the other systems, and lint what is for Windows
 	@for target in $(CROSS); do \
@@ -263,10 +276,11 @@ fuzz: ## run every fuzz target for FUZZTIME (20s)
 
 generate: $(TOOLS) ## Go code from the schemas in api/, docs/verbs.md from the verbs
 	cd api && PATH="$(CURDIR)/.bin:$$PATH" buf generate
+	go test -C fleet/poller . -run TestNodesHaveTheDescriptionOfEveryKind -update
 	go test ./cmd/warren -run TestVerbsPage -update
 
 lab: build ## stories in network namespaces, as root
-	@scripts/setup.sh base e2e gateways lab
+	@scripts/setup.sh base e2e gateways agentless lab
 	go run ./scripts/lab $(LAB)
 
 lab-systemd: build dist ## as a service and from the package, in a booted Debian, as root
@@ -298,4 +312,4 @@ e2e: packages build ## the console in Debian's Chromium and Firefox, against a d
 
 clean: ## remove what was built
 	rm -rf bin dist .bin web/app/node_modules web/app/src/gen web/dist
-	find web/built session/screen/codec/built feature/monitoring/program/built -type f -not -name .keep -delete
+	find web/built session/screen/codec/built feature/monitoring/program/built feature/agentless/polling/built -type f -not -name .keep -delete

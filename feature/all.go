@@ -1,6 +1,7 @@
 package feature
 
 import (
+	"warren/feature/agentless"
 	"warren/feature/jobs"
 	"warren/feature/monitoring"
 	"warren/feature/sessions"
@@ -13,10 +14,11 @@ import (
 // feature asks the system for nothing until one of its functions is called.
 func All() host.Features {
 	gateways, people, work := new(sites.Sites), new(sessions.Sessions), new(jobs.Jobs)
-	return host.Features{
+	polled := new(agentless.Agentless)
+	return append(host.Features{
 		gateways.Feature(people),
 		people.Feature(gateways),
 		work.Feature(),
 		monitoring.Feature(work),
-	}
+	}, polled.Features()...)
 }

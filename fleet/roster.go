@@ -31,6 +31,9 @@ const (
 // immutable.
 type Roster struct {
 	*fleetv1.Roster
+	// Agentless is not part of the message: GetMachines lists only members.
+	Agentless *Agentless
+
 	machines map[string]*fleetv1.Machine
 	scopes   map[string]Scope
 }
@@ -51,8 +54,13 @@ func NewRoster(r *fleetv1.Roster) *Roster {
 	return out
 }
 
-// Machine is the machine with a NodeID, or nil.
-func (r *Roster) Machine(id string) *fleetv1.Machine { return r.machines[id] }
+// Machine is the machine or the device without an agent that has an ID, or nil.
+func (r *Roster) Machine(id string) *fleetv1.Machine {
+	if m := r.machines[id]; m != nil || r.Agentless == nil {
+		return m
+	}
+	return r.Agentless.devices[id]
+}
 
 // OfKind lists the documents of one kind.
 func (r *Roster) OfKind(kind string) []*fleetv1.Document {
@@ -70,14 +78,14 @@ func (r *Roster) Scope(h http.Header) Scope {
 	if h.Get(UnfilteredHeader) != "" {
 		return Scope{All: true}
 	}
-	return r.scopes[h.Get(CallerHeader)]
+	return r.withSources(r.scopes[h.Get(CallerHeader)])
 }
 
 // ScopeOf is what the technician of that name may read.
 func (r *Roster) ScopeOf(name string) Scope {
 	for _, s := range r.scopes {
 		if s.Name == name {
-			return s
+			return r.withSources(s)
 		}
 	}
 	return Scope{}
@@ -89,7 +97,13 @@ type Scope struct {
 	Name       string
 	Admin, All bool
 	machines   map[string]bool
+	sources    map[string]bool
 }
 
-// Has tells whether the machine with a NodeID is among them.
-func (s Scope) Has(id string) bool { return s.All || s.machines[id] }
+// Has tells whether the machine or the device without an agent that has an ID is among them.
+func (s Scope) Has(id string) bool {
+	if source := SourceOf(id); source != "" {
+		return s.HasSource(source)
+	}
+	return s.All || s.machines[id]
+}

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"warren/api/warren/fleet/v1/fleetv1connect"
+	"warren/consensus/document"
 	"warren/consensus/state"
 	"warren/consensus/trust"
 	"warren/fleet"
@@ -30,6 +31,7 @@ func (m *member) openServing() *serving {
 	})
 	s.Controller = controller.New(controller.Config{
 		Self: m.key.ID(), Mesh: s.mesh, Routes: s.routes, Lanes: m.cfg.Features.Lanes(), Allow: api.NewRates().Allow,
+		Agentless: m.cfg.Features.Agentless(),
 		Apply: func(r *fleet.Roster) {
 			for _, p := range m.active {
 				if p.Roster != nil {
@@ -40,6 +42,9 @@ func (m *member) openServing() *serving {
 	})
 	return s
 }
+
+// Documents are the newest that this controller has seen.
+func (s *serving) Documents() document.Set { return s.documents.Set() }
 
 // State is the replica's; an empty one until its log is open.
 func (s *serving) State() *state.State {

@@ -35,3 +35,4 @@ fi
 step "lint and vet" # govet is one of the linters
 golangci-lint run ./...
 (cd fleet/telemetry && golangci-lint run ./...)
+(cd fleet/poller && golangci-lint run ./...)

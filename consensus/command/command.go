@@ -56,7 +56,8 @@ const (
 //	5: and 14
 //	6: the same; a change may hold sites and WireGuard clients
 //	7: the same; a document may be a job or a script
-const Newest = 7
+//	8: the same; a document may be a source or an SNMP profile
+const Newest = 8
 
 // SitesSince is the first format with sites and WireGuard clients.
 const SitesSince = 6

@@ -1,6 +1,6 @@
 // Package document holds what people sign for the controllers to act on: alert
 // rules, receivers, storage settings, silences, saved searches, report schedules,
-// scripts and jobs.
+// scripts, jobs, sources and SNMP profiles.
 //
 //	Draft ── Sign ──> SignedDocument ── Set.Put ──> Version ── Unseal ──> text
 //	                                                   └─ Reseal ──> Set.AddKey

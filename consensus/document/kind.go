@@ -62,6 +62,12 @@ const (
 	JobCancellation = "job-cancellation"
 )
 
+// The kinds that pollers work from.
+const (
+	Source  = "source"
+	Profile = "profile"
+)
+
 const (
 	// MaxJobs bounds the jobs that are kept, and MaxJobBytes their size. Half of
 	// that is one technician's at most.
@@ -73,8 +79,10 @@ const (
 	JobRetention = 30 * 24 * time.Hour
 	// MaxScriptBytes bounds scripts as MaxJobBytes does jobs.
 	MaxScriptBytes = 32 << 20
+	// MaxSources bounds the sources, and MaxProfiles the SNMP profiles.
+	MaxSources, MaxProfiles = 10_000, 100
 
-	jobsSince = 7
+	jobsSince, sourcesSince = 7, 8
 )
 
 // KindOf looks a kind up.
@@ -95,6 +103,10 @@ func KindOf(kind string) (Kind, bool) {
 		return Kind{MaxBody: 128 << 10, History: 1, Named: true, InRoster: true, quota: settings}, true
 	case "script":
 		return Kind{MaxBody: 320 << 10, History: 20, Named: true, Since: jobsSince, quota: quota{MaxScriptBytes / 2, MaxScriptBytes, 0}}, true
+	case Source:
+		return Kind{MaxBody: 32 << 10, History: 1, Named: true, Admin: true, Readers: Admins, Since: sourcesSince, quota: quota{32 << 20, 32 << 20, MaxSources}}, true
+	case Profile:
+		return Kind{MaxBody: 32 << 10, History: 1, Named: true, Admin: true, Since: sourcesSince, quota: quota{4 << 20, 4 << 20, MaxProfiles}}, true
 	case Job:
 		return Kind{MaxBody: 960 << 10, History: 1, Named: true, Since: jobsSince, Job: true, quota: quota{MaxJobBytes / 2, MaxJobBytes, MaxJobs}}, true
 	case JobApproval:

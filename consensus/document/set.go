@@ -6,6 +6,7 @@ import (
 	"iter"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -28,6 +29,8 @@ const (
 
 	// framing is what a snapshot takes around one item, at most.
 	framing = 24
+	// sourcesBucket follows an author's name where their changes of sources are counted.
+	sourcesBucket = " (sources)"
 )
 
 // Set is all documents with their history. The zero value is empty.
@@ -199,11 +202,16 @@ func (s *Set) count(v *Version, now time.Time) error {
 	if v.kind.Job {
 		burst = JobsAtOnce * ChangeEvery.Milliseconds()
 	}
+	if v.Kind == Source { // adopting a large LAN must not hold back a silence
+		author, burst = author+sourcesBucket, MaxSources*ChangeEvery.Milliseconds()
+	}
 	due := maps.Collect(maps.All(s.due))
-	maps.DeleteFunc(due, func(_ string, t int64) bool { return t < at || t > at+2*burst })
+	maps.DeleteFunc(due, func(name string, t int64) bool {
+		return t < at || t > at+2*burst && strings.HasSuffix(name, sourcesBucket) == (v.Kind == Source)
+	})
 	due[author] = max(due[author], at) + ChangeEvery.Milliseconds()
 	if due[author] > at+burst {
-		return fmt.Errorf("%w by %s", ErrOften, author)
+		return fmt.Errorf("%w by %s", ErrOften, v.Author)
 	}
 	s.due = due
 	return nil

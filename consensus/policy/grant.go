@@ -14,21 +14,25 @@ import (
 // machines are there.
 func (p *Policy) Gives(technician string, admin bool) bool {
 	return slices.ContainsFunc(p.Grants, func(g Grant) bool {
-		return slices.ContainsFunc(g.Verbs, func(v Verb) bool { return v != Ping }) &&
-			slices.ContainsFunc(g.Src, func(s Selector) bool {
-				switch s.Kind {
-				case Everyone:
-					return true
-				case Name:
-					return s.Name == technician
-				case InRole:
-					return admin
-				case InGroup:
-					return p.isMember(s.Name, technician)
-				case WithTag:
-				}
-				return false
-			})
+		return slices.ContainsFunc(g.Verbs, func(v Verb) bool { return v != Ping }) && p.names(g.Src, technician, admin)
+	})
+}
+
+// names tells whether the src of a grant has a technician.
+func (p *Policy) names(src []Selector, technician string, admin bool) bool {
+	return slices.ContainsFunc(src, func(s Selector) bool {
+		switch s.Kind {
+		case Everyone:
+			return true
+		case Name:
+			return s.Name == technician
+		case InRole:
+			return admin
+		case InGroup:
+			return p.isMember(s.Name, technician)
+		case WithTag:
+		}
+		return false
 	})
 }
 

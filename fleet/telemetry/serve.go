@@ -74,14 +74,22 @@ func serve(ctx context.Context, listener net.Listener, dir string, peers *http.C
 
 // rosterService gives each roster to all parts, in their order.
 type rosterService struct {
-	mu    sync.Mutex
-	parts []part
+	mu        sync.Mutex
+	parts     []part
+	agentless *fleet.Agentless
+}
+
+func (s *rosterService) ApplyAgentless(_ context.Context, m *fleetv1.AgentlessDevices) (*fleetv1.ApplyRosterResponse, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.agentless = fleet.NewAgentless(m)
+	return &fleetv1.ApplyRosterResponse{}, nil
 }
 
 func (s *rosterService) Apply(_ context.Context, r *fleetv1.Roster) (*fleetv1.ApplyRosterResponse, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	roster, out := fleet.NewRoster(r), &fleetv1.ApplyRosterResponse{}
+	roster, out := fleet.NewRoster(r).With(s.agentless), &fleetv1.ApplyRosterResponse{}
 	for _, p := range s.parts {
 		p.Apply(roster)
 		out.Problems = append(out.Problems, p.Problems()...)

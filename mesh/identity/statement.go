@@ -48,6 +48,8 @@ const (
 
 	TypeJob             Type = "warren/job/v1"
 	TypeJobCancellation Type = "warren/job-cancellation/v1"
+
+	TypePollRequest Type = "warren/poll-request/v1"
 )
 
 // ErrStatement is what every refusal of a statement wraps.

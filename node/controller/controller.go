@@ -25,6 +25,8 @@ type Config struct {
 	Self identity.NodeID
 	// Mesh tells how things are now.
 	Mesh func() Mesh
+	// Agentless gives the devices without an agent that go with a roster. It may be nil.
+	Agentless func(*fleet.Roster) *fleet.Agentless
 	// Routes is called before the first request.
 	Routes func() []Route
 	Lanes  []Lane
@@ -94,10 +96,19 @@ func (c *Controller) Refresh() *fleet.Roster {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	next := c.rosters.next(c.cfg.Mesh(), c.addressOf, time.Now())
-	if held := c.Roster(); proto.Equal(held.Roster, next) {
+	held := c.Roster()
+	roster := held
+	if !proto.Equal(held.Roster, next) {
+		roster = fleet.NewRoster(next)
+	}
+	if c.cfg.Agentless != nil {
+		if polled := c.cfg.Agentless(roster); polled != roster.Agentless {
+			roster = roster.With(polled)
+		}
+	}
+	if roster == held {
 		return held
 	}
-	roster := fleet.NewRoster(next)
 	c.cfg.Apply(roster)
 	c.roster.Store(roster)
 	return roster

@@ -81,6 +81,9 @@ func (k *Keeper) load() (document.Set, error) {
 
 func (k *Keeper) now() held { return k.advance(k.cfg.State().Snapshot().Documents()) }
 
+// Set is the newest that this controller has seen.
+func (k *Keeper) Set() document.Set { return k.now().Set }
+
 // advance takes set over if it is newer than the one held.
 func (k *Keeper) advance(set document.Set) held {
 	k.mu.Lock()

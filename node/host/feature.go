@@ -6,6 +6,7 @@ import (
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/trust"
+	"warren/fleet"
 	"warren/fleet/job"
 	"warren/node/controller"
 	"warren/node/directory"
@@ -45,8 +46,11 @@ type Feature struct {
 	Wants func(*plan.Self)
 	// LastSeen is when a machine last reported to this controller; zero is never.
 	LastSeen func(node string) time.Time
-	Gateways Gateways
-	Opener   Opener
+	// Agentless gives, on a controller, the devices without an agent that go with the members
+	// of a roster. It is called for every question, and gives the same pointer until they change.
+	Agentless func(*fleet.Roster) *fleet.Agentless
+	Gateways  Gateways
+	Opener    Opener
 }
 
 // Features are those of one node, in the order in which a new plan reaches them.
@@ -86,6 +90,16 @@ func (all Features) Gateways() Gateways {
 	for _, f := range all {
 		if f.Gateways != nil {
 			return f.Gateways
+		}
+	}
+	return nil
+}
+
+// Agentless is nil where no feature has such devices.
+func (all Features) Agentless() func(*fleet.Roster) *fleet.Agentless {
+	for _, f := range all {
+		if f.Agentless != nil {
+			return f.Agentless
 		}
 	}
 	return nil

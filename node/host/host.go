@@ -6,6 +6,7 @@ import (
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/document"
 	"warren/consensus/state"
 	"warren/consensus/trust"
 	"warren/fleet"
@@ -95,6 +96,8 @@ type Controller interface {
 	Unguarded() *http.Client
 	// State is the replicated state; an empty one until the log is open.
 	State() *state.State
+	// Documents are the newest that it has seen, also where it has restarted without a quorum.
+	Documents() document.Set
 }
 
 // Activity is told of what people do on this machine.

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 
 	// These packages put their descriptors into protobuf's registry.
+	_ "warren/api/warren/agentless/v1"
 	_ "warren/api/warren/fleet/v1"
 	_ "warren/api/warren/gateway/v1"
 	_ "warren/api/warren/job/v1"

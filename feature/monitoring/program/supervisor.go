@@ -93,9 +93,10 @@ func (s *Supervisor) set(state programState) {
 func (s *Supervisor) Run(ctx context.Context) error {
 	s.set(programState{})
 	err := s.program.Run(ctx, func(ctx context.Context, way http.RoundTripper) error {
-		for {
+		for told := (*fleet.Agentless)(nil); ; {
 			roster, wait := s.roster.Load(), askEvery
-			if problems, err := apply(ctx, way, roster.Roster); err == nil {
+			if problems, err := apply(ctx, way, roster, told); err == nil {
+				told = roster.Agentless
 				s.set(programState{way: way, told: roster, problems: problems})
 			} else { // it may be reading a long log
 				s.set(programState{problems: []string{"the telemetry program does not answer, so this controller raises no alerts"}})
@@ -113,10 +114,17 @@ func (s *Supervisor) Run(ctx context.Context) error {
 	return err
 }
 
-func apply(ctx context.Context, way http.RoundTripper, r *fleetv1.Roster) (problems []string, err error) {
+// apply sends the devices without an agent only if they are others than the program was told.
+func apply(ctx context.Context, way http.RoundTripper, r *fleet.Roster, told *fleet.Agentless) (problems []string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	res, err := fleetv1connect.NewRosterServiceClient(&http.Client{Transport: way}, controller.URL).Apply(ctx, r)
+	program := fleetv1connect.NewRosterServiceClient(&http.Client{Transport: way}, controller.URL)
+	if r.Agentless != told {
+		if _, err := program.ApplyAgentless(ctx, r.Agentless.Wire()); err != nil {
+			return nil, err
+		}
+	}
+	res, err := program.Apply(ctx, r.Roster)
 	return res.GetProblems(), err
 }
 

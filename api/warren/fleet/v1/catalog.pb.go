@@ -356,7 +356,9 @@ type DeviceRecord struct {
 	// Of a gateway: the own and the virtual prefix of each route of its site.
 	Routes []string `protobuf:"bytes,15,rep,name=routes,proto3" json:"routes,omitempty"`
 	// It is offline, and has said that it goes to sleep.
-	Asleep        bool `protobuf:"varint,16,opt,name=asleep,proto3" json:"asleep,omitempty"`
+	Asleep bool `protobuf:"varint,16,opt,name=asleep,proto3" json:"asleep,omitempty"`
+	// Where the role is "agentless".
+	Agentless     *AgentlessRecord `protobuf:"bytes,17,opt,name=agentless,proto3" json:"agentless,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -503,6 +505,110 @@ func (x *DeviceRecord) GetAsleep() bool {
 	return false
 }
 
+func (x *DeviceRecord) GetAgentless() *AgentlessRecord {
+	if x != nil {
+		return x.Agentless
+	}
+	return nil
+}
+
+type AgentlessRecord struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Its source's name, kind and target.
+	Source string `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`
+	Kind   string `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`
+	Target string `protobuf:"bytes,3,opt,name=target,proto3" json:"target,omitempty"`
+	// The name of the machine that polls it now; empty where none does.
+	Poller string `protobuf:"bytes,4,opt,name=poller,proto3" json:"poller,omitempty"`
+	// Why it is not online, in English.
+	Reason string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
+	// As Inventory has it.
+	Class string `protobuf:"bytes,6,opt,name=class,proto3" json:"class,omitempty"`
+	// What jobs can do with it: "on", "off", "reset".
+	Actions       []string `protobuf:"bytes,7,rep,name=actions,proto3" json:"actions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AgentlessRecord) Reset() {
+	*x = AgentlessRecord{}
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AgentlessRecord) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AgentlessRecord) ProtoMessage() {}
+
+func (x *AgentlessRecord) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AgentlessRecord.ProtoReflect.Descriptor instead.
+func (*AgentlessRecord) Descriptor() ([]byte, []int) {
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *AgentlessRecord) GetSource() string {
+	if x != nil {
+		return x.Source
+	}
+	return ""
+}
+
+func (x *AgentlessRecord) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *AgentlessRecord) GetTarget() string {
+	if x != nil {
+		return x.Target
+	}
+	return ""
+}
+
+func (x *AgentlessRecord) GetPoller() string {
+	if x != nil {
+		return x.Poller
+	}
+	return ""
+}
+
+func (x *AgentlessRecord) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *AgentlessRecord) GetClass() string {
+	if x != nil {
+		return x.Class
+	}
+	return ""
+}
+
+func (x *AgentlessRecord) GetActions() []string {
+	if x != nil {
+		return x.Actions
+	}
+	return nil
+}
+
 type DeviceSummary struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Node  string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
@@ -524,14 +630,16 @@ type DeviceSummary struct {
 	// Absent where it is unknown whether there are any; 0 also without a scanner.
 	VirusFindings *uint32 `protobuf:"varint,11,opt,name=virus_findings,json=virusFindings,proto3,oneof" json:"virus_findings,omitempty"`
 	// Of the sections that posture is judged by. Older controllers leave their causes out.
-	Unread        []*UnreadSection `protobuf:"bytes,12,rep,name=unread,proto3" json:"unread,omitempty"`
+	Unread []*UnreadSection `protobuf:"bytes,12,rep,name=unread,proto3" json:"unread,omitempty"`
+	// Of a device without an agent, which the trust log does not list.
+	Record        *DeviceRecord `protobuf:"bytes,13,opt,name=record,proto3" json:"record,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DeviceSummary) Reset() {
 	*x = DeviceSummary{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[4]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -543,7 +651,7 @@ func (x *DeviceSummary) String() string {
 func (*DeviceSummary) ProtoMessage() {}
 
 func (x *DeviceSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[4]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -556,7 +664,7 @@ func (x *DeviceSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeviceSummary.ProtoReflect.Descriptor instead.
 func (*DeviceSummary) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{4}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *DeviceSummary) GetNode() string {
@@ -643,6 +751,13 @@ func (x *DeviceSummary) GetUnread() []*UnreadSection {
 	return nil
 }
 
+func (x *DeviceSummary) GetRecord() *DeviceRecord {
+	if x != nil {
+		return x.Record
+	}
+	return nil
+}
+
 // LatestReadings are from the newest sample. Ratios run from 0 to 1.
 type LatestReadings struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -662,7 +777,7 @@ type LatestReadings struct {
 
 func (x *LatestReadings) Reset() {
 	*x = LatestReadings{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[5]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -674,7 +789,7 @@ func (x *LatestReadings) String() string {
 func (*LatestReadings) ProtoMessage() {}
 
 func (x *LatestReadings) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[5]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -687,7 +802,7 @@ func (x *LatestReadings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LatestReadings.ProtoReflect.Descriptor instead.
 func (*LatestReadings) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{5}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *LatestReadings) GetTime() int64 {
@@ -751,7 +866,7 @@ type DiskReading struct {
 
 func (x *DiskReading) Reset() {
 	*x = DiskReading{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[6]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -763,7 +878,7 @@ func (x *DiskReading) String() string {
 func (*DiskReading) ProtoMessage() {}
 
 func (x *DiskReading) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[6]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -776,7 +891,7 @@ func (x *DiskReading) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskReading.ProtoReflect.Descriptor instead.
 func (*DiskReading) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{6}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *DiskReading) GetMount() string {
@@ -820,7 +935,7 @@ type SearchCount struct {
 
 func (x *SearchCount) Reset() {
 	*x = SearchCount{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[7]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -832,7 +947,7 @@ func (x *SearchCount) String() string {
 func (*SearchCount) ProtoMessage() {}
 
 func (x *SearchCount) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[7]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -845,7 +960,7 @@ func (x *SearchCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchCount.ProtoReflect.Descriptor instead.
 func (*SearchCount) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{7}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *SearchCount) GetValue() string {
@@ -877,7 +992,7 @@ type SearchFieldsRequest struct {
 
 func (x *SearchFieldsRequest) Reset() {
 	*x = SearchFieldsRequest{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[8]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -889,7 +1004,7 @@ func (x *SearchFieldsRequest) String() string {
 func (*SearchFieldsRequest) ProtoMessage() {}
 
 func (x *SearchFieldsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[8]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -902,7 +1017,7 @@ func (x *SearchFieldsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchFieldsRequest.ProtoReflect.Descriptor instead.
 func (*SearchFieldsRequest) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{8}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{9}
 }
 
 type SearchFieldsResponse struct {
@@ -914,7 +1029,7 @@ type SearchFieldsResponse struct {
 
 func (x *SearchFieldsResponse) Reset() {
 	*x = SearchFieldsResponse{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[9]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -926,7 +1041,7 @@ func (x *SearchFieldsResponse) String() string {
 func (*SearchFieldsResponse) ProtoMessage() {}
 
 func (x *SearchFieldsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[9]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -939,7 +1054,7 @@ func (x *SearchFieldsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchFieldsResponse.ProtoReflect.Descriptor instead.
 func (*SearchFieldsResponse) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{9}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *SearchFieldsResponse) GetFields() []*SearchField {
@@ -966,7 +1081,7 @@ type SearchField struct {
 
 func (x *SearchField) Reset() {
 	*x = SearchField{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[10]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -978,7 +1093,7 @@ func (x *SearchField) String() string {
 func (*SearchField) ProtoMessage() {}
 
 func (x *SearchField) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[10]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -991,7 +1106,7 @@ func (x *SearchField) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchField.ProtoReflect.Descriptor instead.
 func (*SearchField) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{10}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *SearchField) GetPath() string {
@@ -1034,7 +1149,7 @@ type DescribeRequest struct {
 
 func (x *DescribeRequest) Reset() {
 	*x = DescribeRequest{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[11]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1046,7 +1161,7 @@ func (x *DescribeRequest) String() string {
 func (*DescribeRequest) ProtoMessage() {}
 
 func (x *DescribeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[11]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1059,7 +1174,7 @@ func (x *DescribeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeRequest.ProtoReflect.Descriptor instead.
 func (*DescribeRequest) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{11}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *DescribeRequest) GetDevice() string {
@@ -1089,7 +1204,7 @@ type DescribeResponse struct {
 
 func (x *DescribeResponse) Reset() {
 	*x = DescribeResponse{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[12]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1101,7 +1216,7 @@ func (x *DescribeResponse) String() string {
 func (*DescribeResponse) ProtoMessage() {}
 
 func (x *DescribeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[12]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1114,7 +1229,7 @@ func (x *DescribeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeResponse.ProtoReflect.Descriptor instead.
 func (*DescribeResponse) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{12}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *DescribeResponse) GetHit() *SearchHit {
@@ -1144,14 +1259,17 @@ type EventsRequest struct {
 	Nodes []string `protobuf:"bytes,1,rep,name=nodes,proto3" json:"nodes,omitempty"`
 	Since int64    `protobuf:"varint,2,opt,name=since,proto3" json:"since,omitempty"`
 	// 100 unless given; at most 10,000.
-	Limit         uint32 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
+	Limit uint32 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
+	// Only the events whose kind, subject, severity or summary holds each of these words,
+	// whatever their case.
+	Text          string `protobuf:"bytes,4,opt,name=text,proto3" json:"text,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *EventsRequest) Reset() {
 	*x = EventsRequest{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[13]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1163,7 +1281,7 @@ func (x *EventsRequest) String() string {
 func (*EventsRequest) ProtoMessage() {}
 
 func (x *EventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[13]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1176,7 +1294,7 @@ func (x *EventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventsRequest.ProtoReflect.Descriptor instead.
 func (*EventsRequest) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{13}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *EventsRequest) GetNodes() []string {
@@ -1200,6 +1318,13 @@ func (x *EventsRequest) GetLimit() uint32 {
 	return 0
 }
 
+func (x *EventsRequest) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
 type EventsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The newest first.
@@ -1212,7 +1337,7 @@ type EventsResponse struct {
 
 func (x *EventsResponse) Reset() {
 	*x = EventsResponse{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[14]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1224,7 +1349,7 @@ func (x *EventsResponse) String() string {
 func (*EventsResponse) ProtoMessage() {}
 
 func (x *EventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[14]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1237,7 +1362,7 @@ func (x *EventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventsResponse.ProtoReflect.Descriptor instead.
 func (*EventsResponse) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{14}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *EventsResponse) GetEvents() []*DeviceEvent {
@@ -1267,7 +1392,7 @@ type DeviceEvent struct {
 
 func (x *DeviceEvent) Reset() {
 	*x = DeviceEvent{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[15]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1279,7 +1404,7 @@ func (x *DeviceEvent) String() string {
 func (*DeviceEvent) ProtoMessage() {}
 
 func (x *DeviceEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[15]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1292,7 +1417,7 @@ func (x *DeviceEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeviceEvent.ProtoReflect.Descriptor instead.
 func (*DeviceEvent) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{15}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *DeviceEvent) GetNode() string {
@@ -1335,7 +1460,7 @@ type SavedSearch struct {
 
 func (x *SavedSearch) Reset() {
 	*x = SavedSearch{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[16]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1347,7 +1472,7 @@ func (x *SavedSearch) String() string {
 func (*SavedSearch) ProtoMessage() {}
 
 func (x *SavedSearch) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[16]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1360,7 +1485,7 @@ func (x *SavedSearch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SavedSearch.ProtoReflect.Descriptor instead.
 func (*SavedSearch) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{16}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *SavedSearch) GetName() string {
@@ -1399,7 +1524,7 @@ type SavedSearchesRequest struct {
 
 func (x *SavedSearchesRequest) Reset() {
 	*x = SavedSearchesRequest{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[17]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1411,7 +1536,7 @@ func (x *SavedSearchesRequest) String() string {
 func (*SavedSearchesRequest) ProtoMessage() {}
 
 func (x *SavedSearchesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[17]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1424,7 +1549,7 @@ func (x *SavedSearchesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SavedSearchesRequest.ProtoReflect.Descriptor instead.
 func (*SavedSearchesRequest) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{17}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{18}
 }
 
 type SavedSearchesResponse struct {
@@ -1437,7 +1562,7 @@ type SavedSearchesResponse struct {
 
 func (x *SavedSearchesResponse) Reset() {
 	*x = SavedSearchesResponse{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[18]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1449,7 +1574,7 @@ func (x *SavedSearchesResponse) String() string {
 func (*SavedSearchesResponse) ProtoMessage() {}
 
 func (x *SavedSearchesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[18]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1462,7 +1587,7 @@ func (x *SavedSearchesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SavedSearchesResponse.ProtoReflect.Descriptor instead.
 func (*SavedSearchesResponse) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{18}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *SavedSearchesResponse) GetSearches() []*SavedSearch {
@@ -1483,7 +1608,7 @@ type SaveSearchRequest struct {
 
 func (x *SaveSearchRequest) Reset() {
 	*x = SaveSearchRequest{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[19]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1495,7 +1620,7 @@ func (x *SaveSearchRequest) String() string {
 func (*SaveSearchRequest) ProtoMessage() {}
 
 func (x *SaveSearchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[19]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1508,7 +1633,7 @@ func (x *SaveSearchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSearchRequest.ProtoReflect.Descriptor instead.
 func (*SaveSearchRequest) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{19}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *SaveSearchRequest) GetName() string {
@@ -1535,7 +1660,7 @@ type RemoveSearchRequest struct {
 
 func (x *RemoveSearchRequest) Reset() {
 	*x = RemoveSearchRequest{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[20]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1547,7 +1672,7 @@ func (x *RemoveSearchRequest) String() string {
 func (*RemoveSearchRequest) ProtoMessage() {}
 
 func (x *RemoveSearchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[20]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1560,7 +1685,7 @@ func (x *RemoveSearchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSearchRequest.ProtoReflect.Descriptor instead.
 func (*RemoveSearchRequest) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{20}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *RemoveSearchRequest) GetName() string {
@@ -1590,7 +1715,7 @@ type CatalogCursor struct {
 
 func (x *CatalogCursor) Reset() {
 	*x = CatalogCursor{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[21]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1602,7 +1727,7 @@ func (x *CatalogCursor) String() string {
 func (*CatalogCursor) ProtoMessage() {}
 
 func (x *CatalogCursor) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[21]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1615,7 +1740,7 @@ func (x *CatalogCursor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogCursor.ProtoReflect.Descriptor instead.
 func (*CatalogCursor) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{21}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *CatalogCursor) GetEpoch() uint64 {
@@ -1641,7 +1766,7 @@ type SummariesRequest struct {
 
 func (x *SummariesRequest) Reset() {
 	*x = SummariesRequest{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[22]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1653,7 +1778,7 @@ func (x *SummariesRequest) String() string {
 func (*SummariesRequest) ProtoMessage() {}
 
 func (x *SummariesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[22]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1666,7 +1791,7 @@ func (x *SummariesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SummariesRequest.ProtoReflect.Descriptor instead.
 func (*SummariesRequest) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{22}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *SummariesRequest) GetAfter() *CatalogCursor {
@@ -1691,7 +1816,7 @@ type SummariesResponse struct {
 
 func (x *SummariesResponse) Reset() {
 	*x = SummariesResponse{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[23]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1703,7 +1828,7 @@ func (x *SummariesResponse) String() string {
 func (*SummariesResponse) ProtoMessage() {}
 
 func (x *SummariesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[23]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1716,7 +1841,7 @@ func (x *SummariesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SummariesResponse.ProtoReflect.Descriptor instead.
 func (*SummariesResponse) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{23}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *SummariesResponse) GetSummaries() []*DeviceSummary {
@@ -1758,7 +1883,7 @@ type InventoryRequest struct {
 
 func (x *InventoryRequest) Reset() {
 	*x = InventoryRequest{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[24]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1770,7 +1895,7 @@ func (x *InventoryRequest) String() string {
 func (*InventoryRequest) ProtoMessage() {}
 
 func (x *InventoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[24]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1783,7 +1908,7 @@ func (x *InventoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InventoryRequest.ProtoReflect.Descriptor instead.
 func (*InventoryRequest) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{24}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *InventoryRequest) GetNode() string {
@@ -1811,7 +1936,7 @@ type InventoryResponse struct {
 
 func (x *InventoryResponse) Reset() {
 	*x = InventoryResponse{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[25]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1823,7 +1948,7 @@ func (x *InventoryResponse) String() string {
 func (*InventoryResponse) ProtoMessage() {}
 
 func (x *InventoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[25]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1836,7 +1961,7 @@ func (x *InventoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InventoryResponse.ProtoReflect.Descriptor instead.
 func (*InventoryResponse) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{25}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *InventoryResponse) GetSummary() *DeviceSummary {
@@ -1864,7 +1989,7 @@ type MatchRequest struct {
 
 func (x *MatchRequest) Reset() {
 	*x = MatchRequest{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[26]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1876,7 +2001,7 @@ func (x *MatchRequest) String() string {
 func (*MatchRequest) ProtoMessage() {}
 
 func (x *MatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[26]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1889,7 +2014,7 @@ func (x *MatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MatchRequest.ProtoReflect.Descriptor instead.
 func (*MatchRequest) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{26}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *MatchRequest) GetExpression() string {
@@ -1916,7 +2041,7 @@ type MatchResponse struct {
 
 func (x *MatchResponse) Reset() {
 	*x = MatchResponse{}
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[27]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1928,7 +2053,7 @@ func (x *MatchResponse) String() string {
 func (*MatchResponse) ProtoMessage() {}
 
 func (x *MatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[27]
+	mi := &file_warren_fleet_v1_catalog_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1941,7 +2066,7 @@ func (x *MatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MatchResponse.ProtoReflect.Descriptor instead.
 func (*MatchResponse) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{27}
+	return file_warren_fleet_v1_catalog_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *MatchResponse) GetMatching() []string {
@@ -1980,7 +2105,7 @@ const file_warren_fleet_v1_catalog_proto_rawDesc = "" +
 	"\x06record\x18\x01 \x01(\v2\x1d.warren.fleet.v1.DeviceRecordR\x06record\x12H\n" +
 	"\x0finventory_state\x18\x02 \x01(\x0e2\x1f.warren.fleet.v1.InventoryStateR\x0einventoryState\x128\n" +
 	"\asummary\x18\x03 \x01(\v2\x1e.warren.fleet.v1.DeviceSummaryR\asummary\x12%\n" +
-	"\x0einventory_json\x18\x04 \x01(\tR\rinventoryJson\"\x86\x03\n" +
+	"\x0einventory_json\x18\x04 \x01(\tR\rinventoryJson\"\xc6\x03\n" +
 	"\fDeviceRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -1998,7 +2123,16 @@ const file_warren_fleet_v1_catalog_proto_rawDesc = "" +
 	"\aexpires\x18\r \x01(\x03R\aexpires\x12\x14\n" +
 	"\x05state\x18\x0e \x01(\tR\x05state\x12\x16\n" +
 	"\x06routes\x18\x0f \x03(\tR\x06routes\x12\x16\n" +
-	"\x06asleep\x18\x10 \x01(\bR\x06asleep\"\x84\x04\n" +
+	"\x06asleep\x18\x10 \x01(\bR\x06asleep\x12>\n" +
+	"\tagentless\x18\x11 \x01(\v2 .warren.fleet.v1.AgentlessRecordR\tagentless\"\xb5\x01\n" +
+	"\x0fAgentlessRecord\x12\x16\n" +
+	"\x06source\x18\x01 \x01(\tR\x06source\x12\x12\n" +
+	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x16\n" +
+	"\x06target\x18\x03 \x01(\tR\x06target\x12\x16\n" +
+	"\x06poller\x18\x04 \x01(\tR\x06poller\x12\x16\n" +
+	"\x06reason\x18\x05 \x01(\tR\x06reason\x12\x14\n" +
+	"\x05class\x18\x06 \x01(\tR\x05class\x12\x18\n" +
+	"\aactions\x18\a \x03(\tR\aactions\"\xbb\x04\n" +
 	"\rDeviceSummary\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x128\n" +
 	"\tinventory\x18\x02 \x01(\v2\x1a.warren.fleet.v1.InventoryR\tinventory\x12\x1a\n" +
@@ -2012,7 +2146,8 @@ const file_warren_fleet_v1_catalog_proto_rawDesc = "" +
 	"\x05users\x18\n" +
 	" \x03(\tR\x05users\x12*\n" +
 	"\x0evirus_findings\x18\v \x01(\rH\x02R\rvirusFindings\x88\x01\x01\x126\n" +
-	"\x06unread\x18\f \x03(\v2\x1e.warren.fleet.v1.UnreadSectionR\x06unreadB\x12\n" +
+	"\x06unread\x18\f \x03(\v2\x1e.warren.fleet.v1.UnreadSectionR\x06unread\x125\n" +
+	"\x06record\x18\r \x01(\v2\x1d.warren.fleet.v1.DeviceRecordR\x06recordB\x12\n" +
 	"\x10_services_failedB\x10\n" +
 	"\x0e_disks_failingB\x11\n" +
 	"\x0f_virus_findings\"\xe1\x02\n" +
@@ -2054,11 +2189,12 @@ const file_warren_fleet_v1_catalog_proto_rawDesc = "" +
 	"\x10DescribeResponse\x12,\n" +
 	"\x03hit\x18\x01 \x01(\v2\x1a.warren.fleet.v1.SearchHitR\x03hit\x128\n" +
 	"\tinventory\x18\x02 \x01(\v2\x1a.warren.fleet.v1.InventoryR\tinventory\x12!\n" +
-	"\fno_inventory\x18\x03 \x01(\tR\vnoInventory\"Q\n" +
+	"\fno_inventory\x18\x03 \x01(\tR\vnoInventory\"e\n" +
 	"\rEventsRequest\x12\x14\n" +
 	"\x05nodes\x18\x01 \x03(\tR\x05nodes\x12\x14\n" +
 	"\x05since\x18\x02 \x01(\x03R\x05since\x12\x14\n" +
-	"\x05limit\x18\x03 \x01(\rR\x05limit\"Z\n" +
+	"\x05limit\x18\x03 \x01(\rR\x05limit\x12\x12\n" +
+	"\x04text\x18\x04 \x01(\tR\x04text\"Z\n" +
 	"\x0eEventsResponse\x124\n" +
 	"\x06events\x18\x01 \x03(\v2\x1c.warren.fleet.v1.DeviceEventR\x06events\x12\x12\n" +
 	"\x04more\x18\x02 \x01(\bR\x04more\"{\n" +
@@ -2142,91 +2278,94 @@ func file_warren_fleet_v1_catalog_proto_rawDescGZIP() []byte {
 }
 
 var file_warren_fleet_v1_catalog_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_warren_fleet_v1_catalog_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
+var file_warren_fleet_v1_catalog_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
 var file_warren_fleet_v1_catalog_proto_goTypes = []any{
 	(InventoryState)(0),           // 0: warren.fleet.v1.InventoryState
 	(*SearchRequest)(nil),         // 1: warren.fleet.v1.SearchRequest
 	(*SearchResponse)(nil),        // 2: warren.fleet.v1.SearchResponse
 	(*SearchHit)(nil),             // 3: warren.fleet.v1.SearchHit
 	(*DeviceRecord)(nil),          // 4: warren.fleet.v1.DeviceRecord
-	(*DeviceSummary)(nil),         // 5: warren.fleet.v1.DeviceSummary
-	(*LatestReadings)(nil),        // 6: warren.fleet.v1.LatestReadings
-	(*DiskReading)(nil),           // 7: warren.fleet.v1.DiskReading
-	(*SearchCount)(nil),           // 8: warren.fleet.v1.SearchCount
-	(*SearchFieldsRequest)(nil),   // 9: warren.fleet.v1.SearchFieldsRequest
-	(*SearchFieldsResponse)(nil),  // 10: warren.fleet.v1.SearchFieldsResponse
-	(*SearchField)(nil),           // 11: warren.fleet.v1.SearchField
-	(*DescribeRequest)(nil),       // 12: warren.fleet.v1.DescribeRequest
-	(*DescribeResponse)(nil),      // 13: warren.fleet.v1.DescribeResponse
-	(*EventsRequest)(nil),         // 14: warren.fleet.v1.EventsRequest
-	(*EventsResponse)(nil),        // 15: warren.fleet.v1.EventsResponse
-	(*DeviceEvent)(nil),           // 16: warren.fleet.v1.DeviceEvent
-	(*SavedSearch)(nil),           // 17: warren.fleet.v1.SavedSearch
-	(*SavedSearchesRequest)(nil),  // 18: warren.fleet.v1.SavedSearchesRequest
-	(*SavedSearchesResponse)(nil), // 19: warren.fleet.v1.SavedSearchesResponse
-	(*SaveSearchRequest)(nil),     // 20: warren.fleet.v1.SaveSearchRequest
-	(*RemoveSearchRequest)(nil),   // 21: warren.fleet.v1.RemoveSearchRequest
-	(*CatalogCursor)(nil),         // 22: warren.fleet.v1.CatalogCursor
-	(*SummariesRequest)(nil),      // 23: warren.fleet.v1.SummariesRequest
-	(*SummariesResponse)(nil),     // 24: warren.fleet.v1.SummariesResponse
-	(*InventoryRequest)(nil),      // 25: warren.fleet.v1.InventoryRequest
-	(*InventoryResponse)(nil),     // 26: warren.fleet.v1.InventoryResponse
-	(*MatchRequest)(nil),          // 27: warren.fleet.v1.MatchRequest
-	(*MatchResponse)(nil),         // 28: warren.fleet.v1.MatchResponse
-	(*Inventory)(nil),             // 29: warren.fleet.v1.Inventory
-	(*UnreadSection)(nil),         // 30: warren.fleet.v1.UnreadSection
-	(*Event)(nil),                 // 31: warren.fleet.v1.Event
+	(*AgentlessRecord)(nil),       // 5: warren.fleet.v1.AgentlessRecord
+	(*DeviceSummary)(nil),         // 6: warren.fleet.v1.DeviceSummary
+	(*LatestReadings)(nil),        // 7: warren.fleet.v1.LatestReadings
+	(*DiskReading)(nil),           // 8: warren.fleet.v1.DiskReading
+	(*SearchCount)(nil),           // 9: warren.fleet.v1.SearchCount
+	(*SearchFieldsRequest)(nil),   // 10: warren.fleet.v1.SearchFieldsRequest
+	(*SearchFieldsResponse)(nil),  // 11: warren.fleet.v1.SearchFieldsResponse
+	(*SearchField)(nil),           // 12: warren.fleet.v1.SearchField
+	(*DescribeRequest)(nil),       // 13: warren.fleet.v1.DescribeRequest
+	(*DescribeResponse)(nil),      // 14: warren.fleet.v1.DescribeResponse
+	(*EventsRequest)(nil),         // 15: warren.fleet.v1.EventsRequest
+	(*EventsResponse)(nil),        // 16: warren.fleet.v1.EventsResponse
+	(*DeviceEvent)(nil),           // 17: warren.fleet.v1.DeviceEvent
+	(*SavedSearch)(nil),           // 18: warren.fleet.v1.SavedSearch
+	(*SavedSearchesRequest)(nil),  // 19: warren.fleet.v1.SavedSearchesRequest
+	(*SavedSearchesResponse)(nil), // 20: warren.fleet.v1.SavedSearchesResponse
+	(*SaveSearchRequest)(nil),     // 21: warren.fleet.v1.SaveSearchRequest
+	(*RemoveSearchRequest)(nil),   // 22: warren.fleet.v1.RemoveSearchRequest
+	(*CatalogCursor)(nil),         // 23: warren.fleet.v1.CatalogCursor
+	(*SummariesRequest)(nil),      // 24: warren.fleet.v1.SummariesRequest
+	(*SummariesResponse)(nil),     // 25: warren.fleet.v1.SummariesResponse
+	(*InventoryRequest)(nil),      // 26: warren.fleet.v1.InventoryRequest
+	(*InventoryResponse)(nil),     // 27: warren.fleet.v1.InventoryResponse
+	(*MatchRequest)(nil),          // 28: warren.fleet.v1.MatchRequest
+	(*MatchResponse)(nil),         // 29: warren.fleet.v1.MatchResponse
+	(*Inventory)(nil),             // 30: warren.fleet.v1.Inventory
+	(*UnreadSection)(nil),         // 31: warren.fleet.v1.UnreadSection
+	(*Event)(nil),                 // 32: warren.fleet.v1.Event
 }
 var file_warren_fleet_v1_catalog_proto_depIdxs = []int32{
 	3,  // 0: warren.fleet.v1.SearchResponse.hits:type_name -> warren.fleet.v1.SearchHit
-	8,  // 1: warren.fleet.v1.SearchResponse.counts:type_name -> warren.fleet.v1.SearchCount
+	9,  // 1: warren.fleet.v1.SearchResponse.counts:type_name -> warren.fleet.v1.SearchCount
 	4,  // 2: warren.fleet.v1.SearchHit.record:type_name -> warren.fleet.v1.DeviceRecord
 	0,  // 3: warren.fleet.v1.SearchHit.inventory_state:type_name -> warren.fleet.v1.InventoryState
-	5,  // 4: warren.fleet.v1.SearchHit.summary:type_name -> warren.fleet.v1.DeviceSummary
-	29, // 5: warren.fleet.v1.DeviceSummary.inventory:type_name -> warren.fleet.v1.Inventory
-	6,  // 6: warren.fleet.v1.DeviceSummary.readings:type_name -> warren.fleet.v1.LatestReadings
-	30, // 7: warren.fleet.v1.DeviceSummary.unread:type_name -> warren.fleet.v1.UnreadSection
-	7,  // 8: warren.fleet.v1.LatestReadings.disk:type_name -> warren.fleet.v1.DiskReading
-	7,  // 9: warren.fleet.v1.LatestReadings.fullest_disk:type_name -> warren.fleet.v1.DiskReading
-	11, // 10: warren.fleet.v1.SearchFieldsResponse.fields:type_name -> warren.fleet.v1.SearchField
-	3,  // 11: warren.fleet.v1.DescribeResponse.hit:type_name -> warren.fleet.v1.SearchHit
-	29, // 12: warren.fleet.v1.DescribeResponse.inventory:type_name -> warren.fleet.v1.Inventory
-	16, // 13: warren.fleet.v1.EventsResponse.events:type_name -> warren.fleet.v1.DeviceEvent
-	31, // 14: warren.fleet.v1.DeviceEvent.event:type_name -> warren.fleet.v1.Event
-	17, // 15: warren.fleet.v1.SavedSearchesResponse.searches:type_name -> warren.fleet.v1.SavedSearch
-	22, // 16: warren.fleet.v1.SummariesRequest.after:type_name -> warren.fleet.v1.CatalogCursor
-	5,  // 17: warren.fleet.v1.SummariesResponse.summaries:type_name -> warren.fleet.v1.DeviceSummary
-	22, // 18: warren.fleet.v1.SummariesResponse.cursor:type_name -> warren.fleet.v1.CatalogCursor
-	5,  // 19: warren.fleet.v1.InventoryResponse.summary:type_name -> warren.fleet.v1.DeviceSummary
-	29, // 20: warren.fleet.v1.InventoryResponse.inventory:type_name -> warren.fleet.v1.Inventory
-	4,  // 21: warren.fleet.v1.MatchRequest.records:type_name -> warren.fleet.v1.DeviceRecord
-	1,  // 22: warren.fleet.v1.SearchService.Search:input_type -> warren.fleet.v1.SearchRequest
-	9,  // 23: warren.fleet.v1.SearchService.Fields:input_type -> warren.fleet.v1.SearchFieldsRequest
-	12, // 24: warren.fleet.v1.SearchService.Describe:input_type -> warren.fleet.v1.DescribeRequest
-	14, // 25: warren.fleet.v1.SearchService.Events:input_type -> warren.fleet.v1.EventsRequest
-	18, // 26: warren.fleet.v1.SearchService.SavedSearches:input_type -> warren.fleet.v1.SavedSearchesRequest
-	20, // 27: warren.fleet.v1.SearchService.SaveSearch:input_type -> warren.fleet.v1.SaveSearchRequest
-	21, // 28: warren.fleet.v1.SearchService.RemoveSearch:input_type -> warren.fleet.v1.RemoveSearchRequest
-	23, // 29: warren.fleet.v1.CatalogService.Summaries:input_type -> warren.fleet.v1.SummariesRequest
-	25, // 30: warren.fleet.v1.CatalogService.Inventory:input_type -> warren.fleet.v1.InventoryRequest
-	14, // 31: warren.fleet.v1.CatalogService.Events:input_type -> warren.fleet.v1.EventsRequest
-	27, // 32: warren.fleet.v1.CatalogService.Match:input_type -> warren.fleet.v1.MatchRequest
-	2,  // 33: warren.fleet.v1.SearchService.Search:output_type -> warren.fleet.v1.SearchResponse
-	10, // 34: warren.fleet.v1.SearchService.Fields:output_type -> warren.fleet.v1.SearchFieldsResponse
-	13, // 35: warren.fleet.v1.SearchService.Describe:output_type -> warren.fleet.v1.DescribeResponse
-	15, // 36: warren.fleet.v1.SearchService.Events:output_type -> warren.fleet.v1.EventsResponse
-	19, // 37: warren.fleet.v1.SearchService.SavedSearches:output_type -> warren.fleet.v1.SavedSearchesResponse
-	17, // 38: warren.fleet.v1.SearchService.SaveSearch:output_type -> warren.fleet.v1.SavedSearch
-	17, // 39: warren.fleet.v1.SearchService.RemoveSearch:output_type -> warren.fleet.v1.SavedSearch
-	24, // 40: warren.fleet.v1.CatalogService.Summaries:output_type -> warren.fleet.v1.SummariesResponse
-	26, // 41: warren.fleet.v1.CatalogService.Inventory:output_type -> warren.fleet.v1.InventoryResponse
-	15, // 42: warren.fleet.v1.CatalogService.Events:output_type -> warren.fleet.v1.EventsResponse
-	28, // 43: warren.fleet.v1.CatalogService.Match:output_type -> warren.fleet.v1.MatchResponse
-	33, // [33:44] is the sub-list for method output_type
-	22, // [22:33] is the sub-list for method input_type
-	22, // [22:22] is the sub-list for extension type_name
-	22, // [22:22] is the sub-list for extension extendee
-	0,  // [0:22] is the sub-list for field type_name
+	6,  // 4: warren.fleet.v1.SearchHit.summary:type_name -> warren.fleet.v1.DeviceSummary
+	5,  // 5: warren.fleet.v1.DeviceRecord.agentless:type_name -> warren.fleet.v1.AgentlessRecord
+	30, // 6: warren.fleet.v1.DeviceSummary.inventory:type_name -> warren.fleet.v1.Inventory
+	7,  // 7: warren.fleet.v1.DeviceSummary.readings:type_name -> warren.fleet.v1.LatestReadings
+	31, // 8: warren.fleet.v1.DeviceSummary.unread:type_name -> warren.fleet.v1.UnreadSection
+	4,  // 9: warren.fleet.v1.DeviceSummary.record:type_name -> warren.fleet.v1.DeviceRecord
+	8,  // 10: warren.fleet.v1.LatestReadings.disk:type_name -> warren.fleet.v1.DiskReading
+	8,  // 11: warren.fleet.v1.LatestReadings.fullest_disk:type_name -> warren.fleet.v1.DiskReading
+	12, // 12: warren.fleet.v1.SearchFieldsResponse.fields:type_name -> warren.fleet.v1.SearchField
+	3,  // 13: warren.fleet.v1.DescribeResponse.hit:type_name -> warren.fleet.v1.SearchHit
+	30, // 14: warren.fleet.v1.DescribeResponse.inventory:type_name -> warren.fleet.v1.Inventory
+	17, // 15: warren.fleet.v1.EventsResponse.events:type_name -> warren.fleet.v1.DeviceEvent
+	32, // 16: warren.fleet.v1.DeviceEvent.event:type_name -> warren.fleet.v1.Event
+	18, // 17: warren.fleet.v1.SavedSearchesResponse.searches:type_name -> warren.fleet.v1.SavedSearch
+	23, // 18: warren.fleet.v1.SummariesRequest.after:type_name -> warren.fleet.v1.CatalogCursor
+	6,  // 19: warren.fleet.v1.SummariesResponse.summaries:type_name -> warren.fleet.v1.DeviceSummary
+	23, // 20: warren.fleet.v1.SummariesResponse.cursor:type_name -> warren.fleet.v1.CatalogCursor
+	6,  // 21: warren.fleet.v1.InventoryResponse.summary:type_name -> warren.fleet.v1.DeviceSummary
+	30, // 22: warren.fleet.v1.InventoryResponse.inventory:type_name -> warren.fleet.v1.Inventory
+	4,  // 23: warren.fleet.v1.MatchRequest.records:type_name -> warren.fleet.v1.DeviceRecord
+	1,  // 24: warren.fleet.v1.SearchService.Search:input_type -> warren.fleet.v1.SearchRequest
+	10, // 25: warren.fleet.v1.SearchService.Fields:input_type -> warren.fleet.v1.SearchFieldsRequest
+	13, // 26: warren.fleet.v1.SearchService.Describe:input_type -> warren.fleet.v1.DescribeRequest
+	15, // 27: warren.fleet.v1.SearchService.Events:input_type -> warren.fleet.v1.EventsRequest
+	19, // 28: warren.fleet.v1.SearchService.SavedSearches:input_type -> warren.fleet.v1.SavedSearchesRequest
+	21, // 29: warren.fleet.v1.SearchService.SaveSearch:input_type -> warren.fleet.v1.SaveSearchRequest
+	22, // 30: warren.fleet.v1.SearchService.RemoveSearch:input_type -> warren.fleet.v1.RemoveSearchRequest
+	24, // 31: warren.fleet.v1.CatalogService.Summaries:input_type -> warren.fleet.v1.SummariesRequest
+	26, // 32: warren.fleet.v1.CatalogService.Inventory:input_type -> warren.fleet.v1.InventoryRequest
+	15, // 33: warren.fleet.v1.CatalogService.Events:input_type -> warren.fleet.v1.EventsRequest
+	28, // 34: warren.fleet.v1.CatalogService.Match:input_type -> warren.fleet.v1.MatchRequest
+	2,  // 35: warren.fleet.v1.SearchService.Search:output_type -> warren.fleet.v1.SearchResponse
+	11, // 36: warren.fleet.v1.SearchService.Fields:output_type -> warren.fleet.v1.SearchFieldsResponse
+	14, // 37: warren.fleet.v1.SearchService.Describe:output_type -> warren.fleet.v1.DescribeResponse
+	16, // 38: warren.fleet.v1.SearchService.Events:output_type -> warren.fleet.v1.EventsResponse
+	20, // 39: warren.fleet.v1.SearchService.SavedSearches:output_type -> warren.fleet.v1.SavedSearchesResponse
+	18, // 40: warren.fleet.v1.SearchService.SaveSearch:output_type -> warren.fleet.v1.SavedSearch
+	18, // 41: warren.fleet.v1.SearchService.RemoveSearch:output_type -> warren.fleet.v1.SavedSearch
+	25, // 42: warren.fleet.v1.CatalogService.Summaries:output_type -> warren.fleet.v1.SummariesResponse
+	27, // 43: warren.fleet.v1.CatalogService.Inventory:output_type -> warren.fleet.v1.InventoryResponse
+	16, // 44: warren.fleet.v1.CatalogService.Events:output_type -> warren.fleet.v1.EventsResponse
+	29, // 45: warren.fleet.v1.CatalogService.Match:output_type -> warren.fleet.v1.MatchResponse
+	35, // [35:46] is the sub-list for method output_type
+	24, // [24:35] is the sub-list for method input_type
+	24, // [24:24] is the sub-list for extension type_name
+	24, // [24:24] is the sub-list for extension extendee
+	0,  // [0:24] is the sub-list for field type_name
 }
 
 func init() { file_warren_fleet_v1_catalog_proto_init() }
@@ -2235,15 +2374,15 @@ func file_warren_fleet_v1_catalog_proto_init() {
 		return
 	}
 	file_warren_fleet_v1_inventory_proto_init()
-	file_warren_fleet_v1_catalog_proto_msgTypes[4].OneofWrappers = []any{}
 	file_warren_fleet_v1_catalog_proto_msgTypes[5].OneofWrappers = []any{}
+	file_warren_fleet_v1_catalog_proto_msgTypes[6].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_fleet_v1_catalog_proto_rawDesc), len(file_warren_fleet_v1_catalog_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   28,
+			NumMessages:   29,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

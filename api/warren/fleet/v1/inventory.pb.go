@@ -124,7 +124,11 @@ type Inventory struct {
 	PasswordRules   *PasswordRules   `protobuf:"bytes,25,opt,name=password_rules,json=passwordRules,proto3" json:"password_rules,omitempty"`
 	ScreenLockRules *ScreenLockRules `protobuf:"bytes,26,opt,name=screen_lock_rules,json=screenLockRules,proto3" json:"screen_lock_rules,omitempty"`
 	// Windows only: the last day's errors, then its warnings, each newest first; at most 25.
-	EventLog      []*LoggedEvent `protobuf:"bytes,27,rep,name=event_log,json=eventLog,proto3" json:"event_log,omitempty"`
+	EventLog []*LoggedEvent `protobuf:"bytes,27,rep,name=event_log,json=eventLog,proto3" json:"event_log,omitempty"`
+	// Of a device without an agent: "switch", "printer", "ups", "storage", "server", "vm",
+	// "sensor", "service" or "other".
+	Class         string     `protobuf:"bytes,28,opt,name=class,proto3" json:"class,omitempty"`
+	Equipment     *Equipment `protobuf:"bytes,29,opt,name=equipment,proto3" json:"equipment,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -348,6 +352,482 @@ func (x *Inventory) GetEventLog() []*LoggedEvent {
 	return nil
 }
 
+func (x *Inventory) GetClass() string {
+	if x != nil {
+		return x.Class
+	}
+	return ""
+}
+
+func (x *Inventory) GetEquipment() *Equipment {
+	if x != nil {
+		return x.Equipment
+	}
+	return nil
+}
+
+// Equipment is what only a device without an agent has. Whatever changes with each poll is
+// a series instead.
+type Equipment struct {
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Description string                 `protobuf:"bytes,1,opt,name=description,proto3" json:"description,omitempty"`
+	Location    string                 `protobuf:"bytes,2,opt,name=location,proto3" json:"location,omitempty"`
+	Contact     string                 `protobuf:"bytes,3,opt,name=contact,proto3" json:"contact,omitempty"`
+	// The SNMP profiles that fit it.
+	Profiles []string `protobuf:"bytes,4,rep,name=profiles,proto3" json:"profiles,omitempty"`
+	// What other devices call it in LLDP.
+	ChassisId  string       `protobuf:"bytes,5,opt,name=chassis_id,json=chassisId,proto3" json:"chassis_id,omitempty"`
+	Ports      []*Port      `protobuf:"bytes,6,rep,name=ports,proto3" json:"ports,omitempty"`
+	Neighbours []*Neighbour `protobuf:"bytes,7,rep,name=neighbours,proto3" json:"neighbours,omitempty"`
+	Supplies   []*Supply    `protobuf:"bytes,8,rep,name=supplies,proto3" json:"supplies,omitempty"`
+	Components []*Component `protobuf:"bytes,9,rep,name=components,proto3" json:"components,omitempty"`
+	// What it complains of, in English: "paper jam".
+	Faults []string `protobuf:"bytes,10,rep,name=faults,proto3" json:"faults,omitempty"`
+	// Of a server: "on", "off", or empty where unknown.
+	Power         string `protobuf:"bytes,11,opt,name=power,proto3" json:"power,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Equipment) Reset() {
+	*x = Equipment{}
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Equipment) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Equipment) ProtoMessage() {}
+
+func (x *Equipment) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Equipment.ProtoReflect.Descriptor instead.
+func (*Equipment) Descriptor() ([]byte, []int) {
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Equipment) GetDescription() string {
+	if x != nil {
+		return x.Description
+	}
+	return ""
+}
+
+func (x *Equipment) GetLocation() string {
+	if x != nil {
+		return x.Location
+	}
+	return ""
+}
+
+func (x *Equipment) GetContact() string {
+	if x != nil {
+		return x.Contact
+	}
+	return ""
+}
+
+func (x *Equipment) GetProfiles() []string {
+	if x != nil {
+		return x.Profiles
+	}
+	return nil
+}
+
+func (x *Equipment) GetChassisId() string {
+	if x != nil {
+		return x.ChassisId
+	}
+	return ""
+}
+
+func (x *Equipment) GetPorts() []*Port {
+	if x != nil {
+		return x.Ports
+	}
+	return nil
+}
+
+func (x *Equipment) GetNeighbours() []*Neighbour {
+	if x != nil {
+		return x.Neighbours
+	}
+	return nil
+}
+
+func (x *Equipment) GetSupplies() []*Supply {
+	if x != nil {
+		return x.Supplies
+	}
+	return nil
+}
+
+func (x *Equipment) GetComponents() []*Component {
+	if x != nil {
+		return x.Components
+	}
+	return nil
+}
+
+func (x *Equipment) GetFaults() []string {
+	if x != nil {
+		return x.Faults
+	}
+	return nil
+}
+
+func (x *Equipment) GetPower() string {
+	if x != nil {
+		return x.Power
+	}
+	return ""
+}
+
+type Port struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The label "interface" of its series.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// What an admin has written on it.
+	Description string `protobuf:"bytes,2,opt,name=description,proto3" json:"description,omitempty"`
+	Mac         string `protobuf:"bytes,3,opt,name=mac,proto3" json:"mac,omitempty"`
+	// Bits a second; 0 where unknown.
+	Speed uint64 `protobuf:"varint,4,opt,name=speed,proto3" json:"speed,omitempty"`
+	// "up", "down", "disabled" or "unknown".
+	State string `protobuf:"bytes,5,opt,name=state,proto3" json:"state,omitempty"`
+	// It is a socket, and not a VLAN, tunnel or the like.
+	Physical bool `protobuf:"varint,6,opt,name=physical,proto3" json:"physical,omitempty"`
+	// It leads to another switch, a router or an access point.
+	Uplink bool `protobuf:"varint,7,opt,name=uplink,proto3" json:"uplink,omitempty"`
+	// The MAC addresses that a switch has learnt on it, unless it is an uplink.
+	Learnt        []string `protobuf:"bytes,8,rep,name=learnt,proto3" json:"learnt,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Port) Reset() {
+	*x = Port{}
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Port) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Port) ProtoMessage() {}
+
+func (x *Port) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Port.ProtoReflect.Descriptor instead.
+func (*Port) Descriptor() ([]byte, []int) {
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Port) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Port) GetDescription() string {
+	if x != nil {
+		return x.Description
+	}
+	return ""
+}
+
+func (x *Port) GetMac() string {
+	if x != nil {
+		return x.Mac
+	}
+	return ""
+}
+
+func (x *Port) GetSpeed() uint64 {
+	if x != nil {
+		return x.Speed
+	}
+	return 0
+}
+
+func (x *Port) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *Port) GetPhysical() bool {
+	if x != nil {
+		return x.Physical
+	}
+	return false
+}
+
+func (x *Port) GetUplink() bool {
+	if x != nil {
+		return x.Uplink
+	}
+	return false
+}
+
+func (x *Port) GetLearnt() []string {
+	if x != nil {
+		return x.Learnt
+	}
+	return nil
+}
+
+// Neighbour is what LLDP has heard on a port.
+type Neighbour struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name of the Port.
+	Port string `protobuf:"bytes,1,opt,name=port,proto3" json:"port,omitempty"`
+	// A MAC address is written "00:11:22:aa:bb:cc".
+	ChassisId  string `protobuf:"bytes,2,opt,name=chassis_id,json=chassisId,proto3" json:"chassis_id,omitempty"`
+	Name       string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	RemotePort string `protobuf:"bytes,4,opt,name=remote_port,json=remotePort,proto3" json:"remote_port,omitempty"`
+	// Its management address.
+	Address       string `protobuf:"bytes,5,opt,name=address,proto3" json:"address,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Neighbour) Reset() {
+	*x = Neighbour{}
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Neighbour) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Neighbour) ProtoMessage() {}
+
+func (x *Neighbour) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Neighbour.ProtoReflect.Descriptor instead.
+func (*Neighbour) Descriptor() ([]byte, []int) {
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Neighbour) GetPort() string {
+	if x != nil {
+		return x.Port
+	}
+	return ""
+}
+
+func (x *Neighbour) GetChassisId() string {
+	if x != nil {
+		return x.ChassisId
+	}
+	return ""
+}
+
+func (x *Neighbour) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Neighbour) GetRemotePort() string {
+	if x != nil {
+		return x.RemotePort
+	}
+	return ""
+}
+
+func (x *Neighbour) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+// Supply is a printer's toner, drum or waste box.
+type Supply struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The label "supply" of its series.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// "black", "cyan"; empty where unknown.
+	Colour string `protobuf:"bytes,2,opt,name=colour,proto3" json:"colour,omitempty"`
+	// From 0 to 1. Absent where the printer gives no percentage.
+	Remaining *float64 `protobuf:"fixed64,3,opt,name=remaining,proto3,oneof" json:"remaining,omitempty"`
+	// "ok", "low", "empty" or "unknown".
+	State         string `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Supply) Reset() {
+	*x = Supply{}
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Supply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Supply) ProtoMessage() {}
+
+func (x *Supply) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Supply.ProtoReflect.Descriptor instead.
+func (*Supply) Descriptor() ([]byte, []int) {
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *Supply) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Supply) GetColour() string {
+	if x != nil {
+		return x.Colour
+	}
+	return ""
+}
+
+func (x *Supply) GetRemaining() float64 {
+	if x != nil && x.Remaining != nil {
+		return *x.Remaining
+	}
+	return 0
+}
+
+func (x *Supply) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+// Component is a part that can fail.
+type Component struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// "fan", "power supply", "battery", "temperature", "memory", "processor", "system".
+	Kind string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	// The label "component" of its series.
+	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	// "ok", "warning", "failed" or "unknown".
+	Health        string `protobuf:"bytes,3,opt,name=health,proto3" json:"health,omitempty"`
+	Detail        string `protobuf:"bytes,4,opt,name=detail,proto3" json:"detail,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Component) Reset() {
+	*x = Component{}
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Component) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Component) ProtoMessage() {}
+
+func (x *Component) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Component.ProtoReflect.Descriptor instead.
+func (*Component) Descriptor() ([]byte, []int) {
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Component) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *Component) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Component) GetHealth() string {
+	if x != nil {
+		return x.Health
+	}
+	return ""
+}
+
+func (x *Component) GetDetail() string {
+	if x != nil {
+		return x.Detail
+	}
+	return ""
+}
+
 // UnreadSection says why a section is missing, incomplete or out of date.
 type UnreadSection struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -367,7 +847,7 @@ type UnreadSection struct {
 
 func (x *UnreadSection) Reset() {
 	*x = UnreadSection{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[1]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -379,7 +859,7 @@ func (x *UnreadSection) String() string {
 func (*UnreadSection) ProtoMessage() {}
 
 func (x *UnreadSection) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[1]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -392,7 +872,7 @@ func (x *UnreadSection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnreadSection.ProtoReflect.Descriptor instead.
 func (*UnreadSection) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{1}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *UnreadSection) GetSection() string {
@@ -433,7 +913,7 @@ type OperatingSystem struct {
 
 func (x *OperatingSystem) Reset() {
 	*x = OperatingSystem{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[2]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -445,7 +925,7 @@ func (x *OperatingSystem) String() string {
 func (*OperatingSystem) ProtoMessage() {}
 
 func (x *OperatingSystem) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[2]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -458,7 +938,7 @@ func (x *OperatingSystem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatingSystem.ProtoReflect.Descriptor instead.
 func (*OperatingSystem) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{2}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *OperatingSystem) GetName() string {
@@ -514,7 +994,7 @@ type Hardware struct {
 
 func (x *Hardware) Reset() {
 	*x = Hardware{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[3]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -526,7 +1006,7 @@ func (x *Hardware) String() string {
 func (*Hardware) ProtoMessage() {}
 
 func (x *Hardware) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[3]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -539,7 +1019,7 @@ func (x *Hardware) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hardware.ProtoReflect.Descriptor instead.
 func (*Hardware) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{3}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Hardware) GetVendor() string {
@@ -621,7 +1101,7 @@ type MemoryModule struct {
 
 func (x *MemoryModule) Reset() {
 	*x = MemoryModule{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[4]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -633,7 +1113,7 @@ func (x *MemoryModule) String() string {
 func (*MemoryModule) ProtoMessage() {}
 
 func (x *MemoryModule) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[4]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -646,7 +1126,7 @@ func (x *MemoryModule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemoryModule.ProtoReflect.Descriptor instead.
 func (*MemoryModule) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{4}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *MemoryModule) GetSlot() string {
@@ -709,7 +1189,7 @@ type Disk struct {
 
 func (x *Disk) Reset() {
 	*x = Disk{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[5]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -721,7 +1201,7 @@ func (x *Disk) String() string {
 func (*Disk) ProtoMessage() {}
 
 func (x *Disk) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[5]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -734,7 +1214,7 @@ func (x *Disk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Disk.ProtoReflect.Descriptor instead.
 func (*Disk) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{5}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Disk) GetName() string {
@@ -801,7 +1281,7 @@ type Filesystem struct {
 
 func (x *Filesystem) Reset() {
 	*x = Filesystem{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[6]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -813,7 +1293,7 @@ func (x *Filesystem) String() string {
 func (*Filesystem) ProtoMessage() {}
 
 func (x *Filesystem) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[6]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -826,7 +1306,7 @@ func (x *Filesystem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Filesystem.ProtoReflect.Descriptor instead.
 func (*Filesystem) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{6}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Filesystem) GetMount() string {
@@ -877,7 +1357,7 @@ type NetworkInterface struct {
 
 func (x *NetworkInterface) Reset() {
 	*x = NetworkInterface{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[7]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -889,7 +1369,7 @@ func (x *NetworkInterface) String() string {
 func (*NetworkInterface) ProtoMessage() {}
 
 func (x *NetworkInterface) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[7]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -902,7 +1382,7 @@ func (x *NetworkInterface) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkInterface.ProtoReflect.Descriptor instead.
 func (*NetworkInterface) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{7}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *NetworkInterface) GetName() string {
@@ -944,7 +1424,7 @@ type PackageList struct {
 
 func (x *PackageList) Reset() {
 	*x = PackageList{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[8]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -956,7 +1436,7 @@ func (x *PackageList) String() string {
 func (*PackageList) ProtoMessage() {}
 
 func (x *PackageList) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[8]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -969,7 +1449,7 @@ func (x *PackageList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PackageList.ProtoReflect.Descriptor instead.
 func (*PackageList) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{8}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *PackageList) GetPackages() []*InstalledPackage {
@@ -991,7 +1471,7 @@ type InstalledPackage struct {
 
 func (x *InstalledPackage) Reset() {
 	*x = InstalledPackage{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[9]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1003,7 +1483,7 @@ func (x *InstalledPackage) String() string {
 func (*InstalledPackage) ProtoMessage() {}
 
 func (x *InstalledPackage) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[9]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1016,7 +1496,7 @@ func (x *InstalledPackage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstalledPackage.ProtoReflect.Descriptor instead.
 func (*InstalledPackage) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{9}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *InstalledPackage) GetName() string {
@@ -1060,7 +1540,7 @@ type Updates struct {
 
 func (x *Updates) Reset() {
 	*x = Updates{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[10]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1072,7 +1552,7 @@ func (x *Updates) String() string {
 func (*Updates) ProtoMessage() {}
 
 func (x *Updates) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[10]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1085,7 +1565,7 @@ func (x *Updates) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Updates.ProtoReflect.Descriptor instead.
 func (*Updates) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{10}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Updates) GetPending() uint32 {
@@ -1165,7 +1645,7 @@ type PendingUpdate struct {
 
 func (x *PendingUpdate) Reset() {
 	*x = PendingUpdate{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[11]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1177,7 +1657,7 @@ func (x *PendingUpdate) String() string {
 func (*PendingUpdate) ProtoMessage() {}
 
 func (x *PendingUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[11]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1190,7 +1670,7 @@ func (x *PendingUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PendingUpdate.ProtoReflect.Descriptor instead.
 func (*PendingUpdate) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{11}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *PendingUpdate) GetName() string {
@@ -1241,7 +1721,7 @@ type SystemService struct {
 
 func (x *SystemService) Reset() {
 	*x = SystemService{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[12]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1253,7 +1733,7 @@ func (x *SystemService) String() string {
 func (*SystemService) ProtoMessage() {}
 
 func (x *SystemService) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[12]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1266,7 +1746,7 @@ func (x *SystemService) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SystemService.ProtoReflect.Descriptor instead.
 func (*SystemService) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{12}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *SystemService) GetName() string {
@@ -1299,7 +1779,7 @@ type Listener struct {
 
 func (x *Listener) Reset() {
 	*x = Listener{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[13]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1311,7 +1791,7 @@ func (x *Listener) String() string {
 func (*Listener) ProtoMessage() {}
 
 func (x *Listener) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[13]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1324,7 +1804,7 @@ func (x *Listener) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Listener.ProtoReflect.Descriptor instead.
 func (*Listener) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{13}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Listener) GetProtocol() string {
@@ -1374,7 +1854,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[14]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1386,7 +1866,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[14]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1399,7 +1879,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{14}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Account) GetName() string {
@@ -1443,7 +1923,7 @@ type Login struct {
 
 func (x *Login) Reset() {
 	*x = Login{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[15]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1455,7 +1935,7 @@ func (x *Login) String() string {
 func (*Login) ProtoMessage() {}
 
 func (x *Login) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[15]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1468,7 +1948,7 @@ func (x *Login) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Login.ProtoReflect.Descriptor instead.
 func (*Login) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{15}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Login) GetUser() string {
@@ -1517,7 +1997,7 @@ type Firewall struct {
 
 func (x *Firewall) Reset() {
 	*x = Firewall{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[16]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1529,7 +2009,7 @@ func (x *Firewall) String() string {
 func (*Firewall) ProtoMessage() {}
 
 func (x *Firewall) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[16]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1542,7 +2022,7 @@ func (x *Firewall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Firewall.ProtoReflect.Descriptor instead.
 func (*Firewall) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{16}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Firewall) GetName() string {
@@ -1592,7 +2072,7 @@ type PasswordRules struct {
 
 func (x *PasswordRules) Reset() {
 	*x = PasswordRules{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[17]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1604,7 +2084,7 @@ func (x *PasswordRules) String() string {
 func (*PasswordRules) ProtoMessage() {}
 
 func (x *PasswordRules) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[17]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1617,7 +2097,7 @@ func (x *PasswordRules) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PasswordRules.ProtoReflect.Descriptor instead.
 func (*PasswordRules) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{17}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *PasswordRules) GetMinLength() uint32 {
@@ -1649,7 +2129,7 @@ type ScreenLockRules struct {
 
 func (x *ScreenLockRules) Reset() {
 	*x = ScreenLockRules{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[18]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1661,7 +2141,7 @@ func (x *ScreenLockRules) String() string {
 func (*ScreenLockRules) ProtoMessage() {}
 
 func (x *ScreenLockRules) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[18]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1674,7 +2154,7 @@ func (x *ScreenLockRules) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScreenLockRules.ProtoReflect.Descriptor instead.
 func (*ScreenLockRules) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{18}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ScreenLockRules) GetDesktop() string {
@@ -1717,7 +2197,7 @@ type Antivirus struct {
 
 func (x *Antivirus) Reset() {
 	*x = Antivirus{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[19]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1729,7 +2209,7 @@ func (x *Antivirus) String() string {
 func (*Antivirus) ProtoMessage() {}
 
 func (x *Antivirus) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[19]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1742,7 +2222,7 @@ func (x *Antivirus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Antivirus.ProtoReflect.Descriptor instead.
 func (*Antivirus) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{19}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Antivirus) GetName() string {
@@ -1809,7 +2289,7 @@ type LoggedEvent struct {
 
 func (x *LoggedEvent) Reset() {
 	*x = LoggedEvent{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[20]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1821,7 +2301,7 @@ func (x *LoggedEvent) String() string {
 func (*LoggedEvent) ProtoMessage() {}
 
 func (x *LoggedEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[20]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1834,7 +2314,7 @@ func (x *LoggedEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoggedEvent.ProtoReflect.Descriptor instead.
 func (*LoggedEvent) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{20}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *LoggedEvent) GetTime() int64 {
@@ -1898,7 +2378,7 @@ type VirusFinding struct {
 
 func (x *VirusFinding) Reset() {
 	*x = VirusFinding{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[21]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1910,7 +2390,7 @@ func (x *VirusFinding) String() string {
 func (*VirusFinding) ProtoMessage() {}
 
 func (x *VirusFinding) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[21]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1923,7 +2403,7 @@ func (x *VirusFinding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VirusFinding.ProtoReflect.Descriptor instead.
 func (*VirusFinding) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{21}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *VirusFinding) GetPath() string {
@@ -1958,7 +2438,7 @@ type WatchedCertificate struct {
 
 func (x *WatchedCertificate) Reset() {
 	*x = WatchedCertificate{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[22]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1970,7 +2450,7 @@ func (x *WatchedCertificate) String() string {
 func (*WatchedCertificate) ProtoMessage() {}
 
 func (x *WatchedCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[22]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1983,7 +2463,7 @@ func (x *WatchedCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchedCertificate.ProtoReflect.Descriptor instead.
 func (*WatchedCertificate) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{22}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *WatchedCertificate) GetPath() string {
@@ -2018,7 +2498,7 @@ type WatchedBackup struct {
 
 func (x *WatchedBackup) Reset() {
 	*x = WatchedBackup{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[23]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2030,7 +2510,7 @@ func (x *WatchedBackup) String() string {
 func (*WatchedBackup) ProtoMessage() {}
 
 func (x *WatchedBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[23]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2043,7 +2523,7 @@ func (x *WatchedBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchedBackup.ProtoReflect.Descriptor instead.
 func (*WatchedBackup) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{23}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *WatchedBackup) GetPath() string {
@@ -2073,14 +2553,17 @@ type Event struct {
 	Before  string `protobuf:"bytes,3,opt,name=before,proto3" json:"before,omitempty"`
 	After   string `protobuf:"bytes,4,opt,name=after,proto3" json:"after,omitempty"`
 	// In English: "admin user eve appeared", "nginx 1.22 -> 1.24".
-	Summary       string `protobuf:"bytes,5,opt,name=summary,proto3" json:"summary,omitempty"`
+	Summary string `protobuf:"bytes,5,opt,name=summary,proto3" json:"summary,omitempty"`
+	// Of the kinds "syslog", "trap" and "log" (a server's event log), which come from devices
+	// without an agent: "critical", "error", "warning" or "info".
+	Severity      string `protobuf:"bytes,6,opt,name=severity,proto3" json:"severity,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[24]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2092,7 +2575,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[24]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2105,7 +2588,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{24}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Event) GetKind() string {
@@ -2143,6 +2626,13 @@ func (x *Event) GetSummary() string {
 	return ""
 }
 
+func (x *Event) GetSeverity() string {
+	if x != nil {
+		return x.Severity
+	}
+	return ""
+}
+
 type GetSharingRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -2151,7 +2641,7 @@ type GetSharingRequest struct {
 
 func (x *GetSharingRequest) Reset() {
 	*x = GetSharingRequest{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[25]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2163,7 +2653,7 @@ func (x *GetSharingRequest) String() string {
 func (*GetSharingRequest) ProtoMessage() {}
 
 func (x *GetSharingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[25]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2176,7 +2666,7 @@ func (x *GetSharingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSharingRequest.ProtoReflect.Descriptor instead.
 func (*GetSharingRequest) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{25}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{30}
 }
 
 type SetSharingRequest struct {
@@ -2188,7 +2678,7 @@ type SetSharingRequest struct {
 
 func (x *SetSharingRequest) Reset() {
 	*x = SetSharingRequest{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[26]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2200,7 +2690,7 @@ func (x *SetSharingRequest) String() string {
 func (*SetSharingRequest) ProtoMessage() {}
 
 func (x *SetSharingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[26]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2213,7 +2703,7 @@ func (x *SetSharingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSharingRequest.ProtoReflect.Descriptor instead.
 func (*SetSharingRequest) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{26}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *SetSharingRequest) GetOn() bool {
@@ -2239,7 +2729,7 @@ type SharingStatus struct {
 
 func (x *SharingStatus) Reset() {
 	*x = SharingStatus{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[27]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2251,7 +2741,7 @@ func (x *SharingStatus) String() string {
 func (*SharingStatus) ProtoMessage() {}
 
 func (x *SharingStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[27]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2264,7 +2754,7 @@ func (x *SharingStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SharingStatus.ProtoReflect.Descriptor instead.
 func (*SharingStatus) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{27}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *SharingStatus) GetSharing() Sharing {
@@ -2306,7 +2796,7 @@ type SentInventory struct {
 
 func (x *SentInventory) Reset() {
 	*x = SentInventory{}
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[28]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2318,7 +2808,7 @@ func (x *SentInventory) String() string {
 func (*SentInventory) ProtoMessage() {}
 
 func (x *SentInventory) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[28]
+	mi := &file_warren_fleet_v1_inventory_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2331,7 +2821,7 @@ func (x *SentInventory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SentInventory.ProtoReflect.Descriptor instead.
 func (*SentInventory) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{28}
+	return file_warren_fleet_v1_inventory_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *SentInventory) GetTime() int64 {
@@ -2352,7 +2842,7 @@ var File_warren_fleet_v1_inventory_proto protoreflect.FileDescriptor
 
 const file_warren_fleet_v1_inventory_proto_rawDesc = "" +
 	"\n" +
-	"\x1fwarren/fleet/v1/inventory.proto\x12\x0fwarren.fleet.v1\"\xdb\v\n" +
+	"\x1fwarren/fleet/v1/inventory.proto\x12\x0fwarren.fleet.v1\"\xab\f\n" +
 	"\tInventory\x122\n" +
 	"\asharing\x18\x01 \x01(\x0e2\x18.warren.fleet.v1.SharingR\asharing\x12#\n" +
 	"\ragent_version\x18\x02 \x01(\tR\fagentVersion\x120\n" +
@@ -2384,10 +2874,59 @@ const file_warren_fleet_v1_inventory_proto_rawDesc = "" +
 	"\x06unread\x18\x18 \x03(\v2\x1e.warren.fleet.v1.UnreadSectionR\x06unread\x12E\n" +
 	"\x0epassword_rules\x18\x19 \x01(\v2\x1e.warren.fleet.v1.PasswordRulesR\rpasswordRules\x12L\n" +
 	"\x11screen_lock_rules\x18\x1a \x01(\v2 .warren.fleet.v1.ScreenLockRulesR\x0fscreenLockRules\x129\n" +
-	"\tevent_log\x18\x1b \x03(\v2\x1c.warren.fleet.v1.LoggedEventR\beventLogB\x11\n" +
+	"\tevent_log\x18\x1b \x03(\v2\x1c.warren.fleet.v1.LoggedEventR\beventLog\x12\x14\n" +
+	"\x05class\x18\x1c \x01(\tR\x05class\x128\n" +
+	"\tequipment\x18\x1d \x01(\v2\x1a.warren.fleet.v1.EquipmentR\tequipmentB\x11\n" +
 	"\x0f_disk_encryptedB\x0e\n" +
 	"\f_screen_lockB\x12\n" +
-	"\x10_reboot_required\"W\n" +
+	"\x10_reboot_required\"\xa6\x03\n" +
+	"\tEquipment\x12 \n" +
+	"\vdescription\x18\x01 \x01(\tR\vdescription\x12\x1a\n" +
+	"\blocation\x18\x02 \x01(\tR\blocation\x12\x18\n" +
+	"\acontact\x18\x03 \x01(\tR\acontact\x12\x1a\n" +
+	"\bprofiles\x18\x04 \x03(\tR\bprofiles\x12\x1d\n" +
+	"\n" +
+	"chassis_id\x18\x05 \x01(\tR\tchassisId\x12+\n" +
+	"\x05ports\x18\x06 \x03(\v2\x15.warren.fleet.v1.PortR\x05ports\x12:\n" +
+	"\n" +
+	"neighbours\x18\a \x03(\v2\x1a.warren.fleet.v1.NeighbourR\n" +
+	"neighbours\x123\n" +
+	"\bsupplies\x18\b \x03(\v2\x17.warren.fleet.v1.SupplyR\bsupplies\x12:\n" +
+	"\n" +
+	"components\x18\t \x03(\v2\x1a.warren.fleet.v1.ComponentR\n" +
+	"components\x12\x16\n" +
+	"\x06faults\x18\n" +
+	" \x03(\tR\x06faults\x12\x14\n" +
+	"\x05power\x18\v \x01(\tR\x05power\"\xc6\x01\n" +
+	"\x04Port\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12 \n" +
+	"\vdescription\x18\x02 \x01(\tR\vdescription\x12\x10\n" +
+	"\x03mac\x18\x03 \x01(\tR\x03mac\x12\x14\n" +
+	"\x05speed\x18\x04 \x01(\x04R\x05speed\x12\x14\n" +
+	"\x05state\x18\x05 \x01(\tR\x05state\x12\x1a\n" +
+	"\bphysical\x18\x06 \x01(\bR\bphysical\x12\x16\n" +
+	"\x06uplink\x18\a \x01(\bR\x06uplink\x12\x16\n" +
+	"\x06learnt\x18\b \x03(\tR\x06learnt\"\x8d\x01\n" +
+	"\tNeighbour\x12\x12\n" +
+	"\x04port\x18\x01 \x01(\tR\x04port\x12\x1d\n" +
+	"\n" +
+	"chassis_id\x18\x02 \x01(\tR\tchassisId\x12\x12\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\x12\x1f\n" +
+	"\vremote_port\x18\x04 \x01(\tR\n" +
+	"remotePort\x12\x18\n" +
+	"\aaddress\x18\x05 \x01(\tR\aaddress\"{\n" +
+	"\x06Supply\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
+	"\x06colour\x18\x02 \x01(\tR\x06colour\x12!\n" +
+	"\tremaining\x18\x03 \x01(\x01H\x00R\tremaining\x88\x01\x01\x12\x14\n" +
+	"\x05state\x18\x04 \x01(\tR\x05stateB\f\n" +
+	"\n" +
+	"_remaining\"c\n" +
+	"\tComponent\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
+	"\x06health\x18\x03 \x01(\tR\x06health\x12\x16\n" +
+	"\x06detail\x18\x04 \x01(\tR\x06detail\"W\n" +
 	"\rUnreadSection\x12\x18\n" +
 	"\asection\x18\x01 \x01(\tR\asection\x12\x14\n" +
 	"\x05cause\x18\x02 \x01(\tR\x05cause\x12\x16\n" +
@@ -2525,13 +3064,14 @@ const file_warren_fleet_v1_inventory_proto_rawDesc = "" +
 	"\tnot_after\x18\x03 \x01(\x03R\bnotAfter\"7\n" +
 	"\rWatchedBackup\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x12\n" +
-	"\x04time\x18\x02 \x01(\x03R\x04time\"}\n" +
+	"\x04time\x18\x02 \x01(\x03R\x04time\"\x99\x01\n" +
 	"\x05Event\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x18\n" +
 	"\asubject\x18\x02 \x01(\tR\asubject\x12\x16\n" +
 	"\x06before\x18\x03 \x01(\tR\x06before\x12\x14\n" +
 	"\x05after\x18\x04 \x01(\tR\x05after\x12\x18\n" +
-	"\asummary\x18\x05 \x01(\tR\asummary\"\x13\n" +
+	"\asummary\x18\x05 \x01(\tR\asummary\x12\x1a\n" +
+	"\bseverity\x18\x06 \x01(\tR\bseverity\"\x13\n" +
 	"\x11GetSharingRequest\"#\n" +
 	"\x11SetSharingRequest\x12\x0e\n" +
 	"\x02on\x18\x01 \x01(\bR\x02on\"\xc3\x01\n" +
@@ -2568,77 +3108,87 @@ func file_warren_fleet_v1_inventory_proto_rawDescGZIP() []byte {
 }
 
 var file_warren_fleet_v1_inventory_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_warren_fleet_v1_inventory_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
+var file_warren_fleet_v1_inventory_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
 var file_warren_fleet_v1_inventory_proto_goTypes = []any{
 	(Sharing)(0),               // 0: warren.fleet.v1.Sharing
 	(*Inventory)(nil),          // 1: warren.fleet.v1.Inventory
-	(*UnreadSection)(nil),      // 2: warren.fleet.v1.UnreadSection
-	(*OperatingSystem)(nil),    // 3: warren.fleet.v1.OperatingSystem
-	(*Hardware)(nil),           // 4: warren.fleet.v1.Hardware
-	(*MemoryModule)(nil),       // 5: warren.fleet.v1.MemoryModule
-	(*Disk)(nil),               // 6: warren.fleet.v1.Disk
-	(*Filesystem)(nil),         // 7: warren.fleet.v1.Filesystem
-	(*NetworkInterface)(nil),   // 8: warren.fleet.v1.NetworkInterface
-	(*PackageList)(nil),        // 9: warren.fleet.v1.PackageList
-	(*InstalledPackage)(nil),   // 10: warren.fleet.v1.InstalledPackage
-	(*Updates)(nil),            // 11: warren.fleet.v1.Updates
-	(*PendingUpdate)(nil),      // 12: warren.fleet.v1.PendingUpdate
-	(*SystemService)(nil),      // 13: warren.fleet.v1.SystemService
-	(*Listener)(nil),           // 14: warren.fleet.v1.Listener
-	(*Account)(nil),            // 15: warren.fleet.v1.Account
-	(*Login)(nil),              // 16: warren.fleet.v1.Login
-	(*Firewall)(nil),           // 17: warren.fleet.v1.Firewall
-	(*PasswordRules)(nil),      // 18: warren.fleet.v1.PasswordRules
-	(*ScreenLockRules)(nil),    // 19: warren.fleet.v1.ScreenLockRules
-	(*Antivirus)(nil),          // 20: warren.fleet.v1.Antivirus
-	(*LoggedEvent)(nil),        // 21: warren.fleet.v1.LoggedEvent
-	(*VirusFinding)(nil),       // 22: warren.fleet.v1.VirusFinding
-	(*WatchedCertificate)(nil), // 23: warren.fleet.v1.WatchedCertificate
-	(*WatchedBackup)(nil),      // 24: warren.fleet.v1.WatchedBackup
-	(*Event)(nil),              // 25: warren.fleet.v1.Event
-	(*GetSharingRequest)(nil),  // 26: warren.fleet.v1.GetSharingRequest
-	(*SetSharingRequest)(nil),  // 27: warren.fleet.v1.SetSharingRequest
-	(*SharingStatus)(nil),      // 28: warren.fleet.v1.SharingStatus
-	(*SentInventory)(nil),      // 29: warren.fleet.v1.SentInventory
+	(*Equipment)(nil),          // 2: warren.fleet.v1.Equipment
+	(*Port)(nil),               // 3: warren.fleet.v1.Port
+	(*Neighbour)(nil),          // 4: warren.fleet.v1.Neighbour
+	(*Supply)(nil),             // 5: warren.fleet.v1.Supply
+	(*Component)(nil),          // 6: warren.fleet.v1.Component
+	(*UnreadSection)(nil),      // 7: warren.fleet.v1.UnreadSection
+	(*OperatingSystem)(nil),    // 8: warren.fleet.v1.OperatingSystem
+	(*Hardware)(nil),           // 9: warren.fleet.v1.Hardware
+	(*MemoryModule)(nil),       // 10: warren.fleet.v1.MemoryModule
+	(*Disk)(nil),               // 11: warren.fleet.v1.Disk
+	(*Filesystem)(nil),         // 12: warren.fleet.v1.Filesystem
+	(*NetworkInterface)(nil),   // 13: warren.fleet.v1.NetworkInterface
+	(*PackageList)(nil),        // 14: warren.fleet.v1.PackageList
+	(*InstalledPackage)(nil),   // 15: warren.fleet.v1.InstalledPackage
+	(*Updates)(nil),            // 16: warren.fleet.v1.Updates
+	(*PendingUpdate)(nil),      // 17: warren.fleet.v1.PendingUpdate
+	(*SystemService)(nil),      // 18: warren.fleet.v1.SystemService
+	(*Listener)(nil),           // 19: warren.fleet.v1.Listener
+	(*Account)(nil),            // 20: warren.fleet.v1.Account
+	(*Login)(nil),              // 21: warren.fleet.v1.Login
+	(*Firewall)(nil),           // 22: warren.fleet.v1.Firewall
+	(*PasswordRules)(nil),      // 23: warren.fleet.v1.PasswordRules
+	(*ScreenLockRules)(nil),    // 24: warren.fleet.v1.ScreenLockRules
+	(*Antivirus)(nil),          // 25: warren.fleet.v1.Antivirus
+	(*LoggedEvent)(nil),        // 26: warren.fleet.v1.LoggedEvent
+	(*VirusFinding)(nil),       // 27: warren.fleet.v1.VirusFinding
+	(*WatchedCertificate)(nil), // 28: warren.fleet.v1.WatchedCertificate
+	(*WatchedBackup)(nil),      // 29: warren.fleet.v1.WatchedBackup
+	(*Event)(nil),              // 30: warren.fleet.v1.Event
+	(*GetSharingRequest)(nil),  // 31: warren.fleet.v1.GetSharingRequest
+	(*SetSharingRequest)(nil),  // 32: warren.fleet.v1.SetSharingRequest
+	(*SharingStatus)(nil),      // 33: warren.fleet.v1.SharingStatus
+	(*SentInventory)(nil),      // 34: warren.fleet.v1.SentInventory
 }
 var file_warren_fleet_v1_inventory_proto_depIdxs = []int32{
 	0,  // 0: warren.fleet.v1.Inventory.sharing:type_name -> warren.fleet.v1.Sharing
-	3,  // 1: warren.fleet.v1.Inventory.os:type_name -> warren.fleet.v1.OperatingSystem
-	4,  // 2: warren.fleet.v1.Inventory.hardware:type_name -> warren.fleet.v1.Hardware
-	6,  // 3: warren.fleet.v1.Inventory.disks:type_name -> warren.fleet.v1.Disk
-	7,  // 4: warren.fleet.v1.Inventory.filesystems:type_name -> warren.fleet.v1.Filesystem
-	8,  // 5: warren.fleet.v1.Inventory.interfaces:type_name -> warren.fleet.v1.NetworkInterface
-	10, // 6: warren.fleet.v1.Inventory.packages:type_name -> warren.fleet.v1.InstalledPackage
-	11, // 7: warren.fleet.v1.Inventory.updates:type_name -> warren.fleet.v1.Updates
-	13, // 8: warren.fleet.v1.Inventory.services:type_name -> warren.fleet.v1.SystemService
-	14, // 9: warren.fleet.v1.Inventory.listeners:type_name -> warren.fleet.v1.Listener
-	15, // 10: warren.fleet.v1.Inventory.accounts:type_name -> warren.fleet.v1.Account
-	16, // 11: warren.fleet.v1.Inventory.logins:type_name -> warren.fleet.v1.Login
-	17, // 12: warren.fleet.v1.Inventory.firewall:type_name -> warren.fleet.v1.Firewall
-	20, // 13: warren.fleet.v1.Inventory.antivirus:type_name -> warren.fleet.v1.Antivirus
-	23, // 14: warren.fleet.v1.Inventory.certificates:type_name -> warren.fleet.v1.WatchedCertificate
-	24, // 15: warren.fleet.v1.Inventory.backups:type_name -> warren.fleet.v1.WatchedBackup
-	2,  // 16: warren.fleet.v1.Inventory.unread:type_name -> warren.fleet.v1.UnreadSection
-	18, // 17: warren.fleet.v1.Inventory.password_rules:type_name -> warren.fleet.v1.PasswordRules
-	19, // 18: warren.fleet.v1.Inventory.screen_lock_rules:type_name -> warren.fleet.v1.ScreenLockRules
-	21, // 19: warren.fleet.v1.Inventory.event_log:type_name -> warren.fleet.v1.LoggedEvent
-	5,  // 20: warren.fleet.v1.Hardware.memory_modules:type_name -> warren.fleet.v1.MemoryModule
-	10, // 21: warren.fleet.v1.PackageList.packages:type_name -> warren.fleet.v1.InstalledPackage
-	12, // 22: warren.fleet.v1.Updates.packages:type_name -> warren.fleet.v1.PendingUpdate
-	22, // 23: warren.fleet.v1.Antivirus.findings:type_name -> warren.fleet.v1.VirusFinding
-	0,  // 24: warren.fleet.v1.SharingStatus.sharing:type_name -> warren.fleet.v1.Sharing
-	1,  // 25: warren.fleet.v1.SharingStatus.preview:type_name -> warren.fleet.v1.Inventory
-	29, // 26: warren.fleet.v1.SharingStatus.sent:type_name -> warren.fleet.v1.SentInventory
-	1,  // 27: warren.fleet.v1.SentInventory.inventory:type_name -> warren.fleet.v1.Inventory
-	26, // 28: warren.fleet.v1.SharingService.GetSharing:input_type -> warren.fleet.v1.GetSharingRequest
-	27, // 29: warren.fleet.v1.SharingService.SetSharing:input_type -> warren.fleet.v1.SetSharingRequest
-	28, // 30: warren.fleet.v1.SharingService.GetSharing:output_type -> warren.fleet.v1.SharingStatus
-	28, // 31: warren.fleet.v1.SharingService.SetSharing:output_type -> warren.fleet.v1.SharingStatus
-	30, // [30:32] is the sub-list for method output_type
-	28, // [28:30] is the sub-list for method input_type
-	28, // [28:28] is the sub-list for extension type_name
-	28, // [28:28] is the sub-list for extension extendee
-	0,  // [0:28] is the sub-list for field type_name
+	8,  // 1: warren.fleet.v1.Inventory.os:type_name -> warren.fleet.v1.OperatingSystem
+	9,  // 2: warren.fleet.v1.Inventory.hardware:type_name -> warren.fleet.v1.Hardware
+	11, // 3: warren.fleet.v1.Inventory.disks:type_name -> warren.fleet.v1.Disk
+	12, // 4: warren.fleet.v1.Inventory.filesystems:type_name -> warren.fleet.v1.Filesystem
+	13, // 5: warren.fleet.v1.Inventory.interfaces:type_name -> warren.fleet.v1.NetworkInterface
+	15, // 6: warren.fleet.v1.Inventory.packages:type_name -> warren.fleet.v1.InstalledPackage
+	16, // 7: warren.fleet.v1.Inventory.updates:type_name -> warren.fleet.v1.Updates
+	18, // 8: warren.fleet.v1.Inventory.services:type_name -> warren.fleet.v1.SystemService
+	19, // 9: warren.fleet.v1.Inventory.listeners:type_name -> warren.fleet.v1.Listener
+	20, // 10: warren.fleet.v1.Inventory.accounts:type_name -> warren.fleet.v1.Account
+	21, // 11: warren.fleet.v1.Inventory.logins:type_name -> warren.fleet.v1.Login
+	22, // 12: warren.fleet.v1.Inventory.firewall:type_name -> warren.fleet.v1.Firewall
+	25, // 13: warren.fleet.v1.Inventory.antivirus:type_name -> warren.fleet.v1.Antivirus
+	28, // 14: warren.fleet.v1.Inventory.certificates:type_name -> warren.fleet.v1.WatchedCertificate
+	29, // 15: warren.fleet.v1.Inventory.backups:type_name -> warren.fleet.v1.WatchedBackup
+	7,  // 16: warren.fleet.v1.Inventory.unread:type_name -> warren.fleet.v1.UnreadSection
+	23, // 17: warren.fleet.v1.Inventory.password_rules:type_name -> warren.fleet.v1.PasswordRules
+	24, // 18: warren.fleet.v1.Inventory.screen_lock_rules:type_name -> warren.fleet.v1.ScreenLockRules
+	26, // 19: warren.fleet.v1.Inventory.event_log:type_name -> warren.fleet.v1.LoggedEvent
+	2,  // 20: warren.fleet.v1.Inventory.equipment:type_name -> warren.fleet.v1.Equipment
+	3,  // 21: warren.fleet.v1.Equipment.ports:type_name -> warren.fleet.v1.Port
+	4,  // 22: warren.fleet.v1.Equipment.neighbours:type_name -> warren.fleet.v1.Neighbour
+	5,  // 23: warren.fleet.v1.Equipment.supplies:type_name -> warren.fleet.v1.Supply
+	6,  // 24: warren.fleet.v1.Equipment.components:type_name -> warren.fleet.v1.Component
+	10, // 25: warren.fleet.v1.Hardware.memory_modules:type_name -> warren.fleet.v1.MemoryModule
+	15, // 26: warren.fleet.v1.PackageList.packages:type_name -> warren.fleet.v1.InstalledPackage
+	17, // 27: warren.fleet.v1.Updates.packages:type_name -> warren.fleet.v1.PendingUpdate
+	27, // 28: warren.fleet.v1.Antivirus.findings:type_name -> warren.fleet.v1.VirusFinding
+	0,  // 29: warren.fleet.v1.SharingStatus.sharing:type_name -> warren.fleet.v1.Sharing
+	1,  // 30: warren.fleet.v1.SharingStatus.preview:type_name -> warren.fleet.v1.Inventory
+	34, // 31: warren.fleet.v1.SharingStatus.sent:type_name -> warren.fleet.v1.SentInventory
+	1,  // 32: warren.fleet.v1.SentInventory.inventory:type_name -> warren.fleet.v1.Inventory
+	31, // 33: warren.fleet.v1.SharingService.GetSharing:input_type -> warren.fleet.v1.GetSharingRequest
+	32, // 34: warren.fleet.v1.SharingService.SetSharing:input_type -> warren.fleet.v1.SetSharingRequest
+	33, // 35: warren.fleet.v1.SharingService.GetSharing:output_type -> warren.fleet.v1.SharingStatus
+	33, // 36: warren.fleet.v1.SharingService.SetSharing:output_type -> warren.fleet.v1.SharingStatus
+	35, // [35:37] is the sub-list for method output_type
+	33, // [33:35] is the sub-list for method input_type
+	33, // [33:33] is the sub-list for extension type_name
+	33, // [33:33] is the sub-list for extension extendee
+	0,  // [0:33] is the sub-list for field type_name
 }
 
 func init() { file_warren_fleet_v1_inventory_proto_init() }
@@ -2647,15 +3197,16 @@ func file_warren_fleet_v1_inventory_proto_init() {
 		return
 	}
 	file_warren_fleet_v1_inventory_proto_msgTypes[0].OneofWrappers = []any{}
-	file_warren_fleet_v1_inventory_proto_msgTypes[17].OneofWrappers = []any{}
-	file_warren_fleet_v1_inventory_proto_msgTypes[19].OneofWrappers = []any{}
+	file_warren_fleet_v1_inventory_proto_msgTypes[4].OneofWrappers = []any{}
+	file_warren_fleet_v1_inventory_proto_msgTypes[22].OneofWrappers = []any{}
+	file_warren_fleet_v1_inventory_proto_msgTypes[24].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_fleet_v1_inventory_proto_rawDesc), len(file_warren_fleet_v1_inventory_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   29,
+			NumMessages:   34,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

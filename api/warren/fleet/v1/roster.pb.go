@@ -171,6 +171,61 @@ func (x *Roster) GetDocuments() []*Document {
 	return nil
 }
 
+// AgentlessDevices are kept apart from the roster, which is compared for every question.
+type AgentlessDevices struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// By name.
+	Devices []*Machine `protobuf:"bytes,1,rep,name=devices,proto3" json:"devices,omitempty"`
+	// Technicians who are no admins. Their machines are the IDs of the sources that they may read.
+	Readers       []*Reader `protobuf:"bytes,2,rep,name=readers,proto3" json:"readers,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AgentlessDevices) Reset() {
+	*x = AgentlessDevices{}
+	mi := &file_warren_fleet_v1_roster_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AgentlessDevices) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AgentlessDevices) ProtoMessage() {}
+
+func (x *AgentlessDevices) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_fleet_v1_roster_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AgentlessDevices.ProtoReflect.Descriptor instead.
+func (*AgentlessDevices) Descriptor() ([]byte, []int) {
+	return file_warren_fleet_v1_roster_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *AgentlessDevices) GetDevices() []*Machine {
+	if x != nil {
+		return x.Devices
+	}
+	return nil
+}
+
+func (x *AgentlessDevices) GetReaders() []*Reader {
+	if x != nil {
+		return x.Readers
+	}
+	return nil
+}
+
 type ApplyRosterResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// What the telemetry program finds wrong, each a sentence for people.
@@ -181,7 +236,7 @@ type ApplyRosterResponse struct {
 
 func (x *ApplyRosterResponse) Reset() {
 	*x = ApplyRosterResponse{}
-	mi := &file_warren_fleet_v1_roster_proto_msgTypes[1]
+	mi := &file_warren_fleet_v1_roster_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -193,7 +248,7 @@ func (x *ApplyRosterResponse) String() string {
 func (*ApplyRosterResponse) ProtoMessage() {}
 
 func (x *ApplyRosterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_roster_proto_msgTypes[1]
+	mi := &file_warren_fleet_v1_roster_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -206,7 +261,7 @@ func (x *ApplyRosterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyRosterResponse.ProtoReflect.Descriptor instead.
 func (*ApplyRosterResponse) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_roster_proto_rawDescGZIP(), []int{1}
+	return file_warren_fleet_v1_roster_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *ApplyRosterResponse) GetProblems() []string {
@@ -220,7 +275,7 @@ type Machine struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Name  string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	// "device", "gateway", "controller", or "technician" for a person's own machine.
+	// "device", "gateway", "controller", "technician" for a person's own machine, or "agentless".
 	Role     string   `protobuf:"bytes,3,opt,name=role,proto3" json:"role,omitempty"`
 	Tags     []string `protobuf:"bytes,4,rep,name=tags,proto3" json:"tags,omitempty"`
 	Site     string   `protobuf:"bytes,5,opt,name=site,proto3" json:"site,omitempty"`
@@ -235,14 +290,16 @@ type Machine struct {
 	// It is offline, and has said that it goes to sleep.
 	Asleep bool `protobuf:"varint,11,opt,name=asleep,proto3" json:"asleep,omitempty"`
 	// Set with asleep where that is a fault: it is no desk or laptop.
-	Server        bool `protobuf:"varint,12,opt,name=server,proto3" json:"server,omitempty"`
+	Server bool `protobuf:"varint,12,opt,name=server,proto3" json:"server,omitempty"`
+	// Where the role is "agentless". Its presence is unspecified while it is unknown.
+	Polled        *PolledDevice `protobuf:"bytes,13,opt,name=polled,proto3" json:"polled,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Machine) Reset() {
 	*x = Machine{}
-	mi := &file_warren_fleet_v1_roster_proto_msgTypes[2]
+	mi := &file_warren_fleet_v1_roster_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -254,7 +311,7 @@ func (x *Machine) String() string {
 func (*Machine) ProtoMessage() {}
 
 func (x *Machine) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_roster_proto_msgTypes[2]
+	mi := &file_warren_fleet_v1_roster_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -267,7 +324,7 @@ func (x *Machine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Machine.ProtoReflect.Descriptor instead.
 func (*Machine) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_roster_proto_rawDescGZIP(), []int{2}
+	return file_warren_fleet_v1_roster_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Machine) GetId() string {
@@ -354,6 +411,93 @@ func (x *Machine) GetServer() bool {
 	return false
 }
 
+func (x *Machine) GetPolled() *PolledDevice {
+	if x != nil {
+		return x.Polled
+	}
+	return nil
+}
+
+type PolledDevice struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Record  *AgentlessRecord       `protobuf:"bytes,1,opt,name=record,proto3" json:"record,omitempty"`
+	EveryMs uint32                 `protobuf:"varint,2,opt,name=every_ms,json=everyMs,proto3" json:"every_ms,omitempty"`
+	// The NodeIDs of all that may poll it.
+	Pollers []string `protobuf:"bytes,3,rep,name=pollers,proto3" json:"pollers,omitempty"`
+	// It is unknown because none of them polls it, and not because it is new or this
+	// controller has only just started.
+	Unpolled bool `protobuf:"varint,4,opt,name=unpolled,proto3" json:"unpolled,omitempty"`
+	// The IDs of the devices and members that it has a link with.
+	Links         []string `protobuf:"bytes,5,rep,name=links,proto3" json:"links,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PolledDevice) Reset() {
+	*x = PolledDevice{}
+	mi := &file_warren_fleet_v1_roster_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PolledDevice) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PolledDevice) ProtoMessage() {}
+
+func (x *PolledDevice) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_fleet_v1_roster_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PolledDevice.ProtoReflect.Descriptor instead.
+func (*PolledDevice) Descriptor() ([]byte, []int) {
+	return file_warren_fleet_v1_roster_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *PolledDevice) GetRecord() *AgentlessRecord {
+	if x != nil {
+		return x.Record
+	}
+	return nil
+}
+
+func (x *PolledDevice) GetEveryMs() uint32 {
+	if x != nil {
+		return x.EveryMs
+	}
+	return 0
+}
+
+func (x *PolledDevice) GetPollers() []string {
+	if x != nil {
+		return x.Pollers
+	}
+	return nil
+}
+
+func (x *PolledDevice) GetUnpolled() bool {
+	if x != nil {
+		return x.Unpolled
+	}
+	return false
+}
+
+func (x *PolledDevice) GetLinks() []string {
+	if x != nil {
+		return x.Links
+	}
+	return nil
+}
+
 // Reader is a technician, and the machines whose inventory and series they may read.
 type Reader struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -370,7 +514,7 @@ type Reader struct {
 
 func (x *Reader) Reset() {
 	*x = Reader{}
-	mi := &file_warren_fleet_v1_roster_proto_msgTypes[3]
+	mi := &file_warren_fleet_v1_roster_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -382,7 +526,7 @@ func (x *Reader) String() string {
 func (*Reader) ProtoMessage() {}
 
 func (x *Reader) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_roster_proto_msgTypes[3]
+	mi := &file_warren_fleet_v1_roster_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -395,7 +539,7 @@ func (x *Reader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reader.ProtoReflect.Descriptor instead.
 func (*Reader) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_roster_proto_rawDescGZIP(), []int{3}
+	return file_warren_fleet_v1_roster_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Reader) GetNode() string {
@@ -452,7 +596,7 @@ type Document struct {
 
 func (x *Document) Reset() {
 	*x = Document{}
-	mi := &file_warren_fleet_v1_roster_proto_msgTypes[4]
+	mi := &file_warren_fleet_v1_roster_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -464,7 +608,7 @@ func (x *Document) String() string {
 func (*Document) ProtoMessage() {}
 
 func (x *Document) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_roster_proto_msgTypes[4]
+	mi := &file_warren_fleet_v1_roster_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -477,7 +621,7 @@ func (x *Document) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Document.ProtoReflect.Descriptor instead.
 func (*Document) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_roster_proto_rawDescGZIP(), []int{4}
+	return file_warren_fleet_v1_roster_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Document) GetKind() string {
@@ -526,7 +670,7 @@ var File_warren_fleet_v1_roster_proto protoreflect.FileDescriptor
 
 const file_warren_fleet_v1_roster_proto_rawDesc = "" +
 	"\n" +
-	"\x1cwarren/fleet/v1/roster.proto\x12\x0fwarren.fleet.v1\"\x8c\x02\n" +
+	"\x1cwarren/fleet/v1/roster.proto\x12\x0fwarren.fleet.v1\x1a\x1dwarren/fleet/v1/catalog.proto\"\x8c\x02\n" +
 	"\x06Roster\x12\x12\n" +
 	"\x04mesh\x18\x01 \x01(\tR\x04mesh\x12\x12\n" +
 	"\x04self\x18\x02 \x01(\tR\x04self\x12\x16\n" +
@@ -534,9 +678,12 @@ const file_warren_fleet_v1_roster_proto_rawDesc = "" +
 	"\vcontrollers\x18\x04 \x03(\tR\vcontrollers\x124\n" +
 	"\bmachines\x18\x05 \x03(\v2\x18.warren.fleet.v1.MachineR\bmachines\x121\n" +
 	"\areaders\x18\x06 \x03(\v2\x17.warren.fleet.v1.ReaderR\areaders\x127\n" +
-	"\tdocuments\x18\a \x03(\v2\x19.warren.fleet.v1.DocumentR\tdocuments\"1\n" +
+	"\tdocuments\x18\a \x03(\v2\x19.warren.fleet.v1.DocumentR\tdocuments\"y\n" +
+	"\x10AgentlessDevices\x122\n" +
+	"\adevices\x18\x01 \x03(\v2\x18.warren.fleet.v1.MachineR\adevices\x121\n" +
+	"\areaders\x18\x02 \x03(\v2\x17.warren.fleet.v1.ReaderR\areaders\"1\n" +
 	"\x13ApplyRosterResponse\x12\x1a\n" +
-	"\bproblems\x18\x01 \x03(\tR\bproblems\"\xb6\x02\n" +
+	"\bproblems\x18\x01 \x03(\tR\bproblems\"\xed\x02\n" +
 	"\aMachine\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -550,7 +697,14 @@ const file_warren_fleet_v1_roster_proto_rawDesc = "" +
 	"\aaddress\x18\n" +
 	" \x01(\tR\aaddress\x12\x16\n" +
 	"\x06asleep\x18\v \x01(\bR\x06asleep\x12\x16\n" +
-	"\x06server\x18\f \x01(\bR\x06server\"t\n" +
+	"\x06server\x18\f \x01(\bR\x06server\x125\n" +
+	"\x06polled\x18\r \x01(\v2\x1d.warren.fleet.v1.PolledDeviceR\x06polled\"\xaf\x01\n" +
+	"\fPolledDevice\x128\n" +
+	"\x06record\x18\x01 \x01(\v2 .warren.fleet.v1.AgentlessRecordR\x06record\x12\x19\n" +
+	"\bevery_ms\x18\x02 \x01(\rR\aeveryMs\x12\x18\n" +
+	"\apollers\x18\x03 \x03(\tR\apollers\x12\x1a\n" +
+	"\bunpolled\x18\x04 \x01(\bR\bunpolled\x12\x14\n" +
+	"\x05links\x18\x05 \x03(\tR\x05links\"t\n" +
 	"\x06Reader\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
@@ -567,9 +721,10 @@ const file_warren_fleet_v1_roster_proto_rawDesc = "" +
 	"\bPresence\x12\x18\n" +
 	"\x14PRESENCE_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fPRESENCE_ONLINE\x10\x01\x12\x14\n" +
-	"\x10PRESENCE_OFFLINE\x10\x022W\n" +
+	"\x10PRESENCE_OFFLINE\x10\x022\xb2\x01\n" +
 	"\rRosterService\x12F\n" +
-	"\x05Apply\x12\x17.warren.fleet.v1.Roster\x1a$.warren.fleet.v1.ApplyRosterResponseB$Z\"warren/api/warren/fleet/v1;fleetv1b\x06proto3"
+	"\x05Apply\x12\x17.warren.fleet.v1.Roster\x1a$.warren.fleet.v1.ApplyRosterResponse\x12Y\n" +
+	"\x0eApplyAgentless\x12!.warren.fleet.v1.AgentlessDevices\x1a$.warren.fleet.v1.ApplyRosterResponseB$Z\"warren/api/warren/fleet/v1;fleetv1b\x06proto3"
 
 var (
 	file_warren_fleet_v1_roster_proto_rawDescOnce sync.Once
@@ -584,27 +739,36 @@ func file_warren_fleet_v1_roster_proto_rawDescGZIP() []byte {
 }
 
 var file_warren_fleet_v1_roster_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_warren_fleet_v1_roster_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_warren_fleet_v1_roster_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_warren_fleet_v1_roster_proto_goTypes = []any{
 	(Presence)(0),               // 0: warren.fleet.v1.Presence
 	(*Roster)(nil),              // 1: warren.fleet.v1.Roster
-	(*ApplyRosterResponse)(nil), // 2: warren.fleet.v1.ApplyRosterResponse
-	(*Machine)(nil),             // 3: warren.fleet.v1.Machine
-	(*Reader)(nil),              // 4: warren.fleet.v1.Reader
-	(*Document)(nil),            // 5: warren.fleet.v1.Document
+	(*AgentlessDevices)(nil),    // 2: warren.fleet.v1.AgentlessDevices
+	(*ApplyRosterResponse)(nil), // 3: warren.fleet.v1.ApplyRosterResponse
+	(*Machine)(nil),             // 4: warren.fleet.v1.Machine
+	(*PolledDevice)(nil),        // 5: warren.fleet.v1.PolledDevice
+	(*Reader)(nil),              // 6: warren.fleet.v1.Reader
+	(*Document)(nil),            // 7: warren.fleet.v1.Document
+	(*AgentlessRecord)(nil),     // 8: warren.fleet.v1.AgentlessRecord
 }
 var file_warren_fleet_v1_roster_proto_depIdxs = []int32{
-	3, // 0: warren.fleet.v1.Roster.machines:type_name -> warren.fleet.v1.Machine
-	4, // 1: warren.fleet.v1.Roster.readers:type_name -> warren.fleet.v1.Reader
-	5, // 2: warren.fleet.v1.Roster.documents:type_name -> warren.fleet.v1.Document
-	0, // 3: warren.fleet.v1.Machine.presence:type_name -> warren.fleet.v1.Presence
-	1, // 4: warren.fleet.v1.RosterService.Apply:input_type -> warren.fleet.v1.Roster
-	2, // 5: warren.fleet.v1.RosterService.Apply:output_type -> warren.fleet.v1.ApplyRosterResponse
-	5, // [5:6] is the sub-list for method output_type
-	4, // [4:5] is the sub-list for method input_type
-	4, // [4:4] is the sub-list for extension type_name
-	4, // [4:4] is the sub-list for extension extendee
-	0, // [0:4] is the sub-list for field type_name
+	4,  // 0: warren.fleet.v1.Roster.machines:type_name -> warren.fleet.v1.Machine
+	6,  // 1: warren.fleet.v1.Roster.readers:type_name -> warren.fleet.v1.Reader
+	7,  // 2: warren.fleet.v1.Roster.documents:type_name -> warren.fleet.v1.Document
+	4,  // 3: warren.fleet.v1.AgentlessDevices.devices:type_name -> warren.fleet.v1.Machine
+	6,  // 4: warren.fleet.v1.AgentlessDevices.readers:type_name -> warren.fleet.v1.Reader
+	0,  // 5: warren.fleet.v1.Machine.presence:type_name -> warren.fleet.v1.Presence
+	5,  // 6: warren.fleet.v1.Machine.polled:type_name -> warren.fleet.v1.PolledDevice
+	8,  // 7: warren.fleet.v1.PolledDevice.record:type_name -> warren.fleet.v1.AgentlessRecord
+	1,  // 8: warren.fleet.v1.RosterService.Apply:input_type -> warren.fleet.v1.Roster
+	2,  // 9: warren.fleet.v1.RosterService.ApplyAgentless:input_type -> warren.fleet.v1.AgentlessDevices
+	3,  // 10: warren.fleet.v1.RosterService.Apply:output_type -> warren.fleet.v1.ApplyRosterResponse
+	3,  // 11: warren.fleet.v1.RosterService.ApplyAgentless:output_type -> warren.fleet.v1.ApplyRosterResponse
+	10, // [10:12] is the sub-list for method output_type
+	8,  // [8:10] is the sub-list for method input_type
+	8,  // [8:8] is the sub-list for extension type_name
+	8,  // [8:8] is the sub-list for extension extendee
+	0,  // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_warren_fleet_v1_roster_proto_init() }
@@ -612,13 +776,14 @@ func file_warren_fleet_v1_roster_proto_init() {
 	if File_warren_fleet_v1_roster_proto != nil {
 		return
 	}
+	file_warren_fleet_v1_catalog_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_fleet_v1_roster_proto_rawDesc), len(file_warren_fleet_v1_roster_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   5,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

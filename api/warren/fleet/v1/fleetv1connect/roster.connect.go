@@ -36,12 +36,17 @@ const (
 const (
 	// RosterServiceApplyProcedure is the fully-qualified name of the RosterService's Apply RPC.
 	RosterServiceApplyProcedure = "/warren.fleet.v1.RosterService/Apply"
+	// RosterServiceApplyAgentlessProcedure is the fully-qualified name of the RosterService's
+	// ApplyAgentless RPC.
+	RosterServiceApplyAgentlessProcedure = "/warren.fleet.v1.RosterService/ApplyAgentless"
 )
 
 // RosterServiceClient is a client for the warren.fleet.v1.RosterService service.
 type RosterServiceClient interface {
 	// Apply replaces the roster.
 	Apply(context.Context, *v1.Roster) (*v1.ApplyRosterResponse, error)
+	// ApplyAgentless replaces the devices without an agent, from the next Apply on.
+	ApplyAgentless(context.Context, *v1.AgentlessDevices) (*v1.ApplyRosterResponse, error)
 }
 
 // NewRosterServiceClient constructs a client for the warren.fleet.v1.RosterService service. By
@@ -61,12 +66,19 @@ func NewRosterServiceClient(httpClient connect.HTTPClient, baseURL string, opts 
 			connect.WithSchema(rosterServiceMethods.ByName("Apply")),
 			connect.WithClientOptions(opts...),
 		),
+		applyAgentless: connect.NewClient[v1.AgentlessDevices, v1.ApplyRosterResponse](
+			httpClient,
+			baseURL+RosterServiceApplyAgentlessProcedure,
+			connect.WithSchema(rosterServiceMethods.ByName("ApplyAgentless")),
+			connect.WithClientOptions(opts...),
+		),
 	}
 }
 
 // rosterServiceClient implements RosterServiceClient.
 type rosterServiceClient struct {
-	apply *connect.Client[v1.Roster, v1.ApplyRosterResponse]
+	apply          *connect.Client[v1.Roster, v1.ApplyRosterResponse]
+	applyAgentless *connect.Client[v1.AgentlessDevices, v1.ApplyRosterResponse]
 }
 
 // Apply calls warren.fleet.v1.RosterService.Apply.
@@ -78,10 +90,21 @@ func (c *rosterServiceClient) Apply(ctx context.Context, req *v1.Roster) (*v1.Ap
 	return nil, err
 }
 
+// ApplyAgentless calls warren.fleet.v1.RosterService.ApplyAgentless.
+func (c *rosterServiceClient) ApplyAgentless(ctx context.Context, req *v1.AgentlessDevices) (*v1.ApplyRosterResponse, error) {
+	response, err := c.applyAgentless.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
 // RosterServiceHandler is an implementation of the warren.fleet.v1.RosterService service.
 type RosterServiceHandler interface {
 	// Apply replaces the roster.
 	Apply(context.Context, *v1.Roster) (*v1.ApplyRosterResponse, error)
+	// ApplyAgentless replaces the devices without an agent, from the next Apply on.
+	ApplyAgentless(context.Context, *v1.AgentlessDevices) (*v1.ApplyRosterResponse, error)
 }
 
 // NewRosterServiceHandler builds an HTTP handler from the service implementation. It returns the
@@ -97,10 +120,18 @@ func NewRosterServiceHandler(svc RosterServiceHandler, opts ...connect.HandlerOp
 		connect.WithSchema(rosterServiceMethods.ByName("Apply")),
 		connect.WithHandlerOptions(opts...),
 	)
+	rosterServiceApplyAgentlessHandler := connect.NewUnaryHandlerSimple(
+		RosterServiceApplyAgentlessProcedure,
+		svc.ApplyAgentless,
+		connect.WithSchema(rosterServiceMethods.ByName("ApplyAgentless")),
+		connect.WithHandlerOptions(opts...),
+	)
 	return "/warren.fleet.v1.RosterService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case RosterServiceApplyProcedure:
 			rosterServiceApplyHandler.ServeHTTP(w, r)
+		case RosterServiceApplyAgentlessProcedure:
+			rosterServiceApplyAgentlessHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -112,4 +143,8 @@ type UnimplementedRosterServiceHandler struct{}
 
 func (UnimplementedRosterServiceHandler) Apply(context.Context, *v1.Roster) (*v1.ApplyRosterResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.RosterService.Apply is not implemented"))
+}
+
+func (UnimplementedRosterServiceHandler) ApplyAgentless(context.Context, *v1.AgentlessDevices) (*v1.ApplyRosterResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.RosterService.ApplyAgentless is not implemented"))
 }

@@ -1,0 +1,2 @@
+// Package polling gives sources to their pollers, and runs the poller program there.
+package polling

@@ -1,0 +1,8 @@
+package polling
+
+import "embed"
+
+// Empty but for a placeholder until make build has built the program.
+//
+//go:embed all:built/arm64
+var built embed.FS

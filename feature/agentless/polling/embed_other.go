@@ -1,0 +1,7 @@
+//go:build !linux || !(amd64 || arm64)
+
+package polling
+
+import "embed"
+
+var built embed.FS //nolint:gochecknoglobals // always empty

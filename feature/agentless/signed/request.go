@@ -1,0 +1,44 @@
+package signed
+
+import (
+	"bytes"
+	"crypto/ed25519"
+	"time"
+
+	agentlessv1 "warren/api/warren/agentless/v1"
+	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/policy"
+	"warren/consensus/trust"
+	"warren/mesh/identity"
+	"warren/node/fault"
+)
+
+// RequestLife is how long a request counts. It allows for clocks that differ.
+const RequestLife = 10 * time.Minute
+
+// SignRequest completes a request for one poller, and signs it.
+func SignRequest(r *agentlessv1.Request, log *trust.Log, poller identity.NodeID, key ed25519.PrivateKey, now time.Time) (*warrenv1.Statement, error) {
+	mesh := log.Mesh()
+	complete := &agentlessv1.Request{Mesh: mesh[:], Poller: poller.String(), Expires: now.Add(RequestLife).UnixMilli(), What: r.GetWhat()}
+	return identity.Sign(identity.TypePollRequest, complete, key)
+}
+
+// OpenRequest verifies a request, and gives its author. A draft needs an admin. Whether the
+// author may read a named source is for the caller to check, as is the poller.
+func OpenRequest(s *warrenv1.Statement, log *trust.Log, now time.Time) (*agentlessv1.Request, trust.Technician, error) {
+	r := &agentlessv1.Request{}
+	signers, err := identity.Open(s, identity.TypePollRequest, r)
+	if err != nil {
+		return nil, trust.Technician{}, fault.New(fault.Invalid, "the request to poll cannot be read: %w", err).Try("again after upgrading the poller")
+	}
+	t, known := log.Technician(signers[0])
+	switch mesh := log.Mesh(); {
+	case !known || !policy.InForce(t, now) || !bytes.Equal(r.GetMesh(), mesh[:]):
+		return nil, t, fault.New(fault.Denied, "the request to poll is not signed by a technician of this mesh").Try("warren technicians")
+	case r.GetDraft() != nil && !t.Admin:
+		return nil, t, fault.New(fault.Denied, "technician %q is not an admin", t.Name).Try("again on an admin's machine").Says(fault.NotAdmin)
+	case now.UnixMilli() > r.GetExpires():
+		return nil, t, fault.New(fault.Denied, "the request to poll has expired").Try("again after checking the clocks of this machine and the poller")
+	}
+	return r, t, nil
+}

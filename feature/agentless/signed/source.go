@@ -1,0 +1,90 @@
+package signed
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	agentlessv1 "warren/api/warren/agentless/v1"
+	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/document"
+	"warren/consensus/policy"
+	"warren/consensus/trust"
+	"warren/fleet"
+	"warren/mesh/identity"
+)
+
+// Source is one verified revision of a source. It is immutable.
+type Source struct {
+	*agentlessv1.Source
+	Version *document.Version
+}
+
+// Open verifies an encoded StoredDocument.
+func Open(stored []byte, log *trust.Log) (Source, error) {
+	var m warrenv1.StoredDocument
+	if err := proto.Unmarshal(stored, &m); err != nil {
+		return Source{}, err
+	}
+	v, err := document.Open(&m, log)
+	if err != nil {
+		return Source{}, err
+	}
+	return Of(v)
+}
+
+// Of reads the body of a verified document. Whether it can be polled is for source.Check to say.
+func Of(v *document.Version) (Source, error) {
+	s := Source{Source: &agentlessv1.Source{}, Version: v}
+	if v.Kind != document.Source || v.Deleted {
+		return s, fmt.Errorf("%s is not a source in force", v.Title())
+	}
+	if err := proto.Unmarshal(v.Body, s.Source); err != nil {
+		return s, fmt.Errorf("read %s: %w", v.Title(), err)
+	}
+	if s.GetName() != v.Name || len(s.GetId()) != fleet.SourceIDLength || fleet.SourceOf(s.Device()) == "" {
+		return s, errors.New(v.Title() + " has another name or a malformed ID")
+	}
+	return s, nil
+}
+
+// Device is the ID of the source's device.
+func (s Source) Device() string { return fleet.DeviceID(s.GetId(), "") }
+
+// Pollers are the members that may poll a source: those that it names, or else the gateways
+// of its site. Revoked and private machines never do.
+func Pollers(s *agentlessv1.Source, log *trust.Log) []trust.Device {
+	var out []trust.Device
+	for _, text := range s.GetPollers() {
+		id, _ := identity.ParseNodeID(text) // no device has the zero ID
+		if d, ok := log.Device(id); ok {
+			out = append(out, d)
+		}
+	}
+	if len(s.GetPollers()) == 0 && s.GetSite() != "" {
+		out = slices.Clone(log.Gateways(trust.SiteLabel(s.GetSite())))
+	}
+	return slices.DeleteFunc(out, func(d trust.Device) bool { return !CanPoll(d) })
+}
+
+// CanPoll tells whether the record of a member allows it to be a poller.
+func CanPoll(d trust.Device) bool {
+	return !d.Revoked && d.Client == nil && d.Ownership != warrenv1.Ownership_OWNERSHIP_BYOD
+}
+
+// MayRead tells whether a technician may see a source and its devices.
+func MayRead(p *policy.Policy, t trust.Technician, s *agentlessv1.Source, now time.Time) bool {
+	return may(p, t, s, now, func(v policy.Verb) bool { return v != policy.Ping })
+}
+
+// MayAct tells whether a technician may run jobs on the devices of a source.
+func MayAct(p *policy.Policy, t trust.Technician, s *agentlessv1.Source, now time.Time) bool {
+	return may(p, t, s, now, func(v policy.Verb) bool { return v == policy.Run })
+}
+
+func may(p *policy.Policy, t trust.Technician, s *agentlessv1.Source, now time.Time, enough func(policy.Verb) bool) bool {
+	return policy.InForce(t, now) && (t.Admin || slices.ContainsFunc(p.OnSource(t.Name, t.Admin, s.GetName(), s.GetTags()), enough))
+}

@@ -1,0 +1,103 @@
+package fleet
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"iter"
+	"strings"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+)
+
+// RoleAgentless is the role of a device that runs no node, and that a poller reports on.
+const RoleAgentless = "agentless"
+
+// The lanes of pollers. Each entry is a report of package source.
+const (
+	PolledSamples     Lane = "polled-samples"
+	PolledInventories Lane = "polled-inventories"
+	PolledEvents      Lane = "polled-events"
+)
+
+// The lengths of IDs, in hexadecimal digits. That of a device differs from a NodeID's.
+const SourceIDLength, deviceIDLength = 16, 40
+
+// DeviceID is the ID of a source's device. key tells the devices of one source apart, and
+// is empty where the source is a single device.
+func DeviceID(source, key string) string {
+	sum := sha256.Sum256([]byte(source + key))
+	return (source + hex.EncodeToString(sum[:]))[:deviceIDLength]
+}
+
+// SourceOf gives the ID of a device's source, or "" if id is not that of a device without an agent.
+func SourceOf(id string) string {
+	if len(id) != deviceIDLength || strings.Trim(id, "0123456789abcdef") != "" {
+		return ""
+	}
+	return id[:SourceIDLength]
+}
+
+// Agentless is the devices without an agent, and who may read them. It is immutable, so
+// the same pointer means the same devices. A nil one has none.
+type Agentless struct {
+	wire    *fleetv1.AgentlessDevices
+	devices map[string]*fleetv1.Machine
+	// sources are by a technician's name.
+	sources map[string]map[string]bool
+}
+
+// NewAgentless indexes m, which must not change afterwards.
+func NewAgentless(m *fleetv1.AgentlessDevices) *Agentless {
+	a := &Agentless{wire: m, devices: make(map[string]*fleetv1.Machine, len(m.GetDevices())), sources: map[string]map[string]bool{}}
+	for _, d := range m.GetDevices() {
+		a.devices[d.GetId()] = d
+	}
+	for _, reader := range m.GetReaders() {
+		a.sources[reader.GetName()] = map[string]bool{}
+		for _, id := range reader.GetMachines() {
+			a.sources[reader.GetName()][id] = true
+		}
+	}
+	return a
+}
+
+// Wire is what a was made of.
+func (a *Agentless) Wire() *fleetv1.AgentlessDevices {
+	if a == nil {
+		return nil
+	}
+	return a.wire
+}
+
+// With is r with these devices without an agent.
+func (r *Roster) With(a *Agentless) *Roster {
+	out := *r
+	out.Agentless = a
+	return &out
+}
+
+// Devices yields the machines, and then the devices without an agent.
+func (r *Roster) Devices() iter.Seq[*fleetv1.Machine] {
+	return func(yield func(*fleetv1.Machine) bool) {
+		for _, list := range [][]*fleetv1.Machine{r.GetMachines(), r.Agentless.Wire().GetDevices()} {
+			for _, m := range list {
+				if !yield(m) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// withSources adds to a technician's scope the sources that they may read.
+func (r *Roster) withSources(s Scope) Scope {
+	if r.Agentless != nil {
+		s.sources = r.Agentless.sources[s.Name]
+	}
+	return s
+}
+
+// HasSource tells whether the devices of the source with an ID are in the scope. Admins read
+// every source, and so does a caller who is not filtered. Anybody else needs a grant, even
+// if they read every machine.
+func (s Scope) HasSource(id string) bool { return s.Admin || s.All && s.Name == "" || s.sources[id] }

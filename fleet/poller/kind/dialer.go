@@ -1,0 +1,79 @@
+package kind
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/netip"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"warren/fleet/source"
+	"warren/internal/destination"
+)
+
+// Dialer connects to the host of one source, or to the addresses of its subnet, on any port.
+// It refuses all else, and metadata addresses whatever a name resolves to.
+type Dialer struct {
+	target source.Target
+	last   atomic.Pointer[[2]netip.Addr]
+}
+
+// DialContext is as that of net.Dialer. TCP falls back from IPv6 to IPv4.
+func (d *Dialer) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
+	host, _, err := net.SplitHostPort(address)
+	if err != nil {
+		return nil, err
+	}
+	if err := d.Allows(host); err != nil {
+		return nil, err
+	}
+	dialer := net.Dialer{KeepAlive: -1, FallbackDelay: 250 * time.Millisecond, Control: destination.Control}
+	conn, err := dialer.DialContext(ctx, network, address)
+	if err == nil {
+		d.Note(addressOf(conn.LocalAddr()), addressOf(conn.RemoteAddr()))
+	}
+	return conn, err
+}
+
+// Allows refuses a host that the source does not name.
+func (d *Dialer) Allows(host string) error {
+	if a, err := netip.ParseAddr(host); !strings.EqualFold(host, d.target.Host) && (err != nil || !d.target.Subnet.Contains(a)) {
+		return fmt.Errorf("%.80q is not the host that the source names", host)
+	}
+	return destination.CheckHost(host)
+}
+
+// Resolve gives the addresses of the source's host, IPv4 first, for a kind that opens its own
+// socket. Such a kind calls Note.
+func (d *Dialer) Resolve(ctx context.Context) (out []netip.Addr, _ error) {
+	all, err := net.DefaultResolver.LookupNetIP(ctx, "ip", d.target.Host)
+	for _, a := range all {
+		if err := destination.CheckHost(a.String()); err != nil {
+			return nil, err
+		}
+		if a = a.Unmap(); a.Is4() {
+			out = append([]netip.Addr{a}, out...)
+		} else {
+			out = append(out, a)
+		}
+	}
+	return out, err
+}
+
+// Note records the two ends of a connection.
+func (d *Dialer) Note(local, remote netip.Addr) { d.last.Store(&[2]netip.Addr{local, remote}) }
+
+// Last gives the two ends of the last connection; they are invalid before the first.
+func (d *Dialer) Last() (local, remote netip.Addr) {
+	if ends := d.last.Load(); ends != nil {
+		return ends[0], ends[1]
+	}
+	return local, remote
+}
+
+func addressOf(a net.Addr) netip.Addr {
+	parsed, _ := netip.ParseAddrPort(a.String())
+	return parsed.Addr().Unmap()
+}

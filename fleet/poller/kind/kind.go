@@ -1,0 +1,79 @@
+package kind
+
+import (
+	"context"
+	"errors"
+	"strconv"
+	"strings"
+	"time"
+
+	agentlessv1 "warren/api/warren/agentless/v1"
+	"warren/fleet/source"
+)
+
+// Kind is one kind of source.
+type Kind struct {
+	*agentlessv1.Kind
+	// Class is that of a device which tells no better one.
+	Class string
+	// Timeout bounds one poll, unless the option "timeout" says otherwise.
+	Timeout time.Duration
+	// Open prepares to poll a source that source.Check has accepted. It does no I/O.
+	Open func(Source) (Prober, error)
+}
+
+// Prober polls one source. One goroutine calls it at a time, and it may keep what it needs
+// for the next poll, such as counters. It keeps no connection open between polls.
+type Prober interface {
+	// Poll fills in r, and returns soon after ctx ends. An error says for people why the
+	// device is offline, and never holds the secret. What r has by then is reported too.
+	Poll(ctx context.Context, r *Reading) error
+}
+
+// Actor is a Prober of a kind that has actions.
+type Actor interface {
+	// Act carries out one of them, and says in a sentence what was done.
+	Act(ctx context.Context, action string) (string, error)
+}
+
+// ErrUnable is wrapped by a Poll that fails through the poller's own fault, such as a missing
+// privilege. The device is then unknown, and not offline.
+var ErrUnable = errors.New("the poller cannot poll it")
+
+// Source is what a kind polls.
+type Source struct {
+	*agentlessv1.Source
+	Target source.Target
+	Secret []byte
+	Dialer *Dialer
+	// Profiles are the users' own SNMP profiles.
+	Profiles []*agentlessv1.Profile
+
+	kind *agentlessv1.Kind
+}
+
+// Source checks a task, and prepares it for Open.
+func (k Kind) Source(task *agentlessv1.Task, profiles []*agentlessv1.Profile) (Source, error) {
+	if err := source.Check(k.Kind, task.GetSource()); err != nil {
+		return Source{}, err
+	}
+	target, err := source.ParseTarget(k.Kind, task.GetSource().GetTarget())
+	return Source{Source: task.GetSource(), Target: target, Secret: task.GetSecret(), Dialer: &Dialer{target: target}, Profiles: profiles, kind: k.Kind}, err
+}
+
+// Option is the value of an option, or its default.
+func (s Source) Option(name string) string { return source.Value(s.kind, s.Source, name) }
+
+// List gives the values of an option that can be given several times.
+func (s Source) List(name string) []string {
+	return strings.FieldsFunc(s.Option(name), func(r rune) bool { return r == '\n' })
+}
+
+// Flag tells whether a flag is set.
+func (s Source) Flag(name string) bool { return s.Option(name) != "" }
+
+// Number is the value of a numeric option, or 0.
+func (s Source) Number(name string) int {
+	n, _ := strconv.Atoi(s.Option(name)) // source.Check has seen it
+	return n
+}

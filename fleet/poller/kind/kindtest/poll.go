@@ -1,0 +1,62 @@
+package kindtest
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	agentlessv1 "warren/api/warren/agentless/v1"
+	"warren/fleet/poller/kind"
+	"warren/fleet/source"
+)
+
+// Device is a source as a test writes it.
+type Device struct {
+	Target, Secret string
+	Options        map[string]string
+	Profiles       []*agentlessv1.Profile
+}
+
+// Source is d as kind k gets it.
+func (d Device) Source(t testing.TB, k kind.Kind) kind.Source {
+	t.Helper()
+	s, err := k.Source(&agentlessv1.Task{Secret: []byte(d.Secret), Source: &agentlessv1.Source{
+		Id: "0123456789abcdef", Name: "test", Kind: k.GetName(), Target: d.Target, Options: d.Options, EveryMs: uint32(source.UsualEvery(k.Kind).Milliseconds()),
+	}}, d.Profiles)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+// Open makes a prober.
+func Open(t testing.TB, k kind.Kind, d Device) kind.Prober {
+	t.Helper()
+	p, err := k.Open(d.Source(t, k))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return p
+}
+
+// Poll polls once, with all the time that a loaded machine needs.
+func Poll(t testing.TB, p kind.Prober) (*kind.Reading, error) {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	r := kind.NewReading()
+	return r, p.Poll(ctx, r)
+}
+
+// Values are the series of a reading, by the name and the labels' values: "warren_interface_up eth0".
+func Values(r *kind.Reading) map[string]float64 {
+	out := map[string]float64{}
+	for _, s := range r.Series {
+		words := []string{s.GetName()}
+		for i := 1; i < len(s.GetLabels()); i += 2 {
+			words = append(words, s.GetLabels()[i])
+		}
+		out[strings.Join(words, " ")] = s.GetValue()
+	}
+	return out
+}

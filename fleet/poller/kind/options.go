@@ -1,0 +1,77 @@
+package kind
+
+import (
+	"crypto/sha256"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"strings"
+
+	agentlessv1 "warren/api/warren/agentless/v1"
+)
+
+// The types of options.
+const (
+	TextOption     = agentlessv1.OptionType_OPTION_TYPE_TEXT
+	FlagOption     = agentlessv1.OptionType_OPTION_TYPE_FLAG
+	NumberOption   = agentlessv1.OptionType_OPTION_TYPE_NUMBER
+	DurationOption = agentlessv1.OptionType_OPTION_TYPE_DURATION
+	RegexpOption   = agentlessv1.OptionType_OPTION_TYPE_REGEXP
+	FileOption     = agentlessv1.OptionType_OPTION_TYPE_FILE
+)
+
+// Timeout is an option that every kind has.
+func Timeout() *agentlessv1.Option {
+	return &agentlessv1.Option{Name: "timeout", Type: DurationOption, Help: "how long one poll may take"}
+}
+
+// Username is the option of kinds that log in.
+func Username() *agentlessv1.Option {
+	return &agentlessv1.Option{Name: "username", Type: TextOption, Help: "the user to log in as", BindsSecret: true}
+}
+
+// TLSOptions are those that Source.TLS reads.
+func TLSOptions() []*agentlessv1.Option {
+	return []*agentlessv1.Option{
+		{
+			Name: "fingerprint", Type: TextOption, Help: "trust the certificate with this SHA-256 fingerprint, and no other", BindsSecret: true,
+			Pattern: `(?i)(sha-?256[:=])?([0-9a-f]{2}:?){32}`, Form: "a SHA-256 fingerprint of 64 hexadecimal digits",
+		},
+		{Name: "ca", Type: FileOption, Help: "trust the certificate authorities in this PEM file", BindsSecret: true},
+		{Name: "insecure", Type: FlagOption, Help: "accept any certificate", BindsSecret: true},
+	}
+}
+
+// TLS is the configuration for a source's connections. seen, which may be nil, gets each
+// server's certificates and the chains that were verified, also where they are refused.
+func (s Source) TLS(seen func(sent []*x509.Certificate, chains [][]*x509.Certificate)) (*tls.Config, error) {
+	var roots *x509.CertPool
+	if pem := s.Option("ca"); pem != "" {
+		if roots = x509.NewCertPool(); !roots.AppendCertsFromPEM([]byte(pem)) {
+			return nil, errors.New("the file given as --ca holds no certificate in PEM")
+		}
+	}
+	pinned := strings.ToLower(strings.ReplaceAll(s.Option("fingerprint"), ":", ""))
+	verify := func(c tls.ConnectionState) error {
+		leaf, options := c.PeerCertificates[0], x509.VerifyOptions{DNSName: s.Target.Host, Roots: roots, Intermediates: x509.NewCertPool()}
+		for _, intermediate := range c.PeerCertificates[1:] {
+			options.Intermediates.AddCert(intermediate)
+		}
+		var chains [][]*x509.Certificate
+		var err error
+		switch fingerprint := fmt.Sprintf("%x", sha256.Sum256(leaf.Raw)); {
+		case pinned != "" && !strings.HasSuffix(pinned, fingerprint):
+			err = fmt.Errorf("the certificate has another fingerprint: %s", fingerprint)
+		case pinned == "" && !s.Flag("insecure"):
+			if chains, err = leaf.Verify(options); err != nil {
+				err = fmt.Errorf("the certificate is not trusted (%w); if it is the right one, set --fingerprint %s", err, fingerprint)
+			}
+		}
+		if seen != nil {
+			seen(c.PeerCertificates, chains)
+		}
+		return err
+	}
+	return &tls.Config{ServerName: s.Target.Host, InsecureSkipVerify: true, VerifyConnection: verify}, nil
+}

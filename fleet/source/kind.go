@@ -1,0 +1,52 @@
+package source
+
+import (
+	"cmp"
+	"embed"
+	"io/fs"
+	"slices"
+	"sync"
+
+	"google.golang.org/protobuf/encoding/protojson"
+
+	agentlessv1 "warren/api/warren/agentless/v1"
+)
+
+//go:embed all:kinds
+var described embed.FS
+
+//nolint:gochecknoglobals // never written
+var kinds = sync.OnceValue(func() (out []*agentlessv1.Kind) {
+	names, _ := fs.Glob(described, "kinds/*.json")
+	for _, name := range names {
+		kind := &agentlessv1.Kind{}
+		if text, err := described.ReadFile(name); err == nil && protojson.Unmarshal(text, kind) == nil {
+			out = append(out, kind)
+		}
+	}
+	return out
+})
+
+// Kinds describes every kind, by name. The descriptions are shared, and must not be changed.
+func Kinds() []*agentlessv1.Kind { return kinds() }
+
+// KindOf is the description of one kind, or nil.
+func KindOf(name string) *agentlessv1.Kind {
+	if i := slices.IndexFunc(kinds(), func(k *agentlessv1.Kind) bool { return k.GetName() == name }); i >= 0 {
+		return kinds()[i]
+	}
+	return nil
+}
+
+// OptionOf is the option of a kind that has a name, or nil.
+func OptionOf(k *agentlessv1.Kind, name string) *agentlessv1.Option {
+	if i := slices.IndexFunc(k.GetOptions(), func(o *agentlessv1.Option) bool { return o.GetName() == name }); i >= 0 {
+		return k.GetOptions()[i]
+	}
+	return nil
+}
+
+// Value is what a source says of an option, or else the option's default.
+func Value(k *agentlessv1.Kind, s *agentlessv1.Source, name string) string {
+	return cmp.Or(s.GetOptions()[name], OptionOf(k, name).GetDefault())
+}

@@ -1,0 +1,104 @@
+package source
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"net/url"
+	"strconv"
+	"strings"
+
+	agentlessv1 "warren/api/warren/agentless/v1"
+	"warren/internal/destination"
+)
+
+// MaxSweepBits is the size of the largest subnet: 2^12 addresses, which is a /20.
+const MaxSweepBits = 12
+
+// Target is where a source is polled.
+type Target struct {
+	// Host is a name or an IP address without brackets. A subnet has none.
+	Host string
+	Port uint16
+	// URL and Subnet are set for kinds of that form.
+	URL    *url.URL
+	Subnet netip.Prefix
+}
+
+// Address is HOST:PORT.
+func (t Target) Address() string { return net.JoinHostPort(t.Host, strconv.Itoa(int(t.Port))) }
+
+// ParseTarget reads a target in the form that its kind has. It resolves no name.
+func ParseTarget(k *agentlessv1.Kind, text string) (Target, error) {
+	switch k.GetTarget() {
+	case agentlessv1.TargetForm_TARGET_FORM_SUBNET:
+		return parseSubnet(text)
+	case agentlessv1.TargetForm_TARGET_FORM_URL:
+		return parseURL(text)
+	default:
+	}
+	if strings.Contains(text, "://") {
+		return Target{}, errors.New("expected a host, not a URL")
+	}
+	host, port, err := net.SplitHostPort(text)
+	if err != nil {
+		host, port = strings.TrimSuffix(strings.TrimPrefix(text, "["), "]"), strconv.Itoa(int(k.GetPort()))
+	}
+	number, badPort := strconv.ParseUint(port, 10, 16)
+	switch {
+	case badPort != nil, err == nil && number == 0:
+		return Target{}, errors.New("the port has to be from 1 to 65535")
+	case number == 0 && k.GetTarget() == agentlessv1.TargetForm_TARGET_FORM_HOST_PORT:
+		return Target{}, errors.New("the port is missing")
+	}
+	return Target{Host: host, Port: uint16(number)}, checkHost(host)
+}
+
+func parseURL(text string) (Target, error) {
+	u, err := destination.ParseURL(text)
+	if err != nil {
+		return Target{}, err
+	}
+	if u.User != nil {
+		return Target{}, errors.New("a password in the URL would be stored openly, so give it as the secret")
+	}
+	port, _ := strconv.ParseUint(cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme]), 10, 16) // ParseURL has checked it
+	return Target{Host: u.Hostname(), Port: uint16(port), URL: u}, checkHost(u.Hostname())
+}
+
+func parseSubnet(text string) (Target, error) {
+	p, err := netip.ParsePrefix(text)
+	switch {
+	case err != nil || !p.Addr().Is4():
+		return Target{}, errors.New("expected an IPv4 subnet")
+	case p.Addr().BitLen()-p.Bits() > MaxSweepBits:
+		return Target{}, fmt.Errorf("a /%d is wider than the /%d that can be swept", p.Bits(), p.Addr().BitLen()-MaxSweepBits)
+	}
+	return Target{Subnet: p.Masked()}, checkHost(p.Addr().String())
+}
+
+func checkHost(host string) error {
+	if a, err := netip.ParseAddr(host); err == nil {
+		if a = a.Unmap(); a.IsUnspecified() || a.IsMulticast() || a == netip.AddrFrom4([4]byte{255, 255, 255, 255}) {
+			return fmt.Errorf("%s is not the address of a device", a)
+		}
+		return destination.CheckHost(host)
+	}
+	name := strings.ToLower(strings.TrimSuffix(host, "."))
+	labels := strings.Split(name, ".")
+	for _, label := range labels {
+		if label == "" || len(label) > 63 || len(name) > 253 || strings.Trim(label, "abcdefghijklmnopqrstuvwxyz0123456789-_") != "" {
+			return errors.New("expected an IP address or a DNS name, which is written in ASCII")
+		}
+	}
+	// Resolvers read "2852039166" and "0xa9fea9fe" as addresses.
+	if _, err := strconv.ParseUint(labels[len(labels)-1], 0, 64); err == nil || strings.Trim(name, "0123456789.") == "" {
+		return errors.New("it is not a valid IP address")
+	}
+	if name == "metadata.google.internal" {
+		return destination.ErrMetadata
+	}
+	return nil
+}
