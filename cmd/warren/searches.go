@@ -91,28 +91,16 @@ func newSearchesRemove(a *app) *cobra.Command {
 		Args:              exactArgs("NAME"),
 		ValidArgsFunction: a.completing(savedSearchNames),
 		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
-			s, err := c.Search.RemoveSearch(ctx, &fleetv1.RemoveSearchRequest{Name: args[0], DryRun: true})
-			if err != nil {
-				return err
-			}
-			did, what := "Would remove", fmt.Sprintf("the search %s (%s)", s.GetName(), printable(s.GetQuery()))
-			if !dry {
-				if err := a.confirm("Remove " + what + "?"); err != nil {
-					return err
-				}
-				if _, err := c.Search.RemoveSearch(ctx, &fleetv1.RemoveSearchRequest{Name: args[0]}); err != nil {
-					return err
-				}
-				did = "Removed"
-			}
-			if a.json {
-				return a.printJSON(struct {
+			var s *fleetv1.SavedSearch
+			return a.removing(dry, func(dry bool) (what string, err error) {
+				s, err = c.Search.RemoveSearch(ctx, &fleetv1.RemoveSearchRequest{Name: args[0], DryRun: dry})
+				return fmt.Sprintf("the search %s (%s)", s.GetName(), printable(s.GetQuery())), err
+			}, func() any {
+				return struct {
 					savedSearchJSON
 					DryRun bool `json:"dry_run"`
-				}{savedSearchOf(s), dry})
-			}
-			a.say("%s %s.", did, what)
-			return nil
+				}{savedSearchOf(s), dry}
+			})
 		}),
 	}
 	cmd.Flags().BoolVar(&dry, "dry-run", false, "show what would be removed, remove nothing")

@@ -1,0 +1,237 @@
+package sources
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/hex"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	agentlessv1 "warren/api/warren/agentless/v1"
+	"warren/consensus/document"
+	"warren/consensus/trust"
+	"warren/feature/agentless/signed"
+	"warren/fleet"
+	"warren/fleet/source"
+	"warren/mesh/identity"
+	"warren/node/client"
+	"warren/node/directory"
+	"warren/node/fault"
+)
+
+// Save adds or replaces a source.
+func (s *Sources) Save(ctx context.Context, req *agentlessv1.SaveRequest) (*agentlessv1.SourceStatus, error) {
+	if err := checkName(req, s.view.Now().Log); err != nil {
+		return nil, err
+	}
+	draft, err := s.complete(ctx, req)
+	if err != nil {
+		return nil, err
+	}
+	body, err := proto.MarshalOptions{Deterministic: true}.Marshal(draft)
+	if err != nil {
+		return nil, err
+	}
+	w, err := s.documents.NewWriter(ctx, document.Draft{Kind: document.Source, Name: draft.GetName(), Body: body})
+	if err != nil {
+		return nil, err
+	}
+	w.IfRevision, w.DryRun = proto.Uint64(req.GetRevision()), req.GetDryRun()
+	v, err := w.Write(ctx)
+	if fault.KindOf(err) == fault.Conflict && fault.Of(err).Reason == "" && req.GetRevision() == 0 {
+		if _, missing := s.one(ctx, draft.GetName()); missing == nil {
+			err = fault.New(fault.Conflict, "there is a source %q already", draft.GetName()).Try("another name, or warren sources set %s", draft.GetName())
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	status := &agentlessv1.SourceStatus{
+		Revision: v.GetRevision(), Author: w.Author.Name, Time: v.GetTime(), State: "unknown", Reason: "it has not been polled yet",
+		Devices: 1, Device: fleet.DeviceID(draft.GetId(), ""),
+	}
+	describe(status, draft, s.view.Now().Log)
+	return status, nil
+}
+
+func checkName(req *agentlessv1.SaveRequest, log *trust.Log) error {
+	name := req.GetSource().GetName()
+	switch what := namesIn(log)[name]; {
+	case !identity.ValidName(name) || name == "true" || name == "false":
+		return fault.New(fault.Invalid, "a source cannot be called %.70q", name).Try("1 to %d of a-z, 0-9 and -, such as core-switch", identity.MaxName)
+	case what != "" && req.GetRevision() == 0:
+		return fault.New(fault.Conflict, "%q is the name of %s", name, what).Try("another name, such as %s-%s", name, req.GetSource().GetKind())
+	}
+	return nil
+}
+
+// complete makes of an admin's request the source that is signed.
+func (s *Sources) complete(ctx context.Context, req *agentlessv1.SaveRequest) (*agentlessv1.Source, error) {
+	if _, _, err := s.caller.Admin(ctx); err != nil {
+		return nil, err
+	}
+	var before *agentlessv1.Source
+	if req.GetRevision() != 0 {
+		old, err := s.one(ctx, req.GetSource().GetName())
+		if err != nil {
+			return nil, err
+		}
+		before = old.Signed.Source
+	}
+	in, log := req.GetSource(), s.view.Now().Log
+	kind := source.KindOf(in.GetKind())
+	out := &agentlessv1.Source{
+		Id: cmp.Or(before.GetId(), hex.EncodeToString(random(fleet.SourceIDLength/2))), Name: in.GetName(), Kind: in.GetKind(),
+		Target: strings.TrimSpace(in.GetTarget()), Site: strings.TrimSpace(in.GetSite()), Customer: strings.TrimSpace(in.GetCustomer()),
+		Tags: slices.Compact(slices.Sorted(slices.Values(in.GetTags()))), Options: maps.Clone(in.GetOptions()),
+		EveryMs: cmp.Or(in.GetEveryMs(), uint32(source.UsualEvery(kind).Milliseconds())),
+	}
+	maps.DeleteFunc(out.Options, func(_, value string) bool { return value == "" })
+	if err := source.Check(kind, out); err != nil {
+		return nil, err
+	}
+	if err := checkWords(out); err != nil {
+		return nil, err
+	}
+	if err := place(out, in.GetPollers(), before == nil, log); err != nil {
+		return nil, err
+	}
+	if req.Secret == nil && before.GetSecret() != nil {
+		return out, keepSecret(out, before, log)
+	}
+	return out, sealSecret(out, kind, req.GetSecret(), log)
+}
+
+func checkWords(s *agentlessv1.Source) error {
+	if !identity.ValidText(s.GetSite(), trust.MaxText) || !identity.ValidText(s.GetCustomer(), trust.MaxText) {
+		return fault.New(fault.Invalid, "a site or customer has to be printable text of at most %d bytes", trust.MaxText).Try("a shorter one")
+	}
+	if len(s.GetTags()) > trust.MaxTags {
+		return fault.New(fault.Invalid, "a source can have at most %d tags", trust.MaxTags).Try("fewer")
+	}
+	for _, tag := range s.GetTags() {
+		if !identity.ValidName(tag) {
+			return fault.New(fault.Invalid, "%.70q cannot be a tag", tag).Try("a-z, 0-9 and -, without tag: in front")
+		}
+	}
+	return nil
+}
+
+// place settles the pollers and the site. A new source with neither goes to the only site that
+// has a gateway or a route to it, and belongs to the customer of its site's gateways.
+func place(s *agentlessv1.Source, pollers []string, isNew bool, log *trust.Log) error {
+	for _, word := range pollers {
+		d, err := directory.Find(log, word)
+		switch {
+		case err != nil:
+			return err
+		case d.Revoked && !isNew && word == d.ID.String(): // it was a poller
+		case !signed.CanPoll(d):
+			return fault.New(fault.Invalid, "%s cannot be a poller: it is a private machine, a WireGuard client or revoked", d.Name).Try("a managed Linux member")
+		case !slices.Contains(s.GetPollers(), d.ID.String()):
+			s.Pollers = append(s.Pollers, d.ID.String())
+		}
+	}
+	if len(s.GetPollers()) > source.MaxPollers {
+		return fault.New(fault.Invalid, "a source can have at most %d pollers", source.MaxPollers).Try("two, of which one polls at a time")
+	}
+	if len(pollers) == 0 && s.GetSite() == "" {
+		s.Site = onlySite(hostOf(s), log)
+	}
+	gateways := log.Gateways(trust.SiteLabel(s.GetSite()))
+	if len(gateways) > 0 {
+		s.Site = gateways[0].Site // as its machines spell it, so that site:S selects both
+		if isNew && !slices.ContainsFunc(gateways, func(d trust.Device) bool { return d.Customer != gateways[0].Customer }) {
+			s.Customer = cmp.Or(s.GetCustomer(), gateways[0].Customer)
+		}
+	}
+	switch {
+	case len(signed.Pollers(s, log)) > 0:
+		return nil
+	case s.GetSite() == "" || len(pollers) > 0:
+		return fault.New(fault.Invalid, "the source has no poller").Try("--site S, whose gateways then poll, or --poller NODE")
+	}
+	return fault.New(fault.Invalid, "the site %q has no gateway that could poll", s.GetSite()).Try("--poller NODE, or warren gateway --help")
+}
+
+// onlySite is the one site with a route to host, or else the only site with a gateway; empty if
+// there is no telling.
+func onlySite(host string, log *trust.Log) string {
+	address, _ := netip.ParseAddr(host)
+	var routed, all []string
+	for d := range log.Devices() {
+		label := trust.SiteLabel(d.Site)
+		if !d.IsGateway() || d.Revoked || slices.Contains(all, label) {
+			continue
+		}
+		all = append(all, label)
+		site, _ := log.Site(label)
+		if _, ok := site.RouteOf(address); ok {
+			routed = append(routed, label)
+		}
+	}
+	for _, sites := range [][]string{routed, all} {
+		if len(sites) == 1 {
+			return sites[0]
+		}
+	}
+	return ""
+}
+
+// hostOf is the name or address that a source polls; empty for a subnet.
+func hostOf(s *agentlessv1.Source) string {
+	target, _ := source.ParseTarget(source.KindOf(s.GetKind()), s.GetTarget())
+	return target.Host
+}
+
+// sealSecret seals a secret to the source's pollers. An empty one is none.
+func sealSecret(s *agentlessv1.Source, kind *agentlessv1.Kind, secret []byte, log *trust.Log) (err error) {
+	switch {
+	case len(secret) == 0 && kind.GetNeedsSecret():
+		return fault.New(fault.Invalid, "a %s source needs a secret: %s", kind.GetName(), kind.GetSecret()).Because(client.SecretNeeded).Try("--secret-file FILE")
+	case len(secret) == 0:
+		return nil
+	case kind.GetSecret() == "":
+		return fault.New(fault.Invalid, "a %s source takes no secret", kind.GetName()).Try("again without one")
+	case len(secret) > source.MaxSecret:
+		return fault.New(fault.Invalid, "a secret can have at most %d bytes", source.MaxSecret).Try("a file that holds only %s", kind.GetSecret())
+	}
+	s.Secret = &agentlessv1.Secret{Id: random(16), Sealed: map[string][]byte{}}
+	for _, d := range signed.Pollers(s, log) {
+		if s.Secret.Sealed[d.ID.String()], err = source.Seal(s, d.Key, secret); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// keepSecret carries a secret over, which this machine cannot open. A poller that stays passes
+// it on to new ones.
+func keepSecret(s, before *agentlessv1.Source, log *trust.Log) error {
+	s.Secret = &agentlessv1.Secret{Id: before.GetSecret().GetId(), Sealed: map[string][]byte{}}
+	if source.Binding(s) != source.Binding(before) {
+		return fault.New(fault.Invalid, "the secret is bound to the target, the user and the certificate, and one of them changes").Because(client.SecretNeeded).Try("again with --secret-file FILE")
+	}
+	stays, former := false, signed.Pollers(before, log)
+	for _, d := range signed.Pollers(s, log) {
+		if sealed := before.GetSecret().GetSealed()[d.ID.String()]; sealed != nil {
+			s.Secret.Sealed[d.ID.String()] = sealed
+		}
+		stays = stays || slices.ContainsFunc(former, func(f trust.Device) bool { return f.ID == d.ID })
+	}
+	if !stays {
+		return fault.New(fault.Invalid, "none of the pollers that hold the secret stays").Because(client.SecretNeeded).Try("again with --secret-file FILE")
+	}
+	return nil
+}
+
+func random(size int) []byte {
+	b := make([]byte, size)
+	_, _ = rand.Read(b) // never fails
+	return b
+}

@@ -1,0 +1,170 @@
+package sources
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
+
+	agentlessv1 "warren/api/warren/agentless/v1"
+	"warren/api/warren/agentless/v1/agentlessv1connect"
+	"warren/consensus/document"
+	"warren/consensus/trust"
+	"warren/feature/agentless/signed"
+	"warren/node/caller"
+	"warren/node/controller"
+	"warren/node/directory"
+	"warren/node/documents"
+	"warren/node/fault"
+	"warren/node/host"
+	"warren/node/view"
+)
+
+// Sources works for the local caller of each context. The zero value is ready for Feature.
+type Sources struct {
+	view        *view.Cache
+	caller      caller.Keys
+	documents   *documents.Client
+	controllers connect.HTTPClient
+}
+
+// Feature serves SourceService.
+func (s *Sources) Feature() host.Feature {
+	return host.Feature{
+		Open: func(h host.Host) {
+			s.view, s.caller, s.documents, s.controllers = h.Machine.View, h.Caller, h.Documents, h.Controllers
+		},
+		Local: func(l host.Local) []host.Route {
+			return []host.Route{host.Service(agentlessv1connect.NewSourceServiceHandler(service{host.WhenJoined(l, s)}, l.Options...))}
+		},
+	}
+}
+
+// Listed is a source that this machine has verified, with what a controller says of it.
+type Listed struct {
+	*agentlessv1.SourceStatus
+	Signed signed.Source
+}
+
+// List gives the sources that the caller may read, by name. With a name it gives that one, or an error.
+func (s *Sources) List(ctx context.Context, name string) ([]Listed, error) {
+	c, err := controller.ClientFor(ctx, s.caller, s.controllers, agentlessv1connect.NewStatusServiceClient)
+	if err != nil {
+		return nil, err
+	}
+	res, err := c.Statuses(ctx, &agentlessv1.StatusesRequest{Name: name})
+	if err != nil && connect.CodeOf(err) != connect.CodeUnimplemented { // an older controller has none
+		return nil, err
+	}
+	log := s.view.Now().Log
+	members := namesIn(log)
+	var out []Listed
+	for _, status := range res.GetSources() {
+		source, err := signed.Open(status.GetDocument(), log)
+		if err == nil && name != "" && source.GetName() != name {
+			err = document.ErrInvalid
+		}
+		if err != nil {
+			return nil, fault.New(fault.Conflict, "a controller sent a source that this machine cannot verify: %w", err).Try("again in a moment, then warren audit verify")
+		}
+		v := source.Version
+		status.Revision, status.Author, status.Time = v.Revision, v.Author, v.Time.UnixMilli()
+		describe(status, source.Source, log)
+		if author, _ := log.Technician(v.Signer()); author.Revoked {
+			status.Warnings = append(status.Warnings, fmt.Sprintf("its author %s was revoked, so no new poller takes it; sign it again with: warren sources set %s", v.Author, v.Name))
+		}
+		if what := members[v.Name]; what != "" {
+			status.Warnings = append(status.Warnings, fmt.Sprintf("%s has the same name, so a grant on that name covers both", what))
+		}
+		out = append(out, Listed{status, source})
+	}
+	if name != "" && len(out) == 0 {
+		return nil, fault.New(fault.NotFound, "there is no source %.70q that you may see", name).Try("warren sources")
+	}
+	return out, nil
+}
+
+// describe fills in what follows from the source itself.
+func describe(status *agentlessv1.SourceStatus, source *agentlessv1.Source, log *trust.Log) {
+	status.Document, status.Pollers, status.Source = nil, nil, proto.CloneOf(source)
+	if secret := status.GetSource().GetSecret(); secret != nil {
+		secret.Sealed = nil
+	}
+	for _, d := range signed.Pollers(source, log) {
+		status.Pollers = append(status.Pollers, d.Name)
+	}
+}
+
+// atHost keeps the sources of an adopted host's site, or of no site, that poll its address.
+func atHost(all []Listed, h *directory.Host, log *trust.Log) []Listed {
+	return slices.DeleteFunc(all, func(l Listed) bool {
+		inSite := trust.SiteLabel(l.Signed.GetSite()) == h.Site || slices.ContainsFunc(signed.Pollers(l.Signed.Source, log), func(d trust.Device) bool {
+			return trust.SiteLabel(d.Site) == h.Site
+		})
+		named := hostOf(l.Signed.Source)
+		return !inSite || named != h.Address.String() && l.GetAddress() != h.Address.String()
+	})
+}
+
+// Taken tells which names a new source cannot have.
+func (s *Sources) Taken(ctx context.Context) (func(name string) bool, error) {
+	all, err := s.List(ctx, "")
+	taken := namesIn(s.view.Now().Log)
+	for _, l := range all {
+		taken[l.Signed.GetName()] = "a source"
+	}
+	return func(name string) bool { return taken[name] != "" }, err
+}
+
+// namesIn says, for each name that a policy or a selector could mean, what has it.
+func namesIn(log *trust.Log) map[string]string {
+	out := map[string]string{}
+	for d := range log.Devices() {
+		if d.Revoked {
+			continue
+		}
+		if d.Site != "" {
+			out[trust.SiteLabel(d.Site)] = "a site"
+		}
+		out[d.Name] = "a member"
+	}
+	for _, site := range log.Sites() {
+		out[site.Label] = "a site"
+		for _, r := range site.Routes {
+			out[r.Name] = "a route"
+		}
+		for _, h := range site.Hosts {
+			out[h.Name] = "an adopted host"
+		}
+		if site.Exit != nil {
+			out[site.Exit.Name] = "an exit"
+		}
+	}
+	return out
+}
+
+// Remove deletes a source, and gives it as it was.
+func (s *Sources) Remove(ctx context.Context, name string, dryRun bool) (*agentlessv1.SourceStatus, error) {
+	if _, _, err := s.caller.Admin(ctx); err != nil {
+		return nil, err
+	}
+	was, err := s.one(ctx, name)
+	if err == nil && !dryRun {
+		_, err = s.documents.Delete(ctx, document.Source, name)
+	}
+	return was.SourceStatus, err
+}
+
+func (s *Sources) one(ctx context.Context, name string) (Listed, error) {
+	if strings.TrimSpace(name) == "" {
+		return Listed{}, fault.New(fault.Invalid, "the name of the source is missing").Try("warren sources")
+	}
+	found, err := s.List(ctx, name)
+	if err != nil {
+		return Listed{}, err
+	}
+	return found[0], nil
+}
