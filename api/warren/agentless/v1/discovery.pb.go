@@ -662,7 +662,7 @@ var File_warren_agentless_v1_discovery_proto protoreflect.FileDescriptor
 
 const file_warren_agentless_v1_discovery_proto_rawDesc = "" +
 	"\n" +
-	"#warren/agentless/v1/discovery.proto\x12\x13warren.agentless.v1\x1a warren/agentless/v1/report.proto\"W\n" +
+	"#warren/agentless/v1/discovery.proto\x12\x13warren.agentless.v1\x1a\x1ewarren/agentless/v1/poll.proto\"W\n" +
 	"\x0fDiscoverRequest\x12\x12\n" +
 	"\x04site\x18\x01 \x01(\tR\x04site\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\bR\x04last\x12\x1c\n" +
@@ -769,7 +769,7 @@ func file_warren_agentless_v1_discovery_proto_init() {
 	if File_warren_agentless_v1_discovery_proto != nil {
 		return
 	}
-	file_warren_agentless_v1_report_proto_init()
+	file_warren_agentless_v1_poll_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

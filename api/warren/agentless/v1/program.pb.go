@@ -499,7 +499,7 @@ var File_warren_agentless_v1_program_proto protoreflect.FileDescriptor
 
 const file_warren_agentless_v1_program_proto_rawDesc = "" +
 	"\n" +
-	"!warren/agentless/v1/program.proto\x12\x13warren.agentless.v1\x1a warren/agentless/v1/report.proto\x1a warren/agentless/v1/source.proto\"q\n" +
+	"!warren/agentless/v1/program.proto\x12\x13warren.agentless.v1\x1a\x1ewarren/agentless/v1/poll.proto\x1a warren/agentless/v1/source.proto\"q\n" +
 	"\x04Work\x12/\n" +
 	"\x05tasks\x18\x01 \x03(\v2\x19.warren.agentless.v1.TaskR\x05tasks\x128\n" +
 	"\bprofiles\x18\x02 \x03(\v2\x1c.warren.agentless.v1.ProfileR\bprofiles\"g\n" +
@@ -591,7 +591,7 @@ func file_warren_agentless_v1_program_proto_init() {
 	if File_warren_agentless_v1_program_proto != nil {
 		return
 	}
-	file_warren_agentless_v1_report_proto_init()
+	file_warren_agentless_v1_poll_proto_init()
 	file_warren_agentless_v1_source_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{

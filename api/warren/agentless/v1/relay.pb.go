@@ -73,7 +73,7 @@ var File_warren_agentless_v1_relay_proto protoreflect.FileDescriptor
 
 const file_warren_agentless_v1_relay_proto_rawDesc = "" +
 	"\n" +
-	"\x1fwarren/agentless/v1/relay.proto\x12\x13warren.agentless.v1\x1a warren/agentless/v1/report.proto\x1a\x19warren/v1/statement.proto\"A\n" +
+	"\x1fwarren/agentless/v1/relay.proto\x12\x13warren.agentless.v1\x1a\x1ewarren/agentless/v1/poll.proto\x1a\x19warren/v1/statement.proto\"A\n" +
 	"\x0fPollOnceRequest\x12.\n" +
 	"\arequest\x18\x01 \x01(\v2\x14.warren.v1.StatementR\arequest2[\n" +
 	"\fRelayService\x12K\n" +
@@ -113,7 +113,7 @@ func file_warren_agentless_v1_relay_proto_init() {
 	if File_warren_agentless_v1_relay_proto != nil {
 		return
 	}
-	file_warren_agentless_v1_report_proto_init()
+	file_warren_agentless_v1_poll_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -608,7 +608,7 @@ var File_warren_agentless_v1_sources_proto protoreflect.FileDescriptor
 
 const file_warren_agentless_v1_sources_proto_rawDesc = "" +
 	"\n" +
-	"!warren/agentless/v1/sources.proto\x12\x13warren.agentless.v1\x1a!warren/agentless/v1/program.proto\x1a warren/agentless/v1/report.proto\x1a warren/agentless/v1/source.proto\x1a warren/agentless/v1/status.proto\"\x0e\n" +
+	"!warren/agentless/v1/sources.proto\x12\x13warren.agentless.v1\x1a\x1ewarren/agentless/v1/poll.proto\x1a!warren/agentless/v1/program.proto\x1a warren/agentless/v1/source.proto\x1a warren/agentless/v1/status.proto\"\x0e\n" +
 	"\fKindsRequest\"@\n" +
 	"\rKindsResponse\x12/\n" +
 	"\x05kinds\x18\x01 \x03(\v2\x19.warren.agentless.v1.KindR\x05kinds\"5\n" +
@@ -718,8 +718,8 @@ func file_warren_agentless_v1_sources_proto_init() {
 	if File_warren_agentless_v1_sources_proto != nil {
 		return
 	}
+	file_warren_agentless_v1_poll_proto_init()
 	file_warren_agentless_v1_program_proto_init()
-	file_warren_agentless_v1_report_proto_init()
 	file_warren_agentless_v1_source_proto_init()
 	file_warren_agentless_v1_status_proto_init()
 	file_warren_agentless_v1_sources_proto_msgTypes[4].OneofWrappers = []any{}

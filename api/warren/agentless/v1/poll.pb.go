@@ -2,7 +2,7 @@
 // versions:
 // 	protoc-gen-go v1.36.12-devel
 // 	protoc        (unknown)
-// source: warren/agentless/v1/report.proto
+// source: warren/agentless/v1/poll.proto
 
 // What pollers report.
 
@@ -63,11 +63,11 @@ func (x PollState) String() string {
 }
 
 func (PollState) Descriptor() protoreflect.EnumDescriptor {
-	return file_warren_agentless_v1_report_proto_enumTypes[0].Descriptor()
+	return file_warren_agentless_v1_poll_proto_enumTypes[0].Descriptor()
 }
 
 func (PollState) Type() protoreflect.EnumType {
-	return &file_warren_agentless_v1_report_proto_enumTypes[0]
+	return &file_warren_agentless_v1_poll_proto_enumTypes[0]
 }
 
 func (x PollState) Number() protoreflect.EnumNumber {
@@ -76,7 +76,7 @@ func (x PollState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PollState.Descriptor instead.
 func (PollState) EnumDescriptor() ([]byte, []int) {
-	return file_warren_agentless_v1_report_proto_rawDescGZIP(), []int{0}
+	return file_warren_agentless_v1_poll_proto_rawDescGZIP(), []int{0}
 }
 
 // Report is, compressed, an entry of the pollers' lanes.
@@ -89,7 +89,7 @@ type Report struct {
 
 func (x *Report) Reset() {
 	*x = Report{}
-	mi := &file_warren_agentless_v1_report_proto_msgTypes[0]
+	mi := &file_warren_agentless_v1_poll_proto_msgTypes[0]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -101,7 +101,7 @@ func (x *Report) String() string {
 func (*Report) ProtoMessage() {}
 
 func (x *Report) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_agentless_v1_report_proto_msgTypes[0]
+	mi := &file_warren_agentless_v1_poll_proto_msgTypes[0]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -114,7 +114,7 @@ func (x *Report) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Report.ProtoReflect.Descriptor instead.
 func (*Report) Descriptor() ([]byte, []int) {
-	return file_warren_agentless_v1_report_proto_rawDescGZIP(), []int{0}
+	return file_warren_agentless_v1_poll_proto_rawDescGZIP(), []int{0}
 }
 
 func (x *Report) GetPolls() []*Poll {
@@ -150,7 +150,7 @@ type Poll struct {
 
 func (x *Poll) Reset() {
 	*x = Poll{}
-	mi := &file_warren_agentless_v1_report_proto_msgTypes[1]
+	mi := &file_warren_agentless_v1_poll_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -162,7 +162,7 @@ func (x *Poll) String() string {
 func (*Poll) ProtoMessage() {}
 
 func (x *Poll) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_agentless_v1_report_proto_msgTypes[1]
+	mi := &file_warren_agentless_v1_poll_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -175,7 +175,7 @@ func (x *Poll) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Poll.ProtoReflect.Descriptor instead.
 func (*Poll) Descriptor() ([]byte, []int) {
-	return file_warren_agentless_v1_report_proto_rawDescGZIP(), []int{1}
+	return file_warren_agentless_v1_poll_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *Poll) GetDevice() string {
@@ -260,7 +260,7 @@ type Series struct {
 
 func (x *Series) Reset() {
 	*x = Series{}
-	mi := &file_warren_agentless_v1_report_proto_msgTypes[2]
+	mi := &file_warren_agentless_v1_poll_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -272,7 +272,7 @@ func (x *Series) String() string {
 func (*Series) ProtoMessage() {}
 
 func (x *Series) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_agentless_v1_report_proto_msgTypes[2]
+	mi := &file_warren_agentless_v1_poll_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -285,7 +285,7 @@ func (x *Series) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Series.ProtoReflect.Descriptor instead.
 func (*Series) Descriptor() ([]byte, []int) {
-	return file_warren_agentless_v1_report_proto_rawDescGZIP(), []int{2}
+	return file_warren_agentless_v1_poll_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Series) GetName() string {
@@ -336,7 +336,7 @@ type Host struct {
 
 func (x *Host) Reset() {
 	*x = Host{}
-	mi := &file_warren_agentless_v1_report_proto_msgTypes[3]
+	mi := &file_warren_agentless_v1_poll_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -348,7 +348,7 @@ func (x *Host) String() string {
 func (*Host) ProtoMessage() {}
 
 func (x *Host) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_agentless_v1_report_proto_msgTypes[3]
+	mi := &file_warren_agentless_v1_poll_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -361,7 +361,7 @@ func (x *Host) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Host.ProtoReflect.Descriptor instead.
 func (*Host) Descriptor() ([]byte, []int) {
-	return file_warren_agentless_v1_report_proto_rawDescGZIP(), []int{3}
+	return file_warren_agentless_v1_poll_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Host) GetAddress() string {
@@ -448,11 +448,11 @@ func (x *Host) GetOptions() map[string]string {
 	return nil
 }
 
-var File_warren_agentless_v1_report_proto protoreflect.FileDescriptor
+var File_warren_agentless_v1_poll_proto protoreflect.FileDescriptor
 
-const file_warren_agentless_v1_report_proto_rawDesc = "" +
+const file_warren_agentless_v1_poll_proto_rawDesc = "" +
 	"\n" +
-	" warren/agentless/v1/report.proto\x12\x13warren.agentless.v1\x1a\x1fwarren/fleet/v1/inventory.proto\"9\n" +
+	"\x1ewarren/agentless/v1/poll.proto\x12\x13warren.agentless.v1\x1a\x1fwarren/fleet/v1/inventory.proto\"9\n" +
 	"\x06Report\x12/\n" +
 	"\x05polls\x18\x01 \x03(\v2\x19.warren.agentless.v1.PollR\x05polls\"\x89\x03\n" +
 	"\x04Poll\x12\x16\n" +
@@ -495,20 +495,20 @@ const file_warren_agentless_v1_report_proto_rawDesc = "" +
 	"\x12POLL_STATE_UNKNOWN\x10\x03B,Z*warren/api/warren/agentless/v1;agentlessv1b\x06proto3"
 
 var (
-	file_warren_agentless_v1_report_proto_rawDescOnce sync.Once
-	file_warren_agentless_v1_report_proto_rawDescData []byte
+	file_warren_agentless_v1_poll_proto_rawDescOnce sync.Once
+	file_warren_agentless_v1_poll_proto_rawDescData []byte
 )
 
-func file_warren_agentless_v1_report_proto_rawDescGZIP() []byte {
-	file_warren_agentless_v1_report_proto_rawDescOnce.Do(func() {
-		file_warren_agentless_v1_report_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_warren_agentless_v1_report_proto_rawDesc), len(file_warren_agentless_v1_report_proto_rawDesc)))
+func file_warren_agentless_v1_poll_proto_rawDescGZIP() []byte {
+	file_warren_agentless_v1_poll_proto_rawDescOnce.Do(func() {
+		file_warren_agentless_v1_poll_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_warren_agentless_v1_poll_proto_rawDesc), len(file_warren_agentless_v1_poll_proto_rawDesc)))
 	})
-	return file_warren_agentless_v1_report_proto_rawDescData
+	return file_warren_agentless_v1_poll_proto_rawDescData
 }
 
-var file_warren_agentless_v1_report_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_warren_agentless_v1_report_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
-var file_warren_agentless_v1_report_proto_goTypes = []any{
+var file_warren_agentless_v1_poll_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_warren_agentless_v1_poll_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_warren_agentless_v1_poll_proto_goTypes = []any{
 	(PollState)(0),       // 0: warren.agentless.v1.PollState
 	(*Report)(nil),       // 1: warren.agentless.v1.Report
 	(*Poll)(nil),         // 2: warren.agentless.v1.Poll
@@ -518,7 +518,7 @@ var file_warren_agentless_v1_report_proto_goTypes = []any{
 	(*v1.Inventory)(nil), // 6: warren.fleet.v1.Inventory
 	(*v1.Event)(nil),     // 7: warren.fleet.v1.Event
 }
-var file_warren_agentless_v1_report_proto_depIdxs = []int32{
+var file_warren_agentless_v1_poll_proto_depIdxs = []int32{
 	2, // 0: warren.agentless.v1.Report.polls:type_name -> warren.agentless.v1.Poll
 	0, // 1: warren.agentless.v1.Poll.state:type_name -> warren.agentless.v1.PollState
 	3, // 2: warren.agentless.v1.Poll.series:type_name -> warren.agentless.v1.Series
@@ -533,27 +533,27 @@ var file_warren_agentless_v1_report_proto_depIdxs = []int32{
 	0, // [0:7] is the sub-list for field type_name
 }
 
-func init() { file_warren_agentless_v1_report_proto_init() }
-func file_warren_agentless_v1_report_proto_init() {
-	if File_warren_agentless_v1_report_proto != nil {
+func init() { file_warren_agentless_v1_poll_proto_init() }
+func file_warren_agentless_v1_poll_proto_init() {
+	if File_warren_agentless_v1_poll_proto != nil {
 		return
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
-			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_agentless_v1_report_proto_rawDesc), len(file_warren_agentless_v1_report_proto_rawDesc)),
+			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_agentless_v1_poll_proto_rawDesc), len(file_warren_agentless_v1_poll_proto_rawDesc)),
 			NumEnums:      1,
 			NumMessages:   5,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
-		GoTypes:           file_warren_agentless_v1_report_proto_goTypes,
-		DependencyIndexes: file_warren_agentless_v1_report_proto_depIdxs,
-		EnumInfos:         file_warren_agentless_v1_report_proto_enumTypes,
-		MessageInfos:      file_warren_agentless_v1_report_proto_msgTypes,
+		GoTypes:           file_warren_agentless_v1_poll_proto_goTypes,
+		DependencyIndexes: file_warren_agentless_v1_poll_proto_depIdxs,
+		EnumInfos:         file_warren_agentless_v1_poll_proto_enumTypes,
+		MessageInfos:      file_warren_agentless_v1_poll_proto_msgTypes,
 	}.Build()
-	File_warren_agentless_v1_report_proto = out.File
-	file_warren_agentless_v1_report_proto_goTypes = nil
-	file_warren_agentless_v1_report_proto_depIdxs = nil
+	File_warren_agentless_v1_poll_proto = out.File
+	file_warren_agentless_v1_poll_proto_goTypes = nil
+	file_warren_agentless_v1_poll_proto_depIdxs = nil
 }
