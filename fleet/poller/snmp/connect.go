@@ -1,0 +1,69 @@
+package snmp
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"time"
+
+	"github.com/gosnmp/gosnmp"
+
+	"warren/fleet/poller/kind"
+	"warren/fleet/poller/snmp/client"
+	"warren/fleet/source"
+)
+
+const sysUpTime = ".1.3.6.1.2.1.1.3.0"
+
+// connect greets the agent at address and, if it answers, calls use with its uptime.
+func connect(ctx context.Context, s kind.Source, address string, use func(*client.Client, client.Value)) error {
+	config, err := Credentials(s)
+	if err != nil {
+		return err
+	}
+	// UDP cannot tell that IPv6 is broken, and agents often listen on IPv4 only.
+	conn, err := s.Dialer.DialContext(ctx, "udp4", address)
+	if err != nil {
+		if conn, err = s.Dialer.DialContext(ctx, "udp", address); err != nil {
+			return err
+		}
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
+
+	left := timeLeft(ctx)
+	wait := max(left/10, min(left/3, time.Second))
+	c, err := client.New(ctx, conn, config, wait)
+	if err != nil {
+		return err
+	}
+	// The three tries take two intervals at most, so that a dead device is soon known.
+	uptime, err := c.Greet(ctx, sysUpTime, min(wait, max(min(wait, source.Every(s.Source))*2/3, time.Second)))
+	if errors.Is(err, client.ErrTimeout) {
+		return silence(config, conn)
+	} else if err != nil {
+		return err
+	}
+	use(c, uptime)
+	return nil
+}
+
+// silence names what makes an agent drop a request without a word.
+func silence(config *gosnmp.GoSNMP, conn net.Conn) error {
+	wrong := "wrong community"
+	if config.MsgFlags&gosnmp.AuthPriv == gosnmp.AuthPriv {
+		wrong = "wrong privacy password, --privacy protocol or --context"
+	} else if config.Version == gosnmp.Version3 {
+		wrong = "wrong --context"
+	}
+	own, _, _ := net.SplitHostPort(conn.LocalAddr().String())
+	return fmt.Errorf("timeout: %s, or the agent does not allow %s", wrong, own)
+}
+
+func timeLeft(ctx context.Context) time.Duration {
+	if deadline, ok := ctx.Deadline(); ok {
+		return time.Until(deadline)
+	}
+	return usualTimeout
+}
