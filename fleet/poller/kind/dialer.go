@@ -37,6 +37,16 @@ func (d *Dialer) DialContext(ctx context.Context, network, address string) (net.
 	return conn, err
 }
 
+// Connect is DialContext for a connection that fails with a timeout once ctx has ended.
+func (d *Dialer) Connect(ctx context.Context, network, address string) (_ net.Conn, hangUp func(), _ error) {
+	conn, err := d.DialContext(ctx, network, address)
+	if err != nil {
+		return nil, nil, err
+	}
+	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) }) // it may be closed by then
+	return conn, func() { stop(); conn.Close() }, nil
+}
+
 // Allows refuses a host that the source does not name.
 func (d *Dialer) Allows(host string) error {
 	if a, err := netip.ParseAddr(host); !strings.EqualFold(host, d.target.Host) && (err != nil || !d.target.Subnet.Contains(a)) {
@@ -49,17 +59,18 @@ func (d *Dialer) Allows(host string) error {
 // socket. Such a kind calls Note.
 func (d *Dialer) Resolve(ctx context.Context) (out []netip.Addr, _ error) {
 	all, err := net.DefaultResolver.LookupNetIP(ctx, "ip", d.target.Host)
+	var v6 []netip.Addr
 	for _, a := range all {
 		if err := destination.CheckHost(a.String()); err != nil {
 			return nil, err
 		}
 		if a = a.Unmap(); a.Is4() {
-			out = append([]netip.Addr{a}, out...)
-		} else {
 			out = append(out, a)
+		} else {
+			v6 = append(v6, a)
 		}
 	}
-	return out, err
+	return append(out, v6...), err
 }
 
 // Note records the two ends of a connection.

@@ -1,12 +1,14 @@
 package kind
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	agentlessv1 "warren/api/warren/agentless/v1"
 )
@@ -43,6 +45,14 @@ func TLSOptions() []*agentlessv1.Option {
 	}
 }
 
+// ServerName is a further option that Source.TLS reads.
+func ServerName() *agentlessv1.Option {
+	return &agentlessv1.Option{
+		Name: "server-name", Type: TextOption, Help: "the name to ask for and to expect in the certificate, if not the target's", BindsSecret: true,
+		Pattern: `[A-Za-z0-9._-]{1,253}`, Form: "a DNS name",
+	}
+}
+
 // TLS is the configuration for a source's connections. seen, which may be nil, gets each
 // server's certificates and the chains that were verified, also where they are refused.
 func (s Source) TLS(seen func(sent []*x509.Certificate, chains [][]*x509.Certificate)) (*tls.Config, error) {
@@ -53,8 +63,9 @@ func (s Source) TLS(seen func(sent []*x509.Certificate, chains [][]*x509.Certifi
 		}
 	}
 	pinned := strings.ToLower(strings.ReplaceAll(s.Option("fingerprint"), ":", ""))
+	name := cmp.Or(s.Option("server-name"), s.Target.Host)
 	verify := func(c tls.ConnectionState) error {
-		leaf, options := c.PeerCertificates[0], x509.VerifyOptions{DNSName: s.Target.Host, Roots: roots, Intermediates: x509.NewCertPool()}
+		leaf, options := c.PeerCertificates[0], x509.VerifyOptions{DNSName: name, Roots: roots, Intermediates: x509.NewCertPool()}
 		for _, intermediate := range c.PeerCertificates[1:] {
 			options.Intermediates.AddCert(intermediate)
 		}
@@ -65,7 +76,7 @@ func (s Source) TLS(seen func(sent []*x509.Certificate, chains [][]*x509.Certifi
 			err = fmt.Errorf("the certificate has another fingerprint: %s", fingerprint)
 		case pinned == "" && !s.Flag("insecure"):
 			if chains, err = leaf.Verify(options); err != nil {
-				err = fmt.Errorf("the certificate is not trusted (%w); if it is the right one, set --fingerprint %s", err, fingerprint)
+				err = distrust(err, name, fingerprint)
 			}
 		}
 		if seen != nil {
@@ -73,5 +84,27 @@ func (s Source) TLS(seen func(sent []*x509.Certificate, chains [][]*x509.Certifi
 		}
 		return err
 	}
-	return &tls.Config{ServerName: s.Target.Host, InsecureSkipVerify: true, VerifyConnection: verify}, nil
+	config := &tls.Config{ServerName: name, InsecureSkipVerify: true, VerifyConnection: verify}
+	if s.Flag("insecure") { // old printers and management controllers speak nothing newer
+		config.MinVersion = tls.VersionTLS10
+		for _, suite := range append(tls.CipherSuites(), tls.InsecureCipherSuites()...) {
+			config.CipherSuites = append(config.CipherSuites, suite.ID)
+		}
+	}
+	return config, nil
+}
+
+// distrust says why a certificate was refused, briefly enough for the fingerprint to fit.
+func distrust(err error, name, fingerprint string) error {
+	var invalid x509.CertificateInvalidError
+	why := "it is self-signed, or its issuer is unknown"
+	switch {
+	case errors.As(err, &invalid) && invalid.Reason == x509.Expired && time.Now().After(invalid.Cert.NotAfter):
+		return fmt.Errorf("the certificate expired on %s; renew it", invalid.Cert.NotAfter.UTC().Format(time.DateOnly))
+	case errors.As(err, new(x509.HostnameError)):
+		why = fmt.Sprintf("it is not for the name %.60s", name)
+	case !errors.As(err, new(x509.UnknownAuthorityError)):
+		why = fmt.Sprintf("%.90s", strings.TrimPrefix(err.Error(), "x509: "))
+	}
+	return fmt.Errorf("the certificate is not trusted (%s); if it is the right one, set --fingerprint %s", why, fingerprint)
 }

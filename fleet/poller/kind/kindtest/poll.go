@@ -16,6 +16,8 @@ type Device struct {
 	Target, Secret string
 	Options        map[string]string
 	Profiles       []*agentlessv1.Profile
+	// OnlyConnects tells Run that the kind sends nothing, so that any open port is online.
+	OnlyConnects bool
 }
 
 // Source is d as kind k gets it.

@@ -1,0 +1,49 @@
+package kind
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"syscall"
+
+	"warren/internal/destination"
+)
+
+// Explain says in plain words why the source's target gave no answer. An error that is not
+// one of the network is returned as it is, and so is nil.
+func (s Source) Explain(err error) error {
+	var (
+		lookup *net.DNSError
+		notTLS tls.RecordHeaderError
+		where  = s.Target.Host
+		is     = func(a, b error) bool { return errors.Is(err, a) || errors.Is(err, b) }
+	)
+	if s.Target.Port != 0 {
+		where = s.Target.Address()
+	}
+	switch {
+	case errors.Is(err, destination.ErrMetadata):
+		return fmt.Errorf("%s is not polled: %w", s.Target.Host, destination.ErrMetadata)
+	case is(syscall.EMFILE, syscall.ENFILE):
+		return fmt.Errorf("%w: it has too many open files", ErrUnable)
+	case errors.As(err, &lookup) && lookup.IsNotFound:
+		return fmt.Errorf("name not found: the poller's DNS server does not know %s", s.Target.Host)
+	case lookup != nil:
+		return fmt.Errorf("name not resolved: the poller's DNS server gives no usable answer for %s", s.Target.Host)
+	case errors.Is(err, syscall.ECONNREFUSED):
+		return fmt.Errorf("connection refused: nothing listens at %s", where)
+	case is(syscall.EHOSTUNREACH, syscall.ENETUNREACH):
+		return fmt.Errorf("unreachable: %s is switched off, or the poller has no route to it", s.Target.Host)
+	case is(context.DeadlineExceeded, os.ErrDeadlineExceeded), is(context.Canceled, syscall.ETIMEDOUT):
+		return fmt.Errorf("timeout: %s has not answered in time", where)
+	case is(io.EOF, io.ErrUnexpectedEOF), is(syscall.ECONNRESET, syscall.EPIPE):
+		return fmt.Errorf("connection closed: %s hung up before it had answered in full", where)
+	case errors.As(err, &notTLS):
+		return fmt.Errorf("%s does not speak TLS", where)
+	}
+	return err
+}

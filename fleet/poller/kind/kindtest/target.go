@@ -1,0 +1,99 @@
+package kindtest
+
+import (
+	"bytes"
+	"context"
+	"net"
+	"net/netip"
+	"sync"
+	"testing"
+	"time"
+
+	"warren/internal/retry"
+)
+
+// answer is what a bad target does with a request. send fails once the poller has gone.
+type answer func(ctx context.Context, request []byte, send func([]byte) error)
+
+// badTargets are by name. Nothing listens where the answer is nil.
+func badTargets() map[string]answer {
+	repeat := func(piece []byte, pause time.Duration) answer {
+		return func(ctx context.Context, _ []byte, send func([]byte) error) {
+			for send(piece) == nil && retry.Pause(ctx, pause) {
+			}
+		}
+	}
+	return map[string]answer{
+		"closed":  nil,
+		"silent":  func(context.Context, []byte, func([]byte) error) {},
+		"slow":    repeat([]byte{0x30}, 20*time.Millisecond),
+		"endless": repeat(bytes.Repeat([]byte{0x30}, 8<<10), time.Millisecond),
+		"garbage": func(_ context.Context, request []byte, send func([]byte) error) {
+			// It gives back the request, and with it the secret, behind what no protocol begins with.
+			_ = send(append([]byte("\xff\x1b[2J<b>"), append(bytes.ReplaceAll(request, []byte("\n"), nil), "\r\n\r\n"...)...))
+		},
+	}
+}
+
+// listen runs a bad target on one port of loopback, by TCP and by UDP, until the test ends.
+func listen(t *testing.T, answer answer) netip.AddrPort {
+	stream, packets := bothPorts(t)
+	address := stream.Addr().(*net.TCPAddr).AddrPort()
+	ctx, stop := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	hangUp := func() {
+		stop()
+		stream.Close()
+		packets.Close()
+		running.Wait()
+	}
+	if answer == nil {
+		hangUp()
+		return address
+	}
+	t.Cleanup(hangUp)
+	running.Go(func() {
+		for conn, err := stream.Accept(); err == nil; conn, err = stream.Accept() {
+			context.AfterFunc(ctx, func() { conn.Close() })
+			running.Go(func() {
+				request := make([]byte, 4<<10)
+				n, _ := conn.Read(request)
+				answer(ctx, request[:n], func(b []byte) error {
+					_, err := conn.Write(b)
+					return err
+				})
+			})
+		}
+	})
+	running.Go(func() {
+		for {
+			request := make([]byte, 4<<10)
+			n, from, err := packets.ReadFrom(request)
+			if err != nil {
+				return
+			}
+			running.Go(func() {
+				answer(ctx, request[:n], func(b []byte) error {
+					_, err := packets.WriteTo(b, from)
+					return err
+				})
+			})
+		}
+	})
+	return address
+}
+
+func bothPorts(t *testing.T) (net.Listener, net.PacketConn) {
+	for range 100 {
+		stream, err := net.Listen("tcp4", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if packets, err := net.ListenPacket("udp4", stream.Addr().String()); err == nil {
+			return stream, packets
+		}
+		stream.Close()
+	}
+	t.Fatal("no port is free for both TCP and UDP")
+	return nil, nil
+}
