@@ -1,3 +1,6 @@
+// Old devices have certificates with negative serial numbers, whose expiry still matters.
+//go:debug x509negativeserial=1
+
 package main
 
 import (

@@ -3,12 +3,57 @@ package main
 import (
 	"context"
 	"log/slog"
+	"math"
 	"net"
 	"net/http"
 
+	"connectrpc.com/connect"
+	"golang.org/x/sync/errgroup"
+
+	agentlessv1 "warren/api/warren/agentless/v1"
+	"warren/api/warren/agentless/v1/agentlessv1connect"
+	"warren/fleet/poller/scheduler"
 	"warren/internal/child"
 )
 
+// serve polls and answers the node until ctx ends.
 func serve(ctx context.Context, listener net.Listener, _ string, _ *http.Client, log *slog.Logger) error {
-	return child.Serve(ctx, listener, http.NewServeMux(), log)
+	queue := scheduler.NewQueue(log)
+	s := &service{queue: queue, polls: scheduler.New(kinds(), queue, log)}
+	mux := http.NewServeMux()
+	mux.Handle(agentlessv1connect.NewProgramServiceHandler(s, connect.WithCompressMinBytes(math.MaxInt)))
+
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error { return s.polls.Run(ctx) })
+	g.Go(func() error { return child.Serve(ctx, listener, mux, log) })
+	return g.Wait()
+}
+
+// service implements ProgramService.
+type service struct {
+	agentlessv1connect.UnimplementedProgramServiceHandler
+	queue *scheduler.Queue
+	polls *scheduler.Scheduler
+}
+
+func (s *service) Apply(_ context.Context, work *agentlessv1.Work) (*agentlessv1.ApplyResponse, error) {
+	s.polls.Apply(work)
+	return &agentlessv1.ApplyResponse{}, nil
+}
+
+func (s *service) Reports(ctx context.Context, _ *agentlessv1.ReportsRequest, stream *connect.ServerStream[agentlessv1.Report]) error {
+	return s.queue.Stream(ctx, func(encoded []byte) error {
+		report := &agentlessv1.Report{}
+		report.ProtoReflect().SetUnknown(encoded) // which is sent as it is
+		return stream.Send(report)
+	})
+}
+
+func (s *service) Test(ctx context.Context, r *agentlessv1.TestRequest) (*agentlessv1.Poll, error) {
+	return s.polls.Test(ctx, r.GetTask()), nil
+}
+
+func (s *service) Act(ctx context.Context, r *agentlessv1.ActRequest) (*agentlessv1.ActResponse, error) {
+	done, err := s.polls.Act(ctx, r.GetTask(), r.GetAction())
+	return &agentlessv1.ActResponse{Done: done}, err
 }
