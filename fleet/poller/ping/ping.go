@@ -1,0 +1,86 @@
+package ping
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"time"
+
+	agentlessv1 "warren/api/warren/agentless/v1"
+	"warren/fleet/poller/kind"
+	"warren/fleet/series"
+)
+
+const timeout = 3 * time.Second
+
+// Kind is "ping".
+func Kind() kind.Kind {
+	return kind.Kind{
+		Kind: &agentlessv1.Kind{
+			Name: "ping", Help: "Pings a host for round trip and loss; with a port, by TCP instead of ICMP.",
+			Target: agentlessv1.TargetForm_TARGET_FORM_HOST, Example: "10.1.0.1",
+			Options: []*agentlessv1.Option{
+				{Name: "count", Type: kind.NumberOption, Help: "how many pings one poll sends", Default: "3", Pattern: `[1-9]|1[0-9]|20`, Form: "a number from 1 to 20"},
+				kind.Timeout(),
+			},
+		},
+		Class: "other", Timeout: timeout,
+		Open: func(s kind.Source) (kind.Prober, error) { return prober{s}, nil },
+	}
+}
+
+type prober struct{ kind.Source }
+
+func (p prober) Poll(ctx context.Context, r *kind.Reading) error {
+	ping := p.handshake
+	if p.Target.Port == 0 {
+		socket, err := openEcho(ctx, p.Dialer)
+		if err != nil {
+			return p.Explain(err)
+		}
+		defer socket.file.Close()
+		defer context.AfterFunc(ctx, func() { socket.file.Close() })()
+		ping = socket.ping
+	}
+	var (
+		count, answered = p.Number("count"), 0
+		total           time.Duration
+		failure         error
+	)
+	end, _ := ctx.Deadline()
+	end = cmp.Or(end, time.Now().Add(timeout))
+	for left := count; left > 0; left-- {
+		// Each ping gets its share of the time, and the next one follows its answer at once.
+		took, err := ping(ctx, time.Now().Add(time.Until(end)/time.Duration(left)))
+		if err != nil {
+			failure = cmp.Or(failure, err)
+			continue
+		}
+		answered++
+		total += took
+	}
+	r.Add(series.ProbeLoss, float64(count-answered)/float64(count))
+	switch {
+	case answered > 0:
+		r.Add(series.ProbeSeconds, total.Seconds()/float64(answered))
+		r.Found("%d of %d pings were answered, in %.2f ms on average.", answered, count, total.Seconds()*1000/float64(answered))
+		return nil
+	case p.Target.Port == 0 && (errors.Is(failure, os.ErrDeadlineExceeded) || errors.Is(failure, os.ErrClosed)):
+		return fmt.Errorf("timeout: %s has answered no ping; it is switched off, or a firewall drops ICMP", p.Target.Host)
+	}
+	return p.Explain(failure)
+}
+
+func (p prober) handshake(ctx context.Context, deadline time.Time) (time.Duration, error) {
+	ctx, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	began := time.Now()
+	conn, err := p.Dialer.DialContext(ctx, "tcp", p.Target.Address())
+	if err != nil {
+		return 0, err
+	}
+	defer conn.Close()
+	return time.Since(began), nil
+}

@@ -1,0 +1,24 @@
+package tcp
+
+import (
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"warren/fleet/poller/kind/kindtest"
+)
+
+func TestConformance(t *testing.T) {
+	server := httptest.NewServer(nil)
+	defer server.Close()
+	kindtest.Run(t, Kind(), kindtest.Device{Target: server.Listener.Addr().String(), OnlyConnects: true})
+}
+
+func TestAClosedPortSaysSo(t *testing.T) {
+	server := httptest.NewServer(nil)
+	server.Close()
+	_, err := kindtest.Poll(t, kindtest.Open(t, Kind(), kindtest.Device{Target: server.Listener.Addr().String()}))
+	if err == nil || !strings.HasPrefix(err.Error(), "connection refused: nothing listens at 127.0.0.1:") {
+		t.Error(err)
+	}
+}
