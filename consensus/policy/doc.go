@@ -34,6 +34,8 @@
 // "*" and roles do not. They and stock WireGuard clients are never peers. Their
 // gateways meet in their place, enforce for them, and gain no right by that.
 //
+// Names and tags also select sources. Any verb but ping lets a technician read their devices.
+//
 // Rights add up: unattended control by one grant and the clipboard by another give
 // both. Compile resolves each selector once, into a bit set over the Directory.
 //

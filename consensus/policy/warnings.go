@@ -16,8 +16,8 @@ func (w Warning) String() string { return fmt.Sprintf("%d:%d: %s", w.Line, w.Col
 
 // Warnings gives what in groups and grants comes to nothing with the members
 // in dir, in the order of the text. A name matters: who joins under it later
-// gets the grant.
-func (p *Policy) Warnings(dir Directory) []Warning {
+// gets the grant. A destination that selects one of the sources is meant.
+func (p *Policy) Warnings(dir Directory, sources ...Source) []Warning {
 	x := newIndex(dir)
 	var out []Warning
 	warn := func(at Place, format string, args ...any) {
@@ -55,6 +55,7 @@ func (p *Policy) Warnings(dir Directory) []Warning {
 		}
 		for _, s := range g.Dst {
 			switch {
+			case g.Verbs != nil && slices.ContainsFunc(sources, s.selects):
 			case s.Kind == WithTag && x.tags[s.Name] == nil:
 				warn(s.Place, "no device carries %s", s)
 			case s.Kind == InRole && x.roles[s.Name] == nil:

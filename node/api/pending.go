@@ -178,6 +178,14 @@ func (s inviteService) Approve(ctx context.Context, req *warrenv1.ApproveRequest
 		if err != nil {
 			return nil, fault.New(fault.Conflict, "%q cannot join: %w", w.claim.Name, err).Try("warren reject %s, then join under another name", w.claim.Node.Short())
 		}
+		// What is ordered may come back to this machine later.
+		after, err := before.Append(entries...)
+		if err != nil {
+			return nil, err
+		}
+		if err := m.Records.CheckNames(ctx, before, after); err != nil {
+			return nil, fault.Of(err).Try("warren reject %s, then join under another name", w.claim.Node.Short())
+		}
 		_, err = m.Records.Propose(ctx, &warrenv1.EntriesAppended{Entries: entries})
 		if errors.Is(err, state.ErrStale) {
 			if err := m.Records.CatchUp(ctx); err != nil {
@@ -189,11 +197,6 @@ func (s inviteService) Approve(ctx context.Context, req *warrenv1.ApproveRequest
 			return nil, err
 		}
 		out := &warrenv1.ApproveResponse{Id: w.claim.Node.String(), Name: w.claim.Name}
-		// What was ordered may come back to this machine later.
-		after, err := before.Append(entries...)
-		if err != nil {
-			return nil, err
-		}
 		if d, ok := after.Device(w.claim.Node); ok {
 			out.Addresses = directory.Addresses(after, d)
 		}

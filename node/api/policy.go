@@ -7,11 +7,16 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
+	agentlessv1 "warren/api/warren/agentless/v1"
 	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/document"
 	"warren/consensus/policy"
 	"warren/consensus/state"
 	"warren/consensus/trust"
 	"warren/mesh/identity"
+	"warren/node/directory"
 	"warren/node/fault"
 	"warren/node/host"
 )
@@ -31,6 +36,19 @@ func (s policyService) Get(context.Context, *warrenv1.GetPolicyRequest) (*warren
 		out.Author, out.Time = strings.Join(all[0].GetAuthors(), ", "), all[0].GetTime()
 	}
 	return out, nil
+}
+
+// sources are those that the local caller may read, as far as a controller tells at once.
+func (m *Member) sources(ctx context.Context) (out []policy.Source) {
+	ctx, cancel := context.WithTimeout(ctx, directory.OptionalWait)
+	defer cancel()
+	versions, _ := m.Documents.List(ctx, document.Source) // without them there is a warning too many
+	for _, v := range versions {
+		if s := (&agentlessv1.Source{}); proto.Unmarshal(v.GetBody(), s) == nil {
+			out = append(out, s)
+		}
+	}
+	return out
 }
 
 // Apply implements PolicyService.
@@ -56,7 +74,7 @@ func (s policyService) Apply(ctx context.Context, req *warrenv1.ApplyPolicyReque
 			out.Notes = append(out.Notes, "this policy takes away all access of "+t.Name+", who would sign it: no more terminals, screens or files on any machine")
 		}
 	}
-	for _, w := range p.Warnings(members) {
+	for _, w := range p.Warnings(members, m.sources(ctx)...) {
 		out.Notes = append(out.Notes, w.String())
 	}
 	if want := req.GetIfRevision(); want != 0 && want != revision {

@@ -14,6 +14,7 @@ import (
 	"warren/consensus/command"
 	"warren/consensus/state"
 	"warren/consensus/trust"
+	"warren/node/documents"
 	"warren/node/fault"
 	"warren/node/proposer"
 	"warren/node/view"
@@ -21,9 +22,10 @@ import (
 
 // Editor orders changes from this machine.
 type Editor struct {
-	View     *view.Cache
-	Proposer proposer.Proposer
-	Log      *slog.Logger
+	View      *view.Cache
+	Proposer  proposer.Proposer
+	Documents *documents.Client
+	Log       *slog.Logger
 }
 
 // Settle is how long a write waits for this machine's own View to have it.
@@ -97,6 +99,9 @@ func (e *Editor) Amend(ctx context.Context, key ed25519.PrivateKey, draft func(v
 		after, err := a.Sign(now.Log, key)
 		if err != nil {
 			return 0, Unchangeable(err)
+		}
+		if err := e.CheckNames(ctx, now.Log, after); err != nil {
+			return 0, err
 		}
 		if len(a.Entries) > 0 {
 			unheard = 0 // a refusal more likely means that the log has grown

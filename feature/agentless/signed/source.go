@@ -86,5 +86,5 @@ func MayAct(p *policy.Policy, t trust.Technician, s *agentlessv1.Source, now tim
 }
 
 func may(p *policy.Policy, t trust.Technician, s *agentlessv1.Source, now time.Time, enough func(policy.Verb) bool) bool {
-	return policy.InForce(t, now) && (t.Admin || slices.ContainsFunc(p.OnSource(t.Name, t.Admin, s.GetName(), s.GetTags()), enough))
+	return policy.InForce(t, now) && (t.Admin || slices.ContainsFunc(p.OnSource(t.Name, t.Admin, s), enough))
 }

@@ -22,6 +22,7 @@ import (
 	"warren/node/client"
 	"warren/node/directory"
 	"warren/node/fault"
+	"warren/node/records"
 )
 
 // Save adds or replaces a source.
@@ -61,7 +62,7 @@ func (s *Sources) Save(ctx context.Context, req *agentlessv1.SaveRequest) (*agen
 
 func checkName(req *agentlessv1.SaveRequest, log *trust.Log) error {
 	name := req.GetSource().GetName()
-	switch what := namesIn(log)[name]; {
+	switch what := records.Names(log)[name]; {
 	case !identity.ValidName(name) || name == "true" || name == "false":
 		return fault.New(fault.Invalid, "a source cannot be called %.70q", name).Try("1 to %d of a-z, 0-9 and -, such as core-switch", identity.MaxName)
 	case what != "" && req.GetRevision() == 0:

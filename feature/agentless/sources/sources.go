@@ -20,6 +20,7 @@ import (
 	"warren/node/documents"
 	"warren/node/fault"
 	"warren/node/host"
+	"warren/node/records"
 	"warren/node/view"
 )
 
@@ -60,7 +61,7 @@ func (s *Sources) List(ctx context.Context, name string) ([]Listed, error) {
 		return nil, err
 	}
 	log := s.view.Now().Log
-	members := namesIn(log)
+	members := records.Names(log)
 	var out []Listed
 	for _, status := range res.GetSources() {
 		source, err := signed.Open(status.GetDocument(), log)
@@ -112,38 +113,11 @@ func atHost(all []Listed, h *directory.Host, log *trust.Log) []Listed {
 // Taken tells which names a new source cannot have.
 func (s *Sources) Taken(ctx context.Context) (func(name string) bool, error) {
 	all, err := s.List(ctx, "")
-	taken := namesIn(s.view.Now().Log)
+	taken := records.Names(s.view.Now().Log)
 	for _, l := range all {
 		taken[l.Signed.GetName()] = "a source"
 	}
 	return func(name string) bool { return taken[name] != "" }, err
-}
-
-// namesIn says, for each name that a policy or a selector could mean, what has it.
-func namesIn(log *trust.Log) map[string]string {
-	out := map[string]string{}
-	for d := range log.Devices() {
-		if d.Revoked {
-			continue
-		}
-		if d.Site != "" {
-			out[trust.SiteLabel(d.Site)] = "a site"
-		}
-		out[d.Name] = "a member"
-	}
-	for _, site := range log.Sites() {
-		out[site.Label] = "a site"
-		for _, r := range site.Routes {
-			out[r.Name] = "a route"
-		}
-		for _, h := range site.Hosts {
-			out[h.Name] = "an adopted host"
-		}
-		if site.Exit != nil {
-			out[site.Exit.Name] = "an exit"
-		}
-	}
-	return out
 }
 
 // Remove deletes a source, and gives it as it was.

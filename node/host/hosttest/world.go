@@ -110,7 +110,7 @@ func (w *World) Restart() {
 	})
 	h.Documents = &documents.Client{Caller: h.Caller, View: w.View, Controllers: h.Controllers, Proposer: w.Proposer(), Log: log}
 	h.Devices = &directory.Devices{View: w.View, Caller: h.Caller, Peers: h.Peers, Documents: h.Documents, Controllers: h.Controllers}
-	h.Records = &records.Editor{View: w.View, Proposer: w.Proposer(), Log: log}
+	h.Records = &records.Editor{View: w.View, Proposer: w.Proposer(), Documents: h.Documents, Log: log}
 }
 
 // Joined is for the local handlers of a feature whose machine is a member.
