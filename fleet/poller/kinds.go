@@ -1,8 +1,17 @@
 package main
 
-import "warren/fleet/poller/kind"
+import (
+	"warren/fleet/poller/kind"
+	"warren/fleet/poller/ping"
+	"warren/fleet/poller/tcp"
+	"warren/fleet/poller/web"
+)
 
 // kinds are all kinds of sources.
 func kinds() []kind.Kind {
-	return []kind.Kind{}
+	return []kind.Kind{
+		ping.Kind(),
+		tcp.Kind(),
+		web.Kind(),
+	}
 }
