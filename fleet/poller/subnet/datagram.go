@@ -1,0 +1,222 @@
+package subnet
+
+import (
+	"bytes"
+	"context"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gosnmp/gosnmp"
+	"github.com/miekg/dns"
+	"golang.org/x/net/icmp"
+	"golang.org/x/net/ipv4"
+
+	"warren/fleet/poller/snmp"
+)
+
+const (
+	snmpPort, ipmiPort, ssdpPort, mdnsPort = 161, 623, 1900, 5353
+
+	// maxAnswers bounds the datagrams that are decoded for one address.
+	maxAnswers = 64
+
+	ssdpSearch = "M-SEARCH * HTTP/1.1\r\nHOST: 239.255.255.250:1900\r\nMAN: \"ssdp:discover\"\r\nMX: 1\r\nST: upnp:rootdevice\r\n\r\n"
+	// ipmiQuery is Get Channel Authentication Capabilities, which needs no session (IPMI 2.0, 22.13).
+	ipmiQuery = "\x06\x00\xff\x07\x00\x00\x00\x00\x00\x00\x00\x00\x00\x09\x20\x18\xc8\x81\x00\x38\x0e\x04\x35"
+)
+
+const sysDescr, sysName, ipAdEntAddr = ".1.3.6.1.2.1.1.1.0", ".1.3.6.1.2.1.1.5.0", ".1.3.6.1.2.1.4.20.1.1"
+
+type query struct {
+	to     netip.AddrPort
+	packet []byte
+}
+
+// askAll asks a whole link by multicast, if the poller's address on it is in the subnet.
+func (s *sweep) askAll(ctx context.Context, l link) {
+	if !s.subnet.Contains(l.address.Addr()) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, answerWait)
+	defer cancel()
+	// Linux sends multicast on the interface that has the socket's address.
+	s.ask(ctx, l.address.Addr(), []query{
+		{netip.AddrPortFrom(netip.AddrFrom4([4]byte{224, 0, 0, 251}), mdnsPort), mdnsQuery(mdnsServices()...)},
+		{netip.AddrPortFrom(netip.AddrFrom4([4]byte{239, 255, 255, 250}), ssdpPort), []byte(ssdpSearch)},
+	})
+}
+
+// askOne asks one address by every protocol that runs over UDP.
+func (s *sweep) askOne(ctx context.Context, a netip.Addr) {
+	reverse, _ := dns.ReverseAddr(a.String()) // it is an address
+	s.ask(ctx, netip.IPv4Unspecified(), []query{
+		{netip.AddrPortFrom(a, snmpPort), s.snmpQuery(gosnmp.Version1, gosnmp.GetRequest, sysDescr, sysName)},
+		{netip.AddrPortFrom(a, snmpPort), s.snmpQuery(gosnmp.Version2c, gosnmp.GetRequest, sysDescr, sysName)},
+		{netip.AddrPortFrom(a, snmpPort), s.snmpQuery(gosnmp.Version2c, gosnmp.GetBulkRequest, ipAdEntAddr)},
+		{netip.AddrPortFrom(a, ipmiPort), []byte(ipmiQuery)},
+		{netip.AddrPortFrom(a, mdnsPort), mdnsQuery(append(mdnsServices(), reverse)...)},
+		{netip.AddrPortFrom(a, ssdpPort), []byte(ssdpSearch)},
+	})
+}
+
+// ask sends queries, and notes the answers until ctx ends.
+func (s *sweep) ask(ctx context.Context, from netip.Addr, queries []query) {
+	conn, err := net.ListenUDP("udp4", net.UDPAddrFromAddrPort(netip.AddrPortFrom(from, 0)))
+	if err != nil {
+		s.fail(err)
+		return
+	}
+	context.AfterFunc(ctx, func() { conn.Close() })
+	for _, q := range queries {
+		_, _ = conn.WriteToUDPAddrPort(q.packet, q.to) // what cannot be reached does not answer
+	}
+	for packet := make([]byte, 9000); ; { // the most that mDNS sends
+		n, sender, err := conn.ReadFromUDPAddrPort(packet)
+		if err != nil {
+			return
+		}
+		s.note(sender.Addr().Unmap(), func(h *host) { h.hear(sender.Port(), packet[:n]) })
+	}
+}
+
+// hear takes a datagram that came from a port of the host.
+func (h *host) hear(port uint16, packet []byte) {
+	switch h.answers++; {
+	case h.answers > maxAnswers:
+	case port == snmpPort:
+		h.hearSNMP(packet)
+	case port == mdnsPort:
+		h.hearMDNS(packet)
+	case port == ipmiPort && len(packet) > 20 && bytes.HasPrefix(packet, []byte(ipmiQuery[:4])):
+		h.foundBy("ipmi")
+	case bytes.HasPrefix(packet, []byte("HTTP/1.1 200")): // SSDP answers from any port
+		h.foundBy("ssdp")
+		for line := range strings.Lines(string(packet)) {
+			if name, value, _ := strings.Cut(line, ":"); strings.EqualFold(name, "location") {
+				h.location = strings.TrimSpace(value)
+			}
+		}
+	}
+}
+
+func (s *sweep) snmpQuery(version gosnmp.SnmpVersion, operation gosnmp.PDUType, oids ...string) []byte {
+	p := gosnmp.SnmpPacket{Version: version, Community: s.community, PDUType: operation, RequestID: 1, MaxRepetitions: 16}
+	for _, oid := range oids {
+		p.Variables = append(p.Variables, gosnmp.SnmpPDU{Name: oid, Type: gosnmp.Null})
+	}
+	packet, _ := p.MarshalMsg() // the OIDs are constants
+	return packet
+}
+
+func (h *host) hearSNMP(packet []byte) {
+	p, err := (&gosnmp.GoSNMP{}).SnmpDecodePacket(packet)
+	if err != nil || p.PDUType != gosnmp.GetResponse {
+		return
+	}
+	h.foundBy("snmp")
+	h.v2c = h.v2c || p.Version == gosnmp.Version2c
+	for _, v := range p.Variables {
+		text, _ := v.Value.([]byte)
+		switch a, err := netip.ParseAddr(strings.TrimPrefix(v.Name, ipAdEntAddr+".")); {
+		case v.Name == sysName:
+			h.name.offer(bySNMP, string(text))
+		case v.Name == sysDescr:
+			h.model.offer(byDescription, string(text))
+		case err == nil && len(h.claims) < maxAnswers:
+			h.claims = append(h.claims, a)
+		}
+	}
+}
+
+// identify has the profiles of SNMP tell what an agent is.
+func (s *sweep) identify(ctx context.Context, a netip.Addr) {
+	id, _ := snmp.Identify(ctx, s.source, netip.AddrPortFrom(a, snmpPort).String()) // else its first answer has to do
+	s.note(a, func(h *host) {
+		if h.model.offer(bySNMP, id.Model); id.Class != "other" {
+			h.class.offer(bySNMP, id.Class)
+		}
+	})
+}
+
+func mdnsPrinters() []string {
+	return []string{"_ipp._tcp.local.", "_ipps._tcp.local.", "_printer._tcp.local.", "_pdl-datastream._tcp.local."}
+}
+
+func mdnsServices() []string {
+	return append(mdnsPrinters(), "_device-info._tcp.local.", "_http._tcp.local.", "_smb._tcp.local.")
+}
+
+// mdnsQuery is answered by unicast, because it does not come from port 5353 (RFC 6762, 6.7).
+func mdnsQuery(names ...string) []byte {
+	m := dns.Msg{Compress: true}
+	for _, name := range names {
+		m.Question = append(m.Question, dns.Question{Name: name, Qtype: dns.TypePTR, Qclass: dns.ClassINET})
+	}
+	packet, _ := m.Pack() // the names are valid
+	return packet
+}
+
+func (h *host) hearMDNS(packet []byte) {
+	var m dns.Msg
+	if m.Unpack(packet) != nil || !m.Response {
+		return
+	}
+	h.foundBy("mdns")
+	for _, record := range slices.Concat(m.Answer, m.Extra) {
+		switch r := record.(type) {
+		case *dns.A:
+			if r.A.Equal(h.address.AsSlice()) {
+				h.name.offer(byMDNS, strings.TrimSuffix(r.Hdr.Name, ".local."))
+			}
+		case *dns.PTR:
+			if strings.HasSuffix(r.Hdr.Name, ".in-addr.arpa.") {
+				h.name.offer(byMDNS, strings.TrimSuffix(r.Ptr, ".local."))
+			} else if slices.Contains(mdnsPrinters(), r.Hdr.Name) {
+				h.class.offer(byMDNS, "printer")
+			}
+		case *dns.TXT:
+			for _, pair := range r.Txt {
+				if key, value, _ := strings.Cut(pair, "="); key == "ty" || key == "model" {
+					h.model.offer(byMDNS, value)
+				}
+			}
+		}
+	}
+}
+
+// ping sends up to three echo requests, and waits for a reply until ctx ends.
+func (s *sweep) ping(ctx context.Context, a netip.Addr) {
+	if a.IsLoopback() {
+		return // the poller's own kernel answers for all of these
+	}
+	var to net.Addr = &net.UDPAddr{IP: a.AsSlice()}
+	var conn net.PacketConn
+	conn, err := icmp.ListenPacket("udp4", "")
+	if err != nil {
+		to = &net.IPAddr{IP: a.AsSlice()}
+		if conn, err = icmp.ListenPacket("ip4:icmp", ""); err != nil {
+			return // it lacks the right, and the other ways remain
+		}
+	}
+	defer conn.Close()
+	request, _ := (&icmp.Message{Type: ipv4.ICMPTypeEcho, Body: &icmp.Echo{Data: []byte("warren")}}).Marshal(nil)
+	for reply := make([]byte, 128); ctx.Err() == nil; {
+		_ = conn.SetDeadline(time.Now().Add(answerWait / 3))
+		if _, err := conn.WriteTo(request, to); err != nil {
+			return
+		}
+		for {
+			n, sender, err := conn.ReadFrom(reply)
+			if err != nil {
+				break
+			}
+			if n > 0 && ipv4.ICMPType(reply[0]) == ipv4.ICMPTypeEchoReply && sender.String() == to.String() {
+				s.note(a, func(h *host) { h.foundBy("ping") })
+				return
+			}
+		}
+	}
+}
