@@ -1,0 +1,25 @@
+package message
+
+import (
+	agentlessv1 "warren/api/warren/agentless/v1"
+	"warren/fleet/poller/kind"
+)
+
+const trapOption, syslogOption, alertOption = "trap-port", "syslog-port", "alert-on"
+
+// WithTraps is k, whose devices send traps and syslog to the usual ports.
+func WithTraps(k kind.Kind) kind.Kind {
+	k.Options = append(k.Options, &agentlessv1.Option{Name: trapOption, Type: kind.NumberOption, Default: "162", Help: "the port on which pollers take its traps; 0 for none"})
+	return withSyslog(k, "514")
+}
+
+// WithSyslog is k, whose sources can ask for the syslog of their host.
+func WithSyslog(k kind.Kind) kind.Kind { return withSyslog(k, "") }
+
+func withSyslog(k kind.Kind, port string) kind.Kind {
+	k.Options = append(k.Options,
+		&agentlessv1.Option{Name: syslogOption, Type: kind.NumberOption, Default: port, Help: "the port on which pollers take its syslog, by UDP and TCP; 0 for none"},
+		&agentlessv1.Option{Name: alertOption, Type: kind.RegexpOption, List: true, Help: "alert on a trap or syslog line that matches this regular expression"},
+	)
+	return k
+}

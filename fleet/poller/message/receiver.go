@@ -1,0 +1,127 @@
+package message
+
+import (
+	"context"
+	"log/slog"
+	"net/netip"
+	"sync"
+	"time"
+
+	"github.com/gosnmp/gosnmp"
+
+	agentlessv1 "warren/api/warren/agentless/v1"
+	"warren/fleet/poller/kind"
+	"warren/internal/retry"
+)
+
+// reportPause is the least time between two reports of a device.
+const reportPause = time.Second
+
+// Config of a Receiver.
+type Config struct {
+	// Report takes what a device has sent. One goroutine calls it, and it may block.
+	Report func(*agentlessv1.Poll)
+	// Client gives the version and the credentials of a source that takes traps. It does no I/O.
+	Client func(kind.Source) (*gosnmp.GoSNMP, error)
+	Log    *slog.Logger
+}
+
+// Receiver listens for the messages of a poller's sources.
+type Receiver struct {
+	cfg            Config
+	applied, heard chan struct{}
+
+	// binding is held while ports are opened, and guards sockets.
+	binding sync.Mutex
+	sockets map[endpoint]*socket
+
+	mu      sync.Mutex
+	sources []kind.Source
+	routes  map[route][]*device
+	// active are the devices that have something to report, now or later.
+	active map[*tally]bool
+}
+
+// route is the way by which a message has come.
+type route struct {
+	endpoint
+	sender netip.Addr
+}
+
+// New starts nothing.
+func New(cfg Config) *Receiver {
+	return &Receiver{cfg: cfg, applied: make(chan struct{}, 1), heard: make(chan struct{}, 1), sockets: map[endpoint]*socket{}, active: map[*tally]bool{}}
+}
+
+// Apply replaces the sources, of which it keeps those that have a port. It does not block.
+func (r *Receiver) Apply(sources []kind.Source) {
+	var listening []kind.Source
+	for _, s := range sources {
+		if len(endpointsOf(s, netip.Addr{})) > 0 {
+			listening = append(listening, s)
+		}
+	}
+	r.mu.Lock()
+	r.sources = listening
+	r.mu.Unlock()
+	wake(r.applied)
+}
+
+func wake(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// Run listens and reports until ctx ends.
+func (r *Receiver) Run(ctx context.Context) error {
+	var listener sync.WaitGroup
+	defer listener.Wait()
+	listener.Go(func() { r.listen(ctx) })
+	for {
+		polls, active := r.due(time.Now())
+		for _, p := range polls {
+			r.cfg.Report(p)
+		}
+		if active && !retry.Pause(ctx, reportPause) || !active && !retry.PauseOrWake(ctx, time.Hour, r.heard) {
+			return nil
+		}
+	}
+}
+
+// due gives what is to be reported now, and whether there will be more.
+func (r *Receiver) due(now time.Time) (polls []*agentlessv1.Poll, active bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for t := range r.active {
+		if p := t.report(now); p != nil {
+			polls = append(polls, p)
+		}
+		if t.idle() {
+			delete(r.active, t)
+		}
+	}
+	return polls, len(r.active) > 0
+}
+
+func (r *Receiver) devicesOn(way route) []*device {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.routes[way]
+}
+
+// take counts a message for a device, and tells whether it has become an event.
+func (r *Receiver) take(d *device, m message) (kept bool) {
+	matches := d.matches(m)
+	r.change(d, func(t *tally) { kept = t.add(m, matches, time.Now()) })
+	return kept
+}
+
+func (r *Receiver) change(d *device, change func(*tally)) {
+	r.mu.Lock()
+	change(d.tally)
+	r.active[d.tally] = true
+	r.mu.Unlock()
+	wake(r.heard)
+}

@@ -1,0 +1,58 @@
+package message
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	agentlessv1 "warren/api/warren/agentless/v1"
+)
+
+// countsOf says the series of a report that are not 0.
+func countsOf(p *agentlessv1.Poll) string {
+	var out []string
+	for _, s := range p.GetSeries() {
+		if s.GetValue() != 0 {
+			out = append(out, fmt.Sprint(s.GetLabels()[1], "=", s.GetValue()))
+		}
+	}
+	return strings.Join(out, " ")
+}
+
+func TestCountsAreRepeatedUntilTheyHaveBeenZero(t *testing.T) {
+	var all tally
+	start := time.Now()
+	all.add(message{kind: "trap", severity: critical}, true, start)
+	var got []string
+	for second := 0; second == 0 || !all.idle(); second++ {
+		if p := all.report(start.Add(time.Duration(second) * time.Second)); p != nil {
+			if got = append(got, countsOf(p)); second%60 != 0 || len(p.GetSeries()) != int(counts) {
+				t.Errorf("after %d s: %v", second, p)
+			}
+		}
+	}
+	if want := strings.Repeat("critical=1 match=1,", windowMinutes); strings.Join(got, ",") != want {
+		t.Errorf("reported %q", got)
+	}
+}
+
+func TestAFloodIsOneEventAndHidesNothingElse(t *testing.T) {
+	var all tally
+	now := time.Now()
+	for range 100_000 {
+		all.add(message{kind: "syslog", severity: info, text: "noise"}, false, now)
+	}
+	if !all.add(message{kind: "syslog", severity: critical}, false, now) || !all.add(message{kind: "trap", severity: info}, false, now) {
+		t.Error("the flood has pushed out another kind of message")
+	}
+	if p := all.report(now); len(p.GetEvents()) != eventsAtOnce+2 || countsOf(p) != "critical=1 info=100001" {
+		t.Errorf("%d events, and the counts %s", len(p.GetEvents()), countsOf(p))
+	}
+	if e := all.report(now.Add(floodOver)).GetEvents(); len(e) != 1 || !strings.Contains(e[0].GetSummary(), "dropped: 99800,") {
+		t.Errorf("after the flood: %v", e)
+	}
+	if p := all.report(now.Add(2 * floodOver)); p != nil {
+		t.Errorf("said again: %v", p)
+	}
+}
