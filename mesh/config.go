@@ -73,6 +73,8 @@ type Peer struct {
 	Endpoints []netip.AddrPort
 	// Home is the relay where the peer waits for messages; zero is none.
 	Home identity.NodeID
+	// Limited peers get to the peer port and to nothing else, whatever the filter says.
+	Limited bool
 }
 
 // ExitNetwork is the ID of the Network that is the internet behind an exit.

@@ -77,7 +77,7 @@ func (m *member) featureParts() (out []host.Part, _ error) {
 
 // peerPort answers peers inside the overlay.
 func (m *member) peerPort() host.Part {
-	mux := http.NewServeMux()
+	mux, limited := http.NewServeMux(), http.NewServeMux()
 	mux.Handle(warrenv1connect.NewNewsServiceHandler(api.NewNewsService(m.view, m.gossip.pool.Absent), host.PeerOptions(host.MaxPeerMessage)...))
 	for _, f := range m.cfg.Features {
 		if f.Peer == nil {
@@ -85,8 +85,19 @@ func (m *member) peerPort() host.Part {
 		}
 		for _, r := range f.Peer() {
 			mux.Handle(r.Path, r.Handler)
+			if r.Limited {
+				limited.Handle(r.Path, r.Handler)
+			}
 		}
 	}
+	// A connection may outlast the grant that it began with.
+	routes := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if from, _ := peertls.PeerFrom(r.Context()); m.now().IsLimited(from.ID) {
+			limited.ServeHTTP(w, r)
+		} else {
+			mux.ServeHTTP(w, r)
+		}
+	})
 	return host.Part{Name: "peer port", Run: func(ctx context.Context) error {
 		on, err := m.engine.Listen(ctx, netip.AddrPortFrom(m.mesh.Address(m.key.ID()), mesh.PeerPort))
 		switch {
@@ -95,7 +106,7 @@ func (m *member) peerPort() host.Part {
 		case err != nil:
 			return fmt.Errorf("peer port: %w", err)
 		}
-		return peertls.Serve(ctx, peertls.Server(mux, m.host.Peers.Identify), on)
+		return peertls.Serve(ctx, peertls.Server(routes, m.host.Peers.Identify), on)
 	}}
 }
 

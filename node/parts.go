@@ -108,7 +108,7 @@ func (m *member) runController(ctx context.Context) error {
 func (m *member) tunnels() host.Part {
 	return host.Part{
 		Name: "tunnels", Problems: m.tunnelProblems,
-		Apply: func(_ view.Now, p plan.Plan) error { return m.engine.Apply(p.Mesh) },
+		Apply: func(_ view.Now, p plan.Plan) error { return m.engine.Apply(p.Tunnels()) },
 	}
 }
 

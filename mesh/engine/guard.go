@@ -61,6 +61,9 @@ func (s *guard) receive(v *view, p *packet.Parsed) filter.Response {
 	if mesh.OwnPort(p.Dst.Port()) && v.byAddr[p.Src.Addr()] == nil {
 		return filter.DropSilently
 	}
+	if v.limited[p.Src.Addr()] && !ofPeerPort(p) {
+		return filter.DropSilently
+	}
 	switch p.IPProto {
 	case ipproto.TCP:
 		f := flow{p.Src, p.Dst}
@@ -92,6 +95,11 @@ func (s *guard) receive(v *view, p *packet.Parsed) filter.Response {
 		return filter.DropSilently
 	}
 	return filter.Accept
+}
+
+// ofPeerPort tells whether p goes to this machine's peer port, or answers from the sender's.
+func ofPeerPort(p *packet.Parsed) bool {
+	return p.IPProto == ipproto.TCP && (p.Dst.Port() == mesh.PeerPort || p.Src.Port() == mesh.PeerPort && !p.IsTCPSyn())
 }
 
 // out sees what the system sends into the device. An endpoint that some route

@@ -22,6 +22,8 @@ type view struct {
 	byKey  map[key.NodePublic]*peer
 	byAddr map[netip.Addr]*peer
 	routes *bart.Table[*peer]
+	// limited has the addresses of Limited peers, and is mostly empty.
+	limited map[netip.Addr]bool
 
 	networks  map[string]*network
 	networkAt bart.Table[*network]
@@ -47,6 +49,8 @@ func newView(cfg Config, self key.NodePublic, was *view) *view {
 		byKey:  make(map[key.NodePublic]*peer, len(cfg.Peers)),
 		byAddr: make(map[netip.Addr]*peer, len(cfg.Peers)),
 		routes: new(bart.Table[*peer]),
+
+		limited: map[netip.Addr]bool{},
 	}
 	v.regions = was.regions.next(cfg)
 	v.self = (&tailcfg.Node{
@@ -65,6 +69,9 @@ func newView(cfg Config, self key.NodePublic, was *view) *view {
 		v.byID[p.ID], v.byKey[pr.key] = pr, pr
 		for _, a := range p.Addresses {
 			v.byAddr[a] = pr
+			if p.Limited {
+				v.limited[a] = true
+			}
 		}
 		for _, r := range p.AllowedIPs {
 			v.routes.Insert(r, pr)

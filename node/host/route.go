@@ -17,6 +17,8 @@ type Route struct {
 	// Raw is a local route that takes over the connection. Pages do not get it, and its
 	// handler has to call Local.Guard.
 	Raw bool
+	// Limited is a route of the peer port that also answers limited peers: see plan.Self.
+	Limited bool
 }
 
 // Service is the route for what a generated New...Handler gives.

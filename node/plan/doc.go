@@ -19,6 +19,10 @@
 // record has ended keeps only the controllers, which may renew it; the plan of
 // a revoked machine is empty and says so.
 //
+// The pollers of one source meet without a grant, as limited peers. Such a peer reaches
+// the routes of the peer port that are marked for it, and nothing else: no other port, no
+// ping, no gossip and no session. Each side has to want the other.
+//
 // A machine knows only those networks and stock WireGuard clients that it has a
 // grant with; their gateways are its peers. A gateway counts the grants of its LAN
 // and its clients as its own, and filters for them.

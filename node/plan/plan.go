@@ -39,6 +39,8 @@ type Self struct {
 	RefuseRoutes bool
 	// Exit is what the policy calls the exit that it wants to use; empty is none.
 	Exit string
+	// Limited are members that it wants to meet on the peer port, also without a grant.
+	Limited []identity.NodeID
 }
 
 // Plan is what one machine does.
@@ -48,6 +50,9 @@ type Plan struct {
 	Mesh     mesh.Config
 	Session  session.Plan
 	Gateway  gateway.Plan
+	// Limited are those of Self.Limited that the policy does not make peers; sorted. They
+	// get a tunnel, and are in no other part of the plan.
+	Limited []mesh.Peer
 	// Silent are members this machine may meet but that have stated no keys
 	// yet; sorted.
 	Silent []identity.NodeID
@@ -111,6 +116,7 @@ func (b *builder) build() {
 	b.exit()
 	b.filter()
 	b.sessions()
+	b.limited()
 	b.problems()
 }
 

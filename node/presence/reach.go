@@ -119,9 +119,12 @@ func (t *Tracker) Identify(ctx context.Context, c net.Conn) context.Context {
 	if err != nil {
 		return ctx
 	}
-	for _, p := range t.cfg.Plan().Mesh.Peers {
-		if slices.Contains(p.Addresses, from.Addr().Unmap()) {
-			return peertls.WithPeer(ctx, peertls.Peer{ID: p.ID, Address: from})
+	now := t.cfg.Plan()
+	for _, peers := range [][]mesh.Peer{now.Mesh.Peers, now.Limited} {
+		for _, p := range peers {
+			if slices.Contains(p.Addresses, from.Addr().Unmap()) {
+				return peertls.WithPeer(ctx, peertls.Peer{ID: p.ID, Address: from})
+			}
 		}
 	}
 	return ctx
