@@ -1,0 +1,105 @@
+package polling
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	agentlessv1 "warren/api/warren/agentless/v1"
+	"warren/api/warren/agentless/v1/agentlessv1connect"
+	"warren/internal/retry"
+	"warren/mesh/identity"
+	"warren/node/controller"
+	"warren/node/fault"
+	"warren/node/peertls"
+)
+
+const (
+	// nudgeLasts is how long a member that was nudged follows the controllers without a source.
+	nudgeLasts = time.Minute
+	// catchUpTime bounds the wait for a controller's newest documents.
+	catchUpTime = 5 * time.Second
+)
+
+// follow takes what one controller has for this machine, until ctx ends. A poller follows
+// them all, so that one that is behind or withholds something does no harm.
+func (p *Poller) follow(ctx context.Context, id identity.NodeID) {
+	backoff := retry.Backoff{First: 500 * time.Millisecond, Max: time.Minute}
+	for ctx.Err() == nil {
+		nudged, done := p.nudged.next(), p.store.following(id)
+		err := p.fetch(ctx, id, func() bool { backoff.Reset(); return true })
+		done()
+		p.stir()
+		p.log.Debug("sources were not fetched", "node", id.Short(), "err", err)
+		retry.PauseOrWake(ctx, retry.Jitter(backoff.Next()), nudged)
+	}
+}
+
+// fetch asks a controller for what this machine lacks. Whenever it has all, goOn says whether
+// to wait for more.
+func (p *Poller) fetch(ctx context.Context, id identity.NodeID, goOn func() bool) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	req := &agentlessv1.FollowRequest{Held: map[string]uint64{}}
+	held, _ := p.store.held()
+	for key, e := range held {
+		req.Held[key] = e.Version.Seen
+	}
+	way := &http.Client{Transport: p.controllers.To(id)}
+	stream, err := controller.Client(way, agentlessv1connect.NewAssignmentServiceClient).Follow(ctx, req)
+	if err != nil {
+		return err
+	}
+	defer func() { cancel(); _ = stream.Close() }() // Close alone would read to the end
+	for stream.Receive() {
+		log := p.machine.Trust()
+		if err := p.store.take(id, stream.Msg(), log, time.Now()); err != nil {
+			p.log.Warn("a document of a controller was refused", "node", id.Short(), "err", err)
+			p.refusedBy.Store(log)
+		}
+		p.stir()
+		if stream.Msg().GetComplete() && !goOn() {
+			return nil
+		}
+	}
+	return stream.Err()
+}
+
+// catchUp fetches what a controller has now, if it answers, and waits until that is in force.
+func (p *Poller) catchUp(ctx context.Context, id identity.NodeID) error {
+	if err := p.settled(ctx); err != nil { // the store is loaded
+		return err
+	}
+	asking, cancel := context.WithTimeout(ctx, catchUpTime)
+	defer cancel()
+	if err := p.fetch(asking, id, func() bool { return false }); err != nil {
+		p.log.Debug("sources were not fetched", "node", id.Short(), "err", err)
+	}
+	return p.settled(ctx)
+}
+
+// nudgeService answers controllers on the peer port.
+type nudgeService struct{ *Poller }
+
+// Nudge implements NudgeService.
+func (s nudgeService) Nudge(ctx context.Context, _ *agentlessv1.NudgeRequest) (*agentlessv1.NudgeResponse, error) {
+	if _, err := s.callingController(ctx); err != nil {
+		return nil, err
+	}
+	if why := s.unable(); why != "" {
+		return &agentlessv1.NudgeResponse{Unable: why}, nil
+	}
+	until := time.Now().Add(nudgeLasts)
+	s.nudgedUntil.Store(&until)
+	s.stir()
+	s.nudged.fire()
+	return &agentlessv1.NudgeResponse{}, nil
+}
+
+func (p *Poller) callingController(ctx context.Context) (identity.NodeID, error) {
+	from, _ := peertls.PeerFrom(ctx)
+	if !p.machine.Trust().IsController(from.ID) {
+		return from.ID, fault.New(fault.Denied, "only a controller may ask this of a poller")
+	}
+	return from.ID, nil
+}

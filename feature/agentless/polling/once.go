@@ -1,0 +1,119 @@
+package polling
+
+import (
+	"context"
+	"crypto/ed25519"
+	"slices"
+	"time"
+
+	agentlessv1 "warren/api/warren/agentless/v1"
+	"warren/feature/agentless/signed"
+	"warren/fleet"
+	"warren/fleet/source"
+	"warren/node/fault"
+)
+
+// onceTime bounds one poll or action. A sweep of the largest subnet takes longest.
+const onceTime = 5 * time.Minute
+
+// onceService polls for technicians, on the peer port.
+type onceService struct{ *Poller }
+
+// PollOnce implements RelayService.
+func (s onceService) PollOnce(ctx context.Context, req *agentlessv1.PollOnceRequest) (*agentlessv1.Poll, error) {
+	from, err := s.callingController(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if why := s.unable(); why != "" {
+		return nil, cannotPoll(s.machine.Name(), why)
+	}
+	now := s.machine.View.Now()
+	r, author, err := signed.OpenRequest(req.GetRequest(), now.Log, time.Now())
+	if err != nil {
+		return nil, err
+	}
+	if r.GetPoller() != s.machine.ID.String() {
+		return nil, fault.New(fault.Denied, "the request to poll is for another poller than %s", s.machine.Name())
+	}
+	if err := s.catchUp(ctx, from); err != nil {
+		return nil, err
+	}
+	e := s.current.Load().byName[r.GetName()]
+	switch draft := r.GetDraft(); {
+	case draft != nil:
+		if e = s.store.checked(entry{Source: signed.Source{Source: draft}}); e.lacksSecret {
+			e = s.withStoredSecret(e)
+		}
+		if e.flaw != nil {
+			return nil, e.flaw
+		}
+	case e == nil || !signed.MayRead(now.Policy, author, e.Source.Source, time.Now()):
+		return nil, fault.New(fault.NotFound, "%s polls no source %.63q that %s may read", s.machine.Name(), r.GetName(), author.Name).Try("warren sources")
+	case e.flaw != nil:
+		return s.unknown(e, e.flaw), nil
+	}
+	poll, err := s.test(ctx, e)
+	if err == nil {
+		s.swept(e, poll)
+	}
+	return poll, err
+}
+
+// withStoredSecret gives a draft the secret that another poller has passed on for the stored
+// source. It opens only if the draft has the same destination.
+func (p *Poller) withStoredSecret(draft *entry) *entry {
+	if stored := p.current.Load().byID[draft.GetId()]; stored != nil {
+		return p.store.checked(entry{Source: draft.Source, passed: stored.passed})
+	}
+	return draft
+}
+
+func (p *Poller) test(ctx context.Context, e *entry) (*agentlessv1.Poll, error) {
+	ctx, cancel := context.WithTimeout(ctx, onceTime)
+	defer cancel()
+	return call(ctx, p.runner, func(c program) (*agentlessv1.Poll, error) {
+		return c.Test(ctx, &agentlessv1.TestRequest{Task: e.task(true)})
+	})
+}
+
+func (p *Poller) swept(e *entry, poll *agentlessv1.Poll) {
+	if p.Swept != nil && e.GetKind() == "subnet" {
+		p.Swept(e.Source.Source, poll)
+	}
+}
+
+// Act carries out an action on the device with an ID, for the technician with the key author,
+// and says what it has done. This machine has to be a poller of the device, but need not be
+// the one that polls it now.
+func (p *Poller) Act(ctx context.Context, author ed25519.PublicKey, device, action string) (done string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, onceTime)
+	defer cancel()
+	if why := p.unable(); why != "" {
+		return "", cannotPoll(p.machine.Name(), why)
+	}
+	if err := p.settled(ctx); err != nil {
+		return "", err
+	}
+	e := p.current.Load().byID[fleet.SourceOf(device)]
+	for _, id := range p.controllers.Controllers() {
+		if e == nil && p.catchUp(ctx, id) == nil { // the job may have come before its source
+			e = p.current.Load().byID[fleet.SourceOf(device)]
+		}
+	}
+	now := p.machine.View.Now()
+	switch t, known := now.Log.Technician(author); {
+	case e == nil || e.Device() != device:
+		return "", fault.New(fault.NotFound, "%s is not a poller of this device", p.machine.Name()).Try("warren sources")
+	case !known || !signed.MayAct(now.Policy, t, e.Source.Source, time.Now()):
+		return "", fault.New(fault.Denied, "the policy does not let %q run jobs on %s", t.Name, e.GetName()).Try("ask an admin for a grant of run on it")
+	case e.flaw != nil:
+		return "", e.flaw
+	case !slices.Contains(source.KindOf(e.GetKind()).GetActions(), action):
+		return "", fault.New(fault.Invalid, "a %s source has no action %.40q", e.GetKind(), action).Try("warren sources kinds %s", e.GetKind())
+	}
+	res, err := call(ctx, p.runner, func(c program) (*agentlessv1.ActResponse, error) {
+		return c.Act(ctx, &agentlessv1.ActRequest{Task: e.task(true), Action: action})
+	})
+	return res.GetDone(), err
+}

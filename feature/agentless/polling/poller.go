@@ -1,0 +1,231 @@
+package polling
+
+import (
+	"context"
+	"io/fs"
+	"log/slog"
+	"net"
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	agentlessv1 "warren/api/warren/agentless/v1"
+	"warren/api/warren/agentless/v1/agentlessv1connect"
+	"warren/consensus/trust"
+	"warren/feature/agentless/signed"
+	"warren/fleet"
+	"warren/internal/retry"
+	"warren/mesh/identity"
+	"warren/node/controller"
+	"warren/node/embedded"
+	"warren/node/fault"
+	"warren/node/host"
+	"warren/node/plan"
+	"warren/node/presence"
+	"warren/node/problem"
+	"warren/node/view"
+)
+
+const (
+	// programName is that of the program, of its folder and of the part that runs it.
+	programName = "poller"
+	// saveAgain is how long documents that could not be saved wait for the next attempt.
+	saveAgain = 10 * time.Second
+)
+
+// Poller is one node's part in polling. The zero value is ready for Feature.
+type Poller struct {
+	// Swept is called with every poll of a source of the kind "subnet", scheduled or not. It may be
+	// nil. Other reports wait until it returns.
+	Swept func(*agentlessv1.Source, *agentlessv1.Poll)
+
+	machine     host.Machine
+	controllers *controller.Links
+	peers       *presence.Tracker
+	dial        func(context.Context, trust.Device) (net.Conn, error)
+	replan      func() error
+	built       fs.FS
+	log         *slog.Logger
+
+	store    *store
+	leases   *leases
+	runner   *runner
+	reporter *reporter
+	// dispatcher is nil but on controllers.
+	dispatcher *dispatcher
+
+	current atomic.Pointer[duties]
+	// wake has the loop take a step. So does a channel sent on asked, which it then closes.
+	wake  chan struct{}
+	asked chan chan struct{}
+	// watching tells that the loop wants to hear of a new trust log.
+	watching    atomic.Bool
+	nudged      signal
+	nudgedUntil atomic.Pointer[time.Time]
+	// refusedBy is the trust log by which a document was last refused.
+	refusedBy atomic.Pointer[trust.Log]
+	unsaved   signal
+	saveErr   atomic.Pointer[error]
+}
+
+// Feature is polling, for one node.
+func (p *Poller) Feature() host.Feature {
+	return host.Feature{
+		Open: p.open, Parts: p.parts, Peer: p.peerRoutes, Controller: p.controllerRoutes,
+		Wants: func(self *plan.Self) { self.Limited = append(self.Limited, p.current.Load().peers...) },
+	}
+}
+
+func (p *Poller) open(h host.Host) {
+	m := h.Machine
+	p.machine, p.controllers, p.peers, p.dial, p.replan = m, h.Controllers, h.Peers, h.Peers.Dial, h.Replan
+	p.built, p.log = built, m.Log.With("part", programName)
+	p.wake, p.asked = make(chan struct{}, 1), make(chan chan struct{})
+	p.current.Store(&duties{})
+	p.store = newStore(m.Files.Dir().Fleet("sources"), m.Key, p.log)
+	p.leases = newLeases(m.ID)
+	p.reporter = &reporter{outbox: h.Outbox, log: p.log, queue: make(chan arrival, 16)}
+	embeds := embedded.Program{Name: programName, Built: built, Dir: m.Files.Dir().Fleet(programName), Log: p.log}
+	p.runner = &runner{start: embeds.Run, report: p.report, broke: p.stir, log: p.log}
+	if h.Controller != nil {
+		p.dispatcher = &dispatcher{
+			controller: h.Controller, view: m.View, nudge: p.nudge, stopped: make(chan struct{}),
+			following: map[identity.NodeID]int{}, absent: map[identity.NodeID]*absentee{},
+		}
+	}
+}
+
+func (p *Poller) parts() ([]host.Part, error) {
+	return []host.Part{
+		{Name: programName, Run: p.run, Problems: p.problems, Apply: func(now view.Now, _ plan.Plan) error {
+			if p.watching.Load() && p.current.Load().log != now.Log {
+				p.stir()
+			}
+			return nil
+		}},
+		{Name: "dispatcher", On: host.OnController, Run: p.dispatcher.run},
+	}, nil
+}
+
+func (p *Poller) peerRoutes() []host.Route {
+	leases := host.Service(agentlessv1connect.NewLeaseServiceHandler(leaseService{p}, host.PeerOptions(maxHeartbeat)...))
+	leases.Limited = true
+	return []host.Route{
+		leases,
+		host.Service(agentlessv1connect.NewNudgeServiceHandler(nudgeService{p}, host.PeerOptions(host.MaxPeerMessage)...)),
+		host.Service(agentlessv1connect.NewRelayServiceHandler(onceService{p}, host.PeerOptions(host.MaxPeerMessage)...)),
+	}
+}
+
+func (p *Poller) controllerRoutes() []controller.Route {
+	followPath, follow := agentlessv1connect.NewAssignmentServiceHandler(p.dispatcher, controller.BulkOptions()...)
+	relayPath, relay := agentlessv1connect.NewRelayServiceHandler(relayService{p}, controller.Options()...)
+	_, profiles := agentlessv1connect.NewProgramServiceHandler(profileService{runner: p.runner}, controller.Options()...)
+	return []controller.Route{
+		{Path: followPath, Access: controller.Members, Handler: follow},
+		{Path: relayPath, Access: controller.People, Handler: relay},
+		{Path: agentlessv1connect.ProgramServiceCheckProfileProcedure, Access: controller.People, Handler: profiles},
+		{Path: agentlessv1connect.ProgramServiceBuiltInProfilesProcedure, Access: controller.People, Handler: profiles},
+	}
+}
+
+// run polls until ctx ends.
+func (p *Poller) run(ctx context.Context) error {
+	p.store.load(p.machine.Trust())
+	var reporting, working sync.WaitGroup
+	reporting.Go(p.reporter.run)
+	working.Go(func() { p.runner.run(ctx) })
+	working.Go(func() { p.keepSaved(ctx) })
+	(&loop{Poller: p, followers: perMember{run: p.follow}, beats: perMember{run: p.beat}}).run(ctx)
+	working.Wait()
+	close(p.reporter.queue)
+	reporting.Wait()
+	p.save()
+	return nil
+}
+
+func (p *Poller) stir() {
+	select {
+	case p.wake <- struct{}{}:
+	default:
+	}
+}
+
+// settled returns when the program's work follows from all that the store has now.
+func (p *Poller) settled(ctx context.Context) error {
+	done := make(chan struct{})
+	select {
+	case p.asked <- done:
+		<-done
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// keepSaved writes documents apart from the loop, so that a slow disk delays no poll.
+func (p *Poller) keepSaved(ctx context.Context) {
+	for ctx.Err() == nil {
+		unsaved := p.unsaved.next()
+		if !p.save() {
+			retry.Pause(ctx, saveAgain)
+			continue
+		}
+		select {
+		case <-ctx.Done():
+		case <-unsaved:
+		}
+	}
+}
+
+func (p *Poller) save() bool {
+	err := p.store.save()
+	p.saveErr.Store(&err)
+	return err == nil
+}
+
+// report takes what the program has found.
+func (p *Poller) report(ctx context.Context, r *agentlessv1.Report) {
+	sources := p.current.Load().byID
+	for _, poll := range r.GetPolls() {
+		e := sources[fleet.SourceOf(poll.GetDevice())]
+		if e == nil || poll.GetState() == agentlessv1.PollState_POLL_STATE_UNSPECIFIED || poll.GetDevice() != e.Device() {
+			continue
+		}
+		p.swept(e, poll)
+		if p.leases.polled(e.GetName(), poll.GetState() == agentlessv1.PollState_POLL_STATE_OFFLINE) {
+			p.stir()
+		}
+	}
+	p.reporter.add(ctx, r.GetPolls())
+}
+
+// unable says why this machine can poll nothing; "" where it can.
+func (p *Poller) unable() string {
+	self, _ := p.machine.Trust().Device(p.machine.ID)
+	switch _, err := fs.Stat(p.built, "built/"+runtime.GOARCH+"/"+programName+".zst"); {
+	case !signed.CanPoll(self):
+		return "it is a private machine"
+	case runtime.GOOS != "linux":
+		return "it does not run Linux"
+	case err != nil:
+		return "its build of warren carries no poller program"
+	}
+	return ""
+}
+
+func (p *Poller) problems() []problem.Problem {
+	err, effect := p.runner.broken(), "this machine polls no source"
+	if saveErr := p.saveErr.Load(); err == nil && saveErr != nil {
+		err, effect = *saveErr, "after a restart this machine needs a controller to get its sources"
+	}
+	if err == nil {
+		return nil
+	}
+	why := fault.Of(err).Message
+	return []problem.Problem{{
+		Code: problem.PartFailed, Severity: problem.Warning, Target: programName, Args: []string{programName, why},
+		Summary: programName + " does not work: " + why + "; " + effect + ", and keeps trying", Hint: "warren doctor",
+	}}
+}

@@ -1,0 +1,105 @@
+package polling
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"connectrpc.com/connect"
+
+	agentlessv1 "warren/api/warren/agentless/v1"
+	"warren/api/warren/agentless/v1/agentlessv1connect"
+	"warren/feature/agentless/signed"
+	"warren/mesh/identity"
+	"warren/node/client"
+	"warren/node/fault"
+	"warren/node/peertls"
+)
+
+// tooOld is why a member that does not know the pollers' routes cannot poll.
+const tooOld = "its version of warren is too old, and has to be upgraded"
+
+func cannotPoll(name, why string) error {
+	return fault.New(fault.Unavailable, "%s cannot poll: %s", name, why).Try("another poller, with --poller")
+}
+
+// relayService passes technicians' requests on to pollers, on a controller.
+type relayService struct{ *Poller }
+
+// PollOnce implements RelayService.
+func (s relayService) PollOnce(ctx context.Context, req *agentlessv1.PollOnceRequest) (*agentlessv1.Poll, error) {
+	log := s.machine.Trust()
+	r, _, err := signed.OpenRequest(req.GetRequest(), log, time.Now())
+	if err != nil {
+		return nil, err
+	}
+	id, _ := identity.ParseNodeID(r.GetPoller()) // no device has the zero ID
+	poller, ok := log.Device(id)
+	switch {
+	case !ok || !signed.CanPoll(poller):
+		return nil, fault.New(fault.Invalid, "the poller has to be a managed member").Try("warren devices")
+	case id == s.machine.ID:
+		return onceService(s).PollOnce(peertls.WithPeer(ctx, peertls.Peer{ID: id}), req)
+	}
+	if _, err := s.peers.ReachOnline(ctx, poller); err != nil {
+		return nil, err
+	}
+	way := s.peerPort(id)
+	defer way.CloseIdleConnections()
+	poll, err := agentlessv1connect.NewRelayServiceClient(way, peerURL, client.Options()...).PollOnce(ctx, req)
+	if connect.CodeOf(err) == connect.CodeUnimplemented {
+		return nil, cannotPoll(poller.Name, tooOld)
+	}
+	return poll, err
+}
+
+// nudge has a member follow the controllers, and tells why it cannot poll.
+func (p *Poller) nudge(ctx context.Context, id identity.NodeID) string {
+	ctx, cancel := context.WithTimeout(peertls.WithPeer(ctx, peertls.Peer{ID: p.machine.ID}), silence)
+	defer cancel()
+	var member agentlessv1connect.NudgeServiceClient = nudgeService{p}
+	if id != p.machine.ID {
+		way := p.peerPort(id)
+		defer way.CloseIdleConnections()
+		member = agentlessv1connect.NewNudgeServiceClient(way, peerURL, client.Options()...)
+	}
+	res, err := member.Nudge(ctx, &agentlessv1.NudgeRequest{})
+	why := res.GetUnable()
+	switch {
+	case connect.CodeOf(err) == connect.CodeUnimplemented:
+		why = tooOld
+	case why == "":
+		return ""
+	case !identity.ValidText(why, 200):
+		why = "it gives no readable reason"
+	}
+	d, _ := p.machine.Trust().Device(id)
+	return fmt.Sprintf("%s cannot poll: %s", d.Name, why)
+}
+
+// CannotPoll tells, on a controller, why a poller of some source cannot poll at all:
+// "gw cannot poll: it does not run Linux". node is its NodeID. The answer is empty where it
+// can, or has not said.
+func (p *Poller) CannotPoll(node string) string {
+	id, err := identity.ParseNodeID(node)
+	if err != nil || p.dispatcher == nil {
+		return ""
+	}
+	return p.dispatcher.cannotPoll(id)
+}
+
+// profileService answers on a controller what only the program knows of SNMP profiles.
+type profileService struct {
+	agentlessv1connect.UnimplementedProgramServiceHandler
+	runner *runner
+}
+
+// CheckProfile implements ProgramService.
+func (s profileService) CheckProfile(ctx context.Context, req *agentlessv1.Profile) (*agentlessv1.Profile, error) {
+	return call(ctx, s.runner, func(c program) (*agentlessv1.Profile, error) { return c.CheckProfile(ctx, req) })
+}
+
+// BuiltInProfiles implements ProgramService.
+func (s profileService) BuiltInProfiles(ctx context.Context, req *agentlessv1.BuiltInProfilesRequest) (*agentlessv1.BuiltInProfilesResponse, error) {
+	return call(ctx, s.runner, func(c program) (*agentlessv1.BuiltInProfilesResponse, error) { return c.BuiltInProfiles(ctx, req) })
+}

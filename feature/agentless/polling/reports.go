@@ -1,0 +1,134 @@
+package polling
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	agentlessv1 "warren/api/warren/agentless/v1"
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet"
+	"warren/fleet/outbox"
+	"warren/fleet/series"
+	"warren/fleet/source"
+)
+
+const (
+	// flushGap lies between two entries of a lane, unless they are large: each costs a write to
+	// the disk, and a delivery to every controller.
+	flushGap = time.Second
+	// flushSize is the number of bytes, before compression, from which polls wait no longer.
+	flushSize = 512 << 10
+)
+
+// reporter takes polls to the outbox.
+type reporter struct {
+	outbox fleet.Outbox
+	log    *slog.Logger
+	queue  chan arrival
+}
+
+// arrival is polls, whose ages count from a time.
+type arrival struct {
+	polls []*agentlessv1.Poll
+	at    time.Time
+}
+
+// add waits while the outbox is behind.
+func (r *reporter) add(ctx context.Context, polls []*agentlessv1.Poll) {
+	select {
+	case r.queue <- arrival{polls, time.Now()}:
+	case <-ctx.Done():
+	}
+}
+
+// run returns when the queue is closed and all is in the outbox.
+func (r *reporter) run() {
+	var (
+		waiting   []arrival
+		size      int
+		last, due time.Time
+	)
+	for open := true; open; {
+		var a arrival
+		select {
+		case a, open = <-r.queue:
+			waiting, due = append(waiting, a), last.Add(flushGap)
+			size += proto.Size(&agentlessv1.Report{Polls: a.polls})
+			if open && size < flushSize && time.Now().Before(due) {
+				continue
+			}
+		case <-at(due):
+		}
+		r.flush(waiting)
+		waiting, size, last, due = nil, 0, time.Now(), time.Time{}
+	}
+}
+
+func (r *reporter) flush(waiting []arrival) {
+	var samples, inventories, events []*agentlessv1.Poll
+	for _, a := range waiting {
+		for _, p := range a.polls {
+			device, age := p.GetDevice(), p.GetAgeMs()+uint32(time.Since(a.at).Milliseconds()) //nolint:gosec // seconds at most
+			if p.GetState() != agentlessv1.PollState_POLL_STATE_UNSPECIFIED || len(p.GetSeries()) > 0 {
+				samples = append(samples, &agentlessv1.Poll{
+					Device: device, AgeMs: age, State: p.GetState(), Reason: p.GetReason(), Address: p.GetAddress(), Series: p.GetSeries(),
+				})
+			}
+			if p.GetInventory() != nil {
+				inventories = append(inventories, &agentlessv1.Poll{Device: device, AgeMs: age, Inventory: p.GetInventory()})
+			}
+			if len(p.GetEvents()) > 0 {
+				events = append(events, &agentlessv1.Poll{Device: device, AgeMs: age, Events: p.GetEvents()})
+			}
+		}
+	}
+	r.put(fleet.PolledSamples, samples)
+	r.put(fleet.PolledInventories, inventories)
+	r.put(fleet.PolledEvents, events)
+}
+
+// put makes as few entries of polls as their size allows.
+func (r *reporter) put(lane fleet.Lane, polls []*agentlessv1.Poll) {
+	if len(polls) == 0 {
+		return
+	}
+	entry, err := source.Encode(&agentlessv1.Report{Polls: polls})
+	switch {
+	case err == nil && len(entry) <= outbox.MaxEntry:
+		if err := r.outbox.Put(lane, entry); err != nil {
+			r.log.Error("readings were lost", "lane", lane, "err", err)
+		}
+	case len(polls) > 1:
+		r.put(lane, polls[:len(polls)/2])
+		r.put(lane, polls[len(polls)/2:])
+	default:
+		r.cut(lane, polls[0])
+	}
+}
+
+// cut reports one poll that fits no entry, and says what it leaves out.
+func (r *reporter) cut(lane fleet.Lane, p *agentlessv1.Poll) {
+	part := func(events ...*fleetv1.Event) *agentlessv1.Poll {
+		return &agentlessv1.Poll{Device: p.GetDevice(), AgeMs: p.GetAgeMs(), Events: events}
+	}
+	switch events := p.GetEvents(); {
+	case len(events) > 1:
+		r.put(lane, []*agentlessv1.Poll{part(events[:len(events)/2]...), part(events[len(events)/2:]...)})
+	case lane == fleet.PolledSamples:
+		state := part()
+		state.State, state.Reason, state.Address = p.GetState(), fmt.Sprintf("%.500s", p.GetReason()), fmt.Sprintf("%.64s", p.GetAddress())
+		state.Series = []*agentlessv1.Series{{Name: series.Omitted, Labels: []string{"kind", "series"}, Value: float64(len(p.GetSeries()))}}
+		r.put(lane, []*agentlessv1.Poll{state})
+	default:
+		what := "an event"
+		if lane == fleet.PolledInventories {
+			what = "the inventory"
+		}
+		summary := fmt.Sprintf("%s was left out, since it is larger than %d MiB", what, outbox.MaxEntry>>20)
+		r.put(fleet.PolledEvents, []*agentlessv1.Poll{part(&fleetv1.Event{Kind: "log", Severity: "warning", Summary: summary})})
+	}
+}

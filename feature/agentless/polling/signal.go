@@ -1,0 +1,70 @@
+package polling
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"warren/mesh/identity"
+)
+
+// signal wakes all who wait for it. The zero value is ready.
+type signal struct {
+	mu sync.Mutex
+	ch chan struct{}
+}
+
+// next is closed by the next fire.
+func (s *signal) next() <-chan struct{} {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.ch == nil {
+		s.ch = make(chan struct{})
+	}
+	return s.ch
+}
+
+func (s *signal) fire() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.ch != nil {
+		close(s.ch)
+		s.ch = nil
+	}
+}
+
+// at delivers at t, and never where t is zero.
+func at(t time.Time) <-chan time.Time {
+	if t.IsZero() {
+		return nil
+	}
+	return time.After(time.Until(t))
+}
+
+// perMember runs one goroutine for each of a changing set of members. One goroutine uses it.
+type perMember struct {
+	run     func(context.Context, identity.NodeID)
+	running map[identity.NodeID]func()
+}
+
+// keep starts and ends goroutines so that those of ids run, and waits for those that it ends.
+func (m *perMember) keep(ctx context.Context, ids []identity.NodeID) {
+	for id, stop := range m.running {
+		if !slices.Contains(ids, id) {
+			stop()
+			delete(m.running, id)
+		}
+	}
+	if m.running == nil {
+		m.running = map[identity.NodeID]func(){}
+	}
+	for _, id := range ids {
+		if m.running[id] == nil {
+			ctx, cancel := context.WithCancel(ctx)
+			var wait sync.WaitGroup
+			wait.Go(func() { m.run(ctx, id) })
+			m.running[id] = func() { cancel(); wait.Wait() }
+		}
+	}
+}
