@@ -11,6 +11,7 @@ import (
 
 	agentlessv1 "warren/api/warren/agentless/v1"
 	"warren/fleet/poller/kind"
+	"warren/fleet/source"
 	"warren/internal/retry"
 )
 
@@ -53,11 +54,11 @@ func New(cfg Config) *Receiver {
 	return &Receiver{cfg: cfg, applied: make(chan struct{}, 1), heard: make(chan struct{}, 1), sockets: map[endpoint]*socket{}, active: map[*tally]bool{}}
 }
 
-// Apply replaces the sources, of which it keeps those that have a port. It does not block.
-func (r *Receiver) Apply(sources []kind.Source) {
+// Apply replaces the sources, whether they are held or not. It does not block.
+func (r *Receiver) Apply(kinds []kind.Kind, tasks []*agentlessv1.Task) {
 	var listening []kind.Source
-	for _, s := range sources {
-		if len(endpointsOf(s, netip.Addr{})) > 0 {
+	for _, task := range tasks {
+		if s, ok := listener(kinds, task); ok {
 			listening = append(listening, s)
 		}
 	}
@@ -65,6 +66,17 @@ func (r *Receiver) Apply(sources []kind.Source) {
 	r.sources = listening
 	r.mu.Unlock()
 	wake(r.applied)
+}
+
+// listener gives the source of a task that is valid and has a port.
+func listener(kinds []kind.Kind, task *agentlessv1.Task) (kind.Source, bool) {
+	for _, k := range kinds {
+		if s := task.GetSource(); k.GetName() == s.GetKind() && source.Value(k.Kind, s, syslogOption) != "" {
+			s, err := k.Source(task, nil)
+			return s, err == nil && len(endpointsOf(s, netip.Addr{})) > 0
+		}
+	}
+	return kind.Source{}, false
 }
 
 func wake(c chan struct{}) {
@@ -76,9 +88,9 @@ func wake(c chan struct{}) {
 
 // Run listens and reports until ctx ends.
 func (r *Receiver) Run(ctx context.Context) error {
-	var listener sync.WaitGroup
-	defer listener.Wait()
-	listener.Go(func() { r.listen(ctx) })
+	var ports sync.WaitGroup
+	defer ports.Wait()
+	ports.Go(func() { r.listen(ctx) })
 	for {
 		polls, active := r.due(time.Now())
 		for _, p := range polls {

@@ -76,18 +76,21 @@ func freePort(t *testing.T) string {
 	}
 }
 
-func (r *rig) source(n int, target, secret, option string) kind.Source {
+func kinds() []kind.Kind {
+	return []kind.Kind{WithTraps(kind.Kind{Kind: &agentlessv1.Kind{Name: "snmp", Target: agentlessv1.TargetForm_TARGET_FORM_HOST}})}
+}
+
+func (r *rig) source(n int, target, secret, option string) *agentlessv1.Task {
 	options := map[string]string{trapOption: "0", syslogOption: "0", alertOption: "fan \\d failed"}
 	options[option] = r.port
-	k := WithTraps(kind.Kind{Kind: &agentlessv1.Kind{Name: "snmp", Target: agentlessv1.TargetForm_TARGET_FORM_HOST}})
-	s := kindtest.Device{Target: target, Secret: secret, Options: options}.Source(r.t, k)
+	s := kindtest.Device{Target: target, Secret: secret, Options: options}.Source(r.t, kinds()[0])
 	s.Id = fmt.Sprintf("%016d", n)
-	return s
+	return &agentlessv1.Task{Source: s.Source, Secret: s.Secret}
 }
 
 // apply returns once that many ports are open.
-func (r *rig) apply(open int, sources ...kind.Source) {
-	r.Apply(sources)
+func (r *rig) apply(open int, sources ...*agentlessv1.Task) {
+	r.Apply(kinds(), sources)
 	waittest.Until(r.t, "the ports", func() bool {
 		r.binding.Lock()
 		defer r.binding.Unlock()
@@ -111,7 +114,7 @@ func (r *rig) run(script string) {
 	}
 }
 
-func (r *rig) expect(s kind.Source, counts string, events ...string) {
+func (r *rig) expect(s *agentlessv1.Task, counts string, events ...string) {
 	r.t.Helper()
 	var last string
 	defer func() {
@@ -122,8 +125,8 @@ func (r *rig) expect(s kind.Source, counts string, events ...string) {
 	waittest.Until(r.t, "the messages", func() bool {
 		r.seen.Lock()
 		defer r.seen.Unlock()
-		last = r.counts[s.GetId()] + "\n" + strings.Join(r.events[s.GetId()], "\n")
-		return r.counts[s.GetId()] == counts && slices.Equal(slices.Sorted(slices.Values(r.events[s.GetId()])), slices.Sorted(slices.Values(events)))
+		last = r.counts[s.GetSource().GetId()] + "\n" + strings.Join(r.events[s.GetSource().GetId()], "\n")
+		return r.counts[s.GetSource().GetId()] == counts && slices.Equal(slices.Sorted(slices.Values(r.events[s.GetSource().GetId()])), slices.Sorted(slices.Values(events)))
 	})
 }
 
@@ -144,7 +147,7 @@ func TestTrapsNeedTheCommunityAndTheAddressOfTheSource(t *testing.T) {
 		"trap info linkUp (1.3.6.1.6.3.1.1.5.4)",
 		"trap info trap 1.3.6.1.4.1.9.0.7: 1.3.6.1.4.1.9.1=fan 2 failed, 1.3.6.1.4.1.9.2=0x00ff, 1.3.6.1.4.1.9.3=-4")
 	r.expect(ups, "critical=1 refused=2", "trap critical upsOnBattery (1.3.6.1.4.1.318.0.5)")
-	if got := fmt.Sprint(r.Check(t.Context(), core)); !strings.Contains(got, "takes traps on 127.0.0.1:"+r.port+"/udp. It has dropped 1 from") {
+	if got := fmt.Sprint(r.Check(t.Context(), kinds(), core)); !strings.Contains(got, "takes traps on 127.0.0.1:"+r.port+"/udp. It has dropped 1 from") {
 		t.Error(got)
 	}
 }
@@ -209,7 +212,7 @@ func TestATakenPortIsSaidAndTriedAgainAndFreedWithItsSource(t *testing.T) {
 	}
 	s := r.source(1, "127.0.0.1", "", syslogOption)
 	r.apply(1, s)
-	if got := r.Check(t.Context(), s); len(got) != 2 || !strings.Contains(got[0], "in use. Free it, or set --syslog-port") || !strings.Contains(got[1], "takes syslog") {
+	if got := r.Check(t.Context(), kinds(), s); len(got) != 2 || !strings.Contains(got[0], "in use. Free it, or set --syslog-port") || !strings.Contains(got[1], "takes syslog") {
 		t.Errorf("%q", got)
 	}
 	taken.Close()

@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	agentlessv1 "warren/api/warren/agentless/v1"
 	"warren/fleet/poller/kind"
 	"warren/internal/retry"
 )
@@ -185,8 +186,9 @@ func (r *Receiver) accept(ctx context.Context, e endpoint, s *socket) {
 }
 
 // Check says, for a test of a source, where its messages are taken, or why they cannot be.
-func (r *Receiver) Check(ctx context.Context, s kind.Source) (findings []string) {
-	if len(endpointsOf(s, netip.Addr{})) == 0 {
+func (r *Receiver) Check(ctx context.Context, kinds []kind.Kind, task *agentlessv1.Task) (findings []string) {
+	s, ok := listener(kinds, task)
+	if !ok {
 		return nil
 	}
 	routes, err := routesOf(ctx, s)
