@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -90,7 +91,7 @@ func (s *Sources) complete(ctx context.Context, req *agentlessv1.SaveRequest) (*
 		Id: cmp.Or(before.GetId(), hex.EncodeToString(random(fleet.SourceIDLength/2))), Name: in.GetName(), Kind: in.GetKind(),
 		Target: strings.TrimSpace(in.GetTarget()), Site: strings.TrimSpace(in.GetSite()), Customer: strings.TrimSpace(in.GetCustomer()),
 		Tags: slices.Compact(slices.Sorted(slices.Values(in.GetTags()))), Options: maps.Clone(in.GetOptions()),
-		EveryMs: cmp.Or(in.GetEveryMs(), uint32(source.UsualEvery(kind).Milliseconds())),
+		EveryMs: cmp.Or(in.GetEveryMs(), uint32(source.UsualEvery(kind).Milliseconds())), Added: cmp.Or(before.GetAdded(), time.Now().UnixMilli()),
 	}
 	maps.DeleteFunc(out.Options, func(_, value string) bool { return value == "" })
 	if err := source.Check(kind, out); err != nil {

@@ -162,7 +162,9 @@ type Source struct {
 	// separated by newlines.
 	Options map[string]string `protobuf:"bytes,10,rep,name=options,proto3" json:"options,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// Absent where it has none.
-	Secret        *Secret `protobuf:"bytes,11,opt,name=secret,proto3" json:"secret,omitempty"`
+	Secret *Secret `protobuf:"bytes,11,opt,name=secret,proto3" json:"secret,omitempty"`
+	// When its first revision was signed; Unix milliseconds.
+	Added         int64 `protobuf:"varint,12,opt,name=added,proto3" json:"added,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -272,6 +274,13 @@ func (x *Source) GetSecret() *Secret {
 		return x.Secret
 	}
 	return nil
+}
+
+func (x *Source) GetAdded() int64 {
+	if x != nil {
+		return x.Added
+	}
+	return 0
 }
 
 type Secret struct {
@@ -701,7 +710,7 @@ var File_warren_agentless_v1_source_proto protoreflect.FileDescriptor
 
 const file_warren_agentless_v1_source_proto_rawDesc = "" +
 	"\n" +
-	" warren/agentless/v1/source.proto\x12\x13warren.agentless.v1\"\x86\x03\n" +
+	" warren/agentless/v1/source.proto\x12\x13warren.agentless.v1\"\x9c\x03\n" +
 	"\x06Source\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -714,7 +723,8 @@ const file_warren_agentless_v1_source_proto_rawDesc = "" +
 	"\bevery_ms\x18\t \x01(\rR\aeveryMs\x12B\n" +
 	"\aoptions\x18\n" +
 	" \x03(\v2(.warren.agentless.v1.Source.OptionsEntryR\aoptions\x123\n" +
-	"\x06secret\x18\v \x01(\v2\x1b.warren.agentless.v1.SecretR\x06secret\x1a:\n" +
+	"\x06secret\x18\v \x01(\v2\x1b.warren.agentless.v1.SecretR\x06secret\x12\x14\n" +
+	"\x05added\x18\f \x01(\x03R\x05added\x1a:\n" +
 	"\fOptionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x94\x01\n" +

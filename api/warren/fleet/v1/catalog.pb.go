@@ -106,7 +106,9 @@ type SearchRequest struct {
 	// Hits have only their record, and no controller is asked unless the query needs one.
 	RecordsOnly bool `protobuf:"varint,5,opt,name=records_only,json=recordsOnly,proto3" json:"records_only,omitempty"`
 	// Hits have inventory_json.
-	Json          bool `protobuf:"varint,6,opt,name=json,proto3" json:"json,omitempty"`
+	Json bool `protobuf:"varint,6,opt,name=json,proto3" json:"json,omitempty"`
+	// Leaves out the devices without an agent.
+	MembersOnly   bool `protobuf:"varint,7,opt,name=members_only,json=membersOnly,proto3" json:"members_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -183,6 +185,13 @@ func (x *SearchRequest) GetJson() bool {
 	return false
 }
 
+func (x *SearchRequest) GetMembersOnly() bool {
+	if x != nil {
+		return x.MembersOnly
+	}
+	return false
+}
+
 type SearchResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// By name.
@@ -194,7 +203,10 @@ type SearchResponse struct {
 	// How many were left out because a field that the query needs is unknown for them.
 	Undecided uint32 `protobuf:"varint,4,opt,name=undecided,proto3" json:"undecided,omitempty"`
 	// Why there is no inventory at all, in English; empty where a controller answered.
-	NoInventory   string `protobuf:"bytes,5,opt,name=no_inventory,json=noInventory,proto3" json:"no_inventory,omitempty"`
+	NoInventory string `protobuf:"bytes,5,opt,name=no_inventory,json=noInventory,proto3" json:"no_inventory,omitempty"`
+	// Says in English that the devices without an agent are missing, or listed as they were
+	// last known. It is empty where a controller answered, or last said that there are none.
+	NoAgentless   string `protobuf:"bytes,6,opt,name=no_agentless,json=noAgentless,proto3" json:"no_agentless,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -260,6 +272,13 @@ func (x *SearchResponse) GetUndecided() uint32 {
 func (x *SearchResponse) GetNoInventory() string {
 	if x != nil {
 		return x.NoInventory
+	}
+	return ""
+}
+
+func (x *SearchResponse) GetNoAgentless() string {
+	if x != nil {
+		return x.NoAgentless
 	}
 	return ""
 }
@@ -2087,20 +2106,22 @@ var File_warren_fleet_v1_catalog_proto protoreflect.FileDescriptor
 
 const file_warren_fleet_v1_catalog_proto_rawDesc = "" +
 	"\n" +
-	"\x1dwarren/fleet/v1/catalog.proto\x12\x0fwarren.fleet.v1\x1a\x1fwarren/fleet/v1/inventory.proto\"\xa9\x01\n" +
+	"\x1dwarren/fleet/v1/catalog.proto\x12\x0fwarren.fleet.v1\x1a\x1fwarren/fleet/v1/inventory.proto\"\xcc\x01\n" +
 	"\rSearchRequest\x12\x14\n" +
 	"\x05query\x18\x01 \x01(\tR\x05query\x12\x1a\n" +
 	"\bselector\x18\x02 \x03(\tR\bselector\x12\x19\n" +
 	"\bcount_by\x18\x03 \x01(\tR\acountBy\x12\x14\n" +
 	"\x05limit\x18\x04 \x01(\rR\x05limit\x12!\n" +
 	"\frecords_only\x18\x05 \x01(\bR\vrecordsOnly\x12\x12\n" +
-	"\x04json\x18\x06 \x01(\bR\x04json\"\xcd\x01\n" +
+	"\x04json\x18\x06 \x01(\bR\x04json\x12!\n" +
+	"\fmembers_only\x18\a \x01(\bR\vmembersOnly\"\xf0\x01\n" +
 	"\x0eSearchResponse\x12.\n" +
 	"\x04hits\x18\x01 \x03(\v2\x1a.warren.fleet.v1.SearchHitR\x04hits\x12\x14\n" +
 	"\x05total\x18\x02 \x01(\rR\x05total\x124\n" +
 	"\x06counts\x18\x03 \x03(\v2\x1c.warren.fleet.v1.SearchCountR\x06counts\x12\x1c\n" +
 	"\tundecided\x18\x04 \x01(\rR\tundecided\x12!\n" +
-	"\fno_inventory\x18\x05 \x01(\tR\vnoInventory\"\xed\x01\n" +
+	"\fno_inventory\x18\x05 \x01(\tR\vnoInventory\x12!\n" +
+	"\fno_agentless\x18\x06 \x01(\tR\vnoAgentless\"\xed\x01\n" +
 	"\tSearchHit\x125\n" +
 	"\x06record\x18\x01 \x01(\v2\x1d.warren.fleet.v1.DeviceRecordR\x06record\x12H\n" +
 	"\x0finventory_state\x18\x02 \x01(\x0e2\x1f.warren.fleet.v1.InventoryStateR\x0einventoryState\x128\n" +
