@@ -92,16 +92,22 @@ func sanitised(v protoreflect.Value) protoreflect.Value {
 			x.Set(i, sanitised(x.Get(i)))
 		}
 	case string:
-		return protoreflect.ValueOfString(shortText(x))
+		return protoreflect.ValueOfString(Text(x))
 	case uint64:
 		return protoreflect.ValueOfUint64(min(x, math.MaxInt64))
+	case float64: // only ratios
+		if math.IsNaN(x) {
+			x = 0
+		}
+		return protoreflect.ValueOfFloat64(ratio(x))
 	case int64:
 		return protoreflect.ValueOfInt64(min(max(x, 0), maxTime))
 	}
 	return v
 }
 
-func shortText(s string) string {
+// Text makes what a device says short and free of control characters.
+func Text(s string) string {
 	const ellipsis = "…"
 	if len(s) > maxText {
 		s = strings.ToValidUTF8(s[:maxText-len(ellipsis)], "") + ellipsis

@@ -45,7 +45,9 @@ type Catalog struct {
 	roster   *fleet.Roster
 	machines map[string]*machine
 	version  uint64
-	diskErr  error // of the last write, or before any, of reading the directory
+	// inventories counts those that were stored.
+	inventories uint64
+	diskErr     error // of the last write, or before any, of reading the directory
 }
 
 // machine is what is kept in memory of one machine.
@@ -59,6 +61,8 @@ type machine struct {
 	summary *fleetv1.DeviceSummary
 	marks   map[string]*fleetv1.CatalogMark
 	version uint64
+	// listed is what the summary's record was made of; nil for a member.
+	listed *fleetv1.Machine
 }
 
 // New reads what is in cfg.Dir. A damaged file counts as missing; one that cannot be
@@ -82,6 +86,13 @@ func (c *Catalog) Apply(r *fleet.Roster) {
 		select {
 		case c.wake <- struct{}{}:
 		default:
+		}
+	}
+	if r.Agentless != c.roster.Agentless {
+		for _, listed := range r.Agentless.Wire().GetDevices() {
+			if m := c.ensure(listed.GetId()); m.listed != listed {
+				m.listed, c.revise(m).Record = listed, recordOf(listed)
+			}
 		}
 	}
 	c.roster = r

@@ -18,7 +18,7 @@ const maxAge = 366 * 24 * time.Hour
 // and its receipt for them means nothing.
 func (c *Catalog) Deliver(_ context.Context, b *fleetv1.Batch) (*fleetv1.Receipt, error) {
 	m, listed := c.member(b.GetNode())
-	if m == nil {
+	if m == nil || listed.GetPolled() != nil {
 		return nil, fleet.Refuse(connect.CodeUnavailable, "again in a moment", "this controller does not know the machine yet")
 	}
 	now, lane := time.Now().UnixMilli(), fleet.Lane(b.GetLane())

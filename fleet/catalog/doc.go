@@ -18,6 +18,11 @@
 // keyed by stream and sequence number, and times are corrected by the clocks'
 // difference. A former member's files go 30 days after it was last seen.
 //
+// A device without an agent has the same files, which its pollers' deliveries fill. How far
+// a poller's lane has come is in DIR/POLLER/LANE, written after the devices' files. Its
+// summary carries its record, which no member has otherwise. An inventory past the bounds is
+// cut and says so, and an event that two pollers report is kept once.
+//
 // The node proves who delivers and who asks, and lets only controllers reach
 // /peer/catalog.
 package catalog

@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// keepEvents is how many events of a machine are kept about packages, and how
-	// many about all else: an upgrade must not push out the admin who appeared.
+	// keepEvents is how many events of a machine are kept of each class: neither an upgrade
+	// nor a flood of syslog lines must push out the admin who appeared.
 	keepEvents = 1000
 	// Events in one answer.
 	defaultEvents, maxEvents = 100, 10_000
@@ -41,6 +41,10 @@ func (c *Catalog) addEvents(m *machine, id string, mark *fleetv1.CatalogMark, mo
 		return err
 	}
 	events := mergeEvents(held.GetEvents(), more)
+	if fleet.SourceOf(id) != "" {
+		events = withoutRepeats(events)
+	}
+	events = newestOfEachClass(events)
 	mark.Digest = 0
 	for _, e := range events {
 		h := fnv.New64a()
@@ -53,7 +57,7 @@ func (c *Catalog) addEvents(m *machine, id string, mark *fleetv1.CatalogMark, mo
 	return c.store(m, id, fleet.Events, &fleetv1.CatalogLane{Mark: mark, Events: events})
 }
 
-// mergeEvents gives the newest of both lists, each once, the oldest first.
+// mergeEvents gives the events of both lists, each once, the newest first.
 func mergeEvents(held, more []*fleetv1.CatalogEvent) []*fleetv1.CatalogEvent {
 	order := func(a, b *fleetv1.CatalogEvent) int {
 		return cmp.Or(cmp.Compare(b.GetStream(), a.GetStream()), cmp.Compare(b.GetSequence(), a.GetSequence()))
@@ -69,10 +73,29 @@ func mergeEvents(held, more []*fleetv1.CatalogEvent) []*fleetv1.CatalogEvent {
 		}
 	}
 	slices.SortStableFunc(all, func(a, b *fleetv1.CatalogEvent) int { return cmp.Compare(b.GetTime(), a.GetTime()) })
-	var out []*fleetv1.CatalogEvent
-	kept := map[bool]int{}
+	return all
+}
+
+// IsMessage tells whether an event is a device's own message, and not a change of it.
+func IsMessage(e *fleetv1.Event) bool {
+	return e.GetKind() == "syslog" || e.GetKind() == "trap" || e.GetKind() == "log"
+}
+
+func classOf(e *fleetv1.Event) string {
+	switch {
+	case IsMessage(e):
+		return e.GetKind()
+	case strings.HasPrefix(e.GetKind(), "package."):
+		return "package"
+	}
+	return ""
+}
+
+// newestOfEachClass takes events with the newest first, and gives those to keep with the oldest first.
+func newestOfEachClass(all []*fleetv1.CatalogEvent) (out []*fleetv1.CatalogEvent) {
+	kept := map[string]int{}
 	for _, e := range all {
-		if class := strings.HasPrefix(e.GetEvent().GetKind(), "package."); kept[class] < keepEvents {
+		if class := classOf(e.GetEvent()); kept[class] < keepEvents {
 			out = append(out, e)
 			kept[class]++
 		}
@@ -81,11 +104,24 @@ func mergeEvents(held, more []*fleetv1.CatalogEvent) []*fleetv1.CatalogEvent {
 	return out
 }
 
+// mentions tells whether an event holds each of some words in lower case.
+func mentions(e *fleetv1.Event, words []string) bool {
+	if len(words) == 0 {
+		return true
+	}
+	text := strings.ToLower(strings.Join([]string{e.GetKind(), e.GetSubject(), e.GetSeverity(), e.GetSummary()}, " "))
+	return !slices.ContainsFunc(words, func(word string) bool { return !strings.Contains(text, word) })
+}
+
 // Events implements CatalogService.
 func (s service) Events(ctx context.Context, req *fleetv1.EventsRequest) (*fleetv1.EventsResponse, error) {
 	if req.GetLimit() > maxEvents {
 		return nil, fleet.Refuse(connect.CodeInvalidArgument, "a lower limit", "at most %d events are given at once", maxEvents)
 	}
+	if len(req.GetText()) > maxText {
+		return nil, fleet.Refuse(connect.CodeInvalidArgument, "fewer words", "the text to look for may have at most %d bytes", maxText)
+	}
+	words := strings.Fields(strings.ToLower(req.GetText()))
 	limit, since := int(cmp.Or(req.GetLimit(), defaultEvents)), req.GetSince()
 	out := &fleetv1.EventsResponse{}
 	trim := func() {
@@ -96,7 +132,7 @@ func (s service) Events(ctx context.Context, req *fleetv1.EventsRequest) (*fleet
 	}
 	ids, scope := slices.Clone(req.GetNodes()), s.scope(ctx)
 	if len(ids) == 0 {
-		for _, listed := range s.currentRoster().GetMachines() {
+		for listed := range s.currentRoster().Devices() {
 			ids = append(ids, listed.GetId())
 		}
 	}
@@ -114,7 +150,7 @@ func (s service) Events(ctx context.Context, req *fleetv1.EventsRequest) (*fleet
 			return nil, err
 		}
 		for _, e := range slices.Backward(held.GetEvents()) {
-			if e.GetTime() >= since {
+			if e.GetTime() >= since && mentions(e.GetEvent(), words) {
 				out.Events = append(out.Events, &fleetv1.DeviceEvent{Node: id, Device: listed.GetName(), Time: e.GetTime(), Event: e.GetEvent()})
 			}
 		}

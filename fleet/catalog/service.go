@@ -58,7 +58,7 @@ func (c *Catalog) changed(scope fleet.Scope, after *fleetv1.CatalogCursor, show 
 	defer c.mu.Unlock()
 	next = &fleetv1.CatalogCursor{Version: c.version}
 	var page []*machine
-	for _, listed := range c.roster.GetMachines() {
+	for listed := range c.roster.Devices() {
 		if id := listed.GetId(); scope.Has(id) {
 			m := c.machines[id]
 			page, next.Epoch = append(page, m), next.GetEpoch()+m.salt

@@ -51,10 +51,14 @@ func (c *Catalog) load() (first error) {
 	return first
 }
 
+func (c *Catalog) path(id string, lane fleet.Lane) string {
+	return filepath.Join(c.dir, id, string(lane))
+}
+
 // read gives a lane's file, empty where there is none.
 func (c *Catalog) read(id string, lane fleet.Lane) (*fleetv1.CatalogLane, error) {
 	held := &fleetv1.CatalogLane{}
-	return held, c.readFile(filepath.Join(c.dir, id, string(lane)), held)
+	return held, c.readFile(c.path(id, lane), held)
 }
 
 // readForIndex decodes of packages and events only the mark: a controller's start
@@ -65,7 +69,7 @@ func (c *Catalog) readForIndex(id string, lane fleet.Lane) (*fleetv1.CatalogLane
 	}
 	const markField = 1
 	raw, held := &emptypb.Empty{}, &fleetv1.CatalogLane{}
-	err := c.readFile(filepath.Join(c.dir, id, string(lane)), raw)
+	err := c.readFile(c.path(id, lane), raw)
 	for fields := raw.ProtoReflect().GetUnknown(); len(fields) > 0; {
 		number, _, size := protowire.ConsumeField(fields)
 		if number == markField {
@@ -78,7 +82,7 @@ func (c *Catalog) readForIndex(id string, lane fleet.Lane) (*fleetv1.CatalogLane
 
 // store replaces a lane's file. The caller holds m.files.
 func (c *Catalog) store(m *machine, id string, lane fleet.Lane, held *fleetv1.CatalogLane) error {
-	if err := c.writeFile(filepath.Join(c.dir, id, string(lane)), held); err != nil {
+	if err := c.writeFile(c.path(id, lane), held); err != nil {
 		return err
 	}
 	c.index(m, lane, held)
@@ -97,8 +101,11 @@ func (c *Catalog) index(m *machine, lane fleet.Lane, held *fleetv1.CatalogLane) 
 	marks[string(lane)] = held.GetMark()
 	m.marks = marks
 	s := c.revise(m)
-	s.LastSeen = max(s.GetLastSeen(), held.GetMark().GetTime())
+	if fleet.SourceOf(s.GetNode()) == "" { // a poller reports on dead devices too
+		s.LastSeen = max(s.GetLastSeen(), held.GetMark().GetTime())
+	}
 	if lane == fleet.Inventory && held.GetInventory() != nil {
+		c.inventories++
 		summarise(s, held.GetInventory(), held.GetMark().GetTime())
 	}
 }
@@ -123,7 +130,8 @@ func (c *Catalog) forget() {
 	var gone []string
 	c.mu.Lock()
 	for id, m := range c.machines {
-		if len(c.roster.GetMachines()) > 0 && c.roster.Machine(id) == nil && time.Since(time.UnixMilli(m.summary.GetLastSeen())) > keepGone {
+		last := time.UnixMilli(max(m.summary.GetLastSeen(), m.summary.GetReported()))
+		if len(c.roster.GetMachines()) > 0 && c.roster.Machine(id) == nil && time.Since(last) > keepGone {
 			gone = append(gone, id)
 			delete(c.machines, id)
 		}
@@ -160,7 +168,14 @@ func (c *Catalog) writeFile(path string, m proto.Message) error {
 		return fmt.Errorf("encode %s: %w", path, err)
 	}
 	// If a power cut undoes this, the receipt goes back with it and the device sends again.
-	err = disk.Save(path, binary.BigEndian.AppendUint32(data, crc32.ChecksumIEEE(data)))
+	// A poller's receipt is in another file, which must not outlast this one.
+	sync := disk.SyncFile
+	if fleet.SourceOf(filepath.Base(filepath.Dir(path))) != "" {
+		sync = disk.SyncFileAndDir
+	}
+	if err = os.MkdirAll(filepath.Dir(path), 0o700); err == nil {
+		err = disk.Replace(path, binary.BigEndian.AppendUint32(data, crc32.ChecksumIEEE(data)), 0o600, sync)
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.diskErr = err

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet"
 	"warren/fleet/posture"
 	"warren/fleet/search"
 	"warren/fleet/series"
@@ -18,7 +19,7 @@ const maxBrief, maxBriefText = 16, 64
 
 // summarise puts an inventory of a given time into s.
 func summarise(s *fleetv1.DeviceSummary, inv *fleetv1.Inventory, at int64) {
-	*s = fleetv1.DeviceSummary{Node: s.GetNode(), LastSeen: s.GetLastSeen(), Readings: s.GetReadings(), Reported: at, Inventory: &fleetv1.Inventory{}}
+	*s = fleetv1.DeviceSummary{Node: s.GetNode(), LastSeen: s.GetLastSeen(), Readings: s.GetReadings(), Record: s.GetRecord(), Reported: at, Inventory: &fleetv1.Inventory{}}
 	copyWithoutLists(s.Inventory.ProtoReflect(), inv.ProtoReflect())
 	summarisePosture(s, inv)
 	if search.Known(inv, "services", len(inv.GetServices())) {
@@ -111,7 +112,11 @@ func latestReadings(entries []*fleetv1.Entry, now int64) *fleetv1.LatestReadings
 	if err != nil {
 		return nil
 	}
-	out := &fleetv1.LatestReadings{Time: dated(last, now)}
+	return readingsOf(samples, dated(last, now))
+}
+
+func readingsOf(samples []fleet.Sample, at int64) *fleetv1.LatestReadings {
+	out := &fleetv1.LatestReadings{Time: at}
 	sizes, used := map[string]int64{}, map[string]float64{}
 	var disks []*fleetv1.DiskReading
 	for _, s := range samples {
