@@ -162,7 +162,7 @@ func withGroupHint(target transfer.Location, err error) error {
 }
 
 func selectedNames(ctx context.Context, c *client.Local, selector []string) (names []string, _ error) {
-	found, err := c.Search.Search(ctx, &fleetv1.SearchRequest{Selector: selector, RecordsOnly: true})
+	found, err := c.Search.Search(ctx, &fleetv1.SearchRequest{Selector: selector, RecordsOnly: true, MembersOnly: true})
 	if err != nil {
 		return nil, err
 	}

@@ -160,7 +160,7 @@ func (a *app) setDevices(ctx context.Context, c *client.Local, edit *warrenv1.Re
 // sayWithoutSite tells what the site of a gateway that has none will be called. It only
 // adds to the preview, so an error is not worth a word.
 func (a *app) sayWithoutSite(ctx context.Context, c *client.Local, selector []string) {
-	found, _ := c.Search.Search(ctx, &fleetv1.SearchRequest{Selector: selector, RecordsOnly: true})
+	found, _ := c.Search.Search(ctx, &fleetv1.SearchRequest{Selector: selector, RecordsOnly: true, MembersOnly: true})
 	for _, hit := range found.GetHits() {
 		if r := hit.GetRecord(); r.GetSite() == "" {
 			a.say("%s has no site: its site will be named after the machine unless you give --site.", printable(r.GetName()))

@@ -33,6 +33,8 @@ type deviceJSON struct {
 
 	Inventory      json.RawMessage `json:"inventory"`
 	InventoryState string          `json:"inventory_state"`
+
+	*agentlessJSON
 }
 
 func deviceOf(hit *fleetv1.SearchHit) deviceJSON {
@@ -43,6 +45,7 @@ func deviceOf(hit *fleetv1.SearchHit) deviceJSON {
 		Ownership: d.GetOwnership(), Owner: d.GetOwner(), Online: d.GetOnline(), Revoked: d.GetRevoked(),
 		Joined: stamp(millis(d.GetJoined())), Expires: stamp(millis(d.GetExpires())),
 		State: d.GetState(), Asleep: d.GetAsleep(), Inventory: json.RawMessage(cmp.Or(hit.GetInventoryJson(), "null")), InventoryState: inventoryState(hit, "-"),
+		agentlessJSON: agentlessOf(d.GetAgentless()),
 	}
 }
 
@@ -94,6 +97,9 @@ func (a *app) searchDevices(ctx context.Context, c *client.Local, req *fleetv1.S
 	defer a.sayUndecided(r)
 	if why := r.GetNoInventory(); why != "" && !a.json {
 		defer a.say("Without inventories: %s.", printable(why))
+	}
+	if note := r.GetNoAgentless(); note != "" {
+		defer a.say("%s", printable(note))
 	}
 	switch {
 	case req.GetCountBy() != "":
@@ -203,7 +209,7 @@ func (a *app) sayUndecided(r *fleetv1.SearchResponse) {
 // sayLeftOut counts the machines that a selector could not judge. It only adds to
 // what a verb says, so an error is not worth a word.
 func (a *app) sayLeftOut(ctx context.Context, c *client.Local, selector []string) {
-	r, _ := c.Search.Search(ctx, &fleetv1.SearchRequest{Selector: selector, RecordsOnly: true, Limit: 1})
+	r, _ := c.Search.Search(ctx, &fleetv1.SearchRequest{Selector: selector, RecordsOnly: true, MembersOnly: true, Limit: 1})
 	a.sayUndecided(r)
 	a.warnOfQueries(selector...)
 }

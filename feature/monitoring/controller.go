@@ -26,7 +26,7 @@ func (m *monitor) openStorage() {
 }
 
 func (m *monitor) controllerParts() []host.Part {
-	reports := report.NewScheduler(report.SchedulerConfig{Roster: m.controller.Roster, Controller: m.controller.Unguarded(), Search: m.devices.SearchThrough})
+	reports := report.NewScheduler(report.SchedulerConfig{Roster: m.controller.Roster, Controller: m.controller.Unguarded(), Search: m.devices.SearchAllThrough})
 	unstored := func() []string {
 		if err := m.catalog.Err(); err != nil && !disk.Unwritable(err) { // which is a problem of its own
 			return []string{"inventories and events cannot be stored: " + err.Error()}

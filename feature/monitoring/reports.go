@@ -30,7 +30,7 @@ func (s reportService) Render(ctx context.Context, req *fleetv1.RenderReportRequ
 	}
 	return report.Render(ctx, report.Source{
 		Mesh:    m.machine.MeshName,
-		Search:  m.devices.Search,
+		Search:  m.devices.SearchAll,
 		Catalog: controller.Client(m.controllers, fleetv1connect.NewCatalogServiceClient),
 		Query:   controller.Client(m.controllers, fleetv1connect.NewQueryServiceClient),
 		Alerts:  controller.Client(m.controllers, fleetv1connect.NewAlertServiceClient),
@@ -75,7 +75,7 @@ func (s reportService) PutSchedule(ctx context.Context, req *fleetv1.ReportSched
 			return nil, fault.New(fault.NotFound, "there is no mail receiver named %q", name).Try("warren alerts notify show, or add one with warren alerts notify apply FILE")
 		}
 	}
-	if _, err := m.devices.Select(ctx, req.GetSelector()); err != nil {
+	if _, err := m.devices.SearchAll(ctx, &fleetv1.SearchRequest{Selector: req.GetSelector(), RecordsOnly: true, Limit: 1}); err != nil {
 		return nil, err
 	}
 	body, err := proto.Marshal(req)

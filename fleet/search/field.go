@@ -54,7 +54,9 @@ func Fields() []*fleetv1.SearchField {
 
 func (f field) countable() bool { return f.depth <= Summary && f.kind != "timestamp" }
 
-func fields() []field { return slices.Concat(recordFields(), summaryFields(), listFields()) }
+func fields() []field {
+	return slices.Concat(recordFields(), summaryFields(), listFields(), agentlessFields())
+}
 
 func recordFields() []field {
 	type record = fleetv1.DeviceRecord
@@ -73,7 +75,7 @@ func recordFields() []field {
 	return []field{
 		{"id", "NodeID", text((*record).GetId)},
 		{"name", "name in the mesh", text((*record).GetName)},
-		{"role", "device, gateway, controller, technician or client", text((*record).GetRole)},
+		{"role", "device, gateway, controller, technician, client or agentless", text((*record).GetRole)},
 		{"addresses", "overlay addresses", list((*record).GetAddresses)},
 		{"tags", "tags", list((*record).GetTags)},
 		{"site", "where it is", text((*record).GetSite)},

@@ -4,21 +4,27 @@ import (
 	"encoding/json"
 	"slices"
 	"time"
+
+	"cel.dev/cel-go/common/types"
 )
 
 // Encoder writes the inventory of a machine as a JSON object that has each field
 // under its path. What is unknown is null, but a list is empty.
-type Encoder struct{ fields []field }
+type Encoder struct{ members, agentless []field }
 
 // NewEncoder writes the fields beyond the record, down to depth.
 func NewEncoder(depth Depth) Encoder {
-	return Encoder{slices.DeleteFunc(fields(), func(f field) bool { return f.depth == Record || f.depth > depth })}
+	others := func(f field) bool { return f.depth == Record || f.depth > depth }
+	return Encoder{slices.DeleteFunc(slices.Concat(summaryFields(), listFields()), others), slices.DeleteFunc(fields(), others)}
 }
 
 // Encode gives the object.
 func (e Encoder) Encode(d *Device) (string, error) {
-	root := map[string]any{}
-	for _, f := range e.fields {
+	root, fields := map[string]any{}, e.members
+	if d.Agentless() {
+		fields = e.agentless
+	}
+	for _, f := range fields {
 		in, key := branch(root, f.path)
 		switch v := f.get(d); {
 		case v != nil:
@@ -42,6 +48,8 @@ func plain(v any) any {
 			return nil
 		}
 		return v.Format(time.RFC3339)
+	case *types.Unknown:
+		return nil
 	case []string:
 		return append([]string{}, v...)
 	case []map[string]any:

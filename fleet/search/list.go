@@ -52,10 +52,11 @@ func hasLists(inv *fleetv1.Inventory) bool {
 }
 
 // Known tells whether a section of a whole inventory, which has so many entries,
-// says anything: an empty one may be empty because it could not be read.
+// says anything: an empty one may be empty because it could not be read, or because no
+// agent runs there to read it.
 func Known(inv *fleetv1.Inventory, section string, entries int) bool {
 	unread := func(u *fleetv1.UnreadSection) bool { return u.GetSection() == section }
-	return entries > 0 || hasLists(inv) && !slices.ContainsFunc(inv.GetUnread(), unread)
+	return entries > 0 || hasLists(inv) && (inv.GetClass() == "" || section == "") && !slices.ContainsFunc(inv.GetUnread(), unread)
 }
 
 func packages(d *Device) ref.Val {
@@ -99,7 +100,11 @@ func objects[M proto.Message](path, help, section string, get func(*fleetv1.Inve
 		for n, entry := range list {
 			out[n] = make(map[string]any, len(keys))
 			for i, key := range keys {
-				out[n][key] = scalar(entry.ProtoReflect().Get(schema.Get(i)))
+				if f := schema.Get(i); f.HasPresence() && !entry.ProtoReflect().Has(f) {
+					out[n][key] = types.NewUnknown(0, nil)
+				} else {
+					out[n][key] = scalar(entry.ProtoReflect().Get(f))
+				}
 			}
 		}
 		return types.NewDynamicList(types.DefaultTypeAdapter, out)

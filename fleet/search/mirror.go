@@ -22,6 +22,14 @@ type Summaries struct {
 	cursor *fleetv1.CatalogCursor
 }
 
+// Last is what the mirror was told last; nil where no controller has answered yet.
+func (m *Mirror) Last() *Summaries {
+	if last := m.last.Load(); last != nil && last.cursor != nil {
+		return last
+	}
+	return nil
+}
+
 // Fetch brings the mirror up to date. It gives nothing unless the controller
 // answers, but keeps what it has got for the next call.
 func (m *Mirror) Fetch(ctx context.Context, from fleetv1connect.CatalogServiceClient) (*Summaries, error) {

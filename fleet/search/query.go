@@ -159,6 +159,7 @@ func mentions(d *Device, word string) bool {
 		word == r.GetRole() || word == r.GetState() || word == r.GetOwnership() ||
 		in(inv.GetHostname(), os.GetName(), os.GetVersion(), os.GetPrettyName(), hw.GetVendor(), hw.GetModel(), hw.GetSerial()) ||
 		in(d.Summary.GetUsers()...) ||
+		d.Agentless() && (word == classOf(d) || word == r.GetAgentless().GetKind() || in(r.GetAgentless().GetTarget(), inv.GetEquipment().GetLocation())) ||
 		address && (in(r.GetAddresses()...) || in(d.Summary.GetIps()...) || in(d.Summary.GetMacs()...)) ||
 		len(word) >= identity.MinNodePrefix && strings.HasPrefix(r.GetId(), word)
 }

@@ -241,7 +241,12 @@ func TestEveryCountLeadsToItsMachines(t *testing.T) {
 
 func TestJSONHasEveryFieldUnderItsPath(t *testing.T) {
 	t.Parallel()
-	text, err := NewEncoder(Packages).Encode(till("12.4"))
+	d := till("12.4")
+	if text, err := NewEncoder(Packages).Encode(d); err != nil || strings.Contains(text, `"class"`) || strings.Contains(text, `"ports"`) {
+		t.Errorf("a member has fields of devices without an agent: %s, %v", text, err)
+	}
+	d.Record.Agentless = &fleetv1.AgentlessRecord{}
+	text, err := NewEncoder(Packages).Encode(d)
 	var root map[string]any
 	if err != nil || json.Unmarshal([]byte(text), &root) != nil {
 		t.Fatal(text, err)

@@ -108,7 +108,7 @@ func (c *Controller) callerOf(r *http.Request) Caller {
 func callerIn(roster *fleet.Roster, h http.Header) Caller {
 	id := h.Get(fleet.CallerHeader)
 	return Caller{
-		member:     roster.Machine(id) != nil,
+		member:     roster.Machine(id) != nil && fleet.SourceOf(id) == "",
 		technician: roster.Scope(h).Name != "",
 		admin:      roster.Scope(h).Admin,
 		controller: slices.Contains(roster.GetControllers(), id),

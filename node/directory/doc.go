@@ -4,6 +4,9 @@
 //	a selector  --> Devices.Select      also tags, sites, customers and searches
 //	a query     --> Service.Search      with inventories from a controller's catalogue
 //
+// Devices without an agent are in no trust log: their records come with the catalogue's
+// summaries. Only Finder.Agentless, the searches named All and the Service give them.
+//
 // A Finder answers one request, and asks a controller only for what that request
 // needs. Where no controller answers, it uses the records alone if that gives the same
 // result, and otherwise says what is missing. A mistyped name selects nothing.

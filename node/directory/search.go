@@ -36,7 +36,9 @@ type Finder struct {
 	Undecided uint32
 
 	// blind is why controllers cannot be asked: the caller may not, or none answered.
-	blind     error
+	blind error
+	// hurried tells that blind comes from a short wait, so that a longer one may help.
+	hurried   bool
 	asked     bool
 	summaries *search.Summaries
 }
@@ -48,20 +50,30 @@ func (x *Devices) Finder(ctx context.Context) *Finder {
 	return f
 }
 
-// Search searches what the local caller of ctx may read.
+// Search searches the members, with what the local caller of ctx may read of them.
 func (x *Devices) Search(ctx context.Context, req *fleetv1.SearchRequest) (*fleetv1.SearchResponse, error) {
-	return x.Finder(ctx).search(ctx, req)
+	return x.Finder(ctx).search(ctx, req, false)
 }
 
-// SearchThrough searches what c may read, where no local person asks.
+// SearchAll is Search with the devices without an agent, unless the request leaves them out.
+func (x *Devices) SearchAll(ctx context.Context, req *fleetv1.SearchRequest) (*fleetv1.SearchResponse, error) {
+	return x.Finder(ctx).search(ctx, req, !req.GetMembersOnly())
+}
+
+// SearchThrough is Search with what c may read, where no local person asks.
 func (x *Devices) SearchThrough(ctx context.Context, c fleetv1connect.CatalogServiceClient, req *fleetv1.SearchRequest) (*fleetv1.SearchResponse, error) {
-	return (&Finder{devices: x, catalog: c, mirror: &search.Mirror{}}).search(ctx, req)
+	return (&Finder{devices: x, catalog: c, mirror: &search.Mirror{}}).search(ctx, req, false)
+}
+
+// SearchAllThrough is SearchThrough with the devices without an agent.
+func (x *Devices) SearchAllThrough(ctx context.Context, c fleetv1connect.CatalogServiceClient, req *fleetv1.SearchRequest) (*fleetv1.SearchResponse, error) {
+	return (&Finder{devices: x, catalog: c, mirror: &search.Mirror{}, OptionalWait: RequiredWait}).search(ctx, req, true)
 }
 
 // ask puts a question to a controller, unless one has failed already.
 func (f *Finder) ask(ctx context.Context, required bool, question func(context.Context) error) {
 	f.asked = true
-	if f.blind != nil {
+	if f.blind != nil && (!required || !f.hurried) {
 		return
 	}
 	wait := cmp.Or(f.OptionalWait, OptionalWait)
@@ -70,7 +82,8 @@ func (f *Finder) ask(ctx context.Context, required bool, question func(context.C
 	}
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
-	if f.blind = question(ctx); f.blind != nil && ctx.Err() != nil {
+	if f.blind, f.hurried = question(ctx), false; f.blind != nil && ctx.Err() != nil {
+		f.hurried = !required
 		f.blind = fault.New(fault.Unavailable, "no controller answered within %s", wait).Try("warren status")
 	}
 }
@@ -173,6 +186,7 @@ func (f *Finder) keep(devices []search.Device, verdicts []search.Verdict) []sear
 		switch {
 		case verdicts[i] == search.Yes:
 			out = append(out, d)
+		case d.Agentless() && d.Summary.GetInventory() != nil: // it has told all it can, so the field does not apply
 		case verdicts[i] == search.Undecided && !d.Record.GetRevoked() && d.Record.GetRole() != client.RoleClient:
 			f.Undecided++
 		}
@@ -198,14 +212,17 @@ func (f *Finder) Filter(ctx context.Context, query string, devices []search.Devi
 	return devices, nil
 }
 
-func (f *Finder) search(ctx context.Context, req *fleetv1.SearchRequest) (_ *fleetv1.SearchResponse, err error) {
+func (f *Finder) search(ctx context.Context, req *fleetv1.SearchRequest, agentless bool) (_ *fleetv1.SearchResponse, err error) {
 	var counter *search.Counter
 	if req.GetCountBy() != "" {
 		if counter, err = search.NewCounter(req.GetCountBy()); err != nil {
 			return nil, err
 		}
 	}
-	devices := f.All(ctx)
+	devices, noAgentless := f.All(ctx), ""
+	if agentless {
+		devices, noAgentless = f.WithAgentless(ctx, devices)
+	}
 	if len(req.GetSelector()) > 0 {
 		if devices, err = f.Selected(ctx, req.GetSelector(), devices); err != nil {
 			return nil, err
@@ -214,7 +231,7 @@ func (f *Finder) search(ctx context.Context, req *fleetv1.SearchRequest) (_ *fle
 	if devices, err = f.Filter(ctx, req.GetQuery(), devices); err != nil {
 		return nil, err
 	}
-	out := &fleetv1.SearchResponse{Total: uint32(len(devices)), Undecided: f.Undecided}
+	out := &fleetv1.SearchResponse{Total: uint32(len(devices)), Undecided: f.Undecided, NoAgentless: noAgentless}
 	if counter != nil {
 		out.Counts, err = f.counts(ctx, counter, devices)
 	} else {

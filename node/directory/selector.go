@@ -75,6 +75,11 @@ func (f *Finder) judgeWord(ctx context.Context, word string, devices []search.De
 		return f.judge(ctx, word, devices)
 	}
 	named, noDevice := f.devices.Live(word)
+	id := named.ID.String()
+	polled, isPolled := f.named(word, devices)
+	if isPolled {
+		id, noDevice = polled.GetId(), nil
+	}
 	if fault.KindOf(noDevice) == fault.NotFound {
 		if hint := likelyMeant(word, devices); hint != "" {
 			noDevice = fault.Of(noDevice).Try("%s", hint)
@@ -83,6 +88,8 @@ func (f *Finder) judgeWord(ctx context.Context, word string, devices []search.De
 	switch saved, err := f.savedQuery(ctx, word, noDevice != nil); {
 	case err != nil:
 		return nil, err
+	case saved != "" && isPolled:
+		return nil, ambiguous(word, id)
 	case saved != "":
 		if err := f.summarise(ctx, devices, true); err != nil { // free text would find fewer without
 			return nil, err
@@ -97,7 +104,6 @@ func (f *Finder) judgeWord(ctx context.Context, word string, devices []search.De
 	case noDevice != nil:
 		return nil, noDevice
 	}
-	id := named.ID.String()
 	return judgeRecords(devices, func(r *fleetv1.DeviceRecord) bool { return r.GetId() == id }), nil
 }
 
@@ -137,7 +143,7 @@ func judgeRecords(devices []search.Device, in func(*fleetv1.DeviceRecord) bool) 
 // pages name machines, is never ambiguous.
 func isSearchName(word string) bool {
 	_, noID := identity.ParseNodeID(word)
-	return noID != nil && identity.ValidName(word) && !search.IsExpression(word)
+	return noID != nil && fleet.SourceOf(word) == "" && identity.ValidName(word) && !search.IsExpression(word)
 }
 
 // savedQuery is the query saved under the name word; empty where there is none, or
@@ -157,10 +163,13 @@ func (f *Finder) savedQuery(ctx context.Context, word string, required bool) (st
 		})
 	}
 	if d, err := f.devices.Live(word); err == nil && f.Saved[word] != "" {
-		return "", fault.New(fault.Invalid, "%q is both a device and a saved search", word).
-			Try("%s for the device, or save the search under another name", d.ID)
+		return "", ambiguous(word, d.ID.String())
 	}
 	return f.Saved[word], nil
+}
+
+func ambiguous(word, id string) error {
+	return fault.New(fault.Invalid, "%q is both a device and a saved search", word).Try("%s for the device, or save the search under another name", id)
 }
 
 // NoMatch is the error for a selector that stands for no machine.

@@ -8,6 +8,7 @@ import (
 	"warren/fleet"
 	"warren/fleet/search"
 	"warren/mesh/identity"
+	"warren/node/client"
 	"warren/node/fault"
 )
 
@@ -20,7 +21,7 @@ func (s Service) Search(ctx context.Context, req *fleetv1.SearchRequest) (*fleet
 	if err != nil {
 		return nil, err
 	}
-	return x.Search(ctx, req)
+	return x.SearchAll(ctx, req)
 }
 
 // Fields implements SearchService.
@@ -35,13 +36,12 @@ func (s Service) Describe(ctx context.Context, req *fleetv1.DescribeRequest) (*f
 		return nil, err
 	}
 	f := x.Finder(ctx)
-	found, err := Find(x.log(), req.GetDevice())
+	record, err := f.record(ctx, req.GetDevice())
 	if err != nil {
 		return nil, err
 	}
-	x.Peers.LookFirst(ctx)
-	d := search.Device{Record: searchRecord(x.log(), found, x.Peers.Sight())}
-	if !found.Revoked && found.Client == nil {
+	d := search.Device{Record: record}
+	if !record.GetRevoked() && record.GetRole() != client.RoleClient {
 		f.ask(ctx, false, func(ctx context.Context) error {
 			res, err := f.catalog.Inventory(ctx, &fleetv1.InventoryRequest{Node: d.Record.GetId()})
 			d.Summary, d.Inventory = res.GetSummary(), res.GetInventory()
@@ -104,7 +104,11 @@ func (s Service) SaveSearch(ctx context.Context, req *fleetv1.SaveSearchRequest)
 	case query == "":
 		return nil, fault.New(fault.Invalid, "the search is empty").Try("true, to match every machine")
 	}
-	if _, err := f.judge(ctx, query, f.All(ctx)); err != nil {
+	all, _ := f.WithAgentless(ctx, f.All(ctx))
+	if _, ok := f.named(name, all); ok {
+		return nil, fault.New(fault.Invalid, "%q is a device", name).Try("another name for the search")
+	}
+	if _, err := f.judge(ctx, query, all); err != nil {
 		return nil, err
 	}
 	v, err := x.Documents.Put(ctx, fleet.SearchDocument, name, []byte(query))
