@@ -15,10 +15,11 @@ import (
 func All() host.Features {
 	gateways, people, work := new(sites.Sites), new(sessions.Sessions), new(jobs.Jobs)
 	polled := new(agentless.Agentless)
+	monitor, storage := monitoring.Feature(work)
 	return append(host.Features{
 		gateways.Feature(people),
 		people.Feature(gateways),
 		work.Feature(),
-		monitoring.Feature(work),
-	}, polled.Features()...)
+		monitor,
+	}, polled.Features(storage)...)
 }

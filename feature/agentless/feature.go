@@ -2,17 +2,20 @@ package agentless
 
 import (
 	"warren/feature/agentless/sources"
+	"warren/feature/agentless/tracker"
 	"warren/node/host"
 )
 
 // Agentless is monitoring without an agent, for one node.
 type Agentless struct {
 	Sources sources.Sources
+	Tracker tracker.Tracker
 }
 
 // Features are its parts for technicians, controllers and pollers.
-func (a *Agentless) Features() host.Features {
+func (a *Agentless) Features(storage tracker.Storage) host.Features {
 	return host.Features{
 		a.Sources.Feature(),
+		a.Tracker.Feature(storage),
 	}
 }

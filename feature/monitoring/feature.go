@@ -1,6 +1,7 @@
 package monitoring
 
 import (
+	"context"
 	"net/http"
 	"slices"
 	"time"
@@ -54,8 +55,19 @@ type monitor struct {
 	telemetry  *program.Supervisor
 }
 
+// Storage is where a controller keeps what machines report. It can be used once the feature is open.
+type Storage struct{ m *monitor }
+
+// Catalog has the inventories and events.
+func (s Storage) Catalog() *catalog.Catalog { return s.m.catalog }
+
+// DeliverSamples gives a batch to the telemetry program.
+func (s Storage) DeliverSamples(ctx context.Context, batch *fleetv1.Batch) (*fleetv1.Receipt, error) {
+	return s.m.telemetry.Deliver(ctx, batch)
+}
+
 // Feature is monitoring for one node.
-func Feature(jobs Jobs) host.Feature {
+func Feature(jobs Jobs) (host.Feature, Storage) {
 	const minutesInWeek = 7 * 24 * 60
 	m := &monitor{jobs: jobs}
 	return host.Feature{
@@ -67,7 +79,7 @@ func Feature(jobs Jobs) host.Feature {
 			{Lane: outbox.Lane{Name: fleet.Events, MaxEntries: 20_000, MaxBytes: 8 << 20}, Receive: m.receive},
 		},
 		LastSeen: func(node string) time.Time { return m.catalog.LastSeen(node) },
-	}
+	}, Storage{m}
 }
 
 func (m *monitor) open(h host.Host) {

@@ -1,0 +1,166 @@
+package tracker
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	agentlessv1 "warren/api/warren/agentless/v1"
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/consensus/document"
+	"warren/feature/agentless/signed"
+	"warren/fleet"
+	"warren/fleet/catalog"
+	"warren/fleet/source"
+)
+
+const (
+	// slack is for a take-over and a delivery.
+	slack = 20 * time.Second
+	// longestTimeout stands for that of a source which does not set its own.
+	longestTimeout = time.Minute
+	// settle is how long it is no news that a device has no poller, after its source was
+	// changed or this controller started.
+	settle = 30 * time.Second
+)
+
+// device is what is known of one device. Tracker.mu guards it.
+type device struct {
+	id     string
+	source signed.Source
+	// met is the first revision of its source that this controller has seen since it started.
+	met *document.Version
+	// pollers are NodeIDs.
+	pollers []string
+	// expected is since when this controller has known its source and pollers as they are.
+	expected time.Time
+	// every is how often it is reported, and a poll is stale after life.
+	every, life time.Duration
+	// polls are the newest of each poller, and newest the newest of all.
+	polls  map[string]poll
+	newest poll
+	shown  *fleetv1.Machine
+}
+
+// poll is what a poll says of a device's state.
+type poll struct {
+	state                   agentlessv1.PollState
+	poller, reason, address string
+	time                    time.Time
+}
+
+func (d *device) revise(s signed.Source, pollers []string, now time.Time) {
+	if s.Source == d.source.Source && slices.Equal(pollers, d.pollers) {
+		return
+	}
+	if s.GetKind() != d.source.GetKind() || s.GetTarget() != d.source.GetTarget() {
+		d.polls, d.newest = map[string]poll{}, poll{}
+	}
+	timeout, _ := time.ParseDuration(source.Value(source.KindOf(s.GetKind()), s.Source, "timeout")) // 0 where it has none
+	d.source, d.pollers, d.expected, d.every = s, pollers, now, min(source.Every(s.Source), source.RepeatEvery)
+	d.life = d.every*5/2 + min(cmp.Or(timeout, longestTimeout), source.Every(s.Source)) + slack
+}
+
+// note takes in the state of a poll. The caller holds t.mu.
+func (t *Tracker) note(poller string, from catalog.Poll, now time.Time) {
+	d := t.devices[from.GetDevice()]
+	if d == nil || from.GetState() == agentlessv1.PollState_POLL_STATE_UNSPECIFIED || !slices.Contains(d.pollers, poller) || from.Time.Before(d.polls[poller].time) {
+		return
+	}
+	p, last := poll{state: from.GetState(), poller: poller, reason: catalog.Text(from.GetReason()), address: d.newest.address, time: from.Time}, d.newest
+	if address, err := netip.ParseAddr(from.GetAddress()); err == nil {
+		p.address = address.WithZone("").String()
+	}
+	if d.polls[poller] = p; !p.time.Before(last.time) {
+		d.newest = p
+	}
+	if now.Sub(p.time) >= d.life {
+		t.sender(poller).behind = now
+	} else if last.time = p.time; p != last || d.shown.GetPresence() == fleetv1.Presence_PRESENCE_UNSPECIFIED {
+		t.due = now
+	}
+}
+
+// verdict is the poll that decides a device's state, or one that only has a reason.
+type verdict struct {
+	poll
+	unpolled bool
+}
+
+// judge says how a device is. The caller holds t.mu.
+func (t *Tracker) judge(d *device, roster *fleet.Roster, now time.Time) verdict {
+	var names []string
+	var fresh []poll
+	awaited, alive := d.expected, 0
+	for _, id := range d.pollers {
+		m := roster.Machine(id)
+		if names = append(names, m.GetName()); m.GetPresence() == fleetv1.Presence_PRESENCE_OFFLINE {
+			continue
+		}
+		alive++
+		if p, ok := d.polls[id]; ok && t.before(now, p.time.Add(d.life)) {
+			fresh = append(fresh, p)
+		}
+		// A poller that has only just come back, or still delivers its backlog, gets time.
+		awaited = slices.MaxFunc([]time.Time{awaited, time.UnixMilli(m.GetSince()), t.sender(id).behind}, time.Time.Compare)
+	}
+	if len(fresh) > 0 {
+		best := slices.MaxFunc(fresh, func(a, b poll) int { return a.time.Compare(b.time) })
+		for _, p := range fresh { // of pollers that are cut off from each other, one may be cut off from the device too
+			if p.state < best.state && t.before(now, p.time.Add(d.every*5/4+2*time.Second)) {
+				best = p
+			}
+		}
+		return verdict{best, best.state > agentlessv1.PollState_POLL_STATE_OFFLINE}
+	}
+	who, was := strings.Join(names, ", "), d.shown.GetPolled().GetUnpolled()
+	unknown := func(unpolled bool, format string, args ...any) verdict {
+		return verdict{poll{reason: fmt.Sprintf(format, args...)}, was || unpolled}
+	}
+	settled := d.newest.time.After(d.expected) || !t.before(now, d.expected.Add(settle))
+	switch {
+	case len(d.pollers) == 0 && len(d.source.GetPollers()) == 0:
+		return unknown(settled, "no poller: site %s has no gateway", d.source.GetSite())
+	case len(d.pollers) == 0:
+		return unknown(settled, "no poller: those that the source names are revoked or private")
+	case alive == 0 && len(names) == 1:
+		return unknown(settled, "its poller %s is offline", who)
+	case alive == 0:
+		return unknown(settled, "its pollers %s are offline", who)
+	case t.before(now, awaited.Add(d.life)):
+		return unknown(false, "waiting for a poll by %s", who)
+	case d.newest.time.IsZero():
+		return unknown(true, "no poll has been reported by %s, which may run an older version of warren", who)
+	}
+	return unknown(true, "the last poll is too old: nothing has come from %s since %s", who, d.newest.time.UTC().Format("2006-01-02 15:04 MST"))
+}
+
+// machine is the device as the table has it.
+func (d *device) machine(v verdict, roster *fleet.Roster, links *topology, now time.Time) *fleetv1.Machine {
+	s := d.source
+	m := &fleetv1.Machine{
+		Id: d.id, Name: s.GetName(), Role: fleet.RoleAgentless, Tags: s.GetTags(), Site: s.GetSite(), Customer: s.GetCustomer(), Address: d.newest.address,
+		Polled: &fleetv1.PolledDevice{
+			EveryMs: s.GetEveryMs(), Pollers: d.pollers, Unpolled: v.unpolled, Links: links.linked(d.id), Added: cmp.Or(s.GetAdded(), d.met.Time.UnixMilli()),
+			Record: &fleetv1.AgentlessRecord{
+				Source: s.GetName(), Kind: s.GetKind(), Target: s.GetTarget(), Poller: roster.Machine(v.poller).GetName(), Reason: v.reason,
+				Class: links.class(d.id), Actions: source.KindOf(s.GetKind()).GetActions(),
+			},
+		},
+	}
+	switch v.state {
+	case agentlessv1.PollState_POLL_STATE_ONLINE:
+		m.Presence, m.Since, m.Polled.Record.Reason = fleetv1.Presence_PRESENCE_ONLINE, v.time.UnixMilli(), ""
+	case agentlessv1.PollState_POLL_STATE_OFFLINE:
+		m.Presence, m.Since = fleetv1.Presence_PRESENCE_OFFLINE, v.time.UnixMilli()
+	default:
+		m.Since = now.UnixMilli()
+	}
+	if d.shown != nil && m.GetPresence() == d.shown.GetPresence() {
+		m.Since = d.shown.GetSince()
+	}
+	return m
+}

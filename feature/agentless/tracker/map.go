@@ -1,0 +1,69 @@
+package tracker
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	agentlessv1 "warren/api/warren/agentless/v1"
+	"warren/api/warren/agentless/v1/agentlessv1connect"
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/consensus/trust"
+	"warren/fleet/catalog"
+	"warren/node/controller"
+	"warren/node/host"
+)
+
+type mapService struct{ *Tracker }
+
+// Map implements MapService. A link is shown to whoever may read both of its ends.
+func (s mapService) Map(ctx context.Context, req *agentlessv1.MapRequest) (*agentlessv1.SiteMap, error) {
+	roster, label := s.controller.Roster(), trust.SiteLabel(req.GetSite())
+	scope, out, shown := scopeOf(ctx, roster), &agentlessv1.SiteMap{}, map[string]bool{}
+	show := func(n *agentlessv1.MapNode) {
+		if !shown[n.GetId()] {
+			out.Nodes, shown[n.GetId()] = append(out.Nodes, n), true
+		}
+	}
+	here := map[string]bool{}
+	for _, m := range roster.Agentless.Wire().GetDevices() {
+		if scope.Has(m.GetId()) && trust.SiteLabel(m.GetSite()) == label {
+			here[m.GetId()] = true
+			show(nodeOf(m))
+		}
+	}
+	for _, l := range cmp.Or(s.topology.Load(), &topology{}).links {
+		switch to := roster.Machine(l.to); {
+		case !here[l.from]:
+			continue
+		case l.stranger != "":
+			show(&agentlessv1.MapNode{Id: l.to, Name: l.stranger, State: "unknown"})
+		case to != nil && scope.Has(l.to):
+			show(nodeOf(to))
+		default:
+			continue
+		}
+		out.Links = append(out.Links, &agentlessv1.MapLink{From: l.from, FromPort: l.fromPort, To: l.to, ToPort: l.toPort, FoundBy: l.foundBy})
+	}
+	slices.SortStableFunc(out.Nodes, func(a, b *agentlessv1.MapNode) int { return cmp.Compare(a.GetName(), b.GetName()) })
+	return out, nil
+}
+
+func nodeOf(m *fleetv1.Machine) *agentlessv1.MapNode {
+	return &agentlessv1.MapNode{Id: m.GetId(), Name: m.GetName(), Role: m.GetRole(), Class: m.GetPolled().GetRecord().GetClass(), State: catalog.State(m.GetPresence())}
+}
+
+type localMapService struct{ joined host.Joined[Tracker] }
+
+// Map implements MapService by asking a controller.
+func (s localMapService) Map(ctx context.Context, req *agentlessv1.MapRequest) (*agentlessv1.SiteMap, error) {
+	t, err := s.joined()
+	if err != nil {
+		return nil, err
+	}
+	c, err := controller.ClientFor(ctx, t.caller, t.controllers, agentlessv1connect.NewMapServiceClient)
+	if err != nil {
+		return nil, err
+	}
+	return c.Map(ctx, req)
+}

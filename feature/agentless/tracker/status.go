@@ -1,0 +1,41 @@
+package tracker
+
+import (
+	"context"
+
+	"google.golang.org/protobuf/proto"
+
+	agentlessv1 "warren/api/warren/agentless/v1"
+	"warren/consensus/document"
+	"warren/fleet/catalog"
+)
+
+type statusService struct{ *Tracker }
+
+// Statuses implements StatusService.
+func (s statusService) Statuses(ctx context.Context, req *agentlessv1.StatusesRequest) (_ *agentlessv1.StatusesResponse, err error) {
+	scope, out := scopeOf(ctx, s.controller.Roster()), &agentlessv1.StatusesResponse{}
+	var versions []*document.Version
+	s.mu.Lock()
+	for _, d := range s.ordered {
+		if !scope.Has(d.id) || req.GetName() != "" && req.GetName() != d.source.GetName() {
+			continue
+		}
+		v, record := d.source.Version, d.shown.GetPolled().GetRecord()
+		status := &agentlessv1.SourceStatus{
+			Revision: v.Revision, Time: v.Time.UnixMilli(), Devices: 1, Device: d.id, Address: d.newest.address,
+			State: catalog.State(d.shown.GetPresence()), Reason: record.GetReason(), Poller: record.GetPoller(),
+		}
+		if !d.newest.time.IsZero() {
+			status.Polled = d.newest.time.UnixMilli()
+		}
+		out.Sources, versions = append(out.Sources, status), append(versions, v)
+	}
+	s.mu.Unlock()
+	for i, v := range versions {
+		if out.Sources[i].Document, err = proto.Marshal(v.Public()); err != nil {
+			return nil, err
+		}
+	}
+	return out, nil
+}

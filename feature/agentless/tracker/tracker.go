@@ -1,0 +1,117 @@
+package tracker
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"warren/api/warren/agentless/v1/agentlessv1connect"
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/feature/agentless/signed"
+	"warren/fleet"
+	"warren/fleet/catalog"
+	"warren/fleet/outbox"
+	"warren/node/caller"
+	"warren/node/controller"
+	"warren/node/host"
+	"warren/node/view"
+)
+
+// Storage is where a controller keeps what machines report.
+type Storage interface {
+	Catalog() *catalog.Catalog
+	// DeliverSamples gives a batch to the telemetry program, and returns its receipt.
+	DeliverSamples(context.Context, *fleetv1.Batch) (*fleetv1.Receipt, error)
+}
+
+// Tracker is the feature for one node. The zero value is ready.
+type Tracker struct {
+	storage     Storage
+	view        *view.Cache
+	caller      caller.Keys
+	controllers *controller.Links
+	log         *slog.Logger
+	// controller is nil but on controllers.
+	controller host.Controller
+	index      signed.Index
+	topology   atomic.Pointer[topology]
+
+	mu sync.Mutex
+	// What follows from basis: the devices by ID and by name, all their pollers, their readers,
+	// and when the newest document was signed.
+	devices map[string]*device
+	ordered []*device
+	readers []*fleetv1.Reader
+	pollers map[string]bool
+	signed  time.Time
+	basis   basis
+	// former is until when a machine was a poller of a source, and doubted since when its
+	// polls of a source have waited. The zero time stands for a source that was removed.
+	former, doubted map[duty]time.Time
+	senders         map[string]*sender
+	// leaderless is when this controller last knew of no leader.
+	leaderless time.Time
+
+	table *fleet.Agentless
+	// The table was made at built, of members and links. From due on it may be wrong.
+	members    *fleetv1.Roster
+	links      *topology
+	built, due time.Time
+}
+
+// Feature is the tracker, which stores through storage.
+func (t *Tracker) Feature(storage Storage) host.Feature {
+	// 2,000 interfaces and 1,000 probes come to about 250 kB of samples a minute. An outbox
+	// has no file for a lane that was never used.
+	const secondsInWeek = 7 * 24 * 60 * 60
+	t.storage = storage
+	return host.Feature{
+		Open: t.open, Parts: t.parts, Agentless: t.agentless, Local: t.localRoutes, Controller: t.controllerRoutes,
+		Lanes: []controller.Lane{
+			{Lane: outbox.Lane{Name: fleet.PolledSamples, MaxEntries: secondsInWeek, MaxBytes: 1 << 30}, Receive: t.receiveSamples},
+			{Lane: outbox.Lane{Name: fleet.PolledInventories, MaxEntries: secondsInWeek, MaxBytes: 64 << 20}, Receive: t.receiveStored},
+			{Lane: outbox.Lane{Name: fleet.PolledEvents, MaxEntries: secondsInWeek, MaxBytes: 64 << 20}, Receive: t.receiveEvents},
+		},
+	}
+}
+
+func (t *Tracker) open(h host.Host) {
+	t.view, t.caller, t.controllers, t.controller = h.Machine.View, h.Caller, h.Controllers, h.Controller
+	t.log = h.Machine.Log.With("part", "tracker")
+	t.former, t.doubted, t.senders = map[duty]time.Time{}, map[duty]time.Time{}, map[string]*sender{}
+}
+
+func (t *Tracker) parts() ([]host.Part, error) {
+	if t.controller == nil {
+		return nil, nil
+	}
+	return []host.Part{{Name: "links", On: host.OnController, Run: t.followLinks, Optional: true}}, nil
+}
+
+func (t *Tracker) controllerRoutes() []controller.Route {
+	people := func(path string, h http.Handler) controller.Route {
+		return controller.Route{Path: path, Access: controller.People, Handler: h}
+	}
+	return []controller.Route{
+		people(agentlessv1connect.NewStatusServiceHandler(statusService{t}, controller.Options()...)),
+		people(agentlessv1connect.NewMapServiceHandler(mapService{t}, controller.Options()...)),
+	}
+}
+
+func (t *Tracker) localRoutes(l host.Local) []host.Route {
+	return []host.Route{host.Service(agentlessv1connect.NewMapServiceHandler(localMapService{host.WhenJoined(l, t)}, l.Options...))}
+}
+
+// scopeOf is what the sender of the request of ctx may read.
+func scopeOf(ctx context.Context, roster *fleet.Roster) fleet.Scope {
+	call, ok := connect.CallInfoForHandlerContext(ctx)
+	if !ok {
+		return fleet.Scope{}
+	}
+	return roster.Scope(call.RequestHeader())
+}
