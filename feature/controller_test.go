@@ -13,6 +13,7 @@ import (
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/api/warren/job/v1/jobv1connect"
 	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/document"
 	"warren/consensus/state"
 	"warren/feature"
 	"warren/fleet"
@@ -26,6 +27,8 @@ import (
 type fakeState struct{ *controller.Controller }
 
 func (fakeState) State() *state.State { return state.New() }
+
+func (fakeState) Documents() document.Set { return document.Set{} }
 
 // controllerOf is hub with the routes and lanes of all features, and with their access
 // rules. Behind those is a fake that says for whom it was asked, and remembers who has
