@@ -65,17 +65,13 @@ func (p *Poller) fetch(ctx context.Context, id identity.NodeID, goOn func() bool
 	return stream.Err()
 }
 
-// catchUp fetches what a controller has now, if it answers, and waits until that is in force.
-func (p *Poller) catchUp(ctx context.Context, id identity.NodeID) error {
-	if err := p.settled(ctx); err != nil { // the store is loaded
-		return err
-	}
-	asking, cancel := context.WithTimeout(ctx, catchUpTime)
+// catchUp fetches what a controller has now, if it answers.
+func (p *Poller) catchUp(ctx context.Context, id identity.NodeID) {
+	ctx, cancel := context.WithTimeout(ctx, catchUpTime)
 	defer cancel()
-	if err := p.fetch(asking, id, func() bool { return false }); err != nil {
+	if err := p.fetch(ctx, id, func() bool { return false }); err != nil {
 		p.log.Debug("sources were not fetched", "node", id.Short(), "err", err)
 	}
-	return p.settled(ctx)
 }
 
 // nudgeService answers controllers on the peer port.

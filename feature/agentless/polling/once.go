@@ -8,7 +8,6 @@ import (
 
 	agentlessv1 "warren/api/warren/agentless/v1"
 	"warren/feature/agentless/signed"
-	"warren/fleet"
 	"warren/fleet/source"
 	"warren/node/fault"
 )
@@ -36,7 +35,8 @@ func (s onceService) PollOnce(ctx context.Context, req *agentlessv1.PollOnceRequ
 	if r.GetPoller() != s.machine.ID.String() {
 		return nil, fault.New(fault.Denied, "the request to poll is for another poller than %s", s.machine.Name())
 	}
-	if err := s.catchUp(ctx, from); err != nil {
+	s.catchUp(ctx, from)
+	if err := s.settled(ctx); err != nil {
 		return nil, err
 	}
 	e := s.current.Load().byName[r.GetName()]
@@ -83,35 +83,38 @@ func (p *Poller) swept(e *entry, poll *agentlessv1.Poll) {
 	}
 }
 
-// Act carries out an action on the device with an ID, for the technician with the key author,
-// and says what it has done. This machine has to be a poller of the device, but need not be
-// the one that polls it now.
-func (p *Poller) Act(ctx context.Context, author ed25519.PublicKey, device, action string) (done string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, onceTime)
-	defer cancel()
-	if why := p.unable(); why != "" {
-		return "", cannotPoll(p.machine.Name(), why)
-	}
-	if err := p.settled(ctx); err != nil {
-		return "", err
-	}
-	e := p.current.Load().byID[fleet.SourceOf(device)]
-	for _, id := range p.controllers.Controllers() {
-		if e == nil && p.catchUp(ctx, id) == nil { // the job may have come before its source
-			e = p.current.Load().byID[fleet.SourceOf(device)]
-		}
-	}
-	now := p.machine.View.Now()
+// MayAct refuses unless this machine is a poller of the device with an ID, and the technician
+// with the key author may run jobs on it. It does not block.
+func (p *Poller) MayAct(author ed25519.PublicKey, device string) error {
+	_, err := p.actedOn(author, device)
+	return err
+}
+
+func (p *Poller) actedOn(author ed25519.PublicKey, device string) (*entry, error) {
+	e, now := p.store.sourceOf(device), p.machine.View.Now()
 	switch t, known := now.Log.Technician(author); {
-	case e == nil || e.Device() != device:
-		return "", fault.New(fault.NotFound, "%s is not a poller of this device", p.machine.Name()).Try("warren sources")
+	case e == nil || !admits(e.Source.Source, p.machine.ID, now.Log):
+		return nil, fault.New(fault.Denied, "%s is not a poller of this device", p.machine.Name()).Try("warren sources")
 	case !known || !signed.MayAct(now.Policy, t, e.Source.Source, time.Now()):
-		return "", fault.New(fault.Denied, "the policy does not let %q run jobs on %s", t.Name, e.GetName()).Try("ask an admin for a grant of run on it")
+		return nil, fault.New(fault.Denied, "the policy does not let %q run jobs on %s", t.Name, e.GetName()).Try("ask an admin for a grant of run on it")
+	}
+	return e, nil
+}
+
+// Act carries out an action where MayAct allows it, and says what it has done. It tries once.
+// This machine need not be the one that polls the device now.
+func (p *Poller) Act(ctx context.Context, author ed25519.PublicKey, device, action string) (done string, err error) {
+	e, err := p.actedOn(author, device)
+	switch {
+	case err != nil:
+		return "", err
 	case e.flaw != nil:
 		return "", e.flaw
 	case !slices.Contains(source.KindOf(e.GetKind()).GetActions(), action):
 		return "", fault.New(fault.Invalid, "a %s source has no action %.40q", e.GetKind(), action).Try("warren sources kinds %s", e.GetKind())
 	}
+	ctx, cancel := context.WithTimeout(ctx, onceTime)
+	defer cancel()
 	res, err := call(ctx, p.runner, func(c program) (*agentlessv1.ActResponse, error) {
 		return c.Act(ctx, &agentlessv1.ActRequest{Task: e.task(true), Action: action})
 	})

@@ -84,6 +84,7 @@ func (p *Poller) open(h host.Host) {
 	p.wake, p.asked = make(chan struct{}, 1), make(chan chan struct{})
 	p.current.Store(&duties{})
 	p.store = newStore(m.Files.Dir().Fleet("sources"), m.Key, p.log)
+	p.store.load(m.Trust())
 	p.leases = newLeases(m.ID)
 	p.reporter = &reporter{outbox: h.Outbox, log: p.log, queue: make(chan arrival, 16)}
 	embeds := embedded.Program{Name: programName, Built: built, Dir: m.Files.Dir().Fleet(programName), Log: p.log}
@@ -132,7 +133,6 @@ func (p *Poller) controllerRoutes() []controller.Route {
 
 // run polls until ctx ends.
 func (p *Poller) run(ctx context.Context) error {
-	p.store.load(p.machine.Trust())
 	var reporting, working sync.WaitGroup
 	reporting.Go(p.reporter.run)
 	working.Go(func() { p.runner.run(ctx) })

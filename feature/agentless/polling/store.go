@@ -19,6 +19,7 @@ import (
 	"warren/consensus/document"
 	"warren/consensus/trust"
 	"warren/feature/agentless/signed"
+	"warren/fleet"
 	"warren/fleet/source"
 	"warren/internal/disk"
 	"warren/mesh/identity"
@@ -320,6 +321,19 @@ func (s *store) held() (map[string]*entry, uint64) {
 	out := maps.Clone(s.entries)
 	maps.DeleteFunc(out, func(_ string, e *entry) bool { return e.Version == nil })
 	return out, s.changes
+}
+
+// sourceOf is the source of the device with an ID, or nil.
+func (s *store) sourceOf(device string) *entry {
+	id := fleet.SourceOf(device)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, e := range s.entries {
+		if id != "" && e.GetId() == id && e.Device() == device {
+			return e
+		}
+	}
+	return nil
 }
 
 func (s *store) changed(since uint64) bool {
