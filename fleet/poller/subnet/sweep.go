@@ -19,7 +19,7 @@ import (
 
 const (
 	// The kernel keeps a neighbour for at least 5 s, and 1,024 of them by default. At this pace
-	// a sweep takes about 600.
+	// sweeps take about 600.
 	addressesPerSecond, addressesAtOnce = 100, 100
 	// answerWait is how long an address has to answer. It allows TCP one retransmission.
 	answerWait = 1500 * time.Millisecond
@@ -27,6 +27,7 @@ const (
 
 // Kind is the kind "subnet".
 func Kind() kind.Kind {
+	pace := rate.NewLimiter(addressesPerSecond, addressesAtOnce) // of all sweeps together
 	return kind.Kind{
 		Kind: &agentlessv1.Kind{
 			Name: "subnet", Help: "Sweeps an IPv4 subnet of at most a /20 for what it holds.",
@@ -41,7 +42,7 @@ func Kind() kind.Kind {
 			if err != nil {
 				return nil, err
 			}
-			return prober{s, client.Community}, nil
+			return prober{s, client.Community, pace}, nil
 		},
 	}
 }
@@ -49,6 +50,7 @@ func Kind() kind.Kind {
 type prober struct {
 	source    kind.Source
 	community string
+	pace      *rate.Limiter
 }
 
 // sweep is the state of one poll.
@@ -71,7 +73,7 @@ func (p prober) Poll(ctx context.Context, r *kind.Reading) error {
 	if s.links, err = linksIn(s.subnet); err != nil {
 		return fmt.Errorf("%w: list its interfaces: %w", kind.ErrUnable, err)
 	}
-	s.run(ctx, s.addresses())
+	s.run(ctx, s.addresses(), p.pace)
 	r.Hosts = describe(s.hosts)
 	switch {
 	case ctx.Err() != nil:
@@ -110,7 +112,7 @@ func (s *sweep) linkOf(a netip.Addr) (link, bool) {
 	return link{}, false
 }
 
-func (s *sweep) run(ctx context.Context, addresses []netip.Addr) {
+func (s *sweep) run(ctx context.Context, addresses []netip.Addr, pace *rate.Limiter) {
 	for _, a := range addresses {
 		s.hosts[a] = &host{address: a}
 	}
@@ -127,11 +129,10 @@ func (s *sweep) run(ctx context.Context, addresses []netip.Addr) {
 	}
 	work.Wait()
 
-	pace := rate.NewLimiter(addressesPerSecond, addressesAtOnce)
 	for _, a := range addresses {
 		l, onLink := s.linkOf(a)
 		_, complete := asked.Load(l.address)
-		if complete && len(s.look(a).methods) == 0 {
+		if ctx.Err() != nil || complete && len(s.look(a).methods) == 0 {
 			continue
 		}
 		select {
