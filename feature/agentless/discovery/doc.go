@@ -1,0 +1,13 @@
+// Package discovery tells admins what the LANs of their sites hold, and makes sources of it.
+//
+//	admin's node                       controller             poller's node
+//
+//	Discover ── a signed draft of a subnet source ──────────> sweep ──> Swept ──> file, events
+//	Discover (last), Adopt ── SweepService ──> passes on ───> file
+//
+// Only a site's signed routes and the targets of subnet sources are swept. A schedule is a subnet
+// source for each route.
+//
+// Each poller remembers by itself what it has found. Its first whole sweep of a subnet announces
+// nothing; after that, a host that it has not seen for 90 days is an event of that poller.
+package discovery

@@ -1,0 +1,75 @@
+package discovery
+
+import (
+	"context"
+	"sync"
+
+	agentlessv1 "warren/api/warren/agentless/v1"
+	"warren/api/warren/agentless/v1/agentlessv1connect"
+	"warren/feature/agentless/sources"
+	"warren/fleet"
+	"warren/node/caller"
+	"warren/node/controller"
+	"warren/node/directory"
+	"warren/node/host"
+	"warren/node/presence"
+)
+
+// Sources is what discovery needs of sources.Sources.
+type Sources interface {
+	List(ctx context.Context, name string) ([]sources.Listed, error)
+	Taken(context.Context) (func(name string) bool, error)
+	Save(context.Context, *agentlessv1.SaveRequest) (*agentlessv1.SourceStatus, error)
+	Remove(ctx context.Context, name string, dryRun bool) (*agentlessv1.SourceStatus, error)
+	PollOnce(ctx context.Context, draft *agentlessv1.Source, secret []byte) (*agentlessv1.TryResponse, error)
+	PollStored(ctx context.Context, name string) (*agentlessv1.TryResponse, error)
+}
+
+// Discovery is one node's part in it. With Sources set, it is ready for Feature.
+type Discovery struct {
+	Sources Sources
+
+	machine     host.Machine
+	caller      caller.Keys
+	devices     *directory.Devices
+	peers       *presence.Tracker
+	controllers *controller.Links
+	outbox      fleet.Outbox
+
+	// files is held while a sweep is merged into its file.
+	files sync.Mutex
+}
+
+// Feature serves DiscoveryService and SweepService.
+func (d *Discovery) Feature() host.Feature {
+	return host.Feature{
+		Open: func(h host.Host) {
+			d.machine, d.caller, d.devices, d.peers, d.controllers, d.outbox = h.Machine, h.Caller, h.Devices, h.Peers, h.Controllers, h.Outbox
+		},
+		Local: func(l host.Local) []host.Route {
+			return []host.Route{host.Service(agentlessv1connect.NewDiscoveryServiceHandler(service{host.WhenJoined(l, d)}, l.Options...))}
+		},
+		Peer: func() []host.Route {
+			return []host.Route{host.Service(agentlessv1connect.NewSweepServiceHandler(keeper{d}, host.PeerOptions(host.MaxPeerMessage)...))}
+		},
+		Controller: func() []controller.Route {
+			path, handler := agentlessv1connect.NewSweepServiceHandler(relay{d}, controller.Options()...)
+			return []controller.Route{{Path: path, Access: controller.Admins, Handler: handler}}
+		},
+	}
+}
+
+// service implements DiscoveryService.
+type service struct{ joined host.Joined[Discovery] }
+
+// survey begins the answer to an admin.
+func (s service) survey(ctx context.Context, site string) (*survey, error) {
+	d, err := s.joined()
+	if err != nil {
+		return nil, err
+	}
+	if _, _, err := d.caller.Admin(ctx); err != nil {
+		return nil, err
+	}
+	return d.survey(ctx, site)
+}
