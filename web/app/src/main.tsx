@@ -26,6 +26,7 @@ import "./styles/charts.css";
 import "./styles/search.css";
 import "./styles/sites.css";
 import "./styles/jobs.css";
+import "./styles/agentless.css";
 
 const root = document.getElementById("root");
 if (root === null) {

@@ -1,3 +1,4 @@
+import { isAgentless } from "../agentless/model";
 import type { Device } from "../gen/local_pb";
 import type { Text } from "../text";
 
@@ -7,11 +8,11 @@ export interface Coverage {
 	hidden: ReadonlySet<string>;
 }
 
-/** Any verb but ping lets a technician read a machine. Private machines and clients have no alerts. */
+/** Any verb but ping lets a technician read a machine. Private machines and clients have no alerts. Of the devices without an agent, only readable ones are listed. */
 export function coverageOf(devices: Device[], places: { device: string; verbs: string[] }[]): Coverage {
 	const granted = new Set(places.filter((p) => p.verbs.some((v) => v !== "ping")).map((p) => p.device));
 	const monitored = devices.filter((d) => !d.revoked && d.ownership !== "byod" && d.role !== "client");
-	const hidden = new Set(monitored.filter((d) => !granted.has(d.id)).map((d) => d.id));
+	const hidden = new Set(monitored.filter((d) => !granted.has(d.id) && !isAgentless(d)).map((d) => d.id));
 	return { readable: monitored.length - hidden.size, hidden };
 }
 

@@ -2,6 +2,7 @@ import { useMemo } from "react";
 import { type Coverage, coverageOf } from "../alerts/coverage";
 import type { ListAlertsResponse } from "../gen/alert_pb";
 import { type DescribeResponse, InventoryState, type SavedSearch } from "../gen/catalog_pb";
+import { useAgentless } from "./agentless";
 import { api } from "./clients";
 import { type Polled, refresh, usePolled } from "./polled";
 import { useDevices, useMine, useWhoami } from "./queries";
@@ -19,7 +20,8 @@ export const useAlerts = (): Polled<ListAlertsResponse> =>
 export function useCoverage(): Coverage | undefined {
 	const devices = useDevices().data;
 	const places = useMine().data?.places;
-	return useMemo(() => devices && places && coverageOf(devices, places), [devices, places]);
+	const agentless = useAgentless().data;
+	return useMemo(() => devices && places && coverageOf([...devices, ...(agentless ?? [])], places), [devices, agentless, places]);
 }
 
 export const endSilence = (id: string): Promise<void> => api.silences.end({ id }).then(() => refresh("alerts"));

@@ -17,7 +17,7 @@ export function take(cache: QueryClient, message: WatchResponse): void {
 		changed.add("policy");
 	}
 	for (const topic of changed) {
-		void cache.invalidateQueries({ queryKey: [topic] });
+		void cache.invalidateQueries({ queryKey: topic === "agentless" ? ["fleet", topic] : [topic] });
 	}
 }
 

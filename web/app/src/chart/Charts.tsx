@@ -7,7 +7,7 @@ import { useText } from "../text";
 import { Answer } from "../ui/Answer";
 import { Card, Empty, Note } from "../ui/parts";
 import { Chart } from "./Chart";
-import { agesOf, expressionsOf, type Panel, panels, plotsOf, startOf } from "./panels";
+import { agesOf, expressionsOf, type Panel, panelsFor, plotsOf, startOf } from "./panels";
 import { between, covering, showsPeaks } from "./period";
 import { PeriodBar } from "./PeriodBar";
 
@@ -20,12 +20,15 @@ export default function Charts(props: {
 	lastSeen?: number;
 	/** Only the first two charts, on a page that says itself whether the machine is offline. */
 	brief?: boolean;
+	/** In place of all that the machines can have. */
+	panels?: Panel[];
 	/** The charts that the machine's system has no readings for. */
 	lacking?: { panels: Panel["name"][]; why: string };
 }): ReactElement {
 	const t = useText();
 	const { machines, lastSeen, brief, lacking } = props;
 	const [period, setPeriod] = useState(() => covering(lastSeen ? Date.now() - lastSeen : 0));
+	const panels = props.panels ?? panelsFor(machines);
 	const shown = brief ? panels.slice(0, 2) : panels.filter((p) => !lacking?.panels.includes(p.name));
 	const expressions = [agesOf(machines), ...shown.flatMap((p) => expressionsOf(p, machines, period))];
 	const offline = machines.filter(isOffline);

@@ -12,7 +12,7 @@ export const dashOf = (line: number): number[] => dashes[line % dashes.length] ?
 export const height = 170;
 
 // The top of an axis whose readings are all near zero.
-const leastTop: Record<Unit, number> = { ratio: 1, bytes: 1e6, rate: 1000, number: 1, celsius: 50 };
+const leastTop: Record<Unit, number> = { ratio: 1, bytes: 1e6, rate: 1000, number: 1, celsius: 50, bits: 125, seconds: 0.001, watts: 10 };
 
 interface Setting {
 	box: HTMLElement;
@@ -44,7 +44,7 @@ export function optionsOf(s: Setting): uPlot.Options {
 			bind: { dblclick: () => null },
 			sync: { key: "charts", filters: { pub: (type) => type === "mousemove", sub: () => true } },
 		},
-		scales: { y: { range: (_u, _min, max) => [0, s.unit === "ratio" ? 1 : Math.max(max * 1.1, leastTop[s.unit])] } },
+		scales: { y: { range: (_u, min, max) => [Math.min(min * 1.1, 0), s.unit === "ratio" ? 1 : Math.max(max * 1.1, leastTop[s.unit])] } },
 		axes: [
 			{
 				...axis,
@@ -52,7 +52,7 @@ export function optionsOf(s: Setting): uPlot.Options {
 				space: (_u, _axis, min, max, width) => Math.max(50, (width * 59_000) / (max - min)), // no ticks within a minute
 				values: (_u, ticks, _axis, _space, step) => ticks.map((at) => tick(at, step)),
 			},
-			{ ...axis, size: 64, values: (_u, ticks) => ticks.map((v) => figure(v, s.unit, s.decimal)) },
+			{ ...axis, size: s.unit === "bits" ? 78 : 64, values: (_u, ticks) => ticks.map((v) => figure(v, s.unit, s.decimal)) },
 		],
 		series: [
 			{},

@@ -1,3 +1,4 @@
+import { isAgentless } from "../agentless/model";
 import type { QueryResponse } from "../gen/query_pb";
 import type { Unit } from "../lib/units";
 import type { Text } from "../text";
@@ -10,6 +11,12 @@ export interface Panel {
 	metrics: (keyof Text["charts"]["metrics"])[];
 	/** How a comparison makes one line of a machine's metrics: the first alone, unless they add up. */
 	adds?: boolean;
+	/** The label that tells a device's lines apart, unless that is "mount". Comparisons leave such a chart out. */
+	by?: string;
+	/** A matcher that narrows the series. */
+	only?: string;
+	/** Its low values are the ones that a long period must not hide. */
+	low?: boolean;
 }
 
 export const panels: Panel[] = [
@@ -25,18 +32,53 @@ export const panels: Panel[] = [
 	{ name: "temperature", unit: "celsius", metrics: ["temperature_celsius"] },
 ];
 
+/** What devices without an agent report besides. */
+export const polledPanels: Panel[] = [
+	{ name: "availability", unit: "ratio", metrics: ["agentless_up"], low: true },
+	{ name: "response", unit: "seconds", metrics: ["probe_seconds"] },
+	{ name: "phases", unit: "seconds", metrics: ["probe_phase_seconds"], by: "phase" },
+	{ name: "loss", unit: "ratio", metrics: ["probe_loss_ratio"] },
+	{ name: "supplies", unit: "ratio", metrics: ["supply_remaining_ratio"], by: "supply", low: true },
+	{ name: "battery", unit: "ratio", metrics: ["battery_ratio"], low: true },
+	{ name: "output", unit: "ratio", metrics: ["output_load_ratio"], by: "line" },
+	{ name: "power", unit: "watts", metrics: ["power_watts", "poe_watts"] },
+	{ name: "sensors", unit: "celsius", metrics: ["sensor_celsius"], by: "sensor" },
+	{ name: "fans", unit: "number", metrics: ["fan_rpm"], by: "fan" },
+	{ name: "values", unit: "number", metrics: ["sensor_value"], by: "name" },
+];
+
+/** The charts that these devices can have readings for. */
+export function panelsFor(machines: Machine[]): Panel[] {
+	const polled = machines.some(isAgentless) ? polledPanels.filter((p) => machines.length === 1 || p.by === undefined) : [];
+	return machines.every(isAgentless) ? [...polled, ...panels.slice(0, 3)] : [...panels, ...polled];
+}
+
+/** The charts of one port. Its name is the device's own word, in which the node must not find "$step". */
+export function portPanels(port: string): Panel[] {
+	const only = `interface=${JSON.stringify(port).replaceAll("$", "\\x24")}`;
+	return [
+		{ name: "traffic", unit: "bits", metrics: ["interface_received_bytes_per_second", "interface_sent_bytes_per_second"], only },
+		{ name: "errors", unit: "number", metrics: ["interface_errors_per_second", "interface_discards_per_second"], only },
+	];
+}
+
 /** As many lines as can be told apart. */
 export const mostLines = 8;
 
 export interface Machine {
 	id: string;
 	name: string;
+	role?: string;
 }
 
-const selectorOf = (machines: Machine[]): string => `{node=~"${machines.map((d) => d.id).join("|")}"}`;
+const selectorOf = (machines: Machine[], only?: string): string => `{node=~"${machines.map((d) => d.id).join("|")}"${only ? `,${only}` : ""}}`;
 
-/** The PromQL for the age of each machine's newest reading, in milliseconds. */
-export const agesOf = (machines: Machine[]): string => `(time() - max by (node) (timestamp(warren_memory_used_ratio${selectorOf(machines)}))) * 1000`;
+/** The PromQL for the age of each machine's newest reading, in milliseconds. A poll that fails makes all earlier readings old. */
+export function agesOf(machines: Machine[]): string {
+	const age = (metric: string): string => `(time() - max by (node) (timestamp(warren_${metric}${selectorOf(machines)}))) * 1000`;
+	const polled = `${age("agentless_up")} + 1e12 * (1 - min by (node) (warren_agentless_up${selectorOf(machines)})) or `;
+	return (machines.some(isAgentless) ? polled : "") + age("memory_used_ratio");
+}
 
 // Readings come every minute.
 const overdue = 2 * 60_000;
@@ -52,10 +94,10 @@ function repeats(ages: number[], step: number, offline: boolean): boolean[] {
 
 /** The PromQL of a panel: an expression a metric for one machine, a single one for several. */
 export function expressionsOf(panel: Panel, machines: Machine[], period: Period): string[] {
-	const over = showsPeaks(period) ? "max_over_time" : "last_over_time";
-	const each = panel.metrics.map((m) => `${over}(warren_${m}${selectorOf(machines)}[$step])`);
+	const over = !showsPeaks(period) ? "last_over_time" : panel.low ? "min_over_time" : "max_over_time";
+	const each = panel.metrics.map((m) => `${over}(warren_${m}${selectorOf(machines, panel.only)}[$step])`);
 	if (machines.length === 1) {
-		return each.map((e) => `max by (mount) (${e})`);
+		return each.map((e) => `max by (${panel.by ?? "mount"}) (${e})`);
 	}
 	return [(panel.adds ? each : each.slice(0, 1)).map((e) => `max by (node) (${e})`).join(" + ")];
 }
@@ -83,17 +125,18 @@ export function plotsOf(answer: QueryResponse, shown: Panel[], machines: Machine
 	const times = Array.from({ length: answer.points }, (_, i) => Number(answer.start) + i * Number(answer.stepMs));
 	const [ages = [], ...results] = answer.results.map((r) => r.series);
 	const repeated = machines.map((d) => repeats(ages.find((s) => s.labels.node === d.id)?.values ?? [], Number(answer.stepMs), offline.includes(d)));
-	const line = (machine: number, label: string, values: number[] = []): Line => ({
-		label,
-		values: times.map((_, i) => (Number.isFinite(values[i]) && !repeated[machine]?.[i] ? (values[i] ?? null) : null)),
-	});
 	const linesOf = (panel: Panel): Line[] => {
+		const line = (machine: number, label: string, values: number[] = []): Line => ({
+			label,
+			// A failed poll is a reading of availability.
+			values: times.map((_, i) => (Number.isFinite(values[i]) && (!repeated[machine]?.[i] || (panel.name === "availability" && values[i] === 0)) ? (values[i] ?? null) : null)),
+		});
 		if (machines.length > 1) {
 			const series = results.shift();
 			return machines.map((d, i) => line(i, d.name, series?.find((s) => s.labels.node === d.id)?.values));
 		}
-		const all = panel.metrics.flatMap((m) => results.shift()?.map((s) => line(0, s.labels.mount ?? t.charts.metrics[m], s.values)) ?? []);
-		const highest = all.toSorted((a, b) => (lastOf(b) ?? 0) - (lastOf(a) ?? 0)).slice(0, mostLines);
+		const all = panel.metrics.flatMap((m) => results.shift()?.map((s) => line(0, s.labels[panel.by ?? "mount"] ?? t.charts.metrics[m], s.values)) ?? []);
+		const highest = all.toSorted((a, b) => ((lastOf(b) ?? 0) - (lastOf(a) ?? 0)) * (panel.low ? -1 : 1)).slice(0, mostLines);
 		return all.filter((l) => highest.includes(l));
 	};
 	return shown.map((panel) => ({ panel, times, lines: linesOf(panel) })).filter((p) => p.lines.some((l) => lastOf(l) !== null));

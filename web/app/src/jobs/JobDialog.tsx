@@ -29,6 +29,8 @@ export interface Task {
 	note?: string;
 	/** The form is complete, so the dialog begins with the preview. */
 	complete?: boolean;
+	/** It is for a device without an agent, which takes none of the form's fields. */
+	agentless?: boolean;
 }
 
 /** Asks what to do and when, shows where it would run, and signs just that. */
@@ -72,7 +74,7 @@ export function JobDialog({ task, close }: { task: Task; close: () => void }): R
 			sticky={form.script !== (task.form.script ?? "")}
 			footer={
 				<>
-					{shown && (
+					{shown && !task.agentless && (
 						<Button className="aside" icon="left" disabled={busy} onClick={() => (setShown(undefined), forget())}>
 							{t.edit.back}
 						</Button>
@@ -97,7 +99,7 @@ export function JobDialog({ task, close }: { task: Task; close: () => void }): R
 					{shown.prepared?.script && <Origin script={shown.prepared.script} foreign={shown.prepared.foreign} />}
 					<Terms work={shown.spec.work} terms={shown.spec.terms} user={shown.preview.user} scope={form.continuous ? shown.spec.selector : []} />
 					{task.note && <Note>{task.note}</Note>}
-					{form.kind === "shutdown" && <Note tone="warn">{w.shutdownWarning}</Note>}
+					{form.kind === "shutdown" && !task.agentless && <Note tone="warn">{w.shutdownWarning}</Note>}
 				</>
 			) : skipping ? (
 				<Loading />
@@ -117,8 +119,8 @@ export function JobDialog({ task, close }: { task: Task; close: () => void }): R
 							<Check label={w.continuous} checked={form.continuous} set={(continuous) => set({ continuous })} />
 						</>
 					)}
-					<WhatFields form={form} set={set} windows={windows} />
-					<WhenFields form={form} set={set} />
+					{!task.agentless && <WhatFields form={form} set={set} windows={windows} />}
+					{!task.agentless && <WhenFields form={form} set={set} />}
 				</form>
 			)}
 			{held && outage && <Note tone="warn">{w.needsController}</Note>}

@@ -3,7 +3,7 @@ import { type Spec, SpecSchema } from "../gen/job_pb";
 import type { WorkSchema } from "../gen/manifest_pb";
 import type { LibraryScript } from "../gen/script_pb";
 
-export type Kind = "command" | "script" | "service" | "process" | "reboot" | "shutdown" | "patch" | "posture";
+export type Kind = "command" | "script" | "service" | "process" | "reboot" | "shutdown" | "on" | "patch" | "posture";
 
 /** An environment variable of a script. */
 export interface Variable {
@@ -32,6 +32,8 @@ export const blank = {
 	signal: "TERM",
 	delayMinutes: "",
 	message: "",
+	/** Of a shutdown: cuts a server's power. */
+	force: false,
 	securityOnly: false,
 	removeOldKernels: true,
 	hold: "",
@@ -90,7 +92,9 @@ function whatOf(f: Form): MessageInitShape<typeof WorkSchema>["what"] {
 			return action("process.kill", [f.names], { signal: f.signal });
 		case "reboot":
 		case "shutdown":
-			return action(`power.${f.kind}`, [], { delay: f.delayMinutes !== "" && String(seconds(f.delayMinutes)), message: f.message.trim() });
+			return action(`power.${f.kind}`, [], { delay: f.delayMinutes !== "" && String(seconds(f.delayMinutes)), message: f.message.trim(), force: f.force && "true" });
+		case "on":
+			return action("power.on", []);
 		case "patch":
 			return action("patch.apply", wordsOf(f.names), {
 				security: f.securityOnly && "true",

@@ -36,6 +36,8 @@ export function toneOf(d: Seen & Pick<Device, "role" | "ownership">): Tone {
 			return "bad";
 		case "offline":
 			return d.role === "technician" || d.ownership === "byod" || (d.asleep && !d.server) ? "off" : "bad";
+		case "unknown":
+			return d.role === "agentless" ? "warn" : "off";
 		default:
 			return "off";
 	}

@@ -10,6 +10,7 @@ const table = [
 		"overview",
 		"devices",
 		"sites",
+		"sources",
 		"terminal",
 		"sessions",
 	],

@@ -1,9 +1,9 @@
 import { type ReactElement, useId, useMemo } from "react";
+import { useListed } from "../api/agentless";
 import { api } from "../api/clients";
 import { problemOf } from "../api/fault";
 import { useSavedSearches } from "../api/fleet";
 import { usePolled } from "../api/polled";
-import { useDevices } from "../api/queries";
 import { useSettled } from "../lib/settled";
 import { useText } from "../text";
 import { TextField } from "../ui/parts";
@@ -13,10 +13,10 @@ import { selectorOf } from "./query";
 export function SelectorField({ value, set, required }: { value: string; set: (v: string) => void; required?: boolean }): ReactElement {
 	const t = useText();
 	const list = useId();
-	const devices = useDevices().data;
+	const devices = useListed();
 	const saved = useSavedSearches().data;
 	const known = useMemo(() => {
-		const members = devices?.filter((d) => !d.revoked) ?? [];
+		const members = devices.filter((d) => !d.revoked);
 		const groups = members.flatMap((d) => [d.site && `site:${d.site}`, d.customer && `customer:${d.customer}`, ...d.tags.map((tag) => `tag:${tag}`)]);
 		return [...new Set([...(saved ?? []).map((s) => s.name), ...groups.filter(Boolean).sort(), ...members.map((d) => d.name)])];
 	}, [devices, saved]);

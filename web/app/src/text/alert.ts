@@ -3,7 +3,7 @@ import type { Text } from ".";
 import type { Told } from "./en.said";
 import { plain } from "./said";
 
-export const isDown = (a: Alert): boolean => a.name === "MachineDown" || a.machines.length > 0;
+export const isDown = (a: Alert): boolean => ["MachineDown", "DeviceDown", "NoPoller"].includes(a.name) || a.machines.length > 0;
 
 const named = 3;
 

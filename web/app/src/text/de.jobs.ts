@@ -47,6 +47,7 @@ export const de: JobText = {
 		patch: "Updates installieren",
 		reboot: "Neu starten",
 		shutdown: "Herunterfahren",
+		on: "Einschalten",
 		posture: "Sicherheitsmangel beheben",
 	},
 	updateTo: (version: string) => `warren auf ${version} aktualisieren`,

@@ -2,6 +2,7 @@ import type { RuleSentence } from "./en.rules";
 
 const { round } = Math;
 const look = "Sehen Sie in der Live-Ansicht nach, was dort läuft.";
+const events = "Lesen Sie sie in den Ereignissen des Geräts.";
 const expiry = (days: number): string => (days <= 0 ? "ist abgelaufen" : days < 2 ? "läuft binnen zwei Tagen ab" : `läuft in ${round(days)} Tagen ab`);
 
 const sentences: Record<string, RuleSentence> = {
@@ -40,6 +41,18 @@ const sentences: Record<string, RuleSentence> = {
 	BackupMissing: (device, backup) => [`Die Sicherung ${backup} von ${device} ist seit über zwei Tagen nicht gelaufen`, "Lesen Sie ihr Protokoll, und starten Sie sie dann."],
 	UnusualLoad: (device) => [`Die Last auf ${device} ist weit höher als üblich`, look],
 	UnusualTraffic: (device) => [`Der Netzwerkverkehr von ${device} ist weit höher als üblich`, look],
+	DeviceDown: (device) => [`${device} ist offline`, "Prüfen Sie Stromversorgung und Netzwerkverbindung, und testen Sie dann seine Quelle."],
+	NoPoller: (device) => [`${device} hat keinen funktionierenden Poller`, "Den Grund nennt die Seite „Quellen“."],
+	SupplyLow: (device, supply, left) => [`${supply} von ${device} geht zur Neige${left >= 0 ? `: noch ${round(left * 100)} %` : ""}`, "Bestellen Sie Ersatz."],
+	PrinterFault: (device, fault) => [`${device} meldet eine Störung: ${fault}`, "Lassen Sie jemanden nach dem Drucker sehen."],
+	OnBattery: (device) => [`${device} läuft auf Batterie`, "Prüfen Sie das Stromnetz, und fahren Sie die angeschlossenen Geräte herunter, bevor die Batterie leer ist."],
+	BatteryLow: (device) => [`Die Batterie von ${device} ist fast leer`, "Fahren Sie die angeschlossenen Geräte jetzt herunter, sofern sie nicht geladen wird."],
+	BatteryBad: (device) => [`Die Batterie von ${device} ist verschlissen oder defekt`, "Tauschen Sie die Batterie aus."],
+	ComponentFailing: (device, part, value) => [`${part} von ${device} ${value >= 2 ? "ist ausgefallen" : "meldet eine Warnung"}`, "Prüfen Sie das Teil und seine Kabel, und tauschen Sie es aus, wenn der Fehler bleibt."],
+	UplinkDown: (device, port) => [`Uplink ${port} von ${device} ist getrennt`, "Prüfen Sie das Kabel und die Gegenstelle. Wird die Verbindung nicht mehr gebraucht, deaktivieren Sie den Port."],
+	UplinkErrors: (device, port, rate) => [`Uplink ${port} von ${device} hat ${String(round(rate * 10) / 10).replace(".", ",")} Fehler pro Sekunde`, "Tauschen Sie Kabel oder Transceiver, und vergleichen Sie Geschwindigkeit und Duplex an beiden Enden."],
+	CriticalMessage: (device) => [`${device} hat eine kritische Trap- oder Protokollmeldung gesendet`, events],
+	MessageMatched: (device) => [`${device} hat eine Meldung gesendet, die zu einem Muster seiner Quelle passt`, events],
 	UnusualLogins: (device, _, n) => [`Auf ${device} gab es ${round(n)} Anmeldungen in einer Stunde, weit mehr als üblich`, "Sehen Sie nach, wer angemeldet ist."],
 };
 

@@ -1,4 +1,5 @@
 import type { Text } from ".";
+import { agentless } from "./de.agentless";
 import { files } from "./de.files";
 import { alerts, fleet, receivers, reports, search } from "./de.fleet";
 import { access, audit, sessions } from "./de.govern";
@@ -201,6 +202,7 @@ export const de: Text = {
 	desk,
 	files,
 	fleet,
+	agentless,
 	alerts,
 	rule,
 	receivers,

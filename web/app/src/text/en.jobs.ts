@@ -45,6 +45,7 @@ export const en = {
 		patch: "Install updates",
 		reboot: "Reboot",
 		shutdown: "Shut down",
+		on: "Power on",
 		posture: "Fix a security check",
 	},
 	updateTo: (version: string) => `Update warren to ${version}`,

@@ -1,3 +1,4 @@
+import { agentless } from "./en.agentless";
 import { files } from "./en.files";
 import { alerts, fleet, receivers, reports, search } from "./en.fleet";
 import { access, audit, sessions } from "./en.govern";
@@ -200,6 +201,7 @@ export const en = {
 	desk,
 	files,
 	fleet,
+	agentless,
 	alerts,
 	rule,
 	receivers,

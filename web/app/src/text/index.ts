@@ -9,7 +9,7 @@ export const texts: Record<"en" | "de", Text> = { en, de };
 
 /** A machine's role as the pages call it; what they do not know stays as it is. */
 export function roleWord(role: string, t: Text): string {
-	return (t.invites.roles as Record<string, string>)[role] ?? role;
+	return role === "agentless" ? t.agentless.role : ((t.invites.roles as Record<string, string>)[role] ?? role);
 }
 
 export function useText(): Text {

@@ -1,19 +1,23 @@
 import { Dialog } from "radix-ui";
 import { type KeyboardEvent, type ReactElement, useEffect, useMemo, useRef, useState } from "react";
-import { useDevices, useShells } from "../api/queries";
+import { iconOfClass } from "../agentless/model";
+import { useListed } from "../api/agentless";
+import { useShells } from "../api/queries";
 import { useSites } from "../api/sites";
 import type { WhoamiResponse } from "../gen/console_pb";
 import type { Site } from "../gen/site_pb";
 import { go, href } from "../lib/router";
 import { type Language, setLanguage, setTheme, useLanguage, useShownTheme } from "../lib/settings";
+import { stateWord, toneOf } from "../lib/state";
 import { createStore, useStore } from "../lib/store";
 import { pagesFor } from "../pages/table";
 import { allows, hostName, hostPage } from "../site/model";
 import { openTerminal } from "../term/tabs";
 import { type Text, useText } from "../text";
+import { word } from "../text/word";
 import { useFocusBack } from "./Dialog";
 import { type Drawing, Icon } from "./Icon";
-import { Dot, Name } from "./parts";
+import { Dot, Name, type Tone } from "./parts";
 
 /** Whether the palette is open. */
 export const palette = createStore(false);
@@ -23,7 +27,7 @@ interface Choice {
 	label: string;
 	hint: string;
 	icon: Drawing;
-	online?: boolean;
+	tone?: Tone;
 	run: () => void;
 }
 
@@ -90,7 +94,7 @@ function Choices({ who }: { who: WhoamiResponse }): ReactElement {
 	const [text, setText] = useState("");
 	const [at, setAt] = useState(0);
 	const list = useRef<HTMLUListElement>(null);
-	const devices = useDevices().data;
+	const devices = useListed();
 	const sites = useSites().data;
 	const shells = useShells();
 	const shown = useShownTheme();
@@ -100,6 +104,7 @@ function Choices({ who }: { who: WhoamiResponse }): ReactElement {
 		(): Choice[] => [
 			...pagesOf(t, language, who),
 			...(who.technician === "" ? [] : [{ id: "invite", label: t.palette.makeInvite, hint: t.palette.action, icon: "plus" as const, run: () => go("#/invites?make") }]),
+			...(who.admin ? [{ id: "source", label: t.agentless.add, hint: t.palette.action, icon: "plus" as const, run: () => go("#/sources?add") }] : []),
 			...(who.admin ? [{ id: "verify", label: t.palette.verify, hint: t.palette.action, icon: "check" as const, run: () => go("#/audit?verify") }] : []),
 			{
 				id: "theme",
@@ -120,19 +125,19 @@ function Choices({ who }: { who: WhoamiResponse }): ReactElement {
 		if (want === "") {
 			return out;
 		}
-		for (const d of devices ?? []) {
+		for (const d of devices) {
 			if (out.length > 60) {
 				break;
 			}
-			if (d.revoked || !(has(d.name) || d.addresses.some(has) || d.tags.some(has))) {
+			if (d.revoked || !(has(d.name) || d.addresses.some(has) || d.tags.some(has) || has(d.agentless?.target ?? ""))) {
 				continue;
 			}
 			out.push({
 				id: d.id,
 				label: d.name,
-				hint: t.palette.device,
-				icon: "devices",
-				online: d.online,
+				...(d.agentless
+					? { hint: `${word(t.agentless.classes, d.agentless.class || "other")}, ${stateWord(d, t)}`, icon: iconOfClass(d.agentless.class), tone: toneOf(d) }
+					: { hint: t.palette.device, icon: "devices", tone: d.online ? "ok" : "off" }),
 				run: () => go(href("devices", d.id)),
 			});
 			if (d.online && shells.has(d.id) && d.role !== "client" && d.id !== who.node) {
@@ -199,7 +204,7 @@ function Choices({ who }: { who: WhoamiResponse }): ReactElement {
 							onMouseMove={() => setAt(found.indexOf(c))}
 						>
 							<Icon name={c.icon} />
-							{c.online !== undefined && <Dot tone={c.online ? "ok" : "off"} />}
+							{c.tone !== undefined && <Dot tone={c.tone} />}
 							<Name>{c.label}</Name>
 							<span className="hint">{c.hint}</span>
 						</li>

@@ -8,6 +8,7 @@ import { doubtOf, isChecked } from "../../alerts/state";
 import { api } from "../../api/clients";
 import { useAlerts, useCoverage, useIsTechnician } from "../../api/fleet";
 import { usePolled } from "../../api/polled";
+import { useDevices } from "../../api/queries";
 import type { Alert } from "../../gen/alert_pb";
 import Act from "../../jobs/Act";
 import { Haystack } from "../../lib/filter";
@@ -75,6 +76,8 @@ function Filtered({ first, state }: { first: string; state: "firing" | "pending"
 	const all = alerts.data?.alerts.filter((a) => a.state === state) ?? [];
 	const shown = all.filter(words.matcher(filter));
 	const machines = [...new Set(shown.flatMap((a) => [a, ...a.machines].map((m) => m.node)))].filter(Boolean);
+	const members = new Set(useDevices().data?.map((d) => d.id));
+	const runnable = machines.filter((id) => members.has(id));
 	const doubt = doubtOf(alerts);
 	const caveat = caveatOf(useCoverage(), t);
 	return (
@@ -92,7 +95,7 @@ function Filtered({ first, state }: { first: string; state: "firing" | "pending"
 					{machines.length > 0 && (
 						<>
 							<span className="dim">{t.devices.shown(machines.length, machines.length)}</span>
-							<Act devices={machines} />
+							{runnable.length > 0 && <Act devices={runnable} />}
 						</>
 					)}
 				</div>

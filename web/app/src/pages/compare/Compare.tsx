@@ -1,4 +1,5 @@
 import { type ReactElement, useState } from "react";
+import { useListed } from "../../api/agentless";
 import { useDevices } from "../../api/queries";
 import Charts from "../../chart/Charts";
 import { mostLines } from "../../chart/panels";
@@ -10,7 +11,8 @@ import { useText } from "./text";
 
 /** The charts of the machines that the address names. */
 export default function Compare({ args }: { args: string[] }): ReactElement {
-	return <Await query={useDevices()}>{(devices) => <Page devices={devices} names={args} />}</Await>;
+	const devices = useListed();
+	return <Await query={useDevices()}>{() => <Page devices={devices} names={args} />}</Await>;
 }
 
 function Page({ devices, names }: { devices: Device[]; names: string[] }): ReactElement {

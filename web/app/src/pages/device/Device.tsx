@@ -1,5 +1,7 @@
 import { Tabs } from "radix-ui";
 import { type ReactElement, useEffect, useState } from "react";
+import { isAgentless } from "../../agentless/model";
+import { useAgentless } from "../../api/agentless";
 import { api } from "../../api/clients";
 import { useDevices, useMine, usePeers, useWhoami } from "../../api/queries";
 import { prepareWorker } from "../../desk/spare";
@@ -9,6 +11,7 @@ import { OpenPage } from "../../forward/OpenPage";
 import type { Device as DeviceRow, Path } from "../../gen/local_pb";
 import Act from "../../jobs/Act";
 import { useAct } from "../../lib/act";
+import { later } from "../../lib/later";
 import { deviceOf } from "../../lib/named";
 import { go, href } from "../../lib/router";
 import { useLanguage } from "../../lib/settings";
@@ -22,12 +25,14 @@ import { TerminalView } from "../../term/View";
 import { roleWord } from "../../text";
 import { inWords } from "../../text/said";
 import { ActiveSessions } from "../../ui/ActiveSessions";
+import { Answer } from "../../ui/Answer";
 import { EditDevices } from "../../ui/EditDevices";
 import { Await, Badge, Button, Card, Copy, Dot, Empty, Fault, Name, Note, PageHead, Time } from "../../ui/parts";
 import { PathBadge } from "../../ui/Path";
 import { SiteLink } from "../../ui/SiteLink";
 import { TabList } from "../../ui/TabList";
 import { UserField } from "../../ui/UserField";
+import { Waiting } from "../../ui/Waiting";
 import { Desktop } from "../devices/page";
 import { Changes } from "./Changes";
 import { ClientTunnel } from "./ClientTunnel";
@@ -38,6 +43,8 @@ import { Live } from "./Live";
 import { NoAccess } from "./NoAccess";
 import { Reported } from "./Reported";
 import { useText } from "./text";
+
+const Agentless = later(() => import("./agentless/Agentless"), Waiting);
 
 const tabs = ["facts", "path", "sessions", "terminal", "files", "desktop"];
 
@@ -51,17 +58,21 @@ function monitoringTabs(d: DeviceRow, technician: boolean): ("health" | "charts"
 
 export default function Device({ args }: { args: string[] }): ReactElement {
 	const t = useText();
+	const agentless = useAgentless();
+	const technician = useWhoami().data?.technician;
+	const notFound = (
+		<Empty icon="devices" title={t.device.notFound} action={<a href={href("devices")}>{t.device.allDevices}</a>}>
+			{t.device.notFoundHint}
+		</Empty>
+	);
 	return (
 		<Await query={useDevices()}>
-			{(devices) => {
-				const device = deviceOf(devices, args[0]);
-				return device === undefined ? (
-					<Empty icon="devices" title={t.device.notFound} action={<a href={href("devices")}>{t.device.allDevices}</a>}>
-						{t.device.notFoundHint}
-					</Empty>
-				) : (
-					<Page device={device} wanted={args[1]} />
-				);
+			{(members) => {
+				const device = deviceOf([...members, ...(agentless.data ?? [])], args[0]);
+				if (device === undefined) {
+					return technician ? <Answer of={agentless}>{() => notFound}</Answer> : notFound;
+				}
+				return isAgentless(device) ? <Agentless device={device} wanted={args[1]} /> : <Page device={device} wanted={args[1]} />;
 			}}
 		</Await>
 	);

@@ -1,4 +1,5 @@
 import { word } from "../../text/word";
+import { de as agentless } from "./agentless/de";
 import type { Words } from "./en";
 
 /** The lasting reasons of Windows machines for what they could not read. */
@@ -20,6 +21,7 @@ export const reasons: Record<string, string> = {
 };
 
 export const de: Words = {
+	...agentless,
 	inventory: {
 		title: "Inventar",
 		missing: {

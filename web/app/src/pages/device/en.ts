@@ -1,4 +1,7 @@
+import { en as agentless } from "./agentless/en";
+
 export const en = {
+	...agentless,
 	inventory: {
 		title: "Inventory",
 		missing: {

@@ -1,4 +1,5 @@
 import { type ReactElement, useState } from "react";
+import { isAgentless } from "../../agentless/model";
 import { useWhoami } from "../../api/queries";
 import { mostLines } from "../../chart/panels";
 import type { Device } from "../../gen/local_pb";
@@ -17,10 +18,11 @@ export default function Chosen({ devices, edited }: { devices: Device[]; edited:
 	const admin = useWhoami().data?.admin;
 	const [editing, setEditing] = useState(false);
 	const ids = devices.map((d) => d.id);
+	const members = devices.filter((d) => !isAgentless(d));
 	return (
 		<>
-			<Act devices={ids} slim main />
-			{admin && (
+			{members.length > 0 && <Act devices={members.map((d) => d.id)} slim main />}
+			{admin && members.length > 0 && (
 				<Button slim onClick={() => setEditing(true)}>
 					{t.edit.open}
 				</Button>
@@ -30,9 +32,10 @@ export default function Chosen({ devices, edited }: { devices: Device[]; edited:
 					{compareTitle}
 				</Button>
 			)}
+			{members.length > 0 && members.length < devices.length && <span className="small">{t.devices.membersOnly(devices.length - members.length)}</span>}
 			{editing && (
 				<EditDevices
-					devices={devices}
+					devices={members}
 					close={(changed) => {
 						setEditing(false);
 						if (changed) {

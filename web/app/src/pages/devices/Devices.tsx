@@ -1,8 +1,10 @@
 import { type ReactElement, useCallback, useMemo, useState } from "react";
+import { iconOfClass, isAgentless, type Listed } from "../../agentless/model";
+import { ClassMark, PolledBadge } from "../../agentless/parts";
 import { firingByNode, toneOfSeverity } from "../../alerts/state";
+import { useAgentless, useListed } from "../../api/agentless";
 import { useAlerts } from "../../api/fleet";
 import { useDevices, useShells, useWhoami } from "../../api/queries";
-import type { Device } from "../../gen/local_pb";
 import { later } from "../../lib/later";
 import { useNarrow } from "../../lib/narrow";
 import { useTitle } from "../../lib/page";
@@ -12,7 +14,7 @@ import { millis } from "../../lib/time";
 import { openTerminal } from "../../term/tabs";
 import { roleWord } from "../../text";
 import { Icon } from "../../ui/Icon";
-import { Await, Badge, Button, Dot, Empty, Loading, Name, PageHead } from "../../ui/parts";
+import { Await, Badge, Button, Dot, Empty, Loading, Name, Note, PageHead } from "../../ui/parts";
 import { PathBadge } from "../../ui/Path";
 import { SiteLink } from "../../ui/SiteLink";
 import { type Column, VirtualTable } from "../../ui/VirtualTable";
@@ -28,10 +30,12 @@ import { useText } from "./text";
 const Chosen = later(() => import("./Chosen"), ({ failed }) => failed && <Waiting failed />);
 
 export default function Devices(): ReactElement {
-	return <Await query={useDevices()}>{(devices) => <Table devices={devices} />}</Await>;
+	return <Await query={useDevices()}>{() => <Table />}</Await>;
 }
 
-function Table({ devices }: { devices: Device[] }): ReactElement {
+function Table(): ReactElement {
+	const devices = useListed();
+	const unlisted = useAgentless().error !== undefined;
 	const t = useText();
 	const narrow = useNarrow();
 	const who = useWhoami().data;
@@ -80,6 +84,7 @@ function Table({ devices }: { devices: Device[] }): ReactElement {
 			</div>
 			{who?.technician !== "" && <Saved text={q} set={search} />}
 			<Remarks filters={filters} set={setFilters} matches={matches} />
+			{unlisted && <Note tone="warn">{t.agentless.unlisted}</Note>}
 			{chosen.size > 0 && (
 				<div className="bar chosen" role="status">
 					<strong>{t.edit.selected(chosen.size)}</strong>
@@ -139,12 +144,13 @@ function AlertsBadge({ count, severity }: { count: number; severity: string }): 
 	);
 }
 
-function useColumns(self: string, shells: ReadonlySet<string>, chosen: ReadonlySet<string> | undefined, choose: (id: string) => void): Column<Device>[] {
+function useColumns(self: string, shells: ReadonlySet<string>, chosen: ReadonlySet<string> | undefined, choose: (id: string) => void): Column<Listed>[] {
 	const t = useText();
 	const alerts = useAlerts().data?.alerts;
+	const mixed = Boolean(useAgentless().data?.length);
 	const badges = useMemo(() => new Map([...firingByNode(alerts ?? [])].map(([id, firing]) => [id, <AlertsBadge key={id} {...firing} />])), [alerts]);
 	return useMemo(
-		(): Column<Device>[] => [
+		(): Column<Listed>[] => [
 			{
 				id: "name",
 				header: t.common.name,
@@ -156,6 +162,11 @@ function useColumns(self: string, shells: ReadonlySet<string>, chosen: ReadonlyS
 							<input type="checkbox" className="choose" aria-label={t.edit.select(d.name)} checked={chosen.has(d.id)} onChange={() => choose(d.id)} />
 						)}
 						<Dot tone={toneOf(d)} label={stateWord(d, t)} />
+						{d.agentless && (
+							<span className="only-m dim">
+								<Icon name={iconOfClass(d.agentless.class)} />
+							</span>
+						)}
 						<a href={href("devices", d.id)} className="name" title={d.name}>
 							<bdi>{d.name}</bdi>
 						</a>
@@ -178,7 +189,9 @@ function useColumns(self: string, shells: ReadonlySet<string>, chosen: ReadonlyS
 				value: (d) => d.path?.kind ?? "",
 				width: "minmax(110px, 1.4fr)",
 				cell: (d) =>
-					d.online && d.role === "client" ? (
+					isAgentless(d) ? (
+						<PolledBadge state={d.state} />
+					) : d.online && d.role === "client" ? (
 						<Badge tone="ok">{t.sites.states.connected}</Badge>
 					) : d.online || d.id === self ? (
 						<PathBadge path={d.path?.rttMs ? { ...d.path, rttMs: 0 } : d.path} />
@@ -220,18 +233,23 @@ function useColumns(self: string, shells: ReadonlySet<string>, chosen: ReadonlyS
 			{
 				id: "os",
 				header: t.common.system,
-				value: (d) => d.os,
-				width: "74px",
+				value: (d) => d.agentless?.class ?? d.os,
+				width: mixed ? "124px" : "74px",
 				hide: "m",
-				cell: (d) => <Name>{d.os || "–"}</Name>,
+				cell: (d) => (isAgentless(d) ? <ClassMark name={d.agentless?.class} /> : <Name>{d.os || "–"}</Name>),
 			},
 			{
 				id: "address",
 				header: t.common.address,
-				value: (d) => d.addresses.at(-1) ?? "",
+				value: (d) => d.agentless?.target ?? d.addresses.at(-1) ?? "",
 				width: "126px",
 				hide: "s",
-				cell: (d) => <span className="mono small">{d.addresses.find((a) => a.includes(".")) ?? d.addresses[0] ?? ""}</span>,
+				cell: (d) =>
+					d.agentless ? (
+						<Name className="mono small">{d.agentless.target}</Name>
+					) : (
+						<span className="mono small">{d.addresses.find((a) => a.includes(".")) ?? d.addresses[0] ?? ""}</span>
+					),
 			},
 			{
 				id: "open",
@@ -250,6 +268,6 @@ function useColumns(self: string, shells: ReadonlySet<string>, chosen: ReadonlyS
 					) : null,
 			},
 		],
-		[t, self, shells, chosen, choose, badges],
+		[t, self, shells, chosen, choose, badges, mixed],
 	);
 }

@@ -25,5 +25,6 @@ export const de: Words = {
 		table: "Geräte im Mesh",
 		rtt: "Latenz",
 		thisOne: "hier",
+		membersOnly: (n) => `Aktionen und Änderungen lassen ${n} Gerät${e(n)} ohne Agent aus.`,
 	},
 };

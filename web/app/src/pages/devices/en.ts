@@ -24,6 +24,7 @@ export const en = {
 		table: "Devices in the mesh",
 		rtt: "Latency",
 		thisOne: "here",
+		membersOnly: (n: number) => `Actions and edits leave out ${n} device${s(n)} without an agent.`,
 	},
 };
 

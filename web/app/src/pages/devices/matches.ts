@@ -1,4 +1,5 @@
 import { useDeferredValue, useMemo } from "react";
+import type { Listed } from "../../agentless/model";
 import { isFiring, nodesOf } from "../../alerts/state";
 import { api } from "../../api/clients";
 import { problemOf } from "../../api/fault";
@@ -12,7 +13,7 @@ import { isExpression } from "../../search/query";
 import { pastLimit, usageNames } from "../../search/usage";
 import type { Filters } from "./address";
 
-const words = new Haystack<Device>((d) =>
+const words = new Haystack<Listed>((d) =>
 	[
 		d.name,
 		d.role,
@@ -26,6 +27,9 @@ const words = new Haystack<Device>((d) =>
 		d.path?.kind ?? "",
 		d.path?.via ?? "",
 		d.id,
+		d.agentless?.class ?? "",
+		d.agentless?.kind ?? "",
+		d.agentless?.target ?? "",
 		...d.addresses,
 		...d.tags.map((t) => `tag:${t}`),
 	].join("\n"),

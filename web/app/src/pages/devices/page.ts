@@ -1,5 +1,5 @@
 import { createElement } from "react";
-import { useDevices } from "../../api/queries";
+import { useListed } from "../../api/agentless";
 import { later } from "../../lib/later";
 import type { Page } from "../../lib/page";
 import { Waiting } from "../../ui/Waiting";
@@ -18,5 +18,5 @@ export const page: Page = {
 	},
 	listed: () => true,
 	fills: (args) => args[1] === "desktop",
-	useCount: () => ({ n: useDevices().data?.filter((d) => !d.revoked).length ?? 0 }),
+	useCount: () => ({ n: useListed().filter((d) => !d.revoked).length }),
 };

@@ -1,8 +1,8 @@
 import type { CallOptions } from "@connectrpc/connect";
 import { type ReactElement, useState } from "react";
+import { useListed } from "../../api/agentless";
 import { jobs, runs } from "../../api/jobs";
 import { refresh, usePolled } from "../../api/polled";
-import { useDevices } from "../../api/queries";
 import { State } from "../../gen/device_pb";
 import type { GetJobResponse, Job, PreviewResponse } from "../../gen/job_pb";
 import { Check } from "../../jobs/fields";
@@ -37,7 +37,7 @@ export function Again(props: { got: GetJobResponse; job: Job; close: () => void 
 	const choice = !lasting && undone.length > 0 && undone.length < got.results.length;
 	const [failed, setFailed] = useState(choice);
 	const [secrets, setSecrets] = useState<Record<string, string>>({});
-	const members = new Set(useDevices().data?.flatMap((d) => (d.revoked ? [] : d.id)));
+	const members = new Set(useListed().flatMap((d) => (d.revoked ? [] : d.id)));
 	const listed = (failed ? undone : got.results).map((r) => r.node).filter((id) => members.has(id));
 	// A scope's filter comes last, and is what decides.
 	const filter = job.scope.at(-1)?.match(/^where (.+)/s)?.slice(1);

@@ -1,7 +1,7 @@
 import type { ReactElement, ReactNode } from "react";
 import { isChecked, isFiring, nodesOf } from "../../alerts/state";
+import { useListed } from "../../api/agentless";
 import { useAlerts, useCoverage } from "../../api/fleet";
-import { useDevices } from "../../api/queries";
 import { hrefWith } from "../../lib/router";
 import { List } from "../../ui/List";
 import { More } from "../../ui/More";
@@ -14,7 +14,7 @@ export function Groups({ by }: { by: "site" | "customer" }): ReactElement | null
 	const t = useText();
 	const w = t.fleet;
 	const alerts = useAlerts();
-	const devices = useDevices().data ?? [];
+	const devices = useListed();
 	const coverage = useCoverage();
 	const groups = coverage === undefined ? [] : tally(devices, by, new Set(alerts.data?.alerts.filter(isFiring).flatMap(nodesOf)), coverage.hidden);
 	if (groups.length === 0) {
@@ -47,6 +47,7 @@ export function Groups({ by }: { by: "site" | "customer" }): ReactElement | null
 							{ header: t.offer.where, hide: "s", cell: (g) => count(g, g.machines, {}) },
 							{ header: w.online, cell: (g) => count(g, g.online, { state: "online" }) },
 							{ header: w.offline, cell: (g) => count(g, g.offline, { state: "offline" }, "attention") },
+							...(groups.some((g) => g.unknown > 0) ? [{ header: w.unknown, cell: (g: Tally) => count(g, g.unknown, { state: "unknown" }, "attention") }] : []),
 							{
 								header: w.alerting,
 								cell: (g) => (g.alerting === 0 && (g.hidden > 0 || !isChecked(alerts)) ? t.state.unknown : count(g, g.alerting, { alerts: "firing" }, "attention")),

@@ -1,4 +1,5 @@
 import type { ReactElement } from "react";
+import { useAgentless } from "../../api/agentless";
 import { useDevices, useMine } from "../../api/queries";
 import { useSites } from "../../api/sites";
 import { href } from "../../lib/router";
@@ -16,11 +17,12 @@ export function Mine(): ReactElement {
 	const t = useText();
 	const devices = useDevices().data ?? [];
 	const hosts = useSites().data?.flatMap((s) => s.hosts.filter((h) => h.verbs.length > 0)).length ?? 0;
+	const agentless = useAgentless().data?.length ?? 0;
 	return (
 		<Card title={t.mine.title} actions={<a href={href("devices")}>{t.device.allDevices}</a>} flush>
 			<Await query={useMine()} rows={3}>
 				{({ places }) =>
-					places.length + hosts === 0 ? (
+					places.length + hosts + agentless === 0 ? (
 						<Empty icon="access" title={t.mine.none}>
 							{t.mine.noneHint}
 						</Empty>
@@ -59,6 +61,11 @@ export function Mine(): ReactElement {
 							{hosts > 0 && (
 								<footer>
 									<a href={href("sites")}>{t.hosts.yours(hosts)}</a>
+								</footer>
+							)}
+							{agentless > 0 && (
+								<footer>
+									<a href={href("sources")}>{t.agentless.yours(agentless)}</a>
 								</footer>
 							)}
 						</>

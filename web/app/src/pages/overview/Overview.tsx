@@ -1,13 +1,15 @@
 import { useQuery } from "@tanstack/react-query";
 import type { ReactElement } from "react";
+import { countStates } from "../../agentless/model";
 import { NoReceivers } from "../../alerts/Receivers";
 import { isChecked } from "../../alerts/state";
+import { useAgentless } from "../../api/agentless";
 import { useAlerts, useCoverage, useIsTechnician } from "../../api/fleet";
 import { useAudit, useDevices, usePeers, usePending, useSessions, useStatus, useWhoami } from "../../api/queries";
 import type { StatusResponse } from "../../gen/local_pb";
 import { outageIn } from "../../lib/outage";
 import { useTitle } from "../../lib/page";
-import { href } from "../../lib/router";
+import { href, hrefWith } from "../../lib/router";
 import { openTerminal } from "../../term/tabs";
 import { roleWord } from "../../text";
 import { problemWords } from "../../text/problem";
@@ -99,6 +101,7 @@ function Tiles({ status }: { status: StatusResponse }): ReactElement {
 				}
 				more={`${t.overview.direct}: ${direct}${through > 0 ? ` · ${t.overview.viaMember(through)}` : ""}`}
 			/>
+			<AgentlessTile />
 			{technician && (
 				<Tile
 					to={href("alerts")}
@@ -120,6 +123,24 @@ function Tiles({ status }: { status: StatusResponse }): ReactElement {
 			{admin && <Tile to={href("invites")} what={t.overview.waiting} big={out ? "–" : pending} call={pending > 0} />}
 			<Tile to={href("sessions")} what={t.overview.sessions} big={sessions} />
 		</div>
+	);
+}
+
+function AgentlessTile(): ReactElement | null {
+	const t = useText();
+	const devices = useAgentless().data ?? [];
+	const counts = countStates(devices);
+	return devices.length === 0 ? null : (
+		<Tile
+			to={hrefWith("devices", { q: "agentless" })}
+			what={t.agentless.up}
+			big={
+				<>
+					{counts.unknown === devices.length ? "–" : counts.online} <small>{t.overview.ofTotal(devices.length)}</small>
+				</>
+			}
+			more={(["offline", "unknown"] as const).flatMap((state) => (counts[state] > 0 ? `${counts[state]} ${t.state[state]}` : [])).join(" · ")}
+		/>
 	);
 }
 
@@ -145,6 +166,7 @@ function useTodos(status: StatusResponse): Todo[] {
 	const who = useWhoami().data;
 	const pending = usePending().data?.length ?? 0;
 	const devices = useDevices().data ?? [];
+	const agentless = useAgentless().data;
 	const todos: Todo[] = [];
 	if (pending > 0 && who?.admin) {
 		const [title, hint] = [t.overview.approveThem(pending), t.overview.approveHint];
@@ -170,6 +192,9 @@ function useTodos(status: StatusResponse): Todo[] {
 			hint: t.overview.openHint(first.name),
 			click: () => openTerminal(first.id, first.name),
 		});
+	}
+	if (first !== undefined && who?.admin && agentless?.length === 0) {
+		todos.push({ key: "source", icon: "gauge", to: href("sources"), title: t.agentless.begin, hint: t.agentless.beginHint });
 	}
 	for (const p of who?.admin ? status.problems.filter((x) => !isWrong(x)) : []) {
 		const [title, hint = ""] = problemWords(p, t);

@@ -1,8 +1,8 @@
 import type { ReactElement } from "react";
+import { useListed } from "../../api/agentless";
 import { api } from "../../api/clients";
 import { useAlerts } from "../../api/fleet";
 import { usePolled } from "../../api/polled";
-import { useDevices } from "../../api/queries";
 import type { QuerySeries } from "../../gen/query_pb";
 import { deviceOf } from "../../lib/named";
 import { useTitle } from "../../lib/page";
@@ -44,7 +44,7 @@ function Ranking({ usage, series, past }: { usage: Usage; series: QuerySeries[];
 	const t = useText();
 	const compareTitle = useTitle(comparePage);
 	const w = t.fleet.usages[usage];
-	const devices = useDevices().data ?? [];
+	const devices = useListed();
 	const count = `${w.limit}: ${t.devices.shown(past, past)}`;
 	const rows = series
 		.flatMap((s) => {

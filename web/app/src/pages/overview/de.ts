@@ -49,11 +49,18 @@ export const de: Words = {
 		connected: "Dieses Gerät ist verbunden",
 		online: "Online",
 		offline: "Offline",
+		unknown: "Unbekannt",
 		by: {
 			site: "Zustand nach Standort",
 			customer: "Zustand nach Kunde",
 		},
 		noneIdle: "Kein erreichbares Gerät liegt im Mittel unter 50 % CPU.",
+	},
+	agentless: {
+		up: "Ohne Agent online",
+		yours: (n) => `Sie haben Zugriff auf ${n} Gerät${e(n)} ohne Agent`,
+		begin: "Switch, Drucker oder Dienst überwachen",
+		beginHint: "Fügen Sie eine Quelle für das hinzu, worauf warren nicht laufen kann.",
 	},
 	hosts: {
 		yours: (n) => `Sie haben Zugriff auf ${n} ${n === 1 ? "Host" : "Hosts"} im LAN`,

@@ -48,11 +48,18 @@ export const en = {
 		connected: "This machine is connected",
 		online: "Online",
 		offline: "Offline",
+		unknown: "Unknown",
 		by: {
 			site: "Health by site",
 			customer: "Health by customer",
 		},
 		noneIdle: "No online machine averages under 50 % CPU.",
+	},
+	agentless: {
+		up: "Agentless online",
+		yours: (n: number) => `You have access to ${n} device${s(n)} without an agent`,
+		begin: "Monitor a switch, printer or service",
+		beginHint: "Add a source for what cannot run warren.",
 	},
 	hosts: {
 		yours: (n: number) => `You have access to ${n} LAN host${s(n)}`,

@@ -1,4 +1,5 @@
-import { doubtOf, isFiring, isSilenced, toneOfSeverity } from "../../alerts/state";
+import type { Listed } from "../../agentless/model";
+import { doubtOf, isFiring, isSilenced, nodesOf, toneOfSeverity } from "../../alerts/state";
 import { problemOf } from "../../api/fault";
 import type { Polled } from "../../api/polled";
 import type { Alert, ListAlertsResponse } from "../../gen/alert_pb";
@@ -8,6 +9,7 @@ import { href, hrefWith } from "../../lib/router";
 import type { Text } from "../../text";
 import { alertWords, isDown } from "../../text/alert";
 import { problemWords } from "../../text/problem";
+import { plain } from "../../text/said";
 
 /** Something that is wrong, be it a problem of the mesh or an alert. */
 export interface Finding {
@@ -35,7 +37,7 @@ const order = { bad: 0, warn: 1, off: 2 };
  * All that is wrong, the worst first and nothing twice. Among equals the mesh's
  * own problems lead, since alerts depend on it, and acknowledged alerts come last.
  */
-export function findingsOf(problems: Problem[], alerts: Polled<ListAlertsResponse>, admin: boolean, t: Text): Finding[] {
+export function findingsOf(problems: Problem[], alerts: Polled<ListAlertsResponse>, admin: boolean, t: Text, agentless: Listed[] = []): Finding[] {
 	const firing = alerts.data?.alerts.filter(isFiring) ?? [];
 	const down = new Set(firing.filter(isDown).flatMap((a) => (a.node === "" ? a.machines : [a]).map((m) => m.device)));
 	const alerted = (p: Problem): boolean =>
@@ -47,11 +49,26 @@ export function findingsOf(problems: Problem[], alerts: Polled<ListAlertsRespons
 		...ofDoubt(alerts, problems, t),
 		...ofAlerts(loud.filter((a) => a.acknowledgedBy === ""), t),
 		...ofAlerts(loud.filter((a) => a.acknowledgedBy !== ""), t),
+		...ofAgentless(agentless, firing, t),
 	];
 	if (silenced > 0) {
 		all.push({ key: "silenced", tone: "off", what: t.fleet.silenced(silenced), next: t.fleet.silencedHint, to: href("alerts") });
 	}
 	return all.sort((a, b) => order[a.tone] - order[b.tone]);
+}
+
+/** Devices without an agent that are not online, unless an alert says so already. */
+function ofAgentless(devices: Listed[], firing: Alert[], t: Text): Finding[] {
+	const alerted = new Set(firing.filter(isDown).flatMap(nodesOf));
+	return (["offline", "unknown"] as const).flatMap((state): Finding[] => {
+		const [first, ...others] = devices.filter((d) => d.state === state && !alerted.has(d.id));
+		if (first === undefined) {
+			return [];
+		}
+		const what = t.agentless[state](others.length + 1, first.name);
+		const about = others.length === 0 ? { next: plain(first.agentless?.reason ?? ""), to: href("devices", first.id) } : { next: t.agentless.seeSources, to: href("sources") };
+		return [{ key: `agentless ${state}`, tone: "warn", what, ...about }];
+	});
 }
 
 function ofProblem(p: Problem, admin: boolean, t: Text): Finding {

@@ -8,6 +8,7 @@ export interface Tally {
 	machines: number;
 	online: number;
 	offline: number;
+	unknown: number;
 	alerting: number;
 	/** How many of them this technician can know anything about. */
 	accessible: number;
@@ -15,21 +16,22 @@ export interface Tally {
 	hidden: number;
 }
 
-/** Counts members by site or customer, the worst off first; nothing where no machine has one. */
+/** Counts devices by site or customer, the worst off first; nothing where no machine has one. */
 export function tally(devices: Device[], by: "site" | "customer", alerting: ReadonlySet<string>, hidden: ReadonlySet<string>): Tally[] {
 	const groups = new Map<string, Tally>();
 	for (const d of devices.filter((d) => !d.revoked)) {
-		const g = groups.get(d[by]) ?? { name: d[by], machines: 0, online: 0, offline: 0, alerting: 0, accessible: 0, hidden: 0 };
+		const g = groups.get(d[by]) ?? { name: d[by], machines: 0, online: 0, offline: 0, unknown: 0, alerting: 0, accessible: 0, hidden: 0 };
 		const state = stateOf(d);
 		g.machines++;
 		g.online += Number(state === "online");
 		g.offline += Number(state === "offline");
+		g.unknown += Number(state === "unknown");
 		g.alerting += Number(alerting.has(d.id));
 		g.accessible += Number(state !== "no-access");
 		g.hidden += Number(hidden.has(d.id));
 		groups.set(g.name, g);
 	}
 	const all = [...groups.values()].filter((g) => g.accessible > 0);
-	all.sort((a, b) => b.alerting - a.alerting || b.offline - a.offline || Number(a.name === "") - Number(b.name === "") || a.name.localeCompare(b.name));
+	all.sort((a, b) => b.alerting - a.alerting || b.offline - a.offline || b.unknown - a.unknown || Number(a.name === "") - Number(b.name === "") || a.name.localeCompare(b.name));
 	return all.some((g) => g.name !== "") ? all : [];
 }

@@ -3,7 +3,7 @@ import { OpenPage } from "../../forward/OpenPage";
 import type { Host, Site } from "../../gen/site_pb";
 import { words } from "../../lib/edit";
 import { go, href, useRoute } from "../../lib/router";
-import { allows, grantFor, healthOf, hostName } from "../../site/model";
+import { allows, grantFor, healthOf, hostName, hostPage } from "../../site/model";
 import { EditButton, MissingGrant, Rows, Tags } from "../../site/parts";
 import { openTerminal } from "../../term/tabs";
 import type { IconName } from "../../ui/Icon";
@@ -47,7 +47,9 @@ export function Hosts({ site }: { site: Site }): ReactElement {
 						header: t.common.name,
 						cell: (h) => (
 							<>
-								<strong className="site-address">{h.name}</strong>
+								<a href={hostPage(hostName(site, h))}>
+									<strong className="site-address">{h.name}</strong>
+								</a>
 								{h.virtual !== "" && <div className="dim small site-address hide-s">{h.dnsName}</div>}
 							</>
 						),

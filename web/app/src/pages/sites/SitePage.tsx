@@ -1,21 +1,25 @@
 import { type ReactElement, useEffect, useRef, useState } from "react";
+import { useAgentless } from "../../api/agentless";
 import { problemOf } from "../../api/fault";
-import { useStatus } from "../../api/queries";
+import { useStatus, useWhoami } from "../../api/queries";
 import type { Site } from "../../gen/site_pb";
 import { outageIn } from "../../lib/outage";
-import { href, hrefWith } from "../../lib/router";
-import { healthOf, siteOf, withStates } from "../../site/model";
+import { href, hrefWith, useRoute } from "../../lib/router";
+import { healthOf, hostName, siteOf, withStates } from "../../site/model";
 import { EditButton, StateBadge } from "../../site/parts";
 import { problemWords } from "../../text/problem";
 import { Empty, Fault, Name, Note, PageHead, TextField } from "../../ui/parts";
 import { Clients } from "./Clients";
+import { Discovered } from "./Discovered";
 import { EditDialog } from "./EditDialog";
 import { Exit } from "./Exit";
 import { Gateways } from "./Gateways";
 import { Hosts } from "./Hosts";
+import { HostSources } from "./HostSources";
 import { useLiveSites } from "./queries";
 import { Routes } from "./Routes";
 import { useText } from "./text";
+import { Topology } from "./Topology";
 
 /** The page of the site with this name or label. It follows a rename, and keeps its open dialogs. */
 export function SitePage({ sites, name }: { sites: Site[]; name: string }): ReactElement {
@@ -45,6 +49,10 @@ function Page({ signed }: { signed: Site }): ReactElement {
 	const site = withStates(signed, error === undefined ? data?.[0] : undefined);
 	const health = healthOf(site);
 	const outage = outageIn(useStatus().data?.problems);
+	const who = useWhoami().data;
+	const wanted = useRoute().query.get("host");
+	const host = site.hosts.find((h) => h.name === wanted);
+	const count = site.members + (useAgentless().data?.filter((d) => d.site === site.name).length ?? 0);
 	const [renaming, setRenaming] = useState(false);
 	return (
 		<div className="page">
@@ -55,7 +63,7 @@ function Page({ signed }: { signed: Site }): ReactElement {
 						<a href={href("sites")}>{t.sites.all}</a>
 						{health && <StateBadge state={health} />}
 						<Name>{site.domain}</Name>
-						<a href={hrefWith("devices", { site: site.name })}>{t.devices.shown(site.members, site.members)}</a>
+						<a href={hrefWith("devices", { site: site.name })}>{t.devices.shown(count, count)}</a>
 					</span>
 				}
 				actions={
@@ -72,9 +80,12 @@ function Page({ signed }: { signed: Site }): ReactElement {
 			{/* "not found" is a rename that the records are about to show. */}
 			{error !== undefined && problemOf(error).kind !== "not found" && <Fault error={error} />}
 			<Gateways site={site} />
+			{who?.technician && <Topology site={site} />}
 			{health && (
 				<>
 					<Hosts site={site} />
+					{host && who?.technician && <HostSources key={host.name} host={hostName(site, host)} />}
+					{who?.admin && site.gateways.length > 0 && site.routes.length > 0 && <Discovered site={site} />}
 					<Routes site={site} />
 					{site.gateways.length > 0 && <Clients site={site} />}
 					<Exit site={site} />

@@ -1,0 +1,232 @@
+import { Tabs } from "radix-ui";
+import { type ReactElement, type ReactNode, useState } from "react";
+import type { Listed } from "../../../agentless/model";
+import { ClassMark, PolledBadge } from "../../../agentless/parts";
+import { TestDialog } from "../../../agentless/Trial";
+import { AlertList } from "../../../alerts/AlertList";
+import { isChecked, nodesOf } from "../../../alerts/state";
+import { useAlerts, useDescription } from "../../../api/fleet";
+import Charts from "../../../chart/Charts";
+import { hardwareFacts, systemFacts } from "../../../device/facts";
+import type { Inventory } from "../../../gen/inventory_pb";
+import { RecentJobs } from "../../../jobs/Recent";
+import { go, href, hrefWith } from "../../../lib/router";
+import { stateWord, toneOf } from "../../../lib/state";
+import { EditButton } from "../../../site/parts";
+import { word } from "../../../text/word";
+import { Answer } from "../../../ui/Answer";
+import { type Fact, Facts } from "../../../ui/Facts";
+import { Badge, Button, Card, Dot, Empty, Name, Note, PageHead, Time } from "../../../ui/parts";
+import { SiteLink } from "../../../ui/SiteLink";
+import { TabList } from "../../../ui/TabList";
+import { Tile } from "../../../ui/Tile";
+import { InventoryView } from "../InventoryView";
+import { useText } from "../text";
+import { ThingCards } from "./cards";
+import { Events, RecentEvents } from "./Events";
+import { figuresOf } from "./figures";
+import { PortsView } from "./PortsView";
+import { Power } from "./Power";
+import { type Moment, useAvailability, useReadings } from "./queries";
+import { ofDevice, Readings } from "./readings";
+
+/** The page of a device without an agent. */
+export default function Agentless({ device: d, wanted }: { device: Listed; wanted: string | undefined }): ReactElement {
+	const t = useText();
+	const [testing, setTesting] = useState(false);
+	const description = useDescription(d.id);
+	const { inventory, hit } = description.data ?? {};
+	const { source = d.name, class: kind } = d.agentless ?? {};
+	const seen = hit?.summary?.lastSeen ?? 0n;
+	const moment = { device: d.id, at: d.online ? 0n : seen };
+	const equipment = inventory?.equipment?.ports.length ? inventory.equipment : undefined;
+	const ports = equipment && <PortsView device={d} equipment={equipment} moment={moment} />;
+	const tabs = {
+		health: t.fleet.health,
+		...(ports && kind !== "switch" && { ports: t.ports.title }),
+		charts: t.charts.title,
+		events: t.events.title,
+		...(inventory && { inventory: t.inventory.title }),
+	};
+	const tab = Object.keys(tabs).find((name) => name === wanted) ?? "health";
+	const readings = (children: ReactNode): ReactElement => (
+		<div className={`stack ${d.online ? "" : "outdated"}`}>
+			{!d.online && (
+				<p className="outdated-mark">
+					<Badge tone="warn">{t.equipment.old}</Badge> {t.equipment.oldWhat} {seen > 0n && <Time ms={Number(seen)} />}
+				</p>
+			)}
+			{children}
+		</div>
+	);
+	return (
+		<div className="page">
+			<PageHead
+				title={
+					<span className="with-dot">
+						<Dot tone={toneOf(d)} label={stateWord(d, t)} />
+						<Name>{d.name}</Name>
+					</span>
+				}
+				sub={
+					<span className="bar">
+						<a href={href("devices")}>{t.device.allDevices}</a>
+						<ClassMark name={kind} />
+						<Badge>{t.agentless.role}</Badge>
+						{!d.online && <PolledBadge state={d.state} />}
+						{d.tags.map((tag) => (
+							<Badge key={tag}>{tag}</Badge>
+						))}
+						<SiteLink site={d.site} />
+						{d.customer !== "" && <Name>{d.customer}</Name>}
+					</span>
+				}
+				actions={
+					<>
+						<Power device={d} />
+						<Button icon="refresh" onClick={() => setTesting(true)}>
+							{t.agentless.test}
+						</Button>
+					</>
+				}
+			/>
+			{!d.online && (
+				<Note tone={d.state === "offline" ? "bad" : "warn"}>
+					<strong>{d.state === "offline" ? t.equipment.offline : t.equipment.unknown}</strong> <Name className="whole">{d.agentless?.reason ?? ""}</Name>
+				</Note>
+			)}
+			<Tabs.Root value={tab} onValueChange={(v) => go(href("devices", d.id, v))} className="stack">
+				<TabList label={d.name} selected={tab}>
+					{Object.entries(tabs).map(([name, title]) => (
+						<Tabs.Trigger key={name} value={name}>
+							{title}
+						</Tabs.Trigger>
+					))}
+				</TabList>
+				<Tabs.Content value="health">
+					<div className="stack">
+						<Alerts device={d} />
+						<Answer of={description}>
+							{({ noInventory }) =>
+								inventory === undefined ? (
+									<Card flush>
+										<Empty icon="gauge" title={noInventory === "" ? t.equipment.nothingYet : t.fleet.unavailable}>
+											{noInventory === "" ? t.equipment.nothingYetHint : t.common.notKnownHere}
+										</Empty>
+									</Card>
+								) : (
+									readings(<Condition inventory={inventory} moment={moment} ports={kind === "switch" && ports} />)
+								)
+							}
+						</Answer>
+						<About device={d} inventory={inventory} />
+						<RecentEvents id={d.id} />
+						{Boolean(d.agentless?.actions.length) && <RecentJobs device={d.id} />}
+					</div>
+				</Tabs.Content>
+				<Tabs.Content value="ports">{readings(ports)}</Tabs.Content>
+				<Tabs.Content value="charts">{description.data && <Charts machines={[d]} lastSeen={Number(moment.at)} />}</Tabs.Content>
+				<Tabs.Content value="events">
+					<Events id={d.id} />
+				</Tabs.Content>
+				<Tabs.Content value="inventory">{inventory && readings(<InventoryView device={d.id} inventory={inventory} reported={Number(hit?.summary?.reported ?? 0)} />)}</Tabs.Content>
+			</Tabs.Root>
+			{testing && <TestDialog source={source} close={() => setTesting(false)} />}
+		</div>
+	);
+}
+
+function Alerts({ device: d }: { device: Listed }): ReactElement | null {
+	const t = useText();
+	const alerts = useAlerts();
+	const own = alerts.data?.alerts.filter((a) => a.state !== "resolved" && nodesOf(a).includes(d.id)) ?? [];
+	if (own.length > 0) {
+		return (
+			<Card flush>
+				<AlertList alerts={own} here />
+			</Card>
+		);
+	}
+	return d.online && !isChecked(alerts) ? <Note>{t.fleet.notAllChecked}.</Note> : null;
+}
+
+function Condition({ inventory, moment, ports }: { inventory: Inventory; moment: Moment; ports: ReactNode }): ReactElement {
+	const t = useText();
+	const w = t.equipment;
+	const answer = useReadings(ofDevice, moment, 10_000);
+	const availability = useAvailability(moment.device);
+	const readings = answer.data ?? new Readings(ofDevice);
+	const gaps = [
+		...inventory.unread.map((u) => t.agentless.unread(word(t.inventory.sections, u.section), u.reason || u.cause)),
+		...readings.all("series_omitted").flatMap(([kind, n]) => (n > 0 ? w.omitted(n, kind) : [])),
+		...(readings.cut > 0 ? [w.notShown(readings.cut)] : []),
+	];
+	return (
+		<>
+			{gaps.length > 0 && (
+				<Note tone="warn">
+					{gaps.map((gap) => (
+						<div key={gap}>
+							<Name className="whole">{gap}</Name>
+						</div>
+					))}
+				</Note>
+			)}
+			<Answer of={answer} rows={2}>
+				{() => (
+					<div className="tiles">
+						{figuresOf(inventory, readings, availability, t).map(({ what, big, more, ratio, tone }) => (
+							<Tile
+								key={what}
+								to={href("devices", moment.device, "charts")}
+								{...{ what, ratio, tone }}
+								big={<span className={tone === "bad" || tone === "warn" ? `is-${tone}` : ""}>{big ?? "–"}</span>}
+								more={more || (big === undefined && w.notReported)}
+							/>
+						))}
+					</div>
+				)}
+			</Answer>
+			{ports}
+			<div className="cards">
+				<ThingCards inventory={inventory} readings={readings} />
+			</div>
+		</>
+	);
+}
+
+function About({ device: d, inventory }: { device: Listed; inventory: Inventory | undefined }): ReactElement {
+	const t = useText();
+	const w = t.equipment;
+	const { source = "", kind = "", target = "", poller = "" } = d.agentless ?? {};
+	const e = inventory?.equipment;
+	const facts: Fact[] | undefined = inventory && [...hardwareFacts(inventory, t), ...systemFacts(inventory, t), [w.description, e?.description], [w.location, e?.location], [w.contact, e?.contact]];
+	return (
+		<div className="cards">
+			<Card
+				title={t.agentless.source}
+				actions={
+					<EditButton icon="pencil" onClick={() => go(hrefWith("sources", { edit: source }))}>
+						{t.edit.open}
+					</EditButton>
+				}
+			>
+				<Facts
+					list={[
+						[t.common.name, <a href={hrefWith("sources", { q: source })}>{source}</a>],
+						[t.agentless.kind, kind],
+						[t.agentless.target, target],
+						[t.agentless.poller, poller === "" ? <span className="dim">{t.agentless.noPoller}</span> : <a href={href("devices", poller)}>{poller}</a>],
+						[w.profiles, e?.profiles.join(", ")],
+						[t.alerts.tabs.silences, <a href={hrefWith("alerts", { maintenance: d.name })}>{t.alerts.plan}</a>],
+					]}
+				/>
+			</Card>
+			{facts?.some(([, value]) => value) && (
+				<Card title={t.invites.roles.device}>
+					<Facts list={facts} />
+				</Card>
+			)}
+		</div>
+	);
+}

@@ -1,0 +1,158 @@
+import { type ReactElement, useId, useState } from "react";
+import { Trial } from "../../agentless/Trial";
+import { refresh } from "../../api/polled";
+import { useDevices } from "../../api/queries";
+import { useSites } from "../../api/sites";
+import { sourceService } from "../../api/sources";
+import type { Kind } from "../../gen/source_pb";
+import type { TryResponse } from "../../gen/sources_pb";
+import type { SourceStatus } from "../../gen/status_pb";
+import { Check } from "../../jobs/fields";
+import { useAct } from "../../lib/act";
+import { Dialog } from "../../ui/Dialog";
+import { Button, Fault, Note, TextField } from "../../ui/parts";
+import { Select } from "../../ui/Select";
+import { say } from "../../ui/toast";
+import { OptionField, SecretField } from "./fields";
+import { blank, type Form, formOf, hasSecondLine, intervalsOf, isUsual, requestOf, usualEvery } from "./form";
+import { useText } from "./text";
+
+const reveal = (e: HTMLElement | null): void => e?.scrollIntoView({ block: "nearest" });
+
+/** Adds a source, or edits the stored one. Its fields follow from what the node says of each kind. */
+export function SourceDialog(props: { kinds: Kind[]; first: Kind; stored?: SourceStatus; close: () => void }): ReactElement {
+	const t = useText();
+	const w = t.sources;
+	const id = useId();
+	const members = useDevices().data ?? [];
+	const sites = useSites().data ?? [];
+	// The revision that was opened, so that the node refuses to overwrite a colleague's change.
+	const [{ source: before, revision = 0n } = {}] = useState<Partial<SourceStatus> | undefined>(props.stored);
+	const [form, setForm] = useState<Form>(before ? formOf(before, members) : { ...blank, kind: props.first.name });
+	const [trial, setTrial] = useState<{ of: Form; answer?: TryResponse }>();
+	const { busy, error, run, forget } = useAct();
+	const kind = props.kinds.find((k) => k.name === form.kind) ?? props.first;
+	const set = (change: Partial<Form>): void => {
+		setForm({ ...form, ...change });
+		forget();
+	};
+	const field = (key: "target" | "name" | "site" | "pollers" | "tags" | "customer") => ({ value: form[key], set: (value: string) => set({ [key]: value }) });
+	const options = (usual: boolean): ReactElement[] =>
+		kind.options
+			.filter((o) => isUsual(o, before?.options ?? {}) === usual)
+			.map((o) => <OptionField key={o.name} kind={kind.name} option={o} value={form.options[o.name] ?? ""} set={(value) => set({ options: { ...form.options, [o.name]: value } })} />);
+
+	const test = async (): Promise<void> => {
+		setTrial({ of: form });
+		setTrial({ of: form, answer: await sourceService.try({ what: { case: "draft", value: requestOf(form, kind, revision) } }) });
+	};
+	const save = async (): Promise<void> => {
+		setTrial(undefined);
+		await sourceService.save(requestOf(form, kind, revision));
+		say(w.saved(form.name.trim()));
+		await refresh("agentless");
+		props.close();
+	};
+	// A result says nothing of a form that was changed since, except in its name.
+	const shown = trial && JSON.stringify({ ...trial.of, name: "" }) === JSON.stringify({ ...form, name: "" }) ? trial : undefined;
+	return (
+		<Dialog
+			open
+			close={props.close}
+			title={before ? t.edit.title(before.name) : t.agentless.add}
+			sticky={form.target !== (before?.target ?? "")}
+			footer={
+				<>
+					<Button className="aside" icon="refresh" disabled={form.target.trim() === ""} aria-disabled={busy} onClick={() => busy || void run(test)}>
+						{t.agentless.test}
+					</Button>
+					<Button onClick={props.close}>{t.common.cancel}</Button>
+					<Button look="main" type="submit" form={id} disabled={busy}>
+						{t.edit.sign}
+					</Button>
+				</>
+			}
+		>
+			<form
+				id={id}
+				className="stack"
+				onInvalid={(e) => (e.target as Element).closest("details")?.setAttribute("open", "")}
+				onSubmit={(e) => {
+					e.preventDefault();
+					void run(save);
+				}}
+			>
+				{!before && (
+					<Select
+						label={t.agentless.kind}
+						note={w.about(kind.name)?.help ?? kind.help}
+						value={kind.name}
+						// A secret is not carried over to another protocol.
+						set={(name) => set({ kind: name, options: {}, secret: "", second: "", every: "" })}
+						options={props.kinds.map((k) => [k.name, w.kinds[k.name] ?? k.name])}
+					/>
+				)}
+				<div className="field-row">
+					<TextField label={t.agentless.target} note={w.example(kind.example)} {...field("target")} required autoFocus />
+					{!before && <TextField label={t.common.name} note={t.first.meshNote} {...field("name")} required />}
+					<TextField label={t.common.site} note={w.siteNote} list={`${id}-sites`} {...field("site")} />
+					<TextField label={w.pollers} note={w.pollersNote} list={`${id}-pollers`} {...field("pollers")} />
+				</div>
+				<Suggestions id={`${id}-sites`} names={sites.map((s) => s.name)} typed={form.site} />
+				<Suggestions id={`${id}-pollers`} names={members.filter((d) => !d.revoked && d.ownership !== "byod" && d.role !== "client" && (d.os || "linux") === "linux").map((d) => d.name)} typed={form.pollers} />
+				{options(true)}
+				{kind.secret !== "" && !form.dropSecret && <SecretField kind={kind} stored={before?.secret !== undefined} value={form.secret} set={(secret) => set({ secret })} />}
+				{hasSecondLine(kind, form) && <TextField type="password" autoComplete="new-password" label={w.second} note={w.secondNote} value={form.second} set={(second) => set({ second })} />}
+				{before?.secret && !kind.needsSecret && <Check label={w.dropSecret} checked={form.dropSecret} set={(dropSecret) => set({ dropSecret })} />}
+				{options(false).length > 0 && (
+					<details className="fold">
+						<summary>{w.moreOptions}</summary>
+						<div className="stack">{options(false)}</div>
+					</details>
+				)}
+				<div className="field-row">
+					<TextField label={t.common.tags} {...field("tags")} />
+					<TextField label={t.common.customer} {...field("customer")} />
+					<Select
+						label={w.interval}
+						value={form.every || String(usualEvery(kind))}
+						set={(every) => set({ every })}
+						options={intervalsOf(kind, before?.everyMs ?? 0).map((ms) => [String(ms), t.agentless.every(ms)])}
+					/>
+				</div>
+			</form>
+			<div role="status">
+				{shown?.answer ? (
+					<div key="answer" ref={reveal}>
+						<Trial answer={shown.answer} />
+					</div>
+				) : (
+					shown &&
+					busy && (
+						<div ref={reveal}>
+							<Note>{t.agentless.testing}</Note>
+						</div>
+					)
+				)}
+			</div>
+			{error !== null && (
+				<div ref={reveal}>
+					<Fault error={error} />
+				</div>
+			)}
+		</Dialog>
+	);
+}
+
+function Suggestions({ id, names, typed }: { id: string; names: string[]; typed: string }): ReactElement {
+	return (
+		<datalist id={id}>
+			{names
+				.filter((name) => name.toLowerCase().includes(typed.toLowerCase()))
+				.slice(0, 50)
+				.map((name) => (
+					<option key={name} value={name} />
+				))}
+		</datalist>
+	);
+}

@@ -1,0 +1,9 @@
+import { later } from "../../lib/later";
+import type { Page } from "../../lib/page";
+import { Waiting } from "../../ui/Waiting";
+
+export const page: Page = {
+	title: { en: "Sources", de: "Quellen" },
+	icon: "gateway",
+	View: later(() => import("./Sources"), Waiting),
+};

@@ -1,0 +1,7 @@
+import { texts } from "../../text";
+import { pageText } from "../../text/page";
+import { de } from "./de";
+import { en } from "./en";
+
+export const useText = pageText(texts, { en, de });
+export type Text = ReturnType<typeof useText>;

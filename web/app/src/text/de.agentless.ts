@@ -1,0 +1,37 @@
+import type { Text } from ".";
+import { e } from "./de.plural";
+
+export const agentless: Text["agentless"] = {
+	role: "Ohne Agent",
+	classes: {
+		switch: "Switch",
+		printer: "Drucker",
+		ups: "USV",
+		storage: "Speicher",
+		server: "Server",
+		vm: "Virtuelle Maschine",
+		sensor: "Sensor",
+		service: "Dienst",
+		other: "Anderes Gerät",
+	},
+	devices: (n) => `${n} Gerät${e(n)} ohne Agent`,
+	offline: (n, name) => (n === 1 ? `${name} ist offline` : `${n} Geräte ohne Agent sind offline`),
+	unknown: (n, name) => `Der Status von ${n === 1 ? name : `${n} Geräten ohne Agent`} ist unbekannt`,
+	seeSources: "Den Grund nennt die Seite „Quellen“.",
+	unlisted: "Kein Controller antwortet. Geräte ohne Agent fehlen hier daher, oder ihr Status ist unbekannt.",
+	source: "Quelle",
+	kind: "Art",
+	target: "Ziel",
+	poller: "Poller",
+	noPoller: "zurzeit keiner",
+	add: "Quelle hinzufügen",
+	test: "Testen",
+	testIt: (name) => `${name} testen`,
+	testing: "Wird einmal abgefragt…",
+	passed: (poller) => `Der Test von ${poller} aus war erfolgreich.`,
+	failed: (poller) => `Der Test von ${poller} aus ist fehlgeschlagen.`,
+	notPolled: (poller) => `${poller} konnte die Quelle nicht abfragen.`,
+	unread: (section, why) => `${section} ist nicht lesbar: ${why}`,
+	every: (ms) =>
+		ms % 3_600_000 === 0 ? (ms === 3_600_000 ? "Jede Stunde" : `Alle ${ms / 3_600_000} Stunden`) : ms % 60_000 === 0 ? (ms === 60_000 ? "Jede Minute" : `Alle ${ms / 60_000} Minuten`) : `Alle ${ms / 1000} s`,
+};

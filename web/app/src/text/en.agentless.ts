@@ -1,0 +1,38 @@
+import { s } from "./en.plural";
+
+const devices = (n: number): string => `${n} device${s(n)} without an agent`;
+
+export const agentless = {
+	role: "Agentless",
+	classes: {
+		switch: "Switch",
+		printer: "Printer",
+		ups: "UPS",
+		storage: "Storage",
+		server: "Server",
+		vm: "Virtual machine",
+		sensor: "Sensor",
+		service: "Service",
+		other: "Other device",
+	},
+	devices,
+	offline: (n: number, name: string) => (n === 1 ? `${name} is offline` : `${devices(n)} are offline`),
+	unknown: (n: number, name: string) => `The status of ${n === 1 ? name : devices(n)} is unknown`,
+	seeSources: "The Sources page says why.",
+	unlisted: "No controller answers, so devices without an agent are missing here, or their status is unknown.",
+	source: "Source",
+	kind: "Kind",
+	target: "Target",
+	poller: "Poller",
+	noPoller: "none at the moment",
+	add: "Add source",
+	test: "Test",
+	testIt: (name: string) => `Test ${name}`,
+	testing: "Polling once…",
+	passed: (poller: string) => `The test from ${poller} passed.`,
+	failed: (poller: string) => `The test from ${poller} failed.`,
+	notPolled: (poller: string) => `${poller} could not poll it.`,
+	unread: (section: string, why: string) => `Could not read ${section}: ${why}`,
+	every: (ms: number) =>
+		ms % 3_600_000 === 0 ? (ms === 3_600_000 ? "Every hour" : `Every ${ms / 3_600_000} hours`) : ms % 60_000 === 0 ? (ms === 60_000 ? "Every minute" : `Every ${ms / 60_000} minutes`) : `Every ${ms / 1000} s`,
+};
