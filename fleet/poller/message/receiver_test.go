@@ -2,7 +2,9 @@ package message
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"os"
@@ -12,6 +14,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/gosnmp/gosnmp"
 
@@ -231,6 +234,24 @@ func TestATakenPortIsSaidAndTriedAgainAndFreedWithItsSource(t *testing.T) {
 	r.apply(0)
 	if _, err := stream.Read(make([]byte, 1)); err == nil {
 		t.Error("the connection has outlived its source")
+	}
+}
+
+func TestASendersConnectionsAreBounded(t *testing.T) {
+	r := newRig(t)
+	r.apply(2, r.source(1, "127.0.0.1", "", syslogOption))
+	var streams []net.Conn
+	for range maxStreams + 1 {
+		conn, err := net.Dial("tcp", "127.0.0.1:"+r.port)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		streams = append(streams, conn)
+	}
+	streams[0].SetDeadline(time.Now().Add(waittest.Patience))
+	if _, err := streams[0].Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
+		t.Errorf("the oldest connection: %v", err)
 	}
 }
 

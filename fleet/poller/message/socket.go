@@ -23,7 +23,7 @@ const (
 	// bindEvery is how often a port that could not be opened is tried again.
 	bindEvery = 10 * time.Second
 	// maxStreams bounds the TCP connections of one sender. A new one ends the oldest.
-	maxStreams = 8
+	maxStreams = 32
 )
 
 // endpoint is a local port, and what it takes.
@@ -163,8 +163,7 @@ func (r *Receiver) accept(ctx context.Context, e endpoint, s *socket) {
 		}
 		mu.Lock()
 		if streams[way] = append(streams[way], conn); len(streams[way]) > maxStreams {
-			// What it has sent already is still read.
-			_ = streams[way][0].SetReadDeadline(time.Now().Add(time.Second))
+			streams[way][0].Close()
 			streams[way] = streams[way][1:]
 		}
 		mu.Unlock()
