@@ -14,7 +14,7 @@ import (
 
 // MetricNames lists the built-in metrics that can be queried.
 func MetricNames() (names []string) {
-	for _, m := range series.All() {
+	for _, m := range series.BuiltIn() {
 		if m.Name != series.Time {
 			names = append(names, m.Name)
 		}

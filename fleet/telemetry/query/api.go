@@ -184,7 +184,7 @@ func listLabels(ctx context.Context, r *request) error {
 
 func metadata(_ context.Context, r *request) error {
 	wanted := r.Form.Get("metric")
-	metrics := slices.DeleteFunc(series.All(), func(m series.Metric) bool {
+	metrics := slices.DeleteFunc(series.BuiltIn(), func(m series.Metric) bool {
 		return m.Name == series.Time || wanted != "" && m.Name != wanted
 	})
 	out := map[string][]map[string]string{}

@@ -39,7 +39,7 @@ func federate(ctx context.Context, r *request) error {
 	r.w.Header().Set("Content-Type", series.TextContentType)
 	w, escape := bufio.NewWriter(r.w), strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)
 	for _, name := range slices.Sorted(maps.Keys(families)) {
-		if m, ok := series.Lookup(name); ok {
+		if m, ok := series.LookupBuiltIn(name); ok {
 			fmt.Fprintf(w, "# HELP %s %s\n# TYPE %[1]s gauge\n", name, m.Help)
 		} else {
 			fmt.Fprintf(w, "# TYPE %s untyped\n", name)

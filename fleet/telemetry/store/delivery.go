@@ -41,10 +41,12 @@ const (
 
 var errFlood = errors.New("this machine sends more samples than a controller takes")
 
-// source is a machine that delivers readings.
+// source is a machine's lane of readings, or of polls.
 type source struct {
-	id               string
+	id               string // the owner of its ledger
+	machine          string
 	samples, streams *rate.Limiter
+	newSeries        *rate.Limiter // of a poller
 	complaint        atomic.Pointer[complaint]
 
 	// mu is held from reading the machine's ledger to writing it.
@@ -66,28 +68,36 @@ type seriesUse struct {
 }
 
 func (s *Store) source(id string) *source {
+	return s.sourceNamed(id, id, func(src *source) { src.samples = rate.NewLimiter(sampleRate, sampleBurst) })
+}
+
+// sourceNamed passes a source that is new to setLimits.
+func (s *Store) sourceNamed(id, machine string, setLimits func(*source)) *source {
 	s.sourcesMu.Lock()
 	defer s.sourcesMu.Unlock()
 	if s.sources[id] == nil {
 		s.sources[id] = &source{
-			id: id, series: map[seriesKey]*seriesUse{},
-			samples: rate.NewLimiter(sampleRate, sampleBurst), streams: rate.NewLimiter(rate.Every(streamEvery), streamBurst),
+			id: id, machine: machine, series: map[seriesKey]*seriesUse{}, streams: rate.NewLimiter(rate.Every(streamEvery), streamBurst),
 		}
+		setLimits(s.sources[id])
 	}
 	return s.sources[id]
 }
 
-// Deliver stores the readings of a batch that are new. Entries that are malformed
+// Deliver stores the new readings or polls of a batch. Entries that are malformed
 // or past the retention are acknowledged and dropped, so that they block no others.
 func (s *Store) Deliver(ctx context.Context, batch *fleetv1.Batch) (*fleetv1.Receipt, error) {
 	now := s.now()
-	if batch.GetLane() != string(fleet.Samples) {
+	sourceOf := s.source
+	if batch.GetLane() == string(fleet.PolledSamples) {
+		sourceOf = s.poller
+	} else if batch.GetLane() != string(fleet.Samples) {
 		return nil, fleet.Refuse(connect.CodeInvalidArgument, "upgrade the controller", "lane %.40q holds no samples", batch.GetLane())
 	}
 	if !s.view.Load().has(batch.GetNode()) {
 		return nil, fleet.Refuse(connect.CodeUnavailable, "again in a moment", "the controller does not expect samples from this machine yet")
 	}
-	src := s.source(batch.GetNode())
+	src := sourceOf(batch.GetNode())
 	src.mu.Lock()
 	defer src.mu.Unlock()
 	switch err := s.deliver(ctx, src, batch, now); {
@@ -115,6 +125,9 @@ func (s *Store) deliver(ctx context.Context, src *source, batch *fleetv1.Batch, 
 	}
 	if err := s.writable(deliveryReserve); err != nil {
 		return err
+	}
+	if batch.GetLane() == string(fleet.PolledSamples) {
+		return s.deliverPolls(ctx, src, entries, now)
 	}
 	d := delivery{source: src, now: now, maxAge: uint64(now - s.horizon())}
 	if from := now - int64(min(entries[0].GetAgeMs(), d.maxAge)) - datingSlack; from <= src.filledTo {
@@ -229,13 +242,17 @@ func (d *delivery) addReading(tx *transaction, samples []fleet.Sample, taken int
 	}
 	for key, use := range d.series {
 		if use.reading == d.readings-1 {
-			if err := d.append(tx, key, use, math.Float64frombits(value.StaleNaN)); err != nil {
+			if err := d.append(tx, key, use, staleMarker()); err != nil {
 				return err
 			}
 		}
 	}
-	ledger := labels.FromStrings(nameLabel, ledgerName, nodeLabel, d.id, streamLabel, d.stream)
-	_, err := tx.Append(0, ledger, d.last, math.Float64frombits(d.sequence))
+	return d.appendLedger(tx)
+}
+
+func (src *source) appendLedger(tx *transaction) error {
+	ledger := labels.FromStrings(nameLabel, ledgerName, nodeLabel, src.id, streamLabel, src.stream)
+	_, err := tx.Append(0, ledger, src.last, math.Float64frombits(src.sequence))
 	return err
 }
 

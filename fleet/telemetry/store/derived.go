@@ -12,34 +12,49 @@ import (
 	"warren/fleet/series"
 )
 
-// presence is a machine's newest sample of warren_up.
+// presence is a machine's newest sample of warren_up, or a device's of warren_agentless_unpolled.
 type presence struct {
 	at int64
 	up float64
 }
 
-// writePresence samples warren_up where it has changed, and once in each minute.
+// writePresence samples both where they have changed, and once in each minute.
 func (s *Store) writePresence(v *view) {
 	now, next := s.now(), make(map[string]presence, len(v.ids))
 	err := s.update(context.Background(), derivedReserve, func(tx *transaction) error {
+		sample := func(name, id string, up float64) error {
+			last := s.presence[id]
+			if last.up == up && last.at/minute == now/minute {
+				next[id] = last
+				return nil
+			}
+			next[id] = presence{after(last.at, now, now), up}
+			_, err := tx.Append(0, labels.FromStrings(nameLabel, name, nodeLabel, id), next[id].at, up)
+			return err
+		}
 		for _, id := range v.ids {
-			p := presence{at: now}
+			var up float64
 			switch v.Machine(id).GetPresence() {
 			case fleetv1.Presence_PRESENCE_ONLINE:
-				p.up = 1
+				up = 1
 			case fleetv1.Presence_PRESENCE_OFFLINE:
 			default:
 				continue
 			}
-			last := s.presence[id]
-			if last.up == p.up && last.at/minute == now/minute {
-				next[id] = last
-				continue
-			}
-			p.at = after(last.at, now, now)
-			next[id] = p
-			if _, err := tx.Append(0, labels.FromStrings(nameLabel, series.Up, nodeLabel, id), p.at, p.up); err != nil {
+			if err := sample(series.Up, id, up); err != nil {
 				return err
+			}
+		}
+		for _, id := range v.devices.unpolled {
+			if err := sample(series.Unpolled, id, 1); err != nil {
+				return err
+			}
+		}
+		for id, last := range s.presence {
+			if _, goesOn := next[id]; !goesOn && isDevice(id) {
+				if _, err := tx.Append(0, labels.FromStrings(nameLabel, series.Unpolled, nodeLabel, id), after(last.at, now, now), staleMarker()); err != nil {
+					return err
+				}
 			}
 		}
 		return nil
@@ -68,8 +83,8 @@ func (s *Store) Appender(ctx context.Context) storage.Appender {
 type recorder struct{ *transaction }
 
 func (r recorder) Append(_ storage.SeriesRef, l labels.Labels, t int64, v float64) (storage.SeriesRef, error) {
-	if name := l.Get(nameLabel); inReading(name) || name == series.Up {
+	if name := l.Get(nameLabel); inReading(name) || name == series.Up || name == series.AgentlessUp || name == series.Unpolled {
 		return 0, fmt.Errorf("%s is a built-in metric, which no rule may record", name)
 	}
-	return r.transaction.Append(0, stored(l, recordedOwner), t, v)
+	return r.transaction.Append(0, r.store.view.Load().stored(l, recordedOwner), t, v)
 }

@@ -14,6 +14,11 @@
 // exactly as durable as the samples. Controllers date a reading differently by a
 // few milliseconds; they compare ledgers, not times, to see what one of them lacks.
 //
+// A poller delivers the polls of many devices without an agent, each of which owns its
+// series. The poller's ledger gives only receipts. Polls are compared by their times, which
+// warren_agentless_up records, because several pollers may report one device: a late poll is
+// stored only in a gap, and of two pollers that take turns one is kept.
+//
 // A request that remote storage refuses is resent by age, oldest first, and all
 // machines advance through a backlog together. A binary search for the oldest
 // acceptable sample would fail, since each accepted probe puts earlier samples out of

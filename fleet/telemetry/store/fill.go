@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/prompb"
 
+	"warren/fleet/series"
 	"warren/fleet/telemetry/internal/peers"
 	"warren/internal/retry"
 )
@@ -99,7 +100,7 @@ func (f *filler) fillFrom(ctx context.Context, peer string, until int64) error {
 			continue
 		}
 		// The peer names the machines: a new controller may not know them all yet.
-		owners := ownersWith(theirs.Machines)
+		owners := ownersWith(slices.Concat(theirs.Machines, theirs.Devices))
 		for some := range slices.Chunk(owners, ownersPerRequest) {
 			if err := f.fetch(ctx, peer, some, max(w, from), min(w+window-1, until)); err != nil {
 				return err
@@ -152,6 +153,9 @@ func (f *filler) fetch(ctx context.Context, peer string, owners []string, from, 
 // take stores what is still missing of a frame: the machine may have delivered
 // some of it since the question.
 func (f *filler) take(ctx context.Context, owner string, runs []run, from, to int64) error {
+	if isDevice(owner) {
+		return f.takePolls(ctx, owner, runs, from, to)
+	}
 	src := f.source(owner)
 	src.mu.Lock()
 	defer src.mu.Unlock()
@@ -175,6 +179,25 @@ func (f *filler) take(ctx context.Context, owner string, runs []run, from, to in
 			return err
 		}
 	}
+	return f.keep(ctx, runs)
+}
+
+// takePolls goes by time alone, since two controllers may have kept the polls of different pollers.
+func (f *filler) takePolls(ctx context.Context, id string, runs []run, from, to int64) (err error) {
+	f.histories.mu.Lock()
+	defer f.histories.mu.Unlock()
+	for i, r := range runs {
+		if runs[i], err = f.uncovered(ctx, r, from, to); err != nil {
+			return err
+		}
+		if r.name() == series.AgentlessUp && len(runs[i].samples) > 0 {
+			delete(f.histories.of, id)
+		}
+	}
+	return f.keep(ctx, runs)
+}
+
+func (f *filler) keep(ctx context.Context, runs []run) error {
 	return f.update(ctx, deliveryReserve, func(tx *transaction) error {
 		for _, r := range runs {
 			f.uncompacted += len(r.samples)

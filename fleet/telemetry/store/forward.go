@@ -158,7 +158,7 @@ func (u *unsent) oldest() int64 {
 // the first machine's newest samples would make the others' too old.
 func (f *forwarder) forwardAll(ctx context.Context) error {
 	var all []*unsent
-	for _, owner := range ownersWith(f.view.ids) {
+	for _, owner := range ownersWith(f.view.owners()) {
 		u, err := f.unsentOf(ctx, owner)
 		if err != nil {
 			return err
@@ -183,7 +183,7 @@ func (f *forwarder) unsentOf(ctx context.Context, owner string) (*unsent, error)
 	// Marks in the future are left from a clock that was wrong.
 	at = mark{min(max(at.Readings, start), now), min(max(at.Others, start), now)}
 	u := &unsent{owner, at, mark{at.Readings, max(now-forwardDelay, at.Others)}}
-	return u, f.scan(ctx, at.Readings+1, now, ledgerOf(owner), func(r run) error {
+	return u, f.scan(ctx, at.Readings+1, now, clockOf(owner), func(r run) error {
 		u.end.Readings = max(u.end.Readings, r.samples[len(r.samples)-1].Timestamp)
 		return nil
 	})
@@ -196,9 +196,10 @@ func (f *forwarder) advance(ctx context.Context, u *unsent, until int64) error {
 		return nil
 	}
 	b := labels.NewScratchBuilder(8)
+	owner, _ := f.view.owner(u.owner)
 	add := func(r run) error {
 		if r.name() != ledgerName {
-			f.out.add(run{shown(&b, r.labels, f.view.labels[r.labels.Get(nodeLabel)]), r.samples})
+			f.out.add(run{shown(&b, r.labels, owner), r.samples})
 		}
 		if isMachine(u.owner) {
 			return nil // its samples go in one request, so that a failure repeats none

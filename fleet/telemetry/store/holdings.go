@@ -33,7 +33,7 @@ type holdings struct {
 type holding struct {
 	// Entries is a machine's readings, by stream.
 	Entries map[string]spans `json:"entries,omitempty"`
-	// Watched is when the controller derived samples for a machine.
+	// Watched is when the controller derived samples for a machine, or has polls of a device.
 	Watched spans `json:"watched,omitempty"`
 	// Digests sum up the remote-written samples, by group. Those have the same
 	// times on all controllers.
@@ -45,10 +45,13 @@ func (s *Store) holding(ctx context.Context, owner string, from, to int64) (h ho
 		h.Digests, err = s.digests(ctx, from, to)
 		return h, err
 	}
-	if h.Entries, err = s.entries(ctx, owner, from-maxAhead, to+maxAhead); err != nil {
+	watch := metricOf(owner, series.Up)
+	if isDevice(owner) {
+		watch = clockOf(owner)
+	} else if h.Entries, err = s.entries(ctx, owner, from-maxAhead, to+maxAhead); err != nil {
 		return h, err
 	}
-	err = s.scan(ctx, from-derivedReach, to+derivedReach, metricOf(owner, series.Up), func(r run) error {
+	err = s.scan(ctx, from-derivedReach, to+derivedReach, watch, func(r run) error {
 		h.Watched = r.times(derivedReach)
 		return nil
 	})
@@ -105,9 +108,12 @@ func (s *Store) sendMissing(ctx context.Context, w io.Writer, theirs holdings) e
 	out := batcher{send: func(runs []run) error { return writeFrame(w, runs) }}
 	for owner, held := range theirs.Owners {
 		var err error
-		if owner == writtenOwner {
+		switch {
+		case owner == writtenOwner:
 			err = s.missingWritten(ctx, &out, held, theirs.From, theirs.To)
-		} else {
+		case isDevice(owner):
+			err = s.missingPolls(ctx, &out, owner, held, theirs.From, theirs.To)
+		default:
 			err = s.missingOf(ctx, &out, owner, held, theirs.From, theirs.To)
 		}
 		if err != nil {
@@ -160,6 +166,26 @@ func (s *Store) missingOf(ctx context.Context, out *batcher, owner string, held 
 		out.add(r.without(held.Watched))
 		return out.flushIfFull()
 	})
+}
+
+// missingPolls sends warren_agentless_up last, so that a copy that breaks off is made again.
+func (s *Store) missingPolls(ctx context.Context, out *batcher, id string, held holding, from, to int64) error {
+	lacks := false
+	err := s.scan(ctx, from, to, selection{owner: id, only: func(name string) bool { return name == series.AgentlessUp || !isPolled(name) }}, func(r run) error {
+		lacks = lacks || len(r.without(held.Watched).samples) > 0
+		return nil
+	})
+	if err != nil || !lacks {
+		return err
+	}
+	add := func(r run) error {
+		out.add(r.without(held.Watched))
+		return out.flushIfFull()
+	}
+	if err := s.scan(ctx, from, to, selection{owner: id, only: func(name string) bool { return name != series.AgentlessUp }}, add); err != nil {
+		return err
+	}
+	return s.scan(ctx, from, to, clockOf(id), add)
 }
 
 // batcher collects samples and sends them off together.

@@ -9,6 +9,8 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/prompb"
 	"github.com/prometheus/prometheus/tsdb/chunkenc"
+
+	"warren/fleet/series"
 )
 
 // The ledger has a series for each machine and stream, and a sample at the time of
@@ -74,10 +76,24 @@ func metricOf(id, name string) selection {
 
 func ledgerOf(id string) selection { return metricOf(id, ledgerName) }
 
-func readingsOf(id string) selection { return selection{owner: id, only: inReading} }
+// clockOf selects the series that has a sample at the time of each reading or poll.
+func clockOf(id string) selection {
+	if isDevice(id) {
+		return metricOf(id, series.AgentlessUp)
+	}
+	return ledgerOf(id)
+}
+
+func readingsOf(id string) selection {
+	if isDevice(id) {
+		return selection{owner: id, only: isPolled}
+	}
+	return selection{owner: id, only: inReading}
+}
 
 func derivedOf(owner string) selection {
-	return selection{owner: owner, only: func(name string) bool { return !inReading(name) }}
+	read := readingsOf(owner).only
+	return selection{owner: owner, only: func(name string) bool { return !read(name) }}
 }
 
 // run is some samples of one stored series, oldest first.

@@ -34,7 +34,8 @@ func (s *Store) Register(mux *http.ServeMux) {
 		})
 	}
 	handle(changesPath, func(w io.Writer, _ *http.Request) error {
-		return json.NewEncoder(w).Encode(changeList{Now: s.now(), Oldest: s.oldest(), Machines: s.view.Load().ids, Versions: s.changes.since(s.horizon())})
+		v := s.view.Load()
+		return json.NewEncoder(w).Encode(changeList{Now: s.now(), Oldest: s.oldest(), Machines: v.ids, Devices: v.devices.ids, Versions: s.changes.since(s.horizon())})
 	})
 	handle(progressPath, func(w io.Writer, _ *http.Request) error { return json.NewEncoder(w).Encode(s.progress.get()) })
 	handle(writePath, func(_ io.Writer, r *http.Request) error {
@@ -87,6 +88,8 @@ type changeList struct {
 	Now      int64    `json:"now"`
 	Oldest   int64    `json:"oldest"`
 	Machines []string `json:"machines"`
+	// Devices are those without an agent.
+	Devices []string `json:"devices,omitempty"`
 	// Versions, by the start of a window, change with each write to it. Windows
 	// that have long been quiet have none.
 	Versions map[int64]int64 `json:"versions"`

@@ -48,9 +48,9 @@ func (s *Store) complaints() []string {
 	s.sourcesMu.Lock()
 	defer s.sourcesMu.Unlock()
 	var out []string
-	for id, src := range s.sources {
+	for _, src := range s.sources {
 		if c := src.complaint.Load(); c != nil && c.at > since {
-			out = append(out, fmt.Sprintf("%s %s. Check that machine, or revoke it.", v.Machine(id).GetName(), c.what))
+			out = append(out, fmt.Sprintf("%s %s. Check that machine, or revoke it.", v.Machine(src.machine).GetName(), c.what))
 		}
 	}
 	slices.Sort(out)

@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/prometheus/util/annotations"
 
 	"warren/fleet"
+	"warren/fleet/series"
 )
 
 const (
@@ -26,8 +27,8 @@ func (s *Store) Querier(from, to int64) (storage.Querier, error) {
 	return s.querier(fleet.Scope{All: true}, from, to, false)
 }
 
-// Queryable reads the series of the machines in scope. Series of no machine need
-// scope.All. Samples older than this controller's come from the remote storage.
+// Queryable reads the series of the machines in scope. Remote-written series need
+// scope.All, and recorded ones of no machine every source too. Samples older than this controller's come from the remote storage.
 func (s *Store) Queryable(scope fleet.Scope) storage.Queryable {
 	return storage.QueryableFunc(func(from, to int64) (storage.Querier, error) {
 		return s.querier(scope, from, to, true)
@@ -38,6 +39,7 @@ type querier struct {
 	store    *Store
 	view     *view
 	scope    fleet.Scope
+	readsAll bool
 	local    storage.Querier
 	from, to int64
 	readBack bool
@@ -50,7 +52,7 @@ func (s *Store) querier(scope fleet.Scope, from, to int64, readBack bool) (stora
 		return nil, err
 	}
 	v := s.view.Load()
-	return &querier{store: s, view: v, scope: scope, local: local, from: from, to: to, readBack: readBack && v.settings.Remote.Query != ""}, nil
+	return &querier{store: s, view: v, scope: scope, readsAll: v.ReadsAll(scope), local: local, from: from, to: to, readBack: readBack && v.settings.Remote.Query != ""}, nil
 }
 
 func (q *querier) Close() error { return q.local.Close() }
@@ -77,13 +79,29 @@ func (q *querier) divide(matchers []*labels.Matcher) selector {
 	if q.scope.All {
 		sel.owners = append(sel.owners, writtenOwner, recordedOwner)
 	}
-	for _, id := range q.view.ids {
-		if q.scope.Has(id) && matches(q.view.labels[id], sel.roster) {
-			if sel.owners = append(sel.owners, id); len(sel.owners) > fewOwners {
-				sel.owners = nil
-				break
+	// A device's name does not rule out series that may have a label "device" of their own.
+	ofDevices := sel.roster
+	if !slices.ContainsFunc(matchers, func(m *labels.Matcher) bool {
+		return m.Name == nameLabel && m.Type == labels.MatchEqual && strings.HasPrefix(m.Value, "warren_")
+	}) {
+		ofDevices = slices.DeleteFunc(slices.Clone(sel.roster), func(m *labels.Matcher) bool { return m.Name == deviceLabel })
+	}
+	add := func(ids []string, labelsOf map[string]labels.Labels, matchers []*labels.Matcher) bool {
+		for _, id := range ids {
+			if l, known := labelsOf[id]; known && matches(l, matchers) && q.scope.Has(id) {
+				if sel.owners = append(sel.owners, id); len(sel.owners) > fewOwners {
+					return false
+				}
 			}
 		}
+		return true
+	}
+	devices := q.view.devices.ids
+	if i := slices.IndexFunc(matchers, func(m *labels.Matcher) bool { return m.Name == nodeLabel && m.Type == labels.MatchEqual }); i >= 0 {
+		devices = []string{matchers[i].Value}
+	}
+	if !add(q.view.ids, q.view.labels, sel.roster) || !add(devices, q.view.devices.labels, ofDevices) {
+		sel.owners = nil
 	}
 	return sel
 }
@@ -92,9 +110,12 @@ func (q *querier) divide(matchers []*labels.Matcher) selector {
 // see it or did not ask for it. Every series that is read passes through here.
 func (q *querier) show(b *labels.ScratchBuilder, sel selector, s storage.Series) storage.Series {
 	owner := s.Labels().Get(nodeLabel)
-	own, known := q.view.labels[owner]
-	if !q.scope.Has(owner) || isMachine(owner) && !known {
+	own, known := q.view.owner(owner)
+	if !q.scope.Has(owner) || isMachine(owner) && !known || owner == recordedOwner && !q.readsAll {
 		return nil
+	}
+	if since, unknown := q.view.devices.unknown[owner]; unknown && since <= q.to && s.Labels().Get(nameLabel) == series.AgentlessUp {
+		s = ended{s, since}
 	}
 	if all := shown(b, s.Labels(), own); matches(all, sel.roster) {
 		return relabelled{s, all}
@@ -171,7 +192,7 @@ func (q *querier) LabelNames(ctx context.Context, _ *storage.LabelHints, matcher
 
 func (q *querier) LabelValues(ctx context.Context, name string, _ *storage.LabelHints, matchers ...*labels.Matcher) ([]string, annotations.Annotations, error) {
 	// Query editors ask for all metric names whenever they open.
-	if name == nameLabel && len(matchers) == 0 && q.scope.All {
+	if name == nameLabel && len(matchers) == 0 && q.scope.All && q.readsAll {
 		names, _, err := q.local.LabelValues(ctx, name, nil)
 		var out []string
 		for _, n := range names {

@@ -128,9 +128,12 @@ func (l *losses) add(now int64, runs []run, err error) {
 	for _, r := range runs {
 		sum.samples += len(r.samples)
 		sum.first, sum.last = min(sum.first, r.samples[0].Timestamp), max(sum.last, r.samples[len(r.samples)-1].Timestamp)
-		if r.labels.Has(nodeLabel) {
-			sum.devices[r.labels.Get("device")] = true
-		} else {
+		switch owner := r.labels.Get(nodeLabel); {
+		case isDevice(owner): // which not everybody may know of
+			sum.devices["devices without an agent"] = true
+		case owner != "":
+			sum.devices[r.labels.Get(deviceLabel)] = true
+		default:
 			sum.devices["recorded or remote-written series"] = true
 		}
 	}

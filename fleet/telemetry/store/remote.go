@@ -122,7 +122,7 @@ func (q *querier) older(ctx context.Context, sel selector, from, to int64) ([]st
 			b.Add(string(name), string(value))
 		}
 		b.Sort()
-		one := promql.Series{Metric: stored(b.Labels(), writtenOwner)}
+		one := promql.Series{Metric: q.view.stored(b.Labels(), writtenOwner)}
 		for _, p := range stream.Values {
 			point := promql.FPoint{T: int64(p.Timestamp), F: float64(p.Value)}
 			if math.IsNaN(point.F) { // how JSON gives a staleness marker

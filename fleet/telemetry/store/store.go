@@ -64,6 +64,8 @@ type Store struct {
 	applyMu  sync.Mutex
 	presence map[string]presence
 
+	histories histories
+
 	sourcesMu sync.Mutex
 	sources   map[string]*source
 }
@@ -96,9 +98,9 @@ func Open(cfg Config) (*Store, error) {
 	s := &Store{
 		cfg: cfg, db: db, written: written, outside: outsideClient(),
 		peersChanged: make(chan struct{}, 1), settingsChanged: make(chan struct{}, 1), relays: make(chan []byte, 16),
-		sources: map[string]*source{},
+		sources: map[string]*source{}, histories: histories{of: map[string]*history{}},
 	}
-	s.view.Store(newView(fleet.NewRoster(nil), defaultSettings()))
+	s.view.Store(newView(fleet.NewRoster(nil), defaultSettings(), &devices{}))
 	s.changes.start(s.now())
 	s.progress.now = loadState[marks](s, forwardFile)
 	return s, nil
@@ -140,7 +142,7 @@ func (s *Store) Apply(r *fleet.Roster) {
 		settings = old.settings
 	}
 	s.problems.set("The storage settings cannot be used", err, "Replace them with warren storage apply.")
-	v := newView(r, settings)
+	v := newView(r, settings, old.devices.next(r.Agentless, s.now()))
 	s.view.Store(v)
 	s.writePresence(v)
 	if !v.samePeers(old) {
@@ -151,8 +153,8 @@ func (s *Store) Apply(r *fleet.Roster) {
 	}
 	s.sourcesMu.Lock()
 	defer s.sourcesMu.Unlock()
-	for id := range s.sources {
-		if !v.has(id) {
+	for id, src := range s.sources {
+		if !v.has(src.machine) {
 			delete(s.sources, id)
 		}
 	}

@@ -21,9 +21,11 @@ import (
 
 // fakeMesh plays the nodes of some controllers: their roster, clock and network.
 type fakeMesh struct {
-	*testing.T
+	testing.TB
 	clock       time.Time
 	machines    []*fleetv1.Machine
+	agentless   *fleet.Agentless
+	reports     uint64
 	storage     string
 	leader      string
 	controllers []*controller
@@ -36,8 +38,8 @@ type controller struct {
 	id   string
 }
 
-func newMesh(t *testing.T) *fakeMesh {
-	return &fakeMesh{T: t, clock: time.Now().Truncate(2 * time.Hour).Add(-time.Hour), leader: "a", machines: []*fleetv1.Machine{
+func newMesh(t testing.TB) *fakeMesh {
+	return &fakeMesh{TB: t, clock: time.Now().Truncate(2 * time.Hour).Add(-time.Hour), leader: "a", machines: []*fleetv1.Machine{
 		{Id: "01", Name: "web", Site: "oslo", Presence: fleetv1.Presence_PRESENCE_ONLINE},
 		{Id: "02", Name: "db"},
 		{Id: "03", Name: "laptop", Private: true, Presence: fleetv1.Presence_PRESENCE_ONLINE},
@@ -101,7 +103,7 @@ func (m *fakeMesh) pass(d time.Duration) {
 			Self: c.id, Leader: m.leader, Controllers: []string{"a", "b", "c"}[:len(m.controllers)], Machines: m.machines,
 			Readers:   []*fleetv1.Reader{{Node: "0f", Name: "tom", Machines: []string{"01"}}},
 			Documents: []*fleetv1.Document{{Kind: fleet.StorageDocument, Body: []byte(m.storage)}},
-		}))
+		}).With(m.agentless))
 	}
 }
 

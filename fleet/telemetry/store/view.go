@@ -11,11 +11,13 @@ import (
 	"warren/fleet/series"
 )
 
-// Every stored series has an owner in its node label: a machine, or one of two
-// names that readers never see.
+// Every stored series has an owner in its node label: a machine, a device without an
+// agent, or a name that readers never see.
 const (
 	nameLabel = "__name__"
 	nodeLabel = "node"
+	// deviceLabel is the owner's name, unless an exporter's series has that label itself.
+	deviceLabel = "device"
 
 	writtenOwner  = "-written"  // came by remote write
 	recordedOwner = "-recorded" // recorded by a rule, and about no single machine
@@ -26,7 +28,7 @@ func isMachine(owner string) bool { return owner != writtenOwner && owner != rec
 // fromRoster tells whether a label of a machine's series is the roster's to give.
 func fromRoster(label string) bool {
 	switch label {
-	case nodeLabel, "device", "site", "customer", "tags":
+	case nodeLabel, deviceLabel, "site", "customer", "tags":
 		return true
 	}
 	return false
@@ -46,22 +48,18 @@ type view struct {
 	ids      []string                 // of the machines that have series
 	labels   map[string]labels.Labels // of each of them
 	peers    []string                 // the other controllers, unless offline
+	devices  *devices
 }
 
-func newView(r *fleet.Roster, settings Settings) *view {
-	v := &view{Roster: r, settings: settings, labels: make(map[string]labels.Labels, len(r.GetMachines()))}
+func newView(r *fleet.Roster, settings Settings, polled *devices) *view {
+	v := &view{Roster: r, settings: settings, devices: polled, labels: make(map[string]labels.Labels, len(r.GetMachines()))}
 	b := labels.NewBuilder(labels.EmptyLabels())
 	for _, m := range r.GetMachines() {
 		if m.GetPrivate() {
 			continue
 		}
-		b.Reset(labels.EmptyLabels())
-		b.Set(nodeLabel, m.GetId()).Set("device", m.GetName()).Set("site", m.GetSite()).Set("customer", m.GetCustomer())
-		if len(m.GetTags()) > 0 {
-			b.Set("tags", ","+strings.Join(m.GetTags(), ",")+",")
-		}
 		v.ids = append(v.ids, m.GetId())
-		v.labels[m.GetId()] = b.Labels()
+		v.labels[m.GetId()] = labelsOf(b, m)
 	}
 	for _, id := range r.GetControllers() {
 		if id != r.GetSelf() && r.Machine(id).GetPresence() != fleetv1.Presence_PRESENCE_OFFLINE {
@@ -71,6 +69,28 @@ func newView(r *fleet.Roster, settings Settings) *view {
 	return v
 }
 
+func labelsOf(b *labels.Builder, m *fleetv1.Machine) labels.Labels {
+	b.Reset(labels.EmptyLabels())
+	b.Set(nodeLabel, m.GetId()).Set(deviceLabel, m.GetName()).Set("site", m.GetSite()).Set("customer", m.GetCustomer())
+	if len(m.GetTags()) > 0 {
+		b.Set("tags", ","+strings.Join(m.GetTags(), ",")+",")
+	}
+	return b.Labels()
+}
+
+// owner gives the labels of a machine or a device without an agent.
+func (v *view) owner(id string) (labels.Labels, bool) {
+	l, ok := v.labels[id]
+	if !ok {
+		l, ok = v.devices.labels[id]
+	}
+	return l, ok
+}
+
+// owners lists the machines and the devices without an agent.
+func (v *view) owners() []string { return slices.Concat(v.ids, v.devices.ids) }
+
+// has tells whether a machine may deliver.
 func (v *view) has(id string) bool {
 	_, ok := v.labels[id]
 	return ok
@@ -91,19 +111,24 @@ func shown(b *labels.ScratchBuilder, stored, owner labels.Labels) labels.Labels 
 			b.Add(l.Name, l.Value)
 			return
 		}
-		owner.Range(func(l labels.Label) { b.Add(l.Name, l.Value) })
+		owner.Range(func(l labels.Label) {
+			if l.Name != deviceLabel || !stored.Has(deviceLabel) {
+				b.Add(l.Name, l.Value)
+			}
+		})
 	})
 	b.Sort()
 	return b.Labels()
 }
 
 // stored is the reverse of shown. A series without a node label goes to owner.
-func stored(shown labels.Labels, owner string) labels.Labels {
+func (v *view) stored(shown labels.Labels, owner string) labels.Labels {
 	b := labels.NewBuilder(shown)
 	if id := shown.Get(nodeLabel); id != "" {
 		owner = id
 		shown.Range(func(l labels.Label) {
-			if fromRoster(l.Name) {
+			own := l.Name == deviceLabel && isDevice(id) && l.Value != v.Machine(id).GetName()
+			if fromRoster(l.Name) && !own {
 				b.Del(l.Name)
 			}
 		})

@@ -1,0 +1,24 @@
+package series
+
+import "slices"
+
+// Unpolled is what controllers work out of a device without an agent.
+const Unpolled = "warren_agentless_unpolled"
+
+// BuiltIn lists the metrics of machines, and those of devices without an agent.
+func BuiltIn() []Metric {
+	return slices.Concat(table[:], Polled(), []Metric{{0, Unpolled, Boolean, "", "1 while none of the device's pollers polls it."}})
+}
+
+// LookupBuiltIn finds one of them by its full name.
+func LookupBuiltIn(name string) (Metric, bool) {
+	if m, ok := Lookup(name); ok {
+		return m, true
+	}
+	for _, m := range BuiltIn() {
+		if m.Name == name {
+			return m, true
+		}
+	}
+	return Metric{}, false
+}

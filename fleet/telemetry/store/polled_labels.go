@@ -1,0 +1,63 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/prometheus/prometheus/model/labels"
+
+	agentlessv1 "warren/api/warren/agentless/v1"
+	"warren/fleet/series"
+	report "warren/fleet/source"
+)
+
+// polledLabels gives the labels under which a series from a poller is stored for the device
+// with an ID and a name. Its errors quote nothing, since anybody on a controller may read them.
+func polledLabels(b *labels.ScratchBuilder, s *agentlessv1.Series, id, device string) (labels.Labels, error) {
+	none, name, pairs := labels.EmptyLabels(), s.GetName(), s.GetLabels()
+	switch name {
+	case "", "ALERTS", "ALERTS_FOR_STATE", ledgerName, series.Up, series.Unpolled, series.Time, series.ClockOffset:
+		return none, errors.New("its name is empty or reserved")
+	}
+	if strings.HasPrefix(name, "warren:") || !printable(name) {
+		return none, errors.New("its name is reserved or not printable")
+	}
+	if len(pairs)%2 != 0 || len(pairs) > 2*report.MaxLabels {
+		return none, fmt.Errorf("it has more than %d labels, or one without a value", report.MaxLabels)
+	}
+	b.Reset()
+	b.Add(nameLabel, name)
+	b.Add(nodeLabel, id)
+	size, builtIn := len(name), strings.HasPrefix(name, "warren_")
+	for i := 0; i < len(pairs); i += 2 {
+		label, text := pairs[i], pairs[i+1]
+		size += len(label) + len(text)
+		switch {
+		case text == "", label == deviceLabel && text == device:
+			continue
+		case label == "", !printable(label), !printable(text):
+			return none, errors.New("a label is not printable")
+		case strings.HasPrefix(label, "__"), fromRoster(label) && (builtIn || label != deviceLabel),
+			// With these, two series would be one alert, and a default rule would fail.
+			builtIn && (label == "alertname" || label == "alertstate" || label == "severity"):
+			return none, errors.New("a label is reserved")
+		}
+		b.Add(label, text)
+	}
+	if size > maxLabelBytes {
+		return none, fmt.Errorf("its name and labels are longer than %d bytes", maxLabelBytes)
+	}
+	b.Sort()
+	l := b.Labels()
+	if _, repeated := l.HasDuplicateLabelNames(); repeated {
+		return none, errors.New("it has a label twice")
+	}
+	return l, nil
+}
+
+func printable(text string) bool {
+	return utf8.ValidString(text) && !strings.ContainsFunc(text, unicode.IsControl)
+}
