@@ -3,9 +3,11 @@ package alert
 import (
 	"context"
 	"maps"
+	"time"
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/api/warren/fleet/v1/fleetv1connect"
+	"warren/fleet"
 	"warren/fleet/series"
 	"warren/fleet/telemetry/alert/rule"
 )
@@ -24,7 +26,11 @@ type listener struct {
 // Deliver implements DeliveryService.
 func (l listener) Deliver(ctx context.Context, b *fleetv1.Batch) (*fleetv1.Receipt, error) {
 	receipt, err := l.store.Deliver(ctx, b)
-	if entries := b.GetEntries(); err == nil && len(entries) > 0 {
+	switch entries := b.GetEntries(); {
+	case err != nil || len(entries) == 0:
+	case b.GetLane() == string(fleet.PolledSamples):
+		l.engine.pollsArrived()
+	default:
 		if said := series.Complaints(entries[len(entries)-1].GetBody()); len(said) > 0 {
 			l.engine.complaints.Store(b.GetNode(), said)
 		} else {
@@ -34,22 +40,35 @@ func (l listener) Deliver(ctx context.Context, b *fleetv1.Batch) (*fleetv1.Recei
 	return receipt, err
 }
 
-// quoteChecks gives each match about a failing check its line, as the annotation "output"
-// and at the end of the summary. The line is added after templates are expanded, so it is
-// never run as one.
+// pollsArrived evaluates the rules about presence again if that has just changed, since the
+// roster may have overtaken the poll that changed it.
+func (e *Engine) pollsArrived() {
+	const overtakenBy = 30 * time.Second
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if time.Since(e.mesh.lastPolled) < overtakenBy {
+		e.rules.wakePresence()
+	}
+}
+
+// quoteChecks gives each match about a failing check its line.
 func (e *Engine) quoteChecks(matches []rule.Match) {
 	for i, match := range matches {
 		held, _ := e.complaints.Load(match.Series.Get("node"))
 		said, _ := held.(map[string]string)
-		line := said[match.Series.Get("check")]
-		if line == "" {
-			continue
+		if line := said[match.Series.Get("check")]; line != "" {
+			matches[i].Annotations = quoting(match.Annotations, line)
 		}
-		annotations := map[string]string{"output": line}
-		maps.Copy(annotations, match.Annotations) // the evaluator keeps its own
-		if annotations["summary"] != "" {
-			annotations["summary"] += ": " + line
-		}
-		matches[i].Annotations = annotations
 	}
+}
+
+// quoting is a copy of annotations with a line as "output" and at the end of the summary. The
+// line is added after templates are expanded, so it is never run as one.
+func quoting(annotations map[string]string, line string) map[string]string {
+	out := map[string]string{"output": line}
+	maps.Copy(out, annotations)
+	if out["summary"] != "" {
+		out["summary"] += ": " + line
+	}
+	return out
 }

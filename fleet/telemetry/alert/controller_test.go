@@ -47,6 +47,7 @@ type controller struct {
 	readings map[string][]fleet.Sample // what each machine reports, by its first name
 	sequence uint64
 	diskFull atomic.Bool
+	poller   fakePoller
 
 	mu     sync.Mutex
 	alerts []*fleetv1.Alert
@@ -166,7 +167,7 @@ func (c *controller) silence(author string, kind fleetv1.SilenceKind, d time.Dur
 }
 
 func (c *controller) apply() {
-	roster := fleet.NewRoster(proto.CloneOf(c.roster))
+	roster := fleet.NewRoster(proto.CloneOf(c.roster)).With(c.poller.table)
 	c.store.Apply(roster)
 	c.engine.Apply(roster)
 }
@@ -189,7 +190,7 @@ func (c *controller) deliver(age time.Duration) {
 func (c *controller) pass(d time.Duration, want ...string) {
 	c.t.Helper()
 	for i := range d / time.Second {
-		if i%10 == 0 {
+		if changed := c.poll(); changed || i%10 == 0 {
 			c.apply()
 		}
 		if time.Now().Second() == 7 {

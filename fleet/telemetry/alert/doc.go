@@ -16,6 +16,10 @@
 // its very thing was read, or has been removed (evidence.go). A rule that fails
 // keeps its alerts as they are and is listed by Engine.Problems.
 //
+// For a device without an agent, a good poll takes the place of a reading (polled.go). A dead
+// switch with what is behind it, and a site where everything is down, are one alert each
+// (topology.go), and so are the devices that have lost their pollers (unpolled.go).
+//
 // Each group has a goroutine, so hourly baselines never delay the alert for a dead
 // machine. Default rules read at most an hour of raw samples for each selector, and
 // longer history from hourly recorded series. Readings are looked up only for machines

@@ -82,6 +82,7 @@ type Engine struct {
 // snapshot is all alerts at one time. It is immutable.
 type snapshot struct {
 	alerts      []*fleetv1.Alert
+	unpolled    map[string][]string // the devices that an alert counts, by its id
 	evaluatedAt time.Time
 }
 
@@ -119,7 +120,7 @@ func New(cfg Config) (*Engine, error) {
 	e := &Engine{
 		cfg: cfg, log: cmp.Or(cfg.Log, slog.New(slog.DiscardHandler)).With("part", "alerts"),
 		defaults: defaults, wake: make(signal, 1), testing: make(chan struct{}, 1),
-		mesh: &mesh{Roster: fleet.NewRoster(nil)}, started: time.Now(),
+		mesh: &mesh{Roster: fleet.NewRoster(nil), devices: &devices{}}, started: time.Now(),
 	}
 	e.published.Store(&snapshot{})
 	e.silencesShown = make(chan struct{})
@@ -150,11 +151,15 @@ func (e *Engine) Apply(roster *fleet.Roster) {
 	}
 	e.state.watchContact(e.mesh, now)
 	if e.mesh.presenceDiffers(before) {
-		for _, s := range e.rules.presence {
-			s.send()
-		}
+		e.rules.wakePresence()
 	}
 	e.wake.send()
+}
+
+func (set *ruleSet) wakePresence() {
+	for _, s := range set.presence {
+		s.send()
+	}
 }
 
 // adopt puts a document's rules in force, or the default ones if it is nil.
@@ -255,7 +260,9 @@ func (e *Engine) publish(now time.Time) time.Duration {
 		e.lastBlind = now
 	}
 	e.state.groupOutages(e.mesh, now)
-	next := &snapshot{e.state.alerts(e.mesh, now), e.evaluatedAt}
+	byID := e.state.alerts(e.mesh, now)
+	unpolled := e.state.noteUnpolled(e.mesh, byID)
+	next := &snapshot{slices.Collect(maps.Values(byID)), unpolled, e.evaluatedAt}
 	if e.silencesChanged {
 		e.silencesChanged = false
 		defer close(e.silencesShown)
@@ -263,6 +270,11 @@ func (e *Engine) publish(now time.Time) time.Duration {
 	wait := publishEvery
 	if c := e.state.CutOff; c != nil && !c.firing() {
 		wait = time.Second
+	}
+	for _, o := range e.state.Outages {
+		if o.Cause != "" && !o.Recovering.IsZero() {
+			wait = min(wait, max(o.Recovering.Add(o.patience(e.mesh)).Sub(now), time.Second))
+		}
 	}
 	e.mu.Unlock()
 	slices.SortFunc(next.alerts, byUrgency)

@@ -2,8 +2,10 @@ package alert
 
 import (
 	"context"
+	"maps"
 	"time"
 
+	"warren/fleet"
 	"warren/fleet/series"
 	"warren/fleet/telemetry/alert/rule"
 )
@@ -60,6 +62,12 @@ func subjectOf(metric string) subject {
 		return subject{read: metric, exists: series.VirusFindings, section: "antivirus", removable: true}
 	case series.ServiceFailed:
 		return subject{read: series.ServicesFailed, gone: series.ServiceRemoved}
+	case series.SupplyRemaining:
+		return subject{read: series.SupplyLow}
+	case series.InterfaceUp:
+		return subject{read: metric, exists: series.InterfaceUplink}
+	case series.InterfaceErrors:
+		return subject{read: metric, exists: series.InterfaceUp}
 	case series.AdminNew, series.ListenerNew, series.SectionUnreadable, series.Omitted:
 		return subject{read: series.Uptime}
 	}
@@ -77,14 +85,16 @@ type findings struct {
 }
 
 // find is called after the rule's evaluation, with the times of the readings before it.
-func (r *runner) find(ctx context.Context, each *rule.Rule, nodes map[string]bool, before map[string]time.Time, now time.Time) (*findings, error) {
+func (r *runner) find(ctx context.Context, each *rule.Rule, nodes, devices map[string]bool, before map[string]time.Time, now time.Time) (*findings, error) {
 	f := &findings{metric: each.Metrics[0], subject: subjectOf(each.Metrics[0]), values: map[string]map[string]map[string]float64{}, overtaken: map[string]bool{}}
-	for _, name := range []string{series.Settled, series.Omitted, series.SectionUnreadable, f.read, f.exists, f.gone} {
-		m, known := series.Lookup(name)
-		if !known {
+	all := maps.Clone(nodes)
+	maps.Copy(all, devices)
+	for _, name := range []string{series.Settled, series.Omitted, series.SectionUnreadable, f.metric, f.read, f.exists, f.gone} {
+		m, known := series.LookupBuiltIn(name)
+		if !known || f.values[name] != nil {
 			continue
 		}
-		vector, err := r.evaluator.Query(ctx, ofNodes(name, nodes), now)
+		vector, err := r.evaluator.Query(ctx, ofNodes(name, all), now)
 		if err != nil {
 			return nil, err
 		}
@@ -113,6 +123,9 @@ func (f *findings) has(metric, node, thing string) bool {
 
 // judge takes the number of the machine's things for which the rule still holds. f may be nil.
 func (f *findings) judge(in *instance, holding int) verdict {
+	if f != nil && fleet.SourceOf(in.Node) != "" {
+		return f.judgePoll(in)
+	}
 	if f == nil || !f.has(series.Settled, in.Node, "") {
 		return unjudged
 	}

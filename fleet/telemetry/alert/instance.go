@@ -50,12 +50,15 @@ type instance struct {
 	Published bool `json:",omitzero"`
 	// Down is set where it says that its machine is down.
 	Down bool `json:",omitzero"`
+	// Unpolled is set where it says that nobody polls its device. It is listed only in a group.
+	Unpolled bool `json:",omitzero"`
 	// Outage is the id of the alert that stands for it.
 	Outage string `json:",omitzero"`
 	// Straggler is set where it has outlasted an outage.
 	Straggler bool `json:",omitzero"`
 
 	removed bool      // it is ending because its thing or machine is gone
+	excused bool      // another alert stands for it
 	reading time.Time // the newest that matched
 	due     time.Time // when it will fire if nothing changes
 }
@@ -69,6 +72,8 @@ type evaluation struct {
 	// For the machines that had an alert already: the time of the last reading,
 	// and of the last sample of the rule's evidence.
 	readings, measured map[string]time.Time
+	// good has the time of the last poll for those devices without an agent that answered it.
+	good map[string]time.Time
 	// findings is nil unless it is a default rule that has alerts.
 	findings *findings
 }
@@ -78,13 +83,18 @@ func alertID(parts ...string) string {
 	return hex.EncodeToString(sum[:8])
 }
 
+// ofMachine tells whether a label comes from the roster.
+func ofMachine(label string) bool {
+	return label == "node" || label == "device" || label == "site" || label == "customer" || label == "tags"
+}
+
 // identify leaves out of an alert's id all that can change about a machine.
 func identify(r *rule.Rule, machine *fleetv1.Machine, series labels.Labels) (id, thing string) {
 	parts := []string{r.Key, machine.GetId()}
 	var things []string
 	series.Range(func(l labels.Label) {
-		ofMachine := l.Name == "node" || l.Name == "device" || l.Name == "site" || l.Name == "customer" || l.Name == "tags"
-		if l.Name != model.MetricNameLabel && (machine == nil || !ofMachine) {
+		exporters := l.Name == "device" && polled(machine) && l.Value != machine.GetName()
+		if l.Name != model.MetricNameLabel && (machine == nil || !ofMachine(l.Name) || exporters) {
 			parts = append(parts, l.Name, l.Value)
 			things = append(things, l.Value)
 		}
@@ -100,9 +110,13 @@ func (s *state) update(m *mesh, ev evaluation) {
 		s.Active[ev.rule.Key] = active
 	}
 	matched, holding := make(map[string]bool, len(ev.matches)), map[string]int{}
+	var lostPollers map[string]string
+	if ev.rule.ReadsUnpolled() && len(ev.matches) > 0 {
+		lostPollers = s.lostPollers(m)
+	}
 	for _, match := range ev.matches {
 		machine, revoked := m.machineOf(match.Series)
-		down := machine != nil && ev.rule.ReadsPresence() && match.Value == 0
+		down := machine != nil && ev.rule.ReadsPresence() && !ev.rule.ReadsUnpolled() && match.Value == 0
 		if revoked || machine.GetPrivate() || down && personal(machine) {
 			continue
 		}
@@ -124,7 +138,20 @@ func (s *state) update(m *mesh, ev evaluation) {
 		s.changed = s.changed || !in.Cleared.IsZero()
 		in.Matched, in.Cleared, in.reading = ev.now, time.Time{}, ev.readings[in.Node]
 		in.Stale, in.Unread, in.removed = !isNew && !ev.fresh(machine), false, false
-		if !in.firing() && s.ready(m, in, ev) {
+		if polled(machine) {
+			in.Unpolled, in.Annotations = ev.rule.ReadsUnpolled(), annotationsFor(machine, in)
+			// A poll that fails may still have read something, such as an expired certificate.
+			in.Stale = in.Stale && !in.Unpolled && (!offline(machine) || in.reading.IsZero())
+		}
+		if polled(machine) && !in.firing() {
+			// The wait starts again when the excuse ends, so that the next poll can come first.
+			excused := s.excuses(m, in, lostPollers, ev.now)
+			if excused || in.excused {
+				in.PendingFrom = ev.now
+			}
+			in.excused = excused
+		}
+		if !in.firing() && !in.excused && s.ready(m, in, ev) {
 			in.Fired, s.changed = ev.now, true
 		}
 	}
@@ -152,10 +179,18 @@ func (ev evaluation) fresh(machine *fleetv1.Machine) bool {
 		return true
 	case ev.rule.ReadsPresence():
 		return online(machine) || offline(machine) && !ev.measured[machine.GetId()].IsZero()
+	case polled(machine):
+		at, good := ev.good[machine.GetId()]
+		return online(machine) && good && at.Equal(ev.readings[machine.GetId()])
 	case ev.rule.ReadsSamples():
 		return !offline(machine) && ev.now.Sub(ev.readings[machine.GetId()]) <= freshFor
 	}
 	return online(machine)
+}
+
+// readsSamples tells whether the rule goes by what a machine reports, or by a device's polls.
+func (ev evaluation) readsSamples(machine *fleetv1.Machine) bool {
+	return ev.rule.ReadsSamples() || polled(machine) && !ev.rule.ReadsPresence()
 }
 
 // ready tells whether a pending instance that still matches is to fire.
@@ -166,7 +201,7 @@ func (s *state) ready(m *mesh, in *instance, ev evaluation) bool {
 	if end := m.maintenanceEnd(machine, ev.now); !end.IsZero() {
 		// What happened in a window has to pass out of the rule's sight first.
 		in.due = later(in.due, end.Add(min(ev.rule.Range+hold, maxAftermath)))
-		if in.Node != "" && ev.rule.ReadsSamples() && !in.reading.After(end) {
+		if in.Node != "" && ev.readsSamples(machine) && !in.reading.After(end) {
 			return false
 		}
 	}
@@ -174,12 +209,14 @@ func (s *state) ready(m *mesh, in *instance, ev evaluation) bool {
 		if s.CutOff != nil || !online(machine) && !offline(machine) {
 			return false
 		}
-		if wait := m.lastLoss.Add(settleFor).Sub(in.due); wait > 0 {
+		if wait := m.lastLoss.Add(settleFor).Sub(in.due); wait > 0 && !polled(machine) {
 			in.due = in.due.Add(min(wait, maxSettle))
 		}
 		in.due = later(in.due, s.reconnected.Add(reconnectGrace))
 	}
-	return !ev.now.Add(timerSlack).Before(in.due)
+	due, ok := m.polledDue(in, machine, ev)
+	in.due = later(in.due, due)
+	return ok && !ev.now.Add(timerSlack).Before(in.due)
 }
 
 // over tells whether an instance that no longer matches has ended.
@@ -197,7 +234,7 @@ func (in *instance) over(machine *fleetv1.Machine, ev evaluation, v verdict) boo
 	if in.firing() {
 		keep = time.Duration(ev.rule.KeepFiringFor)
 	}
-	if machine != nil && ev.rule.ReadsSamples() {
+	if machine != nil && ev.readsSamples(machine) {
 		if in.firing() && ev.readings[in.Node].Equal(in.reading) {
 			return false
 		}

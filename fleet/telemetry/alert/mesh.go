@@ -1,6 +1,7 @@
 package alert
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"time"
@@ -17,6 +18,9 @@ type mesh struct {
 	named    map[string]*fleetv1.Machine
 	silences map[string][]silence // and acknowledgements, by alert
 	windows  []silence
+	devices  *devices
+	// lastPolled is when the presence of a device without an agent last changed.
+	lastPolled time.Time
 	// lastLoss is when a machine that should be up last went offline.
 	lastLoss time.Time
 }
@@ -30,12 +34,19 @@ func (m *mesh) next(roster *fleet.Roster, now time.Time) *mesh {
 			out.lastLoss = now
 		}
 	}
+	out.devices, out.lastPolled = m.devices.next(roster.Agentless), m.lastPolled
+	if out.devices != m.devices && slices.ContainsFunc(roster.Agentless.Wire().GetDevices(), func(device *fleetv1.Machine) bool {
+		was := m.Machine(device.GetId())
+		return device.GetPresence() != was.GetPresence() || device.GetPolled().GetUnpolled() != was.GetPolled().GetUnpolled()
+	}) {
+		out.lastPolled = now
+	}
 	out.readSilences(m.windows, now)
 	return out
 }
 
 func (m *mesh) presenceDiffers(before *mesh) bool {
-	return slices.ContainsFunc(m.GetMachines(), func(machine *fleetv1.Machine) bool {
+	return !m.lastPolled.Equal(before.lastPolled) || slices.ContainsFunc(m.GetMachines(), func(machine *fleetv1.Machine) bool {
 		was := before.Machine(machine.GetId())
 		return machine.GetPresence() != was.GetPresence() || personal(machine) != personal(was)
 	})
@@ -51,7 +62,7 @@ func (m *mesh) machineOf(series labels.Labels) (machine *fleetv1.Machine, revoke
 		return machine, machine == nil && nodeID.MatchString(node)
 	}
 	if name := series.Get("device"); name != "" {
-		return m.named[name], false
+		return cmp.Or(m.named[name], m.devices.named[name]), false
 	}
 	return nil, false
 }

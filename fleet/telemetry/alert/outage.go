@@ -30,12 +30,17 @@ type outage struct {
 	DefaultRule bool
 	Members     map[string]*fleetv1.AlertMachine // all that ever joined, by NodeID
 	Recovering  time.Time                        `json:",omitzero"`
+	// Cause is one of those in topology.go, and Head the ID of the switch that the rest is behind.
+	Cause, Head string `json:",omitzero"`
 
 	down []string // NodeIDs
 }
 
-// place is a customer's site or a public address.
-type place struct{ Address, Customer, Site string }
+// place is a customer's site, a public address, or what some pollers poll.
+type place struct {
+	Address, Customer, Site string
+	Pollers                 string `json:",omitzero"`
+}
 
 func placesOf(m *fleetv1.Machine) []place {
 	var out []place
@@ -55,9 +60,19 @@ func placesOf(m *fleetv1.Machine) []place {
 
 // groupOutages starts, extends and ends outages.
 func (s *state) groupOutages(m *mesh, now time.Time) {
+	s.groupByCause(m, now)
 	for key := range s.Active {
 		s.groupRule(m, key, now)
+		s.groupUnpolled(m, key, now)
 	}
+	if s.endOutages(m, now) {
+		s.groupByCause(m, now) // another switch may be dead behind one that is back
+		s.endOutages(m, now)
+	}
+}
+
+// endOutages notes who is down in each outage, and tells whether one has ended.
+func (s *state) endOutages(m *mesh, now time.Time) (ended bool) {
 	members := map[string][]*instance{}
 	for in := range s.instances {
 		if in.Outage != "" {
@@ -69,14 +84,14 @@ func (s *state) groupOutages(m *mesh, now time.Time) {
 		for _, in := range members[id] {
 			o.down = append(o.down, in.Node)
 		}
-		if 2*len(o.down) > len(o.Members) {
+		if !o.recovers(m) {
 			o.Recovering = time.Time{}
 			continue
 		}
 		if o.Recovering.IsZero() {
 			o.Recovering = now
 		}
-		if len(o.down) > 0 && now.Sub(o.Recovering) < recoveryTime {
+		if now.Sub(o.Recovering) < o.patience(m) {
 			continue
 		}
 		for _, in := range members[id] {
@@ -84,16 +99,23 @@ func (s *state) groupOutages(m *mesh, now time.Time) {
 		}
 		s.resolve(o.alert(m, slices.Collect(maps.Keys(o.Members)), now), now)
 		delete(s.Outages, id)
+		ended = true
 	}
+	return ended
 }
 
+// groupable tells whether an instance says that its machine is down, and nobody has silenced it.
+func (s *state) groupable(m *mesh, in *instance, now time.Time) bool {
+	machine := m.Machine(in.Node)
+	return in.Down && (in.firing() || !s.unsure(now)) && offline(machine) && m.longestSilence(in.ID, machine, now).end == 0
+}
+
+// groupRule groups members by their place. Devices without an agent that fail at the same time
+// are too often unrelated for that.
 func (s *state) groupRule(m *mesh, key string, now time.Time) {
 	loose := map[place][]*instance{}
 	for _, in := range s.Active[key] {
-		if !in.Down || in.Outage != "" || in.Straggler || s.unsure(now) && !in.firing() {
-			continue
-		}
-		if machine := m.Machine(in.Node); offline(machine) && m.longestSilence(in.ID, machine, now).end == 0 {
+		if machine := m.Machine(in.Node); in.Outage == "" && !in.Straggler && !polled(machine) && s.groupable(m, in, now) {
 			for _, p := range placesOf(machine) {
 				loose[p] = append(loose[p], in)
 			}
@@ -110,7 +132,7 @@ func (s *state) groupRule(m *mesh, key string, now time.Time) {
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(s.Outages)) {
-		if o := s.Outages[id]; o.Rule == key {
+		if o := s.Outages[id]; o.Rule == key && o.Cause != switchCause {
 			open[o.Place] = o
 			for node := range o.Members {
 				extend(o, node)
@@ -157,16 +179,7 @@ func (s *state) startOutage(p place, candidates []*instance, now time.Time) *out
 		if s.Resolved[id].GetResolvedAt() > first.Since.Add(together).UnixMilli() {
 			continue // they were down before the last outage ended, and could not join
 		}
-		o := &outage{
-			period: s.begin(id, first.Since), ID: id, Rule: first.Rule, Place: p, DefaultRule: first.DefaultRule,
-			Labels: maps.Clone(first.Labels), Members: map[string]*fleetv1.AlertMachine{},
-		}
-		o.Fired = now
-		maps.DeleteFunc(o.Labels, func(name, value string) bool {
-			return name == "site" || name == "customer" || name == "tags" || name != "severity" && second.Labels[name] != value
-		})
-		s.Outages[id] = o
-		return o
+		return s.beginOutage(id, p, first, []*instance{second}, now)
 	}
 	return nil
 }
@@ -178,13 +191,16 @@ func member(m *fleetv1.Machine, since int64) *fleetv1.AlertMachine {
 // alert shows the outage with some of its members.
 func (o *outage) alert(m *mesh, nodes []string, now time.Time) *fleetv1.Alert {
 	a := o.period.alert(o.ID, maps.Clone(o.Labels))
-	a.Thing, a.DefaultRule = o.Place.Address, o.DefaultRule
-	a.Action = "Check power and the internet connection there."
+	a.Thing, a.DefaultRule, a.Cause = o.Place.Address, o.DefaultRule, o.Cause
+	if !o.Recovering.IsZero() && len(nodes) < len(o.Members) {
+		a.Cause = "" // what is left is no longer explained by it
+	}
 	var machines []*fleetv1.Machine
 	for _, node := range nodes {
 		if machine := m.Machine(node); machine != nil {
 			machines = append(machines, machine)
 			o.Members[node] = member(machine, o.Members[node].GetSince())
+			o.Members[node].Head = node == o.Head
 		}
 		a.Machines = append(a.Machines, o.Members[node])
 	}
@@ -197,9 +213,14 @@ func (o *outage) alert(m *mesh, nodes []string, now time.Time) *fleetv1.Alert {
 // describeOutage fills in all that follows from a grouped alert's machines.
 func describeOutage(a *fleetv1.Alert) {
 	var names []string
+	a.Device = ""
 	sites, customers := map[string]bool{}, map[string]bool{}
 	for _, m := range a.GetMachines() {
-		names = append(names, m.GetDevice())
+		if m.GetHead() {
+			a.Device = m.GetDevice()
+		} else {
+			names = append(names, m.GetDevice())
+		}
 		sites[m.GetSite()], customers[m.GetCustomer()] = true, true
 	}
 	shared := func(label string, values map[string]bool) string {
@@ -223,9 +244,32 @@ func describeOutage(a *fleetv1.Alert) {
 	if len(names) > namedInSummary {
 		list += fmt.Sprintf(" and %d more", len(names)-namedInSummary)
 	}
-	a.Summary = fmt.Sprintf("%d machines%s are down: %s", len(names), where, list)
-	if len(names) == 1 {
-		a.Summary = list + where + " is down"
+	if a.Cause == switchCause && a.Device == "" {
+		a.Cause = "" // the reader may not know of the switch
 	}
+	a.Action = "Check power and the internet connection there."
+	switch {
+	case a.Cause == unpolledCause:
+		a.Summary = fmt.Sprintf("%d devices%s have no working poller, so their state is unknown: %s", len(names), where, list)
+		if len(names) == 1 {
+			a.Summary = list + where + " has no working poller, so its state is unknown"
+		}
+		a.Action = "See why: warren sources"
+	case a.Device != "" && len(names) == 0:
+		a.Summary, a.Action = "Switch "+a.Device+where+" is down", "Check the power and the uplink of the switch."
+	case a.Device != "" && a.Cause == siteCause:
+		a.Summary = fmt.Sprintf("Site %s is unreachable: switch %s and %d more are down: %s", a.Site, a.Device, len(names), list)
+		a.Action = "Check that switch, and power and the internet connection there."
+	case a.Device != "":
+		a.Summary = fmt.Sprintf("Switch %s%s is down, and %d more behind it: %s", a.Device, where, len(names), list)
+		a.Action = "Check the power and the uplink of the switch."
+	case len(names) == 1:
+		a.Summary = list + where + " is down"
+	case a.Cause == siteCause:
+		a.Summary = fmt.Sprintf("Site %s is unreachable: %d devices are down: %s", a.Site, len(names), list)
+	default:
+		a.Summary = fmt.Sprintf("%d machines%s are down: %s", len(names), where, list)
+	}
+	a.Summary += unpolledSentence(a.GetUnpolled())
 	a.Annotations = map[string]string{"summary": a.Summary, "action": a.Action}
 }

@@ -43,7 +43,7 @@ func (e *Engine) RegisterPrometheus(mux *http.ServeMux) {
 	mux.HandleFunc("GET /api/v1/alerts", func(w http.ResponseWriter, r *http.Request) {
 		e.answer(w, r, func(scope fleet.Scope) object {
 			all := append(slices.Collect(e.state.instances), e.state.CutOff, e.state.StorageFailing)
-			return object{"alerts": prometheusAlerts(all, scope)}
+			return object{"alerts": prometheusAlerts(all, scope, e.mesh.ReadsAll(scope))}
 		})
 	})
 	mux.HandleFunc("GET /api/v1/rules", func(w http.ResponseWriter, r *http.Request) {
@@ -135,7 +135,7 @@ func (e *Engine) prometheusGroups(filter ruleFilter, scope fleet.Scope) []object
 func (e *Engine) prometheusRule(g *rule.Group, r *rule.Rule, scope fleet.Scope, withoutAlerts bool) object {
 	out := e.rules.timings[r].addTo(object{"name": r.Name(), "query": r.Query(), "type": "recording", "health": "ok"})
 	if cause, failed := e.rules.failures[r]; failed {
-		if !scope.All && !scope.Admin {
+		if !e.mesh.ReadsAll(scope) {
 			cause = causeWithheld
 		}
 		out["health"], out["lastError"] = "err", cause
@@ -148,7 +148,7 @@ func (e *Engine) prometheusRule(g *rule.Group, r *rule.Rule, scope fleet.Scope, 
 	if r.Alert == "" {
 		return out
 	}
-	alerts, state := prometheusAlerts(slices.Collect(maps.Values(e.state.Active[r.Key])), scope), "inactive"
+	alerts, state := prometheusAlerts(slices.Collect(maps.Values(e.state.Active[r.Key])), scope, e.mesh.ReadsAll(scope)), "inactive"
 	for _, a := range alerts {
 		if state != firing {
 			state = a.State
@@ -176,8 +176,8 @@ type prometheusAlert struct {
 }
 
 // prometheusAlerts describes the instances that are not nil and lie within a scope.
-func prometheusAlerts(instances []*instance, scope fleet.Scope) []prometheusAlert {
-	instances = slices.DeleteFunc(instances, func(in *instance) bool { return in == nil || !scope.Has(in.Node) })
+func prometheusAlerts(instances []*instance, scope fleet.Scope, readsAll bool) []prometheusAlert {
+	instances = slices.DeleteFunc(instances, func(in *instance) bool { return in == nil || !scope.Has(in.Node) || in.Node == "" && !readsAll })
 	slices.SortFunc(instances, func(a, b *instance) int { return cmp.Or(cmp.Compare(a.Rule, b.Rule), cmp.Compare(a.ID, b.ID)) })
 	out := make([]prometheusAlert, len(instances))
 	for i, in := range instances {

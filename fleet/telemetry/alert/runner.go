@@ -10,6 +10,7 @@ import (
 
 	"github.com/prometheus/prometheus/promql"
 
+	"warren/fleet"
 	"warren/fleet/series"
 	"warren/fleet/telemetry/alert/rule"
 	"warren/internal/retry"
@@ -100,10 +101,12 @@ func (r *runner) evaluateRule(ctx context.Context, each *rule.Rule, now time.Tim
 		return r.evaluator.Record(ctx, each, now)
 	}
 	e := r.engine
-	nodes := map[string]bool{}
+	nodes, devices := map[string]bool{}, map[string]bool{}
 	e.mu.Lock()
 	for _, in := range e.state.Active[each.Key] {
-		if in.Node != "" {
+		if fleet.SourceOf(in.Node) != "" {
+			devices[in.Node] = true
+		} else if in.Node != "" {
 			nodes[in.Node] = true
 		}
 	}
@@ -111,7 +114,7 @@ func (r *runner) evaluateRule(ctx context.Context, each *rule.Rule, now time.Tim
 
 	// Readings are looked up first: one that arrives meanwhile must not count as
 	// seen by the rule.
-	result := evaluation{rule: each, isDefault: r.set.isDefault[each.Key], now: now}
+	result := evaluation{rule: each, isDefault: r.set.isDefault[each.Key], now: now, readings: map[string]time.Time{}, measured: map[string]time.Time{}}
 	var err error
 	if each.ReadsSamples() {
 		if result.readings, err = r.newest(ctx, series.Uptime, nodes, now); err != nil {
@@ -123,11 +126,19 @@ func (r *runner) evaluateRule(ctx context.Context, each *rule.Rule, now time.Tim
 			return err
 		}
 	}
+	if err := r.lookUpPolls(ctx, &result, devices); err != nil {
+		return err
+	}
 	if result.matches, err = r.evaluator.Matches(ctx, each, now); err != nil {
 		return err
 	}
-	if result.isDefault && each.ReadsSamples() && len(nodes) > 0 {
-		if result.findings, err = r.find(ctx, each, nodes, result.readings, now); err != nil {
+	if result.isDefault && (each.ReadsSamples() && len(nodes) > 0 || !each.ReadsPresence() && len(devices) > 0) {
+		if result.findings, err = r.find(ctx, each, nodes, devices, result.readings, now); err != nil {
+			return err
+		}
+	}
+	if !each.ReadsPresence() {
+		if result.good, err = r.goodPolls(ctx, devices, now); err != nil {
 			return err
 		}
 	}
@@ -151,6 +162,8 @@ func (r *runner) evaluateRule(ctx context.Context, each *rule.Rule, now time.Tim
 func evidence(r *rule.Rule) string {
 	name := r.Metrics[0]
 	switch _, ours := series.Lookup(name); {
+	case r.ReadsPresence():
+		return series.Up
 	case !ours, name == series.CheckStatus, name == series.MountUnreadable, name == series.MountReadOnly,
 		name == series.CertificateUnreadable, name == series.DiskOverheated, name == series.ServiceRemoved:
 		return series.Uptime
@@ -160,13 +173,20 @@ func evidence(r *rule.Rule) string {
 
 // newest gives the time of a metric's current sample for those nodes that have one.
 func (r *runner) newest(ctx context.Context, metric string, nodes map[string]bool, now time.Time) (map[string]time.Time, error) {
+	return r.times(ctx, "max by (node) (timestamp("+ofNodes(metric, nodes)+"))", nodes, now)
+}
+
+// times evaluates an expression that gives a time for some nodes.
+func (r *runner) times(ctx context.Context, expr string, nodes map[string]bool, now time.Time) (map[string]time.Time, error) {
 	out := map[string]time.Time{}
 	if len(nodes) == 0 {
 		return out, nil
 	}
-	vector, err := r.evaluator.Query(ctx, "max by (node) (timestamp("+ofNodes(metric, nodes)+"))", now)
+	vector, err := r.evaluator.Query(ctx, expr, now)
 	for _, sample := range vector {
-		out[sample.Metric.Get("node")] = time.UnixMilli(int64(sample.F * 1000))
+		if node := sample.Metric.Get("node"); nodes[node] {
+			out[node] = time.UnixMilli(int64(sample.F * 1000))
+		}
 	}
 	return out, err
 }

@@ -22,40 +22,44 @@ const (
 	maxRuleFiles = 100
 )
 
-// scope is what the caller may read.
-func (e *Engine) scope(ctx context.Context) fleet.Scope {
-	call, ok := connect.CallInfoForHandlerContext(ctx)
-	if !ok {
-		return fleet.Scope{}
-	}
+// caller gives what the caller may read, and the mesh that says so.
+func (e *Engine) caller(ctx context.Context) (fleet.Scope, *mesh) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return e.mesh.Scope(call.RequestHeader())
+	call, ok := connect.CallInfoForHandlerContext(ctx)
+	if !ok {
+		return fleet.Scope{}, e.mesh
+	}
+	return e.mesh.Scope(call.RequestHeader()), e.mesh
 }
 
 // List gives the alerts of the machines that the caller may read. A silence or an
 // acknowledgement that has just been made is in them.
 func (e *Engine) List(ctx context.Context, req *fleetv1.ListAlertsRequest) (*fleetv1.ListAlertsResponse, error) {
 	e.mu.Lock()
-	shown, machines := e.silencesShown, e.mesh.GetMachines()
+	shown := e.silencesShown
 	e.mu.Unlock()
 	select {
 	case <-shown:
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	scope, current := e.scope(ctx), e.published.Load()
-	out := &fleetv1.ListAlertsResponse{Problems: e.problems(scope.All || scope.Admin)}
+	scope, mesh := e.caller(ctx)
+	current, readsAll := e.published.Load(), mesh.ReadsAll(scope)
+	out := &fleetv1.ListAlertsResponse{Problems: e.problems(readsAll)}
 	if !current.evaluatedAt.IsZero() {
 		out.EvaluatedAt = current.evaluatedAt.UnixMilli()
 	}
-	for _, m := range machines {
+	for _, m := range mesh.GetMachines() {
 		if !scope.Has(m.GetId()) && !m.GetPrivate() && (req.GetNode() == "" || req.GetNode() == m.GetId()) {
 			out.Withheld++
 		}
 	}
 	for _, a := range current.alerts {
-		if a = visible(a, scope); a == nil || !strings.HasPrefix(a.GetId(), req.GetId()) || req.GetNode() != "" && !concerns(a, req.GetNode()) {
+		if !readsAll {
+			a = visible(countWithin(a, current.unpolled[a.GetId()], scope), scope)
+		}
+		if a == nil || !strings.HasPrefix(a.GetId(), req.GetId()) || req.GetNode() != "" && !concerns(a, req.GetNode()) {
 			continue
 		}
 		switch a.GetState() {
@@ -73,10 +77,10 @@ func (e *Engine) List(ctx context.Context, req *fleetv1.ListAlertsRequest) (*fle
 	return out, nil
 }
 
-// visible is as much of an alert as lies within a scope, or nil. An alert about no
-// machine may be computed from any, and needs them all.
+// visible is as much of an alert as lies within a scope that lacks some device, or nil.
+// An alert about no machine may be computed from any, and needs them all.
 func visible(a *fleetv1.Alert, scope fleet.Scope) *fleetv1.Alert {
-	if scope.Has(a.GetNode()) {
+	if a.GetNode() != "" && scope.Has(a.GetNode()) {
 		return a
 	}
 	if !slices.ContainsFunc(a.GetMachines(), func(m *fleetv1.AlertMachine) bool { return scope.Has(m.GetNode()) }) {
@@ -93,17 +97,18 @@ func concerns(a *fleetv1.Alert, node string) bool {
 }
 
 // GetRules gives the rule file in force, or the default one.
-func (e *Engine) GetRules(_ context.Context, req *fleetv1.GetRulesRequest) (*fleetv1.GetRulesResponse, error) {
+func (e *Engine) GetRules(ctx context.Context, req *fleetv1.GetRulesRequest) (*fleetv1.GetRulesResponse, error) {
 	if req.GetDefaults() {
 		return &fleetv1.GetRulesResponse{Text: e.defaults.Text}, nil
 	}
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if e.rules == nil {
+	set := e.inForce()
+	if set == nil {
 		return nil, fleet.Refuse(connect.CodeUnavailable, "again in a few seconds", "the controller has not loaded its rules yet")
 	}
-	d := e.rules.document
-	return &fleetv1.GetRulesResponse{Text: e.rules.Text, Revision: d.GetRevision(), Author: d.GetAuthor(), Time: d.GetTime()}, nil
+	e.mu.Lock()
+	d := set.document
+	e.mu.Unlock()
+	return &fleetv1.GetRulesResponse{Text: set.Text, Revision: d.GetRevision(), Author: d.GetAuthor(), Time: d.GetTime(), Lacking: e.lacking(ctx, set.File)}, nil
 }
 
 const rulesHint = "warren alerts rules show, for a valid file to compare with"
@@ -115,6 +120,7 @@ func (e *Engine) CheckRules(ctx context.Context, req *fleetv1.CheckRulesRequest)
 		return nil, fleet.Refuse(connect.CodeInvalidArgument, rulesHint, "%w", err)
 	}
 	out := &fleetv1.CheckRulesResponse{Groups: uint32(len(file.Groups)), Warnings: file.Warnings(e.recentMetrics(ctx)...)}
+	out.Warnings = append(out.Warnings, lackingWarning(e.lacking(ctx, file))...)
 	for _, r := range file.Rules {
 		if r.Alert != "" {
 			out.AlertingRules++
@@ -128,7 +134,7 @@ func (e *Engine) CheckRules(ctx context.Context, req *fleetv1.CheckRulesRequest)
 // recentMetrics names the metrics that were stored within a day, for a caller who
 // may know them all. If they cannot be read, the caller gets a warning too many.
 func (e *Engine) recentMetrics(ctx context.Context) []string {
-	if scope := e.scope(ctx); !scope.All && !scope.Admin {
+	if scope, mesh := e.caller(ctx); !mesh.ReadsAll(scope) {
 		return nil
 	}
 	q, err := e.cfg.Storage.Querier(time.Now().Add(-24*time.Hour).UnixMilli(), time.Now().UnixMilli())
@@ -136,8 +142,9 @@ func (e *Engine) recentMetrics(ctx context.Context) []string {
 		return nil
 	}
 	defer q.Close()
-	// Series of machines are known, or else recorded by rules that this file replaces.
-	names, _, _ := q.LabelValues(ctx, model.MetricNameLabel, nil, labels.MustNewMatcher(labels.MatchEqual, "node", ""))
+	// Series of machines are known, or else recorded by rules that this file replaces. Those of
+	// devices without an agent, whose IDs have 40 digits, may have any name.
+	names, _, _ := q.LabelValues(ctx, model.MetricNameLabel, nil, labels.MustNewMatcher(labels.MatchRegexp, "node", "|.{40}"))
 	return names
 }
 
@@ -145,7 +152,7 @@ func (e *Engine) recentMetrics(ctx context.Context) []string {
 // is a program that cannot be interrupted.
 func (e *Engine) TestRules(ctx context.Context, req *fleetv1.TestRulesRequest) (*fleetv1.TestRulesResponse, error) {
 	const hint = "a test file in promtool's format, as docs/alerts.md shows"
-	if !e.scope(ctx).Admin {
+	if scope, _ := e.caller(ctx); !scope.Admin {
 		return nil, fleet.Refuse(connect.CodePermissionDenied, "promtool test rules FILE, or ask an admin", "only an admin may run rule tests on a controller")
 	}
 	tests, err := unittest.Parse(req.GetContent())

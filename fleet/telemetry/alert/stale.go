@@ -21,7 +21,7 @@ func (e *Engine) serveStale(w http.ResponseWriter, _ *http.Request) {
 	e.mu.Lock()
 	answer := staleAlerts{Now: time.Now(), Started: later(e.started, e.lastBlind)}
 	for in := range e.state.instances {
-		if in.Stale && in.firing() && !in.Down {
+		if in.Stale && in.firing() && !in.Down && !in.Unpolled {
 			answer.Alerts = append(answer.Alerts, *in)
 		}
 	}

@@ -113,15 +113,15 @@ func (s *state) prune(m *mesh, rules *ruleSet, now time.Time) {
 	maps.DeleteFunc(s.Resolved, func(_ string, a *fleetv1.Alert) bool { return a.GetResolvedAt() < now.Add(-keep).UnixMilli() })
 }
 
-// alerts lists what is to be published, one alert for each id.
-func (s *state) alerts(m *mesh, now time.Time) []*fleetv1.Alert {
+// alerts gives what is to be published, by id.
+func (s *state) alerts(m *mesh, now time.Time) map[string]*fleetv1.Alert {
 	all := maps.Clone(s.Resolved)
 	add := func(in *instance) {
 		all[in.ID] = in.alert(m, now)
 		in.Published = in.firing()
 	}
 	for in := range s.instances {
-		if in.Outage == "" && (in.firing() || !in.Down || s.CutOff == nil) {
+		if in.Outage == "" && !in.Unpolled && (in.firing() || !in.Down || s.CutOff == nil) {
 			add(in)
 		} else if in.Published {
 			delete(all, in.ID) // the end of an earlier occurrence would pass for this one's
@@ -136,7 +136,7 @@ func (s *state) alerts(m *mesh, now time.Time) []*fleetv1.Alert {
 	for id, o := range s.Outages {
 		all[id] = o.alert(m, o.down, now)
 	}
-	return slices.Collect(maps.Values(all))
+	return all
 }
 
 func byUrgency(a, b *fleetv1.Alert) int {

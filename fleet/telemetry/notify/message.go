@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet"
 )
 
 // message is one notification: alerts that fire, or alerts that have ended for the
@@ -93,12 +94,15 @@ func newNotice(a *fleetv1.Alert) *notice {
 		}
 		names, n.Nodes = append(names, m.GetDevice()), append(n.Nodes, m.GetNode())
 	}
-	device := a.GetDevice()
-	if len(n.Nodes) == 0 {
-		device = cmp.Or(a.GetLabels()["device"], device)
+	device, exported := a.GetDevice(), ""
+	if own := a.GetLabels()["device"]; len(n.Nodes) == 0 {
+		device = cmp.Or(own, device)
+	} else if fleet.SourceOf(a.GetNode()) != "" && own != device {
+		exported = own // an exporter's disk or interface
 	}
 	n.Labels = bounded(a.GetLabels(), map[string]string{
 		"alertname": a.GetName(), "severity": a.GetSeverity(), "device": device, "site": a.GetSite(), "customer": a.GetCustomer(),
+		"exported_device": exported,
 	})
 	n.Annotations = bounded(a.GetAnnotations(), map[string]string{
 		"summary": a.GetSummary(), "action": a.GetAction(), "machines": strings.Join(names, ", "),

@@ -11,6 +11,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet"
+	"warren/fleet/telemetry/alert/rule"
 )
 
 // route selects alerts for a receiver. An empty condition holds for all.
@@ -131,11 +133,25 @@ func (r route) covers(site, customer string) bool {
 	return allows(r.sites, site) && allows(r.customers, customer)
 }
 
+// names tells whether the route is for an alert's rule. An alert that groups members and devices
+// without an agent stands for the rules of both.
+func (r route) names(a *fleetv1.Alert) bool {
+	if a.GetName() != rule.MachineDown && a.GetName() != rule.DeviceDown || len(a.GetMachines()) == 0 {
+		return allows(r.alerts, a.GetName())
+	}
+	return slices.ContainsFunc(a.GetMachines(), func(m *fleetv1.AlertMachine) bool {
+		if fleet.SourceOf(m.GetNode()) != "" {
+			return allows(r.alerts, rule.DeviceDown)
+		}
+		return allows(r.alerts, rule.MachineDown)
+	})
+}
+
 func (r route) matches(a *fleetv1.Alert, now time.Time) bool {
 	if r.after > 0 && (a.GetAcknowledgedBy() != "" || now.Sub(time.UnixMilli(a.GetFiredAt())) < r.after) {
 		return false
 	}
-	if !allows(r.alerts, a.GetName()) || !allows(r.severities, a.GetSeverity()) || !r.open(now) {
+	if !r.names(a) || !allows(r.severities, a.GetSeverity()) || !r.open(now) {
 		return false
 	}
 	return r.covers(a.GetSite(), a.GetCustomer()) ||
@@ -153,9 +169,16 @@ func narrow(a *fleetv1.Alert, routes []route) *fleetv1.Alert {
 	}
 	a = proto.CloneOf(a)
 	a.Machines, a.Labels, a.Annotations = machines, nil, nil
-	a.Summary = fmt.Sprintf("%d machines are down", len(machines))
+	if !slices.ContainsFunc(machines, (*fleetv1.AlertMachine).GetHead) {
+		a.Device = ""
+	}
+	one, many := " is down", "%d machines are down"
+	if a.GetCause() == "unpolled" {
+		one, many = " has no working poller", "%d devices have no working poller"
+	}
+	a.Summary = fmt.Sprintf(many, len(machines))
 	if len(machines) == 1 {
-		a.Summary = machines[0].GetDevice() + " is down"
+		a.Summary = machines[0].GetDevice() + one
 	}
 	return a
 }

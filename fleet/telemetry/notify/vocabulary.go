@@ -30,9 +30,9 @@ func vocabularyOf(roster *fleet.Roster, reader fleet.Scope) vocabulary {
 			v.alerts = append(v.alerts, r.Alert)
 		}
 	}
-	if reader.Admin || reader.All {
+	if roster.ReadsAll(reader) {
 		sites, customers := map[string]bool{}, map[string]bool{}
-		for _, m := range roster.GetMachines() {
+		for m := range roster.Devices() {
 			sites[m.GetSite()], customers[m.GetCustomer()] = true, true
 		}
 		v.sites, v.customers = slices.Collect(maps.Keys(sites)), slices.Collect(maps.Keys(customers))

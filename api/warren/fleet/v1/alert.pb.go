@@ -87,7 +87,7 @@ type Alert struct {
 	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	// The rule's.
 	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	// The machine's name now; empty where node is.
+	// The machine's name now; empty where node is, except that a grouped alert names its switch.
 	Device string `protobuf:"bytes,3,opt,name=device,proto3" json:"device,omitempty"`
 	// The rule's label of that name: "critical", "warning" (if it has none), "info",
 	// or a word of the rule's own.
@@ -128,8 +128,15 @@ type Alert struct {
 	// Of a resolved alert: "no longer present" where its thing or machine was removed,
 	// and empty where it ended in any other way.
 	ResolvedReason string `protobuf:"bytes,25,opt,name=resolved_reason,json=resolvedReason,proto3" json:"resolved_reason,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Of a grouped alert: "switch" for a switch and what is behind it, "site" where everything
+	// at a site is down, "unpolled" for devices that nobody polls, which are not known to be
+	// down, and empty for machines that went down together.
+	Cause string `protobuf:"bytes,26,opt,name=cause,proto3" json:"cause,omitempty"`
+	// How many devices without an agent have lost their last poller with the machines that are
+	// down. The summary ends in a sentence that says so.
+	Unpolled      uint32 `protobuf:"varint,27,opt,name=unpolled,proto3" json:"unpolled,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Alert) Reset() {
@@ -337,13 +344,29 @@ func (x *Alert) GetResolvedReason() string {
 	return ""
 }
 
+func (x *Alert) GetCause() string {
+	if x != nil {
+		return x.Cause
+	}
+	return ""
+}
+
+func (x *Alert) GetUnpolled() uint32 {
+	if x != nil {
+		return x.Unpolled
+	}
+	return 0
+}
+
 type AlertMachine struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
-	Device        string                 `protobuf:"bytes,2,opt,name=device,proto3" json:"device,omitempty"`
-	Site          string                 `protobuf:"bytes,3,opt,name=site,proto3" json:"site,omitempty"`
-	Customer      string                 `protobuf:"bytes,4,opt,name=customer,proto3" json:"customer,omitempty"`
-	Since         int64                  `protobuf:"varint,5,opt,name=since,proto3" json:"since,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Node     string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Device   string                 `protobuf:"bytes,2,opt,name=device,proto3" json:"device,omitempty"`
+	Site     string                 `protobuf:"bytes,3,opt,name=site,proto3" json:"site,omitempty"`
+	Customer string                 `protobuf:"bytes,4,opt,name=customer,proto3" json:"customer,omitempty"`
+	Since    int64                  `protobuf:"varint,5,opt,name=since,proto3" json:"since,omitempty"`
+	// It is the switch that the others are behind.
+	Head          bool `protobuf:"varint,6,opt,name=head,proto3" json:"head,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -411,6 +434,13 @@ func (x *AlertMachine) GetSince() int64 {
 		return x.Since
 	}
 	return 0
+}
+
+func (x *AlertMachine) GetHead() bool {
+	if x != nil {
+		return x.Head
+	}
+	return false
 }
 
 // Silence is the body of a "silence" document, in protobuf's binary form. It
@@ -746,9 +776,11 @@ type GetRulesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Text  string                 `protobuf:"bytes,1,opt,name=text,proto3" json:"text,omitempty"`
 	// 0 for the default rules, which hold until a file is applied.
-	Revision      uint64 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
-	Author        string `protobuf:"bytes,3,opt,name=author,proto3" json:"author,omitempty"`
-	Time          int64  `protobuf:"varint,4,opt,name=time,proto3" json:"time,omitempty"`
+	Revision uint64 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
+	Author   string `protobuf:"bytes,3,opt,name=author,proto3" json:"author,omitempty"`
+	Time     int64  `protobuf:"varint,4,opt,name=time,proto3" json:"time,omitempty"`
+	// The default rules that came with a later version than the file in force.
+	Lacking       []*LackingRule `protobuf:"bytes,5,rep,name=lacking,proto3" json:"lacking,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -811,6 +843,67 @@ func (x *GetRulesResponse) GetTime() int64 {
 	return 0
 }
 
+func (x *GetRulesResponse) GetLacking() []*LackingRule {
+	if x != nil {
+		return x.Lacking
+	}
+	return nil
+}
+
+// LackingRule is a newer default rule that a file names nowhere, not even in a comment.
+type LackingRule struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// There are devices that it would watch. Set only for a caller who may read all devices.
+	Needed        bool `protobuf:"varint,2,opt,name=needed,proto3" json:"needed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LackingRule) Reset() {
+	*x = LackingRule{}
+	mi := &file_warren_fleet_v1_alert_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LackingRule) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LackingRule) ProtoMessage() {}
+
+func (x *LackingRule) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_fleet_v1_alert_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LackingRule.ProtoReflect.Descriptor instead.
+func (*LackingRule) Descriptor() ([]byte, []int) {
+	return file_warren_fleet_v1_alert_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *LackingRule) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *LackingRule) GetNeeded() bool {
+	if x != nil {
+		return x.Needed
+	}
+	return false
+}
+
 type CheckRulesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The file as it was saved, at most 256 KiB.
@@ -821,7 +914,7 @@ type CheckRulesRequest struct {
 
 func (x *CheckRulesRequest) Reset() {
 	*x = CheckRulesRequest{}
-	mi := &file_warren_fleet_v1_alert_proto_msgTypes[7]
+	mi := &file_warren_fleet_v1_alert_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -833,7 +926,7 @@ func (x *CheckRulesRequest) String() string {
 func (*CheckRulesRequest) ProtoMessage() {}
 
 func (x *CheckRulesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_alert_proto_msgTypes[7]
+	mi := &file_warren_fleet_v1_alert_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -846,7 +939,7 @@ func (x *CheckRulesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckRulesRequest.ProtoReflect.Descriptor instead.
 func (*CheckRulesRequest) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_alert_proto_rawDescGZIP(), []int{7}
+	return file_warren_fleet_v1_alert_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *CheckRulesRequest) GetContent() []byte {
@@ -869,7 +962,7 @@ type CheckRulesResponse struct {
 
 func (x *CheckRulesResponse) Reset() {
 	*x = CheckRulesResponse{}
-	mi := &file_warren_fleet_v1_alert_proto_msgTypes[8]
+	mi := &file_warren_fleet_v1_alert_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -881,7 +974,7 @@ func (x *CheckRulesResponse) String() string {
 func (*CheckRulesResponse) ProtoMessage() {}
 
 func (x *CheckRulesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_alert_proto_msgTypes[8]
+	mi := &file_warren_fleet_v1_alert_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -894,7 +987,7 @@ func (x *CheckRulesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckRulesResponse.ProtoReflect.Descriptor instead.
 func (*CheckRulesResponse) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_alert_proto_rawDescGZIP(), []int{8}
+	return file_warren_fleet_v1_alert_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *CheckRulesResponse) GetGroups() uint32 {
@@ -938,7 +1031,7 @@ type TestRulesRequest struct {
 
 func (x *TestRulesRequest) Reset() {
 	*x = TestRulesRequest{}
-	mi := &file_warren_fleet_v1_alert_proto_msgTypes[9]
+	mi := &file_warren_fleet_v1_alert_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -950,7 +1043,7 @@ func (x *TestRulesRequest) String() string {
 func (*TestRulesRequest) ProtoMessage() {}
 
 func (x *TestRulesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_alert_proto_msgTypes[9]
+	mi := &file_warren_fleet_v1_alert_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -963,7 +1056,7 @@ func (x *TestRulesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestRulesRequest.ProtoReflect.Descriptor instead.
 func (*TestRulesRequest) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_alert_proto_rawDescGZIP(), []int{9}
+	return file_warren_fleet_v1_alert_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *TestRulesRequest) GetContent() []byte {
@@ -990,7 +1083,7 @@ type NamedRuleFile struct {
 
 func (x *NamedRuleFile) Reset() {
 	*x = NamedRuleFile{}
-	mi := &file_warren_fleet_v1_alert_proto_msgTypes[10]
+	mi := &file_warren_fleet_v1_alert_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1002,7 +1095,7 @@ func (x *NamedRuleFile) String() string {
 func (*NamedRuleFile) ProtoMessage() {}
 
 func (x *NamedRuleFile) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_alert_proto_msgTypes[10]
+	mi := &file_warren_fleet_v1_alert_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1015,7 +1108,7 @@ func (x *NamedRuleFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamedRuleFile.ProtoReflect.Descriptor instead.
 func (*NamedRuleFile) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_alert_proto_rawDescGZIP(), []int{10}
+	return file_warren_fleet_v1_alert_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *NamedRuleFile) GetName() string {
@@ -1044,7 +1137,7 @@ type TestRulesResponse struct {
 
 func (x *TestRulesResponse) Reset() {
 	*x = TestRulesResponse{}
-	mi := &file_warren_fleet_v1_alert_proto_msgTypes[11]
+	mi := &file_warren_fleet_v1_alert_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1056,7 +1149,7 @@ func (x *TestRulesResponse) String() string {
 func (*TestRulesResponse) ProtoMessage() {}
 
 func (x *TestRulesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_alert_proto_msgTypes[11]
+	mi := &file_warren_fleet_v1_alert_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1069,7 +1162,7 @@ func (x *TestRulesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestRulesResponse.ProtoReflect.Descriptor instead.
 func (*TestRulesResponse) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_alert_proto_rawDescGZIP(), []int{11}
+	return file_warren_fleet_v1_alert_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *TestRulesResponse) GetChecks() uint32 {
@@ -1090,7 +1183,7 @@ var File_warren_fleet_v1_alert_proto protoreflect.FileDescriptor
 
 const file_warren_fleet_v1_alert_proto_rawDesc = "" +
 	"\n" +
-	"\x1bwarren/fleet/v1/alert.proto\x12\x0fwarren.fleet.v1\"\x91\a\n" +
+	"\x1bwarren/fleet/v1/alert.proto\x12\x0fwarren.fleet.v1\"\xc3\a\n" +
 	"\x05Alert\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
@@ -1119,19 +1212,22 @@ const file_warren_fleet_v1_alert_proto_rawDesc = "" +
 	"\x05stale\x18\x16 \x01(\bR\x05stale\x12\x14\n" +
 	"\x05value\x18\x17 \x01(\x01R\x05value\x12!\n" +
 	"\fdefault_rule\x18\x18 \x01(\bR\vdefaultRule\x12'\n" +
-	"\x0fresolved_reason\x18\x19 \x01(\tR\x0eresolvedReason\x1a9\n" +
+	"\x0fresolved_reason\x18\x19 \x01(\tR\x0eresolvedReason\x12\x14\n" +
+	"\x05cause\x18\x1a \x01(\tR\x05cause\x12\x1a\n" +
+	"\bunpolled\x18\x1b \x01(\rR\bunpolled\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +
 	"\x10AnnotationsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x80\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x94\x01\n" +
 	"\fAlertMachine\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
 	"\x06device\x18\x02 \x01(\tR\x06device\x12\x12\n" +
 	"\x04site\x18\x03 \x01(\tR\x04site\x12\x1a\n" +
 	"\bcustomer\x18\x04 \x01(\tR\bcustomer\x12\x14\n" +
-	"\x05since\x18\x05 \x01(\x03R\x05since\"\x8b\x02\n" +
+	"\x05since\x18\x05 \x01(\x03R\x05since\x12\x12\n" +
+	"\x04head\x18\x06 \x01(\bR\x04head\"\x8b\x02\n" +
 	"\aSilence\x120\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1c.warren.fleet.v1.SilenceKindR\x04kind\x12\x14\n" +
 	"\x05alert\x18\x02 \x01(\tR\x05alert\x12\x14\n" +
@@ -1157,12 +1253,16 @@ const file_warren_fleet_v1_alert_proto_rawDesc = "" +
 	"\bproblems\x18\x06 \x03(\tR\bproblems\x12\x1a\n" +
 	"\bwithheld\x18\a \x01(\rR\bwithheld\"-\n" +
 	"\x0fGetRulesRequest\x12\x1a\n" +
-	"\bdefaults\x18\x01 \x01(\bR\bdefaults\"n\n" +
+	"\bdefaults\x18\x01 \x01(\bR\bdefaults\"\xa6\x01\n" +
 	"\x10GetRulesResponse\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x16\n" +
 	"\x06author\x18\x03 \x01(\tR\x06author\x12\x12\n" +
-	"\x04time\x18\x04 \x01(\x03R\x04time\"-\n" +
+	"\x04time\x18\x04 \x01(\x03R\x04time\x126\n" +
+	"\alacking\x18\x05 \x03(\v2\x1c.warren.fleet.v1.LackingRuleR\alacking\"9\n" +
+	"\vLackingRule\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
+	"\x06needed\x18\x02 \x01(\bR\x06needed\"-\n" +
 	"\x11CheckRulesRequest\x12\x18\n" +
 	"\acontent\x18\x01 \x01(\fR\acontent\"\x98\x01\n" +
 	"\x12CheckRulesResponse\x12\x16\n" +
@@ -1205,7 +1305,7 @@ func file_warren_fleet_v1_alert_proto_rawDescGZIP() []byte {
 }
 
 var file_warren_fleet_v1_alert_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_warren_fleet_v1_alert_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_warren_fleet_v1_alert_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_warren_fleet_v1_alert_proto_goTypes = []any{
 	(SilenceKind)(0),           // 0: warren.fleet.v1.SilenceKind
 	(*Alert)(nil),              // 1: warren.fleet.v1.Alert
@@ -1215,34 +1315,36 @@ var file_warren_fleet_v1_alert_proto_goTypes = []any{
 	(*ListAlertsResponse)(nil), // 5: warren.fleet.v1.ListAlertsResponse
 	(*GetRulesRequest)(nil),    // 6: warren.fleet.v1.GetRulesRequest
 	(*GetRulesResponse)(nil),   // 7: warren.fleet.v1.GetRulesResponse
-	(*CheckRulesRequest)(nil),  // 8: warren.fleet.v1.CheckRulesRequest
-	(*CheckRulesResponse)(nil), // 9: warren.fleet.v1.CheckRulesResponse
-	(*TestRulesRequest)(nil),   // 10: warren.fleet.v1.TestRulesRequest
-	(*NamedRuleFile)(nil),      // 11: warren.fleet.v1.NamedRuleFile
-	(*TestRulesResponse)(nil),  // 12: warren.fleet.v1.TestRulesResponse
-	nil,                        // 13: warren.fleet.v1.Alert.LabelsEntry
-	nil,                        // 14: warren.fleet.v1.Alert.AnnotationsEntry
+	(*LackingRule)(nil),        // 8: warren.fleet.v1.LackingRule
+	(*CheckRulesRequest)(nil),  // 9: warren.fleet.v1.CheckRulesRequest
+	(*CheckRulesResponse)(nil), // 10: warren.fleet.v1.CheckRulesResponse
+	(*TestRulesRequest)(nil),   // 11: warren.fleet.v1.TestRulesRequest
+	(*NamedRuleFile)(nil),      // 12: warren.fleet.v1.NamedRuleFile
+	(*TestRulesResponse)(nil),  // 13: warren.fleet.v1.TestRulesResponse
+	nil,                        // 14: warren.fleet.v1.Alert.LabelsEntry
+	nil,                        // 15: warren.fleet.v1.Alert.AnnotationsEntry
 }
 var file_warren_fleet_v1_alert_proto_depIdxs = []int32{
 	2,  // 0: warren.fleet.v1.Alert.machines:type_name -> warren.fleet.v1.AlertMachine
-	13, // 1: warren.fleet.v1.Alert.labels:type_name -> warren.fleet.v1.Alert.LabelsEntry
-	14, // 2: warren.fleet.v1.Alert.annotations:type_name -> warren.fleet.v1.Alert.AnnotationsEntry
+	14, // 1: warren.fleet.v1.Alert.labels:type_name -> warren.fleet.v1.Alert.LabelsEntry
+	15, // 2: warren.fleet.v1.Alert.annotations:type_name -> warren.fleet.v1.Alert.AnnotationsEntry
 	0,  // 3: warren.fleet.v1.Silence.kind:type_name -> warren.fleet.v1.SilenceKind
 	1,  // 4: warren.fleet.v1.ListAlertsResponse.alerts:type_name -> warren.fleet.v1.Alert
-	11, // 5: warren.fleet.v1.TestRulesRequest.rule_files:type_name -> warren.fleet.v1.NamedRuleFile
-	4,  // 6: warren.fleet.v1.AlertService.List:input_type -> warren.fleet.v1.ListAlertsRequest
-	6,  // 7: warren.fleet.v1.AlertService.GetRules:input_type -> warren.fleet.v1.GetRulesRequest
-	8,  // 8: warren.fleet.v1.AlertService.CheckRules:input_type -> warren.fleet.v1.CheckRulesRequest
-	10, // 9: warren.fleet.v1.AlertService.TestRules:input_type -> warren.fleet.v1.TestRulesRequest
-	5,  // 10: warren.fleet.v1.AlertService.List:output_type -> warren.fleet.v1.ListAlertsResponse
-	7,  // 11: warren.fleet.v1.AlertService.GetRules:output_type -> warren.fleet.v1.GetRulesResponse
-	9,  // 12: warren.fleet.v1.AlertService.CheckRules:output_type -> warren.fleet.v1.CheckRulesResponse
-	12, // 13: warren.fleet.v1.AlertService.TestRules:output_type -> warren.fleet.v1.TestRulesResponse
-	10, // [10:14] is the sub-list for method output_type
-	6,  // [6:10] is the sub-list for method input_type
-	6,  // [6:6] is the sub-list for extension type_name
-	6,  // [6:6] is the sub-list for extension extendee
-	0,  // [0:6] is the sub-list for field type_name
+	8,  // 5: warren.fleet.v1.GetRulesResponse.lacking:type_name -> warren.fleet.v1.LackingRule
+	12, // 6: warren.fleet.v1.TestRulesRequest.rule_files:type_name -> warren.fleet.v1.NamedRuleFile
+	4,  // 7: warren.fleet.v1.AlertService.List:input_type -> warren.fleet.v1.ListAlertsRequest
+	6,  // 8: warren.fleet.v1.AlertService.GetRules:input_type -> warren.fleet.v1.GetRulesRequest
+	9,  // 9: warren.fleet.v1.AlertService.CheckRules:input_type -> warren.fleet.v1.CheckRulesRequest
+	11, // 10: warren.fleet.v1.AlertService.TestRules:input_type -> warren.fleet.v1.TestRulesRequest
+	5,  // 11: warren.fleet.v1.AlertService.List:output_type -> warren.fleet.v1.ListAlertsResponse
+	7,  // 12: warren.fleet.v1.AlertService.GetRules:output_type -> warren.fleet.v1.GetRulesResponse
+	10, // 13: warren.fleet.v1.AlertService.CheckRules:output_type -> warren.fleet.v1.CheckRulesResponse
+	13, // 14: warren.fleet.v1.AlertService.TestRules:output_type -> warren.fleet.v1.TestRulesResponse
+	11, // [11:15] is the sub-list for method output_type
+	7,  // [7:11] is the sub-list for method input_type
+	7,  // [7:7] is the sub-list for extension type_name
+	7,  // [7:7] is the sub-list for extension extendee
+	0,  // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_warren_fleet_v1_alert_proto_init() }
@@ -1256,7 +1358,7 @@ func file_warren_fleet_v1_alert_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_fleet_v1_alert_proto_rawDesc), len(file_warren_fleet_v1_alert_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   14,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -1,6 +1,9 @@
 # warren's default alert rules, in Prometheus' format.
 # A file that you apply replaces all of them, so start from a copy:
 #   warren alerts rules show > rules.yaml
+# Keep this list in your copy. warren points out the newer rules that a file does not name.
+# Newer rules: DeviceDown, NoPoller, SupplyLow, PrinterFault, OnBattery, BatteryLow,
+#   BatteryBad, ComponentFailing, UplinkDown, UplinkErrors, CriticalMessage, MessageMatched
 groups:
   - name: presence
     interval: 30s
@@ -14,6 +17,124 @@ groups:
         annotations:
           summary: '{{ $labels.device }} is down'
           action: 'Check power and the network connection.'
+
+      # For devices without an agent. A rule of this name also waits for the next poll.
+      - alert: DeviceDown
+        expr: warren_agentless_up{tags!~".*,intermittent,.*"} == 0
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $labels.device }} is down'
+          action: 'Check its power and network connection, then: warren sources test {{ $labels.device }}'
+
+      # One alert for each set of pollers, unless they are reported down themselves.
+      - alert: NoPoller
+        expr: warren_agentless_unpolled == 1
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $labels.device }} has no working poller'
+          action: 'See why: warren sources'
+
+  - name: devices
+    interval: 15s
+    rules:
+      # The value is what is left, or -1 where the printer gives no percentage.
+      - alert: SupplyLow
+        expr: |
+          warren_supply_remaining_ratio < 0.1
+          or (warren_supply_remaining_ratio and on (node, supply) warren_supply_low == 1)
+          or -(warren_supply_low == 1)
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.supply }} of {{ $labels.device }} is low{{ if ge $value 0.0 }}: {{ $value | humanizePercentage }} left{{ end }}'
+          action: 'Order a replacement.'
+
+      # Whoever is printing gets five minutes to see to it. Supplies have their own rule.
+      - alert: PrinterFault
+        expr: warren_printer_fault{fault!~"(?i)low.*|.*toner.*|offline|.*near.*|.*tray.?empty|overdue.*"} == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.device }} reports a fault: {{ $labels.fault }}'
+          action: 'Have somebody look at the printer.'
+
+      - alert: OnBattery
+        expr: warren_on_battery == 1
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $labels.device }} is running on its battery'
+          action: 'Check the mains supply, and shut down what it powers before the battery runs out.'
+
+      - alert: BatteryLow
+        expr: warren_battery_low == 1
+        labels:
+          severity: critical
+        annotations:
+          summary: 'The battery of {{ $labels.device }} is low'
+          action: 'Unless it is charging, shut down what it powers now.'
+
+      - alert: BatteryBad
+        expr: warren_battery_bad == 1
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The battery of {{ $labels.device }} is worn out or faulty'
+          action: 'Replace the battery.'
+
+      - alert: ComponentFailing
+        expr: warren_component_failing > 0
+        labels:
+          severity: '{{ if ge $value 2.0 }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ $labels.component }} of {{ $labels.device }} {{ if ge $value 2.0 }}has failed{{ else }}reports a warning{{ end }}'
+          action: 'Check the part and its cables, and replace it if the fault stays.'
+
+      # A port's neighbour vanishes with its link, so the rule looks back and then holds itself.
+      - alert: UplinkDown
+        expr: |
+          warren_interface_up == 0
+          and on (node, interface) (last_over_time(warren_interface_uplink[1h]) == 1 or ALERTS{alertname="UplinkDown"})
+          unless on (node, interface) warren_interface_uplink == 0
+        labels:
+          severity: critical
+        annotations:
+          summary: 'Uplink {{ $labels.interface }} of {{ $labels.device }} is down'
+          action: 'Check the cable and the device at its other end. If the link is no longer used, disable the port.'
+
+      - alert: UplinkErrors
+        expr: |
+          warren_interface_errors_per_second > 0.1
+          and on (node, interface) last_over_time(warren_interface_uplink[1h]) == 1
+          unless on (node, interface) warren_interface_errors_per_second < 0.01 * warren_interface_packets_per_second
+        for: 5m
+        keep_firing_for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'Uplink {{ $labels.interface }} of {{ $labels.device }} has {{ printf "%.1f" $value }} errors a second'
+          action: 'Replace the cable or the transceiver, and compare speed and duplex at both ends.'
+
+      # These two end a quarter of an hour after the last such message.
+      - alert: CriticalMessage
+        expr: warren_messages{kind="critical"} > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.device }} has sent a critical trap or log message'
+          action: 'Read it: warren events {{ $labels.device }}'
+
+      - alert: MessageMatched
+        expr: warren_messages{kind="match"} > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.device }} has sent a message that matches a pattern of its source'
+          action: 'Read it: warren events {{ $labels.device }}'
 
   - name: health
     interval: 30s

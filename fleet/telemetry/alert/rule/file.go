@@ -31,6 +31,13 @@ const (
 	StorageFailing = "ControllerStorageFailing"
 )
 
+// The default rules that the engine knows more about than their expressions say.
+const (
+	MachineDown = "MachineDown"
+	DeviceDown  = "DeviceDown"
+	UplinkDown  = "UplinkDown"
+)
+
 // MaxFileSize is the size in bytes of the largest rule file or test file.
 const MaxFileSize = 256 << 10
 
@@ -80,8 +87,15 @@ func (r *Rule) Name() string { return r.Alert + r.Record }
 // Query is its expression as Prometheus prints it.
 func (r *Rule) Query() string { return r.expr.String() }
 
-// ReadsPresence tells whether it reads warren_up and nothing else.
-func (r *Rule) ReadsPresence() bool { return len(r.Metrics) == 1 && r.Metrics[0] == series.Up }
+// ReadsPresence tells whether it reads nothing but the series that follow presence.
+func (r *Rule) ReadsPresence() bool {
+	return len(r.Metrics) > 0 && !slices.ContainsFunc(r.Metrics, func(name string) bool {
+		return name != series.Up && name != series.AgentlessUp && name != series.Unpolled
+	})
+}
+
+// ReadsUnpolled tells whether it reads warren_agentless_unpolled and nothing else.
+func (r *Rule) ReadsUnpolled() bool { return len(r.Metrics) == 1 && r.Metrics[0] == series.Unpolled }
 
 // ReadsSamples tells whether it reads a series that machines report.
 func (r *Rule) ReadsSamples() bool {

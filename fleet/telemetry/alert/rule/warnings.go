@@ -12,10 +12,10 @@ import (
 )
 
 // Warnings lists what is valid but probably not meant. written are the names of
-// the metrics that arrive by remote write.
+// the metrics that arrive by remote write or from exporters.
 func (f *File) Warnings(written ...string) []string {
 	known := append([]string{alertsMetric}, written...)
-	for _, m := range series.All() {
+	for _, m := range series.BuiltIn() {
 		if m.Name != series.Time { // which is stored as an offset
 			known = append(known, m.Name)
 		}

@@ -1,0 +1,47 @@
+package alert
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet/series"
+	"warren/fleet/telemetry/alert/rule"
+)
+
+// lacking lists the newer default rules that a file does not name.
+func (e *Engine) lacking(ctx context.Context, file *rule.File) (out []*fleetv1.LackingRule) {
+	scope, m := e.caller(ctx)
+	watched := len(m.devices.named) > 0 && m.ReadsAll(scope)
+	evaluator := rule.Evaluator{Engine: e.cfg.Query, Storage: e.cfg.Storage}
+	reported := func(metric string) bool {
+		vector, err := evaluator.Query(ctx, "count("+metric+")", time.Now())
+		return len(vector) > 0 || err != nil
+	}
+	for _, r := range file.Lacking(e.defaults) {
+		metrics := r.Metrics
+		if slices.Contains(metrics, series.InterfaceUplink) {
+			metrics = []string{series.InterfaceUplink} // other ports are none of its business
+		}
+		out = append(out, &fleetv1.LackingRule{Name: r.Alert, Needed: watched && (r.ReadsPresence() || slices.ContainsFunc(metrics, reported))})
+	}
+	return out
+}
+
+// lackingWarning has one sentence if rules are lacking that there is a use for.
+func lackingWarning(lacking []*fleetv1.LackingRule) []string {
+	var names []string
+	for _, r := range lacking {
+		if r.GetNeeded() {
+			names = append(names, r.GetName())
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("the file lacks newer default rules that would watch your devices: %s; copy them from warren alerts rules show --defaults, or name them in a comment",
+		strings.Join(names, ", "))}
+}

@@ -1,0 +1,143 @@
+package alert
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet/series"
+	"warren/fleet/telemetry/alert/rule"
+)
+
+// maxSwitchWait is the longest that the alert of a member waits for a poll of its switch.
+const maxSwitchWait = 90 * time.Second
+
+// polledDue is when a pending instance may fire at the earliest, as far as polls decide that.
+// It is not ok while the instance has to wait for something other than time.
+func (m *mesh) polledDue(in *instance, machine *fleetv1.Machine, ev evaluation) (due time.Time, ok bool) {
+	switch {
+	case in.Down:
+		return m.downDue(in, machine, ev), !polled(machine) || offline(machine)
+	case !polled(machine) || in.Unpolled:
+		return due, true
+	case ev.isDefault && !online(machine) && !offline(machine):
+		return due, false
+	case in.Rule == rule.UplinkDown:
+		return in.PendingFrom.Add(nextPoll(machine)), true // the other end is polled meanwhile
+	}
+	return due, true
+}
+
+// excuses tells whether another alert stands for a pending instance: that of its pollers, or
+// that of the device at the other end of its uplink.
+func (s *state) excuses(m *mesh, in *instance, lostPollers map[string]string, now time.Time) bool {
+	device := m.Machine(in.Node)
+	if in.Unpolled {
+		return lostPollers[pollersOf(device)] != "" || s.unsure(now)
+	}
+	return in.Rule == rule.UplinkDown && slices.ContainsFunc(m.devices.links[in.Node], func(id string) bool {
+		other := m.Machine(id)
+		return polled(other) && offline(other) && time.UnixMilli(other.GetSince()).Sub(in.Since).Abs() <= window(device, other)
+	})
+}
+
+// downDue lets a single failed poll pass, and the switches in front of a machine be polled.
+func (m *mesh) downDue(in *instance, machine *fleetv1.Machine, ev evaluation) time.Time {
+	if family(in.Rule) != rule.MachineDown {
+		return time.Time{}
+	}
+	since, wait, longest := in.Since, nextPoll(machine), maxSwitchWait
+	if polled(machine) {
+		if machine.GetSince() > 0 {
+			since = time.UnixMilli(min(machine.GetSince(), ev.now.UnixMilli()))
+		}
+		// The first failure may have come an interval after the death, and the alert is due
+		// within three. Until then it waits for a second poll that is slow to arrive.
+		longest = interval(machine) * 7 / 4
+		if ev.now.Add(timerSlack).Sub(since) >= wait && ev.readings[in.Node].Sub(since) < interval(machine)/2 {
+			wait = longest
+		}
+	}
+	for _, id := range m.devices.links[in.Node] {
+		if other := m.Machine(id); isSwitch(other) && (online(other) || offline(other)) && nextPoll(other) <= longest {
+			wait = max(wait, nextPoll(other))
+		}
+	}
+	return since.Add(wait)
+}
+
+// lookUpPolls adds the newest poll of each device to an evaluation, before the rule is evaluated.
+func (r *runner) lookUpPolls(ctx context.Context, ev *evaluation, ids map[string]bool) error {
+	polls, err := r.newest(ctx, series.AgentlessUp, ids, ev.now)
+	if err != nil {
+		return err
+	}
+	maps.Copy(ev.readings, polls)
+	if len(ev.rule.Metrics) > 0 && !ev.rule.ReadsPresence() && !onlyWhileWrong(ev.rule.Metrics[0]) {
+		if _, builtIn := series.LookupBuiltIn(ev.rule.Metrics[0]); builtIn {
+			polls, err = r.newest(ctx, ev.rule.Metrics[0], ids, ev.now)
+		}
+	}
+	maps.Copy(ev.measured, polls)
+	return err
+}
+
+func onlyWhileWrong(metric string) bool {
+	return metric == series.PrinterFault || metric == series.Messages || metric == series.Omitted || metric == series.SectionUnreadable
+}
+
+// goodPolls gives the time of the newest poll for the devices that have answered it. Since it
+// is called last, another time than before means that the rule may have seen another poll.
+func (r *runner) goodPolls(ctx context.Context, ids map[string]bool, now time.Time) (map[string]time.Time, error) {
+	if len(ids) == 0 {
+		return nil, nil
+	}
+	up := ofNodes(series.AgentlessUp, ids)
+	return r.times(ctx, "timestamp("+up+") and "+up+" == 1", ids, now)
+}
+
+// judgePoll is judge for a device whose newest poll was good.
+func (f *findings) judgePoll(in *instance) verdict {
+	m, _ := series.LookupBuiltIn(f.metric)
+	thing := in.Labels[m.Label]
+	value, read := f.values[f.metric][in.Node][thing]
+	switch {
+	case f.metric == series.InterfaceUp && read && value == 0 && !f.has(f.exists, in.Node, thing):
+		return unread // the port is still down, and only the memory that it is an uplink is lost
+	case read, f.has(f.read, in.Node, thing), onlyWhileWrong(f.metric) && f.metric != series.PrinterFault:
+		return recovered
+	case len(f.values[series.Omitted][in.Node])+len(f.values[series.SectionUnreadable][in.Node]) > 0,
+		f.has(f.exists, in.Node, thing), m.Label == "":
+		return unread
+	case f.metric == series.PrinterFault:
+		return recovered
+	}
+	return removed
+}
+
+// annotationsFor adapts an alert's texts to a device without an agent. The rules that members
+// share with such devices stay as they are, since a firm's copy of a default rule counts as its
+// own once the two differ.
+func annotationsFor(device *fleetv1.Machine, in *instance) map[string]string {
+	const ownPage = "on the management page of the device."
+	if reason := device.GetPolled().GetRecord().GetReason(); in.Down && reason != "" {
+		return quoting(in.Annotations, reason)
+	}
+	if !in.DefaultRule {
+		return in.Annotations
+	}
+	out := maps.Clone(in.Annotations)
+	switch in.Rule {
+	case "MemoryLow", "CPUBusy", "LoadHigh", "UnusualLoad", "UnusualTraffic":
+		out["action"] = "Look for the cause " + ownPage
+	case "ArrayDegraded":
+		out["action"] = "Check the backup, then find the failed disk " + ownPage
+	case "SeriesOmitted":
+		out["summary"] = strings.Replace(out["summary"], "too many seriess:", "too many series:", 1)
+		out["action"] = "What is left out raises no alerts. Poll less of the device, or silence this."
+	}
+	return out
+}

@@ -1,0 +1,109 @@
+package alert
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	agentlessv1 "warren/api/warren/agentless/v1"
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet"
+	"warren/fleet/source"
+)
+
+// fakePoller plays the pollers, and the part of a controller's node that tracks their devices.
+type fakePoller struct {
+	devices  []*fakeDevice
+	stopped  bool
+	table    *fleet.Agentless
+	sequence uint64
+}
+
+type fakeDevice struct {
+	*fleetv1.Machine
+	dead bool
+	// phase is the second within its interval at which it is polled.
+	phase  int64
+	series []*agentlessv1.Series
+}
+
+func deviceID(name string) string { return fleet.DeviceID(fmt.Sprintf("%016x", name), "") }
+
+// device finds a device without an agent, or adds one that hq polls each minute.
+func (c *controller) device(name string) *fakeDevice {
+	if i := slices.IndexFunc(c.poller.devices, func(d *fakeDevice) bool { return d.Name == name }); i >= 0 {
+		return c.poller.devices[i]
+	}
+	d := &fakeDevice{Machine: &fleetv1.Machine{Id: deviceID(name), Name: name, Role: fleet.RoleAgentless, Polled: &fleetv1.PolledDevice{
+		Record: &fleetv1.AgentlessRecord{}, EveryMs: 60_000, Pollers: []string{idOf("hq")},
+	}}}
+	c.poller.devices = append(c.poller.devices, d)
+	return d
+}
+
+// links makes a device a switch, with links to devices and to those that are members already.
+func (c *controller) links(name string, to ...string) {
+	d := c.device(name)
+	d.Polled.Record.Class = "switch"
+	for _, other := range to {
+		id := idOf(other)
+		if _, member := c.readings[other]; !member {
+			id = c.device(other).Id
+		}
+		d.Polled.Links = append(d.Polled.Links, id)
+	}
+}
+
+func (c *controller) kill(dead bool, names ...string) {
+	for _, name := range names {
+		c.device(name).dead = dead
+	}
+}
+
+func (d *fakeDevice) reports(all ...*agentlessv1.Series) { d.series = all }
+
+func reading(name string, value float64, labels ...string) *agentlessv1.Series {
+	return &agentlessv1.Series{Name: name, Labels: labels, Value: value}
+}
+
+// poll is called each second, and tells whether the devices have changed.
+func (c *controller) poll() bool {
+	p, report, table := &c.poller, &agentlessv1.Report{}, &fleetv1.AgentlessDevices{}
+	if p.devices == nil {
+		return false
+	}
+	for _, d := range p.devices {
+		presence, reason := d.Presence, d.Polled.Record.Reason
+		switch poll := (&agentlessv1.Poll{Device: d.Id, State: agentlessv1.PollState_POLL_STATE_ONLINE, Series: d.series}); {
+		case p.stopped:
+			presence = fleetv1.Presence_PRESENCE_UNSPECIFIED
+		case time.Now().Unix()%int64(d.Polled.EveryMs/1000) != d.phase:
+		case d.dead:
+			presence, reason = fleetv1.Presence_PRESENCE_OFFLINE, "timeout"
+			poll.State = agentlessv1.PollState_POLL_STATE_OFFLINE
+			report.Polls = append(report.Polls, poll)
+		default:
+			presence, reason = fleetv1.Presence_PRESENCE_ONLINE, ""
+			report.Polls = append(report.Polls, poll)
+		}
+		if presence != d.Presence {
+			d.Presence, d.Since = presence, time.Now().UnixMilli()
+		}
+		d.Polled.Record.Reason, d.Polled.Unpolled = reason, p.stopped
+		table.Devices = append(table.Devices, proto.CloneOf(d.Machine))
+	}
+	changed := !proto.Equal(table, p.table.Wire())
+	if changed {
+		p.table = fleet.NewAgentless(table)
+		c.apply() // the roster overtakes the polls
+	}
+	if p.sequence++; len(report.Polls) > 0 {
+		must(c.engine.Listen(c.store).Deliver(context.Background(), &fleetv1.Batch{
+			Node: idOf("hq"), Lane: string(fleet.PolledSamples), Stream: 1, Entries: []*fleetv1.Entry{{Sequence: p.sequence, Body: must(source.Encode(report))}},
+		}))
+	}
+	return changed
+}
