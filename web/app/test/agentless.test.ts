@@ -18,6 +18,7 @@ import { ofDevice, ofPorts, Readings } from "../src/pages/device/agentless/readi
 import { en as own } from "../src/pages/device/en";
 import { findingsOf } from "../src/pages/overview/findings";
 import { tally } from "../src/pages/overview/tally";
+import { alertWords } from "../src/text/alert";
 import { en } from "../src/text/en";
 import { joined } from "../src/text/page";
 
@@ -52,6 +53,11 @@ describe("devices without an agent", () => {
 		};
 		expect(found()).toEqual(["b is offline", "The status of 2 devices without an agent is unknown"]);
 		expect(found({ name: "DeviceDown", state: "firing", node: "b", summary: "b is down" })).toEqual(["b is down", "The status of 2 devices without an agent is unknown"]);
+	});
+	it("are not called offline where nobody polls them, and a dead switch is named first", () => {
+		const words = (cause: string, more = {}) => alertWords(create(AlertSchema, { cause, device: "sw", machines: [{ device: "a" }, { device: "sw", head: cause === "switch" }], ...more }), en)[0];
+		expect(words("unpolled")).toBe("2 devices have no working poller, so their status is unknown: a, sw");
+		expect(words("switch", { unpolled: 3 })).toBe("The switch sw is offline, and 1 device behind it: a; 3 devices are left without a poller");
 	});
 	it("are switched off by force only when that is asked", () => {
 		const work = (form: Partial<typeof blank>) => specOf({ ...blank, ...form }, ["b"]).work?.what.value;

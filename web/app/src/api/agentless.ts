@@ -11,14 +11,16 @@ export function useAgentless(): Polled<Listed[]> {
 		["agentless", "devices"],
 		async (call) => {
 			const { hits, noAgentless } = await api.search.search({ query: 'device.role == "agentless"', recordsOnly: true }, call);
-			if (noAgentless !== "") {
-				throw new ConnectError(noAgentless, Code.Unavailable);
-			}
-			return hits.flatMap(({ record }) => (record && isAgentless(record) ? listedOf(record) : []));
+			return { devices: hits.flatMap(({ record }) => (record && isAgentless(record) ? listedOf(record) : [])), noAgentless };
 		},
 		{ every: 15_000, enabled: Boolean(useWhoami().data?.technician) },
 	);
-	return useMemo(() => (answer.error === undefined ? answer : { ...answer, data: answer.data?.map(unconfirmed) }), [answer]);
+	return useMemo(() => {
+		const { devices, noAgentless } = answer.data ?? {};
+		// Without a controller the node gives those that it knew last.
+		const error = answer.error ?? (noAgentless ? new ConnectError(noAgentless, Code.Unavailable) : undefined);
+		return error === undefined ? { ...answer, data: devices } : { data: devices?.length ? devices.map(unconfirmed) : undefined, at: 0, error };
+	}, [answer]);
 }
 
 /** The members, and then the devices without an agent. useDevices is for what only a member can do. */

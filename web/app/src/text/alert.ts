@@ -9,13 +9,26 @@ const named = 3;
 
 /** What is wrong and what to do: in the page's language for a default rule, else in the words of whoever wrote the rule. */
 export function alertWords(a: Alert, t: Text): Told {
-	if (a.machines.length > 1) {
-		const newest = a.machines.toSorted((x, y) => Number(y.since - x.since)).slice(0, named);
-		const names = newest.map((m) => plain(m.device)).join(", ") + (a.machines.length > named ? ", …" : "");
-		return [t.alerts.outage(a.machines.length, names), t.alerts.outageHint];
-	}
 	const sentence = a.defaultRule ? t.rule(a.name) : undefined;
-	if (!sentence) return [plain(a.summary), plain(a.action)];
-	const [what, action] = sentence(plain(a.machines[0]?.device ?? a.device), plain(a.thing), a.value);
-	return [a.annotations.output ? `${what}: ${plain(a.annotations.output)}` : what, action];
+	const told = a.machines.length > 1 ? groupWords(a, t) : sentence?.(plain(a.machines[0]?.device ?? a.device), plain(a.thing), a.value);
+	if (!told) return [plain(a.summary), plain(a.action)];
+	const [what, action] = told;
+	return [what + (a.annotations.output ? `: ${plain(a.annotations.output)}` : "") + (a.unpolled > 0 ? `; ${t.alerts.leftUnpolled(a.unpolled)}` : ""), action];
+}
+
+function groupWords(a: Alert, t: Text): Told {
+	const w = t.alerts;
+	const all = a.machines.filter((m) => a.cause !== "switch" || !m.head);
+	const newest = all.toSorted((x, y) => Number(y.since - x.since)).slice(0, named);
+	const names = newest.map((m) => plain(m.device)).join(", ") + (all.length > named ? ", …" : "");
+	switch (a.cause) {
+		case "switch":
+			return [w.behindSwitch(plain(a.device), all.length, names), w.behindSwitchHint(plain(a.device))];
+		case "site":
+			return [w.siteDown(plain(a.site), all.length, names), a.device === "" ? w.outageHint : w.behindSwitchHint(plain(a.device))];
+		case "unpolled":
+			return [w.unpolled(all.length, names), t.agentless.seeSources];
+		default:
+			return [w.outage(all.length, names), w.outageHint];
+	}
 }

@@ -7,9 +7,9 @@ import { HowToChange, NoReceivers, Receivers } from "../../alerts/Receivers";
 import { doubtOf, isChecked } from "../../alerts/state";
 import { api } from "../../api/clients";
 import { useAlerts, useCoverage, useIsTechnician } from "../../api/fleet";
-import { usePolled } from "../../api/polled";
+import { type Polled, usePolled } from "../../api/polled";
 import { useDevices } from "../../api/queries";
-import type { Alert } from "../../gen/alert_pb";
+import type { Alert, GetRulesResponse } from "../../gen/alert_pb";
 import Act from "../../jobs/Act";
 import { Haystack } from "../../lib/filter";
 import { useTitle } from "../../lib/page";
@@ -57,7 +57,12 @@ export default function Alerts({ args }: { args: string[] }): ReactElement {
 					{(tab === "firing" || tab === "pending" || tab === "resolved") && <Filtered key={first} first={first} state={tab} />}
 					{tab === "silences" && <Silences />}
 					{tab === "receivers" && <Receivers />}
-					{tab === "rules" && <Rules />}
+					{tab === "rules" && (
+						<div className="stack">
+							<Lacking />
+							<Rules />
+						</div>
+					)}
 				</Tabs.Content>
 			</Tabs.Root>
 			{maintenance !== null && <MaintenanceDialog of={maintenance} close={() => location.replace(href("alerts", "silences"))} />}
@@ -83,6 +88,7 @@ function Filtered({ first, state }: { first: string; state: "firing" | "pending"
 	return (
 		<div className="stack">
 			<NoReceivers />
+			<Lacking neededOnly />
 			{caveat?.next && <Note>{caveat.next}</Note>}
 			{[...(alerts.data?.problems ?? []), ...(doubt === "overdue" ? [t.fleet.overdue] : [])].map((p) => (
 				<Note key={p} tone="warn">
@@ -121,10 +127,27 @@ function Filtered({ first, state }: { first: string; state: "firing" | "pending"
 	);
 }
 
+const useRules = (): Polled<GetRulesResponse> => usePolled(["rules"], (call) => api.alerts.getRules({}, call), { every: 60_000 });
+
+/** The newer default rules that a firm's own file does not have. */
+function Lacking({ neededOnly }: { neededOnly?: boolean }): ReactElement | null {
+	const w = useText().alerts;
+	const lacking = useRules().data?.lacking ?? [];
+	const names = (needed: boolean): string => lacking.flatMap((r) => (r.needed === needed ? r.name : [])).join(", ");
+	const [needed, others] = [names(true), neededOnly ? "" : names(false)];
+	return needed + others === "" ? null : (
+		<Note tone={needed === "" ? undefined : "warn"}>
+			{needed !== "" && <div>{w.lacksNeeded(needed)}</div>}
+			{others !== "" && <div>{w.lacks(others)}</div>}
+			{w.lacksHint} <code>warren alerts rules show --defaults</code>
+		</Note>
+	);
+}
+
 function Rules(): ReactElement {
 	const w = useText().alerts;
 	return (
-		<Answer of={usePolled(["rules"], (call) => api.alerts.getRules({}, call), { every: 60_000 })}>
+		<Answer of={useRules()}>
 			{(rules) => (
 				<Card title={rules.revision === 0n ? w.defaultRules : w.ownRules(Number(rules.revision), rules.author)} flush>
 					<pre className="rules" tabIndex={0}>

@@ -1,4 +1,6 @@
 import { type ReactElement, useState } from "react";
+import { isAgentless } from "../../agentless/model";
+import { PolledBadge } from "../../agentless/parts";
 import { useListed } from "../../api/agentless";
 import { useDevices } from "../../api/queries";
 import Charts from "../../chart/Charts";
@@ -34,6 +36,7 @@ function Page({ devices, names }: { devices: Device[]; names: string[] }): React
 							<a href={href("devices", d.id)}>
 								<Name>{d.name}</Name>
 							</a>
+							{isAgentless(d) && !d.online && <PolledBadge state={d.state} />}
 							<Button slim look="plain" icon="close" aria-label={t.remove(d.name)} onClick={() => choose(chosen.filter((c) => c !== d))} />
 						</span>
 					))}

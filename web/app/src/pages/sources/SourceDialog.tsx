@@ -40,7 +40,7 @@ export function SourceDialog(props: { kinds: Kind[]; first: Kind; stored?: Sourc
 	const options = (usual: boolean): ReactElement[] =>
 		kind.options
 			.filter((o) => isUsual(o, before?.options ?? {}) === usual)
-			.map((o) => <OptionField key={o.name} kind={kind.name} option={o} value={form.options[o.name] ?? ""} set={(value) => set({ options: { ...form.options, [o.name]: value } })} />);
+			.map((o) => <OptionField key={o.name} option={o} value={form.options[o.name] ?? ""} set={(value) => set({ options: { ...form.options, [o.name]: value } })} />);
 
 	const test = async (): Promise<void> => {
 		setTrial({ of: form });
@@ -85,7 +85,7 @@ export function SourceDialog(props: { kinds: Kind[]; first: Kind; stored?: Sourc
 				{!before && (
 					<Select
 						label={t.agentless.kind}
-						note={w.about(kind.name)?.help ?? kind.help}
+						note={w.help(kind.help)}
 						value={kind.name}
 						// A secret is not carried over to another protocol.
 						set={(name) => set({ kind: name, options: {}, secret: "", second: "", every: "" })}

@@ -1,4 +1,5 @@
-import { about, help } from "./de.kinds";
+import { word } from "../../text/word";
+import { helps } from "./de.kinds";
 import type { Words } from "./en";
 
 export const de: Words = {
@@ -45,8 +46,8 @@ export const de: Words = {
 			ipmi: "Server über IPMI",
 			subnet: "Suche in einem Subnetz",
 		},
-		about,
-		help,
+		help: (english) => word(helps, english),
+		snmpSecret: "Die Community (ohne Angabe „public“) oder bei SNMPv3 das Passwort.",
 	},
 	profiles: {
 		title: "SNMP-Profile",

@@ -43,8 +43,8 @@ export const en = {
 			subnet: "Sweep of a subnet",
 		} as Record<string, string>,
 		/** The node describes kinds and options in English. */
-		about: (kind: string): { help?: string; secret?: string } | undefined => (kind === "snmp" ? { secret: "The community (“public” without one), or for SNMPv3 the password." } : undefined),
-		help: (_kind: string, _option: string): string | undefined => undefined,
+		help: (english: string) => english,
+		snmpSecret: "The community (“public” without one), or for SNMPv3 the password.",
 	},
 	profiles: {
 		title: "SNMP profiles",

@@ -9,10 +9,10 @@ import { useText } from "./text";
 const sentence = (help: string): string => `${help.charAt(0).toUpperCase()}${help.slice(1).replaceAll("`", "")}${help.endsWith(".") ? "" : "."}`;
 
 /** The field of one option. Its label is the name of the flag, which messages and the manual use too. */
-export function OptionField({ kind, option: o, value, set }: { kind: string; option: Option; value: string; set: (value: string) => void }): ReactElement {
+export function OptionField({ option: o, value, set }: { option: Option; value: string; set: (value: string) => void }): ReactElement {
 	const w = useText().sources;
 	const label = o.name;
-	const help = w.help(kind, o.name) ?? sentence(o.help);
+	const help = sentence(w.help(o.help));
 	if (o.type === OptionType.FLAG) {
 		return <Check label={`${label}: ${help}`} checked={value === "true"} set={(on) => set(on ? "true" : "")} />;
 	}
@@ -34,6 +34,6 @@ export function OptionField({ kind, option: o, value, set }: { kind: string; opt
 
 export function SecretField({ kind, stored, value, set }: { kind: Kind; stored: boolean; value: string; set: (value: string) => void }): ReactElement {
 	const w = useText().sources;
-	const note = `${w.about(kind.name)?.secret ?? sentence(kind.secret)} ${stored ? w.secretKept : w.secretSealed}`;
+	const note = `${kind.name === "snmp" ? w.snmpSecret : sentence(w.help(kind.secret))} ${stored ? w.secretKept : w.secretSealed}`;
 	return <TextField type="password" autoComplete="new-password" label={w.secret} required={kind.needsSecret && !stored} {...{ note, value, set }} />;
 }

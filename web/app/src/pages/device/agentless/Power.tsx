@@ -1,6 +1,11 @@
 import type { ReactElement } from "react";
 import type { Listed } from "../../../agentless/model";
+import { runs } from "../../../api/jobs";
+import { usePolled } from "../../../api/polled";
+import { useWhoami } from "../../../api/queries";
+import { State } from "../../../gen/device_pb";
 import { Menu, useTask } from "../../../jobs/Act";
+import { blank, specOf } from "../../../jobs/form";
 import { Button } from "../../../ui/parts";
 import { useText } from "../text";
 
@@ -12,17 +17,28 @@ const jobs = {
 	reset: { kind: "reboot" },
 } as const;
 
+/** Admins act on every source. For others only a preview tells. */
+function useMayAct({ id, agentless }: Listed): boolean {
+	const admin = Boolean(useWhoami().data?.admin);
+	const preview = usePolled(["agentless", "may-act", id], (call) => runs.preview(specOf({ ...blank, kind: "on" }, [id]), call), {
+		every: 60_000,
+		enabled: !admin && Boolean(agentless?.actions.length),
+	});
+	return admin || Boolean(preview.data?.targets.some((r) => r.state !== State.DENIED));
+}
+
 /** Switches a server on or off through its management controller, as a job. */
 export function Power({ device }: { device: Listed }): ReactElement | null {
 	const w = useText().power;
 	const [dialog, open] = useTask();
+	const may = useMayAct(device);
 	const items = (Object.keys(jobs) as (keyof typeof jobs)[])
 		.filter((action) => device.agentless?.actions.includes(action))
 		.map((action) => ({
 			label: w.actions[action],
 			act: () => open({ selector: [device.id], form: { ...jobs[action], name: `${w.actions[action]}: ${device.name}` }, note: w.notes[action], complete: true, agentless: true }),
 		}));
-	return items.length === 0 ? null : (
+	return items.length === 0 || !may ? null : (
 		<>
 			<Menu items={items}>
 				<Button icon="power">{w.title}</Button>
