@@ -10,6 +10,10 @@
 // shown its own leaf and no other. The proof has to fit the signed count, so no
 // more machines than that can run the job.
 //
+// A device without an agent is a listed target too. Its leaf names the device and the
+// one poller that may act on it, so it counts for a second signature on every machine,
+// and is never mistaken for the poller itself.
+//
 // Runs are numbered by the wall-clock minute, which is the same in all zones and
 // unique when clocks go back. The time zone database is embedded (450 kB), but the
 // system's is preferred, since it is updated sooner.

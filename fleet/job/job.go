@@ -62,6 +62,8 @@ type Draft struct {
 	Work     *jobv1.Work
 	// Targets are node keys, in the order of the roll-out; none for a standing job.
 	Targets []ed25519.PublicKey
+	// Polled are the devices without an agent, which come before those.
+	Polled  []*jobv1.Polled
 	Secrets map[string]string
 }
 
@@ -80,8 +82,8 @@ func (d Draft) Sign(key ed25519.PrivateKey) (*Job, error) {
 	if signed.Targets, err = d.leaves(sealPurpose(m)); err != nil {
 		return nil, err
 	}
-	if len(d.Targets) > 0 {
-		m.TargetsRoot, m.TargetCount = newTree(signed.GetTargets()).root(), uint32(len(d.Targets)) //nolint:gosec // Open bounds it
+	if len(signed.GetTargets()) > 0 {
+		m.TargetsRoot, m.TargetCount = newTree(signed.GetTargets()).root(), uint32(len(signed.GetTargets())) //nolint:gosec // Open bounds it
 	}
 	if signed.Manifest, err = identity.Sign(identity.TypeJob, m, key); err != nil {
 		return nil, invalid("%w", err)
@@ -98,6 +100,14 @@ func (d Draft) leaves(purpose string) (targets []*jobv1.Target, err error) {
 		if strings.ContainsRune(value, 0) {
 			return nil, invalid("the secret %.80q contains a NUL byte, which no environment variable can hold", name)
 		}
+	}
+	for _, p := range d.Polled {
+		id := TargetOf(p)
+		target := &jobv1.Target{Node: id[:]}
+		if target.Sealed, err = proto.Marshal(p); err != nil || !ValidPolled(p) {
+			return nil, invalid("the device %.80q cannot be a target", p.GetName())
+		}
+		targets = append(targets, target)
 	}
 	for _, key := range d.Targets {
 		id := identity.NodeIDOf(key)
@@ -165,6 +175,8 @@ type Job struct {
 	Work   *jobv1.Work
 	// Targets are the listed machines, in the order of the roll-out.
 	Targets []identity.NodeID
+	// Polled are those of them that are devices without an agent.
+	Polled map[identity.NodeID]*jobv1.Polled
 
 	tree  tree
 	index map[identity.NodeID]int
@@ -172,7 +184,7 @@ type Job struct {
 
 // Open checks that the parts of a job belong together. s must not change afterwards.
 func Open(s *jobv1.SignedJob) (j *Job, err error) {
-	j = &Job{Signed: s, index: make(map[identity.NodeID]int, len(s.GetTargets()))}
+	j = &Job{Signed: s, Polled: map[identity.NodeID]*jobv1.Polled{}, index: make(map[identity.NodeID]int, len(s.GetTargets()))}
 	if j.Header, err = OpenManifest(s.GetManifest()); err != nil {
 		return nil, err
 	}
@@ -185,6 +197,9 @@ func Open(s *jobv1.SignedJob) (j *Job, err error) {
 		}
 		id := identity.NodeID(t.GetNode())
 		j.Targets, j.index[id] = append(j.Targets, id), i
+		if p := polledIn(t.GetSealed(), func(of identity.NodeID) bool { return of == id }); p != nil {
+			j.Polled[id] = p
+		}
 	}
 	j.tree = newTree(s.GetTargets())
 	if len(j.index) != len(j.Targets) || len(j.Targets) != int(j.GetTargetCount()) || !bytes.Equal(j.tree.root(), j.GetTargetsRoot()) {

@@ -73,7 +73,8 @@ func (ms Members) Technician(key []byte) (Technician, bool) {
 }
 
 // NeedsSecond tells whether one signature is too few for a job. A scope counts with
-// the machines that it covers now.
+// the machines that it covers now. Devices without an agent count as targets, but not
+// towards the fleet, since no machine can verify how many there are.
 func (ms Members) NeedsSecond(m *jobv1.Manifest) bool {
 	admins := 0
 	for _, t := range ms.Technicians {
@@ -121,6 +122,9 @@ type Plan struct {
 	Self Machine
 	// Authorise asks the policy whether a technician may run jobs here as a user.
 	Authorise func(technician ed25519.PublicKey, user string) error
+	// AuthoriseOn asks it whether they may run jobs on a device that this machine polls.
+	// Where it is nil, they may not.
+	AuthoriseOn func(technician ed25519.PublicKey, device string) error
 }
 
 // Accepted is a job that this machine may run.
@@ -128,6 +132,9 @@ type Accepted struct {
 	Header
 	Work   *jobv1.Work
 	Author Technician
+	// Polled is the device without an agent that the run is for. Nothing of the job may
+	// then be done on this machine.
+	Polled *jobv1.Polled
 
 	sealed []byte
 }
@@ -142,6 +149,9 @@ func (p Plan) Accept(a *jobv1.Assignment) (j Accepted, err error) {
 	if j.Author, err = p.Author(j.Header); err != nil {
 		return j, err
 	}
+	if j.Polled = j.assigned(a); j.Polled != nil {
+		return p.acceptPolled(j, a)
+	}
 	if scope := j.GetScope(); scope != nil && !p.Self.In(scope) || scope == nil && !listed(j.Manifest, a, p.Self.ID[:]) {
 		return j, ErrNotTarget
 	}
@@ -152,10 +162,24 @@ func (p Plan) Accept(a *jobv1.Assignment) (j Accepted, err error) {
 	return j, p.Authorise(j.Author.Key, j.GetUser())
 }
 
+func (p Plan) acceptPolled(j Accepted, a *jobv1.Assignment) (_ Accepted, err error) {
+	if PollerOf(j.Polled) != p.Self.ID || p.AuthoriseOn == nil {
+		return j, ErrNotTarget
+	}
+	if j.Work, err = j.openWork(a.GetWork()); err != nil {
+		return j, err
+	}
+	if err := CheckPolled(j.Manifest, j.Work); err != nil {
+		return j, err
+	}
+	return j, p.AuthoriseOn(j.Author.Key, j.Polled.GetDevice())
+}
+
 // Reopen reads an assignment that was accepted before, whatever the plan says now.
 // It is for a run that has started already.
 func Reopen(a *jobv1.Assignment) (j Accepted, err error) {
 	if j.Header, err = OpenManifest(a.GetManifest()); err == nil {
+		j.Polled = j.assigned(a)
 		j.Work, err = j.openWork(a.GetWork())
 	}
 	j.sealed = a.GetSealed()

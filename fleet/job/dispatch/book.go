@@ -55,6 +55,7 @@ type held struct {
 	// statement is the manifest, with the approval if there is one.
 	statement *warrenv1.Statement
 	targets   []identity.NodeID
+	polled    map[identity.NodeID]*jobv1.Polled
 	summary   string
 	zone      *time.Location
 	// since is when the job was stored, or approved.
@@ -98,6 +99,7 @@ func (h *held) read(own *time.Location) error {
 		return errors.New("its author has not left it to the controllers")
 	}
 	h.Header, h.statement, h.targets, h.summary = j.Header, j.Signed.GetManifest(), j.Targets, job.Summary(j.Work)
+	h.polled = j.Polled
 	if h.zone, err = h.Schedule.Zone(own); err != nil {
 		return err
 	}

@@ -37,6 +37,8 @@ type call struct {
 	results.Key
 	of   *held
 	seen *results.Entry
+	// polled is set where the target is a device without an agent.
+	polled *jobv1.Polled
 	// again asks about a run that the machine has.
 	again bool
 	// renews offers a self-timed job again, in case the machine has lost it.
@@ -47,6 +49,14 @@ type call struct {
 
 	result *jobv1.Result
 	err    error
+}
+
+// callee is the machine that gets the call.
+func (c *call) callee() identity.NodeID {
+	if c.polled != nil {
+		return job.PollerOf(c.polled)
+	}
+	return c.Node
 }
 
 type pair struct {
@@ -93,6 +103,9 @@ func (l *leader) enqueue(c *call, mem *memory) {
 		return
 	}
 	l.pending[pair{c.Job, c.Node}] = true
+	if c.verb == submit {
+		c.polled = c.of.polled[c.Node]
+	}
 	if l.lines[c.Node] == nil {
 		l.lines[c.Node] = &line{}
 	}
@@ -130,16 +143,16 @@ func (d *Dispatcher) call(ctx context.Context, c *call) (*jobv1.Result, error) {
 	defer stop()
 	switch c.verb {
 	case cancel:
-		return nil, d.cfg.Machines.Cancel(ctx, c.Node, c.of.cancellation)
+		return nil, d.cfg.Machines.Cancel(ctx, c.callee(), c.of.cancellation)
 	case withdraw:
-		return nil, d.cfg.Machines.Withdraw(ctx, c.Node, c.Job)
+		return nil, d.cfg.Machines.Withdraw(ctx, c.callee(), c.Job.On(c.polled))
 	case submit:
 	}
 	a, err := d.assign(c.of, c.Node)
 	if err != nil {
 		return nil, err
 	}
-	r, err := d.cfg.Machines.Submit(ctx, c.Node, &jobv1.SubmitRequest{Assignment: a, Run: c.Run, Alert: c.alert, Thing: c.thing})
+	r, err := d.cfg.Machines.Submit(ctx, c.callee(), &jobv1.SubmitRequest{Assignment: a, Run: c.Run, Alert: c.alert, Thing: c.thing})
 	if err == nil && (r.GetState() < jobv1.State_STATE_SCHEDULED || r.GetState() > jobv1.State_STATE_SKIPPED) {
 		err = errors.New("the answer has no state")
 	}
@@ -174,8 +187,8 @@ func (l *leader) answered(c *call, now time.Time) {
 		if _, already := mem.doubt[c.Key]; c.verb == submit && c.of.Staged() && !c.again && !already && !errors.Is(c.err, ErrUnreached) {
 			set(&mem.doubt, c.Key, now)
 		}
-		if ln.failing.IsZero() || l.world.machine(c.Node).since.After(ln.failing) {
-			ln.failing = later(now, l.world.machine(c.Node).since)
+		if ln.failing.IsZero() || l.world.machine(c.callee()).since.After(ln.failing) {
+			ln.failing = later(now, l.world.machine(c.callee()).since)
 		}
 		ln.retry = now.Add(min(max(now.Sub(ln.failing), time.Second), maxBackoff))
 		l.finish(c.Node, len(ln.queue))

@@ -143,6 +143,8 @@ type machine struct {
 	*presence
 	// runsJobs is false for a private machine, and for one that is no member.
 	runsJobs bool
+	// polled is set for a device without an agent. It is online, and runs jobs, if its poller does.
+	polled *jobv1.Polled
 }
 
 // presence is what the roster says of a machine.
@@ -191,6 +193,17 @@ func (w *world) machine(id identity.NodeID) *machine {
 		return m
 	}
 	return &machine{Machine: job.Machine{ID: id}, presence: &presence{hex: id.String(), name: id.Short(), offline: true}}
+}
+
+// target is the machine with an ID, or else the device without an agent that polled describes.
+func (w *world) target(id identity.NodeID, polled *jobv1.Polled) *machine {
+	if polled == nil {
+		return w.machine(id)
+	}
+	poller := w.machine(job.PollerOf(polled))
+	p := *poller.presence
+	p.hex, p.name, p.tier = polled.GetDevice(), cmp.Or(w.roster.Machine(polled.GetDevice()).GetName(), polled.GetName()), rollout.Device
+	return &machine{Machine: job.Machine{ID: id}, presence: &p, runsJobs: poller.runsJobs, polled: polled}
 }
 
 // match is the answer to a filter; nodes is nil where there has been none.

@@ -171,7 +171,8 @@ func (m *machine) signatures(id job.ID) (n int) {
 
 func (m *machine) submit(req *jobv1.SubmitRequest) *jobv1.Result {
 	members := m.mesh.members.Load()
-	plan := job.Plan{Members: members.Members, Authorise: func(ed25519.PublicKey, string) error { return nil }}
+	allow := func(ed25519.PublicKey, string) error { return nil }
+	plan := job.Plan{Members: members.Members, Authorise: allow, AuthoriseOn: allow}
 	for plan.Self = range members.Machines {
 		if plan.Self.ID == m.id {
 			break
@@ -179,6 +180,9 @@ func (m *machine) submit(req *jobv1.SubmitRequest) *jobv1.Result {
 	}
 	j, err := plan.Accept(req.GetAssignment())
 	k := results.Key{Job: j.ID, Version: j.GetVersion(), Run: req.GetRun()}
+	if j.Polled != nil {
+		k.Node = job.TargetOf(j.Polled)
+	}
 	switch {
 	case m.ledger[k] != nil:
 		return &jobv1.Result{State: m.ledger[k].GetState(), Due: m.ledger[k].GetDue()}
@@ -198,7 +202,7 @@ func (m *machine) submit(req *jobv1.SubmitRequest) *jobv1.Result {
 		}
 		return &jobv1.Result{State: jobv1.State_STATE_SCHEDULED}
 	}
-	r := &run{Result: &jobv1.Result{Job: j.ID.String(), Version: k.Version, Run: k.Run, Alert: req.GetAlert()}, thing: req.GetThing()}
+	r := &run{Result: &jobv1.Result{Job: j.ID.String(), Version: k.Version, Run: k.Run, Alert: req.GetAlert(), Polled: j.Polled}, thing: req.GetThing()}
 	m.ledger[k] = r
 	after := func(d time.Duration, from jobv1.State, do func()) {
 		r.timer = time.AfterFunc(d, func() {

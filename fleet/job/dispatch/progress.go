@@ -58,7 +58,7 @@ func (d *Dispatcher) progress(ctx context.Context, h *held, w *world, now time.T
 	}
 	p.targets = make([]target, 0, len(h.targets))
 	for _, id := range h.targets {
-		m := w.machine(id)
+		m := p.machine(id)
 		p.targets = append(p.targets, p.target(m, m.runsJobs))
 	}
 	for i := 0; scope != nil && i < len(w.order); i++ {
@@ -77,6 +77,14 @@ func (d *Dispatcher) progress(ctx context.Context, h *held, w *world, now time.T
 	}
 	p.late = h.numbered() && !h.waits() && !p.early && !running && now.Sub(idleSince) > lateAfter
 	return p
+}
+
+// machine also knows the devices without an agent that are or were targets.
+func (p *progress) machine(id identity.NodeID) *machine {
+	if runs := p.all[id]; p.polled[id] == nil && len(runs) > 0 {
+		return p.world.target(id, runs[0].Polled)
+	}
+	return p.world.target(id, p.polled[id])
 }
 
 func (p *progress) inForce() bool { return !p.cancelled && !p.Expired(p.now) }

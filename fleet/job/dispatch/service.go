@@ -36,6 +36,8 @@ type reading struct {
 	now    time.Time
 	scope  fleet.Scope
 	device identity.NodeID // zero for all
+	// polled is the ID of the device without an agent that is asked for; see aim.
+	polled string
 	out    *jobv1.StoredJobs
 	room   int
 }
@@ -50,10 +52,35 @@ func (s Service) reading(ctx context.Context, device string) (*reading, error) {
 		r.warn("no controller leads at the moment, so no job is handed out and the newest may be missing")
 	}
 	var err error
-	if device != "" {
+	if fleet.SourceOf(device) != "" {
+		r.polled = device
+	} else if device != "" {
 		r.device, err = identity.ParseNodeID(device)
 	}
 	return r, err
+}
+
+// aim makes r.device the target that a job has for the device without an agent that is
+// asked for. That differs with the poller.
+func (r *reading) aim(l listed) {
+	if r.polled == "" {
+		return
+	}
+	r.device = job.TargetOf(&jobv1.Polled{Device: r.polled}) // which no job has
+	if l.stored != nil {
+		for id, p := range l.stored.polled {
+			if p.GetDevice() == r.polled {
+				r.device = id
+			}
+		}
+		return
+	}
+	newest := uint32(0)
+	for id, runs := range r.cfg.Results.Of(l.direct) {
+		if e := runs[0]; e.Polled.GetDevice() == r.polled && e.Version > newest {
+			r.device, newest = id, e.Version
+		}
+	}
 }
 
 func (r *reading) warn(text string) {
@@ -125,7 +152,7 @@ func (r *reading) look(ctx context.Context, l listed) *seen {
 			concerned = append(concerned, t.machine)
 		}
 		if !r.device.IsZero() && len(p.all[r.device]) > 0 {
-			concerned = append(concerned, r.world.machine(r.device))
+			concerned = append(concerned, p.machine(r.device))
 		}
 	} else {
 		if v = r.lookDirect(l.direct); v == nil {
@@ -175,7 +202,7 @@ func (r *reading) lookDirect(j results.Job) *seen {
 	running := false
 	for node, runs := range all {
 		if e := runs[0]; e.Version == newest.Version {
-			one := row{machine: r.world.machine(node), entry: e, state: e.State}
+			one := row{machine: r.world.target(node, e.Polled), entry: e, state: e.State}
 			if !job.Over(e.State) && r.now.Sub(time.UnixMilli(e.Time)) > v.Timeout()+goneAfter {
 				one.state, one.reason = jobv1.State_STATE_FAILED, "it did not report the end of the run within its timeout"
 			}
@@ -224,6 +251,7 @@ func (r *reading) add(v *seen, one row, output bool) {
 		}
 	}
 	result.Device, result.Reason, result.Manifest, result.Summary = one.name, cmp.Or(one.reason, result.GetReason()), nil, ""
+	result.Node, result.Polled = one.hex, one.polled
 	size := len(result.GetStdout()) + len(result.GetStderr())
 	switch {
 	case !output:
@@ -245,7 +273,9 @@ func rowOf(m *machine, e *results.Entry) row { return row{machine: m, entry: e, 
 // history is the rows of the device that was asked for: all its runs that are kept.
 func (r *reading) history(v *seen) (out []row) {
 	m := r.world.machine(r.device)
-	out = slices.Clone(v.rows)
+	if out = slices.Clone(v.rows); len(out) > 0 {
+		m = out[0].machine
+	}
 	for _, e := range v.runs(m) {
 		handOver := e.Run == 0 && e.State == jobv1.State_STATE_SCHEDULED
 		if !handOver && (len(v.rows) == 0 || v.rows[0].entry != e) {
@@ -269,6 +299,7 @@ func (s Service) List(ctx context.Context, req *jobv1.ListJobsRequest) (*jobv1.S
 		if remediations && (l.stored == nil || !l.stored.remediates()) {
 			continue
 		}
+		r.aim(l)
 		v := r.look(ctx, l)
 		if v == nil {
 			continue
@@ -327,7 +358,8 @@ func (s Service) Get(ctx context.Context, req *jobv1.GetJobRequest) (*jobv1.Stor
 	}
 	r.out.Jobs = []*jobv1.StoredJob{v.StoredJob}
 	rows := v.rows
-	if r.device = device; !device.IsZero() {
+	r.device = device
+	if r.aim(l); !r.device.IsZero() {
 		if v, rows = r.look(ctx, l), nil; v != nil {
 			rows = r.history(v)
 		}

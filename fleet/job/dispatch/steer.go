@@ -86,7 +86,7 @@ func (s steering) withdrawEarlier() {
 		i := slices.IndexFunc(runs, func(e *results.Entry) bool {
 			return e.Version < s.GetVersion() && e.State == jobv1.State_STATE_SCHEDULED
 		})
-		if m := s.world.machine(node); i >= 0 && m.runsJobs && !replaced[node] {
+		if m := s.machine(node); i >= 0 && m.runsJobs && !replaced[node] {
 			s.l.tell(&call{verb: withdraw, Key: runs[i].Key, of: s.held, seen: runs[i]}, m, s.mem, s.now)
 		}
 	}
@@ -99,6 +99,7 @@ func (l *leader) tell(c *call, m *machine, mem *memory, now time.Time) {
 			mem.await(until)
 		}
 	} else if l.reachable(m, mem, now) {
+		c.polled = m.polled
 		l.enqueue(c, mem)
 	}
 }
@@ -114,7 +115,7 @@ func (s steering) spreadCancellation() {
 	// Between two runs, a machine would still take the next from any controller.
 	betweenRuns := s.cancelled && (s.remediates() || s.numbered())
 	for node, runs := range s.all {
-		if m := s.world.machine(node); betweenRuns || slices.ContainsFunc(runs, holds) {
+		if m := s.machine(node); betweenRuns || slices.ContainsFunc(runs, holds) {
 			s.cancelOn(s.target(m, false))
 		}
 	}
@@ -230,6 +231,7 @@ func (s steering) roll() {
 	turns := make([]rollout.Machine, len(s.targets))
 	for i, t := range s.targets {
 		turns[i] = s.turnOf(t)
+		turns[i].Node, turns[i].Poller = t.ID, job.PollerOf(t.polled)
 	}
 	d := rollout.Decide(s.GetTerms().GetRollout(), turns, s.now)
 	if s.mem.stopped = s.stopped || d.Stopped != ""; s.mem.stopped {
@@ -280,8 +282,9 @@ func (s steering) find(t target, finding jobv1.Finding, r *jobv1.Result) {
 	s.l.note(s.key(t, s.run), t.entry, finding, r)
 }
 
+// mayRun leaves the decision about a device without an agent to its poller.
 func (s steering) mayRun(node identity.NodeID) bool {
-	return s.world.members.MayRun(s.author.Name, node, s.GetUser())
+	return s.polled[node] != nil || s.world.members.MayRun(s.author.Name, node, s.GetUser())
 }
 
 // start spares a machine the call, and the audit log a refusal, where the policy forbids it.

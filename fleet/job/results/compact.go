@@ -8,6 +8,7 @@ import (
 	"time"
 
 	jobv1 "warren/api/warren/job/v1"
+	"warren/fleet/job"
 	"warren/internal/disk"
 	"warren/mesh/identity"
 )
@@ -51,8 +52,9 @@ func excess(entries []*Entry, size func(*Entry) int64, budget int64) map[*Entry]
 	}
 	slices.SortFunc(all, func(a, b ranked) int { return cmp.Or(cmp.Compare(b.Time, a.Time), cmp.Compare(b.sequence, a.sequence)) })
 	for i, e := range all {
-		used[e.Node] += size(e.Entry)
-		all[i].used = used[e.Node]
+		reporter := cmp.Or(job.PollerOf(e.Polled), e.Node)
+		used[reporter] += size(e.Entry)
+		all[i].used = used[reporter]
 	}
 	slices.SortStableFunc(all, func(a, b ranked) int { return cmp.Compare(a.used, b.used) })
 	out := map[*Entry]bool{}

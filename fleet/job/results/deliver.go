@@ -50,7 +50,12 @@ func (s *Store) Deliver(_ context.Context, b *fleetv1.Batch) (*fleetv1.Receipt, 
 		if len(e.GetBody()) > maxEntry || (proto.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(e.GetBody(), stored.GetResult()) != nil {
 			continue
 		}
-		if in, ok := admit(stored, node); ok && signed(in) {
+		target := node
+		if p := stored.GetResult().GetPolled(); p != nil {
+			p.Poller = node[:]
+			target = job.TargetOf(p)
+		}
+		if in, ok := admit(stored, target); ok && signed(in) {
 			all = append(all, in)
 		}
 	}
@@ -81,7 +86,7 @@ type incoming struct {
 // admit makes a result that of node, and cuts it to its bounds.
 func admit(stored *jobv1.StoredResult, node identity.NodeID) (incoming, bool) {
 	r := stored.GetResult()
-	if r == nil || proto.Size(r.GetManifest()) > maxManifest {
+	if p := r.GetPolled(); r == nil || proto.Size(r.GetManifest()) > maxManifest || p != nil && (!job.ValidPolled(p) || job.TargetOf(p) != node) {
 		return incoming{}, false
 	}
 	r.Node, r.Device = node.String(), ""
@@ -104,7 +109,7 @@ func describe(stored *jobv1.StoredResult) (incoming, bool) {
 	}
 	in := incoming{job: Job{ID: job.ID(id)}, stored: stored, entry: &Entry{
 		Key:   Key{Job: job.ID(id), Node: node, Run: r.GetRun(), Version: r.GetVersion()},
-		State: r.GetState(), Finding: stored.GetFinding(), Attempt: r.GetAttempt(), Alert: r.GetAlert(), Time: stored.GetTime(), Due: r.GetDue(),
+		State: r.GetState(), Finding: stored.GetFinding(), Attempt: r.GetAttempt(), Alert: r.GetAlert(), Time: stored.GetTime(), Due: r.GetDue(), Polled: r.GetPolled(),
 		lane: stored.GetLane(), step: stored.GetStep(), sequence: stored.GetSequence(), changes: len(r.GetChanges()) > 0,
 	}}
 	if r.GetManifest() == nil {

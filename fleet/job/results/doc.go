@@ -13,7 +13,8 @@
 // Output stays on disk. A direct job's results are also keyed by its author, which
 // keeps them apart from a stored job's.
 //
-// Promises: what was acknowledged is on disk. A machine changes only its own results.
+// Promises: what was acknowledged is on disk. A machine changes only its own results,
+// which include those of the devices that a job names it the poller of.
 // When the store is full, the machine that takes the most room loses its oldest output
 // first, then its oldest results; the state of a job that is still in force stays.
 //

@@ -70,6 +70,8 @@ type Entry struct {
 	// Time is when the state was reached, by a controller's clock, and Due the
 	// machine's next start; in Unix milliseconds.
 	Time, Due int64
+	// Polled is set where a poller has reported on a device without an agent.
+	Polled *jobv1.Polled
 
 	of             *runs
 	lane, sequence uint64

@@ -7,6 +7,7 @@ import (
 
 	jobv1 "warren/api/warren/job/v1"
 	"warren/fleet/job"
+	"warren/mesh/identity"
 )
 
 // Machine is one target of a run.
@@ -16,6 +17,9 @@ type Machine struct {
 	// Ended is when its run was over, by the clock of whoever decides.
 	Ended time.Time
 	Tier  Tier
+	// Poller is the machine that acts on a device without an agent. If that is the Node of
+	// another target, it starts only when the device's run is over, or it might go down first.
+	Node, Poller identity.NodeID
 }
 
 // Tier is how much of the mesh depends on a machine.
@@ -64,10 +68,13 @@ func Decide(r *jobv1.Rollout, machines []Machine, now time.Time) Decision {
 	if r.GetParallel() > 0 {
 		room = min(room, int(r.GetParallel())-t.running)
 	}
-	lowest := Controller
+	lowest, needed := Controller, map[identity.NodeID]bool{}
 	for _, m := range machines {
 		if m.ready() {
 			lowest = min(lowest, m.Tier)
+		}
+		if !m.Poller.IsZero() && !job.Over(m.State) {
+			needed[m.Poller] = true
 		}
 	}
 	tiered := r.GetInfrastructureLast()
@@ -75,7 +82,7 @@ func Decide(r *jobv1.Rollout, machines []Machine, now time.Time) Decision {
 		room = min(room, 1-t.running)
 	}
 	for i, m := range machines {
-		if len(d.Start) < room && m.ready() && (!tiered || m.Tier == lowest) {
+		if len(d.Start) < room && m.ready() && !needed[m.Node] && (!tiered || m.Tier == lowest) {
 			d.Start = append(d.Start, i)
 		}
 	}

@@ -43,12 +43,12 @@ func (r *Runner) examine(plan job.Plan, from identity.NodeID, req *jobv1.SubmitR
 	if o.Accepted, err = plan.Accept(req.GetAssignment()); err != nil {
 		return o, refused(err)
 	}
-	if r.cfg.Permit != nil {
+	if r.cfg.Permit != nil && o.Polled == nil {
 		if err := r.cfg.Permit(o.Work); err != nil {
 			return o, refused(err)
 		}
 	}
-	if _, err := r.cfg.User(o.GetUser()); err != nil {
+	if _, err := r.cfg.User(o.GetUser()); err != nil && o.Polled == nil {
 		return o, refused(err)
 	}
 	if asked := o.Work.GetAction(); asked != nil {
@@ -84,7 +84,7 @@ func (o offer) numbered(zone *time.Location) bool {
 
 // known is the run if the ledger has it. r.mu is held.
 func (r *Runner) known(o offer) (*entry, *jobv1.LedgerRun) {
-	e := r.ledger.entries[o.ID]
+	e := r.ledger.entries[o.ID.On(o.Polled)]
 	if e == nil || o.GetVersion() == e.GetVersion() && !bytes.Equal(e.GetHash(), o.hash) {
 		return nil, nil
 	}
@@ -95,9 +95,13 @@ func (r *Runner) known(o offer) (*entry, *jobv1.LedgerRun) {
 // r.mu is held.
 func (r *Runner) admit(o offer, now time.Time) (*entry, *jobv1.Result) {
 	r.ledger.prune(now)
-	e, listed := r.ledger.entries[o.ID]
+	id := o.ID.On(o.Polled)
+	e, listed := r.ledger.entries[id]
 	if !listed {
-		e = &entry{LedgerJob: &jobv1.LedgerJob{Id: o.ID[:]}}
+		e = &entry{LedgerJob: &jobv1.LedgerJob{Id: id[:]}}
+	}
+	if o.Polled != nil {
+		e.Of = o.ID[:]
 	}
 	if answer := r.ruleOut(e, o, now); answer != nil {
 		return nil, answer
@@ -107,7 +111,7 @@ func (r *Runner) admit(o offer, now time.Time) (*entry, *jobv1.Result) {
 	}
 
 	before := proto.CloneOf(e.LedgerJob)
-	r.ledger.entries[o.ID] = e
+	r.ledger.entries[id] = e
 	e.take(o, now)
 	if !o.SelfTimed() {
 		r.queue(e, o, now)
@@ -115,7 +119,7 @@ func (r *Runner) admit(o offer, now time.Time) (*entry, *jobv1.Result) {
 	if err := r.ledger.write(e, true); err != nil {
 		e.LedgerJob = before
 		if e.open(); !listed {
-			delete(r.ledger.entries, o.ID)
+			delete(r.ledger.entries, id)
 		}
 		return nil, r.unrecorded(err)
 	}
@@ -136,8 +140,9 @@ func (r *Runner) ruleOut(e *entry, o offer, now time.Time) *jobv1.Result {
 	cancels := func(c *jobv1.LedgerCancellation) bool {
 		return bytes.Equal(c.GetId(), o.GetId()) && o.GetVersion() <= c.GetVersion() && (c.GetAdmin() || bytes.Equal(c.GetSigner(), o.GetAuthor()))
 	}
+	siblings := r.ledger.siblings(o.ID)
 	switch {
-	case o.GetVersion() <= e.GetCancelled() || slices.ContainsFunc(b.GetCancellations(), cancels):
+	case slices.ContainsFunc(siblings, func(s *entry) bool { return o.GetVersion() <= s.GetCancelled() }) || slices.ContainsFunc(b.GetCancellations(), cancels):
 		return wasCancelled()
 	case o.GetVersion() < e.GetVersion():
 		return outcome(skipped, "", "the machine has version %d of the job", e.GetVersion())
@@ -152,15 +157,21 @@ func (r *Runner) ruleOut(e *entry, o offer, now time.Time) *jobv1.Result {
 	case !isNew && !o.SelfTimed() && o.req.GetRun() < e.GetNext():
 		return outcome(skipped, "", "the machine is past this run of the job")
 	}
-	accepted, held, waiting := 0, 0, 0
+	// A job counts once, however many devices this machine acts on for it.
+	recent, held, accepted, waiting := map[job.ID]int{}, map[job.ID]bool{}, 0, 0
+	isNew = isNew && !slices.ContainsFunc(siblings, func(s *entry) bool { return bytes.Equal(s.GetHash(), o.hash) })
 	for _, other := range r.ledger.entries {
+		id, n := other.job(), 0
 		for _, at := range other.GetAccepted() {
 			if withinHour(at, now) {
-				accepted++
+				n++
 			}
 		}
-		if other != e && other.GetAssignment() != nil {
-			held++
+		if n > recent[id] {
+			accepted, recent[id] = accepted+n-recent[id], n
+		}
+		if id != o.ID && other.GetAssignment() != nil {
+			held[id] = true
 		}
 	}
 	for _, run := range e.GetRuns() {
@@ -172,8 +183,8 @@ func (r *Runner) ruleOut(e *entry, o offer, now time.Time) *jobv1.Result {
 	case isNew && accepted >= r.cfg.PerHour:
 		return outcome(denied, "again later, or raise jobs-per-hour in warren.yaml on "+r.cfg.Name()+" (warren up --jobs-per-hour N)",
 			"the machine has reached its limit of %d new jobs an hour", r.cfg.PerHour)
-	case held >= maxHeld:
-		return outcome(denied, "warren job cancel, for jobs that are no longer needed", "the machine already holds %d jobs", held)
+	case len(held) >= maxHeld:
+		return outcome(denied, "warren job cancel, for jobs that are no longer needed", "the machine already holds %d jobs", len(held))
 	case waiting >= maxWaiting:
 		return outcome(denied, "again when they have ended", "%d runs of this job are waiting on the machine", waiting)
 	}
@@ -228,7 +239,7 @@ func (r *Runner) queue(e *entry, o offer, now time.Time) {
 // add appends a scheduled run of the current version.
 func (e *entry) add(j job.Accepted, number uint64, from identity.NodeID) *jobv1.LedgerRun {
 	run := &jobv1.LedgerRun{
-		Result: &jobv1.Result{Job: j.ID.String(), Version: j.GetVersion(), Run: number, State: scheduled},
+		Result: &jobv1.Result{Job: j.ID.String(), Version: j.GetVersion(), Run: number, State: scheduled, Polled: j.Polled},
 		Note:   noteOf(j, from),
 	}
 	if j.GetDirect() {
@@ -240,6 +251,9 @@ func (e *entry) add(j job.Accepted, number uint64, from identity.NodeID) *jobv1.
 
 func noteOf(j job.Accepted, from identity.NodeID) *jobv1.LedgerNote {
 	what := "job " + j.ID.Short()
+	if j.Polled != nil {
+		what += fmt.Sprintf(" on %s (device %s)", j.Polled.GetName(), j.Polled.GetDevice())
+	}
 	if j.Work != nil {
 		// A script's name says little, and a long command is cut.
 		what += fmt.Sprintf(" (work %.6x): %s", j.GetWorkHash(), job.Summary(j.Work))

@@ -25,5 +25,8 @@
 // process that only holds handles, which the next node copies from it. Output is
 // recoded to UTF-8 before it is masked.
 //
+// A run on a device without an agent starts no process. It has an entry of its own in the
+// ledger, which says before the command is sent that it may have been.
+//
 // Jobs run on Linux and Windows.
 package runner

@@ -52,6 +52,10 @@ func (r *Runner) note(kind NoteKind, run *jobv1.LedgerRun, at time.Time, what st
 		hash := sha256.Sum256(fmt.Appendln(nil, res.GetJob(), res.GetVersion(), res.GetRun()))
 		copy(out.Session[4:], hash[:]) // it keeps the prefix that people know
 	}
+	if res.GetPolled() != nil {
+		on := job.ID(out.Session).On(res.GetPolled())
+		copy(out.Session[4:], on[:])
+	}
 	if copy(out.From[:], n.GetFrom()); len(n.GetAuthor()) == ed25519.PublicKeySize {
 		out.Author = n.GetAuthor()
 	}

@@ -3,6 +3,7 @@ package runner
 import (
 	"cmp"
 	"context"
+	"crypto/ed25519"
 	"log/slog"
 	"os"
 	"sync"
@@ -46,7 +47,10 @@ type Config struct {
 	// more arguments. Actions are the ones that RunHelper gets there.
 	Helper  []string
 	Actions func() []job.Action
-	Outbox  fleet.Outbox
+	// Act carries out an action on a device without an agent, and says what was done. It is
+	// needed where Plan has AuthoriseOn. A *Refusal means that nothing was sent.
+	Act    func(ctx context.Context, author ed25519.PublicKey, device, action string) (string, error)
+	Outbox fleet.Outbox
 	// Note tells the audit log. It must not block.
 	Note func(Note)
 	// PerHour limits newly accepted jobs and versions; 0 is DefaultPerHour.

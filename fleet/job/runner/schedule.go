@@ -79,7 +79,13 @@ func (r *Runner) revoke(e *entry, now time.Time) {
 		if run.GetResult().GetState() != running || run.GetStop() != nil {
 			continue
 		}
-		if err := r.cfg.Plan().Authorise(run.GetNote().GetAuthor(), run.GetNote().GetUser()); err != nil {
+		var err error
+		if p := run.GetResult().GetPolled(); p != nil {
+			err = r.cfg.Plan().AuthoriseOn(run.GetNote().GetAuthor(), p.GetDevice())
+		} else {
+			err = r.cfg.Plan().Authorise(run.GetNote().GetAuthor(), run.GetNote().GetUser())
+		}
+		if err != nil {
 			e.stop(run, outcome(denied, "warren policy show", "ended, because its author's right was revoked: %v", err), now)
 			r.commit(e)
 		}
@@ -196,7 +202,7 @@ func (r *Runner) claim(e *entry, run *jobv1.LedgerRun, now time.Time) {
 		res.Started = now.UnixMilli()
 	}
 	res.State, res.Attempt, res.Due, res.Reason, res.Hint = running, res.GetAttempt()+1, 0, "", ""
-	run.Boot, run.Process, run.Resumed, run.Reported = r.boot, nil, 0, false
+	run.Boot, run.Process, run.Resumed, run.Reported, run.Sent = r.boot, nil, 0, false, false
 }
 
 // start is the first time from now on at which a scheduled run may start.

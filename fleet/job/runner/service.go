@@ -2,6 +2,7 @@ package runner
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"slices"
 
@@ -34,6 +35,8 @@ func (r *Runner) submit(ctx context.Context, req *jobv1.SubmitRequest, send func
 	allowed := answer == nil
 	author, inForce := plan.Technician(o.GetAuthor())
 	mayAsk := o.ID != job.ID{} && (o.GetDirect() && inForce && author.Node == from || !o.GetDirect() && r.cfg.IsController(from))
+	// A grant on a source opens no path to its poller, so a controller passes such a run on.
+	mayAsk = mayAsk || o.Polled != nil && r.cfg.IsController(from)
 	switch {
 	case mayAsk || !allowed:
 	case o.GetDirect():
@@ -52,7 +55,7 @@ func (r *Runner) submit(ctx context.Context, req *jobv1.SubmitRequest, send func
 			return r.follow(ctx, e, o.key(), req, withOutput, send)
 		}
 	}
-	answer.Job, answer.Version, answer.Run = o.ID.String(), o.GetVersion(), req.GetRun()
+	answer.Job, answer.Version, answer.Run, answer.Polled = o.ID.String(), o.GetVersion(), req.GetRun(), o.Polled
 	if answer.GetState() == denied {
 		r.note(Refused, &jobv1.LedgerRun{Result: answer, Note: noteOf(o.Accepted, from)}, r.now(), answer.GetReason()+"; "+noteOf(o.Accepted, from).GetWhat())
 	}
@@ -190,14 +193,16 @@ func (r *Runner) Cancel(ctx context.Context, req *jobv1.CancelRunsRequest) (*job
 	if err := r.load(); err != nil {
 		return nil, r.unavailable(err)
 	}
-	e := r.ledger.entries[job.ID(c.GetId())]
+	entries := r.ledger.siblings(job.ID(c.GetId()))
 	for _, key := range signers {
 		signer, inForce := plan.Technician(key)
 		switch {
-		case e == nil && inForce:
+		case len(entries) == 0 && inForce:
 			err = r.cancelEarly(&jobv1.LedgerCancellation{Id: c.GetId(), Version: c.GetVersion(), Signer: key, Admin: signer.Admin})
-		case e != nil && (signer.Admin || bytes.Equal(key, e.GetAuthor())):
-			err = r.cancel(e, c.GetVersion())
+		case len(entries) > 0 && (signer.Admin || bytes.Equal(key, entries[0].GetAuthor())):
+			for _, e := range entries {
+				err = cmp.Or(r.cancel(e, c.GetVersion()), err)
+			}
 		default:
 			continue
 		}

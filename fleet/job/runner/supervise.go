@@ -42,7 +42,9 @@ func (r *Runner) supervise(ctx context.Context, e *entry, k key, stop <-chan *jo
 	a := &attempt{Runner: r, entry: e, key: k, run: proto.CloneOf(e.find(k)), stop: stop, output: e.live[k].output}
 	assignment := e.assignmentOf(e.find(k))
 	r.mu.Unlock()
-	a.journal = journalPath(r.cfg.Dir, a.run.GetResult())
+	if a.run.GetResult().GetPolled() == nil { // else the path would be that of this machine's own run
+		a.journal = journalPath(r.cfg.Dir, a.run.GetResult())
+	}
 	if a.job, a.refusal = r.cfg.Plan().Accept(assignment); a.refusal != nil {
 		a.job, _ = job.Reopen(assignment) // what has started still has secrets to mask
 	}
@@ -63,6 +65,9 @@ func (r *Runner) supervise(ctx context.Context, e *entry, k key, stop <-chan *jo
 
 // work gives how the attempt has ended; nil if the node stops first.
 func (a *attempt) work(ctx context.Context) *jobv1.Result {
+	if a.job.Polled != nil {
+		return a.act(ctx)
+	}
 	sameBoot, recorded := a.run.GetBoot() == a.boot, a.run.GetProcess()
 	if sameBoot && recorded == nil { // no program starts before its process is on record
 		return a.launch(ctx)

@@ -370,8 +370,9 @@ func (*CancelRunsResponse) Descriptor() ([]byte, []int) {
 }
 
 type WithdrawRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The job's, or what job.ID.On makes of it for a device without an agent.
+	Id            []byte `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -564,8 +565,10 @@ type Result struct {
 	// Of a remediation: the alert's id.
 	Alert string `protobuf:"bytes,19,opt,name=alert,proto3" json:"alert,omitempty"`
 	// In the lane, of a direct job: its signed manifest, and its work in a line.
-	Manifest      *v1.Statement `protobuf:"bytes,20,opt,name=manifest,proto3" json:"manifest,omitempty"`
-	Summary       string        `protobuf:"bytes,21,opt,name=summary,proto3" json:"summary,omitempty"`
+	Manifest *v1.Statement `protobuf:"bytes,20,opt,name=manifest,proto3" json:"manifest,omitempty"`
+	Summary  string        `protobuf:"bytes,21,opt,name=summary,proto3" json:"summary,omitempty"`
+	// Set for a device without an agent. People then get the device's ID as node.
+	Polled        *Polled `protobuf:"bytes,22,opt,name=polled,proto3" json:"polled,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -747,6 +750,13 @@ func (x *Result) GetSummary() string {
 	return ""
 }
 
+func (x *Result) GetPolled() *Polled {
+	if x != nil {
+		return x.Polled
+	}
+	return nil
+}
+
 type Change struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// "package", "service", "boot" and so on.
@@ -855,7 +865,7 @@ const file_warren_job_v1_device_proto_rawDesc = "" +
 	"\x10WithdrawResponse\"\x17\n" +
 	"\x15DescribeRunnerRequest\"G\n" +
 	"\x16DescribeRunnerResponse\x12-\n" +
-	"\x12extended_schedules\x18\x01 \x01(\bR\x11extendedSchedules\"\xcd\x04\n" +
+	"\x12extended_schedules\x18\x01 \x01(\bR\x11extendedSchedules\"\xfc\x04\n" +
 	"\x06Result\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\rR\aversion\x12\x10\n" +
@@ -880,7 +890,8 @@ const file_warren_job_v1_device_proto_rawDesc = "" +
 	"\achanges\x18\x12 \x03(\v2\x15.warren.job.v1.ChangeR\achanges\x12\x14\n" +
 	"\x05alert\x18\x13 \x01(\tR\x05alert\x120\n" +
 	"\bmanifest\x18\x14 \x01(\v2\x14.warren.v1.StatementR\bmanifest\x12\x18\n" +
-	"\asummary\x18\x15 \x01(\tR\asummaryB\a\n" +
+	"\asummary\x18\x15 \x01(\tR\asummary\x12-\n" +
+	"\x06polled\x18\x16 \x01(\v2\x15.warren.job.v1.PolledR\x06polledB\a\n" +
 	"\x05_exit\"\x80\x01\n" +
 	"\x06Change\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x18\n" +
@@ -934,6 +945,7 @@ var file_warren_job_v1_device_proto_goTypes = []any{
 	(*Change)(nil),                 // 10: warren.job.v1.Change
 	(*Assignment)(nil),             // 11: warren.job.v1.Assignment
 	(*v1.Statement)(nil),           // 12: warren.v1.Statement
+	(*Polled)(nil),                 // 13: warren.job.v1.Polled
 }
 var file_warren_job_v1_device_proto_depIdxs = []int32{
 	11, // 0: warren.job.v1.SubmitRequest.assignment:type_name -> warren.job.v1.Assignment
@@ -942,19 +954,20 @@ var file_warren_job_v1_device_proto_depIdxs = []int32{
 	0,  // 3: warren.job.v1.Result.state:type_name -> warren.job.v1.State
 	10, // 4: warren.job.v1.Result.changes:type_name -> warren.job.v1.Change
 	12, // 5: warren.job.v1.Result.manifest:type_name -> warren.v1.Statement
-	1,  // 6: warren.job.v1.RunnerService.Submit:input_type -> warren.job.v1.SubmitRequest
-	3,  // 7: warren.job.v1.RunnerService.Cancel:input_type -> warren.job.v1.CancelRunsRequest
-	5,  // 8: warren.job.v1.RunnerService.Withdraw:input_type -> warren.job.v1.WithdrawRequest
-	7,  // 9: warren.job.v1.RunnerService.Describe:input_type -> warren.job.v1.DescribeRunnerRequest
-	2,  // 10: warren.job.v1.RunnerService.Submit:output_type -> warren.job.v1.RunUpdate
-	4,  // 11: warren.job.v1.RunnerService.Cancel:output_type -> warren.job.v1.CancelRunsResponse
-	6,  // 12: warren.job.v1.RunnerService.Withdraw:output_type -> warren.job.v1.WithdrawResponse
-	8,  // 13: warren.job.v1.RunnerService.Describe:output_type -> warren.job.v1.DescribeRunnerResponse
-	10, // [10:14] is the sub-list for method output_type
-	6,  // [6:10] is the sub-list for method input_type
-	6,  // [6:6] is the sub-list for extension type_name
-	6,  // [6:6] is the sub-list for extension extendee
-	0,  // [0:6] is the sub-list for field type_name
+	13, // 6: warren.job.v1.Result.polled:type_name -> warren.job.v1.Polled
+	1,  // 7: warren.job.v1.RunnerService.Submit:input_type -> warren.job.v1.SubmitRequest
+	3,  // 8: warren.job.v1.RunnerService.Cancel:input_type -> warren.job.v1.CancelRunsRequest
+	5,  // 9: warren.job.v1.RunnerService.Withdraw:input_type -> warren.job.v1.WithdrawRequest
+	7,  // 10: warren.job.v1.RunnerService.Describe:input_type -> warren.job.v1.DescribeRunnerRequest
+	2,  // 11: warren.job.v1.RunnerService.Submit:output_type -> warren.job.v1.RunUpdate
+	4,  // 12: warren.job.v1.RunnerService.Cancel:output_type -> warren.job.v1.CancelRunsResponse
+	6,  // 13: warren.job.v1.RunnerService.Withdraw:output_type -> warren.job.v1.WithdrawResponse
+	8,  // 14: warren.job.v1.RunnerService.Describe:output_type -> warren.job.v1.DescribeRunnerResponse
+	11, // [11:15] is the sub-list for method output_type
+	7,  // [7:11] is the sub-list for method input_type
+	7,  // [7:7] is the sub-list for extension type_name
+	7,  // [7:7] is the sub-list for extension extendee
+	0,  // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_warren_job_v1_device_proto_init() }

@@ -112,7 +112,10 @@ type Spec struct {
 	// 0 is the default for its kind of job.
 	Expires int64 `protobuf:"varint,7,opt,name=expires,proto3" json:"expires,omitempty"`
 	// The digest of a preview: refuse if the selector now gives other machines.
-	Previewed     []byte `protobuf:"bytes,8,opt,name=previewed,proto3" json:"previewed,omitempty"`
+	Previewed []byte `protobuf:"bytes,8,opt,name=previewed,proto3" json:"previewed,omitempty"`
+	// Tags, sites, customers and searches take devices without an agent too, if those can
+	// do the work. Without it only their names and IDs do.
+	Agentless     bool `protobuf:"varint,9,opt,name=agentless,proto3" json:"agentless,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -201,6 +204,13 @@ func (x *Spec) GetPreviewed() []byte {
 		return x.Previewed
 	}
 	return nil
+}
+
+func (x *Spec) GetAgentless() bool {
+	if x != nil {
+		return x.Agentless
+	}
+	return false
 }
 
 type PreviewResponse struct {
@@ -1028,7 +1038,7 @@ var File_warren_job_v1_job_proto protoreflect.FileDescriptor
 
 const file_warren_job_v1_job_proto_rawDesc = "" +
 	"\n" +
-	"\x17warren/job/v1/job.proto\x12\rwarren.job.v1\x1a\x1awarren/job/v1/device.proto\x1a\x1cwarren/job/v1/manifest.proto\"\xdb\x02\n" +
+	"\x17warren/job/v1/job.proto\x12\rwarren.job.v1\x1a\x1awarren/job/v1/device.proto\x1a\x1cwarren/job/v1/manifest.proto\"\xf9\x02\n" +
 	"\x04Spec\x12\x1a\n" +
 	"\bselector\x18\x01 \x03(\tR\bselector\x12\x1e\n" +
 	"\n" +
@@ -1039,7 +1049,8 @@ const file_warren_job_v1_job_proto_rawDesc = "" +
 	"\asecrets\x18\x05 \x03(\v2 .warren.job.v1.Spec.SecretsEntryR\asecrets\x12*\n" +
 	"\x05terms\x18\x06 \x01(\v2\x14.warren.job.v1.TermsR\x05terms\x12\x18\n" +
 	"\aexpires\x18\a \x01(\x03R\aexpires\x12\x1c\n" +
-	"\tpreviewed\x18\b \x01(\fR\tpreviewed\x1a:\n" +
+	"\tpreviewed\x18\b \x01(\fR\tpreviewed\x12\x1c\n" +
+	"\tagentless\x18\t \x01(\bR\tagentless\x1a:\n" +
 	"\fSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xe8\x01\n" +

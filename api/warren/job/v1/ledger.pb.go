@@ -251,7 +251,10 @@ type LedgerJob struct {
 	// Of a check: the last result that was reported, with the first line as output.
 	Checked *Result `protobuf:"bytes,13,opt,name=checked,proto3" json:"checked,omitempty"`
 	// Later records of this version may have been lost.
-	InDoubt       bool `protobuf:"varint,14,opt,name=in_doubt,json=inDoubt,proto3" json:"in_doubt,omitempty"`
+	InDoubt bool `protobuf:"varint,14,opt,name=in_doubt,json=inDoubt,proto3" json:"in_doubt,omitempty"`
+	// The job's ID, where this is its part for one device without an agent. id is then
+	// derived from both.
+	Of            []byte `protobuf:"bytes,15,opt,name=of,proto3" json:"of,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -384,6 +387,13 @@ func (x *LedgerJob) GetInDoubt() bool {
 	return false
 }
 
+func (x *LedgerJob) GetOf() []byte {
+	if x != nil {
+		return x.Of
+	}
+	return nil
+}
+
 type LedgerRun struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Result *Result                `protobuf:"bytes,1,opt,name=result,proto3" json:"result,omitempty"`
@@ -405,7 +415,9 @@ type LedgerRun struct {
 	// Absent once the audit log has the end of the run.
 	Note *LedgerNote `protobuf:"bytes,11,opt,name=note,proto3" json:"note,omitempty"`
 	// Of the last attempt that has ended, in case the node died before it killed it.
-	Spent         *LedgerProcess `protobuf:"bytes,12,opt,name=spent,proto3" json:"spent,omitempty"`
+	Spent *LedgerProcess `protobuf:"bytes,12,opt,name=spent,proto3" json:"spent,omitempty"`
+	// The attempt's command may have reached a device without an agent.
+	Sent          bool `protobuf:"varint,13,opt,name=sent,proto3" json:"sent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -522,6 +534,13 @@ func (x *LedgerRun) GetSpent() *LedgerProcess {
 		return x.Spent
 	}
 	return nil
+}
+
+func (x *LedgerRun) GetSent() bool {
+	if x != nil {
+		return x.Sent
+	}
+	return false
 }
 
 type LedgerProcess struct {
@@ -920,7 +939,7 @@ const file_warren_job_v1_ledger_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\rR\aversion\x12\x16\n" +
 	"\x06signer\x18\x03 \x01(\fR\x06signer\x12\x14\n" +
-	"\x05admin\x18\x04 \x01(\bR\x05admin\"\xb6\x03\n" +
+	"\x05admin\x18\x04 \x01(\bR\x05admin\"\xc6\x03\n" +
 	"\tLedgerJob\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\rR\aversion\x12\x12\n" +
@@ -938,7 +957,8 @@ const file_warren_job_v1_ledger_proto_rawDesc = "" +
 	"\ttriggered\x18\v \x03(\x03R\ttriggered\x12,\n" +
 	"\x04runs\x18\f \x03(\v2\x18.warren.job.v1.LedgerRunR\x04runs\x12/\n" +
 	"\achecked\x18\r \x01(\v2\x15.warren.job.v1.ResultR\achecked\x12\x19\n" +
-	"\bin_doubt\x18\x0e \x01(\bR\ainDoubt\"\x85\x04\n" +
+	"\bin_doubt\x18\x0e \x01(\bR\ainDoubt\x12\x0e\n" +
+	"\x02of\x18\x0f \x01(\fR\x02of\"\x99\x04\n" +
 	"\tLedgerRun\x12-\n" +
 	"\x06result\x18\x01 \x01(\v2\x15.warren.job.v1.ResultR\x06result\x129\n" +
 	"\n" +
@@ -954,7 +974,8 @@ const file_warren_job_v1_ledger_proto_rawDesc = "" +
 	"\breported\x18\n" +
 	" \x01(\bR\breported\x12-\n" +
 	"\x04note\x18\v \x01(\v2\x19.warren.job.v1.LedgerNoteR\x04note\x122\n" +
-	"\x05spent\x18\f \x01(\v2\x1c.warren.job.v1.LedgerProcessR\x05spent\"\x98\x01\n" +
+	"\x05spent\x18\f \x01(\v2\x1c.warren.job.v1.LedgerProcessR\x05spent\x12\x12\n" +
+	"\x04sent\x18\r \x01(\bR\x04sent\"\x98\x01\n" +
 	"\rLedgerProcess\x12\x10\n" +
 	"\x03pid\x18\x01 \x01(\x03R\x03pid\x12\x14\n" +
 	"\x05since\x18\x02 \x01(\x04R\x05since\x12\x12\n" +

@@ -1059,9 +1059,11 @@ func (x *Secrets) GetValues() map[string]string {
 // Target is a leaf of the tree: its hash covers node and then sealed.
 type Target struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// NodeID, 16 bytes.
+	// NodeID, 16 bytes. For a device without an agent: the first 16 bytes of the SHA-256
+	// of "warren job target", its poller and its ID.
 	Node []byte `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
-	// Secrets; empty where the job has none.
+	// Secrets; empty where the job has none. For a device without an agent: an encoded
+	// Polled, which is not secret.
 	Sealed        []byte `protobuf:"bytes,2,opt,name=sealed,proto3" json:"sealed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1111,6 +1113,69 @@ func (x *Target) GetSealed() []byte {
 	return nil
 }
 
+// Polled is a device without an agent as a target.
+type Polled struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Its ID, and its name for people.
+	Device string `protobuf:"bytes,1,opt,name=device,proto3" json:"device,omitempty"`
+	Name   string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	// The NodeID of the one machine that may act on it, 16 bytes.
+	Poller        []byte `protobuf:"bytes,3,opt,name=poller,proto3" json:"poller,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Polled) Reset() {
+	*x = Polled{}
+	mi := &file_warren_job_v1_manifest_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Polled) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Polled) ProtoMessage() {}
+
+func (x *Polled) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_job_v1_manifest_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Polled.ProtoReflect.Descriptor instead.
+func (*Polled) Descriptor() ([]byte, []int) {
+	return file_warren_job_v1_manifest_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *Polled) GetDevice() string {
+	if x != nil {
+		return x.Device
+	}
+	return ""
+}
+
+func (x *Polled) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Polled) GetPoller() []byte {
+	if x != nil {
+		return x.Poller
+	}
+	return nil
+}
+
 // SignedJob is all of one version of a job.
 type SignedJob struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -1125,7 +1190,7 @@ type SignedJob struct {
 
 func (x *SignedJob) Reset() {
 	*x = SignedJob{}
-	mi := &file_warren_job_v1_manifest_proto_msgTypes[14]
+	mi := &file_warren_job_v1_manifest_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1137,7 +1202,7 @@ func (x *SignedJob) String() string {
 func (*SignedJob) ProtoMessage() {}
 
 func (x *SignedJob) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_manifest_proto_msgTypes[14]
+	mi := &file_warren_job_v1_manifest_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1150,7 +1215,7 @@ func (x *SignedJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignedJob.ProtoReflect.Descriptor instead.
 func (*SignedJob) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_manifest_proto_rawDescGZIP(), []int{14}
+	return file_warren_job_v1_manifest_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *SignedJob) GetManifest() *v1.Statement {
@@ -1189,7 +1254,7 @@ type Assignment struct {
 
 func (x *Assignment) Reset() {
 	*x = Assignment{}
-	mi := &file_warren_job_v1_manifest_proto_msgTypes[15]
+	mi := &file_warren_job_v1_manifest_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1201,7 +1266,7 @@ func (x *Assignment) String() string {
 func (*Assignment) ProtoMessage() {}
 
 func (x *Assignment) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_manifest_proto_msgTypes[15]
+	mi := &file_warren_job_v1_manifest_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1214,7 +1279,7 @@ func (x *Assignment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assignment.ProtoReflect.Descriptor instead.
 func (*Assignment) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_manifest_proto_rawDescGZIP(), []int{15}
+	return file_warren_job_v1_manifest_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Assignment) GetManifest() *v1.Statement {
@@ -1265,7 +1330,7 @@ type Cancellation struct {
 
 func (x *Cancellation) Reset() {
 	*x = Cancellation{}
-	mi := &file_warren_job_v1_manifest_proto_msgTypes[16]
+	mi := &file_warren_job_v1_manifest_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1277,7 +1342,7 @@ func (x *Cancellation) String() string {
 func (*Cancellation) ProtoMessage() {}
 
 func (x *Cancellation) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_manifest_proto_msgTypes[16]
+	mi := &file_warren_job_v1_manifest_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1290,7 +1355,7 @@ func (x *Cancellation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cancellation.ProtoReflect.Descriptor instead.
 func (*Cancellation) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_manifest_proto_rawDescGZIP(), []int{16}
+	return file_warren_job_v1_manifest_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Cancellation) GetMesh() []byte {
@@ -1407,7 +1472,11 @@ const file_warren_job_v1_manifest_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"4\n" +
 	"\x06Target\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\fR\x04node\x12\x16\n" +
-	"\x06sealed\x18\x02 \x01(\fR\x06sealed\"\x82\x01\n" +
+	"\x06sealed\x18\x02 \x01(\fR\x06sealed\"L\n" +
+	"\x06Polled\x12\x16\n" +
+	"\x06device\x18\x01 \x01(\tR\x06device\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
+	"\x06poller\x18\x03 \x01(\fR\x06poller\"\x82\x01\n" +
 	"\tSignedJob\x120\n" +
 	"\bmanifest\x18\x01 \x01(\v2\x14.warren.v1.StatementR\bmanifest\x12\x12\n" +
 	"\x04work\x18\x02 \x01(\fR\x04work\x12/\n" +
@@ -1436,7 +1505,7 @@ func file_warren_job_v1_manifest_proto_rawDescGZIP() []byte {
 	return file_warren_job_v1_manifest_proto_rawDescData
 }
 
-var file_warren_job_v1_manifest_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_warren_job_v1_manifest_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_warren_job_v1_manifest_proto_goTypes = []any{
 	(*Manifest)(nil),     // 0: warren.job.v1.Manifest
 	(*Terms)(nil),        // 1: warren.job.v1.Terms
@@ -1452,13 +1521,14 @@ var file_warren_job_v1_manifest_proto_goTypes = []any{
 	(*Action)(nil),       // 11: warren.job.v1.Action
 	(*Secrets)(nil),      // 12: warren.job.v1.Secrets
 	(*Target)(nil),       // 13: warren.job.v1.Target
-	(*SignedJob)(nil),    // 14: warren.job.v1.SignedJob
-	(*Assignment)(nil),   // 15: warren.job.v1.Assignment
-	(*Cancellation)(nil), // 16: warren.job.v1.Cancellation
-	nil,                  // 17: warren.job.v1.Work.ParametersEntry
-	nil,                  // 18: warren.job.v1.Action.OptionsEntry
-	nil,                  // 19: warren.job.v1.Secrets.ValuesEntry
-	(*v1.Statement)(nil), // 20: warren.v1.Statement
+	(*Polled)(nil),       // 14: warren.job.v1.Polled
+	(*SignedJob)(nil),    // 15: warren.job.v1.SignedJob
+	(*Assignment)(nil),   // 16: warren.job.v1.Assignment
+	(*Cancellation)(nil), // 17: warren.job.v1.Cancellation
+	nil,                  // 18: warren.job.v1.Work.ParametersEntry
+	nil,                  // 19: warren.job.v1.Action.OptionsEntry
+	nil,                  // 20: warren.job.v1.Secrets.ValuesEntry
+	(*v1.Statement)(nil), // 21: warren.v1.Statement
 }
 var file_warren_job_v1_manifest_proto_depIdxs = []int32{
 	2,  // 0: warren.job.v1.Manifest.scope:type_name -> warren.job.v1.Scope
@@ -1473,12 +1543,12 @@ var file_warren_job_v1_manifest_proto_depIdxs = []int32{
 	9,  // 9: warren.job.v1.Work.command:type_name -> warren.job.v1.Command
 	10, // 10: warren.job.v1.Work.script:type_name -> warren.job.v1.Script
 	11, // 11: warren.job.v1.Work.action:type_name -> warren.job.v1.Action
-	17, // 12: warren.job.v1.Work.parameters:type_name -> warren.job.v1.Work.ParametersEntry
-	18, // 13: warren.job.v1.Action.options:type_name -> warren.job.v1.Action.OptionsEntry
-	19, // 14: warren.job.v1.Secrets.values:type_name -> warren.job.v1.Secrets.ValuesEntry
-	20, // 15: warren.job.v1.SignedJob.manifest:type_name -> warren.v1.Statement
+	18, // 12: warren.job.v1.Work.parameters:type_name -> warren.job.v1.Work.ParametersEntry
+	19, // 13: warren.job.v1.Action.options:type_name -> warren.job.v1.Action.OptionsEntry
+	20, // 14: warren.job.v1.Secrets.values:type_name -> warren.job.v1.Secrets.ValuesEntry
+	21, // 15: warren.job.v1.SignedJob.manifest:type_name -> warren.v1.Statement
 	13, // 16: warren.job.v1.SignedJob.targets:type_name -> warren.job.v1.Target
-	20, // 17: warren.job.v1.Assignment.manifest:type_name -> warren.v1.Statement
+	21, // 17: warren.job.v1.Assignment.manifest:type_name -> warren.v1.Statement
 	18, // [18:18] is the sub-list for method output_type
 	18, // [18:18] is the sub-list for method input_type
 	18, // [18:18] is the sub-list for extension type_name
@@ -1502,7 +1572,7 @@ func file_warren_job_v1_manifest_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_job_v1_manifest_proto_rawDesc), len(file_warren_job_v1_manifest_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   20,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -4,7 +4,7 @@
 // 	protoc        (unknown)
 // source: warren/job/v1/wake.proto
 
-// Wake-on-LAN for members.
+// Wake-on-LAN for members, and switching on devices without an agent.
 
 package jobv1
 
@@ -92,7 +92,9 @@ type WakeRequest struct {
 	// For the audit log.
 	Reason string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
 	// Choose the neighbours, and send nothing.
-	DryRun        bool `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	DryRun bool `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	// As in Spec.
+	Agentless     bool `protobuf:"varint,4,opt,name=agentless,proto3" json:"agentless,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -144,6 +146,13 @@ func (x *WakeRequest) GetReason() string {
 func (x *WakeRequest) GetDryRun() bool {
 	if x != nil {
 		return x.DryRun
+	}
+	return false
+}
+
+func (x *WakeRequest) GetAgentless() bool {
+	if x != nil {
+		return x.Agentless
 	}
 	return false
 }
@@ -204,8 +213,11 @@ type WakeResult struct {
 	Job  string   `protobuf:"bytes,5,opt,name=job,proto3" json:"job,omitempty"`
 	Macs []string `protobuf:"bytes,6,rep,name=macs,proto3" json:"macs,omitempty"`
 	// Why nothing was sent, in English, and what to do about it.
-	Reason        string `protobuf:"bytes,7,opt,name=reason,proto3" json:"reason,omitempty"`
-	Hint          string `protobuf:"bytes,8,opt,name=hint,proto3" json:"hint,omitempty"`
+	Reason string `protobuf:"bytes,7,opt,name=reason,proto3" json:"reason,omitempty"`
+	Hint   string `protobuf:"bytes,8,opt,name=hint,proto3" json:"hint,omitempty"`
+	// It has no agent: node is the device's ID, via its poller, and done says what that has sent.
+	Agentless     bool   `protobuf:"varint,9,opt,name=agentless,proto3" json:"agentless,omitempty"`
+	Done          string `protobuf:"bytes,10,opt,name=done,proto3" json:"done,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -296,17 +308,32 @@ func (x *WakeResult) GetHint() string {
 	return ""
 }
 
+func (x *WakeResult) GetAgentless() bool {
+	if x != nil {
+		return x.Agentless
+	}
+	return false
+}
+
+func (x *WakeResult) GetDone() string {
+	if x != nil {
+		return x.Done
+	}
+	return ""
+}
+
 var File_warren_job_v1_wake_proto protoreflect.FileDescriptor
 
 const file_warren_job_v1_wake_proto_rawDesc = "" +
 	"\n" +
-	"\x18warren/job/v1/wake.proto\x12\rwarren.job.v1\"Z\n" +
+	"\x18warren/job/v1/wake.proto\x12\rwarren.job.v1\"x\n" +
 	"\vWakeRequest\x12\x1a\n" +
 	"\bselector\x18\x01 \x03(\tR\bselector\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x17\n" +
-	"\adry_run\x18\x03 \x01(\bR\x06dryRun\"C\n" +
+	"\adry_run\x18\x03 \x01(\bR\x06dryRun\x12\x1c\n" +
+	"\tagentless\x18\x04 \x01(\bR\tagentless\"C\n" +
 	"\fWakeResponse\x123\n" +
-	"\aresults\x18\x01 \x03(\v2\x19.warren.job.v1.WakeResultR\aresults\"\xcc\x01\n" +
+	"\aresults\x18\x01 \x03(\v2\x19.warren.job.v1.WakeResultR\aresults\"\xfe\x01\n" +
 	"\n" +
 	"WakeResult\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
@@ -316,7 +343,10 @@ const file_warren_job_v1_wake_proto_rawDesc = "" +
 	"\x03job\x18\x05 \x01(\tR\x03job\x12\x12\n" +
 	"\x04macs\x18\x06 \x03(\tR\x04macs\x12\x16\n" +
 	"\x06reason\x18\a \x01(\tR\x06reason\x12\x12\n" +
-	"\x04hint\x18\b \x01(\tR\x04hint*\x9f\x01\n" +
+	"\x04hint\x18\b \x01(\tR\x04hint\x12\x1c\n" +
+	"\tagentless\x18\t \x01(\bR\tagentless\x12\x12\n" +
+	"\x04done\x18\n" +
+	" \x01(\tR\x04done*\x9f\x01\n" +
 	"\tWakeState\x12\x1a\n" +
 	"\x16WAKE_STATE_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11WAKE_STATE_ONLINE\x10\x01\x12\x13\n" +

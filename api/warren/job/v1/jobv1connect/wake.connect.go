@@ -2,7 +2,7 @@
 //
 // Source: warren/job/v1/wake.proto
 
-// Wake-on-LAN for members.
+// Wake-on-LAN for members, and switching on devices without an agent.
 package jobv1connect
 
 import (
