@@ -92,11 +92,14 @@ func (f *actFlags) fetchScript(ctx context.Context, c *client.Local, spec *jobv1
 
 // sayPreview says what is about to run, and where.
 func (a *app) sayPreview(spec *jobv1.Spec, p *jobv1.PreviewResponse) {
-	var names []string
+	var names, polled []string
 	states := map[jobv1.State]int{}
 	for _, r := range p.GetTargets() {
 		names = append(names, r.GetDevice())
 		states[r.GetState()]++
+		if r.GetPolled() != nil && r.GetState() != jobv1.State_STATE_DENIED {
+			polled = append(polled, r.GetDevice())
+		}
 	}
 	where := count(uint64(len(names)), "machine")
 	if p.GetEverything() && len(names) > 1 {
@@ -114,6 +117,9 @@ func (a *app) sayPreview(spec *jobv1.Spec, p *jobv1.PreviewResponse) {
 		}
 	}
 	a.say("%s: as %s on %s.", client.WorkSummary(spec.GetWork()), printable(p.GetUser()), where)
+	if len(polled) > 0 {
+		a.say("Without an agent (%s): %s.", some(polled, 0), client.PolledEffect(spec.GetWork()))
+	}
 	when, rollout, _ := termWords(spec.GetTerms())
 	if t := spec.GetTerms(); t.GetSchedule() != nil || t.GetCheck() != nil || t.GetTrigger() != nil {
 		a.say("When: %s.", printable(strings.Join(when, ", ")))

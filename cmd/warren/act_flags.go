@@ -30,12 +30,12 @@ type actFlags struct {
 	// library is the script that act has to fetch.
 	library *jobv1.ScriptRequest
 
-	user, reason    string
-	canary, stopAt  string
-	rings           []string
-	parallel, retry uint32
-	timeout, pause  span
-	dry, group      bool
+	user, reason          string
+	canary, stopAt        string
+	rings                 []string
+	parallel, retry       uint32
+	timeout, pause        span
+	dry, group, agentless bool
 
 	name, at, every, window, zone, expires string
 	whenOnline, continuous                 bool
@@ -72,6 +72,11 @@ func (f *actFlags) add(cmd *cobra.Command) {
 	s.StringVar(&f.expires, "expires", "", "create a job that starts nowhere after this `time`: 2h, 2030-01-31 (default 7d, never if it recurs or is continuous)")
 }
 
+// addAgentless is for the verbs whose work devices without an agent can do.
+func addAgentless(cmd *cobra.Command, set *bool) {
+	cmd.Flags().BoolVar(set, "agentless", false, "let tags, sites, customers and searches take servers without an agent too")
+}
+
 // later tells whether the controllers are to keep the job.
 func (f *actFlags) later() bool {
 	return f.stored || f.whenOnline || f.continuous || f.trigger != nil || f.check != nil ||
@@ -87,7 +92,7 @@ func (f *actFlags) spec(selector []string, work *jobv1.Work) (s *jobv1.Spec, err
 	if f.retry > 0 {
 		terms.RetrySeconds = retryPause
 	}
-	s = &jobv1.Spec{Selector: selector, Continuous: f.continuous, User: f.user, Work: work, Terms: terms}
+	s = &jobv1.Spec{Selector: selector, Continuous: f.continuous, Agentless: f.agentless, User: f.user, Work: work, Terms: terms}
 	now := time.Now()
 	if terms.Rollout, err = f.rollout(); err != nil {
 		return nil, err

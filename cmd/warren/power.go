@@ -15,6 +15,10 @@ they have a minute, and a machine that nobody is logged in to goes down at once.
 Ctrl-C or warren job cancel during the delay calls it off. Since systemd 257 a
 program can inhibit shutting down. The job then fails, unless you give --force.
 
+Servers without an agent (redfish and ipmi sources) are included by name, or with
+--agentless. Nobody on them is warned, and they are done once their management
+controller has taken the command.
+
 SELECTOR, output and exit codes are those of warren run.`
 
 func newReboot(a *app) *cobra.Command {
@@ -23,11 +27,13 @@ func newReboot(a *app) *cobra.Command {
 		Short: "Reboot machines, and wait until they are back",
 		Long: `Reboot the machines of a selector. It asks first. A machine is done only once it
 is back, so with --canary or --stop-at one that stays away stops the others.
+A server without an agent gets a hard reset, which also restarts one that hangs.
 
 ` + noticeHelp,
 		Example: `  warren reboot web-1
   warren reboot tag:desk --delay 10m --message 'Please save your work.'
   warren reboot desk-7 --force
+  warren reboot tag:rack-2 --agentless --canary 1
   warren reboot device.reboot_required --parallel 1 --stop-at 1 --at 03:00`,
 	})
 }
@@ -38,7 +44,8 @@ func newShutdown(a *app) *cobra.Command {
 		Short: "Power machines off",
 		Long: `Power off the machines of a selector. It asks first. Each reports that it is done,
 and goes down 20 seconds later. warren wake can switch it on again if another
-machine in its LAN stays on.
+machine in its LAN stays on. A server without an agent has its power button
+pressed, so that it shuts down in order; with --force its power is cut.
 
 ` + noticeHelp,
 		Example: "  warren shutdown till-3\n  warren shutdown tag:classroom --delay 5m --every '0 19 * * *'",
@@ -73,5 +80,6 @@ func powerVerb(a *app, name string, cmd *cobra.Command) *cobra.Command {
 	cmd.Flags().Var(&delay, "delay", "how long people have after the warning (default 1m if somebody is logged in)")
 	cmd.Flags().StringVar(&message, "message", "", "add this line to the warning")
 	cmd.Flags().BoolVar(&force, "force", false, "go ahead although a program inhibits shutting down")
+	addAgentless(cmd, &v.flags.agentless)
 	return v.verb(a, cmd)
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -25,6 +26,7 @@ type wakeResultJSON struct {
 	Job    string   `json:"job"`
 	Reason string   `json:"reason"`
 	Hint   string   `json:"hint"`
+	Done   string   `json:"done,omitempty"`
 }
 
 func newWake(a *app) *cobra.Command {
@@ -40,7 +42,11 @@ inventory. The sender is a machine that is online, has an address in the same
 subnet, is at the same site or behind the same public address, and lets you run
 jobs as root. Sending is a job there, so it is in the audit log.
 
-For a host that does not run warren, use warren gateway wake.`,
+A server without an agent (a redfish or ipmi source) is switched on through its
+management controller. It is included by name, or with --agentless. --wait does
+not wait for it, since nothing tells when it has booted.
+
+For any other host that does not run warren, use warren gateway wake.`,
 		Example:           "  warren wake tag:classroom\n  warren wake desk-7 --wait && warren desktop desk-7",
 		Args:              upTo(1<<16, "SELECTOR"),
 		ValidArgsFunction: a.completeSelector,
@@ -69,6 +75,7 @@ For a host that does not run warren, use warren gateway wake.`,
 	cmd.Flags().Var(&timeout, "timeout", "how long to wait; implies --wait")
 	cmd.Flags().StringVar(&req.Reason, "reason", "", "reason, recorded in the audit log")
 	cmd.Flags().BoolVar(&req.DryRun, "dry-run", false, "show who would send, send nothing")
+	addAgentless(cmd, &req.Agentless)
 	return cmd
 }
 
@@ -78,7 +85,11 @@ func validText(s string) string { return strings.ToValidUTF8(s, "?") }
 func (a *app) awaitWoken(ctx context.Context, c *client.Local, results []*jobv1.WakeResult, timeout time.Duration) error {
 	asleep := map[string]*jobv1.WakeResult{}
 	for _, r := range results {
-		if r.GetState() == jobv1.WakeState_WAKE_STATE_SENT {
+		switch {
+		case r.GetState() != jobv1.WakeState_WAKE_STATE_SENT:
+		case r.GetAgentless():
+			a.say("warning: not waiting for %s, which has no agent to say that it has booted", r.GetDevice())
+		default:
 			asleep[r.GetNode()] = r
 		}
 	}
@@ -112,8 +123,8 @@ func (a *app) printWoken(results []*jobv1.WakeResult) (err error) {
 	all, rows := []wakeResultJSON{}, [][]string{}
 	for _, r := range results {
 		state := enumWord(r.GetState().String(), "WAKE_STATE_")
-		all = append(all, wakeResultJSON{r.GetDevice(), state, r.GetVia(), nonNil(r.GetMacs()), r.GetJob(), r.GetReason(), r.GetHint()})
-		detail := strings.Join(r.GetMacs(), ", ")
+		all = append(all, wakeResultJSON{r.GetDevice(), state, r.GetVia(), nonNil(r.GetMacs()), r.GetJob(), r.GetReason(), r.GetHint(), r.GetDone()})
+		detail := cmp.Or(r.GetDone(), strings.Join(r.GetMacs(), ", "))
 		if r.GetReason() != "" {
 			detail = r.GetReason() + "; try: " + r.GetHint()
 		}

@@ -22,7 +22,7 @@ func actions() []job.Action {
 	return slices.Concat(
 		patch.Actions(),
 		action.System(),
-		[]job.Action{action.Wake(wake.Send), update.Action(nodeToUpdate)},
+		[]job.Action{action.Wake(wake.Send), update.Action(nodeToUpdate), powerOn()},
 	)
 }
 

@@ -55,7 +55,9 @@ func (js *Jobs) openDispatch(c host.Controller) {
 func (js *Jobs) controllerRoutes() []controller.Route {
 	path, store := jobv1connect.NewJobStoreServiceHandler(dispatch.Service{Dispatcher: js.dispatcher}, controller.Options()...)
 	_, packages := jobv1connect.NewPackageServiceHandler(update.NewStore(js.machine.Files.Dir().Fleet("updates")), controller.BulkOptions()...)
+	relayPath, relayHandler := jobv1connect.NewRunnerServiceHandler(relay{jobs: js}, controller.Options()...)
 	return []controller.Route{
+		{Path: relayPath, Access: controller.People, Handler: relayHandler},
 		{Path: path, Access: controller.People, Handler: store},
 		{Path: results.PeerPath, Access: controller.Controllers, Handler: js.results.Handler()},
 		{Path: jobv1connect.PackageServiceReadProcedure, Access: controller.Members, Handler: packages},

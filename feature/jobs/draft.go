@@ -15,6 +15,7 @@ import (
 	jobv1 "warren/api/warren/job/v1"
 	"warren/consensus/policy"
 	"warren/consensus/trust"
+	"warren/feature/jobs/direct"
 	"warren/fleet/job"
 	"warren/mesh/identity"
 	"warren/node/caller"
@@ -45,6 +46,8 @@ type jobTarget struct {
 	online bool
 	// refusal is why the author may not run the job there; nil where they may.
 	refusal *fault.Error
+	// polled is set for a device without an agent, whose Device has only an ID and a name.
+	polled *jobv1.Polled
 }
 
 // draftJob turns a spec into version 1 of a new job of the technician of ctx.
@@ -61,6 +64,14 @@ func (js *Jobs) draftJob(ctx context.Context, spec *jobv1.Spec, direct bool) (*j
 		return nil, err
 	}
 	d.Work, d.Secrets = cmp.Or(spec.GetWork(), &jobv1.Work{}), spec.GetSecrets()
+	if spec.GetAgentless() {
+		if spec.GetContinuous() {
+			d.Manifest.Scope = &jobv1.Scope{}
+		}
+		if err := job.CheckPolled(d.Manifest, d.Work); err != nil {
+			return nil, fault.Of(jobFault(err)).Try("again without --agentless")
+		}
+	}
 	selection, err := js.selectTargets(ctx, spec)
 	if err != nil {
 		return nil, err
@@ -72,7 +83,11 @@ func (js *Jobs) draftJob(ctx context.Context, spec *jobv1.Spec, direct bool) (*j
 	if err := d.check(); err != nil {
 		return nil, err
 	}
-	d.admit(selection.devices)
+	if d.admit(selection.devices, selection.polled); len(d.Polled) > 0 {
+		if err := job.CheckPolled(d.Manifest, d.Work); err != nil {
+			return nil, fault.Of(jobFault(err)).Try("--at, or leave out %s", d.Polled[0].GetName())
+		}
+	}
 	d.preview.Single, d.preview.Everything, d.preview.LeftOut = selection.single, selection.everything, selection.leftOut
 	if len(spec.GetPreviewed()) > 0 && !bytes.Equal(spec.GetPreviewed(), d.preview.GetDigest()) {
 		return nil, fault.New(fault.Conflict, "the selector now gives other machines than those that were shown, so nothing was started").Try("again")
@@ -159,17 +174,27 @@ func (d *jobDraft) check() error {
 	return jobFault(err)
 }
 
-// admit asks the policy about each machine, and makes the preview. devices are
+// admit asks the policy about each machine, and makes the preview. Both lists are
 // sorted by name.
-func (d *jobDraft) admit(devices []trust.Device) {
+func (d *jobDraft) admit(devices []trust.Device, polled []job.Agentless) {
 	now, seen, as := d.jobs.machine.View.Now(), d.jobs.peers.Sight(), d.Manifest.GetUser()
 	members, _ := policy.Members(now.Log, time.Now())
 	rules := policy.Compile(now.Policy, members)
-	d.matches, d.Targets, d.preview = nil, nil, &jobv1.PreviewResponse{User: as}
+	d.matches, d.Targets, d.Polled, d.preview = nil, nil, nil, &jobv1.PreviewResponse{User: as}
+	for _, device := range polled {
+		d.matches = append(d.matches, d.polledTarget(device, now.Log, seen))
+	}
 	for _, device := range devices {
 		t := jobTarget{Device: device, online: seen.Online(device), refusal: jobRefusal(rules, d.author.Name, device, as)}
-		d.matches, d.preview.Targets = append(d.matches, t), append(d.preview.Targets, t.result())
+		if d.Work.GetAction().GetName() == job.PowerOn {
+			t.refusal = fault.New(fault.Denied, onlyAgentless).Try("warren wake %s", t.Name)
+		}
+		d.matches = append(d.matches, t)
 	}
+	for _, t := range d.matches {
+		d.preview.Targets = append(d.preview.Targets, t.result())
+	}
+	slices.SortStableFunc(d.preview.Targets, func(a, b *jobv1.Result) int { return strings.Compare(a.GetDevice(), b.GetDevice()) })
 	// The mesh depends on its controllers and a direct job on this machine, so they
 	// are the last to be canaries.
 	late := func(t jobTarget) int {
@@ -185,14 +210,22 @@ func (d *jobDraft) admit(devices []trust.Device) {
 	digest, scope := sha256.New(), d.Manifest.GetScope()
 	fmt.Fprintf(digest, "%q %t %q %q %q %q %q", as, scope.GetAll(), scope.GetNodes(), scope.GetTags(), scope.GetSites(), scope.GetCustomers(), scope.GetFilter())
 	for _, t := range d.matches {
-		if scope == nil && t.refusal == nil {
+		switch {
+		case scope != nil || t.refusal != nil:
+		case t.polled != nil:
+			d.Polled = append(d.Polled, t.polled)
+			fmt.Fprint(digest, t.polled.GetDevice())
+		default:
 			d.Targets = append(d.Targets, t.Key)
 			digest.Write(t.ID[:])
 		}
 	}
 	d.preview.Digest = digest.Sum(nil)
-	d.preview.NeedsApproval = membersOf(now.Log, time.Now()).NeedsSecond(&jobv1.Manifest{Scope: scope, TargetCount: uint32(len(d.Targets))})
+	d.preview.NeedsApproval = membersOf(now.Log, time.Now()).NeedsSecond(&jobv1.Manifest{Scope: scope, TargetCount: uint32(d.count())})
 }
+
+// count is how many targets are signed.
+func (d *jobDraft) count() int { return len(d.Targets) + len(d.Polled) }
 
 func jobRefusal(rules *policy.Compiled, technician string, d trust.Device, as string) *fault.Error {
 	if err := directory.CheckPrivate(d, job.Verb); err != nil {
@@ -211,13 +244,14 @@ func jobRefusal(rules *policy.Compiled, technician string, d trust.Device, as st
 }
 
 func (t jobTarget) result() *jobv1.Result {
-	r := &jobv1.Result{Node: t.ID.String(), Device: t.Name, State: jobv1.State_STATE_QUEUED}
+	r := &jobv1.Result{State: jobv1.State_STATE_QUEUED}
 	switch {
 	case t.refusal != nil:
 		r.State, r.Reason, r.Hint = jobv1.State_STATE_DENIED, t.refusal.Message, t.refusal.Hint
 	case !t.online:
-		r.State, r.Reason, r.Hint = jobv1.State_STATE_OFFLINE, "it is offline", "warren ping "+t.Name
+		r = direct.Target{Name: t.Name, Polled: t.polled}.Absent()
 	}
+	r.Node, r.Device, r.Polled = cmp.Or(t.polled.GetDevice(), t.ID.String()), t.Name, t.polled
 	return r
 }
 

@@ -27,6 +27,9 @@ import (
 
 // Jobs is the feature on one member. The zero value is ready for Feature.
 type Jobs struct {
+	// Agentless may be nil.
+	Agentless Agentless
+
 	machine     *host.Machine
 	caller      caller.Keys
 	devices     *directory.Devices

@@ -80,11 +80,11 @@ func (s runService) Run(ctx context.Context, req *jobv1.RunRequest, out *connect
 // startDirect signs a draft and begins to roll it out. events may be nil.
 func (js *Jobs) startDirect(ctx context.Context, d *jobDraft, events chan<- *jobv1.RunEvent) (_ *direct.Job, err error) {
 	if d.preview.GetNeedsApproval() {
-		return nil, client.NeedsApproval(len(d.Targets))
+		return nil, client.NeedsApproval(d.count())
 	}
 	job.SetAuthor(d.Manifest, d.author.Key) // a job that no machine may run has an ID too
-	req := direct.Request{Manifest: d.Manifest, Work: d.Work, Author: d.author.Name, Key: d.key, Connect: js.connectRunner, Events: events}
-	if len(d.Targets) > 0 {
+	req := direct.Request{Manifest: d.Manifest, Work: d.Work, Author: d.author.Name, Key: d.key, Connect: js.connectRunner, ConnectPoller: js.connectPoller, Events: events}
+	if d.count() > 0 {
 		if req.Signed, err = d.sign(); err != nil {
 			return nil, err
 		}
@@ -93,7 +93,7 @@ func (js *Jobs) startDirect(ctx context.Context, d *jobDraft, events chan<- *job
 	heard := js.peers.Heard()
 	for _, t := range d.matches {
 		unsure := heard[t.ID].Since.IsZero() && (time.Since(js.machine.Started) < settling || time.Since(t.NotBefore) < settling)
-		req.Targets = append(req.Targets, direct.Target{Node: t.ID, Name: t.Name, Offline: !t.online && !unsure, Refusal: t.refusal})
+		req.Targets = append(req.Targets, direct.Target{Node: t.ID, Name: t.Name, Offline: !t.online && !unsure, Refusal: t.refusal, Polled: t.polled})
 	}
 	return js.direct.Start(ctx, req)
 }
@@ -150,12 +150,18 @@ func (js *Jobs) runAgain(ctx context.Context, before *direct.Job, req *jobv1.Aga
 		return nil, err
 	}
 	var devices []trust.Device
+	var polled []string
 	for _, r := range before.Results(false) {
-		if device, err := js.devices.Live(r.GetNode()); err == nil && (!req.GetFailed() || r.GetState() != jobv1.State_STATE_DONE) {
+		if req.GetFailed() && r.GetState() == jobv1.State_STATE_DONE {
+			continue
+		}
+		if r.GetPolled() != nil {
+			polled = append(polled, r.GetNode())
+		} else if device, err := js.devices.Live(r.GetNode()); err == nil {
 			devices = append(devices, device)
 		}
 	}
-	if err := d.admitAgain(before.ID, devices); err != nil {
+	if err := d.admitAgain(ctx, before.ID, devices, polled); err != nil {
 		return nil, err
 	}
 	return js.startDirect(ctx, d, nil)

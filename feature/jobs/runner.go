@@ -24,7 +24,7 @@ import (
 func (js *Jobs) openRunner(box fleet.Outbox) *runner.Runner {
 	return runner.New(runner.Config{
 		Dir: js.machine.Files.Dir().Fleet("runs"), Key: js.machine.Key, Name: js.machine.Name, Plan: js.jobPlan, User: js.jobUser, Permit: js.permitWork, Confine: detach.Confine,
-		Files: js.jobFiles,
+		Files: js.jobFiles, Act: js.act,
 		Caller: func(ctx context.Context) (identity.NodeID, bool) {
 			p, ok := peertls.PeerFrom(ctx)
 			return p.ID, ok
@@ -83,6 +83,7 @@ func (js *Jobs) jobPlan() job.Plan {
 			_, err := sessions.Authorise(technician, "", job.Verb, user)
 			return err
 		},
+		AuthoriseOn: js.mayAct,
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	jobv1 "warren/api/warren/job/v1"
 	"warren/consensus/trust"
+	"warren/fleet/job"
 	"warren/fleet/search"
 	"warren/node/client"
 	"warren/node/directory"
@@ -22,8 +23,9 @@ const ambiguityWait = time.Second
 
 // jobSelection is what a job's selector stands for.
 type jobSelection struct {
-	devices            []trust.Device // by name
-	scope              *jobv1.Scope   // of a continuous job
+	devices            []trust.Device  // by name
+	polled             []job.Agentless // by name
+	scope              *jobv1.Scope    // of a continuous job
 	single, everything bool
 	leftOut            uint32
 }
@@ -47,24 +49,36 @@ func (js *Jobs) selectTargets(ctx context.Context, spec *jobv1.Spec) (out jobSel
 			searches = true
 		}
 	}
-	if searches {
+	if searches || spec.GetAgentless() {
 		js.peers.LookFirst(ctx)
 	} else {
 		js.avoidWaiting(f, spec)
 	}
 	all := f.Known()
 	runsNothing := func(d search.Device) bool {
-		return d.Record.GetRevoked() || d.Record.GetRole() == client.RoleClient && !named[d.Record.GetId()]
+		unfit := d.Record.GetRole() == client.RoleClient || spec.GetWork().GetAction().GetName() == job.PowerOn
+		return d.Record.GetRevoked() || unfit && !named[d.Record.GetId()]
 	}
 	all = slices.DeleteFunc(all, runsNothing)
-	found, err := f.Selected(ctx, words, all)
+	candidates, err := js.candidates(ctx, f, words, spec.GetAgentless(), spec.GetWork())
 	if err != nil {
 		return out, err
 	}
-	out.single, out.everything, out.leftOut = len(words) == 1 && len(named) == 1, len(found) == len(all), f.Undecided
-	if spec.GetContinuous() {
+	found, polled, err := selectAmong(ctx, f, words, all, candidates)
+	if err != nil {
+		return out, err
+	}
+	for _, d := range polled {
+		if r := d.Record; strings.EqualFold(words[0], r.GetName()) || strings.EqualFold(words[0], r.GetId()) {
+			named[r.GetId()] = true
+		}
+	}
+	out.single, out.everything, out.leftOut = len(words) == 1 && len(named) == 1, len(found) == len(all) && len(polled) == 0, f.Undecided
+	if out.polled = polled; spec.GetContinuous() && len(polled) > 0 {
+		err = fault.New(fault.Invalid, "%q is a device without an agent, which a continuous job cannot include", polled[0].Record.GetName()).Try("again without --continuous")
+	} else if spec.GetContinuous() {
 		out.scope, err = js.scope(f.Saved, words)
-	} else if len(found) == 0 {
+	} else if len(found)+len(polled) == 0 {
 		err = f.NoMatch(words)
 	}
 	if err == nil {

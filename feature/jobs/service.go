@@ -13,6 +13,7 @@ import (
 	"warren/consensus/command"
 	"warren/consensus/document"
 	"warren/feature/jobs/direct"
+	"warren/fleet"
 	"warren/fleet/job"
 	"warren/mesh/identity"
 	"warren/node/controller"
@@ -42,12 +43,18 @@ func (js *Jobs) jobsUnanswered(err error) error {
 	return err
 }
 
-// nodeOf is the NodeID of a device, which may be revoked; empty for none.
-func (js *Jobs) nodeOf(device string) (string, error) {
-	if device == "" {
-		return "", nil
+// nodeOf is the ID of a device, which may be revoked or have no agent; empty for none.
+func (js *Jobs) nodeOf(ctx context.Context, device string) (string, error) {
+	if device == "" || fleet.SourceOf(device) != "" {
+		return device, nil
 	}
 	d, err := directory.Find(js.machine.Trust(), device)
+	if fault.KindOf(err) == fault.NotFound {
+		named, _ := js.candidates(ctx, js.devices.Finder(ctx), []string{device}, false, nil) // fails only for all
+		for id := range named {
+			return id, nil
+		}
+	}
 	return d.ID.String(), err
 }
 
@@ -60,7 +67,7 @@ func (s jobService) List(ctx context.Context, req *jobv1.ListJobsRequest) (*jobv
 	if err := js.caller.Reader(ctx); err != nil {
 		return nil, err
 	}
-	if req.Device, err = js.nodeOf(req.GetDevice()); err != nil {
+	if req.Device, err = js.nodeOf(ctx, req.GetDevice()); err != nil {
 		return nil, err
 	}
 	out, own := &jobv1.ListJobsResponse{}, map[string]bool{}
@@ -145,7 +152,7 @@ func (s jobService) Get(ctx context.Context, req *jobv1.GetJobRequest) (*jobv1.G
 	if err := js.caller.Reader(ctx); err != nil {
 		return nil, err
 	}
-	if req.Device, err = js.nodeOf(req.GetDevice()); err != nil {
+	if req.Device, err = js.nodeOf(ctx, req.GetDevice()); err != nil {
 		return nil, err
 	}
 	own, err := js.ownJob(req.GetJob())
@@ -193,7 +200,7 @@ func (js *Jobs) heldJob(ctx context.Context, req *jobv1.GetJobRequest) (*heldJob
 	}
 	out.shown.Work, out.shown.Job.Summary = out.whole.Work, job.Summary(out.whole.Work)
 	for _, id := range out.whole.Targets {
-		out.shown.Targets = append(out.shown.Targets, js.targetName(id))
+		out.shown.Targets = append(out.shown.Targets, cmp.Or(out.whole.Polled[id].GetName(), js.targetName(id)))
 	}
 	return out, nil
 }

@@ -187,6 +187,9 @@ func (js *Jobs) cancelOnMachines(ctx context.Context, results []*jobv1.Result, c
 	g.SetLimit(64)
 	for _, r := range results {
 		node, err := identity.ParseNodeID(r.GetNode())
+		if r.GetPolled() != nil {
+			node, err = job.PollerOf(r.GetPolled()), nil
+		}
 		if err != nil || job.Over(r.GetState()) {
 			continue
 		}
@@ -267,24 +270,35 @@ func (s jobService) Again(ctx context.Context, req *jobv1.AgainRequest) (*jobv1.
 		done[r.GetNode()] = req.GetFailed() && r.GetState() == jobv1.State_STATE_DONE
 	}
 	var devices []trust.Device
+	var polled []string
 	for _, id := range j.whole.Targets {
-		if device, ok := js.machine.Trust().Device(id); ok && !device.Revoked && !done[id.String()] {
+		if p := j.whole.Polled[id]; p != nil && !done[p.GetDevice()] {
+			polled = append(polled, p.GetDevice())
+		} else if device, ok := js.machine.Trust().Device(id); ok && !device.Revoked && !done[id.String()] {
 			devices = append(devices, device)
 		}
 	}
-	if err := d.admitAgain(j.ID, devices); err != nil {
+	if err := d.admitAgain(ctx, j.ID, devices, polled); err != nil {
 		return nil, err
 	}
 	return js.storeJob(ctx, d)
 }
 
-// admitAgain takes the machines that are left of an earlier job.
-func (d *jobDraft) admitAgain(id job.ID, devices []trust.Device) error {
-	if len(devices) == 0 && d.Manifest.GetScope() == nil {
+// admitAgain takes the machines that are left of an earlier job, and the devices without
+// an agent that have these IDs. Their pollers are chosen anew.
+func (d *jobDraft) admitAgain(ctx context.Context, id job.ID, devices []trust.Device, ids []string) (err error) {
+	var polled []job.Agentless
+	if len(ids) > 0 {
+		if polled, err = d.jobs.polledTargets(ctx, d.jobs.devices.Finder(ctx)); err != nil {
+			return err
+		}
+		polled = slices.DeleteFunc(polled, func(one job.Agentless) bool { return !slices.Contains(ids, one.Record.GetId()) })
+	}
+	if len(devices)+len(polled) == 0 && d.Manifest.GetScope() == nil {
 		return fault.New(fault.Conflict, "job %s has no machine left to run on", id.Short()).Try("warren job show %s", id.Short())
 	}
 	slices.SortFunc(devices, func(a, b trust.Device) int { return strings.Compare(a.Name, b.Name) })
-	d.admit(devices)
+	d.admit(devices, polled)
 	return nil
 }
 

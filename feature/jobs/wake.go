@@ -15,6 +15,7 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 	jobv1 "warren/api/warren/job/v1"
 	"warren/consensus/policy"
+	"warren/fleet/job"
 	"warren/fleet/job/action"
 	"warren/fleet/neighbour"
 	"warren/fleet/search"
@@ -50,8 +51,12 @@ func (s wakeService) Wake(ctx context.Context, req *jobv1.WakeRequest) (*jobv1.W
 	if err != nil {
 		return nil, err
 	}
-	sleepers, err := js.sleepers(ctx, req.GetSelector())
+	sleepers, polled, err := js.sleepers(ctx, req)
 	if err != nil {
+		return nil, err
+	}
+	out := &jobv1.WakeResponse{}
+	if out.Results, err = js.switchOn(ctx, polled, req, len(sleepers) == 0); err != nil {
 		return nil, err
 	}
 	for attempt := 0; attempt < wakeAttempts && !req.GetDryRun(); attempt++ {
@@ -72,30 +77,39 @@ func (s wakeService) Wake(ctx context.Context, req *jobv1.WakeRequest) (*jobv1.W
 			return nil, err
 		}
 	}
-	out := &jobv1.WakeResponse{}
 	for _, one := range sleepers {
 		out.Results = append(out.Results, one.WakeResult)
 	}
+	slices.SortStableFunc(out.Results, func(a, b *jobv1.WakeResult) int { return strings.Compare(a.GetDevice(), b.GetDevice()) })
 	return out, nil
 }
 
-// sleepers are the machines of a selector, each with its plan or why there is none.
-func (js *Jobs) sleepers(ctx context.Context, selector []string) (out []*sleeper, err error) {
-	f := js.devices.Finder(ctx)
+// sleepers are the machines of a selector, each with its plan or why there is none,
+// and polled its devices without an agent.
+func (js *Jobs) sleepers(ctx context.Context, req *jobv1.WakeRequest) (out []*sleeper, polled []job.Agentless, err error) {
+	f, selector := js.devices.Finder(ctx), req.GetSelector()
 	who, _, err := js.caller.Person(ctx)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	all, chosen, err := f.Summarised(ctx, selector, "waking needs the machines' last inventories")
+	all, _, err := f.Summarised(ctx, nil, "waking needs the machines' last inventories")
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	if len(chosen) == 0 {
-		return nil, f.NoMatch(selector)
+	candidates, err := js.candidates(ctx, f, selector, req.GetAgentless(), powerOnWork())
+	if err != nil {
+		return nil, nil, err
+	}
+	chosen, polled, err := selectAmong(ctx, f, selector, all, candidates)
+	if err != nil {
+		return nil, nil, err
+	}
+	if len(chosen)+len(polled) == 0 {
+		return nil, nil, f.NoMatch(selector)
 	}
 	places, err := js.places(f, all, who.Name)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	for _, d := range chosen {
 		one := &sleeper{WakeResult: &jobv1.WakeResult{Node: d.Record.GetId(), Device: d.Record.GetName(), State: jobv1.WakeState_WAKE_STATE_ONLINE}}
@@ -106,12 +120,12 @@ func (js *Jobs) sleepers(ctx context.Context, selector []string) (out []*sleeper
 		if why, ok := errors.AsType[neighbour.Missing](err); ok {
 			one.State, one.Reason, one.Hint = jobv1.WakeState_WAKE_STATE_NO_NEIGHBOUR, why.Reason, why.Hint
 		} else if err != nil {
-			return nil, err
+			return nil, nil, err
 		} else {
 			one.through(one.neighbours[0], jobv1.WakeState_WAKE_STATE_PLANNED)
 		}
 	}
-	return out, nil
+	return out, polled, nil
 }
 
 // places says where machines are, and whether a technician may have them send.
@@ -204,7 +218,7 @@ func (js *Jobs) sendWake(ctx context.Context, batch []*sleeper, reason string) e
 			one.neighbours, one.Reason, one.Hint = nil, "", ""
 			continue
 		}
-		said, _, _ := strings.Cut(strings.ToValidUTF8(string(result.GetStderr()), "?"), "\n")
+		said, _, _ := strings.Cut(validText(result.GetStderr()), "\n")
 		one.through(n, jobv1.WakeState_WAKE_STATE_FAILED)
 		one.neighbours = one.neighbours[1:]
 		one.Reason = fmt.Sprintf("%s has not sent: %.200s", via.Name, cmp.Or(said, result.GetReason(), "it does not answer"))

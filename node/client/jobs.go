@@ -32,6 +32,16 @@ func RunOver(s jobv1.State) bool { return job.Over(s) }
 // WorkSummary is a job's work in one printable line.
 func WorkSummary(w *jobv1.Work) string { return job.Summary(w) }
 
+// PolledEffect says what work does to a device without an agent.
+func PolledEffect(w *jobv1.Work) string {
+	return map[string]string{
+		"on":       "the power is switched on",
+		"reset":    "a hard reset, without a warning; what is not saved is lost",
+		"shutdown": "the power button is pressed, without a warning",
+		"off":      "the power is cut, without a warning; what is not saved is lost",
+	}[job.PolledAction(w)]
+}
+
 // ValidVariable tells whether a parameter or a secret can have that name.
 func ValidVariable(name string) bool { return job.ValidVariable(name) }
 

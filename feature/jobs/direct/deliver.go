@@ -110,7 +110,15 @@ func unreached(m *machine, err error) *jobv1.Result {
 	if fault.KindOf(err) == fault.Denied {
 		return outcome(jobv1.State_STATE_DENIED, fault.Of(err))
 	}
-	return &jobv1.Result{State: jobv1.State_STATE_OFFLINE, Reason: "it is offline", Hint: "warren ping " + m.Name}
+	return m.Absent()
+}
+
+// Absent is the result of a target that cannot be reached.
+func (t Target) Absent() *jobv1.Result {
+	if t.Polled != nil {
+		return &jobv1.Result{State: jobv1.State_STATE_OFFLINE, Reason: "its poller is offline", Hint: "warren sources"}
+	}
+	return &jobv1.Result{State: jobv1.State_STATE_OFFLINE, Reason: "it is offline", Hint: "warren ping " + t.Name}
 }
 
 // refused is the result of an error that trying again does not mend.
@@ -151,7 +159,7 @@ func (d *delivery) attempt(ctx context.Context) (*jobv1.Result, error) {
 	}
 	brief, stop := context.WithTimeout(ctx, connectWait)
 	defer stop()
-	runner, done, err := j.req.Connect(brief, d.machine.Node)
+	runner, done, err := j.req.connect(brief, d.machine.Target)
 	if err != nil {
 		return nil, err
 	}
@@ -171,7 +179,7 @@ func (d *delivery) follow(ctx context.Context, runner jobv1connect.RunnerService
 	req := &jobv1.SubmitRequest{Follow: true, StdoutOffset: m.stdout.Size(), StderrOffset: m.stderr.Size()}
 	req.Assignment, _ = j.req.Signed.Assign(m.Node)
 	var err error
-	if req.FollowProof, err = j.req.Signed.FollowProof(j.req.Key, m.Node); err != nil {
+	if req.FollowProof, err = j.req.Signed.FollowProof(j.req.Key, m.runner()); err != nil {
 		return nil, err
 	}
 	var canceller sync.WaitGroup

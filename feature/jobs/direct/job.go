@@ -43,10 +43,22 @@ type Request struct {
 	Targets []Target
 	// Connect reaches a machine. It fails with a fault that is Unavailable, by the
 	// end of ctx at the latest, where the machine is offline.
-	Connect func(ctx context.Context, node identity.NodeID) (c jobv1connect.RunnerServiceClient, done func(), err error)
+	Connect Connect
+	// ConnectPoller does that for the poller of a device without an agent.
+	ConnectPoller Connect
 	// Events, unless nil, is sent all that happens and is closed after the last
 	// event. Its reader keeps up until then, or calls Leave.
 	Events chan<- *jobv1.RunEvent
+}
+
+// Connect gives the runner of a machine, and what to call when it is no longer needed.
+type Connect func(ctx context.Context, node identity.NodeID) (c jobv1connect.RunnerServiceClient, done func(), err error)
+
+func (r Request) connect(ctx context.Context, t Target) (jobv1connect.RunnerServiceClient, func(), error) {
+	if t.Polled != nil {
+		return r.ConnectPoller(ctx, t.runner())
+	}
+	return r.Connect(ctx, t.Node)
 }
 
 // Target is one machine of a job.
@@ -57,6 +69,17 @@ type Target struct {
 	Offline bool
 	// Refusal is why it is not handed the job.
 	Refusal *fault.Error
+	// Polled is set for a device without an agent. Node is then its job.TargetOf, and
+	// Offline is about its poller.
+	Polled *jobv1.Polled
+}
+
+// runner is the machine that takes the target's run.
+func (t Target) runner() identity.NodeID {
+	if t.Polled != nil {
+		return job.PollerOf(t.Polled)
+	}
+	return t.Node
 }
 
 // Job is a direct job, running or over. Its methods are safe for concurrent use.
@@ -109,8 +132,8 @@ func newJob(req Request) *Job {
 
 // own fills in what a machine is not believed about.
 func (j *Job) own(m *machine, r *jobv1.Result) *jobv1.Result {
-	r.Job, r.Version, r.Node, r.Device = j.ID.String(), j.Manifest.GetVersion(), m.Node.String(), m.Name
-	r.Stdout, r.Stderr, r.Manifest = nil, nil, nil
+	r.Job, r.Version, r.Node, r.Device = j.ID.String(), j.Manifest.GetVersion(), cmp.Or(m.Polled.GetDevice(), m.Node.String()), m.Name
+	r.Stdout, r.Stderr, r.Manifest, r.Polled = nil, nil, nil, m.Polled
 	r.StdoutSize, r.StderrSize = max(r.GetStdoutSize(), m.stdout.Size()), max(r.GetStderrSize(), m.stderr.Size())
 	return r
 }

@@ -65,7 +65,7 @@ func (j *Job) probe(ctx context.Context, machines []*machine) {
 		slots <- struct{}{}
 		probes.Go(func() {
 			defer func() { <-slots }()
-			_, done, err := j.req.Connect(brief, m.Node)
+			_, done, err := j.req.connect(brief, m.Target)
 			if err != nil {
 				j.set(ctx, m, unreached(m, err))
 				return
@@ -130,7 +130,7 @@ func (j *Job) decide(machines []*machine) (states []rollout.Machine, d rollout.D
 	defer j.mu.Unlock()
 	states = make([]rollout.Machine, len(machines))
 	for i, m := range machines {
-		states[i] = rollout.Machine{State: m.result.GetState(), Online: !m.Offline, Ended: m.ended}
+		states[i] = rollout.Machine{State: m.result.GetState(), Online: !m.Offline, Ended: m.ended, Node: m.Node, Poller: job.PollerOf(m.Polled)}
 		if m.taken && !job.Over(m.result.GetState()) {
 			states[i].State = jobv1.State_STATE_RUNNING
 		}

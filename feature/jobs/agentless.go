@@ -1,0 +1,160 @@
+package jobs
+
+import (
+	"context"
+	"crypto/ed25519"
+	"errors"
+	"slices"
+	"strings"
+
+	jobv1 "warren/api/warren/job/v1"
+	"warren/consensus/trust"
+	"warren/fleet/job"
+	"warren/fleet/job/runner"
+	"warren/fleet/search"
+	"warren/node/directory"
+	"warren/node/fault"
+	"warren/node/presence"
+	"warren/node/view"
+)
+
+// Agentless is the feature that knows the devices without an agent.
+type Agentless interface {
+	// Targets are those that the caller of ctx may read, by name, with the rights of author.
+	Targets(ctx context.Context, f *directory.Finder, now view.Now, author trust.Technician) ([]job.Agentless, error)
+	// MayAct tells whether this machine may act on a device for a technician. It does no I/O.
+	MayAct(author ed25519.PublicKey, device string) error
+	// Act carries out an action once, and says what was done. A refusal is fault.Denied.
+	Act(ctx context.Context, author ed25519.PublicKey, device, action string) (string, error)
+}
+
+// powerOn is never carried out by a machine, which is on if it can take a job.
+func powerOn() job.Action {
+	return job.Action{
+		Name: job.PowerOn,
+		Check: func(a *jobv1.Action) error {
+			if len(a.GetArgs())+len(a.GetOptions()) > 0 {
+				return errors.New(job.PowerOn + " takes no arguments and no options")
+			}
+			return nil
+		},
+		Do: func(context.Context, job.Call) error { return errors.New(onlyAgentless) },
+	}
+}
+
+const onlyAgentless = job.PowerOn + " is only for devices without an agent"
+
+// candidates are the devices without an agent that a selector may stand for, by ID: those
+// that it names and, with all, those that can take the work. Without all, a selector
+// of members, groups and expressions asks no controller.
+func (js *Jobs) candidates(ctx context.Context, f *directory.Finder, words []string, all bool, w *jobv1.Work) (map[string]job.Agentless, error) {
+	names := map[string]bool{}
+	for _, word := range words[:min(len(words), directory.MaxSelector)] {
+		if _, err := js.devices.Live(word); err != nil && search.Group(word) == nil && !search.IsExpression(word) {
+			names[strings.ToLower(strings.TrimSpace(word))] = true
+		}
+	}
+	if !all && len(names) == 0 {
+		return nil, nil
+	}
+	devices, err := js.polledTargets(ctx, f)
+	if err != nil && all {
+		return nil, err
+	}
+	out := map[string]job.Agentless{}
+	for _, d := range devices { // none after an error, and a name is then one that nothing has
+		if r := d.Record; names[r.GetName()] || names[r.GetId()] || all && takes(d, w) {
+			out[r.GetId()] = d
+		}
+	}
+	return out, nil
+}
+
+func (js *Jobs) polledTargets(ctx context.Context, f *directory.Finder) ([]job.Agentless, error) {
+	if js.Agentless == nil {
+		return nil, nil
+	}
+	author, _, _ := js.caller.Person(ctx) // whoever is none may run nothing
+	return js.Agentless.Targets(ctx, f, js.machine.View.Now(), author)
+}
+
+func takes(d job.Agentless, w *jobv1.Work) bool {
+	return slices.Contains(d.Record.GetAgentless().GetActions(), job.PolledAction(w))
+}
+
+// selectAmong applies a selector to members and candidates together.
+func selectAmong(ctx context.Context, f *directory.Finder, words []string, members []search.Device, candidates map[string]job.Agentless) (found []search.Device, polled []job.Agentless, _ error) {
+	all := slices.Clone(members)
+	for _, d := range candidates {
+		all = append(all, search.Device{Record: d.Record})
+	}
+	chosen, err := f.Selected(ctx, words, all)
+	for _, d := range chosen {
+		if one, ok := candidates[d.Record.GetId()]; ok {
+			polled = append(polled, one)
+		} else {
+			found = append(found, d)
+		}
+	}
+	slices.SortFunc(polled, func(a, b job.Agentless) int { return strings.Compare(a.Record.GetName(), b.Record.GetName()) })
+	return found, polled, err
+}
+
+// polledTarget chooses the poller of a device, and says why the author may not run the job there.
+func (d *jobDraft) polledTarget(device job.Agentless, log *trust.Log, seen presence.Sight) (t jobTarget) {
+	r := device.Record
+	t.polled = &jobv1.Polled{Device: r.GetId(), Name: r.GetName()}
+	best := -1
+	for _, id := range device.Pollers {
+		poller, _ := log.Device(id)
+		// Only a controller knows whether a poller is online that this machine does not meet.
+		holds, rank := poller.Name == r.GetAgentless().GetPoller(), 0
+		if seen.Online(poller) || holds && !seen.Meets(id) {
+			rank += 2
+		}
+		if holds {
+			rank++
+		}
+		if rank > best {
+			best, t.polled.Poller, t.online = rank, id[:], rank >= 2 || !seen.Meets(id)
+		}
+	}
+	t.ID, t.Name = job.TargetOf(t.polled), r.GetName()
+	switch source := r.GetAgentless().GetSource(); {
+	case job.PolledAction(d.Work) == "":
+		t.refusal = fault.New(fault.Denied, "%q is a device without an agent, so it runs no commands, scripts or actions", t.Name).Try("warren device %s", t.Name)
+	case !takes(device, d.Work):
+		t.refusal = fault.New(fault.Denied, "%q is polled by %s, which cannot switch its power", t.Name, r.GetAgentless().GetKind()).Try("a redfish or ipmi source for its management controller")
+	case !device.Allowed:
+		t.refusal = fault.New(fault.Denied, "the policy does not let %s run jobs on the source %q", d.author.Name, source).Try("ask an admin to grant run on its name or one of its tags")
+	case best < 0:
+		t.refusal = fault.New(fault.Denied, "the source %q has no poller", source).Try("warren sources show %s", source)
+	}
+	return t
+}
+
+// mayAct and act are this machine's side, as a poller.
+func (js *Jobs) mayAct(author ed25519.PublicKey, device string) error {
+	if js.Agentless == nil {
+		return &runner.Refusal{Reason: "this machine polls nothing", Hint: "warren sources"}
+	}
+	return refusalOf(js.Agentless.MayAct(author, device))
+}
+
+func (js *Jobs) act(ctx context.Context, author ed25519.PublicKey, device, action string) (string, error) {
+	said, err := js.Agentless.Act(ctx, author, device, action)
+	switch {
+	case err == nil:
+		return said, nil
+	case fault.KindOf(err) == fault.Denied:
+		return "", refusalOf(err)
+	}
+	return "", errors.New(fault.Of(err).Message)
+}
+
+func refusalOf(err error) error {
+	if err == nil {
+		return nil
+	}
+	return &runner.Refusal{Reason: fault.Of(err).Message, Hint: fault.Of(err).Hint}
+}
