@@ -11,10 +11,9 @@ import (
 
 	"warren/fleet/poller/kind"
 	"warren/fleet/poller/snmp/client"
+	"warren/fleet/poller/snmp/mib"
 	"warren/fleet/source"
 )
-
-const sysUpTime = ".1.3.6.1.2.1.1.3.0"
 
 // connect greets the agent at address and, if it answers, calls use with its uptime.
 func connect(ctx context.Context, s kind.Source, address string, use func(*client.Client, client.Value)) error {
@@ -26,7 +25,7 @@ func connect(ctx context.Context, s kind.Source, address string, use func(*clien
 	conn, err := s.Dialer.DialContext(ctx, "udp4", address)
 	if err != nil {
 		if conn, err = s.Dialer.DialContext(ctx, "udp", address); err != nil {
-			return err
+			return s.Explain(err)
 		}
 	}
 	defer conn.Close()
@@ -36,14 +35,14 @@ func connect(ctx context.Context, s kind.Source, address string, use func(*clien
 	wait := max(left/10, min(left/3, time.Second))
 	c, err := client.New(ctx, conn, config, wait)
 	if err != nil {
-		return err
+		return s.Explain(err)
 	}
 	// The three tries take two intervals at most, so that a dead device is soon known.
-	uptime, err := c.Greet(ctx, sysUpTime, min(wait, max(min(wait, source.Every(s.Source))*2/3, time.Second)))
+	uptime, err := c.Greet(ctx, mib.SysUpTime, min(wait, max(min(wait, source.Every(s.Source))*2/3, time.Second)))
 	if errors.Is(err, client.ErrTimeout) {
 		return silence(config, conn)
 	} else if err != nil {
-		return err
+		return s.Explain(err)
 	}
 	use(c, uptime)
 	return nil

@@ -69,8 +69,8 @@ func (c *Client) Greet(ctx context.Context, oid string, wait time.Duration) (Val
 	return valueOf(reply.Variables[0]), nil
 }
 
-// ask sends one request for the first of oids, and says for how many. With repeat, the reply
-// may go on through their successors. In place of a reply, gone is the position of an OID
+// ask sends one request for the first of oids, and says for how many. The reply to a GETBULK
+// goes on through their successors. In place of a reply, gone is the position of an OID
 // that the agent has refused as SNMPv1 does; otherwise it is -1.
 func (c *Client) ask(ctx context.Context, request gosnmp.PDUType, oids []string) (values []gosnmp.SnmpPDU, asked, gone int, err error) {
 	c.snmp.Context, c.snmp.Timeout, c.snmp.Retries = ctx, c.wait, 0
@@ -135,8 +135,6 @@ func checked(reply *gosnmp.SnmpPacket, err error) (*gosnmp.SnmpPacket, error) {
 		return reply, nil
 	case is(gosnmp.ErrMaxRetriesExceeded, context.DeadlineExceeded, context.Canceled, os.ErrDeadlineExceeded, net.ErrClosed):
 		return nil, ErrTimeout
-	case is(syscall.ECONNREFUSED):
-		return nil, errors.New("connection refused: no SNMP agent listens on this port")
 	case errors.As(err, &errno):
 		return nil, errno
 	case is(gosnmp.ErrUnknownUsername, gosnmp.ErrWrongDigest), err != nil && strings.Contains(err.Error(), "not authentic"):

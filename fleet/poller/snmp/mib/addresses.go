@@ -1,0 +1,115 @@
+package mib
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet/poller/snmp/client"
+)
+
+// IP-MIB (RFC 4293): the old table for IPv4, and the new one.
+const (
+	ipAddrEntry    = ".1.3.6.1.2.1.4.20.1"
+	ipAddressEntry = ".1.3.6.1.2.1.4.34.1"
+)
+
+// maxAddresses bounds a device's own addresses.
+const maxAddresses = 1000
+
+func (p *Poll) readAddresses(ctx context.Context) error {
+	return p.once("addresses", func() error {
+		rows, err := p.client.Walk(ctx, append(columns(ipAddrEntry, 2, 3), columns(ipAddressEntry, 3, 4, 5)...)...)
+		if err != nil && p.addresses != nil {
+			return err
+		}
+		p.addresses = map[string][]string{}
+		seen := map[netip.Addr]bool{}
+		for _, old := range []bool{true, false} {
+			for _, row := range rows {
+				index, mask, newIndex, use, prefix := row.Cells[0], row.Cells[1], row.Cells[2], row.Cells[3], row.Cells[4]
+				var address netip.Addr
+				var length int
+				if old && index.Exists() {
+					address, _ = netip.AddrFromSlice(octetsOf(row.Index))
+					length = maskLength(mask)
+				} else if !old && newIndex.Exists() && use.Int() != 3 { // 3 is a broadcast address
+					index, address = newIndex, inetAddress(octetsOf(row.Index))
+					length, _ = strconv.Atoi(prefix.Text()[strings.LastIndex(prefix.Text(), ".")+1:])
+				}
+				if length < 1 || length > address.BitLen() {
+					length = address.BitLen()
+				}
+				if address.IsGlobalUnicast() && !seen[address] {
+					seen[address] = true
+					p.addresses[index.Text()] = append(p.addresses[index.Text()], netip.PrefixFrom(address, length).String())
+				}
+			}
+		}
+		return err
+	})
+}
+
+func maskLength(v client.Value) (length int) {
+	mask, _ := netip.ParseAddr(v.Text())
+	for _, b := range mask.AsSlice() {
+		for ; b&0x80 != 0; b <<= 1 {
+			length++
+		}
+	}
+	return length
+}
+
+// octetsOf reads an index whose numbers are bytes.
+func octetsOf(index string) (out []byte) {
+	for part := range strings.SplitSeq(index, ".") {
+		n, err := strconv.ParseUint(part, 10, 8)
+		if err != nil {
+			return nil
+		}
+		out = append(out, byte(n))
+	}
+	return out
+}
+
+// inetAddress reads a family (1 or 2), a length, which some agents leave out, and an address.
+func inetAddress(b []byte) (a netip.Addr) {
+	if len(b) > 0 {
+		if size := map[byte]int{1: 4, 2: 16}[b[0]]; size > 0 && (len(b) == size+1 || len(b) == size+2) {
+			a, _ = netip.AddrFromSlice(b[len(b)-size:])
+		}
+	}
+	return a
+}
+
+// finishAddresses lists the interfaces that have an address. Where the agent tells none, it
+// lists the sockets of a small device, by whose MAC addresses switches know it.
+func (p *Poll) finishAddresses() {
+	ports, room := p.portsByIndex(), maxAddresses
+	add := func(pt *port, addresses []string) {
+		p.reading.Inventory.Interfaces = append(p.reading.Inventory.Interfaces,
+			&fleetv1.NetworkInterface{Name: pt.name, Mac: pt.mac, Up: pt.wasUp, Addresses: addresses})
+	}
+	for _, index := range slices.SortedFunc(maps.Keys(p.addresses), client.Compare) {
+		all := p.addresses[index]
+		kept := all[:min(len(all), room)]
+		if room -= len(kept); len(kept) < len(all) {
+			p.reading.Omitted["address"] += len(all) - len(kept)
+		}
+		if len(kept) > 0 {
+			add(cmp.Or(ports[index], &port{name: index, wasUp: true}), slices.Clone(kept))
+		}
+	}
+	if len(p.addresses) == 0 && len(p.ports) <= 16 {
+		for _, pt := range p.ports {
+			if pt.physical && pt.mac != "" {
+				add(pt, nil)
+			}
+		}
+	}
+}

@@ -1,0 +1,68 @@
+package mib
+
+import (
+	"cmp"
+	"context"
+	"regexp"
+	"strings"
+
+	"warren/fleet/series"
+)
+
+// POWER-ETHERNET-MIB (RFC 3621).
+const (
+	pethPsePortDetectionStatus = ".1.3.6.1.2.1.105.1.1.1.6"
+	pethMainPseEntry           = ".1.3.6.1.2.1.105.1.3.1.1"
+)
+
+// slotAndPort finds 2 and 7 in "Gi2/0/7", "2/1/7" and "2:7".
+var slotAndPort = regexp.MustCompile(`^\D*(\d+)[/:](?:\d+/)?(\d+)$`)
+
+func (p *Poll) readPoE(ctx context.Context) error {
+	rows, err := p.client.Walk(ctx, pethPsePortDetectionStatus, pethMainPseEntry+".2", pethMainPseEntry+".3", pethMainPseEntry+".4")
+	// The MIB numbers ports within groups, and does not say which interfaces they are.
+	byName, byIndex, groups := map[string]*port{}, p.portsByIndex(), map[string]bool{}
+	for _, pt := range p.ports {
+		if parts := slotAndPort.FindStringSubmatch(pt.name); parts != nil && pt.physical {
+			byName[parts[1]+"."+parts[2]] = cmp.Or(byName[parts[1]+"."+parts[2]], pt)
+		}
+	}
+	for _, row := range rows {
+		group, _, _ := strings.Cut(row.Index, ".")
+		groups[group] = true
+	}
+	var budget, watts float64
+	var measured bool
+	for _, row := range rows {
+		if status := row.Cells[0]; status.Exists() {
+			name := strings.ReplaceAll(row.Index, ".", "/")
+			_, number, _ := strings.Cut(row.Index, ".")
+			if pt := byIndex[number]; byName[row.Index] != nil {
+				name = byName[row.Index].name
+			} else if pt != nil && pt.physical && len(groups) == 1 {
+				name = pt.name
+			} else if pt := byName["0."+number]; pt != nil && len(groups) == 1 {
+				name = pt.name
+			}
+			p.flag(series.PoEDelivering, status.Int() == 3, "interface", name)
+		}
+		budget += float64(max(row.Cells[1].Int(), 0))
+		if used, ok := row.Cells[3].Number(); ok && used >= 0 {
+			if nominal := float64(row.Cells[1].Int()); nominal > 0 && used > 2*nominal { // some agents give milliwatts
+				used /= 1000
+			}
+			watts, measured = watts+used, true
+		}
+		if health := map[int]string{1: "ok", 2: "absent", 3: "failed"}[row.Cells[2].Int()]; health != "" {
+			p.addComponent(component{kind: "power supply", name: "PoE " + row.Index, health: health})
+		}
+	}
+	if budget > 0 && err == nil {
+		p.add(series.PoEBudget, budget)
+	}
+	if measured && err == nil {
+		p.add(series.PoEWatts, watts)
+		p.reading.Found("Power over Ethernet: %.0f of %.0f W.", watts, budget)
+	}
+	return err
+}

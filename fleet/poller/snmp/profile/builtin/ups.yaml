@@ -1,0 +1,17 @@
+description: Battery, load and alarms of UPSs (UPS-MIB)
+when: [1.3.6.1.2.1.33.1.2, 1.3.6.1.2.1.33.1.4]
+class: ups
+reader: ups
+inventory:
+  vendor: 1.3.6.1.2.1.33.1.1.1.0
+  model: 1.3.6.1.2.1.33.1.1.2.0
+  firmware: 1.3.6.1.2.1.33.1.1.3.0
+metrics:
+  - {metric: warren_battery_low, oid: 1.3.6.1.2.1.33.1.2.1.0, map: {2: 0, 3: 1, 4: 1}}
+  - {metric: warren_battery_remaining_seconds, oid: 1.3.6.1.2.1.33.1.2.3.0, scale: 60}
+  - {metric: warren_battery_ratio, oid: 1.3.6.1.2.1.33.1.2.4.0, scale: 0.01}
+  - {metric: warren_sensor_celsius, oid: 1.3.6.1.2.1.33.1.2.7.0, name: Battery, match: '^-?[1-9].*'} # 0 means no sensor
+  - {metric: warren_on_battery, oid: 1.3.6.1.2.1.33.1.4.1.0, map: {2: 0, 3: 0, 4: 0, 5: 1, 6: 0, 7: 0}}
+  - {metric: warren_output_load_ratio, oid: 1.3.6.1.2.1.33.1.4.4.1.5, scale: 0.01}
+  - {oid: 1.3.6.1.2.1.33.1.3.3.1.3, name: "Input {index} (V)"}
+  - {oid: 1.3.6.1.2.1.33.1.4.4.1.2, name: "Output {index} (V)"}
