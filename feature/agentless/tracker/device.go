@@ -25,6 +25,8 @@ const (
 	// settle is how long it is no news that a device has no poller, after its source was
 	// changed or this controller started.
 	settle = 30 * time.Second
+	// lookAgain is how often the reason is renewed for which a device has no fresh poll.
+	lookAgain = 5 * time.Second
 )
 
 // device is what is known of one device. Tracker.mu guards it.
@@ -92,7 +94,7 @@ type verdict struct {
 
 // judge says how a device is. The caller holds t.mu.
 func (t *Tracker) judge(d *device, roster *fleet.Roster, now time.Time) verdict {
-	var names []string
+	var names, unable []string
 	var fresh []poll
 	awaited, alive := d.expected, 0
 	for _, id := range d.pollers {
@@ -100,10 +102,13 @@ func (t *Tracker) judge(d *device, roster *fleet.Roster, now time.Time) verdict 
 		if names = append(names, m.GetName()); m.GetPresence() == fleetv1.Presence_PRESENCE_OFFLINE {
 			continue
 		}
-		alive++
 		if p, ok := d.polls[id]; ok && t.before(now, p.time.Add(d.life)) {
 			fresh = append(fresh, p)
+		} else if why := t.whyNot(id); why != "" {
+			unable = append(unable, why)
+			continue
 		}
+		alive++
 		// A poller that has only just come back, or still delivers its backlog, gets time.
 		awaited = slices.MaxFunc([]time.Time{awaited, time.UnixMilli(m.GetSince()), t.sender(id).behind}, time.Time.Compare)
 	}
@@ -116,16 +121,19 @@ func (t *Tracker) judge(d *device, roster *fleet.Roster, now time.Time) verdict 
 		}
 		return verdict{best, best.state > agentlessv1.PollState_POLL_STATE_OFFLINE}
 	}
+	t.before(now, now.Add(lookAgain))
 	who, was := strings.Join(names, ", "), d.shown.GetPolled().GetUnpolled()
 	unknown := func(unpolled bool, format string, args ...any) verdict {
 		return verdict{poll{reason: fmt.Sprintf(format, args...)}, was || unpolled}
 	}
-	settled := d.newest.time.After(d.expected) || !t.before(now, d.expected.Add(settle))
+	settled := !d.newest.time.Before(d.expected) || !t.before(now, d.expected.Add(settle))
 	switch {
 	case len(d.pollers) == 0 && len(d.source.GetPollers()) == 0:
 		return unknown(settled, "no poller: site %s has no gateway", d.source.GetSite())
 	case len(d.pollers) == 0:
 		return unknown(settled, "no poller: those that the source names are revoked or private")
+	case alive == 0 && len(unable) > 0:
+		return unknown(settled, "%s", strings.Join(unable, "; "))
 	case alive == 0 && len(names) == 1:
 		return unknown(settled, "its poller %s is offline", who)
 	case alive == 0:
@@ -136,6 +144,13 @@ func (t *Tracker) judge(d *device, roster *fleet.Roster, now time.Time) verdict 
 		return unknown(true, "no poll has been reported by %s, which may run an older version of warren", who)
 	}
 	return unknown(true, "the last poll is too old: nothing has come from %s since %s", who, d.newest.time.UTC().Format("2006-01-02 15:04 MST"))
+}
+
+func (t *Tracker) whyNot(poller string) string {
+	if t.CannotPoll == nil {
+		return ""
+	}
+	return t.CannotPoll(poller)
 }
 
 // machine is the device as the table has it.

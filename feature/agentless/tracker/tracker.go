@@ -31,6 +31,9 @@ type Storage interface {
 
 // Tracker is the feature for one node. The zero value is ready.
 type Tracker struct {
+	// CannotPoll says why the member with a NodeID cannot poll at all, or nothing. It may be nil.
+	CannotPoll func(node string) string
+
 	storage     Storage
 	view        *view.Cache
 	caller      caller.Keys

@@ -1,0 +1,92 @@
+package tracker
+
+import (
+	"testing"
+	"time"
+
+	agentlessv1 "warren/api/warren/agentless/v1"
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/consensus/document"
+	"warren/fleet"
+)
+
+func TestOnlyPollersSpeakForADevice(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.sign("switch")
+		w.sign("own", w.polledBy("desk"))
+		member := &agentlessv1.Poll{Device: w.id("gw1"), State: online}
+		entries := []*fleetv1.Entry{w.entry(0, member), {Sequence: 2, Body: []byte("malformed")}, nil}
+		w.sequence++
+		entries[2] = w.entry(0, pollOf("switch", online, ""), pollOf("own", online, ""))
+		w.same("receipt up to what may be news", w.deliver("desk", fleet.PolledSamples, entries...), 2)
+		w.same("receipt while it may be news", w.deliver("desk", fleet.PolledSamples, entries[2]), -1)
+		w.wait(learnWait)
+		w.same("receipt", w.deliver("desk", fleet.PolledSamples, entries[2]), 3)
+		w.same("stored", w.stored, []string{"own"})
+		w.is("switch", "unknown : waiting for a poll by gw1, gw2")
+
+		forged := &agentlessv1.Poll{Device: deviceID("switch"), Inventory: &fleetv1.Inventory{Hostname: "forged"}}
+		w.same("receipt of inventories", w.deliver("desk", fleet.PolledInventories, w.entry(0, forged)), 4)
+		w.same("inventory", must(w.catalog.ReadInventory(deviceID("switch"))).GetHostname(), "")
+	})
+}
+
+func TestAControllerThatIsBehindLosesNoPoll(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.leaderless = true
+		backlog := w.entry(time.Hour, pollOf("switch", online, ""))
+		for range 5 {
+			w.wait(time.Minute)
+			w.same("receipt", w.deliver("gw1", fleet.PolledSamples, backlog), -1)
+		}
+		w.sign("switch")
+		w.same("receipt once it knows the source", w.deliver("gw1", fleet.PolledSamples, backlog), 1)
+		w.same("stored", w.stored, []string{"switch"})
+	})
+}
+
+func TestARemovedSourceHoldsUpNoLane(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.sign("switch")
+		w.sign("gone")
+		w.Refresh()
+		w.put(document.Draft{Name: "gone", Deleted: true})
+		w.Refresh()
+		w.same("receipt", w.report("gw1", 0, pollOf("gone", online, ""), pollOf("switch", online, "")), 1)
+		w.start()
+		w.same("receipt of a backlog after a restart", w.report("gw2", time.Hour, pollOf("gone", online, ""), pollOf("switch", online, "")), 2)
+		w.same("stored", w.stored, []string{"switch", "switch"})
+	})
+}
+
+func TestAFormerPollerDeliversItsBacklogOnly(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.sign("other")
+		w.sign("switch", w.polledBy("gw1"))
+		w.Refresh()
+		w.sign("switch", w.polledBy("gw2"))
+		w.wait(2 * time.Minute)
+		for _, restarted := range []bool{false, true} {
+			if w.stored = nil; restarted {
+				w.start()
+			}
+			w.report("gw1", 130*time.Second, pollOf("switch", online, ""))
+			w.report("gw1", 0, pollOf("switch", online, ""))
+			w.report("desk", time.Hour, pollOf("switch", online, ""))
+			w.same("stored", w.stored, []string{"switch"})
+			w.is("switch", "unknown : waiting for a poll by gw2")
+		}
+	})
+}
+
+func TestANoisyDeviceIsWrittenOnceASecond(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.sign("switch")
+		started := time.Now()
+		for i := range 4 {
+			line := &agentlessv1.Poll{Device: deviceID("switch"), Events: []*fleetv1.Event{{Kind: "syslog", Summary: "link down"}}}
+			w.same("receipt", w.deliver("gw1", fleet.PolledEvents, w.entry(0, line)), i+1)
+		}
+		w.same("time", time.Since(started), 3*writeEvery)
+	})
+}
