@@ -78,7 +78,11 @@ func countValues(body []byte, schema protoreflect.MessageDescriptor) (count int)
 // expressions. In these schemas only times are signed.
 func sanitise(m protoreflect.Message) {
 	m.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
-		m.Set(f, sanitised(v))
+		if f.Kind() == protoreflect.DoubleKind && math.IsNaN(v.Float()) {
+			m.Clear(f)
+		} else {
+			m.Set(f, sanitised(v))
+		}
 		return true
 	})
 }
@@ -96,9 +100,6 @@ func sanitised(v protoreflect.Value) protoreflect.Value {
 	case uint64:
 		return protoreflect.ValueOfUint64(min(x, math.MaxInt64))
 	case float64: // only ratios
-		if math.IsNaN(x) {
-			x = 0
-		}
 		return protoreflect.ValueOfFloat64(ratio(x))
 	case int64:
 		return protoreflect.ValueOfInt64(min(max(x, 0), maxTime))
