@@ -83,16 +83,22 @@ func (s subject) longestMembership(machines []*fleetv1.SearchHit) time.Duration 
 	return longest
 }
 
-// uptimes reads warren_up on an even grid. Counting its samples would not do: there
-// is one each minute, but also one at each change.
+// uptimes reads warren_up and warren_agentless_up on an even grid. Counting their samples
+// would not do: there is one each minute, but also one at each change.
 func (src Source) uptimes(ctx context.Context, machines []*fleetv1.SearchHit, s subject) (map[string]uptime, []string, error) {
 	period := s.longestMembership(machines)
 	step := min(max(period/10_000, time.Second), time.Minute).Truncate(time.Second)
 	out := map[string]uptime{}
 	var warnings []string
-	for batch := range slices.Chunk(machines, min(100, pointsPerQuery/int(period/step))) {
-		up := fmt.Sprintf(`warren_up{node=~"%s"}`, strings.Join(ids(batch), "|"))
-		grid := fmt.Sprintf("(max by (node) (last_over_time(%s[90s])))[%ds:%ds]", up, period/time.Second, step/time.Second)
+	size, member := min(100, pointsPerQuery/int(period/step)), func(hit *fleetv1.SearchHit) bool { return !agentless(hit) }
+	batches := slices.Collect(slices.Chunk(slices.DeleteFunc(slices.Clone(machines), agentless), size))
+	for _, batch := range slices.AppendSeq(batches, slices.Chunk(slices.DeleteFunc(slices.Clone(machines), member), size)) {
+		metric, lasts := "warren_up", 90
+		if agentless(batch[0]) { // it is reported at least every two minutes
+			metric, lasts = "warren_agentless_up", 150
+		}
+		up := fmt.Sprintf(`%s{node=~"%s"}`, metric, strings.Join(ids(batch), "|"))
+		grid := fmt.Sprintf("(max by (node) (last_over_time(%s[%ds])))[%ds:%ds]", up, lasts, period/time.Second, step/time.Second)
 		answer, err := src.Query.Query(ctx, &fleetv1.QueryRequest{End: s.until.UnixMilli(), Limit: uint32(len(batch)), Expressions: []string{
 			"count_over_time(" + grid + ")",
 			"sum_over_time(" + grid + ")",

@@ -59,6 +59,9 @@ func (src Source) health(ctx context.Context, s subject) (*table, error) {
 		for _, a := range alerts {
 			wrong = append(wrong, cmp.Or(strings.TrimSuffix(a.GetSummary(), "."), a.GetName()))
 		}
+		if reason := hit.GetRecord().GetAgentless().GetReason(); len(wrong) == 0 && reason != "" {
+			wrong = append(wrong, reason)
+		}
 		health := verdict(hit, alerts, list.GetEvaluatedAt(), s.until)
 		if note, otherwise := waiting(summary, s.until); note != "" && !private(hit) {
 			// The default rule says the same of security updates, but only after two days.
@@ -139,6 +142,8 @@ func verdict(hit *fleetv1.SearchHit, firing []*fleetv1.Alert, evaluated int64, n
 		return "critical"
 	case slices.ContainsFunc(firing, func(a *fleetv1.Alert) bool { return a.GetSeverity() != "info" }):
 		return "warning"
+	case agentless(hit) && !hit.GetRecord().GetOnline():
+		return "unknown"
 	case now.Sub(time.UnixMilli(evaluated)) > staleAfter, evaluated-hit.GetSummary().GetReadings().GetTime() > staleAfter.Milliseconds():
 		return "unknown"
 	}

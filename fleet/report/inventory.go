@@ -45,6 +45,9 @@ func (Source) inventory(_ context.Context, s subject) (*table, error) {
 		os, hardware := inventory.GetOs(), inventory.GetHardware()
 		state := strings.ToLower(strings.NewReplacer("INVENTORY_STATE_", "", "_", " ").Replace(hit.GetInventoryState().String()))
 		system := text(cmp.Or(os.GetPrettyName(), os.GetName()))
+		if class := inventory.GetClass(); class != "" && system.value == "" {
+			system.shown = "(" + class + ")"
+		}
 		if hit.GetInventoryState() == fleetv1.InventoryState_INVENTORY_STATE_REPORTED {
 			reported++
 		} else {

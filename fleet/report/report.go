@@ -141,6 +141,8 @@ func (s subject) period() string {
 
 func private(hit *fleetv1.SearchHit) bool { return hit.GetRecord().GetOwnership() == "byod" }
 
+func agentless(hit *fleetv1.SearchHit) bool { return hit.GetRecord().GetAgentless() != nil }
+
 func ids(hits []*fleetv1.SearchHit) []string {
 	out := make([]string, len(hits))
 	for i, hit := range hits {

@@ -1,0 +1,21 @@
+package report
+
+import (
+	"strings"
+	"testing"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+)
+
+func TestReportsKnowDevicesWithoutAnAgent(t *testing.T) {
+	f := &fakeFleet{events: []*fleetv1.DeviceEvent{
+		{Node: "switch", Time: noon.UnixMilli() - 1, Event: &fleetv1.Event{Kind: "syslog", Summary: "link down"}},
+		{Node: "switch", Time: noon.UnixMilli() - 2, Event: &fleetv1.Event{Kind: "hardware.changed", Summary: "firmware 1 -> 2"}},
+	}}
+	r := f.add("switch").GetRecord()
+	r.State, r.Agentless = "unknown", &fleetv1.AgentlessRecord{Reason: "its poller gw is offline"}
+	contains(t, f.text(t, "health", "csv"), "switch,köln,acme,unknown,its poller gw is offline,")
+	if changes := f.text(t, "changes", "csv"); strings.Contains(changes, "link down") || !strings.Contains(changes, "firmware 1 -> 2") {
+		t.Errorf("the changes are:\n%s", changes)
+	}
+}
