@@ -16,6 +16,7 @@ import (
 	"warren/consensus/document"
 	"warren/consensus/trust"
 	"warren/fleet"
+	"warren/fleet/search"
 	"warren/mesh/identity"
 	"warren/node/controller"
 	"warren/node/fault"
@@ -145,7 +146,7 @@ func (s silenceService) silenceAlert(ctx context.Context, kind fleetv1.SilenceKi
 	if err != nil {
 		return nil, err
 	}
-	return kept.entry(m, alert), nil
+	return kept.entry(m, m.agentless(ctx), alert), nil
 }
 
 func newSilenceID() string {
@@ -191,7 +192,7 @@ func (s silenceService) Maintenance(ctx context.Context, req *fleetv1.Maintenanc
 	if err != nil {
 		return nil, err
 	}
-	return kept.entry(m, nil), nil
+	return kept.entry(m, m.agentless(ctx), nil), nil
 }
 
 // cover enters a selector into a window. Tags, sites and customers stay what they
@@ -204,27 +205,29 @@ func (m *monitor) cover(ctx context.Context, author trust.Technician, window *fl
 	for _, place := range m.devices.Places(author) {
 		readable[place.GetDevice()] = slices.ContainsFunc(place.GetVerbs(), func(verb string) bool { return verb != "ping" })
 	}
+	f := m.devices.Finder(ctx)
+	all, _ := f.WithAgentless(ctx, f.All(ctx)) // without a controller the window cannot be stored either
 	for _, word := range selector {
-		devices, err := m.devices.Select(ctx, []string{word})
+		devices, err := f.Selected(ctx, []string{word}, slices.Clone(all))
 		if err != nil {
 			return err
 		}
 		if len(devices) == 0 {
 			return fault.New(fault.NotFound, "no machine matches %.80q", word).Try("warren devices")
 		}
-		if devices = slices.DeleteFunc(devices, func(d trust.Device) bool { return !readable[d.ID.String()] }); len(devices) == 0 {
+		if devices = slices.DeleteFunc(devices, func(d search.Device) bool { return !d.Agentless() && !readable[d.Record.GetId()] }); len(devices) == 0 {
 			return fault.New(fault.Denied, "the policy grants you no access to %.80q", word).Try("ask an admin")
 		}
 		for _, d := range devices {
 			switch tag, isTag := strings.CutPrefix(word, "tag:"); {
-			case isTag && slices.Contains(d.Tags, tag):
+			case isTag && slices.Contains(d.Record.GetTags(), tag):
 				window.Tags = append(window.Tags, tag)
 			case strings.HasPrefix(word, "site:"):
-				window.Sites = append(window.Sites, d.Site)
+				window.Sites = append(window.Sites, d.Record.GetSite())
 			case strings.HasPrefix(word, "customer:"):
-				window.Customers = append(window.Customers, d.Customer)
+				window.Customers = append(window.Customers, d.Record.GetCustomer())
 			default:
-				window.Machines = append(window.Machines, d.ID.String())
+				window.Machines = append(window.Machines, d.Record.GetId())
 			}
 		}
 	}
@@ -253,9 +256,13 @@ func (m *monitor) listSilences(ctx context.Context, shown func(keptSilence, *fle
 	if err != nil {
 		return nil, err
 	}
+	var polled *fleet.Roster
+	if len(all) > 0 {
+		polled = m.agentless(ctx)
+	}
 	// A machine that cannot read the policy does not know who may read what.
 	if v := m.machine.View.Now(); len(all) > 0 && v.PolicyErr == nil {
-		roster, stored := controller.Scopes(v, now), all
+		roster, stored := controller.Scopes(v, now).With(polled.Agentless), all
 		all = nil
 		for _, one := range stored {
 			if one, ok := shown(one, roster); ok {
@@ -274,7 +281,7 @@ func (m *monitor) listSilences(ctx context.Context, shown func(keptSilence, *fle
 		spent := one.GetKind() == fleetv1.SilenceKind_SILENCE_KIND_ACKNOWLEDGEMENT && known &&
 			(alert.GetAcknowledgedBy() == "" || alert.GetResolvedAt() != 0)
 		if !spent {
-			out.Silences = append(out.Silences, one.entry(m, alert))
+			out.Silences = append(out.Silences, one.entry(m, polled, alert))
 		}
 	}
 	slices.SortStableFunc(out.Silences, func(a, b *fleetv1.SilenceEntry) int { return cmp.Compare(a.GetStart(), b.GetStart()) })
@@ -310,8 +317,9 @@ func (s silenceService) End(ctx context.Context, req *fleetv1.EndSilenceRequest)
 	return found[0], nil
 }
 
-// entry is the silence as people see it; alert may be nil.
-func (k keptSilence) entry(m *monitor, alert *fleetv1.Alert) *fleetv1.SilenceEntry {
+// entry is the silence as people see it, with those of its devices without an agent that
+// are in polled. alert may be nil.
+func (k keptSilence) entry(m *monitor, polled *fleet.Roster, alert *fleetv1.Alert) *fleetv1.SilenceEntry {
 	e := &fleetv1.SilenceEntry{
 		Id: k.document.GetName(), Kind: strings.ToLower(strings.TrimPrefix(k.GetKind().String(), "SILENCE_KIND_")),
 		Alert: k.GetAlert(), AlertName: alert.GetName(), Author: k.document.GetAuthor(),
@@ -320,6 +328,8 @@ func (k keptSilence) entry(m *monitor, alert *fleetv1.Alert) *fleetv1.SilenceEnt
 	for _, text := range k.GetMachines() {
 		if id, err := identity.ParseNodeID(text); err == nil {
 			e.Targets = append(e.Targets, m.devices.NameOf(id))
+		} else if d := polled.Machine(text); d != nil {
+			e.Targets = append(e.Targets, d.GetName())
 		}
 	}
 	for prefix, words := range map[string][]string{"tag:": k.GetTags(), "site:": k.GetSites(), "customer:": k.GetCustomers()} {

@@ -1,27 +1,54 @@
 package monitoring
 
 import (
+	"context"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
 
+	agentlessv1 "warren/api/warren/agentless/v1"
 	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/consensus/policy"
 	"warren/fleet"
 )
+
+// agentless is a roster of the devices without an agent that the local caller may read, and of
+// who else may.
+func (m *monitor) agentless(ctx context.Context) *fleet.Roster {
+	found, _ := m.devices.Finder(ctx).Agentless(ctx) // the last known ones will do
+	v, table := m.machine.View.Now(), &fleetv1.AgentlessDevices{}
+	for _, d := range found {
+		r := d.Record
+		table.Devices = append(table.Devices, &fleetv1.Machine{Id: r.GetId(), Name: r.GetName(), Tags: r.GetTags(), Site: r.GetSite(), Customer: r.GetCustomer()})
+	}
+	for _, t := range v.Log.Technicians() {
+		reader := &fleetv1.Reader{Name: t.Name}
+		for _, d := range found {
+			verbs := v.Policy.OnSource(t.Name, t.Admin, &agentlessv1.Source{Name: d.Record.GetAgentless().GetSource(), Tags: d.Record.GetTags()})
+			if slices.ContainsFunc(verbs, func(verb policy.Verb) bool { return verb != policy.Ping }) {
+				reader.Machines = append(reader.Machines, fleet.SourceOf(d.Record.GetId()))
+			}
+		}
+		table.Readers = append(table.Readers, reader)
+	}
+	return fleet.NewRoster(nil).With(fleet.NewAgentless(table))
+}
 
 // inEffect cuts a silence down to what it covers, and tells whether anything is left.
 // Controllers let it count only for machines that its author may read now.
 func (k keptSilence) inEffect(roster *fleet.Roster) (keptSilence, bool) {
 	scope := roster.ScopeOf(k.document.GetAuthor())
-	if scope.All || scope.Name == "" {
+	hasAgentless := slices.ContainsFunc(k.GetMachines(), func(id string) bool { return fleet.SourceOf(id) != "" })
+	if scope.All && (scope.Admin || !hasAgentless) || scope.Name == "" {
 		return k, scope.All
 	}
+	devices := slices.Collect(roster.Devices())
 	// lost holds for a tag, site or customer that has machines, none of them readable.
 	// One that has none yet covers those that join it.
 	lost := func(has func(m *fleetv1.Machine, word string) bool) func(string) bool {
 		return func(word string) bool {
-			return slices.ContainsFunc(roster.GetMachines(), func(m *fleetv1.Machine) bool { return has(m, word) }) &&
-				!slices.ContainsFunc(roster.GetMachines(), func(m *fleetv1.Machine) bool { return has(m, word) && scope.Has(m.GetId()) })
+			return slices.ContainsFunc(devices, func(m *fleetv1.Machine) bool { return has(m, word) }) &&
+				!slices.ContainsFunc(devices, func(m *fleetv1.Machine) bool { return has(m, word) && scope.Has(m.GetId()) })
 		}
 	}
 	s := proto.CloneOf(k.Silence)

@@ -41,3 +41,21 @@ func TestSilencesAreListedAsFarAsTheyHaveAnEffect(t *testing.T) {
 		}
 	}
 }
+
+func TestASilenceCountsForTheSourcesThatItsAuthorMayRead(t *testing.T) {
+	const office, cellar = "0000000000000001", "0000000000000002"
+	printer, ups := fleet.DeviceID(office, ""), fleet.DeviceID(cellar, "")
+	roster := fleet.NewRoster(&fleetv1.Roster{
+		Machines: []*fleetv1.Machine{{Id: "vault", Site: "Bern"}},
+		Readers:  []*fleetv1.Reader{{Node: "laptop", Name: "ann"}, {Node: "desk", Name: "bob", All: true}},
+	}).With(fleet.NewAgentless(&fleetv1.AgentlessDevices{
+		Devices: []*fleetv1.Machine{{Id: printer, Site: "Bern"}, {Id: ups}}, Readers: []*fleetv1.Reader{{Name: "ann", Machines: []string{office}}},
+	}))
+	silence := &fleetv1.Silence{Machines: []string{printer, ups}, Sites: []string{"Bern"}}
+	for author, want := range map[string][]string{"ann": {printer}, "bob": {}} {
+		s, _ := keptSilence{silence, &fleetv1.DocumentVersion{Author: author}}.inEffect(roster)
+		if got, want := fmt.Sprint(s.GetMachines(), s.GetSites()), fmt.Sprint(want, []string{"Bern"}); got != want {
+			t.Errorf("%s's is listed as %s, want %s", author, got, want)
+		}
+	}
+}

@@ -90,19 +90,24 @@ func mayChangeJob(scope fleet.Scope, job []*document.Version, named bool) error 
 // concerns tells whether a silence is the reader's own, or covers a machine that
 // both its author and the reader may read.
 func concerns(v *document.Version, reader fleet.Scope, roster *fleet.Roster) bool {
-	if reader.Admin || reader.All || reader.Name == v.Author || v.Deleted {
+	if reader.Admin || reader.All && reader.Name == "" || reader.Name == v.Author || v.Deleted {
 		return true
 	}
 	var s fleetv1.Silence
 	if proto.Unmarshal(v.Body, &s) != nil {
-		return false
+		return reader.All
+	}
+	// Reading every member gives no sight of the devices without an agent.
+	ofMember := func(id string) bool { return fleet.SourceOf(id) == "" }
+	if reader.All && (len(s.GetMachines()) == 0 || slices.ContainsFunc(s.GetMachines(), ofMember)) {
+		return true
 	}
 	author := roster.ScopeOf(v.Author)
 	shared := func(id string) bool { return reader.Has(id) && author.Has(id) }
 	if slices.ContainsFunc(s.GetMachines(), shared) {
 		return true
 	}
-	return s.GetKind() == fleetv1.SilenceKind_SILENCE_KIND_MAINTENANCE && slices.ContainsFunc(roster.GetMachines(), func(m *fleetv1.Machine) bool {
+	return s.GetKind() == fleetv1.SilenceKind_SILENCE_KIND_MAINTENANCE && slices.ContainsFunc(slices.Collect(roster.Devices()), func(m *fleetv1.Machine) bool {
 		return shared(m.GetId()) && fleet.GroupsOf(&s).Match(m.GetTags(), m.GetSite(), m.GetCustomer())
 	})
 }
