@@ -33,7 +33,7 @@ const (
 	hearEvery = time.Second
 	// lookEvery is how often the peers are asked for their paths, and lookEach
 	// later for each of many; ledgerEvery is how often a controller is asked for
-	// invites and claims.
+	// invites and claims, and for the devices without an agent.
 	lookEvery   = 5 * time.Second
 	lookEach    = 10 * time.Millisecond
 	ledgerEvery = 3 * time.Second
@@ -41,7 +41,7 @@ const (
 
 // topics are all that a Watch may name.
 func topics() []string {
-	return []string{"status", "devices", "peers", "invites", "pending", "policy", "sessions", "audit", "controllers", "technicians"}
+	return []string{"status", "devices", "peers", "invites", "pending", "policy", "sessions", "audit", "controllers", "technicians", "agentless"}
 }
 
 // watcher is one page that watches.
@@ -58,6 +58,9 @@ type watcher struct {
 	session [sha256.Size]byte
 	counted bool
 	ledger  [2][sha256.Size]byte // of invites, of claims
+	// polled brings a digest of the devices without an agent, and agentless is the last one.
+	polled    <-chan [sha256.Size]byte
+	agentless [sha256.Size]byte
 
 	changed map[string]bool
 	rows    map[identity.NodeID]bool // devices to send
@@ -83,6 +86,11 @@ func (s consoleService) Watch(ctx context.Context, _ *warrenv1.WatchRequest, str
 	g.Go(func() error {
 		pause := func(*warrenv1.LedgerResponse) time.Duration { return ledgerEvery }
 		return every(ctx, ledgers, m.ledger, pause)
+	})
+	polled := make(chan [sha256.Size]byte)
+	w.polled = polled
+	g.Go(func() error {
+		return every(ctx, polled, m.agentless, func([sha256.Size]byte) time.Duration { return ledgerEvery })
 	})
 	g.Go(func() error {
 		return w.work(ctx, stream.Send, func() error { return s.local.Admit(uid) }, looked, ledgers)
@@ -112,6 +120,17 @@ func (m *Member) ledger(ctx context.Context) *warrenv1.LedgerResponse {
 		return nil
 	}
 	return m.SharedReads.look(ctx, m)
+}
+
+// agentless names the records of the devices without an agent in a few bytes, which are zero
+// where the caller sees none.
+func (m *Member) agentless(ctx context.Context) (digest [sha256.Size]byte) {
+	found, _ := m.Devices.Finder(ctx).Agentless(ctx) // without a controller they are unknown, which is news too
+	for _, d := range found {
+		text, _ := proto.MarshalOptions{Deterministic: true}.MarshalAppend(digest[:], d.Record)
+		digest = sha256.Sum256(text)
+	}
+	return digest
 }
 
 // work sends what is news until ctx ends, the page is gone, or admit says that
@@ -148,6 +167,10 @@ func (w *watcher) work(ctx context.Context, send func(*warrenv1.WatchResponse) e
 			w.look(paths)
 		case ledger := <-ledgers:
 			w.count(ledger)
+		case digest := <-w.polled:
+			if digest != w.agentless {
+				w.agentless, w.changed["agentless"] = digest, true
+			}
 		case <-quiet.C:
 			if err := send(&warrenv1.WatchResponse{}); err != nil {
 				return err

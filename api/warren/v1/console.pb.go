@@ -311,8 +311,8 @@ func (*WatchRequest) Descriptor() ([]byte, []int) {
 type WatchResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// What to fetch anew: "status", "devices", "peers", "invites", "pending",
-	// "policy", "sessions", "audit", "controllers", "technicians". The first
-	// message names all.
+	// "policy", "sessions", "audit", "controllers", "technicians", "agentless" (the
+	// devices without an agent). The first message names all.
 	Changed []string `protobuf:"bytes,1,rep,name=changed,proto3" json:"changed,omitempty"`
 	// Rows that are new or changed.
 	Devices []*Device `protobuf:"bytes,2,rep,name=devices,proto3" json:"devices,omitempty"`
