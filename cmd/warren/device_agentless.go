@@ -1,7 +1,19 @@
 package main
 
 import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
 	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/api/warren/fleet/v1/fleetv1connect"
+	"warren/node/client"
+	"warren/node/fault"
 )
 
 // agentlessJSON has the keys that only a device without an agent has.
@@ -14,9 +26,166 @@ type agentlessJSON struct {
 	Reason string `json:"reason"`
 }
 
-func agentlessOf(r *fleetv1.AgentlessRecord) *agentlessJSON {
+func agentlessOf(hit *fleetv1.SearchHit) *agentlessJSON {
+	r := hit.GetRecord().GetAgentless()
 	if r == nil {
 		return nil
 	}
-	return &agentlessJSON{r.GetClass(), r.GetSource(), r.GetKind(), r.GetTarget(), r.GetPoller(), r.GetReason()}
+	return &agentlessJSON{cmp.Or(hit.GetSummary().GetInventory().GetClass(), r.GetClass()), r.GetSource(), r.GetKind(), r.GetTarget(), r.GetPoller(), r.GetReason()}
+}
+
+func (d description) agentless() bool { return d.GetHit().GetRecord().GetAgentless() != nil }
+
+// polledRecord is how a device without an agent is, and who says so.
+func (d description) polledRecord() [][2]string {
+	r, polled := d.GetHit().GetRecord(), agentlessOf(d.GetHit())
+	return [][2]string{
+		{"name", r.GetName()},
+		{"id", r.GetId()},
+		{"role", r.GetRole()},
+		{"class", polled.Class},
+		{"state", stateWords(r)},
+		{"reason", polled.Reason},
+		{"last seen", clock(millis(d.GetHit().GetSummary().GetLastSeen()))},
+		{"source", fmt.Sprintf("%s (%s %s)", polled.Source, polled.Kind, polled.Target)},
+		{"poller", dash(polled.Poller)},
+		{"addresses", strings.Join(r.GetAddresses(), ", ")},
+		{"tags", dash(strings.Join(r.GetTags(), ", "))},
+		{"site", dash(r.GetSite())},
+		{"customer", dash(r.GetCustomer())},
+	}
+}
+
+// equipment has the rows of every class. A device leaves those of the others empty.
+func (d description) equipment() [][2]string {
+	e := d.GetInventory().GetEquipment()
+	var supplies, unwell []string
+	for _, s := range e.GetSupplies() {
+		supplies = append(supplies, s.GetName()+": "+commas(supplyLevel(s), s.GetState()))
+	}
+	for _, c := range e.GetComponents() {
+		if c.GetHealth() != "ok" {
+			unwell = append(unwell, c.GetName()+": "+commas(c.GetHealth(), c.GetDetail()))
+		}
+	}
+	if n := len(e.GetComponents()); n > 0 {
+		unwell = slices.Insert(unwell, 0, fmt.Sprintf("%d of %d ok", n-len(unwell), n))
+	}
+	up := 0
+	for _, p := range e.GetPorts() {
+		if p.GetState() == "up" {
+			up++
+		}
+	}
+	return slices.Concat([][2]string{
+		{"", onlyIf(e != nil && !d.GetHit().GetRecord().GetOnline(), "as it last reported:")},
+		{"about", e.GetDescription()},
+		{"location", e.GetLocation()},
+		{"contact", e.GetContact()},
+		{"power", commas(e.GetPower(), d.power)},
+		{"battery", d.battery},
+		{"faults", strings.Join(e.GetFaults(), ", ")},
+		{"ports", onlyIf(len(e.GetPorts()) > 0, fmt.Sprintf("%d of %d up; --ports lists them", up, len(e.GetPorts())))},
+		{"uplinks", mention(e.GetPorts(), func(p *fleetv1.Port) string { return onlyIf(p.GetUplink(), p.GetName()+" "+p.GetState()) })},
+		{"neighbours", mention(e.GetNeighbours(), func(n *fleetv1.Neighbour) string { return cmp.Or(n.GetName(), n.GetChassisId()) + " on " + n.GetPort() })},
+	}, labelled("supplies", supplies), labelled("components", unwell))
+}
+
+func supplyLevel(s *fleetv1.Supply) string {
+	return onlyIf(s.Remaining != nil, usedShare(s.GetRemaining()))
+}
+
+// readPower adds what a UPS or a server reports only as series. The rest is worth showing also
+// while those cannot be had.
+func (d *description) readPower(ctx context.Context, c *client.Local) {
+	r, class := d.GetHit().GetRecord(), d.GetInventory().GetClass()
+	if class != "ups" && class != "server" {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	const names = "warren_(battery_.+|on_battery|power_watts)"
+	res, _ := client.Service(c, fleetv1connect.NewQueryServiceClient).Query(ctx, &fleetv1.QueryRequest{
+		Expressions: []string{fmt.Sprintf("{node=%q, __name__=~%q}", r.GetId(), names)},
+	})
+	values := map[string]float64{}
+	for _, result := range res.GetResults() {
+		for _, s := range result.GetSeries() {
+			if len(s.GetValues()) > 0 && r.GetOnline() {
+				values[strings.TrimPrefix(s.GetLabels()["__name__"], "warren_")] = s.GetValues()[0]
+			}
+		}
+	}
+	has := func(name string) bool { _, ok := values[name]; return ok }
+	d.power = onlyIf(has("power_watts"), fmt.Sprintf("%.0f W", values["power_watts"]))
+	d.battery = cmp.Or(commas(
+		onlyIf(has("battery_ratio"), usedShare(values["battery_ratio"])+" charged"),
+		onlyIf(has("battery_remaining_seconds"), fmt.Sprintf("lasts %.0f min", values["battery_remaining_seconds"]/60)),
+		onlyIf(has("on_battery"), cmp.Or(onlyIf(values["on_battery"] > 0, "on battery"), "on mains")),
+		onlyIf(values["battery_low"] > 0, "low"), onlyIf(values["battery_bad"] > 0, "has to be replaced"),
+	), onlyIf(class == "ups", "no current reading"))
+}
+
+func equipmentLists() []deviceList {
+	type inventory = fleetv1.Inventory
+	ports := func(i *inventory) []*fleetv1.Port { return i.GetEquipment().GetPorts() }
+	neighbours := func(i *inventory) []*fleetv1.Neighbour { return i.GetEquipment().GetNeighbours() }
+	supplies := func(i *inventory) []*fleetv1.Supply { return i.GetEquipment().GetSupplies() }
+	components := func(i *inventory) []*fleetv1.Component { return i.GetEquipment().GetComponents() }
+	return []deviceList{
+		inventoryList("ports", "ports of a switch", "PORT STATE SPEED UPLINK DESCRIPTION LEARNT", ports, func(p *fleetv1.Port) []string {
+			speed := onlyIf(p.GetSpeed() > 0, fmt.Sprintf("%g Mbit/s", float64(p.GetSpeed()/1e3)/1e3))
+			return []string{p.GetName(), p.GetState(), speed, onlyIf(p.GetUplink(), "yes"), p.GetDescription(), some(p.GetLearnt(), 0)}
+		}),
+		inventoryList("neighbours", "LLDP neighbours", "PORT NEIGHBOUR ITS-PORT ADDRESS CHASSIS", neighbours, func(n *fleetv1.Neighbour) []string {
+			return []string{n.GetPort(), n.GetName(), n.GetRemotePort(), n.GetAddress(), n.GetChassisId()}
+		}),
+		inventoryList("supplies", "supplies of a printer", "SUPPLY COLOUR LEFT STATE", supplies, func(s *fleetv1.Supply) []string {
+			return []string{s.GetName(), s.GetColour(), supplyLevel(s), s.GetState()}
+		}),
+		inventoryList("components", "fans, power supplies or other parts", "COMPONENT KIND HEALTH DETAIL", components, func(c *fleetv1.Component) []string {
+			return []string{c.GetName(), c.GetKind(), c.GetHealth(), c.GetDetail()}
+		}),
+	}
+}
+
+// notForAgentless is the error for a command that needs a member and was given the name of a
+// device without an agent. It is nil for any other word.
+func notForAgentless(ctx context.Context, c *client.Local, word string) error {
+	found, _ := c.Search.Describe(ctx, &fleetv1.DescribeRequest{Device: word})
+	r := found.GetHit().GetRecord()
+	if r.GetAgentless() == nil {
+		return nil
+	}
+	polled := r.GetAgentless()
+	hint := fmt.Sprintf("warren device %s, or warren sources test|set|remove %s", r.GetName(), polled.GetSource())
+	if len(polled.GetActions()) > 0 {
+		hint += "; reboot, shutdown and wake take it too"
+	}
+	return fault.New(fault.Invalid, "%s is a device without an agent, polled by %s; this needs a machine that runs warren", printable(r.GetName()), printable(polled.GetKind())).
+		Try("%s", printable(hint))
+}
+
+// withAgentless adds the devices without an agent to what others completes, and with
+// selector their tags too.
+func (a *app) withAgentless(others cobra.CompletionFunc, selector bool) cobra.CompletionFunc {
+	return func(cmd *cobra.Command, given []string, typed string) ([]string, cobra.ShellCompDirective) {
+		all, directive := others(cmd, given, typed)
+		if len(given) > 0 && !selector || strings.Contains(typed, "device.") {
+			return all, directive
+		}
+		found := askBriefly(cmd.Context(), a, func(ctx context.Context, c *client.Local) *fleetv1.SearchResponse {
+			r, _ := c.Search.Search(ctx, &fleetv1.SearchRequest{Query: `device.role == "agentless"`, RecordsOnly: true})
+			return r
+		})
+		for _, hit := range found.GetHits() {
+			all = append(all, printable(hit.GetRecord().GetName()))
+			for _, tag := range hit.GetRecord().GetTags() {
+				if word := "tag:" + printable(tag); selector && !slices.Contains(all, word) {
+					all = append(all, word)
+				}
+			}
+		}
+		return all, directive
+	}
 }

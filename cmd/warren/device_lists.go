@@ -31,7 +31,7 @@ func deviceLists() []deviceList {
 	updates := func(i *inventory) []*fleetv1.PendingUpdate { return i.GetUpdates().GetPackages() }
 	modules := func(i *inventory) []*fleetv1.MemoryModule { return i.GetHardware().GetMemoryModules() }
 	findings := func(i *inventory) []*fleetv1.VirusFinding { return i.GetAntivirus().GetFindings() }
-	return []deviceList{
+	return append([]deviceList{
 		inventoryList("packages", "installed packages", "PACKAGE VERSION", (*inventory).GetPackages, func(p *fleetv1.InstalledPackage) []string {
 			return []string{p.GetName(), p.GetVersion()}
 		}),
@@ -73,16 +73,16 @@ func deviceLists() []deviceList {
 		}),
 		{flag: "events", help: "changes", heading: "TIME CHANGE", rows: func(d description) (rows [][]string) {
 			for _, e := range d.events.GetEvents() {
-				rows = append(rows, []string{clock(millis(e.GetTime())), e.GetEvent().GetSummary()})
+				rows = append(rows, []string{clock(millis(e.GetTime())), eventWords(e.GetEvent())})
 			}
 			return rows
 		}},
-	}
+	}, equipmentLists()...)
 }
 
 func (a *app) printDeviceLists(d description, lists []deviceList) error {
 	r := d.GetHit().GetRecord()
-	if why := d.missing(); why != nil {
+	if why := d.missing(); why != nil && (d.events == nil || len(lists) > 1 || lists[0].flag != "events") {
 		return fmt.Errorf("inventory of %s: %w", r.GetName(), why)
 	}
 	if r.GetOwnership() == "byod" {

@@ -24,15 +24,6 @@ type describedJSON struct {
 	Events []deviceEventJSON `json:"events"`
 }
 
-type deviceEventJSON struct {
-	Time    string `json:"time"`
-	Kind    string `json:"kind"`
-	Subject string `json:"subject"`
-	Before  string `json:"before"`
-	After   string `json:"after"`
-	Summary string `json:"summary"`
-}
-
 // description is all that is known of one machine.
 type description struct {
 	*fleetv1.DescribeResponse
@@ -41,22 +32,26 @@ type description struct {
 	alerts []string
 	// client is set for a stock WireGuard client.
 	client *gatewayv1.Client
+	// battery and power are from the series of a device without an agent.
+	battery, power string
 }
 
 func newDevice(a *app) *cobra.Command {
+	var grep string
 	lists := deviceLists()
 	cmd := &cobra.Command{
 		Use:   "device DEVICE",
 		Short: "Show one machine",
 		Long: `Show what a machine is, how it is doing and what changed on it lately. The flags
 print lists instead, and --json prints everything. The inventory comes from the
-controllers, so it is there while the machine is off.`,
-		Example:           "  warren device web-1\n  warren device web-1 --updates --services\n  warren device set web-1 --tag +prod",
+controllers, so it is there while the machine is off. For a device without an
+agent, the events include its traps, syslog lines and event log.`,
+		Example:           "  warren device web-1\n  warren device web-1 --updates --services\n  warren device core-switch --ports\n  warren device set web-1 --tag +prod",
 		Args:              exactArgs("DEVICE"),
-		ValidArgsFunction: a.completeArgs(devices),
+		ValidArgsFunction: a.withAgentless(a.completeArgs(devices), false),
 		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
-			wanted := slices.DeleteFunc(slices.Clone(lists), func(l deviceList) bool { return !l.wanted })
-			d, err := a.describe(ctx, c, args[0], a.json || len(wanted) > 0)
+			wanted := slices.DeleteFunc(slices.Clone(lists), func(l deviceList) bool { return !l.wanted && (l.flag != "events" || grep == "") })
+			d, err := a.describe(ctx, c, args[0], grep, a.json || len(wanted) > 0)
 			switch {
 			case err != nil:
 				return err
@@ -65,7 +60,11 @@ controllers, so it is there while the machine is off.`,
 			case len(wanted) == 0:
 				d.alerts = firingAlerts(ctx, c, d.GetHit())
 				d.client = asClient(ctx, c, d.GetHit().GetRecord())
+				d.readPower(ctx, c)
 				return a.printDescription(d)
+			case grep != "" && len(wanted) == 1 && d.events != nil && len(d.events.GetEvents()) == 0:
+				a.say("No event matches.")
+				return nil
 			}
 			return a.printDeviceLists(d, wanted)
 		}),
@@ -73,16 +72,18 @@ controllers, so it is there while the machine is off.`,
 	for i, l := range lists {
 		cmd.Flags().BoolVar(&lists[i].wanted, l.flag, false, "list "+l.help)
 	}
+	cmd.Flags().StringVar(&grep, "grep", "", grepHelp)
+	a.completeFlag(cmd, "grep", oneOf())
 	cmd.AddCommand(newDeviceSet(a))
 	return cmd
 }
 
-func (a *app) describe(ctx context.Context, c *client.Local, device string, everyEvent bool) (d description, err error) {
+func (a *app) describe(ctx context.Context, c *client.Local, device, grep string, everyEvent bool) (d description, err error) {
 	d.DescribeResponse, err = c.Search.Describe(ctx, &fleetv1.DescribeRequest{Device: device, Json: a.json})
-	if err != nil || d.GetInventory() == nil {
+	if err != nil || d.GetInventory() == nil && (!d.agentless() || d.GetHit().GetSummary() == nil) { // a device may send syslog and answer no poll
 		return d, err
 	}
-	req := &fleetv1.EventsRequest{Nodes: []string{d.GetHit().GetRecord().GetId()}, Limit: recentEvents}
+	req := &fleetv1.EventsRequest{Nodes: []string{d.GetHit().GetRecord().GetId()}, Limit: recentEvents, Text: grep}
 	if everyEvent {
 		req.Limit = allEvents
 	}
@@ -117,8 +118,7 @@ func firingAlerts(ctx context.Context, c *client.Local, hit *fleetv1.SearchHit) 
 func (d description) json() describedJSON {
 	out := describedJSON{deviceOf(d.GetHit()), []deviceEventJSON{}}
 	for _, dated := range d.events.GetEvents() {
-		e := dated.GetEvent()
-		out.Events = append(out.Events, deviceEventJSON{stamp(millis(dated.GetTime())), e.GetKind(), e.GetSubject(), e.GetBefore(), e.GetAfter(), e.GetSummary()})
+		out.Events = append(out.Events, eventOf(dated, ""))
 	}
 	return out
 }
@@ -139,6 +139,9 @@ func (d description) missing() *fault.Error {
 	case fleetv1.InventoryState_INVENTORY_STATE_NO_CONTROLLER:
 		return fault.New(fault.Unavailable, "%s", d.GetNoInventory()).Try("warren status")
 	default:
+		if d.agentless() {
+			return fault.New(fault.Unavailable, "nothing yet: no poller has read the device").Try("warren sources test %s", d.GetHit().GetRecord().GetAgentless().GetSource())
+		}
 		return fault.New(fault.Unavailable, "nothing yet: the machine has only just joined, or runs an older version of warren").Try("again in a minute")
 	}
 }
@@ -163,11 +166,14 @@ func (a *app) printDescription(d description) error {
 		{"joined", dash(clock(millis(r.GetJoined())))},
 		{"expires", dash(clock(millis(r.GetExpires())))},
 	}}
+	if d.agentless() {
+		blocks[0] = d.polledRecord()
+	}
 	blocks = append(blocks, labelled("alerts", d.alerts))
 	if why := d.missing(); why != nil {
-		blocks = append(blocks, [][2]string{{"inventory", why.Message}})
+		blocks = append(blocks, [][2]string{{"inventory", why.Message}}, d.changes())
 	} else {
-		blocks = append(blocks, d.identity(), d.condition(), d.watched(), d.changes())
+		blocks = append(blocks, d.identity(), d.equipment(), d.condition(), d.watched(), d.changes())
 	}
 	var lines []string
 	for _, block := range blocks {
@@ -285,7 +291,7 @@ func labelled(label string, lines []string) (rows [][2]string) {
 
 func (d description) changes() (rows [][2]string) {
 	for i, e := range d.events.GetEvents() {
-		rows = append(rows, [2]string{onlyIf(i == 0, "changes"), clock(millis(e.GetTime())) + "  " + e.GetEvent().GetSummary()})
+		rows = append(rows, [2]string{onlyIf(i == 0, cmp.Or(onlyIf(d.agentless(), "events"), "changes")), clock(millis(e.GetTime())) + "  " + eventWords(e.GetEvent())})
 	}
 	return append(rows, [2]string{"", onlyIf(d.events.GetMore(), "--events lists older ones")})
 }

@@ -11,6 +11,7 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/node/client"
+	"warren/node/fault"
 )
 
 type deviceJSON struct {
@@ -45,7 +46,7 @@ func deviceOf(hit *fleetv1.SearchHit) deviceJSON {
 		Ownership: d.GetOwnership(), Owner: d.GetOwner(), Online: d.GetOnline(), Revoked: d.GetRevoked(),
 		Joined: stamp(millis(d.GetJoined())), Expires: stamp(millis(d.GetExpires())),
 		State: d.GetState(), Asleep: d.GetAsleep(), Inventory: json.RawMessage(cmp.Or(hit.GetInventoryJson(), "null")), InventoryState: inventoryState(hit, "-"),
-		agentlessJSON: agentlessOf(d.GetAgentless()),
+		agentlessJSON: agentlessOf(hit),
 	}
 }
 
@@ -55,14 +56,15 @@ func inventoryState(hit *fleetv1.SearchHit, separator string) string {
 }
 
 func newDevices(a *app) *cobra.Command {
-	var countBy string
-	var health, fields bool
+	var countBy, grep string
+	var health, fields, events bool
 	cmd := &cobra.Command{
 		Use:   "devices [QUERY]",
 		Short: "List, search and count the machines in the mesh",
-		Long: `List the machines in the mesh. QUERY selects some of them. It is free text, the
-name of a saved search, or a CEL expression over device; --fields lists what
-device has. Sizes are bytes, so write 10 * GB. Compare versions with version().
+		Long: `List the machines in the mesh, and the devices without an agent. QUERY selects
+some of them. It is free text, the name of a saved search, or a CEL expression
+over device; --fields lists what device has. Sizes are bytes, so write 10 * GB.
+Compare versions with version().
 
 A machine does not match if the answer depends on a field that is unknown for
 it. The command says how many were left out for that reason.`,
@@ -70,12 +72,22 @@ it. The command says how many were left out for that reason.`,
   warren devices 'thinkpad berlin'
   warren devices 'device.disk.free < 10 * GB && "pos" in device.tags'
   warren devices 'version(device.packages.openssl) < version("3.0.15")'
-  warren devices --count-by os.version`,
+  warren devices --count-by os.version
+  warren devices 'device.class == "printer"'
+  warren devices site:paris --events --grep 'link down'`,
 		Args:              upTo(1),
 		ValidArgsFunction: a.completeQuery(0),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if fields {
 				return a.printSearchFields()
+			}
+			if events || grep != "" {
+				if health || countBy != "" {
+					return fault.New(fault.Invalid, "--events and --grep list events, so they do not go with --health or --count-by").Try("one of them")
+				}
+				return a.asking(func(ctx context.Context, c *client.Local, args []string) error {
+					return a.searchEvents(ctx, c, strings.Join(args, ""), grep)
+				})(cmd, args)
 			}
 			req := &fleetv1.SearchRequest{Query: strings.Join(args, ""), CountBy: countBy, Json: a.json, RecordsOnly: !a.json && !health}
 			return a.asking(func(ctx context.Context, c *client.Local, _ []string) error { return a.searchDevices(ctx, c, req) })(cmd, args)
@@ -84,6 +96,9 @@ it. The command says how many were left out for that reason.`,
 	cmd.Flags().StringVar(&countBy, "count-by", "", "count by a field, such as site or os.version")
 	cmd.Flags().BoolVar(&health, "health", false, "show system, CPU, memory, fullest disk and updates")
 	cmd.Flags().BoolVar(&fields, "fields", false, "list the fields that expressions can use")
+	cmd.Flags().BoolVar(&events, "events", false, "list their changes, traps and syslog lines, the newest first")
+	cmd.Flags().StringVar(&grep, "grep", "", grepHelp)
+	a.completeFlag(cmd, "grep", oneOf())
 	a.completeFlag(cmd, "count-by", countableFields)
 	return cmd
 }
@@ -93,13 +108,9 @@ func (a *app) searchDevices(ctx context.Context, c *client.Local, req *fleetv1.S
 	if err != nil {
 		return err
 	}
-	defer a.warnOfQueries(req.GetQuery())
-	defer a.sayUndecided(r)
+	defer a.sayMissing(r, req.GetQuery())
 	if why := r.GetNoInventory(); why != "" && !a.json {
 		defer a.say("Without inventories: %s.", printable(why))
-	}
-	if note := r.GetNoAgentless(); note != "" {
-		defer a.say("%s", printable(note))
 	}
 	switch {
 	case req.GetCountBy() != "":
@@ -134,7 +145,7 @@ func (a *app) printDeviceHealth(hits []*fleetv1.SearchHit) error {
 	var rows [][]string
 	for _, hit := range hits {
 		inv, now := hit.GetSummary().GetInventory(), cmp.Or(hit.GetSummary().GetReadings(), &fleetv1.LatestReadings{})
-		system := strings.TrimSpace(inv.GetOs().GetName() + " " + inv.GetOs().GetVersion())
+		system := cmp.Or(strings.TrimSpace(inv.GetOs().GetName()+" "+inv.GetOs().GetVersion()), inv.GetClass())
 		if hit.GetInventoryState() != fleetv1.InventoryState_INVENTORY_STATE_REPORTED {
 			system = "(" + inventoryState(hit, " ") + ")"
 		}
@@ -198,6 +209,15 @@ func (a *app) warnOfQueries(queries ...string) {
 			a.say("warning: %s", printable(warning))
 		}
 	}
+}
+
+// sayMissing tells what the answer to a query may lack.
+func (a *app) sayMissing(r *fleetv1.SearchResponse, query string) {
+	if note := r.GetNoAgentless(); note != "" {
+		a.say("%s", printable(note))
+	}
+	a.sayUndecided(r)
+	a.warnOfQueries(query)
 }
 
 func (a *app) sayUndecided(r *fleetv1.SearchResponse) {

@@ -112,7 +112,7 @@ func (a *app) completeReport(cmd *cobra.Command, given []string, typed string) (
 	if len(given) == 0 {
 		return []string{"health", "availability", "inventory", "changes"}, cobra.ShellCompDirectiveNoFileComp
 	}
-	return a.completeSelector(cmd, given[1:], typed)
+	return a.withAgentless(a.completeSelector, true)(cmd, given[1:], typed)
 }
 
 func saveReport(file string, content []byte) error {

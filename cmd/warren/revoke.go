@@ -96,7 +96,7 @@ func (a *app) revoke(cmd *cobra.Command, req *warrenv1.RevokeRequest, dry bool) 
 	req.DryRun = true
 	r, err := c.Node.Revoke(cmd.Context(), req)
 	if err != nil {
-		return err
+		return a.orWaiting(cmd.Context(), c, err)
 	}
 	if !a.json {
 		a.sayWhatStays(cmd.Context(), c, r)

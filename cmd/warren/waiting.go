@@ -34,11 +34,14 @@ func (a *app) waiting(ctx context.Context, c *client.Local) (names []string, app
 }
 
 // orWaiting gives err, and where it is about a machine that the mesh does not
-// know yet says what it waits for.
+// know yet says what it waits for. It also tells a device without an agent from none.
 func (a *app) orWaiting(ctx context.Context, c *client.Local, err error) error {
 	f := fault.Of(err)
 	if f == nil || f.Said.Code != fault.NoDevice || len(f.Said.Args) == 0 {
 		return err
+	}
+	if polled := notForAgentless(ctx, c, f.Said.Args[0]); polled != nil {
+		return polled
 	}
 	names, approve := a.waiting(ctx, c)
 	for _, name := range names {

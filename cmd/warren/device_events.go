@@ -1,0 +1,71 @@
+package main
+
+import (
+	"context"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/node/client"
+)
+
+const grepHelp = "list the events that hold each of these `WORDS`"
+
+type deviceEventJSON struct {
+	// Device is set in a list of several devices' events.
+	Device   string `json:"device,omitempty"`
+	Time     string `json:"time"`
+	Kind     string `json:"kind"`
+	Subject  string `json:"subject"`
+	Before   string `json:"before"`
+	After    string `json:"after"`
+	Summary  string `json:"summary"`
+	Severity string `json:"severity,omitempty"`
+}
+
+func eventOf(dated *fleetv1.DeviceEvent, device string) deviceEventJSON {
+	e := dated.GetEvent()
+	return deviceEventJSON{device, stamp(millis(dated.GetTime())), e.GetKind(), e.GetSubject(), e.GetBefore(), e.GetAfter(), e.GetSummary(), e.GetSeverity()}
+}
+
+// eventWords say what kind of message a device has sent, and how grave it is.
+func eventWords(e *fleetv1.Event) string {
+	return onlyIf(e.GetSeverity() != "", e.GetKind()+" "+e.GetSeverity()+": ") + e.GetSummary()
+}
+
+// searchEvents lists the events that hold text, of the devices that match query.
+func (a *app) searchEvents(ctx context.Context, c *client.Local, query, text string) error {
+	req, events := &fleetv1.EventsRequest{Text: text, Limit: allEvents}, &fleetv1.EventsResponse{}
+	if query != "" {
+		found, err := c.Search.Search(ctx, &fleetv1.SearchRequest{Query: query, RecordsOnly: true})
+		if err != nil {
+			return err
+		}
+		defer a.sayMissing(found, query)
+		for _, hit := range found.GetHits() {
+			req.Nodes = append(req.Nodes, hit.GetRecord().GetId())
+		}
+	}
+	if query == "" || len(req.GetNodes()) > 0 {
+		var err error
+		if events, err = c.Search.Events(ctx, req); err != nil {
+			return err
+		}
+	}
+	if events.GetMore() {
+		defer a.say("Only the newest %d events are listed; narrow the search for older ones.", allEvents)
+	}
+	out, rows := []deviceEventJSON{}, [][]string{}
+	for _, e := range events.GetEvents() {
+		out, rows = append(out, eventOf(e, e.GetDevice())), append(rows, []string{clock(millis(e.GetTime())), e.GetDevice(), eventWords(e.GetEvent())})
+	}
+	switch {
+	case a.json:
+		return a.printJSON(out)
+	case query != "" && len(req.GetNodes()) == 0:
+		a.say("No machine matches.")
+	case len(rows) == 0:
+		a.say("No event matches.")
+	default:
+		return a.table([]string{"TIME", "DEVICE", "EVENT"}, rows)
+	}
+	return nil
+}
