@@ -3,6 +3,7 @@ package snmp
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -58,7 +59,7 @@ func (p *prober) read(ctx context.Context, c *client.Client, uptime client.Value
 	var system mib.System
 	var err error
 	share(ctx, c, &p.batch, 0.4, func(ctx context.Context) { system, err = mib.ReadSystem(ctx, c, uptime) })
-	if err != nil {
+	if errors.Is(err, client.ErrTimeout) {
 		system, system.Uptime = p.system, 0
 	}
 	p.prepare(system, mib.Ticks(uptime))
@@ -117,9 +118,7 @@ func (p *prober) prepare(system mib.System, uptime time.Duration) {
 	if p.polls++; replaced || rebooted || p.polls >= renewPolls || now.Sub(p.renewed) >= renewAfter {
 		p.device.Renew()
 		p.renewed, p.polls = now, 0
-		if !replaced {
-			p.batch = 0
-		}
+		p.batch = 0
 		for _, f := range p.candidates {
 			f.checked, f.batch = false, 0
 		}

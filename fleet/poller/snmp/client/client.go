@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,8 +19,12 @@ import (
 // Ethernet frame, and agents cut a longer reply short themselves.
 const UsualBatch = 60
 
-// maxSilences is how often in a row a request may go unanswered.
-const maxSilences = 4
+const (
+	// maxSilences is how often in a row a request may go unanswered.
+	maxSilences = 4
+	// maxFailures is how many single values that an agent fails on are skipped in one poll.
+	maxFailures = 20
+)
 
 // Why a request has failed.
 var (
@@ -36,8 +41,9 @@ type Client struct {
 	// Batch is how many values a request asks for. It falls when the agent cannot cope.
 	Batch int
 
-	snmp *gosnmp.GoSNMP
-	wait time.Duration
+	snmp     *gosnmp.GoSNMP
+	wait     time.Duration
+	failures int
 }
 
 // New uses conn, which the caller closes, with the version and credentials of config. wait is
@@ -71,10 +77,10 @@ func (c *Client) Greet(ctx context.Context, oid string, wait time.Duration) (Val
 
 // ask sends one request for the first of oids, and says for how many. The reply to a GETBULK
 // goes on through their successors. In place of a reply, gone is the position of an OID
-// that the agent has refused as SNMPv1 does; otherwise it is -1.
+// that the agent lacks as SNMPv1 says it, or with an error one that it fails on; otherwise -1.
 func (c *Client) ask(ctx context.Context, request gosnmp.PDUType, oids []string) (values []gosnmp.SnmpPDU, asked, gone int, err error) {
 	c.snmp.Context, c.snmp.Timeout, c.snmp.Retries = ctx, c.wait, 0
-	for batch, silences := c.Batch, 0; ; {
+	for batch, lasting, silences := c.Batch, c.Batch, 0; ; {
 		asked = min(len(oids), batch)
 		size := asked
 		var reply *gosnmp.SnmpPacket
@@ -90,23 +96,31 @@ func (c *Client) ask(ctx context.Context, request gosnmp.PDUType, oids []string)
 		switch {
 		case err != nil:
 		case reply.Error == gosnmp.NoError:
-			c.Batch = batch
+			c.Batch = lasting
 			return reply.Variables[:min(size, len(reply.Variables))], asked, -1, nil
 		case reply.Error == gosnmp.NoSuchName && (size == 1 || reply.ErrorIndex >= 1 && int(reply.ErrorIndex) <= size):
-			c.Batch = batch
+			c.Batch = lasting
 			return nil, asked, max(int(reply.ErrorIndex)-1, 0) % asked, nil
 		default:
 			err = fmt.Errorf("the agent answers with the error %s", reply.Error)
 		}
-		if errors.Is(err, ErrTimeout) {
+		silent := errors.Is(err, ErrTimeout)
+		if silent {
 			silences++
-		} else if size == 1 {
+		}
+		switch {
+		case silences == maxSilences, ended(ctx):
+			return nil, 0, -1, ErrTimeout
+		case !silent && size == 1 && c.failures < maxFailures:
+			c.failures++
+			return nil, 1, 0, err
+		case !silent && size == 1:
 			return nil, 0, -1, err
 		}
-		if silences == maxSilences || ended(ctx) {
-			return nil, 0, -1, err
+		batch = max(size/max(2, silences*silences+1), 1)            // after timeouts: 60, 30, 6, 1
+		if silent || reply != nil && reply.Error == gosnmp.TooBig { // other errors are about one value
+			lasting = batch
 		}
-		batch = max(size/max(2, silences*silences+1), 1) // after timeouts: 60, 30, 6, 1
 	}
 }
 
@@ -148,17 +162,17 @@ func checked(reply *gosnmp.SnmpPacket, err error) (*gosnmp.SnmpPacket, error) {
 }
 
 // each sends requests until every OID has had its answer, which it passes on.
-func (c *Client) each(ctx context.Context, request gosnmp.PDUType, oids []string, answer func(i int, pdu gosnmp.SnmpPDU)) error {
+func (c *Client) each(ctx context.Context, request gosnmp.PDUType, oids []string, answer func(i int, pdu gosnmp.SnmpPDU)) (broken error) {
 	left, places := append([]string(nil), oids...), make([]int, len(oids))
 	for i := range places {
 		places[i] = i
 	}
 	for len(left) > 0 {
 		values, _, gone, err := c.ask(ctx, request, left)
-		if err != nil {
+		if err != nil && gone < 0 {
 			return err
 		}
-		if gone >= 0 {
+		if broken = cmp.Or(broken, err); gone >= 0 {
 			copy(left[1:], left[:gone])
 			copy(places[1:], places[:gone])
 		}
@@ -168,7 +182,7 @@ func (c *Client) each(ctx context.Context, request gosnmp.PDUType, oids []string
 		done := max(len(values), 1)
 		left, places = left[done:], places[done:]
 	}
-	return nil
+	return broken
 }
 
 // Get gives a value for each OID, also with an error.

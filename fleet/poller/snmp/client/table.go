@@ -3,6 +3,7 @@ package client
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -46,10 +47,10 @@ func (t *table) walk(ctx context.Context, c *Client) (broken error) {
 	}
 	for len(open) > 0 {
 		values, asked, gone, err := c.ask(ctx, gosnmp.GetBulkRequest, last)
-		if err != nil {
+		if err != nil && gone < 0 {
 			return err
 		}
-		if gone >= 0 {
+		if broken = cmp.Or(broken, err); gone >= 0 {
 			last[gone] = ""
 		}
 		for n, pdu := range values {
@@ -91,7 +92,8 @@ func (t *table) add(column int, last string, pdu gosnmp.SnmpPDU) (string, error)
 	return pdu.Name, nil
 }
 
-// Rows reads the rows of these indexes, and gives those that were answered in that order.
+// Rows reads the rows of these indexes, in that order. After a timeout it gives only those that
+// were answered.
 func (c *Client) Rows(ctx context.Context, indexes []string, columns ...string) ([]Row, error) {
 	oids := make([]string, 0, len(indexes)*len(columns))
 	for _, index := range indexes {
@@ -102,7 +104,7 @@ func (c *Client) Rows(ctx context.Context, indexes []string, columns ...string) 
 	values, err := c.Get(ctx, oids...)
 	var rows []Row
 	for i, index := range indexes {
-		if cells := values[i*len(columns):][:len(columns)]; err == nil || cells[len(cells)-1].answered {
+		if cells := values[i*len(columns):][:len(columns)]; !errors.Is(err, ErrTimeout) || cells[len(cells)-1].answered {
 			rows = append(rows, Row{index, cells})
 		}
 	}

@@ -227,6 +227,10 @@ func (p *Poll) Finish() {
 	}
 	p.found.fill(identity{vendor: p.system.vendor()})
 	inventory.Class = cmp.Or(inventory.GetClass(), p.guessClass())
+	// Small switches have no table of entities, and say their model where others name their software.
+	if text := p.system.Description; inventory.GetClass() == "switch" && len(text) <= 80 && !strings.HasPrefix(text, "Linux") {
+		p.found.fill(identity{model: text})
+	}
 	p.hardware, p.class = p.found, inventory.GetClass()
 	h := inventory.GetHardware()
 	h.Vendor, h.Model, h.Serial, h.Firmware = p.found.vendor, p.found.model, p.found.serial, p.found.firmware
@@ -246,11 +250,11 @@ func (p *Poll) Finish() {
 }
 
 func (p *Poll) introduction() []string {
-	what := cmp.Or(p.found.model, strings.TrimSpace(p.found.vendor+" "+p.system.Description), "a device that does not describe itself")
-	if maker, _, _ := strings.Cut(p.found.vendor, " "); !strings.Contains(strings.ToLower(what), strings.ToLower(maker)) {
-		what = p.found.vendor + " " + what
-	}
+	what := cmp.Or(p.found.model, p.system.Description, "a device of unknown model")
 	facts := []string{"class " + p.class}
+	if maker, _, _ := strings.Cut(p.found.vendor, " "); !strings.Contains(strings.ToLower(what), strings.ToLower(maker)) {
+		facts = append(facts, "made by "+p.found.vendor)
+	}
 	for _, fact := range [][2]string{{"name", p.system.Name}, {"serial number", p.found.serial}, {"firmware", p.found.firmware}} {
 		if fact[1] != "" {
 			facts = append(facts, fact[0]+" "+fact[1])

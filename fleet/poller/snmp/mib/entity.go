@@ -52,7 +52,9 @@ func (p *Poll) readEntity(ctx context.Context) error {
 		v := rows[best].Cells
 		p.chassis = identity{}
 		p.chassis.fill(identity{v[0].Text(), v[1].Text(), v[2].Text(), cmp.Or(v[3].Text(), v[4].Text())})
-		p.chassis.fill(identity{model: v[5].Text()})
+		if chassis > 0 {
+			p.chassis.fill(identity{model: v[5].Text()})
+		}
 		for _, row := range rows {
 			p.chassis.fill(identity{serial: row.Cells[2].Text(), firmware: row.Cells[3].Text()})
 		}

@@ -144,16 +144,14 @@ func (p *Poll) addFilesystems(ctx context.Context, all []storage) error {
 		}):
 		case len(kept) == maxMounts:
 			p.reading.Omitted["mount"]++
+		case s.used > s.size: // one of the two has overflowed
+			p.add(series.MountUnreadable, 1, "mount", s.name)
 		default:
 			kept = append(kept, s)
 		}
 	}
 	slices.SortFunc(kept, func(a, b storage) int { return cmp.Compare(a.name, b.name) })
 	for _, s := range kept {
-		if s.used > s.size { // one of the two has overflowed
-			p.add(series.MountUnreadable, 1, "mount", s.name)
-			continue
-		}
 		p.add(series.DiskSize, s.size, "mount", s.name)
 		p.add(series.DiskFree, s.size-s.used, "mount", s.name)
 		p.add(series.DiskUsed, s.used/s.size, "mount", s.name)

@@ -113,7 +113,7 @@ func (p *Poll) readStates(ctx context.Context) (map[string]bool, error) {
 	ports := make([]*port, 0, len(rows))
 	for _, row := range rows {
 		label, admin, oper := row.Cells[0], row.Cells[1].Int(), row.Cells[2]
-		if err != nil && (!label.Exists() || !oper.Exists()) {
+		if err != nil && (!label.Exists() || !oper.Exists() && known[row.Index] != nil) {
 			continue // the walk has broken off in this row
 		}
 		state := "down"
@@ -184,7 +184,7 @@ func (p *Poll) readPorts(ctx context.Context, ports []*port, columns []string, u
 	}
 	var rows []client.Row
 	if 2*len(ports) > len(p.ports) && len(p.ports) > 4 && len(p.ports) <= maxRenewed {
-		if rows, err = p.client.Walk(ctx, columns...); err != nil && len(rows) > 0 {
+		if rows, err = p.client.Walk(ctx, columns...); errors.Is(err, client.ErrTimeout) && len(rows) > 0 {
 			rows = rows[:len(rows)-1] // which may lack values
 		}
 	} else {

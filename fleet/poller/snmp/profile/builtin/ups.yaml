@@ -10,7 +10,7 @@ metrics:
   - {metric: warren_battery_low, oid: 1.3.6.1.2.1.33.1.2.1.0, map: {2: 0, 3: 1, 4: 1}}
   - {metric: warren_battery_remaining_seconds, oid: 1.3.6.1.2.1.33.1.2.3.0, scale: 60}
   - {metric: warren_battery_ratio, oid: 1.3.6.1.2.1.33.1.2.4.0, scale: 0.01}
-  - {metric: warren_sensor_celsius, oid: 1.3.6.1.2.1.33.1.2.7.0, name: Battery, match: '^-?[1-9].*'} # 0 means no sensor
+  - {metric: warren_sensor_celsius, oid: 1.3.6.1.2.1.33.1.2.7.0, name: Battery, match: '^[1-9].*'} # 0 and -1 mean no sensor
   - {metric: warren_on_battery, oid: 1.3.6.1.2.1.33.1.4.1.0, map: {2: 0, 3: 0, 4: 0, 5: 1, 6: 0, 7: 0}}
   - {metric: warren_output_load_ratio, oid: 1.3.6.1.2.1.33.1.4.4.1.5, scale: 0.01}
   - {oid: 1.3.6.1.2.1.33.1.3.3.1.3, name: "Input {index} (V)"}
