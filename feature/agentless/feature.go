@@ -1,6 +1,7 @@
 package agentless
 
 import (
+	"warren/feature/agentless/polling"
 	"warren/feature/agentless/sources"
 	"warren/feature/agentless/tracker"
 	"warren/node/host"
@@ -9,6 +10,7 @@ import (
 // Agentless is monitoring without an agent, for one node.
 type Agentless struct {
 	Sources sources.Sources
+	Poller  polling.Poller
 	Tracker tracker.Tracker
 }
 
@@ -16,6 +18,7 @@ type Agentless struct {
 func (a *Agentless) Features(storage tracker.Storage) host.Features {
 	return host.Features{
 		a.Sources.Feature(),
+		a.Poller.Feature(),
 		a.Tracker.Feature(storage),
 	}
 }
