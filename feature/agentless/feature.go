@@ -1,6 +1,7 @@
 package agentless
 
 import (
+	"warren/feature/agentless/discovery"
 	"warren/feature/agentless/polling"
 	"warren/feature/agentless/sources"
 	"warren/feature/agentless/tracker"
@@ -9,16 +10,19 @@ import (
 
 // Agentless is monitoring without an agent, for one node.
 type Agentless struct {
-	Sources sources.Sources
-	Poller  polling.Poller
-	Tracker tracker.Tracker
+	Sources   sources.Sources
+	Poller    polling.Poller
+	Tracker   tracker.Tracker
+	Discovery discovery.Discovery
 }
 
 // Features are its parts for technicians, controllers and pollers.
 func (a *Agentless) Features(storage tracker.Storage) host.Features {
+	a.Discovery.Sources, a.Poller.Swept = &a.Sources, a.Discovery.Swept
 	return host.Features{
 		a.Sources.Feature(),
 		a.Poller.Feature(),
 		a.Tracker.Feature(storage),
+		a.Discovery.Feature(),
 	}
 }

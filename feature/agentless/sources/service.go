@@ -67,7 +67,7 @@ func (x service) Try(ctx context.Context, req *agentlessv1.TryRequest) (*agentle
 	if req.GetDraft() != nil {
 		return s.tryDraft(ctx, req.GetDraft())
 	}
-	return s.tryStored(ctx, req.GetName())
+	return s.PollStored(ctx, req.GetName())
 }
 
 func (x service) Profiles(ctx context.Context, _ *agentlessv1.ProfilesRequest) (*agentlessv1.ProfilesResponse, error) {

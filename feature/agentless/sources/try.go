@@ -29,7 +29,8 @@ func (s *Sources) tryDraft(ctx context.Context, req *agentlessv1.SaveRequest) (*
 	return s.ask(ctx, draft, holdsSecret, &agentlessv1.Request{What: &agentlessv1.Request_Draft{Draft: draft}})
 }
 
-func (s *Sources) tryStored(ctx context.Context, name string) (*agentlessv1.TryResponse, error) {
+// PollStored has a stored source polled once.
+func (s *Sources) PollStored(ctx context.Context, name string) (*agentlessv1.TryResponse, error) {
 	stored, err := s.one(ctx, name)
 	if err != nil {
 		return nil, err
