@@ -20,7 +20,8 @@ type Dialer struct {
 	last   atomic.Pointer[[2]netip.Addr]
 }
 
-// DialContext is as that of net.Dialer. TCP falls back from IPv6 to IPv4.
+// DialContext is as that of net.Dialer. TCP falls back from IPv6 to IPv4. UDP cannot tell
+// that IPv6 is broken, so it prefers IPv4.
 func (d *Dialer) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
 	host, _, err := net.SplitHostPort(address)
 	if err != nil {
@@ -30,7 +31,13 @@ func (d *Dialer) DialContext(ctx context.Context, network, address string) (net.
 		return nil, err
 	}
 	dialer := net.Dialer{KeepAlive: -1, FallbackDelay: 250 * time.Millisecond, Control: destination.Control}
-	conn, err := dialer.DialContext(ctx, network, address)
+	var conn net.Conn
+	if network == "udp" {
+		conn, _ = dialer.DialContext(ctx, "udp4", address) // the second attempt says what is wrong
+	}
+	if conn == nil {
+		conn, err = dialer.DialContext(ctx, network, address)
+	}
 	if err == nil {
 		d.Note(addressOf(conn.LocalAddr()), addressOf(conn.RemoteAddr()))
 	}

@@ -18,6 +18,7 @@ import (
 func (s Source) Explain(err error) error {
 	var (
 		lookup *net.DNSError
+		alert  *net.OpError
 		notTLS tls.RecordHeaderError
 		where  = s.Target.Host
 		is     = func(a, b error) bool { return errors.Is(err, a) || errors.Is(err, b) }
@@ -44,6 +45,8 @@ func (s Source) Explain(err error) error {
 		return fmt.Errorf("connection closed: %s hung up before it had answered in full", where)
 	case errors.As(err, &notTLS):
 		return fmt.Errorf("%s does not speak TLS", where)
+	case errors.As(err, &alert) && alert.Op == "remote error":
+		return fmt.Errorf("%s refuses the handshake (%w); only --insecure allows old versions and ciphers", where, alert.Err)
 	}
 	return err
 }

@@ -16,8 +16,12 @@ type Kind struct {
 	*agentlessv1.Kind
 	// Class is that of a device which tells no better one.
 	Class string
-	// Timeout bounds one poll, unless the option "timeout" says otherwise.
+	// Timeout bounds one poll, unless the option "timeout" says otherwise. It is cut to
+	// fit the interval, unless the kind overruns.
 	Timeout time.Duration
+	// Overruns lets a poll outlast the interval, which delays the next one. Such a kind gives
+	// up on a silent device by itself.
+	Overruns bool
 	// Open prepares to poll a source that source.Check has accepted. It does no I/O.
 	Open func(Source) (Prober, error)
 }

@@ -62,3 +62,11 @@ func Values(r *kind.Reading) map[string]float64 {
 	}
 	return out
 }
+
+// Outcome is what a test shows of a poll: its error, and then its findings, one on each line.
+func Outcome(r *kind.Reading, err error) string {
+	if err != nil {
+		return strings.Join(append([]string{err.Error()}, r.Findings...), "\n")
+	}
+	return strings.Join(r.Findings, "\n")
+}

@@ -47,7 +47,7 @@ func Run(t *testing.T, k kind.Kind, good Device) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			checkReading(t, r, good.Secret)
+			CheckReading(t, r, good.Secret)
 			if len(r.Findings) == 0 {
 				t.Error("a test would show no finding")
 			}
@@ -115,7 +115,7 @@ func checkBadTarget(t *testing.T, k kind.Kind, d Device, answer answer) {
 		d.Target = address.String()
 	}
 	r, err := watch(t, Open(t, k, d), deadline)
-	checkReading(t, r, d.Secret)
+	CheckReading(t, r, d.Secret)
 	switch {
 	case err == nil && (answer == nil || !d.OnlyConnects):
 		t.Error("the device is online")
@@ -177,7 +177,8 @@ func expectGone(t *testing.T, what string, find func() []byte) {
 	}
 }
 
-func checkReading(t *testing.T, r *kind.Reading, secret string) {
+// CheckReading fails the test if r has an invalid or duplicate series, an unsafe text or the secret.
+func CheckReading(t *testing.T, r *kind.Reading, secret string) {
 	t.Helper()
 	name, seen := regexp.MustCompile(`^[a-zA-Z_:][a-zA-Z0-9_:]*$`), map[string]bool{}
 	for _, s := range r.Series {

@@ -1,0 +1,47 @@
+package kindtest
+
+import (
+	"net"
+	"os"
+	"os/exec"
+	"syscall"
+	"testing"
+
+	"warren/internal/needtest"
+	"warren/internal/waittest"
+)
+
+// FreeAddress is a port of loopback on which nothing listens, by TCP or by UDP.
+func FreeAddress(t *testing.T) string { return listen(t, nil).String() }
+
+// Serve runs a program until the test ends, and returns when it accepts connections at address.
+func Serve(t *testing.T, address, program string, args ...string) {
+	t.Helper()
+	needtest.Programs(t, program)
+	if _, err := exec.LookPath(program); err != nil {
+		program = "/usr/sbin/" + program
+	}
+	output, err := os.Create(t.TempDir() + "/output")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer output.Close()
+	cmd := exec.CommandContext(t.Context(), program, args...)
+	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = output, output, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		_ = cmd.Wait() // it was killed
+		if said, _ := os.ReadFile(output.Name()); t.Failed() {
+			t.Logf("%s said:\n%s", program, said)
+		}
+	})
+	waittest.Until(t, program+" listens", func() bool {
+		conn, err := net.Dial("tcp", address)
+		if err == nil {
+			conn.Close()
+		}
+		return err == nil
+	})
+}
