@@ -85,8 +85,11 @@ func (d *device) guard(call func() error) (err error) {
 // timeout leaves a twelfth of the interval free, which gives a poll 55 s of a minute.
 func (d *device) timeout() time.Duration {
 	chosen, _ := time.ParseDuration(d.source.Option("timeout")) // source.Check has seen it
-	every := source.Every(d.source.Source)
-	return min(cmp.Or(chosen, d.kind.Timeout), every-every/12)
+	limit, every := cmp.Or(chosen, d.kind.Timeout), source.Every(d.source.Source)
+	if d.kind.Overruns {
+		return limit
+	}
+	return min(limit, every-every/12)
 }
 
 // poll polls once. The result has the findings, and the inventory where there is one to believe.

@@ -4,7 +4,8 @@
 //
 // A source that is newly held or has changed is polled at once, and from then on at a place in
 // its interval that follows from its ID. Polls of one source never overlap, and each ends
-// within the interval. Sources share no workers, so a dead device delays no other.
+// within the interval unless its kind overruns. Sources share no workers, so a dead device
+// delays no other.
 //
 // The scheduler adds what all kinds have in common: the state, warren_agentless_up, the time
 // taken, what was left out, the class and the address. It takes the secret out of every text.

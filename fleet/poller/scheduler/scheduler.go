@@ -144,17 +144,19 @@ func (s *Scheduler) keepPolling(ctx context.Context, task *agentlessv1.Task, pro
 					d = s.open(task, profiles)
 				}
 				p := d.poll(ctx)
-				if p.Findings = nil; ctx.Err() == nil { // or else the device had no fair chance
-					d.keepInventoryIfNews(p, s.queue.Losses())
-					delay := min(maxDelay, every/5)
-					if p.GetState() != state {
-						state, delay = p.GetState(), 0
-					}
-					s.queue.Add(p, delay)
-				}
+				p.Findings = nil
+				d.keepInventoryIfNews(p, s.queue.Losses())
 				polled <- p
 			})
 		case p := <-polled:
+			if ctx.Err() != nil { // the device had no fair chance
+				return
+			}
+			delay := min(maxDelay, every/5)
+			if p.GetState() != state {
+				state, delay = p.GetState(), 0
+			}
+			s.queue.Add(p, delay)
 			if every > source.RepeatEvery {
 				last = &agentlessv1.Poll{Device: p.GetDevice(), State: p.GetState(), Reason: p.GetReason(), Series: p.GetSeries(), Address: p.GetAddress()}
 				repeatAt = time.After(source.RepeatEvery)
