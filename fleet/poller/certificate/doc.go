@@ -1,0 +1,7 @@
+// Package certificate is the kind of source "tls". A service is online while it completes a
+// TLS handshake with a certificate that a client would accept.
+//
+// An expired, self-signed or misnamed certificate makes it offline, because its clients are
+// refused too. The options ca, fingerprint and insecure say what else is trusted. The expiry
+// is reported whether or not the certificate is accepted.
+package certificate
