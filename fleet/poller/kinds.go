@@ -1,17 +1,30 @@
 package main
 
 import (
+	"warren/fleet/poller/certificate"
+	"warren/fleet/poller/dns"
+	"warren/fleet/poller/exporter"
 	"warren/fleet/poller/kind"
+	"warren/fleet/poller/message"
 	"warren/fleet/poller/ping"
+	"warren/fleet/poller/snmp"
+	"warren/fleet/poller/subnet"
 	"warren/fleet/poller/tcp"
+	"warren/fleet/poller/values"
 	"warren/fleet/poller/web"
 )
 
 // kinds are all kinds of sources.
 func kinds() []kind.Kind {
 	return []kind.Kind{
-		ping.Kind(),
-		tcp.Kind(),
-		web.Kind(),
+		message.WithSyslog(ping.Kind()),
+		message.WithSyslog(tcp.Kind()),
+		message.WithSyslog(web.Kind()),
+		certificate.Kind(),
+		dns.Kind(),
+		values.Kind(),
+		message.WithSyslog(exporter.Kind()),
+		message.WithTraps(snmp.Kind()),
+		subnet.Kind(),
 	}
 }

@@ -12,19 +12,25 @@ import (
 
 	agentlessv1 "warren/api/warren/agentless/v1"
 	"warren/api/warren/agentless/v1/agentlessv1connect"
+	"warren/fleet/poller/kind"
+	"warren/fleet/poller/message"
 	"warren/fleet/poller/scheduler"
+	"warren/fleet/poller/snmp"
 	"warren/internal/child"
 )
 
 // serve polls and answers the node until ctx ends.
 func serve(ctx context.Context, listener net.Listener, _ string, _ *http.Client, log *slog.Logger) error {
 	queue := scheduler.NewQueue(log)
-	s := &service{queue: queue, polls: scheduler.New(kinds(), queue, log)}
+	s := &service{kinds: kinds(), queue: queue}
+	s.polls = scheduler.New(s.kinds, queue, log)
+	s.messages = message.New(message.Config{Report: func(p *agentlessv1.Poll) { queue.Add(p, 0) }, Client: snmp.Credentials, Log: log})
 	mux := http.NewServeMux()
 	mux.Handle(agentlessv1connect.NewProgramServiceHandler(s, connect.WithCompressMinBytes(math.MaxInt)))
 
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return s.polls.Run(ctx) })
+	g.Go(func() error { return s.messages.Run(ctx) })
 	g.Go(func() error { return child.Serve(ctx, listener, mux, log) })
 	return g.Wait()
 }
@@ -32,12 +38,15 @@ func serve(ctx context.Context, listener net.Listener, _ string, _ *http.Client,
 // service implements ProgramService.
 type service struct {
 	agentlessv1connect.UnimplementedProgramServiceHandler
-	queue *scheduler.Queue
-	polls *scheduler.Scheduler
+	kinds    []kind.Kind
+	queue    *scheduler.Queue
+	polls    *scheduler.Scheduler
+	messages *message.Receiver
 }
 
 func (s *service) Apply(_ context.Context, work *agentlessv1.Work) (*agentlessv1.ApplyResponse, error) {
 	s.polls.Apply(work)
+	s.messages.Apply(s.kinds, work.GetTasks())
 	return &agentlessv1.ApplyResponse{}, nil
 }
 
@@ -50,7 +59,9 @@ func (s *service) Reports(ctx context.Context, _ *agentlessv1.ReportsRequest, st
 }
 
 func (s *service) Test(ctx context.Context, r *agentlessv1.TestRequest) (*agentlessv1.Poll, error) {
-	return s.polls.Test(ctx, r.GetTask()), nil
+	poll := s.polls.Test(ctx, r.GetTask())
+	poll.Findings = append(poll.Findings, s.messages.Check(ctx, s.kinds, r.GetTask())...)
+	return poll, nil
 }
 
 func (s *service) Act(ctx context.Context, r *agentlessv1.ActRequest) (*agentlessv1.ActResponse, error) {
