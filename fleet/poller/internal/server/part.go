@@ -1,0 +1,127 @@
+package server
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"strings"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet/poller/kind"
+	"warren/fleet/series"
+)
+
+// Health is that of a part. A worse one is greater.
+type Health int
+
+// The levels of health.
+const (
+	Unknown Health = iota
+	OK
+	Warning
+	Failed
+)
+
+func (h Health) String() string { return [...]string{"unknown", "ok", "warning", "failed"}[h] }
+
+// Kinds of parts, as Component has them. A Disk is listed among the disks instead.
+const (
+	System      = "system"
+	Processor   = "processor"
+	Memory      = "memory"
+	Fan         = "fan"
+	Supply      = "power supply"
+	Battery     = "battery"
+	Temperature = "temperature"
+	Disk        = "disk"
+)
+
+// Part is one that is present and enabled.
+type Part struct {
+	Kind, Name string
+	Health     Health
+	Detail     string
+	// Reading is in degrees Celsius for a Temperature and in revolutions a minute for a Fan;
+	// nil where there is none.
+	Reading *float64
+	// Disk may say more of a Disk.
+	Disk *fleetv1.Disk
+}
+
+// State is what one poll has found.
+type State struct {
+	Hardware *fleetv1.Hardware
+	// Power is "on", "off", or empty where unknown.
+	Power string
+	Watts *float64
+	Parts []Part
+}
+
+// Reporter reports the polls of one server. The zero value is ready.
+type Reporter struct {
+	// failing are the parts that were not well when their health was last known.
+	failing map[string]bool
+}
+
+// Report adds s to r.
+func (rep *Reporter) Report(r *kind.Reading, s State) {
+	h := s.Hardware
+	h.Vendor, h.Model, h.Serial, h.Firmware, h.Cpu = kind.Text(h.GetVendor()), kind.Text(h.GetModel()), kind.Text(h.GetSerial()), kind.Text(h.GetFirmware()), kind.Text(h.GetCpu())
+	r.Inventory.Hardware, r.Inventory.Equipment = h, &fleetv1.Equipment{Power: s.Power}
+	r.Found("The server is %s with the serial number %s.", cmp.Or(strings.TrimSpace(h.GetVendor()+" "+h.GetModel()), "of an unknown model"), cmp.Or(h.GetSerial(), "unknown"))
+	if s.Power != "" {
+		r.AddBool(series.PowerOn, s.Power == "on")
+		r.Found("It is switched %s.", s.Power)
+	}
+	if finite(s.Watts) {
+		r.Add(series.PowerWatts, *s.Watts)
+		r.Found("It draws %.0f W.", *s.Watts)
+	}
+	taken, counts, failing := map[string]int{}, map[string]int{}, map[string]bool{}
+	var silent []string
+	for _, p := range s.Parts {
+		p.Name, p.Detail = series.LabelValue(cmp.Or(kind.Text(p.Name), p.Kind)), kind.Text(p.Detail)
+		for name := p.Name; taken[p.Name] > 0; p.Name = series.LabelValue(fmt.Sprintf("%.24s #%d", name, taken[name])) {
+			taken[name]++
+		}
+		taken[p.Name]++
+		counts[p.Kind]++
+		switch p.add(r); {
+		case p.Health > OK:
+			failing[p.Name] = true
+			r.Found("The health of %s is: %s.", p.Name, p.Health)
+		case p.Health == Unknown && rep.failing[p.Name]:
+			failing[p.Name], silent = true, append(silent, p.Name)
+		}
+	}
+	if rep.failing = failing; len(silent) > 0 { // so that no alert ends
+		r.Unread("health", fmt.Errorf("not well before, and unknown now: %s", strings.Join(silent, ", ")))
+	}
+	r.Found("Temperatures: %d. Fans: %d. Power supplies: %d. Disks: %d.", counts[Temperature], counts[Fan], counts[Supply], counts[Disk])
+}
+
+func finite(v *float64) bool { return v != nil && !math.IsNaN(*v) && !math.IsInf(*v, 0) }
+
+func (p Part) add(r *kind.Reading) {
+	if p.Kind == Disk {
+		d := cmp.Or(p.Disk, &fleetv1.Disk{})
+		d.Name, d.Model, d.Serial, d.HealthDetail = p.Name, kind.Text(d.GetModel()), kind.Text(d.GetSerial()), p.Detail
+		if d.Health = [...]string{"", "ok", "failing", "failing"}[p.Health]; p.Health != Unknown {
+			r.AddBool(series.DiskFailing, p.Health > OK, "disk", p.Name)
+		}
+		r.Inventory.Disks = append(r.Inventory.Disks, d)
+		return
+	}
+	e := r.Inventory.GetEquipment()
+	e.Components = append(e.Components, &fleetv1.Component{Kind: p.Kind, Name: p.Name, Health: p.Health.String(), Detail: p.Detail})
+	if p.Health != Unknown {
+		r.Add(series.ComponentFailing, float64(p.Health-OK), "component", p.Name)
+	}
+	switch {
+	case !finite(p.Reading):
+	case p.Kind == Temperature:
+		r.Add(series.SensorCelsius, *p.Reading, "sensor", p.Name)
+	case p.Kind == Fan:
+		r.Add(series.FanRPM, *p.Reading, "fan", p.Name)
+	}
+}

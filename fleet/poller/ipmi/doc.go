@@ -1,0 +1,11 @@
+// Package ipmi is the kind of source that polls a server's management controller by IPMI 2.0
+// over the LAN, and switches its power.
+//
+// Each poll opens a session and closes it, also after its time has run out. Sessions use
+// cipher suite 17 or else 3, which both authenticate and encrypt. A poll needs the privilege
+// User, and an action Operator.
+//
+// The server is online if its power state can be read. The FRU data, the sensors and the
+// event log each lose only themselves. The list of sensors is read again only when it has
+// changed. Sensors behind another controller are left out, since they need bridging.
+package ipmi

@@ -1,0 +1,123 @@
+package redfish
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tidwall/gjson"
+
+	"warren/fleet/poller/internal/server"
+	"warren/internal/retry"
+)
+
+const (
+	resetAction = `Actions.\#ComputerSystem\.Reset`
+	// offWait is how many seconds a server may take to be off, before it is switched on again.
+	offWait = 30
+)
+
+// Act implements kind.Actor.
+func (p *prober) Act(ctx context.Context, action string) (string, error) {
+	v := p.visit()
+	defer v.leave(ctx)
+	systems, err := v.systems(ctx)
+	if err != nil {
+		return "", err
+	}
+	if len(systems) > 1 {
+		return "", fmt.Errorf("the controller has %d systems, so nothing was sent; end the source's target with the path of one, as in %s", len(systems), link(systems[0]))
+	}
+	system, power := systems[0], powerOf(systems[0])
+	switch {
+	case action == server.Reset && power == "off":
+		return "", server.ErrOff
+	case action == server.Shutdown && power == "off": // a button would switch it on
+		return server.Moot(action, power), nil
+	case text(system, "PowerState") == "PoweringOff":
+		power = ""
+	}
+	allowed := v.resetTypes(ctx, system)
+	types := map[string][]string{
+		server.On: {"On", "ForceOn"}, server.Off: {"ForceOff"}, server.Reset: {"ForceRestart", "PowerCycle"}, server.Shutdown: {"GracefulShutdown"},
+	}[action]
+	if action == server.On && power == "off" || action == server.Shutdown && power == "on" { // it toggles
+		types = append(types, "PushPowerButton")
+	}
+	sent, err := v.reset(ctx, system, types, allowed)
+	switch {
+	case err == nil:
+		return server.Sent(action, power, sent), nil
+	case server.Moot(action, power) != "":
+		return server.Moot(action, power), nil
+	case action == server.Reset && errors.Is(err, errUnsupported):
+		return v.offAndOn(ctx, system, allowed)
+	}
+	return "", err
+}
+
+// resetTypes are those that a system allows; none where it does not say.
+func (v *visit) resetTypes(ctx context.Context, system gjson.Result) (out []string) {
+	action := system.Get(resetAction)
+	listed := action.Get(`ResetType\@Redfish\.AllowableValues`)
+	if path := text(action, `\@Redfish\.ActionInfo`); !listed.IsArray() && path != "" {
+		info, _ := v.get(ctx, path) // without it, the usual types are tried
+		listed = info.Get(`Parameters.#(Name=="ResetType").AllowableValues`)
+	}
+	for _, one := range listed.Array() {
+		out = append(out, one.String())
+	}
+	return out
+}
+
+var errUnsupported = errors.New("the controller does not take the reset type")
+
+// reset sends the first of types that is allowed. It tries another only where the
+// controller has said that it does not know one.
+func (v *visit) reset(ctx context.Context, system gjson.Result, types, allowed []string) (sent string, _ error) {
+	target := cmp.Or(text(system.Get(resetAction), "target"), strings.TrimSuffix(link(system), "/")+"/Actions/ComputerSystem.Reset")
+	said := ""
+	for _, one := range types {
+		if len(allowed) > 0 && !slices.Contains(allowed, one) {
+			continue
+		}
+		sent = "the Redfish reset type " + one
+		_, _, err := v.request(ctx, http.MethodPost, target, map[string]string{"ResetType": one})
+		refusal, refused := errors.AsType[*statusError](err)
+		switch {
+		case err == nil || errors.As(err, new(unreached)):
+			return sent, err
+		case !refused:
+			return sent, server.Unconfirmed(sent, err)
+		case refusal.message != "":
+			said = ": " + refusal.message
+		}
+		if refusal.status != http.StatusBadRequest || len(allowed) > 0 {
+			return sent, fmt.Errorf("the controller answers %s with %d %s%s", sent, refusal.status, http.StatusText(refusal.status), said)
+		}
+	}
+	return "", fmt.Errorf("%w %s%s", errUnsupported, strings.Join(types, " or "), said)
+}
+
+// offAndOn resets a server whose controller has no reset but a graceful one.
+func (v *visit) offAndOn(ctx context.Context, system gjson.Result, allowed []string) (string, error) {
+	off, err := v.reset(ctx, system, []string{"ForceOff"}, allowed)
+	if err != nil {
+		return "", err
+	}
+	for range offWait {
+		if now, _ := v.follow(ctx, system); powerOf(now) == "off" || !retry.Pause(ctx, time.Second) {
+			break
+		}
+	}
+	on, err := v.reset(ctx, system, []string{"On", "ForceOn"}, allowed)
+	if err != nil {
+		return "", fmt.Errorf("the server was switched off, and may still be off: %w", err)
+	}
+	return server.Sent(server.Reset, "", off+", and then "+on), nil
+}

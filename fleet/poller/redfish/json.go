@@ -1,0 +1,58 @@
+package redfish
+
+import (
+	"strconv"
+	"strings"
+
+	"github.com/tidwall/gjson"
+
+	"warren/fleet/poller/internal/server"
+)
+
+// text is the first of the properties that is a text or a number, and not blank.
+func text(v gjson.Result, paths ...string) string {
+	for _, path := range paths {
+		if p := v.Get(path); (p.Type == gjson.String || p.Type == gjson.Number) && strings.TrimSpace(p.String()) != "" {
+			return strings.TrimSpace(p.String())
+		}
+	}
+	return ""
+}
+
+// number is the first of the properties that is a number, in quotes or not; else nil.
+func number(v gjson.Result, paths ...string) *float64 {
+	for _, path := range paths {
+		if n, err := strconv.ParseFloat(text(v, path), 64); err == nil {
+			return &n
+		}
+	}
+	return nil
+}
+
+// amount is a property that counts something; 0 where it is missing or absurd.
+func amount(v gjson.Result, path string, unit float64) uint64 {
+	if n := number(v, path); n != nil && *n > 0 && *n*unit < 1<<62 {
+		return uint64(*n * unit)
+	}
+	return 0
+}
+
+// link is where a reference leads; empty where v is none.
+func link(v gjson.Result) string { return text(v, `\@odata\.id`) }
+
+func name(v gjson.Result) string { return text(v, "Name", "FanName", "Id", "MemberId") }
+
+// present is false for a part that is absent or disabled.
+func present(v gjson.Result) bool {
+	state := strings.ToLower(text(v, "Status.State"))
+	return v.IsObject() && state != "absent" && state != "disabled"
+}
+
+func healthOf(word string) server.Health {
+	return map[string]server.Health{"ok": server.OK, "warning": server.Warning, "critical": server.Failed}[strings.ToLower(word)]
+}
+
+// part describes a resource with a Status.
+func part(kind, name string, v gjson.Result) server.Part {
+	return server.Part{Kind: kind, Name: name, Health: max(healthOf(text(v, "Status.Health")), healthOf(text(v, "Status.HealthRollup")))}
+}

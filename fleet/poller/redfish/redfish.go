@@ -1,0 +1,200 @@
+package redfish
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/tidwall/gjson"
+
+	agentlessv1 "warren/api/warren/agentless/v1"
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet/poller/internal/server"
+	"warren/fleet/poller/kind"
+)
+
+// maxMembers bounds what is read of one collection.
+const maxMembers = 400
+
+// Kind is "redfish".
+func Kind() kind.Kind {
+	user := kind.Username()
+	user.Required = true
+	return kind.Kind{
+		Kind: &agentlessv1.Kind{
+			Name: "redfish", Help: "Reads a server's health from its management controller by Redfish, and switches its power.",
+			Target: agentlessv1.TargetForm_TARGET_FORM_URL, Example: "https://10.1.0.20", Secret: "the password", NeedsSecret: true,
+			Options: slices.Concat([]*agentlessv1.Option{user}, kind.TLSOptions(), []*agentlessv1.Option{kind.Timeout()}), Actions: server.Actions(),
+		},
+		Class: "server", Timeout: 55 * time.Second,
+		Open: func(s kind.Source) (kind.Prober, error) {
+			config, err := s.TLS(nil)
+			return &prober{Source: s, tls: config}, err
+		},
+	}
+}
+
+// method is how a controller takes the password.
+type method int
+
+const (
+	unknown method = iota
+	byBasic
+	bySession
+)
+
+type prober struct {
+	kind.Source
+	tls      *tls.Config
+	reporter server.Reporter
+	logins   server.Logins
+	method   method
+	// sessions is where a session is opened. token and session are those of the open one.
+	sessions, token, session string
+	log                      eventLog
+}
+
+// section is what one goroutine of a poll has read.
+type section struct {
+	name  string
+	parts []server.Part
+	watts *float64
+	// err is the first thing that could not be read.
+	err error
+}
+
+func (s *section) note(err error) { s.err = cmp.Or(s.err, err) }
+
+// Poll implements kind.Prober.
+func (p *prober) Poll(ctx context.Context, r *kind.Reading) error {
+	v := p.visit()
+	defer v.leave(ctx)
+	systems, err := v.systems(ctx)
+	if err != nil {
+		return err
+	}
+	system := systems[0]
+	if len(systems) > 1 {
+		r.Found("The controller has %d systems. This is the first; for another, end the target with its path, as in %s.", len(systems), link(systems[1]))
+	}
+	thermal, power, storage := &section{name: "sensors"}, &section{name: "power"}, &section{name: "disks"}
+	var entries []server.Entry
+	var unlogged error
+	var reading sync.WaitGroup
+	reading.Go(func() { v.readStorage(ctx, system, storage) })
+	reading.Go(func() { entries, unlogged = v.readLog(ctx, system) })
+	v.readChassis(ctx, system, thermal, power)
+	reading.Wait()
+
+	state := server.State{Power: powerOf(system), Watts: power.watts, Parts: summaries(system), Hardware: &fleetv1.Hardware{
+		Vendor: cmp.Or(text(system, "Manufacturer"), text(v.root, "Vendor")), Model: text(system, "Model"), Serial: text(system, "SerialNumber", "SKU"),
+		Firmware: text(system, "BiosVersion"), Cpu: text(system, "ProcessorSummary.Model"),
+		Cores: uint32(amount(system, "ProcessorSummary.LogicalProcessorCount", 1)), MemoryBytes: amount(system, "MemorySummary.TotalSystemMemoryGiB", 1<<30),
+	}}
+	for _, s := range []*section{power, thermal, storage} {
+		if state.Parts = append(state.Parts, s.parts...); s.err != nil {
+			r.Unread(s.name, s.err)
+			r.Found("Not all of its %s could be read: %v.", s.name, s.err)
+		}
+	}
+	p.reporter.Report(r, state)
+	r.Inventory.Hostname = kind.Text(text(system, "HostName"))
+	if tag := text(system, "SKU"); tag != "" && strings.HasPrefix(text(system, "Manufacturer"), "Dell") {
+		r.Inventory.Equipment.Description = kind.Text("Service tag " + tag)
+	}
+	p.log.report(r, entries, unlogged)
+	return nil
+}
+
+// systems logs in, and gives the system that the target names, or else those of the
+// controller. Where some of them can be switched, it leaves out the others.
+func (v *visit) systems(ctx context.Context) ([]gjson.Result, error) {
+	if path := strings.TrimSuffix(v.Target.URL.EscapedPath(), "/"); strings.Contains(path, "/Systems/") {
+		system, err := v.enter(ctx, path)
+		return []gjson.Result{system}, err
+	}
+	collection, err := v.enter(ctx, "")
+	if err != nil {
+		return nil, err
+	}
+	all, err := v.members(ctx, collection)
+	if len(all) == 0 || err != nil && statusOf(err) != http.StatusNotFound { // or another system might pass for this one
+		return nil, cmp.Or(err, errors.New("the controller lists no system"))
+	}
+	if switchable := slices.DeleteFunc(slices.Clone(all), func(s gjson.Result) bool { return !s.Get(resetAction).Exists() }); len(switchable) > 0 {
+		return switchable, nil
+	}
+	return all, nil
+}
+
+func powerOf(system gjson.Result) string {
+	return map[string]string{"on": "on", "poweringon": "on", "poweringoff": "on", "paused": "on", "off": "off"}[strings.ToLower(text(system, "PowerState"))]
+}
+
+// summaries are the health of a system as a whole, of its processors and of its memory.
+func summaries(system gjson.Result) []server.Part {
+	parts := []server.Part{part(server.System, "System", system)}
+	if v := system.Get("ProcessorSummary"); v.Get("Status").IsObject() && present(v) {
+		parts = append(parts, part(server.Processor, "Processors", v))
+	}
+	if v := system.Get("MemorySummary"); v.Get("Status").IsObject() && present(v) {
+		parts = append(parts, part(server.Memory, "Memory", v))
+	}
+	return parts
+}
+
+// follow reads what a reference leads to. Without a reference the result does not exist.
+func (v *visit) follow(ctx context.Context, reference gjson.Result) (gjson.Result, error) {
+	if link(reference) == "" {
+		return gjson.Result{}, nil
+	}
+	return v.get(ctx, link(reference))
+}
+
+// each reads a list of resources, which may be given in full already. It returns those
+// that it could read, in their order, and the first error.
+func (v *visit) each(ctx context.Context, references []gjson.Result) (out []gjson.Result, err error) {
+	if len(references) > maxMembers {
+		references, err = references[:maxMembers], fmt.Errorf("only %d members of a collection are read", maxMembers)
+	}
+	out, errs := slices.Clone(references), make([]error, len(references))
+	var reading sync.WaitGroup
+	turns := make(chan struct{}, connections/2) // which leaves some to the other sections
+	for i, reference := range references {
+		if !reference.Get("Id").Exists() {
+			turns <- struct{}{}
+			reading.Go(func() { out[i], errs[i] = v.follow(ctx, reference); <-turns })
+		}
+	}
+	reading.Wait()
+	return slices.DeleteFunc(out, func(r gjson.Result) bool { return !r.IsObject() }), cmp.Or(cmp.Or(errs...), err)
+}
+
+const nextPage = `Members\@odata\.nextLink`
+
+// members reads those of a collection, through all its pages.
+func (v *visit) members(ctx context.Context, page gjson.Result) (_ []gjson.Result, err error) {
+	references := page.Get("Members").Array()
+	for text(page, nextPage) != "" && len(references) <= maxMembers {
+		page, err = v.get(ctx, text(page, nextPage))
+		references = append(references, page.Get("Members").Array()...)
+	}
+	all, unread := v.each(ctx, references)
+	return all, cmp.Or(err, unread)
+}
+
+// collection reads the members of the collection that a reference leads to.
+func (v *visit) collection(ctx context.Context, reference gjson.Result) ([]gjson.Result, error) {
+	page, err := v.follow(ctx, reference)
+	if err != nil {
+		return nil, err
+	}
+	return v.members(ctx, page)
+}
