@@ -4,9 +4,11 @@ import (
 	"warren/fleet/poller/certificate"
 	"warren/fleet/poller/dns"
 	"warren/fleet/poller/exporter"
+	"warren/fleet/poller/ipmi"
 	"warren/fleet/poller/kind"
 	"warren/fleet/poller/message"
 	"warren/fleet/poller/ping"
+	"warren/fleet/poller/redfish"
 	"warren/fleet/poller/snmp"
 	"warren/fleet/poller/subnet"
 	"warren/fleet/poller/tcp"
@@ -26,5 +28,7 @@ func kinds() []kind.Kind {
 		message.WithSyslog(exporter.Kind()),
 		message.WithTraps(snmp.Kind()),
 		subnet.Kind(),
+		redfish.Kind(),
+		ipmi.Kind(),
 	}
 }
