@@ -15,6 +15,7 @@ import (
 func All() host.Features {
 	gateways, people, work := new(sites.Sites), new(sessions.Sessions), new(jobs.Jobs)
 	polled := new(agentless.Agentless)
+	work.Agentless = agentless.Power{Poller: &polled.Poller, Sources: &polled.Sources}
 	monitor, storage := monitoring.Feature(work)
 	return append(host.Features{
 		gateways.Feature(people),
