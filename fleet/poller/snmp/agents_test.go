@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/gosnmp/gosnmp"
 
 	"warren/fleet/poller/kind"
 	"warren/fleet/poller/kind/kindtest"
@@ -18,8 +19,7 @@ import (
 	"warren/internal/needtest"
 )
 
-// The tests of this file talk to Debian's snmpd.
-
+// agentConfig is for Debian's snmpd.
 var agentConfig = []string{
 	"rocommunity secret-community", "rocommunity public 127.0.0.1 .1.3.6.1.2.1.1", "sysName lab", "sysLocation Room 2",
 	"createUser one SHA password-one AES", "rouser one priv",
@@ -86,8 +86,8 @@ func TestEveryVersionLogsInOrSaysWhyNot(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			limit := time.Minute
-			if strings.HasPrefix(c.refusal, "timeout") {
-				limit = 300 * time.Millisecond
+			if t.Parallel(); strings.HasPrefix(c.refusal, "timeout") {
+				limit = 3 * time.Second
 			}
 			r, err := pollWithin(t, kindtest.Open(t, Kind(), kindtest.Device{Target: address, Secret: c.secret, Options: c.options}), limit)
 			if c.refusal != "" && (err == nil || err.Error() != c.refusal) {
@@ -100,6 +100,16 @@ func TestEveryVersionLogsInOrSaysWhyNot(t *testing.T) {
 				expect(t, r, map[string]float64{"interface_up lo": 1})
 			}
 		})
+	}
+}
+
+func TestSilenceIsNotBlamedOnAnSNMPv3Password(t *testing.T) {
+	agent := snmptest.NewFake(t)
+	agent.Break(func(_, _ *gosnmp.SnmpPacket) bool { return false })
+	p := kindtest.Open(t, Kind(), kindtest.Device{Target: agent.Address, Secret: "password", Options: options("username", "one")})
+	const want = "timeout: the device is off or does not speak SNMPv3, or the agent does not allow 127.0.0.1"
+	if _, err := pollWithin(t, p, 300*time.Millisecond); err == nil || err.Error() != want {
+		t.Errorf("got %v, want %s", err, want)
 	}
 }
 

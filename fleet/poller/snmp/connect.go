@@ -50,11 +50,14 @@ func connect(ctx context.Context, s kind.Source, address string, use func(*clien
 
 // silence names what makes an agent drop a request without a word.
 func silence(config *gosnmp.GoSNMP, conn net.Conn) error {
-	wrong := "wrong community"
-	if config.MsgFlags&gosnmp.AuthPriv == gosnmp.AuthPriv {
+	wrong := "wrong --context"
+	switch usm, v3 := config.SecurityParameters.(*gosnmp.UsmSecurityParameters); {
+	case !v3:
+		wrong = "wrong community"
+	case usm.AuthoritativeEngineID == "": // which an agent tells anybody
+		wrong = "the device is off or does not speak SNMPv3"
+	case config.MsgFlags&gosnmp.AuthPriv == gosnmp.AuthPriv:
 		wrong = "wrong privacy password, --privacy protocol or --context"
-	} else if config.Version == gosnmp.Version3 {
-		wrong = "wrong --context"
 	}
 	own, _, _ := net.SplitHostPort(conn.LocalAddr().String())
 	return fmt.Errorf("timeout: %s, or the agent does not allow %s", wrong, own)

@@ -71,7 +71,7 @@ func (p *prober) read(ctx context.Context, c *client.Client, uptime client.Value
 	for _, name := range slices.Sorted(maps.Keys(p.broken)) {
 		poll.Unread(name, p.broken[name])
 	}
-	choose(ctx, c, p.candidates, system.ObjectID, p.now())
+	share(ctx, c, new(int), 1, func(ctx context.Context) { choose(ctx, c, p.candidates, system.ObjectID, p.now()) })
 	var chosen []*candidate
 	for _, f := range p.candidates {
 		if !f.fitted.IsZero() {

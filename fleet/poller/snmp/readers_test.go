@@ -139,6 +139,20 @@ var devices = map[string]struct {
 			"component_failing PoE 2": 2, "component_failing Power supply 7": none, "component_failing Power supply 8": 2,
 		},
 	},
+	"entities without classes": {
+		[]string{"m.47.1.1.1.1.11.1|4|\nm.47.1.1.1.1.11.1001|4|SN1\nm.47.1.1.1.1.13.1001|4|X8\nm.47.1.1.1.1.9.1001|4|2.0\nm.47.1.1.1.1.12.1001|4|N/A"},
+		"other||X8|SN1|2.0", nil,
+	},
+	"Eaton's own MIBs": {
+		[]string{"e.534.1.1.2.0|4|9PX\ne.534.1.2.1.0|2|65535\ne.534.1.2.4.0|2|90\ne.705.1.5.11.0|2|1\ne.705.1.5.9.0|2|2\ne.705.1.7.3.0|2|2\nm.33.1.2.3.0|2|2000"},
+		"ups|Eaton|9PX||",
+		map[string]float64{"battery_ratio": 0.9, "battery_bad": 1, "on_battery": 0, "battery_remaining_seconds": 120000},
+	},
+	"CyberPower's own MIB": {
+		[]string{"e.3808.1.1.1.2.1.1.0|2|3\ne.3808.1.1.1.2.2.4.0|67|6000\ne.3808.1.1.1.4.1.1.0|2|3"},
+		"ups|CyberPower|||",
+		map[string]float64{"battery_low": 1, "battery_bad": 0, "on_battery": 1, "battery_remaining_seconds": 60},
+	},
 	"no ifXTable": {
 		[]string{"m.2.2.1.2.7|4|lan\nm.2.2.1.8.7|4|1\nm.2.2.1.5.7|2|100000000\nm.2.2.1.8.8|2|7"},
 		"other||||",

@@ -17,51 +17,62 @@ const (
 	entSensorValueEntry = ".1.3.6.1.4.1.9.9.91.1.1.1.1"
 )
 
-// readEntity describes the first chassis that has a serial number. A stack or a module stands
-// in where there is no chassis, and gives the firmware where the chassis has none.
+// The classes of entities that can stand for the whole device.
+const (
+	chassisClass = 3
+	stackClass   = 11
+	moduleClass  = 9
+)
+
+// readEntity describes the first chassis that has a serial number. Other chassis, a stack or
+// a module give the serial number and firmware where that has none.
 func (p *Poll) readEntity(ctx context.Context) error {
 	err := p.once("entity", func() error {
-		rows, err := p.client.Walk(ctx, entPhysicalEntry+".5")
-		if err == nil && len(rows) == 0 {
-			rows, err = p.client.Walk(ctx, columns(entPhysicalEntry, 11, 13)...)
+		indexes, err := p.mainEntities(ctx)
+		if err != nil {
+			return err
 		}
+		rows, err := p.client.Rows(ctx, indexes, columns(entPhysicalEntry, 5, 12, 13, 11, 10, 9, 2)...)
 		if err != nil || len(rows) == 0 {
 			return err
 		}
-		var indexes []string
-		chassis := 0
-		for _, class := range []int{3, 11, 9} { // chassis, stack, module
-			for _, row := range rows {
-				if row.Cells[0].Int() == class && len(indexes) < 8 {
-					indexes = append(indexes, row.Index)
-				}
-			}
-			if class == 3 {
-				chassis = len(indexes)
-			}
-		}
-		if len(indexes) == 0 {
-			indexes = []string{rows[0].Index}
-		}
-		if rows, err = p.client.Rows(ctx, indexes, columns(entPhysicalEntry, 12, 13, 11, 10, 9, 2)...); err != nil || len(rows) == 0 {
-			return err
-		}
-		best := max(slices.IndexFunc(rows, func(row client.Row) bool {
-			return row.Cells[2].Text() != "" && (chassis == 0 || slices.Contains(indexes[:chassis], row.Index))
-		}), 0)
-		v := rows[best].Cells
+		v := rows[max(0, slices.IndexFunc(rows, func(row client.Row) bool {
+			return row.Cells[3].Text() != "" && row.Cells[0].Int() == rows[0].Cells[0].Int()
+		}))].Cells
 		p.chassis = identity{}
-		p.chassis.fill(identity{v[0].Text(), v[1].Text(), v[2].Text(), cmp.Or(v[3].Text(), v[4].Text())})
-		if chassis > 0 {
-			p.chassis.fill(identity{model: v[5].Text()})
+		p.chassis.fill(identity{v[1].Text(), v[2].Text(), v[3].Text(), cmp.Or(v[4].Text(), v[5].Text())})
+		if v[0].Int() == chassisClass {
+			p.chassis.fill(identity{model: v[6].Text()})
 		}
 		for _, row := range rows {
-			p.chassis.fill(identity{serial: row.Cells[2].Text(), firmware: row.Cells[3].Text()})
+			p.chassis.fill(identity{serial: row.Cells[3].Text(), firmware: row.Cells[4].Text()})
 		}
 		return nil
 	})
 	p.found.fill(p.chassis)
 	return err
+}
+
+// mainEntities gives a few indexes, the most telling first. Without classes, they are the first
+// that have a serial number or a model.
+func (p *Poll) mainEntities(ctx context.Context) (indexes []string, _ error) {
+	rows, err := p.client.Walk(ctx, entPhysicalEntry+".5")
+	for _, class := range []int{chassisClass, stackClass, moduleClass} {
+		for _, row := range rows {
+			if row.Cells[0].Int() == class {
+				indexes = append(indexes, row.Index)
+			}
+		}
+	}
+	if err == nil && len(indexes) == 0 {
+		rows, err = p.client.Walk(ctx, columns(entPhysicalEntry, 11, 13)...)
+		for _, row := range rows {
+			if row.Cells[0].Text()+row.Cells[1].Text() != "" {
+				indexes = append(indexes, row.Index)
+			}
+		}
+	}
+	return indexes[:min(len(indexes), 8)], err
 }
 
 // maxSensors bounds those of one table. A router has several in each transceiver.

@@ -86,7 +86,7 @@ func (p *Poll) guessClass() string {
 		return "storage"
 	case slices.Contains(p.equipment.GetProfiles(), "bridge"), slices.Contains(p.equipment.GetProfiles(), "poe"), sockets >= 8 && !computer:
 		return "switch"
-	case p.system.host, computer && slices.Contains(p.equipment.GetProfiles(), "host-resources"):
+	case p.system.host && p.system.vendor() == "", computer && slices.Contains(p.equipment.GetProfiles(), "host-resources"):
 		return "server"
 	case p.lldp.bridge:
 		return "switch"

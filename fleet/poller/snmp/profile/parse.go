@@ -42,7 +42,7 @@ func Parse(name string, file []byte) (*Profile, error) {
 		err = decoder.Decode(&second)
 	}
 	if err != nil && !errors.Is(err, io.EOF) {
-		return nil, errors.New(kind.Text(strings.TrimPrefix(err.Error(), "yaml: ")))
+		return nil, fmt.Errorf("%s, so the file is not valid YAML", kind.Text(strings.TrimPrefix(err.Error(), "yaml: ")))
 	} else if err == nil && second.Content[0].Tag != "!!null" {
 		return nil, fmt.Errorf("line %d: a file holds one profile", second.Line)
 	}

@@ -1,5 +1,5 @@
 description: Battery, load and alarms of UPSs (UPS-MIB)
-when: [1.3.6.1.2.1.33.1.2, 1.3.6.1.2.1.33.1.4]
+when: 1.3.6.1.2.1.33.1
 class: ups
 reader: ups
 inventory:
