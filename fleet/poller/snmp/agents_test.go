@@ -17,7 +17,13 @@ import (
 	"warren/fleet/poller/snmp/client"
 	"warren/fleet/poller/snmp/snmptest"
 	"warren/internal/needtest"
+	"warren/internal/waittest"
 )
+
+func TestMain(m *testing.M) {
+	waittest.Together(8) // several tests wait for timeouts
+	m.Run()
+}
 
 // agentConfig is for Debian's snmpd.
 var agentConfig = []string{
@@ -37,7 +43,7 @@ func options(pairs ...string) map[string]string {
 	return out
 }
 
-func pollWithin(t *testing.T, p kind.Prober, limit time.Duration) (*kind.Reading, error) {
+func pollWithin(t testing.TB, p kind.Prober, limit time.Duration) (*kind.Reading, error) {
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()
 	r := kind.NewReading()

@@ -26,6 +26,8 @@ type candidate struct {
 	why     error
 	// batch is the size of request that the agent copes with for it.
 	batch int
+	// slow says that it has run out of time in the last poll.
+	slow bool
 }
 
 // choose settles which profiles fit. It asks for all at once, and for each alone where that

@@ -15,6 +15,7 @@ import (
 	"warren/fleet/poller/kind/kindtest"
 	"warren/fleet/poller/snmp/snmptest"
 	"warren/fleet/source"
+	"warren/internal/waittest"
 )
 
 // The tests of this file talk to a fake agent, which has faults that real ones cannot be given.
@@ -140,6 +141,13 @@ func TestASlowTableLosesOnlyItself(t *testing.T) {
 			if known && r.Inventory.GetClass() != "printer" {
 				t.Errorf("it has become a %s", r.Inventory.GetClass())
 			}
+			// Now the slow table holds up all that comes after it.
+			stuck := false
+			b.Break(func(request, _ *gosnmp.SnmpPacket) bool {
+				stuck = stuck || asksFor(request, ".1.3.6.1.2.1.43")
+				return !stuck
+			})
+			expect(t, expectUnread(t, b, 4*time.Second, "printer", "timeout"), map[string]float64{"interface_up p2": 1})
 			b.Break(nil)
 			expect(t, b.poll(t), map[string]float64{"supply_remaining_ratio Black": 0.5})
 		})
@@ -266,6 +274,9 @@ func TestABrokenTableEndsAndIsReported(t *testing.T) {
 		"malformed":      {func(v *gosnmp.SnmpPDU) { v.Type, v.Value = gosnmp.IPAddress, []byte{1, 2, 3} }, "malformed"},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if name == "endless" {
+				waittest.Long(t)
+			}
 			b := newBench(t, kindtest.Device{}, upFor(9), ports(3), toner)
 			b.Break(func(request, reply *gosnmp.SnmpPacket) bool {
 				for i := range reply.Variables {

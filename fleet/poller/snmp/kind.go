@@ -35,6 +35,6 @@ func Kind() kind.Kind {
 				kind.Timeout(),
 			},
 		},
-		Class: "other", Timeout: usualTimeout, Open: open,
+		Class: "other", Timeout: usualTimeout, Overruns: true, Open: open,
 	}
 }

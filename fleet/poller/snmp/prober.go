@@ -71,10 +71,21 @@ func (p *prober) read(ctx context.Context, c *client.Client, uptime client.Value
 	for _, name := range slices.Sorted(maps.Keys(p.broken)) {
 		poll.Unread(name, p.broken[name])
 	}
-	share(ctx, c, new(int), 1, func(ctx context.Context) { choose(ctx, c, p.candidates, system.ObjectID, p.now()) })
-	var chosen []*candidate
+	// Most agents answer one request at a time, so a slow table also holds up what comes after it.
+	groups := map[bool][]*candidate{}
 	for _, f := range p.candidates {
-		if !f.fitted.IsZero() {
+		groups[f.slow] = append(groups[f.slow], f)
+	}
+	p.readProfiles(ctx, c, poll, groups[false])
+	p.readProfiles(ctx, c, poll, groups[true])
+	poll.Finish()
+}
+
+func (p *prober) readProfiles(ctx context.Context, c *client.Client, poll *mib.Poll, candidates []*candidate) {
+	share(ctx, c, new(int), 1, func(ctx context.Context) { choose(ctx, c, candidates, p.system.ObjectID, p.now()) })
+	var chosen []*candidate
+	for _, f := range candidates {
+		if f.slow = errors.Is(f.why, client.ErrTimeout); !f.fitted.IsZero() {
 			chosen = append(chosen, f)
 		} else if f.why != nil {
 			poll.Unread(f.Name, f.why)
@@ -83,11 +94,12 @@ func (p *prober) read(ctx context.Context, c *client.Client, uptime client.Value
 	for i, f := range chosen {
 		part := 0.6
 		if i == len(chosen)-1 {
-			part = 0.9
+			part = 0.8
 		}
-		share(ctx, c, &f.batch, part, func(ctx context.Context) { poll.Read(ctx, f.Profile, f.wildcard) })
+		share(ctx, c, &f.batch, part, func(ctx context.Context) {
+			f.slow = errors.Is(poll.Read(ctx, f.Profile, f.wildcard), client.ErrTimeout)
+		})
 	}
-	poll.Finish()
 }
 
 // share gives read a part of the time that is left, and the size of request that it last had.

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -194,7 +195,7 @@ func readRecording(t *testing.T, path string) string {
 // mustPoll fails unless the device is online and all of it is read.
 func mustPoll(t testing.TB, p kind.Prober) *kind.Reading {
 	t.Helper()
-	r, err := kindtest.Poll(t, p)
+	r, err := pollWithin(t, p, 5*time.Minute)
 	if err != nil || len(r.Inventory.GetUnread()) > 0 {
 		t.Fatalf("poll: %v; unread: %v", err, r.Inventory.GetUnread())
 	}

@@ -101,9 +101,9 @@ func (d *Device) Begin(c *client.Client, r *kind.Reading, system System, now fun
 	return p
 }
 
-// Read reads what a profile names, and notes the profile as unread where that fails.
+// Read reads what a profile names, and notes the profile as unread if it returns an error.
 // wildcard takes the place of "*" in its OIDs.
-func (p *Poll) Read(ctx context.Context, f *profile.Profile, wildcard string) {
+func (p *Poll) Read(ctx context.Context, f *profile.Profile, wildcard string) error {
 	p.profile, p.equipment.Profiles = f.Name, append(p.equipment.Profiles, f.Name)
 	p.reading.Inventory.Class = cmp.Or(p.reading.Inventory.Class, f.Class)
 	err := p.readEntries(ctx, f, wildcard)
@@ -113,6 +113,7 @@ func (p *Poll) Read(ctx context.Context, f *profile.Profile, wildcard string) {
 	if err != nil {
 		p.Unread(f.Name, err)
 	}
+	return err
 }
 
 func (p *Poll) reader(name string) func(context.Context) error {
@@ -221,6 +222,7 @@ func (p *Poll) Finish() {
 	p.finishAddresses()
 
 	inventory := p.reading.Inventory
+	slices.Sort(p.equipment.GetProfiles())
 	if len(inventory.GetUnread()) > 0 { // a device is what it was, although a table is slow
 		p.found.fill(p.hardware)
 		inventory.Class = cmp.Or(inventory.GetClass(), p.class)

@@ -73,7 +73,7 @@ func (p *Poll) readHost(ctx context.Context) error {
 		p.add(series.CPUUsed, load/measured/100)
 	}
 	// A printer fills its memory and its disk with jobs and fonts, which is nobody's concern.
-	if p.reading.Inventory.GetClass() == "printer" {
+	if cmp.Or(p.reading.Inventory.GetClass(), p.class) == "printer" {
 		return err
 	}
 	if err == nil { // without its caches, memory would look full
