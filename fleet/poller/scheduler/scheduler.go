@@ -158,7 +158,7 @@ func (s *Scheduler) keepPolling(ctx context.Context, task *agentlessv1.Task, pro
 			}
 			s.queue.Add(p, delay)
 			if every > source.RepeatEvery {
-				last = &agentlessv1.Poll{Device: p.GetDevice(), State: p.GetState(), Reason: p.GetReason(), Series: p.GetSeries(), Address: p.GetAddress()}
+				last = &agentlessv1.Poll{Device: p.GetDevice(), State: p.GetState(), Reason: p.GetReason(), Series: p.GetSeries(), Address: p.GetAddress(), Repeated: true}
 				repeatAt = time.After(source.RepeatEvery)
 			}
 			if due = s.next(task.GetSource().GetId(), due, every); time.Until(due) < 0 {

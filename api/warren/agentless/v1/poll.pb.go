@@ -143,7 +143,9 @@ type Poll struct {
 	// What a sweep of a subnet has found.
 	Hosts []*Host `protobuf:"bytes,9,rep,name=hosts,proto3" json:"hosts,omitempty"`
 	// The IP address that was polled.
-	Address       string `protobuf:"bytes,10,opt,name=address,proto3" json:"address,omitempty"`
+	Address string `protobuf:"bytes,10,opt,name=address,proto3" json:"address,omitempty"`
+	// No new poll but the last reading again, of a source that is polled seldom.
+	Repeated      bool `protobuf:"varint,11,opt,name=repeated,proto3" json:"repeated,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -246,6 +248,13 @@ func (x *Poll) GetAddress() string {
 		return x.Address
 	}
 	return ""
+}
+
+func (x *Poll) GetRepeated() bool {
+	if x != nil {
+		return x.Repeated
+	}
+	return false
 }
 
 type Series struct {
@@ -454,7 +463,7 @@ const file_warren_agentless_v1_poll_proto_rawDesc = "" +
 	"\n" +
 	"\x1ewarren/agentless/v1/poll.proto\x12\x13warren.agentless.v1\x1a\x1fwarren/fleet/v1/inventory.proto\"9\n" +
 	"\x06Report\x12/\n" +
-	"\x05polls\x18\x01 \x03(\v2\x19.warren.agentless.v1.PollR\x05polls\"\x89\x03\n" +
+	"\x05polls\x18\x01 \x03(\v2\x19.warren.agentless.v1.PollR\x05polls\"\xa5\x03\n" +
 	"\x04Poll\x12\x16\n" +
 	"\x06device\x18\x01 \x01(\tR\x06device\x12\x15\n" +
 	"\x06age_ms\x18\x02 \x01(\rR\x05ageMs\x124\n" +
@@ -466,7 +475,8 @@ const file_warren_agentless_v1_poll_proto_rawDesc = "" +
 	"\bfindings\x18\b \x03(\tR\bfindings\x12/\n" +
 	"\x05hosts\x18\t \x03(\v2\x19.warren.agentless.v1.HostR\x05hosts\x12\x18\n" +
 	"\aaddress\x18\n" +
-	" \x01(\tR\aaddress\"J\n" +
+	" \x01(\tR\aaddress\x12\x1a\n" +
+	"\brepeated\x18\v \x01(\bR\brepeated\"J\n" +
 	"\x06Series\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06labels\x18\x02 \x03(\tR\x06labels\x12\x14\n" +
