@@ -254,6 +254,14 @@ func (a *auditor) resumed() (out []*warrenv1.Statement) {
 	return out
 }
 
+// lastResumed is when any controller last resumed an older log, in Unix milliseconds.
+func (a *auditor) lastResumed() (last int64) {
+	for _, r := range a.witness.Resumed() {
+		last = max(last, r.Time.UnixMilli())
+	}
+	return last
+}
+
 // resumedAt is when a controller resumed an older log, if it did.
 func (a *auditor) resumedAt(controller identity.NodeID) (time.Time, bool) {
 	for _, r := range a.witness.Resumed() {

@@ -67,7 +67,10 @@ type Machine struct {
 	View *view.Cache
 	// Plan is the one in force. It is empty during Open.
 	Plan func() plan.Plan
-	Log  *slog.Logger
+	// Restored is when an admin last had the controllers go on from an older state, in Unix
+	// milliseconds; 0 is never.
+	Restored func() int64
+	Log      *slog.Logger
 }
 
 // Trust is the trust log in force.

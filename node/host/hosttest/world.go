@@ -92,7 +92,7 @@ func Open(t testing.TB, home statedir.Files, m statedir.Member) *World {
 	}
 	w.Host.Machine = host.Machine{
 		ID: w.Self, Key: key, Mesh: id, MeshName: m.MeshName, Files: home, View: held,
-		Plan: func() plan.Plan { return w.Plan }, Log: slog.New(slog.DiscardHandler),
+		Plan: func() plan.Plan { return w.Plan }, Restored: func() int64 { return 0 }, Log: slog.New(slog.DiscardHandler),
 	}
 	w.Restart()
 	return w
