@@ -60,7 +60,7 @@ type table struct {
 	log      *trust.Log
 	sources  map[identity.NodeID][]*document.Version
 	profiles []*document.Version
-	// floor lies above the position of every document that the set has forgotten.
+	// floor is the highest position that the set has forgotten. No document up to it can come any more.
 	floor func() uint64
 }
 
@@ -195,7 +195,7 @@ func (t *table) send(to identity.NodeID, held map[string]uint64, always bool, se
 	for _, v := range assigned {
 		key := keyOf(v.Kind, v.Name)
 		delete(ended, key)
-		if position, ok := held[key]; ok && position == v.Seen {
+		if held[key] == position(v.DocumentHeader) {
 			continue
 		}
 		if size > assignmentSize {
@@ -208,10 +208,10 @@ func (t *table) send(to identity.NodeID, held map[string]uint64, always bool, se
 		if err != nil {
 			return err
 		}
-		a.Documents, size, held[key] = append(a.Documents, stored), size+len(stored), v.Seen
+		a.Documents, size, held[key] = append(a.Documents, stored), size+len(stored), position(v.DocumentHeader)
 	}
-	for key, position := range ended {
-		if t.end(key, position, a) {
+	for key, last := range ended {
+		if t.end(key, last, a) {
 			delete(held, key)
 		}
 	}
@@ -224,22 +224,22 @@ func (t *table) send(to identity.NodeID, held map[string]uint64, always bool, se
 
 // end adds to a what became of a document that a member holds and is not assigned. It is false
 // where this controller has not seen that revision yet. A source's body goes to its pollers alone.
-func (t *table) end(key string, position uint64, a *agentlessv1.Assignment) bool {
+func (t *table) end(key string, held uint64, a *agentlessv1.Assignment) bool {
 	kind, name, _ := strings.Cut(key, "/")
 	if kind != document.Source && kind != document.Profile {
 		return true
 	}
 	switch versions := t.set.History(kind, name); {
-	case len(versions) > 0 && versions[0].Seen > position:
+	case len(versions) > 0 && position(versions[0].DocumentHeader) > held:
 		a.Ended = append(a.Ended, versions[0].Public().GetDocument().GetHeader())
 		return true
 	case len(versions) > 0: // the member's own trust log tells it that it is no poller
-		return versions[0].Seen == position
-	case t.floor() > position:
+		return position(versions[0].DocumentHeader) == held
+	case held <= t.floor():
 		if a.Forgotten == nil {
 			a.Forgotten = map[string]uint64{}
 		}
-		a.Forgotten[key] = position
+		a.Forgotten[key] = held
 		return true
 	}
 	return false

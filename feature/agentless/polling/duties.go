@@ -85,6 +85,9 @@ func (l *loop) run(ctx context.Context) {
 
 // step gives the time at which it has to be called again; zero is never.
 func (l *loop) step(ctx context.Context) time.Time {
+	if l.store.restore(l.machine.Restored()) {
+		l.followers.keep(ctx, nil)
+	}
 	broken, before := l.runner.broken(), l.current.Load()
 	d := before
 	if log := l.machine.Trust(); d.log != log || l.store.changed(d.changes) || d.broken != (broken != nil) {
@@ -134,7 +137,7 @@ func (l *loop) review(before *duties, log *trust.Log, broken bool) *duties {
 			d.profiles = append(d.profiles, &agentlessv1.Profile{Name: e.Version.Name, Text: e.Version.Body})
 			continue
 		}
-		c := candidacy{position: e.Version.Seen, able: e.flaw == nil && !broken}
+		c := candidacy{position: e.position(), able: e.flaw == nil && !broken}
 		for _, poller := range signed.Pollers(e.Source.Source, log) {
 			c.pollers = append(c.pollers, poller.ID)
 		}

@@ -17,6 +17,9 @@ import (
 const (
 	// nudgeLasts is how long a member that was nudged follows the controllers without a source.
 	nudgeLasts = time.Minute
+	// relistEvery is how often a controller is told anew what this machine holds. Another
+	// controller may have sent a source that this one knows to be deleted.
+	relistEvery = 10 * time.Minute
 	// catchUpTime bounds the wait for a controller's newest documents.
 	catchUpTime = 5 * time.Second
 )
@@ -27,7 +30,13 @@ func (p *Poller) follow(ctx context.Context, id identity.NodeID) {
 	backoff := retry.Backoff{First: 500 * time.Millisecond, Max: time.Minute}
 	for ctx.Err() == nil {
 		nudged, done := p.nudged.next(), p.store.following(id)
-		err := p.fetch(ctx, id, func() bool { backoff.Reset(); return true })
+		var err error
+		for again := true; again; {
+			stream, cancel := context.WithTimeout(ctx, retry.Jitter(relistEvery))
+			err = p.fetch(stream, id, func() bool { backoff.Reset(); return true })
+			again = stream.Err() != nil && ctx.Err() == nil
+			cancel()
+		}
 		done()
 		p.stir()
 		p.log.Debug("sources were not fetched", "node", id.Short(), "err", err)
@@ -43,7 +52,7 @@ func (p *Poller) fetch(ctx context.Context, id identity.NodeID, goOn func() bool
 	req := &agentlessv1.FollowRequest{Held: map[string]uint64{}}
 	held, _ := p.store.held()
 	for key, e := range held {
-		req.Held[key] = e.Version.Seen
+		req.Held[key] = e.position()
 	}
 	way := &http.Client{Transport: p.controllers.To(id)}
 	stream, err := controller.Client(way, agentlessv1connect.NewAssignmentServiceClient).Follow(ctx, req)

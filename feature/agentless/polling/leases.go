@@ -204,7 +204,7 @@ func (l *leases) move(name string, x *lease, now time.Time, out *settlement) {
 		offline = offline || theirs.GetClaimed() && theirs.GetOffline()
 	}
 	switch {
-	case yield:
+	case yield, wait && !x.able:
 		x.claimed, x.held, x.offline = 0, false, false
 	case x.claimed == 0 && !wait:
 		x.claimed, x.held = l.version+1, !contested

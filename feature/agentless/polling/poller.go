@@ -85,6 +85,7 @@ func (p *Poller) open(h host.Host) {
 	p.current.Store(&duties{})
 	p.store = newStore(m.Files.Dir().Fleet("sources"), m.Key, p.log)
 	p.store.load(m.Trust())
+	p.store.restore(m.Restored())
 	p.leases = newLeases(m.ID)
 	p.reporter = &reporter{outbox: h.Outbox, log: p.log, queue: make(chan arrival, 16)}
 	embeds := embedded.Program{Name: programName, Built: built, Dir: m.Files.Dir().Fleet(programName), Log: p.log}
@@ -100,7 +101,7 @@ func (p *Poller) open(h host.Host) {
 func (p *Poller) parts() ([]host.Part, error) {
 	return []host.Part{
 		{Name: programName, Run: p.run, Problems: p.problems, Apply: func(now view.Now, _ plan.Plan) error {
-			if p.watching.Load() && p.current.Load().log != now.Log {
+			if p.watching.Load() && (p.current.Load().log != now.Log || p.store.lastRestore() < p.machine.Restored()) {
 				p.stir()
 			}
 			return nil
@@ -193,7 +194,9 @@ func (p *Poller) report(ctx context.Context, r *agentlessv1.Report) {
 		if e == nil || poll.GetState() == agentlessv1.PollState_POLL_STATE_UNSPECIFIED || poll.GetDevice() != e.Device() {
 			continue
 		}
-		p.swept(e, poll)
+		if !poll.GetRepeated() {
+			p.swept(e, poll)
+		}
 		if p.leases.polled(e.GetName(), poll.GetState() == agentlessv1.PollState_POLL_STATE_OFFLINE) {
 			p.stir()
 		}

@@ -29,12 +29,17 @@ import (
 // keyOf names a document in an Assignment, and its file.
 func keyOf(kind, name string) string { return kind + "/" + name }
 
+// position orders the revisions of one name.
+func position(h *warrenv1.DocumentHeader) uint64 { return h.GetSeen() + 1 }
+
 // entry is what a poller keeps of one document. It is immutable.
 type entry struct {
 	// Version is nil once the document has ended, and Source is nil for a profile.
 	signed.Source
-	// floor is the lowest position that is still taken.
+	// floor is the lowest position that is still taken. It is 0 after a restore.
 	floor uint64
+	// restored is the last restore of the controllers that the floor allows for.
+	restored int64
 	// doubted is a source that came when its author was no admin any more. It is kept in
 	// memory alone, to be reported as unknown, and displaces nothing.
 	doubted bool
@@ -44,6 +49,14 @@ type entry struct {
 	// flaw says why this machine cannot poll the source; lacksSecret is one such reason.
 	flaw        *fault.Error
 	lacksSecret bool
+}
+
+// position is 0 where the document is from before a restore, or has ended.
+func (e *entry) position() uint64 {
+	if e.Version == nil || e.floor == 0 && !e.doubted {
+		return 0
+	}
+	return position(e.Version.DocumentHeader)
 }
 
 // store is the documents of one poller.
@@ -56,7 +69,8 @@ type store struct {
 	entries map[string]*entry
 	unsaved map[string]bool
 	// changes counts the changes of entries.
-	changes uint64
+	changes  uint64
+	restored int64
 	// forgotten has, for each controller that is being followed, the documents that it says
 	// have ended without being able to prove it.
 	forgotten map[identity.NodeID]map[string]uint64
@@ -104,13 +118,13 @@ func (s *store) read(key string, log *trust.Log) (*entry, error) {
 		return nil, err
 	}
 	if len(kept.GetDocument()) == 0 {
-		return &entry{floor: kept.GetFloor()}, nil
+		return &entry{floor: kept.GetFloor(), restored: kept.GetRestored()}, nil
 	}
 	opened, err := open(kept.GetDocument(), log)
 	if err != nil {
 		return nil, err
 	}
-	return s.checked(entry{Source: opened, floor: opened.Version.Seen + 1, passed: kept.GetPassed()}), nil
+	return s.checked(entry{Source: opened, floor: kept.GetFloor(), restored: kept.GetRestored(), passed: kept.GetPassed()}), nil
 }
 
 // open verifies a source or a profile.
@@ -180,8 +194,8 @@ func (s *store) take(from identity.NodeID, a *agentlessv1.Assignment, log *trust
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for key, position := range a.GetForgotten() {
-		s.vote(from, key, position)
+	for key, last := range a.GetForgotten() {
+		s.vote(from, key, last)
 	}
 	s.forget()
 	return refused
@@ -194,11 +208,11 @@ func (s *store) add(opened signed.Source, trusted bool) {
 	defer s.mu.Unlock()
 	old := s.at(key)
 	switch {
-	case v.Seen < old.floor:
+	case position(v.DocumentHeader) < old.floor:
 	case trusted:
-		s.put(key, s.checked(entry{Source: opened, floor: v.Seen + 1, passed: old.passed}))
+		s.put(key, s.checked(entry{Source: opened, floor: position(v.DocumentHeader) + 1, passed: old.passed}))
 	case opened.Source != nil && (old.Version == nil || old.doubted):
-		s.entries[key] = s.checked(entry{Source: opened, floor: old.floor, doubted: true})
+		s.entries[key] = s.checked(entry{Source: opened, floor: old.floor, restored: s.restored, doubted: true})
 		s.changes++
 	}
 }
@@ -211,7 +225,7 @@ func (s *store) end(from identity.NodeID, header *warrenv1.Statement, log *trust
 	if err != nil {
 		return err
 	}
-	key, floor := keyOf(h.GetKind(), h.GetName()), h.GetSeen()
+	key, floor := keyOf(h.GetKind(), h.GetName()), position(&h)
 	if mesh := log.Mesh(); string(h.GetMesh()) != string(mesh[:]) {
 		return fmt.Errorf("%.80q is of another mesh", key)
 	}
@@ -221,11 +235,11 @@ func (s *store) end(from identity.NodeID, header *warrenv1.Statement, log *trust
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch old := s.entries[key]; {
-	case old == nil, floor < old.floor, old.Version != nil && h.GetSeen() <= old.Version.Seen:
+	case old == nil, floor < old.floor, position(&h) <= old.position():
 	case trusted(signers[0], log, now):
 		s.put(key, &entry{floor: floor, passed: old.passed})
 	default:
-		s.vote(from, key, h.GetSeen()-1)
+		s.vote(from, key, position(&h)-1)
 	}
 	return nil
 }
@@ -244,9 +258,9 @@ func (s *store) following(controller identity.NodeID) (done func()) {
 }
 
 // vote notes a controller's word that a document has ended, up to a position.
-func (s *store) vote(from identity.NodeID, key string, position uint64) {
+func (s *store) vote(from identity.NodeID, key string, last uint64) {
 	if votes := s.forgotten[from]; votes != nil && s.at(key).Version != nil {
-		votes[key] = position
+		votes[key] = last
 	}
 }
 
@@ -258,8 +272,8 @@ func (s *store) forget() {
 			e := s.at(key)
 			all := e.Version != nil
 			for _, other := range s.forgotten {
-				position, ok := other[key]
-				all = all && ok && e.Version.Seen <= position
+				last, ok := other[key]
+				all = all && ok && e.position() <= last
 			}
 			if all {
 				s.release(key)
@@ -281,12 +295,31 @@ func (s *store) release(key string) {
 	e := s.entries[key]
 	next := &entry{floor: e.floor, passed: e.passed}
 	if !e.doubted {
-		next.floor = e.Version.Seen
+		next.floor = e.position()
 	}
 	s.put(key, next)
 	for _, votes := range s.forgotten {
 		delete(votes, key)
 	}
+}
+
+// restore takes in when an admin has last had the controllers go on from an older state, and
+// tells whether that is news. Positions begin again from there. What is held stays in force
+// until the controllers say otherwise.
+func (s *store) restore(at int64) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if at <= s.restored {
+		return false
+	}
+	s.restored = at
+	for key, e := range s.entries {
+		if next := *e; e.restored < at {
+			next.floor = 0
+			s.put(key, &next)
+		}
+	}
+	return true
 }
 
 // pass takes a secret that another poller has sealed to this one, if it is the one that is lacking.
@@ -310,6 +343,7 @@ func (s *store) at(key string) *entry {
 }
 
 func (s *store) put(key string, e *entry) {
+	e.restored = s.restored
 	s.entries[key], s.unsaved[key] = e, true
 	s.changes++
 }
@@ -334,6 +368,12 @@ func (s *store) sourceOf(device string) *entry {
 		}
 	}
 	return nil
+}
+
+func (s *store) lastRestore() int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.restored
 }
 
 func (s *store) changed(since uint64) bool {
@@ -369,7 +409,7 @@ func (s *store) nextUnsaved() (string, *entry) {
 }
 
 func (s *store) write(key string, e *entry) (err error) {
-	kept := &agentlessv1.KeptDocument{Floor: e.floor}
+	kept := &agentlessv1.KeptDocument{Floor: e.floor, Restored: e.restored}
 	if e.Version != nil && !e.doubted {
 		kept.Passed = e.passed
 		if kept.Document, err = proto.Marshal(e.Version.Public()); err != nil {

@@ -78,7 +78,8 @@ func (Fitness) EnumDescriptor() ([]byte, []int) {
 
 type FollowRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The position of each document that the caller holds, by key.
+	// The position of each document that the caller holds, by key. It is 0 where the caller
+	// got it before the controllers were restored.
 	Held          map[string]uint64 `protobuf:"bytes,1,rep,name=held,proto3" json:"held,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -560,7 +561,9 @@ type KeptDocument struct {
 	// The lowest position that is still taken.
 	Floor uint64 `protobuf:"varint,2,opt,name=floor,proto3" json:"floor,omitempty"`
 	// The secret, as another poller has sealed it to this one.
-	Passed        []byte `protobuf:"bytes,3,opt,name=passed,proto3" json:"passed,omitempty"`
+	Passed []byte `protobuf:"bytes,3,opt,name=passed,proto3" json:"passed,omitempty"`
+	// The last restore of the controllers that the poller knew of; Unix milliseconds.
+	Restored      int64 `protobuf:"varint,4,opt,name=restored,proto3" json:"restored,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -616,6 +619,13 @@ func (x *KeptDocument) GetPassed() []byte {
 	return nil
 }
 
+func (x *KeptDocument) GetRestored() int64 {
+	if x != nil {
+		return x.Restored
+	}
+	return 0
+}
+
 var File_warren_agentless_v1_polling_proto protoreflect.FileDescriptor
 
 const file_warren_agentless_v1_polling_proto_rawDesc = "" +
@@ -659,11 +669,12 @@ const file_warren_agentless_v1_polling_proto_rawDesc = "" +
 	"\x06sealed\x18\x01 \x03(\v20.warren.agentless.v1.SecretsResponse.SealedEntryR\x06sealed\x1a9\n" +
 	"\vSealedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"X\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"t\n" +
 	"\fKeptDocument\x12\x1a\n" +
 	"\bdocument\x18\x01 \x01(\fR\bdocument\x12\x14\n" +
 	"\x05floor\x18\x02 \x01(\x04R\x05floor\x12\x16\n" +
-	"\x06passed\x18\x03 \x01(\fR\x06passed*K\n" +
+	"\x06passed\x18\x03 \x01(\fR\x06passed\x12\x1a\n" +
+	"\brestored\x18\x04 \x01(\x03R\brestored*K\n" +
 	"\aFitness\x12\x17\n" +
 	"\x13FITNESS_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fFITNESS_ABLE\x10\x01\x12\x15\n" +
