@@ -102,3 +102,33 @@ func TestJobsWaitForTheirFormat(t *testing.T) {
 		t.Errorf("restored are %d changes of jobs and %d of documents", v.Jobs().Sequence(), v.Documents().Sequence())
 	}
 }
+
+func TestSourcesWaitForTheirFormat(t *testing.T) {
+	m, s := statetest.New(t, "acme"), state.New()
+	apply := func(body proto.Message, want error) {
+		t.Helper()
+		if r := s.Apply(s.Revision()+1, m.Command(body, time.Minute)); !errors.Is(r.Err, want) {
+			t.Fatalf("%T: %v, want %v", body, r.Err, want)
+		}
+	}
+	named := func(kind string) proto.Message {
+		return m.Document(m.Log(), s.Snapshot().Documents(), document.Draft{Kind: kind, Name: "a"}, m.Key("founder"))
+	}
+	founding := m.Founding()
+	founding.Format = 7
+	apply(founding, nil)
+	apply(named("script"), nil)
+	apply(named(document.Source), state.ErrEarly)
+	apply(named(document.Profile), state.ErrEarly)
+	apply(&warrenv1.FormatRaised{Format: 8}, nil)
+	apply(named(document.Source), nil)
+	apply(named(document.Profile), nil)
+	raw, err := s.Marshal()
+	again := state.New()
+	if err := errors.Join(err, again.Unmarshal(raw)); err != nil {
+		t.Fatal(err)
+	}
+	if got := again.Snapshot().Documents().Sequence(); got != 3 {
+		t.Errorf("restored are %d changes of documents", got)
+	}
+}

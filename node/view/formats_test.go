@@ -7,6 +7,7 @@ import (
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/command"
+	"warren/consensus/document"
 	"warren/node/view"
 )
 
@@ -120,5 +121,22 @@ func TestFormatsBeforeTheLog(t *testing.T) {
 	merge(t, c, m.whole(0))
 	if got := c.Older(true); !slices.Equal(got, []string{"hub"}) {
 		t.Errorf("older are %q", got)
+	}
+}
+
+func TestFormat7HoldsOnlySourcesBack(t *testing.T) {
+	t.Parallel()
+	m := founded(t, "one")
+	m.device("cam", "device")
+	c := openOn(t, m, &disk{})
+	merge(t, c, m.whole(0))
+	for _, name := range []string{"hub", "cam"} {
+		c.Heard(node(t, name).ID(), 7, time.Now())
+	}
+	if got := slices.Concat(c.Older(false), c.WithoutSites(false), c.Behind(), c.ControllersBefore(command.JobsSince)); len(got) > 0 {
+		t.Errorf("%q count as outdated", got)
+	}
+	if kind, _ := document.KindOf(document.Source); !slices.Equal(c.ControllersBefore(kind.Since), []string{"hub"}) {
+		t.Errorf("sources wait for %q", c.ControllersBefore(kind.Since))
 	}
 }
