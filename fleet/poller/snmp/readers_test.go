@@ -139,6 +139,15 @@ var devices = map[string]struct {
 			"component_failing PoE 2": 2, "component_failing Power supply 7": none, "component_failing Power supply 8": 2,
 		},
 	},
+	"Linux as a switch": {
+		[]string{"m.25.1.1.0|67|500\nlldp.3.6.0|4x|20", ports(2), neighbour(1, "core", "20"), neighbour(2, "desk", "01")},
+		"switch||||",
+		map[string]float64{"interface_uplink p1": 1, "interface_uplink p2": none},
+	},
+	"a hypervisor": {
+		[]string{"m.25.1.1.0|67|500\nlldp.3.6.0|4x|20", ports(2), neighbour(1, "core", "20"), neighbour(2, "core", "20")},
+		"server||||", nil,
+	},
 	"entities without classes": {
 		[]string{"m.47.1.1.1.1.11.1|4|\nm.47.1.1.1.1.11.1001|4|SN1\nm.47.1.1.1.1.13.1001|4|X8\nm.47.1.1.1.1.9.1001|4|2.0\nm.47.1.1.1.1.12.1001|4|N/A"},
 		"other||X8|SN1|2.0", nil,

@@ -73,10 +73,16 @@ func (s System) vendor() string {
 
 // guessClass is for a device of which no profile tells the class.
 func (p *Poll) guessClass() string {
-	sockets := 0
+	var sockets, uplinks, downlinks int
 	for _, port := range p.ports {
-		if port.physical {
-			sockets++
+		if !port.physical {
+			continue
+		}
+		sockets++
+		if h, has := p.heard[port.name]; h.uplink {
+			uplinks++
+		} else if has {
+			downlinks++
 		}
 	}
 	maker := p.system.enterprise()
@@ -85,6 +91,9 @@ func (p *Poll) guessClass() string {
 	case slices.Contains([]string{"789", "5227", "6574", "12124", "24681", "44738", "50536", "55062"}, maker):
 		return "storage"
 	case slices.Contains(p.equipment.GetProfiles(), "bridge"), slices.Contains(p.equipment.GetProfiles(), "poe"), sockets >= 8 && !computer:
+		return "switch"
+	// A hypervisor is a bridge too, but on its sockets it hears only switches.
+	case p.lldp.bridge && (downlinks > 0 && uplinks+downlinks > 1 || p.class == "switch"):
 		return "switch"
 	case p.system.host && p.system.vendor() == "", computer && slices.Contains(p.equipment.GetProfiles(), "host-resources"):
 		return "server"
