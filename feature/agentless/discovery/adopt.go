@@ -161,6 +161,8 @@ func sourceFor(f found, req *agentlessv1.AdoptRequest) (*agentlessv1.SaveRequest
 		return save, fault.New(fault.Conflict, "%s is the member %s", address, f.GetMember()).Try("--kind, to poll it as well")
 	case len(f.GetSources()) > 0 && !insists:
 		return save, fault.New(fault.Conflict, "%s is polled already, by %s", address, strings.Join(f.GetSources(), ", ")).Try("--kind, to poll it in another way too")
+	case kind == nil && h.GetKind() != "":
+		return save, fault.New(fault.Invalid, "%s needs the kind %.40q, which this machine does not know", address, h.GetKind()).Try("again after upgrading it")
 	case kind == nil:
 		return save, fault.New(fault.Invalid, "%s answers nothing that could be polled", address).Try("again once its firewall lets ping through")
 	case target.Host != address: // the admin signs what a poller has proposed
