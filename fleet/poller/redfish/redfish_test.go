@@ -13,7 +13,9 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"google.golang.org/protobuf/proto"
 
+	agentlessv1 "warren/api/warren/agentless/v1"
 	"warren/fleet/poller/kind"
 	"warren/fleet/poller/kind/kindtest"
 	"warren/fleet/poller/redfish"
@@ -245,6 +247,22 @@ func TestACommandWithoutAnswerIsNotRepeated(t *testing.T) {
 	s.with(func() {
 		if len(s.resets) != 1 || !strings.Contains(fmt.Sprint(err), "may or may not") {
 			t.Error(s.resets, err)
+		}
+	})
+}
+
+// FuzzAnswers gives one answer for all that the system links to.
+func FuzzAnswers(f *testing.F) {
+	f.Fuzz(func(t *testing.T, answer string) {
+		s := newStandIn(t, nil)
+		s.with(func() {
+			for _, path := range []string{"Thermal", "Power", "Storage", "Entries"} {
+				s.answers["/redfish/v1/"+path] = answer
+			}
+		})
+		r, _ := s.poll(s.prober())
+		if _, err := proto.Marshal(&agentlessv1.Poll{Series: r.Series, Inventory: r.Inventory, Events: r.Events, Findings: r.Findings}); err != nil {
+			t.Error(err)
 		}
 	})
 }

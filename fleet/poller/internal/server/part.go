@@ -11,6 +11,9 @@ import (
 	"warren/fleet/series"
 )
 
+// maxParts bounds those of one server.
+const maxParts = 1000
+
 // Health is that of a part. A worse one is greater.
 type Health int
 
@@ -79,9 +82,10 @@ func (rep *Reporter) Report(r *kind.Reading, s State) {
 	}
 	taken, counts, failing := map[string]int{}, map[string]int{}, map[string]bool{}
 	var silent []string
-	for _, p := range s.Parts {
+	r.Omitted["component"] = max(0, len(s.Parts)-maxParts)
+	for _, p := range s.Parts[:min(len(s.Parts), maxParts)] {
 		p.Name, p.Detail = series.LabelValue(cmp.Or(kind.Text(p.Name), p.Kind)), kind.Text(p.Detail)
-		for name := p.Name; taken[p.Name] > 0; p.Name = series.LabelValue(fmt.Sprintf("%.24s #%d", name, taken[name])) {
+		for name := p.Name; taken[p.Name] > 0; p.Name = series.LabelValue(fmt.Sprintf("%s #%d", name, taken[name])) {
 			taken[name]++
 		}
 		taken[p.Name]++
