@@ -5,8 +5,6 @@ import (
 	"context"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/consensus/trust"
 	"warren/feature/agentless/polling"
@@ -25,8 +23,7 @@ type Power struct {
 	Sources *sources.Sources
 }
 
-// Targets gives the devices that the caller of ctx may read, by name. A controller can forge
-// a record, so all that selects a device or decides about it is taken from its source.
+// Targets gives the devices that the caller of ctx may read, by name.
 func (p Power) Targets(ctx context.Context, f *directory.Finder, now view.Now, author trust.Technician) ([]job.Agentless, error) {
 	tracked, err := f.Agentless(ctx)
 	if err != nil {
@@ -43,15 +40,24 @@ func (p Power) Targets(ctx context.Context, f *directory.Finder, now view.Now, a
 	var out []job.Agentless
 	for _, l := range listed {
 		s := l.Signed
-		r := cmp.Or(proto.CloneOf(records[s.Device()]), &fleetv1.DeviceRecord{State: "unknown", Agentless: &fleetv1.AgentlessRecord{}})
-		r.Id, r.Name, r.Role, r.Revoked, r.Tags, r.Site, r.Customer = s.Device(), s.GetName(), fleet.RoleAgentless, false, s.GetTags(), s.GetSite(), s.GetCustomer()
-		a := r.GetAgentless()
-		a.Source, a.Kind, a.Target, a.Poller, a.Actions = s.GetName(), s.GetKind(), s.GetTarget(), l.GetPoller(), source.KindOf(s.GetKind()).GetActions()
-		one := job.Agentless{Record: r, Allowed: signed.MayAct(now.Policy, author, s.Source, time.Now())}
+		one := job.Agentless{Record: recordOf(s, l.GetPoller(), records[s.Device()]), Allowed: signed.MayAct(now.Policy, author, s.Source, time.Now())}
 		for _, poller := range signed.Pollers(s.Source, now.Log) {
 			one.Pollers = append(one.Pollers, poller.ID)
 		}
 		out = append(out, one)
 	}
 	return out, nil
+}
+
+// recordOf describes the device of a source. A controller can forge a record, so of claimed,
+// which may be nil, only what pollers and controllers observe counts.
+func recordOf(s signed.Source, poller string, claimed *fleetv1.DeviceRecord) *fleetv1.DeviceRecord {
+	return &fleetv1.DeviceRecord{
+		Id: s.Device(), Name: s.GetName(), Role: fleet.RoleAgentless, Tags: s.GetTags(), Site: s.GetSite(), Customer: s.GetCustomer(), Ownership: "managed",
+		State: cmp.Or(claimed.GetState(), "unknown"), Online: claimed.GetOnline(), Addresses: claimed.GetAddresses(), Joined: claimed.GetJoined(),
+		Agentless: &fleetv1.AgentlessRecord{
+			Source: s.GetName(), Kind: s.GetKind(), Target: s.GetTarget(), Actions: source.KindOf(s.GetKind()).GetActions(),
+			Poller: poller, Reason: claimed.GetAgentless().GetReason(), Class: claimed.GetAgentless().GetClass(),
+		},
+	}
 }
