@@ -30,7 +30,7 @@ func Kind() kind.Kind {
 			Target: agentlessv1.TargetForm_TARGET_FORM_HOST_PORT, Port: 623, Example: "10.1.0.20", Secret: "the password", NeedsSecret: true,
 			Options: []*agentlessv1.Option{user, kind.Timeout()}, Actions: server.Actions(),
 		},
-		Class: "server", Timeout: 55 * time.Second,
+		Class: "server", Timeout: 55 * time.Second, Overruns: true,
 		Open: func(s kind.Source) (kind.Prober, error) {
 			return &prober{Source: s, suites: [2]types.CipherSuiteID{types.CipherSuiteID17, types.CipherSuiteID3}}, nil
 		},

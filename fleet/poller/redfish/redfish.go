@@ -33,7 +33,7 @@ func Kind() kind.Kind {
 			Target: agentlessv1.TargetForm_TARGET_FORM_URL, Example: "https://10.1.0.20", Secret: "the password", NeedsSecret: true,
 			Options: slices.Concat([]*agentlessv1.Option{user}, kind.TLSOptions(), []*agentlessv1.Option{kind.Timeout()}), Actions: server.Actions(),
 		},
-		Class: "server", Timeout: 55 * time.Second,
+		Class: "server", Timeout: 55 * time.Second, Overruns: true,
 		Open: func(s kind.Source) (kind.Prober, error) {
 			config, err := s.TLS(nil)
 			return &prober{Source: s, tls: config}, err

@@ -28,6 +28,8 @@ const (
 	// connections is as many as small controllers serve well.
 	connections  = 4
 	maxRedirects = 5
+	// connectWait tells a controller that is away from one that is slow.
+	connectWait = 5 * time.Second
 	// overtime is how long logging in, and then out, may go on after a poll's time has run out.
 	overtime = 4 * time.Second
 )
@@ -144,7 +146,12 @@ type unreached struct{ error }
 func (u unreached) Unwrap() error { return u.error }
 
 func (p *prober) visit() *visit {
-	transport := &http.Transport{DialContext: p.Dialer.DialContext, TLSClientConfig: p.tls, MaxConnsPerHost: connections, MaxIdleConnsPerHost: connections, MaxResponseHeaderBytes: 64 << 10}
+	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
+		ctx, stop := context.WithTimeout(ctx, connectWait)
+		defer stop()
+		return p.Dialer.DialContext(ctx, network, address)
+	}
+	transport := &http.Transport{DialContext: dial, TLSClientConfig: p.tls, MaxConnsPerHost: connections, MaxIdleConnsPerHost: connections, MaxResponseHeaderBytes: 64 << 10}
 	return &visit{prober: p, client: &http.Client{Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}}
 }
 
