@@ -56,7 +56,7 @@ func (d *Dialer) Connect(ctx context.Context, network, address string) (_ net.Co
 
 // Allows refuses a host that the source does not name.
 func (d *Dialer) Allows(host string) error {
-	if a, err := netip.ParseAddr(host); !strings.EqualFold(host, d.target.Host) && (err != nil || !d.target.Subnet.Contains(a)) {
+	if a, err := netip.ParseAddr(host); host == "" || !strings.EqualFold(host, d.target.Host) && (err != nil || !d.target.Subnet.Contains(a)) {
 		return fmt.Errorf("%.80q is not the host that the source names", host)
 	}
 	return destination.CheckHost(host)
