@@ -37,7 +37,6 @@ func serve(ctx context.Context, listener net.Listener, _ string, _ *http.Client,
 
 // service implements ProgramService.
 type service struct {
-	agentlessv1connect.UnimplementedProgramServiceHandler
 	kinds    []kind.Kind
 	queue    *scheduler.Queue
 	polls    *scheduler.Scheduler
