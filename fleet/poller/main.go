@@ -5,8 +5,16 @@ package main
 
 import (
 	"os"
+	"runtime"
+	"runtime/debug"
 
 	"warren/internal/child"
 )
 
-func main() { os.Exit(child.Main(serve)) }
+func main() {
+	// Most of the memory is sources that stay, which the default would double. Polls mostly
+	// wait, and each further processor costs memory and wake-ups.
+	debug.SetGCPercent(40)
+	runtime.GOMAXPROCS(min(runtime.GOMAXPROCS(0), 2))
+	os.Exit(child.Main(serve))
+}

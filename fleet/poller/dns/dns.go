@@ -32,7 +32,7 @@ func Kind() kind.Kind {
 		Kind: &agentlessv1.Kind{
 			Name: "dns", Help: "Asks a DNS server, and checks its answer.", Target: agentlessv1.TargetForm_TARGET_FORM_HOST_PORT, Port: 53, Example: "10.1.0.1",
 			Options: []*agentlessv1.Option{
-				{Name: "query", Type: kind.TextOption, Help: "the name to look up, or an IP address for PTR", Pattern: `[A-Za-z0-9._:-]{1,254}`, Form: "a DNS name or an IP address"},
+				{Name: "query", Type: kind.TextOption, Help: "the name to look up, or an IP address for PTR", Pattern: `[A-Za-z0-9._:-]+`, Form: "a DNS name or an IP address"},
 				{Name: "type", Type: kind.TextOption, Help: "the type of record to ask for", Default: "A", Choices: strings.Fields("A AAAA CAA CNAME MX NS PTR SOA SRV TXT")},
 				{Name: "expect", Type: kind.TextOption, List: true, Help: "an address, name or text that the answer has to have"},
 				kind.Timeout(),

@@ -49,7 +49,7 @@ func TLSOptions() []*agentlessv1.Option {
 func ServerName() *agentlessv1.Option {
 	return &agentlessv1.Option{
 		Name: "server-name", Type: TextOption, Help: "the name to ask for and to expect in the certificate, if not the target's", BindsSecret: true,
-		Pattern: `[A-Za-z0-9._-]{1,253}`, Form: "a DNS name",
+		Pattern: `[A-Za-z0-9._-]+`, Form: "a DNS name",
 	}
 }
 

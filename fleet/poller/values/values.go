@@ -37,7 +37,7 @@ func Kind() kind.Kind {
 			Target: agentlessv1.TargetForm_TARGET_FORM_URL, Example: "http://10.1.0.9/status.json", Secret: fetch.Secret,
 			Options: fetch.Options(&agentlessv1.Option{
 				Name: "value", Type: kind.TextOption, List: true, Help: "a value to read, such as celsius=sensors.0.temp; without any, all numbers and booleans",
-				Pattern: `[^=]{1,100}=.+`, Form: "NAME=PATH",
+				Pattern: `[^=]+=.+`, Form: "NAME=PATH",
 			}),
 		},
 		Class: "service", Timeout: 10 * time.Second, Open: open,
