@@ -19,7 +19,7 @@ const maxSwitchWait = 90 * time.Second
 // It is not ok while the instance has to wait for something other than time.
 func (m *mesh) polledDue(in *instance, machine *fleetv1.Machine, ev evaluation) (due time.Time, ok bool) {
 	switch {
-	case in.Down:
+	case in.Down && family(in.Rule) == rule.MachineDown:
 		return m.downDue(in, machine, ev), !polled(machine) || offline(machine)
 	case !polled(machine) || in.Unpolled:
 		return due, true
@@ -46,9 +46,6 @@ func (s *state) excuses(m *mesh, in *instance, lostPollers map[string]string, no
 
 // downDue lets a single failed poll pass, and the switches in front of a machine be polled.
 func (m *mesh) downDue(in *instance, machine *fleetv1.Machine, ev evaluation) time.Time {
-	if family(in.Rule) != rule.MachineDown {
-		return time.Time{}
-	}
 	since, wait, longest := in.Since, nextPoll(machine), maxSwitchWait
 	if polled(machine) {
 		if machine.GetSince() > 0 {

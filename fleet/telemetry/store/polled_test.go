@@ -3,6 +3,7 @@ package store
 import (
 	"fmt"
 	"math"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -15,6 +16,9 @@ import (
 	"warren/fleet"
 	"warren/fleet/series"
 	report "warren/fleet/source"
+	"warren/internal/needtest"
+	"warren/internal/telemetrytest"
+	"warren/internal/waittest"
 )
 
 const (
@@ -258,6 +262,34 @@ func TestANewControllerIsFilledWithPollsWithoutDoubles(t *testing.T) {
 	}
 }
 
+func TestPollsGoToRemoteStorageAndComeBack(t *testing.T) {
+	needtest.Programs(t, "victoria-metrics")
+	m := newMesh(t)
+	vm, err := telemetrytest.VictoriaMetrics(waittest.Context(t), t.TempDir())
+	m.must(err)
+	defer vm.Kill()
+	m.storage = fmt.Sprintf("retention: 1d\nremote:\n  write: %s/api/v1/write\n  query: %[1]s\n", vm.URL)
+	m.pass(-72 * time.Hour)
+	m.watch(fleetv1.Presence_PRESENCE_ONLINE, "ups")
+	c := m.add()
+	m.must(c.forwardOnce())
+	m.pass(time.Hour)
+	m.must(c.forwardOnce())
+	c.polled("01", m.backlog(29, 0, one("io", 1, "device", "sda"), one("io", 1))...) // after an outage
+	m.must(c.forwardOnce())
+	m.pass(48 * time.Hour)
+	c.polled("01", m.backlog(0, 0)...)
+	waittest.Until(t, "the old polls are read back", func() bool {
+		_, err := vm.Get(t.Context(), "/internal/force_flush")
+		m.must(err)
+		return c.eval(fleet.Scope{All: true}, `sum by (device) (count_over_time(io{site="oslo"}[3d]))`) == `{device="sda"} => 30; {device="ups"} => 30`
+	})
+	c.want(`sum(count_over_time(io{device="sda"}[3d]))`, "30")
+	if got := c.eval(fleet.Scope{Name: "max", All: true}, "count_over_time(io[3d])"); got != "" {
+		t.Errorf("without a grant on the source one reads %s", got)
+	}
+}
+
 // BenchmarkAMinuteOfPolls takes 2,000 interfaces of 8 series on 40 switches, and 1,000 probes.
 func BenchmarkAMinuteOfPolls(b *testing.B) {
 	m := newMesh(b)
@@ -273,6 +305,13 @@ func BenchmarkAMinuteOfPolls(b *testing.B) {
 	}
 	m.watch(fleetv1.Presence_PRESENCE_ONLINE, names...)
 	c := m.add()
+	heap := func() float64 {
+		var stats runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&stats)
+		return float64(stats.HeapAlloc)
+	}
+	before := heap()
 	for b.Loop() {
 		b.StopTimer()
 		entries := make([]*fleetv1.Entry, 60) // one each second
@@ -289,4 +328,5 @@ func BenchmarkAMinuteOfPolls(b *testing.B) {
 			c.polled("01", e)
 		}
 	}
+	b.ReportMetric((heap()-before)/1e6, "MB-held")
 }

@@ -54,7 +54,7 @@ groups:
 
       # Whoever is printing gets five minutes to see to it. Supplies have their own rule.
       - alert: PrinterFault
-        expr: warren_printer_fault{fault!~"(?i)low.*|.*toner.*|offline|.*near.*|.*tray.?empty|overdue.*"} == 1
+        expr: warren_printer_fault{fault!~"(?i).*(low|toner|offline|near|overdue|tray.?empty).*"} == 1
         for: 5m
         labels:
           severity: warning
@@ -126,7 +126,7 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $labels.device }} has sent a critical trap or log message'
-          action: 'Read it: warren events {{ $labels.device }}'
+          action: 'Read it: warren device {{ $labels.device }} --events'
 
       - alert: MessageMatched
         expr: warren_messages{kind="match"} > 0
@@ -134,7 +134,7 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $labels.device }} has sent a message that matches a pattern of its source'
-          action: 'Read it: warren events {{ $labels.device }}'
+          action: 'Read it: warren device {{ $labels.device }} --events'
 
   - name: health
     interval: 30s

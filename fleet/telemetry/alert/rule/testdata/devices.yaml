@@ -218,11 +218,11 @@ tests:
           - exp_labels: {severity: warning, node: a, device: a, kind: critical}
             exp_annotations:
               summary: 'a has sent a critical trap or log message'
-              action: 'Read it: warren events a'
+              action: 'Read it: warren device a --events'
       - eval_time: 1m
         alertname: MessageMatched
         exp_alerts:
           - exp_labels: {severity: warning, node: a, device: a, kind: match}
             exp_annotations:
               summary: 'a has sent a message that matches a pattern of its source'
-              action: 'Read it: warren events a'
+              action: 'Read it: warren device a --events'
