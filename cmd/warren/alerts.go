@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	warrenv1 "warren/api/warren/v1"
 	"warren/node/client"
+	"warren/node/fault"
 )
 
 type alertJSON struct {
@@ -46,11 +48,10 @@ that will fire if the condition lasts, and those resolved in the last day.`,
 		RunE: a.asking(func(ctx context.Context, c *client.Local, _ []string) error {
 			req := &fleetv1.ListAlertsRequest{}
 			if device != "" {
-				d, err := c.Node.Device(ctx, &warrenv1.DeviceRequest{Device: device})
-				if err != nil {
+				var err error
+				if req.Node, err = alertedDevice(ctx, c, device); err != nil {
 					return err
 				}
-				req.Node = d.GetDevice().GetId()
 			}
 			r, err := c.Alerts.List(ctx, req)
 			if err != nil {
@@ -63,6 +64,7 @@ that will fire if the condition lasts, and those resolved in the last day.`,
 			if n := r.GetWithheld(); n > 0 {
 				a.say("Left out for lack of access: %s.", count(uint64(n), "machine"))
 			}
+			a.sayLackingRules(ctx, c, true)
 			a.sayNoReceiver(ctx, c)
 			return nil
 		}),
@@ -72,6 +74,20 @@ that will fire if the condition lasts, and those resolved in the last day.`,
 	a.completeFlag(cmd, "device", devices)
 	cmd.AddCommand(newAlertsAck(a), newAlertsSilence(a), newAlertsMaintenance(a), newAlertsSilences(a), newAlertsRules(a), newAlertsNotify(a))
 	return cmd
+}
+
+// alertedDevice gives the ID of a member, or else of a device without an agent.
+func alertedDevice(ctx context.Context, c *client.Local, name string) (string, error) {
+	d, err := c.Node.Device(ctx, &warrenv1.DeviceRequest{Device: name})
+	if fault.KindOf(err) == fault.NotFound {
+		found, _ := c.Search.Search(ctx, &fleetv1.SearchRequest{Selector: []string{name}, RecordsOnly: true})
+		for _, hit := range found.GetHits() {
+			if r := hit.GetRecord(); r.GetAgentless() != nil && (r.GetName() == name || strings.HasPrefix(r.GetId(), name)) {
+				return r.GetId(), nil
+			}
+		}
+	}
+	return d.GetDevice().GetId(), err
 }
 
 // sayNoReceiver tells admins, who can change it, that alerts reach nobody.
@@ -94,7 +110,7 @@ func (a *app) printAlerts(r *fleetv1.ListAlertsResponse, started map[string][]re
 		out = append(out, shown)
 		where := one.GetDevice()
 		if n := len(one.GetMachines()); n > 0 {
-			where = cmp.Or(where, count(uint64(n), "machine"))
+			where = cmp.Or(where, count(uint64(n), cmp.Or(onlyIf(one.GetCause() != "", "device"), "machine")))
 		}
 		rows = append(rows, []string{
 			one.GetId(), alertState(one), one.GetSeverity(), one.GetName(), dash(where), clock(millis(one.GetSince())), dash(one.GetSummary()),

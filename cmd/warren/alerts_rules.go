@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v3"
@@ -31,8 +32,9 @@ func newAlertsRules(a *app) *cobra.Command {
 			})
 			return text, err
 		},
+		note: func(ctx context.Context, c *client.Local) { a.sayLackingRules(ctx, c, false) },
 	}
-	return rules.addTo(&cobra.Command{
+	cmd := rules.addTo(&cobra.Command{
 		Use:   "rules",
 		Short: "Show, test and change the rules that raise alerts",
 		Long: `Show, test and change the rules that raise alerts. They are one Prometheus rule
@@ -41,6 +43,33 @@ show prints; reset brings the defaults back. A controller runs check and test.
 On Linux they also work without one, unless the rules in force are tested.`,
 		Example: "  warren alerts rules show > rules.yaml\n  warren alerts rules check rules.yaml\n  warren alerts rules apply rules.yaml",
 	}, newRulesTest(a))
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		err := cmd.Help()
+		if c, noNode := a.local(); noNode == nil {
+			defer c.Close()
+			rules.note(cmd.Context(), c)
+		}
+		return err
+	}
+	return cmd
+}
+
+// sayLackingRules names the newer default rules that the file in force lacks, or only those that
+// would watch some device. Where no controller answers in time, it says nothing.
+func (a *app) sayLackingRules(ctx context.Context, c *client.Local, onlyNeeded bool) {
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	defer cancel()
+	r, _ := c.Alerts.GetRules(ctx, &fleetv1.GetRulesRequest{})
+	var names []string
+	for _, lacking := range r.GetLacking() {
+		if lacking.GetNeeded() || !onlyNeeded {
+			names = append(names, printable(lacking.GetName()))
+		}
+	}
+	if len(names) > 0 {
+		a.say("note: your rule file lacks newer default rules for devices without an agent: %s.\nCopy them from %s alerts rules show --defaults, or name them in a comment of the file to end this note.",
+			strings.Join(names, ", "), a.self())
+	}
 }
 
 func newRulesTest(a *app) *cobra.Command {

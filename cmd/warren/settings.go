@@ -31,6 +31,8 @@ type settingsFile struct {
 	defaults func(context.Context, *client.Local) (string, error)
 	// afterReset says what follows from a reset; question, if any, is asked before apply.
 	afterReset, question string
+	// note, if any, says what people should know of the file in force.
+	note func(context.Context, *client.Local)
 }
 
 // addTo gives cmd the shared verbs and more.
@@ -55,6 +57,9 @@ func (s settingsFile) newShow() *cobra.Command {
 				return err
 			}
 			s.warnOfExposure(v)
+			if s.note != nil && revision == 0 && !defaults {
+				s.note(ctx, c)
+			}
 			if s.json {
 				return s.printJSON(struct {
 					Revision uint64 `json:"revision"`
