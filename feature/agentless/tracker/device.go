@@ -96,7 +96,7 @@ type verdict struct {
 func (t *Tracker) judge(d *device, roster *fleet.Roster, now time.Time) verdict {
 	var names, unable []string
 	var fresh []poll
-	awaited, alive := d.expected, 0
+	awaited, alive, late := d.expected, 0, ""
 	for _, id := range d.pollers {
 		m := roster.Machine(id)
 		if names = append(names, m.GetName()); m.GetPresence() == fleetv1.Presence_PRESENCE_OFFLINE {
@@ -109,8 +109,12 @@ func (t *Tracker) judge(d *device, roster *fleet.Roster, now time.Time) verdict 
 			continue
 		}
 		alive++
-		// A poller that has only just come back, or still delivers its backlog, gets time.
-		awaited = slices.MaxFunc([]time.Time{awaited, time.UnixMilli(m.GetSince()), t.sender(id).behind}, time.Time.Compare)
+		if t.before(now, t.sender(id).behind.Add(d.life)) {
+			late = m.GetName()
+		}
+		if back := time.UnixMilli(m.GetSince()); back.After(awaited) {
+			awaited = back
+		}
 	}
 	if len(fresh) > 0 {
 		best := slices.MaxFunc(fresh, func(a, b poll) int { return a.time.Compare(b.time) })
@@ -138,6 +142,8 @@ func (t *Tracker) judge(d *device, roster *fleet.Roster, now time.Time) verdict 
 		return unknown(settled, "its poller %s is offline", who)
 	case alive == 0:
 		return unknown(settled, "its pollers %s are offline", who)
+	case late != "":
+		return unknown(false, "%s is still delivering older polls", late)
 	case t.before(now, awaited.Add(d.life)):
 		return unknown(false, "waiting for a poll by %s", who)
 	case d.newest.time.IsZero():

@@ -1,6 +1,8 @@
 package tracker
 
 import (
+	"fmt"
+	"math/rand/v2"
 	"testing"
 	"time"
 
@@ -8,6 +10,8 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/consensus/document"
 	"warren/fleet"
+	"warren/fleet/series"
+	"warren/fleet/source"
 )
 
 func TestOnlyPollersSpeakForADevice(t *testing.T) {
@@ -89,4 +93,34 @@ func TestANoisyDeviceIsWrittenOnceASecond(t *testing.T) {
 		}
 		w.same("time", time.Since(started), 3*writeEvery)
 	})
+}
+
+// Every interface carries traffic here, and each probe is one of HTTP.
+func TestTheLaneOfSamplesHoldsDaysOfALargeSite(t *testing.T) {
+	random, minute := rand.New(rand.NewPCG(1, 2)), 0
+	for n := range 40 { // a switch and 25 probes in each report
+		switchPoll := pollOf(fmt.Sprint("switch", n), online, "")
+		for port := range 50 {
+			for name, value := range map[string]float64{
+				series.InterfaceUp: 1, series.InterfaceSpeed: 125e6, series.InterfaceErrors: 0, series.InterfaceDiscards: 0,
+				series.InterfaceReceived: random.Float64(), series.InterfaceSent: random.Float64(), series.InterfacePackets: random.Float64(),
+			} {
+				switchPoll.Series = append(switchPoll.Series, &agentlessv1.Series{Name: name, Labels: []string{"interface", fmt.Sprint("Gi1/0/", port)}, Value: value})
+			}
+		}
+		report := &agentlessv1.Report{Polls: []*agentlessv1.Poll{switchPoll}}
+		for probe := range 25 {
+			p := pollOf(fmt.Sprint("probe", n, probe), online, "")
+			p.Series = []*agentlessv1.Series{{Name: series.AgentlessUp, Value: 1}, {Name: series.ProbeHTTPStatus, Value: 200}, {Name: series.ProbeSeconds, Value: random.Float64()}}
+			for _, phase := range []string{"resolve", "connect", "tls", "wait", "transfer"} {
+				p.Series = append(p.Series, &agentlessv1.Series{Name: series.ProbePhaseSeconds, Labels: []string{"phase", phase}, Value: random.Float64()})
+			}
+			report.Polls = append(report.Polls, p)
+		}
+		minute += len(must(source.Encode(report)))
+	}
+	holds := time.Duration(new(Tracker).Feature(nil).Lanes[0].MaxBytes/minute) * time.Minute
+	if t.Logf("%d bytes a minute, for %s", minute, holds); holds < 48*time.Hour {
+		t.Error("the lane holds less than two days")
+	}
 }

@@ -83,7 +83,7 @@ func TestABacklogMakesNoDeviceFlap(t *testing.T) {
 			w.report("gw1", age, pollOf("switch", online, ""), pollOf("printer", online, ""))
 			w.wait(time.Minute)
 			w.is("switch", "offline gw2: timeout")
-			w.is("printer", "unknown : waiting for a poll by gw1, gw2")
+			w.is("printer", "unknown : gw1 is still delivering older polls")
 		}
 		w.same("polls that were stored", len(w.stored), 30)
 	})
