@@ -142,6 +142,8 @@ func (t *Tracker) judge(d *device, roster *fleet.Roster, now time.Time) verdict 
 		return unknown(settled, "its poller %s is offline", who)
 	case alive == 0:
 		return unknown(settled, "its pollers %s are offline", who)
+	case slices.ContainsFunc(d.pollers, func(id string) bool { return t.sender(id).refused }):
+		return unknown(false, "controller %s cannot store the polls; warren status there says why", roster.Machine(roster.GetSelf()).GetName())
 	case late != "":
 		return unknown(false, "%s is still delivering older polls", late)
 	case t.before(now, awaited.Add(d.life)):

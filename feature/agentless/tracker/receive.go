@@ -38,6 +38,8 @@ type duty struct{ source, poller string }
 type sender struct {
 	// behind is when it last delivered a poll that was stale already.
 	behind time.Time
+	// refused tells that the telemetry program did not take its last batch, so that it sends no polls.
+	refused bool
 	// nextWrite is when its events are taken again.
 	nextWrite time.Time
 }
@@ -64,7 +66,11 @@ func (t *Tracker) receiveSamples(ctx context.Context, batch *fleetv1.Batch) (*fl
 	for _, p := range slices.Backward(polls) {
 		t.storage.Catalog().Observe(p)
 	}
-	return t.storage.DeliverSamples(ctx, batch)
+	receipt, err := t.storage.DeliverSamples(ctx, batch)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.sender(batch.GetNode()).refused = err != nil
+	return receipt, err
 }
 
 func (t *Tracker) receiveStored(_ context.Context, batch *fleetv1.Batch) (*fleetv1.Receipt, error) {

@@ -8,6 +8,7 @@ import (
 	"warren/api/warren/agentless/v1/agentlessv1connect"
 	"warren/consensus/document"
 	"warren/feature/agentless/signed"
+	"warren/fleet"
 	"warren/mesh/identity"
 	"warren/node/controller"
 )
@@ -56,6 +57,10 @@ func TestWithoutAPollerADeviceIsUnknownAndSaysWhy(t *testing.T) {
 		w.is("silent", "unknown : no poll has been reported by gw2, which may run an older version of warren (unpolled)")
 		w.start()
 		w.is("switch", "unknown : waiting for a poll by gw1, gw2")
+		w.full = true
+		w.deliver("gw2", fleet.PolledSamples)
+		w.wait(lookAgain)
+		w.is("switch", "unknown : controller hub cannot store the polls; warren status there says why")
 	})
 }
 

@@ -3,6 +3,7 @@ package tracker
 import (
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -51,7 +52,9 @@ type world struct {
 	down       map[string]bool
 	leaderless bool
 	// stored are the devices whose polls the telemetry program has been given.
-	stored   []string
+	stored []string
+	// full makes it refuse them.
+	full     bool
 	sequence uint64
 }
 
@@ -95,6 +98,9 @@ func (w *world) Documents() document.Set   { return w.set }
 func (w *world) Catalog() *catalog.Catalog { return w.catalog }
 
 func (w *world) DeliverSamples(_ context.Context, b *fleetv1.Batch) (*fleetv1.Receipt, error) {
+	if w.full {
+		return nil, errors.New("the disk is full")
+	}
 	receipt := &fleetv1.Receipt{}
 	for _, e := range b.GetEntries() {
 		for _, p := range must(source.Decode(e.GetBody())).GetPolls() {
