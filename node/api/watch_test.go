@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"slices"
@@ -62,7 +63,9 @@ func TestWatcher(t *testing.T) {
 		return refusal
 	}
 	done := make(chan error, 1)
-	go func() { done <- newWatcher(r).work(ctx, send, admit, looked, ledgers) }()
+	watching, polled := newWatcher(r), make(chan [sha256.Size]byte)
+	watching.polled = polled
+	go func() { done <- watching.work(ctx, send, admit, looked, ledgers) }()
 	hears := func(what string) *warrenv1.WatchResponse {
 		t.Helper()
 		select {
@@ -86,6 +89,9 @@ func TestWatcher(t *testing.T) {
 	if m := hears("the beginning"); len(m.GetChanged()) != len(topics()) || len(m.GetDevices()) != 0 {
 		t.Errorf("the beginning: %v", m)
 	}
+	polled <- [sha256.Size]byte{1}
+	want("a device without an agent", hears("a device without an agent"), "agentless")
+	polled <- [sha256.Size]byte{1}
 	web := w.Device("web", "web")
 	m := hears("a new device")
 	want("a new device", m, "status", "devices", "controllers", "technicians", "invites")
