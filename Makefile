@@ -48,7 +48,7 @@ TELEMETRY_SOURCES := $(filter-out fleet/poller/%,$(call sources,fleet))
 
 # The program that pollers run: another module.
 POLLER := feature/agentless/polling/built/$(GOARCH_HERE)/poller.zst
-POLLER_SOURCES := $(call sources,fleet/poller fleet/source fleet/series $(wildcard fleet/*.go))
+POLLER_SOURCES := $(call sources,fleet/poller fleet/source fleet/series fleet/internal/wire $(wildcard fleet/*.go))
 
 .PHONY: help setup packages build pages codec telemetry poller bench-agentless bench-fleet dist reproduce e2e check test ci install uninstall race cross demo bench bench-sessions bench-gateways bench-jobs bench-desktop fuzz generate baseline lab lab-systemd wine powershell soak clean
 

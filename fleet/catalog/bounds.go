@@ -7,12 +7,12 @@ import (
 	"strings"
 	"unicode"
 
-	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet"
+	"warren/fleet/internal/wire"
 )
 
 const (
@@ -47,7 +47,7 @@ func decode(body []byte, into proto.Message) error {
 	if len(body) > maxBody {
 		return fmt.Errorf("it has %d bytes, but may have at most %d", len(body), maxBody)
 	}
-	if n := countValues(body, into.ProtoReflect().Descriptor()); n > maxValues {
+	if n := wire.CountValues(body, into.ProtoReflect().Descriptor()); n > maxValues {
 		return fmt.Errorf("it has %d values, but may have at most %d", n, maxValues)
 	}
 	if (proto.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(body, into) != nil {
@@ -55,23 +55,6 @@ func decode(body []byte, into proto.Message) error {
 	}
 	sanitise(into.ProtoReflect())
 	return nil
-}
-
-// countValues counts up to the first malformed field.
-func countValues(body []byte, schema protoreflect.MessageDescriptor) (count int) {
-	for ; len(body) > 0; count++ {
-		number, kind, size := protowire.ConsumeField(body)
-		if size < 0 {
-			break
-		}
-		if f := schema.Fields().ByNumber(number); f != nil && f.Message() != nil && kind == protowire.BytesType {
-			_, _, tag := protowire.ConsumeTag(body)
-			inner, _ := protowire.ConsumeBytes(body[tag:])
-			count += countValues(inner, f.Message())
-		}
-		body = body[size:]
-	}
-	return count
 }
 
 // sanitise makes text short and free of control characters, and numbers fit for

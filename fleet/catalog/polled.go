@@ -15,6 +15,7 @@ import (
 	agentlessv1 "warren/api/warren/agentless/v1"
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet"
+	"warren/fleet/internal/wire"
 	"warren/fleet/series"
 )
 
@@ -225,7 +226,7 @@ func bounded(inv *fleetv1.Inventory) *fleetv1.Inventory {
 	cut := map[string]int{}
 	for {
 		body, err := proto.Marshal(inv)
-		if err == nil && len(body) <= maxBody && countValues(body, inv.ProtoReflect().Descriptor()) <= maxValues {
+		if err == nil && len(body) <= maxBody && wire.CountValues(body, inv.ProtoReflect().Descriptor()) <= maxValues {
 			break
 		}
 		lists := map[string][]protoreflect.List{}
