@@ -170,6 +170,10 @@ func (a *app) tryThis(s demo.Status) {
 	}
 	a.say("  # see a branch office, and reach its printer (its web page is under Sites in the console)")
 	a.say("  %s gateway sites; %s ping %s", exe, exe, demo.BranchHost)
+	if demo.Polls {
+		a.say("  # see what its gateway polls there without an agent, and poll the page now")
+		a.say("  %s sources; %s sources test %s", exe, exe, demo.BranchSource)
+	}
 	if other != demo.TechnicianNode {
 		a.say("  # see what is wrong: a certificate on %s expires soon", one)
 		a.say("  %s alerts", exe)

@@ -2,12 +2,16 @@ package demo
 
 import (
 	"context"
+	"crypto/sha256"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"net/netip"
+	"runtime"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -19,8 +23,8 @@ import (
 	"warren/node/platform"
 )
 
-// BranchHost is the adopted host of the demo's branch office.
-const BranchHost = "printer.paris"
+// BranchHost is the adopted host of the demo's branch office, and BranchSource polls its page.
+const BranchHost, BranchSource = "printer.paris", "printer-page"
 
 const (
 	// branchGateway is a controller, because a demo may have no devices.
@@ -44,7 +48,7 @@ in the LAN of the site Paris, behind the gateway hq-3.
 
 // branch sets up a site whose LAN is a loopback subnet, signed by admin's technician.
 func (d *Demo) branch(ctx context.Context, admin *process) error {
-	printer, err := d.servePrinter(ctx)
+	printer, err := d.servePrinter(ctx, nil)
 	if err != nil {
 		return err
 	}
@@ -71,12 +75,38 @@ func (d *Demo) branch(ctx context.Context, admin *process) error {
 	if err != nil {
 		return err
 	}
-	_, err = c.Policy.Apply(ctx, &warrenv1.ApplyPolicyRequest{Policy: text, IfRevision: now.GetRevision()})
-	return err
+	if _, err = c.Policy.Apply(ctx, &warrenv1.ApplyPolicyRequest{Policy: text, IfRevision: now.GetRevision()}); err != nil || !Polls {
+		return err
+	}
+	return d.addSources(ctx, admin, printer)
 }
 
-// servePrinter serves the printer's page until ctx ends.
-func (d *Demo) servePrinter(ctx context.Context) (netip.AddrPort, error) {
+// Polls tells whether the demo has sources, which only Linux polls.
+const Polls = runtime.GOOS == "linux"
+
+// addSources has the gateway poll the printer's page, and the certificate of the same page by HTTPS.
+func (d *Demo) addSources(ctx context.Context, admin *process, page netip.AddrPort) error {
+	certificate, err := selfSigned("printer.paris", 90)
+	if err != nil {
+		return err
+	}
+	secure, err := d.servePrinter(ctx, &tls.Config{Certificates: []tls.Certificate{certificate}})
+	if err != nil {
+		return err
+	}
+	for _, source := range [][]string{
+		{"http", BranchSource, "http://" + page.String() + "/"},
+		{"tls", "printer-certificate", secure.String(), "--fingerprint", fmt.Sprintf("%x", sha256.Sum256(certificate.Certificate[0]))},
+	} {
+		if err := admin.verb(ctx, nil, slices.Concat([]string{"sources", "add"}, source, []string{"--site", branchSite, "--every", "5s"})...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// servePrinter serves the printer's page until ctx ends, by HTTPS unless secure is nil.
+func (d *Demo) servePrinter(ctx context.Context, secure *tls.Config) (netip.AddrPort, error) {
 	var lc net.ListenConfig
 	l, err := lc.Listen(ctx, "tcp", "127.0.10.20:0")
 	if err != nil { // macOS has a single loopback address
@@ -84,6 +114,9 @@ func (d *Demo) servePrinter(ctx context.Context) (netip.AddrPort, error) {
 	}
 	if err != nil {
 		return netip.AddrPort{}, fmt.Errorf("serve the printer's page: %w", err)
+	}
+	if secure != nil {
+		l = tls.NewListener(l, secure)
 	}
 	server := &http.Server{
 		ReadHeaderTimeout: time.Minute,
