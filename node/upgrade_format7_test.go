@@ -29,7 +29,7 @@ func TestUpgradeFromFormat7(t *testing.T) {
 	u.hq = u.found()
 	u.controllers = append(u.grow(u.hq, "hq-2", "hq-3"), u.hq)
 	u.anna = u.join(u.hq, "anna", "--role", "technician", "--admin")
-	kiosk, web := u.join(u.anna, "kiosk", "--role", "gateway", "--site", "Paris"), u.join(u.anna, "web")
+	kiosk, web := u.join(u.anna, "kiosk", "--role", "gateway", "--site", "Paris"), u.join(u.anna, "web", "--role", "gateway", "--site", "Lyon")
 	u.devices = []*daemon{kiosk, web}
 	u.members = slices.Concat([]*daemon{u.anna}, u.devices, u.controllers)
 	agree(t, u.members...)
@@ -47,6 +47,10 @@ func TestUpgradeFromFormat7(t *testing.T) {
 		u.to(o)
 		u.opensShells()
 		u.worksOnEveryDevice()
+		u.addsSource()
+		if status := u.anna.must("status"); strings.Contains(status, "older") {
+			t.Errorf("only sources wait for the upgrade, and the status says %s", status)
+		}
 		if t.Failed() {
 			t.Fatalf("it was with %s upgraded", o.name)
 		}

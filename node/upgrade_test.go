@@ -30,6 +30,8 @@ type upgrade struct {
 	// members are all that stay, the controllers and devices among them too.
 	members, controllers, devices []*daemon
 	guests, changes               int
+	// polled is the target of its sources.
+	polled *service
 }
 
 // meshOf has no machines yet. They will run the build of that commit.
@@ -62,6 +64,7 @@ func deeds() []deedOnTheWay {
 		{"a change of records", (*upgrade).changesRecords},
 		{"a signed document", (*upgrade).signsDocument},
 		{"a route", (*upgrade).addsRoute},
+		{"a source", (*upgrade).addsSource},
 	}
 }
 
