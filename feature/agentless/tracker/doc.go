@@ -11,5 +11,5 @@
 //
 // A device is online or offline by its newest fresh poll, and unknown otherwise. States are
 // kept in memory only: after a restart they are unknown until the next report. The table is
-// the same pointer until a device changes, and polls change it at most once a second.
+// the same pointer until a device changes, and polls change it about once a second at most.
 package tracker

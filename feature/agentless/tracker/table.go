@@ -14,9 +14,9 @@ import (
 	"warren/fleet"
 )
 
-// rebuildEvery is how often polls, presence and time change the table at most. Sources and
-// rights change it at once.
-const rebuildEvery = time.Second
+// Polls, presence and time change the table every rebuildEvery at most, after a burst. Sources
+// and rights change it at once.
+const rebuildEvery, rebuildBurst = time.Second, 5
 
 // basis is what decides which devices there are, who polls them and who reads them.
 type basis struct {
@@ -40,7 +40,7 @@ func (t *Tracker) agentless(roster *fleet.Roster) *fleet.Agentless {
 	}
 	if b := (basis{set.Sequence(), v.Log, v.Policy, len(roster.GetReaders())}); b != t.basis {
 		t.follow(b, set, now)
-	} else if unchanged := roster.Roster == t.members && t.topology.Load() == t.links && now.Before(t.due); unchanged || now.Sub(t.built) < rebuildEvery {
+	} else if unchanged := roster.Roster == t.members && t.topology.Load() == t.links && now.Before(t.due); unchanged || !t.rebuilds.AllowN(now, 1) {
 		return t.table
 	}
 	t.rebuild(roster, now)
@@ -104,7 +104,7 @@ func (t *Tracker) follow(b basis, set document.Set, now time.Time) {
 
 // rebuild replaces the table if it differs. An unchanged device keeps its pointer. The caller holds t.mu.
 func (t *Tracker) rebuild(roster *fleet.Roster, now time.Time) {
-	t.members, t.links, t.built, t.due = roster.Roster, t.topology.Load(), now, now.Add(time.Hour)
+	t.members, t.links, t.due = roster.Roster, t.topology.Load(), now.Add(time.Hour)
 	next, held := &fleetv1.AgentlessDevices{Readers: t.readers}, t.table.Wire()
 	for _, d := range t.ordered {
 		if m := d.machine(t.judge(d, roster, now), roster, t.links, now); !proto.Equal(m, d.shown) {

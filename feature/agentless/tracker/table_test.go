@@ -1,6 +1,7 @@
 package tracker
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -114,13 +115,16 @@ func TestTheTableChangesOnlyWithItsDevices(t *testing.T) {
 		if n := testing.AllocsPerRun(10, func() { w.feature.Agentless(before) }); n > 0 {
 			w.t.Errorf("a question allocates %v times", n)
 		}
-		w.report("gw1", 0, pollOf("switch", offline, ""))
-		after := w.Refresh()
-		w.report("gw1", 0, pollOf("switch", online, ""))
-		if id := deviceID("printer"); after == before || w.Refresh() != after || after.Machine(id) != before.Machine(id) {
-			w.t.Error("the table has to change once within a second, and to keep the other device")
+		w.wait(10 * time.Second)
+		tables := map[*fleet.Roster]bool{}
+		for i := range 100 {
+			w.report("gw1", 0, pollOf("switch", offline, fmt.Sprint("reason ", i)))
+			tables[w.Refresh()] = true
 		}
-		w.is("switch", "online gw1: ")
+		if id := deviceID("printer"); len(tables) != rebuildBurst || w.Roster().Machine(id) != before.Machine(id) {
+			w.t.Errorf("%d tables within a second, which have to keep the other device", len(tables))
+		}
+		w.is("switch", "offline gw1: reason 99")
 		w.put(document.Draft{Name: "switch", Deleted: true})
 		w.same("devices after a removal", len(w.Refresh().Agentless.Wire().GetDevices()), 1)
 	})

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"connectrpc.com/connect"
+	"golang.org/x/time/rate"
 
 	"warren/api/warren/agentless/v1/agentlessv1connect"
 	fleetv1 "warren/api/warren/fleet/v1"
@@ -61,10 +62,11 @@ type Tracker struct {
 	leaderless time.Time
 
 	table *fleet.Agentless
-	// The table was made at built, of members and links. From due on it may be wrong.
-	members    *fleetv1.Roster
-	links      *topology
-	built, due time.Time
+	// The table was made of members and links. From due on it may be wrong.
+	members  *fleetv1.Roster
+	links    *topology
+	due      time.Time
+	rebuilds *rate.Limiter
 }
 
 // Feature is the tracker, which stores through storage.
@@ -85,7 +87,7 @@ func (t *Tracker) Feature(storage Storage) host.Feature {
 
 func (t *Tracker) open(h host.Host) {
 	t.view, t.caller, t.controllers, t.controller = h.Machine.View, h.Caller, h.Controllers, h.Controller
-	t.log = h.Machine.Log.With("part", "tracker")
+	t.log, t.rebuilds = h.Machine.Log.With("part", "tracker"), rate.NewLimiter(rate.Every(rebuildEvery), rebuildBurst)
 	t.former, t.doubted, t.senders = map[duty]time.Time{}, map[duty]time.Time{}, map[string]*sender{}
 }
 
