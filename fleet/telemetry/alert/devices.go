@@ -50,7 +50,19 @@ func pollersOf(device *fleetv1.Machine) string {
 
 func polled(m *fleetv1.Machine) bool { return fleet.SourceOf(m.GetId()) != "" }
 
-func isSwitch(m *fleetv1.Machine) bool { return m.GetPolled().GetRecord().GetClass() == "switch" }
+// switchRank is 2 for a switch, 1 for an SNMP device with links that may be one, such as a Linux
+// bridge, and 0 for anything else.
+func switchRank(m *fleetv1.Machine) int {
+	switch r := m.GetPolled().GetRecord(); {
+	case r.GetClass() == "switch":
+		return 2
+	case r.GetKind() == "snmp" && len(m.GetPolled().GetLinks()) > 0 && slices.Contains([]string{"server", "other", ""}, r.GetClass()):
+		return 1
+	}
+	return 0
+}
+
+func isSwitch(m *fleetv1.Machine) bool { return switchRank(m) > 0 }
 
 // interval is the time between a device's polls, and 0 for a member.
 func interval(m *fleetv1.Machine) time.Duration {

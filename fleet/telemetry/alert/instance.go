@@ -133,13 +133,14 @@ func (s *state) update(m *mesh, ev evaluation) {
 			in = &instance{period: s.begin(id, since), ID: id, Rule: ev.rule.Key, Node: machine.GetId(), Thing: thing, PendingFrom: ev.now}
 			active[id] = in
 		}
+		quoted := in.Annotations["output"]
 		in.Labels, in.Annotations, in.Value = match.Labels, match.Annotations, finite(match.Value)
 		in.Down, in.DefaultRule = down, ev.isDefault
 		s.changed = s.changed || !in.Cleared.IsZero()
 		in.Matched, in.Cleared, in.reading = ev.now, time.Time{}, ev.readings[in.Node]
 		in.Stale, in.Unread, in.removed = !isNew && !ev.fresh(machine), false, false
 		if polled(machine) {
-			in.Unpolled, in.Annotations = ev.rule.ReadsUnpolled(), annotationsFor(machine, in)
+			in.Unpolled, in.Annotations = ev.rule.ReadsUnpolled(), annotationsFor(machine, in, quoted)
 			// A poll that fails may still have read something, such as an expired certificate.
 			in.Stale = in.Stale && !in.Unpolled && (!offline(machine) || in.reading.IsZero())
 		}

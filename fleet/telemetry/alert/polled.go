@@ -1,6 +1,7 @@
 package alert
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -118,9 +119,10 @@ func (f *findings) judgePoll(in *instance) verdict {
 // annotationsFor adapts an alert's texts to a device without an agent. The rules that members
 // share with such devices stay as they are, since a firm's copy of a default rule counts as its
 // own once the two differ.
-func annotationsFor(device *fleetv1.Machine, in *instance) map[string]string {
+func annotationsFor(device *fleetv1.Machine, in *instance, lastReason string) map[string]string {
 	const ownPage = "on the management page of the device."
-	if reason := device.GetPolled().GetRecord().GetReason(); in.Down && reason != "" {
+	// The roster may say that it is back before the series does.
+	if reason := cmp.Or(device.GetPolled().GetRecord().GetReason(), lastReason); in.Down && reason != "" {
 		return quoting(in.Annotations, reason)
 	}
 	if !in.DefaultRule {

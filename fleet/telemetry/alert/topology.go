@@ -89,9 +89,6 @@ func (m *mesh) connected(first *instance, down map[string]*instance, seen map[st
 func (m *mesh) head(set []*instance) *instance {
 	nearness := func(in *instance) (n int) {
 		device := m.Machine(in.Node)
-		if !isSwitch(device) {
-			return -1
-		}
 		for _, id := range m.devices.links[in.Node] {
 			switch other := m.Machine(id); {
 			case !online(other):
@@ -104,7 +101,11 @@ func (m *mesh) head(set []*instance) *instance {
 		return n
 	}
 	return slices.MaxFunc(set, func(a, b *instance) int {
-		return cmp.Or(cmp.Compare(nearness(a), nearness(b)), cmp.Compare(len(m.devices.links[a.Node]), len(m.devices.links[b.Node])), cmp.Compare(b.Node, a.Node))
+		return cmp.Or(
+			cmp.Compare(switchRank(m.Machine(a.Node)), switchRank(m.Machine(b.Node))),
+			cmp.Compare(nearness(a), nearness(b)),
+			cmp.Compare(len(m.devices.links[a.Node]), len(m.devices.links[b.Node])),
+			cmp.Compare(b.Node, a.Node))
 	})
 }
 

@@ -59,6 +59,20 @@ func TestASwitchThatStaysDeadBehindOneThatIsBackAlertsAnew(t *testing.T) {
 	})
 }
 
+func TestALinuxBridgeCountsAsASwitchAndANASDoesNot(t *testing.T) {
+	for class, want := range map[string][]string{
+		"server":  {"firing: Switch floor is down, and 1 more behind it: till"},
+		"storage": {"firing: floor is down: timeout", "firing: till is down: timeout"},
+	} {
+		story(t, func(_ *testing.T, c *controller) {
+			c.links("floor", "till")
+			c.device("floor").Polled.Record = &fleetv1.AgentlessRecord{Kind: "snmp", Class: class}
+			c.kill(true, "floor", "till")
+			c.pass(2*minute, want...)
+		})
+	}
+}
+
 func TestASiteIsUnreachableOnlyWhenEverythingThereIsDown(t *testing.T) {
 	story(t, func(_ *testing.T, c *controller) {
 		const outage = "Site bern is unreachable: 3 devices are down: nas, printer, ups"
