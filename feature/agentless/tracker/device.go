@@ -20,8 +20,8 @@ import (
 const (
 	// slack is for a take-over and a delivery.
 	slack = 20 * time.Second
-	// longestTimeout stands for that of a source which does not set its own.
-	longestTimeout = time.Minute
+	// usualTimeout stands for that of a source which does not set its own. No kind takes longer.
+	usualTimeout = time.Minute
 	// settle is how long it is no news that a device has no poller, after its source was
 	// changed or this controller started.
 	settle = 30 * time.Second
@@ -63,7 +63,7 @@ func (d *device) revise(s signed.Source, pollers []string, now time.Time) {
 	}
 	timeout, _ := time.ParseDuration(source.Value(source.KindOf(s.GetKind()), s.Source, "timeout")) // 0 where it has none
 	d.source, d.pollers, d.expected, d.every = s, pollers, now, min(source.Every(s.Source), source.RepeatEvery)
-	d.life = d.every*5/2 + min(cmp.Or(timeout, longestTimeout), source.Every(s.Source)) + slack
+	d.life = d.every*5/2 + cmp.Or(timeout, usualTimeout) + slack
 }
 
 // note takes in the state of a poll. The caller holds t.mu.

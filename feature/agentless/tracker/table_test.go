@@ -158,3 +158,12 @@ func TestSourcesAreReadByAdminsAndByGrant(t *testing.T) {
 		w.same("a reader of its tag", seen(w.Node("anna").ID()), []string{printer})
 	})
 }
+
+func TestASlowPollMayOverrunItsInterval(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.sign("switch", func(s *agentlessv1.Source) { s.EveryMs = 1000 })
+		w.report("gw1", 0, pollOf("switch", online, ""))
+		w.wait(55 * time.Second)
+		w.is("switch", "online gw1: ")
+	})
+}
