@@ -112,7 +112,7 @@ func (r *Receiver) bind(ctx context.Context, routes map[route][]*device, readers
 		case s.err == nil:
 			readers.Go(func() { r.read(e, s) })
 		case before == nil:
-			r.cfg.Log.Warn("a port for traps or syslog could not be opened", "error", s.err)
+			r.cfg.Log.Warn("a port for traps or syslog could not be opened", "err", s.err)
 		}
 	}
 }

@@ -168,7 +168,7 @@ func TestFindsDebiansServers(t *testing.T) {
 		return fmt.Sprintln(h.GetAddress(), h.GetAddresses(), h.GetMaker(), h.GetName(), h.GetModel(), h.GetClass(), h.GetFoundBy(), h.GetKind(), h.GetTarget())
 	},
 		"10.1.0.1 [] other [arp ping tcp] ping 10.1.0.1",
-		"10.1.0.2 [10.1.0.102] Cisco Systems core Acme 24 other [arp ping snmp tcp] snmp 10.1.0.2",
+		"10.1.0.2 [10.1.0.102] Cisco Systems core Acme 24 server [arp ping snmp tcp] snmp 10.1.0.2",
 		"10.1.0.3 [] Cisco Systems laser Acme Laser 5 printer [arp mdns ping tcp] ping 10.1.0.3",
 		"10.1.0.4 [] Cisco Systems Films Box 2 other [arp ping ssdp tcp] ping 10.1.0.4",
 		"10.1.0.5 [] Cisco Systems server [arp ipmi ping tcp] ipmi 10.1.0.5",
