@@ -19,6 +19,7 @@ type Agentless struct {
 // Features are its parts for technicians, controllers and pollers.
 func (a *Agentless) Features(storage tracker.Storage) host.Features {
 	a.Discovery.Sources, a.Poller.Swept = &a.Sources, a.Discovery.Swept
+	a.Tracker.CannotPoll = a.Poller.CannotPoll
 	return host.Features{
 		a.Sources.Feature(),
 		a.Poller.Feature(),
