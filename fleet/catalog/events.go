@@ -76,14 +76,9 @@ func mergeEvents(held, more []*fleetv1.CatalogEvent) []*fleetv1.CatalogEvent {
 	return all
 }
 
-// IsMessage tells whether an event is a device's own message, and not a change of it.
-func IsMessage(e *fleetv1.Event) bool {
-	return e.GetKind() == "syslog" || e.GetKind() == "trap" || e.GetKind() == "log"
-}
-
 func classOf(e *fleetv1.Event) string {
 	switch {
-	case IsMessage(e):
+	case fleet.IsMessage(e):
 		return e.GetKind()
 	case strings.HasPrefix(e.GetKind(), "package."):
 		return "package"

@@ -8,7 +8,6 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet"
-	"warren/fleet/catalog"
 )
 
 const (
@@ -48,7 +47,7 @@ func (src Source) changes(ctx context.Context, s subject) (*table, error) {
 		}
 		events := map[string][]*fleetv1.DeviceEvent{}
 		for _, e := range answer.GetEvents() {
-			if e.GetTime() < s.until.UnixMilli() && !catalog.IsMessage(e.GetEvent()) {
+			if e.GetTime() < s.until.UnixMilli() && !fleet.IsMessage(e.GetEvent()) {
 				events[e.GetNode()] = append(events[e.GetNode()], e)
 			}
 		}
