@@ -114,7 +114,7 @@ func TestManualListsEveryMetric(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, m := range All() {
+	for _, m := range BuiltIn() {
 		if !strings.Contains(string(page), "| `"+m.Name+"` |") {
 			t.Errorf("%s is missing", m.Name)
 		}
