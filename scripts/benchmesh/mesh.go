@@ -78,6 +78,9 @@ func (m *Mesh) Stop() {
 	<-m.ended
 }
 
+// State is the state directory of the demo's technician.
+func (m *Mesh) State() string { return m.state }
+
 // Command is warren as the demo's technician.
 func (m *Mesh) Command(ctx context.Context, args ...string) *exec.Cmd {
 	return at(ctx, m.warren, m.state, args...)

@@ -1,0 +1,9 @@
+// Command bench-agentless measures real pollers beside Debian's snmp_exporter and
+// blackbox_exporter, on the same targets and at the same time. It writes a page of the manual.
+//
+//	make bench-agentless
+//	make bench-agentless BENCH=-quick
+//
+// It needs Linux, root and six minutes. Everything runs in namespaces of its own, and ends
+// with it.
+package main

@@ -1,0 +1,101 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"runtime"
+	"strings"
+	"time"
+)
+
+// idle is the mean cost of the members whose names begin with prefix.
+func (b *bench) idle(prefix string) (mean cost) {
+	for i := range idleMembers {
+		c := b.costs[fmt.Sprint(prefix, i)]
+		mean.processor += c.processor / idleMembers
+		mean.memory += c.memory / idleMembers
+	}
+	return mean
+}
+
+// polling is what a member pays for it: its program, and what its node takes more than an idle one.
+func (b *bench) polling(member string) cost {
+	node, program, idle := b.costs[member], b.costs[member+"/program"], b.idle("idle-")
+	return cost{program.processor + max(node.processor-idle.processor, 0), program.memory + max(node.memory-idle.memory, 0), node.polls}
+}
+
+// each is the processor time of one poll, in milliseconds.
+func (c cost) each() float64 { return c.processor.Seconds() * 1000 / float64(c.polls) }
+
+func (b *bench) percent(c cost) float64 { return 100 * c.processor.Seconds() / b.window.Seconds() }
+
+// page is the manual's page of the figures.
+func (b *bench) page(ctx context.Context) string {
+	var p strings.Builder
+	line := func(format string, args ...any) { fmt.Fprintf(&p, format+"\n", args...) }
+	target := func(what, format string, got, limit float64) {
+		verdict := "**missed**"
+		if got <= limit {
+			verdict = "met"
+		}
+		line("| %s | "+format+" | at most "+format+" | %s |", what, got, limit, verdict)
+	}
+	cpus, _ := os.ReadFile("/proc/cpuinfo")
+	_, model, _ := strings.Cut(string(cpus), "model name\t: ")
+	model, _, _ = strings.Cut(model, "\n")
+	line("# Benchmarks of monitoring without an agent\n\n`make bench-agentless` wrote this page on %s, on %d cores (%s) that the targets and the controllers share.",
+		time.Now().Format(time.DateOnly), runtime.NumCPU(), model)
+
+	full, snmp, blackbox := b.polling(fullPoller), b.costs[b.snmpExporter.name], b.costs[b.blackbox.name]
+	line("\n## Targets\n\n| | measured | target | |\n|---|--:|--:|---|")
+	target("processor time of an SNMP poll, as a share of snmp_exporter's", "%.2f", b.polling(snmpPoller).each()/snmp.each(), 0.7)
+	target("processor time of a probe, as a share of blackbox_exporter's", "%.2f", b.polling(probePoller).each()/blackbox.each(), 0.7)
+	target("memory for both, against the two exporters together", "%.0f MB", full.memory, snmp.memory+blackbox.memory)
+	load := fmt.Sprintf("%d interfaces and %d probes every %.0f s", b.switches*ports, b.probes, b.every.Seconds())
+	target(load+": processor", "%.1f %% of a core", b.percent(full), 5)
+	target(load+": memory", "%.0f MB", full.memory, 80)
+	if b.finished {
+		target("with half of the targets dead, the latest poll of the others is late by", "%.2f s", b.late.Seconds(), 1)
+		target(fmt.Sprintf("`warren discover` of a /24, which lists %d of %d addresses", b.found, hosts), "%.1f s", b.sweep.Seconds(), 10)
+		target(fmt.Sprintf("from the death of a device that is pinged every %s to the webhook", canaryEvery), "%.0f s", b.alert.Seconds(), 3*canaryEvery.Seconds())
+	}
+	now, before, programs := b.idle("idle-"), b.idle("before-"), 0.0
+	for i := range idleMembers {
+		if _, ok := b.costs[fmt.Sprint("idle-", i, "/program")]; ok {
+			programs++
+		}
+	}
+	target("a member that polls nothing: poller programs", "%.0f", programs, 0)
+	target(fmt.Sprintf("its processor (%.2f against %.2f at commit %.7s)", b.percent(now), b.percent(before), withoutPollers), "%+.2f %% of a core", b.percent(now)-b.percent(before), 0.05)
+	target(fmt.Sprintf("its memory (%.1f against %.1f)", now.memory, before.memory), "%+.1f MB", now.memory-before.memory, 2)
+
+	line("\n## Beside the exporters\n\nAll poll the same targets during the same %.0f seconds. Memory is the mean resident size. "+
+		"warren's figures are its poller program, which is in brackets, and what its node takes more than an idle one.\n", b.window.Seconds())
+	line("| | polls | processor time of one | memory |\n|---|--:|--:|--:|")
+	ours := func(what, member string) {
+		c, program := b.polling(member), b.costs[member+"/program"]
+		program.polls = c.polls
+		line("| warren, %s | %d | %.2f ms (%.2f) | %.0f MB (%.0f) |", what, c.polls, c.each(), program.each(), c.memory, program.memory)
+	}
+	theirs := func(e *exporter) {
+		version, _ := exec.CommandContext(ctx, "dpkg-query", "-W", "-f", "${source:Upstream-Version}", e.name).Output()
+		c := b.costs[e.name]
+		line("| %s %s | %d | %.2f ms | %.0f MB |", e.name, version, c.polls, c.each(), c.memory)
+	}
+	ours("SNMP", snmpPoller)
+	theirs(b.snmpExporter)
+	ours("probes", probePoller)
+	theirs(b.blackbox)
+	ours("both", fullPoller)
+	line(`
+## Method
+
+- The targets are Debian's snmpd, nginx and dnsmasq, on %d addresses of one network namespace. snmpd shows %d interfaces by v2c. A dead target drops every packet.
+- Of ten probes, four are pings, two TCP, two HTTP, one HTTPS and one DNS. warren sends three echoes for a ping, and blackbox_exporter one.
+- snmp_exporter walks both tables of interfaces, as its module if_mib does. warren reads only the columns that it reports, and computes rates.
+- warren's figures include scheduling, the outbox on disk and the delivery to three controllers. The exporters' figures do not include the Prometheus that would schedule and store. Nobody's include the controllers.
+- The sweep and the alert are timed once, while the other sources are polled. The device dies as soon as its first poll has arrived.`, hosts, ports)
+	return p.String()
+}
