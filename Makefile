@@ -271,6 +271,10 @@ bench-fleet: build ## telemetry beside Prometheus and VictoriaMetrics, write doc
 	@scripts/setup.sh base fleet
 	go run ./scripts/bench-fleet $(BENCH)
 
+bench-agentless: build ## pollers beside snmp_exporter and blackbox_exporter, as root; write docs/measured/agentless.md
+	@scripts/setup.sh base agentless agentless-bench
+	$(NO_UPDATES) go run ./scripts/bench-agentless $(BENCH)
+
 fuzz: ## run every fuzz target for FUZZTIME (20s)
 	@FUZZTIME=$(FUZZTIME) scripts/fuzz.sh
 
