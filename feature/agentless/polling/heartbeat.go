@@ -45,17 +45,16 @@ func (p *Poller) beat(ctx context.Context, with identity.NodeID) {
 	backoff := retry.Backoff{First: 2 * beatGap, Max: beatEvery}
 	for ctx.Err() == nil {
 		published := p.leases.published.next()
-		if wait := time.Until(p.leases.nextBeat(with)); wait > 0 {
-			retry.PauseOrWake(ctx, wait, published)
+		if due := p.leases.nextBeat(with); time.Now().Before(due) {
+			p.askSecrets(ctx, with, other)
+			retry.PauseOrWake(ctx, time.Until(due), published)
 		} else if err := p.exchange(ctx, with, other); err != nil {
 			way.CloseIdleConnections() // it may have restarted
 			backoff.Wait(ctx)
-			continue
 		} else {
 			backoff.Reset()
 			retry.Pause(ctx, beatGap)
 		}
-		p.askSecrets(ctx, with, other)
 	}
 }
 

@@ -64,8 +64,9 @@ func TestEachSweepIsPassedOnOnce(t *testing.T) {
 		lan.Kind, lan.Target, lan.EveryMs = "subnet", "127.9.0.0/24", 3600_000
 		s.save(shop("shop"))
 		s.save(lan)
-		polls := len(s.during(2500*time.Millisecond, "lan"))
+		time.Sleep(2500 * time.Millisecond)
 		gw.stop()
+		polls := len(s.polls["lan"])
 		gw.reporter.queue = make(chan arrival, 1)
 		gw.report(t.Context(), &agentlessv1.Report{Polls: []*agentlessv1.Poll{
 			{Device: fleet.DeviceID(lan.GetId(), ""), State: agentlessv1.PollState_POLL_STATE_ONLINE, Repeated: true},
