@@ -17,10 +17,11 @@ const (
 	serverName = "bench.lab"
 )
 
-// host is the address of the nth target. The second half of them can die.
+// host is the address of the nth target.
 func host(n int) string { return fmt.Sprint("10.77.0.", 100+n%hosts) }
 
-func dies(n int) bool { return n%hosts >= hosts/2 }
+// dies tells whether the nth target is of the half that is killed.
+func dies(n int) bool { return n%2 == 1 }
 
 // lanScript makes the namespace "lan", with snmpd, nginx and dnsmasq on all its addresses.
 const lanScript = `
@@ -70,9 +71,9 @@ func (b *bench) makeLAN(ctx context.Context) error {
 	return b.sh(ctx, fmt.Sprintf("ADDRESSES='%s' PORTS=%d NAME=%s COMMUNITY=%s%s", strings.Join(addresses, " "), ports, serverName, community, lanScript))
 }
 
-// kill makes the LAN drop all that is sent to an address, or to a range of them.
-func (b *bench) kill(ctx context.Context, addresses string) error {
-	return b.sh(ctx, "ip netns exec lan nft add rule ip dead in ip daddr "+addresses+" drop")
+// kill makes the LAN drop all that is sent to some addresses.
+func (b *bench) kill(ctx context.Context, addresses ...string) error {
+	return b.sh(ctx, "ip netns exec lan nft add rule ip dead in ip daddr '{"+strings.Join(addresses, ",")+"}' drop")
 }
 
 func (b *bench) sh(ctx context.Context, script string) error {

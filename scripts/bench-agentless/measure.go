@@ -260,7 +260,13 @@ func (b *bench) timeAlert(ctx context.Context) error {
 
 // measureLateness finds the latest poll of a living target while the others are dead.
 func (b *bench) measureLateness(ctx context.Context) error {
-	if err := b.kill(ctx, host(hosts/2)+"-"+host(hosts-1)); err != nil {
+	var half []string
+	for n := range hosts {
+		if dies(n) {
+			half = append(half, host(n))
+		}
+	}
+	if err := b.kill(ctx, half...); err != nil {
 		return err
 	}
 	killed := time.Now()

@@ -24,7 +24,7 @@ func probeKinds() []string { return strings.Fields("ping tcp http https dns ping
 
 // probe is the nth probe. Each host gets all kinds.
 func probe(n int) (module, target string, hostNumber int) {
-	module, hostNumber = probeKinds()[n%len(probeKinds())], n/len(probeKinds())*3
+	module, hostNumber = probeKinds()[n%len(probeKinds())], n/len(probeKinds())
 	switch target = host(hostNumber); module {
 	case "tcp":
 		target += ":80"
