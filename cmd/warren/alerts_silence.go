@@ -97,7 +97,7 @@ is notified of those that are firing. A selector is a device, tag:T, site:S,
 customer:C, a saved search or a CEL expression.`,
 		Example:           "  warren alerts maintenance web-1 --for 30m\n  warren alerts maintenance site:Bern --at 22:00 --for 4h --reason 'power cut'",
 		Args:              upTo(math.MaxInt, "SELECTOR"),
-		ValidArgsFunction: a.completeSelector,
+		ValidArgsFunction: a.withAgentless(a.completeSelector, true),
 		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
 			start, err := windowStart(at, time.Now())
 			if err != nil {

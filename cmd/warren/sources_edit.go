@@ -144,6 +144,7 @@ func (a *app) saveSource(ctx context.Context, c *client.Local, req *agentlessv1.
 		a.say("%s would poll %s every %s. Nothing was stored.", who, s.Name, s.Every)
 	default:
 		a.say("%s %s. %s polls it every %s.\nTo see what it finds: warren sources test %s", did, s.Name, who, s.Every, s.Name)
+		a.sayLackingRules(ctx, c, true)
 	}
 	return nil
 }

@@ -10,7 +10,7 @@
 // the next start. While the disk is full or read-only, new entries are held and
 // sent from memory, and written when that works again.
 //
-// A segment is a file of 32 kB and is sent as one batch, so there is no index, and one
+// A segment is a file of Lane.Batch and is sent as one batch, so there is no index, and one
 // segment of each lane is in memory.
 //
 // Sequence numbers rise within a stream, with gaps. They follow the time of day,

@@ -34,6 +34,7 @@ const (
 type lane struct {
 	name                 fleet.Lane
 	maxEntries, maxBytes int
+	batch                int           // the size of a full segment
 	quiet                time.Duration // in place of recheck
 	dir                  string
 	stream               uint64
@@ -96,7 +97,7 @@ func (l *lane) loadSegment(path string) {
 // growing is the segment that takes the next entry, or nil.
 func (l *lane) growing() *segment {
 	if n := len(l.segments); n > 0 {
-		if s := l.segments[n-1]; s.data != nil && s.size < segmentSize && s.count < l.maxEntries {
+		if s := l.segments[n-1]; s.data != nil && s.size < l.batch && s.count < l.maxEntries {
 			return s
 		}
 	}

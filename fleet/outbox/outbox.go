@@ -17,6 +17,9 @@ const MaxEntry = 3 << 20
 type Lane struct {
 	Name                 fleet.Lane
 	MaxEntries, MaxBytes int
+	// Batch is how many bytes fill a file and go out at once; 0 is the usual 32 kB. A backlog
+	// is sent at up to one batch a second.
+	Batch int
 	// Quiet is how long a lane without new entries waits before it asks a controller
 	// what it holds; 0 is the usual time.
 	Quiet time.Duration
@@ -42,7 +45,7 @@ func open(cfg Config, c clock) *Outbox {
 	log := cmp.Or(cfg.Log, slog.New(slog.DiscardHandler)).With("part", "outbox")
 	times := &timeline{clock: c}
 	for _, bounds := range cfg.Lanes {
-		l := &lane{name: bounds.Name, maxEntries: bounds.MaxEntries, maxBytes: bounds.MaxBytes, quiet: bounds.Quiet}
+		l := &lane{name: bounds.Name, maxEntries: bounds.MaxEntries, maxBytes: bounds.MaxBytes, batch: cmp.Or(bounds.Batch, segmentSize), quiet: bounds.Quiet}
 		o.lanes = append(o.lanes, l)
 		l.dir, l.times, l.log = filepath.Join(cfg.Dir, string(l.name)), times, log.With("lane", l.name)
 		l.load()

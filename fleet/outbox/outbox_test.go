@@ -202,6 +202,19 @@ func TestCutOffFor72HoursAndKilled(t *testing.T) {
 	})
 }
 
+func TestALaneWithLargeBatchesCatchesUpSooner(t *testing.T) {
+	onMachine(t, func(t *testing.T, m *machine) {
+		m.lanes[0].batch = 16 * segmentSize
+		all := numbered(32, segmentSize)
+		m.put(all...)
+		c := m.feed(&fakeController{})
+		c.want(t, all...)
+		if took := c.held[len(all)-1].arrived.Sub(c.held[0].arrived); took > 5*time.Second {
+			t.Errorf("catching up took %v", took)
+		}
+	})
+}
+
 func TestAgesSurviveClockChanges(t *testing.T) {
 	off := func() { time.Sleep(5 * time.Hour) }
 	for name, happens := range map[string]func(*machine){

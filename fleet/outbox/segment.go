@@ -30,7 +30,7 @@ type segment struct {
 
 const (
 	headerSize = 48
-	// A segment takes no more records once it has so many bytes.
+	// A segment takes no more records once it has so many bytes, unless its lane says otherwise.
 	segmentSize = 32 << 10
 
 	segmentSuffix = ".seg"

@@ -71,16 +71,17 @@ type Tracker struct {
 
 // Feature is the tracker, which stores through storage.
 func (t *Tracker) Feature(storage Storage) host.Feature {
-	// 2,000 interfaces and 1,000 probes come to about 250 kB of samples a minute. An outbox
-	// has no file for a lane that was never used.
-	const secondsInWeek = 7 * 24 * 60 * 60
+	// 2,000 interfaces and 1,000 probes come to about 250 kB of samples a minute. Devices are
+	// unknown until a backlog is through, so it goes in large batches. An outbox has no file
+	// for a lane that was never used.
+	const reportsInWeek = 7 * 24 * 60 * 20
 	t.storage = storage
 	return host.Feature{
 		Open: t.open, Parts: t.parts, Agentless: t.agentless, Local: t.localRoutes, Controller: t.controllerRoutes,
 		Lanes: []controller.Lane{
-			{Lane: outbox.Lane{Name: fleet.PolledSamples, MaxEntries: secondsInWeek, MaxBytes: 1 << 30}, Receive: t.receiveSamples},
-			{Lane: outbox.Lane{Name: fleet.PolledInventories, MaxEntries: secondsInWeek, MaxBytes: 64 << 20}, Receive: t.receiveStored},
-			{Lane: outbox.Lane{Name: fleet.PolledEvents, MaxEntries: secondsInWeek, MaxBytes: 64 << 20}, Receive: t.receiveEvents},
+			{Lane: outbox.Lane{Name: fleet.PolledSamples, MaxEntries: reportsInWeek, MaxBytes: 1 << 30, Batch: 512 << 10}, Receive: t.receiveSamples},
+			{Lane: outbox.Lane{Name: fleet.PolledInventories, MaxEntries: reportsInWeek, MaxBytes: 64 << 20}, Receive: t.receiveStored},
+			{Lane: outbox.Lane{Name: fleet.PolledEvents, MaxEntries: reportsInWeek, MaxBytes: 64 << 20}, Receive: t.receiveEvents},
 		},
 	}
 }

@@ -759,7 +759,7 @@ func (x *Supply) GetState() string {
 // Component is a part that can fail.
 type Component struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// "fan", "power supply", "battery", "temperature", "memory", "processor", "system".
+	// "fan", "power supply", "battery", "temperature", "memory", "processor", "array", "system".
 	Kind string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
 	// The label "component" of its series.
 	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
