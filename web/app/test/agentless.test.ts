@@ -8,6 +8,7 @@ import { agesOf, expressionsOf, panelsFor, plotsOf, polledPanels, portPanels } f
 import { AlertSchema, ListAlertsResponseSchema } from "../src/gen/alert_pb";
 import { DeviceRecordSchema } from "../src/gen/catalog_pb";
 import { EquipmentSchema, InventorySchema } from "../src/gen/inventory_pb";
+import { ProblemSchema } from "../src/gen/local_pb";
 import { QueryResponseSchema } from "../src/gen/query_pb";
 import { blank, specOf } from "../src/jobs/form";
 import { toneOf } from "../src/lib/state";
@@ -53,6 +54,11 @@ describe("devices without an agent", () => {
 		};
 		expect(found()).toEqual(["b is offline", "The status of 2 devices without an agent is unknown"]);
 		expect(found({ name: "DeviceDown", state: "firing", node: "b", summary: "b is down" })).toEqual(["b is down", "The status of 2 devices without an agent is unknown"]);
+	});
+	it("hide no member that is offline behind their own alerts", () => {
+		const data = create(ListAlertsResponseSchema, { alerts: [{ name: "DeviceDown", state: "firing", node: "0".repeat(40), device: "b" }], evaluatedAt: 1n });
+		const problem = create(ProblemSchema, { code: "devices-offline", severity: "warning", args: ["1"] });
+		expect(findingsOf([problem], { data, at: 1, error: undefined }, true, en)).toHaveLength(2);
 	});
 	it("are not called offline where nobody polls them, and a dead switch is named first", () => {
 		const words = (cause: string, more = {}) => alertWords(create(AlertSchema, { cause, device: "sw", machines: [{ device: "a" }, { device: "sw", head: cause === "switch" }], ...more }), en)[0];
@@ -111,7 +117,7 @@ describe("tiles", () => {
 		expect(tiles({ class: "ups" }, {})[0]).toBe("Running on");
 	});
 	it("of a printer deny faults only if all of it was read", () => {
-		expect(tiles({ class: "printer" }, { pages_printed: 42_976 })).toEqual(["Faults: none", "Pages printed: 42,976"]);
+		expect(tiles({ class: "printer" }, { pages_printed: 42_976 })).toEqual(["Faults: 0", "Pages printed: 42,976"]);
 		expect(tiles({ class: "printer", unread: [{ section: "printer" }] }, {})[0]).toBe("Faults");
 	});
 	it("of a server have its worst component, and no health without any", () => {

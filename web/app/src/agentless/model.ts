@@ -9,6 +9,9 @@ export type Listed = Device & { agentless?: AgentlessRecord | undefined };
 
 export const isAgentless = (d: { role?: string }): boolean => d.role === "agentless";
 
+/** A NodeID has another length. */
+export const isAgentlessId = (id: string): boolean => id.length === 40;
+
 export type PolledState = "online" | "offline" | "unknown";
 
 /** A word of a later version's is not taken for good news. */

@@ -30,7 +30,7 @@ export function hardwareFacts({ hardware: h }: Inventory, t: Text): Fact[] {
 		return [];
 	}
 	return [
-		[t.inventory.model, joined(`${h.vendor} ${h.model}`.trim(), h.virtual && t.inventory.virtual)],
+		[t.inventory.model, joined(h.model.toLowerCase().startsWith(h.vendor.toLowerCase()) ? h.model : `${h.vendor} ${h.model}`.trim(), h.virtual && t.inventory.virtual)],
 		[t.inventory.serial, h.serial],
 		[t.inventory.firmware, h.firmware],
 		[t.charts.panels.cpu, joined(h.cpu, h.cores > 0 && t.inventory.cores(h.cores))],

@@ -97,7 +97,7 @@ export function JobDialog({ task, close }: { task: Task; close: () => void }): R
 				<>
 					<Targets preview={shown.preview} waits={form.whenOnline || form.continuous} later={form.when !== "now"} />
 					{shown.prepared?.script && <Origin script={shown.prepared.script} foreign={shown.prepared.foreign} />}
-					<Terms work={shown.spec.work} terms={shown.spec.terms} user={shown.preview.user} scope={form.continuous ? shown.spec.selector : []} />
+					<Terms work={shown.spec.work} terms={shown.spec.terms} user={task.agentless ? "" : shown.preview.user} scope={form.continuous ? shown.spec.selector : []} />
 					{task.note && <Note>{task.note}</Note>}
 					{form.kind === "shutdown" && !task.agentless && <Note tone="warn">{w.shutdownWarning}</Note>}
 				</>

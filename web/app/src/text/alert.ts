@@ -1,8 +1,10 @@
+import { isAgentlessId } from "../agentless/model";
 import type { Alert } from "../gen/alert_pb";
 import type { Text } from ".";
 import type { Told } from "./en.said";
 import { plain } from "./said";
 
+/** Whether it is about devices that are not online. */
 export const isDown = (a: Alert): boolean => ["MachineDown", "DeviceDown", "NoPoller"].includes(a.name) || a.machines.length > 0;
 
 const named = 3;
@@ -12,7 +14,9 @@ export function alertWords(a: Alert, t: Text): Told {
 	const sentence = a.defaultRule ? t.rule(a.name) : undefined;
 	const told = a.machines.length > 1 ? groupWords(a, t) : sentence?.(plain(a.machines[0]?.device ?? a.device), plain(a.thing), a.value);
 	if (!told) return [plain(a.summary), plain(a.action)];
-	const [what, action] = told;
+	const what = told[0];
+	// A device without an agent has no live view.
+	const action = isAgentlessId(a.node) && ["MemoryLow", "CPUBusy"].includes(a.name) ? t.agentless.lookThere : told[1];
 	return [what + (a.annotations.output ? `: ${plain(a.annotations.output)}` : "") + (a.unpolled > 0 ? `; ${t.alerts.leftUnpolled(a.unpolled)}` : ""), action];
 }
 

@@ -1,6 +1,6 @@
 import { type ReactElement, useCallback, useMemo, useState } from "react";
 import { iconOfClass, isAgentless, type Listed } from "../../agentless/model";
-import { ClassMark, PolledBadge } from "../../agentless/parts";
+import { PolledBadge } from "../../agentless/parts";
 import { firingByNode, toneOfSeverity } from "../../alerts/state";
 import { useAgentless, useListed } from "../../api/agentless";
 import { useAlerts } from "../../api/fleet";
@@ -13,6 +13,7 @@ import { stateOf, stateWord, toneOf } from "../../lib/state";
 import { millis } from "../../lib/time";
 import { openTerminal } from "../../term/tabs";
 import { roleWord } from "../../text";
+import { word } from "../../text/word";
 import { Icon } from "../../ui/Icon";
 import { Await, Badge, Button, Dot, Empty, Loading, Name, Note, PageHead } from "../../ui/parts";
 import { PathBadge } from "../../ui/Path";
@@ -147,7 +148,6 @@ function AlertsBadge({ count, severity }: { count: number; severity: string }): 
 function useColumns(self: string, shells: ReadonlySet<string>, chosen: ReadonlySet<string> | undefined, choose: (id: string) => void): Column<Listed>[] {
 	const t = useText();
 	const alerts = useAlerts().data?.alerts;
-	const mixed = Boolean(useAgentless().data?.length);
 	const badges = useMemo(() => new Map([...firingByNode(alerts ?? [])].map(([id, firing]) => [id, <AlertsBadge key={id} {...firing} />])), [alerts]);
 	return useMemo(
 		(): Column<Listed>[] => [
@@ -163,7 +163,7 @@ function useColumns(self: string, shells: ReadonlySet<string>, chosen: ReadonlyS
 						)}
 						<Dot tone={toneOf(d)} label={stateWord(d, t)} />
 						{d.agentless && (
-							<span className="only-m dim">
+							<span className="only-s dim">
 								<Icon name={iconOfClass(d.agentless.class)} />
 							</span>
 						)}
@@ -181,7 +181,12 @@ function useColumns(self: string, shells: ReadonlySet<string>, chosen: ReadonlyS
 				value: (d) => d.role,
 				width: "104px",
 				hide: "s",
-				cell: (d) => <span className="dim">{roleWord(d.role, t)}</span>,
+				cell: (d) => (
+					<span className="class-mark dim">
+						{d.agentless && <Icon name={iconOfClass(d.agentless.class)} />}
+						{roleWord(d.role, t)}
+					</span>
+				),
 			},
 			{
 				id: "path",
@@ -234,9 +239,9 @@ function useColumns(self: string, shells: ReadonlySet<string>, chosen: ReadonlyS
 				id: "os",
 				header: t.common.system,
 				value: (d) => d.agentless?.class ?? d.os,
-				width: mixed ? "124px" : "74px",
+				width: "74px",
 				hide: "m",
-				cell: (d) => (isAgentless(d) ? <ClassMark name={d.agentless?.class} /> : <Name>{d.os || "–"}</Name>),
+				cell: (d) => <Name>{isAgentless(d) ? word(t.agentless.classes, d.agentless?.class || "other") : d.os || "–"}</Name>,
 			},
 			{
 				id: "address",
@@ -268,6 +273,6 @@ function useColumns(self: string, shells: ReadonlySet<string>, chosen: ReadonlyS
 					) : null,
 			},
 		],
-		[t, self, shells, chosen, choose, badges, mixed],
+		[t, self, shells, chosen, choose, badges],
 	);
 }

@@ -1,4 +1,4 @@
-import type { Listed } from "../../agentless/model";
+import { isAgentlessId, type Listed } from "../../agentless/model";
 import { doubtOf, isFiring, isSilenced, nodesOf, toneOfSeverity } from "../../alerts/state";
 import { problemOf } from "../../api/fault";
 import type { Polled } from "../../api/polled";
@@ -39,7 +39,7 @@ const order = { bad: 0, warn: 1, off: 2 };
  */
 export function findingsOf(problems: Problem[], alerts: Polled<ListAlertsResponse>, admin: boolean, t: Text, agentless: Listed[] = []): Finding[] {
 	const firing = alerts.data?.alerts.filter(isFiring) ?? [];
-	const down = new Set(firing.filter(isDown).flatMap((a) => (a.node === "" ? a.machines : [a]).map((m) => m.device)));
+	const down = new Set(firing.filter(isDown).flatMap((a) => (a.node === "" ? a.machines : [a]).flatMap((m) => (isAgentlessId(m.node) ? [] : m.device))));
 	const alerted = (p: Problem): boolean =>
 		p.code === "devices-offline" ? down.size >= Number(p.args[0]) : (p.code === "device-offline" || p.code === "controller-down") && down.has(p.target);
 	const loud = firing.filter((a) => !isSilenced(a));

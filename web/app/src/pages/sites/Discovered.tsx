@@ -101,19 +101,21 @@ export function Discovered({ site }: { site: Site }): ReactElement {
 										<Icon name={iconOfClass(h?.class)} />
 										<div>
 											<span className="mono">{h?.address}</span>
-											<div className="dim small">
-												<Name>{h?.name ?? ""}</Name>
-											</div>
+											{h?.name && (
+												<div className="dim small">
+													<Name>{h.name}</Name>
+												</div>
+											)}
 										</div>
 									</div>
 								),
 							},
 							{ header: t.inventory.model, hide: "s", cell: ({ host: h }) => <Name>{[h?.maker, h?.model].filter(Boolean).join(" · ") || "–"}</Name> },
 							{ header: t.hosts.mac, hide: "m", look: "mono", cell: ({ host: h }) => <Name>{h?.mac || "–"}</Name> },
+							{ header: w.ports, hide: "m", cell: ({ host: h }) => <Name>{h?.ports.join(", ") || "–"}</Name> },
 							{ header: w.lastSeen, hide: "m", cell: (h) => <Time ms={Number(h.lastSeen)} /> },
 							{
 								header: t.common.state,
-								look: "right",
 								cell: (h) =>
 									isNew(h) ? (
 										<EditButton icon="plus" label={w.adoptIt(addressOf(h))} onClick={() => setOpen(h)}>

@@ -108,11 +108,11 @@ function Device({ node, port, confirmed, style }: { node: MapNode; port?: string
 		<li style={style}>
 			{port && <Name className="port">{port}</Name>}
 			{monitored ? (
-				<a className={`node ${tone}`} href={href("devices", node.id)}>
+				<a className={`topology-device ${tone}`} href={href("devices", node.id)}>
 					{inside}
 				</a>
 			) : (
-				<span className="node off">{inside}</span>
+				<span className="topology-device off">{inside}</span>
 			)}
 		</li>
 	);

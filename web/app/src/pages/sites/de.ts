@@ -85,6 +85,7 @@ export const de: Words = {
 		scheduleTitle: "Nach Zeitplan suchen",
 		scheduleWhat: "Das Gateway durchsucht jede Route dieses Standorts. Ein neues Gerät wird zu einem Ereignis.",
 		onRequest: "Nur auf Anforderung",
+		ports: "Offene Ports",
 		lastSeen: "Zuletzt gesehen",
 		member: "Mitglied",
 		polled: "überwacht",

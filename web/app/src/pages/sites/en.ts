@@ -85,6 +85,7 @@ export const en = {
 		scheduleTitle: "Sweep on a schedule",
 		scheduleWhat: "The gateway sweeps each route of this site. A new arrival becomes an event.",
 		onRequest: "Only on request",
+		ports: "Open ports",
 		lastSeen: "Last seen",
 		member: "member",
 		polled: "polled",

@@ -110,7 +110,7 @@ export function SourceDialog(props: { kinds: Kind[]; first: Kind; stored?: Sourc
 						<div className="stack">{options(false)}</div>
 					</details>
 				)}
-				<div className="field-row">
+				<div className="source-terms">
 					<TextField label={t.common.tags} {...field("tags")} />
 					<TextField label={t.common.customer} {...field("customer")} />
 					<Select

@@ -9,6 +9,7 @@ import { useStatus, useWhoami } from "../../api/queries";
 import { sourceService, useSources } from "../../api/sources";
 import type { SourceStatus } from "../../gen/status_pb";
 import { Haystack } from "../../lib/filter";
+import { useNarrow } from "../../lib/narrow";
 import { outageIn } from "../../lib/outage";
 import { useTitle } from "../../lib/page";
 import { go, href, hrefWith, useRoute } from "../../lib/router";
@@ -105,6 +106,19 @@ const nameOf = (s: SourceStatus): string => s.source?.name ?? "";
 const words = new Haystack<SourceStatus>(({ source: s, state, poller }) => [s?.name, s?.kind, s?.target, s?.site, s?.customer, state, poller, ...(s?.tags.map((tag) => `tag:${tag}`) ?? [])].join("\n"));
 const urgency = (s: SourceStatus): number => ["online", "unknown", "offline"].indexOf(polledState(s.state));
 
+function State({ source: s }: { source: SourceStatus }): ReactElement {
+	return (
+		<>
+			<PolledBadge state={s.state} />
+			{[s.reason, ...s.warnings].filter(Boolean).map((line) => (
+				<div key={line} className="dim small">
+					<Name className="whole">{line}</Name>
+				</div>
+			))}
+		</>
+	);
+}
+
 function Table({ sources, first, outage }: { sources: SourceStatus[]; first: string; outage: boolean }): ReactElement {
 	const t = useText();
 	const w = t.sources;
@@ -113,12 +127,7 @@ function Table({ sources, first, outage }: { sources: SourceStatus[]; first: str
 	const close = (): void => setOpen(undefined);
 	const rows = useMemo(() => sources.filter(words.matcher(filter)).sort((a, b) => urgency(b) - urgency(a)), [sources, filter]);
 	const remove = (name: string): Promise<void> => sourceService.remove({ name }).then(() => refresh("agentless"));
-	const remarks = (s: SourceStatus): ReactElement[] =>
-		[s.reason, ...s.warnings].filter(Boolean).map((line) => (
-			<div key={line} className="dim small">
-				<Name className="whole">{line}</Name>
-			</div>
-		));
+	const phone = useNarrow() === "s";
 	return (
 		<div className="sources">
 			<div className="site-filter">
@@ -144,18 +153,11 @@ function Table({ sources, first, outage }: { sources: SourceStatus[]; first: str
 											<div className="dim small">
 												<Name>{`${s.source?.kind} · ${s.source?.target}`}</Name>
 											</div>
+											{phone && <State source={s} />}
 										</>
 									),
 								},
-								{
-									header: t.common.state,
-									cell: (s) => (
-										<>
-											<PolledBadge state={s.state} />
-											{remarks(s)}
-										</>
-									),
-								},
+								{ header: t.common.state, hide: "s", cell: (s) => !phone && <State source={s} /> },
 								{ header: t.agentless.poller, hide: "s", cell: (s) => <Name>{s.poller || "–"}</Name> },
 								{ header: t.common.site, hide: "m", cell: (s) => <SiteLink site={s.source?.site ?? ""} /> },
 								{ header: w.devices, hide: "s", look: "num", cell: (s) => s.devices },

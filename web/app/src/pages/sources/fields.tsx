@@ -5,13 +5,15 @@ import { Field, TextField } from "../../ui/parts";
 import { Select } from "../../ui/Select";
 import { useText } from "./text";
 
+const capital = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
+
 /** A flag's help as a sentence. */
-const sentence = (help: string): string => `${help.charAt(0).toUpperCase()}${help.slice(1).replaceAll("`", "")}${help.endsWith(".") ? "" : "."}`;
+const sentence = (help: string): string => `${capital(help)}${help.endsWith(".") ? "" : "."}`;
 
 /** The field of one option. Its label is the name of the flag, which messages and the manual use too. */
 export function OptionField({ option: o, value, set }: { option: Option; value: string; set: (value: string) => void }): ReactElement {
 	const w = useText().sources;
-	const label = o.name;
+	const label = capital(o.name);
 	const help = sentence(w.help(o.help));
 	if (o.type === OptionType.FLAG) {
 		return <Check label={`${label}: ${help}`} checked={value === "true"} set={(on) => set(on ? "true" : "")} />;

@@ -6,6 +6,7 @@ import { TestDialog } from "../../../agentless/Trial";
 import { AlertList } from "../../../alerts/AlertList";
 import { isChecked, nodesOf } from "../../../alerts/state";
 import { useAlerts, useDescription } from "../../../api/fleet";
+import { useOutage } from "../../../api/jobs";
 import Charts from "../../../chart/Charts";
 import { hardwareFacts, systemFacts } from "../../../device/facts";
 import type { Inventory } from "../../../gen/inventory_pb";
@@ -34,6 +35,7 @@ import { ofDevice, Readings } from "./readings";
 export default function Agentless({ device: d, wanted }: { device: Listed; wanted: string | undefined }): ReactElement {
 	const t = useText();
 	const [testing, setTesting] = useState(false);
+	const outage = useOutage();
 	const description = useDescription(d.id);
 	const { inventory, hit } = description.data ?? {};
 	const { source = d.name, class: kind } = d.agentless ?? {};
@@ -52,7 +54,7 @@ export default function Agentless({ device: d, wanted }: { device: Listed; wante
 	const readings = (children: ReactNode): ReactElement => (
 		<div className={`stack ${d.online ? "" : "outdated"}`}>
 			{!d.online && (
-				<p className="outdated-mark">
+				<p>
 					<Badge tone="warn">{t.equipment.old}</Badge> {t.equipment.oldWhat} {seen > 0n && <Time ms={Number(seen)} />}
 				</p>
 			)}
@@ -84,7 +86,7 @@ export default function Agentless({ device: d, wanted }: { device: Listed; wante
 				actions={
 					<>
 						<Power device={d} />
-						<Button icon="refresh" onClick={() => setTesting(true)}>
+						<Button icon="refresh" disabled={outage} onClick={() => setTesting(true)}>
 							{t.agentless.test}
 						</Button>
 					</>
@@ -92,7 +94,10 @@ export default function Agentless({ device: d, wanted }: { device: Listed; wante
 			/>
 			{!d.online && (
 				<Note tone={d.state === "offline" ? "bad" : "warn"}>
-					<strong>{d.state === "offline" ? t.equipment.offline : t.equipment.unknown}</strong> <Name className="whole">{d.agentless?.reason ?? ""}</Name>
+					<strong>{d.state === "offline" ? t.equipment.offline : t.equipment.unknown}</strong>
+					<div>
+						<Name className="whole">{d.agentless?.reason ?? ""}</Name>
+					</div>
 				</Note>
 			)}
 			<Tabs.Root value={tab} onValueChange={(v) => go(href("devices", d.id, v))} className="stack">

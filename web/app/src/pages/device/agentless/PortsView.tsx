@@ -95,7 +95,7 @@ function FrontPanel({ sockets, chosen, choose }: { sockets: PortRow[]; chosen: P
 					</div>
 				))}
 			</div>
-			<ul className="key small dim">
+			<ul className="socket-key small dim">
 				{[
 					...Object.entries(w.looks).filter(([look]) => (looks as Set<string>).has(look)),
 					...(shown.some((r) => r.port.uplink) ? [["down uplink", w.uplink]] : []),

@@ -83,7 +83,7 @@ export function ThingCards({ inventory: i, readings: r }: { inventory: Inventory
 	const outputs = gauges("output_load_ratio");
 	return (
 		<>
-			<Lines title={w.faults} lines={faults.map((f) => ({ name: word(w.faultNames, f), value: "" }))} />
+			<Lines title={w.faults} lines={faults.map((f) => ({ name: w.fault(f), value: "" }))} />
 			<Lines title={w.supplies} lines={supplies.map(supply)} />
 			<Lines title={t.charts.panels.output} lines={outputs.length > 1 ? outputs.map((l) => ({ ...l, name: w.line(l.name) })) : []} />
 			<Lines
@@ -91,7 +91,7 @@ export function ThingCards({ inventory: i, readings: r }: { inventory: Inventory
 				lines={i.disks.map((d) => rated(d.name, [d.model, d.sizeBytes > 0n && figure(d.sizeBytes, "bytes", decimal), d.healthDetail].filter(Boolean).join(" · "), d.health))}
 			/>
 			<Lines title={t.inventory.sections.arrays} lines={r.all("array_degraded").map(([name, degraded]) => rated(name, "", degraded ? "failed" : "ok"))} />
-			<Lines title={w.volumes} lines={gauges("disk_used_ratio").map((l) => ({ ...l, detail: sizes.get(l.name) }))} />
+			<Lines title={w.volumes} lines={gauges("disk_used_ratio").sort((a, b) => (b.ratio ?? 0) - (a.ratio ?? 0)).map((l) => ({ ...l, detail: sizes.get(l.name) }))} />
 			<Lines title={w.components} lines={components.map((c) => rated(c.name, [word(w.kinds, c.kind), c.detail].filter(Boolean).join(" · "), c.health))} />
 			<Lines title={t.charts.panels.sensors} lines={plain("sensor_celsius", "celsius")} />
 			<Lines title={t.charts.panels.fans} lines={plain("fan_rpm", "number")} />

@@ -23,7 +23,7 @@ const expected: Record<string, string[]> = {
 	storage: ["disks", "fullest"],
 };
 
-const mostFigures = 6;
+const mostFigures = 5;
 
 /** An outage of a minute is not rounded away. */
 const share = (ratio: number, decimal: string): string => `${String(Math.floor(ratio * 10_000 + 1e-6) / 100).replace(".", decimal)}\u00a0%`;
@@ -56,10 +56,10 @@ export function figuresOf(i: Inventory, r: DeviceReadings, [day, month]: (number
 		load: gauge(t.charts.panels.output, r.highest("output_load_ratio")),
 		power: { what: w.power, big: when(power !== "", word(t.inventory.states, power)), tone: power === "off" ? "warn" : undefined },
 		health: { what: t.fleet.health, big: health && word(w.healths, health), tone: toneOfHealth(health), more: when(unrated > 0, w.unrated(unrated)) },
-		watts: { what: t.charts.panels.power, big: of(r.get("power_watts"), "watts") },
+		watts: { what: i.class === "server" ? w.draw : t.charts.panels.power, big: of(r.get("power_watts"), "watts") },
 		ports: { what: w.portsUp, big: when(i.class === "switch" && ports.length > 0, w.outOf(sockets.filter((p) => p.state === "up").length, sockets.length)), ...(uplinksDown > 0 && { tone: "bad", more: w.uplinksDown(uplinksDown) }) },
 		poe: { what: "PoE", big: of(poe, "watts"), ratio: poe !== undefined && budget ? poe / budget : undefined, more: budget ? w.budget(figure(budget, "watts", decimal)) : undefined },
-		faults: { what: w.faults, big: when(faults.length > 0 || (i.class === "printer" && i.unread.length === 0), faults.length > 0 ? String(faults.length) : w.noFaults), tone: faults.length > 0 ? "bad" : undefined },
+		faults: { what: w.faults, big: when(faults.length > 0 || (i.class === "printer" && i.unread.length === 0), String(faults.length)), tone: faults.length > 0 ? "bad" : undefined },
 		pages: { what: w.pages, big: r.get("pages_printed")?.toLocaleString(decimal === "," ? "de" : "en") },
 		disks: { what: w.disksHealthy, big: when(healthy + failing > 0, w.outOf(healthy, i.disks.length)), ...(failing > 0 && { tone: "bad", more: t.inventory.failing(failing) }) },
 		fullest: gauge(w.fullest, r.highest("disk_used_ratio")),
@@ -70,7 +70,8 @@ export function figuresOf(i: Inventory, r: DeviceReadings, [day, month]: (number
 		memory: gauge(t.charts.panels.memory, r.get("memory_used_ratio")),
 		hottest: { what: t.charts.metrics.temperature_celsius, big: of(r.highest("sensor_celsius"), "celsius") },
 	};
-	const first = expected[i.class] ?? ["availability", "response"];
+	// A server that is read through its operating system knows nothing of its power.
+	const first = (i.class === "server" && power === "" && r.get("memory_used_ratio") !== undefined ? ["cpu", "memory"] : expected[i.class]) ?? ["availability", "response"];
 	const others = Object.keys(all).filter((name) => !first.includes(name) && all[name]?.big !== undefined);
 	const wrong = (name: string): boolean => all[name]?.tone === "bad" || all[name]?.tone === "warn";
 	return [...first, ...others].filter((name, at) => at < mostFigures || wrong(name)).flatMap((name) => all[name] ?? []);
