@@ -59,6 +59,7 @@ export function devices(count, names = []) {
 export async function fakeDevices(page, count, names) {
 	const body = devices(count, names);
 	await page.route("**/warren.v1.NodeService/Devices", (r) => r.fulfill({ contentType: "application/proto", body }));
+	await noSources(page);
 	await page.route("**/warren.v1.ConsoleService/Watch", (r) => r.abort());
 }
 
@@ -85,4 +86,45 @@ export async function fakeSites(page, count, hosts) {
 	const body = Buffer.from(w.finish());
 	await page.route("**/warren.gateway.v1.SiteService/List", (r) => r.fulfill({ contentType: "application/proto", body }));
 	await page.reload();
+}
+
+/** Adds to the node's answers to a call: in protobuf, what is appended merges with what is there. */
+async function append(page, call, w) {
+	const more = w.finish();
+	await page.route(`**/${call}`, async (r) => r.fulfill({ contentType: "application/proto", body: Buffer.concat([await (await r.fetch()).body(), more]) }));
+}
+
+/** Gives every device so many more ports. */
+export async function morePorts(page, count) {
+	const w = new BinaryWriter().tag(2, LEN).fork().tag(29, LEN).fork();
+	for (let i = 0; i < count; i++) {
+		w.tag(6, LEN).fork();
+		text(w, 1, `Et${1 + Math.floor(i / 48)}/${1 + (i % 48)}`);
+		text(w, 2, i < hostile.length ? hostile[i] : `outlet-${i}`);
+		text(w, 5, i % 3 === 0 ? "down" : "up");
+		w.tag(6, VARINT).bool(true).join();
+	}
+	await append(page, "warren.fleet.v1.SearchService/Describe", w.join().join());
+}
+
+/** Adds so many devices to every map, on five switches. */
+export async function moreOnMap(page, count) {
+	const w = new BinaryWriter();
+	for (let i = 0; i < count; i++) {
+		const node = [`n${i}`, hostile[i - 5] ?? `device-${i}`, "agentless", i < 5 ? "switch" : "printer", ["online", "online", "online", "offline", "unknown"][i % 5]];
+		const link = [`n${i < 5 ? 0 : Math.floor(i / 7) % 5}`, `Gi0/${i}`, `n${i}`, "", "mac"];
+		for (const [field, values] of i === 0 ? [[1, node]] : [[1, node], [2, link]]) {
+			w.tag(field, LEN).fork();
+			values.forEach((value, at) => text(w, at + 1, value));
+			w.join();
+		}
+	}
+	await append(page, "warren.agentless.v1.MapService/Map", w);
+}
+
+/** Answers that there are no sources, and no devices without an agent. */
+export async function noSources(page) {
+	const none = (r) => r.fulfill({ contentType: "application/proto", body: "" });
+	await page.route("**/warren.agentless.v1.SourceService/List", none);
+	await page.route("**/warren.fleet.v1.SearchService/Search", (r) => (r.request().postData()?.includes('device.role == "agentless"') ? none(r) : r.fallback()));
 }
