@@ -44,11 +44,16 @@ func partsOf(binary string) ([]part, error) {
 	return append(modules, npm...), err
 }
 
-// withTelemetry adds what only the telemetry program is made of, which the binary
-// carries packed.
-func withTelemetry(parts []part, arch string) ([]part, error) {
-	more, err := goParts(filepath.Join("bin", "telemetry", arch), filepath.Join("fleet", "telemetry"))
-	return append(parts, slices.DeleteFunc(more, func(p part) bool { return slices.Contains(parts, p) })...), err
+// withEmbedded adds what only the programs that the binary carries packed are made of.
+func withEmbedded(parts []part, arch string) ([]part, error) {
+	for _, program := range []string{"telemetry", "poller"} {
+		more, err := goParts(filepath.Join("bin", program, arch), filepath.Join("fleet", program))
+		if err != nil {
+			return nil, err
+		}
+		parts = append(parts, slices.DeleteFunc(more, func(p part) bool { return slices.Contains(parts, p) })...)
+	}
+	return parts, nil
 }
 
 // goParts are Go's own library and the modules of others in a program that was built

@@ -40,7 +40,7 @@ func (r release) make() error {
 	if err != nil {
 		return err
 	}
-	if parts, err = withTelemetry(parts, r.arch); err != nil {
+	if parts, err = withEmbedded(parts, r.arch); err != nil {
 		return err
 	}
 	codecs, err := codecParts(binary, built, r.arch)
