@@ -4,6 +4,6 @@
 //	make bench-agentless
 //	make bench-agentless BENCH=-quick
 //
-// It needs Linux, root and six minutes. Everything runs in namespaces of its own, and ends
+// It needs Linux, root and about seven minutes. Everything runs in namespaces of its own, and ends
 // with it.
 package main

@@ -17,8 +17,8 @@ import (
 const withoutPollers = "94ad4b9a1b6364c51d5b1b088c4a829d8f2b63e9"
 
 type options struct {
-	warren, before, out string
-	quick, inside       bool
+	warren, before, out, inside string
+	quick                       bool
 	// every is the interval of all sources, and switches and probes are how many one poller has.
 	every            time.Duration
 	switches, probes int
@@ -30,7 +30,7 @@ func main() {
 	flag.StringVar(&o.before, "before", "", "a binary that has no pollers (default: one is built)")
 	flag.StringVar(&o.out, "out", "docs/measured/agentless.md", "the page to write")
 	flag.BoolVar(&o.quick, "quick", false, "poll a fifth of the sources five times as often, and write no page")
-	flag.BoolVar(&o.inside, "inside", false, "set by the command itself, once it is in its namespaces")
+	flag.StringVar(&o.inside, "inside", "", "the folder to work in, which the command sets once it is in its namespaces")
 	flag.Parse()
 	if o.quick {
 		o.every, o.switches, o.probes = o.every/5, o.switches/5, o.probes/5
@@ -45,15 +45,11 @@ func run(o options) error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
 	// Process 1 is the first of its namespace, so the script that makes the LAN changes no real network.
-	if !o.inside || os.Getpid() != 1 {
+	if o.inside == "" || os.Getpid() != 1 {
 		return enter(ctx, o)
 	}
-	dir, err := os.MkdirTemp("", "bench-agentless")
-	if err != nil {
-		return err
-	}
-	defer func() { _ = os.RemoveAll(dir) }()
-	b := &bench{options: o, dir: dir}
+	b := &bench{options: o, dir: o.inside}
+	var err error
 	if err = b.measure(ctx); b.costs == nil {
 		return err
 	}
@@ -78,7 +74,12 @@ func enter(ctx context.Context, o options) (err error) {
 	if err != nil {
 		return err
 	}
-	args := append([]string{"--net", "--pid", "--mount-proc", "--kill-child", self, "-inside", "-before", o.before}, os.Args[1:]...)
+	dir, err := os.MkdirTemp("", "bench-agentless")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = os.RemoveAll(dir) }()
+	args := append([]string{"--net", "--pid", "--mount-proc", "--kill-child", self, "-inside", dir, "-before", o.before}, os.Args[1:]...)
 	cmd := exec.CommandContext(context.WithoutCancel(ctx), "unshare", args...) // Ctrl-C reaches it too
 	cmd.Stdout, cmd.Stderr, cmd.Env = os.Stdout, os.Stderr, append(os.Environ(), "PATH="+os.Getenv("PATH")+":/usr/sbin:/sbin")
 	return cmd.Run()

@@ -48,7 +48,6 @@ type bench struct {
 	costs        map[string]cost
 	late         time.Duration
 	sweep, alert time.Duration
-	found        int
 	finished     bool
 }
 
@@ -206,12 +205,7 @@ func (b *bench) timeSweep(ctx context.Context) error {
 	began := time.Now()
 	out, err := b.mesh.Command(ctx, "discover", site).CombinedOutput()
 	b.sweep = time.Since(began)
-	for n := range hosts {
-		if strings.Contains(string(out), host(n)) {
-			b.found++
-		}
-	}
-	if err != nil || b.found == 0 {
+	if err != nil || !strings.Contains(string(out), host(0)) {
 		return errors.Join(err, fmt.Errorf("warren discover says: %s", out))
 	}
 	return nil

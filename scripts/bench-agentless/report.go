@@ -58,7 +58,7 @@ func (b *bench) page(ctx context.Context) string {
 	target(load+": memory", "%.0f MB", full.memory, 80)
 	if b.finished {
 		target("with half of the targets dead, the latest poll of the others is late by", "%.2f s", b.late.Seconds(), 1)
-		target(fmt.Sprintf("`warren discover` of a /24, which lists %d of %d addresses", b.found, hosts), "%.1f s", b.sweep.Seconds(), 10)
+		target(fmt.Sprintf("`warren discover` of a /24 that holds one device with %d addresses", hosts+1), "%.1f s", b.sweep.Seconds(), 10)
 		target(fmt.Sprintf("from the death of a device that is pinged every %s to the webhook", canaryEvery), "%.0f s", b.alert.Seconds(), 3*canaryEvery.Seconds())
 	}
 	now, before, programs := b.idle("idle-"), b.idle("before-"), 0.0
