@@ -2,6 +2,7 @@ package kind
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"unicode"
 
@@ -78,6 +79,23 @@ func Text(s string) string {
 	}, s))
 	if len(s) > maxText {
 		return strings.ToValidUTF8(s[:maxText-len("…")], "") + "…"
+	}
+	return s
+}
+
+// Redact takes each line of a secret out of s. A short one is hidden only as a whole word, since
+// a gap in a known word would give it away.
+func Redact(s string, secret []byte) string {
+	for line := range strings.Lines(strings.TrimPrefix(string(secret), "\ufeff")) {
+		switch line = strings.TrimSpace(line); {
+		case line == "" || !strings.Contains(s, line):
+		case len(line) >= 8:
+			s = strings.ReplaceAll(s, line, "[secret]")
+		default:
+			if word, err := regexp.Compile(`(^|\W)` + regexp.QuoteMeta(line) + `(\W|$)`); err == nil {
+				s = word.ReplaceAllString(s, "${1}[secret]${2}")
+			}
+		}
 	}
 	return s
 }

@@ -8,7 +8,8 @@
 // and never fails a poll.
 //
 // Every message is counted and matched against the source's patterns, also where a flood keeps
-// it from becoming an event. An event then says how many were dropped.
+// it from becoming an event. An event then says how many were dropped. No event holds the
+// source's secret, which devices repeat in traps and in logged commands.
 //
 // Syslog proves nothing of its sender but the address, and an SNMPv3 trap can be replayed.
 package message

@@ -126,6 +126,7 @@ func (r *Receiver) devicesOn(way route) []*device {
 // take counts a message for a device, and tells whether it has become an event.
 func (r *Receiver) take(d *device, m message) (kept bool) {
 	matches := d.matches(m)
+	m.subject, m.text = kind.Redact(m.subject, d.source.Secret), kind.Redact(m.text, d.source.Secret)
 	r.change(d, func(t *tally) { kept = t.add(m, matches, time.Now()) })
 	return kept
 }

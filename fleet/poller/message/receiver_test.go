@@ -155,6 +155,22 @@ func TestTrapsNeedTheCommunityAndTheAddressOfTheSource(t *testing.T) {
 	}
 }
 
+// A proxy that translates a trap adds its community as a value (RFC 3584, 3.1), and a switch
+// logs the command that sets one.
+func TestNoEventHoldsTheSecret(t *testing.T) {
+	needtest.Programs(t, "snmptrap", "logger")
+	r := newRig(t)
+	s := r.source(1, "127.0.0.1", "open-sesame", trapOption)
+	r.apply(1, s)
+	r.run(`snmptrap -v2c -c open-sesame $TO '' 1.3.6.1.6.3.1.1.5.4 1.3.6.1.6.3.18.1.4.0 s open-sesame`)
+	r.expect(s, "info=1", "trap info linkUp (1.3.6.1.6.3.1.1.5.4): 1.3.6.1.6.3.18.1.4.0=[secret]")
+
+	s = r.source(2, "127.0.0.1", "open-sesame", syslogOption)
+	r.apply(2, s)
+	r.run(`logger -n 127.0.0.1 -P $PORT -t parser -d --rfc3164 "snmp-server community open-sesame RO"`)
+	r.expect(s, "info=1", "syslog info parser: snmp-server community [secret] RO")
+}
+
 func TestVersion3NeedsTheUserAndItsLevel(t *testing.T) {
 	needtest.Programs(t, "snmptrap", "snmpinform")
 	r := newRig(t)

@@ -10,10 +10,8 @@ import (
 	"log/slog"
 	"maps"
 	"net/netip"
-	"regexp"
 	"runtime/debug"
 	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -210,19 +208,5 @@ func (d *device) keepInventoryIfNews(p *agentlessv1.Poll, losses uint64) {
 	}
 }
 
-// text is s as it may be shown. A short secret is hidden only as a whole word, since a gap in
-// a known word would give it away.
-func (d *device) text(s string) string {
-	for line := range strings.Lines(string(d.task.GetSecret())) {
-		switch line = strings.TrimSpace(line); {
-		case line == "" || !strings.Contains(s, line):
-		case len(line) >= 8:
-			s = strings.ReplaceAll(s, line, "[secret]")
-		default:
-			if word, err := regexp.Compile(`(^|\W)` + regexp.QuoteMeta(line) + `(\W|$)`); err == nil {
-				s = word.ReplaceAllString(s, "${1}[secret]${2}")
-			}
-		}
-	}
-	return kind.Text(s)
-}
+// text is s as it may be shown.
+func (d *device) text(s string) string { return kind.Text(kind.Redact(s, d.task.GetSecret())) }

@@ -8,5 +8,6 @@
 // delays no other.
 //
 // The scheduler adds what all kinds have in common: the state, warren_agentless_up, the time
-// taken, what was left out, the class and the address. It takes the secret out of every text.
+// taken, what was left out, the class and the address. It takes the secret out of reasons and
+// findings.
 package scheduler
