@@ -105,6 +105,7 @@ func (d *device) poll(ctx context.Context) *agentlessv1.Poll {
 	if err != nil {
 		p.Reason = d.text(err.Error())
 	}
+	p.Hosts = r.Hosts // a sweep that is cut short has found some
 	if errors.Is(err, kind.ErrUnable) {
 		return p
 	}
@@ -117,7 +118,7 @@ func (d *device) poll(ctx context.Context) *agentlessv1.Poll {
 	} else if d.sent.at.IsZero() { // which controllers take only where they have nothing better
 		p.Inventory = &fleetv1.Inventory{Class: d.kind.Class}
 	}
-	p.Events, p.Hosts = r.Events, r.Hosts
+	p.Events = r.Events
 	p.Series = fit(r, source.MaxReport-proto.Size(p)-64<<10)
 	add := func(name string, value float64, labels ...string) {
 		p.Series = append(p.Series, &agentlessv1.Series{Name: name, Labels: labels, Value: value})

@@ -45,6 +45,16 @@ func TestAPollIsCompleted(t *testing.T) {
 	}
 }
 
+func TestAnUnfinishedSweepKeepsWhatItHasFound(t *testing.T) {
+	b := newBench(func(_ context.Context, _ kind.Source, r *kind.Reading) error {
+		r.Hosts = []*agentlessv1.Host{{Address: "192.0.2.7"}}
+		return fmt.Errorf("%w: the time was up", kind.ErrUnable)
+	})
+	if p := b.Test(t.Context(), task(0, time.Minute)); p.GetState() != unknown || len(p.GetHosts()) != 1 {
+		t.Error(p)
+	}
+}
+
 func TestNoTextHoldsTheSecret(t *testing.T) {
 	b := newBench(func(_ context.Context, s kind.Source, r *kind.Reading) error {
 		r.Found("It said x%sx.", "open-sesame")
