@@ -92,7 +92,7 @@ func (c *schedule) poll(ctx context.Context) {
 	}
 	c.queue.Add(p, delay)
 	if every > source.RepeatEvery {
-		c.repeated = &agentlessv1.Poll{Device: p.GetDevice(), State: p.GetState(), Reason: p.GetReason(), Series: p.GetSeries(), Address: p.GetAddress()}
+		c.repeated = &agentlessv1.Poll{Device: p.GetDevice(), State: p.GetState(), Reason: p.GetReason(), Series: p.GetSeries(), Address: p.GetAddress(), Repeated: true}
 		if c.repeats == nil {
 			c.repeats = time.AfterFunc(source.RepeatEvery, c.repeat)
 		}

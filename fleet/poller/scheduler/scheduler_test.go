@@ -317,7 +317,7 @@ func TestARarelyPolledSourceRepeatsItsReading(t *testing.T) {
 		reported := b.of(task(0, 0))
 		for i, p := range reported[1:] {
 			repeat := value(p.Poll, "polls")[0] == value(reported[i].Poll, "polls")[0]
-			if p.taken-reported[i].taken > source.RepeatEvery || p.GetState() != online || repeat != (len(p.GetHosts()) == 0) || p.GetInventory() != nil {
+			if p.taken-reported[i].taken > source.RepeatEvery || p.GetState() != online || repeat != (len(p.GetHosts()) == 0) || repeat != p.GetRepeated() || p.GetInventory() != nil {
 				t.Errorf("after %s: %v", p.taken-reported[i].taken, p)
 			}
 		}
