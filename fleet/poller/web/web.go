@@ -12,6 +12,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/net/html/charset"
+
 	agentlessv1 "warren/api/warren/agentless/v1"
 	"warren/fleet/poller/internal/fetch"
 	"warren/fleet/poller/kind"
@@ -74,6 +76,9 @@ func open(s kind.Source) (kind.Prober, error) {
 func (p *prober) Poll(ctx context.Context, r *kind.Reading) error {
 	return p.client.Fetch(ctx, r, func(body io.Reader) error {
 		text, cut, err := fetch.ReadAll(body, maxBody)
+		if (p.text != "" || p.pattern != nil) && !p.matches(text) {
+			text = inUTF8(text, p.client.ContentType)
+		}
 		where := "the body"
 		if cut {
 			where = fmt.Sprintf("the first %d MiB of the body", maxBody>>20)
@@ -91,4 +96,17 @@ func (p *prober) Poll(ctx context.Context, r *kind.Reading) error {
 		}
 		return nil
 	})
+}
+
+func (p *prober) matches(text []byte) bool {
+	return bytes.Contains(text, []byte(p.text)) && (p.pattern == nil || p.pattern.Match(text))
+}
+
+// inUTF8 reads a page in the character set that a browser would take.
+func inUTF8(page []byte, contentType string) []byte {
+	encoding, _, _ := charset.DetermineEncoding(page, contentType)
+	if decoded, err := encoding.NewDecoder().Bytes(page); err == nil {
+		return decoded
+	}
+	return page
 }

@@ -28,6 +28,7 @@ import (
 
 const (
 	maxRedirects = 10
+	maxCookies   = 50
 	maxHeader    = 256 << 10
 	headerName   = `[A-Za-z0-9_-]+`
 )
@@ -57,6 +58,8 @@ type Client struct {
 	Header       http.Header
 	// Expects tells which statuses are right. A redirect that is expected is not followed.
 	Expects func(status int) bool
+	// ContentType is that of the answer whose body is being read.
+	ContentType string
 
 	source kind.Source
 	tls    *tls.Config
@@ -64,6 +67,7 @@ type Client struct {
 	reading *kind.Reading
 	phases  [len(phases)]time.Duration
 	since   time.Time
+	cookies []*http.Cookie
 }
 
 const (
@@ -109,7 +113,7 @@ func (c *Client) Default(name, value string) { c.Header.Set(name, cmp.Or(c.Heade
 // the status, the time by phase and the certificate's expiry to r. Its errors are for people.
 func (c *Client) Fetch(ctx context.Context, r *kind.Reading, read func(body io.Reader) error) error {
 	c.reading, c.phases, c.since = r, [len(phases)]time.Duration{}, time.Now()
-	defer func() { c.reading = nil }()
+	defer func() { c.reading, c.cookies = nil, nil }()
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{DNSDone: func(httptrace.DNSDoneInfo) { c.ended(resolving) }})
 	at, method := c.URL, c.Method
 	for range maxRedirects + 1 {
@@ -159,11 +163,13 @@ func (c *Client) exchange(ctx context.Context, method string, at *url.URL, read 
 	}
 	c.ended(waiting)
 	if status = answer.StatusCode; !c.Expects(status) {
+		c.keepCookies(answer)
 		next, err = c.redirect(answer)
 		return status, next, err
 	}
 	c.reading.Found("The server answers with the status %s.", statusText(status))
 	defer c.ended(transferring)
+	c.ContentType = answer.Header.Get("Content-Type")
 	body := io.Reader(answer.Body)
 	if strings.EqualFold(answer.Header.Get("Content-Encoding"), "gzip") && answer.Body != http.NoBody {
 		if body, err = gzip.NewReader(body); err != nil {
@@ -178,6 +184,9 @@ func (c *Client) request(method string, at *url.URL) *http.Request {
 	if c.Body != "" && method == c.Method {
 		r.Body, r.ContentLength = io.NopCloser(strings.NewReader(c.Body)), int64(len(c.Body))
 	}
+	for _, cookie := range c.cookies {
+		r.AddCookie(cookie)
+	}
 	secret, user, header := string(c.source.Secret), c.source.Option("username"), c.source.Option("secret-header")
 	switch {
 	case port(at) != port(c.URL) && (port(c.URL) != "80" || port(at) != "443"):
@@ -189,6 +198,17 @@ func (c *Client) request(method string, at *url.URL) *http.Request {
 		r.Header.Set("Authorization", "Bearer "+secret)
 	}
 	return r
+}
+
+// keepCookies serves login pages, which redirect in a circle until their cookie comes back. It
+// needs no jar, since redirects stay on one host and never leave HTTPS.
+func (c *Client) keepCookies(answer *http.Response) {
+	for _, cookie := range answer.Cookies() {
+		c.cookies = slices.DeleteFunc(c.cookies, func(old *http.Cookie) bool { return old.Name == cookie.Name })
+		if cookie.MaxAge >= 0 && len(c.cookies) < maxCookies {
+			c.cookies = append(c.cookies, cookie)
+		}
+	}
 }
 
 func roundTrip(conn net.Conn, request *http.Request) (*http.Response, error) {
