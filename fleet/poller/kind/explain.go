@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"strings"
 	"syscall"
 
 	"warren/internal/destination"
@@ -47,6 +48,8 @@ func (s Source) Explain(err error) error {
 		return fmt.Errorf("%s does not speak TLS", where)
 	case errors.As(err, &alert) && alert.Op == "remote error":
 		return fmt.Errorf("%s refuses the handshake (%w); only --insecure allows old versions and ciphers", where, alert.Err)
+	case err != nil && strings.Contains(err.Error(), "tls: server selected unsupported protocol version"): // which has no type
+		return fmt.Errorf("%s speaks only an old version of TLS; only --insecure allows old versions and ciphers", where)
 	}
 	return err
 }

@@ -110,7 +110,9 @@ func (v *visit) readPower(ctx context.Context, chassis gjson.Result, readSensors
 		s.add(server.Supply, power.Get("PowerSupplies").Array(), nil)
 		// A server has dozens of voltages, so only a wrong one is worth a line.
 		s.add(server.System, slices.DeleteFunc(power.Get("Voltages").Array(), func(r gjson.Result) bool { return part("", "", r).Health <= server.OK }), nil)
-		return
+		if len(power.Get("PowerSupplies").Array()) > 0 || link(chassis.Get("PowerSubsystem")) == "" {
+			return
+		}
 	}
 	subsystem, err := v.follow(ctx, chassis.Get("PowerSubsystem"))
 	s.note(err)
@@ -152,10 +154,19 @@ func (v *visit) readStorage(ctx context.Context, system gjson.Result, s *section
 			break
 		}
 	}
+	for _, d := range v.smartArrayDrives(ctx, system, s) {
+		serial := text(d, "SerialNumber")
+		if serial == "" || !slices.ContainsFunc(drives, func(other gjson.Result) bool { return text(other, "SerialNumber") == serial }) {
+			drives = append(drives, d)
+		}
+	}
 	for _, d := range drives {
 		// Many makers give all drives the same name.
-		p := part(server.Disk, cmp.Or(text(d, "PhysicalLocation.PartLocation.ServiceLabel"), name(d)), d)
-		p.Disk = &fleetv1.Disk{Model: text(d, "Model"), Serial: text(d, "SerialNumber"), SizeBytes: amount(d, "CapacityBytes", 1), Rotational: text(d, "MediaType") == "HDD"}
+		p := part(server.Disk, cmp.Or(text(d, "PhysicalLocation.PartLocation.ServiceLabel", "Location"), name(d)), d)
+		p.Disk = &fleetv1.Disk{
+			Model: text(d, "Model"), Serial: text(d, "SerialNumber"), SizeBytes: cmp.Or(amount(d, "CapacityBytes", 1), amount(d, "CapacityMiB", 1<<20)),
+			Rotational: text(d, "MediaType") == "HDD",
+		}
 		if d.Get("FailurePredicted").Type == gjson.True {
 			p.Health, p.Detail = max(p.Health, server.Warning), "its failure is predicted"
 		} else if p.Health > server.OK {
@@ -165,4 +176,21 @@ func (v *visit) readStorage(ctx context.Context, system gjson.Result, s *section
 			s.parts = append(s.parts, p)
 		}
 	}
+}
+
+// smartArrayDrives reads those behind HPE's RAID controllers, which iLO 4 and older firmware of
+// iLO 5 list nowhere else.
+func (v *visit) smartArrayDrives(ctx context.Context, system gjson.Result, s *section) (drives []gjson.Result) {
+	storage, err := v.follow(ctx, system.Get("Oem.Hp*.Links.SmartStorage"))
+	if statusOf(err) == http.StatusNotFound {
+		return nil
+	}
+	controllers, unread := v.collection(ctx, storage.Get("Links.ArrayControllers"))
+	s.note(cmp.Or(err, unread))
+	for _, controller := range controllers {
+		listed, err := v.collection(ctx, controller.Get("Links.PhysicalDrives"))
+		s.note(err)
+		drives = append(drives, listed...)
+	}
+	return drives
 }
