@@ -28,6 +28,11 @@ func connect(ctx context.Context, s kind.Source, address string, use func(*clien
 			return s.Explain(err)
 		}
 	}
+	if s.Flag("multihomed") {
+		if conn, err = disconnect(conn); err != nil {
+			return s.Explain(err)
+		}
+	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 
@@ -46,6 +51,23 @@ func connect(ctx context.Context, s kind.Source, address string, use func(*clien
 	}
 	use(c, uptime)
 	return nil
+}
+
+// unconnected sends to one address, and receives from any.
+type unconnected struct {
+	*net.UDPConn
+	remote net.Addr
+}
+
+func (u unconnected) RemoteAddr() net.Addr        { return u.remote }
+func (u unconnected) Write(b []byte) (int, error) { return u.WriteTo(b, u.remote) }
+
+// disconnect replaces conn by a socket between the same two addresses that is not connected.
+func disconnect(conn net.Conn) (net.Conn, error) {
+	defer conn.Close()
+	local := conn.LocalAddr().(*net.UDPAddr)
+	socket, err := net.ListenUDP("udp", &net.UDPAddr{IP: local.IP, Zone: local.Zone})
+	return unconnected{socket, conn.RemoteAddr()}, err
 }
 
 // silence names what makes an agent drop a request without a word.

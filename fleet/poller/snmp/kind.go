@@ -31,6 +31,7 @@ func Kind() kind.Kind {
 				},
 				{Name: "context", Type: kind.TextOption, Help: "the context name of SNMPv3", Pattern: `[ -~]{1,32}`, Form: "a name of at most 32 ASCII characters"},
 				{Name: "v1", Type: kind.FlagOption, Help: "use SNMPv1, for an old device that does not answer v2c"},
+				{Name: "multihomed", Type: kind.FlagOption, Help: "accept replies from any address, for a router that answers from another one"},
 				{Name: "uplink", Type: kind.TextOption, List: true, Help: "the name of a port that counts as an uplink"},
 				kind.Timeout(),
 			},

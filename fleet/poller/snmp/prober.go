@@ -32,6 +32,8 @@ type prober struct {
 	candidates []*candidate
 	// batch is the size of request that the agent copes with for the system group.
 	batch int
+	// noBulk says that the agent has ignored GETBULK since the last renewal.
+	noBulk bool
 
 	// Of the last poll that was answered.
 	system mib.System
@@ -63,6 +65,7 @@ func (p *prober) read(ctx context.Context, c *client.Client, uptime client.Value
 		system, system.Uptime = p.system, 0
 	}
 	p.prepare(system, mib.Ticks(uptime))
+	c.NoBulk = p.noBulk
 
 	poll := p.device.Begin(c, r, system, p.now)
 	if err != nil {
@@ -79,6 +82,7 @@ func (p *prober) read(ctx context.Context, c *client.Client, uptime client.Value
 	p.readProfiles(ctx, c, poll, groups[false])
 	p.readProfiles(ctx, c, poll, groups[true])
 	poll.Finish()
+	p.noBulk = c.NoBulk
 }
 
 func (p *prober) readProfiles(ctx context.Context, c *client.Client, poll *mib.Poll, candidates []*candidate) {
@@ -130,7 +134,7 @@ func (p *prober) prepare(system mib.System, uptime time.Duration) {
 	if p.polls++; replaced || rebooted || p.polls >= renewPolls || now.Sub(p.renewed) >= renewAfter {
 		p.device.Renew()
 		p.renewed, p.polls = now, 0
-		p.batch = 0
+		p.batch, p.noBulk = 0, false
 		for _, f := range p.candidates {
 			f.checked, f.batch = false, 0
 		}

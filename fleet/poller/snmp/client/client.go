@@ -40,10 +40,13 @@ var (
 type Client struct {
 	// Batch is how many values a request asks for. It falls when the agent cannot cope.
 	Batch int
+	// NoBulk is set once the agent has ignored GETBULK and answered GETNEXT in its place.
+	NoBulk bool
 
 	snmp     *gosnmp.GoSNMP
 	wait     time.Duration
 	failures int
+	bulked   bool // a GETBULK has been answered
 }
 
 // New uses conn, which the caller closes, with the version and credentials of config. wait is
@@ -87,11 +90,13 @@ func (c *Client) ask(ctx context.Context, request gosnmp.PDUType, oids []string)
 		switch repetitions := batch / asked; {
 		case request == gosnmp.GetRequest:
 			reply, err = checked(c.snmp.Get(oids[:asked]))
-		case request == gosnmp.GetBulkRequest && repetitions > 1 && c.snmp.Version != gosnmp.Version1:
+		case request == gosnmp.GetBulkRequest && repetitions > 1 && c.snmp.Version != gosnmp.Version1 && !c.NoBulk:
 			size *= repetitions
 			reply, err = checked(c.snmp.GetBulk(oids[:asked], 0, uint32(repetitions)))
+			c.bulked = c.bulked || err == nil
 		default:
 			reply, err = checked(c.snmp.GetNext(oids[:asked]))
+			c.NoBulk = c.NoBulk || request == gosnmp.GetBulkRequest && err == nil && silences > 1 && !c.bulked
 		}
 		switch {
 		case err != nil:

@@ -247,6 +247,7 @@ func (p *Poll) Finish() {
 		p.add(series.Temperature, slices.Max(temperatures))
 		p.reading.Found("Temperatures: %d, the highest %.0f °C.", len(temperatures), slices.Max(temperatures))
 	}
+	p.excuseSelfTest()
 	p.describeBattery()
 	p.reading.Findings = append(p.introduction(), p.reading.Findings...)
 }

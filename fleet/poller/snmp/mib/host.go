@@ -90,7 +90,7 @@ func (p *Poll) addMemory(all []storage) {
 	var caches float64
 	for _, s := range all {
 		switch name := strings.ToLower(s.name); {
-		case name == "memory buffers", name == "cached memory":
+		case name == "memory buffers", name == "cached memory", name == "ram (buffers)", name == "ram (cache)":
 			caches += s.used
 		case name == "available memory":
 			available = s

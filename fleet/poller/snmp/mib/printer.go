@@ -26,6 +26,7 @@ const (
 	hrPrinterDetectedErrorState = ".1.3.6.1.2.1.25.3.5.1.2"
 	hrDevicePrinter             = ".1.3.6.1.2.1.25.3.1.5"
 	brotherMaintenance          = ".1.3.6.1.4.1.2435.2.3.9.4.2.1.5.5.8.0"
+	ricohEngTonerEntry          = ".1.3.6.1.4.1.367.3.2.1.2.24.1.1"
 )
 
 const (
@@ -49,6 +50,7 @@ func (p *Poll) readPrinter(ctx context.Context) (broken error) {
 		func() (err error) { supplies, err = p.readSupplies(ctx); return err },
 		func() (err error) { faults, err = p.readPagesAndFaults(ctx); return err },
 		func() (err error) { supplies, err = p.readBrother(ctx, supplies); return err },
+		func() error { return p.readRicoh(ctx, supplies) },
 		func() error { return p.once("printer", func() error { return p.identifyPrinter(ctx) }) },
 		func() error { return p.readSupplyAlerts(ctx, supplies) },
 	} {
@@ -205,6 +207,27 @@ func (p *Poll) readBrother(ctx context.Context, supplies []*supply) ([]*supply, 
 		}
 	}
 	return supplies, err
+}
+
+// readRicoh fills in the levels that Ricoh's printers give only in a table of their own, in
+// percent or as -100 for nearly empty. Its rows without a colour are no toners.
+func (p *Poll) readRicoh(ctx context.Context, supplies []*supply) error {
+	if p.system.vendor() != "Ricoh" {
+		return nil
+	}
+	rows, err := p.client.Walk(ctx, columns(ricohEngTonerEntry, 2, 5)...)
+	for _, row := range rows {
+		colour := colourIn(row.Cells[0].Text())
+		i := slices.IndexFunc(supplies, func(s *supply) bool { return s.colourant && s.Colour == colour && s.Remaining == nil })
+		switch percent, known := row.Cells[1].Number(); {
+		case !known || colour == "" || i < 0 || supplies[i].State == "empty":
+		case percent == -100:
+			supplies[i].State = "low"
+		case percent >= 0 && percent <= 100:
+			supplies[i].setRemaining(percent / 100)
+		}
+	}
+	return err
 }
 
 func (p *Poll) addSupplies(supplies []*supply, faults []string) {

@@ -63,6 +63,15 @@ func (p *Poll) readUPS(ctx context.Context) error {
 	return err
 }
 
+// excuseSelfTest takes back that a UPS is on its battery while it tests that with the mains there.
+func (p *Poll) excuseSelfTest() {
+	value := func(name string) float64 { return p.added[[2]string{series.SensorValue, name}].GetValue() }
+	onBattery, output := p.added[[2]string{series.OnBattery}], value("Output 1 (V)")
+	if onBattery != nil && value("Self-test running") == 1 && output > 0 && value("Input 1 (V)") >= 0.9*output {
+		onBattery.Value = 0
+	}
+}
+
 // describeBattery sums up what any profile has found of a UPS.
 func (p *Poll) describeBattery() {
 	var facts []string

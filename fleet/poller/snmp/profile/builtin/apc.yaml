@@ -21,3 +21,6 @@ metrics:
   - {metric: warren_power_watts, oid: 1.3.6.1.4.1.318.1.1.1.4.2.8.0}
   - {oid: 1.3.6.1.4.1.318.1.1.1.3.2.1.0, name: Input 1 (V)}
   - {oid: 1.3.6.1.4.1.318.1.1.1.4.2.1.0, name: Output 1 (V)}
+  - {oid: 1.3.6.1.4.1.318.1.1.1.7.2.3.0, name: Self-test running, map: {1: 0, 2: 0, 3: 0, 4: 1}}
+components:
+  - {kind: system, oid: 1.3.6.1.4.1.318.1.1.1.7.2.3.0, name: Self-test, map: {1: ok, 2: failed}}
