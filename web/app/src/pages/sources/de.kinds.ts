@@ -20,6 +20,7 @@ export const helps: Record<string, string> = {
 	"a regular expression that the body has to match": "ein regulärer Ausdruck, zu dem die Antwort passen muss",
 	"a value to read, such as celsius=sensors.0.temp; without any, all numbers and booleans": "ein Wert, der gelesen wird, etwa celsius=sensors.0.temp; ohne Angabe alle Zahlen und Wahrheitswerte",
 	"accept any certificate": "jedes Zertifikat akzeptieren",
+	"accept replies from any address, for a router that answers from another one": "Antworten von jeder Adresse annehmen, für einen Router, der von einer anderen aus antwortet",
 	"alert on a trap or syslog line that matches this regular expression": "Alarm bei einer Trap oder Syslog-Zeile, die zu diesem regulären Ausdruck passt",
 	"an address, name or text that the answer has to have": "Adresse, Name oder Text, den die Antwort enthalten muss",
 	"how long one poll may take": "wie lange eine Abfrage dauern darf, etwa 5s",
