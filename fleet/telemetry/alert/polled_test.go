@@ -145,6 +145,19 @@ func TestAnUplinkStaysDownThroughALongOutageOfTheController(t *testing.T) {
 	})
 }
 
+func TestAnUplinkStaysDownWhenANewPollerDoesNotKnowThatItIsOne(t *testing.T) {
+	story(t, func(_ *testing.T, c *controller) {
+		port := func(up float64) *agentlessv1.Series { return reading(series.InterfaceUp, up, "interface", "g1") }
+		d := c.device("core")
+		d.reports(port(0), reading(series.InterfaceUplink, 1, "interface", "g1"))
+		c.pass(2*minute, "firing: Uplink g1 of core is down")
+		d.reports(port(0))
+		c.pass(90 * minute)
+		d.reports(port(1))
+		c.pass(2*minute, "resolved: Uplink g1 of core is down")
+	})
+}
+
 func TestMaintenanceAndSilencesCoverDevices(t *testing.T) {
 	story(t, func(t *testing.T, c *controller) {
 		c.device("ups").Tags = []string{"power"}
