@@ -47,6 +47,20 @@ func openEcho(ctx context.Context, dialer *kind.Dialer) (*echoSocket, error) {
 	return nil, err
 }
 
+// Answers pings an address, which the caller's Dialer has allowed, once in each interval until it
+// answers or ctx ends. It is also false where the poller may not send pings.
+func Answers(ctx context.Context, to netip.Addr, every time.Duration) bool {
+	s, err := connect(to)
+	if err != nil {
+		return false
+	}
+	defer s.file.Close()
+	for err = os.ErrDeadlineExceeded; ctx.Err() == nil && errors.Is(err, os.ErrDeadlineExceeded); {
+		_, err = s.ping(ctx, time.Now().Add(every))
+	}
+	return err == nil
+}
+
 func connect(to netip.Addr) (*echoSocket, error) {
 	s := &echoSocket{request: ipv6.ICMPTypeEchoRequest, reply: byte(ipv6.ICMPTypeEchoReply)}
 	family, protocol, address := unix.AF_INET6, unix.IPPROTO_ICMPV6, unix.Sockaddr(&unix.SockaddrInet6{Addr: to.As16()})

@@ -7,12 +7,9 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/gosnmp/gosnmp"
 	"github.com/miekg/dns"
-	"golang.org/x/net/icmp"
-	"golang.org/x/net/ipv4"
 
 	"warren/fleet/poller/snmp"
 )
@@ -182,40 +179,6 @@ func (h *host) hearMDNS(packet []byte) {
 				if key, value, _ := strings.Cut(pair, "="); key == "ty" || key == "model" {
 					h.model.offer(byMDNS, value)
 				}
-			}
-		}
-	}
-}
-
-// ping sends up to three echo requests, and waits for a reply until ctx ends.
-func (s *sweep) ping(ctx context.Context, a netip.Addr) {
-	if a.IsLoopback() {
-		return // the poller's own kernel answers for all of these
-	}
-	var to net.Addr = &net.UDPAddr{IP: a.AsSlice()}
-	var conn net.PacketConn
-	conn, err := icmp.ListenPacket("udp4", "")
-	if err != nil {
-		to = &net.IPAddr{IP: a.AsSlice()}
-		if conn, err = icmp.ListenPacket("ip4:icmp", ""); err != nil {
-			return // it lacks the right, and the other ways remain
-		}
-	}
-	defer conn.Close()
-	request, _ := (&icmp.Message{Type: ipv4.ICMPTypeEcho, Body: &icmp.Echo{Data: []byte("warren")}}).Marshal(nil)
-	for reply := make([]byte, 128); ctx.Err() == nil; {
-		_ = conn.SetDeadline(time.Now().Add(answerWait / 3))
-		if _, err := conn.WriteTo(request, to); err != nil {
-			return
-		}
-		for {
-			n, sender, err := conn.ReadFrom(reply)
-			if err != nil {
-				break
-			}
-			if n > 0 && ipv4.ICMPType(reply[0]) == ipv4.ICMPTypeEchoReply && sender.String() == to.String() {
-				s.note(a, func(h *host) { h.foundBy("ping") })
-				return
 			}
 		}
 	}

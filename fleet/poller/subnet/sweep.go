@@ -13,6 +13,7 @@ import (
 
 	agentlessv1 "warren/api/warren/agentless/v1"
 	"warren/fleet/poller/kind"
+	"warren/fleet/poller/ping"
 	"warren/fleet/poller/snmp"
 	"warren/fleet/series"
 )
@@ -171,7 +172,12 @@ func (s *sweep) examine(ctx context.Context, a netip.Addr, neighbour bool) {
 	defer cancel()
 	var work sync.WaitGroup
 	work.Go(func() { s.askOne(first, a) })
-	work.Go(func() { s.ping(first, a) })
+	work.Go(func() {
+		// The poller's own kernel answers for every address of loopback.
+		if !a.IsLoopback() && ping.Answers(first, a, answerWait/3) {
+			s.note(a, func(h *host) { h.foundBy("ping") })
+		}
+	})
 	for _, port := range tcpPorts() {
 		work.Go(func() { s.connect(first, netip.AddrPortFrom(a, port)) })
 	}
