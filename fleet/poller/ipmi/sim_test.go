@@ -86,12 +86,7 @@ func equipped() string {
 func start(t *testing.T, equipment string) *sim {
 	t.Helper()
 	needtest.Programs(t, "ipmi_sim", "ipmitool")
-	free, err := net.ListenPacket("udp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	s := &sim{t: t, dir: t.TempDir(), address: free.LocalAddr().String()}
-	free.Close()
+	s := &sim{t: t, dir: t.TempDir(), address: kindtest.FreeAddress(t)}
 	s.write("chassis", chassis)
 	s.write("power", "1\n")
 	s.write("bmc.emu", "mc_setbmc 0x20\nmc_add 0x20 0 no-device-sdrs 0x23 9 8 0x9f 0x1291 0xf02 persist_sdr\nsel_enable 0x20 1000 0x0a\n"+equipment+"mc_enable 0x20\n")

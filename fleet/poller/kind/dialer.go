@@ -39,7 +39,7 @@ func (d *Dialer) DialContext(ctx context.Context, network, address string) (net.
 		conn, err = dialer.DialContext(ctx, network, address)
 	}
 	if err == nil {
-		d.Note(addressOf(conn.LocalAddr()), addressOf(conn.RemoteAddr()))
+		d.Note(AddressOf(conn.LocalAddr()), AddressOf(conn.RemoteAddr()))
 	}
 	return conn, err
 }
@@ -91,7 +91,8 @@ func (d *Dialer) Last() (local, remote netip.Addr) {
 	return local, remote
 }
 
-func addressOf(a net.Addr) netip.Addr {
+// AddressOf is the IP address of one end of a connection.
+func AddressOf(a net.Addr) netip.Addr {
 	parsed, _ := netip.ParseAddrPort(a.String())
 	return parsed.Addr().Unmap()
 }

@@ -90,7 +90,7 @@ func routesOf(ctx context.Context, s kind.Source) (out []route, _ error) {
 		if conn, err = net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(netip.AddrPortFrom(sender, 9))); err != nil {
 			continue
 		}
-		for _, e := range endpointsOf(s, addressOf(conn.LocalAddr())) {
+		for _, e := range endpointsOf(s, kind.AddressOf(conn.LocalAddr())) {
 			out = append(out, route{e, sender})
 		}
 		conn.Close()
@@ -99,9 +99,4 @@ func routesOf(ctx context.Context, s kind.Source) (out []route, _ error) {
 		return out, nil
 	}
 	return nil, err
-}
-
-func addressOf(a net.Addr) netip.Addr {
-	parsed, _ := netip.ParseAddrPort(a.String())
-	return parsed.Addr().Unmap()
 }

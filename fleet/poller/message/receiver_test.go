@@ -49,7 +49,8 @@ type rig struct {
 
 func newRig(t *testing.T) *rig {
 	t.Parallel()
-	r := &rig{t: t, port: freePort(t), events: map[string][]string{}, counts: map[string]string{}}
+	_, port, _ := net.SplitHostPort(kindtest.FreeAddress(t))
+	r := &rig{t: t, port: port, events: map[string][]string{}, counts: map[string]string{}}
 	r.Receiver = New(Config{Client: clientOf, Log: slog.New(slog.DiscardHandler), Report: func(p *agentlessv1.Poll) {
 		r.seen.Lock()
 		defer r.seen.Unlock()
@@ -63,20 +64,6 @@ func newRig(t *testing.T) *rig {
 	running.Go(func() { _ = r.Run(t.Context()) })
 	t.Cleanup(running.Wait)
 	return r
-}
-
-func freePort(t *testing.T) string {
-	for {
-		tcp, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		udp, err := net.ListenPacket("udp", tcp.Addr().String())
-		if tcp.Close(); err == nil {
-			udp.Close()
-			return fmt.Sprint(tcp.Addr().(*net.TCPAddr).Port)
-		}
-	}
 }
 
 func kinds() []kind.Kind {
@@ -291,7 +278,7 @@ func FuzzTrap(f *testing.F) {
 			client, _ := clientOf(kind.Source{Secret: []byte(secret)})
 			devices = append(devices, &device{client: client, tally: &tally{}})
 		}
-		r.takeTrap(devices, packet, addressOf(&net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)}))
+		r.takeTrap(devices, packet, kind.AddressOf(&net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)}))
 		if len(devices[0].tally.events) > 0 && !strings.Contains(string(packet), "lab") {
 			t.Error("a trap without the community was taken")
 		}

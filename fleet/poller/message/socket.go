@@ -155,7 +155,7 @@ func (r *Receiver) accept(ctx context.Context, e endpoint, s *socket) {
 			retry.Pause(ctx, time.Second)
 			continue
 		}
-		way := route{e, addressOf(conn.RemoteAddr())}
+		way := route{e, kind.AddressOf(conn.RemoteAddr())}
 		if len(r.devicesOn(way)) == 0 {
 			s.strangers.Add(1)
 			conn.Close()

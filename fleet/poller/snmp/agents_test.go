@@ -52,7 +52,7 @@ func pollWithin(t testing.TB, p kind.Prober, limit time.Duration) (*kind.Reading
 
 func TestConformance(t *testing.T) {
 	t.Parallel()
-	address := snmptest.FreeAddress(t)
+	address := kindtest.FreeAddress(t)
 	snmptest.Snmpd(t, address, agentConfig...)
 	kindtest.Run(t, Kind(), kindtest.Device{Target: address, Secret: "secret-community"})
 	kindtest.Run(t, Kind(), kindtest.Device{Target: address, Secret: "password-one", Options: options("username", "one")})
@@ -60,7 +60,7 @@ func TestConformance(t *testing.T) {
 
 func TestEveryVersionLogsInOrSaysWhyNot(t *testing.T) {
 	t.Parallel()
-	address := snmptest.FreeAddress(t)
+	address := kindtest.FreeAddress(t)
 	snmptest.Snmpd(t, address, agentConfig...)
 	two := options("username", "two", "auth", "sha256")
 	for name, c := range map[string]struct {
@@ -136,7 +136,7 @@ func TestCredentialsThatCannotWorkAreRefused(t *testing.T) {
 
 func TestSNMPv3RecoversAfterAReboot(t *testing.T) {
 	t.Parallel()
-	address := snmptest.FreeAddress(t)
+	address := kindtest.FreeAddress(t)
 	p := kindtest.Open(t, Kind(), kindtest.Device{Target: address, Secret: "password-one", Options: options("username", "one")})
 	for _, engine := range []string{"before", "before", "after"} { // its clock begins anew, and then its ID changes too
 		stop := snmptest.Snmpd(t, address, append([]string{"engineID " + engine}, agentConfig...)...)
@@ -151,7 +151,7 @@ func TestSNMPv3RecoversAfterAReboot(t *testing.T) {
 func TestAWalkGivesWhatSnmpwalkGives(t *testing.T) {
 	t.Parallel()
 	needtest.Programs(t, "snmpwalk")
-	address := snmptest.FreeAddress(t)
+	address := kindtest.FreeAddress(t)
 	snmptest.Snmpd(t, address, agentConfig...)
 	// Columns of several tables that do not change: one that is missing, and the agent's last.
 	columns := []string{".1.3.6.1.2.1.1.9.1.2", ".1.3.6.1.2.1.1.9.1.3", ".1.3.6.1.2.1.43.11", ".1.3.6.1.4.1.2021.10.1.2", ".1.3.6.1.6.3.16.1.5.2.1.6"}
@@ -197,7 +197,7 @@ func TestAWalkGivesWhatSnmpwalkGives(t *testing.T) {
 
 func TestALinuxHostIsAServer(t *testing.T) {
 	t.Parallel()
-	address := snmptest.FreeAddress(t)
+	address := kindtest.FreeAddress(t)
 	snmptest.Snmpd(t, address, agentConfig...)
 	r := mustPoll(t, kindtest.Open(t, Kind(), kindtest.Device{Target: address, Secret: "secret-community"}))
 	values := kindtest.Values(r)

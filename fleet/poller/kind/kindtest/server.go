@@ -12,7 +12,7 @@ import (
 )
 
 // FreeAddress is a port of loopback on which nothing listens, by TCP or by UDP.
-func FreeAddress(t *testing.T) string { return listen(t, nil).String() }
+func FreeAddress(t testing.TB) string { return listen(t, nil).String() }
 
 // Serve runs a program until the test ends, and returns when it accepts connections at address.
 func Serve(t *testing.T, address, program string, args ...string) {

@@ -36,7 +36,7 @@ func badTargets() map[string]answer {
 }
 
 // listen runs a bad target on one port of loopback, by TCP and by UDP, until the test ends.
-func listen(t *testing.T, answer answer) netip.AddrPort {
+func listen(t testing.TB, answer answer) netip.AddrPort {
 	stream, packets := bothPorts(t)
 	address := stream.Addr().(*net.TCPAddr).AddrPort()
 	ctx, stop := context.WithCancel(t.Context())
@@ -83,7 +83,7 @@ func listen(t *testing.T, answer answer) netip.AddrPort {
 	return address
 }
 
-func bothPorts(t *testing.T) (net.Listener, net.PacketConn) {
+func bothPorts(t testing.TB) (net.Listener, net.PacketConn) {
 	for range 100 {
 		stream, err := net.Listen("tcp4", "127.0.0.1:0")
 		if err != nil {

@@ -14,19 +14,10 @@ import (
 
 	"github.com/gosnmp/gosnmp"
 
+	"warren/fleet/poller/kind/kindtest"
 	"warren/internal/needtest"
 	"warren/internal/waittest"
 )
-
-// FreeAddress is one of loopback on which nothing listens by UDP.
-func FreeAddress(t testing.TB) string {
-	conn, err := net.ListenPacket("udp4", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	return conn.LocalAddr().String()
-}
 
 // Snmpd runs Debian's agent at address, with these lines of snmpd.conf and without any state from
 // an earlier run. It ends with the test at the latest.
@@ -49,7 +40,7 @@ func Snmpd(t testing.TB, address string, config ...string) (stop func()) {
 func Snmpsim(t testing.TB, recordings map[string]string) string {
 	t.Helper()
 	needtest.Programs(t, "snmpsimd")
-	dir, address := t.TempDir(), FreeAddress(t)
+	dir, address := t.TempDir(), kindtest.FreeAddress(t)
 	// As root it has to become another user, who has to get into the folders.
 	for _, folder := range []string{filepath.Dir(dir), dir, dir + "/data", dir + "/cache"} {
 		if err := os.MkdirAll(folder, 0o777); err != nil || os.Chmod(folder, 0o777) != nil {
