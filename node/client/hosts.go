@@ -13,7 +13,7 @@ import (
 
 // NewPeerHosts speaks to a gateway as NewPeer does, of its adopted hosts.
 func NewPeerHosts(dial PeerDial) (gatewayv1connect.PeerHostServiceClient, func()) {
-	return peerClient(dial, gatewayv1connect.NewPeerHostServiceClient)
+	return PeerService(dial, gatewayv1connect.NewPeerHostServiceClient)
 }
 
 // FindHost gives the adopted host that word names, or nil. An older node knows none.

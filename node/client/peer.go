@@ -16,38 +16,38 @@ import (
 // PeerDial connects to a member's peer port. The tunnel has proven who answers.
 type PeerDial = func(context.Context) (net.Conn, error)
 
-// peerClient returns a client of one peer service, and a function that closes it.
-func peerClient[C any](dial PeerDial, newClient func(connect.HTTPClient, string, ...connect.ClientOption) C, opts ...connect.ClientOption) (C, func()) {
+// PeerService returns a client of one peer service, and a function that closes it.
+func PeerService[C any](dial PeerDial, newClient func(connect.HTTPClient, string, ...connect.ClientOption) C, opts ...connect.ClientOption) (C, func()) {
 	t := peertls.Transport(dial)
 	return newClient(&http.Client{Transport: t}, "http://peer", append(Options(), opts...)...), t.CloseIdleConnections
 }
 
 // NewPeer speaks to a member inside the overlay.
 func NewPeer(dial PeerDial) (warrenv1connect.PeerServiceClient, func()) {
-	return peerClient(dial, warrenv1connect.NewPeerServiceClient)
+	return PeerService(dial, warrenv1connect.NewPeerServiceClient)
 }
 
 // NewNews speaks to a member about what all agree on.
 func NewNews(dial PeerDial) (warrenv1connect.NewsServiceClient, func()) {
-	return peerClient(dial, warrenv1connect.NewNewsServiceClient)
+	return PeerService(dial, warrenv1connect.NewNewsServiceClient)
 }
 
 // NewPeerTerminals asks a member about the terminals it holds.
 func NewPeerTerminals(dial PeerDial) (warrenv1connect.PeerTerminalServiceClient, func()) {
-	return peerClient(dial, warrenv1connect.NewPeerTerminalServiceClient)
+	return PeerService(dial, warrenv1connect.NewPeerTerminalServiceClient)
 }
 
 // NewPeerUsers asks a member as whom one can work there.
 func NewPeerUsers(dial PeerDial) (warrenv1connect.PeerUserServiceClient, func()) {
-	return peerClient(dial, warrenv1connect.NewPeerUserServiceClient)
+	return PeerService(dial, warrenv1connect.NewPeerUserServiceClient)
 }
 
 // NewPeerClients asks a gateway about its WireGuard clients.
 func NewPeerClients(dial PeerDial) (gatewayv1connect.PeerClientServiceClient, func()) {
-	return peerClient(dial, gatewayv1connect.NewPeerClientServiceClient)
+	return PeerService(dial, gatewayv1connect.NewPeerClientServiceClient)
 }
 
 // NewGatewayState asks a gateway for its state.
 func NewGatewayState(dial PeerDial) (gatewayv1connect.StateServiceClient, func()) {
-	return peerClient(dial, gatewayv1connect.NewStateServiceClient, connect.WithReadMaxBytes(2*identity.MaxPayload))
+	return PeerService(dial, gatewayv1connect.NewStateServiceClient, connect.WithReadMaxBytes(2*identity.MaxPayload))
 }

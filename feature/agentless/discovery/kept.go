@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io/fs"
 	"net"
-	"net/http"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -28,7 +27,6 @@ import (
 	"warren/node/caller"
 	"warren/node/client"
 	"warren/node/fault"
-	"warren/node/peertls"
 )
 
 const (
@@ -179,9 +177,9 @@ func (r relay) Kept(ctx context.Context, req *agentlessv1.KeptRequest) (*agentle
 	if _, err := r.peers.ReachOnline(ctx, poller); err != nil {
 		return nil, err
 	}
-	way := peertls.Transport(func(ctx context.Context) (net.Conn, error) { return r.peers.Dial(ctx, poller) })
-	defer way.CloseIdleConnections()
-	kept, err := agentlessv1connect.NewSweepServiceClient(&http.Client{Transport: way}, "http://peer", client.Options()...).Kept(ctx, req)
+	remote, hangUp := client.PeerService(func(ctx context.Context) (net.Conn, error) { return r.peers.Dial(ctx, poller) }, agentlessv1connect.NewSweepServiceClient)
+	defer hangUp()
+	kept, err := remote.Kept(ctx, req)
 	if connect.CodeOf(err) == connect.CodeUnimplemented { // an older member has swept nothing
 		return &agentlessv1.KeptSweep{}, nil
 	}

@@ -3,7 +3,6 @@ package polling
 import (
 	"context"
 	"net"
-	"net/http"
 	"time"
 
 	agentlessv1 "warren/api/warren/agentless/v1"
@@ -18,8 +17,6 @@ import (
 )
 
 const (
-	// peerURL is the base of requests to a peer port.
-	peerURL = "http://peer"
 	// maxHeartbeat is in bytes, and holds the leases or the names of all sources that there can be.
 	maxHeartbeat = 2 << 20
 	// beatGap lies between two calls of one poller at least.
@@ -28,20 +25,19 @@ const (
 	secretsAtOnce = 500
 )
 
-// peerPort is a client of another member's peer port, whose connections the caller closes.
-func (p *Poller) peerPort(id identity.NodeID) *http.Client {
-	return &http.Client{Transport: peertls.Transport(func(ctx context.Context) (net.Conn, error) {
+// peerPort dials the peer port of another member.
+func (p *Poller) peerPort(id identity.NodeID) client.PeerDial {
+	return func(ctx context.Context) (net.Conn, error) {
 		ctx, cancel := context.WithTimeout(ctx, silence)
 		defer cancel()
 		return p.dial(ctx, trust.Device{ID: id})
-	})}
+	}
 }
 
 // beat keeps in touch with another poller until ctx ends.
 func (p *Poller) beat(ctx context.Context, with identity.NodeID) {
-	way := p.peerPort(with)
-	defer way.CloseIdleConnections()
-	other := agentlessv1connect.NewLeaseServiceClient(way, peerURL, client.Options()...)
+	other, hangUp := client.PeerService(p.peerPort(with), agentlessv1connect.NewLeaseServiceClient)
+	defer hangUp()
 	backoff := retry.Backoff{First: 2 * beatGap, Max: beatEvery}
 	for ctx.Err() == nil {
 		published := p.leases.published.next()
@@ -49,7 +45,7 @@ func (p *Poller) beat(ctx context.Context, with identity.NodeID) {
 			p.askSecrets(ctx, with, other)
 			retry.PauseOrWake(ctx, time.Until(due), published)
 		} else if err := p.exchange(ctx, with, other); err != nil {
-			way.CloseIdleConnections() // it may have restarted
+			hangUp() // it may have restarted
 			backoff.Wait(ctx)
 		} else {
 			backoff.Reset()

@@ -44,9 +44,9 @@ func (s relayService) PollOnce(ctx context.Context, req *agentlessv1.PollOnceReq
 	if _, err := s.peers.ReachOnline(ctx, poller); err != nil {
 		return nil, err
 	}
-	way := s.peerPort(id)
-	defer way.CloseIdleConnections()
-	poll, err := agentlessv1connect.NewRelayServiceClient(way, peerURL, client.Options()...).PollOnce(ctx, req)
+	remote, hangUp := client.PeerService(s.peerPort(id), agentlessv1connect.NewRelayServiceClient)
+	defer hangUp()
+	poll, err := remote.PollOnce(ctx, req)
 	if connect.CodeOf(err) == connect.CodeUnimplemented {
 		return nil, cannotPoll(poller.Name, tooOld)
 	}
@@ -59,9 +59,9 @@ func (p *Poller) nudge(ctx context.Context, id identity.NodeID) string {
 	defer cancel()
 	var member agentlessv1connect.NudgeServiceClient = nudgeService{p}
 	if id != p.machine.ID {
-		way := p.peerPort(id)
-		defer way.CloseIdleConnections()
-		member = agentlessv1connect.NewNudgeServiceClient(way, peerURL, client.Options()...)
+		remote, hangUp := client.PeerService(p.peerPort(id), agentlessv1connect.NewNudgeServiceClient)
+		defer hangUp()
+		member = remote
 	}
 	res, err := member.Nudge(ctx, &agentlessv1.NudgeRequest{})
 	why := res.GetUnable()
