@@ -62,7 +62,7 @@ func (js *Jobs) candidates(ctx context.Context, f *directory.Finder, words []str
 		return nil, err
 	}
 	out := map[string]job.Agentless{}
-	for _, d := range devices { // none after an error, and a name is then one that nothing has
+	for _, d := range devices { // after an error there are none, so a name is then not found
 		if r := d.Record; names[r.GetName()] || names[r.GetId()] || all && takes(d, w) {
 			out[r.GetId()] = d
 		}
@@ -74,7 +74,7 @@ func (js *Jobs) polledTargets(ctx context.Context, f *directory.Finder) ([]job.A
 	if js.Agentless == nil {
 		return nil, nil
 	}
-	author, _, _ := js.caller.Person(ctx) // whoever is none may run nothing
+	author, _, _ := js.caller.Person(ctx) // a caller who is no technician may run nothing
 	return js.Agentless.Targets(ctx, f, js.machine.View.Now(), author)
 }
 

@@ -17,7 +17,7 @@ import (
 
 const (
 	// keepEvents is how many events of a machine are kept of each class: neither an upgrade
-	// nor a flood of syslog lines must push out the admin who appeared.
+	// nor a flood of syslog lines may push out the admin who appeared.
 	keepEvents = 1000
 	// Events in one answer.
 	defaultEvents, maxEvents = 100, 10_000

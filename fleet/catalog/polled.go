@@ -201,7 +201,7 @@ func (c *Catalog) storeDevice(id string, b *fleetv1.Batch, polls []Poll) error {
 	return c.store(m, id, fleet.Inventory, next)
 }
 
-// replaces tells whether the inventory of a poll is a later word than the one held. A poller
+// replaces tells whether the inventory of a poll is newer than the one held. A poller
 // that has never reached a device knows only the class of its kind.
 func replaces(p Poll, inv *fleetv1.Inventory, stream uint64, held *fleetv1.CatalogLane) bool {
 	bare := func(i *fleetv1.Inventory) bool { return proto.Equal(i, &fleetv1.Inventory{Class: i.GetClass()}) }

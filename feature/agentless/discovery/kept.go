@@ -30,7 +30,7 @@ import (
 )
 
 const (
-	// A poller remembers a host for so long, and so many of them in one subnet.
+	// A poller remembers a host for this long, and at most this many hosts of one subnet.
 	remembered = 90 * 24 * time.Hour
 	maxHosts   = 2 << source.MaxSweepBits
 	// maxArrivals bounds the events of one sweep. One more counts the rest.

@@ -129,7 +129,7 @@ func (s *survey) each(do func(*subnet)) {
 	_ = work.Wait()
 }
 
-// failed is why there is no subnet that has been swept, if so.
+// failed is nil if any subnet has been swept or can be, and otherwise the first reason why not.
 func (s *survey) failed() error {
 	var failure, refusal error
 	for _, n := range s.subnets {

@@ -41,7 +41,7 @@ type dispatcher struct {
 	view       *view.Cache
 	// nudge tells why a member cannot poll; "" where it can, or has not answered.
 	nudge func(context.Context, identity.NodeID) string
-	// changed fires when there is another table, and stopped is closed at the end.
+	// changed fires when the table is replaced, and stopped is closed when run returns.
 	changed signal
 	stopped chan struct{}
 

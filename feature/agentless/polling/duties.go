@@ -30,7 +30,8 @@ type duties struct {
 	// peers are the other pollers.
 	peers []identity.NodeID
 
-	// What they follow from.
+	// They were derived from this count of the store's changes, this trust log, and whether
+	// the program is broken.
 	changes uint64
 	log     *trust.Log
 	broken  bool
@@ -55,10 +56,11 @@ type loop struct {
 	// toTry waits for room in tries.
 	toTry []string
 	held  map[string]bool
-	// parked tells of a source that this machine is no poller of. Its trust log may be behind.
+	// parked is set while this machine keeps a source that it is no poller of by its trust log,
+	// which may be behind.
 	parked bool
-	// excused is when each source that cannot be polled was last reported.
-	excused map[string]time.Time
+	// reportedUnknown is when each source that cannot be polled was last reported.
+	reportedUnknown map[string]time.Time
 }
 
 // run returns when ctx ends. Without sources it waits for a nudge, and for nothing else.
@@ -108,7 +110,7 @@ func (l *loop) step(ctx context.Context) time.Time {
 	}
 	l.leases.publish()
 	l.beats.keep(ctx, d.peers)
-	l.excuse(ctx, d, broken, &s, now)
+	l.reportUnknown(ctx, d, broken, &s, now)
 	l.try(ctx, d, s.try)
 
 	var controllers []identity.NodeID
@@ -121,7 +123,7 @@ func (l *loop) step(ctx context.Context) time.Time {
 	l.followers.keep(ctx, controllers)
 	l.watching.Store(len(controllers) > 0 || l.parked)
 	if l.watching.Load() && l.machine.Trust() != d.log {
-		l.stir()
+		l.wakeLoop()
 	}
 	return s.due
 }
@@ -149,7 +151,7 @@ func (l *loop) review(before *duties, log *trust.Log, broken bool) *duties {
 			}
 		case before.byName[name] == e:
 			l.store.drop(e)
-			l.stir()
+			l.wakeLoop()
 		default:
 			l.parked = true
 		}
@@ -169,15 +171,15 @@ func (d *duties) work(held map[string]bool) *agentlessv1.Work {
 	return work
 }
 
-// excuse reports as unknown what this machine holds and cannot poll. It holds such a source
+// reportUnknown reports as unknown what this machine holds and cannot poll. It holds such a source
 // only where no other poller can poll it either.
-func (l *loop) excuse(ctx context.Context, d *duties, broken error, s *settlement, now time.Time) {
+func (l *loop) reportUnknown(ctx context.Context, d *duties, broken error, s *settlement, now time.Time) {
 	var polls []*agentlessv1.Poll
 	var ofProgram *fault.Error
 	if broken != nil {
 		ofProgram = programFault(broken)
 	}
-	excused := map[string]time.Time{}
+	reportedUnknown := map[string]time.Time{}
 	for name := range s.held {
 		e := d.byName[name]
 		why := cmp.Or(e.flaw, ofProgram)
@@ -185,12 +187,12 @@ func (l *loop) excuse(ctx context.Context, d *duties, broken error, s *settlemen
 			continue
 		}
 		every := min(max(source.Every(e.Source.Source), time.Second), source.RepeatEvery)
-		if excused[name] = l.excused[name]; now.Sub(excused[name]) >= every {
-			excused[name], polls = now, append(polls, l.unknown(e, why))
+		if reportedUnknown[name] = l.reportedUnknown[name]; now.Sub(reportedUnknown[name]) >= every {
+			reportedUnknown[name], polls = now, append(polls, l.unknown(e, why))
 		}
-		s.until(excused[name].Add(every), now)
+		s.until(reportedUnknown[name].Add(every), now)
 	}
-	if l.excused = excused; len(polls) > 0 {
+	if l.reportedUnknown = reportedUnknown; len(polls) > 0 {
 		l.reporter.add(ctx, polls)
 	}
 }
@@ -215,7 +217,7 @@ func (l *loop) try(ctx context.Context, d *duties, names []string) {
 	l.toTry = slices.DeleteFunc(l.toTry, func(name string) bool {
 		e := d.byName[name]
 		return e == nil || e.flaw != nil || l.tries.TryGo(func() error {
-			defer l.stir()
+			defer l.wakeLoop()
 			if poll, _ := l.test(ctx, e); poll.GetState() == agentlessv1.PollState_POLL_STATE_ONLINE {
 				l.leases.reached(name)
 			}

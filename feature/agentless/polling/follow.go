@@ -38,7 +38,7 @@ func (p *Poller) follow(ctx context.Context, id identity.NodeID) {
 			cancel()
 		}
 		done()
-		p.stir()
+		p.wakeLoop()
 		p.log.Debug("sources were not fetched", "node", id.Short(), "err", err)
 		retry.PauseOrWake(ctx, retry.Jitter(backoff.Next()), nudged)
 	}
@@ -66,7 +66,7 @@ func (p *Poller) fetch(ctx context.Context, id identity.NodeID, goOn func() bool
 			p.log.Warn("a document of a controller was refused", "node", id.Short(), "err", err)
 			p.refusedBy.Store(log)
 		}
-		p.stir()
+		p.wakeLoop()
 		if stream.Msg().GetComplete() && !goOn() {
 			return nil
 		}
@@ -96,7 +96,7 @@ func (s nudgeService) Nudge(ctx context.Context, _ *agentlessv1.NudgeRequest) (*
 	}
 	until := time.Now().Add(nudgeLasts)
 	s.nudgedUntil.Store(&until)
-	s.stir()
+	s.wakeLoop()
 	s.nudged.fire()
 	return &agentlessv1.NudgeResponse{}, nil
 }

@@ -19,7 +19,7 @@ import (
 const (
 	// maxHeartbeat is in bytes, and holds the leases or the names of all sources that there can be.
 	maxHeartbeat = 2 << 20
-	// beatGap lies between two calls of one poller at least.
+	// beatGap is the least time between two heartbeats to one poller.
 	beatGap = 50 * time.Millisecond
 	// secretsAtOnce bounds one request for secrets.
 	secretsAtOnce = 500
@@ -63,7 +63,7 @@ func (p *Poller) exchange(ctx context.Context, with identity.NodeID, other agent
 	}
 	theirs, err := other.Exchange(ctx, own)
 	if err == nil && p.leases.hear(with, theirs, time.Now()) {
-		p.stir()
+		p.wakeLoop()
 	}
 	return err
 }
@@ -85,7 +85,7 @@ func (p *Poller) askSecrets(ctx context.Context, from identity.NodeID, other age
 	for name, sealed := range res.GetSealed() {
 		p.store.pass(name, sealed)
 	}
-	p.stir()
+	p.wakeLoop()
 }
 
 func errNoCommonSource() error {
@@ -99,7 +99,7 @@ type leaseService struct{ *Poller }
 func (s leaseService) Exchange(ctx context.Context, theirs *agentlessv1.Heartbeat) (*agentlessv1.Heartbeat, error) {
 	from, _ := peertls.PeerFrom(ctx)
 	if s.leases.hear(from.ID, theirs, time.Now()) {
-		s.stir()
+		s.wakeLoop()
 	}
 	if own := s.leases.heartbeat(from.ID); own != nil {
 		return own, nil

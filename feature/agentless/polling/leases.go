@@ -20,7 +20,8 @@ const (
 	silence = 5 * time.Second
 	// handBack is how long a poller has to be back before it takes its sources from another.
 	handBack = 15 * time.Second
-	// stall is how late a timer may be before this machine takes itself for the silent one.
+	// stall is how late a timer has to be to show that this machine was paused. The other
+	// pollers are then not taken for gone.
 	stall = 2 * time.Second
 )
 

@@ -52,7 +52,7 @@ type Poller struct {
 	leases   *leases
 	runner   *runner
 	reporter *reporter
-	// dispatcher is nil but on controllers.
+	// dispatcher is nil except on controllers.
 	dispatcher *dispatcher
 
 	current atomic.Pointer[duties]
@@ -89,7 +89,7 @@ func (p *Poller) open(h host.Host) {
 	p.leases = newLeases(m.ID)
 	p.reporter = &reporter{outbox: h.Outbox, log: p.log, queue: make(chan arrival, 16)}
 	embeds := embedded.Program{Name: programName, Built: built, Dir: m.Files.Dir().Fleet(programName), Log: p.log}
-	p.runner = &runner{start: embeds.Run, report: p.report, broke: p.stir, log: p.log}
+	p.runner = &runner{start: embeds.Run, report: p.report, broke: p.wakeLoop, log: p.log}
 	if h.Controller != nil {
 		p.dispatcher = &dispatcher{
 			controller: h.Controller, view: m.View, nudge: p.nudge, stopped: make(chan struct{}),
@@ -102,7 +102,7 @@ func (p *Poller) parts() ([]host.Part, error) {
 	return []host.Part{
 		{Name: programName, Run: p.run, Problems: p.problems, Apply: func(now view.Now, _ plan.Plan) error {
 			if p.watching.Load() && (p.current.Load().log != now.Log || p.store.lastRestore() < p.machine.Restored()) {
-				p.stir()
+				p.wakeLoop()
 			}
 			return nil
 		}},
@@ -146,7 +146,7 @@ func (p *Poller) run(ctx context.Context) error {
 	return nil
 }
 
-func (p *Poller) stir() {
+func (p *Poller) wakeLoop() {
 	select {
 	case p.wake <- struct{}{}:
 	default:
@@ -198,7 +198,7 @@ func (p *Poller) report(ctx context.Context, r *agentlessv1.Report) {
 			p.swept(e, poll)
 		}
 		if p.leases.polled(e.GetName(), poll.GetState() == agentlessv1.PollState_POLL_STATE_OFFLINE) {
-			p.stir()
+			p.wakeLoop()
 		}
 	}
 	p.reporter.add(ctx, r.GetPolls())

@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// flushGap lies between two entries of a lane, unless they are large: each costs a write to
-	// the disk, and a delivery to every controller.
+	// flushGap is the least time between two entries of a lane, unless they are large: each costs
+	// a write to the disk, and a delivery to every controller.
 	flushGap = time.Second
 	// flushSize is the number of bytes, before compression, from which polls wait no longer.
 	flushSize = 512 << 10

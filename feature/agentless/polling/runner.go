@@ -23,7 +23,7 @@ const (
 	applyTime = 30 * time.Second
 	// linger is how long the program outlasts its last call where it has no sources.
 	linger = 3 * time.Second
-	// steady is how long the program has to run until its failures are over.
+	// steady is how long the program has to run for its earlier failures to be forgotten.
 	steady = time.Minute
 	// failing is the number of failures in a row from which the program counts as broken.
 	failing = 2
@@ -41,7 +41,7 @@ type runner struct {
 	report func(context.Context, *agentlessv1.Report)
 	broke  func()
 	log    *slog.Logger
-	// changed fires when any of the fields below is another.
+	// changed fires when runnerState changes.
 	changed signal
 
 	mu sync.Mutex
@@ -49,6 +49,7 @@ type runner struct {
 }
 
 type runnerState struct {
+	// work is what the program should have, and told what the running one has accepted.
 	work, told *agentlessv1.Work
 	// program is nil while none runs.
 	program program

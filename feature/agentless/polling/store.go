@@ -169,8 +169,8 @@ func (s *store) checked(e entry) *entry {
 	return &e
 }
 
-// trusted tells whether a key may still sign sources. Its start is not looked at, since this
-// machine's clock may be behind.
+// trusted tells whether a key may still sign sources. It ignores when the key became valid,
+// since this machine's clock may be behind.
 func trusted(key []byte, log *trust.Log, now time.Time) bool {
 	t, ok := log.Technician(key)
 	return ok && t.Admin && !t.Revoked && (t.NotAfter.IsZero() || now.Before(t.NotAfter))

@@ -30,7 +30,7 @@ func assignment(versions ...*document.Version) *agentlessv1.Assignment {
 // gets has a member take what a fake controller sends.
 func (m *member) gets(a *agentlessv1.Assignment) error {
 	err := m.store.take(identity.NodeID{9}, a, m.site.Log(), time.Now())
-	m.stir()
+	m.wakeLoop()
 	time.Sleep(time.Second)
 	return err
 }

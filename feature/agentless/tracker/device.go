@@ -18,12 +18,12 @@ import (
 )
 
 const (
-	// slack is for a take-over and a delivery.
+	// slack is how long a take-over and a delivery may delay a poll.
 	slack = 20 * time.Second
 	// usualTimeout stands for that of a source which does not set its own. No kind takes longer.
 	usualTimeout = time.Minute
-	// settle is how long it is no news that a device has no poller, after its source was
-	// changed or this controller started.
+	// settle is how long a device may lack a poller without counting as unpolled, after its
+	// source was changed or this controller started.
 	settle = 30 * time.Second
 	// lookAgain is how often the reason is renewed for which a device has no fresh poll.
 	lookAgain = 5 * time.Second

@@ -15,7 +15,8 @@ import (
 	"warren/internal/retry"
 )
 
-// linksYield is how many times as long as finding the links took the next search waits.
+// linksYield bounds the share of time spent on links: the pause after a search is this many
+// times as long as the search took.
 const linksYield = 20
 
 // topology is what the inventories say of the devices. It is immutable, and a nil one says nothing.

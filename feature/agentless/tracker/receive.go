@@ -157,7 +157,8 @@ func (t *Tracker) unexpected(roster *fleet.Roster, poller string, p catalog.Poll
 	defer t.mu.Unlock()
 	if d := t.devices[p.GetDevice()]; d != nil && roster.Machine(d.id) != nil {
 		until, known := t.former[key]
-		// Whom the revisions before this controller's start named is not kept. Any poller is believed.
+		// This controller does not know the pollers of revisions from before its start, so for
+		// that time it believes the poller of any source.
 		if !known && d.met.Revision > 1 && p.Time.Before(d.met.Time) && t.pollers[poller] {
 			until = d.met.Time
 		}
@@ -165,7 +166,7 @@ func (t *Tracker) unexpected(roster *fleet.Roster, poller string, p catalog.Poll
 			return true, false
 		}
 	}
-	if key.source == "" || p.Time.Add(handOver).Before(t.signed) { // what was signed before the poll has arrived
+	if key.source == "" || p.Time.Add(handOver).Before(t.signed) { // this controller has every document older than the poll
 		return false, false
 	}
 	since, known := t.doubted[key]

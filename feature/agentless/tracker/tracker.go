@@ -40,7 +40,7 @@ type Tracker struct {
 	caller      caller.Keys
 	controllers *controller.Links
 	log         *slog.Logger
-	// controller is nil but on controllers.
+	// controller is nil except on controllers.
 	controller host.Controller
 	index      signed.Index
 	topology   atomic.Pointer[topology]

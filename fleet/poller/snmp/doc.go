@@ -4,6 +4,8 @@
 //
 // A device is online if its agent answers the greeting. Each profile then gets a share of the
 // time that is left, so that a slow table loses only its own profile, which is reported as
-// unread and read last the next time. Package profile has the format of profiles and the built-in ones, package mib turns
-// what they name into a reading, and package client talks to the agent.
+// unread and read last the next time.
+//
+// Package profile has the format of profiles and the built-in ones, package mib turns what they
+// name into a reading, and package client talks to the agent.
 package snmp

@@ -24,7 +24,7 @@ func (e *Engine) lacking(ctx context.Context, file *rule.File) (out []*fleetv1.L
 	for _, r := range file.Lacking(e.defaults) {
 		metrics := r.Metrics
 		if slices.Contains(metrics, series.InterfaceUplink) {
-			metrics = []string{series.InterfaceUplink} // other ports are none of its business
+			metrics = []string{series.InterfaceUplink} // such a rule watches only uplinks
 		}
 		out = append(out, &fleetv1.LackingRule{Name: r.Alert, Needed: watched && (r.ReadsPresence() || slices.ContainsFunc(metrics, reported))})
 	}

@@ -134,7 +134,7 @@ func annotationsFor(device *fleetv1.Machine, in *instance, lastReason string) ma
 		out["action"] = "Look for the cause " + ownPage
 	case "ArrayDegraded":
 		out["action"] = "Check the backup, then find the failed disk " + ownPage
-	case "SeriesOmitted":
+	case "SeriesOmitted": // its summary adds an "s" to the kind of what is omitted
 		out["summary"] = strings.Replace(out["summary"], "too many seriess:", "too many series:", 1)
 		out["action"] = "What is left out raises no alerts. Poll less of the device, or silence this."
 	}

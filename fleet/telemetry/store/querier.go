@@ -28,7 +28,8 @@ func (s *Store) Querier(from, to int64) (storage.Querier, error) {
 }
 
 // Queryable reads the series of the machines in scope. Remote-written series need
-// scope.All, and recorded ones of no machine every source too. Samples older than this controller's come from the remote storage.
+// scope.All. Recorded series of no machine also need a grant on every source. Samples
+// older than this controller's come from the remote storage.
 func (s *Store) Queryable(scope fleet.Scope) storage.Queryable {
 	return storage.QueryableFunc(func(from, to int64) (storage.Querier, error) {
 		return s.querier(scope, from, to, true)
