@@ -16,6 +16,7 @@ func All() host.Features {
 	gateways, people, work := new(sites.Sites), new(sessions.Sessions), new(jobs.Jobs)
 	polled := new(agentless.Agentless)
 	work.Agentless = agentless.Power{Poller: &polled.Poller, Sources: &polled.Sources}
+	gateways.Renamed = polled.Sources.FollowRename
 	monitor, storage := monitoring.Feature(work)
 	return append(host.Features{
 		gateways.Feature(people),

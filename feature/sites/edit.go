@@ -27,12 +27,14 @@ func (s siteService) Edit(ctx context.Context, req *gatewayv1.EditSiteRequest) (
 		return nil, err
 	}
 	var out *gatewayv1.EditSiteResponse
+	var label string
 	_, err = st.records.Amend(ctx, key, func(now view.Now) (records.Amendment, error) {
 		e := &siteEdit{log: now.Log, req: req, loopback: st.machine.Options.Loopback}
 		a, err := e.draft()
 		if err != nil {
 			return a, err
 		}
+		label = e.site.Label
 		after, err := a.Preview(now.Log)
 		if err != nil {
 			return a, err
@@ -42,6 +44,9 @@ func (s siteService) Edit(ctx context.Context, req *gatewayv1.EditSiteRequest) (
 		}
 		return a, nil
 	})
+	if name := strings.TrimSpace(req.GetRename()); err == nil && name != "" && !req.GetDryRun() && st.Renamed != nil {
+		err = st.Renamed(ctx, label, name)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -34,6 +34,9 @@ type Sessions interface {
 
 // Sites is the feature on one member. The zero value is ready for Feature.
 type Sites struct {
+	// Renamed is called once the site that had a label has another name. It may be nil.
+	Renamed func(ctx context.Context, label, name string) error
+
 	machine  *host.Machine
 	caller   caller.Keys
 	devices  *directory.Devices

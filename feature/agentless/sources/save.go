@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	agentlessv1 "warren/api/warren/agentless/v1"
+	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/consensus/document"
 	"warren/consensus/trust"
 	"warren/feature/agentless/signed"
@@ -35,16 +36,7 @@ func (s *Sources) Save(ctx context.Context, req *agentlessv1.SaveRequest) (*agen
 	if err != nil {
 		return nil, err
 	}
-	body, err := proto.MarshalOptions{Deterministic: true}.Marshal(draft)
-	if err != nil {
-		return nil, err
-	}
-	w, err := s.documents.NewWriter(ctx, document.Draft{Kind: document.Source, Name: draft.GetName(), Body: body})
-	if err != nil {
-		return nil, err
-	}
-	w.IfRevision, w.DryRun = proto.Uint64(req.GetRevision()), req.GetDryRun()
-	v, err := w.Write(ctx)
+	v, err := s.write(ctx, draft, req.GetRevision(), req.GetDryRun())
 	if fault.KindOf(err) == fault.Conflict && fault.Of(err).Reason == "" && req.GetRevision() == 0 {
 		if _, missing := s.one(ctx, draft.GetName()); missing == nil {
 			err = fault.New(fault.Conflict, "there is a source %q already", draft.GetName()).Try("another name, or warren sources set %s", draft.GetName())
@@ -54,11 +46,25 @@ func (s *Sources) Save(ctx context.Context, req *agentlessv1.SaveRequest) (*agen
 		return nil, err
 	}
 	status := &agentlessv1.SourceStatus{
-		Revision: v.GetRevision(), Author: w.Author.Name, Time: v.GetTime(), State: "unknown", Reason: "it has not been polled yet",
+		Revision: v.GetRevision(), Author: v.GetAuthor(), Time: v.GetTime(), State: "unknown", Reason: "it has not been polled yet",
 		Devices: 1, Device: fleet.DeviceID(draft.GetId(), ""),
 	}
 	describe(status, draft, s.view.Now().Log)
 	return status, nil
+}
+
+// write signs a source in place of a revision, which is 0 for none.
+func (s *Sources) write(ctx context.Context, draft *agentlessv1.Source, revision uint64, dryRun bool) (*fleetv1.DocumentVersion, error) {
+	body, err := proto.MarshalOptions{Deterministic: true}.Marshal(draft)
+	if err != nil {
+		return nil, err
+	}
+	w, err := s.documents.NewWriter(ctx, document.Draft{Kind: document.Source, Name: draft.GetName(), Body: body})
+	if err != nil {
+		return nil, err
+	}
+	w.IfRevision, w.DryRun = &revision, dryRun
+	return w.Write(ctx)
 }
 
 func checkName(req *agentlessv1.SaveRequest, log *trust.Log) error {
@@ -222,7 +228,7 @@ func keepSecret(s, before *agentlessv1.Source, log *trust.Log) error {
 	stays, former := false, signed.Pollers(before, log)
 	for _, d := range signed.Pollers(s, log) {
 		if sealed := before.GetSecret().GetSealed()[d.ID.String()]; sealed != nil {
-			s.Secret.Sealed[d.ID.String()] = sealed
+			s.Secret.Sealed[d.ID.String()], stays = sealed, true
 		}
 		stays = stays || slices.ContainsFunc(former, func(f trust.Device) bool { return f.ID == d.ID })
 	}
