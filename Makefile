@@ -311,7 +311,7 @@ baseline: $(TOOLS) ## what later schemas are held against; for a release
 	cd api && PATH="$(CURDIR)/.bin:$$PATH" buf build -o baseline.binpb
 
 e2e: packages build ## the console in Debian's Chromium and Firefox, against a demo mesh
-	@scripts/setup.sh base e2e sessions gateways
+	@scripts/setup.sh base e2e sessions gateways agentless
 	cd web/app && npm run --silent e2e
 
 clean: ## remove what was built

@@ -1,4 +1,4 @@
-// The poller program polls devices that run no agent. A node starts it while a source names
+// Command poller polls devices that run no agent. A node starts it while a source names
 // that node as a poller, gives it verified sources with their secrets, and puts its reports
 // into the outbox.
 //

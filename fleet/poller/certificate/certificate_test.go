@@ -9,7 +9,6 @@ import (
 	"crypto/x509/pkix"
 	"encoding/pem"
 	"fmt"
-	"io"
 	"log/slog"
 	"math"
 	"net"
@@ -48,7 +47,7 @@ func issue(t *testing.T, name, issuer string, days int) []byte {
 
 func serve(t *testing.T, config *tls.Config, sent ...[]byte) string {
 	server := httptest.NewUnstartedServer(nil)
-	server.TLS, server.Config.ErrorLog = config, slog.NewLogLogger(slog.NewTextHandler(io.Discard, nil), slog.LevelInfo)
+	server.TLS, server.Config.ErrorLog = config, slog.NewLogLogger(slog.DiscardHandler, slog.LevelInfo)
 	if len(sent) > 0 {
 		config.Certificates = []tls.Certificate{{Certificate: sent, PrivateKey: keyOf("server")}}
 	}

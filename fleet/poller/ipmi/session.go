@@ -173,7 +173,7 @@ func (p *prober) explain(ctx context.Context, err error) error {
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return p.Explain(err)
 	case refused && answer.CompletionCode() != 0:
-		return fmt.Errorf("the controller refuses the command: %s", answer.CompletionCode())
+		return fmt.Errorf("the controller refuses the command: %s", answer.CompletionCode().String())
 	case refused:
 		return errMalformed
 	case strings.Contains(err.Error(), "IPMI LAN:"):

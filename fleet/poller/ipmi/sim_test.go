@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -38,7 +39,7 @@ func analog(number, sensorType, unit, factor, raw byte, name string) string {
 	r := make([]byte, 47)
 	copy(r, []byte{number, 0, 0x51, 1, byte(43 + len(name)), 0x20, 0, number, 7, 1, 0x7f, 0x68, sensorType, 1})
 	r[18], r[21], r[24] = 0x3f, unit, factor
-	return fmt.Sprintf("sensor_add 0x20 0 %d %d 1\nmain_sdr_add 0x20 %s\n", number, sensorType, hexOf(append(append(r, 0xc0|byte(len(name))), name...))) +
+	return fmt.Sprintf("sensor_add 0x20 0 %d %d 1\nmain_sdr_add 0x20 %s\n", number, sensorType, hexOf(slices.Concat(r, []byte{0xc0 | byte(len(name))}, []byte(name)))) +
 		fmt.Sprintf("sensor_set_threshold 0x20 0 %d settable 111111 250 200 150 1 2 3\nsensor_set_event_support 0x20 0 %[1]d enable scanning per-state %[2]s %[2]s %[2]s %[2]s\nsensor_set_value 0x20 0 %[1]d %[3]d 0\n",
 			number, strings.Repeat("0", 15), raw)
 }
@@ -47,7 +48,7 @@ func analog(number, sensorType, unit, factor, raw byte, name string) string {
 func discrete(number, sensorType byte, name string, states ...int) string {
 	r := make([]byte, 31)
 	copy(r, []byte{number, 0, 0x51, 2, byte(27 + len(name)), 0x20, 0, number, 10, number, 0x67, 0x40, sensorType, 0x6f, 0, 0, 0, 0, 0xff, 0x7f, 0xc0})
-	out := fmt.Sprintf("sensor_add 0x20 0 %d %d 0x6f\nmain_sdr_add 0x20 %s\n", number, sensorType, hexOf(append(append(r, 0xc0|byte(len(name))), name...))) +
+	out := fmt.Sprintf("sensor_add 0x20 0 %d %d 0x6f\nmain_sdr_add 0x20 %s\n", number, sensorType, hexOf(slices.Concat(r, []byte{0xc0 | byte(len(name))}, []byte(name)))) +
 		fmt.Sprintf("sensor_set_event_support 0x20 0 %d enable scanning per-state %[2]s %[2]s %[2]s %[2]s\n", number, strings.Repeat("0", 15))
 	for _, state := range states {
 		out += fmt.Sprintf("sensor_set_bit 0x20 0 %d %d 1 0\n", number, state)

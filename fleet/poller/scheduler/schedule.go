@@ -118,7 +118,7 @@ func (c *schedule) repeat() {
 // whole seconds where the interval allows, so that one wake-up serves several polls.
 func (s *Scheduler) next(id string, last time.Time, every time.Duration) time.Time {
 	step := min(time.Second, every/10)
-	place := time.Duration(crc32.ChecksumIEEE([]byte(id))) % (every / step) * step
+	place := step * time.Duration(int64(crc32.ChecksumIEEE([]byte(id)))%int64(every/step))
 	past := (last.Sub(s.epoch) + every - place) % every
 	return last.Add(every - min(past, every/2))
 }

@@ -22,7 +22,7 @@ import (
 	"warren/fleet/poller/snmp/snmptest"
 )
 
-// recorded are the right values of SOURCES.md.
+// recorded are the right values, as the notes beside the recordings give them.
 type recorded struct {
 	class, model, serial, firmware string
 	values                         map[string]float64
