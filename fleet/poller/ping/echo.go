@@ -21,6 +21,8 @@ import (
 // echoHeader is the length of what precedes the data of an echo.
 const echoHeader = 8
 
+var errForbidden = errors.New("it may not send pings; allow its group in the sysctl net.ipv4.ping_group_range, or give the target a TCP port")
+
 // echoSocket is an ICMP socket that is connected to one host, so that the kernel does not copy
 // the answers of all other hosts to it.
 type echoSocket struct {
@@ -74,7 +76,7 @@ func connect(to netip.Addr) (*echoSocket, error) {
 		fd, err = unix.Socket(family, unix.SOCK_RAW|flags, protocol)
 	}
 	if errors.Is(err, os.ErrPermission) {
-		return nil, fmt.Errorf("%w: it may not send pings; allow its group in the sysctl net.ipv4.ping_group_range, or give the target a TCP port", kind.ErrUnable)
+		return nil, fmt.Errorf("%w: %w", kind.ErrUnable, errForbidden)
 	} else if err != nil {
 		return nil, fmt.Errorf("%w: it gets no ICMP socket: %w", kind.ErrUnable, err)
 	}

@@ -34,15 +34,20 @@ func Kind() kind.Kind {
 type prober struct{ kind.Source }
 
 func (p prober) Poll(ctx context.Context, r *kind.Reading) error {
-	ping := p.handshake
+	ping, knocks := p.handshake, false
 	if p.Target.Port == 0 {
 		socket, err := openEcho(ctx, p.Dialer)
-		if err != nil {
+		switch {
+		case err == nil:
+			defer socket.file.Close()
+			defer context.AfterFunc(ctx, func() { socket.file.Close() })()
+			ping = socket.ping
+		case errors.Is(err, errForbidden) && p.neighbour(ctx):
+			ping, knocks = p.knock, true
+			r.Found("The poller may not send pings, so it knocks on TCP port %d.", echoPort)
+		default:
 			return p.Explain(err)
 		}
-		defer socket.file.Close()
-		defer context.AfterFunc(ctx, func() { socket.file.Close() })()
-		ping = socket.ping
 	}
 	var (
 		count, answered = p.Number("count"), 0
@@ -67,6 +72,8 @@ func (p prober) Poll(ctx context.Context, r *kind.Reading) error {
 		r.Add(series.ProbeSeconds, total.Seconds()/float64(answered))
 		r.Found("%d of %d pings were answered, in %.2f ms on average.", answered, count, total.Seconds()*1000/float64(answered))
 		return nil
+	case knocks:
+		return fmt.Errorf("%w. The poller knocks on TCP port %d, which a firewall may drop, since %w", p.Explain(failure), echoPort, errForbidden)
 	case p.Target.Port == 0 && (errors.Is(failure, os.ErrDeadlineExceeded) || errors.Is(failure, os.ErrClosed)):
 		return fmt.Errorf("timeout: %s has answered no ping; it is switched off, or a firewall drops ICMP", p.Target.Host)
 	}

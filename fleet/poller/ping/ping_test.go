@@ -60,17 +60,33 @@ func TestLossIsMeasuredAndSilenceIsOffline(t *testing.T) {
 	}
 }
 
-func TestAPollerWithoutThePrivilegeDoesNotBlameTheDevice(t *testing.T) {
+func TestAPollerWithoutThePrivilegeKnocksOnItsOwnSubnetsAndBlamesNoOtherDevice(t *testing.T) {
 	if !netnstest.Enter(t) {
 		return
 	}
 	netnstest.Sh(t, "sysctl -w net.ipv4.ping_group_range='1 0'")
+	netnstest.Sh(t, `ip route add local 192.0.2.0/24 dev lo
+		nft 'add table ip t; add chain ip t in { type filter hook input priority 0; }; add rule ip t in ip daddr 127.0.0.3 drop'`)
 	runtime.LockOSThread() // capabilities are a thread's, and this one ends with the test
 	if err := unix.Capset(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, &new([2]unix.CapUserData)[0]); err != nil {
 		t.Fatal(err)
 	}
-	_, err := kindtest.Poll(t, kindtest.Open(t, Kind(), kindtest.Device{Target: "127.0.0.1"}))
-	if !errors.Is(err, kind.ErrUnable) || !strings.Contains(err.Error(), "ping_group_range") {
-		t.Error(err)
+	poll := func(target string, limit time.Duration) (map[string]float64, error) {
+		ctx, cancel := context.WithTimeout(t.Context(), limit)
+		defer cancel()
+		r := kind.NewReading()
+		err := kindtest.Open(t, Kind(), kindtest.Device{Target: target}).Poll(ctx, r)
+		return kindtest.Values(r), err
+	}
+	for _, target := range []string{"127.0.0.2", "::1"} {
+		if got, err := poll(target, time.Minute); err != nil || got[series.ProbeLoss] != 0 || got[series.ProbeSeconds] <= 0 {
+			t.Errorf("the neighbour %s: %v, %v", target, got, err)
+		}
+	}
+	if _, err := poll("127.0.0.3", 200*time.Millisecond); err == nil || errors.Is(err, kind.ErrUnable) || !strings.Contains(err.Error(), "ping_group_range") {
+		t.Errorf("a silent neighbour: %v", err)
+	}
+	if _, err := poll("192.0.2.1", time.Minute); !errors.Is(err, kind.ErrUnable) || !strings.Contains(err.Error(), "ping_group_range") {
+		t.Errorf("a host of another subnet, though it refuses connections: %v", err)
 	}
 }

@@ -1,0 +1,43 @@
+package ping
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/netip"
+	"slices"
+	"syscall"
+	"time"
+)
+
+// echoPort is that of TCP's echo service, which hosts hardly ever run, so a knock disturbs nothing.
+const echoPort = 7
+
+// neighbour reports whether every address of the source's host is in a subnet of the poller,
+// and records one of them as the device's.
+func (p prober) neighbour(ctx context.Context) bool {
+	addresses, _ := p.Dialer.Resolve(ctx)
+	own, _ := net.InterfaceAddrs()
+	for _, to := range addresses {
+		if !slices.ContainsFunc(own, func(a net.Addr) bool {
+			subnet, ok := a.(*net.IPNet)
+			return ok && subnet.Contains(to.AsSlice())
+		}) {
+			return false
+		}
+	}
+	if len(addresses) > 0 {
+		p.Dialer.Note(netip.Addr{}, addresses[0])
+	}
+	return len(addresses) > 0
+}
+
+// knock is a handshake with the echo port, to which a refusal is an answer too.
+func (p prober) knock(ctx context.Context, deadline time.Time) (time.Duration, error) {
+	began := time.Now()
+	p.Target.Port = echoPort
+	if _, err := p.handshake(ctx, deadline); err != nil && !errors.Is(err, syscall.ECONNREFUSED) {
+		return 0, err
+	}
+	return time.Since(began), nil
+}
