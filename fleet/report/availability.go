@@ -93,12 +93,12 @@ func (src Source) uptimes(ctx context.Context, machines []*fleetv1.SearchHit, s 
 	size, member := min(100, pointsPerQuery/int(period/step)), func(hit *fleetv1.SearchHit) bool { return !agentless(hit) }
 	batches := slices.Collect(slices.Chunk(slices.DeleteFunc(slices.Clone(machines), agentless), size))
 	for _, batch := range slices.AppendSeq(batches, slices.Chunk(slices.DeleteFunc(slices.Clone(machines), member), size)) {
-		metric, lasts := "warren_up", 90
+		nodes := fmt.Sprintf(`{node=~"%s"}`, strings.Join(ids(batch), "|"))
+		up, lasts, known := "warren_up"+nodes, 90, ""
 		if agentless(batch[0]) { // it is reported at least every two minutes
-			metric, lasts = "warren_agentless_up", 150
+			up, lasts, known = "warren_agentless_up"+nodes, 150, " unless on (node) warren_agentless_unpolled"+nodes
 		}
-		up := fmt.Sprintf(`%s{node=~"%s"}`, metric, strings.Join(ids(batch), "|"))
-		grid := fmt.Sprintf("(max by (node) (last_over_time(%s[%ds])))[%ds:%ds]", up, lasts, period/time.Second, step/time.Second)
+		grid := fmt.Sprintf("(max by (node) (last_over_time(%s[%ds]))%s)[%ds:%ds]", up, lasts, known, period/time.Second, step/time.Second)
 		answer, err := src.Query.Query(ctx, &fleetv1.QueryRequest{End: s.until.UnixMilli(), Limit: uint32(len(batch)), Expressions: []string{
 			"count_over_time(" + grid + ")",
 			"sum_over_time(" + grid + ")",

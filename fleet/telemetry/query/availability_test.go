@@ -3,11 +3,14 @@ package query_test
 import (
 	"context"
 	"errors"
+	"math"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/prometheus/prometheus/model/labels"
+	"github.com/prometheus/prometheus/model/value"
 	"github.com/prometheus/prometheus/tsdb"
 
 	fleetv1 "warren/api/warren/fleet/v1"
@@ -89,5 +92,37 @@ func TestAvailabilityReportTellsUnknownFromDown(t *testing.T) {
 		"95.00% availability across 4 machines, with 1 outage. There is no record of 35% of the time."
 	if diff := cmp.Diff(want, string(got.GetContent())+got.GetSummary()); diff != "" {
 		t.Error(diff)
+	}
+}
+
+func TestADeviceIsNotUpWhileNobodyPollsIt(t *testing.T) {
+	db, err := tsdb.Open(t.TempDir(), nil, nil, tsdb.DefaultOptions(), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	start := time.Date(2026, 3, 1, 0, 0, 0, 0, time.UTC)
+	appender := db.Appender(t.Context())
+	record := func(name string, second int64, v float64) {
+		_, failure := appender.Append(0, labels.FromStrings("__name__", name, "node", "switch"), start.UnixMilli()+second*1000+500, v)
+		err = errors.Join(err, failure)
+	}
+	for _, second := range []int64{0, 90, 220, 290} {
+		record(series.AgentlessUp, second, 1)
+	}
+	record(series.Unpolled, 100, 1)
+	record(series.Unpolled, 220, math.Float64frombits(value.StaleNaN))
+	if err := errors.Join(err, appender.Commit()); err != nil {
+		t.Fatal(err)
+	}
+	device := &fleetv1.DeviceRecord{Id: "switch", Name: "switch", Joined: start.UnixMilli(), Agentless: &fleetv1.AgentlessRecord{}}
+	found := &fleetv1.SearchResponse{Hits: []*fleetv1.SearchHit{{Record: device}}}
+
+	got, err := report.Render(t.Context(), report.Source{
+		Query:  bareDatabase{db: db},
+		Search: func(context.Context, *fleetv1.SearchRequest) (*fleetv1.SearchResponse, error) { return found, nil },
+	}, &fleetv1.RenderReportRequest{Report: "availability", Format: "csv", Since: start.UnixMilli()}, start.Add(5*time.Minute))
+	if err != nil || !strings.HasSuffix(string(got.GetContent()), "switch,,,100.00,180,0,120,0\r\n") {
+		t.Errorf("%s, %v", got.GetContent(), err)
 	}
 }
