@@ -82,6 +82,15 @@ func takes(d job.Agentless, w *jobv1.Work) bool {
 	return slices.Contains(d.Record.GetAgentless().GetActions(), job.PolledAction(w))
 }
 
+// noTarget is the error for a selector that matches nothing, though "warren devices" may list
+// servers for it.
+func noTarget(f *directory.Finder, words []string, all bool, w *jobv1.Work) error {
+	if all || job.PolledAction(w) == "" {
+		return f.NoMatch(words)
+	}
+	return fault.Of(f.NoMatch(words)).Try("warren devices, or --agentless for servers without an agent")
+}
+
 // selectAmong applies a selector to members and candidates together.
 func selectAmong(ctx context.Context, f *directory.Finder, words []string, members []search.Device, candidates map[string]job.Agentless) (found []search.Device, polled []job.Agentless, _ error) {
 	all := slices.Clone(members)

@@ -79,7 +79,7 @@ func (js *Jobs) selectTargets(ctx context.Context, spec *jobv1.Spec) (out jobSel
 	} else if spec.GetContinuous() {
 		out.scope, err = js.scope(f.Saved, words)
 	} else if len(found)+len(polled) == 0 {
-		err = f.NoMatch(words)
+		err = noTarget(f, words, spec.GetAgentless(), spec.GetWork())
 	}
 	if err == nil {
 		out.devices, err = f.Trusted(found)

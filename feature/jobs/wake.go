@@ -105,7 +105,7 @@ func (js *Jobs) sleepers(ctx context.Context, req *jobv1.WakeRequest) (out []*sl
 		return nil, nil, err
 	}
 	if len(chosen)+len(polled) == 0 {
-		return nil, nil, f.NoMatch(selector)
+		return nil, nil, noTarget(f, selector, req.GetAgentless(), powerOnWork())
 	}
 	places, err := js.places(f, all, who.Name)
 	if err != nil {
