@@ -22,6 +22,10 @@ import (
 // triesAtOnce bounds the polls of devices that another poller finds offline.
 const triesAtOnce = 8
 
+// A review goes through all sources, so a burst of changes is taken in a few steps: each review
+// is followed by reviewPause for each source, up to maxReviewPause.
+const reviewPause, maxReviewPause = 2 * time.Millisecond, 2 * time.Second
+
 // duties are the sources that this machine is a poller of, by its own trust log. They are immutable.
 type duties struct {
 	byName, byID map[string]*entry
@@ -43,8 +47,11 @@ func admits(s *agentlessv1.Source, id identity.NodeID, log *trust.Log) bool {
 
 // task is a source for the program.
 func (e *entry) task(held bool) *agentlessv1.Task {
-	s := proto.CloneOf(e.Source.Source)
-	s.Secret = nil
+	s := e.Source.Source
+	if s.GetSecret() != nil {
+		s = proto.CloneOf(s)
+		s.Secret = nil
+	}
 	return &agentlessv1.Task{Source: s, Secret: e.secret, Held: held}
 }
 
@@ -61,6 +68,8 @@ type loop struct {
 	parked bool
 	// reportedUnknown is when each source that cannot be polled was last reported.
 	reportedUnknown map[string]time.Time
+	// nextReview is when changes of the store are looked at again.
+	nextReview time.Time
 }
 
 // run returns when ctx ends. Without sources it waits for a nudge, and for nothing else.
@@ -79,6 +88,7 @@ func (l *loop) run(ctx context.Context) {
 		case <-l.wake:
 		case <-at(due):
 		case done := <-l.asked:
+			l.nextReview = time.Time{}
 			l.step(ctx)
 			close(done)
 		}
@@ -92,8 +102,9 @@ func (l *loop) step(ctx context.Context) time.Time {
 	}
 	broken, before := l.runner.broken(), l.current.Load()
 	d := before
-	if log := l.machine.Trust(); d.log != log || l.store.changed(d.changes) || d.broken != (broken != nil) {
+	if log := l.machine.Trust(); d.log != log || l.store.changed(d.changes) && !time.Now().Before(l.nextReview) || d.broken != (broken != nil) {
 		d = l.review(before, log, broken != nil)
+		l.nextReview = time.Now().Add(min(time.Duration(len(d.byName))*reviewPause, maxReviewPause))
 		l.current.Store(d)
 		l.unsaved.fire()
 		if !slices.Equal(d.peers, before.peers) {
@@ -104,6 +115,9 @@ func (l *loop) step(ctx context.Context) time.Time {
 	}
 	now := time.Now()
 	s := l.leases.settle(now)
+	if l.store.changed(d.changes) && !s.until(l.nextReview, now) {
+		l.wakeLoop()
+	}
 	if d != before || !maps.Equal(s.held, l.held) {
 		l.held = s.held
 		l.runner.apply(ctx, d.work(s.held))
