@@ -51,10 +51,12 @@ type bench struct {
 	finished     bool
 }
 
-// cost has the processor time, the mean of resident megabytes, and the polls that succeeded.
+// cost has the processor time, the means of resident and of anonymous megabytes, and the polls
+// that succeeded.
 type cost struct {
 	processor time.Duration
 	memory    float64
+	anonymous float64
 	polls     int
 }
 
@@ -172,10 +174,12 @@ func (b *bench) watch(ctx context.Context, pids map[string]int) error {
 		for name, pid := range pids {
 			used, err := benchmesh.ProcessorTime(pid)
 			resident, _, ended := benchmesh.Resident(pid)
-			if err := errors.Join(err, ended, ctx.Err()); err != nil {
+			own, unread := anonymous(pid)
+			if err := errors.Join(err, ended, unread, ctx.Err()); err != nil {
 				return fmt.Errorf("%s: %w", name, err)
 			}
 			c := b.costs[name]
+			c.anonymous += own / (looks + 1)
 			switch c.memory += resident / (looks + 1); look {
 			case 0:
 				c.processor = -used
@@ -186,6 +190,17 @@ func (b *bench) watch(ctx context.Context, pids map[string]int) error {
 		}
 	}
 	return nil
+}
+
+// anonymous is the resident megabytes of a process that no file backs.
+func anonymous(pid int) (megabytes float64, err error) {
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	if err != nil {
+		return 0, err
+	}
+	_, rest, _ := strings.Cut(string(status), "RssAnon:")
+	_, err = fmt.Sscan(rest, &megabytes)
+	return megabytes * 1024 / 1e6, err
 }
 
 func (b *bench) timeSweep(ctx context.Context) error {

@@ -15,7 +15,7 @@ func (b *bench) idle(prefix string) (mean cost) {
 	for i := range idleMembers {
 		c := b.costs[fmt.Sprint(prefix, i)]
 		mean.processor += c.processor / idleMembers
-		mean.memory += c.memory / idleMembers
+		mean.anonymous += c.anonymous / idleMembers
 	}
 	return mean
 }
@@ -23,7 +23,10 @@ func (b *bench) idle(prefix string) (mean cost) {
 // polling is what a member pays for it: its program, and what its node takes more than an idle one.
 func (b *bench) polling(member string) cost {
 	node, program, idle := b.costs[member], b.costs[member+"/program"], b.idle("idle-")
-	return cost{program.processor + max(node.processor-idle.processor, 0), program.memory + max(node.memory-idle.memory, 0), node.polls}
+	return cost{
+		processor: program.processor + max(node.processor-idle.processor, 0),
+		memory:    program.memory + max(node.anonymous-idle.anonymous, 0), polls: node.polls,
+	}
 }
 
 // each is the processor time of one poll, in milliseconds.
@@ -69,7 +72,7 @@ func (b *bench) page(ctx context.Context) string {
 	}
 	target("a member that polls nothing: poller programs", "%.0f", programs, 0)
 	target(fmt.Sprintf("its processor (%.2f against %.2f at commit %.7s)", b.percent(now), b.percent(before), withoutPollers), "%+.2f %% of a core", b.percent(now)-b.percent(before), 0.05)
-	target(fmt.Sprintf("its memory (%.1f against %.1f)", now.memory, before.memory), "%+.1f MB", now.memory-before.memory, 2)
+	target(fmt.Sprintf("its anonymous memory (%.1f against %.1f)", now.anonymous, before.anonymous), "%+.1f MB", now.anonymous-before.anonymous, 2)
 
 	line("\n## Beside the exporters\n\nAll poll the same targets during the same %.0f seconds. Memory is the mean resident size. "+
 		"warren's figures are its poller program, which is in brackets, and what its node takes more than an idle one.\n", b.window.Seconds())
@@ -96,6 +99,7 @@ func (b *bench) page(ctx context.Context) string {
 - Of ten probes, four are pings, two TCP, two HTTP, one HTTPS and one DNS. warren sends three echoes for a ping, and blackbox_exporter one.
 - snmp_exporter walks both tables of interfaces, as its module if_mib does. warren reads only the columns that it reports, and computes rates.
 - warren's figures include scheduling, the outbox on disk and the delivery to three controllers. The exporters' figures do not include the Prometheus that would schedule and store. Nobody's include the controllers.
+- Nodes are compared by their anonymous memory. The pages of their binary are shared, and a node drops and reloads them, which moves its resident size by up to 20 MB.
 - The sweep and the alert are timed once, while the other sources are polled. The device dies as soon as its first poll has arrived.`, hosts, ports)
 	return p.String()
 }
