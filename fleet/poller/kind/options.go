@@ -85,7 +85,7 @@ func (s Source) TLS(seen func(sent []*x509.Certificate, chains [][]*x509.Certifi
 		return err
 	}
 	config := &tls.Config{ServerName: name, InsecureSkipVerify: true, VerifyConnection: verify} //nolint:forbidigo // verify checks the chain or the fingerprint
-	if s.Flag("insecure") { // old printers and management controllers speak nothing newer
+	if s.Flag("insecure") {                                                                     // old printers and management controllers speak nothing newer
 		config.MinVersion = tls.VersionTLS10
 		for _, suite := range append(tls.CipherSuites(), tls.InsecureCipherSuites()...) {
 			config.CipherSuites = append(config.CipherSuites, suite.ID)
