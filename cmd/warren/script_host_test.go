@@ -22,6 +22,10 @@ func lanHost(ts *testscript.TestScript, neg bool, args []string) {
 	ts.Check(err)
 	ts.Defer(func() { card.Close() })
 	web, err := net.Listen("tcp", address+":0")
+	for err == nil && web.Addr().(*net.TCPAddr).Port%1000 == 443 { // which would be taken for HTTPS
+		web.Close()
+		web, err = net.Listen("tcp", address+":0")
+	}
 	ts.Check(err)
 	pages := http.NewServeMux()
 	pages.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "page of the host") })
