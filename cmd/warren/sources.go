@@ -108,13 +108,30 @@ like any machine. Admins see every source, others those that the policy names.`,
 				a.say("No sources that you may see. To find devices: warren discover\nTo add one: warren sources add KIND NAME TARGET")
 				return nil
 			}
-			return a.table([]string{"NAME", "KIND", "TARGET", "STATE", "POLLER", "DEVICES", "NOTE"}, rows)
+			return writeLines(a.out, sourcesTable(rows, columns(a.out)))
 		}),
 	}
 	cmd.Flags().StringVar(&host, "host", "", "only the sources at the address of this adopted host")
 	_ = cmd.RegisterFlagCompletionFunc("host", a.withHosts(nil)) // the flag is there
 	cmd.AddCommand(newSourcesAdd(a), newSourcesTest(a), newSourcesShow(a), newSourcesSet(a), newSourcesRemove(a), newSourcesKinds(a), newSourcesProfiles(a))
 	return cmd
+}
+
+// sourcesTable puts the notes below the table where they would leave no room for the rest.
+func sourcesTable(rows [][]string, columns int) []string {
+	const gap, note = 2, 6
+	rows = append([][]string{{"NAME", "KIND", "TARGET", "STATE", "POLLER", "DEVICES", "NOTE"}}, rows...)
+	if slices.Equal(fit(rows, columns, gap), fit(rows, 0, gap)) {
+		return layOut(rows, columns)
+	}
+	var notes []string
+	for _, row := range rows[1:] {
+		if row[note] != "" {
+			notes = slices.Concat(notes, []string{""}, wrap(printable(row[0]+": "+row[note]), columns))
+		}
+	}
+	dropColumn(rows, note)
+	return append(layOut(rows, columns), notes...)
 }
 
 func newSourcesShow(a *app) *cobra.Command {
