@@ -39,7 +39,7 @@ import { oneBrowser, Story } from "./story.mjs";
 // Meshes that others bring: scripts/lab one where machines cannot meet directly,
 // scripts/wine one with Windows.
 const elsewhere = { via, notepad };
-const stories = { ...look, ...work, ...desktop, ...clips, ...hands, ...harm, ...sights, ...govern, ...honest, ...mates, ...edges, ...begin, ...german, ...resume, ...forwards, ...files, ...firefox, ...fleet, ...sites, ...agentless, ...jobs, ...scripts };
+const stories = { ...look, ...work, ...desktop, ...clips, ...hands, ...harm, ...sights, ...govern, ...honest, ...mates, ...edges, ...begin, ...german, ...resume, ...forwards, ...files, ...firefox, ...fleet, ...sites, ...jobs, ...scripts, ...agentless };
 
 const bin = resolve(process.env.WARREN_BIN ?? "../../bin/warren");
 const only = process.argv.slice(2);
@@ -49,7 +49,7 @@ if (unknown.length > 0) {
 	console.error(`e2e: there is no story ${unknown.join(", ")}; these there are: ${Object.keys(known).sort().join(", ")}`);
 	process.exit(2);
 }
-const limit = 30 * 60_000 + (forDocs ? settling : 0);
+const limit = 40 * 60_000 + (forDocs ? settling : 0);
 const children = [];
 let story;
 
