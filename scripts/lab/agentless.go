@@ -152,8 +152,8 @@ func agentlessSwitch() story {
 			}
 			s.add("snmp", "router", router.address, "--every", "10s")
 			s.add("snmp", "floor", floor.address, "--every", "10s")
-			s.add("http", "web", httpURL(web.address, 80), "--every", "5s")
-			s.add("ping", "till", till.address, "--every", "5s")
+			s.add("http", "web", httpURL(web.address, 80), "--every", "10s")
+			s.add("ping", "till", till.address, "--every", "10s")
 			s.awaitOnline("router", "floor", "web", "till")
 			s.awaitPolls("the map has the links", func() bool { return slices.Equal(s.links(), []string{"floor router", "floor till", "floor web"}) })
 

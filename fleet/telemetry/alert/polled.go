@@ -16,6 +16,9 @@ import (
 // maxSwitchWait is the longest that the alert of a member waits for a poll of its switch.
 const maxSwitchWait = 90 * time.Second
 
+// silentSwitch is how long the poll of a switch that answers nothing takes to fail and arrive.
+const silentSwitch = 12 * time.Second
+
 // polledDue is when a pending instance may fire at the earliest, as far as polls decide that.
 // It is not ok while the instance has to wait for something other than time.
 func (m *mesh) polledDue(in *instance, machine *fleetv1.Machine, ev evaluation) (due time.Time, ok bool) {
@@ -61,7 +64,7 @@ func (m *mesh) downDue(in *instance, machine *fleetv1.Machine, ev evaluation) ti
 	}
 	for _, id := range m.devices.links[in.Node] {
 		if other := m.Machine(id); isSwitch(other) && (online(other) || offline(other)) && nextPoll(other) <= longest {
-			wait = max(wait, nextPoll(other))
+			wait = max(wait, nextPoll(other), min(interval(other)+silentSwitch, interval(other)*7/4, longest))
 		}
 	}
 	return since.Add(wait)

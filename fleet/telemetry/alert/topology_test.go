@@ -48,6 +48,19 @@ func TestADeadSwitchIsOneAlertWhicheverIsPolledFirst(t *testing.T) {
 	}
 }
 
+func TestADeviceWaitsForTheTimeoutOfItsSwitch(t *testing.T) {
+	story(t, func(_ *testing.T, c *controller) {
+		c.links("floor", "till")
+		c.device("floor").Polled.EveryMs, c.device("till").Polled.EveryMs = 10_000, 10_000
+		c.device("till").phase, c.device("floor").phase = 1, 6
+		c.pass(minute)
+		c.kill(true, "till")
+		c.pass(10 * second) // so the switch's failure is known 15 s after the till's
+		c.kill(true, "floor")
+		c.pass(minute, "firing: Switch floor is down, and 1 more behind it: till")
+	})
+}
+
 func TestASwitchThatStaysDeadBehindOneThatIsBackAlertsAnew(t *testing.T) {
 	story(t, func(_ *testing.T, c *controller) {
 		c.links("core", "edge", "hq")
