@@ -156,28 +156,19 @@ func newScriptRemove(a *app) *cobra.Command {
 		Args:              exactArgs("NAME"),
 		ValidArgsFunction: a.completing(scriptNames),
 		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
-			s, err := c.Scripts.Remove(ctx, &jobv1.RemoveScriptRequest{Name: args[0], DryRun: true})
-			if err != nil {
-				return err
-			}
-			did, what := "Would remove", fmt.Sprintf("%s's script %s with all its versions", s.GetAuthor(), s.GetName())
-			if !dry {
-				if err := a.confirm("Remove " + what + "?"); err != nil {
-					return err
+			var found scriptJSON
+			return a.removing(dry, func(dry bool) (string, error) {
+				s, err := c.Scripts.Remove(ctx, &jobv1.RemoveScriptRequest{Name: args[0], DryRun: dry})
+				if dry {
+					found = scriptOf(s)
 				}
-				if _, err := c.Scripts.Remove(ctx, &jobv1.RemoveScriptRequest{Name: args[0]}); err != nil {
-					return err
-				}
-				did = "Removed"
-			}
-			if a.json {
-				return a.printJSON(struct {
+				return fmt.Sprintf("%s's script %s with all its versions", s.GetAuthor(), s.GetName()), err
+			}, func() any {
+				return struct {
 					scriptJSON
 					DryRun bool `json:"dry_run"`
-				}{scriptOf(s), dry})
-			}
-			a.say("%s %s.", did, what)
-			return nil
+				}{found, dry}
+			})
 		}),
 	}
 	cmd.Flags().BoolVar(&dry, "dry-run", false, "show what would be removed, remove nothing")
