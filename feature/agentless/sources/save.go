@@ -130,8 +130,8 @@ func checkWords(s *agentlessv1.Source) error {
 	return nil
 }
 
-// place settles the pollers and the site. A new source with neither goes to the only site that
-// has a gateway or a route to it, and belongs to the customer of its site's gateways.
+// place settles the pollers and the site. A source with neither gets the site that onlySite
+// finds. A new source without a customer belongs to that of its site's gateways.
 func place(s *agentlessv1.Source, pollers []string, isNew bool, log *trust.Log) error {
 	for _, word := range pollers {
 		d, err := directory.Find(log, word)

@@ -99,7 +99,8 @@ func describe(status *agentlessv1.SourceStatus, source *agentlessv1.Source, log 
 	}
 }
 
-// atHost keeps the sources of an adopted host's site, or of no site, that poll its address.
+// atHost keeps the sources that poll an adopted host's address, and that belong to its site or
+// have a poller there.
 func atHost(all []Listed, h *directory.Host, log *trust.Log) []Listed {
 	return slices.DeleteFunc(all, func(l Listed) bool {
 		inSite := trust.SiteLabel(l.Signed.GetSite()) == h.Site || slices.ContainsFunc(signed.Pollers(l.Signed.Source, log), func(d trust.Device) bool {
