@@ -6,14 +6,17 @@ import (
 	"slices"
 
 	"warren/feature/agentless"
+	"warren/feature/crisis"
 	"warren/feature/customers"
 	"warren/feature/customers/offboard"
+	"warren/feature/desk"
 	"warren/feature/jobs"
 	"warren/feature/keys"
 	"warren/feature/monitoring"
 	"warren/feature/register"
 	"warren/feature/sessions"
 	"warren/feature/sites"
+	"warren/feature/snapshots"
 	"warren/node/host"
 )
 
@@ -22,9 +25,9 @@ import (
 // feature asks the system for nothing until one of its functions is called.
 func All() host.Features {
 	gateways, people, work := new(sites.Sites), new(sessions.Sessions), new(jobs.Jobs)
-	polled := new(agentless.Agentless)
+	polled, backups := new(agentless.Agentless), new(snapshots.Snapshots)
 	work.Agentless = agentless.Power{Poller: &polled.Poller, Sources: &polled.Sources}
-	monitor, storage := monitoring.Feature(work)
+	monitor, storage := monitoring.Feature(work, backups)
 	gateways.Renamed = func(ctx context.Context, label, name string) error {
 		return cmp.Or(polled.Sources.FollowRename(ctx, label, name), storage.FollowRename(ctx, label, name))
 	}
@@ -33,9 +36,12 @@ func All() host.Features {
 		gateways.Feature(people),
 		people.Feature(gateways),
 		work.Feature(),
+		crisis.Feature(work),
 		monitor,
 		customers.Feature(),
 		keys.Feature(),
+		desk.Feature(storage),
 		offboard.Feature(rows),
+		backups.Feature(),
 	}, polled.Features(storage), registers)
 }

@@ -30,6 +30,8 @@ func (fakeState) State() *state.State { return state.New() }
 
 func (fakeState) Documents() document.Set { return document.Set{} }
 
+func (fakeState) Backup(context.Context) ([]byte, error) { return nil, nil }
+
 // controllerOf is hub with the routes and lanes of all features, and with their access
 // rules. Behind those is a fake that says for whom it was asked, and remembers who has
 // delivered.
@@ -115,13 +117,13 @@ func TestTheConnectionSaysWhoAsks(t *testing.T) {
 	}
 }
 
-func TestPrivateMachinesDeliverTheirInventoryOnly(t *testing.T) {
+func TestPrivateMachinesDeliverOnlyTheirInventoryAndTickets(t *testing.T) {
 	w := hosttest.New(t)
 	laptop := w.Device("laptop", "laptop", func(r *warrenv1.DeviceRecord) { r.Ownership = warrenv1.Ownership_OWNERSHIP_BYOD })
 	c := controllerOf(w, new(string))
 	for _, lane := range feature.All().Lanes() {
 		want := http.StatusForbidden
-		if lane.Name == fleet.Inventory {
+		if lane.Name == fleet.Inventory || lane.Name == "tickets" { // which a person there has written
 			want = http.StatusOK
 		}
 		if got := ask(t, c, w.Self, laptop.ID, deliver, lane.Name); got.Code != want {

@@ -40,34 +40,59 @@ type Roster struct {
 	// Agentless is not part of the message: GetMachines lists only members.
 	Agentless *Agentless
 
-	machines map[string]*fleetv1.Machine
-	scopes   map[string]Scope
+	index  *index
+	scopes map[string]Scope
 }
 
+// index has the position of each machine, by ID. Rosters with the same records share it.
+type index struct{ at map[string]int }
+
 // NewRoster indexes r, which may be nil and must not change afterwards.
-func NewRoster(r *fleetv1.Roster) *Roster {
-	out := &Roster{Roster: r, machines: make(map[string]*fleetv1.Machine, len(r.GetMachines())), scopes: map[string]Scope{}}
-	for _, m := range r.GetMachines() {
-		out.machines[m.GetId()] = m
+func NewRoster(r *fleetv1.Roster) *Roster { return new(Roster).Next(r) }
+
+// Next is NewRoster for the roster that follows r, whose devices without an agent it keeps. It
+// costs little if the machines and readers that have not changed are the same pointers.
+func (r *Roster) Next(next *fleetv1.Roster) *Roster {
+	out := &Roster{Roster: next, Agentless: r.Agentless, index: r.index, scopes: r.scopes}
+	if r.index == nil || !slices.EqualFunc(r.GetMachines(), next.GetMachines(), SameRecord) {
+		out.index = &index{make(map[string]int, len(next.GetMachines()))}
+		for i, m := range next.GetMachines() {
+			out.index.at[m.GetId()] = i
+		}
 	}
-	for _, reader := range r.GetReaders() {
-		s := Scope{Name: reader.GetName(), Admin: reader.GetAdmin(), All: reader.GetAll(), machines: map[string]bool{}}
+	if !slices.Equal(r.GetReaders(), next.GetReaders()) {
+		out.scopes = scopesOf(next.GetReaders())
+	}
+	return out
+}
+
+func scopesOf(readers []*fleetv1.Reader) map[string]Scope {
+	scopes := make(map[string]Scope, len(readers))
+	for _, reader := range readers {
+		s := Scope{Name: reader.GetName(), Admin: reader.GetAdmin(), All: reader.GetAll(), machines: make(map[string]bool, len(reader.GetMachines()))}
 		s.everyCustomer, s.customers = !reader.GetConfined(), reader.GetCustomers()
 		s.everyRegister, s.registers = reader.GetAllRegisters(), reader.GetRegisters()
 		for _, id := range reader.GetMachines() {
 			s.machines[id] = true
 		}
-		out.scopes[reader.GetNode()] = s
+		scopes[reader.GetNode()] = s
 	}
-	return out
+	return scopes
 }
 
 // Machine is the machine or the device without an agent that has an ID, or nil.
 func (r *Roster) Machine(id string) *fleetv1.Machine {
-	if m := r.machines[id]; m != nil {
+	if m := r.member(id); m != nil {
 		return m
 	}
 	return r.Agentless.Device(id)
+}
+
+func (r *Roster) member(id string) *fleetv1.Machine {
+	if i, ok := r.index.at[id]; ok {
+		return r.GetMachines()[i]
+	}
+	return nil
 }
 
 // OfKind lists the documents of one kind.

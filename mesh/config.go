@@ -57,6 +57,8 @@ type Config struct {
 	Relays []Relay
 	// Home is where this machine waited for messages last; zero is nowhere.
 	Home identity.NodeID
+	// Large is set in a mesh of so many machines that idle tunnels and relays have to be spared.
+	Large bool
 }
 
 // Peer is a member this machine may meet.
@@ -73,8 +75,9 @@ type Peer struct {
 	Endpoints []netip.AddrPort
 	// Home is the relay where the peer waits for messages; zero is none.
 	Home identity.NodeID
-	// Limited peers get to the peer port and to nothing else, whatever the filter says.
-	Limited bool
+	// Limited peers get to the peer port and to nothing else, whatever the filter says;
+	// those in this machine's pool get to the gossip port too.
+	Limited, InPool bool
 }
 
 // ExitNetwork is the ID of the Network that is the internet behind an exit.

@@ -204,15 +204,28 @@ func (d *Directory) Endpoints(node identity.NodeID) (identity.Endpoints, bool) {
 
 // Of gives the statements held of one node: keys first.
 func (d *Directory) Of(node identity.NodeID) []*warrenv1.Statement {
+	out, _ := d.OfSince([]identity.NodeID{node}, 0)
+	return out
+}
+
+// Subject is the node that a statement out of a Directory speaks of.
+func Subject(s *warrenv1.Statement) identity.NodeID {
+	return identity.NodeIDOf(s.GetSignatures()[0].GetKey())
+}
+
+// OfSince gives the statements of some nodes that came after version, and the version
+// that they lead to. It takes no longer in a larger mesh.
+func (d *Directory) OfSince(nodes []identity.NodeID, version uint64) (out []*warrenv1.Statement, now uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	var out []*warrenv1.Statement
-	for _, kind := range []identity.Type{identity.TypeKeys, identity.TypeEndpoints} {
-		if f := d.find(factID{node, kind}); f != nil {
-			out = append(out, f.statement)
+	for _, node := range nodes {
+		for _, kind := range []identity.Type{identity.TypeKeys, identity.TypeEndpoints} {
+			if f := d.find(factID{node, kind}); f != nil && f.version > version {
+				out = append(out, f.statement)
+			}
 		}
 	}
-	return out
+	return out, d.version
 }
 
 // All gives every statement held, those that changed last at the end.

@@ -44,7 +44,7 @@ func (m *member) announce(ctx context.Context) error {
 				m.log.Warn("own endpoints were not accepted", "err", err)
 			}
 			m.gossip.Say(s)
-			m.follower.tell()
+			m.follower.news.Raise()
 		}
 		again = false
 		select {

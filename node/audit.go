@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net/http"
 	"sync"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/api/warren/v1/warrenv1connect"
 	"warren/consensus/audit"
 	"warren/internal/disk"
 	"warren/internal/retry"
@@ -21,6 +23,7 @@ import (
 	"warren/node/api"
 	"warren/node/auditqueue"
 	"warren/node/client"
+	"warren/node/controller"
 	"warren/node/fault"
 	"warren/node/problem"
 )
@@ -118,9 +121,14 @@ func (a *auditor) ways() []api.Way {
 			WitnessServiceClient: a.service(func(context.Context) (identity.NodeID, error) { return self, nil }),
 		})
 	}
-	for _, controller := range a.member.knownControllers() {
-		w := client.NewWitness(a.member.proxy, a.member.key, controller.Node, controller.Addresses)
-		out = append(out, api.Way{Node: controller.Node, WitnessServiceClient: w, Close: w.Close})
+	for _, c := range a.member.knownControllers() {
+		if a.member.now().Pool != nil { // thousands of handshakes would follow each checkpoint
+			to := &http.Client{Transport: a.member.links.To(c.Node)}
+			out = append(out, api.Way{Node: c.Node, Close: func() {}, WitnessServiceClient: controller.Client(to, warrenv1connect.NewWitnessServiceClient)})
+			continue
+		}
+		w := client.NewWitness(a.member.proxy, a.member.key, c.Node, c.Addresses)
+		out = append(out, api.Way{Node: c.Node, WitnessServiceClient: w, Close: w.Close})
 	}
 	return out
 }
@@ -316,8 +324,10 @@ func compareWithin(members int) time.Duration {
 	return min(max(time.Duration(members)*200*time.Millisecond, 2*time.Second), time.Minute)
 }
 
+// members counts the machines that ask about a new checkpoint at the same time. In a large mesh
+// that is none, since the controllers tell them of it one after the other.
 func (a *auditor) members() (n int) {
-	if log := a.member.view.Now().Log; log != nil {
+	if log := a.member.view.Now().Log; log != nil && a.member.now().Pool == nil {
 		for range log.Devices() {
 			n++
 		}

@@ -379,6 +379,7 @@ func TestWatch(t *testing.T) {
 		}
 	}
 	hears("all, at first", func(r *warrenv1.WatchResponse) bool { return len(r.GetChanged()) == 12 })
+	hears("the first ledger, which may be newer than what the page has fetched", topic("pending"))
 	hq.must("invite")
 	hears("an invite", topic("invites"))
 	kiosk := m.join(hq, "kiosk")

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"warren/consensus/trust"
+	"warren/internal/retry"
 	"warren/node/fault"
 	"warren/node/plan"
 )
@@ -14,6 +15,9 @@ const (
 	// factsPause collects endpoint changes: in a large mesh somebody always
 	// moves, and every plan costs milliseconds.
 	factsPause = 200 * time.Millisecond
+	// In a large mesh the pause is planShare times what the last plan took, up to longestPause.
+	planShare    = 10
+	longestPause = 2 * time.Second
 	// lookAgain bounds how long a plan that changes with time alone is
 	// trusted: a clock that is set forward wakes no timer.
 	lookAgain = 5 * time.Minute
@@ -27,30 +31,34 @@ const (
 // every factsPause.
 func (m *member) watch(ctx context.Context) error {
 	for {
-		agreed, facts := m.view.Watch(), m.view.Facts().Watch()
+		agreed, facts, formats := m.view.Watch(), m.view.Facts().Watch(), m.view.WatchFormats()
+		began, log := time.Now(), m.view.Now().Log
 		if err := m.converge(); err != nil {
 			return err
 		}
-		done := time.Now()
+		done, pause := time.Now(), factsPause
+		if m.now().Pool != nil { // where thousands start or join at once, plans get a share of the time
+			pause = min(max(pause, planShare*done.Sub(began)), longestPause)
+			retry.Pause(ctx, pause/planShare)
+		}
 		for due := m.whenDue(done); ; {
 			select {
 			case <-ctx.Done():
 				return nil
 			case <-agreed:
-				m.view.Facts().Prune()
 			case <-time.After(m.nextLook()):
 				if !due() {
 					continue
 				}
 			case <-facts:
-				select {
-				case <-ctx.Done():
-					return nil
-				case <-agreed:
-				case <-time.After(factsPause - time.Since(done)):
-				}
+				retry.PauseOrWake(ctx, pause-time.Since(done), agreed)
+			case <-formats:
+				retry.PauseOrWake(ctx, pause-time.Since(done), agreed)
 			}
 			break
+		}
+		if now := m.view.Now().Log; now != log && (now.Len() < log.Len() || now.Changed() != log.Changed() || len(now.Revocations()) != len(log.Revocations())) {
+			m.view.Facts().Prune()
 		}
 	}
 }
@@ -111,7 +119,12 @@ func (m *member) converge() error {
 	p, err := plan.For(plan.View{
 		Revision: now.Revision, Log: now.Log, Policy: now.Policy,
 		Keys: m.view.Facts().Keys, Endpoints: m.view.Facts().Endpoints, Now: time.Now(), Vouched: m.vouched(),
+		Older: m.view.BeforePools,
 	}, self)
+	if errors.Is(err, trust.ErrDamaged) {
+		return fault.New(fault.Internal, "%s: %w", m.files.View().LogDir(), err).Because("corrupt").
+			Try("check the disk, and start the node again; it fetches the log anew")
+	}
 	if errors.Is(err, plan.ErrNotMember) {
 		return fault.New(fault.Invalid, "the state folder %s does not fit together: the mesh has no record of node %s", m.cfg.Dir, m.key.ID().Short()).
 			Try("restore it from a backup, or warren leave and join anew")
@@ -120,6 +133,8 @@ func (m *member) converge() error {
 		return err
 	}
 	m.plan.Store(&p)
+	m.view.Want(p.Pool.Concerns())
+	defer m.replanned.Raise()
 	for _, part := range m.active {
 		if part.Apply == nil {
 			continue

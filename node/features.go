@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"warren/api/warren/v1/warrenv1connect"
 	"warren/mesh"
@@ -13,7 +14,6 @@ import (
 	"warren/node/api"
 	"warren/node/auditqueue"
 	"warren/node/caller"
-	"warren/node/controller"
 	"warren/node/directory"
 	"warren/node/documents"
 	"warren/node/host"
@@ -29,9 +29,7 @@ import (
 func (m *member) openFeatures() {
 	features, self, own := m.cfg.Features, m.key.ID(), m.membership()
 	keys := caller.Keys{Self: self, Files: m.files, View: m.view, Unlocked: new(passphrase.Unlocked)}
-	links := &controller.Links{Controllers: m.nearestControllers, Connect: m.connect, Reachable: func() bool {
-		return slices.ContainsFunc(m.controllerStates(context.Background()), func(c api.Controller) bool { return c.Reachable })
-	}}
+	links := m.links
 	tracking := presence.Config{Self: self, View: m.view, Plan: m.now, Engine: m.engine, Caller: keys, Picture: func() []gossip.Member { return m.gossip.Picture() }}
 	if gateways := features.Gateways(); gateways != nil {
 		tracking.AskGateways = gateways.AskAbout
@@ -79,7 +77,10 @@ func (m *member) featureParts() (out []host.Part, _ error) {
 // peerPort answers peers inside the overlay.
 func (m *member) peerPort() host.Part {
 	mux, limited := http.NewServeMux(), http.NewServeMux()
-	mux.Handle(warrenv1connect.NewNewsServiceHandler(api.NewNewsService(m.view, m.gossip.pool.Absent), host.PeerOptions(host.MaxPeerMessage)...))
+	service := api.NewNewsService(m.view, m.gossip.absent)
+	service.Facts, service.Visited = m.gossip.peersFacts, m.gossip.visited
+	path, news := warrenv1connect.NewNewsServiceHandler(service, host.PeerOptions(maxVisit)...)
+	mux.Handle(path, news)
 	for _, f := range m.cfg.Features {
 		if f.Peer == nil {
 			continue
@@ -93,10 +94,16 @@ func (m *member) peerPort() host.Part {
 	}
 	// A connection may outlast the grant that it began with.
 	routes := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if from, _ := peertls.PeerFrom(r.Context()); m.now().IsLimited(from.ID) {
-			limited.ServeHTTP(w, r)
-		} else {
+		from, _ := peertls.PeerFrom(r.Context())
+		switch now := m.now(); {
+		case !now.IsLimited(from.ID):
 			mux.ServeHTTP(w, r)
+		case now.Pool.Has(from.ID) && strings.HasPrefix(r.URL.Path, path):
+			news.ServeHTTP(w, r)
+		case now.Pool != nil && slices.Contains(now.Pool.Only, from.ID):
+			http.NotFound(w, r)
+		default:
+			limited.ServeHTTP(w, r)
 		}
 	})
 	return host.Part{Name: "peer port", Run: func(ctx context.Context) error {

@@ -1,17 +1,22 @@
 package node
 
 import (
+	"bytes"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"slices"
 	"sync"
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/api/warren/v1/warrenv1connect"
 	"warren/internal/retry"
+	"warren/internal/wake"
 	"warren/mesh/identity"
 	"warren/node/client"
 	"warren/node/fault"
+	"warren/node/plan"
 	"warren/node/proposer"
 	"warren/node/view"
 )
@@ -21,9 +26,11 @@ import (
 // themselves at one of them is known at all.
 type follower struct {
 	member *member
+	// news is raised when there are own facts to tell, changed when a controller begins or
+	// ceases to answer.
+	news, changed wake.Signal
 
 	mu      sync.Mutex
-	news    chan struct{} // closed when there are own facts to tell
 	reached map[identity.NodeID]bool
 	why     map[identity.NodeID]fault.Kind // why those that do not answer do not, as logged
 	heard   time.Time                      // the last controller that does not answer any more
@@ -31,21 +38,7 @@ type follower struct {
 }
 
 func newFollower(m *member) *follower {
-	return &follower{member: m, news: make(chan struct{}), reached: map[identity.NodeID]bool{}, why: map[identity.NodeID]fault.Kind{}}
-}
-
-// tell makes the follower hand in this machine's own facts anew.
-func (f *follower) tell() {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	close(f.news)
-	f.news = make(chan struct{})
-}
-
-func (f *follower) told() <-chan struct{} {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.news
+	return &follower{member: m, reached: map[identity.NodeID]bool{}, why: map[identity.NodeID]fault.Kind{}}
 }
 
 // follows tells that a controller answers this machine.
@@ -60,6 +53,9 @@ func (f *follower) set(id identity.NodeID, reached bool) {
 	defer f.mu.Unlock()
 	if f.reached[id] {
 		f.heard = time.Now()
+	}
+	if f.reached[id] != reached {
+		f.changed.Raise()
 	}
 	f.reached[id] = reached
 	if reached {
@@ -105,7 +101,7 @@ func (f *follower) run(ctx context.Context) error {
 	}
 	backoff := retry.Backoff{First: shortestWait, Max: longestWait}
 	for ctx.Err() == nil {
-		for _, controller := range f.member.knownControllers() {
+		for _, controller := range f.inOrder() {
 			if f.try(ctx, controller) {
 				backoff.Reset()
 			}
@@ -115,11 +111,28 @@ func (f *follower) run(ctx context.Context) error {
 	return nil
 }
 
+// inOrder lists the controllers. In a large mesh each member has an order of its own, so
+// that they share the followers, and those of one that fails.
+func (f *follower) inOrder() []proposer.Controller {
+	all, self := f.member.knownControllers(), f.member.key.ID()
+	if f.member.now().Pool != nil {
+		rank := func(c proposer.Controller) []byte {
+			sum := sha256.Sum256(slices.Concat(self[:], c.Node[:]))
+			return sum[:]
+		}
+		slices.SortFunc(all, func(a, b proposer.Controller) int { return bytes.Compare(rank(a), rank(b)) })
+	}
+	return all
+}
+
 // try follows one controller as long as it answers, and tells whether that was
 // for a while.
 func (f *follower) try(ctx context.Context, controller proposer.Controller) bool {
 	began := time.Now()
 	err := f.follow(ctx, controller)
+	for errors.Is(err, errWantsMore) && ctx.Err() == nil {
+		err = f.follow(ctx, controller)
+	}
 	f.set(controller.Node, false)
 	if ctx.Err() == nil {
 		f.silent(controller.Node, err)
@@ -152,13 +165,13 @@ func (f *follower) all(ctx context.Context) {
 }
 
 // withEach runs work for each machine as long as it is listed, until ctx ends. It
-// asks for the list again whenever the view changes.
+// asks for the list again whenever the plan changes.
 func (m *member) withEach(ctx context.Context, work func(context.Context, identity.NodeID), list func() []identity.NodeID) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	ends := map[identity.NodeID]context.CancelFunc{}
 	for {
-		changed, listed := m.view.Watch(), list()
+		changed, listed := m.replanned.Watch(), list()
 		for _, id := range listed {
 			if ends[id] == nil {
 				one, end := context.WithCancel(ctx)
@@ -214,14 +227,22 @@ func (f *follower) fetch(ctx context.Context) error {
 
 // follow takes over what one controller sends until it stops.
 func (f *follower) follow(ctx context.Context, controller proposer.Controller) error {
-	ctx, cancel := context.WithCancel(ctx)
+	ctx, end := context.WithCancelCause(ctx)
+	cancel := func() { end(nil) }
 	defer cancel()
-	c := client.NewController(f.member.proxy, f.member.key, controller.Node, controller.Addresses)
-	defer c.Close()
-	now := f.member.view.Now()
-	news := f.told() // before the facts are read: none falls between
+	now, pool := f.member.view.Now(), f.member.now().Pool
+	c := f.member.links.Member(controller.Node)
+	if pool == nil { // a connection of its own fails sooner, and a small mesh can afford it
+		own := client.NewController(f.member.proxy, f.member.key, controller.Node, controller.Addresses)
+		defer own.Close()
+		c = own
+	}
+	news := f.news.Watch() // before the facts are read: none falls between
 	held, _ := f.member.view.Facts().Digest()
-	req := &warrenv1.FollowRequest{Mesh: f.member.mesh[:], Facts: f.member.facts(), FactsDigest: held[:], Format: view.Format}
+	req := &warrenv1.FollowRequest{Mesh: f.member.mesh[:], Facts: f.member.facts(), FactsDigest: held[:], Format: view.Format, Pooled: pool != nil}
+	for _, id := range pool.Concerns() {
+		req.Wanted = append(req.Wanted, id[:])
+	}
 	if now.Log != nil {
 		last := now.Log.LastChange()
 		req.Changes, req.LastChange = now.Log.Changed(), last[:]
@@ -237,15 +258,21 @@ func (f *follower) follow(ctx context.Context, controller proposer.Controller) e
 	done := make(chan struct{})
 	go func() { // ends with ctx
 		defer close(done)
-		defer cancel()
-		f.announce(ctx, c, news)
+		end(f.announce(ctx, c, news, pool))
 	}()
 	defer func() { cancel(); <-done }()
 	w := f.wait(cancel)
 	defer w.leave.Stop()
-	for first := true; stream.Receive(); first = false {
+	takePresence := f.member.presence.Take
+	if c := f.member.controller; c != nil {
+		witness := c.heartbeats.Witness()
+		defer witness.Close()
+		takePresence = witness.Take
+	}
+	for first := true; stream.Receive(); first = first && stream.Msg().GetMore() {
 		v := stream.Msg()
 		switch {
+		case v.GetMore(): // formats come with the last part
 		case first && len(v.GetFormats()) == 0:
 			f.member.view.Heard(controller.Node, 0, time.Now())
 		case first && !f.member.isController(): // the first ones are all there are
@@ -268,9 +295,16 @@ func (f *follower) follow(ctx context.Context, controller proposer.Controller) e
 		if err != nil {
 			return err
 		}
+		takePresence(v.GetPresence())
+		for _, s := range v.GetCheckpoints() {
+			_, _ = f.member.auditor.hear(s) // what contradicts is told there
+		}
 	}
 	if w.left.Load() {
 		return errLeaderless
+	}
+	if why := context.Cause(ctx); errors.Is(why, errWantsMore) {
+		return why
 	}
 	return stream.Err()
 }
@@ -279,7 +313,7 @@ func (f *follower) follow(ctx context.Context, controller proposer.Controller) e
 // tells it was restored, and an admin says so.
 func (f *follower) resume(controller identity.NodeID, v *warrenv1.View, fork error) error {
 	log := f.member.log.With("part", "follow", "node", controller.Short())
-	if until, ok := f.member.auditor.resumedAt(controller); ok && v.GetFromSequence() == 0 {
+	if until, ok := f.member.auditor.resumedAt(controller); ok {
 		if fork = f.member.view.Resume(v, until); fork == nil {
 			log.Warn("controller was restored, and this machine follows it from its backup on")
 			return nil
@@ -293,21 +327,39 @@ func (f *follower) resume(controller identity.NodeID, v *warrenv1.View, fork err
 // machine that has moved is lost to the others until somebody knows.
 const announceTime = 2 * time.Second
 
+// settledAfter is the age of a stream from which its silence means that this machine has moved.
+// Before that it is more likely a controller at which thousands arrive together.
+const settledAfter = time.Minute
+
+// errWantsMore ends a stream that no longer brings all that concerns this machine.
+var errWantsMore = errors.New("other machines concern this one now")
+
 // announce hands in own facts when they change, until ctx ends or the
-// controller does not answer: the next Follow carries them too, to another.
-func (f *follower) announce(ctx context.Context, c *client.Controller, news <-chan struct{}) {
-	for {
+// controller does not answer: the next Follow carries them too, to another. It also
+// ends when the pool is no longer that for which the stream was asked.
+func (f *follower) announce(ctx context.Context, c warrenv1connect.ControllerServiceClient, news <-chan struct{}, asked *plan.Pool) error {
+	for began := time.Now(); ; {
+		replanned, pool := f.member.replanned.Watch(), f.member.now().Pool
+		if !asked.Covers(pool) {
+			return errWantsMore
+		}
+		asked = pool // the facts of those that it has lost are gone, and would not be sent again
 		select {
 		case <-ctx.Done():
-			return
+			return nil
+		case <-replanned:
+			continue
 		case <-news:
 		}
-		news = f.told()
+		news = f.news.Watch()
 		ask, cancel := context.WithTimeout(ctx, announceTime)
 		_, err := c.Announce(ask, &warrenv1.AnnounceRequest{Facts: f.member.facts()})
 		cancel()
 		if fault.KindOf(err) == fault.Unavailable {
-			return
+			if asked != nil && ctx.Err() == nil && time.Since(began) > settledAfter {
+				f.member.links.Reconnect()
+			}
+			return nil
 		}
 		if err != nil {
 			f.member.log.Warn("own endpoints were refused", "err", err)

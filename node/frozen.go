@@ -24,11 +24,17 @@ import (
 
 // patientStorage is a View's storage that is asked again where the folder takes
 // nothing.
-type patientStorage struct{ view.Storage }
+type patientStorage struct{ view.Folder }
 
 // Store implements view.Storage.
-func (s patientStorage) Store(data []byte) error {
-	err := s.Storage.Store(data)
+func (s patientStorage) Store(data []byte) error { return laterIfUnwritable(s.Folder.Store(data)) }
+
+// StoreTail implements view.Folder.
+func (s patientStorage) StoreTail(data []byte) error {
+	return laterIfUnwritable(s.Folder.StoreTail(data))
+}
+
+func laterIfUnwritable(err error) error {
 	if disk.Unwritable(err) {
 		return fmt.Errorf("%w: %w", view.ErrLater, err)
 	}

@@ -6,13 +6,16 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/trust"
+	"warren/internal/wake"
 	"warren/mesh"
 	"warren/mesh/gossip"
 	"warren/mesh/identity"
@@ -34,6 +37,16 @@ type gossiper struct {
 
 	mu  sync.Mutex
 	odd map[identity.NodeID]gossip.Event // the last one about a member
+	// signs are the signs of life of its pool that this machine has yet to hand on.
+	signs map[identity.NodeID][]byte
+
+	// stranded is set while this machine reaches no controller of a large mesh, and factsThen
+	// is the version of the facts when that began.
+	stranded  atomic.Bool
+	factsThen atomic.Uint64
+	// signed is raised with each sign of life, and revoked with each revocation that no
+	// controller has brought.
+	signed, revoked wake.Signal
 
 	early pendingStatements
 }
@@ -50,11 +63,12 @@ func (m *member) openGossip(ctx context.Context) error {
 		packets.Close()
 		return fmt.Errorf("gossip port: %w", err)
 	}
-	g := &gossiper{node: m, odd: map[identity.NodeID]gossip.Event{}}
+	g := &gossiper{node: m, odd: map[identity.NodeID]gossip.Event{}, signs: map[identity.NodeID][]byte{}}
 	self, _ := m.view.Now().Log.Device(m.key.ID())
 	g.pool, err = gossip.New(gossip.Config{
 		Key: m.key, Mesh: m.mesh, Packets: packets, Streams: streams, Dial: g.dial(mesh.GossipPort),
 		Member: g.member, Facts: g.facts, Merge: g.merge, Behind: g.behind, Known: g.known, Notice: g.notice,
+		Online: func(id identity.NodeID) bool { return m.presence.Get(id).Online }, Stranded: g.keepSign,
 		Batch: rolesOf(self)&(gossip.Controller|gossip.Gateway) == 0,
 		Log:   m.log,
 	})
@@ -84,9 +98,17 @@ func (g *gossiper) apply(now view.Now, p plan.Plan) {
 		Head: gossip.Head{Hash: now.Log.Head(), Entries: now.Log.Len()}, Revocations: now.Log.Revocations(),
 		Changes: now.Log.Changed(), SinceSites: now.Log.Changed() - now.Log.ChangedBeforeSites(),
 	}
-	for _, peer := range p.Mesh.Peers {
-		s.Peers = append(s.Peers, peer.ID)
+	if p.Pool == nil {
+		for _, peer := range p.Mesh.Peers {
+			s.Peers = append(s.Peers, peer.ID)
+		}
+	} else {
+		s.Peers = slices.Concat(p.Pool.Members, p.Pool.Older)
+		if s.Stranded = g.stranded.Load(); !s.Stranded {
+			s.Quiet = p.Pool.Members
+		}
 	}
+	g.node.controller.expect(p, g.pool.Absent)
 	if d, ok := now.Log.Device(g.node.key.ID()); ok {
 		s.Roles = rolesOf(d)
 	}
@@ -122,14 +144,15 @@ func rolesOf(d trust.Device) (out gossip.Roles) {
 	return out
 }
 
-// Picture and Say are what handlers use.
-func (g *gossiper) Picture() []gossip.Member { return g.pool.Picture() }
-
+// Say spreads a statement that this machine has taken in.
 func (g *gossiper) Say(s *warrenv1.Statement) {
 	if g == nil {
 		return
 	}
 	g.lastWord(s, g.pool.TellAndWait)
+	if identity.Type(s.GetType()) == identity.TypeRevocation {
+		g.revoked.Raise()
+	}
 	if err := g.pool.Broadcast(s); err != nil {
 		g.node.log.Warn("statement does not travel", "part", "gossip", "err", err)
 	}
@@ -145,7 +168,11 @@ func (g *gossiper) merge(s *warrenv1.Statement) (news bool, err error) {
 	switch identity.Type(s.GetType()) {
 	case identity.TypeRevocation:
 		g.lastWord(s, g.pool.Tell)
-		return g.node.view.Revoke(s)
+		news, err := g.node.view.Revoke(s)
+		if news {
+			g.revoked.Raise()
+		}
+		return news, err
 	case identity.TypeCheckpoint:
 		return g.node.auditor.hear(s)
 	default:
@@ -160,7 +187,17 @@ func (g *gossiper) merge(s *warrenv1.Statement) (news bool, err error) {
 // facts are what the pool compares with others: of keys, endpoints, and what
 // controllers vouch for.
 func (g *gossiper) facts() []*warrenv1.Statement {
-	return append(g.node.auditor.witness.Statements(), g.node.view.Facts().All()...)
+	return append(g.node.auditor.witness.Statements(), g.peersFacts()...)
+}
+
+// peersFacts are the keys and endpoints that are passed on: in a large mesh, those of the pool.
+func (g *gossiper) peersFacts() []*warrenv1.Statement {
+	pool := g.node.now().Pool
+	if pool == nil {
+		return g.node.view.Facts().All()
+	}
+	facts, _ := g.node.view.Facts().OfSince(slices.Concat(pool.Members, pool.Older, []identity.NodeID{g.node.key.ID()}), 0)
+	return facts
 }
 
 // lastWord lets a machine that a revocation puts out hear of it while the
@@ -193,16 +230,14 @@ func (g *gossiper) behind(ctx context.Context, peer identity.NodeID) error {
 	dial := g.dial(mesh.PeerPort)
 	c, done := client.NewNews(func(ctx context.Context) (net.Conn, error) { return dial(ctx, peer) })
 	defer done()
-	now := g.node.view.Now()
-	head, policy, last := now.Log.Head(), now.PolicyHash(), now.Log.LastChange()
-	v, err := c.Newer(ctx, &warrenv1.NewerRequest{
-		Mesh: g.node.mesh[:], Entries: now.Log.Len(), Head: head[:], Policy: policy[:],
-		Format: view.Format, Changes: now.Log.Changed(), LastChange: last[:],
-	})
+	req := heldIn(g.node.view.Now())
+	entries, head := g.node.view.Verified() // a long log comes with one part for each call
+	req.Entries, req.Head = entries, head[:]
+	v, err := c.Newer(ctx, req)
 	if err != nil {
 		return err
 	}
-	if v.GetFromSequence() != now.Log.Len() {
+	if v.GetFromSequence() != entries {
 		return errors.New("it sent entries nobody asked for")
 	}
 	if r := g.node.replica.Load(); r != nil && r.current() && r.isController() {
@@ -210,6 +245,15 @@ func (g *gossiper) behind(ctx context.Context, peer identity.NodeID) error {
 	}
 	_, err = g.node.view.Merge(hearsay(v))
 	return err
+}
+
+// heldIn tells a peer how far this machine is.
+func heldIn(now view.Now) *warrenv1.NewerRequest {
+	id, head, policy, last := now.Log.Mesh(), now.Log.Head(), now.PolicyHash(), now.Log.LastChange()
+	return &warrenv1.NewerRequest{
+		Mesh: id[:], Entries: now.Log.Len(), Head: head[:], Policy: policy[:],
+		Format: view.Format, Changes: now.Log.Changed(), LastChange: last[:],
+	}
 }
 
 // hearsay is a peer's View without what only controllers say of themselves.

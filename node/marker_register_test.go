@@ -35,7 +35,11 @@ func (p *provider) fillRegister() {
 		row := read[struct{ ID string }](p.hq, slices.Concat([]string{"register", "set"}, words[1:], []string{"--customer", words[0]})...)
 		ids = append(ids, row.ID)
 	}
-	p.hq.must("register", "set", "vendors", "Zebra Telecom", "contact=Zebra Miller")
+	p.hq.must("register", "set", "vendors", "Zebra Telecom", "contact=Zebra Miller", "engage=Call zebra.")
+	p.hq.must("register", "set", "runbooks", "Zebra Runbook", "key_holders=Zebra Smith", "access=Zebra door")
+	for name, customer := range map[string]string{"zebra-router": "zebra", "zebra-own": "-", "acme-router": "acme"} {
+		p.hq.must("secrets", "add", name, "--customer", customer, "--note", name, "--secret-file", p.file("password", "zebra"))
+	}
 	p.hq.must("register", "remove", "vendors", "Zebra Former", "--yes")
 	change := read[[]struct{ ID string }](p.hq, "register", "history", "vendors")[0].ID
 
@@ -57,6 +61,7 @@ func (p *provider) registerCommands() []string {
 		"register set components acme-srv vendor=zebr", "register import components " + assets + " --dry-run", "device acme-srv",
 		"due --within 400d", "assess", "assess questions", "assess decisions", "loans", "loans stock", "loans rules", "loans what-if",
 		"report savings", "report access", "report access --format csv --customer acme", "__complete register show components ",
+		"secrets", "secrets open acme-router", "secrets --known-to anna", "__complete secrets open ", "continuity", "continuity print --customer acme",
 	}
 	for _, table := range p.words.byName["table"] {
 		all = append(all, "register list "+table, "register history "+table, "register export "+table)

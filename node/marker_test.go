@@ -18,6 +18,7 @@ import (
 	"sync"
 	"testing"
 
+	"warren/internal/restictest"
 	"warren/internal/waittest"
 	"warren/node"
 	"warren/node/host"
@@ -133,12 +134,23 @@ func newProvider(t *testing.T) *provider {
 	hq.must("alerts", "maintenance", "customer:acme", "customer:zebra", "--reason", "acme and zebra move")
 	hq.must("alerts", "maintenance", "tag:web", "--for", "9h", "--reason", "zebra has asked for it")
 	theirs[0].must("shell", "zebra-srv", "--reason", "zebra has called", "--", "true")
+	tickets := []string{
+		read[ticket](theirs[1], "tickets", "ask", "zebra cannot print").ID,
+		read[ticket](hq, "tickets", "open", "zebra moves", "--customer", marker).ID,
+		read[ticket](hq, "tickets", "open", "ask zebra for the rent").ID,
+		read[ticket](p.callers[2], "tickets", "ask", "acme cannot print").ID,
+	}
+	hq.prints("acme cannot print", "tickets")
+	hq.must("run", "tag:web", "--yes", "--reason", "zebra has the fault of "+tickets[3], "--", "true")
+	hq.prints("zebra-srv", "tickets", "show", tickets[3])
 	hq.prints("ZebraIsUp", "alerts")
 	hq.prints("zebra has called", "audit")
 	hq.shows("zebra-shop", "online", "")
 	for _, id := range jobs {
 		hq.prints(`"done": `, "--json", "job", "show", id)
 	}
+	hq.must("crisis", "start", "--customer", marker, "--reason", "zebra is flooded", "--until", "9h", "--essential", jobs[2])
+	hq.must("crisis", "start", "--reason", "a storm", "--until", "9h", "--essential", jobs[0], "--essential", jobs[1], "--essential", jobs[3])
 
 	id := func(o *daemon) string { return read[struct{ Node struct{ ID string } }](o, "status").Node.ID }
 	server := id(theirs[1])
@@ -147,8 +159,9 @@ func newProvider(t *testing.T) *provider {
 		any: []string{"acme-srv", "tag:web", "zebr", server},
 		byName: map[string][]string{
 			"job":      jobs,
+			"ticket":   append(tickets, "T-"),
 			"id":       {claim, server},
-			"kind":     {"script", "search", "silence", "rules", "receivers", "report", "profile", "source", "customer", "thresholds", "job"},
+			"kind":     {"script", "search", "silence", "rules", "receivers", "report", "profile", "source", "customer", "thresholds", "crisis", "job"},
 			"name":     {"acme-srv", "zebr", "tidy", "old", "theirs"},
 			"customer": {"acme", "zebr", "Zebr Crossing plc"},
 			"selector": {"true", "customer:acme", "customer:zebr", "site:Main Office", "tag:zebr-tag", "zebr-srv", "theirs", server},
@@ -161,6 +174,7 @@ func newProvider(t *testing.T) *provider {
 		},
 	}
 	p.fillRegister()
+	p.fillBackups()
 	return p
 }
 
@@ -228,7 +242,7 @@ func (p *provider) sweepOthers(name string, h host.Host) {
 
 // commands put together what several routes give, or need a request that a sweep cannot make.
 var commands = []string{
-	"status", "doctor", "devices", "names", "ssh-config", "gateway sites", "gateway hosts", "job list", "alerts", "policy show", "patches",
+	"status", "doctor", "devices", "names", "ssh-config", "gateway sites", "gateway hosts", "job list", "alerts", "policy show", "patches", "crisis",
 	"run true --dry-run -- true", "wake true --dry-run", "device set acme-srv --tag x --dry-run", "report health", "report summary customer:acme",
 	"__complete shell ", "__complete ping ", "__complete run ", "__complete devices ", "__complete script show ", "__complete job show ",
 	"__complete customers show ", "__complete policy explain ", "__complete gateway hosts --site ", "__complete sources show ",
@@ -248,12 +262,13 @@ func (p *provider) counts() string {
 		}](p.callers[3], "status"),
 		read[[]struct{ Machines int }](anna, "customers"), read[[]job](anna, "job", "list"),
 		regexp.MustCompile(`\d+ machines?`).FindAllString(anna.run("alerts").err, -1),
-		read[[]struct{ Rows int }](anna, "register"),
+		read[[]struct{ Rows int }](anna, "register"), len(read[[]any](anna, "tickets", "--all")),
 	)
 }
 
 func TestNobodySeesAnotherCustomer(t *testing.T) {
 	waittest.Long(t)
+	restictest.Program(t)
 	p := newProvider(t)
 	anna := p.callers[0]
 
@@ -263,7 +278,7 @@ func TestNobodySeesAnotherCustomer(t *testing.T) {
 	}
 	all.Wait()
 	for _, o := range p.callers {
-		for _, line := range slices.Concat(commands, p.registerCommands()) {
+		for _, line := range slices.Concat(commands, backupCommands, p.registerCommands()) {
 			r := o.run(strings.Split(line, " ")...)
 			if finding := excerpt(p.needles, []byte(r.out+r.err)); finding != "" {
 				t.Errorf("%s: warren %s gives %s", o.name, line, finding)
@@ -273,7 +288,7 @@ func TestNobodySeesAnotherCustomer(t *testing.T) {
 		for _, line := range []string{
 			"device WORD-srv", "ping WORD-nas", "names WORD-gw", "customers show WORD", "script show WORD-fix", "job show WORD-job", "sources show WORD-shop", "devices WORD-servers",
 			"register show components WORD-srv", "register show vendors WORDwholesale --impact", "register history vendors WORDformer", "register list people --customer WORD",
-			"report access --customer WORD",
+			"report access --customer WORD", "snapshots WORD-srv --all", "snapshots files WORD-srv", "snapshots take acme-srv --plan WORD-plan",
 		} {
 			answer := func(word string) string {
 				r := o.run(strings.Fields(strings.ReplaceAll(line, "WORD", word))...)
@@ -293,6 +308,7 @@ func TestNobodySeesAnotherCustomer(t *testing.T) {
 	anna.prints("printer", "gateway", "hosts")
 	anna.prints("echo tidy", "script", "show", "tidy")
 	anna.prints("IsUp", "alerts")
+	anna.prints("acme-srv", "snapshots")
 	anna.prints("Ann Acme", "register", "show", "components", "acme-srv")
 	if anna.keeps("ebra") || p.callers[1].keeps("Acme") {
 		t.Error("a technician's disk has rows that they may not read")

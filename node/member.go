@@ -9,6 +9,7 @@ import (
 	"os"
 	"runtime"
 	"runtime/debug"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,12 +18,15 @@ import (
 
 	"warren/fleet/outbox"
 	"warren/internal/disk"
+	"warren/internal/wake"
 	"warren/mesh/engine"
 	"warren/mesh/identity"
 	"warren/mesh/relay"
 	"warren/node/api"
 	"warren/node/clone"
+	"warren/node/controller"
 	"warren/node/fault"
+	"warren/node/heartbeat"
 	"warren/node/host"
 	"warren/node/peertls"
 	"warren/node/plan"
@@ -47,6 +51,9 @@ type member struct {
 	port     *peertls.Listener
 	proposer proposer.Proposer
 	follower *follower
+	links    *controller.Links
+	// presence is what the controllers say in a large mesh; on one of them, its own word.
+	presence *heartbeat.Table
 	outbox   *outbox.Outbox
 	// host is what features and handlers use of all this.
 	host host.Host
@@ -57,7 +64,9 @@ type member struct {
 	cluster *proposer.Cluster
 	replica atomic.Pointer[replica]
 	plan    atomic.Pointer[plan.Plan]
-	public  *public
+	// replanned tells of each new plan, and powered of each sleep and waking.
+	replanned, powered wake.Signal
+	public             *public
 	// run is this process's; clones has seen others, and repeat asks for another
 	// statement of where this machine is.
 	run    clone.Run
@@ -149,7 +158,7 @@ func (m *member) runParts(ctx context.Context, listeners []net.Listener) error {
 // open makes the parts; none runs yet.
 func (m *member) open(ctx context.Context) error {
 	var err error
-	if m.view, err = view.Open(m.mesh, patientStorage{m.files.View()}); err != nil {
+	if m.view, err = view.OpenFor(m.key.ID(), m.mesh, patientStorage{m.files.View()}); err != nil {
 		return m.badView(err)
 	}
 	if m.view.Now().Log == nil && len(m.member.Controllers) == 0 {
@@ -168,7 +177,10 @@ func (m *member) open(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	m.follower = newFollower(m)
+	m.follower, m.presence = newFollower(m), heartbeat.NewTable(m.mesh)
+	m.links = &controller.Links{Controllers: m.nearestControllers, Connect: m.connect, Reachable: func() bool {
+		return slices.ContainsFunc(m.controllerStates(context.Background()), func(c api.Controller) bool { return c.Reachable })
+	}}
 	return m.openController()
 }
 

@@ -24,6 +24,9 @@ const (
 	// more often than usual: each run also empties the pools of those buffers.
 	busyBytes = 4 << 20
 	busyTime  = 2 * time.Second
+	// A node that holds much, as the controller of thousands of machines does, also
+	// allocates more at rest. It works once it allocates this part of what it holds.
+	busyPart = 16
 	// afterStart is when the work of starting is over. A node that has allocated
 	// startBytes before then does other work already, which startPercent would slow
 	// down by a quarter.
@@ -64,6 +67,16 @@ func percentAtWork(clients int) int {
 	return workPercent
 }
 
+// percentAtRest is how much garbage may pile up on a resting node that holds so many bytes.
+// With restPercent, collecting doubles the processor time of a controller of 3,000 machines.
+func percentAtRest(inUse uint64) int {
+	const much, percent = 256 << 20, 30
+	if inUse >= much {
+		return max(percent, restPercent)
+	}
+	return restPercent
+}
+
 // calm notices when a node rests that has worked. Both are bytes allocated: when
 // it was tidied last, and when it was looked at last.
 type calm struct{ tidied, seen uint64 }
@@ -98,8 +111,8 @@ func keepSmall(ctx context.Context, clients func() int) error {
 	}
 	program := findProgramPages()
 	rest := func() {
-		debug.SetGCPercent(restPercent)
 		debug.FreeOSMemory()
+		debug.SetGCPercent(percentAtRest(heapInUse()))
 	}
 	rest()
 	program.drop()
@@ -118,7 +131,8 @@ func keepSmall(ctx context.Context, clients func() int) error {
 			continue
 		case <-ran:
 		}
-		if !busy(allocated()-was, time.Since(at)) {
+		if !busy(allocated()-was, heapInUse(), time.Since(at)) {
+			debug.SetGCPercent(percentAtRest(heapInUse()))
 			program.drop() // the collector has read tables of all that runs
 			continue
 		}
@@ -128,20 +142,25 @@ func keepSmall(ctx context.Context, clients func() int) error {
 			if !retry.Pause(ctx, busyTime) {
 				return nil
 			}
-			working = busy(allocated()-was, busyTime)
+			working = busy(allocated()-was, heapInUse(), busyTime)
 		}
 		rest()
 	}
 }
 
 // busy judges no moment: a few objects in one are no work.
-func busy(bytes uint64, within time.Duration) bool {
-	return float64(bytes)/max(within, busyTime/20).Seconds() > busyBytes/busyTime.Seconds()
+func busy(bytes, inUse uint64, within time.Duration) bool {
+	return float64(bytes)/max(within, busyTime/20).Seconds() > float64(max(busyBytes, inUse/busyPart))/busyTime.Seconds()
 }
 
 // allocated counts the bytes of all objects that were ever made.
-func allocated() uint64 {
-	s := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}}
+func allocated() uint64 { return runtimeBytes("/gc/heap/allocs:bytes") }
+
+// heapInUse counts the bytes of the objects that the collector last found in use.
+func heapInUse() uint64 { return runtimeBytes("/gc/heap/live:bytes") }
+
+func runtimeBytes(name string) uint64 {
+	s := []metrics.Sample{{Name: name}}
 	metrics.Read(s)
 	return s[0].Value.Uint64()
 }

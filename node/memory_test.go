@@ -35,10 +35,14 @@ func TestATidyNodeIsLeftAlone(t *testing.T) {
 
 func TestAMomentIsNoWork(t *testing.T) {
 	t.Parallel()
-	if busy(8<<10, 50*time.Microsecond) || busy(busyBytes/2, busyTime) {
+	if busy(8<<10, 0, 50*time.Microsecond) || busy(busyBytes/2, 0, busyTime) {
 		t.Error("a node that rests is taken to work")
 	}
-	if !busy(busyBytes/4, busyTime/10) || !busy(2*busyBytes, busyTime) {
+	if !busy(busyBytes/4, 0, busyTime/10) || !busy(2*busyBytes, 0, busyTime) {
 		t.Error("a node that works is taken to rest")
+	}
+	const largeController = 400 << 20
+	if busy(2*busyBytes, largeController, busyTime) || !busy(largeController/4, largeController, busyTime) {
+		t.Error("a node that holds much is judged like a small one")
 	}
 }

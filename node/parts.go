@@ -31,7 +31,7 @@ func (m *member) parts(listeners []net.Listener) ([]host.Part, error) {
 			Name: "node port", Run: func(ctx context.Context) error { return m.port.Run(ctx, listeners...) },
 			Apply: always(m.port.Recheck),
 		},
-	}, features, []host.Part{
+	}, features, m.pooledParts(), []host.Part{
 		m.peerPort(),
 		{
 			Name: "gossip", Run: m.gossip.run, Problems: m.gossip.problems,
@@ -150,8 +150,8 @@ func (m *member) problems() []problem.Problem {
 // memberServer answers members and the other controllers.
 func (m *member) memberServer(r *replica) *http.Server {
 	members := api.ControllerService{
-		Self: m.key.ID(), View: m.view, Proposer: proposer.Forwarder{Cluster: r.cluster}, Enter: r.Enter,
-		Rates: api.NewRates(), Spread: m.gossip.Say, Resumed: m.auditor.resumed,
+		View: m.view, Proposer: proposer.Forwarder{Cluster: r.cluster}, Enter: r.Enter,
+		Rates: api.NewRates(), Spread: m.gossip.Say, Followers: m.controller.followers, Heartbeats: m.controller.heartbeats,
 	}
 	controllers := api.ClusterService{ControllerService: members, Cluster: r.cluster}
 	return api.ControllerServer(controllers, m.auditor.service(api.Caller), m.controller)

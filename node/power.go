@@ -2,8 +2,11 @@ package node
 
 import (
 	"cmp"
+	"context"
 	"os"
+	"time"
 
+	warrenv1 "warren/api/warren/v1"
 	"warren/mesh/gossip"
 	"warren/node/power"
 )
@@ -28,4 +31,9 @@ func (m *member) announcePower(s power.Status) {
 		bits |= gossip.Server
 	}
 	m.gossip.pool.SetPower(bits)
+	m.powered.Raise()
+	req := &warrenv1.AnnounceRequest{Metadata: [][]byte{m.gossip.pool.Metadata()}}
+	if m.now().Pool != nil && !m.tellControllers(context.Background(), time.Second, req) && bits == 0 {
+		m.links.Reconnect() // its connections have not outlasted its sleep
+	}
 }

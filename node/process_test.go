@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"warren/internal/faulttest"
+	"warren/internal/restictest"
 	"warren/internal/waittest"
 	"warren/session/sessiontest"
 )
@@ -223,7 +224,7 @@ func (o *daemon) command(ctx context.Context, args ...string) *exec.Cmd {
 		exe = o.mesh.exe
 	}
 	cmd := exec.CommandContext(ctx, exe, append([]string{"--state", o.dir}, args...)...)
-	cmd.Env = append(os.Environ(), "GORACE=atexit_sleep_ms=0", "WARREN_STATE=")
+	cmd.Env = append(os.Environ(), "GORACE=atexit_sleep_ms=0", "WARREN_STATE=", "WARREN_RESTIC="+restictest.Folder())
 	if testing.Short() { // a node that starts collects garbage all the time, to stay small
 		cmd.Env = append(cmd.Env, "GOGC=400")
 	}
@@ -233,8 +234,19 @@ func (o *daemon) command(ctx context.Context, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// run runs a verb to its end, whatever that is.
+// run runs a verb to its end, whatever that is. Where a controller's rate limit turns it away,
+// which hides the answer that the test is about, it runs again after a pause.
 func (o *daemon) run(args ...string) result {
+	o.mesh.t.Helper()
+	r := o.runOnce(args...)
+	for pause := time.Second; strings.Contains(r.out+r.err, "sends too many requests") && pause < 20*time.Second; pause *= 2 {
+		time.Sleep(pause)
+		r = o.runOnce(args...)
+	}
+	return r
+}
+
+func (o *daemon) runOnce(args ...string) result {
 	o.mesh.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
@@ -284,11 +296,19 @@ func read[T any](o *daemon, args ...string) T {
 	return v
 }
 
-// until repeats a check until it holds, which has to be within limit.
+// until repeats a check until it holds, which has to be within limit. It slows down to four
+// checks a second, since a verb makes several calls and a controller allows a member 20 a second.
 func until(t *testing.T, limit time.Duration, what string, holds func() bool) {
 	t.Helper()
 	began := time.Now()
-	waittest.Until(t, what, holds)
+	next := began
+	waittest.Until(t, what, func() bool {
+		if time.Now().Before(next) {
+			return false
+		}
+		next = time.Now().Add(min(time.Since(began)/2, time.Second/4))
+		return holds()
+	})
 	inTime(t, limit, began, what)
 }
 

@@ -17,6 +17,7 @@ import (
 	"warren/mesh/identity"
 	"warren/node/enrol"
 	"warren/node/fault"
+	"warren/node/platform"
 	"warren/node/problem"
 	"warren/node/proposer"
 	"warren/node/recovery"
@@ -30,6 +31,7 @@ type replica struct {
 	store     *store.Store
 	layer     *raftLayer
 	cluster   *proposer.Cluster
+	appender  *proposer.Appender
 	enrolment *enrol.Server
 	founded   chan struct{} // closed when the store holds what this machine had seen
 }
@@ -76,7 +78,22 @@ func (r *replica) problems() []problem.Problem {
 			Summary: fmt.Sprintf("the controllers' storage for this mesh is %d %% full, mostly with the audit log; from 75 %% on they refuse session records and newcomers", n),
 		})
 	}
-	return out
+	return append(out, fewFiles(platform.OpenFiles(), len(r.member.now().Mesh.Peers))...)
+}
+
+// fewFiles warns when a controller's limit on open files may soon keep machines out. Each has a
+// connection to the controller, and in the worst case one to its relay.
+func fewFiles(limit uint64, machines int) []problem.Problem {
+	const each, ownUse = 2, 512
+	needed := uint64(each*machines + ownUse) //nolint:gosec // a count
+	if limit == 0 || limit >= needed {
+		return nil
+	}
+	return []problem.Problem{{
+		Code: problem.FewOpenFiles, Severity: problem.Warning, Target: problem.Here, Args: []string{fmt.Sprint(limit), fmt.Sprint(needed)},
+		Summary: fmt.Sprintf("this controller may open %d files and connections, and its machines can need %d", limit, needed),
+		Hint:    "raise the hard limit (ulimit -Hn, or LimitNOFILE in systemd), then restart warren",
+	}}
 }
 
 // openReplica opens the log and, with it, the rest of a controller.
@@ -95,13 +112,14 @@ func (m *member) openReplica() error {
 		return fault.New(fault.Invalid, "%s: %w", m.cfg.Dir.Raft(), err).Try("restore it from a backup")
 	}
 	r := &replica{member: m, store: s, layer: layer, cluster: m.cluster, founded: make(chan struct{})}
+	r.appender = proposer.NewAppender(r, m.key.Signer())
 	r.enrolment = enrol.NewServer(m.mesh, r, m.log.With("part", "enrolment"))
 	m.cluster.Local = proposer.Local{Store: s, Founded: r.founded} // read after isController only
 	m.replica.Store(r)
 	return nil
 }
 
-// State, Current, Propose, Enter, Learn and Whole are what enrol.Server works with.
+// State, Current, Propose, Enter, Learn and First are what enrol.Server works with.
 func (r *replica) State() *state.State { return r.store.State() }
 
 func (r *replica) Current(ctx context.Context) error { return r.cluster.Current(ctx) }
@@ -110,32 +128,8 @@ func (r *replica) Propose(ctx context.Context, body proto.Message) (uint64, erro
 	return r.cluster.Propose(ctx, body)
 }
 
-// Enter appends an entry that this controller signs, for its place and time
-// alone: the right to it is inside. Where others append at the same moment it
-// signs anew on top of theirs.
 func (r *replica) Enter(ctx context.Context, body any, done func(*trust.Log) bool) error {
-	const tries = 20
-	for range tries {
-		if err := r.Current(ctx); err != nil {
-			return err
-		}
-		log := r.State().Snapshot().Log()
-		if done(log) {
-			return nil
-		}
-		entry, err := trust.SignEntry(log.Draft(time.Now(), body), r.member.key.Signer())
-		if err != nil {
-			return err
-		}
-		if _, err := log.Append(entry); err != nil { // nothing is written for what will be refused
-			return fault.New(fault.Denied, "%w", err)
-		}
-		_, err = r.Propose(ctx, &warrenv1.EntriesAppended{Entries: []*warrenv1.Statement{entry}})
-		if !errors.Is(err, state.ErrStale) {
-			return err
-		}
-	}
-	return fault.New(fault.Unavailable, "too many changes at once").Try("again")
+	return r.appender.Append(ctx, body, done)
 }
 
 func (r *replica) Needs() uint32 { return r.member.view.Now().Needs() }
@@ -153,15 +147,11 @@ func (r *replica) Learn(s *warrenv1.Statement) {
 	}
 }
 
-// Whole is for newcomers, who have not said yet what they read: changes of
-// records come when they follow.
-func (r *replica) Whole() *warrenv1.View {
+func (r *replica) First(from *uint64) *warrenv1.View {
 	if err := r.adopt(); err != nil {
 		r.member.log.Warn("own view is behind", "err", err)
 	}
-	v := r.member.view.Newer(view.Held{})
-	v.Facts = r.member.view.Facts().All()
-	return v
+	return r.member.view.First(from)
 }
 
 // run keeps the store running, founds the mesh if this is its first start, and

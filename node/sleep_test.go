@@ -32,10 +32,10 @@ func (m *mesh) joinSleeper(by *daemon, name, chassis string) sleeper {
 	return s
 }
 
-func (s sleeper) signal(signal syscall.Signal) {
-	s.mesh.t.Helper()
-	if err := s.proc.cmd.Process.Signal(signal); err != nil {
-		s.mesh.t.Fatal(err)
+func (o *daemon) signal(signal syscall.Signal) {
+	o.mesh.t.Helper()
+	if err := o.proc.cmd.Process.Signal(signal); err != nil {
+		o.mesh.t.Fatal(err)
 	}
 }
 

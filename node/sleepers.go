@@ -37,16 +37,22 @@ func (m *member) trackSleepers(ctx context.Context) error {
 	pool, saved := m.gossip.pool, m.files.Sleepers()
 	for _, metadata := range saved {
 		pool.Recall(metadata)
+		if m.controller != nil && m.now().Pool != nil {
+			m.controller.heartbeats.Recall(metadata)
+		}
 	}
 	defer func() { m.saveSleepers(saved) }()
 	var askedAbout []identity.NodeID
 	var due time.Time
 	for {
-		changed := pool.Watch()
+		changed, told := pool.Watch(), m.presence.Watch()
 		saved = m.saveSleepers(saved)
 		var absent, controllers []identity.NodeID
 		log := m.view.Now().Log
 		for _, peer := range pool.Picture() {
+			if p := m.now().Pool; p != nil && !mesh.Among(p.Older, peer.ID) {
+				continue // its presence tells of its sleep
+			}
 			if !peer.Online {
 				absent = append(absent, peer.ID)
 			} else if log.IsController(peer.ID) {
@@ -68,6 +74,7 @@ func (m *member) trackSleepers(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-changed:
+		case <-told:
 		case <-time.After(time.Until(due)):
 		}
 	}
@@ -79,7 +86,7 @@ func (m *member) saveSleepers(saved [][]byte) [][]byte {
 		return saved
 	}
 	var now [][]byte
-	for _, a := range m.gossip.pool.Absent() {
+	for _, a := range m.gossip.absent() {
 		if a.Asleep() {
 			now = append(now, a.Metadata)
 		}

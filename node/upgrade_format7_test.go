@@ -159,5 +159,8 @@ func (u *upgrade) worksOnEveryDevice() {
 		until(u.t, patience, "the script runs on "+d.name, func() bool {
 			return u.anna.run("run", d.name, "--library", "greet", "--yes").out == "hello from "+d.name+"\n"
 		})
+		if u.runs(u.anna) && !u.runs(d) { // it would run the job without a way back
+			u.anna.refused(3, "cannot read the work", "run", d.name, "--undo", u.file("undo.sh", "true"), "--", "true")
+		}
 	}
 }

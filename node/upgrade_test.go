@@ -14,6 +14,7 @@ import (
 
 	"warren/internal/needtest"
 	"warren/internal/releasetest"
+	"warren/internal/restictest"
 	"warren/internal/waittest"
 )
 
@@ -65,6 +66,7 @@ func deeds() []deedOnTheWay {
 		{"a signed document", (*upgrade).signsDocument},
 		{"a route", (*upgrade).addsRoute},
 		{"a source", (*upgrade).addsSource},
+		{"backups", (*upgrade).addsBackups},
 	}
 }
 
@@ -287,6 +289,7 @@ func (u *upgrade) to(o *daemon) {
 func TestRollingUpgrade(t *testing.T) {
 	waittest.Long(t)
 	t.Parallel()
+	restictest.Program(t)
 	u := meshOf(t, oldest)
 	m := u.mesh
 	u.hq = m.found()

@@ -26,7 +26,10 @@ mkdir "$dir/tools"
 for tool in bash dirname find grep install make mkdir mktemp rm; do ln -s "$(command -v $tool)" "$dir/tools"; done
 bare_make() { MAKEFLAGS='' PATH=$dir/tools make "$@" 2>&1; }
 
+mkdir -p "$prefix/bin"
+echo "the distribution's" >"$prefix/bin/restic"
 said=$(bare_make install PREFIX="$prefix") || fail "$said"
+cmp bin/restic "$prefix/lib/warren/restic"
 [[ $said == *"$prefix/bin is not in PATH"* && $said != *"not found"* ]] || fail "it said: $said"
 for file in man/man1/warren.1 man/man1/warren-shell.1 bash-completion/completions/warren zsh/site-functions/_warren fish/vendor_completions.d/warren.fish; do
 	grep -qs warren "$prefix/share/$file" || fail "share/$file is missing"
@@ -51,8 +54,14 @@ shell=$(grep -m 1 '^  warren shell ' "$dir/demo.log")
 eventually eval "$shell <<<'echo in\"\"stalled'"
 grep -q installed "$dir/said" || fail "$shell said: $(cat "$dir/said")"
 
+# The installed node finds its restic.
+eventually warren snapshots stores add own --on kiosk-1 --dir "$dir/store"
+eventually warren snapshots plans add files kiosk-1 --store own --path "$dir/tools"
+
 touch "$prefix/share/man/man1/other.1"
 said=$(bare_make uninstall PREFIX="$prefix") || fail "$said"
+grep -q distribution "$prefix/bin/restic" || fail "another restic was touched"
+rm "$prefix/bin/restic"
 left=$(find "$prefix" -type f)
 [ "$left" = "$prefix/share/man/man1/other.1" ] || fail "make uninstall left: $left"
 echo "ok  	make install"

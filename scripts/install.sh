@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Puts the program, its manual pages and its completions under a prefix, or removes them.
+# Puts the program, its manual pages, its completions and its restic under a prefix, or removes them.
 #   scripts/install.sh install|uninstall PREFIX [DESTDIR]
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -7,6 +7,8 @@ verb=$1 prefix=${2/#\~/$HOME} stage=${3:-}
 prefix=${prefix%/} stage=${stage/#\~/$HOME}
 root=$stage$prefix
 program=$root/bin/warren
+# Not in bin, where it would replace or hide the distribution's restic.
+restic=$root/lib/warren/restic
 pages=$root/share/man/man1
 # By the names under which warren manual writes them.
 completions=(
@@ -31,7 +33,7 @@ writable() {
 }
 
 remove() {
-	rm -f "$program" "$pages"/warren.1 "$pages"/warren-*.1
+	rm -f "$program" "$restic" "$pages"/warren.1 "$pages"/warren-*.1
 	for c in "${completions[@]}"; do rm -f "$root/${c#*:}"; done
 }
 
@@ -42,6 +44,7 @@ put() {
 
 [[ -z $stage || $prefix/ == /* ]] || fail "with DESTDIR, PREFIX must be an absolute path; try: PREFIX=/$prefix"
 writable "$program"
+writable "$restic"
 writable "$pages/warren.1"
 for c in "${completions[@]}"; do writable "$root/${c#*:}"; done
 
@@ -57,9 +60,10 @@ fi
 # Under sudo the tree is somebody else's, and a build would leave root's files in it.
 if [ -O Makefile ] && command -v go >/dev/null; then
 	MAKEFLAGS='' make build
-elif [ ! -x bin/warren ]; then
-	fail "bin/warren is not built; try: make build, without sudo, and then this again"
 fi
+for built in bin/warren bin/restic; do
+	[ -x $built ] || fail "$built is not built; try: make build, without sudo, and then this again"
+done
 
 share=$(mktemp -d)
 trap 'rm -rf "$share"' EXIT
@@ -67,6 +71,7 @@ bin/warren --json manual "$share" >/dev/null
 umask 022
 remove # the pages of verbs that are gone
 put 755 bin/warren "$program"
+put 755 bin/restic "$restic"
 mkdir -p "$pages"
 install -m 644 "$share"/man1/*.1 "$pages"
 for c in "${completions[@]}"; do put 644 "$share/completions/${c%%:*}" "$root/${c#*:}"; done

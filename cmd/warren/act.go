@@ -25,6 +25,10 @@ func (a *app) act(cmd *cobra.Command, selector []string, work *jobv1.Work, f *ac
 	if err != nil {
 		return err
 	}
+	undo, err := a.undoOf(f, spec.GetTerms())
+	if err != nil {
+		return err
+	}
 	return a.asking(func(ctx context.Context, c *client.Local, _ []string) error {
 		a.warnOfQueries(selector...)
 		script, err := f.fetchScript(ctx, c, spec)
@@ -34,6 +38,7 @@ func (a *app) act(cmd *cobra.Command, selector []string, work *jobv1.Work, f *ac
 		if script != nil {
 			a.say("%s", scriptOrigin(script))
 		}
+		spec.Work.Undo = undo
 		p, err := c.Runs.Preview(ctx, spec)
 		if err != nil {
 			return err
@@ -145,7 +150,9 @@ func (a *app) sayPreview(spec *jobv1.Spec, p *jobv1.PreviewResponse) {
 	if len(rollout) > 0 {
 		a.say("Roll-out: %s.", strings.Join(rollout, ", "))
 	}
-	if r := spec.GetTerms().GetRollout(); r.GetStopAt() != nil && r.GetParallel() == 0 && len(r.GetRings()) == 0 && len(names) > 1 && !r.GetInfrastructureLast() {
+	if undo := spec.GetWork().GetUndo(); undo != nil {
+		a.say("Undo: %s.", printable(undoWords(undo)))
+	} else if r := spec.GetTerms().GetRollout(); r.GetStopAt() != nil && r.GetParallel() == 0 && len(r.GetRings()) == 0 && len(names) > 1 && !r.GetInfrastructureLast() {
 		a.say("warning: without --parallel or --rings, the machines start together, before --stop-at can stop any")
 	}
 	if n := p.GetLeftOut(); n > 0 {

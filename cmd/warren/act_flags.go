@@ -40,6 +40,9 @@ type actFlags struct {
 	name, at, every, window, zone, expires string
 	whenOnline, continuous                 bool
 
+	undo      string
+	undoAfter span
+
 	set *pflag.FlagSet
 }
 
@@ -100,7 +103,7 @@ func (f *actFlags) spec(selector []string, work *jobv1.Work) (s *jobv1.Spec, err
 	if terms.Schedule, err = f.schedule(now); err != nil {
 		return nil, err
 	}
-	if s.Expires, err = f.expiry(now); err != nil {
+	if s.Expires, err = futureOf("expires", f.expires); err != nil {
 		return nil, err
 	}
 	if f.user == "" && work.GetAction() == nil {
@@ -121,7 +124,7 @@ func (f *actFlags) spec(selector []string, work *jobv1.Work) (s *jobv1.Spec, err
 // a variable that is not set.
 func (f *actFlags) checkGiven() error {
 	given := func(name string) bool { return f.set != nil && f.set.Changed(name) }
-	for _, name := range []string{"user", "canary", "stop-at", "at", "every", "window", "expires"} {
+	for _, name := range []string{"user", "canary", "stop-at", "at", "every", "window", "expires", "undo"} {
 		if given(name) && f.set.Lookup(name).Value.String() == "" {
 			return fault.New(fault.Invalid, "--%s is empty", name)
 		}
@@ -135,6 +138,8 @@ func (f *actFlags) checkGiven() error {
 		return fault.New(fault.Invalid, "--pause must be between 0s and 7d")
 	case f.pause > 0 && f.canary == "" && len(f.rings) == 0:
 		return fault.New(fault.Invalid, "--pause is between rings, and there are none").Try("--canary 1, or --rings 10%%,50%%")
+	case given("undo-after") && f.undo == "":
+		return fault.New(fault.Invalid, "--undo-after needs --undo")
 	case f.zone != "" && cmp.Or(f.at, f.every, f.window) == "":
 		return fault.New(fault.Invalid, "--zone needs --at, --every or --window")
 	}
@@ -225,13 +230,15 @@ func momentOf(text string, now time.Time) (t time.Time, wall, ok bool) {
 	return time.UnixMilli(ms).In(now.Location()), true, err == nil
 }
 
-func (f *actFlags) expiry(now time.Time) (int64, error) {
-	if f.expires == "" {
+// futureOf reads the value of a flag as Unix milliseconds; 0 if it is empty.
+func futureOf(flag, text string) (int64, error) {
+	if text == "" {
 		return 0, nil
 	}
-	t, _, ok := momentOf(f.expires, now)
+	now := time.Now()
+	t, _, ok := momentOf(text, now)
 	if !ok || !t.After(now) {
-		return 0, badFlag("expires", f.expires, "a time in the future").Try("--expires 2h, or --expires %s", now.AddDate(0, 0, 7).Format(time.DateOnly))
+		return 0, badFlag(flag, text, "a time in the future").Try("--%s 2h, or --%[1]s %s", flag, now.AddDate(0, 0, 7).Format(time.DateOnly))
 	}
 	return t.UnixMilli(), nil
 }

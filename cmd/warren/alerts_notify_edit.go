@@ -16,8 +16,8 @@ import (
 
 func newNotifyAdd(a *app) *cobra.Command {
 	var secretFile, language string
-	var dry bool
-	kinds := []string{"mail", "webhook", "teams", "url"}
+	var dry, tickets bool
+	kinds := []string{"mail", "webhook", "teams", "url", "desk"}
 	conditions := map[string]*[]string{}
 	cmd := &cobra.Command{
 		Use:   "add KIND NAME [ADDRESS...]",
@@ -25,7 +25,10 @@ func newNotifyAdd(a *app) *cobra.Command {
 		Long: `Add a receiver to the file in force, with a route to it. KIND is mail, webhook,
 teams, or url for a chat or push service. Mail takes addresses, and needs the
 file's smtp section. The URL of the others is a secret, so it is asked for or read
-from --secret-file. Without conditions the receiver gets every alert.`,
+from --secret-file. Without conditions the receiver gets every alert.
+
+The kind desk takes no address: it opens a ticket of the help desk for each
+alert. A webhook with --tickets gets the desk's tickets in place of alerts.`,
 		Example: `  warren alerts notify add mail acme-it it@acme.example --customer acme --language de
   warren alerts notify add webhook tickets --secret-file url.txt --severity critical`,
 		Args: upTo(100, "KIND", "NAME"),
@@ -39,7 +42,13 @@ from --secret-file. Without conditions the receiver gets every alert.`,
 			kind, name, to := args[0], args[1], []byte(strings.Join(args[2:], "\n"))
 			switch {
 			case !slices.Contains(kinds, kind):
-				return fault.New(fault.Invalid, "there are no receivers of the kind %q", kind).Try("mail, webhook, teams or url")
+				return fault.New(fault.Invalid, "there are no receivers of the kind %q", kind).Try("mail, webhook, teams or url, or desk")
+			case tickets && (kind != "webhook" || len(*conditions["site"])+len(*conditions["severity"])+len(*conditions["alert"]) > 0):
+				return fault.New(fault.Invalid, "--tickets is for a webhook, and tickets are selected by customer only").Try("warren alerts notify add webhook %s --tickets", name)
+			case kind == "desk" && (len(to) > 0 || secretFile != ""):
+				return fault.New(fault.Invalid, "the desk has no address").Try("warren alerts notify add desk %s", name)
+			case kind == "desk":
+				to = []byte("true")
 			case kind == "mail" && len(to) == 0:
 				return fault.New(fault.Invalid, "ADDRESS is missing").Try("warren alerts notify add mail %s ann@example.com", name)
 			case kind == "mail":
@@ -61,8 +70,12 @@ from --secret-file. Without conditions the receiver gets every alert.`,
 					return fault.New(fault.Invalid, "--%s is empty", key).Try("a value, or leave it out to match all")
 				}
 			}
+			receiver := map[string]string{"name": name, kind: string(to), "language": language}
+			if tickets {
+				receiver["tickets"] = "true"
+			}
 			return a.editReceivers(ctx, c, dry, "the receiver "+name, "add",
-				&fleetv1.ReceiversItem{Section: "receivers", Fields: map[string]string{"name": name, kind: string(to), "language": language}},
+				&fleetv1.ReceiversItem{Section: "receivers", Fields: receiver},
 				&fleetv1.ReceiversItem{Section: "routes", Fields: route})
 		}),
 	}
@@ -71,6 +84,7 @@ from --secret-file. Without conditions the receiver gets every alert.`,
 		conditions[key] = f.StringArray(key, nil, "only alerts of this "+strings.Replace(key, "alert", "rule", 1)+"; may be repeated")
 	}
 	f.StringVar(&secretFile, "secret-file", "", "read the URL from this `file`, or from standard input for -")
+	f.BoolVar(&tickets, "tickets", false, "send the help desk's tickets in place of alerts")
 	f.StringVar(&language, "language", "", "of its messages: en or de (default en)")
 	f.BoolVar(&dry, "dry-run", false, "print the file as it would be, change nothing")
 	_ = cmd.RegisterFlagCompletionFunc("customer", a.completeCustomer) // the flag is there

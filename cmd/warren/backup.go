@@ -32,9 +32,9 @@ func newBackup(a *app) *cobra.Command {
 		Use:   "backup FILE",
 		Short: "Back up a controller to an encrypted file",
 		Long: `Back up this controller to an encrypted age file, from which warren restore can
-rebuild the mesh. It contains the trust log, policy, invites and join requests,
-this machine's key, and the key of the technician who works from here. If that
-has a passphrase, it stays encrypted with it, also after a restore.
+rebuild the mesh. It contains the trust log, policy, invites, join requests and
+tickets, this machine's key, and the key of the technician who works from here.
+If that has a passphrase, it stays encrypted with it, also after a restore.
 
 Store the file and its passphrase separately: whoever has both can act as this
 controller and its technician.`,
@@ -71,6 +71,9 @@ controller and its technician.`,
 			}
 			if err := platform.WriteSecret(args[0], file); err != nil {
 				return err
+			}
+			if n := b.GetTicketsLeftOut(); n > 0 {
+				a.say("warning: the backup lacks %s that could not be read or did not fit; check %s", count(uint64(n), "ticket file"), d.Tickets())
 			}
 			if a.json {
 				return a.printJSON(struct {
@@ -241,11 +244,11 @@ Next: start the node with warren up.`,
 			if err := enrol.Unclaimed(statedir.At(d)); err != nil {
 				return err
 			}
-			r, err := a.openBackup(args[0], passphrase, identity)
+			key, err := recoveryKey(recoveryFile)
 			if err != nil {
 				return err
 			}
-			key, err := recoveryKey(recoveryFile)
+			r, err := a.openBackup(args[0], passphrase, identity, recoveryFile)
 			if err != nil {
 				return err
 			}
@@ -279,14 +282,14 @@ Next: start the node with warren up.`,
 	}
 	f := cmd.Flags()
 	f.StringVar(&passphrase, "passphrase-file", "", "file whose first line is the passphrase (default: ask)")
-	f.StringVar(&identity, "identity", "", "age identity file, for a backup made with --recipient")
+	f.StringVar(&identity, "identity", "", "age identity file, for a backup made with --recipient or from a store")
 	f.StringVar(&recoveryFile, "recovery-key", "", "file with the mesh's recovery key, needed if the backup has no admin's key")
 	f.StringVar(&secretFile, "secret-file", "", rescueSecretHelp)
 	f.BoolVar(&dry, "dry-run", false, "verify the backup and show what would happen, change nothing")
 	return cmd
 }
 
-func (a *app) openBackup(file, passphrase, identity string) (*recovery.Restoration, error) {
+func (a *app) openBackup(file, passphrase, identity, recoveryFile string) (*recovery.Restoration, error) {
 	raw, err := os.ReadFile(file)
 	if err != nil {
 		return nil, unread(file, err)
@@ -299,8 +302,12 @@ func (a *app) openBackup(file, passphrase, identity string) (*recovery.Restorati
 		}
 	case !bytes.HasPrefix(raw, []byte("age-encryption.org/")):
 		return nil, fault.New(fault.Invalid, "%s is not a warren backup", file).Try("a file that warren backup wrote")
+	case !recovery.NeedsPassphrase(raw) && recoveryFile != "":
+		if keys.Identities, err = recoveryIdentity(recoveryFile); err != nil {
+			return nil, err
+		}
 	case !recovery.NeedsPassphrase(raw):
-		return nil, fault.New(fault.Invalid, "this backup was made for an age recipient").Try("--identity FILE")
+		return nil, fault.New(fault.Invalid, "this backup was made for an age recipient").Try("--identity FILE, or --recovery-key FILE for one from a store")
 	default:
 		if keys.Passphrase, err = a.passphrase(passphrase, false); err != nil {
 			return nil, err

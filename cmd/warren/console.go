@@ -61,7 +61,7 @@ func (a *app) enter(ctx context.Context, c *client.Local, page string, noOpen bo
 	if url, err = address(); err != nil {
 		return err
 	}
-	return a.browse(ctx, url)
+	return a.browse(ctx, url, "console", "console")
 }
 
 // hasDisplay tells whether a browser could show itself.
@@ -95,11 +95,11 @@ func hasSnaps() bool {
 
 // browse opens url through a file that only this user reads: an address in the
 // arguments of a program is there for all to see.
-func (a *app) browse(ctx context.Context, url string) error {
+func (a *app) browse(ctx context.Context, url, what, verb string) error {
 	home, _ := os.UserHomeDir()
 	folder, err := os.MkdirTemp(redirectFolder(hasSnaps(), os.Getuid(), home), "warren-console-")
 	if err != nil {
-		return fault.New(fault.Internal, "create the page that leads to the console: %w", err).Try("warren console --no-open")
+		return fault.New(fault.Internal, "create the file that leads to the page: %w", err).Try("warren %s --no-open", verb)
 	}
 	defer func() { _ = os.RemoveAll(folder) }()
 	file := filepath.Join(folder, "console.html")
@@ -108,15 +108,15 @@ func (a *app) browse(ctx context.Context, url string) error {
 	page := fmt.Sprintf("<!doctype html><meta charset=\"utf-8\"><meta name=\"referrer\" content=\"no-referrer\">"+
 		"<meta http-equiv=\"refresh\" content=\"0;url=%s\"><title>warren</title>\n", html.EscapeString(url))
 	if err := os.WriteFile(file, []byte(page), 0o600); err != nil {
-		return fault.New(fault.Internal, "write the page that leads to the console: %w", err).Try("warren console --no-open")
+		return fault.New(fault.Internal, "write the file that leads to the page: %w", err).Try("warren %s --no-open", verb)
 	}
 	switch err := openFile(ctx, file); {
 	case errors.Is(err, exec.ErrNotFound):
 		return nil // the address is there
 	case err != nil:
-		return fault.New(fault.Unavailable, "%w", err).Try("warren console --no-open")
+		return fault.New(fault.Unavailable, "%w", err).Try("warren %s --no-open", verb)
 	}
-	a.say("Opening the console in your browser. If nothing happens, open the address above.")
+	a.say("Opening the %s in your browser. If nothing happens, open the address above.", what)
 	select {
 	case <-time.After(redirectLife):
 	case <-ctx.Done():

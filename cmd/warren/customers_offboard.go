@@ -58,8 +58,8 @@ func newCustomersOffboard(a *app) *cobra.Command {
 		Use:   "offboard CODE",
 		Short: "Export a customer's data, then end everything of theirs",
 		Long: `End everything of a customer: invites, jobs, windows, report schedules, sources,
-routes, hosts, machines, their own technicians, scripts, grants, and their rows
-of the register.
+routes, hosts, machines, their own technicians, scripts, grants, backup plans
+and stores, and their rows of the register. No backup is deleted.
 
 The command shows all that and asks. It then writes the final report and an
 export, and ends nothing if it cannot. If it is interrupted, run it again: it
@@ -183,7 +183,7 @@ func byKind(items []*endedItem) (rows [][]string) {
 		}
 	}
 	for _, kind := range kinds {
-		word := cmp.Or(map[string]string{"claim": "waiting machine", "report": "report schedule", "alerts": "set of alert settings", "policy": "part of the policy", "register": "part of the register"}[kind], kind)
+		word := cmp.Or(map[string]string{"claim": "waiting machine", "report": "report schedule", "alerts": "set of alert settings", "policy": "part of the policy", "register": "part of the register"}[kind], strings.ReplaceAll(kind, "-", " "))
 		if n := len(names[kind]); n > 1 && kind == "search" {
 			word += "es"
 		} else if n > 1 {
@@ -201,14 +201,21 @@ func (a *app) showEnding(plan *customerv1.Offboarding) error {
 			return err
 		}
 	}
+	if slices.ContainsFunc(plan.GetItems(), func(it *endedItem) bool { return it.GetKind() == "secret" }) {
+		a.say("The export has no passwords. Hand the secrets over first: %s secrets --customer %s", a.self(), plan.GetCode())
+	}
 	for _, it := range plan.GetLeft() {
 		name := printable(it.GetName())
 		if why := map[string]string{"controller": "it is a controller", "own": "you work from it", "admin": "an admin works from it"}[it.GetNote()]; why != "" {
 			a.say("%s stays in the mesh, because %s. To remove it: %s revoke %[1]s --reason TEXT", name, why, a.self())
 		} else if it.GetError() != "" {
 			a.say("warning: the offboarding will stop at the policy, which is refused without this customer: %s", printable(it.GetError()))
+		} else if it.GetNote() == "kept" {
+			a.say("The backups of %s are not deleted. They remain in %s", name, printable(it.GetDetail()))
+		} else if it.GetNote() == "used" {
+			a.say("The backup store %q is left, because a plan that also covers others uses it. Give that plan another store.", name)
 		} else {
-			a.say("The %s %q goes on for the others that it covers.", it.GetKind(), name)
+			a.say("The %s %q goes on for the others that it covers.", strings.ReplaceAll(it.GetKind(), "-", " "), name)
 		}
 	}
 	return nil

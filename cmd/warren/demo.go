@@ -24,7 +24,8 @@ func newDemo(a *app) *cobra.Command {
 		Short: "Try a whole mesh on this machine",
 		Long: `Run a whole mesh on this machine, to try things out: three controllers, a
 technician's node and some devices. They are real processes that use only
-loopback. The demo runs until Ctrl-C and leaves nothing behind.
+loopback. The demo runs until Ctrl-C and leaves nothing behind, except its logs
+if it fails.
 
 Next: in another terminal, run the second example.`,
 		Example: "  warren demo\n  eval \"$(warren demo env)\"; warren devices\n  warren demo stop controllers",
@@ -146,8 +147,10 @@ func (a *app) tryThis(s demo.Status) {
 	a.say("Try this in another terminal:")
 	a.say("")
 	one, other := demo.TechnicianNode, demo.TechnicianNode // where there is no device
+	kiosks := 0
 	for _, n := range s.Nodes {
 		if n.Role == "device" {
+			kiosks++
 			if one == demo.TechnicianNode {
 				one = n.Name
 			}
@@ -169,8 +172,12 @@ func (a *app) tryThis(s demo.Status) {
 	a.say("  # see what it is, and what it is doing")
 	a.say("  %s device %s; %s top %s", exe, one, exe, one)
 	if one != demo.TechnicianNode {
-		a.say("  # run a command on all kiosks at once, and see the scripts that come with warren")
-		a.say("  %s run tag:kiosk -- uptime; %s script list", exe, exe)
+		who, selector := "all kiosks at once", "tag:kiosk"
+		if kiosks > 10 { // a job for so many needs a second admin
+			who, selector = "a kiosk", one
+		}
+		a.say("  # run a command on %s, and see the scripts that come with warren", who)
+		a.say("  %s run %s -- uptime; %s script list", exe, selector, exe)
 	}
 	a.say("  # see a branch office, and reach its printer (its web page is under Sites in the console)")
 	a.say("  %s gateway sites; %s ping %s", exe, exe, demo.BranchHost)

@@ -83,6 +83,7 @@ that it prints become metrics.`,
 	}
 	w.add(a, cmd)
 	f.add(cmd)
+	f.addUndo(cmd)
 	addAgentless(cmd, &f.agentless)
 	s := cmd.Flags()
 	s.StringVar(&k.action, "action", "", "run the built-in action `NAME`, such as service.restart, with what follows -- as its arguments")

@@ -181,7 +181,7 @@ func (a *app) printJob(r *jobv1.GetJobResponse, history bool) error {
 	machines := cmp.Or(scopeOf(j, r.GetWork()), count(uint64(j.GetTargets()), client.TargetWord(r.GetWork())))
 	rows := append(termRows(j, j.GetSummary(), machines),
 		[]string{"parameters", quotedPairs(r.GetWork().GetParameters())}, []string{"secrets", strings.Join(r.GetWork().GetSecrets(), ", ")},
-		[]string{"next", clock(millis(j.GetNext()))}, []string{"state", state}, []string{"results", progress})
+		[]string{"undo", undoWords(r.GetWork().GetUndo())}, []string{"next", clock(millis(j.GetNext()))}, []string{"state", state}, []string{"results", progress})
 	if err := printFields(a.out, rows); err != nil || len(r.GetResults()) == 0 {
 		return err
 	}
@@ -287,16 +287,21 @@ func printSigned(w io.Writer, r *jobv1.GetJobResponse) error {
 	err := printFields(w, append(termRows(j, what, machines),
 		[]string{"arguments", quotedWords(args)}, []string{"options", quotedPairs(work.GetAction().GetOptions())},
 		[]string{"parameters", quotedPairs(work.GetParameters())}, []string{"secrets", strings.Join(work.GetSecrets(), ", ")},
-		[]string{"digest", fmt.Sprintf("%x", j.GetDigest())}))
-	if err != nil || work.GetScript() == nil {
-		return err
+		[]string{"undo", undoWords(work.GetUndo())}, []string{"digest", fmt.Sprintf("%x", j.GetDigest())}))
+	return cmp.Or(err, printScript(w, "\n", work.GetScript()), printScript(w, "\nThe undo script:\n", work.GetUndo().GetScript()))
+}
+
+// printScript numbers the lines of a script, which may be nil.
+func printScript(w io.Writer, heading string, script *jobv1.Script) error {
+	if script == nil {
+		return nil
 	}
-	text, number := []byte("\n"), 0
-	for line := range bytes.Lines(work.GetScript().GetText()) {
+	text, number := []byte(heading), 0
+	for line := range bytes.Lines(script.GetText()) {
 		number++
 		text = appendLine(text, fmt.Sprintf("%4d  ", number), line)
 	}
-	_, err = w.Write(text)
+	_, err := w.Write(text)
 	return err
 }
 

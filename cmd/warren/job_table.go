@@ -2,6 +2,7 @@ package main
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	jobv1 "warren/api/warren/job/v1"
@@ -22,7 +23,11 @@ func jobTable(r *jobv1.ListJobsResponse, columns int, now time.Time) []string {
 		if one := newest[j.GetId()]; one != nil {
 			counts = one.GetDevice() + ": " + client.RunWord(one.GetState())
 		}
-		rows = append(rows, []string{short(j.GetId()), j.GetTerms().GetName(), jobStateWord(j.GetState()), counts, j.GetAuthor(), clock(millis(j.GetCreated())), j.GetSummary()})
+		state := jobStateWord(j.GetState())
+		if strings.HasPrefix(j.GetReason(), client.HeldBack) {
+			state += " (crisis)"
+		}
+		rows = append(rows, []string{short(j.GetId()), j.GetTerms().GetName(), state, counts, j.GetAuthor(), clock(millis(j.GetCreated())), j.GetSummary()})
 	}
 	rows = dashed(rows)
 	if columns == 0 {

@@ -3,10 +3,12 @@ package main
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/internal/retry"
 	"warren/node/client"
 	"warren/node/enrol"
 	"warren/node/fault"
@@ -91,6 +93,10 @@ func (a *app) sayWhatGoes(r *warrenv1.RevokeResponse) {
 	}
 }
 
+// decidedWait is how long a revocation with --yes waits for the controllers to tell what stops
+// with a technician. Their answer is still shown if it comes later.
+const decidedWait = 500 * time.Millisecond
+
 // revoke looks the target up, asks, and revokes.
 func (a *app) revoke(cmd *cobra.Command, req *warrenv1.RevokeRequest, dry bool) error {
 	c, err := a.local()
@@ -108,15 +114,25 @@ func (a *app) revoke(cmd *cobra.Command, req *warrenv1.RevokeRequest, dry bool) 
 		a.sayWhatGoes(r)
 		a.sayClientsGo(cmd.Context(), c, r)
 	}
-	if name := technicianOf(cmd.Context(), c, r); name != "" {
-		a.sayWhatStops(cmd.Context(), c, name)
+	name, said := technicianOf(cmd.Context(), c, r), make(chan struct{})
+	go func() {
+		defer close(said)
+		if name != "" {
+			a.sayWhatStops(cmd.Context(), c, name)
+		}
+	}()
+	if a.yes && !dry {
+		retry.PauseOrWake(cmd.Context(), decidedWait, said)
+	} else {
+		<-said
 	}
 	if !dry {
 		if err := a.confirm(fmt.Sprintf("Revoke %s %s (%.8s) for good?", r.GetKind(), printable(r.GetName()), r.GetId())); err != nil {
 			return err
 		}
 		req.DryRun = false
-		if r, err = c.Node.Revoke(cmd.Context(), req); err != nil {
+		r, err = c.Node.Revoke(cmd.Context(), req)
+		if <-said; err != nil {
 			return err
 		}
 	}

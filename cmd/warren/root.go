@@ -105,11 +105,12 @@ Start here:
 		newInvite(a), newInvites(a), newPending(a), newApprove(a), newReject(a),
 		newCustomers(a), newDevices(a), newDevice(a), newSearches(a), newTechnicians(a), newRevoke(a))
 	group("Mesh", newPolicy(a), newGateway(a), newAudit(a), newControllers(a), newBackup(a), newRestore(a))
-	group("Monitoring", newQuery(a), newAlerts(a), newSources(a), newSensors(a), newVMs(a), newDiscover(a), newTop(a), newReport(a), newStorage(a))
+	group("Monitoring", newQuery(a), newAlerts(a), newTickets(a), newSources(a), newSensors(a), newVMs(a), newDiscover(a), newTop(a), newReport(a), newStorage(a))
 	group("Jobs", newRun(a), newJob(a), newScript(a),
 		newService(a), newProcess(a), newReboot(a), newShutdown(a), newWake(a), newPosture(a),
 		newPatches(a), newSoftware(a), newUpdate(a))
 	group("Register", newRegister(a), newDue(a), newAssess(a), newLoans(a))
+	group("Bad days", newSnapshots(a), newContinuity(a), newSecrets(a), newCrisis(a))
 	group("Sessions", newShell(a), newDesktop(a), newCp(a), newForward(a), newSocks(a), newForwards(a), newProxy(a), newSSHConfig(a), newSessions(a), newConsole(a))
 	group("Other", newDemo(a), newVersion(a), newCompletion(a), newManual(a))
 	root.SetHelpCommandGroupID("Other")

@@ -43,6 +43,7 @@ code is the command's own: 3 if it was denied, 6 if the device is offline, and
   warren run tag:kiosk --library set-time-zone --param ZONE=Europe/Berlin
   warren run site:Bern --group -- cat /etc/debian_version
   warren run tag:web --canary 1 --parallel 4 --stop-at 2 --script deploy.sh
+  warren run tag:web --script firewall.sh --undo open.sh --undo-after 1m
   warren run tag:db --script rotate.sh --param ROLE=app --secret PASSWORD`,
 		Args:              cobra.ArbitraryArgs,
 		ValidArgsFunction: a.completeSelector,
@@ -58,6 +59,7 @@ code is the command's own: 3 if it was denied, 6 if the device is offline, and
 	}
 	w.add(a, cmd)
 	f.add(cmd)
+	f.addUndo(cmd)
 	return cmd
 }
 

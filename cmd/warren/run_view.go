@@ -112,7 +112,9 @@ func (v *runView) take(e *jobv1.RunEvent) {
 		m.result = r
 		v.endLines(m)
 	default:
-		if m.result = r; r.GetReason() != "" {
+		if m.result = r; strings.HasPrefix(r.GetReason(), "it is on probation") { // a usual step, and no fault
+			v.say("Checking that %s can still be reached. If not, it undoes the change.", name)
+		} else if r.GetReason() != "" {
 			v.say("warren: %s: %s", name, printable(r.GetReason()))
 		}
 	}
@@ -267,6 +269,15 @@ func (v *runView) report(spec *jobv1.Spec) error {
 			return err
 		}
 		v.say("Job %s: %s", short(v.job.GetId()), resultsSummary(results))
+	}
+	var kept []string
+	for _, r := range results {
+		if spec.GetWork().GetUndo() != nil && r.GetState() == jobv1.State_STATE_DONE {
+			kept = append(kept, r.GetDevice())
+		}
+	}
+	if len(kept) > 0 {
+		v.say("The change is kept on %s, which could still be reached.", some(kept, 0))
 	}
 	notFound := func(r *jobv1.Result) bool { return r.GetExit() == 127 }
 	if argv := spec.GetWork().GetCommand().GetArgv(); isLine(argv) && slices.ContainsFunc(results, notFound) {

@@ -14,6 +14,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"warren/internal/needtest"
+	"warren/internal/restictest"
 	"warren/internal/waittest"
 )
 
@@ -38,6 +39,7 @@ import (
 //	broker COUNT            starts mosquitto with simulated sensors; see startBroker
 //	sensor NAME HOW ...     changes or looks at simulated sensors; see changeSensor
 //	proxmox [WANT]          starts the stand-in for Proxmox VE; see proxmoxStandIn
+//	bucket                  starts an S3 server; see startBucket
 //	oldernode               starts a fake of a node from before an upgrade
 //	json PATH OP ...        looks at what was printed; see look
 //	take NAME PATTERN       puts the first match in what was printed, or said, in $NAME
@@ -78,7 +80,7 @@ func TestScripts(t *testing.T) {
 			"up": up, "starting": starting, "says": says, "halt": halt, "crash": crash, "ended": ended,
 			"found": found, "enrol": enrolled, "lanhost": lanHost, "oldernode": fakeOlderNode,
 			"json": look, "take": take, "bend": bend, "fetch": fetchPackage, "squat": squat, "batter": batter,
-			"broker": startBroker, "sensor": changeSensor, "proxmox": proxmoxStandIn,
+			"broker": startBroker, "sensor": changeSensor, "proxmox": proxmoxStandIn, "bucket": startBucket,
 			"pipe": pipe, "same": same, "secretless": secretless, "types": types, "answers": answers, "cuts": cuts, "window": window,
 		},
 	})
@@ -113,6 +115,7 @@ func setup(env *testscript.Env) error {
 		env.Setenv("GOGC", "400")
 	}
 	env.Setenv("HOME", env.WorkDir)
+	env.Setenv("WARREN_RESTIC", restictest.Folder())
 	env.Setenv("LANG", "C.UTF-8")
 	me, err := user.Current()
 	if err != nil {
@@ -170,9 +173,13 @@ func condition(word string) (bool, error) {
 }
 
 func needs(ts *testscript.TestScript, neg bool, args []string) {
-	usage(ts, neg, len(args) > 0, "needs root|PROGRAM ...")
+	usage(ts, neg, len(args) > 0, "needs [root] [restic] [PROGRAM ...]")
 	if args[0] == "root" {
 		needtest.Root(of(ts).t)
+		args = args[1:]
+	}
+	if len(args) > 0 && args[0] == "restic" {
+		restictest.Program(of(ts).t)
 		args = args[1:]
 	}
 	needtest.Programs(of(ts).t, args...)

@@ -33,6 +33,9 @@ write them to a remote store. The settings are one YAML file:
     write: http://metrics.example.com:8428/api/v1/write
     query: http://metrics.example.com:8428
 
+With "primary: true" below remote, VictoriaMetrics or Mimir holds the series
+and evaluates queries, and the controllers keep only what alert rules read.
+
 Only the controllers can read passwords and tokens in it; show hides them.`,
 		Example: "  warren storage show\n  warren storage apply storage.yaml",
 	})

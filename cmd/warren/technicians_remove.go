@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -27,6 +28,8 @@ type technicianRemoval struct {
 	*app
 	reason        string
 	dry, takeOver bool
+	// secrets are the names of those that the technician could read.
+	secrets []string
 }
 
 func newTechniciansRemove(a *app) *cobra.Command {
@@ -36,10 +39,12 @@ func newTechniciansRemove(a *app) *cobra.Command {
 		Short: "Remove a technician for good",
 		Long: `Revoke a technician's key, and take their name out of the policy.
 
-Their standing jobs, checks, remediations, maintenance windows and report
-schedules stop. The command lists them, and offers to sign them anew as yours.
-With --yes it does that only if --take-over is given too. You can also run it
-with --take-over after they have been removed.`,
+Their standing jobs, checks, remediations, maintenance windows, report
+schedules, backup plans and stores stop. The command lists them, and offers to
+sign them anew as yours. With --yes it does that only if --take-over is given
+too. You can also run it with --take-over after they have been removed.
+
+It also lists the secrets that they could read, until each password is changed.`,
 		Example:           "  warren technicians remove anna --dry-run\n  warren technicians remove anna --take-over --reason 'left the firm'",
 		Args:              exactArgs("NAME"),
 		ValidArgsFunction: a.completeArgs(technicians),
@@ -71,11 +76,12 @@ func (r *technicianRemoval) run(ctx context.Context, c *client.Local, args []str
 	all, unknown := standing(ctx, c, args[0])
 	work := workIn(all)
 	offered := len(work) > 0 && !r.dry && !r.yes && r.interactive()
+	r.secrets = r.saySecretsKnownTo(ctx, c, cmp.Or(who.GetName(), args[0]))
 	if gone != nil { // of one who is revoked already, something may be left to do
-		if len(work) == len(all.GetItems()) && (len(work) == 0 || !r.takeOver && !offered && !r.dry) {
+		if len(work) == len(all.GetItems()) && (len(work) == 0 || !r.takeOver && !offered && !r.dry) && (len(r.secrets) == 0 || !r.dry) {
 			return gone
 		}
-		who = &warrenv1.RevokeResponse{Kind: "technician", Name: all.GetName()}
+		who = &warrenv1.RevokeResponse{Kind: "technician", Name: cmp.Or(all.GetName(), args[0])}
 	}
 	if unknown != nil && r.takeOver {
 		return unknown
@@ -150,7 +156,8 @@ func (r *technicianRemoval) finish(who *warrenv1.RevokeResponse, all *customerv1
 	out := struct {
 		revokedJSON
 		Standing []standingJSON `json:"standing,omitempty"`
-	}{revokedJSON: revokedJSON{who.GetKind(), who.GetName(), who.GetId(), r.dry, who.GetOutcome()}}
+		Secrets  []string       `json:"secrets,omitempty"`
+	}{revokedJSON: revokedJSON{who.GetKind(), who.GetName(), who.GetId(), r.dry, who.GetOutcome()}, Secrets: r.secrets}
 	items := append(workIn(all), all.GetLeft()...)
 	for i, one := range endedItemsJSON(items) {
 		out.Standing = append(out.Standing, standingJSON{one, items[i].GetTaken()})
@@ -189,6 +196,7 @@ func (a *app) sayWhatStops(ctx context.Context, c *client.Local, technician stri
 	if a.sayStanding(name, all, unknown); len(workIn(all)) > 0 {
 		a.say("To sign them anew as yours: %s technicians remove %s --take-over", a.self(), name)
 	}
+	a.saySecretsKnownTo(ctx, c, technician)
 	if p, err := c.Policy.Get(ctx, &warrenv1.GetPolicyRequest{}); err == nil && (len(workIn(all)) < len(all.GetItems()) || client.NamesTechnician(p.GetPolicy(), technician)) {
 		a.say("The policy still names %s: whoever joins under that name gets the same access. To change that: %s technicians remove %[1]s", name, a.self())
 	}

@@ -276,7 +276,7 @@ func (v *verifier) entries(c Copy) {
 		return
 	}
 	folded := map[[32]byte]bool{}
-	for _, s := range log.Entries(0) {
+	for s := range log.Stream(0) {
 		var e warrenv1.Entry
 		if err := proto.Unmarshal(s.GetPayload(), &e); err != nil {
 			continue // the log is verified: it cannot be

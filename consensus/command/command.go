@@ -60,7 +60,15 @@ const (
 //	8: the same; a document may be a source or an SNMP profile
 //	9: and 15; a document may belong to a customer, and has five more kinds; a record may
 //	   be final or have a level of support; an invite may have such a level, or no end
-const Newest = 9
+//	10: the same; a document may be a backup plan or store, a secret, a crisis or a drill
+//	11: the same; members of a large mesh gossip in small pools
+const Newest = 11
+
+// PoolsSince is the first format whose members attend the controllers and gossip in small pools.
+const PoolsSince = 11
+
+// BadDaysSince is the first format with backups, secrets, crises and the help desk.
+const BadDaysSince = 10
 
 // CustomersSince is the first format with customers. What members read of it may be used only
 // once each of them has said that it can: see records.Editor.Gate.

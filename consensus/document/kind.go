@@ -85,6 +85,21 @@ const (
 	KeyProtection = "key-protection"
 )
 
+// The kinds that prepare for bad days.
+const (
+	// BackupPlan says which machines are backed up, and BackupStore where to.
+	BackupPlan  = "backup-plan"
+	BackupStore = "backup-store"
+	// BackupProgram has the hashes of the restic that machines run.
+	BackupProgram = "backup-program"
+	// Secret is a password. Its body is sealed to people, so controllers cannot read it.
+	Secret = "secret"
+	// Crisis holds back roll-outs until it expires, for one customer or for all.
+	Crisis = "crisis"
+	// Drill records that a backup of the controllers was opened.
+	Drill = "drill"
+)
+
 // EveryCustomer stands for the customer of a document that every technician may read.
 const EveryCustomer = "*"
 
@@ -104,7 +119,7 @@ const (
 	// MaxCustomers bounds the customers, former ones included.
 	MaxCustomers = 2000
 
-	jobsSince, sourcesSince, customersSince = 7, 8, 9
+	jobsSince, sourcesSince, customersSince, badDaysSince = 7, 8, 9, 10
 )
 
 // KindOf looks a kind up.
@@ -139,6 +154,16 @@ func KindOf(kind string) (Kind, bool) {
 		return Kind{MaxBody: 256 << 10, History: 1, Named: true, Admin: true, Sealed: true, Readers: Admins, InRoster: true, Since: customersSince, quota: quota{6 << 20, 6 << 20, 5000}}, true
 	case KeyProtection:
 		return Kind{MaxBody: 64, History: 1, Named: true, Readers: Admins, Since: customersSince, quota: quota{4 << 10, 2 << 20, 0}}, true
+	case BackupPlan, BackupStore:
+		return Kind{MaxBody: 64 << 10, History: 1, Named: true, Admin: true, Readers: Admins, Since: badDaysSince, quota: quota{12 << 20, 12 << 20, 3000}}, true
+	case BackupProgram:
+		return Kind{MaxBody: 4 << 10, History: 1, Admin: true, Readers: Admins, Since: badDaysSince}, true
+	case Secret:
+		return Kind{MaxBody: 64 << 10, History: 3, Named: true, Readers: OfCustomer, Since: badDaysSince, quota: quota{8 << 20, 16 << 20, 10_000}}, true
+	case Drill:
+		return Kind{MaxBody: 4 << 10, History: 20, Admin: true, Since: badDaysSince}, true
+	case Crisis:
+		return Kind{MaxBody: 16 << 10, History: 3, Named: true, Admin: true, Readers: OfCustomer, InRoster: true, Since: badDaysSince, quota: quota{2 << 20, 2 << 20, MaxCustomers + 1}}, true
 	case Job:
 		return Kind{MaxBody: 960 << 10, History: 1, Named: true, Since: jobsSince, Job: true, quota: quota{MaxJobBytes / 2, MaxJobBytes, MaxJobs}}, true
 	case JobApproval:

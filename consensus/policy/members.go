@@ -22,6 +22,11 @@ const Grace = 7 * 24 * time.Hour
 // until is when the answer changes by the passing of time alone; zero is never. Whoever keeps
 // the answers of a policy calls Policy.Members.
 func Members(log *trust.Log, now time.Time) (dir Directory, until time.Time) {
+	return members(log, now, func(trust.Device) bool { return true })
+}
+
+// members lists of the machines in force those that are to be kept.
+func members(log *trust.Log, now time.Time, keep func(trust.Device) bool) (dir Directory, until time.Time) {
 	next := func(t time.Time) {
 		if t.After(now) && (until.IsZero() || t.Before(until)) {
 			until = t
@@ -30,7 +35,7 @@ func Members(log *trust.Log, now time.Time) (dir Directory, until time.Time) {
 	dir.Clock = clockOf(log, now)
 	var gateways []trust.Device
 	controllers, overlay := log.Controllers(), log.Mesh().Prefix()
-	for d := range log.Devices() {
+	for d := range log.DevicesByID() {
 		if d.Revoked || d.Client != nil && !within(now, time.Time{}, d.Client.Expires, 0, next) {
 			continue
 		}
@@ -43,6 +48,9 @@ func Members(log *trust.Log, now time.Time) (dir Directory, until time.Time) {
 				continue
 			}
 		}
+		if !keep(d) {
+			continue
+		}
 		if n := len(dir.Devices); n == cap(dir.Devices) {
 			dir.Devices = slices.Grow(dir.Devices, n) // append grows by quarters
 		}
@@ -51,6 +59,7 @@ func Members(log *trust.Log, now time.Time) (dir Directory, until time.Time) {
 			gateways = append(gateways, d)
 		}
 	}
+	slices.SortFunc(dir.Devices, func(a, b Device) int { return cmp.Compare(a.Name, b.Name) })
 	dir.attach(gateways, log.Sites())
 	for _, t := range log.Technicians() {
 		if !t.Revoked && within(now, t.NotBefore, t.NotAfter, 0, next) && !dir.Clock.Ended(t.NotAfter) {

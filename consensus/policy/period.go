@@ -6,9 +6,7 @@ import (
 	"time"
 
 	"github.com/tailscale/hujson"
-	"google.golang.org/protobuf/proto"
 
-	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/trust"
 )
 
@@ -68,14 +66,7 @@ type Clock struct {
 }
 
 func clockOf(log *trust.Log, now time.Time) Clock {
-	c := Clock{Now: now}
-	for _, s := range log.Entries(log.Len() - 1) {
-		var e warrenv1.Entry
-		if proto.Unmarshal(s.GetPayload(), &e) == nil {
-			c.Signed = time.UnixMilli(e.GetTime())
-		}
-	}
-	return c
+	return Clock{Now: now, Signed: log.Signed()}
 }
 
 // Ended tells whether an end has come. The zero time never does.

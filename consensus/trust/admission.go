@@ -34,7 +34,7 @@ func (w *writer) admission(m *warrenv1.Admission) error {
 			return errors.Join(ErrUnauthorised, err)
 		}
 	}
-	if used := len(w.InviteUses(inv.ID[:])); used >= inv.Uses {
+	if used, _ := w.used.get(inv.ID[:]); used >= inv.Uses {
 		return fmt.Errorf("%w: %d of %d", ErrUsed, used, inv.Uses)
 	}
 	return w.device(Device{

@@ -2,10 +2,15 @@ package trust
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/mesh/identity"
 )
 
 // batch is one call of Extend at work.
@@ -18,6 +23,23 @@ type batch struct {
 	// settled are the targets that an entry of this batch revokes in the chain:
 	// until that entry, the order of the chain counts for them.
 	settled map[string]struct{}
+	// more tells that a later call may settle any target.
+	more bool
+}
+
+// run appends the entries of one call.
+func (l *Log) run(entries, revocations []*warrenv1.Statement, more bool) (*batch, error) {
+	b, err := l.batch(entries, revocations)
+	if err != nil {
+		return nil, cmp.Or(l.Err(), err)
+	}
+	b.more = more
+	for _, d := range b.entries {
+		if err := b.append(d); err != nil {
+			return nil, cmp.Or(l.Err(), fmt.Errorf("entry %d: %w", d.entry.GetSequence(), err))
+		}
+	}
+	return b, l.Err()
 }
 
 func (l *Log) batch(entries, revocations []*warrenv1.Statement) (*batch, error) {
@@ -26,6 +48,14 @@ func (l *Log) batch(entries, revocations []*warrenv1.Statement) (*batch, error) 
 		b.known[r.hash] = append(b.known[r.hash], r)
 	}
 	for i, s := range revocations {
+		hash := identity.HashOf(s)
+		if l.folded.hashes.has(hash[:]) { // it can neither be folded again nor take more away
+			continue
+		}
+		if at := slices.IndexFunc(b.known[hash], func(r revocation) bool { return proto.Equal(r.statement, s) }); at >= 0 {
+			b.offered = append(b.offered, b.known[hash][at])
+			continue
+		}
 		r, err := decodeRevocation(s, l.mesh)
 		if err != nil {
 			return nil, fmt.Errorf("revocation %d: %w", i, err)
@@ -74,8 +104,9 @@ func (b *batch) append(d decoded) error {
 	// folding first.
 	if len(d.entry.GetRevocations()) != 0 {
 		next.dropOutdated()
+		next.unproven = slices.DeleteFunc(slices.Clone(next.unproven), func(key string) bool { return next.folded.targets.has([]byte(key)) })
 	}
-	next.head = d.hash
+	next.head, next.signed = d.hash, d.time()
 	next.entries = next.entries.with(ordinal(d.entry.GetSequence()), link{d.statement, d.hash})
 	next.size += sizeOf(d.statement)
 	b.log = &next

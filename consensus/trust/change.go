@@ -126,7 +126,7 @@ func (l *Log) Amend(held *Log, statements ...*warrenv1.Statement) (*Log, error) 
 		if err == nil {
 			next, err = next.amend(c)
 		}
-		if err != nil {
+		if err = cmp.Or(l.Err(), err); err != nil {
 			return vouched, fmt.Errorf("change %d: %w", c.body.GetSequence(), err)
 		}
 		if held == nil || !slices.ContainsFunc(c.signers, func(key ed25519.PublicKey) bool { return held.Revoked(kindTechnician, key) }) {

@@ -97,14 +97,39 @@ func (l *Log) Device(id identity.NodeID) (Device, bool) {
 		return Device{}, false
 	}
 	d, ok := l.devices.get(id[:])
-	if ok {
-		d = l.amended(d)
-		d.Revoked = l.Revoked(kindNode, id[:])
-		if slices.Contains(d.Roles, RoleController) && l.Revoked(kindController, id[:]) {
-			d.Roles = slices.DeleteFunc(slices.Clone(d.Roles), func(r string) bool { return r == RoleController })
+	if !ok {
+		return Device{}, false
+	}
+	return l.current(d)
+}
+
+// current is a first record as it is now.
+func (l *Log) current(d Device) (Device, bool) {
+	d = l.amended(d)
+	d.Revoked = l.Revoked(kindNode, d.ID[:])
+	if slices.Contains(d.Roles, RoleController) && l.Revoked(kindController, d.ID[:]) {
+		d.Roles = slices.DeleteFunc(slices.Clone(d.Roles), func(r string) bool { return r == RoleController })
+	}
+	if l.Err() != nil {
+		return Device{}, false
+	}
+	return d, true
+}
+
+// DevicesByID yields what Devices does in the order of NodeIDs, which is the order of a packed
+// log's file and several times as fast.
+func (l *Log) DevicesByID() iter.Seq[Device] {
+	return func(yield func(Device) bool) {
+		for first := range l.devices.all(nil) {
+			d, ok := l.current(first)
+			if ok && l.whole != nil {
+				d, ok = l.show(d)
+			}
+			if ok && !yield(d) {
+				return
+			}
 		}
 	}
-	return d, ok
 }
 
 // DeviceByName finds the last machine of that name in any case; the one in

@@ -30,7 +30,9 @@
 //
 // A Log is a verified value. It never changes, and copies share what is equal,
 // so that adding a machine to ten thousand costs what adding it to ten does.
-// The package reads no clock, does no I/O, logs nothing and starts nothing.
+// Pack writes one to two files that the caller passes in, and gives an equal Log
+// that reads from them and keeps only later entries in memory. The package reads
+// no clock, opens no file, logs nothing and starts nothing.
 //
 // It does not decide who sees which entry when, does not notice that entries
 // are withheld, does not end a record at its NotAfter (who uses it does), and

@@ -5,7 +5,10 @@ import (
 	"crypto/ed25519"
 	"errors"
 	"fmt"
+	"iter"
 	"net/netip"
+	"slices"
+	"time"
 
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
@@ -55,6 +58,7 @@ type Log struct {
 	head    [32]byte
 	entries tree[link] // by sequence
 	size    int        // of the entries
+	signed  time.Time  // of the last
 
 	newerRecords bool
 
@@ -63,6 +67,7 @@ type Log struct {
 	names     tree[identity.NodeID] // the last to bear the name
 	addresses tree[identity.NodeID] // by IPv4, the last to have it
 	uses      tree[identity.NodeID] // by invite, sequence
+	used      tree[int]             // how many of uses an invite has
 
 	technicians     tree[Technician] // by key
 	technicianNames tree[string]     // name to key, the last to bear it
@@ -76,6 +81,10 @@ type Log struct {
 	folded  folded
 	pending pending
 	changes changes
+	// unproven are the targets of pending revocations that entries from ExtendPart
+	// relied on, as targetKey has them. The chain has to fold each.
+	unproven []string
+	damage   *damage // nil unless the log was packed
 
 	sites    sites
 	gateways tree[identity.NodeID] // by their site's label, 0, sequence
@@ -143,16 +152,14 @@ func (l *Log) Append(entries ...*warrenv1.Statement) (*Log, error) {
 // entries may fold those revocations; afterwards the rest are taken as by
 // Revoke. Refused holds an error for each of the rest that could not be.
 func (l *Log) Extend(entries, revocations []*warrenv1.Statement) (next *Log, refused []error, err error) {
-	b, err := l.batch(entries, revocations)
+	b, err := l.run(entries, revocations, false)
 	if err != nil {
 		return nil, nil, err
 	}
-	for _, d := range b.entries {
-		if err := b.append(d); err != nil {
-			return nil, nil, fmt.Errorf("entry %d: %w", d.entry.GetSequence(), err)
-		}
-	}
 	next = b.log
+	if len(next.unproven) != 0 {
+		return nil, nil, fmt.Errorf("%w: the signer or subject of an entry, and no later entry folds that", ErrRevoked)
+	}
 	for _, r := range b.offered {
 		grown, err := next.revoke(r)
 		if err != nil {
@@ -161,7 +168,22 @@ func (l *Log) Extend(entries, revocations []*warrenv1.Statement) (next *Log, ref
 		}
 		next = grown
 	}
+	if err := l.Err(); err != nil {
+		return nil, nil, err
+	}
 	return next, refused, nil
+}
+
+// ExtendPart is Extend for entries of which more follow, so that a long log is verified as a
+// stream. It takes revocations only where the entries fold them. The result is for nothing but
+// Pack, ExtendPart, and Extend with the last part, which refuses what one call for all parts
+// would have refused.
+func (l *Log) ExtendPart(entries, revocations []*warrenv1.Statement) (*Log, error) {
+	b, err := l.run(entries, revocations, true)
+	if err != nil {
+		return nil, err
+	}
+	return b.log, nil
 }
 
 // Mesh is the hash of the genesis.
@@ -172,6 +194,9 @@ func (l *Log) Name() string { return l.name }
 
 // Head is the hash of the last entry.
 func (l *Log) Head() [32]byte { return l.head }
+
+// Signed is the time of the last entry.
+func (l *Log) Signed() time.Time { return l.signed }
 
 // Len is the number of entries; the last one's sequence is Len() - 1.
 func (l *Log) Len() uint64 { return uint64(l.entries.len()) }
@@ -187,18 +212,29 @@ func sizeOf(s *warrenv1.Statement) int {
 
 // Contains reports whether the entry of that sequence has that hash.
 func (l *Log) Contains(hash [32]byte, sequence uint64) bool {
+	if sequence >= l.Len()-1 {
+		return sequence == l.Len()-1 && hash == l.head
+	}
 	e, ok := l.entries.get(ordinal(sequence))
 	return ok && e.hash == hash
 }
 
 // Entries are the entries from a sequence on. They are shared: not to be
 // changed.
-func (l *Log) Entries(from uint64) []*warrenv1.Statement {
-	var out []*warrenv1.Statement
-	for e := range l.entries.from(ordinal(from)) {
-		out = append(out, e.statement)
+func (l *Log) Entries(from uint64) []*warrenv1.Statement { return slices.Collect(l.Stream(from)) }
+
+// Stream yields what Entries lists, without having all of it in memory.
+func (l *Log) Stream(from uint64) iter.Seq[*warrenv1.Statement] {
+	return func(yield func(*warrenv1.Statement) bool) {
+		if from >= l.Len() {
+			return
+		}
+		for e := range l.entries.from(ordinal(from)) {
+			if !yield(e.statement) {
+				return
+			}
+		}
 	}
-	return out
 }
 
 // Policy is the hash of the policy's text and its revision; 0 before the

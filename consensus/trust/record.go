@@ -73,7 +73,7 @@ func found(d decoded) (*Log, error) {
 	if err := founder.validAt(d.time()); err != nil {
 		return nil, err
 	}
-	l.head = d.hash
+	l.head, l.signed = d.hash, d.time()
 	l.entries, l.size = l.entries.with(ordinal(0), link{d.statement, d.hash}), sizeOf(d.statement)
 	return l, nil
 }
@@ -261,6 +261,8 @@ func (w *writer) device(d Device) error {
 	w.addresses = w.addresses.with(d.IPv4.AsSlice(), d.ID)
 	if len(d.Invite) != 0 {
 		w.uses = w.uses.with(append(bytes.Clone(d.Invite), ordinal(d.Sequence)...), d.ID)
+		used, _ := w.used.get(d.Invite)
+		w.used = w.used.with(d.Invite, used+1)
 	}
 	return nil
 }

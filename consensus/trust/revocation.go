@@ -61,7 +61,7 @@ func targetKey(kind warrenv1.RevocationKind, target []byte) []byte {
 }
 
 func (f folded) has(kind warrenv1.RevocationKind, target []byte) bool {
-	return f.targets.has(targetKey(kind, target))
+	return f.targets.len() != 0 && f.targets.has(targetKey(kind, target))
 }
 
 func (f folded) with(r revocation) folded {
@@ -94,6 +94,9 @@ func (p pending) without(r revocation) pending {
 }
 
 func (p pending) has(kind warrenv1.RevocationKind, target []byte) bool {
+	if p.targets.len() == 0 {
+		return false
+	}
 	for range p.targets.all(targetKey(kind, target)) {
 		return true
 	}
@@ -175,7 +178,11 @@ func (l *Log) Revoke(s *warrenv1.Statement) (*Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	return l.revoke(r)
+	next, err := l.revoke(r)
+	if l.Err() != nil {
+		return nil, l.Err()
+	}
+	return next, err
 }
 
 func (l *Log) revoke(r revocation) (*Log, error) {
@@ -233,9 +240,12 @@ func (l *Log) liveAdmins() int {
 
 // Revocations are all of them: those in the chain as they were folded, then
 // those beside it as they came. They are shared: not to be changed.
-func (l *Log) Revocations() []*warrenv1.Statement {
+func (l *Log) Revocations() []*warrenv1.Statement { return l.revocations(0) }
+
+// revocations skips so many of those in the chain.
+func (l *Log) revocations(skip int) []*warrenv1.Statement {
 	var out []*warrenv1.Statement
-	for r := range l.folded.order.all(nil) {
+	for r := range l.folded.order.from(ordinal(uint64(skip))) {
 		out = append(out, r.statement)
 	}
 	for _, r := range l.pending.inOrder() {
@@ -247,7 +257,7 @@ func (l *Log) Revocations() []*warrenv1.Statement {
 // Revoked reports whether a target was revoked, in the chain or beside it.
 // A target is a NodeID, a technician's key or an invite's id.
 func (l *Log) Revoked(kind warrenv1.RevocationKind, target []byte) bool {
-	if l.folded.has(kind, target) {
+	if l.folded.has(kind, target) || l.Err() != nil {
 		return true
 	}
 	// A shorter target would be the beginning of others.

@@ -1,6 +1,7 @@
 package trust
 
 import (
+	"bytes"
 	"encoding/binary"
 	"iter"
 
@@ -8,22 +9,36 @@ import (
 )
 
 // tree is an immutable map of bytes with values of one type, in the order of
-// its keys. Its zero value is empty; a change copies O(log n) of it.
-type tree[V any] struct{ root *iradix.Tree }
-
-func (t tree[V]) get(key []byte) (V, bool) {
-	var v V
-	if t.root == nil {
-		return v, false
-	}
-	got, ok := t.root.Get(key)
-	if ok {
-		v, _ = got.(V)
-	}
-	return v, ok
+// its keys. Its zero value is empty; a change copies O(log n) of it. A tree that
+// was packed reads from a table, and keeps only later changes in memory.
+type tree[V any] struct {
+	root   *iradix.Tree
+	packed *table
+	count  int
 }
 
-// longestPrefix finds the value of the longest key that key begins with.
+// removed stands in root for a key that only the table still has.
+type removed struct{}
+
+func (t tree[V]) get(key []byte) (v V, ok bool) {
+	if t.root != nil {
+		if got, changed := t.root.Get(key); changed {
+			v, ok = got.(V)
+			return v, ok
+		}
+	}
+	if t.packed == nil {
+		return v, false
+	}
+	raw, ok := t.packed.get(key)
+	if !ok {
+		return v, false
+	}
+	return unpackValue[V](t.packed, raw)
+}
+
+// longestPrefix finds the value of the longest key that key begins with. It is for
+// trees that stay in memory.
 func (t tree[V]) longestPrefix(key []byte) (V, bool) {
 	var v V
 	if t.root == nil {
@@ -40,6 +55,13 @@ func (t tree[V]) has(key []byte) bool {
 }
 
 func (t tree[V]) with(key []byte, v V) tree[V] {
+	if !t.has(key) {
+		t.count++
+	}
+	return t.put(key, v)
+}
+
+func (t tree[V]) put(key []byte, v any) tree[V] {
 	if t.root == nil {
 		t.root = iradix.New()
 	}
@@ -48,42 +70,72 @@ func (t tree[V]) with(key []byte, v V) tree[V] {
 }
 
 func (t tree[V]) without(key []byte) tree[V] {
-	if t.root != nil {
-		t.root, _, _ = t.root.Delete(key)
+	if !t.has(key) {
+		return t
 	}
+	t.count--
+	if t.packed != nil {
+		return t.put(key, removed{})
+	}
+	t.root, _, _ = t.root.Delete(key)
 	return t
 }
 
-func (t tree[V]) len() int {
-	if t.root == nil {
-		return 0
-	}
-	return t.root.Len()
-}
+func (t tree[V]) len() int { return t.count }
 
 // all yields the values whose key begins with prefix.
-func (t tree[V]) all(prefix []byte) iter.Seq[V] {
-	return t.walk(func(it *iradix.Iterator) { it.SeekPrefix(prefix) })
-}
+func (t tree[V]) all(prefix []byte) iter.Seq[V] { return t.values(prefix, prefix) }
 
 // from yields the values whose key is key or beyond.
-func (t tree[V]) from(key []byte) iter.Seq[V] {
-	return t.walk(func(it *iradix.Iterator) { it.SeekLowerBound(key) })
+func (t tree[V]) from(key []byte) iter.Seq[V] { return t.values(key, nil) }
+
+func (t tree[V]) values(from, prefix []byte) iter.Seq[V] {
+	return func(yield func(V) bool) {
+		t.walk(from, prefix, func(_ []byte, v V) bool { return yield(v) }, func(_, raw []byte) bool {
+			v, ok := unpackValue[V](t.packed, string(raw))
+			return ok && yield(v)
+		})
+	}
 }
 
-func (t tree[V]) walk(seek func(*iradix.Iterator)) iter.Seq[V] {
-	return func(yield func(V) bool) {
-		if t.root == nil {
-			return
+// walk merges memory and table from a key on, which is prefix unless that is nil. It passes each
+// value to one of the two functions, until that returns false.
+func (t tree[V]) walk(from, prefix []byte, inMemory func(key []byte, v V) bool, inTable func(key, raw []byte) bool) {
+	var (
+		it   *iradix.Iterator
+		next []byte
+		got  any
+		more bool
+	)
+	if t.root != nil {
+		if it = t.root.Root().Iterator(); len(from) == len(prefix) {
+			it.SeekPrefix(prefix)
+		} else {
+			it.SeekLowerBound(from)
 		}
-		it := t.root.Root().Iterator()
-		seek(it)
-		for _, got, ok := it.Next(); ok; _, got, ok = it.Next() {
-			v, _ := got.(V)
-			if !yield(v) {
+		next, got, more = it.Next()
+	}
+	advance := func() bool {
+		if v, ok := got.(V); ok && !inMemory(next, v) {
+			return false
+		}
+		next, got, more = it.Next()
+		return true
+	}
+	for key, raw := range t.packed.from(from) {
+		if !bytes.HasPrefix(key, prefix) {
+			break
+		}
+		for more && bytes.Compare(next, key) < 0 {
+			if !advance() {
 				return
 			}
 		}
+		if replaced := more && bytes.Equal(next, key); !replaced && !inTable(key, raw) {
+			return
+		}
+	}
+	for more && advance() {
 	}
 }
 

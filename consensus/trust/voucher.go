@@ -21,7 +21,8 @@ func (l *Log) Vouchers(key []byte) ([]*warrenv1.Statement, error) {
 	var way []*warrenv1.Statement
 	for range MaxVouchers {
 		if l.recovery.Equal(ed25519.PublicKey(key)) {
-			return append([]*warrenv1.Statement{l.Entries(0)[0]}, way...), nil
+			genesis, _ := l.entries.get(ordinal(0))
+			return append([]*warrenv1.Statement{genesis.statement}, way...), l.Err()
 		}
 		t, ok := l.technicians.get(key)
 		if !ok {

@@ -2,6 +2,7 @@ package trust
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
@@ -94,10 +95,18 @@ func (w *writer) Inviter(key []byte, at time.Time) (name string, admin bool, err
 
 // Revoked is Log.Revoked, but for what a later entry of the batch revokes.
 func (w *writer) Revoked(kind warrenv1.RevocationKind, target []byte) bool {
-	if _, later := w.batch.settled[string(targetKey(kind, target))]; later {
+	key := string(targetKey(kind, target))
+	if _, later := w.batch.settled[key]; later {
 		return w.folded.has(kind, target)
 	}
-	return w.Log.Revoked(kind, target)
+	revoked := w.Log.Revoked(kind, target)
+	if !revoked || !w.batch.more || w.folded.has(kind, target) {
+		return revoked
+	}
+	if !slices.Contains(w.unproven, key) {
+		w.unproven = append(slices.Clip(w.unproven), key)
+	}
+	return false
 }
 
 // Inviter names the technician whose key is given, if he may sign at that time

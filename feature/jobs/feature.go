@@ -54,7 +54,7 @@ type Jobs struct {
 func (js *Jobs) Feature() host.Feature {
 	return host.Feature{
 		Open: js.open, Parts: js.parts, Local: js.localRoutes, Controller: js.controllerRoutes,
-		Peer: func() []host.Route { return []host.Route{js.runnerRoute()} },
+		Peer: func() []host.Route { return []host.Route{js.runnerRoute(), js.callBackRoute()} },
 		Lanes: []controller.Lane{{
 			// Controllers also get results from each other, so an idle machine seldom has to ask.
 			Lane: outbox.Lane{Name: fleet.Results, MaxEntries: 20_000, MaxBytes: 16 << 20, Quiet: 6 * time.Hour},

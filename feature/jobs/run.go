@@ -39,6 +39,7 @@ func (s runService) Preview(ctx context.Context, spec *jobv1.Spec) (*jobv1.Previ
 		return nil, err
 	}
 	d.markOlderTargets(ctx)
+	d.preview.Store = d.preview.GetStore() || d.meetsCrisis(ctx)
 	return d.preview, nil
 }
 
@@ -82,6 +83,9 @@ func (js *Jobs) startDirect(ctx context.Context, d *jobDraft, events chan<- *job
 	if d.preview.GetNeedsApproval() {
 		return nil, client.NeedsApproval(d.count())
 	}
+	if d.meetsCrisis(ctx) {
+		return nil, fault.New(fault.Conflict, "a crisis holds back roll-outs").Try("warren job create, and ask an admin to make the job essential")
+	}
 	job.SetAuthor(d.Manifest, d.author.Key) // a job that no machine may run has an ID too
 	req := direct.Request{Manifest: d.Manifest, Work: d.Work, Author: d.author.Name, Key: d.key, Connect: js.connectRunner, ConnectPoller: js.connectPoller, Events: events}
 	if d.count() > 0 {
@@ -92,7 +96,7 @@ func (js *Jobs) startDirect(ctx context.Context, d *jobDraft, events chan<- *job
 	}
 	heard := js.peers.Heard()
 	for _, t := range d.matches {
-		unsure := heard[t.ID].Since.IsZero() && (time.Since(js.machine.Started) < settling || time.Since(t.NotBefore) < settling)
+		unsure := heard[t.ID].Since.IsZero() && (js.machine.Plan().Pool != nil || time.Since(js.machine.Started) < settling || time.Since(t.NotBefore) < settling)
 		req.Targets = append(req.Targets, direct.Target{Node: t.ID, Name: t.Name, Offline: !t.online && !unsure, Refusal: t.refusal, Polled: t.polled})
 	}
 	return js.direct.Start(ctx, req)

@@ -24,7 +24,7 @@ import (
 func (js *Jobs) openRunner(box fleet.Outbox) *runner.Runner {
 	return runner.New(runner.Config{
 		Dir: js.machine.Files.Dir().Fleet("runs"), Key: js.machine.Key, Name: js.machine.Name, Plan: js.jobPlan, User: js.jobUser, Permit: js.permitWork, Confine: detach.Confine,
-		Files: js.jobFiles, Act: js.act, Carry: js.carry,
+		Files: js.jobFiles, Act: js.act, Carry: js.carry, Reachable: js.reachable,
 		Caller: func(ctx context.Context) (identity.NodeID, bool) {
 			p, ok := peertls.PeerFrom(ctx)
 			return p.ID, ok

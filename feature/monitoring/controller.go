@@ -22,7 +22,7 @@ import (
 func (m *monitor) openStorage() {
 	dir, log := m.machine.Files.Dir(), m.machine.Log
 	m.catalog = catalog.New(catalog.Config{Dir: dir.Fleet("catalog"), Peers: &http.Client{Transport: m.controllers}, Log: log})
-	m.telemetry = program.NewSupervisor(dir.Fleet("telemetry"), m.controllers, log)
+	m.telemetry = program.NewSupervisor(dir.Fleet("telemetry"), m.controllers, m.backups.Alerts, log)
 }
 
 func (m *monitor) controllerParts() []host.Part {
@@ -102,7 +102,7 @@ func impaired(sources ...func() []string) func() []problem.Problem {
 		if len(all) == 0 {
 			return nil
 		}
-		said := strings.Join(all, "; ")
+		said := strings.ReplaceAll(strings.Join(all, "; "), ".; ", ". ")
 		return []problem.Problem{{Code: problem.MonitoringImpaired, Severity: problem.Warning, Target: problem.Here, Summary: said, Args: []string{said}}}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	fleetv1 "warren/api/warren/fleet/v1"
@@ -14,6 +15,7 @@ import (
 	"warren/fleet/inventory"
 	"warren/fleet/metrics"
 	"warren/fleet/outbox"
+	"warren/fleet/report"
 	"warren/mesh/engine"
 	"warren/node/caller"
 	"warren/node/controller"
@@ -33,6 +35,13 @@ type Jobs interface {
 	Unstored() []string
 }
 
+// Backups is what a controller knows of backup plans.
+type Backups interface {
+	// Alerts lists all of their alerts, and Conditions says how they stand on each machine.
+	Alerts(now time.Time) []report.BackupAlert
+	Conditions(now time.Time) map[string][]report.Backup
+}
+
 // monitor is monitoring on one member.
 type monitor struct {
 	machine     *host.Machine
@@ -43,6 +52,7 @@ type monitor struct {
 	controllers *controller.Links
 	engine      *engine.Engine
 	jobs        Jobs
+	backups     Backups
 
 	inventory *inventory.Collector
 	metrics   http.Handler
@@ -53,6 +63,7 @@ type monitor struct {
 	controller host.Controller
 	catalog    *catalog.Catalog
 	telemetry  *program.Supervisor
+	register   atomic.Pointer[fleetv1.RegisterDigest]
 }
 
 // Storage is where a controller keeps what machines report. It can be used once the feature is open.
@@ -72,12 +83,21 @@ func (s Storage) Hardware(device string) *fleetv1.Hardware {
 }
 
 // ApplyRegister gives the telemetry program a digest, and does not wait for that.
-func (s Storage) ApplyRegister(d *fleetv1.RegisterDigest) { s.m.telemetry.ApplyRegister(d) }
+func (s Storage) ApplyRegister(d *fleetv1.RegisterDigest) {
+	s.m.register.Store(d)
+	s.m.telemetry.ApplyRegister(d)
+}
+
+// Critical tells whether the last digest has a device as critical. known is false before the first.
+func (s Storage) Critical(device string) (critical, known bool) {
+	d := s.m.register.Load()
+	return d.GetImpacts()[device].GetCritical(), d != nil
+}
 
 // Feature is monitoring for one node.
-func Feature(jobs Jobs) (host.Feature, Storage) {
+func Feature(jobs Jobs, backups Backups) (host.Feature, Storage) {
 	const minutesInWeek = 7 * 24 * 60
-	m := &monitor{jobs: jobs}
+	m := &monitor{jobs: jobs, backups: backups}
 	return host.Feature{
 		Open: m.open, Parts: m.parts, Local: m.localRoutes, Peer: m.peerRoutes, Controller: m.controllerRoutes,
 		Lanes: []controller.Lane{

@@ -19,6 +19,7 @@ import (
 	"warren/fleet/recurring"
 	"warren/fleet/search"
 	"warren/mesh/identity"
+	"warren/node/client"
 	"warren/node/controller"
 	"warren/node/fault"
 	"warren/node/host"
@@ -71,15 +72,10 @@ func (m *monitor) findAlert(ctx context.Context, prefix string) (*fleetv1.Alert,
 		return nil, fault.New(fault.Invalid, "the alert's id is empty").Try("warren alerts")
 	}
 	found, err := m.alerts(ctx, strings.ToLower(prefix))
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, err
-	case len(found) == 0:
-		return nil, fault.New(fault.NotFound, "no alert has the id %.40q", prefix).Try("warren alerts")
-	case slices.ContainsFunc(found, func(a *fleetv1.Alert) bool { return a.GetId() != found[0].GetId() }):
-		return nil, fault.New(fault.Invalid, "the ids of %d alerts begin with %q", len(found), prefix).Try("more of the id")
 	}
-	return found[0], nil
+	return client.OneAlert(found, prefix)
 }
 
 // silencer gives the feature and the calling technician, if the terms of a silence are acceptable.

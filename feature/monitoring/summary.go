@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/hex"
-	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -23,6 +22,7 @@ import (
 	"warren/consensus/audit"
 	"warren/consensus/command"
 	"warren/consensus/document"
+	"warren/feature/monitoring/program"
 	"warren/fleet"
 	"warren/fleet/report"
 	"warren/internal/retry"
@@ -158,6 +158,7 @@ func (m *monitor) sendNotes(ctx context.Context, back time.Duration, wanted func
 	}
 	catalog := fleetv1connect.NewCatalogServiceClient(unfiltered{m.controller.Unguarded()}, controller.URL)
 	work := auditedWork(m.controller.State().Snapshot().Audit(), since)
+	backups := m.backups.Conditions(now)
 	for nodes := range slices.Chunk(all, notesBatch) {
 		notes, err := report.TakeNotes(ctx, catalog, nodes, since, now)
 		if err != nil {
@@ -165,21 +166,12 @@ func (m *monitor) sendNotes(ctx context.Context, back time.Duration, wanted func
 		}
 		for _, node := range nodes {
 			notes.Work[node] = append(notes.Work[node], work[node]...)
+			if c := notes.Conditions[node]; c != nil {
+				c.Backups = backups[node]
+			}
 		}
-		body, err := json.Marshal(notes)
-		if err != nil {
+		if err := program.Post(ctx, m.telemetry.Do, report.NotesPath, notes); err != nil {
 			return err
-		}
-		req, err := http.NewRequestWithContext(ctx, http.MethodPost, controller.URL+report.NotesPath, bytes.NewReader(body))
-		if err != nil {
-			return err
-		}
-		res, err := m.telemetry.Do(req)
-		if err != nil {
-			return err
-		}
-		if res.Body.Close(); res.StatusCode != http.StatusOK {
-			return fmt.Errorf("the telemetry program answered %s", res.Status)
 		}
 	}
 	return nil

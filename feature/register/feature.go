@@ -4,6 +4,7 @@ import (
 	"warren/feature/register/access"
 	"warren/feature/register/alerting"
 	"warren/feature/register/assess"
+	"warren/feature/register/continuity"
 	"warren/feature/register/due"
 	"warren/feature/register/editing"
 	"warren/feature/register/export"
@@ -13,6 +14,7 @@ import (
 	"warren/feature/register/loans"
 	"warren/feature/register/offboarding"
 	"warren/feature/register/savings"
+	"warren/feature/register/secrets"
 	"warren/feature/register/store"
 	"warren/node/host"
 )
@@ -34,5 +36,7 @@ func Features(monitoring alerting.Monitoring) (host.Features, offboarding.Rows) 
 		savings.Feature(r),
 		access.Feature(r),
 		loans.Feature(r),
+		secrets.Feature(r),
+		continuity.Feature(r),
 	}, offboarding.Rows{Register: r}
 }

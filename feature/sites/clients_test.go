@@ -19,6 +19,7 @@ import (
 	"warren/node/api"
 	"warren/node/caller"
 	"warren/node/fault"
+	"warren/node/followers"
 	"warren/node/peertls"
 	"warren/node/presence"
 )
@@ -43,7 +44,7 @@ func withPhone(t *testing.T) (*world, newClient) {
 func TestClientKeyServesOnlyForRenewalByItsGateway(t *testing.T) {
 	w, c := withPhone(t)
 	w.Device("kiosk", "kiosk")
-	controller := api.ControllerService{View: w.View, Rates: api.NewRates(), Enter: func(context.Context, any, func(*trust.Log) bool) error { return nil }}
+	controller := api.ControllerService{View: w.View, Rates: api.NewRates(), Followers: followers.New(followers.Config{}), Enter: func(context.Context, any, func(*trust.Log) bool) error { return nil }}
 	phone, _ := w.Log().Device(c.id())
 	here, err := phone.SignStillHere(w.Log().Mesh(), time.Now(), w.Node("phone"))
 	if err != nil {

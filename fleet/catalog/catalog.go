@@ -21,6 +21,8 @@ const (
 	saveEvery = 5 * time.Minute
 	// seenStep is how far "last seen" may lag for a machine that is online and silent.
 	seenStep = 90 * time.Second
+	// sweepEvery is how often a new roster is searched for such machines.
+	sweepEvery = 10 * time.Second
 	// keepGone is how long the files of a machine outlast its membership. The roster
 	// of a controller that is catching up lacks machines too.
 	keepGone = 30 * 24 * time.Hour
@@ -53,6 +55,7 @@ type Catalog struct {
 	machines map[string]*machine
 	sets     map[setKey]*deviceSet
 	version  uint64
+	swept    int64 // when all machines of the roster were last looked at
 	// inventories counts those that were stored.
 	inventories uint64
 	diskErr     error // of the last write, or before any, of reading the directory
@@ -104,8 +107,14 @@ func (c *Catalog) Apply(r *fleet.Roster) {
 			}
 		}
 	}
-	c.roster = r
-	for _, listed := range r.GetMachines() {
+	before := c.roster
+	if c.roster = r; max(now-c.swept, c.swept-now) > sweepEvery.Milliseconds() {
+		before, c.swept = fleet.NewRoster(nil), now
+	}
+	for _, listed := range r.Changes(before) {
+		if listed == nil {
+			continue
+		}
 		m := c.ensure(listed.GetId())
 		if listed.GetPresence() == fleetv1.Presence_PRESENCE_ONLINE && now-m.summary.GetLastSeen() > seenStep.Milliseconds() {
 			c.revise(m).LastSeen = now

@@ -216,6 +216,19 @@ func TestSummariesComeInPagesAndByDifference(t *testing.T) {
 	}
 }
 
+func TestAMirrorOfAgentlessDevicesIsSentNoMember(t *testing.T) {
+	c, printer := first(t), fleet.DeviceID("00000000000000bb", "")
+	c.Apply(fleet.NewRoster(rosterOf("a")).With(fleet.NewAgentless(&fleetv1.AgentlessDevices{
+		Devices: []*fleetv1.Machine{{Id: printer, Polled: &fleetv1.PolledDevice{Record: &fleetv1.AgentlessRecord{}}}},
+	})))
+	var mirror search.AgentlessMirror
+	for sequence := range uint64(2) {
+		c.send("web", fleet.Inventory, 1, host(sequence+1, "web"))
+		got := must(mirror.Fetch(t.Context(), c.as("admin"))).ByNode
+		same(t, "summaries", got, map[string]*fleetv1.DeviceSummary{printer: c.Summary(printer)})
+	}
+}
+
 func TestPrivateMachineIsCutToThePermittedFields(t *testing.T) {
 	c := first(t)
 	want := &fleetv1.Inventory{Sharing: fleetv1.Sharing_SHARING_ON, Os: &fleetv1.OperatingSystem{Name: "debian"}, ScreenLock: new(true)}

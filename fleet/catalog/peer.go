@@ -32,7 +32,7 @@ type peerService struct{ *Catalog }
 // Index implements CatalogPeerService.
 func (s peerService) Index(_ context.Context, req *fleetv1.CatalogIndexRequest) (*fleetv1.CatalogIndex, error) {
 	out := &fleetv1.CatalogIndex{}
-	out.Cursor, out.More = s.changed(fleet.Scope{All: true}, req.GetAfter(), func(m *machine) {
+	out.Cursor, out.More = s.changed(fleet.Scope{All: true}.Has, req.GetAfter(), func(m *machine) {
 		out.Machines = append(out.Machines, &fleetv1.CatalogIndexEntry{
 			Node: m.summary.GetNode(), LastSeen: m.summary.GetLastSeen(), Readings: m.summary.GetReadings(), Lanes: m.marks,
 		})

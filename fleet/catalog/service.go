@@ -50,7 +50,8 @@ func (s service) scope(ctx context.Context) fleet.Scope {
 func (s service) Summaries(ctx context.Context, req *fleetv1.SummariesRequest) (*fleetv1.SummariesResponse, error) {
 	scope := s.scope(ctx)
 	out := &fleetv1.SummariesResponse{All: scope.All}
-	out.Cursor, out.More = s.changed(scope, req.GetAfter(), func(m *machine) {
+	wanted := func(id string) bool { return (!req.GetAgentlessOnly() || fleet.SourceOf(id) != "") && scope.Has(id) }
+	out.Cursor, out.More = s.changed(wanted, req.GetAfter(), func(m *machine) {
 		if !m.listed.GetPolled().GetIsSource() {
 			out.Summaries = append(out.Summaries, m.summary)
 		}
@@ -85,15 +86,15 @@ func within(scope fleet.Scope, s *fleetv1.DeviceSummary) *fleetv1.DeviceSummary 
 	return s
 }
 
-// changed shows a page of the machines in scope that changed after a cursor. It
+// changed shows a page of the wanted machines that changed after a cursor. It
 // holds c.mu meanwhile.
-func (c *Catalog) changed(scope fleet.Scope, after *fleetv1.CatalogCursor, show func(*machine)) (next *fleetv1.CatalogCursor, more bool) {
+func (c *Catalog) changed(wanted func(id string) bool, after *fleetv1.CatalogCursor, show func(*machine)) (next *fleetv1.CatalogCursor, more bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	next = &fleetv1.CatalogCursor{Version: c.version}
 	var page []*machine
 	for listed := range c.roster.Devices() {
-		if id := listed.GetId(); scope.Has(id) {
+		if id := listed.GetId(); wanted(id) {
 			m := c.machines[id]
 			page, next.Epoch = append(page, m), next.GetEpoch()+m.salt
 		}

@@ -23,6 +23,10 @@ const (
 	// MinCheckEvery is as often as a check can run.
 	MinCheckEvery = 10 * time.Second
 
+	// MinUndoAfter and MaxUndoAfter bound how long a machine may be out of reach before it
+	// undoes a job. Whoever hands a job out waits 15 minutes for a machine.
+	MinUndoAfter, MaxUndoAfter = 10 * time.Second, 10 * time.Minute
+
 	maxName   = 64
 	maxReason = 256
 	maxRings  = 16
@@ -31,6 +35,14 @@ const (
 // Timeout bounds one attempt.
 func (h Header) Timeout() time.Duration {
 	return cmp.Or(time.Duration(h.GetTerms().GetTimeoutSeconds())*time.Second, time.Hour)
+}
+
+// Longest is Timeout, with the probation and the undo script of work that has that UndoAfter.
+func (h Header) Longest(undoAfter time.Duration) time.Duration {
+	if undoAfter == 0 {
+		return h.Timeout()
+	}
+	return 2*h.Timeout() + undoAfter
 }
 
 // Expired tells whether no run may start any more.
@@ -130,6 +142,24 @@ func checkWork(m *jobv1.Manifest, w *jobv1.Work) error {
 		if !ValidVariable(name) {
 			return invalid("%.80q is not the name of a variable: use letters, digits and underscores", name)
 		}
+	}
+	return checkUndo(m.GetTerms(), w)
+}
+
+// UndoAfter is how long a machine may be out of reach; 0 for work without an undo script.
+func UndoAfter(w *jobv1.Work) time.Duration {
+	return time.Duration(w.GetUndo().GetAfterSeconds()) * time.Second
+}
+
+func checkUndo(t *jobv1.Terms, w *jobv1.Work) error {
+	switch script := w.GetUndo().GetScript(); {
+	case w.GetUndo() == nil:
+	case len(script.GetText()) == 0 || len(script.GetArgs()) > 0:
+		return invalid("an undo script needs a text, and takes no arguments")
+	case UndoAfter(w) < MinUndoAfter || UndoAfter(w) > MaxUndoAfter:
+		return invalid("a job can be undone after 10 seconds to 10 minutes")
+	case t.GetRollout().GetStopAt().GetCount() != 1:
+		return invalid("a job with an undo script has to stop at its first failure")
 	}
 	return nil
 }

@@ -136,6 +136,8 @@ func (h Header) assigned(a *jobv1.Assignment) *jobv1.Polled {
 // CheckPolled refuses a job that devices without an agent cannot take.
 func CheckPolled(m *jobv1.Manifest, w *jobv1.Work) error {
 	switch name := w.GetAction().GetName(); {
+	case w.GetUndo() != nil:
+		return invalid("devices without an agent cannot run an undo script")
 	case PolledAction(w) == "":
 		return invalid("devices without an agent can only be rebooted, shut down and woken")
 	case name == SensorSet || name == SensorUpdate || name == VMTag:

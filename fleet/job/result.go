@@ -11,6 +11,9 @@ import (
 	jobv1 "warren/api/warren/job/v1"
 )
 
+// HeldBack begins the reason of a job, or of a run, that waits for the end of a crisis.
+const HeldBack = "a crisis holds it back"
+
 // Over tells whether a run will not change any more.
 func Over(s jobv1.State) bool { return s >= jobv1.State_STATE_DONE }
 

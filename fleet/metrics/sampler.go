@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"math/rand/v2"
 	"net/http"
 	"slices"
 	"sync/atomic"
@@ -43,18 +44,20 @@ func New(cfg Config) *Sampler {
 	return &Sampler{cfg: cfg, filesystems: filesystems{usage: usage}, ready: make(chan struct{})}
 }
 
-// Run puts a reading into the outbox after a second, then one each interval,
-// until ctx ends. It may be called again after it has returned.
+// Run puts a reading into the outbox after a second, then one each interval, until ctx ends.
+// The first interval is cut short at random, so that machines which start together report at
+// different moments. It may be called again after it has returned.
 func (s *Sampler) Run(ctx context.Context) error {
 	before := readCounters(ctx)
 	next := time.NewTimer(min(time.Second, s.cfg.Every))
 	defer next.Stop()
-	for {
+	shortest := min(2*time.Second, s.cfg.Every) // rates over a shorter time are mostly noise
+	for wait := shortest + rand.N(s.cfg.Every-shortest+1); ; wait = s.cfg.Every {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-next.C:
-			next.Reset(s.cfg.Every)
+			next.Reset(wait)
 		}
 		now := readCounters(ctx)
 		r := s.read(ctx, now.since(before))

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"math"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -42,12 +43,14 @@ func TestSamplerReadsThisMachine(t *testing.T) {
 		if !strings.Contains(page.Body.String(), "\nwarren_updates_pending 3\n") {
 			t.Errorf("/metrics right after the start:\n%s", page.Body)
 		}
-		for _, after := range []int64{1, 61, 121} {
+		last := float64(began.Unix())
+		for _, gap := range [][2]float64{{1, 1}, {1, 60}, {60, 60}} {
 			samples, err := series.Decode(<-out)
 			got := reading(samples).values()
-			if err != nil || got[series.Time] != float64(began.Unix()+after) {
-				t.Errorf("the reading after %d s: %v, %v", after, got, err)
+			if after := math.Round(got[series.Time] - last); err != nil || after < gap[0] || after > gap[1] {
+				t.Errorf("a reading came after %v s, want %v: %v, %v", after, gap, got, err)
 			}
+			last = got[series.Time]
 			if _, says := got[series.Settled]; !says {
 				t.Errorf("%s is missing", series.Settled)
 			}
@@ -64,6 +67,21 @@ func TestSamplerReadsThisMachine(t *testing.T) {
 			t.Error(err)
 		}
 	})
+}
+
+func TestTheFirstIntervalIsLongEnoughForRates(t *testing.T) {
+	for range 20 {
+		synctest.Test(t, func(t *testing.T) {
+			out := make(fakeOutbox, 1)
+			go func() { _ = New(Config{Outbox: out, Every: 5 * time.Second}).Run(t.Context()) }()
+			<-out
+			first := time.Now()
+			<-out
+			if gap := time.Since(first); gap < 2*time.Second || gap > 5*time.Second {
+				t.Errorf("the second reading came after %v", gap)
+			}
+		})
+	}
 }
 
 func TestLiveShowsAProcessWithoutItsArguments(t *testing.T) {

@@ -130,9 +130,9 @@ func (f *File) Items() []*fleetv1.ReceiversItem {
 	return out
 }
 
-// HasLanguage tells whether a receiver has the key "language", which older controllers refuse.
-func (f *File) HasLanguage() bool {
-	return slices.ContainsFunc(list(get(f.root, Receivers)), func(n *yaml.Node) bool { return find(n, "language") >= 0 })
+// HasKey tells whether a receiver has a key. Older controllers refuse those that they do not know.
+func (f *File) HasKey(key string) bool {
+	return slices.ContainsFunc(list(get(f.root, Receivers)), func(n *yaml.Node) bool { return find(n, key) >= 0 })
 }
 
 // maxDepth is that of smtp.oauth2.client_id. It also ends a loop of aliases.

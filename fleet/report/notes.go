@@ -46,6 +46,8 @@ type Condition struct {
 	Failing []string `json:"failing,omitempty"`
 	// Certificates are when those expire that do so soon, by subject.
 	Certificates map[string]int64 `json:"certificates,omitempty"`
+	// Backups has one for each plan that covers the machine.
+	Backups []Backup `json:"backups,omitempty"`
 }
 
 // Work is one thing that was done on a machine.

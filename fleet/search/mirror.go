@@ -13,6 +13,9 @@ import (
 // those that changed. The zero value is ready, and safe for concurrent use.
 type Mirror struct{ last atomic.Pointer[Summaries] }
 
+// AgentlessMirror is a Mirror that may lack the members, whose readings change every minute.
+type AgentlessMirror struct{ Mirror }
+
 // Summaries are a controller's at one moment. They are immutable.
 type Summaries struct {
 	// ByNode has every machine that the reader may see.
@@ -37,13 +40,22 @@ func (m *Mirror) Last() *Summaries {
 // Fetch brings the mirror up to date. It gives nothing unless the controller
 // answers, but keeps what it has got for the next call.
 func (m *Mirror) Fetch(ctx context.Context, from fleetv1connect.CatalogServiceClient) (*Summaries, error) {
+	return m.fetch(ctx, from, false)
+}
+
+// Fetch is as for a Mirror.
+func (m *AgentlessMirror) Fetch(ctx context.Context, from fleetv1connect.CatalogServiceClient) (*Summaries, error) {
+	return m.fetch(ctx, from, true)
+}
+
+func (m *Mirror) fetch(ctx context.Context, from fleetv1connect.CatalogServiceClient, agentlessOnly bool) (*Summaries, error) {
 	next := &Summaries{}
 	if last := m.last.Load(); last != nil {
 		*next = *last
 	}
 	defer m.last.Store(next)
 	for shared := true; ; {
-		page, err := from.Summaries(ctx, &fleetv1.SummariesRequest{After: next.cursor})
+		page, err := from.Summaries(ctx, &fleetv1.SummariesRequest{After: next.cursor, AgentlessOnly: agentlessOnly})
 		switch {
 		case err != nil:
 			return nil, err

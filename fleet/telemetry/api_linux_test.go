@@ -154,3 +154,60 @@ remote_write:
 		})
 	}
 }
+
+// The program must take the whole way: settings, forwarding, the probe, and each kind of request.
+func TestAPrimaryStorageAnswersChartsAndThePrometheusAPI(t *testing.T) {
+	needtest.Programs(t, "victoria-metrics")
+	vm, err := telemetrytest.VictoriaMetrics(waittest.Context(t), t.TempDir())
+	must(t, err)
+	defer vm.Kill()
+	// Only the storage has these samples.
+	then := time.Now().Add(-3 * time.Hour)
+	must(t, vm.Write(t.Context(), telemetrytest.EncodeWrite(telemetrytest.Sample{
+		Labels: []string{"__name__", series.Load5, "node", "01"}, At: then.Add(-72 * time.Hour),
+	})))
+	for node, value := range map[string]float64{"01": 5, "02": 700} {
+		must(t, vm.Write(t.Context(), telemetrytest.EncodeWrite(telemetrytest.Sample{
+			Labels: []string{"__name__", series.Load15, "device", "former", "node", node}, At: then, Value: value,
+		})))
+	}
+	p := startWithSamples(t)
+	settings := &fleetv1.Document{Kind: fleet.StorageDocument, Body: fmt.Appendf(nil, "remote: {write: %s/api/v1/write, query: %[1]s, primary: true}", vm.URL)}
+	checked, err := fleetv1connect.NewQueryServiceClient(p, p.URL).CheckStorage(t.Context(), &fleetv1.CheckStorageRequest{Body: settings.GetBody()})
+	if err != nil || !strings.Contains(checked.GetRedacted(), "\n  primary: true\n") { // by which the node holds it back from older controllers
+		t.Errorf("the settings are shown as %v, %v", checked, err)
+	}
+	p.apply(settings)
+	p.Caller = "0b"
+	chart := func() string {
+		res, err := fleetv1connect.NewQueryServiceClient(p, p.URL).Query(t.Context(), &fleetv1.QueryRequest{
+			Expressions: []string{"sum(max_over_time(warren_load15[1h]))"}, RangeMs: 4 * 3600_000, StepMs: 3600_000, End: then.UnixMilli() + 1000,
+		})
+		must(t, err)
+		var out []any
+		for _, s := range res.GetResults()[0].GetSeries() {
+			out = append(out, s.GetValues())
+		}
+		return fmt.Sprint(out, res.GetResults()[0].GetWarnings())
+	}
+	waittest.Until(t, "the storage evaluates a chart", func() bool {
+		_, err := vm.Get(t.Context(), "/internal/force_flush")
+		must(t, err)
+		got := chart()
+		counts, err := vm.Get(t.Context(), "/metrics")
+		must(t, err)
+		return got == "[[NaN NaN NaN NaN 5]] []" && !strings.Contains(counts, `vm_http_requests_total{path="/api/v1/query_range"} 0`)
+	})
+	p.want("/api/v1/query?query=max_over_time(warren_load15[4h])", `"result":[{"metric":{"device":"web","node":"01","site":"oslo"},"value"`)
+	p.want("/api/v1/series?match[]=warren_load15", `"data":[{"__name__":"warren_load15","device":"web","node":"01","site":"oslo"}]`)
+	p.want("/api/v1/label/__name__/values", series.Load15)
+	p.want("/api/v1/label/__name__/values", series.Load5) // which has no sample of today
+	p.want("/api/v1/query?query=default_rollup(warren_load15[4h])", "400")
+	vm.Kill()
+	if got := chart(); !strings.Contains(got, "older samples are missing") {
+		t.Errorf("without the storage the chart is %s", got)
+	}
+	p.want("/api/v1/label/__name__/values", "older samples are missing")
+	p.want("/api/v1/series?match[]=warren_load15", "older samples are missing")
+	p.want("/federate?match[]=warren_load1", `node="01",site="oslo"} 3`)
+}

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 
+	"connectrpc.com/connect"
+
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet"
 )
@@ -13,6 +15,7 @@ import (
 type rosterService struct {
 	mu        sync.Mutex
 	parts     []part
+	roster    *fleet.Roster
 	agentless *fleet.Agentless
 	register  func(*fleetv1.RegisterDigest)
 }
@@ -71,10 +74,24 @@ func share(device, source *fleetv1.Machine) {
 func (s *rosterService) Apply(_ context.Context, r *fleetv1.Roster) (*fleetv1.ApplyRosterResponse, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	roster, out := fleet.NewRoster(r).With(s.agentless), &fleetv1.ApplyRosterResponse{}
+	return s.apply(fleet.NewRoster(r)), nil
+}
+
+func (s *rosterService) ApplyChanges(_ context.Context, c *fleetv1.RosterChanges) (*fleetv1.ApplyRosterResponse, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.roster == nil {
+		return nil, fleet.Refuse(connect.CodeFailedPrecondition, "sending a whole roster first", "there is no roster to change")
+	}
+	return s.apply(s.roster.Patch(c)), nil
+}
+
+func (s *rosterService) apply(r *fleet.Roster) *fleetv1.ApplyRosterResponse {
+	s.roster = r.With(s.agentless)
+	out := &fleetv1.ApplyRosterResponse{}
 	for _, p := range s.parts {
-		p.Apply(roster)
+		p.Apply(s.roster)
 		out.Problems = append(out.Problems, p.Problems()...)
 	}
-	return out, nil
+	return out
 }

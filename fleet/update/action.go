@@ -248,7 +248,7 @@ func (h host) report(ctx context.Context, c job.Call, id string) error {
 			return fmt.Errorf("rolled back to %s: warren %s %s; the old version then %s, so the machine or its network may be at fault", t.From, t.To, t.Why, t.Since)
 		}
 		return fmt.Errorf("rolled back to %s: warren %s %s", t.From, t.To, t.Why)
-	case staged, probation, passed:
+	case staged, onProbation, passed:
 	}
 	return errors.Join(errors.New("the update was interrupted, or its result could not be saved: warren version on that machine shows what runs"), h.disarm(ctx, t))
 }

@@ -11,6 +11,8 @@
 // The job's signature is the only authority: its arguments hold the version and the
 // SHA-256 of each package, so a controller can withhold a package but not forge one.
 //
+// Package probation decides whether the new version has passed.
+//
 // The watcher is the previous program, kept beside the installed one. Its service starts
 // at boot, so it also runs after a power failure, and then rolls back whatever was on
 // probation. Swapping in either direction is renaming, which needs no disk space. The

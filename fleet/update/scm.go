@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"warren/fleet/probation"
 	"warren/internal/disk"
 	"warren/internal/retry"
 )
@@ -96,7 +97,7 @@ func (h windowsManager) startNode(ctx context.Context) (monitor, error) {
 		switch {
 		case err != nil || s.gaveUp || ctx.Err() != nil:
 		case s.stopped:
-			if restarts, last = restarts+1, 0; restarts < maxRestarts {
+			if restarts, last = restarts+1, 0; restarts < probation.MaxRestarts {
 				_ = h.services.start(nodeService) // else it is counted again
 			}
 		case s.pid != 0 && s.pid != last:

@@ -19,6 +19,7 @@ import (
 
 	jobv1 "warren/api/warren/job/v1"
 	"warren/fleet/job"
+	"warren/fleet/probation"
 	"warren/fleet/update/updatetest"
 )
 
@@ -265,7 +266,7 @@ func TestWindowsUpdateAndRollback(t *testing.T) {
 
 func TestWindowsResultHasTheNewLogAndTheCauseOfTheCrash(t *testing.T) {
 	playWindows(t, t.TempDir(), func(w *fakeWindows) {
-		want := strings.Repeat("started v1.1 crashes\n", maxRestarts) + "panic: why\n" + strings.Repeat("a frame\n", logLines-1) + "failed: "
+		want := strings.Repeat("started v1.1 crashes\n", probation.MaxRestarts) + "panic: why\n" + strings.Repeat("a frame\n", logLines-1) + "failed: "
 		if said := w.job(w.release("1.1", "crashes")); !strings.HasPrefix(said, want) {
 			t.Errorf("the job says %q, want %q", said, want)
 		}
@@ -274,7 +275,7 @@ func TestWindowsResultHasTheNewLogAndTheCauseOfTheCrash(t *testing.T) {
 
 func TestWindowsGoesOnAfterOneKill(t *testing.T) {
 	playWindows(t, t.TempDir(), func(w *fakeWindows) {
-		time.AfterFunc(steadyTime/2, func() { _ = w.stop(w.t.Context(), nodeService) })
+		time.AfterFunc(probation.Steady/2, func() { _ = w.stop(w.t.Context(), nodeService) })
 		w.says(w.release("1.1", "works"), "updated to 1.1")
 		w.at("1.1")
 	})
@@ -305,7 +306,7 @@ func TestWindowsPowerFailureAtEveryStep(t *testing.T) {
 					return
 				}
 				moments = append(moments, d)
-				if trial, _ := w.load(); trial.Phase == probation && exists(previous(w.program)) { // between two renames
+				if trial, _ := w.load(); trial.Phase == onProbation && exists(previous(w.program)) { // between two renames
 					d.files = maps.Clone(d.files)
 					d.files[w.program+".x.old"] = d.files[w.program]
 					delete(d.files, w.program)

@@ -42,6 +42,11 @@ type Store struct {
 // NewStore creates the folder only when it is needed.
 func NewStore(dir string) *Store { return &Store{dir: dir, free: freeSpace} }
 
+func freeSpace(dir string) int64 {
+	free, _ := disk.Space(dir)
+	return free
+}
+
 // Write implements PackageService.
 func (s *Store) Write(_ context.Context, req *jobv1.WritePackageRequest) (*jobv1.WritePackageResponse, error) {
 	if !validSum(req.GetSha256()) || req.GetSize() <= 0 || req.GetSize() > maxPackage || req.GetOffset() > req.GetSize()-int64(len(req.GetData())) {

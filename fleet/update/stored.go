@@ -9,6 +9,11 @@ import (
 	"warren/api/warren/job/v1/jobv1connect"
 )
 
+// Download completes the file to with another program than warren, and checks its hash.
+func Download(ctx context.Context, from jobv1connect.PackageServiceClient, sum string, size int64, to string) error {
+	return download(ctx, from, Package{Sum: sum, Size: size}, to)
+}
+
 // InspectStored is Inspect for a package that controllers have.
 func InspectStored(ctx context.Context, from jobv1connect.PackageServiceClient, sum string, size int64) (Package, error) {
 	if !validSum(sum) || size <= 0 || size > maxPackage {

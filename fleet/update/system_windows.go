@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"os"
 	"time"
 
@@ -28,15 +27,6 @@ func place() (root string, services scm) {
 func privileged() bool {
 	h, err := windows.OpenSCManager(nil, nil, windows.SC_MANAGER_CREATE_SERVICE)
 	return err == nil && windows.CloseServiceHandle(h) == nil
-}
-
-// freeSpace is in bytes, and unlimited where the file system does not tell.
-func freeSpace(dir string) int64 {
-	var free uint64
-	if name, err := windows.UTF16PtrFromString(dir); err != nil || windows.GetDiskFreeSpaceEx(name, &free, nil, nil) != nil {
-		return math.MaxInt64
-	}
-	return int64(min(free, math.MaxInt64))
 }
 
 // watching is the watcher as a svc.Handler.

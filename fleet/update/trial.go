@@ -24,12 +24,12 @@ const (
 type phase string
 
 const (
-	staged     phase = "staged"
-	probation  phase = "probation"
-	passed     phase = "passed"
-	updated    phase = "updated"
-	unrecorded phase = "unrecorded"
-	rolledBack phase = "rolled-back"
+	staged      phase = "staged"
+	onProbation phase = "probation"
+	passed      phase = "passed"
+	updated     phase = "updated"
+	unrecorded  phase = "unrecorded"
+	rolledBack  phase = "rolled-back"
 )
 
 // trial is what the action and the watcher tell each other. After a reboot the new

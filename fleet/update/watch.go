@@ -9,15 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"warren/internal/retry"
-)
-
-const (
-	// A node has probationTime to become healthy, and then has to stay up for steadyTime.
-	probationTime = 120 * time.Second
-	steadyTime    = 15 * time.Second
-	// maxRestarts ends the probation early.
-	maxRestarts = 3
+	"warren/fleet/probation"
 )
 
 // RunHelper is main for the watcher. For any other command line ours is false, and it
@@ -47,7 +39,7 @@ func (h host) watch(ctx context.Context) (trial, error) {
 	if err != nil {
 		return t, errors.Join(err, h.disarm(ctx, t))
 	}
-	if t.Phase == staged || t.Phase == probation {
+	if t.Phase == staged || t.Phase == onProbation {
 		if err := h.decide(ctx, &t); err != nil {
 			return t, err
 		}
@@ -106,7 +98,7 @@ func (h host) try(ctx context.Context, t *trial) error {
 		}
 		return nil
 	}
-	if err := enter(probation); err != nil {
+	if err := enter(onProbation); err != nil {
 		return err
 	}
 	started, err := h.restart(ctx, func() (err error) {
@@ -118,7 +110,7 @@ func (h host) try(ctx context.Context, t *trial) error {
 	if err != nil {
 		return fmt.Errorf("could not be started (%w)", err)
 	}
-	if err := h.prove(ctx, *t, started, steadyTime); err != nil {
+	if err := h.prove(ctx, *t, started, probation.Steady); err != nil {
 		return err
 	}
 	return enter(passed)
@@ -141,38 +133,23 @@ func (h host) restart(ctx context.Context, between func() error) (monitor, error
 // prove waits until the node has become as healthy as before, and the same process
 // still answers steady later.
 func (h host) prove(ctx context.Context, t trial, state monitor, steady time.Duration) error {
-	node, began := h.connect(t.State), time.Now()
-	var pid int
-	var since time.Time
-	for {
+	node, pid := h.connect(t.State), 0
+	return probation.Await(ctx, probation.Limit, steady, func(ctx context.Context) (r probation.Reading, _ error) {
 		s, err := state(ctx)
 		switch {
 		case s.failed:
-			return errors.New("exited with an error")
-		case s.restarts >= maxRestarts:
-			return fmt.Errorf("crashed %d times", s.restarts)
+			return r, errors.New("exited with an error")
+		case s.restarts >= probation.MaxRestarts:
+			return r, fmt.Errorf("crashed %d times", s.restarts)
 		case err == nil && s.pid != pid:
-			pid, since = s.pid, time.Time{}
+			pid, r.Restarted = s.pid, true
 		}
 		now, err := health(ctx, node)
-		lack := "did not start and answer"
-		if err == nil && pid != 0 {
-			lack = now.lacks(t.Before)
+		if r.Lack, r.Silent = "did not start and answer", err != nil; err == nil && pid != 0 {
+			r.Lack = now.lacks(t.Before)
 		}
-		if lack == "" && since.IsZero() {
-			since = time.Now()
-		}
-		switch late := time.Since(began) - probationTime; {
-		case !since.IsZero() && err == nil && time.Since(since) >= steady:
-			return nil
-		case since.IsZero() && late > 0:
-			return fmt.Errorf("%s within %d s", lack, probationTime/time.Second)
-		case late > 2*steady:
-			return errors.New("stopped answering")
-		case !retry.Pause(ctx, time.Second):
-			return ctx.Err()
-		}
-	}
+		return r, nil
+	})
 }
 
 // health is patient, since a node first asks all its peers.

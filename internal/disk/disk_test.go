@@ -3,6 +3,7 @@ package disk
 import (
 	"errors"
 	"io/fs"
+	"math"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -111,5 +112,16 @@ func TestLockKeepsOthersOutUntilUnlock(t *testing.T) {
 			t.Errorf("the lock at %d outlived Unlock", at)
 		}
 		Unlock(second)
+	}
+}
+
+func TestSpaceIsUnlimitedWhereUnknown(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	if free, size := Space(dir); free <= 0 || free > size {
+		t.Errorf("%d of %d bytes are free", free, size)
+	}
+	if free, size := Space(filepath.Join(dir, "not", "there")); free != math.MaxInt64 || size != 0 {
+		t.Errorf("a folder that is not there has %d of %d bytes free", free, size)
 	}
 }

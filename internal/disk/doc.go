@@ -1,4 +1,4 @@
-// Package disk replaces and locks files, on every system.
+// Package disk replaces and locks files and tells free space, on every system.
 //
 // A replacement writes a temporary file beside the old one and renames it, so readers
 // see the old contents or the new. The caller says by a Sync what a power cut may undo.

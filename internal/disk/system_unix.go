@@ -5,6 +5,7 @@ package disk
 import (
 	"cmp"
 	"errors"
+	"math"
 	"os"
 
 	"golang.org/x/sys/unix"
@@ -48,6 +49,16 @@ func SyncPath(path string) error {
 		return err
 	}
 	return cmp.Or(f.Sync(), f.Close())
+}
+
+// Space is how many bytes this user may still write in dir, and the size of its file system.
+// Where that does not tell, they are math.MaxInt64 and 0.
+func Space(dir string) (free, size int64) {
+	var s unix.Statfs_t
+	if unix.Statfs(dir, &s) != nil || s.Blocks == 0 {
+		return math.MaxInt64, 0
+	}
+	return int64(s.Bavail) * int64(s.Bsize), int64(s.Blocks) * int64(s.Bsize) //nolint:gosec,unconvert // a disk's size; 32 bits on some processors
 }
 
 // Full tells whether err is of a full disk or an exhausted quota.

@@ -2,6 +2,7 @@ package disk
 
 import (
 	"errors"
+	"math"
 	"os"
 	"slices"
 	"time"
@@ -51,6 +52,16 @@ func SyncPath(path string) error {
 		_, _ = f.Sync(), f.Close()
 	}
 	return nil
+}
+
+// Space is how many bytes this user may still write in dir, and the size of its file system.
+// Where that does not tell, they are math.MaxInt64 and 0.
+func Space(dir string) (free, size int64) {
+	var available, total uint64
+	if name, err := windows.UTF16PtrFromString(dir); err != nil || windows.GetDiskFreeSpaceEx(name, &available, &total, nil) != nil {
+		return math.MaxInt64, 0
+	}
+	return int64(min(available, math.MaxInt64)), int64(min(total, math.MaxInt64))
 }
 
 // Full tells whether err is of a full disk or an exhausted quota.

@@ -34,7 +34,7 @@ func samePeer(p, o Peer) bool {
 	return p.ID == o.ID && p.WireGuard == o.WireGuard && p.Disco == o.Disco &&
 		slices.Equal(p.Addresses, o.Addresses) &&
 		slices.Equal(p.AllowedIPs, o.AllowedIPs) &&
-		slices.Equal(p.Endpoints, o.Endpoints) && p.Home == o.Home && p.Limited == o.Limited
+		slices.Equal(p.Endpoints, o.Endpoints) && p.Home == o.Home && p.Limited == o.Limited && p.InPool == o.InPool
 }
 
 // allowedIPs are the prefixes the peer may send from.

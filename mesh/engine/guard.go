@@ -61,7 +61,7 @@ func (s *guard) receive(v *view, p *packet.Parsed) filter.Response {
 	if mesh.OwnPort(p.Dst.Port()) && v.byAddr[p.Src.Addr()] == nil {
 		return filter.DropSilently
 	}
-	if v.limited[p.Src.Addr()] && !ofPeerPort(p) {
+	if from := p.Src.Addr(); v.limited[from] && !ofPort(p, mesh.PeerPort) && (!v.byAddr[from].InPool || !ofGossip(p)) {
 		return filter.DropSilently
 	}
 	switch p.IPProto {
@@ -97,9 +97,13 @@ func (s *guard) receive(v *view, p *packet.Parsed) filter.Response {
 	return filter.Accept
 }
 
-// ofPeerPort tells whether p goes to this machine's peer port, or answers from the sender's.
-func ofPeerPort(p *packet.Parsed) bool {
-	return p.IPProto == ipproto.TCP && (p.Dst.Port() == mesh.PeerPort || p.Src.Port() == mesh.PeerPort && !p.IsTCPSyn())
+// ofPort tells whether p goes to a TCP port of this machine, or answers from the sender's.
+func ofPort(p *packet.Parsed, port uint16) bool {
+	return p.IPProto == ipproto.TCP && (p.Dst.Port() == port || p.Src.Port() == port && !p.IsTCPSyn())
+}
+
+func ofGossip(p *packet.Parsed) bool {
+	return ofPort(p, mesh.GossipPort) || p.IPProto == ipproto.UDP && p.Dst.Port() == mesh.GossipPort
 }
 
 // out sees what the system sends into the device. An endpoint that some route

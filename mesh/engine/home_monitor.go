@@ -18,6 +18,8 @@ const (
 	homeTick = time.Second
 	// echoEvery is how often the home is asked.
 	echoEvery = 2 * time.Second
+	// echoRarely is the same in a large mesh, whose relays would do little else.
+	echoRarely = 20 * time.Second
 	// patience is what an answer may take; a tick is not on time to the
 	// millisecond.
 	patience = echoEvery - 200*time.Millisecond
@@ -178,8 +180,8 @@ func (e *Engine) monitorHome(ctx context.Context) {
 		case region := <-e.carriers.left:
 			m.ask(region)
 			if time.Until(next) > homeTick {
-				next = next.Add(-homeTick)
-				tick.Reset(time.Until(next))
+				next = time.Now().Add(homeTick)
+				tick.Reset(homeTick)
 			}
 		case <-tick.C:
 			now := time.Now()
@@ -194,10 +196,14 @@ func (e *Engine) monitorHome(ctx context.Context) {
 // before that is overdue would wake the machine for nothing.
 func (m *homeMonitor) pause(now time.Time) time.Duration {
 	_, waits := m.asked[m.home]
-	if !waits || len(m.asked) > 1 || m.last.Before(now) || m.silent || !m.moved.IsZero() || m.e.carriers.anyGone() {
-		return homeTick
+	switch {
+	case m.silent || !m.moved.IsZero() || m.e.carriers.anyGone():
+	case waits && len(m.asked) == 1 && !m.last.Before(now):
+		return echoEvery
+	case len(m.asked) == 0 && m.home != 0 && m.e.view.Load().cfg.Large:
+		return max(homeTick, echoRarely-now.Sub(m.last))
 	}
-	return echoEvery
+	return homeTick
 }
 
 func (m *homeMonitor) tick(now time.Time) {
@@ -220,7 +226,7 @@ func (m *homeMonitor) tick(now time.Time) {
 	case m.silent:
 		m.askOthers(v, now)
 		m.ask(m.home)
-	case now.Sub(m.last) >= patience:
+	case now.Sub(m.last) >= echoRarely, now.Sub(m.last) >= patience && !v.cfg.Large:
 		m.ask(m.home)
 	}
 }

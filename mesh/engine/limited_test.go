@@ -33,4 +33,13 @@ func TestALimitedPeerGetsOnlyToThePeerPort(t *testing.T) {
 	if _, err := a.Echo(within(t, 300*time.Millisecond), b.addr); err == nil {
 		t.Error("its ping was answered")
 	}
+
+	cfg.Peers[0].InPool = true
+	if err := b.Apply(cfg); err != nil {
+		t.Fatal(err)
+	}
+	a.mustSay(b.at(mesh.GossipPort), "in its pool")
+	if a.says(within(t, 300*time.Millisecond), b.at(2200), "hello") == nil {
+		t.Error("a member of its pool got through to port 2200")
+	}
 }

@@ -64,7 +64,13 @@ type tunnels struct {
 	waiting  map[key.NodePublic]chan struct{}
 	opening  map[key.NodePublic]chan struct{} // closed when done
 	toHelp   chan key.NodePublic
-	toAnswer chan key.NodePublic
+	toAnswer chan pinged
+}
+
+// pinged is a peer's ping; steady if the peer was heard just before.
+type pinged struct {
+	by     key.NodePublic
+	steady bool
 }
 
 func newTunnels() *tunnels {
@@ -76,7 +82,7 @@ func newTunnels() *tunnels {
 		waiting:  make(map[key.NodePublic]chan struct{}),
 		opening:  make(map[key.NodePublic]chan struct{}),
 		toHelp:   make(chan key.NodePublic, 64),
-		toAnswer: make(chan key.NodePublic, 64),
+		toAnswer: make(chan pinged, 64),
 	}
 }
 
@@ -97,6 +103,7 @@ func (t *tunnels) heard(k key.NodePublic) {
 	now := time.Now()
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	steady := now.Sub(t.seen[k]) < provedFor
 	t.seen[k] = now
 	if c, ok := t.waiting[k]; ok {
 		close(c)
@@ -106,7 +113,7 @@ func (t *tunnels) heard(k key.NodePublic) {
 		return
 	}
 	select {
-	case t.toAnswer <- k:
+	case t.toAnswer <- pinged{k, steady}:
 		t.backed[k] = now
 	default:
 	}
@@ -301,14 +308,19 @@ func (e *Engine) help(ctx context.Context) {
 	defer helpers.Wait()
 	for {
 		select {
-		case k := <-e.tunnels.toAnswer:
-			p, ok := e.view.Load().byKey[k]
+		case ping := <-e.tunnels.toAnswer:
+			p, ok := e.view.Load().byKey[ping.by]
 			if !ok {
 				continue
 			}
-			e.sock.Ping(p.node, new(ipnstate.PingResult), 0, func(*ipnstate.PingResult) {})
-			if e.hasKeys(k) {
-				e.tunnels.quiet(k)
+			// One ping has the library send more for 45 s. If both ends answered those,
+			// an idle tunnel would never come to rest.
+			keys := e.hasKeys(p.key)
+			if !keys || !ping.steady {
+				e.sock.Ping(p.node, new(ipnstate.PingResult), 0, func(*ipnstate.PingResult) {})
+			}
+			if keys {
+				e.tunnels.quiet(p.key)
 			} else {
 				helpers.Go(func() { e.rejoin(ctx, p) })
 			}

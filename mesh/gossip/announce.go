@@ -30,10 +30,16 @@ func (p *Pool) announce(ctx context.Context, list *memberlist.Memberlist) error 
 	slow := time.NewTicker(slowEvery)
 	defer slow.Stop()
 	for {
-		all := false
+		all, alive := false, false
+		var beat <-chan time.Time
+		if p.state.Load().Stranded {
+			beat = time.After(time.Until(last.Add(StrandedEvery)))
+		}
 		select {
 		case <-ctx.Done():
 			return nil
+		case <-beat:
+			alive = true
 		case <-p.stale:
 			if !p.hold(ctx, p.firstWait()) {
 				return nil
@@ -56,7 +62,7 @@ func (p *Pool) announce(ctx context.Context, list *memberlist.Memberlist) error 
 		if !all {
 			spoken.Facts, spoken.Peers = now.Facts, now.Peers
 		}
-		if !again && spoken == now {
+		if !again && !alive && spoken == now {
 			continue
 		}
 		last = time.Now()

@@ -53,6 +53,12 @@ type Config struct {
 	// time.
 	Notice func(Event)
 
+	// Online tells whether the controllers say that a quiet peer is up. It answers at once.
+	Online func(identity.NodeID) bool
+	// Stranded is given each new metadata in which a quiet peer says that it reaches no
+	// controller. It must not block. Both are needed where State has quiet peers.
+	Stranded func(peer identity.NodeID, metadata []byte)
+
 	// Batch passes the library's news on once a second, when the machine wakes for its
 	// probe anyway, and to five times as many peers. Otherwise it wakes five times a
 	// second to look for some. Probes and statements are the same either way.
@@ -66,8 +72,13 @@ type Config struct {
 type State struct {
 	// Peers are the members this machine may meet; itself left out.
 	Peers []identity.NodeID
-	Roles Roles
-	Head  Head
+	// Quiet are those of the peers for which the controllers answer; sorted. They are sent
+	// no probes and no news but revocations, unless they speak first.
+	Quiet []identity.NodeID
+	// Stranded is set while a member of a small pool reaches no controller.
+	Stranded bool
+	Roles    Roles
+	Head     Head
 	// Policy is the revision of the policy text held.
 	Policy uint64
 	// Changes is the number of changes of members' records held.

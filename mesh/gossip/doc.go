@@ -38,7 +38,11 @@
 // must fit MaxStatement, and fits a packet up to MaxBroadcast.
 //
 // It dials through the overlay only, keeps nothing on disk, and does not choose
-// paths: those are the engine's. One pool is good for about a hundred members;
-// larger fleets need one for each site. A crashed machine shows as online for 7 to
-// 10 s, and a machine learns only what one of its peers knows.
+// paths: those are the engine's. A crashed machine shows as online for 7 to 10 s,
+// and a machine learns only what one of its peers knows.
+//
+// In a large mesh the peers are the few of a small pool, which node/plan chooses, and
+// they are quiet while a controller answers: its word stands in for their answers to
+// probes, so that no tunnel has to stay open. A member that loses the controllers
+// probes its pool, and is answered.
 package gossip

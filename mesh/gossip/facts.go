@@ -162,6 +162,13 @@ func (p *Pool) spread(s *warrenv1.Statement, first bool) error {
 	if err != nil {
 		return fmt.Errorf("encode statement: %w", err)
 	}
+	if h := p.state.Load(); s.GetType() == string(identity.TypeRevocation) && (len(h.Quiet) > 0 || h.Stranded) {
+		select {
+		case p.insisted <- s:
+		default:
+			p.stats.dropped.Add(1)
+		}
+	}
 	if len(data) > MaxBroadcast {
 		p.stats.oversize.Add(1)
 		p.spreadLong(appendStatements(nil, data), first)
@@ -343,11 +350,16 @@ func (p *Pool) feed(ctx context.Context, list *memberlist.Memberlist) error {
 		case <-ctx.Done():
 			return nil
 		case f := <-p.feeds:
-			n := &memberlist.Node{Name: f.to.String(), Addr: p.guard.address(f.to), Port: mesh.GossipPort}
-			if err := list.SendReliable(n, f.data); err != nil {
-				p.stats.unsent.Add(1)
-				p.cfg.Log.Debug("batch was not sent", "node", f.to.Short(), "err", err)
-			}
+			p.stream(list, f)
 		}
+	}
+}
+
+func (p *Pool) stream(list *memberlist.Memberlist, f feed) {
+	defer p.peers.allowDials(f.to)()
+	n := &memberlist.Node{Name: f.to.String(), Addr: p.guard.address(f.to), Port: mesh.GossipPort}
+	if err := list.SendReliable(n, f.data); err != nil {
+		p.stats.unsent.Add(1)
+		p.cfg.Log.Debug("batch was not sent", "node", f.to.Short(), "err", err)
 	}
 }

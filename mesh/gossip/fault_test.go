@@ -66,3 +66,35 @@ func TestFaultR06(t *testing.T) {
 		}
 	})
 }
+
+// TestFaultPoolOnABadNetwork: with 5 % of packets lost and 300 ms for each round trip, a pool
+// that has no controller takes nobody for dead in an hour, and still finds who is.
+func TestFaultPoolOnABadNetwork(t *testing.T) {
+	waittest.Long(t)
+	unlessRaced(t, 8)
+	fault := faulttest.Begin(t, "a pool on a bad network")
+	n, chance := fault.Pick(8, 24), fault.Rand(0)
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t, n, chance.Uint64())
+		defer f.stopAll()
+		f.batch, f.net.loss, f.net.delay = func(int) bool { return true }, 0.05, 150*time.Millisecond
+		f.startResting()
+		for _, m := range f.machines {
+			m.rest(false)
+		}
+		f.until(2*time.Minute, "join", func() bool { return f.pairs() == 1 })
+		began := time.Now()
+		time.Sleep(time.Duration(fault.Pick(15, 60)) * time.Minute)
+		for _, m := range f.machines {
+			for _, peer := range m.pool.Picture() {
+				if !peer.Online || peer.Since.After(began) {
+					t.Errorf("machine %d took %s for dead at about %s", m.n, peer.ID.Short(), peer.Since.Sub(began))
+				}
+			}
+		}
+		f.machines[0].crash()
+		took := f.until(45*time.Second, "a death", func() bool { return f.all(func(m *machine) bool { return m.online() == n-2 }) })
+		fault.Figure("machines", n)
+		fault.Figure("death_seconds", took.Seconds())
+	})
+}

@@ -199,9 +199,9 @@ func (g *guard) indirectPing(source identity.NodeID, m message) ([]byte, error) 
 	if err != nil || target == g.peers.self || target == source {
 		return nil, errForged
 	}
-	if !g.peers.isPeer(target) {
-		// Not everybody may meet everybody. Without the answer, the one who
-		// asks takes itself to be ill.
+	if quiet, _ := g.peers.isQuiet(target); quiet || !g.peers.isPeer(target) {
+		// Not everybody may meet everybody, or probes them. Without the answer,
+		// the one who asks takes itself to be ill.
 		if m.nack {
 			g.nack(source, m.seq)
 		}
@@ -273,21 +273,25 @@ func packAccusation(kind byte, incarnation uint32, id, from identity.NodeID) []b
 	return p
 }
 
-// sent reads a packet of our own for the number of the ping in it.
-func (g *guard) sent(b []byte) (seq uint32, ping bool) {
+// sent reads a packet of our own for the kind of its first message, and for the number
+// of a ping.
+func (g *guard) sent(b []byte) (kind byte, seq uint32) {
 	b, err := g.unlabel(b)
 	if err != nil {
-		return 0, false
+		return kindCompound, 0
 	}
 	if len(b) > 5 && b[0] == kindCRC {
 		b = b[5:]
 	}
 	parts, err := split(b)
-	if err != nil || parts[0][0] != kindPing {
-		return 0, false
+	if err != nil {
+		return kindCompound, 0
 	}
-	m, err := readMessage(bytes.NewReader(parts[0][1:]))
-	return m.seq, err == nil
+	if kind = parts[0][0]; kind == kindPing {
+		m, _ := readMessage(bytes.NewReader(parts[0][1:])) // the library has written it
+		seq = m.seq
+	}
+	return kind, seq
 }
 
 func (g *guard) address(id identity.NodeID) []byte { return g.mesh.Address(id).AsSlice() }

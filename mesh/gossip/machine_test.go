@@ -37,7 +37,9 @@ type fleet struct {
 	meets func(a, b int) bool
 	// batch, where set, says which machines have Config.Batch.
 	batch func(n int) bool
-	seed  uint64
+	// resting machines start with quiet peers.
+	resting bool
+	seed    uint64
 }
 
 // machine is a node as far as gossip is concerned: it believes statements as
@@ -52,15 +54,17 @@ type machine struct {
 	ended chan error
 	stop  context.CancelFunc
 
-	mu      sync.Mutex
-	revoked map[identity.NodeID]bool
-	held    []*warrenv1.Statement // revocations
-	head    Head
-	policy  uint64
-	changes uint64
-	deaf    bool // fetches nothing
-	asked   []identity.NodeID
-	events  []Event
+	mu              sync.Mutex
+	revoked         map[identity.NodeID]bool
+	held            []*warrenv1.Statement // revocations
+	head            Head
+	policy          uint64
+	changes         uint64
+	deaf            bool // fetches nothing
+	rests, stranded bool
+	signs           [][]byte
+	asked           []identity.NodeID
+	events          []Event
 	// unknown are machines whose records this one has not seen.
 	unknown map[identity.NodeID]bool
 	learnt  map[[32]byte]time.Time // when a statement was news
@@ -98,7 +102,7 @@ func (f *fleet) start(n int) *machine {
 	m := &machine{
 		f: f, n: n, key: f.keys[n],
 		revoked: map[identity.NodeID]bool{}, unknown: map[identity.NodeID]bool{}, learnt: map[[32]byte]time.Time{},
-		head: headOf(1),
+		head: headOf(1), rests: f.resting,
 	}
 	m.dir = mesh.NewDirectory(f.mesh, m.member)
 	if was := f.machines[n]; was != nil {
@@ -154,7 +158,17 @@ func (m *machine) run() {
 		Facts:  func() []*warrenv1.Statement { return m.dir.All() },
 		Merge:  m.merge,
 		Behind: m.behind,
-		Batch:  f.batch != nil && f.batch(m.n),
+		Online: func(id identity.NodeID) bool { // as a controller would know it
+			f.net.mu.Lock()
+			defer f.net.mu.Unlock()
+			return !f.net.dead[f.mesh.Address(id)]
+		},
+		Stranded: func(_ identity.NodeID, metadata []byte) {
+			m.mu.Lock()
+			defer m.mu.Unlock()
+			m.signs = append(m.signs, metadata)
+		},
+		Batch: f.batch != nil && f.batch(m.n),
 		Known: func(hash [32]byte, entries uint64) bool {
 			return headOf(entries).Hash == hash
 		},
@@ -200,6 +214,9 @@ func (m *machine) apply() {
 		if n != m.n && !m.revoked[id] && !m.unknown[id] && (m.f.meets == nil || m.f.meets(m.n, n)) {
 			s.Peers = append(s.Peers, id)
 		}
+	}
+	if s.Stranded = m.stranded; m.rests {
+		s.Quiet = mesh.Sorted(slices.Clone(s.Peers))
 	}
 	m.mu.Unlock()
 	m.pool.Apply(s)

@@ -89,6 +89,7 @@ func (p *Pool) join(ctx context.Context, list *memberlist.Memberlist, ids []iden
 		var g errgroup.Group
 		for _, id := range now {
 			g.Go(func() error {
+				defer p.peers.allowDials(id)()
 				if _, err := list.Join([]string{id.String() + "/" + p.guard.addrPort(id).String()}); err == nil {
 					answered <- struct{}{}
 				}

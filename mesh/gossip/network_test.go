@@ -21,6 +21,7 @@ type overlay struct {
 	draw  *rand.Rand
 	hosts map[netip.Addr]*host
 	loss  float64
+	delay time.Duration // beyond the usual
 	// cut, where set, says that nothing gets from one to the other.
 	cut  func(from, to netip.Addr) bool
 	dead map[netip.Addr]bool // hosts from which nothing comes
@@ -94,7 +95,7 @@ func (o *overlay) way(from, to netip.Addr, n int, lossy bool) (*host, time.Durat
 	if h == nil || o.dead[from] || o.cut != nil && o.cut(from, to) || lossy && o.draw.Float64() < o.loss {
 		return nil, 0
 	}
-	return h, 10*time.Millisecond + time.Duration(o.draw.Int64N(int64(20*time.Millisecond)))
+	return h, o.delay + 10*time.Millisecond + time.Duration(o.draw.Int64N(int64(20*time.Millisecond)))
 }
 
 // send delivers a packet as from any address.

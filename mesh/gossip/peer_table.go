@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"warren/mesh"
 	"warren/mesh/identity"
 )
 
@@ -58,6 +59,8 @@ type peerTable struct {
 	notice func(Event)
 	expel  func(identity.NodeID, uint32)
 	heard  func(identity.NodeID)
+	// stranded is Config.Stranded.
+	stranded func(identity.NodeID, []byte)
 
 	mu      sync.Mutex // guards the following; never held while calling out
 	peers   map[identity.NodeID]*peer
@@ -91,6 +94,16 @@ type peer struct {
 	powered     time.Time       // when it last began or ceased to say Suspending, if that was heard live
 	buriedBy    identity.NodeID // who said first that it is dead, in
 	buriedAs    uint32          // this incarnation
+	newest      statedHead      // of its meta with the highest counter
+	quiet       bool            // as in State
+	spoke       time.Time       // when a packet last came from it
+	dials       int             // streams that may be opened to it although it is quiet
+}
+
+// statedHead is the counter of a meta, and the head that it names.
+type statedHead struct {
+	counter uint64
+	head    Head
 }
 
 func newPeerTable(self identity.NodeID, mesh identity.MeshID, member func(identity.NodeID) bool) *peerTable {
@@ -100,8 +113,8 @@ func newPeerTable(self identity.NodeID, mesh identity.MeshID, member func(identi
 	}
 }
 
-// apply makes ids the peers. It reports whether some came in addition.
-func (t *peerTable) apply(ids []identity.NodeID) (added bool) {
+// apply makes ids the peers. It reports whether there are more of them to meet.
+func (t *peerTable) apply(ids []identity.NodeID, quiet ...identity.NodeID) (added bool) {
 	type expelled struct {
 		id          identity.NodeID
 		incarnation uint32
@@ -124,7 +137,9 @@ func (t *peerTable) apply(ids []identity.NodeID) (added bool) {
 			added = true
 			delete(t.gone, id)
 		}
-		next[id] = p
+		isQuiet := mesh.Among(quiet, id)
+		added = added || p.quiet && !isQuiet
+		next[id], p.quiet = p, isQuiet
 		byAddr[t.mesh.Address(id)] = id
 	}
 	for id, p := range t.peers {
@@ -161,6 +176,9 @@ func (t *peerTable) admits(id identity.NodeID, now time.Time) (isPeer, ok bool) 
 	p := t.peers[id]
 	isPeer = p != nil
 	ok = isPeer && p.packets.AllowN(now, 1)
+	if ok {
+		p.spoke = now
+	}
 	unlisted := ok && !p.Online && now.Sub(p.greeted) > greetAgain
 	if unlisted {
 		p.greeted = now
@@ -260,7 +278,12 @@ func (t *peerTable) take(source, id identity.NodeID, raw []byte, m meta, incarna
 		t.mu.Unlock()
 		return nil
 	}
-	was, first := p.Told, p.raw == nil
+	// A message that comes late names an older head, and that is no reason for alarm.
+	was, before, newer := p.Told, p.newest, m.counter > p.newest.counter
+	if newer {
+		p.newest = statedHead{m.counter, m.Head}
+	}
+	stranded := newer && p.quiet && m.Power&Stranded != 0
 	p.raw, p.Told, p.counter, p.ceiling = bytes.Clone(raw), m.Told, m.counter, m.ceiling
 	if (was.Power^m.Power)&Suspending != 0 {
 		p.powered = time.Time{}
@@ -272,8 +295,11 @@ func (t *peerTable) take(source, id identity.NodeID, raw []byte, m meta, incarna
 		t.wake()
 	}
 	t.mu.Unlock()
-	if !first && m.Head.Entries < was.Head.Entries {
-		t.notice(Event{Kind: HeadBackwards, Node: id, Was: was.Head, Now: m.Head})
+	if newer && m.Head.Entries < before.head.Entries {
+		t.notice(Event{Kind: HeadBackwards, Node: id, Was: before.head, Now: m.Head})
+	}
+	if stranded {
+		t.stranded(id, bytes.Clone(raw))
 	}
 	return nil
 }
@@ -496,7 +522,7 @@ func (t *peerTable) online(want func(peers, ours int) bool) []identity.NodeID {
 	defer t.mu.Unlock()
 	var out []identity.NodeID
 	for id, p := range t.peers {
-		if p.Online && want(int(p.Peers), len(t.peers)) {
+		if p.Online && !p.silent() && want(int(p.Peers), len(t.peers)) {
 			out = append(out, id)
 		}
 	}
@@ -511,12 +537,12 @@ func (t *peerTable) isOnline(id identity.NodeID) bool {
 }
 
 // pick chooses up to n peers at random, of those that are online or of those
-// that are not. n below zero is all.
+// that are not, but no silent one. n below zero is all.
 func (t *peerTable) pick(n int, online bool) []identity.NodeID {
 	t.mu.Lock()
 	var out []identity.NodeID
 	for id, p := range t.peers {
-		if p.Online == online {
+		if p.Online == online && !p.silent() {
 			out = append(out, id)
 		}
 	}
@@ -528,14 +554,17 @@ func (t *peerTable) pick(n int, online bool) []identity.NodeID {
 	return out
 }
 
-// count tells how many peers are online, and how many there are.
+// count tells how many peers are online, and how many there are, without the silent.
 func (t *peerTable) count() (online, all int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, p := range t.peers {
-		if p.Online {
+		if p.silent() {
+			continue
+		}
+		if all++; p.Online {
 			online++
 		}
 	}
-	return online, len(t.peers)
+	return online, all
 }

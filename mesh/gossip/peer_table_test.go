@@ -60,7 +60,7 @@ func TestVouchByCounter(t *testing.T) {
 			t.Errorf("%s: head %d, want %d", step.name, m.Head.Entries, step.head)
 		}
 	}
-	if len(r.notices) != 1 || r.notices[0].Kind != HeadBackwards || r.notices[0].Now != headOf(7) {
+	if len(r.notices) != 0 { // its older word may only be late: see TestALateMessageIsNoAlarm
 		t.Errorf("notices: %+v", r.notices)
 	}
 }

@@ -50,6 +50,7 @@ type Pool struct {
 	wanted   chan struct{} // peers that were none before
 	applied  chan struct{} // a new state
 	heard    chan identity.NodeID
+	insisted chan *warrenv1.Statement // revocations for silent peers
 	facts    glances
 	mu       sync.Mutex // guards seen
 	seen     *recentlySeen
@@ -82,12 +83,13 @@ func newPool(cfg Config) *Pool {
 		wanted:   make(chan struct{}, 1),
 		applied:  make(chan struct{}, 1),
 		heard:    make(chan identity.NodeID, 256),
+		insisted: make(chan *warrenv1.Statement, 256),
 		seen:     newRecentlySeen(4096),
 	}
 	self := cfg.Key.ID()
 	p.peers = newPeerTable(self, cfg.Mesh, cfg.Member)
 	p.peers.urgent = func() { signal(p.renew) }
-	p.peers.notice = p.notice
+	p.peers.notice, p.peers.stranded = p.notice, cfg.Stranded
 	p.peers.expel = func(id identity.NodeID, incarnation uint32) { p.expel(expelled{id, incarnation, false}) }
 	p.peers.heard = func(id identity.NodeID) {
 		select {
@@ -125,7 +127,7 @@ func (p *Pool) Apply(s State) {
 	was := p.state.Load()
 	h := &held{State: s, digest: was.digest, recent: was.recent}
 	if !slices.Equal(was.Revocations, s.Revocations) {
-		h.digest, h.recent = digestRevocations(s.Revocations), map[subject]*warrenv1.Statement{}
+		h.digest, h.recent = DigestRevocations(s.Revocations), map[subject]*warrenv1.Statement{}
 		for _, r := range s.Revocations[max(0, len(s.Revocations)-maxRecent):] {
 			if key, _, err := glance(r); err == nil {
 				h.recent[key] = r
@@ -133,24 +135,33 @@ func (p *Pool) Apply(s State) {
 		}
 	}
 	p.state.Store(h)
-	if p.peers.apply(s.Peers) {
+	if p.peers.apply(s.Peers, s.Quiet...) {
 		signal(p.wanted)
 	}
 	if was.Head != s.Head || was.Policy != s.Policy || was.Changes != s.Changes || was.Roles != s.Roles || was.digest != h.digest {
 		signal(p.stale)
+	}
+	if was.Stranded != s.Stranded {
+		signal(p.renew)
 	}
 	signal(p.applied)
 }
 
 // told is what this machine has to say of itself now.
 func (p *Pool) told() Told {
-	h := p.state.Load()
+	h, power := p.state.Load(), Power(p.power.Load())
+	if h.Stranded {
+		power |= Stranded
+	}
 	return Told{
-		Roles: h.Roles, Head: h.Head, Policy: h.Policy, Changes: h.Changes, SinceSites: h.SinceSites, Power: Power(p.power.Load()),
+		Roles: h.Roles, Head: h.Head, Policy: h.Policy, Changes: h.Changes, SinceSites: h.SinceSites, Power: power,
 		Revoked: uint32(len(h.Revocations)), Revocations: h.digest, //nolint:gosec // far fewer
 		Facts: p.summary().digest(), Peers: uint16(min(len(h.Peers), math.MaxUint16)), //nolint:gosec // bounded here
 	}
 }
+
+// RevocationsDigest is the digest of the revocations that were applied last.
+func (p *Pool) RevocationsDigest() [16]byte { return p.state.Load().digest }
 
 // Picture tells how every peer is, sorted by id.
 func (p *Pool) Picture() []Member { return p.peers.picture() }
@@ -197,6 +208,8 @@ func (p *Pool) Run(ctx context.Context) error {
 		g.Go(func() error { return p.feed(work, list) })
 	}
 	g.Go(func() error { return p.announce(work, list) })
+	g.Go(func() error { return p.insist(work, list) })
+	g.Go(func() error { return p.compareRarely(work, list) })
 	g.Go(func() error { return p.follow(work) })
 	g.Go(func() error { return p.report(work) })
 	g.Go(func() error { return p.sweep(work, t) })

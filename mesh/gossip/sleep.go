@@ -21,6 +21,8 @@ const (
 	Standby
 	// Server is set beside either by a machine that is no desk or laptop.
 	Server
+	// Stranded is no sleep: a member of a small pool reaches no controller.
+	Stranded
 )
 
 // Asleep tells whether the member is offline and has announced that.
@@ -58,7 +60,7 @@ func (p *Pool) SetPower(power Power) {
 	var told sync.WaitGroup
 	defer told.Wait()
 	for _, m := range p.peers.all() {
-		if !m.Online || m.Roles&Controller == 0 {
+		if quiet, _ := p.peers.isQuiet(m.ID); quiet || !m.Online || m.Roles&Controller == 0 {
 			continue
 		}
 		told.Go(func() {
@@ -78,6 +80,26 @@ func (p *Pool) speak(list *memberlist.Memberlist) {
 	defer p.speaking.Unlock()
 	// The library waits until the news has gone out; nothing here depends on that.
 	_ = list.UpdateNode(time.Millisecond)
+}
+
+// Metadata is what this machine has signed last of itself; nil before Run. Read only.
+func (p *Pool) Metadata() []byte { return p.peers.ownMeta() }
+
+// Sign makes the Metadata of a member that runs no Pool.
+func Sign(key identity.NodeKey, mesh identity.MeshID, counter uint64, power Power) []byte {
+	return seal(key, mesh, meta{Told: Told{Power: power}, counter: counter})
+}
+
+// Glance decodes Metadata without checking its signature, which Verify does.
+func Glance(metadata []byte) (Absentee, bool) {
+	m, _, err := decodeMeta(metadata)
+	return Absentee{Member{ID: m.node, Told: m.Told}, metadata, m.counter}, err == nil
+}
+
+// Verify tells whether the member that Metadata speaks of has signed it for a mesh.
+func Verify(mesh identity.MeshID, metadata []byte) bool {
+	_, err := openMeta(mesh, metadata)
+	return err == nil
 }
 
 func (t *peerTable) ownMeta() []byte {

@@ -243,8 +243,8 @@ func decodeSummary(b []byte) (summary, error) {
 	return s, nil
 }
 
-// digestRevocations is short for a set of revocations.
-func digestRevocations(all []*warrenv1.Statement) (out [16]byte) {
+// DigestRevocations is short for a set of revocations.
+func DigestRevocations(all []*warrenv1.Statement) (out [16]byte) {
 	if len(all) == 0 {
 		return out
 	}

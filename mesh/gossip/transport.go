@@ -39,6 +39,7 @@ type transport struct {
 	stats   *counters
 	log     *slog.Logger
 	dial    func(ctx context.Context, peer identity.NodeID) (net.Conn, error)
+	online  func(identity.NodeID) bool
 	packets net.PacketConn
 	streams net.Listener
 
@@ -69,7 +70,7 @@ func newTransport(c *Config, g *guard, s *counters) *transport {
 	untilShut, shut := context.WithCancel(context.Background())
 	dialling, cancel := context.WithCancel(untilShut)
 	return &transport{
-		guard: g, peers: g.peers, stats: s, log: c.Log, dial: c.Dial,
+		guard: g, peers: g.peers, stats: s, log: c.Log, dial: c.Dial, online: c.Online,
 		packets: c.Packets, streams: c.Streams,
 		in:      make(chan *memberlist.Packet, queueDepth),
 		arrived: make(chan net.Conn),
@@ -355,9 +356,17 @@ func (t *transport) WriteToAddress(b []byte, to memberlist.Address) (time.Time, 
 		// and begins to suspect.
 		return now, &net.OpError{Op: "write", Net: "udp", Err: errStranger}
 	}
-	seq, ping := t.guard.sent(b)
+	kind, seq := t.guard.sent(b)
+	ping := kind == kindPing
 	if t.speaks(seq, ping) {
-		t.send(id, bytes.Clone(b))
+		switch quiet, silent := t.peers.isQuiet(id); {
+		case quiet && ping:
+			if !silent || t.online(id) {
+				t.answer(seq)
+			}
+		case !silent || kind == kindUser:
+			t.send(id, bytes.Clone(b))
+		}
 		return now, nil
 	}
 	if ping {
@@ -409,7 +418,7 @@ func (t *transport) DialTimeout(string, time.Duration) (net.Conn, error) {
 // DialAddressTimeout implements memberlist.NodeAwareTransport.
 func (t *transport) DialAddressTimeout(to memberlist.Address, wait time.Duration) (net.Conn, error) {
 	id, err := parseNode(to.Name)
-	if err != nil || !t.peers.isPeer(id) {
+	if err != nil || !t.peers.mayDial(id) {
 		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: errStranger}
 	}
 	ctx, cancel := t.within(wait)

@@ -52,6 +52,10 @@ const (
 	TypeJobCancellation Type = "warren/job-cancellation/v1"
 
 	TypePollRequest Type = "warren/poll-request/v1"
+
+	TypeTicketEvent Type = "warren/ticket-event/v1"
+
+	TypeBackupPermit Type = "warren/backup-permit/v1"
 )
 
 // ErrStatement is what every refusal of a statement wraps.

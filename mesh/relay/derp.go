@@ -25,7 +25,7 @@ const (
 	// maxClients bounds the connections that DERP holds, maxPerKey those of
 	// one member: a second one comes when a network changes under the first. The
 	// oldest makes room, since a connection from a former address looks well for minutes.
-	maxClients = 4096
+	maxClients = 16384
 	maxPerKey  = 3
 	// bytesPerSecond and burst bound what one client sends.
 	bytesPerSecond = 12 << 20

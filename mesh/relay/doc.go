@@ -25,7 +25,7 @@
 // so that a taken one is known at once; Run serves and returns after all has
 // ended.
 //
-// The limits: 32 relays in a mesh; 4,096 connections, the newest three of each member;
+// The limits: 32 relays in a mesh; 16,384 connections, the newest three of each member;
 // 12 MiB/s from each, with a burst of 4 MiB; 2,048 pairs on the packet relay, 128 for
 // one member; 200 STUN answers a second to one address.
 //

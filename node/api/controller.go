@@ -1,7 +1,7 @@
 package api
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -14,8 +14,12 @@ import (
 	"warren/consensus/command"
 	"warren/consensus/rows"
 	"warren/consensus/trust"
+	"warren/mesh"
+	"warren/mesh/gossip"
 	"warren/mesh/identity"
 	"warren/node/fault"
+	"warren/node/followers"
+	"warren/node/heartbeat"
 	"warren/node/host"
 	"warren/node/peertls"
 	"warren/node/proposer"
@@ -47,8 +51,6 @@ const ledgerTime = 3 * time.Second
 
 // ControllerService answers members.
 type ControllerService struct {
-	// Self is this controller. The view names another while the replica catches up.
-	Self     identity.NodeID
 	View     *view.Cache
 	Proposer proposer.Proposer
 	// Enter appends an entry that this controller signs.
@@ -57,9 +59,9 @@ type ControllerService struct {
 	Rates *Rates
 	// Spread tells the other members what a member stated here, unless nil: they
 	// may follow another controller, and meet that member by this alone.
-	Spread func(*warrenv1.Statement)
-	// Resumed are the controllers that resumed an older state, unless nil.
-	Resumed func() []*warrenv1.Statement
+	Spread     func(*warrenv1.Statement)
+	Followers  *followers.Hub
+	Heartbeats *heartbeat.Register
 }
 
 func (s ControllerService) caller(ctx context.Context) (peertls.Peer, error) {
@@ -83,59 +85,38 @@ func (s ControllerService) Follow(ctx context.Context, req *warrenv1.FollowReque
 	defer leave()
 	s.View.Heard(peer.ID, req.GetFormat(), time.Now())
 	s.take(peer, req.GetFacts())
-	held := view.Held{
-		Entries: req.GetEntries(), Policy: hash32(req.GetPolicy()),
-		Format: req.GetFormat(), Changes: req.GetChanges(), LastChange: hash32(req.GetLastChange()),
+	member := func() error { return mustBeMember(s.View.Now().Log, peer.ID) }
+	if err := s.Followers.Serve(ctx, peer.ID, req, member, stream.Send); err != nil {
+		return s.lastWord(stream, err)
 	}
-	if log := s.View.Now().Log; held.Entries > 0 && !log.Contains(hash32(req.GetHead()), held.Entries-1) {
-		held.Entries = 0 // ahead of us or astray: it compares what it gets
+	return replaced(ctx)
+}
+
+// replaced is why a stream has ended, where the reason is newer streams of the same member.
+func replaced(ctx context.Context) error {
+	if why := (*fault.Error)(nil); errors.As(context.Cause(ctx), &why) {
+		return why
 	}
-	var seen, told uint64
-	if digest, version := s.View.Facts().Digest(); bytes.Equal(req.GetFactsDigest(), digest[:]) {
-		seen = version
+	return nil
+}
+
+// Attend implements ControllerService.
+func (s ControllerService) Attend(ctx context.Context, req *warrenv1.AttendRequest, stream *connect.ServerStream[warrenv1.AttendResponse]) error {
+	peer, err := s.caller(ctx)
+	if err != nil {
+		return err
 	}
-	var begun bool
-	var sent *trust.Log // whose revocations the member has
-	for {
-		agreed, facts := s.View.Watch(), s.View.Facts().Watch()
-		now := s.View.Now()
-		v := s.View.Newer(held)
-		v.Facts, seen = s.View.Facts().Since(seen)
-		if now.Log == sent { // somebody has moved, and no more
-			v.Revocations = nil
-		}
-		var said <-chan struct{}
-		if t, ok := now.Log.TechnicianOfNode(peer.ID); ok && !t.Revoked || now.Log.IsController(peer.ID) {
-			said = s.View.WatchFormats()
-			v.Formats, told = s.View.Formats(told) // for who can do something about it
-		}
-		if !begun { // even of nobody: older controllers say nothing at all
-			if s.Resumed != nil {
-				v.Resumed = s.Resumed()
-			}
-			begun, v.Formats = true, append(v.GetFormats(), &warrenv1.MemberFormat{Node: s.Self[:], Format: view.Format, Time: time.Now().UnixMilli()})
-		}
-		if err := stream.Send(v); err != nil {
-			return err
-		}
-		sent = now.Log
-		held.Entries, held.Changes, held.LastChange = now.Log.Len(), now.Log.Changed(), now.Log.LastChange()
-		held.Policy, _ = now.Log.Policy()
-		select {
-		case <-agreed:
-		case <-facts:
-		case <-said:
-		case <-ctx.Done():
-			var replaced *fault.Error
-			if errors.As(context.Cause(ctx), &replaced) {
-				return replaced
-			}
-			return nil
-		}
-		if err := mustBeMember(s.View.Now().Log, peer.ID); err != nil {
-			return s.lastWord(stream, err)
-		}
+	ctx, leave, err := s.Rates.Attend(ctx, peer.ID)
+	if err != nil {
+		return err
 	}
+	defer leave()
+	defer s.Heartbeats.Attend(peer.ID, req.GetMetadata())()
+	told, _ := gossip.Glance(req.GetMetadata()) // without any it is sent all
+	err = s.Followers.Revocations(ctx, told.Revocations, func(news []*warrenv1.Statement) error {
+		return cmp.Or(stream.Send(&warrenv1.AttendResponse{Revocations: news}), mustBeMember(s.View.Now().Log, peer.ID))
+	})
+	return cmp.Or(err, replaced(ctx))
 }
 
 // lastWord lets a machine that was revoked see so, and nothing else.
@@ -162,6 +143,9 @@ func (s ControllerService) take(peer peertls.Peer, facts []*warrenv1.Statement) 
 	}
 }
 
+// MostSigns bounds the signatures that one call has checked.
+const MostSigns = 256
+
 // Announce implements ControllerService.
 func (s ControllerService) Announce(ctx context.Context, req *warrenv1.AnnounceRequest) (*warrenv1.AnnounceResponse, error) {
 	peer, err := s.caller(ctx)
@@ -171,7 +155,22 @@ func (s ControllerService) Announce(ctx context.Context, req *warrenv1.AnnounceR
 	if err := s.Rates.Allow(peer.ID); err != nil {
 		return nil, err
 	}
+	if len(req.GetMetadata()) > MostSigns {
+		return nil, fault.New(fault.Invalid, "%d signs of life at once, and at most %d are taken", len(req.GetMetadata()), MostSigns)
+	}
 	s.take(peer, req.GetFacts())
+	for _, metadata := range req.GetMetadata() {
+		s.Heartbeats.Hear(peer.ID, metadata)
+	}
+	var meets []identity.NodeID
+	for _, id := range req.GetMeets() {
+		if len(id) == len(peer.ID) {
+			meets = append(meets, identity.NodeID(id))
+		}
+	}
+	if len(meets) > 0 {
+		s.Followers.Introduce(mesh.Sorted(meets))
+	}
 	return &warrenv1.AnnounceResponse{}, nil
 }
 
@@ -260,6 +259,7 @@ func (s ControllerService) Renew(ctx context.Context, req *warrenv1.RenewRequest
 	if err != nil {
 		return nil, proposer.Fault(err)
 	}
+	s.Followers.Wake(renewed.ID)
 	return &warrenv1.RenewResponse{Revision: s.View.Now().Revision}, nil
 }
 
@@ -282,9 +282,4 @@ func (s ControllerService) Ledger(ctx context.Context, _ *warrenv1.LedgerRequest
 		return ledger, err
 	}
 	return visibleLedger(ledger, log.Mesh(), s.View.Visible(peer.ID, t.Name)), nil
-}
-
-func hash32(b []byte) (h [32]byte) {
-	copy(h[:], b)
-	return h
 }

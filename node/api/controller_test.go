@@ -28,6 +28,7 @@ import (
 	"warren/node/client"
 	"warren/node/enrol"
 	"warren/node/fault"
+	"warren/node/followers"
 	"warren/node/peertls"
 	"warren/node/proposer"
 )
@@ -71,7 +72,7 @@ func newController(t *testing.T) *leader {
 		Remote: proposer.Remote{Key: key, Controllers: func() []proposer.Controller { return nil }}, IsController: func() bool { return true },
 	}
 	c.service = ControllerService{
-		Self: key.ID(), View: c.View, Proposer: cluster, Rates: NewRates(),
+		View: c.View, Proposer: cluster, Rates: NewRates(), Followers: followers.New(followers.Config{Self: key.ID(), View: c.View}),
 		Spread: func(s *warrenv1.Statement) { c.spread <- s },
 		Enter:  func(context.Context, any, func(*trust.Log) bool) error { return nil },
 	}
@@ -323,8 +324,8 @@ func TestAControllerStatesItsOwnFormatOnly(t *testing.T) {
 	if !stream.Receive() {
 		t.Fatal(stream.Err())
 	}
-	if got := stream.Msg().GetFormats(); len(got) != 1 || identity.NodeID(got[0].GetNode()) != c.service.Self {
-		t.Errorf("it states %v, and is %s", got, c.service.Self)
+	if got := stream.Msg().GetFormats(); len(got) != 1 || identity.NodeID(got[0].GetNode()) != c.Self {
+		t.Errorf("it states %v, and is %s", got, c.Self)
 	}
 }
 

@@ -76,6 +76,11 @@ func (s documentService) Put(ctx context.Context, req *fleetv1.PutDocumentReques
 	if err != nil {
 		return nil, m.Documents.Refused(err)
 	}
+	if req.GetKind() == client.Storage {
+		if err := m.holdsBackStorage(checked.Shown); err != nil {
+			return nil, err
+		}
+	}
 	if w.Kind.Sealed {
 		w.Draft.Body, w.Draft.Secret = []byte(checked.Shown), text
 	}

@@ -34,6 +34,14 @@ func (r *Rates) Follow(ctx context.Context, id identity.NodeID) (_ context.Conte
 	return r.follows.enter(ctx, id)
 }
 
+// Attend is Follow for a member's heartbeat.
+func (r *Rates) Attend(ctx context.Context, id identity.NodeID) (_ context.Context, leave func(), err error) {
+	if err := r.Allow(id); err != nil {
+		return nil, nil, err
+	}
+	return r.heartbeats.enter(ctx, id)
+}
+
 func (f *follows) enter(ctx context.Context, id identity.NodeID) (_ context.Context, leave func(), err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

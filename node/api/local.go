@@ -75,17 +75,21 @@ func (l *Local) machines() (*records.Machines, error) {
 }
 
 // Services answers the local API for the caller of the request's context (see
-// caller.As). Every local user may ask for the status; all else is for root, the user
-// the node runs as, the technician who joined from here, and who joined a
-// machine of their own.
+// caller.As). Every local user may ask for the status, and use the routes for anybody.
+// All else is for root, the user the node runs as, the technician who joined from here, and
+// who joined a machine of their own.
 func (l *Local) Services() http.Handler {
-	mux := http.NewServeMux()
+	mux, open := http.NewServeMux(), http.NewServeMux()
+	open.Handle("/", l.known(mux))
 	for _, r := range l.routes() {
-		if !r.Raw {
+		switch {
+		case r.Anybody:
+			open.Handle(r.Path, r.Handler)
+		case !r.Raw:
 			mux.Handle(r.Path, r.Handler)
 		}
 	}
-	return l.known(mux)
+	return open
 }
 
 // guard implements host.Local's Guard.

@@ -250,7 +250,7 @@ func (s meaningService) History(context.Context, *warrenv1.HistoryRequest) (*war
 // history is every policy the log names, the newest first.
 func history(log *trust.Log) []*warrenv1.PolicyRevision {
 	var out []*warrenv1.PolicyRevision
-	for _, s := range log.Entries(0) {
+	for s := range log.Stream(0) {
 		var e warrenv1.Entry
 		if proto.Unmarshal(s.GetPayload(), &e) != nil || e.GetPolicy() == nil {
 			continue

@@ -21,6 +21,10 @@ const (
 // NewsService answers members inside the overlay that hold less of the log,
 // the policy or the revocations than this machine.
 type NewsService struct {
+	// Facts are those that a peer is given, and Visited answers a technician's machine.
+	Facts   func() []*warrenv1.Statement
+	Visited func(news *warrenv1.View) (*warrenv1.VisitResponse, error)
+
 	view   *view.Cache
 	absent func() []gossip.Absentee
 	rates  *Rates
@@ -29,7 +33,7 @@ type NewsService struct {
 
 // NewNewsService serves what v holds, and what absent machines have last said.
 func NewNewsService(v *view.Cache, absent func() []gossip.Absentee) NewsService {
-	return NewsService{view: v, absent: absent, rates: newRates(newerPerSecond, newerAtOnce), busy: make(chan struct{}, newerTogether)}
+	return NewsService{Facts: v.Facts().All, view: v, absent: absent, rates: newRates(newerPerSecond, newerAtOnce), busy: make(chan struct{}, newerTogether)}
 }
 
 // Newer implements NewsService. A caller that is further, or holds another
@@ -53,13 +57,13 @@ func (s NewsService) Newer(ctx context.Context, req *warrenv1.NewerRequest) (*wa
 		return nil, fault.New(fault.Invalid, "this machine is in another mesh")
 	}
 	v := s.view.Newer(view.Held{
-		Entries: min(held, log.Len()), Policy: hash32(req.GetPolicy()),
-		Format: req.GetFormat(), Changes: req.GetChanges(), LastChange: hash32(req.GetLastChange()),
+		Entries: min(held, log.Len()), Policy: view.Hash(req.GetPolicy()),
+		Format: req.GetFormat(), Changes: req.GetChanges(), LastChange: view.Hash(req.GetLastChange()),
 	})
-	if held == 0 || held > log.Len() || !log.Contains(hash32(req.GetHead()), held-1) {
+	if held == 0 || held > log.Len() || !log.Contains(view.Hash(req.GetHead()), held-1) {
 		v.Entries, v.FromSequence, v.Policy, v.Changes = nil, held, nil, nil
 	}
-	v.Facts = s.view.Facts().All()
+	v.Facts = s.Facts()
 	// Which revision that is, who leads and who votes, is no peer's to say.
 	v.Controller, v.Leader, v.Voters, v.Revision = nil, nil, nil, 0
 	return v, nil
@@ -85,4 +89,19 @@ func (s NewsService) Absent(ctx context.Context, req *warrenv1.AbsentRequest) (*
 		}
 	}
 	return out, nil
+}
+
+// Visit implements NewsService.
+func (s NewsService) Visit(ctx context.Context, req *warrenv1.VisitRequest) (*warrenv1.VisitResponse, error) {
+	p, err := caller.Peer(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if t, ok := s.view.Now().Log.TechnicianOfNode(p.ID); !ok || t.Revoked {
+		return nil, fault.New(fault.Denied, "no technician works from node %s", p.ID.Short()).Because("no-technician")
+	}
+	if err := s.rates.Allow(p.ID); err != nil {
+		return nil, err
+	}
+	return s.Visited(req.GetNews())
 }

@@ -69,3 +69,14 @@ func (m *Member) lockedOut() []string {
 	older, _ := m.View.Unready(needs, m.Self)
 	return slices.DeleteFunc(older, func(name string) bool { _, shown := m.log().DeviceByName(name); return !shown })
 }
+
+// holdsBackStorage refuses storage settings, as a controller shows them, that an older one could not
+// read. It would send no samples while it leads.
+func (m *Member) holdsBackStorage(shown string) error {
+	older := m.View.ControllersBefore(command.PoolsSince)
+	if len(older) == 0 || !strings.Contains(shown, "\n  primary: true\n") {
+		return nil
+	}
+	return fault.New(fault.Unavailable, "a remote storage can be primary once every controller has this version of warren, but %s", fault.RunOlder(older)).
+		Because("early").Try("upgrade %s", older[0])
+}

@@ -50,3 +50,21 @@ func TestJobsNameTheOlderController(t *testing.T) {
 		t.Errorf("a search is held back too: %v", err)
 	}
 }
+
+func TestAPrimaryStorageWaitsForOlderControllers(t *testing.T) {
+	t.Parallel()
+	w, _, _ := editing(t)
+	m, _ := w.local.joined()
+	const plain, primary = "remote:\n  write: http://a.example\n", "remote:\n  write: http://a.example\n  primary: true\n"
+	w.View.Heard(m.Self, command.PoolsSince-1, time.Now())
+	if err := m.holdsBackStorage(primary); fault.KindOf(err) != fault.Unavailable || !strings.Contains(err.Error(), "hub runs an older one") {
+		t.Errorf("with an older controller: %v", err)
+	}
+	if err := m.holdsBackStorage(plain); err != nil {
+		t.Errorf("settings that it can read: %v", err)
+	}
+	w.View.Heard(m.Self, command.PoolsSince, time.Now().Add(time.Second))
+	if err := m.holdsBackStorage(primary); err != nil {
+		t.Errorf("after its upgrade: %v", err)
+	}
+}

@@ -48,6 +48,9 @@ func (s nodeService) Peers(ctx context.Context, _ *warrenv1.PeersRequest) (*warr
 // peerNow is a peer but for its traffic.
 func (m *Member) peerNow(log *trust.Log, d trust.Device, p presence.Path, heard gossip.Member) *warrenv1.Peer {
 	online, since := presence.Online(p, heard)
+	if !p.Asked() && !online && since != 0 {
+		p.Reason, p.Said = "it is offline", fault.Said{Code: fault.PeerOffline}
+	}
 	return &warrenv1.Peer{
 		Id: d.ID.String(), Name: d.Name, Role: d.Role(), Addresses: directory.Addresses(log, d), Online: online, Since: since, Path: p.Wire(),
 		Asleep: !online && heard.Asleep(),

@@ -126,7 +126,7 @@ func (m *Member) cutOff(ctx context.Context) []problem.Problem {
 		if online, _ := presence.Online(p, heard[p.ID]); online {
 			return nil
 		}
-		if p.Said.Code != fault.NotUp && !heard[p.ID].Asleep() {
+		if p.Said.Code != fault.NotUp && (p.Asked() || !heard[p.ID].Since.IsZero()) && !heard[p.ID].Asleep() {
 			asked++
 		}
 	}
@@ -196,6 +196,7 @@ func (m *Member) peersDown(ctx context.Context) []problem.Problem {
 	log, heard := m.log(), m.Peers.Heard()
 	var out []problem.Problem
 	var names []string
+	unknown := 0
 	paths := m.Peers.Look(ctx)
 	for _, p := range paths {
 		d, ok := log.Device(p.ID)
@@ -204,6 +205,10 @@ func (m *Member) peersDown(ctx context.Context) []problem.Problem {
 			continue
 		}
 		if heard[p.ID].Asleep() && !controller.SleepingServer(d, heard[p.ID]) {
+			continue
+		}
+		if !p.Asked() && since == 0 {
+			unknown++
 			continue
 		}
 		found := problem.Problem{
@@ -220,6 +225,13 @@ func (m *Member) peersDown(ctx context.Context) []problem.Problem {
 			found.Since = time.UnixMilli(since)
 		}
 		out = append(out, found)
+	}
+	if count := fmt.Sprint(unknown); unknown > 0 {
+		out = append(out, problem.Problem{
+			Code: problem.DevicesUnknown, Severity: problem.Warning, Args: []string{count},
+			Summary: "it is not known whether " + count + " of the machines are up: the controller has just started, is overloaded, or does not answer",
+			Hint:    "again in a minute, or warren ping DEVICE",
+		})
 	}
 	if len(names) <= namedOffline {
 		return out

@@ -25,7 +25,7 @@ type Rates struct {
 	mu      sync.Mutex
 	members map[identity.NodeID]*rate.Limiter
 
-	follows follows
+	follows, heartbeats follows
 }
 
 // NewRates has counted nothing yet.

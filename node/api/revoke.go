@@ -185,22 +185,34 @@ func (m *Member) enter(ctx context.Context, all []*warrenv1.Statement, device *t
 		}
 		all = all[1:]
 	}
+	if len(all) > 1 && len(all) <= trust.MaxFolds {
+		err := m.order(ctx, &warrenv1.Revoked{Revocation: all[0], More: all[1:]})
+		if err == nil || errors.Is(err, context.DeadlineExceeded) {
+			return err
+		}
+	}
+	// Controllers before format 9 take only one at a time.
 	pace := rate.NewLimiter(callsPerSecond, callsAtOnce/2) // a gateway may have hundreds of clients
 	for _, stmt := range all {
 		if err := pace.Wait(ctx); err != nil {
 			return fault.New(fault.Unavailable, "%w", err)
 		}
-		ctx, cancel := context.WithTimeout(ctx, enterWait)
-		_, err := m.Records.Propose(ctx, &warrenv1.Revoked{Revocation: stmt})
-		if err != nil && ctx.Err() != nil {
-			err = fault.New(fault.Unavailable, "%w", err)
-		}
-		cancel()
-		if err != nil {
+		if err := m.order(ctx, &warrenv1.Revoked{Revocation: stmt}); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// order gives the controllers enterWait to take a command.
+func (m *Member) order(ctx context.Context, revoked *warrenv1.Revoked) error {
+	ctx, cancel := context.WithTimeout(ctx, enterWait)
+	defer cancel()
+	_, err := m.Records.Propose(ctx, revoked)
+	if err != nil && ctx.Err() != nil {
+		return fault.New(fault.Unavailable, "%w: %w", ctx.Err(), err)
+	}
+	return err
 }
 
 func (m *Member) say(all []*warrenv1.Statement) {

@@ -1,11 +1,17 @@
 package api
 
 import (
+	"slices"
 	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/state"
 	"warren/node/caller"
 	"warren/node/fault"
+	"warren/node/proposer"
 )
 
 func TestRevokeOutcome(t *testing.T) {
@@ -66,6 +72,34 @@ func TestRevokeAController(t *testing.T) {
 			}
 			if d, _ := w.Log().Device(hub); d.Revoked != tt.holds || len(w.said) > 0 != tt.holds {
 				t.Errorf("it holds here: %v; %d said", d.Revoked, len(w.said))
+			}
+		})
+	}
+}
+
+// Each command makes the controllers tell every device.
+func TestALaptopAndItsTechnicianAreOneCommand(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		older bool
+		want  []int
+	}{"current controllers": {false, []int{2}}, "older controllers": {true, []int{1, 1}}} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			laptop := w.Device("laptop", "laptop")
+			w.Add(&warrenv1.TechnicianRecord{Name: "laptop", Key: w.Node("ines").Public(), Node: laptop.ID[:], NotBefore: time.Now().Unix()})
+			var taken []int
+			w.Order = func(body proto.Message) (uint64, error) {
+				revoked, _ := body.(*warrenv1.Revoked)
+				if tt.older && len(revoked.GetMore()) > 0 {
+					return 0, proposer.Fault(state.ErrEarly)
+				}
+				taken = append(taken, 1+len(revoked.GetMore()))
+				return 0, nil
+			}
+			r, err := nodeService{w.local}.Revoke(caller.As(t.Context(), 4711), &warrenv1.RevokeRequest{Target: "laptop", Reason: "stolen"})
+			if err != nil || r.GetOutcome() != "entered" || !slices.Equal(taken, tt.want) {
+				t.Errorf("got %v, %v; the commands carried %v revocations, want %v", r, err, taken, tt.want)
 			}
 		})
 	}

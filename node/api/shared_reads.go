@@ -17,6 +17,8 @@ type SharedReads struct {
 	asking sync.Mutex // one question at a time; others wait and share it
 	at     time.Time
 	ledger *warrenv1.LedgerResponse
+	// revision is what the view had when the ledger was asked for.
+	revision uint64
 
 	mu sync.Mutex
 	os map[identity.NodeID]string // as machines said when they asked to be let in
@@ -38,13 +40,19 @@ func (s *SharedReads) system(id identity.NodeID) string {
 }
 
 // look asks a controller for the ledger, however many pages there are, once in
-// ledgerEvery; nil where none answers.
+// ledgerEvery; nil where none answers. A ledger has a claim of each machine that joined
+// lately, so a long one is fetched less often, and seldom while the revision stands still.
 func (s *SharedReads) look(ctx context.Context, m *Member) *warrenv1.LedgerResponse {
 	s.asking.Lock()
 	defer s.asking.Unlock()
-	if time.Since(s.at) < ledgerEvery/2 {
+	each := time.Millisecond
+	if m.View.Now().Revision == s.revision {
+		each = 50 * time.Millisecond
+	}
+	if time.Since(s.at) < max(ledgerEvery/2, time.Duration(len(s.ledger.GetClaims()))*each) {
 		return s.ledger
 	}
+	s.revision = m.View.Now().Revision
 	ledger, err := m.Proposer.Ledger(ctx)
 	if err != nil {
 		ledger = nil
@@ -63,11 +71,15 @@ func (s *SharedReads) learn(ledger *warrenv1.LedgerResponse, log *trust.Log) {
 	defer s.mu.Unlock()
 	for _, c := range ledger.GetClaims() {
 		var claim warrenv1.Claim
-		if _, err := identity.Open(c.GetClaim(), identity.TypeClaim, &claim); err != nil {
+		if identity.Decode(c.GetClaim(), identity.TypeClaim, &claim) != nil {
 			continue
 		}
 		d, ok := log.DeviceByKey(claim.GetNode())
-		if name := claim.GetFacts()["os"]; ok && name != "" && len(name) <= maxSystem {
+		name := claim.GetFacts()["os"]
+		if !ok || name == "" || len(name) > maxSystem || name == s.os[d.ID] { // only news is worth a check of its signature
+			continue
+		}
+		if _, err := identity.Open(c.GetClaim(), identity.TypeClaim, &claim); err == nil {
 			s.os[d.ID] = name
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/trust"
 	"warren/internal/retry"
+	"warren/mesh/gossip"
 	"warren/mesh/identity"
 	"warren/node/caller"
 	"warren/node/controller"
@@ -37,6 +38,8 @@ const (
 	lookEvery   = 5 * time.Second
 	lookEach    = 10 * time.Millisecond
 	ledgerEvery = 3 * time.Second
+	// refreshEach, for each device, is how long their rows rest while nobody comes or goes.
+	refreshEach = 10 * time.Millisecond
 )
 
 // topics are all that a Watch may name.
@@ -56,8 +59,11 @@ type watcher struct {
 	devices map[identity.NodeID]*warrenv1.Device // as the page knows them
 	peers   map[identity.NodeID]*warrenv1.Peer
 	session [sha256.Size]byte
-	counted bool
-	ledger  [2][sha256.Size]byte // of invites, of claims
+	// picture is the presence by which the rows were last refreshed, at that time.
+	picture   []gossip.Member
+	refreshed time.Time
+	counted   *warrenv1.LedgerResponse
+	ledger    [2][sha256.Size]byte // of invites, of claims
 	// polled brings a digest of the devices without an agent, and agentless is the last one.
 	polled    <-chan polledDigest
 	agentless polledDigest
@@ -234,7 +240,12 @@ func (w *watcher) agree() {
 
 // hear finds who came and went, and which sessions began and ended.
 func (w *watcher) hear() {
-	w.refresh()
+	same := func(a, b gossip.Member) bool {
+		return a.ID == b.ID && a.Online == b.Online && a.Power == b.Power && a.Since.Equal(b.Since)
+	}
+	if time.Since(w.refreshed) >= time.Duration(len(w.devices))*refreshEach || !slices.EqualFunc(w.picture, w.member.Peers.Picture(), same) {
+		w.refresh()
+	}
 	if s := w.sessions(); s != w.session {
 		w.session = s
 		w.changed["sessions"], w.changed["audit"] = true, true
@@ -263,6 +274,7 @@ func (w *watcher) compare() {
 // refresh finds the devices that came or went, or are reached in another way.
 // How long the way takes is never the same, and no news.
 func (w *watcher) refresh() {
+	w.picture, w.refreshed = w.member.Peers.Picture(), time.Now()
 	seen := w.member.Peers.Sight()
 	for d := range w.now.Log.Devices() {
 		before := w.devices[d.ID]
@@ -304,12 +316,14 @@ func (w *watcher) look(paths []presence.Path) {
 }
 
 // count finds new invites and claims. What a controller does not tell is
-// unknown, and changes nothing.
+// unknown, and changes nothing. The first ledger is news too, since the page may have
+// fetched its own before it.
 func (w *watcher) count(ledger *warrenv1.LedgerResponse) {
-	if ledger == nil {
+	if ledger == nil || ledger == w.counted {
 		return
 	}
 	before := w.ledger
+	w.counted = ledger
 	for i, m := range []proto.Message{
 		&warrenv1.LedgerResponse{Invites: ledger.GetInvites()}, &warrenv1.LedgerResponse{Claims: ledger.GetClaims()},
 	} {
@@ -320,10 +334,6 @@ func (w *watcher) count(ledger *warrenv1.LedgerResponse) {
 		w.ledger[i] = sha256.Sum256(text)
 	}
 	w.refresh()
-	if !w.counted { // the page has not seen another one
-		w.counted = true
-		return
-	}
 	if w.ledger[0] != before[0] {
 		w.changed["invites"] = true
 	}

@@ -123,6 +123,8 @@ func TestWatcher(t *testing.T) {
 		t.Errorf("peers: %v", m.GetPeers())
 	}
 	ledgers <- &warrenv1.LedgerResponse{}
+	want("the first ledger", hears("the first ledger"), "pending", "invites")
+	ledgers <- &warrenv1.LedgerResponse{}
 	ledgers <- nil
 	ledgers <- &warrenv1.LedgerResponse{Claims: []*warrenv1.StoredClaim{{From: "x"}}}
 	want("a claim", hears("a claim"), "pending", "invites")
@@ -140,7 +142,46 @@ func TestWatcher(t *testing.T) {
 	cancel()
 }
 
-// BenchmarkRefresh is what a page costs each second in a large mesh.
+func TestAnIdleSecondOfAWatcherDoesNotGoOverTheDevices(t *testing.T) {
+	world := newWorld(t)
+	first := world.Device("first", "first")
+	for i := range 30 {
+		world.Device(fmt.Sprint("d-", i), fmt.Sprint("d-", i))
+	}
+	picture := []gossip.Member{{ID: first.ID}}
+	world.Picture = func() []gossip.Member { return picture }
+	w := newWatcher(world.member())
+	w.begin()
+	w.hear()
+	w.take()
+	rested := time.Now().Add(time.Hour)
+	w.refreshed = rested
+	if w.hear(); w.refreshed != rested {
+		t.Error("the rows were refreshed although nobody came or went")
+	}
+	picture = []gossip.Member{{ID: first.ID, Online: true}}
+	if w.hear(); len(w.take().GetDevices()) != 1 {
+		t.Error("a device that came up has to wait")
+	}
+}
+
+func TestALongLedgerIsFetchedSeldomUnlessSomethingHappens(t *testing.T) {
+	world := newWorld(t)
+	m := world.member()
+	reads, long := NewSharedReads(m.Self, "linux"), &warrenv1.LedgerResponse{Claims: make([]*warrenv1.StoredClaim, 3000)}
+	world.Ledger = long
+	reads.look(t.Context(), m)
+	world.Ledger, reads.at = &warrenv1.LedgerResponse{}, time.Now().Add(-2*ledgerEvery)
+	if reads.look(t.Context(), m) != long {
+		t.Error("it was fetched again at the same revision")
+	}
+	reads.revision--
+	if reads.look(t.Context(), m) == long {
+		t.Error("it was not fetched again at a new revision")
+	}
+}
+
+// BenchmarkRefresh is what a page costs when somebody comes or goes in a large mesh.
 func BenchmarkRefresh(b *testing.B) {
 	const devices = 1000 // each rewrites the view, so more take minutes to make
 	world := newWorld(b)
@@ -154,7 +195,7 @@ func BenchmarkRefresh(b *testing.B) {
 	_ = w.take()
 	b.ResetTimer()
 	for range b.N {
-		w.hear()
+		w.refresh()
 	}
 	if len(w.changed) != 0 {
 		b.Fatalf("changed: %v", w.changed)

@@ -11,6 +11,7 @@ import (
 	jobv1 "warren/api/warren/job/v1"
 	"warren/api/warren/job/v1/jobv1connect"
 	"warren/fleet/job"
+	"warren/fleet/probation"
 	"warren/node/fault"
 	"warren/node/peertls"
 )
@@ -21,6 +22,10 @@ const (
 	MaxTimeout = job.MaxTimeout
 	// AtLayout is that of a schedule's time.
 	AtLayout = job.AtLayout
+	// UndoAfter is how long a machine may be out of reach by default.
+	UndoAfter = probation.Limit
+	// HeldBack begins the reason of a job that waits for the end of a crisis.
+	HeldBack = job.HeldBack
 )
 
 // RunWord is the state of a run as people and JSON have it: "done".
@@ -61,7 +66,7 @@ func NewRunner(dial PeerDial) (jobv1connect.RunnerServiceClient, func()) {
 	t := peertls.Transport(dial)
 	t.HTTP2.MaxReceiveBufferPerStream = 256 << 10
 	t.HTTP2.SendPingTimeout, t.HTTP2.PingTimeout = 5*time.Second, 5*time.Second
-	opts := append(Options(), connect.WithReadMaxBytes(maxUpdate), connect.WithAcceptCompression("gzip", nil, nil))
+	opts := append(Uncompressed(), connect.WithReadMaxBytes(maxUpdate))
 	return jobv1connect.NewRunnerServiceClient(&http.Client{Transport: t}, "http://peer", opts...), t.CloseIdleConnections
 }
 

@@ -68,7 +68,7 @@ type Enrol struct {
 func NewEnrol(via *webproxy.Proxy, key identity.NodeKey, id identity.NodeID, addresses []string) *Enrol {
 	hc, t := over(via, key, id, peertls.Enrol, addresses)
 	return &Enrol{
-		EnrolServiceClient: warrenv1connect.NewEnrolServiceClient(hc, "http://controller", Options()...),
+		EnrolServiceClient: warrenv1connect.NewEnrolServiceClient(hc, "http://controller", Uncompressed()...),
 		transport:          t,
 	}
 }
@@ -121,4 +121,10 @@ func Options() []connect.ClientOption {
 		connect.WithInterceptors(fault.Interceptor()),
 		connect.WithReadMaxBytes(maxMessage),
 	}
+}
+
+// Uncompressed are the Options for answers that a controller sends to thousands of machines.
+// Compressing the trust log for each of them would take most of its time.
+func Uncompressed() []connect.ClientOption {
+	return append(Options(), connect.WithAcceptCompression("gzip", nil, nil))
 }

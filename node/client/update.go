@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"strings"
 
 	jobv1 "warren/api/warren/job/v1"
@@ -59,7 +60,7 @@ func besidePackages(name string) bool {
 			return true
 		}
 	}
-	return false
+	return strings.HasPrefix(filepath.Base(name), "warren-restic")
 }
 
 // Upload sends all packages to the controller with that NodeID, and tells progress

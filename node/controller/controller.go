@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
-	"google.golang.org/protobuf/proto"
 
 	"warren/fleet"
 	"warren/internal/retry"
@@ -44,8 +43,8 @@ type Controller struct {
 	// unguarded skips them.
 	inside, unguarded *peertls.Pipe
 	roster            atomic.Pointer[fleet.Roster]
-	// addresses are where machines reported from last, by NodeID.
-	addresses sync.Map
+	// moved has the addresses that machines have reported from and the roster lacks, by NodeID.
+	moved sync.Map
 	// boundaries tells that the policy of the roster has customers.
 	boundaries atomic.Bool
 
@@ -55,7 +54,7 @@ type Controller struct {
 
 // New starts nothing.
 func New(cfg Config) *Controller {
-	c := &Controller{cfg: cfg, inside: peertls.NewPipe(), unguarded: peertls.NewPipe(), rosters: rosters{self: cfg.Self, awaited: map[identity.NodeID]time.Time{}}}
+	c := &Controller{cfg: cfg, inside: peertls.NewPipe(), unguarded: peertls.NewPipe(), rosters: rosters{self: cfg.Self}}
 	c.roster.Store(fleet.NewRoster(nil))
 	c.routes = sync.OnceValue(func() http.Handler { return c.route(c.Guard) })
 	return c
@@ -93,16 +92,21 @@ func (c *Controller) Unguarded() *http.Client {
 // Roster is the newest one.
 func (c *Controller) Roster() *fleet.Roster { return c.roster.Load() }
 
-// Refresh makes the roster anew, and hands it out if it is another.
+// Refresh brings the roster up to date, and hands it out if it is another.
 func (c *Controller) Refresh() *fleet.Roster {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	next := c.rosters.next(c.cfg.Mesh(), c.addressOf, time.Now())
+	moved := map[identity.NodeID]string{}
+	for id, address := range c.moved.Range {
+		moved[id.(identity.NodeID)], _ = address.(string)
+		c.moved.CompareAndDelete(id, address)
+	}
+	next := c.rosters.next(c.cfg.Mesh(), moved, time.Now())
 	c.boundaries.Store(c.rosters.policy.HasBoundaries())
 	held := c.Roster()
 	roster := held
-	if !proto.Equal(held.Roster, next) {
-		roster = fleet.NewRoster(next)
+	if next != held.Roster {
+		roster = held.Next(next)
 	}
 	if c.cfg.Agentless != nil {
 		if polled := c.cfg.Agentless(roster); polled != roster.Agentless {
@@ -115,10 +119,4 @@ func (c *Controller) Refresh() *fleet.Roster {
 	c.cfg.Apply(roster)
 	c.roster.Store(roster)
 	return roster
-}
-
-func (c *Controller) addressOf(id identity.NodeID) string {
-	held, _ := c.addresses.Load(id)
-	address, _ := held.(string)
-	return address
 }

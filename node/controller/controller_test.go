@@ -2,13 +2,10 @@ package controller
 
 import (
 	"testing"
-	"time"
 
-	fleetv1 "warren/api/warren/fleet/v1"
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/policy"
 	"warren/consensus/state/statetest"
-	"warren/mesh/gossip"
 	"warren/mesh/identity"
 	"warren/node/view"
 )
@@ -32,28 +29,9 @@ func TestWireGuardClientsAreNotMonitored(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := rosters{self: hq, awaited: map[identity.NodeID]time.Time{}}
-	got := r.next(Mesh{View: view.Now{Log: log, Policy: p}, WasUp: func(identity.NodeID) bool { return false }}, identity.NodeID.String, statetest.Epoch)
+	r := rosters{self: hq}
+	got := r.next(Mesh{View: view.Now{Log: log, Policy: p}, WasUp: func(identity.NodeID) bool { return false }}, nil, statetest.Epoch)
 	if len(got.GetMachines()) != 1 || !got.GetReaders()[0].GetAll() {
 		t.Errorf("%v, want the controller alone, and an admin who reads all", got)
-	}
-}
-
-func TestSilenceAfterAStartIsUnknownAtFirst(t *testing.T) {
-	dead, neverUp := identity.NodeID{1}, identity.NodeID{2}
-	start := time.Unix(1_800_000_000, 0)
-	last := start.Add(-time.Hour)
-	m := Mesh{WasUp: func(id identity.NodeID) bool { return id == dead }, LastSeen: func(string) time.Time { return last }}
-	r := rosters{awaited: map[identity.NodeID]time.Time{}}
-	for _, id := range []identity.NodeID{dead, neverUp} {
-		if got, _ := r.presence(id, gossip.Member{}, m, start); got != fleetv1.Presence_PRESENCE_UNSPECIFIED {
-			t.Errorf("at the start %s is %s", id.Short(), got)
-		}
-	}
-	if got, since := r.presence(dead, gossip.Member{}, m, start.Add(unheard)); got != fleetv1.Presence_PRESENCE_OFFLINE || since != last.UnixMilli() {
-		t.Errorf("the dead machine is %s since %d", got, since)
-	}
-	if got, _ := r.presence(neverUp, gossip.Member{}, m, start.Add(unheard)); got != fleetv1.Presence_PRESENCE_UNSPECIFIED {
-		t.Errorf("a machine that was never up is %s", got)
 	}
 }

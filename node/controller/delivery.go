@@ -36,13 +36,16 @@ func (d delivery) Deliver(ctx context.Context, batch *fleetv1.Batch) (*fleetv1.R
 			lane = l
 		}
 	}
-	switch private := c.Roster().Machine(batch.GetNode()).GetPrivate(); {
+	machine := c.Roster().Machine(batch.GetNode())
+	switch private := machine.GetPrivate(); {
 	case private && !lane.Private:
 		return nil, fault.New(fault.Denied, "a private machine reports its inventory and nothing else")
 	case lane.Receive == nil:
 		return nil, fleet.Refuse(connect.CodeUnimplemented, "upgrade this controller", "there is no lane %.40q", batch.GetLane())
 	case !private && peer.Address.IsValid():
-		c.addresses.Store(peer.ID, peer.Address.Addr().Unmap().String())
+		if address := peer.Address.Addr().Unmap().String(); address != machine.GetAddress() {
+			c.moved.Store(peer.ID, address)
+		}
 	}
 	return lane.Receive(ctx, batch)
 }

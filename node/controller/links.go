@@ -2,16 +2,20 @@ package controller
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptrace"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"warren/api/warren/fleet/v1/fleetv1connect"
+	"warren/api/warren/v1/warrenv1connect"
 	"warren/mesh/identity"
 	"warren/node/client"
 	"warren/node/fault"
@@ -37,6 +41,7 @@ type Links struct {
 	mu       sync.Mutex
 	open     map[identity.NodeID]*http.Transport
 	answered identity.NodeID // the last one that did
+	conns    []net.Conn      // the newest that were made
 }
 
 // To is the way to one controller.
@@ -48,8 +53,71 @@ func (l *Links) To(id identity.NodeID) *http.Transport {
 	}
 	if l.open[id] == nil {
 		l.open[id] = l.Connect(id)
+		l.remember(l.open[id])
+		dialOnce(l.open[id])
 	}
 	return l.open[id]
+}
+
+// remember notes the connections that t makes, so that Reconnect can close them.
+func (l *Links) remember(t *http.Transport) {
+	const most = 32
+	dial := t.DialContext
+	if dial == nil {
+		return
+	}
+	t.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+		c, err := dial(ctx, network, address)
+		if err == nil {
+			l.mu.Lock()
+			defer l.mu.Unlock()
+			l.conns = append(l.conns[max(0, len(l.conns)-most):], c)
+		}
+		return c, err
+	}
+}
+
+// dialOnce has requests that begin together share one dial, and its failure. A machine that
+// starts has half a dozen of them, and each would cost the controller a handshake.
+func dialOnce(t *http.Transport) {
+	const together = 50 * time.Millisecond
+	dial := t.DialContext
+	if dial == nil {
+		return
+	}
+	type failure struct {
+		err error
+		at  time.Time
+	}
+	var last atomic.Pointer[failure]
+	t.MaxConnsPerHost = 1
+	t.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+		if f := last.Load(); f != nil && time.Since(f.at) < together {
+			return nil, f.err
+		}
+		began := time.Now()
+		c, err := dial(ctx, network, address)
+		if err != nil && ctx.Err() == nil && time.Since(began) > together { // a quick one keeps nobody waiting
+			last.Store(&failure{err, time.Now()})
+		}
+		return c, err
+	}
+}
+
+// Reconnect ends the connections, which lead nowhere once this machine has moved or slept.
+func (l *Links) Reconnect() {
+	l.mu.Lock()
+	conns := l.conns
+	l.conns = nil
+	l.mu.Unlock()
+	for _, c := range conns {
+		_ = c.Close()
+	}
+}
+
+// Member is the service of one controller for members, on the connection that all share.
+func (l *Links) Member(id identity.NodeID) warrenv1connect.ControllerServiceClient {
+	return warrenv1connect.NewControllerServiceClient(&http.Client{Transport: l.To(id)}, URL, client.Uncompressed()...)
 }
 
 // RoundTrip sends a request to the controller whose NodeID is its host.
@@ -149,7 +217,7 @@ func unable(res *http.Response) error {
 	case res.Header.Get(ServedHeader) != "":
 		return nil
 	case res.StatusCode == http.StatusNotFound:
-		return fault.New(fault.Unavailable, "the controllers run a version of warren without monitoring").Try("again once one of them is upgraded")
+		return fault.New(fault.Unavailable, "the controllers run a version of warren without monitoring, or too old for this").Try("again once one of them is upgraded")
 	default:
 		return fault.New(fault.Unavailable, "no controller is ready to answer").Try("warren status")
 	}

@@ -1,14 +1,18 @@
 package controller
 
 import (
+	"bytes"
 	"cmp"
 	"slices"
 	"time"
+
+	"google.golang.org/protobuf/proto"
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/policy"
 	"warren/consensus/trust"
+	"warren/fleet"
 	"warren/mesh/gossip"
 	"warren/mesh/identity"
 	"warren/node/view"
@@ -18,91 +22,191 @@ import (
 // been up before, until it takes it for offline.
 const unheard = 40 * time.Second
 
+// Presence is read before each question. A large roster then rests from that: restForFew for
+// every fewMachines that it has.
+const fewMachines, restForFew = 100, 20 * time.Millisecond
+
 // Mesh is what a roster is made of, at one moment.
 type Mesh struct {
-	Name  string
-	View  view.Now
-	Heard []gossip.Member
+	Name string
+	View view.Now
+	// Heard lists the peers, sorted by ID. It may be nil.
+	Heard func() []gossip.Member
 	// WasUp tells whether a machine has ever said where it is.
 	WasUp func(identity.NodeID) bool
 	// LastSeen is when a machine reported last; zero is never.
 	LastSeen  func(node string) time.Time
 	Documents []*fleetv1.Document
+	// Overloaded tells that this controller is too busy to hear its machines, so that
+	// their silence means nothing.
+	Overloaded bool
 }
 
-// rosters makes one roster after the other. It is for one goroutine at a time.
+// rosters makes one roster after the other, in which whatever has not changed is the same
+// pointer. It is for one goroutine at a time.
 type rosters struct {
 	self identity.NodeID
-	// awaited is since when this controller has waited to hear of each machine.
-	awaited map[identity.NodeID]time.Time
+	last *fleetv1.Roster
 
-	// The readers, and what they follow from.
-	readers []*fleetv1.Reader
-	log     *trust.Log
-	policy  *policy.Policy
-	until   time.Time
+	// What follows from a log and a policy, until a time.
+	log         *trust.Log
+	policy      *policy.Policy
+	until       time.Time
+	rows        []row // sorted by ID, as Mesh.Heard is
+	readers     []*fleetv1.Reader
+	controllers []string
+
+	// judged is when presence was last looked at.
+	judged time.Time
 }
 
-func (r *rosters) next(m Mesh, address func(identity.NodeID) string, now time.Time) *fleetv1.Roster {
-	log := m.View.Log
-	if log != r.log || m.View.Policy != r.policy || !r.until.IsZero() && !now.Before(r.until) {
-		var members policy.Directory
-		members, r.until = m.View.Policy.Members(log, now)
-		r.log, r.policy, r.readers = log, m.View.Policy, readers(m.View.Policy, members)
-		for _, reader := range r.readers {
-			node, _ := identity.ParseNodeID(reader.GetNode())
-			if t, ok := log.TechnicianOfNode(node); ok {
-				read := m.View.Policy.RegisterRights(log, t, now).Read
-				reader.AllRegisters, reader.Registers = read.All, read.Codes
-			}
+// row is one machine of the roster.
+type row struct {
+	id identity.NodeID
+	// at is its position among the roster's machines.
+	at int
+	// awaited is since when this controller has waited to hear of it, or zero.
+	awaited time.Time
+}
+
+// next gives the last roster again if nothing has changed. moved has the addresses that machines
+// have newly reported from.
+func (r *rosters) next(m Mesh, moved map[identity.NodeID]string, now time.Time) *fleetv1.Roster {
+	was := r.last
+	machines := was.GetMachines()
+	listed := m.View.Log != r.log || m.View.Policy != r.policy || !r.until.IsZero() && !now.Before(r.until)
+	if listed {
+		machines = r.list(m.View, now)
+	}
+	rest := min(time.Duration(len(machines)/fewMachines)*restForFew, lookEvery)
+	if listed || len(moved) > 0 || m.Overloaded != was.GetOverloaded() || now.Sub(r.judged).Abs() >= rest {
+		machines = r.judge(machines, m, moved, now)
+	}
+	var leader string
+	if m.View.Leader != (identity.NodeID{}) {
+		leader = m.View.Leader.String()
+	}
+	if was == nil || was.GetMesh() != m.Name || was.GetLeader() != leader || was.GetOverloaded() != m.Overloaded || !slices.Equal(was.GetControllers(), r.controllers) ||
+		!same(was.GetMachines(), machines) || !same(was.GetReaders(), r.readers) || !same(was.GetDocuments(), m.Documents) {
+		r.last = &fleetv1.Roster{
+			Mesh: m.Name, Self: r.self.String(), Leader: leader, Controllers: r.controllers, Overloaded: m.Overloaded,
+			Machines: machines, Readers: r.readers, Documents: m.Documents,
 		}
 	}
-	out := &fleetv1.Roster{Mesh: m.Name, Self: r.self.String(), Readers: r.readers, Documents: m.Documents}
-	if m.View.Leader != (identity.NodeID{}) {
-		out.Leader = m.View.Leader.String()
+	return r.last
+}
+
+// same is slices.Equal, which does not read a list to compare it with itself.
+func same[T comparable](a, b []T) bool {
+	return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0] || slices.Equal(a, b))
+}
+
+// list takes over a log and a policy, and gives their machines with the presence that they had.
+func (r *rosters) list(v view.Now, now time.Time) []*fleetv1.Machine {
+	log := v.Log
+	members, until := v.Policy.Members(log, now)
+	r.log, r.policy, r.until, r.controllers = log, v.Policy, until, nil
+	all := readers(v.Policy, members)
+	for _, reader := range all {
+		node, _ := identity.ParseNodeID(reader.GetNode())
+		if t, ok := log.TechnicianOfNode(node); ok {
+			read := v.Policy.RegisterRights(log, t, now).Read
+			reader.AllRegisters, reader.Registers = read.All, read.Codes
+		}
+	}
+	if !slices.EqualFunc(all, r.readers, func(a, b *fleetv1.Reader) bool { return proto.Equal(a, b) }) {
+		r.readers = all
 	}
 	for _, id := range log.Controllers() {
-		out.Controllers = append(out.Controllers, id.String())
+		r.controllers = append(r.controllers, id.String())
 	}
-	slices.Sort(out.GetControllers())
-	heard := make(map[identity.NodeID]gossip.Member, len(m.Heard))
-	for _, peer := range m.Heard {
-		heard[peer.ID] = peer
-	}
+	slices.Sort(r.controllers)
+
+	machines, rows := make([]*fleetv1.Machine, 0, len(r.rows)+1), make([]row, 0, len(r.rows)+1)
 	for d := range log.Devices() {
 		if d.Revoked || d.Ended(now) || d.Client != nil { // a stock WireGuard client reports nothing
 			continue
 		}
-		machine := &fleetv1.Machine{
-			Id: d.ID.String(), Name: d.Name, Role: d.Role(), Tags: d.Tags, Site: d.Site, Customer: d.Customer,
-			Private: d.Ownership == warrenv1.Ownership_OWNERSHIP_BYOD, Address: address(d.ID),
+		if d.Final && (r.until.IsZero() || d.NotAfter.Before(r.until)) {
+			r.until = d.NotAfter
 		}
-		machine.Presence, machine.Since = r.presence(d.ID, heard[d.ID], m, now)
-		machine.Asleep, machine.Server = heard[d.ID].Asleep(), SleepingServer(d, heard[d.ID])
-		out.Machines = append(out.Machines, machine)
+		next, machine := row{id: d.ID, at: len(machines)}, &fleetv1.Machine{
+			Id: d.ID.String(), Name: d.Name, Role: d.Role(), Tags: d.Tags, Site: d.Site, Customer: d.Customer,
+			Private: d.Ownership == warrenv1.Ownership_OWNERSHIP_BYOD,
+		}
+		if i, known := slices.BinarySearchFunc(r.rows, next, byID); known {
+			was := r.last.GetMachines()[r.rows[i].at]
+			machine.Presence, machine.Since, machine.Address = was.GetPresence(), was.GetSince(), was.GetAddress()
+			if next.awaited = r.rows[i].awaited; fleet.SameRecord(was, machine) {
+				machine = was
+			}
+		}
+		machines, rows = append(machines, machine), append(rows, next)
 	}
-	return out
+	slices.SortFunc(rows, byID)
+	r.rows = rows
+	return machines
 }
 
-func (r *rosters) presence(id identity.NodeID, heard gossip.Member, m Mesh, now time.Time) (_ fleetv1.Presence, since int64) {
+func byID(a, b row) int { return bytes.Compare(a.id[:], b.id[:]) }
+
+// judge gives the machines with their presence and addresses as they are now. It copies the list
+// only if one of them has changed.
+func (r *rosters) judge(machines []*fleetv1.Machine, m Mesh, moved map[identity.NodeID]string, now time.Time) []*fleetv1.Machine {
+	var news []gossip.Member
+	if r.judged = now; m.Heard != nil {
+		news = m.Heard()
+	}
+	copied, nothing := false, &gossip.Member{}
+	for i := range r.rows {
+		row, heard := &r.rows[i], nothing
+		for ; len(news) > 0 && bytes.Compare(news[0].ID[:], row.id[:]) <= 0; news = news[1:] {
+			if news[0].ID == row.id {
+				heard = &news[0]
+			}
+		}
+		was := machines[row.at]
+		presence, since := r.presence(row, was, heard, &m, now)
+		address, asleep, server := cmp.Or(moved[row.id], was.GetAddress()), heard.Asleep(), false
+		if asleep {
+			d, _ := r.log.Device(row.id)
+			server = SleepingServer(d, *heard)
+		}
+		if presence == was.GetPresence() && since == was.GetSince() && address == was.GetAddress() && asleep == was.GetAsleep() && server == was.GetServer() {
+			continue
+		}
+		if !copied {
+			machines, copied = slices.Clone(machines), true
+		}
+		is := proto.CloneOf(was)
+		is.Presence, is.Since, is.Address, is.Asleep, is.Server = presence, since, address, asleep, server
+		machines[row.at] = is
+	}
+	return machines
+}
+
+func (r *rosters) presence(row *row, was *fleetv1.Machine, heard *gossip.Member, m *Mesh, now time.Time) (_ fleetv1.Presence, since int64) {
+	wasOffline, awaited := was.GetPresence() == fleetv1.Presence_PRESENCE_OFFLINE, row.awaited
+	row.awaited = time.Time{}
 	switch {
 	case heard.Online:
 		return fleetv1.Presence_PRESENCE_ONLINE, heard.Since.UnixMilli()
+	case row.id == r.self && heard.Since.IsZero():
+		row.awaited = cmp.Or(awaited, now)
+		return fleetv1.Presence_PRESENCE_ONLINE, row.awaited.UnixMilli()
+	case m.Overloaded && !wasOffline && !heard.Asleep():
+		return fleetv1.Presence_PRESENCE_UNSPECIFIED, 0
 	case !heard.Since.IsZero():
 		return fleetv1.Presence_PRESENCE_OFFLINE, heard.Since.UnixMilli()
-	case id != r.self && !m.WasUp(id):
+	case wasOffline && awaited.IsZero(): // an overloaded controller has forgotten what it heard
+		return fleetv1.Presence_PRESENCE_OFFLINE, was.GetSince()
+	case !wasOffline && !m.WasUp(row.id):
 		return fleetv1.Presence_PRESENCE_UNSPECIFIED, 0
 	}
-	if _, ok := r.awaited[id]; !ok {
-		r.awaited[id] = now
+	if row.awaited = cmp.Or(awaited, now); now.Sub(row.awaited) < unheard {
+		return fleetv1.Presence_PRESENCE_UNSPECIFIED, 0
 	}
-	switch from := r.awaited[id]; {
-	case id == r.self:
-		return fleetv1.Presence_PRESENCE_ONLINE, from.UnixMilli()
-	case now.Sub(from) >= unheard:
-		return fleetv1.Presence_PRESENCE_OFFLINE, cmp.Or(m.LastSeen(id.String()), from).UnixMilli()
-	}
-	return fleetv1.Presence_PRESENCE_UNSPECIFIED, 0
+	return fleetv1.Presence_PRESENCE_OFFLINE, cmp.Or(m.LastSeen(was.GetId()), row.awaited).UnixMilli()
 }
 
 // readers are the technicians whose own machine is in force, each with the machines

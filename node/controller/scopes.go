@@ -12,5 +12,5 @@ import (
 // work it out. Controllers come to the same result from the same view.
 func Scopes(v view.Now, now time.Time) *fleet.Roster {
 	mesh := Mesh{View: v, WasUp: func(identity.NodeID) bool { return false }}
-	return fleet.NewRoster(new(rosters).next(mesh, func(identity.NodeID) string { return "" }, now))
+	return fleet.NewRoster(new(rosters).next(mesh, nil, now))
 }

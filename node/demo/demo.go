@@ -8,7 +8,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strconv"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -77,8 +78,9 @@ type Demo struct {
 	ctx   context.Context //nolint:containedctx // the lifetime of the children, set by Run alone
 }
 
-// Run builds the mesh and keeps it until ctx ends; then nothing of it is left.
-func Run(ctx context.Context, cfg Config) error {
+// Run builds the mesh and keeps it until ctx ends; then nothing of it is left. If it fails, the
+// nodes' logs stay in the folder.
+func Run(ctx context.Context, cfg Config) (err error) {
 	if cfg.Devices < 0 || cfg.Devices > MaxDevices {
 		return fault.New(fault.Invalid, "--devices %d is not between 0 and %d", cfg.Devices, MaxDevices).Try("--devices 2")
 	}
@@ -90,7 +92,7 @@ func Run(ctx context.Context, cfg Config) error {
 	if err := claim(cfg.Dir); err != nil {
 		return err
 	}
-	defer func() { _ = platform.RemoveAll(cfg.Dir) }()
+	defer func() { err = clearAway(cfg.Dir, err) }()
 	d := &Demo{cfg: cfg}
 	control, err := platform.ListenSocket(ctx, socketPath(cfg.Dir))
 	if err != nil {
@@ -118,6 +120,24 @@ func Run(ctx context.Context, cfg Config) error {
 		return nil
 	}
 	return err
+}
+
+// clearAway removes the folder. After a failure it keeps the logs, without any keys, and says
+// where they are. The next demo in that folder removes them.
+func clearAway(dir string, failure error) error {
+	entries, _ := os.ReadDir(dir)
+	isLog := func(e os.DirEntry) bool { return filepath.Ext(e.Name()) == ".log" }
+	if failure == nil || !slices.ContainsFunc(entries, isLog) {
+		_ = platform.RemoveAll(dir)
+		return failure
+	}
+	for _, e := range entries {
+		if e.Name() != marker && !isLog(e) {
+			_ = platform.RemoveAll(filepath.Join(dir, e.Name()))
+		}
+	}
+	said, _, _ := strings.Cut(fault.Of(failure).Message, "; try: ")
+	return fault.New(fault.KindOf(failure), "the demo failed: %s", said).Try("read the nodes' logs in %s", dir)
 }
 
 // claim makes the folder, and clears away what a demo left that was killed.
@@ -160,11 +180,11 @@ func (d *Demo) status() Status {
 }
 
 // build founds the mesh and lets every node join. Each starts while the next
-// one joins, but devices wait for the last: every join is work for all that run.
+// one joins. Devices come last, since every change is work for all nodes that run.
 func (d *Demo) build(ctx context.Context) error {
 	names := controllers()
 	// The founder's node and the technician's have a console each.
-	ports, err := freePorts(len(names) + 2 + d.cfg.Devices + 2)
+	ports, err := FreePorts(len(names) + 2 + d.cfg.Devices + 2)
 	if err != nil {
 		return err
 	}
@@ -212,36 +232,7 @@ func (d *Demo) build(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if err := let(add(TechnicianNode, "technician"), link); err != nil {
-			return err
-		}
-		if d.cfg.Devices == 0 {
-			return nil
-		}
-		if link, err = invite(ctx, hq, "--tag", "kiosk", "--uses", strconv.Itoa(d.cfg.Devices)); err != nil {
-			return err
-		}
-		var devices []*process
-		for i := range d.cfg.Devices {
-			p := add(fmt.Sprintf("kiosk-%d", i+1), "device")
-			if i == 0 { // the one to look at: its charts fill quickly, and it has an alert
-				certificate := filepath.Join(d.cfg.Dir, "shop.pem")
-				if err := expiringCertificate(certificate); err != nil {
-					return err
-				}
-				p.flags = []string{"--sample-seconds", "5", "--watch-certificates", certificate}
-			}
-			d.cfg.Say("Inviting %s ...", p.name)
-			if err := join(ctx, hq, p, link); err != nil {
-				return err
-			}
-			devices = append(devices, p)
-		}
-		d.cfg.Say("Starting the devices ...")
-		for _, p := range devices {
-			starting.Go(func() error { return p.start(ctx) })
-		}
-		return nil
+		return let(add(TechnicianNode, "technician"), link)
 	}
 	if err := errors.Join(enrol(), starting.Wait()); err != nil {
 		return err
@@ -259,8 +250,12 @@ func (d *Demo) build(ctx context.Context) error {
 			return err
 		}
 	}
-	if !d.cfg.Customers {
-		return nil
+	devices := make([]*process, d.cfg.Devices)
+	for i := range devices {
+		devices[i] = add(fmt.Sprintf("kiosk-%d", i+1), "device")
+	}
+	if err := d.addDevices(d.ctx, hq, devices); err != nil || !d.cfg.Customers {
+		return err
 	}
 	return d.addCustomers(d.ctx, hq, add(JuniorNode, "technician"))
 }

@@ -18,7 +18,7 @@ import (
 
 func TestPortsAreApartAndFree(t *testing.T) {
 	t.Parallel()
-	ports, err := freePorts(5)
+	ports, err := FreePorts(5)
 	if err != nil {
 		t.Fatal(err)
 	}

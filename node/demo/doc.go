@@ -10,8 +10,8 @@
 // The nodes share this machine, so each is marked (platform.Dir.Demo) and refuses
 // built-in actions such as a reboot. Commands and scripts do run here.
 //
-// Everything lies in one folder, which is gone when Run returns, as are the
-// processes: they are children in the demo's own process group and get SIGTERM,
-// then SIGKILL. A node that is stopped keeps its folder until the end, so that
-// starting it again shows what a restart does.
+// Everything lies in one folder, which Run removes; after a failure the logs stay.
+// The processes are gone when Run returns: they are children in the demo's own
+// process group and get SIGTERM, then SIGKILL. A node that is stopped keeps its
+// folder until the end, so that starting it again shows what a restart does.
 package demo

@@ -33,8 +33,8 @@ type process struct {
 	port int
 	// console is a port, 0 for none.
 	console int
-	// flags are further ones of up.
-	flags []string
+	// flags and env are added to those with which `warren up` runs.
+	flags, env []string
 
 	cmd  *exec.Cmd
 	done chan struct{} // closed when the process has ended
@@ -102,7 +102,7 @@ func (p *process) start(ctx context.Context) error {
 		args = append(args, "--console", fmt.Sprintf("localhost:%d", p.console))
 	}
 	cmd := exec.Command(p.demo.cfg.Exe, args...) //nolint:gosec,noctx // ended by stop, gently
-	cmd.Env = environ()
+	cmd.Env = append(environ(), p.env...)
 	cmd.SysProcAttr = childAttr()
 	stderr, err := cmd.StderrPipe()
 	if err != nil {
@@ -196,9 +196,9 @@ func (p *process) stop() error {
 // those would have it.
 const firstPort, lastPort, portsEach = 20000, 32000, 4
 
-// freePorts finds n base ports, each free with the three above it, for UDP
+// FreePorts finds n base ports, each free with the three above it, for UDP
 // and TCP. It begins anywhere, for two demos that start at once.
-func freePorts(n int) ([]int, error) {
+func FreePorts(n int) ([]int, error) {
 	var out []int
 	const places = (lastPort - firstPort) / portsEach
 	begin := rand.IntN(places)

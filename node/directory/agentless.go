@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/fleet/search"
 	"warren/node/fault"
 )
@@ -39,23 +40,39 @@ func (f *Finder) Agentless(ctx context.Context) (out []search.Device, _ error) {
 
 // Summaries are all that the caller may read, but for the devices of sources with many. They are
 // nil for a caller who may not ask, and an error says that no controller answers.
-func (f *Finder) Summaries(ctx context.Context) (*search.Summaries, error) { return f.polled(ctx) }
+func (f *Finder) Summaries(ctx context.Context) (*search.Summaries, error) {
+	return f.mirrored(ctx, &f.summaries, &f.mirrors.all)
+}
 
-// polled gives a controller's summaries, or the last known ones beside an error. It gives neither
-// to a caller who may not ask.
+// polled is Summaries for a caller who needs only the devices without an agent.
 func (f *Finder) polled(ctx context.Context) (*search.Summaries, error) {
+	return f.mirrored(ctx, &f.agentless, &f.mirrors.agentless)
+}
+
+type mirror interface {
+	Fetch(context.Context, fleetv1connect.CatalogServiceClient) (*search.Summaries, error)
+	Last() *search.Summaries
+}
+
+// mirrored gives a controller's summaries and keeps them in held, or gives the last known ones
+// beside an error. It gives neither to a caller who may not ask.
+func (f *Finder) mirrored(ctx context.Context, held **search.Summaries, m mirror) (*search.Summaries, error) {
 	if deadline, ok := ctx.Deadline(); ok { // which leaves time to answer with the members
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/2)
 		defer cancel()
 	}
-	asked := f.asked
-	_ = f.summarise(ctx, nil, false) // it fails only where they are required
-	f.asked = asked                  // which is about inventories
-	if f.summaries != nil || fault.KindOf(f.blind) == fault.Denied {
-		return f.summaries, nil
+	if asked := f.asked; *held == nil {
+		f.ask(ctx, false, func(ctx context.Context) (err error) {
+			*held, err = m.Fetch(ctx, f.catalog)
+			return err
+		})
+		f.asked = asked // which is about inventories
 	}
-	return f.mirror.Last(), f.refusal("only controllers know the devices without an agent")
+	if *held != nil || fault.KindOf(f.blind) == fault.Denied {
+		return *held, nil
+	}
+	return m.Last(), f.refusal("only controllers know the devices without an agent")
 }
 
 func (f *Finder) asUnknown(record *fleetv1.DeviceRecord) *fleetv1.DeviceRecord {
@@ -77,7 +94,7 @@ func (f *Finder) WithAgentless(ctx context.Context, members []search.Device) (al
 	case len(polled) > 0:
 		f.asked = true
 		note = fmt.Sprintf("Devices without an agent are listed as they were last known: %s.", fault.Of(f.blind).Message)
-	case f.mirror.Last() == nil:
+	case f.mirrors.agentless.Last() == nil:
 		note = fmt.Sprintf("Devices without an agent are not listed: %s.", fault.Of(f.blind).Message)
 	}
 	if len(polled) == 0 {
@@ -122,7 +139,7 @@ func (f *Finder) record(ctx context.Context, word string) (*fleetv1.DeviceRecord
 				return found.GetDevices()[0].GetRecord(), nil
 			}
 		}
-		if why := err; why != nil && unanswered != nil && f.mirror.Last() == nil {
+		if why := err; why != nil && unanswered != nil && f.mirrors.agentless.Last() == nil {
 			err = fault.New(fault.NotFound, "%s, and no controller could be asked for devices without an agent", fault.Of(why).Message).Try("%s", fault.Of(why).Hint)
 		}
 	}

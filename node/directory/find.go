@@ -27,8 +27,13 @@ type Devices struct {
 	// Controllers has the catalogue.
 	Controllers connect.HTTPClient
 
-	// summaries are the catalogue's as of the last search.
-	summaries search.Mirror
+	mirrors mirrors
+}
+
+// mirrors have the catalogue's summaries as of the last search that needed them.
+type mirrors struct {
+	all       search.Mirror
+	agentless search.AgentlessMirror
 }
 
 // log lacks the customers that are hidden here, so that no search, count or error tells of them.

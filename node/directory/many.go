@@ -113,7 +113,7 @@ func (f *Finder) split(ctx context.Context, selector []string, devices []search.
 
 // find asks a controller for as many pages as the limit of req takes, or for all where it has none.
 func (f *Finder) find(ctx context.Context, req *fleetv1.FindRequest) (out *fleetv1.FindResponse, _ error) {
-	if f.summaries == nil && f.blind != nil { // one wait was enough
+	if f.summaries == nil && f.agentless == nil && f.blind != nil { // one wait was enough
 		return nil, f.refusal(needsController)
 	}
 	req = proto.CloneOf(req)

@@ -25,7 +25,7 @@ const OptionalWait, RequiredWait = 3 * time.Second, 15 * time.Second
 type Finder struct {
 	devices *Devices
 	catalog fleetv1connect.CatalogServiceClient
-	mirror  *search.Mirror
+	mirrors *mirrors
 	// ExpectsDevices makes an unknown word a missing device even where no controller
 	// tells whether it is a saved search.
 	ExpectsDevices bool
@@ -39,14 +39,15 @@ type Finder struct {
 	// blind is why controllers cannot be asked: the caller may not, or none answered.
 	blind error
 	// hurried tells that blind comes from a short wait, so that a longer one may help.
-	hurried   bool
-	asked     bool
-	summaries *search.Summaries
+	hurried bool
+	asked   bool
+	// summaries are those of all devices, and agentless has at least those without an agent.
+	summaries, agentless *search.Summaries
 }
 
 // Finder searches for the local caller of ctx.
 func (x *Devices) Finder(ctx context.Context) *Finder {
-	f := &Finder{devices: x, mirror: &x.summaries}
+	f := &Finder{devices: x, mirrors: &x.mirrors}
 	f.catalog, f.blind = controller.ClientFor(ctx, x.Caller, x.Controllers, fleetv1connect.NewCatalogServiceClient)
 	return f
 }
@@ -63,12 +64,12 @@ func (x *Devices) SearchAll(ctx context.Context, req *fleetv1.SearchRequest) (*f
 
 // SearchThrough is Search with what c may read, where no local person asks.
 func (x *Devices) SearchThrough(ctx context.Context, c fleetv1connect.CatalogServiceClient, req *fleetv1.SearchRequest) (*fleetv1.SearchResponse, error) {
-	return (&Finder{devices: x, catalog: c, mirror: &search.Mirror{}}).search(ctx, req, false)
+	return (&Finder{devices: x, catalog: c, mirrors: &mirrors{}}).search(ctx, req, false)
 }
 
 // SearchAllThrough is SearchThrough with the devices without an agent.
 func (x *Devices) SearchAllThrough(ctx context.Context, c fleetv1connect.CatalogServiceClient, req *fleetv1.SearchRequest) (*fleetv1.SearchResponse, error) {
-	return (&Finder{devices: x, catalog: c, mirror: &search.Mirror{}, OptionalWait: RequiredWait}).search(ctx, req, true)
+	return (&Finder{devices: x, catalog: c, mirrors: &mirrors{}, OptionalWait: RequiredWait}).search(ctx, req, true)
 }
 
 // ask puts a question to a controller, unless one has failed already.
@@ -93,7 +94,7 @@ func (f *Finder) ask(ctx context.Context, required bool, question func(context.C
 func (f *Finder) summarise(ctx context.Context, devices []search.Device, required bool) error {
 	if f.summaries == nil {
 		f.ask(ctx, required, func(ctx context.Context) (err error) {
-			f.summaries, err = f.mirror.Fetch(ctx, f.catalog)
+			f.summaries, err = f.mirrors.all.Fetch(ctx, f.catalog)
 			return err
 		})
 	}
@@ -266,7 +267,7 @@ func (f *Finder) search(ctx context.Context, req *fleetv1.SearchRequest, agentle
 		devices = devices[min(skip, len(devices)):]
 		out.Hits, err = f.hits(ctx, req, devices[:min(uint32(len(devices)), cmp.Or(req.GetLimit(), math.MaxUint32))])
 	}
-	if f.summaries == nil {
+	if f.summaries == nil && (f.agentless == nil || !req.GetRecordsOnly()) {
 		out.NoInventory = f.noInventory()
 	}
 	return out, err

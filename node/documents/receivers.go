@@ -123,10 +123,14 @@ func (c *Client) PutReceivers(ctx context.Context, text []byte, ifRevision *uint
 	}
 	file, unreadable := receivers.Parse(text)
 	whole := len(c.View.ControllersBefore(command.CustomersSince)) > 0
-	if unreadable == nil && whole && (len(file.Names()) > 0 || file.HasLanguage()) {
+	if unreadable == nil && whole && (len(file.Names()) > 0 || file.HasKey("language")) {
 		older := c.View.ControllersBefore(command.CustomersSince)
 		return nil, fault.New(fault.Invalid, "hidden secrets can be kept, and a language chosen, once every controller has this version of warren, but %s", fault.RunOlder(older)).
 			Because("early").Try("a file with the real secrets and no language, or upgrade the controllers")
+	}
+	if older := c.View.ControllersBefore(command.BadDaysSince); len(older) > 0 && unreadable == nil && (file.HasKey("desk") || file.HasKey("tickets")) {
+		return nil, fault.New(fault.Invalid, "receivers can have the keys desk and tickets once every controller has the help desk, but %s", fault.RunOlder(older)).
+			Because("early").Try("upgrade the controllers")
 	}
 	checked, err := client.NewChecker(c.Controllers, controller.URL, client.Options()...).Check(ctx, fleet.ReceiversDocument, text)
 	if err != nil {

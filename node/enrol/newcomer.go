@@ -25,6 +25,7 @@ import (
 	"warren/mesh/identity"
 	"warren/node/client"
 	"warren/node/fault"
+	"warren/node/peertls"
 	"warren/node/statedir"
 	"warren/node/view"
 )
@@ -43,6 +44,7 @@ type Application struct {
 	Sharing *bool
 
 	files  statedir.Files
+	via    *webproxy.Proxy
 	link   invite.Link
 	key    identity.NodeKey
 	nonce  []byte
@@ -94,7 +96,8 @@ func PageOf(text string) (string, error) {
 }
 
 // Greet asks a controller of the link for the invite, and verifies the answer
-// against the mesh id in the link. via is the web proxy, or nil.
+// against the mesh id in the link. It waits for controllers that are busy with other
+// newcomers. via is the web proxy, or nil.
 func Greet(ctx context.Context, h statedir.Files, via *webproxy.Proxy, link invite.Link) (*Application, error) {
 	if err := h.Dir().Create(); err != nil {
 		return nil, err
@@ -106,26 +109,55 @@ func Greet(ctx context.Context, h statedir.Files, via *webproxy.Proxy, link invi
 	if err != nil {
 		return nil, err
 	}
-	a := &Application{files: h, link: link, key: key}
-	var last error
-	for node, addresses := range byNode(link.Controllers) {
-		server := client.NewEnrol(via, key, node, addresses)
-		r, err := server.Greet(ctx, &warrenv1.GreetRequest{Mesh: link.Mesh[:], Invite: link.ID[:], Format: command.Newest})
-		if err != nil {
-			server.Close()
-			last = err
-			if fault.KindOf(err) == fault.Unavailable {
-				continue
+	a := &Application{files: h, via: via, link: link, key: key}
+	if err := a.greetAny(ctx); err != nil {
+		return nil, err
+	}
+	return a, nil
+}
+
+// greetAny stays connected to the first controller that answers.
+func (a *Application) greetAny(ctx context.Context) error {
+	began, patience := time.Now(), time.Duration(0)
+	for backoff := (retry.Backoff{First: 300 * time.Millisecond, Max: 5 * time.Second}); ; {
+		err := fault.New(fault.Denied, "the link names no controller").Because("altered").Try("ask for a new link")
+		for node, addresses := range byNode(a.link.Controllers) {
+			a.server = client.NewEnrol(a.via, a.key, node, addresses)
+			failed := a.greet(ctx)
+			if failed == nil {
+				return nil
 			}
-			return nil, err
+			a.Close()
+			if err = fault.Of(failed); err.Kind != fault.Unavailable {
+				return failed
+			}
+			patience = max(patience, patienceAfter(failed))
 		}
-		a.server = server
-		return a, a.judge(r)
+		if time.Since(began) >= patience || !backoff.Wait(ctx) {
+			return err
+		}
 	}
-	if last == nil {
-		last = fault.New(fault.Denied, "the link names no controller").Because("altered").Try("ask for a new link")
+}
+
+// patienceAfter is how long a newcomer keeps trying after an error. A controller closes the
+// connections that are too many for it: during the handshake, which a firewall may do too, or
+// after it, while others are being admitted.
+func patienceAfter(err error) time.Duration {
+	switch {
+	case peertls.Busy(err):
+		return 2 * time.Minute
+	case fault.Of(err).Reason == "broken":
+		return 4 * time.Minute
 	}
-	return nil, last
+	return 0
+}
+
+func (a *Application) greet(ctx context.Context) error {
+	r, err := a.server.Greet(ctx, &warrenv1.GreetRequest{Mesh: a.link.Mesh[:], Invite: a.link.ID[:], Format: command.Newest})
+	if err != nil {
+		return err
+	}
+	return a.judge(r)
 }
 
 func byNode(list []invite.Endpoint) map[identity.NodeID][]string {
@@ -186,6 +218,13 @@ func (a *Application) Claim(ctx context.Context, name string, facts map[string]s
 		if err == nil {
 			return m, nil
 		}
+		if try < tries && worthRepeating(err) {
+			a.Close()
+			if err := a.greetAny(ctx); err != nil {
+				return m, err
+			}
+			continue
+		}
 		said := fault.Of(err).Said
 		another := said.Code == fault.NameHeld || said.Code == fault.NameTaken && a.AnyName
 		if try == tries || !another || len(said.Args) != 2 || !identity.ValidName(said.Args[1]) {
@@ -193,6 +232,13 @@ func (a *Application) Claim(ctx context.Context, name string, facts map[string]s
 		}
 		name, a.Renamed = said.Args[1], fault.Of(err).Reason == Renamed
 	}
+}
+
+// worthRepeating is true of a claim whose address another machine has taken, which a controller was
+// too busy to take, or whose outcome is unknown. A claim counts once, however often it is made.
+func worthRepeating(err error) bool {
+	f := fault.Of(err)
+	return f.Reason == addressTaken || peertls.Busy(err) || f.Kind == fault.Unavailable && slices.Contains([]string{"", "broken", "late"}, f.Reason)
 }
 
 func (a *Application) claim(ctx context.Context, name string, facts map[string]string, uid int, now time.Time) (statedir.Member, error) {
@@ -311,13 +357,21 @@ func await(ctx context.Context, h statedir.Files, via *webproxy.Proxy, now bool,
 	if err != nil {
 		return m, err
 	}
+	meshID, err := m.MeshID()
+	if err != nil {
+		return m, err
+	}
+	cache, err := view.Open(meshID, emptied{h.View()})
+	if err != nil {
+		return m, err
+	}
 	wait := 200 * time.Millisecond
 	var silence error // why nobody answered in the last round
 	for {
 		var failed error
 		for node, addresses := range controllers {
 			// After a silence the answer comes at once, so that its end is told at once.
-			r, err := awaitAt(ctx, via, key, node, addresses, &warrenv1.AwaitRequest{Invite: m.Pending.Invite, Node: id[:], Now: now || silence != nil})
+			state, err := awaitAt(ctx, client.NewEnrol(via, key, node, addresses), cache, &warrenv1.AwaitRequest{Invite: m.Pending.Invite, Node: id[:], Now: now || silence != nil})
 			switch {
 			case ctx.Err() != nil:
 				return m, ctx.Err()
@@ -327,9 +381,9 @@ func await(ctx context.Context, h statedir.Files, via *webproxy.Proxy, now bool,
 			case err != nil:
 				return m, err
 			}
-			switch r.GetState() {
+			switch state {
 			case warrenv1.ClaimState_CLAIM_STATE_ADMITTED:
-				return admitted(h, m, id, r.GetView())
+				return admitted(h, m, id, cache.Now().Log)
 			case warrenv1.ClaimState_CLAIM_STATE_PENDING, warrenv1.ClaimState_CLAIM_STATE_UNSPECIFIED:
 			case warrenv1.ClaimState_CLAIM_STATE_REJECTED:
 				if err := h.Leave(); err != nil {
@@ -346,19 +400,36 @@ func await(ctx context.Context, h statedir.Files, via *webproxy.Proxy, now bool,
 			silence = nil
 		}
 		stalled(silence)
-		if !retry.Pause(ctx, wait) {
+		if !retry.Pause(ctx, retry.Jitter(wait)) {
 			return m, ctx.Err()
 		}
 		wait = min(max(2*wait, 200*time.Millisecond), 10*time.Second)
 	}
 }
 
-func awaitAt(ctx context.Context, via *webproxy.Proxy, key identity.NodeKey, node identity.NodeID, addresses []string, req *warrenv1.AwaitRequest) (*warrenv1.AwaitResponse, error) {
-	server := client.NewEnrol(via, key, node, addresses)
+// awaitAt asks one controller, and closes the connection. If the machine is admitted, cache has
+// taken all parts of the View.
+func awaitAt(ctx context.Context, server *client.Enrol, cache *view.Cache, req *warrenv1.AwaitRequest) (warrenv1.ClaimState, error) {
 	defer server.Close()
-	ctx, cancel := context.WithTimeout(ctx, AwaitTime+10*time.Second)
-	defer cancel()
-	return server.Await(ctx, req)
+	for {
+		held, _ := cache.Verified()
+		req.Entries = &held
+		ask, cancel := context.WithTimeout(ctx, AwaitTime+10*time.Second)
+		r, err := server.Await(ask, req)
+		cancel()
+		if err != nil || r.GetState() != warrenv1.ClaimState_CLAIM_STATE_ADMITTED {
+			return r.GetState(), err
+		}
+		if _, err := cache.Merge(r.GetView()); err != nil {
+			return 0, fault.New(fault.Denied, "the controller's data cannot be verified: %w", err)
+		}
+		if !r.GetView().GetMore() {
+			return r.GetState(), nil
+		}
+		if now, _ := cache.Verified(); now <= held {
+			return 0, fault.New(fault.Unavailable, "the controller announces more of the trust log, and sends none")
+		}
+	}
 }
 
 func parseControllers(list []statedir.Controller) (map[identity.NodeID][]string, error) {
@@ -374,19 +445,7 @@ func parseControllers(list []statedir.Controller) (map[identity.NodeID][]string,
 }
 
 // admitted checks that the View really holds this machine's record.
-func admitted(h statedir.Files, m statedir.Member, id identity.NodeID, v *warrenv1.View) (statedir.Member, error) {
-	meshID, err := m.MeshID()
-	if err != nil {
-		return m, err
-	}
-	cache, err := view.Open(meshID, emptied{h.View()})
-	if err != nil {
-		return m, err
-	}
-	if _, err := cache.Merge(v); err != nil {
-		return m, fault.New(fault.Denied, "the controller's data cannot be verified: %w", err)
-	}
-	log := cache.Now().Log
+func admitted(h statedir.Files, m statedir.Member, id identity.NodeID, log *trust.Log) (statedir.Member, error) {
 	if log == nil {
 		return m, fault.New(fault.Denied, "the controller sent no trust log")
 	}

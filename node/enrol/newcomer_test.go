@@ -4,12 +4,14 @@ import (
 	"context"
 	"crypto/ed25519"
 	"errors"
+	"io"
 	"io/fs"
 	"log/slog"
 	"net"
 	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -18,6 +20,7 @@ import (
 	warrenv1 "warren/api/warren/v1"
 	"warren/api/warren/v1/warrenv1connect"
 	"warren/consensus/invite"
+	"warren/internal/waittest"
 	"warren/mesh/identity"
 	"warren/node/api"
 	"warren/node/enrol"
@@ -239,8 +242,8 @@ func TestANewcomerIsInOnlyBySignedRecord(t *testing.T) {
 	w, foreign := newWorld(t), newWorld(t)
 	for name, lie := range map[string]func(*warrenv1.AwaitResponse){
 		"no view":             func(r *warrenv1.AwaitResponse) { r.State = admitted },
-		"a view without it":   func(r *warrenv1.AwaitResponse) { r.State, r.View = admitted, w.Whole() },
-		"another mesh's view": func(r *warrenv1.AwaitResponse) { r.State, r.View = admitted, foreign.Whole() },
+		"a view without it":   func(r *warrenv1.AwaitResponse) { r.State, r.View = admitted, w.First(nil) },
+		"another mesh's view": func(r *warrenv1.AwaitResponse) { r.State, r.View = admitted, foreign.First(nil) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			h, k := newHome(t), w.invite()
@@ -326,10 +329,10 @@ func TestALostAnswerToAClaim(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	h, k := newHome(t), w.invite(func(i *warrenv1.Invite) { i.Role = "technician" })
-	lost := true
+	// The first attempt to join loses all five answers, and the second only one.
+	var answers atomic.Int32
 	server := liar{EnrolServiceHandler: w.server, claim: func() error {
-		if lost {
-			lost = false
+		if answers.Add(1) <= 6 {
 			return fault.New(fault.Unavailable, "the connection broke off")
 		}
 		return nil
@@ -348,6 +351,42 @@ func TestALostAnswerToAClaim(t *testing.T) {
 	}
 	w.admit(joinerOf(t, h), k)
 	if _, err := enrol.Await(t.Context(), h, nil); err != nil {
+		t.Error(err)
+	}
+}
+
+// A controller with too many handshakes under way closes further connections.
+func TestAClaimOutlastsABusyController(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	at := w.serve(w.server)
+	door, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer door.Close()
+	hungUp := make(chan struct{}, 8)
+	go func() {
+		for n := 1; ; n++ {
+			c, err := door.Accept()
+			if err != nil {
+				return
+			}
+			if n == 2 || n == 3 { // the claim's, and the next greeting's
+				_ = c.Close()
+			} else if behind, err := net.Dial("tcp", at.Address); err == nil {
+				go func() { _, _ = io.Copy(c, behind); _ = c.Close() }()
+				go func() { _, _ = io.Copy(behind, c); _ = behind.Close(); hungUp <- struct{}{} }()
+			}
+		}
+	}()
+	a, err := enrol.Greet(t.Context(), newHome(t), nil, w.link(w.invite(), invite.Endpoint{Node: at.Node, Address: door.Addr().String()}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer a.Close()
+	waittest.Until(t, "the greeting's connection is closed", func() bool { a.Close(); return len(hungUp) > 0 })
+	if _, err := a.Claim(t.Context(), "cam", map[string]string{}, 0, time.Now()); err != nil {
 		t.Error(err)
 	}
 }

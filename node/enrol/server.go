@@ -35,7 +35,15 @@ const (
 	maxSources = 4096
 	// claimTries: each takes as long as controllers need for a leader.
 	claimTries = 2
+	// claimsAtOnce keeps each claim's wait for the leader short. The others wait for their turn.
+	claimsAtOnce = 32
+	// So many newcomers are sent the trust log at a time. One that is slow to read counts for sendTime.
+	sendsAtOnce = 16
+	sendTime    = 5 * time.Second
 )
+
+// addressTaken is the reason on which a newcomer asks for another address and claims again.
+const addressTaken = "address-taken"
 
 // Ledger is the controller's replica as a Server needs it.
 type Ledger interface {
@@ -52,8 +60,9 @@ type Ledger interface {
 	Heard(node identity.NodeID, format uint32)
 	// Needs is the oldest format with which a machine can be a member.
 	Needs() uint32
-	// Whole is the View a newly admitted machine starts with.
-	Whole() *warrenv1.View
+	// First is the View a newly admitted machine starts with: all of it where from is
+	// nil, else the part that begins with that entry.
+	First(from *uint64) *warrenv1.View
 }
 
 // Server answers newcomers on a controller.
@@ -62,6 +71,8 @@ type Server struct {
 	ledger Ledger
 	log    *slog.Logger
 	now    func() time.Time
+	claims chan struct{} // holds one for each claim that is being ordered
+	sends  chan struct{} // holds one for each View that is being sent
 
 	mu     sync.Mutex
 	nonces map[identity.NodeID]issued
@@ -76,7 +87,7 @@ type issued struct {
 // NewServer makes the Server of a controller.
 func NewServer(mesh identity.MeshID, ledger Ledger, log *slog.Logger) *Server {
 	return &Server{
-		mesh: mesh, ledger: ledger, log: log, now: time.Now,
+		mesh: mesh, ledger: ledger, log: log, now: time.Now, claims: make(chan struct{}, claimsAtOnce), sends: make(chan struct{}, sendsAtOnce),
 		nonces: map[identity.NodeID]issued{}, failed: map[string]*rate.Limiter{},
 	}
 }
@@ -118,6 +129,12 @@ func (s *Server) Greet(ctx context.Context, req *warrenv1.GreetRequest) (*warren
 
 // Claim implements EnrolService.
 func (s *Server) Claim(ctx context.Context, req *warrenv1.ClaimRequest) (*warrenv1.ClaimResponse, error) {
+	select {
+	case s.claims <- struct{}{}:
+		defer func() { <-s.claims }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
 	peer, err := s.caller(ctx)
 	if err != nil {
 		return nil, err
@@ -243,7 +260,7 @@ func (s *Server) admit(ctx context.Context, row state.InviteRow, statement *warr
 		if taken := s.checkName(row, claim); taken != nil {
 			return taken
 		}
-		return fault.New(fault.Unavailable, "another machine got the address meant for this one").Try("again")
+		return fault.New(fault.Unavailable, "another machine got the address meant for this one").Because(addressTaken).Try("again")
 	}
 	return explain(err)
 }
@@ -270,8 +287,11 @@ func (s *Server) Await(ctx context.Context, req *warrenv1.AwaitRequest) (*warren
 			if dev, ok := s.view().Log().Device(peer.ID); !ok || dev.Revoked {
 				return nil, fault.New(fault.Denied, "this machine's key was revoked").Because("revoked").Try("warren leave, then join with a new link")
 			}
+			if err := s.awaitTurn(ctx); err != nil {
+				return nil, err
+			}
 			s.ledger.Learn(c.Claim.KeysStatement)
-			return &warrenv1.AwaitResponse{State: c.State, View: s.ledger.Whole()}, nil
+			return &warrenv1.AwaitResponse{State: c.State, View: s.ledger.First(req.Entries)}, nil
 		case c.State == warrenv1.ClaimState_CLAIM_STATE_PENDING && s.withdrawn(id):
 			return nil, fault.Of(explain(state.ErrRevoked)).Try("warren leave, then join with a new link")
 		case c.State != warrenv1.ClaimState_CLAIM_STATE_PENDING, req.GetNow():
@@ -285,6 +305,21 @@ func (s *Server) Await(ctx context.Context, req *warrenv1.AwaitRequest) (*warren
 			return nil, ctx.Err()
 		}
 	}
+}
+
+// awaitTurn keeps a thousand newcomers from having a copy of the log in memory each. The turn lasts
+// until the answer is sent, which ends ctx.
+func (s *Server) awaitTurn(ctx context.Context) error {
+	select {
+	case s.sends <- struct{}{}:
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-time.After(AwaitTime):
+		return fault.New(fault.Unavailable, "this controller is busy with other newcomers").Try("again in a moment")
+	}
+	turn, end := context.WithTimeout(ctx, sendTime)
+	context.AfterFunc(turn, func() { end(); <-s.sends })
+	return nil
 }
 
 func (s *Server) view() state.View { return s.ledger.State().Snapshot() }
@@ -407,18 +442,14 @@ func (s *Server) issue(node identity.NodeID) ([32]byte, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := s.now()
-	if len(s.nonces) >= maxNonces {
+	if len(s.nonces) >= maxNonces { // the oldest goes, whose machine has most likely joined
+		oldest, at := node, now
 		for id, n := range s.nonces {
-			if now.Sub(n.at) > nonceTime {
-				delete(s.nonces, id)
+			if !n.at.After(at) {
+				oldest, at = id, n.at
 			}
 		}
-		for id := range s.nonces { // any: the machine it belongs to asks again
-			if len(s.nonces) < maxNonces {
-				break
-			}
-			delete(s.nonces, id)
-		}
+		delete(s.nonces, oldest)
 	}
 	n := issued{at: now}
 	if _, err := rand.Read(n.nonce[:]); err != nil {

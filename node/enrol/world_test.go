@@ -41,6 +41,8 @@ type world struct {
 	owner  ed25519.PrivateKey
 	server *enrol.Server
 
+	appender *proposer.Appender
+
 	mu       sync.Mutex
 	state    *state.State
 	index    uint64
@@ -76,6 +78,7 @@ func newWorld(t testing.TB) *world {
 	}
 	now := c.Now()
 	w.must(&warrenv1.MeshFounded{Entries: now.Log.Entries(0), Policy: now.PolicyText})
+	w.appender = proposer.NewAppender(w, w.key.Signer())
 	w.server = enrol.NewServer(w.mesh, w, slog.New(slog.DiscardHandler))
 	return w
 }
@@ -118,16 +121,7 @@ func (w *world) Propose(_ context.Context, body proto.Message) (uint64, error) {
 }
 
 func (w *world) Enter(ctx context.Context, body any, done func(*trust.Log) bool) error {
-	log := w.log()
-	if done(log) {
-		return nil
-	}
-	entry, err := trust.SignEntry(log.Draft(time.Now(), body), w.key.Signer())
-	if err != nil {
-		return err
-	}
-	_, err = w.Propose(ctx, &warrenv1.EntriesAppended{Entries: []*warrenv1.Statement{entry}})
-	return err
+	return w.appender.Append(ctx, body, done)
 }
 
 func (w *world) Needs() uint32 { return 0 }
@@ -140,7 +134,7 @@ func (w *world) Learn(s *warrenv1.Statement) {
 	w.learnt = append(w.learnt, s)
 }
 
-func (w *world) Whole() *warrenv1.View {
+func (w *world) First(*uint64) *warrenv1.View {
 	s := w.state.Snapshot()
 	return &warrenv1.View{
 		Mesh: w.mesh[:], Entries: s.Log().Entries(0), Revocations: s.Log().Revocations(), Policy: s.Policy(), Revision: s.Revision(),

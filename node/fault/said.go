@@ -99,6 +99,8 @@ const (
 	Asleep          Code = "asleep"
 	NoAddress       Code = "no-address"
 	NoTunnel        Code = "no-tunnel"
+	TunnelClosed    Code = "tunnel-closed"
+	PeerOffline     Code = "peer-offline"
 	NoPong          Code = "no-pong"            // addresses
 	NoPongNorMember Code = "no-pong-nor-member" // addresses
 	NoPongNorThere  Code = "no-pong-nor-there"  // addresses, member

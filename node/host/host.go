@@ -1,6 +1,7 @@
 package host
 
 import (
+	"context"
 	"log/slog"
 	"net/http"
 	"time"
@@ -93,7 +94,7 @@ func (m *Machine) Private() bool {
 
 // Controller is this machine as a controller.
 type Controller interface {
-	// Roster is the newest one, and Refresh makes it anew first.
+	// Roster is the newest one, and Refresh brings it up to date first.
 	Roster() *fleet.Roster
 	Refresh() *fleet.Roster
 	// Guard applies an access rule to a handler that is served on another port.
@@ -104,6 +105,8 @@ type Controller interface {
 	State() *state.State
 	// Documents are the newest that it has seen, also where it has restarted without a quorum.
 	Documents() document.Set
+	// Backup is this controller's part of a backup, for recovery.Complete.
+	Backup(context.Context) ([]byte, error)
 }
 
 // Activity is told of what people do on this machine.

@@ -17,6 +17,8 @@ type Route struct {
 	// Raw is a local route that takes over the connection. Pages do not get it, and its
 	// handler has to call Local.Guard.
 	Raw bool
+	// Anybody is a local route that answers every local user, and not only those whom the node knows.
+	Anybody bool
 	// Limited is a route of the peer port that also answers limited peers: see plan.Self.
 	Limited bool
 }
@@ -41,7 +43,7 @@ func PeerOptions(limit int) []connect.HandlerOption {
 }
 
 // Local is what local routes are made with. Only users whom the node answers to reach
-// them; what more they may do is for the handler to decide, by package caller.
+// them, but for Route.Anybody; what more they may do is for the handler to decide, by package caller.
 type Local struct {
 	// Options are for every local service.
 	Options []connect.HandlerOption

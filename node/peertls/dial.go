@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"time"
@@ -69,6 +70,20 @@ func (w way) dial(ctx context.Context, key identity.NodeKey, want identity.NodeI
 		return nil, fmt.Errorf("%s at %s does not speak %s", want.Short(), address, protocol)
 	}
 	return c, nil
+}
+
+// Busy tells that a dial got a connection, but the other end closed it during the handshake or did
+// not finish that in time, as happens to a Listener with too many under way.
+func Busy(err error) bool {
+	var dial *dialError
+	if !errors.As(err, &dial) {
+		return false
+	}
+	var op *net.OpError
+	if errors.As(dial.err, &op) {
+		return op.Op == "read" || op.Op == "write"
+	}
+	return errors.Is(dial.err, io.EOF) || errors.Is(dial.err, context.DeadlineExceeded)
 }
 
 // dialError says in plain words why nobody was reached at an address.

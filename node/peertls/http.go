@@ -49,8 +49,9 @@ func Server(handler http.Handler, connContext func(context.Context, net.Conn) co
 		MaxHeaderBytes:    16 << 10,
 		HTTP2: &http.HTTP2Config{
 			MaxConcurrentStreams: 250,
-			SendPingTimeout:      15 * time.Second,
-			PingTimeout:          10 * time.Second,
+			// In a large mesh this is how a controller notices a dead machine.
+			SendPingTimeout: 10 * time.Second,
+			PingTimeout:     10 * time.Second,
 		},
 	}
 }

@@ -23,6 +23,9 @@
 // the routes of the peer port that are marked for it, and nothing else: no other port, no
 // ping, no gossip and no session. Each side has to want the other.
 //
+// In a large mesh a machine gossips with a small pool only (pools.go). Members of its
+// pool that are no peers are limited peers too, and also reach the gossip port.
+//
 // A machine knows only those networks and stock WireGuard clients that it has a
 // grant with; their gateways are its peers. A gateway counts the grants of its LAN
 // and its clients as its own, and filters for them.

@@ -10,7 +10,11 @@ import (
 
 // limited fills in the limited peers. None displaces a peer whose key it states.
 func (b *builder) limited() {
-	if len(b.wants.Limited) == 0 || !b.inForce || b.view.Keys == nil {
+	var mates []identity.NodeID
+	if b.plan.Pool != nil {
+		mates = slices.DeleteFunc(slices.Clone(b.plan.Pool.Members), func(id identity.NodeID) bool { return b.findPeer(id) != nil })
+	}
+	if len(b.wants.Limited)+len(mates) == 0 || !b.inForce || b.view.Keys == nil {
 		return
 	}
 	owner := b.ownKeys(len(b.plan.Mesh.Peers))
@@ -20,13 +24,14 @@ func (b *builder) limited() {
 	}
 	for i := range b.dir.Devices {
 		d := &b.dir.Devices[i]
-		if !slices.Contains(b.wants.Limited, d.ID) || d.ID == b.self.ID || d.Client != nil || b.findPeer(d.ID) != nil {
+		inPool := mesh.Among(mates, d.ID)
+		if !inPool && !slices.Contains(b.wants.Limited, d.ID) || d.ID == b.self.ID || d.Client != nil || b.findPeer(d.ID) != nil {
 			continue
 		}
 		k, ok := b.view.Keys(d.ID)
 		if m := (stated{d, k.WireGuard, k.Disco}); ok && !b.claims(owner, m) {
 			p := b.peer(m)
-			p.Limited = true
+			p.Limited, p.InPool = true, inPool
 			b.plan.Limited = append(b.plan.Limited, p)
 		}
 	}

@@ -32,6 +32,8 @@ type View struct {
 	Now       time.Time
 	// Vouched is the latest time that a controller has signed, unless it is far from Now.
 	Vouched time.Time
+	// Older tells that a member has said that it knows no small pools; nil is nobody.
+	Older func(identity.NodeID) bool
 }
 
 // Self is the machine the plan is for.
@@ -52,9 +54,11 @@ type Plan struct {
 	Mesh     mesh.Config
 	Session  session.Plan
 	Gateway  gateway.Plan
-	// Limited are those of Self.Limited that the policy does not make peers; sorted. They
-	// get a tunnel, and are in no other part of the plan.
+	// Limited are those of Self.Limited and of the pool that the policy does not make peers;
+	// sorted. They get a tunnel, and no rights.
 	Limited []mesh.Peer
+	// Pool is nil in a small mesh, where all peers gossip with each other.
+	Pool *Pool
 	// Silent are members this machine may meet but that have stated no keys
 	// yet; sorted.
 	Silent []identity.NodeID
@@ -68,11 +72,19 @@ type Plan struct {
 	Problems []problem.Problem
 }
 
-// For computes the plan of self. The only error is ErrNotMember.
+// For computes the plan of self. The errors are ErrNotMember and trust.ErrDamaged.
 func For(view View, self Self) (Plan, error) {
 	if view.Log == nil {
 		return Plan{}, fmt.Errorf("machine %s: %w", self.ID.Short(), ErrNotMember)
 	}
+	p, err := build(view, self)
+	if damaged := view.Log.Err(); damaged != nil {
+		return Plan{}, damaged
+	}
+	return p, err
+}
+
+func build(view View, self Self) (Plan, error) {
 	record, ok := view.Log.Device(self.ID)
 	if !ok || record.Client != nil {
 		return Plan{}, fmt.Errorf("machine %s: %w", self.ID.Short(), ErrNotMember)
@@ -91,7 +103,7 @@ func For(view View, self Self) (Plan, error) {
 		return p, nil
 	}
 	b := &builder{view: view, self: record, wants: self, lans: NewLANs(view.Log.Sites()), plan: &p}
-	b.dir, p.Until = view.Policy.Members(view.Log, view.Now)
+	b.dir, p.Until = view.Policy.Around(self.ID, view.Log, view.Now, b.count())
 	b.dropEnded()
 	b.compiled = policy.Compile(view.Policy, b.dir)
 	b.build()
@@ -105,7 +117,8 @@ type builder struct {
 	wants    Self
 	site     trust.Site // the one that it is a gateway of
 	lans     LANs
-	dir      policy.Directory
+	dir      policy.Directory // of the machines that can concern self
+	census   census
 	inForce  bool // self is in dir
 	compiled *policy.Compiled
 	plan     *Plan
@@ -119,6 +132,7 @@ func (b *builder) build() {
 	b.exit()
 	b.filter()
 	b.sessions()
+	b.pool()
 	b.limited()
 	b.problems()
 }

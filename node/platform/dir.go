@@ -49,6 +49,9 @@ func (d Dir) Raft() string { return d.Path("raft") }
 // of what all have reported.
 func (d Dir) Fleet(name ...string) string { return d.Path(append([]string{"fleet"}, name...)...) }
 
+// Tickets is a controller's folder with a file for each of the help desk's tickets.
+func (d Dir) Tickets() string { return d.Fleet("tickets") }
+
 // Held is a folder that says what technicians hold down on this machine's
 // displays.
 func (d Dir) Held() string { return d.Path("held") }

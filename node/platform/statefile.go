@@ -131,7 +131,9 @@ func tempName(dir string) string {
 }
 
 // keepOld gives the present contents the name path.prev. A damaged file is
-// left to be replaced: it would push out the last whole generation.
+// left to be replaced: it would push out the last whole generation. It makes a
+// hard link where it can, because a crash after a rename would leave nothing at
+// path, and ReadFile would report a lost generation.
 func (r *replacement) keepOld() error {
 	_, err := readSealed(r.path)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, ErrCorrupt) {
@@ -140,7 +142,12 @@ func (r *replacement) keepOld() error {
 	if err != nil {
 		return err
 	}
-	return disk.Rename(r.path, r.path+PreviousSuffix)
+	previous := r.path + PreviousSuffix
+	_ = remove(previous) // if it stays, Link fails and Rename says why
+	if os.Link(r.path, previous) == nil {
+		return nil
+	}
+	return disk.Rename(r.path, previous)
 }
 
 func (r *replacement) swap() error {

@@ -100,7 +100,7 @@ func TestEveryDamageIsDetected(t *testing.T) {
 }
 
 // A machine can stop after any step of a write, with the temporary file torn
-// at any length while it was not flushed yet.
+// at any length while it was not flushed yet. That must not look like damage.
 func TestStoppingBetweenStepsLosesNothing(t *testing.T) {
 	t.Parallel()
 	const oldest, old, fresh = "oldest", "old", "fresh"
@@ -135,13 +135,13 @@ func TestStoppingBetweenStepsLosesNothing(t *testing.T) {
 						t.Fatal(err)
 					}
 				}
-				got, _, err := ReadFile(path)
+				got, recovered, err := ReadFile(path)
 				if generations == 0 && done < 3 {
 					if !errors.Is(err, fs.ErrNotExist) {
 						t.Errorf("first write, %d steps: %q, %v; want fs.ErrNotExist", done, got, err)
 					}
-				} else if err != nil || !want[string(got)] {
-					t.Errorf("%d generations, %d steps, torn at %d: %q, %v", generations, done, n, got, err)
+				} else if err != nil || recovered || !want[string(got)] {
+					t.Errorf("%d generations, %d steps, torn at %d: %q, %v, %v", generations, done, n, got, recovered, err)
 				}
 			}
 			if err := WriteFile(path, []byte("next"), KeyMode); err != nil {

@@ -25,6 +25,9 @@ type Path struct {
 	Said   fault.Said
 }
 
+// Asked is false of a peer that was not pinged, since that would open a tunnel.
+func (p Path) Asked() bool { return p.Said.Code != fault.TunnelClosed }
+
 // Wire is the path as the API has it.
 func (p Path) Wire() *warrenv1.Path {
 	out := &warrenv1.Path{Kind: string(engine.KindNone), Reason: p.Reason, Said: p.Said.Wire()}

@@ -24,6 +24,7 @@ const PingLimit = 4500 * time.Millisecond
 // or has just come up, is given the time to tell where it is.
 func (t *Tracker) Reach(ctx context.Context, d trust.Device) (Path, error) {
 	const again = 50 * time.Millisecond
+	t.need(d.ID)
 	for {
 		peer, err := t.Peer(ctx, d)
 		if err != nil {

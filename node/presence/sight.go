@@ -28,7 +28,9 @@ type Sight struct {
 	// been up, so that there is something to ask.
 	meets map[identity.NodeID]bool
 	// alone tells that none of several machines was heard of.
-	alone   bool
+	alone bool
+	// pooled tells that presence is the controllers' word, which may be missing.
+	pooled  bool
 	clients ClientReports
 }
 
@@ -36,7 +38,7 @@ type Sight struct {
 func (t *Tracker) Sight() Sight {
 	now := t.cfg.Plan()
 	s := Sight{tracker: t, heard: t.Heard(), clients: t.clients.last(), meets: make(map[identity.NodeID]bool, len(now.Mesh.Peers)+len(now.Silent))}
-	s.alone = len(now.Mesh.Peers) > 1
+	s.alone, s.pooled = len(now.Mesh.Peers) > 1, now.Pool != nil
 	for _, p := range now.Mesh.Peers {
 		s.meets[p.ID] = true
 		last, _ := t.Last(p.ID)
@@ -91,7 +93,7 @@ func (s Sight) State(d trust.Device) string {
 		return StateNoAccess
 	case s.heard[d.ID].Asleep():
 		return StateOffline
-	case s.alone:
+	case s.alone, s.pooled && asks && s.heard[d.ID].Since.IsZero():
 		return StateUnknown
 	case asks && !asked && s.heard[d.ID].Since.IsZero():
 		return StateNotAsked

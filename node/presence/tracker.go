@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"net/netip"
 	"slices"
@@ -33,6 +34,8 @@ const (
 	LookAtOnce = 64
 	// firstWait is how long a list of machines waits for the first look.
 	firstWait = 2 * time.Second
+	// neededFor is how long the path to a machine is looked after once somebody has reached for it.
+	neededFor = 5 * time.Minute
 )
 
 // Engine is what a Tracker needs of the tunnels.
@@ -65,10 +68,14 @@ type Tracker struct {
 	at   time.Time
 	last map[identity.NodeID]Path
 	list []Path
+	// needed is when somebody last reached for a machine.
+	needed map[identity.NodeID]time.Time
 }
 
 // New makes a Tracker, and starts nothing.
-func New(cfg Config) *Tracker { return &Tracker{cfg: cfg, last: map[identity.NodeID]Path{}} }
+func New(cfg Config) *Tracker {
+	return &Tracker{cfg: cfg, last: map[identity.NodeID]Path{}, needed: map[identity.NodeID]time.Time{}}
+}
 
 // Look tells about every peer that is not hidden here, in the order of the plan: at most
 // lookFresh old, and within little more than LookWait.
@@ -91,7 +98,12 @@ func (t *Tracker) Look(ctx context.Context) []Path {
 	list := make([]Path, len(peers)+len(silent))
 	var g errgroup.Group
 	g.SetLimit(LookAtOnce)
+	asks := t.asks(now)
 	for i, peer := range peers {
+		if !asks(peer.ID) {
+			list[i] = Path{ID: peer.ID, Reason: "no tunnel is open; one opens when it is needed", Said: fault.Said{Code: fault.TunnelClosed}}
+			continue
+		}
 		g.Go(func() error {
 			ctx, cancel := context.WithTimeout(ctx, LookWait)
 			defer cancel()
@@ -107,6 +119,29 @@ func (t *Tracker) Look(ctx context.Context) []Path {
 	defer t.mu.Unlock()
 	t.at, t.list = time.Now(), list
 	return list
+}
+
+// asks tells which peers a look pings. A ping opens a tunnel, so that a machine with many
+// peers in a large mesh asks only controllers, and machines that somebody has needed lately.
+func (t *Tracker) asks(p plan.Plan) func(identity.NodeID) bool {
+	if p.Pool == nil || len(p.Mesh.Peers) < plan.OnePool {
+		return func(identity.NodeID) bool { return true }
+	}
+	ids := t.cfg.View.Now().Log.Controllers()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	maps.DeleteFunc(t.needed, func(_ identity.NodeID, at time.Time) bool { return time.Since(at) > neededFor })
+	lately := slices.SortedFunc(maps.Keys(t.needed), func(a, b identity.NodeID) int { return t.needed[b].Compare(t.needed[a]) })
+	ids = mesh.Sorted(append(ids, lately[:min(len(lately), LookAtOnce)]...))
+	maps.DeleteFunc(t.last, func(id identity.NodeID, _ Path) bool { return !mesh.Among(ids, id) })
+	return func(id identity.NodeID) bool { return mesh.Among(ids, id) }
+}
+
+// need notes that somebody wants to reach a machine.
+func (t *Tracker) need(id identity.NodeID) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.needed[id] = time.Now()
 }
 
 // first looks at the peers where nobody has since this node started, so that a
@@ -199,6 +234,9 @@ func (t *Tracker) Ask(ctx context.Context, peer mesh.Peer) Path {
 	t.last[peer.ID] = out
 	return out
 }
+
+// Picture is Heard as a list, sorted by ID.
+func (t *Tracker) Picture() []gossip.Member { return t.cfg.Picture() }
 
 // Heard tells how the peers are, as far as gossip knows.
 func (t *Tracker) Heard() map[identity.NodeID]gossip.Member {

@@ -15,6 +15,7 @@ const (
 	OneVoter         Code = "one-voter"
 	TwoVoters        Code = "two-voters"
 	ControllersFull  Code = "controllers-full" // percent
+	FewOpenFiles     Code = "few-open-files"   // the limit, what is needed
 )
 
 // Of other machines.
@@ -22,6 +23,7 @@ const (
 	DeviceOffline  Code = "device-offline"  // name
 	DeviceNeverUp  Code = "device-never-up" // name
 	DevicesOffline Code = "devices-offline" // how many, some names
+	DevicesUnknown Code = "devices-unknown" // how many
 	Alone          Code = "alone"           // how many machines there are
 	SameKey        Code = "same-key"        // name, whose key it states
 	Copied         Code = "copied"          // name, where one runs, where the other runs
@@ -52,6 +54,7 @@ const (
 	DiskFull           Code = "disk-full" // why it takes no changes
 	DiskStopsLog       Code = "disk-stops-log"
 	ControllerIdle     Code = "controller-idle"
+	Overloaded         Code = "overloaded"
 	TunnelInUserspace  Code = "tunnel-in-userspace" // why
 	TunnelBroken       Code = "tunnel-broken"       // why
 	RangeOfTailscale   Code = "range-of-tailscale"  // the mesh's IPv4 range

@@ -19,7 +19,7 @@ import (
 	"warren/node/view"
 )
 
-// Complete adds to what a node gave of its replica the keys of its folder.
+// Complete adds to what a node gave of its replica the keys and the tickets of its folder.
 func Complete(h statedir.Files, part []byte) (*warrenv1.Backup, error) {
 	b := &warrenv1.Backup{}
 	if err := proto.Unmarshal(part, b); err != nil {
@@ -41,6 +41,7 @@ func Complete(h statedir.Files, part []byte) (*warrenv1.Backup, error) {
 	case !missing(err):
 		return nil, err
 	}
+	addTickets(b, h.Dir().Tickets(), archive.MaxSize-len(part))
 	raw, err := proto.Marshal(b)
 	if err != nil {
 		return nil, err
@@ -99,6 +100,9 @@ func Prepare(b *warrenv1.Backup, s *state.State) (*Restoration, error) {
 	return r, nil
 }
 
+// Log is the trust log in the backup.
+func (r *Restoration) Log() *trust.Log { return r.state.Log() }
+
 // Removed are the controllers that lose their right to order.
 func (r *Restoration) Removed() []string { return names(r.others) }
 
@@ -139,6 +143,9 @@ func (r *Restoration) Run(h statedir.Files, recovery ed25519.PrivateKey, uid int
 	err = store.Seed(store.Config{Dir: h.Dir().Raft(), Self: r.key.ID(), Mesh: held.Mesh(), Log: log}, r.backup.GetSnapshot())
 	if err != nil {
 		return fault.New(fault.Invalid, "%w", err)
+	}
+	if err := restoreTickets(r.backup, h.Dir().Tickets()); err != nil {
+		return err
 	}
 	return h.SaveMember(statedir.Member{
 		Mesh: held.Mesh().String(), MeshName: r.Mesh, Name: r.Name, Role: trust.RoleController,

@@ -59,7 +59,7 @@ const mark = "\ufeff"
 func (k Keys) Read(file []byte) (*Restoration, error) {
 	var with []age.Identity
 	if len(k.Identities) > 0 {
-		list, err := age.ParseIdentities(bytes.NewReader(k.Identities))
+		list, err := parseIdentities(k.Identities)
 		if err != nil {
 			return nil, fault.New(fault.Invalid, "the age identity: %w", err)
 		}
@@ -83,6 +83,9 @@ func (k Keys) Read(file []byte) (*Restoration, error) {
 		return nil, fault.New(fault.Invalid, "a newer version of warren wrote this backup").Try("that version or a newer one")
 	case err != nil:
 		return nil, fault.New(fault.Invalid, "this backup cannot be used: %w", err)
+	}
+	if !knows(s.Log(), k.Identities) {
+		return nil, fault.New(fault.Denied, "this is a backup of another mesh than that key's, so it was not used").Because("altered").Try("another copy of it")
 	}
 	return Prepare(b, s)
 }

@@ -1,9 +1,14 @@
 package recovery
 
 import (
+	"cmp"
+	"crypto/ed25519"
+
 	"warren/consensus/trust"
+	"warren/node/fault"
 	"warren/node/passphrase"
 	"warren/node/statedir"
+	"warren/node/view"
 )
 
 // AdminKey is the technician's key that a backup or a survivor has. If it is an admin's, it
@@ -26,4 +31,31 @@ func (k *AdminKey) Locked() bool { return k.admin && k.seed == nil }
 func (k *AdminKey) Unlock(text string) (err error) {
 	k.seed, err = passphrase.Open(k.kept.Sealed, text)
 	return err
+}
+
+// Key is the key itself, once it is not locked.
+func (k *AdminKey) Key() ed25519.PrivateKey { return ed25519.NewKeyFromSeed(k.seed) }
+
+// OwnKey reads the key of the admin who works from a machine. No node has to run.
+func OwnKey(h statedir.Files) (AdminKey, error) {
+	none := fault.New(fault.Denied, "no admin works from this machine").Try("again on an admin's machine, or with --recovery-key FILE")
+	m, err := h.Member()
+	kept, errKey := h.Technician()
+	if err = cmp.Or(err, errKey); missing(err) {
+		return AdminKey{}, none
+	} else if err != nil {
+		return AdminKey{}, err
+	}
+	mesh, err := m.MeshID()
+	if err != nil {
+		return AdminKey{}, err
+	}
+	cache, err := view.Open(mesh, h.View())
+	if err != nil {
+		return AdminKey{}, err
+	}
+	if log := cache.Now().Log; log != nil && adminKey(log, kept).admin {
+		return adminKey(log, kept), nil
+	}
+	return AdminKey{}, none
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 
 	"warren/internal/disk"
 	"warren/mesh/identity"
@@ -115,13 +116,21 @@ func (f Files) SaveMember(m Member) error { return f.writeJSON(f.memberPath(), m
 // View is the storage of the machine's View.
 func (f Files) View() ViewFile { return ViewFile{f} }
 
-// ViewFile is a view.Storage.
+// ViewFile is a view.Folder.
 type ViewFile struct{ files Files }
 
-// Load reads the stored View; nil where there is none.
+func (f Files) viewTailPath() string { return f.dir.Path("view-tail") }
+
+// Load reads the stored View; nil where there is none. The whole View counts before a tail: an
+// older version has written it since, or the tail was never acknowledged. A damaged tail counts as
+// none.
 func (v ViewFile) Load() ([]byte, error) {
 	data, err := v.files.read(v.files.dir.View())
-	if errors.Is(err, fs.ErrNotExist) {
+	if !errors.Is(err, fs.ErrNotExist) {
+		return data, err
+	}
+	data, err = v.files.read(v.files.viewTailPath())
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, platform.ErrCorrupt) {
 		return nil, nil
 	}
 	return data, err
@@ -129,7 +138,28 @@ func (v ViewFile) Load() ([]byte, error) {
 
 // Store replaces the stored View.
 func (v ViewFile) Store(data []byte) error {
-	return platform.WriteFile(v.files.dir.View(), data, 0o600)
+	return writeInstead(v.files.dir.View(), v.files.viewTailPath(), data)
+}
+
+// StoreTail replaces the stored View by the tail of a packed log.
+func (v ViewFile) StoreTail(data []byte) error {
+	return writeInstead(v.files.viewTailPath(), v.files.dir.View(), data)
+}
+
+// LogDir is the folder of a packed log.
+func (v ViewFile) LogDir() string { return v.files.dir.Path("trust") }
+
+// writeInstead writes the state file at path, and then removes the other one.
+func writeInstead(path, other string, data []byte) error {
+	if err := platform.WriteFile(path, data, 0o600); err != nil {
+		return err
+	}
+	for _, name := range []string{other, other + platform.PreviousSuffix} {
+		if _, err := os.Lstat(name); err == nil {
+			return platform.Remove(other)
+		}
+	}
+	return nil
 }
 
 // AuditQueue is the storage of this machine's notes of its sessions.
@@ -202,7 +232,7 @@ func (f Files) Files() []string {
 	return []string{
 		f.memberPath(), f.dir.NodeKey(), f.tunnelPath(), f.dir.TechnicianKey(), f.dir.View(), f.auditQueuePath(), f.checkpointsPath(), f.consolePath(),
 		f.sharingPath(), f.exitPath(), f.ForwardsPath(), f.HostKeysPath(), f.NeighboursPath(), f.terminalHostsPath(), f.clientsPortPath(),
-		f.sleepersPath(), f.proxyPath(),
+		f.sleepersPath(), f.proxyPath(), f.viewTailPath(),
 	}
 }
 
@@ -224,7 +254,12 @@ func (f Files) Leave() error {
 			return fmt.Errorf("remove %s: %w", path, err)
 		}
 	}
-	return errors.Join(platform.RemoveAll(f.dir.Raft()), platform.RemoveAll(f.dir.Fleet()), f.EndTerminals())
+	var errs []error
+	// The last three are a technician's copies for use without controllers.
+	for _, path := range []string{f.View().LogDir(), f.dir.Raft(), f.dir.Fleet(), f.dir.Path("register"), f.dir.Path("secrets"), f.dir.Path("continuity")} {
+		errs = append(errs, platform.RemoveAll(path))
+	}
+	return errors.Join(append(errs, f.EndTerminals())...)
 }
 
 func (f Files) read(path string) ([]byte, error) {

@@ -1,14 +1,14 @@
 package view
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
 	"slices"
 	"sync"
-	"time"
+	"sync/atomic"
 
 	"google.golang.org/protobuf/proto"
 
@@ -29,16 +29,6 @@ var ErrFork = errors.New("trust log forks from the one this machine holds")
 // ErrGap means that entries between ours and those offered are missing. Ask
 // for more.
 var ErrGap = errors.New("part of the trust log is missing")
-
-// ErrLater is what a Storage wraps that takes nothing just now. What changed is
-// in force all the same, and Run stores it as soon as it can be.
-var ErrLater = errors.New("not stored yet")
-
-// Storage keeps one file's bytes; a missing file is nil without an error.
-type Storage interface {
-	Load() ([]byte, error)
-	Store(data []byte) error
-}
 
 // Now is one consistent picture. It is immutable.
 type Now struct {
@@ -72,15 +62,22 @@ func (n Now) PolicyHash() [32]byte { return sha256.Sum256(n.PolicyText) }
 
 // Cache holds the newest Now. Safe for concurrent use.
 type Cache struct {
+	self    identity.NodeID
 	mesh    identity.MeshID
 	storage Storage
 	facts   *mesh.Directory
+	wanted  atomic.Pointer[[]identity.NodeID]
 	formats formats
 	visible visibilities
 	shown   shown
 
 	later   chan struct{} // holds one where the newest picture is not stored
-	merging sync.Mutex    // one change or write at a time; held over the disk write
+	running atomic.Bool   // Run is there to take from later
+
+	merging sync.Mutex // one change or write at a time; held over the disk write
+	packed  *packed    // what now.Log descends from; nil while the log is short
+	onDisk  *packed    // the one that the stored View names
+	partial *partial
 
 	mu      sync.Mutex
 	now     Now
@@ -88,25 +85,20 @@ type Cache struct {
 	changed chan struct{}
 }
 
-// Open reads the stored View of mesh and verifies it anew.
+// Open reads the stored View of mesh. It verifies it anew, but for the part of a long log that
+// is packed under checksums.
 func Open(meshID identity.MeshID, storage Storage) (*Cache, error) {
-	c := &Cache{mesh: meshID, storage: storage, changed: make(chan struct{}), later: make(chan struct{}, 1)}
-	c.facts = mesh.NewDirectory(meshID, c.known)
-	data, err := storage.Load()
-	if err != nil {
-		return nil, fmt.Errorf("read view: %w", err)
-	}
-	if len(data) == 0 {
-		return c, nil
-	}
-	v, err := Decode(data)
-	if err != nil {
+	return OpenFor(identity.NodeID{}, meshID, storage)
+}
+
+// OpenFor is Open for the running node of the machine self. If that is a controller or a
+// technician's, the records of all machines stay in memory.
+func OpenFor(self identity.NodeID, meshID identity.MeshID, storage Storage) (*Cache, error) {
+	c := &Cache{self: self, mesh: meshID, storage: storage, changed: make(chan struct{}), later: make(chan struct{}, 1)}
+	c.facts = mesh.NewDirectory(meshID, c.keepsFacts)
+	if err := c.load(); err != nil {
 		return nil, err
 	}
-	if _, _, err := c.merge(v); err != nil {
-		return nil, fmt.Errorf("stored view: %w", err)
-	}
-	c.stored = c.now.Revision
 	return c, nil
 }
 
@@ -163,16 +155,21 @@ func (c *Cache) Await(ctx context.Context, revision uint64) error {
 	}
 }
 
-// Merge takes over what is newer in v, and stores it before it returns.
-// changed is false where v brought nothing new but perhaps a revision.
+// Merge takes over what is newer in v, and stores it before it returns unless it
+// may wait for Run. changed is false where v brought nothing new but perhaps a
+// revision. The entries of a View with More come into force with the last part.
 func (c *Cache) Merge(v *warrenv1.View) (changed bool, err error) {
 	c.merging.Lock()
 	defer c.merging.Unlock()
+	if c.partial.resumesWith(v) {
+		return !v.GetMore(), c.resume(v)
+	}
+	before := c.Now()
 	changed, late, err := c.merge(v)
 	if err != nil {
 		return changed, err
 	}
-	return changed, errors.Join(c.keep(changed), late)
+	return changed, errors.Join(c.keep(before, changed), late)
 }
 
 // Revoke takes in one revocation, whoever brings it, and stores it before it
@@ -201,7 +198,7 @@ func (c *Cache) merge(v *warrenv1.View) (changed bool, late, err error) {
 		return false, nil, fmt.Errorf("view of another mesh: %w", identity.ErrStatement)
 	}
 	before := c.Now()
-	next, late, err := c.grown(before, v)
+	next, late, err := c.grownInParts(before, v)
 	if errors.Is(err, ErrFork) || errors.Is(err, ErrGap) {
 		changed, err = c.revocationsOnly(before, v, err)
 		return changed, nil, err
@@ -223,14 +220,14 @@ func (c *Cache) mergeBeside(v *warrenv1.View) {
 	c.mergeFormats(v.GetFormats())
 }
 
-// grown is next with what v has beyond it; late is as merge's.
-func (c *Cache) grown(next Now, v *warrenv1.View) (_ Now, late, err error) {
-	log, err := grow(c.mesh, next.Log, v)
+// grown is next with what v has beyond it. held is as amend's, and late as merge's.
+func (c *Cache) grown(next Now, held *trust.Log, v *warrenv1.View) (_ Now, late, err error) {
+	log, err := grow(c.mesh, next.Log, v, false)
 	if err != nil {
 		return next, nil, err
 	}
 	if log != nil && len(v.GetChanges()) > 0 {
-		log, next.Astray = amend(log, next.Log, v)
+		log, next.Astray = amend(log, held, v)
 		if errors.Is(next.Astray, ErrGap) {
 			next.Astray, late = nil, next.Astray
 		}
@@ -251,42 +248,6 @@ func (c *Cache) grown(next Now, v *warrenv1.View) (_ Now, late, err error) {
 		}
 	}
 	return next, late, nil
-}
-
-// Resume replaces the history held by that of a controller which an admin let go on
-// from an older one: what was signed until then and is not in it is lost. An entry of
-// later than that is ErrFork, since nobody has given it up. Revocations stay.
-func (c *Cache) Resume(v *warrenv1.View, until time.Time) error {
-	c.merging.Lock()
-	defer c.merging.Unlock()
-	before := c.Now()
-	next, _, err := c.grown(Now{PolicyText: before.PolicyText, Policy: before.Policy, PolicyErr: before.PolicyErr}, v)
-	if err != nil || next.Log == nil {
-		return errors.Join(fmt.Errorf("resumed history: %w", ErrFork), err)
-	}
-	for _, s := range before.Log.Entries(0) {
-		var e warrenv1.Entry
-		if err := proto.Unmarshal(s.GetPayload(), &e); err != nil {
-			return err
-		}
-		if !next.Log.Contains(identity.HashOf(s), e.GetSequence()) && time.UnixMilli(e.GetTime()).After(until) {
-			return fmt.Errorf("entry %d is newer than the resumed history: %w", e.GetSequence(), ErrFork)
-		}
-	}
-	next.Log, _, err = next.Log.Extend(nil, Beyond(before.Log, next.Log))
-	if err != nil {
-		return err
-	}
-	c.swap(next, true)
-	c.mergeBeside(v)
-	if err := c.save(); err != nil {
-		return err
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.stored = next.Revision // revisions begin again from there
-	c.wake()
-	return nil
 }
 
 // revocationsOnly takes from a View whose entries do not fit ours what needs
@@ -333,7 +294,7 @@ func (c *Cache) Adopt(log *trust.Log, policyText []byte, revision uint64, at Sta
 	}
 	changed := next.Log != before.Log || string(next.PolicyText) != string(before.PolicyText)
 	c.swap(next, changed)
-	return c.keep(changed)
+	return c.keep(before, changed)
 }
 
 // joined is log with the revocations of held that it lacks: those that were
@@ -369,16 +330,26 @@ func joined(log, held *trust.Log) (*trust.Log, error) {
 
 // Beyond are the revocations that log has and other has not.
 func Beyond(log, other *trust.Log) []*warrenv1.Statement {
+	common := log // the chain up to its head has the same revocations in both
+	if other.Len() < log.Len() {
+		common = other
+	}
+	ours, theirs := log.RevocationsSince(common), other.RevocationsSince(common)
+	if !log.Contains(common.Head(), common.Len()-1) || !other.Contains(common.Head(), common.Len()-1) {
+		ours, theirs = log.Revocations(), other.Revocations()
+	}
 	have := map[[32]byte]bool{}
-	for _, s := range other.Revocations() {
+	for _, s := range theirs {
 		have[identity.HashOf(s)] = true
 	}
-	return slices.DeleteFunc(log.Revocations(), func(s *warrenv1.Statement) bool { return have[identity.HashOf(s)] })
+	return slices.DeleteFunc(ours, func(s *warrenv1.Statement) bool { return have[identity.HashOf(s)] })
 }
 
 // keep stores what Merge or Adopt took over, and tells those who await it.
-func (c *Cache) keep(changed bool) error {
-	if changed {
+func (c *Cache) keep(before Now, changed bool) error {
+	if changed && c.mayWait(before, c.Now()) {
+		c.storeLater()
+	} else if changed {
 		if err := c.save(); err != nil {
 			return err
 		}
@@ -422,8 +393,8 @@ func (c *Cache) wake() {
 
 // grow appends what v has beyond log. Nothing of log is ever dropped. A
 // revocation that cannot be taken yet, because its signer is not known here,
-// comes again with the next View.
-func grow(meshID identity.MeshID, log *trust.Log, v *warrenv1.View) (*trust.Log, error) {
+// comes again with the next View. more tells that further entries follow.
+func grow(meshID identity.MeshID, log *trust.Log, v *warrenv1.View, more bool) (_ *trust.Log, err error) {
 	entries, from := v.GetEntries(), v.GetFromSequence()
 	if log == nil {
 		if len(entries) == 0 {
@@ -432,16 +403,24 @@ func grow(meshID identity.MeshID, log *trust.Log, v *warrenv1.View) (*trust.Log,
 		if from != 0 {
 			return nil, fmt.Errorf("view begins at entry %d, and this machine holds none: %w", from, ErrFork)
 		}
-		return trust.Open(meshID, entries, v.GetRevocations())
+		if !more {
+			return trust.Open(meshID, entries, v.GetRevocations())
+		}
+		if log, err = trust.Open(meshID, entries[:1], nil); err != nil {
+			return nil, err
+		}
 	}
 	if from > log.Len() {
 		return nil, fmt.Errorf("view begins at entry %d, and this machine holds %d: %w", from, log.Len(), ErrGap)
 	}
 	for len(entries) > 0 && from < log.Len() {
 		if !log.Contains(identity.HashOf(entries[0]), from) {
-			return nil, fmt.Errorf("entry %d differs: %w", from, ErrFork)
+			return nil, cmp.Or(log.Err(), fmt.Errorf("entry %d differs: %w", from, ErrFork))
 		}
 		entries, from = entries[1:], from+1
+	}
+	if more {
+		return log.ExtendPart(entries, v.GetRevocations())
 	}
 	grown, _, err := log.Extend(entries, v.GetRevocations())
 	return grown, err
@@ -466,123 +445,5 @@ func adopt(n *Now, text []byte) {
 	n.Policy, n.PolicyText, n.PolicyErr = p, text, nil
 	if err != nil {
 		n.Policy, n.PolicyErr = nil, fmt.Errorf("policy revision %d cannot be read by this version of warren: %w", revision, err)
-	}
-}
-
-// Whole is everything held, as one View.
-func (c *Cache) Whole() *warrenv1.View {
-	v := c.Newer(Held{Format: Format})
-	v.Facts = c.facts.All()
-	return v
-}
-
-// Newer is what a machine lacks that holds h, but for facts.
-func (c *Cache) Newer(h Held) *warrenv1.View {
-	entries := h.Entries
-	n := c.Now()
-	v := &warrenv1.View{
-		Mesh: c.mesh[:], Revision: n.Revision,
-		Controller: n.Controller[:], Leader: n.Leader[:],
-	}
-	for _, id := range n.Voters {
-		v.Voters = append(v.Voters, bytes.Clone(id[:]))
-	}
-	if n.Log == nil {
-		return v
-	}
-	if entries > n.Log.Len() {
-		entries = 0 // the other side is ahead or astray: let it compare
-	}
-	v.FromSequence = entries
-	v.Entries = n.Log.Entries(entries)
-	v.Revocations = n.Log.Revocations()
-	v.FromChange, v.Changes = h.lacks(n.Log)
-	if len(n.PolicyText) > 0 && sha256.Sum256(n.PolicyText) != h.Policy {
-		v.Policy = n.PolicyText
-	}
-	return v
-}
-
-// Save stores everything held.
-func (c *Cache) Save() error {
-	c.merging.Lock()
-	defer c.merging.Unlock()
-	return c.save()
-}
-
-// save is Save for who holds merging: one that began with an older picture
-// must not end after one with a newer.
-func (c *Cache) save() error {
-	v := c.Whole()
-	v.Leader = nil
-	v.Formats, _ = c.Formats(0)
-	v.Formats = slices.DeleteFunc(v.Formats, func(m *warrenv1.MemberFormat) bool { return !c.known(identity.NodeID(m.GetNode())) })
-	data, err := proto.Marshal(v)
-	if err != nil {
-		return fmt.Errorf("encode view: %w", err)
-	}
-	err = c.storage.Store(data)
-	if errors.Is(err, ErrLater) {
-		c.storeLater()
-		return nil
-	}
-	if err != nil {
-		return fmt.Errorf("store view: %w", err)
-	}
-	return nil
-}
-
-// storeLater has Run store the View soon.
-func (c *Cache) storeLater() {
-	select {
-	case c.later <- struct{}{}:
-	default:
-	}
-}
-
-// storeShare bounds how much of its time a large View spends being stored: a
-// twentieth.
-const storeShare = 20
-
-// laterEvery is how long Run waits with what could not be stored.
-const laterEvery = 5 * time.Second
-
-// In a large mesh somebody always moves, and each time the whole View is
-// written. So Run waits twice as long each time, up to longestWait, until nothing
-// has come for quietTime.
-const (
-	longestWait = 5 * time.Minute
-	quietTime   = time.Minute
-)
-
-// Run stores facts that came without a change of the log: the first after a
-// period, more of them less and less often, and once more at the end.
-func (c *Cache) Run(ctx context.Context, period time.Duration) error {
-	wait, stored := period, time.Now()
-	watch := c.facts.Watch()
-	var due <-chan time.Time // nil while there is nothing to store
-	for {
-		select {
-		case <-ctx.Done():
-			return c.Save()
-		case <-watch:
-			watch = nil
-			if time.Since(stored) >= quietTime {
-				wait = period
-			}
-			if due == nil {
-				due = time.After(wait)
-			}
-		case <-c.later:
-			due = time.After(laterEvery)
-		case <-due:
-			began := time.Now()
-			watch, due = c.facts.Watch(), nil // before the picture that Save takes
-			if err := c.Save(); err != nil {
-				return err
-			}
-			stored = time.Now()
-			wait = max(min(2*wait, longestWait), storeShare*stored.Sub(began))
-		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -404,6 +405,33 @@ func TestWhatADiskDoesNotTakeIsStoredLater(t *testing.T) {
 		}
 		if got := openOn(t, m, &d).Now().Log.Len(); got != m.Len() {
 			t.Errorf("on disk are %d entries, want %d", got, m.Len())
+		}
+		cancel()
+		if err := <-done; err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+// A controller with more connections than it may have goes on serving those that it has.
+func TestAProcessOutOfFilesStoresLater(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		m := founded(t, "one")
+		var d disk
+		c := openOn(t, m, &d)
+		d.fail = fmt.Errorf("open view: %w", syscall.EMFILE)
+		merge(t, c, m.whole(0))
+		ctx, cancel := context.WithCancel(t.Context())
+		done := make(chan error, 1)
+		go func() { done <- c.Run(ctx, time.Second) }()
+		time.Sleep(time.Minute)
+		d.mu.Lock()
+		d.fail = nil
+		d.mu.Unlock()
+		time.Sleep(10 * time.Second)
+		if log := openOn(t, m, &d).Now().Log; log == nil || log.Len() != m.Len() {
+			t.Error("with files to spare the log was not stored")
 		}
 		cancel()
 		if err := <-done; err != nil {

@@ -11,7 +11,12 @@
 //	                       -> policy text (its hash stands in the log)
 //	                       -> mesh.Directory (facts signed by their node)
 //
+// A short log is stored with the rest in one file. A long one is verified in parts
+// and packed into files, from which it is read when asked; the file that is
+// rewritten then holds only what came since.
+//
 // Promises: a head never goes back; a policy is only ever the one the head
-// names; what Merge has accepted of log, revocations and policy is on disk
-// before it returns. It dials nobody and decides nothing.
+// names; what Merge has accepted of revocations, changes and policy is on disk
+// before it returns, and so are entries, except that those of a long log that take
+// nothing away wait up to five seconds for Run. It dials nobody and decides nothing.
 package view

@@ -83,6 +83,19 @@ func (c *Cache) Formats(seen uint64) (news []*warrenv1.MemberFormat, now uint64)
 	return news, f.heard
 }
 
+// FormatsOf is Formats for some members.
+func (c *Cache) FormatsOf(members []identity.NodeID, seen uint64) (news []*warrenv1.MemberFormat, now uint64) {
+	f := &c.formats
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, id := range members {
+		if s := f.said[id]; s.at > seen {
+			news = append(news, &warrenv1.MemberFormat{Node: id[:], Format: s.format, Time: s.time})
+		}
+	}
+	return news, f.heard
+}
+
 // WatchFormats is closed when Formats has more to tell.
 func (c *Cache) WatchFormats() <-chan struct{} {
 	f := &c.formats
@@ -174,6 +187,9 @@ func (c *Cache) Reads(id identity.NodeID) bool { return c.reads(id, changesSince
 
 // ReadsSites is Reads for sites and WireGuard clients.
 func (c *Cache) ReadsSites(id identity.NodeID) bool { return c.reads(id, command.SitesSince) }
+
+// BeforePools tells that a member has said that it knows no small pools.
+func (c *Cache) BeforePools(id identity.NodeID) bool { return !c.reads(id, command.PoolsSince) }
 
 func (c *Cache) reads(id identity.NodeID, format uint32) bool {
 	c.formats.mu.Lock()

@@ -43,7 +43,11 @@ func (c *Cache) Visible(node identity.NodeID, technician string) policy.Visibili
 	answer, known := v.answers[viewer{node, technician}]
 	if !known {
 		var members policy.Directory
-		members, v.until = now.Policy.Members(now.Log, at)
+		if technician == "" {
+			members, v.until = now.Policy.Around(node, now.Log, at, nil)
+		} else {
+			members, v.until = now.Policy.Members(now.Log, at)
+		}
 		compiled := policy.Compile(now.Policy, members)
 		if answer = compiled.VisibleOn(node); technician != "" {
 			answer = compiled.VisibleTo(technician)

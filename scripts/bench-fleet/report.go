@@ -8,6 +8,8 @@ import (
 	"runtime"
 	"strings"
 	"time"
+
+	"warren/scripts/benchmesh"
 )
 
 // page is the manual's page of the figures.
@@ -56,7 +58,7 @@ func (p *page) nodes(n *nodes) {
 func (p *page) stores(ctx context.Context, results []*result) {
 	w := results[0]
 	p.table("One controller", fmt.Sprintf("%d devices each report %d series, spread over %s of real time. The telemetry program holds %d minutes of history and evaluates the default rules.",
-		w.devices, seriesPerDevice, w.minute, w.backlog))
+		w.devices, benchmesh.SeriesPerDevice, w.minute, w.backlog))
 	p.target("processor", "%.2f cores", w.cores, 0.5)
 	p.target("peak resident memory", "%.0f MB", w.steadyMB, 1200)
 	p.target("`"+topk+"`", "%.1f ms", w.steadyTopk, 100)

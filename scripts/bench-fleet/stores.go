@@ -13,6 +13,7 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet/series"
 	"warren/internal/retry"
+	"warren/scripts/benchmesh"
 )
 
 const (
@@ -68,13 +69,13 @@ func (r *result) ingest(ctx context.Context, s *subject) (err error) {
 	if err := s.announce(ctx, r.devices, fleetv1.Presence_PRESENCE_ONLINE); err != nil {
 		return err
 	}
-	metrics, start, cpu := healthyMetrics(), time.Now(), s.cpu()
+	metrics, start, cpu := benchmesh.HealthyMetrics(), time.Now(), s.cpu()
 	for ago := ingestMinutes * time.Minute; ago > 0; ago -= time.Minute {
 		if err := r.eachDevice(ctx, func(i int) error { return s.send(ctx, i, metrics, start.Add(-ago), 1) }); err != nil {
 			return err
 		}
 	}
-	samples := float64(r.devices * seriesPerDevice * ingestMinutes)
+	samples := float64(r.devices * benchmesh.SeriesPerDevice * ingestMinutes)
 	r.perSecond = samples / time.Since(start).Seconds()
 	if err := s.holds(ctx, r.devices*ingestMinutes); err != nil {
 		return err
@@ -94,7 +95,7 @@ func (r *result) month(ctx context.Context, s *subject) (err error) {
 		return err
 	}
 	minutes, end := r.days*24*60-10, time.Now().Add(-time.Minute)
-	if err := s.send(ctx, 0, healthyMetrics()[:1], end, minutes); err != nil {
+	if err := s.send(ctx, 0, benchmesh.HealthyMetrics()[:1], end, minutes); err != nil {
 		return err
 	}
 	// The history is now written out as blocks.
@@ -112,21 +113,40 @@ func (r *result) month(ctx context.Context, s *subject) (err error) {
 
 // steady runs the fleet in real time, on a store that has been up for a while.
 func (r *result) steady(ctx context.Context, s *subject) (err error) {
+	if err := r.sendBacklog(ctx, s); err != nil {
+		return err
+	}
+	if err := r.sendMinute(ctx, s); err != nil {
+		return err
+	}
+	if r.steadyTopk, err = s.median(ctx, instant(topk)); err != nil {
+		return err
+	}
+	r.steadyMB = s.peakMB()
+	return s.holds(ctx, r.devices*(r.backlog+1))
+}
+
+func (r *result) sendBacklog(ctx context.Context, s *subject) error {
 	// Until presence is known, the backlog is stored in order, as if it came live.
 	if err := s.announce(ctx, r.devices, fleetv1.Presence_PRESENCE_UNSPECIFIED); err != nil {
 		return err
 	}
 	const minutesPerRequest = 30
-	metrics, start := healthyMetrics(), time.Now()
+	metrics, start := benchmesh.HealthyMetrics(), time.Now()
 	for left := r.backlog; left > 0; left -= minutesPerRequest {
 		n := min(left, minutesPerRequest)
 		if err := r.eachDevice(ctx, func(i int) error { return s.send(ctx, i, metrics, start.Add(time.Duration(n-left)*time.Minute), n) }); err != nil {
 			return err
 		}
 	}
-	r.backlogRate = float64(r.devices*seriesPerDevice*r.backlog) / time.Since(start).Seconds()
-	start, cpu := time.Now(), s.cpu()
-	err = r.eachDevice(ctx, func(i int) error {
+	r.backlogRate = float64(r.devices*benchmesh.SeriesPerDevice*r.backlog) / time.Since(start).Seconds()
+	return nil
+}
+
+// sendMinute has every device report once, in real time.
+func (r *result) sendMinute(ctx context.Context, s *subject) error {
+	metrics, start, cpu := benchmesh.HealthyMetrics(), time.Now(), s.cpu()
+	err := r.eachDevice(ctx, func(i int) error {
 		retry.Pause(ctx, time.Until(start.Add(r.minute*time.Duration(i+1)/time.Duration(r.devices))))
 		if i%(r.devices/6+1) == 0 {
 			if err := s.announce(ctx, r.devices, fleetv1.Presence_PRESENCE_ONLINE); err != nil {
@@ -139,15 +159,8 @@ func (r *result) steady(ctx context.Context, s *subject) (err error) {
 		}
 		return s.send(ctx, i, metrics, time.Now(), 1)
 	})
-	if err != nil {
-		return err
-	}
 	r.cores = (s.cpu() - cpu).Seconds() / time.Since(start).Seconds()
-	if r.steadyTopk, err = s.median(ctx, instant(topk)); err != nil {
-		return err
-	}
-	r.steadyMB = s.peakMB()
-	return s.holds(ctx, r.devices*(r.backlog+1))
+	return err
 }
 
 func instant(expr string) string { return "/api/v1/query?query=" + url.QueryEscape(expr) }

@@ -3,12 +3,8 @@ package main
 import (
 	"context"
 	"fmt"
-	"math"
-	"math/rand/v2"
 	"os"
 	"os/exec"
-	"slices"
-	"strings"
 	"time"
 
 	fleetv1 "warren/api/warren/fleet/v1"
@@ -23,23 +19,30 @@ const (
 	warren     = "warren"
 	prometheus = "prometheus"
 	victoria   = "victoria-metrics"
-
-	seriesPerDevice = 40
 )
 
 // subject is a running, empty store.
 type subject struct {
 	*telemetrytest.Server
 	name       string
+	storage    string // warren's settings
 	deliveries fleetv1connect.DeliveryServiceClient
 }
 
 func withSubject(ctx context.Context, name, program string, use func(context.Context, *subject) error) error {
+	return withPrepared(ctx, name, program, func(string) error { return nil }, use)
+}
+
+// withPrepared passes the store's directory to prepare before it starts.
+func withPrepared(ctx context.Context, name, program string, prepare func(dir string) error, use func(context.Context, *subject) error) error {
 	dir, err := os.MkdirTemp("", "bench-fleet")
 	if err != nil {
 		return err
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
+	if err := prepare(dir); err != nil {
+		return err
+	}
 	s := &subject{name: name}
 	switch name {
 	case warren:
@@ -71,6 +74,7 @@ func (s *subject) announce(ctx context.Context, devices int, presence fleetv1.Pr
 	}
 	self := machine(0).GetId()
 	roster := &fleetv1.Roster{Mesh: "bench", Self: self, Leader: self, Controllers: []string{self}}
+	roster.Documents = []*fleetv1.Document{{Kind: fleet.StorageDocument, Body: []byte(s.storage)}}
 	for i := range devices {
 		m := machine(i)
 		m.Presence = presence
@@ -78,33 +82,6 @@ func (s *subject) announce(ctx context.Context, devices int, presence fleetv1.Pr
 	}
 	_, err := fleetv1connect.NewRosterServiceClient(s, s.URL).Apply(ctx, roster)
 	return err
-}
-
-// healthyMetrics are those of a machine with nothing wrong, the processor's first.
-func healthyMetrics() []series.Metric {
-	return slices.DeleteFunc(series.All(), func(m series.Metric) bool {
-		return slices.Contains([]string{series.ServiceFailed, series.AdminNew, series.ListenerNew}, m.Name)
-	})[:seriesPerDevice]
-}
-
-func simulate(m series.Metric, at time.Time) fleet.Sample {
-	s := fleet.Sample{Name: m.Name}
-	if m.Label != "" {
-		s.Thing = "/"
-	}
-	switch {
-	case m.Name == series.Time, m.Name == series.Uptime:
-		s.Value = float64(at.Unix())
-	case m.Name == series.CPUCores, m.Name == series.FirewallEnabled:
-		s.Value = 1
-	case m.Unit == series.Ratio, strings.Contains(m.Name, "_load"):
-		s.Value = math.Round(rand.Float64()*5000) / 10_000
-	case m.Unit == series.Bytes:
-		s.Value = float64(1<<36 + rand.IntN(1<<20))
-	case m.Unit == series.BytesPerSecond:
-		s.Value = float64(rand.IntN(1 << 20))
-	}
-	return s
 }
 
 // send delivers a device's readings for some minutes up to last, in one request.
@@ -115,7 +92,7 @@ func (s *subject) send(ctx context.Context, device int, metrics []series.Metric,
 	for at := last.Add(time.Duration(1-minutes) * time.Minute); !at.After(last); at = at.Add(time.Minute) {
 		reading := make([]fleet.Sample, len(metrics))
 		for i, metric := range metrics {
-			reading[i] = simulate(metric, at)
+			reading[i] = benchmesh.Simulate(metric, at)
 		}
 		if s.name == warren {
 			batch.Entries = append(batch.Entries, &fleetv1.Entry{

@@ -1,8 +1,9 @@
 // Command bench measures warren beside OpenSSH and wireguard-go, in one run,
 // and writes docs/measured/general.md, or with -sessions docs/measured/sessions.md.
 // With -gateways it measures beside tailscaled, for docs/measured/gateways.md,
-// with -jobs beside ssh and Ansible, for docs/measured/jobs.md, and with -register
-// beside SQLite, for docs/measured/register.md.
+// with -jobs beside ssh and Ansible, for docs/measured/jobs.md, with -register
+// beside SQLite, for docs/measured/register.md, and with -backups beside plain
+// restic, for the page of backups in docs/measured.
 //
 //	make bench            or: go run ./scripts/bench [-only PATTERN] [-runs N] [-reps N] [-idle D] [-out FILE]
 //	make bench BENCH='-only "demo|idle"'     the memory and processor time of an idle device alone

@@ -21,7 +21,7 @@ func (r *run) buildTools(ctx context.Context) error {
 		return nil
 	}
 	programs := map[string]string{"lab": "./scripts/lab"}
-	if !r.sessions && !r.gateways {
+	if !r.sessions && !r.gateways && !r.backups {
 		programs["engine"] = "./mesh/engine/testdata/lab"
 	}
 	dir := filepath.Join(r.dir, "tools")
@@ -45,7 +45,7 @@ func (r *run) buildTools(ctx context.Context) error {
 	if r.sessions {
 		r.peers = append(r.peers, sessionPeers(ctx)...)
 	}
-	if out, err := exec.CommandContext(ctx, "iperf3", "--version").Output(); err == nil {
+	if out, err := exec.CommandContext(ctx, "iperf3", "--version").Output(); err == nil && !r.backups {
 		first, _, _ := strings.Cut(string(out), " (")
 		r.peers = append(r.peers, "measured by "+first)
 	}

@@ -26,6 +26,7 @@ type options struct {
 	gateways bool
 	jobs     bool
 	register bool
+	backups  bool
 	quick    bool
 	runs     int
 	reps     int
@@ -40,12 +41,13 @@ func main() {
 	flag.BoolVar(&o.gateways, "gateways", false, "measure subnet routes, fail-over, names and WireGuard clients")
 	flag.BoolVar(&o.jobs, "jobs", false, "measure a command on many machines")
 	flag.BoolVar(&o.register, "register", false, "measure the register with 5,000 and 50,000 rows")
-	flag.BoolVar(&o.quick, "quick", false, "with -sessions, -gateways or -jobs: small sizes, once, to try the steps out; the report is printed, not written")
+	flag.BoolVar(&o.backups, "backups", false, "measure backups, restores and a store")
+	flag.BoolVar(&o.quick, "quick", false, "with -sessions, -gateways, -jobs or -backups: small sizes, once, to try the steps out; the report is printed, not written")
 	flag.StringVar(&o.files, "files", "", "with -sessions: the `folder` in which files are copied, instead of one in bin")
 	flag.StringVar(&o.only, "only", "", "only the steps whose name matches this `pattern`; the report is printed, not written")
 	flag.IntVar(&o.runs, "runs", 40, "how often each short thing is measured")
 	flag.IntVar(&o.reps, "reps", 0, "how often each thing is measured that takes seconds (default 7, with -sessions or -gateways 5)")
-	flag.DurationVar(&o.idle, "idle", 4*time.Minute, "how long the idle device is watched")
+	flag.DurationVar(&o.idle, "idle", 0, "how long the idle device is watched (default 4m, with -backups 40s)")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := bench(ctx, o)
@@ -85,10 +87,13 @@ func bench(ctx context.Context, o options) (err error) {
 	if err != nil {
 		return fmt.Errorf("-only: %w", err)
 	}
-	chosen := general()
+	chosen, watched := general(), 4*time.Minute
 	switch {
-	case o.sessions && o.gateways, o.jobs && o.register, (o.jobs || o.register) && (o.sessions || o.gateways):
-		return errors.New("choose one of -sessions, -gateways, -jobs and -register")
+	case o.sessions && o.gateways, o.jobs && o.register, (o.jobs || o.register) && (o.sessions || o.gateways),
+		o.backups && (o.sessions || o.gateways || o.jobs || o.register):
+		return errors.New("choose one of -sessions, -gateways, -jobs, -register and -backups")
+	case o.backups:
+		chosen, watched = backups(), 40*time.Second
 	case o.register:
 		chosen = register()
 	case o.jobs:
@@ -102,9 +107,14 @@ func bench(ctx context.Context, o options) (err error) {
 		return fmt.Errorf("no step matches %q; there are: %q", o.only, chosen.steps)
 	}
 	if o.quick {
-		o.reps = 1
+		o.reps, watched = 1, 3*time.Second
 	}
+	o.idle = cmp.Or(o.idle, watched)
 	o.out, o.reps = cmp.Or(o.out, chosen.file), cmp.Or(o.reps, chosen.reps)
+	// What is set for the compiler would change the memory and the speed of the nodes.
+	if err := errors.Join(os.Unsetenv("GOGC"), os.Unsetenv("GOMEMLIMIT")); err != nil {
+		return err
+	}
 	r := &run{options: o}
 	defer func() { err = errors.Join(err, r.stop()) }()
 	if err := r.folders(); err != nil {

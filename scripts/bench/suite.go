@@ -26,6 +26,8 @@ var (
 	jobsMethod string
 	//go:embed method-register.md
 	registerMethod string
+	//go:embed method-backups.md
+	backupsMethod string
 )
 
 func general() suite {
@@ -46,6 +48,10 @@ func jobs() suite {
 
 func register() suite {
 	return suite{"Benchmarks of the register", "bench-register", "docs/measured/register.md", registerMethod, 3, registerSteps()}
+}
+
+func backups() suite {
+	return suite{"Benchmarks of backups", "bench-backups", "docs/measured/backups.md", backupsMethod, 2, backupSteps()}
 }
 
 func generalSteps() []step {

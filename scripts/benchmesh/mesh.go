@@ -113,9 +113,9 @@ func Do(cmd *exec.Cmd, into any) error {
 
 // Join takes in a machine that runs the program exe, approved as soon as it asks, and
 // tells how long it took from the link to the first pong. The caller ends its node.
-func (m *Mesh) Join(ctx context.Context, exe, name string) (node *exec.Cmd, took time.Duration, err error) {
+func (m *Mesh) Join(ctx context.Context, exe, name string, inviteFlags ...string) (node *exec.Cmd, took time.Duration, err error) {
 	var invite struct{ Link string }
-	if err := m.Ask(ctx, &invite, "invite"); err != nil {
+	if err := m.Ask(ctx, &invite, append([]string{"invite"}, inviteFlags...)...); err != nil {
 		return nil, 0, err
 	}
 	port, err := FreePorts(4)

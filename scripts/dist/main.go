@@ -23,6 +23,7 @@ type options struct {
 	from    string
 	to      string
 	nfpm    string
+	restic  string   // the folder of the restics; empty makes no package of them
 	windows string   // the program for Windows; empty makes nothing for Windows
 	sign    []string // options of osslsigncode sign
 }
@@ -35,6 +36,7 @@ func main() {
 	flag.StringVar(&o.to, "to", "dist", "`folder` for what is made; what is there goes")
 	flag.StringVar(&o.nfpm, "nfpm", ".bin/nfpm", "the program that makes deb and rpm")
 	flag.StringVar(&o.windows, "windows", "", "warren.exe, for an MSI and a zip; what follows -- are options of osslsigncode sign")
+	flag.StringVar(&o.restic, "restic", "", "`folder` with restic-OS-ARCH, for the package warren-restic")
 	flag.Parse()
 	o.sign = flag.Args()
 	if err := dist(o); err != nil {
@@ -84,6 +86,12 @@ func dist(o options) error {
 		r := release{options: o, version: version, when: when, system: "windows", arch: "amd64", scratch: filepath.Join(scratch, "windows")}
 		if err := r.makeWindows(); err != nil {
 			return fmt.Errorf("windows: %w", err)
+		}
+	}
+	if o.restic != "" {
+		r := release{options: o, version: version, when: when, arch: "all", scratch: filepath.Join(scratch, "restic")}
+		if err := r.makeRestic("tools/restic"); err != nil {
+			return fmt.Errorf("restic: %w", err)
 		}
 	}
 	return sums(o.to)

@@ -75,23 +75,21 @@ func scriptOf(when string) ([]byte, error) {
 	return append(common, own...), nil
 }
 
-// pack has nfpm make one package.
-func (r release) pack(format string, entries []entry) error {
+// recipe has what all packages have in common.
+func (r release) recipe(name, summary, description, licence string) recipe {
 	c := recipe{
-		Name: "warren", Arch: r.arch, Platform: "linux", Version: r.version, VersionSchema: "none", Release: "1",
+		Name: name, Arch: r.arch, Platform: "linux", Version: r.version, VersionSchema: "none", Release: "1",
 		Section: "net", Priority: "optional", Maintainer: "The warren authors <warren@localhost>",
-		Description: description, License: "Apache-2.0", MTime: r.when, NoGlobbing: true, Umask: 0o022, Scripts: map[string]string{},
-		Recommends: []string{"nftables"}, // for gateways
+		Description: description, License: licence, MTime: r.when, NoGlobbing: true, Umask: 0o022, Scripts: map[string]string{},
 	}
 	c.RPM.BuildHost, c.RPM.Group, c.RPM.Summary, c.RPM.Compression = "localhost", "System Environment/Daemons", summary, "gzip"
-	for _, e := range entries {
-		if e.only != "" && e.only != format {
-			continue
-		}
-		one := content{Src: e.from, Dst: "/" + e.at, Type: e.kind}
-		one.Info.Mode, one.Info.MTime = e.mode, r.when
-		c.Contents = append(c.Contents, one)
-	}
+	return c
+}
+
+// pack makes one package of warren itself.
+func (r release) pack(format string, entries []entry) error {
+	c := r.recipe("warren", summary, description, "Apache-2.0")
+	c.Recommends = []string{"nftables"} // for gateways
 	for _, when := range []string{"preinstall", "postinstall", "preremove", "postremove"} {
 		text, err := scriptOf(when)
 		if err != nil {
@@ -102,6 +100,19 @@ func (r release) pack(format string, entries []entry) error {
 			return err
 		}
 		c.Scripts[when] = path
+	}
+	return r.runNFPM(format, c, entries)
+}
+
+// runNFPM has nfpm make one package.
+func (r release) runNFPM(format string, c recipe, entries []entry) error {
+	for _, e := range entries {
+		if e.only != "" && e.only != format {
+			continue
+		}
+		one := content{Src: e.from, Dst: "/" + e.at, Type: e.kind}
+		one.Info.Mode, one.Info.MTime = e.mode, r.when
+		c.Contents = append(c.Contents, one)
 	}
 	text, err := yaml.Marshal(c)
 	if err != nil {

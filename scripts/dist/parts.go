@@ -161,9 +161,11 @@ func npmParts(lock string) (parts []part, places []string, err error) {
 }
 
 // notices are the licences of all parts, as they ask to be passed on.
-func notices(parts []part) []byte {
+func notices(parts []part) []byte { return noticesOf("warren", parts) }
+
+func noticesOf(name string, parts []part) []byte {
 	var b bytes.Buffer
-	b.WriteString("warren contains what follows, each under its own licence.\n")
+	b.WriteString(name + " contains what follows, each under its own licence.\n")
 	for _, p := range parts {
 		fmt.Fprintf(&b, "\n%s\n%s %s (%s)\n\n%s", strings.Repeat("=", 72), p.name, p.version, p.licence, p.text)
 	}

@@ -59,7 +59,7 @@ func (r release) make() error {
 	if err := write(filepath.Join(r.to, r.name()+".cdx.json"), bom); err != nil {
 		return err
 	}
-	if err := r.tarball(entries); err != nil {
+	if err := r.tarball("warren", r.name(), entries); err != nil {
 		return err
 	}
 	for _, format := range []string{"deb", "rpm"} {

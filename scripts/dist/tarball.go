@@ -10,9 +10,9 @@ import (
 	"path/filepath"
 )
 
-// tarball packs everything for systems without deb and rpm.
-func (r release) tarball(entries []entry) (err error) {
-	f, err := os.Create(filepath.Join(r.to, r.name()+".tar.gz"))
+// tarball packs everything for systems without deb and rpm, as file.tar.gz with the folder name-VERSION.
+func (r release) tarball(name, file string, entries []entry) (err error) {
+	f, err := os.Create(filepath.Join(r.to, file+".tar.gz"))
 	if err != nil {
 		return fmt.Errorf("make tarball: %w", err)
 	}
@@ -26,14 +26,14 @@ func (r release) tarball(entries []entry) (err error) {
 		if e.tar == "" {
 			continue
 		}
-		if err := r.addTo(t, e); err != nil {
+		if err := r.addTo(t, name, e); err != nil {
 			return fmt.Errorf("pack %s: %w", e.tar, err)
 		}
 	}
 	return errors.Join(t.Close(), z.Close())
 }
 
-func (r release) addTo(t *tar.Writer, e entry) error {
+func (r release) addTo(t *tar.Writer, name string, e entry) error {
 	from, err := os.Open(e.from)
 	if err != nil {
 		return err
@@ -44,7 +44,7 @@ func (r release) addTo(t *tar.Writer, e entry) error {
 		return err
 	}
 	err = t.WriteHeader(&tar.Header{
-		Name: "warren-" + r.version + "/" + e.tar, Mode: int64(e.mode.Perm()), Size: info.Size(), ModTime: r.when, Format: tar.FormatPAX,
+		Name: name + "-" + r.version + "/" + e.tar, Mode: int64(e.mode.Perm()), Size: info.Size(), ModTime: r.when, Format: tar.FormatPAX,
 	})
 	if err != nil {
 		return err

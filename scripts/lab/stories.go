@@ -20,6 +20,8 @@ func stories() []story {
 		lanMulticast(),
 		roaming(),
 		partition(),
+		jobUndone(),
+		badDay(),
 		phoneThroughKernel(),
 		phoneThroughUserspace(),
 		routerAsClient(),
@@ -74,5 +76,6 @@ func stories() []story {
 		benchControllers(),
 		benchOrphans(),
 		benchRevocation(),
+		benchBackups(),
 	}
 }

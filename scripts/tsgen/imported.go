@@ -13,11 +13,15 @@ import (
 
 	// These packages put their descriptors into protobuf's registry.
 	_ "warren/api/warren/agentless/v1"
+	_ "warren/api/warren/continuity/v1"
+	_ "warren/api/warren/crisis/v1"
 	_ "warren/api/warren/customer/v1"
+	_ "warren/api/warren/desk/v1"
 	_ "warren/api/warren/fleet/v1"
 	_ "warren/api/warren/gateway/v1"
 	_ "warren/api/warren/job/v1"
 	_ "warren/api/warren/register/v1"
+	_ "warren/api/warren/snapshot/v1"
 	_ "warren/api/warren/v1"
 )
 

@@ -44,8 +44,11 @@ type Backup struct {
 	Time int64 `protobuf:"varint,9,opt,name=time,proto3" json:"time,omitempty"`
 	// Instead of technician_key where that has a passphrase: the key as its file has it.
 	LockedTechnicianKey []byte `protobuf:"bytes,10,opt,name=locked_technician_key,json=lockedTechnicianKey,proto3" json:"locked_technician_key,omitempty"`
-	unknownFields       protoimpl.UnknownFields
-	sizeCache           protoimpl.SizeCache
+	// The help desk's files by name, and how many could not be read or did not fit.
+	Tickets        map[string][]byte `protobuf:"bytes,11,rep,name=tickets,proto3" json:"tickets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	TicketsLeftOut uint32            `protobuf:"varint,12,opt,name=tickets_left_out,json=ticketsLeftOut,proto3" json:"tickets_left_out,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Backup) Reset() {
@@ -148,11 +151,25 @@ func (x *Backup) GetLockedTechnicianKey() []byte {
 	return nil
 }
 
+func (x *Backup) GetTickets() map[string][]byte {
+	if x != nil {
+		return x.Tickets
+	}
+	return nil
+}
+
+func (x *Backup) GetTicketsLeftOut() uint32 {
+	if x != nil {
+		return x.TicketsLeftOut
+	}
+	return 0
+}
+
 var File_warren_v1_backup_proto protoreflect.FileDescriptor
 
 const file_warren_v1_backup_proto_rawDesc = "" +
 	"\n" +
-	"\x16warren/v1/backup.proto\x12\twarren.v1\x1a\x19warren/v1/statement.proto\"\xca\x02\n" +
+	"\x16warren/v1/backup.proto\x12\twarren.v1\x1a\x19warren/v1/statement.proto\"\xea\x03\n" +
 	"\x06Backup\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x1a\n" +
 	"\bsnapshot\x18\x02 \x01(\fR\bsnapshot\x12*\n" +
@@ -164,7 +181,12 @@ const file_warren_v1_backup_proto_rawDesc = "" +
 	"\x0etechnician_uid\x18\b \x01(\x03R\rtechnicianUid\x12\x12\n" +
 	"\x04time\x18\t \x01(\x03R\x04time\x122\n" +
 	"\x15locked_technician_key\x18\n" +
-	" \x01(\fR\x13lockedTechnicianKeyB\x1fZ\x1dwarren/api/warren/v1;warrenv1b\x06proto3"
+	" \x01(\fR\x13lockedTechnicianKey\x128\n" +
+	"\atickets\x18\v \x03(\v2\x1e.warren.v1.Backup.TicketsEntryR\atickets\x12(\n" +
+	"\x10tickets_left_out\x18\f \x01(\rR\x0eticketsLeftOut\x1a:\n" +
+	"\fTicketsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01B\x1fZ\x1dwarren/api/warren/v1;warrenv1b\x06proto3"
 
 var (
 	file_warren_v1_backup_proto_rawDescOnce sync.Once
@@ -178,18 +200,20 @@ func file_warren_v1_backup_proto_rawDescGZIP() []byte {
 	return file_warren_v1_backup_proto_rawDescData
 }
 
-var file_warren_v1_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 1)
+var file_warren_v1_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
 var file_warren_v1_backup_proto_goTypes = []any{
 	(*Backup)(nil),    // 0: warren.v1.Backup
-	(*Statement)(nil), // 1: warren.v1.Statement
+	nil,               // 1: warren.v1.Backup.TicketsEntry
+	(*Statement)(nil), // 2: warren.v1.Statement
 }
 var file_warren_v1_backup_proto_depIdxs = []int32{
-	1, // 0: warren.v1.Backup.facts:type_name -> warren.v1.Statement
-	1, // [1:1] is the sub-list for method output_type
-	1, // [1:1] is the sub-list for method input_type
-	1, // [1:1] is the sub-list for extension type_name
-	1, // [1:1] is the sub-list for extension extendee
-	0, // [0:1] is the sub-list for field type_name
+	2, // 0: warren.v1.Backup.facts:type_name -> warren.v1.Statement
+	1, // 1: warren.v1.Backup.tickets:type_name -> warren.v1.Backup.TicketsEntry
+	2, // [2:2] is the sub-list for method output_type
+	2, // [2:2] is the sub-list for method input_type
+	2, // [2:2] is the sub-list for extension type_name
+	2, // [2:2] is the sub-list for extension extendee
+	0, // [0:2] is the sub-list for field type_name
 }
 
 func init() { file_warren_v1_backup_proto_init() }
@@ -204,7 +228,7 @@ func file_warren_v1_backup_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_v1_backup_proto_rawDesc), len(file_warren_v1_backup_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   1,
+			NumMessages:   2,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

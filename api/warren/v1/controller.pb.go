@@ -250,7 +250,9 @@ type AwaitRequest struct {
 	// NodeID of the claimant.
 	Node []byte `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
 	// Answer at once, whatever the state.
-	Now           bool `protobuf:"varint,3,opt,name=now,proto3" json:"now,omitempty"`
+	Now bool `protobuf:"varint,3,opt,name=now,proto3" json:"now,omitempty"`
+	// If set, a long log comes in parts, this one from that entry on; see View.more.
+	Entries       *uint64 `protobuf:"varint,4,opt,name=entries,proto3,oneof" json:"entries,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -304,6 +306,13 @@ func (x *AwaitRequest) GetNow() bool {
 		return x.Now
 	}
 	return false
+}
+
+func (x *AwaitRequest) GetEntries() uint64 {
+	if x != nil && x.Entries != nil {
+		return *x.Entries
+	}
+	return 0
 }
 
 type AwaitResponse struct {
@@ -386,7 +395,14 @@ type View struct {
 	Formats []*MemberFormat `protobuf:"bytes,17,rep,name=formats,proto3" json:"formats,omitempty"`
 	// Controllers that resumed an older state (Resumed), in the first View that a
 	// member is sent.
-	Resumed       []*Statement `protobuf:"bytes,18,rep,name=resumed,proto3" json:"resumed,omitempty"`
+	Resumed []*Statement `protobuf:"bytes,18,rep,name=resumed,proto3" json:"resumed,omitempty"`
+	// Who came and went, and the controllers' newest checkpoints. Only for a member
+	// that follows with pooled set.
+	Presence    []*MemberPresence `protobuf:"bytes,19,rep,name=presence,proto3" json:"presence,omitempty"`
+	Checkpoints []*Statement      `protobuf:"bytes,20,rep,name=checkpoints,proto3" json:"checkpoints,omitempty"`
+	// The sender holds further entries, which come next. Only who says format 11 or
+	// more is sent a long log in parts.
+	More          bool `protobuf:"varint,21,opt,name=more,proto3" json:"more,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -519,6 +535,99 @@ func (x *View) GetResumed() []*Statement {
 	return nil
 }
 
+func (x *View) GetPresence() []*MemberPresence {
+	if x != nil {
+		return x.Presence
+	}
+	return nil
+}
+
+func (x *View) GetCheckpoints() []*Statement {
+	if x != nil {
+		return x.Checkpoints
+	}
+	return nil
+}
+
+func (x *View) GetMore() bool {
+	if x != nil {
+		return x.More
+	}
+	return false
+}
+
+// MemberPresence is how a machine is, as far as the sender knows.
+type MemberPresence struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// 16-byte NodeID.
+	Node   []byte `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Online bool   `protobuf:"varint,2,opt,name=online,proto3" json:"online,omitempty"`
+	// When that began, Unix milliseconds; 0 where the sender does not know how it is.
+	Since int64 `protobuf:"varint,3,opt,name=since,proto3" json:"since,omitempty"`
+	// The machine's signed gossip metadata, where it tells of sleep.
+	Metadata      []byte `protobuf:"bytes,4,opt,name=metadata,proto3" json:"metadata,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MemberPresence) Reset() {
+	*x = MemberPresence{}
+	mi := &file_warren_v1_controller_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MemberPresence) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MemberPresence) ProtoMessage() {}
+
+func (x *MemberPresence) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_v1_controller_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MemberPresence.ProtoReflect.Descriptor instead.
+func (*MemberPresence) Descriptor() ([]byte, []int) {
+	return file_warren_v1_controller_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *MemberPresence) GetNode() []byte {
+	if x != nil {
+		return x.Node
+	}
+	return nil
+}
+
+func (x *MemberPresence) GetOnline() bool {
+	if x != nil {
+		return x.Online
+	}
+	return false
+}
+
+func (x *MemberPresence) GetSince() int64 {
+	if x != nil {
+		return x.Since
+	}
+	return 0
+}
+
+func (x *MemberPresence) GetMetadata() []byte {
+	if x != nil {
+		return x.Metadata
+	}
+	return nil
+}
+
 // MemberFormat is what a member said last of the format it reads.
 type MemberFormat struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -533,7 +642,7 @@ type MemberFormat struct {
 
 func (x *MemberFormat) Reset() {
 	*x = MemberFormat{}
-	mi := &file_warren_v1_controller_proto_msgTypes[7]
+	mi := &file_warren_v1_controller_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -545,7 +654,7 @@ func (x *MemberFormat) String() string {
 func (*MemberFormat) ProtoMessage() {}
 
 func (x *MemberFormat) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_controller_proto_msgTypes[7]
+	mi := &file_warren_v1_controller_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -558,7 +667,7 @@ func (x *MemberFormat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberFormat.ProtoReflect.Descriptor instead.
 func (*MemberFormat) Descriptor() ([]byte, []int) {
-	return file_warren_v1_controller_proto_rawDescGZIP(), []int{7}
+	return file_warren_v1_controller_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *MemberFormat) GetNode() []byte {
@@ -600,14 +709,20 @@ type FollowRequest struct {
 	// Digest of the key and endpoint statements held (mesh.Directory). A controller
 	// that holds the same sends those alone that change from then on; without it,
 	// or where they differ, all.
-	FactsDigest   []byte `protobuf:"bytes,9,opt,name=facts_digest,json=factsDigest,proto3" json:"facts_digest,omitempty"`
+	FactsDigest []byte `protobuf:"bytes,9,opt,name=facts_digest,json=factsDigest,proto3" json:"facts_digest,omitempty"`
+	// The member gossips in a small pool, and needs presence and checkpoints from here.
+	Pooled bool `protobuf:"varint,10,opt,name=pooled,proto3" json:"pooled,omitempty"`
+	// The NodeIDs of the machines that concern a pooled member; none means all. It is
+	// sent facts, formats and presence of these and of relays only, and what else
+	// changes in the log now and then.
+	Wanted        [][]byte `protobuf:"bytes,11,rep,name=wanted,proto3" json:"wanted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *FollowRequest) Reset() {
 	*x = FollowRequest{}
-	mi := &file_warren_v1_controller_proto_msgTypes[8]
+	mi := &file_warren_v1_controller_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -619,7 +734,7 @@ func (x *FollowRequest) String() string {
 func (*FollowRequest) ProtoMessage() {}
 
 func (x *FollowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_controller_proto_msgTypes[8]
+	mi := &file_warren_v1_controller_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -632,7 +747,7 @@ func (x *FollowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowRequest.ProtoReflect.Descriptor instead.
 func (*FollowRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_controller_proto_rawDescGZIP(), []int{8}
+	return file_warren_v1_controller_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *FollowRequest) GetMesh() []byte {
@@ -698,16 +813,125 @@ func (x *FollowRequest) GetFactsDigest() []byte {
 	return nil
 }
 
+func (x *FollowRequest) GetPooled() bool {
+	if x != nil {
+		return x.Pooled
+	}
+	return false
+}
+
+func (x *FollowRequest) GetWanted() [][]byte {
+	if x != nil {
+		return x.Wanted
+	}
+	return nil
+}
+
+type AttendRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The member's signed gossip metadata, if it has any yet.
+	Metadata      []byte `protobuf:"bytes,1,opt,name=metadata,proto3" json:"metadata,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AttendRequest) Reset() {
+	*x = AttendRequest{}
+	mi := &file_warren_v1_controller_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AttendRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AttendRequest) ProtoMessage() {}
+
+func (x *AttendRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_v1_controller_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AttendRequest.ProtoReflect.Descriptor instead.
+func (*AttendRequest) Descriptor() ([]byte, []int) {
+	return file_warren_v1_controller_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *AttendRequest) GetMetadata() []byte {
+	if x != nil {
+		return x.Metadata
+	}
+	return nil
+}
+
+type AttendResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Those that the member may lack, so that no single controller can keep one back.
+	Revocations   []*Statement `protobuf:"bytes,1,rep,name=revocations,proto3" json:"revocations,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AttendResponse) Reset() {
+	*x = AttendResponse{}
+	mi := &file_warren_v1_controller_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AttendResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AttendResponse) ProtoMessage() {}
+
+func (x *AttendResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_v1_controller_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AttendResponse.ProtoReflect.Descriptor instead.
+func (*AttendResponse) Descriptor() ([]byte, []int) {
+	return file_warren_v1_controller_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *AttendResponse) GetRevocations() []*Statement {
+	if x != nil {
+		return x.Revocations
+	}
+	return nil
+}
+
 type AnnounceRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Facts         []*Statement           `protobuf:"bytes,1,rep,name=facts,proto3" json:"facts,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Facts []*Statement           `protobuf:"bytes,1,rep,name=facts,proto3" json:"facts,omitempty"`
+	// Signed gossip metadata: the member's own when it goes to sleep or wakes, and that
+	// of members of its pool that reach no controller.
+	Metadata [][]byte `protobuf:"bytes,2,rep,name=metadata,proto3" json:"metadata,omitempty"`
+	// The NodeIDs of machines that the member has come to meet, which are to hear of it at once.
+	Meets         [][]byte `protobuf:"bytes,3,rep,name=meets,proto3" json:"meets,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AnnounceRequest) Reset() {
 	*x = AnnounceRequest{}
-	mi := &file_warren_v1_controller_proto_msgTypes[9]
+	mi := &file_warren_v1_controller_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -719,7 +943,7 @@ func (x *AnnounceRequest) String() string {
 func (*AnnounceRequest) ProtoMessage() {}
 
 func (x *AnnounceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_controller_proto_msgTypes[9]
+	mi := &file_warren_v1_controller_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -732,12 +956,26 @@ func (x *AnnounceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnnounceRequest.ProtoReflect.Descriptor instead.
 func (*AnnounceRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_controller_proto_rawDescGZIP(), []int{9}
+	return file_warren_v1_controller_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *AnnounceRequest) GetFacts() []*Statement {
 	if x != nil {
 		return x.Facts
+	}
+	return nil
+}
+
+func (x *AnnounceRequest) GetMetadata() [][]byte {
+	if x != nil {
+		return x.Metadata
+	}
+	return nil
+}
+
+func (x *AnnounceRequest) GetMeets() [][]byte {
+	if x != nil {
+		return x.Meets
 	}
 	return nil
 }
@@ -750,7 +988,7 @@ type AnnounceResponse struct {
 
 func (x *AnnounceResponse) Reset() {
 	*x = AnnounceResponse{}
-	mi := &file_warren_v1_controller_proto_msgTypes[10]
+	mi := &file_warren_v1_controller_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -762,7 +1000,7 @@ func (x *AnnounceResponse) String() string {
 func (*AnnounceResponse) ProtoMessage() {}
 
 func (x *AnnounceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_controller_proto_msgTypes[10]
+	mi := &file_warren_v1_controller_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -775,7 +1013,7 @@ func (x *AnnounceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnnounceResponse.ProtoReflect.Descriptor instead.
 func (*AnnounceResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_controller_proto_rawDescGZIP(), []int{10}
+	return file_warren_v1_controller_proto_rawDescGZIP(), []int{13}
 }
 
 type ProposeRequest struct {
@@ -788,7 +1026,7 @@ type ProposeRequest struct {
 
 func (x *ProposeRequest) Reset() {
 	*x = ProposeRequest{}
-	mi := &file_warren_v1_controller_proto_msgTypes[11]
+	mi := &file_warren_v1_controller_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -800,7 +1038,7 @@ func (x *ProposeRequest) String() string {
 func (*ProposeRequest) ProtoMessage() {}
 
 func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_controller_proto_msgTypes[11]
+	mi := &file_warren_v1_controller_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -813,7 +1051,7 @@ func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeRequest.ProtoReflect.Descriptor instead.
 func (*ProposeRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_controller_proto_rawDescGZIP(), []int{11}
+	return file_warren_v1_controller_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ProposeRequest) GetCommand() []byte {
@@ -832,7 +1070,7 @@ type ProposeResponse struct {
 
 func (x *ProposeResponse) Reset() {
 	*x = ProposeResponse{}
-	mi := &file_warren_v1_controller_proto_msgTypes[12]
+	mi := &file_warren_v1_controller_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -844,7 +1082,7 @@ func (x *ProposeResponse) String() string {
 func (*ProposeResponse) ProtoMessage() {}
 
 func (x *ProposeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_controller_proto_msgTypes[12]
+	mi := &file_warren_v1_controller_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -857,7 +1095,7 @@ func (x *ProposeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeResponse.ProtoReflect.Descriptor instead.
 func (*ProposeResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_controller_proto_rawDescGZIP(), []int{12}
+	return file_warren_v1_controller_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ProposeResponse) GetRevision() uint64 {
@@ -877,7 +1115,7 @@ type RenewRequest struct {
 
 func (x *RenewRequest) Reset() {
 	*x = RenewRequest{}
-	mi := &file_warren_v1_controller_proto_msgTypes[13]
+	mi := &file_warren_v1_controller_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -889,7 +1127,7 @@ func (x *RenewRequest) String() string {
 func (*RenewRequest) ProtoMessage() {}
 
 func (x *RenewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_controller_proto_msgTypes[13]
+	mi := &file_warren_v1_controller_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -902,7 +1140,7 @@ func (x *RenewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewRequest.ProtoReflect.Descriptor instead.
 func (*RenewRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_controller_proto_rawDescGZIP(), []int{13}
+	return file_warren_v1_controller_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *RenewRequest) GetStatement() *Statement {
@@ -921,7 +1159,7 @@ type RenewResponse struct {
 
 func (x *RenewResponse) Reset() {
 	*x = RenewResponse{}
-	mi := &file_warren_v1_controller_proto_msgTypes[14]
+	mi := &file_warren_v1_controller_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -933,7 +1171,7 @@ func (x *RenewResponse) String() string {
 func (*RenewResponse) ProtoMessage() {}
 
 func (x *RenewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_controller_proto_msgTypes[14]
+	mi := &file_warren_v1_controller_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -946,7 +1184,7 @@ func (x *RenewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewResponse.ProtoReflect.Descriptor instead.
 func (*RenewResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_controller_proto_rawDescGZIP(), []int{14}
+	return file_warren_v1_controller_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *RenewResponse) GetRevision() uint64 {
@@ -964,7 +1202,7 @@ type LedgerRequest struct {
 
 func (x *LedgerRequest) Reset() {
 	*x = LedgerRequest{}
-	mi := &file_warren_v1_controller_proto_msgTypes[15]
+	mi := &file_warren_v1_controller_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -976,7 +1214,7 @@ func (x *LedgerRequest) String() string {
 func (*LedgerRequest) ProtoMessage() {}
 
 func (x *LedgerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_controller_proto_msgTypes[15]
+	mi := &file_warren_v1_controller_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -989,7 +1227,7 @@ func (x *LedgerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LedgerRequest.ProtoReflect.Descriptor instead.
 func (*LedgerRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_controller_proto_rawDescGZIP(), []int{15}
+	return file_warren_v1_controller_proto_rawDescGZIP(), []int{18}
 }
 
 type LedgerResponse struct {
@@ -1003,7 +1241,7 @@ type LedgerResponse struct {
 
 func (x *LedgerResponse) Reset() {
 	*x = LedgerResponse{}
-	mi := &file_warren_v1_controller_proto_msgTypes[16]
+	mi := &file_warren_v1_controller_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1015,7 +1253,7 @@ func (x *LedgerResponse) String() string {
 func (*LedgerResponse) ProtoMessage() {}
 
 func (x *LedgerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_controller_proto_msgTypes[16]
+	mi := &file_warren_v1_controller_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1028,7 +1266,7 @@ func (x *LedgerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LedgerResponse.ProtoReflect.Descriptor instead.
 func (*LedgerResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_controller_proto_rawDescGZIP(), []int{16}
+	return file_warren_v1_controller_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *LedgerResponse) GetInvites() []*Statement {
@@ -1069,14 +1307,17 @@ const file_warren_v1_controller_proto_rawDesc = "" +
 	"\fClaimRequest\x12*\n" +
 	"\x05claim\x18\x01 \x01(\v2\x14.warren.v1.StatementR\x05claim\"<\n" +
 	"\rClaimResponse\x12+\n" +
-	"\x05state\x18\x01 \x01(\x0e2\x15.warren.v1.ClaimStateR\x05state\"L\n" +
+	"\x05state\x18\x01 \x01(\x0e2\x15.warren.v1.ClaimStateR\x05state\"w\n" +
 	"\fAwaitRequest\x12\x16\n" +
 	"\x06invite\x18\x01 \x01(\fR\x06invite\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\fR\x04node\x12\x10\n" +
-	"\x03now\x18\x03 \x01(\bR\x03now\"a\n" +
+	"\x03now\x18\x03 \x01(\bR\x03now\x12\x1d\n" +
+	"\aentries\x18\x04 \x01(\x04H\x00R\aentries\x88\x01\x01B\n" +
+	"\n" +
+	"\b_entries\"a\n" +
 	"\rAwaitResponse\x12+\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x15.warren.v1.ClaimStateR\x05state\x12#\n" +
-	"\x04view\x18\x02 \x01(\v2\x0f.warren.v1.ViewR\x04view\"\x8b\x04\n" +
+	"\x04view\x18\x02 \x01(\v2\x0f.warren.v1.ViewR\x04view\"\x8e\x05\n" +
 	"\x04View\x12\x12\n" +
 	"\x04mesh\x18\x01 \x01(\fR\x04mesh\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12#\n" +
@@ -1094,11 +1335,19 @@ const file_warren_v1_controller_proto_rawDesc = "" +
 	"\vfrom_change\x18\x10 \x01(\x04R\n" +
 	"fromChange\x121\n" +
 	"\aformats\x18\x11 \x03(\v2\x17.warren.v1.MemberFormatR\aformats\x12.\n" +
-	"\aresumed\x18\x12 \x03(\v2\x14.warren.v1.StatementR\aresumed\"N\n" +
+	"\aresumed\x18\x12 \x03(\v2\x14.warren.v1.StatementR\aresumed\x125\n" +
+	"\bpresence\x18\x13 \x03(\v2\x19.warren.v1.MemberPresenceR\bpresence\x126\n" +
+	"\vcheckpoints\x18\x14 \x03(\v2\x14.warren.v1.StatementR\vcheckpoints\x12\x12\n" +
+	"\x04more\x18\x15 \x01(\bR\x04more\"n\n" +
+	"\x0eMemberPresence\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\fR\x04node\x12\x16\n" +
+	"\x06online\x18\x02 \x01(\bR\x06online\x12\x14\n" +
+	"\x05since\x18\x03 \x01(\x03R\x05since\x12\x1a\n" +
+	"\bmetadata\x18\x04 \x01(\fR\bmetadata\"N\n" +
 	"\fMemberFormat\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\fR\x04node\x12\x16\n" +
 	"\x06format\x18\x02 \x01(\rR\x06format\x12\x12\n" +
-	"\x04time\x18\x03 \x01(\x03R\x04time\"\x8b\x02\n" +
+	"\x04time\x18\x03 \x01(\x03R\x04time\"\xbb\x02\n" +
 	"\rFollowRequest\x12\x12\n" +
 	"\x04mesh\x18\x01 \x01(\fR\x04mesh\x12\x18\n" +
 	"\aentries\x18\x02 \x01(\x04R\aentries\x12\x12\n" +
@@ -1109,9 +1358,18 @@ const file_warren_v1_controller_proto_rawDesc = "" +
 	"\achanges\x18\a \x01(\x04R\achanges\x12\x1f\n" +
 	"\vlast_change\x18\b \x01(\fR\n" +
 	"lastChange\x12!\n" +
-	"\ffacts_digest\x18\t \x01(\fR\vfactsDigest\"=\n" +
+	"\ffacts_digest\x18\t \x01(\fR\vfactsDigest\x12\x16\n" +
+	"\x06pooled\x18\n" +
+	" \x01(\bR\x06pooled\x12\x16\n" +
+	"\x06wanted\x18\v \x03(\fR\x06wanted\"+\n" +
+	"\rAttendRequest\x12\x1a\n" +
+	"\bmetadata\x18\x01 \x01(\fR\bmetadata\"H\n" +
+	"\x0eAttendResponse\x126\n" +
+	"\vrevocations\x18\x01 \x03(\v2\x14.warren.v1.StatementR\vrevocations\"o\n" +
 	"\x0fAnnounceRequest\x12*\n" +
-	"\x05facts\x18\x01 \x03(\v2\x14.warren.v1.StatementR\x05facts\"\x12\n" +
+	"\x05facts\x18\x01 \x03(\v2\x14.warren.v1.StatementR\x05facts\x12\x1a\n" +
+	"\bmetadata\x18\x02 \x03(\fR\bmetadata\x12\x14\n" +
+	"\x05meets\x18\x03 \x03(\fR\x05meets\"\x12\n" +
 	"\x10AnnounceResponse\"*\n" +
 	"\x0eProposeRequest\x12\x18\n" +
 	"\acommand\x18\x01 \x01(\fR\acommand\"-\n" +
@@ -1129,9 +1387,10 @@ const file_warren_v1_controller_proto_rawDesc = "" +
 	"\fEnrolService\x12:\n" +
 	"\x05Greet\x12\x17.warren.v1.GreetRequest\x1a\x18.warren.v1.GreetResponse\x12:\n" +
 	"\x05Claim\x12\x17.warren.v1.ClaimRequest\x1a\x18.warren.v1.ClaimResponse\x12:\n" +
-	"\x05Await\x12\x17.warren.v1.AwaitRequest\x1a\x18.warren.v1.AwaitResponse2\xcc\x02\n" +
+	"\x05Await\x12\x17.warren.v1.AwaitRequest\x1a\x18.warren.v1.AwaitResponse2\x8d\x03\n" +
 	"\x11ControllerService\x125\n" +
-	"\x06Follow\x12\x18.warren.v1.FollowRequest\x1a\x0f.warren.v1.View0\x01\x12C\n" +
+	"\x06Follow\x12\x18.warren.v1.FollowRequest\x1a\x0f.warren.v1.View0\x01\x12?\n" +
+	"\x06Attend\x12\x18.warren.v1.AttendRequest\x1a\x19.warren.v1.AttendResponse0\x01\x12C\n" +
 	"\bAnnounce\x12\x1a.warren.v1.AnnounceRequest\x1a\x1b.warren.v1.AnnounceResponse\x12@\n" +
 	"\aPropose\x12\x19.warren.v1.ProposeRequest\x1a\x1a.warren.v1.ProposeResponse\x12:\n" +
 	"\x05Renew\x12\x17.warren.v1.RenewRequest\x1a\x18.warren.v1.RenewResponse\x12=\n" +
@@ -1149,7 +1408,7 @@ func file_warren_v1_controller_proto_rawDescGZIP() []byte {
 	return file_warren_v1_controller_proto_rawDescData
 }
 
-var file_warren_v1_controller_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_warren_v1_controller_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_warren_v1_controller_proto_goTypes = []any{
 	(*GreetRequest)(nil),     // 0: warren.v1.GreetRequest
 	(*GreetResponse)(nil),    // 1: warren.v1.GreetResponse
@@ -1158,59 +1417,67 @@ var file_warren_v1_controller_proto_goTypes = []any{
 	(*AwaitRequest)(nil),     // 4: warren.v1.AwaitRequest
 	(*AwaitResponse)(nil),    // 5: warren.v1.AwaitResponse
 	(*View)(nil),             // 6: warren.v1.View
-	(*MemberFormat)(nil),     // 7: warren.v1.MemberFormat
-	(*FollowRequest)(nil),    // 8: warren.v1.FollowRequest
-	(*AnnounceRequest)(nil),  // 9: warren.v1.AnnounceRequest
-	(*AnnounceResponse)(nil), // 10: warren.v1.AnnounceResponse
-	(*ProposeRequest)(nil),   // 11: warren.v1.ProposeRequest
-	(*ProposeResponse)(nil),  // 12: warren.v1.ProposeResponse
-	(*RenewRequest)(nil),     // 13: warren.v1.RenewRequest
-	(*RenewResponse)(nil),    // 14: warren.v1.RenewResponse
-	(*LedgerRequest)(nil),    // 15: warren.v1.LedgerRequest
-	(*LedgerResponse)(nil),   // 16: warren.v1.LedgerResponse
-	(*Statement)(nil),        // 17: warren.v1.Statement
-	(ClaimState)(0),          // 18: warren.v1.ClaimState
-	(*StoredClaim)(nil),      // 19: warren.v1.StoredClaim
+	(*MemberPresence)(nil),   // 7: warren.v1.MemberPresence
+	(*MemberFormat)(nil),     // 8: warren.v1.MemberFormat
+	(*FollowRequest)(nil),    // 9: warren.v1.FollowRequest
+	(*AttendRequest)(nil),    // 10: warren.v1.AttendRequest
+	(*AttendResponse)(nil),   // 11: warren.v1.AttendResponse
+	(*AnnounceRequest)(nil),  // 12: warren.v1.AnnounceRequest
+	(*AnnounceResponse)(nil), // 13: warren.v1.AnnounceResponse
+	(*ProposeRequest)(nil),   // 14: warren.v1.ProposeRequest
+	(*ProposeResponse)(nil),  // 15: warren.v1.ProposeResponse
+	(*RenewRequest)(nil),     // 16: warren.v1.RenewRequest
+	(*RenewResponse)(nil),    // 17: warren.v1.RenewResponse
+	(*LedgerRequest)(nil),    // 18: warren.v1.LedgerRequest
+	(*LedgerResponse)(nil),   // 19: warren.v1.LedgerResponse
+	(*Statement)(nil),        // 20: warren.v1.Statement
+	(ClaimState)(0),          // 21: warren.v1.ClaimState
+	(*StoredClaim)(nil),      // 22: warren.v1.StoredClaim
 }
 var file_warren_v1_controller_proto_depIdxs = []int32{
-	17, // 0: warren.v1.GreetResponse.invite:type_name -> warren.v1.Statement
-	17, // 1: warren.v1.GreetResponse.vouchers:type_name -> warren.v1.Statement
-	17, // 2: warren.v1.ClaimRequest.claim:type_name -> warren.v1.Statement
-	18, // 3: warren.v1.ClaimResponse.state:type_name -> warren.v1.ClaimState
-	18, // 4: warren.v1.AwaitResponse.state:type_name -> warren.v1.ClaimState
+	20, // 0: warren.v1.GreetResponse.invite:type_name -> warren.v1.Statement
+	20, // 1: warren.v1.GreetResponse.vouchers:type_name -> warren.v1.Statement
+	20, // 2: warren.v1.ClaimRequest.claim:type_name -> warren.v1.Statement
+	21, // 3: warren.v1.ClaimResponse.state:type_name -> warren.v1.ClaimState
+	21, // 4: warren.v1.AwaitResponse.state:type_name -> warren.v1.ClaimState
 	6,  // 5: warren.v1.AwaitResponse.view:type_name -> warren.v1.View
-	17, // 6: warren.v1.View.entries:type_name -> warren.v1.Statement
-	17, // 7: warren.v1.View.revocations:type_name -> warren.v1.Statement
-	17, // 8: warren.v1.View.facts:type_name -> warren.v1.Statement
-	17, // 9: warren.v1.View.changes:type_name -> warren.v1.Statement
-	7,  // 10: warren.v1.View.formats:type_name -> warren.v1.MemberFormat
-	17, // 11: warren.v1.View.resumed:type_name -> warren.v1.Statement
-	17, // 12: warren.v1.FollowRequest.facts:type_name -> warren.v1.Statement
-	17, // 13: warren.v1.AnnounceRequest.facts:type_name -> warren.v1.Statement
-	17, // 14: warren.v1.RenewRequest.statement:type_name -> warren.v1.Statement
-	17, // 15: warren.v1.LedgerResponse.invites:type_name -> warren.v1.Statement
-	19, // 16: warren.v1.LedgerResponse.claims:type_name -> warren.v1.StoredClaim
-	0,  // 17: warren.v1.EnrolService.Greet:input_type -> warren.v1.GreetRequest
-	2,  // 18: warren.v1.EnrolService.Claim:input_type -> warren.v1.ClaimRequest
-	4,  // 19: warren.v1.EnrolService.Await:input_type -> warren.v1.AwaitRequest
-	8,  // 20: warren.v1.ControllerService.Follow:input_type -> warren.v1.FollowRequest
-	9,  // 21: warren.v1.ControllerService.Announce:input_type -> warren.v1.AnnounceRequest
-	11, // 22: warren.v1.ControllerService.Propose:input_type -> warren.v1.ProposeRequest
-	13, // 23: warren.v1.ControllerService.Renew:input_type -> warren.v1.RenewRequest
-	15, // 24: warren.v1.ControllerService.Ledger:input_type -> warren.v1.LedgerRequest
-	1,  // 25: warren.v1.EnrolService.Greet:output_type -> warren.v1.GreetResponse
-	3,  // 26: warren.v1.EnrolService.Claim:output_type -> warren.v1.ClaimResponse
-	5,  // 27: warren.v1.EnrolService.Await:output_type -> warren.v1.AwaitResponse
-	6,  // 28: warren.v1.ControllerService.Follow:output_type -> warren.v1.View
-	10, // 29: warren.v1.ControllerService.Announce:output_type -> warren.v1.AnnounceResponse
-	12, // 30: warren.v1.ControllerService.Propose:output_type -> warren.v1.ProposeResponse
-	14, // 31: warren.v1.ControllerService.Renew:output_type -> warren.v1.RenewResponse
-	16, // 32: warren.v1.ControllerService.Ledger:output_type -> warren.v1.LedgerResponse
-	25, // [25:33] is the sub-list for method output_type
-	17, // [17:25] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	20, // 6: warren.v1.View.entries:type_name -> warren.v1.Statement
+	20, // 7: warren.v1.View.revocations:type_name -> warren.v1.Statement
+	20, // 8: warren.v1.View.facts:type_name -> warren.v1.Statement
+	20, // 9: warren.v1.View.changes:type_name -> warren.v1.Statement
+	8,  // 10: warren.v1.View.formats:type_name -> warren.v1.MemberFormat
+	20, // 11: warren.v1.View.resumed:type_name -> warren.v1.Statement
+	7,  // 12: warren.v1.View.presence:type_name -> warren.v1.MemberPresence
+	20, // 13: warren.v1.View.checkpoints:type_name -> warren.v1.Statement
+	20, // 14: warren.v1.FollowRequest.facts:type_name -> warren.v1.Statement
+	20, // 15: warren.v1.AttendResponse.revocations:type_name -> warren.v1.Statement
+	20, // 16: warren.v1.AnnounceRequest.facts:type_name -> warren.v1.Statement
+	20, // 17: warren.v1.RenewRequest.statement:type_name -> warren.v1.Statement
+	20, // 18: warren.v1.LedgerResponse.invites:type_name -> warren.v1.Statement
+	22, // 19: warren.v1.LedgerResponse.claims:type_name -> warren.v1.StoredClaim
+	0,  // 20: warren.v1.EnrolService.Greet:input_type -> warren.v1.GreetRequest
+	2,  // 21: warren.v1.EnrolService.Claim:input_type -> warren.v1.ClaimRequest
+	4,  // 22: warren.v1.EnrolService.Await:input_type -> warren.v1.AwaitRequest
+	9,  // 23: warren.v1.ControllerService.Follow:input_type -> warren.v1.FollowRequest
+	10, // 24: warren.v1.ControllerService.Attend:input_type -> warren.v1.AttendRequest
+	12, // 25: warren.v1.ControllerService.Announce:input_type -> warren.v1.AnnounceRequest
+	14, // 26: warren.v1.ControllerService.Propose:input_type -> warren.v1.ProposeRequest
+	16, // 27: warren.v1.ControllerService.Renew:input_type -> warren.v1.RenewRequest
+	18, // 28: warren.v1.ControllerService.Ledger:input_type -> warren.v1.LedgerRequest
+	1,  // 29: warren.v1.EnrolService.Greet:output_type -> warren.v1.GreetResponse
+	3,  // 30: warren.v1.EnrolService.Claim:output_type -> warren.v1.ClaimResponse
+	5,  // 31: warren.v1.EnrolService.Await:output_type -> warren.v1.AwaitResponse
+	6,  // 32: warren.v1.ControllerService.Follow:output_type -> warren.v1.View
+	11, // 33: warren.v1.ControllerService.Attend:output_type -> warren.v1.AttendResponse
+	13, // 34: warren.v1.ControllerService.Announce:output_type -> warren.v1.AnnounceResponse
+	15, // 35: warren.v1.ControllerService.Propose:output_type -> warren.v1.ProposeResponse
+	17, // 36: warren.v1.ControllerService.Renew:output_type -> warren.v1.RenewResponse
+	19, // 37: warren.v1.ControllerService.Ledger:output_type -> warren.v1.LedgerResponse
+	29, // [29:38] is the sub-list for method output_type
+	20, // [20:29] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_warren_v1_controller_proto_init() }
@@ -1220,13 +1487,14 @@ func file_warren_v1_controller_proto_init() {
 	}
 	file_warren_v1_command_proto_init()
 	file_warren_v1_statement_proto_init()
+	file_warren_v1_controller_proto_msgTypes[4].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_v1_controller_proto_rawDesc), len(file_warren_v1_controller_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   17,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

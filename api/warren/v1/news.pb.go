@@ -23,6 +23,122 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type VisitRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// What the callee lacked at the last visit, if anything. It verifies all of it.
+	News          *View `protobuf:"bytes,1,opt,name=news,proto3" json:"news,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VisitRequest) Reset() {
+	*x = VisitRequest{}
+	mi := &file_warren_v1_news_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VisitRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VisitRequest) ProtoMessage() {}
+
+func (x *VisitRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_v1_news_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VisitRequest.ProtoReflect.Descriptor instead.
+func (*VisitRequest) Descriptor() ([]byte, []int) {
+	return file_warren_v1_news_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *VisitRequest) GetNews() *View {
+	if x != nil {
+		return x.News
+	}
+	return nil
+}
+
+type VisitResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// What the callee holds now.
+	Held              *NewerRequest `protobuf:"bytes,1,opt,name=held,proto3" json:"held,omitempty"`
+	RevocationsDigest []byte        `protobuf:"bytes,2,opt,name=revocations_digest,json=revocationsDigest,proto3" json:"revocations_digest,omitempty"`
+	// The members of its pool, as far as it has heard of them, and the statements that
+	// they have made since it lost the controllers.
+	Presence      []*MemberPresence `protobuf:"bytes,3,rep,name=presence,proto3" json:"presence,omitempty"`
+	Facts         []*Statement      `protobuf:"bytes,4,rep,name=facts,proto3" json:"facts,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VisitResponse) Reset() {
+	*x = VisitResponse{}
+	mi := &file_warren_v1_news_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VisitResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VisitResponse) ProtoMessage() {}
+
+func (x *VisitResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_v1_news_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VisitResponse.ProtoReflect.Descriptor instead.
+func (*VisitResponse) Descriptor() ([]byte, []int) {
+	return file_warren_v1_news_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *VisitResponse) GetHeld() *NewerRequest {
+	if x != nil {
+		return x.Held
+	}
+	return nil
+}
+
+func (x *VisitResponse) GetRevocationsDigest() []byte {
+	if x != nil {
+		return x.RevocationsDigest
+	}
+	return nil
+}
+
+func (x *VisitResponse) GetPresence() []*MemberPresence {
+	if x != nil {
+		return x.Presence
+	}
+	return nil
+}
+
+func (x *VisitResponse) GetFacts() []*Statement {
+	if x != nil {
+		return x.Facts
+	}
+	return nil
+}
+
 type NewerRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Mesh  []byte                 `protobuf:"bytes,1,opt,name=mesh,proto3" json:"mesh,omitempty"`
@@ -41,7 +157,7 @@ type NewerRequest struct {
 
 func (x *NewerRequest) Reset() {
 	*x = NewerRequest{}
-	mi := &file_warren_v1_news_proto_msgTypes[0]
+	mi := &file_warren_v1_news_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -53,7 +169,7 @@ func (x *NewerRequest) String() string {
 func (*NewerRequest) ProtoMessage() {}
 
 func (x *NewerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_news_proto_msgTypes[0]
+	mi := &file_warren_v1_news_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -66,7 +182,7 @@ func (x *NewerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NewerRequest.ProtoReflect.Descriptor instead.
 func (*NewerRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_news_proto_rawDescGZIP(), []int{0}
+	return file_warren_v1_news_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *NewerRequest) GetMesh() []byte {
@@ -127,7 +243,7 @@ type AbsentRequest struct {
 
 func (x *AbsentRequest) Reset() {
 	*x = AbsentRequest{}
-	mi := &file_warren_v1_news_proto_msgTypes[1]
+	mi := &file_warren_v1_news_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -139,7 +255,7 @@ func (x *AbsentRequest) String() string {
 func (*AbsentRequest) ProtoMessage() {}
 
 func (x *AbsentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_news_proto_msgTypes[1]
+	mi := &file_warren_v1_news_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -152,7 +268,7 @@ func (x *AbsentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbsentRequest.ProtoReflect.Descriptor instead.
 func (*AbsentRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_news_proto_rawDescGZIP(), []int{1}
+	return file_warren_v1_news_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *AbsentRequest) GetMachines() []*AbsentMachine {
@@ -173,7 +289,7 @@ type AbsentMachine struct {
 
 func (x *AbsentMachine) Reset() {
 	*x = AbsentMachine{}
-	mi := &file_warren_v1_news_proto_msgTypes[2]
+	mi := &file_warren_v1_news_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -185,7 +301,7 @@ func (x *AbsentMachine) String() string {
 func (*AbsentMachine) ProtoMessage() {}
 
 func (x *AbsentMachine) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_news_proto_msgTypes[2]
+	mi := &file_warren_v1_news_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -198,7 +314,7 @@ func (x *AbsentMachine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbsentMachine.ProtoReflect.Descriptor instead.
 func (*AbsentMachine) Descriptor() ([]byte, []int) {
-	return file_warren_v1_news_proto_rawDescGZIP(), []int{2}
+	return file_warren_v1_news_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *AbsentMachine) GetNode() []byte {
@@ -225,7 +341,7 @@ type AbsentResponse struct {
 
 func (x *AbsentResponse) Reset() {
 	*x = AbsentResponse{}
-	mi := &file_warren_v1_news_proto_msgTypes[3]
+	mi := &file_warren_v1_news_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -237,7 +353,7 @@ func (x *AbsentResponse) String() string {
 func (*AbsentResponse) ProtoMessage() {}
 
 func (x *AbsentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_news_proto_msgTypes[3]
+	mi := &file_warren_v1_news_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -250,7 +366,7 @@ func (x *AbsentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbsentResponse.ProtoReflect.Descriptor instead.
 func (*AbsentResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_news_proto_rawDescGZIP(), []int{3}
+	return file_warren_v1_news_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *AbsentResponse) GetMetadata() [][]byte {
@@ -264,7 +380,14 @@ var File_warren_v1_news_proto protoreflect.FileDescriptor
 
 const file_warren_v1_news_proto_rawDesc = "" +
 	"\n" +
-	"\x14warren/v1/news.proto\x12\twarren.v1\x1a\x1awarren/v1/controller.proto\"\xbb\x01\n" +
+	"\x14warren/v1/news.proto\x12\twarren.v1\x1a\x1awarren/v1/controller.proto\x1a\x19warren/v1/statement.proto\"3\n" +
+	"\fVisitRequest\x12#\n" +
+	"\x04news\x18\x01 \x01(\v2\x0f.warren.v1.ViewR\x04news\"\xce\x01\n" +
+	"\rVisitResponse\x12+\n" +
+	"\x04held\x18\x01 \x01(\v2\x17.warren.v1.NewerRequestR\x04held\x12-\n" +
+	"\x12revocations_digest\x18\x02 \x01(\fR\x11revocationsDigest\x125\n" +
+	"\bpresence\x18\x03 \x03(\v2\x19.warren.v1.MemberPresenceR\bpresence\x12*\n" +
+	"\x05facts\x18\x04 \x03(\v2\x14.warren.v1.StatementR\x05facts\"\xbb\x01\n" +
 	"\fNewerRequest\x12\x12\n" +
 	"\x04mesh\x18\x01 \x01(\fR\x04mesh\x12\x18\n" +
 	"\aentries\x18\x02 \x01(\x04R\aentries\x12\x12\n" +
@@ -280,10 +403,11 @@ const file_warren_v1_news_proto_rawDesc = "" +
 	"\x04node\x18\x01 \x01(\fR\x04node\x12\x18\n" +
 	"\acounter\x18\x02 \x01(\x04R\acounter\",\n" +
 	"\x0eAbsentResponse\x12\x1a\n" +
-	"\bmetadata\x18\x01 \x03(\fR\bmetadata2\x7f\n" +
+	"\bmetadata\x18\x01 \x03(\fR\bmetadata2\xbb\x01\n" +
 	"\vNewsService\x121\n" +
 	"\x05Newer\x12\x17.warren.v1.NewerRequest\x1a\x0f.warren.v1.View\x12=\n" +
-	"\x06Absent\x12\x18.warren.v1.AbsentRequest\x1a\x19.warren.v1.AbsentResponseB\x1fZ\x1dwarren/api/warren/v1;warrenv1b\x06proto3"
+	"\x06Absent\x12\x18.warren.v1.AbsentRequest\x1a\x19.warren.v1.AbsentResponse\x12:\n" +
+	"\x05Visit\x12\x17.warren.v1.VisitRequest\x1a\x18.warren.v1.VisitResponseB\x1fZ\x1dwarren/api/warren/v1;warrenv1b\x06proto3"
 
 var (
 	file_warren_v1_news_proto_rawDescOnce sync.Once
@@ -297,25 +421,35 @@ func file_warren_v1_news_proto_rawDescGZIP() []byte {
 	return file_warren_v1_news_proto_rawDescData
 }
 
-var file_warren_v1_news_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_warren_v1_news_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
 var file_warren_v1_news_proto_goTypes = []any{
-	(*NewerRequest)(nil),   // 0: warren.v1.NewerRequest
-	(*AbsentRequest)(nil),  // 1: warren.v1.AbsentRequest
-	(*AbsentMachine)(nil),  // 2: warren.v1.AbsentMachine
-	(*AbsentResponse)(nil), // 3: warren.v1.AbsentResponse
-	(*View)(nil),           // 4: warren.v1.View
+	(*VisitRequest)(nil),   // 0: warren.v1.VisitRequest
+	(*VisitResponse)(nil),  // 1: warren.v1.VisitResponse
+	(*NewerRequest)(nil),   // 2: warren.v1.NewerRequest
+	(*AbsentRequest)(nil),  // 3: warren.v1.AbsentRequest
+	(*AbsentMachine)(nil),  // 4: warren.v1.AbsentMachine
+	(*AbsentResponse)(nil), // 5: warren.v1.AbsentResponse
+	(*View)(nil),           // 6: warren.v1.View
+	(*MemberPresence)(nil), // 7: warren.v1.MemberPresence
+	(*Statement)(nil),      // 8: warren.v1.Statement
 }
 var file_warren_v1_news_proto_depIdxs = []int32{
-	2, // 0: warren.v1.AbsentRequest.machines:type_name -> warren.v1.AbsentMachine
-	0, // 1: warren.v1.NewsService.Newer:input_type -> warren.v1.NewerRequest
-	1, // 2: warren.v1.NewsService.Absent:input_type -> warren.v1.AbsentRequest
-	4, // 3: warren.v1.NewsService.Newer:output_type -> warren.v1.View
-	3, // 4: warren.v1.NewsService.Absent:output_type -> warren.v1.AbsentResponse
-	3, // [3:5] is the sub-list for method output_type
-	1, // [1:3] is the sub-list for method input_type
-	1, // [1:1] is the sub-list for extension type_name
-	1, // [1:1] is the sub-list for extension extendee
-	0, // [0:1] is the sub-list for field type_name
+	6, // 0: warren.v1.VisitRequest.news:type_name -> warren.v1.View
+	2, // 1: warren.v1.VisitResponse.held:type_name -> warren.v1.NewerRequest
+	7, // 2: warren.v1.VisitResponse.presence:type_name -> warren.v1.MemberPresence
+	8, // 3: warren.v1.VisitResponse.facts:type_name -> warren.v1.Statement
+	4, // 4: warren.v1.AbsentRequest.machines:type_name -> warren.v1.AbsentMachine
+	2, // 5: warren.v1.NewsService.Newer:input_type -> warren.v1.NewerRequest
+	3, // 6: warren.v1.NewsService.Absent:input_type -> warren.v1.AbsentRequest
+	0, // 7: warren.v1.NewsService.Visit:input_type -> warren.v1.VisitRequest
+	6, // 8: warren.v1.NewsService.Newer:output_type -> warren.v1.View
+	5, // 9: warren.v1.NewsService.Absent:output_type -> warren.v1.AbsentResponse
+	1, // 10: warren.v1.NewsService.Visit:output_type -> warren.v1.VisitResponse
+	8, // [8:11] is the sub-list for method output_type
+	5, // [5:8] is the sub-list for method input_type
+	5, // [5:5] is the sub-list for extension type_name
+	5, // [5:5] is the sub-list for extension extendee
+	0, // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_warren_v1_news_proto_init() }
@@ -324,13 +458,14 @@ func file_warren_v1_news_proto_init() {
 		return
 	}
 	file_warren_v1_controller_proto_init()
+	file_warren_v1_statement_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_v1_news_proto_rawDesc), len(file_warren_v1_news_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   4,
+			NumMessages:   6,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

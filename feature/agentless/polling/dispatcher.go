@@ -18,6 +18,7 @@ import (
 	"warren/consensus/trust"
 	"warren/feature/agentless/signed"
 	"warren/internal/retry"
+	"warren/internal/wake"
 	"warren/mesh/identity"
 	"warren/node/host"
 	"warren/node/peertls"
@@ -42,7 +43,7 @@ type dispatcher struct {
 	// nudge tells why a member cannot poll; "" where it can, or has not answered.
 	nudge func(context.Context, identity.NodeID) string
 	// changed fires when the table is replaced, and stopped is closed when run returns.
-	changed signal
+	changed wake.Signal
 	stopped chan struct{}
 
 	building sync.Mutex
@@ -93,7 +94,7 @@ func (d *dispatcher) now() *table {
 		}
 	}
 	d.table = t
-	d.changed.fire()
+	d.changed.Raise()
 	return t
 }
 
@@ -161,7 +162,7 @@ func (d *dispatcher) Follow(ctx context.Context, req *agentlessv1.FollowRequest,
 	held := map[string]uint64{}
 	maps.Copy(held, req.GetHeld())
 	for first := true; ; first = false {
-		changed := d.changed.next()
+		changed := d.changed.Watch()
 		if err := d.now().send(from.ID, held, first, stream.Send); err != nil {
 			return err
 		}

@@ -106,7 +106,7 @@ func (l *loop) step(ctx context.Context) time.Time {
 		d = l.review(before, log, broken != nil)
 		l.nextReview = time.Now().Add(min(time.Duration(len(d.byName))*reviewPause, maxReviewPause))
 		l.current.Store(d)
-		l.unsaved.fire()
+		l.unsaved.Raise()
 		if !slices.Equal(d.peers, before.peers) {
 			if err := l.replan(); err != nil {
 				l.log.Warn("the other pollers were not added to the plan", "err", err)

@@ -29,7 +29,7 @@ const (
 func (p *Poller) follow(ctx context.Context, id identity.NodeID) {
 	backoff := retry.Backoff{First: 500 * time.Millisecond, Max: time.Minute}
 	for ctx.Err() == nil {
-		nudged, done := p.nudged.next(), p.store.following(id)
+		nudged, done := p.nudged.Watch(), p.store.following(id)
 		var err error
 		for again := true; again; {
 			stream, cancel := context.WithTimeout(ctx, retry.Jitter(relistEvery))
@@ -97,7 +97,7 @@ func (s nudgeService) Nudge(ctx context.Context, _ *agentlessv1.NudgeRequest) (*
 	until := time.Now().Add(nudgeLasts)
 	s.nudgedUntil.Store(&until)
 	s.wakeLoop()
-	s.nudged.fire()
+	s.nudged.Raise()
 	return &agentlessv1.NudgeResponse{}, nil
 }
 

@@ -40,7 +40,7 @@ func (p *Poller) beat(ctx context.Context, with identity.NodeID) {
 	defer hangUp()
 	backoff := retry.Backoff{First: 2 * beatGap, Max: beatEvery}
 	for ctx.Err() == nil {
-		published := p.leases.published.next()
+		published := p.leases.published.Watch()
 		if due := p.leases.nextBeat(with); time.Now().Before(due) {
 			p.askSecrets(ctx, with, other)
 			retry.PauseOrWake(ctx, time.Until(due), published)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	agentlessv1 "warren/api/warren/agentless/v1"
+	"warren/internal/wake"
 	"warren/mesh/identity"
 )
 
@@ -38,7 +39,7 @@ type leases struct {
 	self identity.NodeID
 	run  uint64
 	// published fires when there is something new to tell.
-	published signal
+	published wake.Signal
 
 	mu      sync.Mutex
 	own     map[string]*lease
@@ -233,7 +234,7 @@ func (l *leases) publish() {
 	}
 	l.mu.Unlock()
 	if news {
-		l.published.fire()
+		l.published.Raise()
 	}
 }
 

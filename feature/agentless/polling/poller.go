@@ -20,6 +20,7 @@ import (
 	"warren/feature/agentless/signed"
 	"warren/fleet"
 	"warren/internal/retry"
+	"warren/internal/wake"
 	"warren/mesh/identity"
 	"warren/node/controller"
 	"warren/node/embedded"
@@ -65,11 +66,11 @@ type Poller struct {
 	asked chan chan struct{}
 	// watching tells that the loop wants to hear of a new trust log.
 	watching    atomic.Bool
-	nudged      signal
+	nudged      wake.Signal
 	nudgedUntil atomic.Pointer[time.Time]
 	// refusedBy is the trust log by which a document was last refused.
 	refusedBy atomic.Pointer[trust.Log]
-	unsaved   signal
+	unsaved   wake.Signal
 	saveErr   atomic.Pointer[error]
 }
 
@@ -174,7 +175,7 @@ func (p *Poller) settled(ctx context.Context) error {
 // keepSaved writes documents apart from the loop, so that a slow disk delays no poll.
 func (p *Poller) keepSaved(ctx context.Context) {
 	for ctx.Err() == nil {
-		unsaved := p.unsaved.next()
+		unsaved := p.unsaved.Watch()
 		if !p.save() {
 			retry.Pause(ctx, saveAgain)
 			continue

@@ -14,6 +14,7 @@ import (
 	agentlessv1 "warren/api/warren/agentless/v1"
 	"warren/api/warren/agentless/v1/agentlessv1connect"
 	"warren/internal/retry"
+	"warren/internal/wake"
 	"warren/node/client"
 	"warren/node/fault"
 )
@@ -42,7 +43,7 @@ type runner struct {
 	broke  func()
 	log    *slog.Logger
 	// changed fires when runnerState changes.
-	changed signal
+	changed wake.Signal
 
 	mu sync.Mutex
 	runnerState
@@ -65,7 +66,7 @@ func (r *runner) update(change func(*runnerState)) {
 	r.mu.Lock()
 	change(&r.runnerState)
 	r.mu.Unlock()
-	r.changed.fire()
+	r.changed.Raise()
 }
 
 func (r *runner) now() runnerState {
@@ -77,7 +78,7 @@ func (r *runner) now() runnerState {
 // await gives the state once it is as wanted.
 func (r *runner) await(ctx context.Context, wanted func(runnerState) bool) (runnerState, error) {
 	for {
-		changed := r.changed.next()
+		changed := r.changed.Watch()
 		if s := r.now(); wanted(s) {
 			return s, nil
 		}
@@ -189,7 +190,7 @@ func (r *runner) listen(ctx context.Context, c program, listening chan<- struct{
 func (r *runner) tell(ctx context.Context, c program) error {
 	r.update(func(s *runnerState) { s.program = c })
 	for {
-		changed, now := r.changed.next(), r.now()
+		changed, now := r.changed.Watch(), r.now()
 		if now.told != now.work {
 			call, cancel := context.WithTimeout(ctx, applyTime)
 			_, err := c.Apply(call, now.work)

@@ -79,7 +79,7 @@ func factsOf(inv *fleetv1.Inventory, reported int64) facts {
 // followLinks keeps the topology current until ctx ends.
 func (t *Tracker) followLinks(ctx context.Context) error {
 	type input struct {
-		members              *fleetv1.Roster
+		members              *fleet.Roster
 		sources              *fleetv1.AgentlessDevices
 		inventories, virtual uint64
 	}
@@ -90,8 +90,11 @@ func (t *Tracker) followLinks(ctx context.Context) error {
 		started, c := time.Now(), t.storage.Catalog()
 		r := t.controller.Roster()
 		t.mu.Lock()
-		now := input{r.Roster, r.Agentless.Wire(), 0, t.virtualVersion}
+		now := input{r, r.Agentless.Wire(), 0, t.virtualVersion}
 		t.mu.Unlock()
+		if r.SameRecords(last.members) { // presence moves no link
+			now.members = last.members
+		}
 		if now.inventories = c.Inventories(); r.Agentless != nil && now != last {
 			if last.virtual = now.virtual; now != last {
 				known = t.gather(r, known)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -84,9 +85,12 @@ func (w *world) start() {
 			if !w.leaderless {
 				m.View.Leader = w.Self
 			}
+			var heard []gossip.Member
 			for d := range w.Log().Devices() {
-				m.Heard = append(m.Heard, gossip.Member{ID: d.ID, Online: !w.down[d.Name], Since: started})
+				heard = append(heard, gossip.Member{ID: d.ID, Online: !w.down[d.Name], Since: started})
 			}
+			slices.SortFunc(heard, func(a, b gossip.Member) int { return slices.Compare(a.ID[:], b.ID[:]) })
+			m.Heard = func() []gossip.Member { return heard }
 			return m
 		},
 	})
@@ -95,9 +99,11 @@ func (w *world) start() {
 	w.Refresh()
 }
 
-func (w *world) State() *state.State       { return state.New() }
-func (w *world) Documents() document.Set   { return w.set }
-func (w *world) Catalog() *catalog.Catalog { return w.catalog }
+func (w *world) State() *state.State     { return state.New() }
+func (w *world) Documents() document.Set { return w.set }
+
+func (w *world) Backup(context.Context) ([]byte, error) { return nil, nil }
+func (w *world) Catalog() *catalog.Catalog              { return w.catalog }
 
 func (w *world) DeliverSamples(_ context.Context, b *fleetv1.Batch) (*fleetv1.Receipt, error) {
 	if w.full {

@@ -174,7 +174,7 @@ func (s *step) addUnlessShared(sh share, it *item, end func(context.Context) err
 // come last, since all else is known by them.
 func (c *customer) steps() []func(context.Context, *step) error {
 	return []func(context.Context, *step) error{
-		c.invites, c.jobs, c.silences, c.reports, c.alertSettings, c.library, c.grants, c.rows, c.polled, c.networks, c.machines,
+		c.invites, c.jobs, c.silences, c.reports, c.alertSettings, c.library, c.secrets, c.crisis, c.backups, c.grants, c.rows, c.polled, c.networks, c.machines,
 	}
 }
 

@@ -52,7 +52,7 @@ func (s service) Export(ctx context.Context, req *customerv1.OffboardRequest) (*
 	}
 	var archive bytes.Buffer
 	e := &export{customer: c, zip: zip.NewWriter(&archive), now: time.Now()}
-	for _, part := range []func(context.Context) error{e.inventories, e.reports, e.settings, e.runs, e.scripts, e.rows, e.audit} {
+	for _, part := range []func(context.Context) error{e.inventories, e.reports, e.settings, e.runs, e.scripts, e.rows, e.backupPlaces, e.audit} {
 		if err := part(ctx); err != nil {
 			return nil, err
 		}

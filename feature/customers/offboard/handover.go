@@ -91,7 +91,7 @@ func (s service) HandOver(ctx context.Context, req *customerv1.HandOverRequest) 
 	case !h.from.Revoked && !req.GetDryRun():
 		return nil, fault.New(fault.Conflict, "%s is still a technician", h.from.Name).Try("warren technicians remove %s", h.from.Name)
 	}
-	for _, list := range []func(context.Context) error{h.grants, h.jobs, h.schedules, h.links} {
+	for _, list := range []func(context.Context) error{h.grants, h.jobs, h.schedules, h.backups, h.links} {
 		if err := list(ctx); err != nil {
 			return nil, err
 		}

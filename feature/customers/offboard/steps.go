@@ -19,6 +19,7 @@ import (
 	jobv1 "warren/api/warren/job/v1"
 	warrenv1 "warren/api/warren/v1"
 	"warren/api/warren/v1/warrenv1connect"
+	"warren/consensus/command"
 	"warren/consensus/document"
 	"warren/consensus/invite"
 	"warren/consensus/policy"
@@ -259,6 +260,30 @@ func (c *customer) library(ctx context.Context, s *step) error {
 		}
 	}
 	return nil
+}
+
+// secrets removes their passwords.
+func (c *customer) secrets(ctx context.Context, s *step) error {
+	if len(c.view.ControllersBefore(command.BadDaysSince)) > 0 { // there can be none yet
+		return nil
+	}
+	all, err := c.own(ctx, document.Secret)
+	for _, v := range all {
+		s.add(&item{Kind: document.Secret, Name: v.GetName()}, c.deleting(v))
+	}
+	return err
+}
+
+// crisis ends theirs. It comes after their jobs, which it may hold back.
+func (c *customer) crisis(ctx context.Context, s *step) error {
+	if len(c.view.ControllersBefore(command.BadDaysSince)) > 0 { // there can be none yet
+		return nil
+	}
+	all, err := c.own(ctx, document.Crisis)
+	for _, v := range all {
+		s.add(&item{Kind: document.Crisis, Name: c.code}, c.deleting(v))
+	}
+	return err
 }
 
 // grants takes the customer and their own technicians out of the policy.

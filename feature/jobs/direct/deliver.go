@@ -23,7 +23,8 @@ const (
 	// then has for its first word.
 	connectWait, answerWait = 5 * time.Second, 30 * time.Second
 	// A machine that was lost is waited for as long as its run had lasted, within
-	// these bounds. An action may reboot it, and always gets the longer.
+	// these bounds. An action may reboot it, and work with an undo script may cut it off,
+	// so those always get the longer.
 	shortestAbsence, longestAbsence = 15 * time.Second, 15 * time.Minute
 	// Pauses between two attempts to reconnect.
 	firstPause, lastPause = 200 * time.Millisecond, 3 * time.Second
@@ -45,7 +46,7 @@ type delivery struct {
 // deliver leaves the machine with a result that is over.
 func (j *Job) deliver(node context.Context, m *machine) {
 	terms := j.Manifest.GetTerms()
-	longest := time.Duration(terms.GetRetries()+1)*(j.req.Signed.Timeout()+time.Duration(terms.GetRetrySeconds())*time.Second) + longestAbsence
+	longest := time.Duration(terms.GetRetries()+1)*(j.req.Signed.Longest(job.UndoAfter(j.Work))+time.Duration(terms.GetRetrySeconds())*time.Second) + longestAbsence
 	ctx, stop := context.WithTimeoutCause(node, longest, errors.New("the machine has sent no result, although the timeout is long over"))
 	defer stop()
 	ctx, end := context.WithCancelCause(ctx)
@@ -99,7 +100,7 @@ func (d *delivery) result(ctx context.Context) *jobv1.Result {
 }
 
 func (d *delivery) patience(lost time.Time) time.Duration {
-	if d.job.Work.GetAction() != nil {
+	if d.job.Work.GetAction() != nil || d.job.Work.GetUndo() != nil {
 		return longestAbsence
 	}
 	return min(max(lost.Sub(d.sent), shortestAbsence), longestAbsence)

@@ -14,10 +14,11 @@ import (
 // changesAtOnce bounds the devices in one message.
 const changesAtOnce = 2000
 
-// recipient is one run of the program, with the devices without an agent that it has been told.
+// recipient is one run of the program, with the roster and the devices without an agent that it has been told.
 type recipient struct {
 	fleetv1connect.RosterServiceClient
-	told *fleet.Agentless
+	roster *fleet.Roster
+	told   *fleet.Agentless
 	// inDoubt tells that it may have taken a part of later changes.
 	inDoubt bool
 	digest  *fleetv1.RegisterDigest
@@ -27,7 +28,7 @@ func recipientAt(way http.RoundTripper) *recipient {
 	return &recipient{RosterServiceClient: fleetv1connect.NewRosterServiceClient(&http.Client{Transport: way}, controller.URL)}
 }
 
-// tell sends a roster, of its devices without an agent what has changed, and a digest if it is new.
+// tell sends what has changed of a roster and its devices without an agent, and a digest if it is new.
 func (to *recipient) tell(ctx context.Context, r *fleet.Roster, digest *fleetv1.RegisterDigest) (problems []string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
@@ -43,7 +44,15 @@ func (to *recipient) tell(ctx context.Context, r *fleet.Roster, digest *fleetv1.
 		return nil, err
 	}
 	to.told, to.inDoubt = r.Agentless, false
-	res, err := to.Apply(ctx, r.Roster)
+	var res *fleetv1.ApplyRosterResponse
+	if to.roster == nil {
+		res, err = to.Apply(ctx, r.Roster)
+	} else {
+		res, err = to.ApplyChanges(ctx, r.Diff(to.roster))
+	}
+	if to.roster = r; err != nil { // it may or may not have taken the changes
+		to.roster = nil
+	}
 	return append(problems, res.GetProblems()...), err
 }
 

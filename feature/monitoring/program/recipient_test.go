@@ -23,6 +23,14 @@ func (p *fakeProgram) Apply(context.Context, *fleetv1.Roster) (*fleetv1.ApplyRos
 	return nil, nil
 }
 
+func (p *fakeProgram) ApplyChanges(context.Context, *fleetv1.RosterChanges) (*fleetv1.ApplyRosterResponse, error) {
+	if p.fails {
+		return nil, errors.New("no answer")
+	}
+	p.calls = append(p.calls, "changes")
+	return nil, nil
+}
+
 func (p *fakeProgram) ApplyAgentless(context.Context, *fleetv1.AgentlessDevices) (*fleetv1.ApplyRosterResponse, error) {
 	p.calls = append(p.calls, "sources")
 	return nil, nil
@@ -59,12 +67,16 @@ func TestTheProgramIsToldOnlyWhatHasChanged(t *testing.T) {
 		}
 	}
 	tell(rows, nil, "sources", "+2000 -0 false", "+1 -0 false", "roster")
-	tell(nil, nil, "roster")
+	tell(nil, nil, "changes")
 	digest = &fleetv1.RegisterDigest{}
-	tell(nil, nil, "register", "roster")
-	tell([]*fleetv1.Machine{{Id: rows[0].GetId(), Name: "other"}}, []string{rows[1].GetId()}, "+1 -1 false", "roster")
+	tell(nil, nil, "register", "changes")
+	tell([]*fleetv1.Machine{{Id: rows[0].GetId(), Name: "other"}}, []string{rows[1].GetId()}, "+1 -1 false", "changes")
 	program.fails = true
 	tell(nil, []string{rows[2].GetId()})
 	program.fails = false
-	tell(nil, nil, "sources", "+1999 -0 true", "roster")
+	tell(nil, nil, "sources", "+1999 -0 true", "changes")
+	program.fails = true
+	tell(nil, nil)
+	program.fails = false
+	tell(nil, nil, "roster")
 }

@@ -12,6 +12,7 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/fleet"
+	"warren/fleet/report"
 	"warren/node/controller"
 	"warren/node/embedded"
 	"warren/node/fault"
@@ -31,6 +32,7 @@ type Supervisor struct {
 	samples  fleetv1connect.DeliveryServiceClient
 	roster   atomic.Pointer[fleet.Roster]
 	register atomic.Pointer[fleetv1.RegisterDigest]
+	backups  func(now time.Time) []report.BackupAlert
 	// wake asks that the program be told the roster.
 	wake chan struct{}
 
@@ -40,9 +42,9 @@ type Supervisor struct {
 }
 
 // NewSupervisor starts nothing. dir is the program's folder, and peers reaches the other
-// controllers for it.
-func NewSupervisor(dir string, peers http.RoundTripper, log *slog.Logger) *Supervisor {
-	s := &Supervisor{wake: make(chan struct{}, 1), changed: make(chan struct{})}
+// controllers for it. backups lists the alerts about backups.
+func NewSupervisor(dir string, peers http.RoundTripper, backups func(now time.Time) []report.BackupAlert, log *slog.Logger) *Supervisor {
+	s := &Supervisor{backups: backups, wake: make(chan struct{}, 1), changed: make(chan struct{})}
 	s.program = embedded.Program{Name: name, Built: built, Dir: dir, Peers: controller.Proxy(peers.RoundTrip), Log: log}
 	s.samples = fleetv1connect.NewDeliveryServiceClient(s, controller.URL)
 	s.roster.Store(fleet.NewRoster(nil))
@@ -104,10 +106,11 @@ func (s *Supervisor) set(state programState) {
 func (s *Supervisor) Run(ctx context.Context) error {
 	s.set(programState{})
 	err := s.program.Run(ctx, func(ctx context.Context, way http.RoundTripper) error {
+		backups := &backupsTold{way: way, list: s.backups}
 		for to := recipientAt(way); ; {
 			roster, wait := s.roster.Load(), askEvery
 			if problems, err := to.tell(ctx, roster, s.register.Load()); err == nil {
-				s.set(programState{way: way, told: roster, problems: problems})
+				s.set(programState{way: way, told: roster, problems: append(problems, backups.tell(ctx, time.Now())...)})
 			} else { // it may be reading a long log
 				s.set(programState{problems: []string{"the telemetry program does not answer, so this controller raises no alerts"}})
 				wait = time.Second

@@ -231,7 +231,7 @@ func (v *survey) addPath(m *registerv1.ReachedMachine, d *policy.Device) {
 		m.Path = "self"
 	case d.Client != nil:
 		m.Path, m.Via = "gateway", v.name(d.Client.Gateway)
-	case !asked:
+	case !asked || !p.Asked():
 		m.Path = "unknown"
 	case !p.Online:
 		m.Path = "none"

@@ -156,11 +156,15 @@ func ownFields(table string) []Field {
 			plain("reachable", Bool),
 			internal(plain("assessed", Date)),
 			internal(plain("probe", Text)), // the last connection from a user's machine
+
+			// The continuity plan.
+			plain("backup", Text), // where its backup is, if warren does not make it
+			plain("update_within", Period),
 		}
 	case Vendors:
 		return []Field{
 			listed(plain("contact", Text)), listed(plain("email", Text)), listed(plain("phone", Text)), listed(plain("website", Text)),
-			plain("account", Text),
+			plain("account", Text), plain("engage", Long),
 		}
 	case Contracts:
 		return []Field{
@@ -186,7 +190,7 @@ func ownFields(table string) []Field {
 	case People:
 		return []Field{
 			listed(plain("email", Text)), listed(plain("phone", Text)), listed(plain("role", Text)), listed(plain("department", Text)),
-			listed(plain("location", Text)), listed(plain("remote_days", Number)),
+			listed(plain("location", Text)), listed(plain("remote_days", Number)), plain("emergency", Bool),
 		}
 	case Loans:
 		return []Field{
@@ -214,7 +218,10 @@ func ownFields(table string) []Field {
 			plain("reason", Long),
 		}
 	case Runbooks:
-		return []Field{listed(link("about", Links, "")), listed(plain("site", Text)), listed(plain("reviewed", Date)), plain("text", Long)}
+		return []Field{
+			listed(link("about", Links, "")), listed(plain("site", Text)), listed(plain("reviewed", Date)), plain("text", Long),
+			link("key_holders", Links, People), plain("access", Long), // how to get to the site's hardware
+		}
 	case Rules: // a rule's name is the role
 		return []Field{listed(plain("laptop", Bool)), listed(plain("min_remote_days", Number))}
 	}

@@ -68,11 +68,24 @@ func (f *file) save(facts []*registerv1.Facts, onDisk bool) error {
 	if err == nil {
 		err = disk.Replace(f.path, data.Bytes(), 0o600, disk.NoSync)
 	}
-	if err != nil && disk.Unwritable(err) { // the node reports that, and the old file may have too much
-		return f.save(nil, false)
+	if err != nil && disk.Unwritable(err) { // the node reports that
+		return f.keepWithin(facts)
 	}
 	if err == nil {
 		f.facts, f.exists = facts, true
 	}
 	return err
+}
+
+// keepWithin leaves the old file for when there is no network, unless it has a device that facts
+// lacks, and that may not be read any more.
+func (f *file) keepWithin(facts []*registerv1.Facts) error {
+	readable := map[[2]string]bool{}
+	for _, one := range facts {
+		readable[[2]string{one.GetCustomer(), one.GetDevice()}] = true
+	}
+	if slices.ContainsFunc(f.facts, func(old *registerv1.Facts) bool { return !readable[[2]string{old.GetCustomer(), old.GetDevice()}] }) {
+		return f.save(nil, false)
+	}
+	return nil
 }

@@ -202,6 +202,7 @@ name: full name, display name, employee name, employee, person, mitarbeiter, vol
 first_name: first name, given name, forename, vorname
 last_name: last name, surname, family name, nachname, familienname
 role: job title, title, position, rolle, funktion, stelle, tätigkeit, berufsbezeichnung, job
+emergency: emergency contact?, notfallkontakt?
 remote_days: remote days per week, home office days, homeoffice-tage, wfh days, days remote, homeoffice?
 `
 	case book.Vendors:

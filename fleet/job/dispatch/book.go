@@ -59,6 +59,7 @@ type held struct {
 	polled    map[identity.NodeID]*jobv1.Polled
 	pollers   map[identity.NodeID]bool
 	summary   string
+	undoAfter time.Duration
 	// scoped is the work of a job with a scope of devices without an agent, which is small.
 	scoped *jobv1.Work
 	// packed tells that older members cannot read the targets.
@@ -106,6 +107,7 @@ func (h *held) read(own *time.Location) error {
 		return errors.New("its author has not left it to the controllers")
 	}
 	h.Header, h.statement, h.targets, h.summary = j.Header, j.Signed.GetManifest(), j.Targets, job.Summary(j.Work)
+	h.undoAfter = job.UndoAfter(j.Work)
 	if h.polled, h.packed = j.Polled, len(j.Signed.GetPacked()) > 0; h.GetScope().GetAgentless() {
 		h.scoped = j.Work
 	}

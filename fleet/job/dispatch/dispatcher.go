@@ -121,7 +121,7 @@ func (d *Dispatcher) machines() *world {
 	case !d.world.has(members, roster):
 		d.world = newWorld(members, roster)
 	case d.world.roster != roster:
-		d.world = &world{members, roster, d.world.machines, d.world.order}
+		d.world = &world{members, roster, d.world.machines, d.world.order, d.world.crises}
 	}
 	return d.world
 }
@@ -145,7 +145,8 @@ type world struct {
 	roster   *fleet.Roster
 	machines map[identity.NodeID]*machine
 	// order is that of a standing job: by name, controllers last.
-	order []*machine
+	order  []*machine
+	crises []crisis
 }
 
 // has tells whether w, which may be nil, differs at most in the devices without an agent.
@@ -182,7 +183,7 @@ func tierOf(role string) rollout.Tier {
 }
 
 func newWorld(members *Members, roster *fleet.Roster) *world {
-	w := &world{members: members, roster: roster, machines: make(map[identity.NodeID]*machine, len(roster.GetMachines()))}
+	w := &world{members: members, roster: roster, crises: crisesIn(roster), machines: make(map[identity.NodeID]*machine, len(roster.GetMachines()))}
 	for _, m := range roster.GetMachines() {
 		if id, err := identity.ParseNodeID(m.GetId()); err == nil {
 			w.machines[id] = &machine{Machine: job.Machine{ID: id}, presence: &presence{

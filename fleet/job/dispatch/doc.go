@@ -15,5 +15,7 @@
 // The devices of sources with many share their poller's calls, up to job.MaxRuns in one.
 // In a standing job, a device stays with the poller that has taken its run.
 //
+// To the roll-out, a machine that a crisis holds back is like one that is offline and awaited.
+//
 // Nothing here grants a right. Each machine checks signatures, targets and policy.
 package dispatch

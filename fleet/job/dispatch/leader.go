@@ -19,6 +19,10 @@ const (
 	lookEvery = time.Second
 	// After a pass the leader rests for minRest, and restFactor times as long as it took.
 	minRest, restFactor = 10 * time.Millisecond, 3
+	// A change of the machines makes it look at every open job. In a large mesh, where somebody
+	// always comes or goes, it next lists them after worldRest times as long as that took, but
+	// at the latest after maxWorldRest.
+	worldRest, maxWorldRest = 50, 5 * time.Second
 	// storeRetry is the rest after notes could not be stored.
 	storeRetry = 5 * time.Second
 )
@@ -29,8 +33,11 @@ type leader struct {
 	since time.Time
 	book  *book
 	world *world
-	// looked is when world was last brought up to date.
+	// looked is when world was last brought up to date, and moved tells that it had changed then.
 	looked time.Time
+	moved  bool
+	// lookCost is how long the last pass after such a change took.
+	lookCost time.Duration
 
 	// open are the jobs that may need something done; dirty those to look at now.
 	open  map[job.ID]*memory
@@ -111,6 +118,9 @@ func (d *Dispatcher) Lead(ctx context.Context) {
 			if len(l.dirty) > 0 {
 				rested = l.pass(ctx, now)
 			}
+			if l.moved {
+				l.lookCost = time.Since(now)
+			}
 		}
 		l.dial(ctx, &wait)
 		if l.remediations && len(wanted) == 0 {
@@ -143,7 +153,7 @@ func (d *Dispatcher) Lead(ctx context.Context) {
 func (l *leader) refresh(now time.Time) {
 	b, w := l.jobs(), l.world
 	// The machines are dear to list, and may change many times a second.
-	if idle := len(l.open)+len(l.dirty) == 0; b != l.book || !idle && now.Sub(l.looked) >= lookEvery/2 {
+	if idle := len(l.open)+len(l.dirty) == 0; b != l.book || !idle && now.Sub(l.looked) >= min(max(lookEvery/2, worldRest*l.lookCost), maxWorldRest) {
 		w, l.looked = l.machines(), now
 	}
 	if b != l.book {
@@ -159,11 +169,11 @@ func (l *leader) refresh(now time.Time) {
 		}
 		l.remediations = slices.ContainsFunc(b.newest, func(h *held) bool { return h.remediates() && !h.cancelled && !h.Expired(now) })
 	}
-	moved := w != nil && !l.world.has(w.members, w.roster)
-	if moved || !l.wake.IsZero() && !now.Before(l.wake) {
+	l.moved = w != nil && !l.world.has(w.members, w.roster)
+	if l.moved || !l.wake.IsZero() && !now.Before(l.wake) {
 		l.wake = time.Time{}
 		for id, m := range l.open {
-			if moved || !m.wake.IsZero() && !now.Before(m.wake) {
+			if l.moved || !m.wake.IsZero() && !now.Before(m.wake) {
 				l.dirty[id] = true
 			} else {
 				l.wake = earlier(l.wake, m.wake)

@@ -22,14 +22,15 @@ import (
 // machine is a fake that keeps RunnerService's promises: a ledger and an outbox that
 // outlast it. It does not start recurring jobs by itself.
 type machine struct {
-	mesh *mesh
-	name string
-	key  ed25519.PublicKey
-	id   identity.NodeID
-	tags []string
-	role string
-	news chan struct{}
-	done chan struct{}
+	mesh     *mesh
+	name     string
+	key      ed25519.PublicKey
+	id       identity.NodeID
+	tags     []string
+	role     string
+	customer string
+	news     chan struct{}
+	done     chan struct{}
 
 	mu      sync.Mutex
 	offline bool
@@ -84,7 +85,7 @@ func (m *machine) halt() {
 func (m *machine) listed() *fleetv1.Machine {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	out := &fleetv1.Machine{Id: m.id.String(), Name: m.name, Role: m.role, Presence: fleetv1.Presence_PRESENCE_ONLINE, Since: m.since.UnixMilli()}
+	out := &fleetv1.Machine{Id: m.id.String(), Name: m.name, Role: m.role, Customer: m.customer, Presence: fleetv1.Presence_PRESENCE_ONLINE, Since: m.since.UnixMilli()}
 	if m.offline {
 		out.Presence = fleetv1.Presence_PRESENCE_OFFLINE
 	}

@@ -60,6 +60,7 @@ type mesh struct {
 	changed  chan struct{}
 	leader   *controller
 	alerts   []*fleetv1.Alert
+	crises   []*fleetv1.Document
 	matching []string        // the names for which every filter holds
 	sensors  []*jobv1.Polled // that every scope has
 }
@@ -142,7 +143,7 @@ func (m *mesh) publishRoster() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, c := range m.controllers {
-		r := &fleetv1.Roster{Self: c.id.String()}
+		r := &fleetv1.Roster{Self: c.id.String(), Documents: m.crises}
 		if m.leader != nil {
 			r.Leader = m.leader.id.String()
 		}

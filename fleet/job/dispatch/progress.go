@@ -46,6 +46,8 @@ type target struct {
 	entry *results.Entry
 	// wanted is false for a machine that is no member or no longer matches.
 	wanted bool
+	// heldUntil is the end of the crisis that keeps the job from it, in Unix milliseconds; 0 for none.
+	heldUntil int64
 }
 
 // progress works out how far a job is. Only the leader has offered, which is memory.offered.
@@ -72,6 +74,7 @@ func (d *Dispatcher) progress(ctx context.Context, h *held, w *world, now time.T
 			p.targets = append(p.targets, t)
 		}
 	}
+	p.holdBack()
 	running, idleSince := false, p.due
 	for _, t := range p.targets {
 		if e := t.entry; e != nil {
@@ -159,6 +162,8 @@ func (p *progress) key(t target, run uint64) results.Key {
 // turn is a target as the roll-out sees it.
 func (t target) turn() rollout.Machine {
 	switch {
+	case t.awaitsCrisis():
+		return rollout.Machine{State: jobv1.State_STATE_QUEUED, Tier: t.tier}
 	case t.entry != nil && (t.runsJobs || job.Over(t.entry.State)):
 		return rollout.Machine{State: t.entry.State, Online: t.online, Asleep: t.entry.Asleep, Ended: time.UnixMilli(t.entry.Time), Tier: t.tier}
 	case !t.wanted:
@@ -188,6 +193,8 @@ func (p *progress) row(t target) (row, bool) {
 	}
 	r := row{machine: t.machine, state: jobv1.State_STATE_SKIPPED}
 	switch {
+	case t.awaitsCrisis():
+		r.state, r.reason = jobv1.State_STATE_QUEUED, job.HeldBack
 	case e != nil && e.Finding == jobv1.Finding_FINDING_WITHDRAWN && t.wanted && p.inForce():
 		r.state = jobv1.State_STATE_QUEUED
 	case e != nil && (job.Over(e.State) || t.runsJobs && (e.State == jobv1.State_STATE_RUNNING || !p.Expired(p.now))):
@@ -245,6 +252,7 @@ func (p *progress) status() (*jobv1.Job, []row) {
 	if out.GetState() == jobv1.JobState_JOB_STATE_RUNNING && asleep > 0 && asleep == counts[jobv1.State_STATE_RUNNING] && len(d.Start) == 0 && d.Stopped == "" {
 		out.State, out.Reason = jobv1.JobState_JOB_STATE_WAITING, fmt.Sprintf("%d of its devices cannot take the command now, as when they sleep", asleep)
 	}
+	p.explainCrisis(out, counts[jobv1.State_STATE_RUNNING] > 0)
 	next := p.next()
 	if p.inForce() && !d.Wake.IsZero() {
 		next = d.Wake

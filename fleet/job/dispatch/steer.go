@@ -56,8 +56,9 @@ func (s steering) steer() {
 	}
 	for _, t := range s.targets {
 		s.mem.keep = s.mem.keep || !t.runsJobs && t.entry == nil // it may have joined this moment
-		// A machine that has the job without its approval is handed it anew.
-		if e := t.entry; e != nil && e.State == jobv1.State_STATE_SCHEDULED && t.runsJobs && (!t.wanted || s.approved && e.Time < s.since.UnixMilli()) {
+		s.mem.keep = s.mem.keep || t.awaitsCrisis()
+		// A machine that has the job without its approval is handed it anew, and in a crisis afterwards.
+		if e := t.entry; e != nil && e.State == jobv1.State_STATE_SCHEDULED && t.runsJobs && (!t.wanted || t.heldUntil != 0 || s.approved && e.Time < s.since.UnixMilli()) {
 			s.l.tell(&call{verb: withdraw, Key: t.entry.Key, of: s.held, seen: t.entry}, t.machine, s.mem, s.now)
 		}
 	}
@@ -169,7 +170,7 @@ func (l *leader) forgotten(id job.ID, mem *memory, now time.Time) {
 // watch finds a machine silent that has taken a run and does not report in time. If it
 // can, it asks first.
 func (s steering) watch(t target, e *results.Entry) {
-	handedOut := e == t.entry && s.inForce() && s.unsigned == nil && t.wanted && !s.remediates()
+	handedOut := e == t.entry && s.inForce() && s.unsigned == nil && t.wanted && !s.remediates() && (t.heldUntil == 0 || e.State == jobv1.State_STATE_RUNNING)
 	ask := func() bool {
 		if !handedOut || s.mem.asked[e] || !s.l.reachable(t.machine, s.mem, s.now) {
 			return false
@@ -189,7 +190,7 @@ func (s steering) watch(t target, e *results.Entry) {
 	deadline := later(reported, time.UnixMilli(e.Due)).Add(grace)
 	why := "it did not report the end of the run within its timeout"
 	if running {
-		deadline = reported.Add(s.Timeout() + time.Duration(s.GetTerms().GetRetrySeconds())*time.Second + grace)
+		deadline = reported.Add(s.Longest(s.undoAfter) + time.Duration(s.GetTerms().GetRetrySeconds())*time.Second + grace)
 		if gone := later(reported, t.since).Add(goneAfter); t.offline && gone.Before(deadline) {
 			deadline, why = gone, fmt.Sprintf("%s went offline during the run and was not back within %d minutes", t.who(), goneAfter/time.Minute)
 		}
@@ -258,7 +259,7 @@ func (s steering) roll() {
 		return
 	}
 	for i, t := range s.targets {
-		if turns[i].State != jobv1.State_STATE_QUEUED || t.entry != nil {
+		if turns[i].State != jobv1.State_STATE_QUEUED || t.entry != nil || t.heldUntil != 0 {
 			continue
 		}
 		if at := later(s.due, s.absentFrom(t)); s.now.Before(at) {
@@ -304,8 +305,8 @@ func (t target) hint() string {
 }
 
 // mayRun leaves the decision about a device without an agent to its poller.
-func (s steering) mayRun(node identity.NodeID) bool {
-	return s.polled[node] != nil || s.GetScope().GetAgentless() || s.world.members.MayRun(s.author.Name, node, s.GetUser())
+func (p *progress) mayRun(node identity.NodeID) bool {
+	return p.polled[node] != nil || p.GetScope().GetAgentless() || p.world.members.MayRun(p.author.Name, node, p.GetUser())
 }
 
 // start spares a machine the call, and the audit log a refusal, where the policy forbids it.
@@ -335,6 +336,7 @@ func (s steering) turnOf(t target) rollout.Machine {
 	switch {
 	case s.l.pending[pair{s.ID, t.ID}]:
 	case !doubted:
+		turn.Online = turn.Online && t.heldUntil == 0
 		return turn
 	case s.now.Sub(since) >= goneAfter:
 		delete(s.mem.doubt, key)
@@ -354,7 +356,7 @@ func (s steering) turnOf(t target) rollout.Machine {
 // retries tells whether a machine that did not take the run is offered it again now.
 func (s steering) retries(t target) bool {
 	e := t.entry
-	if e == nil || !t.wanted || e.State <= jobv1.State_STATE_FAILED && e.Finding != jobv1.Finding_FINDING_OLDER {
+	if e == nil || !t.wanted || t.heldUntil != 0 || e.State <= jobv1.State_STATE_FAILED && e.Finding != jobv1.Finding_FINDING_OLDER {
 		return false
 	}
 	refused, denied := time.UnixMilli(e.Time), e.State == jobv1.State_STATE_DENIED

@@ -13,6 +13,9 @@
 // A run whose processes are gone is reported as interrupted and is not repeated,
 // unless it is an action that has written a checkpoint.
 //
+// Work with an undo script is followed by a probation, which is in the ledger too. It goes
+// on after a reboot, and an undo script that was interrupted is started again.
+//
 // A script is a file while it runs. On Linux it is in memory where no file can be written.
 // Its path follows from user, name and text, so overlapping runs can lock it. Each run
 // inherits a read lock on the folder, by which the kernel knows when the file can go.

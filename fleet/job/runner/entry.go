@@ -122,7 +122,7 @@ func (e *entry) finish(run *jobv1.LedgerRun, end *jobv1.Result, now time.Time) {
 	res := run.GetResult()
 	res.State, res.Exit, res.Reason, res.Hint = end.GetState(), end.Exit, end.GetReason(), end.GetHint()
 	res.Ended, res.Due = now.UnixMilli(), 0
-	run.Assignment, run.Process, run.Stop, run.Boot, run.Reported = nil, nil, nil, "", false
+	run.Assignment, run.Process, run.Stop, run.Probation, run.Boot, run.Reported = nil, nil, nil, nil, "", false
 }
 
 // stop ends a run, or has its watcher do so.

@@ -70,7 +70,7 @@ func (l *ledger) distrust(now time.Time) {
 	l.bounds.Forgotten, l.stale = max(l.bounds.GetForgotten(), now.UnixMilli()), true
 	for _, e := range l.entries {
 		for _, run := range e.GetRuns() {
-			if run.GetProcess() == nil && !over(run) {
+			if run.GetProcess() == nil && run.GetProbation() == nil && !over(run) {
 				e.finish(run, lostRecord(), now)
 			}
 		}

@@ -54,6 +54,9 @@ type Config struct {
 	// The stream breaks when ctx ends. It is needed like Act.
 	Carry  func(ctx context.Context, use func(job.Program) error) error
 	Outbox fleet.Outbox
+	// Reachable tells whether another member can connect to this machine now. It asks those
+	// that are named, among others. It is needed for jobs with an undo script.
+	Reachable func(ctx context.Context, ask ...identity.NodeID) bool
 	// Note tells the audit log. It must not block.
 	Note func(Note)
 	// PerHour limits newly accepted jobs and versions; 0 is DefaultPerHour.
@@ -92,6 +95,7 @@ type Runner struct {
 	boot         string
 	maxProcesses int
 	grace        time.Duration
+	probation    func(*jobv1.Work) (limit, steady time.Duration)
 
 	// wake is for Run's loop, toReport for its reporter.
 	wake, toReport chan struct{}
@@ -115,7 +119,7 @@ func New(cfg Config) *Runner {
 	cfg.PerHour = cmp.Or(cfg.PerHour, DefaultPerHour)
 	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler)).With("part", "jobs")
 	r := &Runner{
-		cfg: cfg, now: time.Now, uptime: uptime, boot: bootID(), maxProcesses: maxProcesses, grace: grace,
+		cfg: cfg, now: time.Now, uptime: uptime, boot: bootID(), maxProcesses: maxProcesses, grace: grace, probation: probationOf,
 		wake: make(chan struct{}, 1), toReport: make(chan struct{}, 1), changed: make(chan struct{}),
 	}
 	r.desk = newDesk(r)

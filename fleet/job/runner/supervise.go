@@ -34,6 +34,8 @@ type attempt struct {
 	output  *spool
 	// orderly tells that another attempt may follow.
 	orderly bool
+	// started tells that this node has let a program start.
+	started bool
 }
 
 // supervise sees an attempt that is claimed through to its end, or until ctx ends.
@@ -51,7 +53,7 @@ func (r *Runner) supervise(ctx context.Context, e *entry, k key, stop <-chan *jo
 	secrets, err := a.job.Secrets(r.cfg.Key)
 	a.secrets, a.refusal = secrets, cmp.Or(a.refusal, err)
 
-	end := a.work(ctx)
+	end := a.guarded(ctx)
 	a.tidy()
 	a.conclude(end)
 	if end != nil {
@@ -119,7 +121,9 @@ func (a *attempt) show(output *spool) {
 }
 
 func (a *attempt) launch(ctx context.Context) *jobv1.Result {
+	undoing := a.run.GetProbation().GetFailure() != ""
 	switch {
+	case undoing: // whatever has become of the job
 	case a.run.GetStop() != nil:
 		return a.run.GetStop()
 	case a.refusal != nil:
@@ -145,9 +149,10 @@ func (a *attempt) launch(ctx context.Context) *jobv1.Result {
 		return a.notStarted(err)
 	}
 	// Without a sync: a reboot ends the process anyway.
-	if err := a.record(false, func(run *jobv1.LedgerRun) { run.Process = a.process.record }); err != nil {
+	if err := a.record(false, func(run *jobv1.LedgerRun) { run.Process = a.process.record }); err != nil && !undoing {
 		return a.unrecorded(err)
 	}
+	a.started = true
 	a.process.proceed()
 	return a.watch(ctx)
 }
@@ -208,13 +213,13 @@ func (a *attempt) conclude(end *jobv1.Result) {
 	run.Spent = run.GetProcess()
 	res.StdoutSize, res.StderrSize = run.GetStdout().GetSize(), run.GetStderr().GetSize()
 	res.Changes = append(res.Changes, changes[:min(len(changes), maxChanges-len(res.GetChanges()))]...)
-	if end.GetState() != done && run.GetStop() != nil {
+	if end.GetState() != done && run.GetStop() != nil && run.GetProbation().GetFailure() == "" {
 		end = run.GetStop()
 	}
 	again := now.Add(time.Duration(terms.GetRetrySeconds()) * time.Second)
 	if end.GetState() == failed && a.orderly && res.GetAttempt() <= terms.GetRetries() && !a.job.Expired(again) {
 		res.Due, res.Reason = again.UnixMilli(), end.GetReason()+"; it will be retried"
-		run.Boot, run.Process, run.Reported = "", nil, false
+		run.Boot, run.Process, run.Probation, run.Reported = "", nil, nil, false
 		return
 	}
 	e.finish(run, end, now)

@@ -100,7 +100,9 @@ func (p *prober) within(ctx context.Context, level types.PrivilegeLevel, do func
 	defer func() {
 		ctx, stop := context.WithTimeout(context.WithoutCancel(ctx), overtime)
 		defer stop()
-		_ = guard(func() error { return s.ipmi.WithTimeout(time.Second).WithRetry(2).Close(ctx) }) // else it expires within a minute
+		// The client's settings must not change here: an exchange that ran out of time may
+		// still read them, in a goroutine of the library.
+		_ = guard(func() error { return s.ipmi.Close(ctx) }) // else it expires within a minute
 	}()
 	if level > types.PrivilegeLevelUser { // which a session begins with
 		if _, err := s.ipmi.SetSessionPrivilegeLevel(ctx, level); err != nil {

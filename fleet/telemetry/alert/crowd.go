@@ -101,10 +101,8 @@ func (e *Engine) actionable(scope fleet.Scope, now time.Time) []*fleetv1.Alert {
 			add(in)
 		}
 	}
-	for _, in := range []*instance{e.state.CutOff, e.state.StorageFailing} {
-		if in != nil {
-			add(in)
-		}
+	for _, in := range e.state.own() {
+		add(in)
 	}
 	return out
 }

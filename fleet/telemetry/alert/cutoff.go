@@ -23,18 +23,11 @@ func (s *state) watchContact(m *mesh, now time.Time) {
 		slices.ContainsFunc(m.GetMachines(), func(other *fleetv1.Machine) bool { return other != self && online(other) })
 	switch {
 	case s.CutOff == nil:
-		if connected || !lostEverybody(m, self, now) {
+		if connected || m.GetOverloaded() || !lostEverybody(m, self, now) {
 			return
 		}
-		id := alertID(rule.CutOff, "controller", self.GetId())
-		s.CutOff = &instance{
-			period: s.begin(id, now), ID: id, Node: self.GetId(), DefaultRule: true,
-			Labels: map[string]string{"alertname": rule.CutOff, "severity": "critical", "node": self.GetId(), "device": self.GetName()},
-			Annotations: map[string]string{
-				"summary": "Controller " + self.GetName() + " is cut off: it has lost contact with every other machine",
-				"action":  "Check the network connection and the firewall of the controller.",
-			},
-		}
+		s.CutOff = s.ownAlert(m, rule.CutOff, "is cut off: it has lost contact with every other machine",
+			"Check the network connection and the firewall of the controller.", now)
 	case connected:
 		s.end(m, s.CutOff, now)
 		s.CutOff, s.reconnected = nil, now

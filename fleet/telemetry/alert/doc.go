@@ -12,16 +12,17 @@
 //
 // It differs from Prometheus where it knows more about machines: missing readings
 // resolve nothing, machines that go down together are one alert, and a controller
-// that loses everybody reports itself. The alert of a default rule ends only when
-// its very thing was read, or has been removed (evidence.go). A rule that fails
-// keeps its alerts as they are and is listed by Engine.Problems.
+// that loses everybody or is overloaded reports itself (own.go). The alert of a
+// default rule ends only when its very thing was read, or has been removed
+// (evidence.go). A rule that fails keeps its alerts as they are and is listed by
+// Engine.Problems.
 //
 // For a device without an agent, a good poll takes the place of a reading (polled.go). A dead
 // switch with what is behind it, and a site where everything is down, are one alert each
 // (topology.go), and so are the devices that have lost their pollers (unpolled.go).
 //
 // The register's deadlines raise alerts without a rule, and its critical components make their
-// devices' alerts more severe (register.go).
+// devices' alerts more severe (register.go). The node lists the alerts about backups (backups.go).
 //
 // People's thresholds, and rules that they have switched off, apply on top of the rules in force
 // (threshold.go).

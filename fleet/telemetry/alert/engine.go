@@ -21,6 +21,7 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet"
+	"warren/fleet/report"
 	"warren/fleet/telemetry/alert/rule"
 	"warren/internal/disk"
 	"warren/internal/retry"
@@ -75,6 +76,7 @@ type Engine struct {
 	mesh        *mesh
 	rules       *ruleSet // nil before the first roster
 	state       state
+	backups     map[string]report.BackupAlert // by id; nil until the node has sent them
 	evaluatedAt time.Time
 	lastBlind   time.Time // when it last stored nothing, or was cut off
 	rulesErr    error     // why the applied file is not in force
@@ -145,6 +147,9 @@ func New(cfg Config) (*Engine, error) {
 
 func namesOf(file *rule.File) map[string]bool {
 	names := map[string]bool{rule.Due: true, rule.DueUnknown: true}
+	for _, name := range report.BackupRules() {
+		names[name] = true
+	}
 	for _, r := range file.Rules {
 		names[r.Alert] = r.Alert != ""
 	}
@@ -160,6 +165,7 @@ func (e *Engine) Apply(roster *fleet.Roster) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	before := e.mesh
+	e.state.watchLoad(before, now) // an overload has lasted until now
 	e.mesh = before.next(roster, now)
 	var document *fleetv1.Document
 	if all := roster.OfKind(fleet.RulesDocument); len(all) > 0 {
@@ -174,6 +180,7 @@ func (e *Engine) Apply(roster *fleet.Roster) {
 		e.silencesChanged, e.silencesShown = true, make(chan struct{})
 	}
 	e.state.watchContact(e.mesh, now)
+	e.state.watchLoad(e.mesh, now)
 	if e.mesh.presenceDiffers(before) {
 		e.rules.wakePresence()
 	}
@@ -291,9 +298,11 @@ func (e *Engine) publish(now time.Time) time.Duration {
 	}
 	e.state.prune(e.mesh, e.rules, now)
 	e.state.watchContact(e.mesh, now)
+	e.state.watchLoad(e.mesh, now)
 	e.state.watchStorage(e.mesh, storing, now)
 	e.state.watchRegister(e.mesh, e.rules, now)
-	if !storing || e.state.CutOff != nil {
+	e.state.watchBackups(e.mesh, e.rules, e.backups, now)
+	if !storing || e.state.CutOff != nil || e.mesh.GetOverloaded() {
 		e.lastBlind = now
 	}
 	e.state.groupOutages(e.mesh, now)
@@ -305,7 +314,7 @@ func (e *Engine) publish(now time.Time) time.Duration {
 		defer close(e.silencesShown)
 	}
 	wait := publishEvery
-	if c := e.state.CutOff; c != nil && !c.firing() {
+	if c := e.state.CutOff; c != nil && !c.firing() || e.mesh.GetOverloaded() && e.state.Overloaded != nil && !e.state.Overloaded.firing() {
 		wait = time.Second
 	}
 	for _, o := range e.state.Outages {

@@ -119,6 +119,9 @@ func identify(r *rule.Rule, machine *fleetv1.Machine, oneOfMany bool, of labels.
 // update moves a rule's instances on by one evaluation. It tells whether some can be judged only
 // by another, which looks up their polls.
 func (s *state) update(m *mesh, ev evaluation) (again bool) {
+	if m.GetOverloaded() && aboutAbsence(ev.rule) {
+		return false
+	}
 	active := s.Active[ev.rule.Key]
 	if active == nil {
 		active = map[string]*instance{}
@@ -245,6 +248,9 @@ func (s *state) ready(m *mesh, in *instance, ev evaluation) bool {
 		if in.Node != "" && ev.readsSamples(machine) && !in.reading.After(end) {
 			return false
 		}
+	}
+	if s.Overloaded != nil && polled(machine) && aboutAbsence(ev.rule) {
+		return false // the polls that have waited come first
 	}
 	if in.Down {
 		if s.CutOff != nil || !online(machine) && !offline(machine) {

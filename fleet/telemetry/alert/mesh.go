@@ -17,7 +17,7 @@ import (
 // mesh is a roster with what alerts look up in it. It is immutable.
 type mesh struct {
 	*fleet.Roster
-	named    map[string]*fleetv1.Machine
+	named    map[string]string    // the NodeIDs
 	silences map[string][]silence // and acknowledgements, by alert
 	windows  []silence
 	// windowsDue is when a recurring window opens, after which its next time has to be entered.
@@ -35,10 +35,15 @@ type mesh struct {
 
 // next is the mesh after a new roster.
 func (m *mesh) next(roster *fleet.Roster, now time.Time) *mesh {
-	out := &mesh{Roster: roster, named: make(map[string]*fleetv1.Machine, len(m.named)), lastLoss: m.lastLoss, register: m.register}
-	for _, machine := range roster.GetMachines() {
-		out.named[machine.GetName()] = machine
-		if offline(machine) && !personal(machine) && !offline(m.Machine(machine.GetId())) {
+	out := &mesh{Roster: roster, named: m.named, lastLoss: m.lastLoss, register: m.register}
+	if !roster.SameRecords(m.Roster) {
+		out.named = make(map[string]string, len(roster.GetMachines()))
+		for _, machine := range roster.GetMachines() {
+			out.named[machine.GetName()] = machine.GetId()
+		}
+	}
+	for was, is := range roster.Changes(m.Roster) {
+		if offline(is) && !personal(is) && !offline(was) {
 			out.lastLoss = now
 		}
 	}
@@ -67,10 +72,12 @@ func (m *mesh) next(roster *fleet.Roster, now time.Time) *mesh {
 }
 
 func (m *mesh) presenceDiffers(before *mesh) bool {
-	return !m.lastPolled.Equal(before.lastPolled) || slices.ContainsFunc(m.GetMachines(), func(machine *fleetv1.Machine) bool {
-		was := before.Machine(machine.GetId())
-		return machine.GetPresence() != was.GetPresence() || personal(machine) != personal(was)
-	})
+	for was, is := range m.Changes(before.Roster) {
+		if is != nil && (is.GetPresence() != was.GetPresence() || personal(is) != personal(was)) {
+			return true
+		}
+	}
+	return !m.lastPolled.Equal(before.lastPolled) || m.GetOverloaded() != before.GetOverloaded()
 }
 
 var nodeID = regexp.MustCompile(`^[0-9a-f]{32,}$`)
@@ -83,7 +90,7 @@ func (m *mesh) machineOf(series labels.Labels) (machine *fleetv1.Machine, revoke
 		return machine, machine == nil && nodeID.MatchString(node)
 	}
 	name := series.Get("device")
-	if machine = cmp.Or(m.named[name], m.devices.named[name]); machine == nil && strings.Contains(name, ".") {
+	if machine = cmp.Or(m.Machine(m.named[name]), m.devices.named[name]); machine == nil && strings.Contains(name, ".") {
 		machine = m.manyNamed()[name]
 	}
 	return machine, false

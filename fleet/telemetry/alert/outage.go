@@ -89,7 +89,7 @@ func (s *state) endOutages(m *mesh, now time.Time) (ended bool) {
 		for _, in := range members[id] {
 			o.down = append(o.down, in.Node)
 		}
-		if !o.recovers(m, now) {
+		if m.GetOverloaded() && o.Cause != sourceCause || !o.recovers(m, now) {
 			o.Recovering = time.Time{}
 			continue
 		}

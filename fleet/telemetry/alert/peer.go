@@ -8,6 +8,7 @@ import (
 	"time"
 
 	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet/report"
 	"warren/fleet/telemetry/internal/peers"
 	"warren/internal/retry"
 )
@@ -60,9 +61,10 @@ func (s *state) occurrences(yield func(string, occurrence) bool) {
 	}
 }
 
-// Register adds what other controllers call to mux.
+// Register adds what the node and other controllers call to mux.
 func (e *Engine) Register(mux *http.ServeMux) {
 	mux.HandleFunc(http.MethodPost+" "+stalePath, e.serveStale)
+	mux.HandleFunc(http.MethodPost+" "+report.BackupAlertsPath, e.takeBackups)
 	mux.HandleFunc(http.MethodPost+" "+onsetsPath, func(w http.ResponseWriter, r *http.Request) {
 		var ids []string
 		if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxOnsets)).Decode(&ids); err != nil {

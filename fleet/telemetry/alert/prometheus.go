@@ -42,7 +42,7 @@ func (t timing) addTo(o object) object {
 func (e *Engine) RegisterPrometheus(mux *http.ServeMux) {
 	mux.HandleFunc("GET /api/v1/alerts", func(w http.ResponseWriter, r *http.Request) {
 		e.answer(w, r, func(scope fleet.Scope) object {
-			all := append(slices.Collect(e.state.instances), e.state.CutOff, e.state.StorageFailing)
+			all := append(slices.Collect(e.state.instances), e.state.own()...)
 			return object{"alerts": prometheusAlerts(all, scope, e.mesh.ReadsAll(scope))}
 		})
 	})

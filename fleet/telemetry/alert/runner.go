@@ -167,6 +167,9 @@ func (r *runner) judge(ctx context.Context, each *rule.Rule, now time.Time) (aga
 	e.quoteChecks(result.matches)
 	e.mu.Lock()
 	defer e.mu.Unlock()
+	if result.isDefault && each.Alert == clockOff {
+		result.matches = e.mesh.blameOwnClock(result.matches)
+	}
 	return e.rules == r.set && e.state.update(e.mesh, result), nil
 }
 

@@ -38,6 +38,7 @@ type state struct {
 	Resolved map[string]*fleetv1.Alert       // by id
 	// The alerts that a controller raises about itself.
 	CutOff, StorageFailing *instance
+	Overloaded             *instance `json:",omitzero"`
 
 	reconnected time.Time // when CutOff last ended
 	restored    bool      // it was read from a file, so this controller is not new
@@ -109,7 +110,7 @@ func (s *state) instances(yield func(*instance) bool) {
 func (s *state) prune(m *mesh, rules *ruleSet, now time.Time) {
 	for in := range s.instances {
 		machine := m.Machine(in.Node)
-		if _, inForce := rules.isDefault[in.Rule]; !inForce && in.Rule != registerKey || in.Node != "" && (machine == nil || machine.GetPrivate()) {
+		if _, inForce := rules.isDefault[in.Rule]; !inForce && in.Rule != registerKey && in.Rule != backupsKey || in.Node != "" && (machine == nil || machine.GetPrivate()) {
 			in.removed = in.DefaultRule && in.Node != "" && machine == nil
 			s.end(m, in, now)
 		} else if rules.switchedOff(m, in) {
@@ -138,6 +139,8 @@ func (s *state) alerts(m *mesh, now time.Time) map[string]*fleetv1.Alert {
 			if in.Published {
 				delete(all, in.ID) // the end of an earlier occurrence would pass for this one's
 			}
+		case in.Down && in.DefaultRule && in.firing() && !in.Published && fleet.SourceOf(in.Node) == "" && online(m.Machine(in.Node)):
+			// It came back before it could join the outage of its site, and ends at the next evaluation.
 		case in.firing():
 			add(in)
 		case in.resting(), in.excused && in.Down, many && !known(m.Machine(in.Node)):
@@ -158,11 +161,8 @@ func (s *state) alerts(m *mesh, now time.Time) map[string]*fleetv1.Alert {
 			add(in)
 		}
 	}
-	if s.CutOff != nil {
-		add(s.CutOff)
-	}
-	if s.StorageFailing != nil {
-		add(s.StorageFailing)
+	for _, in := range s.own() {
+		add(in)
 	}
 	for id, o := range s.Outages {
 		all[id] = o.alert(m, o.down, now)

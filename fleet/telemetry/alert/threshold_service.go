@@ -13,6 +13,7 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/fleet"
+	"warren/fleet/report"
 	"warren/fleet/telemetry/alert/rule"
 	"warren/mesh/identity"
 )
@@ -40,6 +41,9 @@ func (s thresholdService) List(ctx context.Context, req *fleetv1.ListThresholdsR
 		return nil, fleet.Refuse(connect.CodeNotFound, "warren devices", "that is no device whose alerts you may read")
 	}
 	rules := map[string]*fleetv1.RuleThreshold{rule.Due: {Rule: rule.Due}, rule.DueUnknown: {Rule: rule.DueUnknown}}
+	for _, name := range report.BackupRules() {
+		rules[name] = &fleetv1.RuleThreshold{Rule: name}
+	}
 	for _, r := range set.Rules {
 		// People's own rules may be named after a customer.
 		if r.Alert == "" || rules[r.Alert].GetName() != "" || !s.engine.defaultNames[r.Alert] && scope.Confined() {

@@ -61,7 +61,9 @@ type History struct {
 	// unsaved is what the files lack, and recorded the time up to which it reaches.
 	unsaved  map[date]*Day
 	recorded int64
-	open     map[subject]openIncident
+	// ahead has the machines that are recorded further than that, and how far.
+	ahead map[string]int64
+	open  map[subject]openIncident
 	// ended has the ends of the last day's incidents, which a new one must not overlap.
 	ended   map[subject]int64
 	saveErr error
@@ -72,7 +74,7 @@ func New(cfg Config) *History {
 	h := &History{
 		cfg: cfg, log: cmp.Or(cfg.Log, slog.New(slog.DiscardHandler)).With("part", "history"), roster: fleet.NewRoster(nil),
 		digests: map[date]string{}, merged: map[peerDay]string{}, unsaved: map[date]*Day{},
-		open: map[subject]openIncident{}, ended: map[subject]int64{},
+		ahead: map[string]int64{}, open: map[subject]openIncident{}, ended: map[subject]int64{},
 	}
 	h.reopen()
 	return h
@@ -83,8 +85,11 @@ func (h *History) Apply(roster *fleet.Roster) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	now := time.Now()
-	h.record(now)
-	h.roster, h.recorded = roster, now.Unix()
+	if !h.recordChanges(roster, now.Unix()) {
+		h.record(now)
+		h.recorded = now.Unix()
+	}
+	h.roster = roster
 }
 
 // Roster is the newest one.

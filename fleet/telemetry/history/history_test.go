@@ -294,3 +294,30 @@ func TestOverlayAgreesWithALookAtEachSecond(t *testing.T) {
 		}
 	}
 }
+
+func TestRostersThatComeAsChangesGiveTheSameHistory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		whole, patched, random := newController(t, "a"), newController(t, "a"), rand.New(rand.NewPCG(30, 1))
+		time.Sleep((secondsInDay - 300) * time.Second)
+		pass(10, whole, patched)
+		shortcuts := 0
+		for second := range 600 {
+			if time.Sleep(time.Second); second%10 == 0 {
+				whole.catchUp()
+				patched.catchUp()
+			}
+			for range random.IntN(3) {
+				whole.change(func(m *fleetv1.Machine) { m.Presence = fleetv1.Presence(random.IntN(3)) })
+				changes := patched.Roster().Diff(patched.Roster())
+				changes.Roster.Machines = whole.Roster().GetMachines()[:1]
+				patched.Apply(patched.Roster().Patch(changes))
+				shortcuts += len(patched.ahead)
+			}
+		}
+		same(t, whole.all().Rows[acme].Spans, patched.all().Rows[acme].Spans)
+		same(t, whole.all().Watched, patched.all().Watched)
+		if shortcuts < 300 {
+			t.Errorf("only %d changes were recorded without the other machines", shortcuts)
+		}
+	})
+}

@@ -76,27 +76,49 @@ func (h *History) record(now time.Time) {
 	if h.recorded = to; to-from <= maxPause {
 		for from < to {
 			end := min(to, from-from%secondsInDay+secondsInDay)
-			h.recordStates(Span{From: from, To: end})
+			day := h.day(dateOf(from))
+			day.Watched = extended(day.Watched, Span{From: from, To: end})
+			record := h.recorder(Span{From: from, To: end})
+			h.roster.Devices()(record)
+			h.roster.Agentless.AllMany()(record)
 			from = end
 		}
 	}
+	clear(h.ahead)
 	if alerts, known := h.cfg.Engine.Alerts(); known {
 		h.recordIncidents(alerts, to)
 	}
 }
 
-func (h *History) recordStates(s Span) {
-	day, cutOff, maintained := h.day(dateOf(s.From)), h.cfg.Engine.CutOff(), h.cfg.Engine.Maintenance(time.Unix((s.From+s.To)/2, 0))
-	add := func(spans []Span) []Span {
-		if n := len(spans); n > 0 && spans[n-1].To > s.From { // the clock was set back
-			return Overlay(spans, []Span{s})
-		}
-		return Extend(spans, s)
+// recordChanges accounts for the time since the last record, but only of the machines that differ
+// in the next roster. It does nothing, and says so, if more than presence has changed.
+func (h *History) recordChanges(next *fleet.Roster, now int64) bool {
+	if !next.SameRecords(h.roster) || next.Agentless != h.roster.Agentless || !slices.Equal(next.GetDocuments(), h.roster.GetDocuments()) ||
+		now < h.recorded || now-h.recorded > maxPause || dateOf(now) != dateOf(h.recorded) || h.cfg.Engine.CutOff() {
+		return false
 	}
-	day.Watched = add(day.Watched)
+	record := h.recorder(Span{From: h.recorded, To: now})
+	for was := range next.Changes(h.roster) {
+		record(was)
+		h.ahead[was.GetId()] = now
+	}
+	return true
+}
+
+func extended(spans []Span, s Span) []Span {
+	if n := len(spans); n > 0 && spans[n-1].To > s.From { // the clock was set back
+		return Overlay(spans, []Span{s})
+	}
+	return Extend(spans, s)
+}
+
+// recorder gives a function that records a machine's state during a span within one day.
+func (h *History) recorder(span Span) func(*fleetv1.Machine) bool {
+	day, cutOff, maintained := h.day(dateOf(span.From)), h.cfg.Engine.CutOff(), h.cfg.Engine.Maintenance(time.Unix((span.From+span.To)/2, 0))
 	codes := map[string]string{"": ""}
-	record := func(m *fleetv1.Machine) bool {
-		if m.GetPrivate() || KindOf(m) == Unmeasured {
+	return func(m *fleetv1.Machine) bool {
+		s := span
+		if s.From = max(s.From, h.ahead[m.GetId()]); s.From >= s.To || m.GetPrivate() || KindOf(m) == Unmeasured {
 			return true
 		}
 		if _, known := codes[m.GetCustomer()]; !known {
@@ -106,11 +128,9 @@ func (h *History) recordStates(s Span) {
 			s.State = Maintenance
 		}
 		r := day.named(Key{m.GetId(), codes[m.GetCustomer()]}, m, s.To)
-		r.Spans = add(r.Spans)
+		r.Spans = extended(r.Spans, s)
 		return true
 	}
-	h.roster.Devices()(record)
-	h.roster.Agentless.AllMany()(record)
 }
 
 func (h *History) recordIncidents(alerts []*fleetv1.Alert, now int64) {

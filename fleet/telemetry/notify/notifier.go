@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"warren/api/warren/desk/v1/deskv1connect"
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet"
 	"warren/fleet/telemetry/alert/rule"
@@ -102,7 +103,7 @@ func (n *Notifier) Apply(r *fleet.Roster) {
 	if n.settings != nil && docs[0].GetRevision() == n.revision {
 		return
 	}
-	s, result := parse(docs[0].GetBody(), vocabulary{secrets: secretsOf(r)})
+	s, result := parse(docs[0].GetBody(), vocabulary{secrets: secretsOf(r), desk: deskv1connect.NewTicketStoreServiceClient(n.client, "http://"+r.GetSelf())})
 	n.settings, n.revision, n.unreadable = s, docs[0].GetRevision(), ""
 	if s == nil {
 		n.unreadable = result.GetErrors()[0].GetMessage()
@@ -123,7 +124,9 @@ func (n *Notifier) Notify(alerts []*fleetv1.Alert) {
 			returned[m.GetNode()] = max(returned[m.GetNode()], a.GetResolvedAt())
 		}
 	}
-	behind := slices.ContainsFunc(alerts, func(a *fleetv1.Alert) bool { return a.GetName() == rule.StorageFailing && a.GetState() != resolved })
+	behind := slices.ContainsFunc(alerts, func(a *fleetv1.Alert) bool {
+		return (a.GetName() == rule.StorageFailing || a.GetName() == rule.Overloaded) && a.GetState() != resolved
+	})
 	n.mu.Lock()
 	n.alerts, n.returned, n.behind, n.evaluated = byID, returned, behind, time.Now()
 	n.mu.Unlock()

@@ -314,3 +314,12 @@ func TestLeaderWithAFullDiskLetsAnotherSend(t *testing.T) {
 		c.expect(time.Minute, "b to desk: firing down")
 	})
 }
+
+func TestAnOverloadedLeaderReportsItselfAndLetsAnotherSend(t *testing.T) {
+	inCluster(t, deskOnly, func(c *cluster) {
+		own := func(a *fleetv1.Alert) { a.Name, a.Node = rule.Overloaded, "b" }
+		c.see(fires("down"))
+		c.alerts["b"] = []*fleetv1.Alert{fires("busy", own)}
+		c.expect(time.Minute, "a to desk: firing down", "b to desk: firing busy")
+	})
+}

@@ -30,7 +30,7 @@ type status struct {
 	// Ready is set while it has the receivers and evaluates the rules.
 	Ready  bool `json:"ready"`
 	Leader bool `json:"leader"`
-	// Behind is set while it stores no readings. It then sends only if no other can.
+	// Behind is set while it stores no readings or is overloaded. It then sends only if no other can.
 	Behind bool `json:"behind"`
 	// Busy names the queues that it is sending from.
 	Busy []string `json:"busy"`

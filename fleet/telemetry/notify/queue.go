@@ -73,7 +73,7 @@ func (q *queue) ripe(now time.Time) bool {
 // responsible tells whether this controller sends an alert of that name about those machines.
 func (n *Notifier) responsible(elected bool, name string, nodes ...string) bool {
 	// These alerts are known only to the controller that they are about.
-	if (name == rule.CutOff || name == rule.StorageFailing) && len(nodes) == 1 && slices.Contains(n.roster.GetControllers(), nodes[0]) {
+	if (name == rule.CutOff || name == rule.StorageFailing || name == rule.Overloaded) && len(nodes) == 1 && slices.Contains(n.roster.GetControllers(), nodes[0]) {
 		return nodes[0] == n.roster.GetSelf()
 	}
 	return elected
@@ -148,7 +148,7 @@ func (r *receiver) routed(a *fleetv1.Alert, now time.Time) *notice {
 			waits = append(waits, route.after)
 		}
 	}
-	if len(waits) == 0 {
+	if _, onlyTickets := r.sender.(ticketHook); onlyTickets || len(waits) == 0 {
 		return nil
 	}
 	alert := r.language.notice(narrow(a, r.routes))

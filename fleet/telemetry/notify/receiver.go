@@ -38,7 +38,7 @@ func (r *receiver) attempt(ctx context.Context, m *message) error {
 }
 
 func (p *parser) receiver(n *yaml.Node, server *smtpServer) *receiver {
-	f := p.fields(n, "name", "webhook", "mail", "teams", "url", "token", "language")
+	f := p.fields(n, "name", "webhook", "mail", "teams", "url", "desk", "token", "language", "tickets")
 	name := p.require(n, f, "name")
 	r := &receiver{name: p.text(name), timeout: sendTimeout}
 	if !plainWord.MatchString(r.name) {
@@ -47,20 +47,29 @@ func (p *parser) receiver(n *yaml.Node, server *smtpServer) *receiver {
 	if r.language = language(p.text(f["language"])); f["language"] != nil && r.language != german && r.language != "en" {
 		p.fail(f["language"].Line, "language is en or de")
 	}
-	kinds := slices.DeleteFunc([]string{"webhook", "mail", "teams", "url"}, func(kind string) bool { return f[kind] == nil })
+	kinds := slices.DeleteFunc([]string{"webhook", "mail", "teams", "url", "desk"}, func(kind string) bool { return f[kind] == nil })
 	if len(kinds) != 1 {
-		p.fail(n.Line, "a receiver needs exactly one of webhook, mail, teams and url")
+		p.fail(n.Line, "a receiver needs exactly one of webhook, mail, teams and url, or desk")
 		return r
 	}
 	r.kind = kinds[0]
 	if f["token"] != nil && r.kind != "webhook" {
 		p.fail(f["token"].Line, "only a webhook takes a token")
 	}
+	if f["tickets"] != nil && r.kind != "webhook" {
+		p.fail(f["tickets"].Line, "only a webhook can get tickets")
+	}
 	switch value := f[r.kind]; r.kind {
 	case "webhook":
 		e := p.endpoint(value)
 		e.token = strings.TrimSpace(p.secret(f["token"]))
-		r.sender = webhook{e}
+		if r.sender = (webhook{e}); f["tickets"] != nil {
+			p.wantTrue(f["tickets"])
+			r.sender = ticketHook{e}
+		}
+	case "desk":
+		p.wantTrue(value)
+		r.sender = desk{p.known.desk}
 	case "teams":
 		r.sender = teams{p.endpoint(value)}
 	case "mail":

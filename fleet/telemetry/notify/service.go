@@ -12,6 +12,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"warren/api/warren/desk/v1/deskv1connect"
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/fleet"
@@ -25,6 +26,8 @@ const maxRequest = 16 << 20
 // Register adds NotifyService, and what other controllers call, to mux.
 func (n *Notifier) Register(mux *http.ServeMux) {
 	mux.Handle(fleetv1connect.NewNotifyServiceHandler(service{n}, connect.WithReadMaxBytes(maxRequest)))
+	path, tickets := deskv1connect.NewTicketNoticeServiceHandler(ticketService{service{n}}, connect.WithReadMaxBytes(maxRequest))
+	mux.Handle(ticketsPrefix+path, http.StripPrefix(ticketsPrefix, tickets))
 	mux.HandleFunc(http.MethodPost+" "+exchangePath, n.serveExchange)
 }
 

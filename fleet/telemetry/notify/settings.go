@@ -20,7 +20,8 @@ import (
 // settings is a receivers file that has been read. It is immutable.
 type settings struct {
 	receivers      []*receiver
-	heartbeat      sender // nil is none
+	server         *smtpServer // nil is none
+	heartbeat      sender      // nil is none
 	heartbeatEvery time.Duration
 }
 
@@ -129,9 +130,9 @@ func (p *parser) document(file []byte) (root *yaml.Node) {
 func (p *parser) settings(root *yaml.Node) *settings {
 	f := p.fields(root, "receivers", "routes", "smtp", "timezone", "heartbeat")
 	s := &settings{}
-	server := p.smtp(f["smtp"])
+	s.server = p.smtp(f["smtp"])
 	for _, n := range p.list(f["receivers"]) {
-		r := p.receiver(n, server)
+		r := p.receiver(n, s.server)
 		if s.receiver(r.name) != nil {
 			p.fail(n.Line, "there is already a receiver named %q", r.name)
 		}
@@ -252,6 +253,13 @@ func (p *parser) texts(n *yaml.Node) []string {
 func (p *parser) secret(n *yaml.Node) string {
 	p.secrets[n] = hidden
 	return p.text(n)
+}
+
+// wantTrue reads a switch, which is off by being left out.
+func (p *parser) wantTrue(n *yaml.Node) {
+	if p.text(n) != "true" {
+		p.fail(n.Line, "expected true here; to switch it off, remove the line")
+	}
 }
 
 func (p *parser) duration(n *yaml.Node) time.Duration {

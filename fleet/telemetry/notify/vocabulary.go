@@ -10,6 +10,7 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet"
 	"warren/fleet/receivers"
+	"warren/fleet/report"
 	"warren/fleet/telemetry/alert/rule"
 	"warren/mesh/identity"
 )
@@ -17,6 +18,8 @@ import (
 // vocabulary is what routes can match at present. An empty list is not known, and
 // any word passes.
 type vocabulary struct {
+	// desk is this controller's help desk. It is nil where a file is only checked.
+	desk                     helpDesk
 	alerts, sites, customers []string
 	// secrets are what placeholders stand for, by name; nil where a file may have none. A bare
 	// placeholder is looked up in inForce, which may be nil.
@@ -49,7 +52,7 @@ func vocabularyOf(roster *fleet.Roster, reader fleet.Scope) vocabulary {
 		text = applied[0].GetBody()
 	}
 	if file, err := rule.Parse(text); err == nil && (!reader.Confined() || reader.Name == "") {
-		v.alerts = []string{rule.CutOff, rule.StorageFailing, rule.Due, rule.DueUnknown}
+		v.alerts = append(report.BackupRules(), rule.CutOff, rule.StorageFailing, rule.Overloaded, rule.Due, rule.DueUnknown)
 		for _, r := range file.Rules {
 			v.alerts = append(v.alerts, r.Alert)
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/prometheus/prometheus/promql"
 	"github.com/prometheus/prometheus/promql/parser"
 	"github.com/prometheus/prometheus/storage"
+	"github.com/prometheus/prometheus/util/annotations"
 
 	"warren/fleet"
 	"warren/fleet/series"
@@ -59,7 +60,8 @@ func (s *service) registerAPI(mux *http.ServeMux) {
 func (s *service) endpoint(answer func(context.Context, *request) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		r.Body = http.MaxBytesReader(w, r.Body, 1<<20)
-		req := &request{Request: r, w: w, from: s.store.Queryable(s.store.Scope(r.Header))}
+		scope := s.store.Scope(r.Header)
+		req := &request{Request: r, w: w, scope: scope, from: s.store.Queryable(scope)}
 		err := req.parse()
 		if err == nil {
 			ctx, cancel := context.WithTimeout(r.Context(), req.timeout)
@@ -99,7 +101,7 @@ func (s *service) overRange(ctx context.Context, r *request) error {
 }
 
 func (s *service) result(ctx context.Context, r *request, p period) error {
-	return s.evaluate(ctx, r.from, r.Form.Get("query"), p, func(v parser.Value, warnings []string) error {
+	return s.evaluate(ctx, r.scope, r.Form.Get("query"), p, func(v parser.Value, warnings []string) error {
 		r.warnings = warnings
 		var result any = v
 		switch v := v.(type) {
@@ -168,15 +170,17 @@ func listLabels(ctx context.Context, r *request) error {
 	var all []string
 	for _, matchers := range selectors {
 		var found []string
+		var warnings annotations.Annotations
 		if name := r.PathValue("name"); name != "" {
-			found, _, err = q.LabelValues(ctx, model.UnescapeName(name, model.ValueEncodingEscaping), nil, matchers...)
+			found, warnings, err = q.LabelValues(ctx, model.UnescapeName(name, model.ValueEncodingEscaping), nil, matchers...)
 		} else {
-			found, _, err = q.LabelNames(ctx, nil, matchers...)
+			found, warnings, err = q.LabelNames(ctx, nil, matchers...)
 		}
 		if err != nil {
 			return err
 		}
 		all = append(all, found...)
+		r.warnings, _ = warnings.AsStrings("", 10, 0)
 	}
 	slices.Sort(all)
 	return r.reply(limited(r, slices.Compact(all)))

@@ -2,6 +2,7 @@
 // programs, and as QueryService for charts.
 //
 // It filters nothing itself. Each request reads the store through the caller's
-// scope, so no function or endpoint can see past it. Requests are bounded in
+// scope, so no function or endpoint can see past it. The store may have a primary
+// remote storage evaluate an expression within that scope. Requests are bounded in
 // length, time, samples and how many run at once.
 package query

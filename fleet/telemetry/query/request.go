@@ -14,13 +14,16 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/promql/parser"
 	"github.com/prometheus/prometheus/storage"
+
+	"warren/fleet"
 )
 
 // request is a call of Prometheus' HTTP API with its parameters read.
 type request struct {
 	*http.Request
-	w    http.ResponseWriter
-	from storage.Queryable
+	w     http.ResponseWriter
+	scope fleet.Scope
+	from  storage.Queryable
 
 	time, start, end int64 // Unix milliseconds
 	step, timeout    time.Duration
@@ -100,6 +103,7 @@ func (r *request) eachSeries(ctx context.Context, hints storage.SelectHints, vis
 			return err
 		}
 	}
+	r.warnings, _ = set.Warnings().AsStrings("", 10, 0)
 	return set.Err()
 }
 

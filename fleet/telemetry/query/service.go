@@ -14,7 +14,6 @@ import (
 	"connectrpc.com/connect"
 	"github.com/prometheus/prometheus/promql"
 	"github.com/prometheus/prometheus/promql/parser"
-	"github.com/prometheus/prometheus/storage"
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/api/warren/fleet/v1/fleetv1connect"
@@ -89,8 +88,9 @@ type period struct{ start, end, step int64 }
 func (p period) points() int64 { return (p.end-p.start)/max(p.step, 1) + 1 }
 
 // evaluate passes an expression's value to use, which must not keep it.
-func (s *service) evaluate(ctx context.Context, from storage.Queryable, expr string, p period, use func(v parser.Value, warnings []string) error) (err error) {
+func (s *service) evaluate(ctx context.Context, scope fleet.Scope, expr string, p period, use func(v parser.Value, warnings []string) error) (err error) {
 	var q promql.Query
+	from := s.store.Queryable(scope)
 	switch {
 	case len(expr) > maxLength:
 		return invalid("the expression is longer than %d KiB", maxLength>>10)
@@ -109,6 +109,11 @@ func (s *service) evaluate(ctx context.Context, from storage.Queryable, expr str
 	defer q.Close()
 	if err := checkSubqueries(q.Statement(), p); err != nil {
 		return err
+	}
+	if stmt, ok := q.Statement().(*parser.EvalStmt); ok {
+		if v, warnings := s.store.Evaluate(ctx, scope, expr, stmt); v != nil {
+			return use(v, warnings)
+		}
 	}
 	result := q.Exec(ctx)
 	if result.Err != nil {
@@ -144,7 +149,7 @@ func (s *service) Query(ctx context.Context, req *fleetv1.QueryRequest) (*fleetv
 	call, _ := connect.CallInfoForHandlerContext(ctx)
 	var out *fleetv1.QueryResponse
 	err := s.inTurn(ctx, func(ctx context.Context) (err error) {
-		out, err = s.chart(ctx, s.store.Queryable(s.store.Scope(call.RequestHeader())), req)
+		out, err = s.chart(ctx, s.store.Scope(call.RequestHeader()), req)
 		return err
 	})
 	switch {
@@ -158,7 +163,7 @@ func (s *service) Query(ctx context.Context, req *fleetv1.QueryRequest) (*fleetv
 	return nil, fleet.Refuse(connect.CodeInvalidArgument, "fewer machines or a shorter range", "%w", err)
 }
 
-func (s *service) chart(ctx context.Context, from storage.Queryable, req *fleetv1.QueryRequest) (*fleetv1.QueryResponse, error) {
+func (s *service) chart(ctx context.Context, scope fleet.Scope, req *fleetv1.QueryRequest) (*fleetv1.QueryResponse, error) {
 	span, step, end := req.GetRangeMs(), req.GetStepMs(), cmp.Or(req.GetEnd(), time.Now().UnixMilli())
 	if min(span, step, end) < 0 || max(span, step, end) > maxMillis {
 		return nil, invalid("the range, step or end is out of bounds")
@@ -175,7 +180,7 @@ func (s *service) chart(ctx context.Context, from storage.Queryable, req *fleetv
 	var values int64
 	for _, expr := range req.GetExpressions() {
 		expr = strings.ReplaceAll(expr, "$step", fmt.Sprintf("%dms", max(p.step, 2*time.Minute.Milliseconds())))
-		err := s.evaluate(ctx, from, expr, p, func(v parser.Value, warnings []string) error {
+		err := s.evaluate(ctx, scope, expr, p, func(v parser.Value, warnings []string) error {
 			matrix, err := asMatrix(v, p)
 			if err != nil {
 				return err

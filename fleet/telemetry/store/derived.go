@@ -1,9 +1,12 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"math"
 	"slices"
 
 	"github.com/prometheus/prometheus/model/labels"
@@ -19,52 +22,73 @@ type presence struct {
 	up float64
 }
 
-// writePresence samples both where they have changed, and once in each minute.
+// presences is how far both have been written.
+type presences struct {
+	of     *view
+	minute int64
+	last   map[string]presence
+}
+
+// writePresence samples both where they have changed, and once in each minute. The series of a
+// machine that is no longer known to be up or down ends.
 func (s *Store) writePresence(v *view) {
-	now, next := s.now(), make(map[string]presence, len(v.ids))
-	err := s.update(context.Background(), derivedReserve, func(tx *transaction) error {
-		sample := func(name, id string, up float64) error {
-			last := s.presence[id]
-			if last.up == up && last.at/minute == now/minute {
-				next[id] = last
-				return nil
-			}
-			next[id] = presence{after(last.at, now, now), up}
-			_, err := tx.Append(0, labels.FromStrings(nameLabel, name, nodeLabel, id), next[id].at, up)
-			return err
+	now, held, due := s.now(), s.presence, map[string]bool{}
+	add := func(ids []string) {
+		for _, id := range ids {
+			due[id] = true
 		}
-		for _, id := range v.ids {
-			var up float64
-			switch v.Machine(id).GetPresence() {
-			case fleetv1.Presence_PRESENCE_ONLINE:
+	}
+	if add(v.devices.unpolled); held.of == nil || held.minute != now/minute {
+		add(v.ids)
+	}
+	if held.of != nil {
+		add(held.of.devices.unpolled)
+		for was, is := range v.Changes(held.of.Roster) {
+			due[cmp.Or(is, was).GetId()] = true
+		}
+	}
+	unpolled := make(map[string]bool, len(v.devices.unpolled))
+	for _, id := range v.devices.unpolled {
+		unpolled[id] = true
+	}
+	written := make(map[string]presence, len(due))
+	err := s.update(context.Background(), derivedReserve, func(tx *transaction) error {
+		for id := range due {
+			name, up := series.Up, staleMarker()
+			if isDevice(id) {
+				name = series.Unpolled
+			}
+			switch p := v.Machine(id).GetPresence(); {
+			case unpolled[id], v.has(id) && p == fleetv1.Presence_PRESENCE_ONLINE:
 				up = 1
-			case fleetv1.Presence_PRESENCE_OFFLINE:
-			default:
+			case v.has(id) && p == fleetv1.Presence_PRESENCE_OFFLINE:
+				up = 0
+			}
+			last, sampled := held.last[id]
+			if math.IsNaN(up) && (!sampled || math.IsNaN(last.up)) || last.up == up && last.at/minute == now/minute {
 				continue
 			}
-			if err := sample(series.Up, id, up); err != nil {
+			written[id] = presence{after(last.at, now, now), up}
+			if _, err := tx.Append(0, labels.FromStrings(nameLabel, name, nodeLabel, id), written[id].at, up); err != nil {
 				return err
-			}
-		}
-		for _, id := range v.devices.unpolled {
-			if err := sample(series.Unpolled, id, 1); err != nil {
-				return err
-			}
-		}
-		for id, last := range s.presence {
-			if _, goesOn := next[id]; !goesOn && isDevice(id) {
-				if _, err := tx.Append(0, labels.FromStrings(nameLabel, series.Unpolled, nodeLabel, id), after(last.at, now, now), staleMarker()); err != nil {
-					return err
-				}
 			}
 		}
 		return nil
 	})
-	if err == nil {
-		s.presence = next
-	} else if !errors.Is(err, errDiskFull) {
-		s.cfg.Log.Warn("presence was not stored", "err", err)
+	if err != nil {
+		if !errors.Is(err, errDiskFull) {
+			s.cfg.Log.Warn("presence was not stored", "err", err)
+		}
+		return
 	}
+	if held.last == nil {
+		held.last = map[string]presence{}
+	}
+	if held.minute != now/minute {
+		maps.DeleteFunc(held.last, func(_ string, p presence) bool { return math.IsNaN(p.up) })
+	}
+	maps.Copy(held.last, written)
+	s.presence = presences{v, now / minute, held.last}
 }
 
 // after is t, moved just past last if that keeps a series in order. A last in the

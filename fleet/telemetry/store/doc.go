@@ -24,6 +24,11 @@
 // acceptable sample would fail, since each accepted probe puts earlier samples out of
 // order.
 //
+// A primary remote storage holds the series and evaluates queries (Evaluate), whose selectors are
+// confined to the reader's machines (confine.go). Samples still pass through the tsdb, and are deleted
+// there once they are forwarded and no rule reads them (trim.go). Whatever that storage cannot or
+// must not evaluate, the controller does, from its own samples and raw ones read back (readback.go).
+//
 // After a failed write the program restarts once the disk has room, because only
 // opening the tsdb repairs its write-ahead log.
 package store

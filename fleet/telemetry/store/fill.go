@@ -60,6 +60,7 @@ func (s *Store) runFill(ctx context.Context) {
 			wait, failures = min(time.Second<<min(failures, 10), fillEvery), failures+1
 		}
 		if err == nil || wait == fillEvery {
+			s.filled.Store(true)
 			s.problems.set("This controller's history may have gaps", err, "It keeps trying; see warren controllers.")
 		}
 	}

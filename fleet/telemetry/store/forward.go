@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"warren/fleet/telemetry/internal/peers"
+	"warren/internal/disk"
 	"warren/internal/retry"
 )
 
@@ -37,7 +38,18 @@ type marks struct {
 	Target string          `json:"target"`
 	Start  int64           `json:"start"`
 	Owners map[string]mark `json:"owners"`
+
+	// Lacking has, by owner, when samples were taken that a primary storage has not got.
+	Lacking map[string]interval `json:"lacking,omitempty"`
+	// Trimmed is the period of which some controller has deleted samples that this storage has.
+	Trimmed interval `json:"trimmed,omitzero"`
+	// Cut is the time up to which this controller has deleted them, by metric.
+	Cut map[string]int64 `json:"cut,omitempty"`
 }
+
+// sent is the time up to which all owners' samples have been forwarded, as far as they had arrived.
+// Remote-written ones go last.
+func (m marks) sent() int64 { return max(m.Start, m.Owners[writtenOwner].Others) }
 
 // mark is the times up to which an owner's samples have been forwarded.
 type mark struct {
@@ -49,15 +61,50 @@ type mark struct {
 type progress struct {
 	mu  sync.Mutex
 	now marks
+	// late has the polls that were stored behind the marks since the last round.
+	late map[string]interval
+}
+
+// overview shares its maps, which must not be changed.
+func (p *progress) overview() marks {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.now
 }
 
 func (p *progress) get() marks {
+	m := p.overview()
+	m.Owners, m.Lacking, m.Cut = copyOf(m.Owners), copyOf(m.Lacking), copyOf(m.Cut)
+	return m
+}
+
+func copyOf[V any](m map[string]V) map[string]V {
+	out := make(map[string]V, len(m))
+	maps.Copy(out, m)
+	return out
+}
+
+// noteLate notes a poll that fills a gap, if it will not be forwarded.
+func (p *progress) noteLate(owner string, t int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	m := p.now
-	m.Owners = map[string]mark{}
-	maps.Copy(m.Owners, p.now.Owners)
-	return m
+	if t <= p.now.Owners[owner].Readings {
+		p.late[owner] = p.late[owner].with(interval{t, t})
+	}
+}
+
+// takeLate moves what noteLate has noted into m.
+func (p *progress) takeLate(m marks) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	m.lack(p.late)
+	clear(p.late)
+}
+
+func (m marks) lack(more map[string]interval) {
+	for owner, i := range more {
+		m.Lacking[owner] = m.Lacking[owner].with(i)
+	}
 }
 
 func (p *progress) set(m marks) {
@@ -67,13 +114,32 @@ func (p *progress) set(m marks) {
 }
 
 func (s *Store) runForward(ctx context.Context) {
+	t := &trimmer{Store: s}
 	for led, wait := false, forwardEvery; retry.PauseOrWake(ctx, wait, s.settingsChanged); {
 		v := s.view.Load()
 		err := s.forward(ctx, v, led)
 		s.problems.set("Samples do not reach the remote storage", err, "Check it, and warren storage show.")
+		s.tend(ctx, t, v)
 		status, _ := errors.AsType[statusError](err)
 		led, wait = v.GetLeader() == v.GetSelf(), max(forwardEvery, status.wait)
 	}
+}
+
+// tend checks a primary storage, and leaves samples to it.
+func (s *Store) tend(ctx context.Context, t *trimmer, v *view) {
+	s.probed.Store(new(s.probe(ctx, v)))
+	s.problems.set("Samples that the remote storage has are not deleted here", t.trim(ctx, v), "Check the disk of "+s.cfg.Dir+".")
+	if !v.settings.Remote.Primary {
+		s.problems.set(longQueries, nil, "")
+	}
+}
+
+// saveMarks syncs the file once the marks tell which samples were deleted here.
+func (s *Store) saveMarks(m marks) error {
+	if m.Trimmed.empty() {
+		return s.writeState(forwardFile, m, disk.NoSync)
+	}
+	return s.writeState(forwardFile, m, disk.SyncFileAndDir)
 }
 
 // forward sends new samples to the remote storage if this controller leads. The
@@ -85,12 +151,20 @@ func (s *Store) forward(ctx context.Context, v *view, led bool) error {
 	}
 	m := s.progress.get()
 	if target := fmt.Sprintf("%x", sha256.Sum256([]byte(remote.Write+" "+remote.Tenant))); m.Target != target {
-		m = marks{Target: target, Start: s.now() - 5*minute, Owners: map[string]mark{}}
+		// A primary storage that has moved goes on where it was: what waits for it is nowhere else for long.
+		if m.Target = target; !remote.Primary || m.Trimmed.empty() {
+			m.Start, m.Owners = s.now()-5*minute, map[string]mark{}
+		}
 	}
+	s.progress.takeLate(m)
 	defer func() {
 		maps.DeleteFunc(m.Owners, func(_ string, at mark) bool { return at.Others < s.horizon() })
+		maps.DeleteFunc(m.Lacking, func(_ string, i interval) bool { return i.To < s.horizon() })
+		maps.DeleteFunc(m.Cut, func(_ string, at int64) bool { return at < s.horizon() })
 		s.progress.set(m)
-		s.saveState(forwardFile, m)
+		if err := s.saveMarks(m); err != nil {
+			s.cfg.Log.Warn("progress was not saved", "err", err)
+		}
 	}()
 	leads := v.GetLeader() == v.GetSelf()
 	for _, peer := range v.peers {
@@ -98,7 +172,8 @@ func (s *Store) forward(ctx context.Context, v *view, led bool) error {
 			s.adopt(ctx, peer, &m)
 		}
 	}
-	if !leads {
+	// Marks must not pass samples that are still to be copied: the others would delete them unsent.
+	if !leads || remote.Primary && len(v.peers) > 0 && !s.filled.Load() {
 		return nil
 	}
 	f := &forwarder{Store: s, view: v, sent: m, batched: map[string]mark{}}
@@ -116,7 +191,8 @@ func (s *Store) adopt(ctx context.Context, peer string, m *marks) {
 	if err := peers.Post(ctx, s.cfg.Peers, peer, progressPath, nil, 10*time.Second, into(&theirs)); err != nil || theirs.Target != m.Target {
 		return
 	}
-	m.Start = min(m.Start, theirs.Start)
+	m.Start, m.Trimmed = min(m.Start, theirs.Start), m.Trimmed.with(theirs.Trimmed)
+	m.lack(theirs.Lacking)
 	for owner, at := range theirs.Owners {
 		ours := m.Owners[owner]
 		if at.Readings > ours.Readings+handoverSlack {

@@ -224,6 +224,7 @@ func (d *polledDelivery) addPoll(ctx context.Context, tx *transaction, p *agentl
 			return err
 		}
 		order = backfill
+		d.store.progress.noteLate(id, t)
 	case other && previous <= h.last && t-previous <= 2*period && (h.online || up != 1):
 		return nil // two pollers take turns, and this one has no better news
 	default:

@@ -25,7 +25,7 @@ func (s *Store) Querier(from, to int64) (storage.Querier, error) {
 
 // Queryable reads the series of the machines in scope. Remote-written series need
 // scope.All. Recorded series of no machine also need a grant on every source. Samples
-// older than this controller's come from the remote storage.
+// that this controller no longer has come from the remote storage.
 func (s *Store) Queryable(scope fleet.Scope) storage.Queryable {
 	return storage.QueryableFunc(func(from, to int64) (storage.Querier, error) {
 		return s.querier(scope, from, to, true)
@@ -39,17 +39,20 @@ type querier struct {
 	readsAll bool
 	local    storage.Querier
 	from, to int64
-	readBack bool
 	selected int
+
+	readsRemote bool
+	readSamples int
+	warnings    annotations.Annotations
 }
 
-func (s *Store) querier(scope fleet.Scope, from, to int64, readBack bool) (storage.Querier, error) {
+func (s *Store) querier(scope fleet.Scope, from, to int64, readsRemote bool) (storage.Querier, error) {
 	local, err := s.db.Querier(from, to)
 	if err != nil {
 		return nil, err
 	}
 	v := s.view.Load()
-	return &querier{store: s, view: v, scope: scope, readsAll: v.ReadsAll(scope), local: local, from: from, to: to, readBack: readBack && v.settings.Remote.Query != ""}, nil
+	return &querier{store: s, view: v, scope: scope, readsAll: v.ReadsAll(scope), local: local, from: from, to: to, readsRemote: readsRemote}, nil
 }
 
 func (q *querier) Close() error { return q.local.Close() }
@@ -136,26 +139,34 @@ func (q *querier) Select(ctx context.Context, sorted bool, hints *storage.Select
 	if hints == nil {
 		hints = &storage.SelectHints{Start: q.from, End: q.to}
 	}
-	sel, out := q.divide(matchers), &seriesList{}
-	err := q.each(ctx, *hints, sel, func(s storage.Series) error {
-		if q.selected++; q.selected > maxSelected {
-			return fmt.Errorf("the query selects more than %d series", maxSelected)
-		}
-		out.rest = append(out.rest, s)
-		return nil
-	})
-	if err != nil {
-		return storage.ErrSeriesSet(err)
+	sel, out, samples := q.divide(matchers), &seriesList{}, hints.Func != "series"
+	read := func(i interval) bool {
+		return q.fromRemote(i, func() error {
+			found, err := q.readBack(ctx, sel, i, samples)
+			out.rest, sorted = append(out.rest, found...), sorted || len(found) > 0
+			return err
+		})
 	}
-	if q.readBack && hints.Func != "series" {
-		older, err := q.older(ctx, sel, hints.Start, min(hints.End, q.store.oldest()-1))
+	older, trimmed := q.missing(hints.Start, hints.End, samples)
+	local := []storage.SelectHints{*hints}
+	if read(trimmed) && samples {
+		// What is left here of that period would count twice, since controllers date samples differently.
+		local, sorted = []storage.SelectHints{{Start: hints.Start, End: trimmed.From - 1}, {Start: trimmed.To + 1, End: hints.End}}, true
+	}
+	read(older)
+	for _, part := range local {
+		err := q.each(ctx, part, sel, func(s storage.Series) error {
+			if q.selected++; q.selected > maxSelected {
+				return fmt.Errorf("the query selects more than %d series", maxSelected)
+			}
+			out.rest = append(out.rest, s)
+			return nil
+		})
 		if err != nil {
-			out.warnings.Add(fmt.Errorf("older samples are missing, as the remote storage could not be read: %w", err))
-			q.readBack = false
+			return storage.ErrSeriesSet(err)
 		}
-		out.rest = append(out.rest, older...)
-		sorted = sorted || len(older) > 0
 	}
+	out.warnings = maps.Clone(q.warnings)
 	if sorted {
 		out.sort()
 	}
@@ -163,39 +174,50 @@ func (q *querier) Select(ctx context.Context, sorted bool, hints *storage.Select
 }
 
 func (q *querier) LabelNames(ctx context.Context, _ *storage.LabelHints, matchers ...*labels.Matcher) ([]string, annotations.Annotations, error) {
-	return q.distinct(ctx, matchers, func(l labels.Label) string { return l.Name })
+	return q.distinct(ctx, "", matchers)
 }
 
 func (q *querier) LabelValues(ctx context.Context, name string, _ *storage.LabelHints, matchers ...*labels.Matcher) ([]string, annotations.Annotations, error) {
-	// Query editors ask for all metric names whenever they open.
-	if name == nameLabel && len(matchers) == 0 && q.scope.All && q.readsAll {
-		names, _, err := q.local.LabelValues(ctx, name, nil)
-		var out []string
-		for _, n := range names {
-			if n != ledgerName {
-				out = append(out, strings.Clone(n)) // n may lie in a mapped file
-			}
-		}
-		return out, nil, err
-	}
-	return q.distinct(ctx, matchers, func(l labels.Label) string {
-		if l.Name != name {
-			return ""
-		}
-		return l.Value
-	})
+	return q.distinct(ctx, name, matchers)
 }
 
-// distinct lists what pick finds in the labels of the matching series.
-func (q *querier) distinct(ctx context.Context, matchers []*labels.Matcher, pick func(labels.Label) string) ([]string, annotations.Annotations, error) {
-	found := map[string]bool{}
-	hints := storage.SelectHints{Start: q.from, End: q.to, Func: "series"}
-	err := q.each(ctx, hints, q.divide(matchers), func(s storage.Series) error {
-		s.Labels().Range(func(l labels.Label) { found[pick(l)] = true })
+// distinct lists the values that a label has in the matching series, or without a label, their labels.
+func (q *querier) distinct(ctx context.Context, label string, matchers []*labels.Matcher) (_ []string, _ annotations.Annotations, err error) {
+	found, sel, all := map[string]bool{}, q.divide(matchers), q.scope.All && q.readsAll
+	note := func(s storage.Series) error {
+		if found[s.Labels().Get(label)] = true; label == "" {
+			s.Labels().Range(func(l labels.Label) { found[l.Name] = true })
+		}
 		return nil
+	}
+	var names []string
+	if label == nameLabel && len(matchers) == 0 && all { // query editors ask this whenever they open
+		names, _, err = q.local.LabelValues(ctx, label, nil)
+		names = slices.DeleteFunc(slices.Clone(names), func(n string) bool { return n == ledgerName })
+	} else {
+		err = q.each(ctx, storage.SelectHints{Start: q.from, End: q.to, Func: "series"}, sel, note)
+	}
+	older, trimmed := q.missing(q.from, q.to, false)
+	q.fromRemote(older.with(trimmed), func() error {
+		switch {
+		case fromRoster(label) && len(on(matchers, nameLabel)) == 0: // every owner keeps its presence here
+			return nil
+		case all && !fromRoster(label): // these are few, where the series are too many for one answer
+			more, err := q.remoteLabels(ctx, label, matchers, older.with(trimmed))
+			names = append(names, more...)
+			return err
+		}
+		more, err := q.readBack(ctx, sel, older.with(trimmed), false)
+		for _, s := range more {
+			_ = note(s) // it never fails
+		}
+		return err
 	})
+	for _, n := range names {
+		found[strings.Clone(n)] = true // n may lie in a mapped file
+	}
 	delete(found, "")
-	return slices.Sorted(maps.Keys(found)), nil, err
+	return slices.Sorted(maps.Keys(found)), q.warnings, err
 }
 
 type relabelled struct {

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"time"
 )
 
 const (
@@ -58,6 +57,15 @@ func (f *forwarder) sendPart(ctx context.Context, runs []run) error {
 	}
 	if tooOld(err) || len(byOwner) == 1 || f.splits == maxSplits {
 		f.losses.add(f.now(), runs, err)
+		for _, r := range runs {
+			owners := []string{r.labels.Get(nodeLabel)}
+			if owners[0] == "" {
+				owners = ownersWith(nil)
+			}
+			for _, owner := range owners {
+				f.sent.Lacking[owner] = f.sent.Lacking[owner].with(interval{r.samples[0].Timestamp, r.samples[len(r.samples)-1].Timestamp})
+			}
+		}
 		return nil
 	}
 	f.splits++
@@ -155,9 +163,8 @@ func (l *losses) problems(now int64) []string {
 		}
 		why := fmt.Sprintf(": %v. Its log has the reason.", sum.err)
 		if old {
-			why = " as too old. The controllers still have them. For Prometheus to take late samples, set its out_of_order_time_window."
+			why = " as too old. The controllers still have them. For Prometheus or Mimir to take late samples, set its out_of_order_time_window."
 		}
-		date := func(t int64) string { return time.UnixMilli(t).UTC().Format("2006-01-02 15:04") }
 		out = append(out, fmt.Sprintf("The remote storage rejected %d samples of %s from %s to %s UTC%s",
 			sum.samples, strings.Join(devices, ", "), date(sum.first), date(sum.last), why))
 	}

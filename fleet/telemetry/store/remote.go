@@ -6,19 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"net/http"
-	"net/url"
-	"os"
-	"slices"
-	"strings"
 	"time"
-
-	"github.com/prometheus/common/model"
-	"github.com/prometheus/prometheus/model/labels"
-	"github.com/prometheus/prometheus/model/value"
-	"github.com/prometheus/prometheus/promql"
-	"github.com/prometheus/prometheus/storage"
 
 	"warren/fleet/telemetry/internal/outbound"
 )
@@ -34,6 +23,8 @@ type Remote struct {
 	BearerToken string `yaml:"bearer_token,omitempty"`
 	// Tenant is sent as X-Scope-OrgID.
 	Tenant string `yaml:"tenant,omitempty"`
+	// Primary makes it hold the series and evaluate queries. Controllers keep what rules read.
+	Primary bool `yaml:"primary,omitempty"`
 }
 
 func (r Remote) post(ctx context.Context, address, contentType string, body []byte) (*http.Request, error) {
@@ -67,76 +58,6 @@ func (r Remote) write(ctx context.Context, c *http.Client, runs []run) error {
 	req.Header.Set("Content-Encoding", "snappy")
 	req.Header.Set("X-Prometheus-Remote-Write-Version", "0.1.0")
 	return exchange(c, req, discard)
-}
-
-// read fetches raw samples with a range selector, which every such storage
-// answers; VictoriaMetrics has no remote read.
-func (r Remote) read(ctx context.Context, c *http.Client, matchers []string, from, to int64) ([]model.SampleStream, error) {
-	form := url.Values{
-		"query": {fmt.Sprintf("{%s}[%ds]", strings.Join(matchers, ","), (to-from)/second+1)},
-		"time":  {model.Time(to).String()},
-	}
-	req, err := r.post(ctx, strings.TrimSuffix(r.Query, "/")+"/api/v1/query", "application/x-www-form-urlencoded", []byte(form.Encode()))
-	if err != nil {
-		return nil, err
-	}
-	var answer struct {
-		Data struct{ Result []model.SampleStream }
-	}
-	err = exchange(c, req, into(&answer))
-	return answer.Data.Result, err
-}
-
-// older reads series from the remote storage, and shows them as it does local ones.
-func (q *querier) older(ctx context.Context, sel selector, from, to int64) ([]storage.Series, error) {
-	if from = max(from, 0); from > to || sel.owners != nil && len(sel.owners) == 0 {
-		return nil, nil
-	}
-	matchers := []string{nameLabel + `!=""`}
-	for _, m := range sel.stored {
-		matchers = append(matchers, m.String())
-	}
-	if sel.owners != nil && len(sel.owners) <= ownersPerLookup {
-		ids := strings.Join(slices.DeleteFunc(slices.Clone(sel.owners), func(o string) bool { return !isMachine(o) }), "|")
-		if q.scope.All {
-			ids += "|"
-		}
-		matchers = append(matchers, fmt.Sprintf("%s=~%q", nodeLabel, ids))
-	}
-	// A storage that hangs must not hold up every chart of a page.
-	if ago := q.store.now() - q.store.hungAt.Load(); ago >= 0 && ago < minute {
-		return nil, errors.New("it did not answer in time a moment ago")
-	}
-	matrix, err := q.view.settings.Remote.read(ctx, q.store.outside, matchers, from, to)
-	if os.IsTimeout(err) && ctx.Err() == nil {
-		q.store.hungAt.Store(q.store.now())
-	}
-	if err != nil {
-		return nil, err
-	}
-	var out []storage.Series
-	b := labels.NewScratchBuilder(8)
-	for _, stream := range matrix {
-		b.Reset()
-		for name, value := range stream.Metric {
-			b.Add(string(name), string(value))
-		}
-		b.Sort()
-		one := promql.Series{Metric: q.view.stored(b.Labels(), writtenOwner)}
-		for _, p := range stream.Values {
-			point := promql.FPoint{T: int64(p.Timestamp), F: float64(p.Value)}
-			if math.IsNaN(point.F) { // how JSON gives a staleness marker
-				point.F = math.Float64frombits(value.StaleNaN)
-			}
-			if from <= point.T && point.T <= to {
-				one.Floats = append(one.Floats, point)
-			}
-		}
-		if s := q.show(&b, sel, promql.NewStorageSeries(one)); s != nil {
-			out = append(out, s)
-		}
-	}
-	return out, nil
 }
 
 // outsideClient reaches the remote storage.

@@ -54,7 +54,7 @@ func ParseSettings(body []byte) (Settings, error) {
 		"retention": scalar(s.setRetention),
 		"max_size":  scalar(s.setMaxSize),
 		"remote": fields{
-			"write": address(&r.Write), "query": address(&r.Query), "tenant": text(&r.Tenant),
+			"write": address(&r.Write), "query": address(&r.Query), "tenant": text(&r.Tenant), "primary": scalar(r.setPrimary),
 			"username": text(&r.Username), "password": text(&r.Password), "bearer_token": text(&r.BearerToken),
 		}.read,
 	}.read(root)
@@ -141,8 +141,20 @@ func (s *Settings) setMaxSize(v string) (err error) {
 	return nil
 }
 
+// setPrimary takes no "false", which older controllers would refuse as well.
+func (r *Remote) setPrimary(v string) error {
+	if r.Primary = v == "true"; !r.Primary {
+		return errors.New("primary can only be true; to switch it off, remove the line")
+	}
+	return nil
+}
+
 func (r Remote) check() error {
 	switch {
+	case r.Primary && (r.Write == "" || r.Query == ""):
+		return errors.New("a primary remote storage needs URLs in both write and query")
+	case r.Primary && strings.Contains(r.Tenant, "|"):
+		return errors.New("a primary remote storage has one tenant, so its name has no |")
 	case r != Remote{} && r.Write == "" && r.Query == "":
 		return errors.New("remote needs a URL in write, in query or in both")
 	case r.Password != "" && r.Username == "":
@@ -170,11 +182,20 @@ func (s Settings) Describe() (summary []string, redacted string, err error) {
 		size = s.MaxSize.String()
 	}
 	summary = []string{fmt.Sprintf("Each controller keeps samples for %s, in at most %s.", s.Retention, size)}
-	if s.Remote.Write != "" {
-		summary = append(summary, fmt.Sprintf("New samples are also sent to %s.", s.Remote.Write))
-	}
-	if s.Remote.Query != "" {
-		summary = append(summary, fmt.Sprintf("Queries read older samples from %s.", s.Remote.Query))
+	switch r := s.Remote; {
+	case r.Primary:
+		summary = []string{
+			fmt.Sprintf("New samples are sent to %s, and queries are evaluated by %s.", r.Write, r.Query),
+			"Each controller deletes what that storage has taken, unless alert rules read it.",
+			fmt.Sprintf("It keeps the rest for %s, in at most %s.", s.Retention, size),
+		}
+	default:
+		if r.Write != "" {
+			summary = append(summary, fmt.Sprintf("New samples are also sent to %s.", r.Write))
+		}
+		if r.Query != "" {
+			summary = append(summary, fmt.Sprintf("Queries read older samples from %s.", r.Query))
+		}
 	}
 	var out strings.Builder
 	e := yaml.NewEncoder(&out)

@@ -33,6 +33,9 @@ func TestSettingsAreReadAsSavedAndShownWithoutSecrets(t *testing.T) {
 
 func TestBadSettings(t *testing.T) {
 	for file, want := range map[string]string{
+		"remote: {write: 'http://a.example', primary: true}": "both write and query",
+		"remote: {primary: false}":                           "remove the line",
+		"remote: {write: 'http://a.example', query: 'http://a.example', tenant: a|b, primary: true}": "one tenant",
 		"retention: 30":                            "such as 90d",
 		"```yaml":                                  "code fence",
 		"retention:\u00a01d":                       "non-breaking space",

@@ -10,7 +10,8 @@ import (
 	"warren/internal/disk"
 )
 
-// These files say what need not be sent again. Losing one costs only traffic.
+// These files say what need not be sent again. Losing one costs only traffic, until
+// samples have been left to a primary storage; see saveMarks.
 const (
 	fillFile    = "filled.json"
 	forwardFile = "forwarded.json"
@@ -29,13 +30,16 @@ func loadState[T any](s *Store, name string) T {
 	return state
 }
 
-func (s *Store) saveState(name string, state any) {
-	path := filepath.Join(s.cfg.Dir, name)
+func (s *Store) writeState(name string, state any, sync disk.Sync) error {
 	b, err := json.Marshal(state)
-	if err == nil {
-		err = disk.Replace(path, b, 0o600, disk.NoSync)
-	}
 	if err != nil {
+		return err
+	}
+	return disk.Replace(filepath.Join(s.cfg.Dir, name), b, 0o600, sync)
+}
+
+func (s *Store) saveState(name string, state any) {
+	if err := s.writeState(name, state, disk.NoSync); err != nil {
 		s.cfg.Log.Warn("progress was not saved", "err", err)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net/http"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -58,11 +59,15 @@ type Store struct {
 	progress progress
 	losses   losses
 
+	probed    atomic.Pointer[error] // the result of the last probe of a primary storage
+	filled    atomic.Bool           // this controller has copied from the others since it started, or given up
+	foreignAt atomic.Int64          // when the primary storage last ignored a reader's scope
+
 	peersChanged, settingsChanged chan struct{}
 	relays                        chan []byte
 
 	applyMu  sync.Mutex
-	presence map[string]presence
+	presence presences
 	silence  silence
 
 	histories histories
@@ -102,9 +107,10 @@ func Open(cfg Config) (*Store, error) {
 		sources: map[string]*source{}, histories: histories{of: map[string]*history{}, budgets: map[string]*budget{}},
 		silence: silence{last: map[string]int64{}},
 	}
-	s.view.Store(newView(fleet.NewRoster(nil), defaultSettings(), devices{}))
+	s.view.Store(newView(&view{}, fleet.NewRoster(nil), defaultSettings()))
 	s.changes.start(s.now())
-	s.progress.now = loadState[marks](s, forwardFile)
+	s.progress.now, s.progress.late = loadState[marks](s, forwardFile), map[string]interval{}
+	s.probed.Store(&errUnprobed)
 	return s, nil
 }
 
@@ -144,7 +150,7 @@ func (s *Store) Apply(r *fleet.Roster) {
 		settings = old.settings
 	}
 	s.problems.set("The storage settings cannot be used", err, "Replace them with warren storage apply.")
-	v := newView(r, settings, old.devices.next(r.Agentless))
+	v := newView(old, r, settings)
 	s.view.Store(v)
 	s.writePresence(v)
 	s.writeSilent(v)
@@ -153,6 +159,9 @@ func (s *Store) Apply(r *fleet.Roster) {
 	}
 	if settings.Remote != old.settings.Remote || r.GetLeader() != old.GetLeader() {
 		wake(s.settingsChanged)
+	}
+	if r.SameRecords(old.Roster) {
+		return
 	}
 	s.sourcesMu.Lock()
 	defer s.sourcesMu.Unlock()
@@ -186,7 +195,7 @@ func (s *Store) Scope(h http.Header) fleet.Scope { return s.view.Load().Scope(h)
 
 // Problems lists what is wrong, in sentences for people.
 func (s *Store) Problems() []string {
-	out := append(s.problems.list(), s.losses.problems(s.now())...)
+	out := slices.Concat(s.problems.list(), s.primaryProblems(), s.losses.problems(s.now()))
 	switch err := s.writable(deliveryReserve); {
 	case errors.Is(err, errDiskFull):
 		out = append(out, fmt.Sprintf("The disk of %s is full, so no samples are stored. Devices keep theirs and deliver them once you have freed some space.", s.cfg.Dir))

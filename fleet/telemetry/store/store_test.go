@@ -27,6 +27,8 @@ type fakeMesh struct {
 	agentless   *fleet.Agentless
 	reports     uint64
 	storage     string
+	rules       string
+	tomReads    []string
 	leader      string
 	controllers []*controller
 	fillBytes   int
@@ -39,7 +41,7 @@ type controller struct {
 }
 
 func newMesh(t testing.TB) *fakeMesh {
-	return &fakeMesh{TB: t, clock: time.Now().Truncate(2 * time.Hour).Add(-time.Hour), leader: "a", machines: []*fleetv1.Machine{
+	return &fakeMesh{TB: t, clock: time.Now().Truncate(2 * time.Hour).Add(-time.Hour), leader: "a", tomReads: []string{"01"}, machines: []*fleetv1.Machine{
 		{Id: "01", Name: "web", Site: "oslo", Presence: fleetv1.Presence_PRESENCE_ONLINE},
 		{Id: "02", Name: "db"},
 		{Id: "03", Name: "laptop", Private: true, Presence: fleetv1.Presence_PRESENCE_ONLINE},
@@ -101,8 +103,8 @@ func (m *fakeMesh) pass(d time.Duration) {
 	for _, c := range m.controllers {
 		c.Apply(fleet.NewRoster(&fleetv1.Roster{
 			Self: c.id, Leader: m.leader, Controllers: []string{"a", "b", "c"}[:len(m.controllers)], Machines: m.machines,
-			Readers:   []*fleetv1.Reader{{Node: "0f", Name: "tom", Machines: []string{"01"}}},
-			Documents: []*fleetv1.Document{{Kind: fleet.StorageDocument, Body: []byte(m.storage)}},
+			Readers:   []*fleetv1.Reader{{Node: "0f", Name: "tom", Machines: m.tomReads, Confined: true}},
+			Documents: []*fleetv1.Document{{Kind: fleet.StorageDocument, Body: []byte(m.storage)}, {Kind: fleet.RulesDocument, Body: []byte(m.rules)}},
 		}).With(m.agentless))
 	}
 }
@@ -181,9 +183,14 @@ func TestPresenceIsSampledAtOnceAndEachMinute(t *testing.T) {
 		m.pass(10 * time.Second)
 	}
 	c.want("count_over_time(warren_up[1h])", `{device="web", node="01", site="oslo"} => 3`)
-	m.machines[0].Presence = fleetv1.Presence_PRESENCE_OFFLINE
-	m.pass(0)
-	c.want("sum(warren_up)", "0")
+	for _, step := range []struct {
+		presence fleetv1.Presence
+		want     string
+	}{{fleetv1.Presence_PRESENCE_OFFLINE, "0"}, {fleetv1.Presence_PRESENCE_ONLINE, "1"}, {fleetv1.Presence_PRESENCE_UNSPECIFIED, ""}} {
+		m.machines = append([]*fleetv1.Machine{{Id: "01", Name: "web", Site: "oslo", Presence: step.presence}}, m.machines[1:]...) // a roster is immutable
+		m.pass(time.Second)
+		c.want("sum(warren_up)", step.want)
+	}
 }
 
 func TestHistoryFollowsARename(t *testing.T) {

@@ -8,6 +8,8 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/storage"
+
+	"warren/internal/disk"
 )
 
 // Writing stops before the disk is full: the tsdb does not report every failed
@@ -20,15 +22,15 @@ const (
 
 var errDiskFull = errors.New("the controller's disk is full")
 
-func (s *Store) hasRoom(reserve uint64) bool {
-	free, err := freeBytes(s.cfg.Dir)
-	return err != nil || free >= reserve
+func (s *Store) hasRoom(reserve int64) bool {
+	free, _ := disk.Space(s.cfg.Dir)
+	return free >= reserve
 }
 
 // TakesSamples tells whether deliveries can be stored just now.
 func (s *Store) TakesSamples() bool { return s.writable(deliveryReserve) == nil }
 
-func (s *Store) writable(reserve uint64) error {
+func (s *Store) writable(reserve int64) error {
 	if !s.hasRoom(reserve) {
 		return errDiskFull
 	}
@@ -46,7 +48,7 @@ type transaction struct {
 	from, to int64
 }
 
-func (s *Store) begin(ctx context.Context, reserve uint64) *transaction {
+func (s *Store) begin(ctx context.Context, reserve int64) *transaction {
 	return &transaction{Appender: s.db.Appender(ctx), store: s, refused: s.writable(reserve), from: math.MaxInt64}
 }
 
@@ -74,7 +76,7 @@ func (tx *transaction) Commit() error {
 }
 
 // update commits what add appends, or none of it.
-func (s *Store) update(ctx context.Context, reserve uint64, add func(*transaction) error) error {
+func (s *Store) update(ctx context.Context, reserve int64, add func(*transaction) error) error {
 	tx := s.begin(ctx, reserve)
 	if err := add(tx); err != nil {
 		return errors.Join(err, tx.Rollback())

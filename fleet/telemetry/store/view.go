@@ -53,15 +53,17 @@ type view struct {
 	devices  devices
 }
 
-func newView(r *fleet.Roster, settings Settings, polled devices) *view {
-	v := &view{Roster: r, settings: settings, devices: polled, labels: make(map[string]labels.Labels, len(r.GetMachines()))}
-	b := labels.NewScratchBuilder(6)
-	for _, m := range r.GetMachines() {
-		if m.GetPrivate() {
-			continue
+// newView is the view of a new roster. It shares the labels unless a machine's record has changed.
+func newView(old *view, r *fleet.Roster, settings Settings) *view {
+	v := &view{Roster: r, settings: settings, devices: old.devices.next(r.Agentless), ids: old.ids, labels: old.labels}
+	if !r.SameRecords(old.Roster) {
+		v.ids, v.labels = nil, make(map[string]labels.Labels, len(r.GetMachines()))
+		b := labels.NewScratchBuilder(6)
+		for _, m := range r.GetMachines() {
+			if !m.GetPrivate() {
+				v.ids, v.labels[m.GetId()] = append(v.ids, m.GetId()), labelsOf(&b, m, "")
+			}
 		}
-		v.ids = append(v.ids, m.GetId())
-		v.labels[m.GetId()] = labelsOf(&b, m, "")
 	}
 	for _, id := range r.GetControllers() {
 		if id != r.GetSelf() && r.Machine(id).GetPresence() != fleetv1.Presence_PRESENCE_OFFLINE {

@@ -37,6 +37,9 @@ var ErrRejected = errors.New("samples were rejected")
 // stores the others.
 func (s *Store) Write(ctx context.Context, request io.Reader) error {
 	body, err := s.write(ctx, request)
+	if body != nil {
+		err = cmp.Or(s.passOnLate(ctx, body), err)
+	}
 	if body != nil && len(s.view.Load().peers) > 0 {
 		select {
 		case s.relays <- body:
@@ -44,6 +47,30 @@ func (s *Store) Write(ctx context.Context, request io.Reader) error {
 		}
 	}
 	return err
+}
+
+// passOnLate sends a primary storage the samples of a request that forwarding may have passed by.
+// If it is down, the sender keeps them and tries again.
+func (s *Store) passOnLate(ctx context.Context, body []byte) error {
+	remote := s.view.Load().settings.Remote
+	if !remote.Primary {
+		return nil
+	}
+	// The leader's mark is at most two rounds ahead of the one that is known here.
+	passed := min(s.progress.overview().sent()+2*forwardEvery.Milliseconds(), s.now()-forwardDelay)
+	runs, err := decodeRuns(body, maxWriteBytes)
+	late := batcher{send: func(runs []run) error { return remote.write(ctx, s.outside, runs) }}
+	for _, r := range runs {
+		r, _ := admit(r, s.horizon(), passed) // write has reported what it refuses
+		late.add(run{labels.NewBuilder(r.labels).Del(nodeLabel).Labels(), r.samples})
+	}
+	switch err = cmp.Or(err, late.flush()); {
+	case refused(err):
+		return fmt.Errorf("%w by the remote storage: %w", ErrRejected, err)
+	case err != nil:
+		return fmt.Errorf("late samples do not reach the remote storage: %w", err)
+	}
+	return nil
 }
 
 // write gives the request's body if samples of it were stored.

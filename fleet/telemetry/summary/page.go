@@ -29,7 +29,11 @@ func (m *month) html(v verdict) []byte {
 	}
 	p.Add("<bdi>%s</bdi></div>\n</header>\n<main>\n<section class=\"verdict %s\"><h2>%s</h2>\n<p>%s</p></section>\n", m.provider, v.tone, v.headline, strings.Join(v.reasons, " "))
 	if len(m.machines) > 0 {
-		for _, section := range []func(*report.Page){m.figures, m.availability, m.planning, m.incidentList, m.updates, m.security, m.workDone, m.coverage} {
+		sections := []func(*report.Page){m.figures, m.availability, m.planning, m.incidentList}
+		if m.hasBackups() {
+			sections = append(sections, m.backups)
+		}
+		for _, section := range append(sections, m.updates, m.security, m.workDone, m.coverage) {
 			p.Add("<section>")
 			section(p)
 			p.Add("</section>\n")
@@ -191,8 +195,12 @@ func (m *month) incidentList(p *report.Page) {
 		when(len(repairs) > 0, m.T("%d of %d ended, after %s on average.", "Behoben wurden %d von %d (im Mittel: %s).", len(repairs), len(m.incidents), mean(repairs))),
 		when(m.cut, m.T("Some machines had more incidents on one day than are kept.", "Einzelne Geräte hatten an einem Tag mehr Störungen, als gespeichert werden.")),
 		m.atLeast())
+	m.incidentTable(p, slices.Clone(m.incidents))
+}
+
+// incidentTable lists the most important of some incidents, and reorders all.
+func (m *month) incidentTable(p *report.Page, all []incident) {
 	rank := func(in incident) string { return when(in.Ended, "z") + when(in.Severity != "critical", "y") }
-	all := slices.Clone(m.incidents)
 	slices.SortStableFunc(all, func(a, b incident) int {
 		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(b.Until-b.Fired, a.Until-a.Fired))
 	})

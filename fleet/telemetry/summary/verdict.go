@@ -115,6 +115,7 @@ func (m *month) verdict() verdict {
 			"Wir haben %s aufgezeichnet, davon am Ende noch offen: %d (kritisch: %d).", count, open, critical))
 	}
 
+	m.judgeBackups(say)
 	waiting, blind, weak, unjudged := m.computers(unpatched), m.computers(updatesUnknown), m.computers(failing), m.computers(unscored)
 	say(len(waiting) > 0, remarks, m.T("Security updates are waiting on %s.", "Auf %s stehen Sicherheitsupdates aus.", on(waiting)))
 	say(len(blind) > 0, unknown, m.T("For %s it is unknown whether updates are missing.", "Bei %s ist unbekannt, ob Updates fehlen.", on(blind)))

@@ -115,6 +115,9 @@ RestartPreventExitStatus=0 2 3 4
 KillMode=process
 # A program that takes all memory in a terminal is no reason to end the node.
 OOMPolicy=continue
+# A controller keeps connections to all machines. This is the default since
+# systemd 240; the node raises its own soft limit, and terminals get 1024.
+LimitNOFILE=1024:524288
 
 # The node's own files, and nothing else, take writes of the node. --host-files
 # opens terminals outside of this: there whoever is root can install packages.

@@ -168,6 +168,7 @@ func TestDisplayThatEndsIsNotHandedOut(t *testing.T) {
 	first := open(t, k, screen.Want{Virtual: true})
 	managed(t, first.Name())
 	time.Sleep(100 * time.Millisecond) // the script has to get to its trap
+	old := k.running
 	closed := make(chan struct{})
 	go func() {
 		defer close(closed)
@@ -179,12 +180,14 @@ func TestDisplayThatEndsIsNotHandedOut(t *testing.T) {
 		k.mu.Unlock()
 	}
 	d, err := k.Open(t.Context(), screen.Want{Display: first.Name()})
-	var none *screen.Unavailable
-	if !errors.As(err, &none) {
-		t.Errorf("a display that is about to end: %v", err)
+	if !old.ended() {
+		t.Errorf("answered while the display was still ending: %v", err)
 	}
+	var none *screen.Unavailable
 	if err == nil {
-		d.Close()
+		d.Close() // The X server of another test has taken the free number.
+	} else if !errors.As(err, &none) {
+		t.Errorf("a display that has ended: %v", err)
 	}
 	<-closed
 }

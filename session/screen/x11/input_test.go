@@ -111,6 +111,11 @@ func (s *server) xterm(t *testing.T, y typist) (typed func() string) {
 	})
 	waittest.Until(t, "the terminal is there", func() bool { _, err := os.Stat(ready); return err == nil })
 	y.pointer(100, 100, 0)
+	// The terminal starts its program before it shows its window.
+	waittest.Until(t, "the terminal is under the pointer", func() bool {
+		p, err := xproto.QueryPointer(s.link.Conn, s.link.screen.Root).Reply()
+		return err == nil && p.Child != xproto.WindowNone
+	})
 	return func() string {
 		b, _ := os.ReadFile(file)
 		return string(b)

@@ -13,10 +13,13 @@ import { dirname, join, resolve } from "node:path";
 import { forDocs, settling } from "./screens.mjs";
 import { agentless } from "./stories/agentless.mjs";
 import { alerting } from "./stories/alerting.mjs";
+import { backups } from "./stories/backups.mjs";
 import { begin } from "./stories/begin.mjs";
 import { clips } from "./stories/clips.mjs";
+import { crisis } from "./stories/crisis.mjs";
 import { customers } from "./stories/customers.mjs";
 import { desktop } from "./stories/desktop.mjs";
+import { continuity } from "./stories/continuity.mjs";
 import { due } from "./stories/due.mjs";
 import { edges } from "./stories/edges.mjs";
 import { files } from "./stories/files.mjs";
@@ -43,6 +46,7 @@ import { scripts } from "./stories/scripts.mjs";
 import { sensors } from "./stories/sensors.mjs";
 import { sights } from "./stories/sights.mjs";
 import { sites } from "./stories/sites.mjs";
+import { tickets } from "./stories/tickets.mjs";
 import { vms } from "./stories/vms.mjs";
 import { week } from "./stories/week.mjs";
 import { notepad } from "./stories/windows.mjs";
@@ -52,7 +56,7 @@ import { oneBrowser, Story } from "./story.mjs";
 // Meshes that others bring: scripts/lab one where machines cannot meet directly,
 // scripts/wine one with Windows.
 const elsewhere = { via, notepad };
-const stories = { ...look, ...work, ...desktop, ...clips, ...hands, ...harm, ...sights, ...govern, ...honest, ...mates, ...edges, ...begin, ...german, ...resume, ...forwards, ...files, ...firefox, ...fleet, ...alerting, ...sites, ...jobs, ...scripts, ...agentless, ...sensors, ...vms, ...customers, ...week, ...reports, ...readiness, ...matrix, ...people, ...forms, ...due, ...register, ...loans };
+const stories = { ...look, ...work, ...desktop, ...clips, ...hands, ...harm, ...sights, ...govern, ...honest, ...mates, ...edges, ...begin, ...german, ...resume, ...forwards, ...files, ...firefox, ...fleet, ...alerting, ...sites, ...jobs, ...scripts, ...agentless, ...sensors, ...vms, ...tickets, ...customers, ...week, ...reports, ...readiness, ...matrix, ...people, ...forms, ...crisis, ...due, ...register, ...loans, ...continuity, ...backups };
 
 const bin = resolve(process.env.WARREN_BIN ?? "../../bin/warren");
 const only = process.argv.slice(2);

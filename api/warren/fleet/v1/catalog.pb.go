@@ -1895,8 +1895,10 @@ func (x *CatalogCursor) GetVersion() uint64 {
 }
 
 type SummariesRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	After         *CatalogCursor         `protobuf:"bytes,1,opt,name=after,proto3" json:"after,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	After *CatalogCursor         `protobuf:"bytes,1,opt,name=after,proto3" json:"after,omitempty"`
+	// Leaves out the members. Older controllers send them nevertheless.
+	AgentlessOnly bool `protobuf:"varint,2,opt,name=agentless_only,json=agentlessOnly,proto3" json:"agentless_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1936,6 +1938,13 @@ func (x *SummariesRequest) GetAfter() *CatalogCursor {
 		return x.After
 	}
 	return nil
+}
+
+func (x *SummariesRequest) GetAgentlessOnly() bool {
+	if x != nil {
+		return x.AgentlessOnly
+	}
+	return false
 }
 
 type SummariesResponse struct {
@@ -2774,9 +2783,10 @@ const file_warren_fleet_v1_catalog_proto_rawDesc = "" +
 	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"?\n" +
 	"\rCatalogCursor\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x06R\x05epoch\x12\x18\n" +
-	"\aversion\x18\x02 \x01(\x04R\aversion\"H\n" +
+	"\aversion\x18\x02 \x01(\x04R\aversion\"o\n" +
 	"\x10SummariesRequest\x124\n" +
-	"\x05after\x18\x01 \x01(\v2\x1e.warren.fleet.v1.CatalogCursorR\x05after\"\x8d\x02\n" +
+	"\x05after\x18\x01 \x01(\v2\x1e.warren.fleet.v1.CatalogCursorR\x05after\x12%\n" +
+	"\x0eagentless_only\x18\x02 \x01(\bR\ragentlessOnly\"\x8d\x02\n" +
 	"\x11SummariesResponse\x12<\n" +
 	"\tsummaries\x18\x01 \x03(\v2\x1e.warren.fleet.v1.DeviceSummaryR\tsummaries\x126\n" +
 	"\x06cursor\x18\x02 \x01(\v2\x1e.warren.fleet.v1.CatalogCursorR\x06cursor\x12\x12\n" +

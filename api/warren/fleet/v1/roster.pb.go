@@ -26,7 +26,7 @@ const (
 type Presence int32
 
 const (
-	// This controller has only just started, or the machine has never been up.
+	// This controller has only just started or is overloaded, or the machine has never been up.
 	Presence_PRESENCE_UNSPECIFIED Presence = 0
 	Presence_PRESENCE_ONLINE      Presence = 1
 	Presence_PRESENCE_OFFLINE     Presence = 2
@@ -85,9 +85,11 @@ type Roster struct {
 	// All of them, sorted, this one included.
 	Controllers []string `protobuf:"bytes,4,rep,name=controllers,proto3" json:"controllers,omitempty"`
 	// Those that are not revoked.
-	Machines      []*Machine  `protobuf:"bytes,5,rep,name=machines,proto3" json:"machines,omitempty"`
-	Readers       []*Reader   `protobuf:"bytes,6,rep,name=readers,proto3" json:"readers,omitempty"`
-	Documents     []*Document `protobuf:"bytes,7,rep,name=documents,proto3" json:"documents,omitempty"`
+	Machines  []*Machine  `protobuf:"bytes,5,rep,name=machines,proto3" json:"machines,omitempty"`
+	Readers   []*Reader   `protobuf:"bytes,6,rep,name=readers,proto3" json:"readers,omitempty"`
+	Documents []*Document `protobuf:"bytes,7,rep,name=documents,proto3" json:"documents,omitempty"`
+	// This controller is too busy to hear its machines, so their silence means nothing.
+	Overloaded    bool `protobuf:"varint,8,opt,name=overloaded,proto3" json:"overloaded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -171,7 +173,85 @@ func (x *Roster) GetDocuments() []*Document {
 	return nil
 }
 
-// AgentlessDevices are kept apart from the roster, which is compared for every question.
+func (x *Roster) GetOverloaded() bool {
+	if x != nil {
+		return x.Overloaded
+	}
+	return false
+}
+
+type RosterChanges struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Of the machines it has only those that are new or have changed.
+	Roster *Roster `protobuf:"bytes,1,opt,name=roster,proto3" json:"roster,omitempty"`
+	// By ID.
+	Removed []string `protobuf:"bytes,2,rep,name=removed,proto3" json:"removed,omitempty"`
+	// These lists are as before, and roster leaves them out.
+	SameReaders   bool `protobuf:"varint,3,opt,name=same_readers,json=sameReaders,proto3" json:"same_readers,omitempty"`
+	SameDocuments bool `protobuf:"varint,4,opt,name=same_documents,json=sameDocuments,proto3" json:"same_documents,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RosterChanges) Reset() {
+	*x = RosterChanges{}
+	mi := &file_warren_fleet_v1_roster_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RosterChanges) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RosterChanges) ProtoMessage() {}
+
+func (x *RosterChanges) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_fleet_v1_roster_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RosterChanges.ProtoReflect.Descriptor instead.
+func (*RosterChanges) Descriptor() ([]byte, []int) {
+	return file_warren_fleet_v1_roster_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *RosterChanges) GetRoster() *Roster {
+	if x != nil {
+		return x.Roster
+	}
+	return nil
+}
+
+func (x *RosterChanges) GetRemoved() []string {
+	if x != nil {
+		return x.Removed
+	}
+	return nil
+}
+
+func (x *RosterChanges) GetSameReaders() bool {
+	if x != nil {
+		return x.SameReaders
+	}
+	return false
+}
+
+func (x *RosterChanges) GetSameDocuments() bool {
+	if x != nil {
+		return x.SameDocuments
+	}
+	return false
+}
+
+// AgentlessDevices are kept apart from the roster, because they come from the tracker.
 type AgentlessDevices struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// One for each source, by name.
@@ -184,7 +264,7 @@ type AgentlessDevices struct {
 
 func (x *AgentlessDevices) Reset() {
 	*x = AgentlessDevices{}
-	mi := &file_warren_fleet_v1_roster_proto_msgTypes[1]
+	mi := &file_warren_fleet_v1_roster_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -196,7 +276,7 @@ func (x *AgentlessDevices) String() string {
 func (*AgentlessDevices) ProtoMessage() {}
 
 func (x *AgentlessDevices) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_roster_proto_msgTypes[1]
+	mi := &file_warren_fleet_v1_roster_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -209,7 +289,7 @@ func (x *AgentlessDevices) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentlessDevices.ProtoReflect.Descriptor instead.
 func (*AgentlessDevices) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_roster_proto_rawDescGZIP(), []int{1}
+	return file_warren_fleet_v1_roster_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *AgentlessDevices) GetDevices() []*Machine {
@@ -240,7 +320,7 @@ type AgentlessChanges struct {
 
 func (x *AgentlessChanges) Reset() {
 	*x = AgentlessChanges{}
-	mi := &file_warren_fleet_v1_roster_proto_msgTypes[2]
+	mi := &file_warren_fleet_v1_roster_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -252,7 +332,7 @@ func (x *AgentlessChanges) String() string {
 func (*AgentlessChanges) ProtoMessage() {}
 
 func (x *AgentlessChanges) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_roster_proto_msgTypes[2]
+	mi := &file_warren_fleet_v1_roster_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -265,7 +345,7 @@ func (x *AgentlessChanges) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentlessChanges.ProtoReflect.Descriptor instead.
 func (*AgentlessChanges) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_roster_proto_rawDescGZIP(), []int{2}
+	return file_warren_fleet_v1_roster_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *AgentlessChanges) GetClear() bool {
@@ -303,7 +383,7 @@ type RegisterDigest struct {
 
 func (x *RegisterDigest) Reset() {
 	*x = RegisterDigest{}
-	mi := &file_warren_fleet_v1_roster_proto_msgTypes[3]
+	mi := &file_warren_fleet_v1_roster_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -315,7 +395,7 @@ func (x *RegisterDigest) String() string {
 func (*RegisterDigest) ProtoMessage() {}
 
 func (x *RegisterDigest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_roster_proto_msgTypes[3]
+	mi := &file_warren_fleet_v1_roster_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -328,7 +408,7 @@ func (x *RegisterDigest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterDigest.ProtoReflect.Descriptor instead.
 func (*RegisterDigest) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_roster_proto_rawDescGZIP(), []int{3}
+	return file_warren_fleet_v1_roster_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *RegisterDigest) GetConfirmed() bool {
@@ -376,7 +456,7 @@ type Deadline struct {
 
 func (x *Deadline) Reset() {
 	*x = Deadline{}
-	mi := &file_warren_fleet_v1_roster_proto_msgTypes[4]
+	mi := &file_warren_fleet_v1_roster_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -388,7 +468,7 @@ func (x *Deadline) String() string {
 func (*Deadline) ProtoMessage() {}
 
 func (x *Deadline) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_roster_proto_msgTypes[4]
+	mi := &file_warren_fleet_v1_roster_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -401,7 +481,7 @@ func (x *Deadline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Deadline.ProtoReflect.Descriptor instead.
 func (*Deadline) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_roster_proto_rawDescGZIP(), []int{4}
+	return file_warren_fleet_v1_roster_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Deadline) GetKind() string {
@@ -478,7 +558,7 @@ type DeviceImpact struct {
 
 func (x *DeviceImpact) Reset() {
 	*x = DeviceImpact{}
-	mi := &file_warren_fleet_v1_roster_proto_msgTypes[5]
+	mi := &file_warren_fleet_v1_roster_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -490,7 +570,7 @@ func (x *DeviceImpact) String() string {
 func (*DeviceImpact) ProtoMessage() {}
 
 func (x *DeviceImpact) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_roster_proto_msgTypes[5]
+	mi := &file_warren_fleet_v1_roster_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -503,7 +583,7 @@ func (x *DeviceImpact) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeviceImpact.ProtoReflect.Descriptor instead.
 func (*DeviceImpact) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_roster_proto_rawDescGZIP(), []int{5}
+	return file_warren_fleet_v1_roster_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *DeviceImpact) GetCritical() bool {
@@ -530,7 +610,7 @@ type ApplyRosterResponse struct {
 
 func (x *ApplyRosterResponse) Reset() {
 	*x = ApplyRosterResponse{}
-	mi := &file_warren_fleet_v1_roster_proto_msgTypes[6]
+	mi := &file_warren_fleet_v1_roster_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -542,7 +622,7 @@ func (x *ApplyRosterResponse) String() string {
 func (*ApplyRosterResponse) ProtoMessage() {}
 
 func (x *ApplyRosterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_roster_proto_msgTypes[6]
+	mi := &file_warren_fleet_v1_roster_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -555,7 +635,7 @@ func (x *ApplyRosterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyRosterResponse.ProtoReflect.Descriptor instead.
 func (*ApplyRosterResponse) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_roster_proto_rawDescGZIP(), []int{6}
+	return file_warren_fleet_v1_roster_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ApplyRosterResponse) GetProblems() []string {
@@ -593,7 +673,7 @@ type Machine struct {
 
 func (x *Machine) Reset() {
 	*x = Machine{}
-	mi := &file_warren_fleet_v1_roster_proto_msgTypes[7]
+	mi := &file_warren_fleet_v1_roster_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -605,7 +685,7 @@ func (x *Machine) String() string {
 func (*Machine) ProtoMessage() {}
 
 func (x *Machine) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_roster_proto_msgTypes[7]
+	mi := &file_warren_fleet_v1_roster_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -618,7 +698,7 @@ func (x *Machine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Machine.ProtoReflect.Descriptor instead.
 func (*Machine) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_roster_proto_rawDescGZIP(), []int{7}
+	return file_warren_fleet_v1_roster_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Machine) GetId() string {
@@ -736,7 +816,7 @@ type PolledDevice struct {
 
 func (x *PolledDevice) Reset() {
 	*x = PolledDevice{}
-	mi := &file_warren_fleet_v1_roster_proto_msgTypes[8]
+	mi := &file_warren_fleet_v1_roster_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -748,7 +828,7 @@ func (x *PolledDevice) String() string {
 func (*PolledDevice) ProtoMessage() {}
 
 func (x *PolledDevice) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_roster_proto_msgTypes[8]
+	mi := &file_warren_fleet_v1_roster_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -761,7 +841,7 @@ func (x *PolledDevice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolledDevice.ProtoReflect.Descriptor instead.
 func (*PolledDevice) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_roster_proto_rawDescGZIP(), []int{8}
+	return file_warren_fleet_v1_roster_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *PolledDevice) GetRecord() *AgentlessRecord {
@@ -842,7 +922,7 @@ type Reader struct {
 
 func (x *Reader) Reset() {
 	*x = Reader{}
-	mi := &file_warren_fleet_v1_roster_proto_msgTypes[9]
+	mi := &file_warren_fleet_v1_roster_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -854,7 +934,7 @@ func (x *Reader) String() string {
 func (*Reader) ProtoMessage() {}
 
 func (x *Reader) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_roster_proto_msgTypes[9]
+	mi := &file_warren_fleet_v1_roster_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -867,7 +947,7 @@ func (x *Reader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reader.ProtoReflect.Descriptor instead.
 func (*Reader) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_roster_proto_rawDescGZIP(), []int{9}
+	return file_warren_fleet_v1_roster_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Reader) GetNode() string {
@@ -954,7 +1034,7 @@ type Document struct {
 
 func (x *Document) Reset() {
 	*x = Document{}
-	mi := &file_warren_fleet_v1_roster_proto_msgTypes[10]
+	mi := &file_warren_fleet_v1_roster_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -966,7 +1046,7 @@ func (x *Document) String() string {
 func (*Document) ProtoMessage() {}
 
 func (x *Document) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_roster_proto_msgTypes[10]
+	mi := &file_warren_fleet_v1_roster_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -979,7 +1059,7 @@ func (x *Document) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Document.ProtoReflect.Descriptor instead.
 func (*Document) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_roster_proto_rawDescGZIP(), []int{10}
+	return file_warren_fleet_v1_roster_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Document) GetKind() string {
@@ -1035,7 +1115,7 @@ var File_warren_fleet_v1_roster_proto protoreflect.FileDescriptor
 
 const file_warren_fleet_v1_roster_proto_rawDesc = "" +
 	"\n" +
-	"\x1cwarren/fleet/v1/roster.proto\x12\x0fwarren.fleet.v1\x1a\x1bwarren/fleet/v1/alert.proto\x1a\x1dwarren/fleet/v1/catalog.proto\"\x8c\x02\n" +
+	"\x1cwarren/fleet/v1/roster.proto\x12\x0fwarren.fleet.v1\x1a\x1bwarren/fleet/v1/alert.proto\x1a\x1dwarren/fleet/v1/catalog.proto\"\xac\x02\n" +
 	"\x06Roster\x12\x12\n" +
 	"\x04mesh\x18\x01 \x01(\tR\x04mesh\x12\x12\n" +
 	"\x04self\x18\x02 \x01(\tR\x04self\x12\x16\n" +
@@ -1043,7 +1123,15 @@ const file_warren_fleet_v1_roster_proto_rawDesc = "" +
 	"\vcontrollers\x18\x04 \x03(\tR\vcontrollers\x124\n" +
 	"\bmachines\x18\x05 \x03(\v2\x18.warren.fleet.v1.MachineR\bmachines\x121\n" +
 	"\areaders\x18\x06 \x03(\v2\x17.warren.fleet.v1.ReaderR\areaders\x127\n" +
-	"\tdocuments\x18\a \x03(\v2\x19.warren.fleet.v1.DocumentR\tdocuments\"y\n" +
+	"\tdocuments\x18\a \x03(\v2\x19.warren.fleet.v1.DocumentR\tdocuments\x12\x1e\n" +
+	"\n" +
+	"overloaded\x18\b \x01(\bR\n" +
+	"overloaded\"\xa4\x01\n" +
+	"\rRosterChanges\x12/\n" +
+	"\x06roster\x18\x01 \x01(\v2\x17.warren.fleet.v1.RosterR\x06roster\x12\x18\n" +
+	"\aremoved\x18\x02 \x03(\tR\aremoved\x12!\n" +
+	"\fsame_readers\x18\x03 \x01(\bR\vsameReaders\x12%\n" +
+	"\x0esame_documents\x18\x04 \x01(\bR\rsameDocuments\"y\n" +
 	"\x10AgentlessDevices\x122\n" +
 	"\adevices\x18\x01 \x03(\v2\x18.warren.fleet.v1.MachineR\adevices\x121\n" +
 	"\areaders\x18\x02 \x03(\v2\x17.warren.fleet.v1.ReaderR\areaders\"v\n" +
@@ -1121,9 +1209,10 @@ const file_warren_fleet_v1_roster_proto_rawDesc = "" +
 	"\bPresence\x12\x18\n" +
 	"\x14PRESENCE_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fPRESENCE_ONLINE\x10\x01\x12\x14\n" +
-	"\x10PRESENCE_OFFLINE\x10\x022\xe0\x02\n" +
+	"\x10PRESENCE_OFFLINE\x10\x022\xb6\x03\n" +
 	"\rRosterService\x12F\n" +
-	"\x05Apply\x12\x17.warren.fleet.v1.Roster\x1a$.warren.fleet.v1.ApplyRosterResponse\x12Y\n" +
+	"\x05Apply\x12\x17.warren.fleet.v1.Roster\x1a$.warren.fleet.v1.ApplyRosterResponse\x12T\n" +
+	"\fApplyChanges\x12\x1e.warren.fleet.v1.RosterChanges\x1a$.warren.fleet.v1.ApplyRosterResponse\x12Y\n" +
 	"\x0eApplyAgentless\x12!.warren.fleet.v1.AgentlessDevices\x1a$.warren.fleet.v1.ApplyRosterResponse\x12T\n" +
 	"\tApplyMany\x12!.warren.fleet.v1.AgentlessChanges\x1a$.warren.fleet.v1.ApplyRosterResponse\x12V\n" +
 	"\rApplyRegister\x12\x1f.warren.fleet.v1.RegisterDigest\x1a$.warren.fleet.v1.ApplyRosterResponseB$Z\"warren/api/warren/fleet/v1;fleetv1b\x06proto3"
@@ -1141,51 +1230,55 @@ func file_warren_fleet_v1_roster_proto_rawDescGZIP() []byte {
 }
 
 var file_warren_fleet_v1_roster_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_warren_fleet_v1_roster_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_warren_fleet_v1_roster_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_warren_fleet_v1_roster_proto_goTypes = []any{
 	(Presence)(0),               // 0: warren.fleet.v1.Presence
 	(*Roster)(nil),              // 1: warren.fleet.v1.Roster
-	(*AgentlessDevices)(nil),    // 2: warren.fleet.v1.AgentlessDevices
-	(*AgentlessChanges)(nil),    // 3: warren.fleet.v1.AgentlessChanges
-	(*RegisterDigest)(nil),      // 4: warren.fleet.v1.RegisterDigest
-	(*Deadline)(nil),            // 5: warren.fleet.v1.Deadline
-	(*DeviceImpact)(nil),        // 6: warren.fleet.v1.DeviceImpact
-	(*ApplyRosterResponse)(nil), // 7: warren.fleet.v1.ApplyRosterResponse
-	(*Machine)(nil),             // 8: warren.fleet.v1.Machine
-	(*PolledDevice)(nil),        // 9: warren.fleet.v1.PolledDevice
-	(*Reader)(nil),              // 10: warren.fleet.v1.Reader
-	(*Document)(nil),            // 11: warren.fleet.v1.Document
-	nil,                         // 12: warren.fleet.v1.RegisterDigest.ImpactsEntry
-	(*AffectedOperation)(nil),   // 13: warren.fleet.v1.AffectedOperation
-	(*AgentlessRecord)(nil),     // 14: warren.fleet.v1.AgentlessRecord
+	(*RosterChanges)(nil),       // 2: warren.fleet.v1.RosterChanges
+	(*AgentlessDevices)(nil),    // 3: warren.fleet.v1.AgentlessDevices
+	(*AgentlessChanges)(nil),    // 4: warren.fleet.v1.AgentlessChanges
+	(*RegisterDigest)(nil),      // 5: warren.fleet.v1.RegisterDigest
+	(*Deadline)(nil),            // 6: warren.fleet.v1.Deadline
+	(*DeviceImpact)(nil),        // 7: warren.fleet.v1.DeviceImpact
+	(*ApplyRosterResponse)(nil), // 8: warren.fleet.v1.ApplyRosterResponse
+	(*Machine)(nil),             // 9: warren.fleet.v1.Machine
+	(*PolledDevice)(nil),        // 10: warren.fleet.v1.PolledDevice
+	(*Reader)(nil),              // 11: warren.fleet.v1.Reader
+	(*Document)(nil),            // 12: warren.fleet.v1.Document
+	nil,                         // 13: warren.fleet.v1.RegisterDigest.ImpactsEntry
+	(*AffectedOperation)(nil),   // 14: warren.fleet.v1.AffectedOperation
+	(*AgentlessRecord)(nil),     // 15: warren.fleet.v1.AgentlessRecord
 }
 var file_warren_fleet_v1_roster_proto_depIdxs = []int32{
-	8,  // 0: warren.fleet.v1.Roster.machines:type_name -> warren.fleet.v1.Machine
-	10, // 1: warren.fleet.v1.Roster.readers:type_name -> warren.fleet.v1.Reader
-	11, // 2: warren.fleet.v1.Roster.documents:type_name -> warren.fleet.v1.Document
-	8,  // 3: warren.fleet.v1.AgentlessDevices.devices:type_name -> warren.fleet.v1.Machine
-	10, // 4: warren.fleet.v1.AgentlessDevices.readers:type_name -> warren.fleet.v1.Reader
-	8,  // 5: warren.fleet.v1.AgentlessChanges.devices:type_name -> warren.fleet.v1.Machine
-	5,  // 6: warren.fleet.v1.RegisterDigest.deadlines:type_name -> warren.fleet.v1.Deadline
-	12, // 7: warren.fleet.v1.RegisterDigest.impacts:type_name -> warren.fleet.v1.RegisterDigest.ImpactsEntry
-	13, // 8: warren.fleet.v1.DeviceImpact.operations:type_name -> warren.fleet.v1.AffectedOperation
-	0,  // 9: warren.fleet.v1.Machine.presence:type_name -> warren.fleet.v1.Presence
-	9,  // 10: warren.fleet.v1.Machine.polled:type_name -> warren.fleet.v1.PolledDevice
-	14, // 11: warren.fleet.v1.PolledDevice.record:type_name -> warren.fleet.v1.AgentlessRecord
-	6,  // 12: warren.fleet.v1.RegisterDigest.ImpactsEntry.value:type_name -> warren.fleet.v1.DeviceImpact
-	1,  // 13: warren.fleet.v1.RosterService.Apply:input_type -> warren.fleet.v1.Roster
-	2,  // 14: warren.fleet.v1.RosterService.ApplyAgentless:input_type -> warren.fleet.v1.AgentlessDevices
-	3,  // 15: warren.fleet.v1.RosterService.ApplyMany:input_type -> warren.fleet.v1.AgentlessChanges
-	4,  // 16: warren.fleet.v1.RosterService.ApplyRegister:input_type -> warren.fleet.v1.RegisterDigest
-	7,  // 17: warren.fleet.v1.RosterService.Apply:output_type -> warren.fleet.v1.ApplyRosterResponse
-	7,  // 18: warren.fleet.v1.RosterService.ApplyAgentless:output_type -> warren.fleet.v1.ApplyRosterResponse
-	7,  // 19: warren.fleet.v1.RosterService.ApplyMany:output_type -> warren.fleet.v1.ApplyRosterResponse
-	7,  // 20: warren.fleet.v1.RosterService.ApplyRegister:output_type -> warren.fleet.v1.ApplyRosterResponse
-	17, // [17:21] is the sub-list for method output_type
-	13, // [13:17] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	9,  // 0: warren.fleet.v1.Roster.machines:type_name -> warren.fleet.v1.Machine
+	11, // 1: warren.fleet.v1.Roster.readers:type_name -> warren.fleet.v1.Reader
+	12, // 2: warren.fleet.v1.Roster.documents:type_name -> warren.fleet.v1.Document
+	1,  // 3: warren.fleet.v1.RosterChanges.roster:type_name -> warren.fleet.v1.Roster
+	9,  // 4: warren.fleet.v1.AgentlessDevices.devices:type_name -> warren.fleet.v1.Machine
+	11, // 5: warren.fleet.v1.AgentlessDevices.readers:type_name -> warren.fleet.v1.Reader
+	9,  // 6: warren.fleet.v1.AgentlessChanges.devices:type_name -> warren.fleet.v1.Machine
+	6,  // 7: warren.fleet.v1.RegisterDigest.deadlines:type_name -> warren.fleet.v1.Deadline
+	13, // 8: warren.fleet.v1.RegisterDigest.impacts:type_name -> warren.fleet.v1.RegisterDigest.ImpactsEntry
+	14, // 9: warren.fleet.v1.DeviceImpact.operations:type_name -> warren.fleet.v1.AffectedOperation
+	0,  // 10: warren.fleet.v1.Machine.presence:type_name -> warren.fleet.v1.Presence
+	10, // 11: warren.fleet.v1.Machine.polled:type_name -> warren.fleet.v1.PolledDevice
+	15, // 12: warren.fleet.v1.PolledDevice.record:type_name -> warren.fleet.v1.AgentlessRecord
+	7,  // 13: warren.fleet.v1.RegisterDigest.ImpactsEntry.value:type_name -> warren.fleet.v1.DeviceImpact
+	1,  // 14: warren.fleet.v1.RosterService.Apply:input_type -> warren.fleet.v1.Roster
+	2,  // 15: warren.fleet.v1.RosterService.ApplyChanges:input_type -> warren.fleet.v1.RosterChanges
+	3,  // 16: warren.fleet.v1.RosterService.ApplyAgentless:input_type -> warren.fleet.v1.AgentlessDevices
+	4,  // 17: warren.fleet.v1.RosterService.ApplyMany:input_type -> warren.fleet.v1.AgentlessChanges
+	5,  // 18: warren.fleet.v1.RosterService.ApplyRegister:input_type -> warren.fleet.v1.RegisterDigest
+	8,  // 19: warren.fleet.v1.RosterService.Apply:output_type -> warren.fleet.v1.ApplyRosterResponse
+	8,  // 20: warren.fleet.v1.RosterService.ApplyChanges:output_type -> warren.fleet.v1.ApplyRosterResponse
+	8,  // 21: warren.fleet.v1.RosterService.ApplyAgentless:output_type -> warren.fleet.v1.ApplyRosterResponse
+	8,  // 22: warren.fleet.v1.RosterService.ApplyMany:output_type -> warren.fleet.v1.ApplyRosterResponse
+	8,  // 23: warren.fleet.v1.RosterService.ApplyRegister:output_type -> warren.fleet.v1.ApplyRosterResponse
+	19, // [19:24] is the sub-list for method output_type
+	14, // [14:19] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_warren_fleet_v1_roster_proto_init() }
@@ -1201,7 +1294,7 @@ func file_warren_fleet_v1_roster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_fleet_v1_roster_proto_rawDesc), len(file_warren_fleet_v1_roster_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   12,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

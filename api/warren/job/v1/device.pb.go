@@ -101,6 +101,78 @@ func (State) EnumDescriptor() ([]byte, []int) {
 	return file_warren_job_v1_device_proto_rawDescGZIP(), []int{0}
 }
 
+type CallBackRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CallBackRequest) Reset() {
+	*x = CallBackRequest{}
+	mi := &file_warren_job_v1_device_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CallBackRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CallBackRequest) ProtoMessage() {}
+
+func (x *CallBackRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_job_v1_device_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CallBackRequest.ProtoReflect.Descriptor instead.
+func (*CallBackRequest) Descriptor() ([]byte, []int) {
+	return file_warren_job_v1_device_proto_rawDescGZIP(), []int{0}
+}
+
+type CallBackResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CallBackResponse) Reset() {
+	*x = CallBackResponse{}
+	mi := &file_warren_job_v1_device_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CallBackResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CallBackResponse) ProtoMessage() {}
+
+func (x *CallBackResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_job_v1_device_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CallBackResponse.ProtoReflect.Descriptor instead.
+func (*CallBackResponse) Descriptor() ([]byte, []int) {
+	return file_warren_job_v1_device_proto_rawDescGZIP(), []int{1}
+}
+
 type SubmitRequest struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	Assignment *Assignment            `protobuf:"bytes,1,opt,name=assignment,proto3" json:"assignment,omitempty"`
@@ -126,7 +198,7 @@ type SubmitRequest struct {
 
 func (x *SubmitRequest) Reset() {
 	*x = SubmitRequest{}
-	mi := &file_warren_job_v1_device_proto_msgTypes[0]
+	mi := &file_warren_job_v1_device_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -138,7 +210,7 @@ func (x *SubmitRequest) String() string {
 func (*SubmitRequest) ProtoMessage() {}
 
 func (x *SubmitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_device_proto_msgTypes[0]
+	mi := &file_warren_job_v1_device_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -151,7 +223,7 @@ func (x *SubmitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitRequest.ProtoReflect.Descriptor instead.
 func (*SubmitRequest) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_device_proto_rawDescGZIP(), []int{0}
+	return file_warren_job_v1_device_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *SubmitRequest) GetAssignment() *Assignment {
@@ -222,7 +294,7 @@ type SubmitManyRequest struct {
 
 func (x *SubmitManyRequest) Reset() {
 	*x = SubmitManyRequest{}
-	mi := &file_warren_job_v1_device_proto_msgTypes[1]
+	mi := &file_warren_job_v1_device_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -234,7 +306,7 @@ func (x *SubmitManyRequest) String() string {
 func (*SubmitManyRequest) ProtoMessage() {}
 
 func (x *SubmitManyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_device_proto_msgTypes[1]
+	mi := &file_warren_job_v1_device_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -247,7 +319,7 @@ func (x *SubmitManyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitManyRequest.ProtoReflect.Descriptor instead.
 func (*SubmitManyRequest) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_device_proto_rawDescGZIP(), []int{1}
+	return file_warren_job_v1_device_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *SubmitManyRequest) GetManifest() *v1.Statement {
@@ -285,7 +357,7 @@ type PolledRun struct {
 
 func (x *PolledRun) Reset() {
 	*x = PolledRun{}
-	mi := &file_warren_job_v1_device_proto_msgTypes[2]
+	mi := &file_warren_job_v1_device_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -297,7 +369,7 @@ func (x *PolledRun) String() string {
 func (*PolledRun) ProtoMessage() {}
 
 func (x *PolledRun) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_device_proto_msgTypes[2]
+	mi := &file_warren_job_v1_device_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -310,7 +382,7 @@ func (x *PolledRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolledRun.ProtoReflect.Descriptor instead.
 func (*PolledRun) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_device_proto_rawDescGZIP(), []int{2}
+	return file_warren_job_v1_device_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *PolledRun) GetIndex() uint32 {
@@ -361,7 +433,7 @@ type Results struct {
 
 func (x *Results) Reset() {
 	*x = Results{}
-	mi := &file_warren_job_v1_device_proto_msgTypes[3]
+	mi := &file_warren_job_v1_device_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -373,7 +445,7 @@ func (x *Results) String() string {
 func (*Results) ProtoMessage() {}
 
 func (x *Results) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_device_proto_msgTypes[3]
+	mi := &file_warren_job_v1_device_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -386,7 +458,7 @@ func (x *Results) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Results.ProtoReflect.Descriptor instead.
 func (*Results) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_device_proto_rawDescGZIP(), []int{3}
+	return file_warren_job_v1_device_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Results) GetResults() []*Result {
@@ -425,7 +497,7 @@ type RunUpdate struct {
 
 func (x *RunUpdate) Reset() {
 	*x = RunUpdate{}
-	mi := &file_warren_job_v1_device_proto_msgTypes[4]
+	mi := &file_warren_job_v1_device_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -437,7 +509,7 @@ func (x *RunUpdate) String() string {
 func (*RunUpdate) ProtoMessage() {}
 
 func (x *RunUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_device_proto_msgTypes[4]
+	mi := &file_warren_job_v1_device_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -450,7 +522,7 @@ func (x *RunUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunUpdate.ProtoReflect.Descriptor instead.
 func (*RunUpdate) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_device_proto_rawDescGZIP(), []int{4}
+	return file_warren_job_v1_device_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *RunUpdate) GetStdout() []byte {
@@ -498,7 +570,7 @@ type CancelRunsRequest struct {
 
 func (x *CancelRunsRequest) Reset() {
 	*x = CancelRunsRequest{}
-	mi := &file_warren_job_v1_device_proto_msgTypes[5]
+	mi := &file_warren_job_v1_device_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -510,7 +582,7 @@ func (x *CancelRunsRequest) String() string {
 func (*CancelRunsRequest) ProtoMessage() {}
 
 func (x *CancelRunsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_device_proto_msgTypes[5]
+	mi := &file_warren_job_v1_device_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -523,7 +595,7 @@ func (x *CancelRunsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelRunsRequest.ProtoReflect.Descriptor instead.
 func (*CancelRunsRequest) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_device_proto_rawDescGZIP(), []int{5}
+	return file_warren_job_v1_device_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *CancelRunsRequest) GetCancellation() *v1.Statement {
@@ -541,7 +613,7 @@ type CancelRunsResponse struct {
 
 func (x *CancelRunsResponse) Reset() {
 	*x = CancelRunsResponse{}
-	mi := &file_warren_job_v1_device_proto_msgTypes[6]
+	mi := &file_warren_job_v1_device_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -553,7 +625,7 @@ func (x *CancelRunsResponse) String() string {
 func (*CancelRunsResponse) ProtoMessage() {}
 
 func (x *CancelRunsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_device_proto_msgTypes[6]
+	mi := &file_warren_job_v1_device_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -566,7 +638,7 @@ func (x *CancelRunsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelRunsResponse.ProtoReflect.Descriptor instead.
 func (*CancelRunsResponse) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_device_proto_rawDescGZIP(), []int{6}
+	return file_warren_job_v1_device_proto_rawDescGZIP(), []int{8}
 }
 
 type WithdrawRequest struct {
@@ -581,7 +653,7 @@ type WithdrawRequest struct {
 
 func (x *WithdrawRequest) Reset() {
 	*x = WithdrawRequest{}
-	mi := &file_warren_job_v1_device_proto_msgTypes[7]
+	mi := &file_warren_job_v1_device_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -593,7 +665,7 @@ func (x *WithdrawRequest) String() string {
 func (*WithdrawRequest) ProtoMessage() {}
 
 func (x *WithdrawRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_device_proto_msgTypes[7]
+	mi := &file_warren_job_v1_device_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -606,7 +678,7 @@ func (x *WithdrawRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawRequest.ProtoReflect.Descriptor instead.
 func (*WithdrawRequest) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_device_proto_rawDescGZIP(), []int{7}
+	return file_warren_job_v1_device_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *WithdrawRequest) GetId() []byte {
@@ -631,7 +703,7 @@ type WithdrawResponse struct {
 
 func (x *WithdrawResponse) Reset() {
 	*x = WithdrawResponse{}
-	mi := &file_warren_job_v1_device_proto_msgTypes[8]
+	mi := &file_warren_job_v1_device_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -643,7 +715,7 @@ func (x *WithdrawResponse) String() string {
 func (*WithdrawResponse) ProtoMessage() {}
 
 func (x *WithdrawResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_device_proto_msgTypes[8]
+	mi := &file_warren_job_v1_device_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -656,7 +728,7 @@ func (x *WithdrawResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawResponse.ProtoReflect.Descriptor instead.
 func (*WithdrawResponse) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_device_proto_rawDescGZIP(), []int{8}
+	return file_warren_job_v1_device_proto_rawDescGZIP(), []int{10}
 }
 
 type DescribeRunnerRequest struct {
@@ -667,7 +739,7 @@ type DescribeRunnerRequest struct {
 
 func (x *DescribeRunnerRequest) Reset() {
 	*x = DescribeRunnerRequest{}
-	mi := &file_warren_job_v1_device_proto_msgTypes[9]
+	mi := &file_warren_job_v1_device_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -679,7 +751,7 @@ func (x *DescribeRunnerRequest) String() string {
 func (*DescribeRunnerRequest) ProtoMessage() {}
 
 func (x *DescribeRunnerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_device_proto_msgTypes[9]
+	mi := &file_warren_job_v1_device_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -692,7 +764,7 @@ func (x *DescribeRunnerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeRunnerRequest.ProtoReflect.Descriptor instead.
 func (*DescribeRunnerRequest) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_device_proto_rawDescGZIP(), []int{9}
+	return file_warren_job_v1_device_proto_rawDescGZIP(), []int{11}
 }
 
 type DescribeRunnerResponse struct {
@@ -705,7 +777,7 @@ type DescribeRunnerResponse struct {
 
 func (x *DescribeRunnerResponse) Reset() {
 	*x = DescribeRunnerResponse{}
-	mi := &file_warren_job_v1_device_proto_msgTypes[10]
+	mi := &file_warren_job_v1_device_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -717,7 +789,7 @@ func (x *DescribeRunnerResponse) String() string {
 func (*DescribeRunnerResponse) ProtoMessage() {}
 
 func (x *DescribeRunnerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_device_proto_msgTypes[10]
+	mi := &file_warren_job_v1_device_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -730,7 +802,7 @@ func (x *DescribeRunnerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeRunnerResponse.ProtoReflect.Descriptor instead.
 func (*DescribeRunnerResponse) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_device_proto_rawDescGZIP(), []int{10}
+	return file_warren_job_v1_device_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *DescribeRunnerResponse) GetExtendedSchedules() bool {
@@ -787,7 +859,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_warren_job_v1_device_proto_msgTypes[11]
+	mi := &file_warren_job_v1_device_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -799,7 +871,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_device_proto_msgTypes[11]
+	mi := &file_warren_job_v1_device_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -812,7 +884,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_device_proto_rawDescGZIP(), []int{11}
+	return file_warren_job_v1_device_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Result) GetJob() string {
@@ -991,7 +1063,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_warren_job_v1_device_proto_msgTypes[12]
+	mi := &file_warren_job_v1_device_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1003,7 +1075,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_device_proto_msgTypes[12]
+	mi := &file_warren_job_v1_device_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1016,7 +1088,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_device_proto_rawDescGZIP(), []int{12}
+	return file_warren_job_v1_device_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Change) GetKind() string {
@@ -1058,7 +1130,9 @@ var File_warren_job_v1_device_proto protoreflect.FileDescriptor
 
 const file_warren_job_v1_device_proto_rawDesc = "" +
 	"\n" +
-	"\x1awarren/job/v1/device.proto\x12\rwarren.job.v1\x1a\x1cwarren/job/v1/manifest.proto\x1a\x19warren/v1/statement.proto\"\x8d\x02\n" +
+	"\x1awarren/job/v1/device.proto\x12\rwarren.job.v1\x1a\x1cwarren/job/v1/manifest.proto\x1a\x19warren/v1/statement.proto\"\x11\n" +
+	"\x0fCallBackRequest\"\x12\n" +
+	"\x10CallBackResponse\"\x8d\x02\n" +
 	"\rSubmitRequest\x129\n" +
 	"\n" +
 	"assignment\x18\x01 \x01(\v2\x19.warren.job.v1.AssignmentR\n" +
@@ -1152,7 +1226,9 @@ const file_warren_job_v1_device_proto_rawDesc = "" +
 	"SubmitMany\x12 .warren.job.v1.SubmitManyRequest\x1a\x16.warren.job.v1.Results\x12M\n" +
 	"\x06Cancel\x12 .warren.job.v1.CancelRunsRequest\x1a!.warren.job.v1.CancelRunsResponse\x12K\n" +
 	"\bWithdraw\x12\x1e.warren.job.v1.WithdrawRequest\x1a\x1f.warren.job.v1.WithdrawResponse\x12W\n" +
-	"\bDescribe\x12$.warren.job.v1.DescribeRunnerRequest\x1a%.warren.job.v1.DescribeRunnerResponseB Z\x1ewarren/api/warren/job/v1;jobv1b\x06proto3"
+	"\bDescribe\x12$.warren.job.v1.DescribeRunnerRequest\x1a%.warren.job.v1.DescribeRunnerResponse2_\n" +
+	"\x10ProbationService\x12K\n" +
+	"\bCallBack\x12\x1e.warren.job.v1.CallBackRequest\x1a\x1f.warren.job.v1.CallBackResponseB Z\x1ewarren/api/warren/job/v1;jobv1b\x06proto3"
 
 var (
 	file_warren_job_v1_device_proto_rawDescOnce sync.Once
@@ -1167,50 +1243,54 @@ func file_warren_job_v1_device_proto_rawDescGZIP() []byte {
 }
 
 var file_warren_job_v1_device_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_warren_job_v1_device_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_warren_job_v1_device_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_warren_job_v1_device_proto_goTypes = []any{
 	(State)(0),                     // 0: warren.job.v1.State
-	(*SubmitRequest)(nil),          // 1: warren.job.v1.SubmitRequest
-	(*SubmitManyRequest)(nil),      // 2: warren.job.v1.SubmitManyRequest
-	(*PolledRun)(nil),              // 3: warren.job.v1.PolledRun
-	(*Results)(nil),                // 4: warren.job.v1.Results
-	(*RunUpdate)(nil),              // 5: warren.job.v1.RunUpdate
-	(*CancelRunsRequest)(nil),      // 6: warren.job.v1.CancelRunsRequest
-	(*CancelRunsResponse)(nil),     // 7: warren.job.v1.CancelRunsResponse
-	(*WithdrawRequest)(nil),        // 8: warren.job.v1.WithdrawRequest
-	(*WithdrawResponse)(nil),       // 9: warren.job.v1.WithdrawResponse
-	(*DescribeRunnerRequest)(nil),  // 10: warren.job.v1.DescribeRunnerRequest
-	(*DescribeRunnerResponse)(nil), // 11: warren.job.v1.DescribeRunnerResponse
-	(*Result)(nil),                 // 12: warren.job.v1.Result
-	(*Change)(nil),                 // 13: warren.job.v1.Change
-	(*Assignment)(nil),             // 14: warren.job.v1.Assignment
-	(*v1.Statement)(nil),           // 15: warren.v1.Statement
-	(*Polled)(nil),                 // 16: warren.job.v1.Polled
+	(*CallBackRequest)(nil),        // 1: warren.job.v1.CallBackRequest
+	(*CallBackResponse)(nil),       // 2: warren.job.v1.CallBackResponse
+	(*SubmitRequest)(nil),          // 3: warren.job.v1.SubmitRequest
+	(*SubmitManyRequest)(nil),      // 4: warren.job.v1.SubmitManyRequest
+	(*PolledRun)(nil),              // 5: warren.job.v1.PolledRun
+	(*Results)(nil),                // 6: warren.job.v1.Results
+	(*RunUpdate)(nil),              // 7: warren.job.v1.RunUpdate
+	(*CancelRunsRequest)(nil),      // 8: warren.job.v1.CancelRunsRequest
+	(*CancelRunsResponse)(nil),     // 9: warren.job.v1.CancelRunsResponse
+	(*WithdrawRequest)(nil),        // 10: warren.job.v1.WithdrawRequest
+	(*WithdrawResponse)(nil),       // 11: warren.job.v1.WithdrawResponse
+	(*DescribeRunnerRequest)(nil),  // 12: warren.job.v1.DescribeRunnerRequest
+	(*DescribeRunnerResponse)(nil), // 13: warren.job.v1.DescribeRunnerResponse
+	(*Result)(nil),                 // 14: warren.job.v1.Result
+	(*Change)(nil),                 // 15: warren.job.v1.Change
+	(*Assignment)(nil),             // 16: warren.job.v1.Assignment
+	(*v1.Statement)(nil),           // 17: warren.v1.Statement
+	(*Polled)(nil),                 // 18: warren.job.v1.Polled
 }
 var file_warren_job_v1_device_proto_depIdxs = []int32{
-	14, // 0: warren.job.v1.SubmitRequest.assignment:type_name -> warren.job.v1.Assignment
-	15, // 1: warren.job.v1.SubmitManyRequest.manifest:type_name -> warren.v1.Statement
-	3,  // 2: warren.job.v1.SubmitManyRequest.runs:type_name -> warren.job.v1.PolledRun
-	12, // 3: warren.job.v1.Results.results:type_name -> warren.job.v1.Result
-	15, // 4: warren.job.v1.Results.manifest:type_name -> warren.v1.Statement
-	12, // 5: warren.job.v1.RunUpdate.result:type_name -> warren.job.v1.Result
-	15, // 6: warren.job.v1.CancelRunsRequest.cancellation:type_name -> warren.v1.Statement
+	16, // 0: warren.job.v1.SubmitRequest.assignment:type_name -> warren.job.v1.Assignment
+	17, // 1: warren.job.v1.SubmitManyRequest.manifest:type_name -> warren.v1.Statement
+	5,  // 2: warren.job.v1.SubmitManyRequest.runs:type_name -> warren.job.v1.PolledRun
+	14, // 3: warren.job.v1.Results.results:type_name -> warren.job.v1.Result
+	17, // 4: warren.job.v1.Results.manifest:type_name -> warren.v1.Statement
+	14, // 5: warren.job.v1.RunUpdate.result:type_name -> warren.job.v1.Result
+	17, // 6: warren.job.v1.CancelRunsRequest.cancellation:type_name -> warren.v1.Statement
 	0,  // 7: warren.job.v1.Result.state:type_name -> warren.job.v1.State
-	13, // 8: warren.job.v1.Result.changes:type_name -> warren.job.v1.Change
-	15, // 9: warren.job.v1.Result.manifest:type_name -> warren.v1.Statement
-	16, // 10: warren.job.v1.Result.polled:type_name -> warren.job.v1.Polled
-	1,  // 11: warren.job.v1.RunnerService.Submit:input_type -> warren.job.v1.SubmitRequest
-	2,  // 12: warren.job.v1.RunnerService.SubmitMany:input_type -> warren.job.v1.SubmitManyRequest
-	6,  // 13: warren.job.v1.RunnerService.Cancel:input_type -> warren.job.v1.CancelRunsRequest
-	8,  // 14: warren.job.v1.RunnerService.Withdraw:input_type -> warren.job.v1.WithdrawRequest
-	10, // 15: warren.job.v1.RunnerService.Describe:input_type -> warren.job.v1.DescribeRunnerRequest
-	5,  // 16: warren.job.v1.RunnerService.Submit:output_type -> warren.job.v1.RunUpdate
-	4,  // 17: warren.job.v1.RunnerService.SubmitMany:output_type -> warren.job.v1.Results
-	7,  // 18: warren.job.v1.RunnerService.Cancel:output_type -> warren.job.v1.CancelRunsResponse
-	9,  // 19: warren.job.v1.RunnerService.Withdraw:output_type -> warren.job.v1.WithdrawResponse
-	11, // 20: warren.job.v1.RunnerService.Describe:output_type -> warren.job.v1.DescribeRunnerResponse
-	16, // [16:21] is the sub-list for method output_type
-	11, // [11:16] is the sub-list for method input_type
+	15, // 8: warren.job.v1.Result.changes:type_name -> warren.job.v1.Change
+	17, // 9: warren.job.v1.Result.manifest:type_name -> warren.v1.Statement
+	18, // 10: warren.job.v1.Result.polled:type_name -> warren.job.v1.Polled
+	3,  // 11: warren.job.v1.RunnerService.Submit:input_type -> warren.job.v1.SubmitRequest
+	4,  // 12: warren.job.v1.RunnerService.SubmitMany:input_type -> warren.job.v1.SubmitManyRequest
+	8,  // 13: warren.job.v1.RunnerService.Cancel:input_type -> warren.job.v1.CancelRunsRequest
+	10, // 14: warren.job.v1.RunnerService.Withdraw:input_type -> warren.job.v1.WithdrawRequest
+	12, // 15: warren.job.v1.RunnerService.Describe:input_type -> warren.job.v1.DescribeRunnerRequest
+	1,  // 16: warren.job.v1.ProbationService.CallBack:input_type -> warren.job.v1.CallBackRequest
+	7,  // 17: warren.job.v1.RunnerService.Submit:output_type -> warren.job.v1.RunUpdate
+	6,  // 18: warren.job.v1.RunnerService.SubmitMany:output_type -> warren.job.v1.Results
+	9,  // 19: warren.job.v1.RunnerService.Cancel:output_type -> warren.job.v1.CancelRunsResponse
+	11, // 20: warren.job.v1.RunnerService.Withdraw:output_type -> warren.job.v1.WithdrawResponse
+	13, // 21: warren.job.v1.RunnerService.Describe:output_type -> warren.job.v1.DescribeRunnerResponse
+	2,  // 22: warren.job.v1.ProbationService.CallBack:output_type -> warren.job.v1.CallBackResponse
+	17, // [17:23] is the sub-list for method output_type
+	11, // [11:17] is the sub-list for method input_type
 	11, // [11:11] is the sub-list for extension type_name
 	11, // [11:11] is the sub-list for extension extendee
 	0,  // [0:11] is the sub-list for field type_name
@@ -1222,16 +1302,16 @@ func file_warren_job_v1_device_proto_init() {
 		return
 	}
 	file_warren_job_v1_manifest_proto_init()
-	file_warren_job_v1_device_proto_msgTypes[11].OneofWrappers = []any{}
+	file_warren_job_v1_device_proto_msgTypes[13].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_job_v1_device_proto_rawDesc), len(file_warren_job_v1_device_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   13,
+			NumMessages:   15,
 			NumExtensions: 0,
-			NumServices:   1,
+			NumServices:   2,
 		},
 		GoTypes:           file_warren_job_v1_device_proto_goTypes,
 		DependencyIndexes: file_warren_job_v1_device_proto_depIdxs,

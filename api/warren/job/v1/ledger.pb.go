@@ -684,7 +684,9 @@ type LedgerRun struct {
 	// Of the last attempt that has ended, in case the node died before it killed it.
 	Spent *LedgerProcess `protobuf:"bytes,12,opt,name=spent,proto3" json:"spent,omitempty"`
 	// The attempt's command may have reached a device without an agent.
-	Sent          bool `protobuf:"varint,13,opt,name=sent,proto3" json:"sent,omitempty"`
+	Sent bool `protobuf:"varint,13,opt,name=sent,proto3" json:"sent,omitempty"`
+	// Set before work that has an undo script starts.
+	Probation     *LedgerProbation `protobuf:"bytes,14,opt,name=probation,proto3" json:"probation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -810,6 +812,85 @@ func (x *LedgerRun) GetSent() bool {
 	return false
 }
 
+func (x *LedgerRun) GetProbation() *LedgerProbation {
+	if x != nil {
+		return x.Probation
+	}
+	return nil
+}
+
+type LedgerProbation struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// How the work has ended. From then on, the run's process is the undo script's.
+	End *Result `protobuf:"bytes,1,opt,name=end,proto3" json:"end,omitempty"`
+	// Why the work is undone.
+	Failure string `protobuf:"bytes,2,opt,name=failure,proto3" json:"failure,omitempty"`
+	// How often the machine or the node has started since the work ended.
+	Restarts uint32 `protobuf:"varint,3,opt,name=restarts,proto3" json:"restarts,omitempty"`
+	// How often the undo script was started.
+	Tries         uint32 `protobuf:"varint,4,opt,name=tries,proto3" json:"tries,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LedgerProbation) Reset() {
+	*x = LedgerProbation{}
+	mi := &file_warren_job_v1_ledger_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LedgerProbation) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LedgerProbation) ProtoMessage() {}
+
+func (x *LedgerProbation) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_job_v1_ledger_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LedgerProbation.ProtoReflect.Descriptor instead.
+func (*LedgerProbation) Descriptor() ([]byte, []int) {
+	return file_warren_job_v1_ledger_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *LedgerProbation) GetEnd() *Result {
+	if x != nil {
+		return x.End
+	}
+	return nil
+}
+
+func (x *LedgerProbation) GetFailure() string {
+	if x != nil {
+		return x.Failure
+	}
+	return ""
+}
+
+func (x *LedgerProbation) GetRestarts() uint32 {
+	if x != nil {
+		return x.Restarts
+	}
+	return 0
+}
+
+func (x *LedgerProbation) GetTries() uint32 {
+	if x != nil {
+		return x.Tries
+	}
+	return 0
+}
+
 type LedgerProcess struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Pid   int64                  `protobuf:"varint,1,opt,name=pid,proto3" json:"pid,omitempty"`
@@ -827,7 +908,7 @@ type LedgerProcess struct {
 
 func (x *LedgerProcess) Reset() {
 	*x = LedgerProcess{}
-	mi := &file_warren_job_v1_ledger_proto_msgTypes[7]
+	mi := &file_warren_job_v1_ledger_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -839,7 +920,7 @@ func (x *LedgerProcess) String() string {
 func (*LedgerProcess) ProtoMessage() {}
 
 func (x *LedgerProcess) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_ledger_proto_msgTypes[7]
+	mi := &file_warren_job_v1_ledger_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -852,7 +933,7 @@ func (x *LedgerProcess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LedgerProcess.ProtoReflect.Descriptor instead.
 func (*LedgerProcess) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_ledger_proto_rawDescGZIP(), []int{7}
+	return file_warren_job_v1_ledger_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *LedgerProcess) GetPid() int64 {
@@ -901,7 +982,7 @@ type LedgerFile struct {
 
 func (x *LedgerFile) Reset() {
 	*x = LedgerFile{}
-	mi := &file_warren_job_v1_ledger_proto_msgTypes[8]
+	mi := &file_warren_job_v1_ledger_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -913,7 +994,7 @@ func (x *LedgerFile) String() string {
 func (*LedgerFile) ProtoMessage() {}
 
 func (x *LedgerFile) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_ledger_proto_msgTypes[8]
+	mi := &file_warren_job_v1_ledger_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -926,7 +1007,7 @@ func (x *LedgerFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LedgerFile.ProtoReflect.Descriptor instead.
 func (*LedgerFile) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_ledger_proto_rawDescGZIP(), []int{8}
+	return file_warren_job_v1_ledger_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *LedgerFile) GetDevice() uint64 {
@@ -954,7 +1035,7 @@ type LedgerOutput struct {
 
 func (x *LedgerOutput) Reset() {
 	*x = LedgerOutput{}
-	mi := &file_warren_job_v1_ledger_proto_msgTypes[9]
+	mi := &file_warren_job_v1_ledger_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -966,7 +1047,7 @@ func (x *LedgerOutput) String() string {
 func (*LedgerOutput) ProtoMessage() {}
 
 func (x *LedgerOutput) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_ledger_proto_msgTypes[9]
+	mi := &file_warren_job_v1_ledger_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -979,7 +1060,7 @@ func (x *LedgerOutput) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LedgerOutput.ProtoReflect.Descriptor instead.
 func (*LedgerOutput) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_ledger_proto_rawDescGZIP(), []int{9}
+	return file_warren_job_v1_ledger_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *LedgerOutput) GetHead() []byte {
@@ -1019,7 +1100,7 @@ type LedgerNote struct {
 
 func (x *LedgerNote) Reset() {
 	*x = LedgerNote{}
-	mi := &file_warren_job_v1_ledger_proto_msgTypes[10]
+	mi := &file_warren_job_v1_ledger_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1031,7 +1112,7 @@ func (x *LedgerNote) String() string {
 func (*LedgerNote) ProtoMessage() {}
 
 func (x *LedgerNote) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_ledger_proto_msgTypes[10]
+	mi := &file_warren_job_v1_ledger_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1044,7 +1125,7 @@ func (x *LedgerNote) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LedgerNote.ProtoReflect.Descriptor instead.
 func (*LedgerNote) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_ledger_proto_rawDescGZIP(), []int{10}
+	return file_warren_job_v1_ledger_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *LedgerNote) GetAuthor() []byte {
@@ -1104,7 +1185,7 @@ type JournalRecord struct {
 
 func (x *JournalRecord) Reset() {
 	*x = JournalRecord{}
-	mi := &file_warren_job_v1_ledger_proto_msgTypes[11]
+	mi := &file_warren_job_v1_ledger_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1116,7 +1197,7 @@ func (x *JournalRecord) String() string {
 func (*JournalRecord) ProtoMessage() {}
 
 func (x *JournalRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_ledger_proto_msgTypes[11]
+	mi := &file_warren_job_v1_ledger_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1129,7 +1210,7 @@ func (x *JournalRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JournalRecord.ProtoReflect.Descriptor instead.
 func (*JournalRecord) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_ledger_proto_rawDescGZIP(), []int{11}
+	return file_warren_job_v1_ledger_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *JournalRecord) GetWhat() isJournalRecord_What {
@@ -1254,7 +1335,7 @@ const file_warren_job_v1_ledger_proto_rawDesc = "" +
 	"\x04stop\x18\x0f \x01(\v2\x15.warren.job.v1.ResultR\x04stop\x12\x1c\n" +
 	"\ttriggered\x18\x10 \x03(\x03R\ttriggered\x12\x1c\n" +
 	"\twithdrawn\x18\x11 \x01(\bR\twithdrawn\x12\x1a\n" +
-	"\bfirmware\x18\x12 \x01(\tR\bfirmware\"\x99\x04\n" +
+	"\bfirmware\x18\x12 \x01(\tR\bfirmware\"\xd7\x04\n" +
 	"\tLedgerRun\x12-\n" +
 	"\x06result\x18\x01 \x01(\v2\x15.warren.job.v1.ResultR\x06result\x129\n" +
 	"\n" +
@@ -1271,7 +1352,13 @@ const file_warren_job_v1_ledger_proto_rawDesc = "" +
 	" \x01(\bR\breported\x12-\n" +
 	"\x04note\x18\v \x01(\v2\x19.warren.job.v1.LedgerNoteR\x04note\x122\n" +
 	"\x05spent\x18\f \x01(\v2\x1c.warren.job.v1.LedgerProcessR\x05spent\x12\x12\n" +
-	"\x04sent\x18\r \x01(\bR\x04sent\"\x98\x01\n" +
+	"\x04sent\x18\r \x01(\bR\x04sent\x12<\n" +
+	"\tprobation\x18\x0e \x01(\v2\x1e.warren.job.v1.LedgerProbationR\tprobation\"\x86\x01\n" +
+	"\x0fLedgerProbation\x12'\n" +
+	"\x03end\x18\x01 \x01(\v2\x15.warren.job.v1.ResultR\x03end\x12\x18\n" +
+	"\afailure\x18\x02 \x01(\tR\afailure\x12\x1a\n" +
+	"\brestarts\x18\x03 \x01(\rR\brestarts\x12\x14\n" +
+	"\x05tries\x18\x04 \x01(\rR\x05tries\"\x98\x01\n" +
 	"\rLedgerProcess\x12\x10\n" +
 	"\x03pid\x18\x01 \x01(\x03R\x03pid\x12\x14\n" +
 	"\x05since\x18\x02 \x01(\x04R\x05since\x12\x12\n" +
@@ -1314,7 +1401,7 @@ func file_warren_job_v1_ledger_proto_rawDescGZIP() []byte {
 	return file_warren_job_v1_ledger_proto_rawDescData
 }
 
-var file_warren_job_v1_ledger_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_warren_job_v1_ledger_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_warren_job_v1_ledger_proto_goTypes = []any{
 	(*LedgerRecord)(nil),       // 0: warren.job.v1.LedgerRecord
 	(*LedgerBounds)(nil),       // 1: warren.job.v1.LedgerBounds
@@ -1323,44 +1410,47 @@ var file_warren_job_v1_ledger_proto_goTypes = []any{
 	(*BookRecord)(nil),         // 4: warren.job.v1.BookRecord
 	(*BookOrder)(nil),          // 5: warren.job.v1.BookOrder
 	(*LedgerRun)(nil),          // 6: warren.job.v1.LedgerRun
-	(*LedgerProcess)(nil),      // 7: warren.job.v1.LedgerProcess
-	(*LedgerFile)(nil),         // 8: warren.job.v1.LedgerFile
-	(*LedgerOutput)(nil),       // 9: warren.job.v1.LedgerOutput
-	(*LedgerNote)(nil),         // 10: warren.job.v1.LedgerNote
-	(*JournalRecord)(nil),      // 11: warren.job.v1.JournalRecord
-	(*Assignment)(nil),         // 12: warren.job.v1.Assignment
-	(*Result)(nil),             // 13: warren.job.v1.Result
-	(State)(0),                 // 14: warren.job.v1.State
-	(*Action)(nil),             // 15: warren.job.v1.Action
-	(*Change)(nil),             // 16: warren.job.v1.Change
+	(*LedgerProbation)(nil),    // 7: warren.job.v1.LedgerProbation
+	(*LedgerProcess)(nil),      // 8: warren.job.v1.LedgerProcess
+	(*LedgerFile)(nil),         // 9: warren.job.v1.LedgerFile
+	(*LedgerOutput)(nil),       // 10: warren.job.v1.LedgerOutput
+	(*LedgerNote)(nil),         // 11: warren.job.v1.LedgerNote
+	(*JournalRecord)(nil),      // 12: warren.job.v1.JournalRecord
+	(*Assignment)(nil),         // 13: warren.job.v1.Assignment
+	(*Result)(nil),             // 14: warren.job.v1.Result
+	(State)(0),                 // 15: warren.job.v1.State
+	(*Action)(nil),             // 16: warren.job.v1.Action
+	(*Change)(nil),             // 17: warren.job.v1.Change
 }
 var file_warren_job_v1_ledger_proto_depIdxs = []int32{
 	3,  // 0: warren.job.v1.LedgerRecord.job:type_name -> warren.job.v1.LedgerJob
 	1,  // 1: warren.job.v1.LedgerRecord.bounds:type_name -> warren.job.v1.LedgerBounds
 	2,  // 2: warren.job.v1.LedgerBounds.cancellations:type_name -> warren.job.v1.LedgerCancellation
-	12, // 3: warren.job.v1.LedgerJob.assignment:type_name -> warren.job.v1.Assignment
+	13, // 3: warren.job.v1.LedgerJob.assignment:type_name -> warren.job.v1.Assignment
 	6,  // 4: warren.job.v1.LedgerJob.runs:type_name -> warren.job.v1.LedgerRun
-	13, // 5: warren.job.v1.LedgerJob.checked:type_name -> warren.job.v1.Result
-	12, // 6: warren.job.v1.BookRecord.assignment:type_name -> warren.job.v1.Assignment
+	14, // 5: warren.job.v1.LedgerJob.checked:type_name -> warren.job.v1.Result
+	13, // 6: warren.job.v1.BookRecord.assignment:type_name -> warren.job.v1.Assignment
 	5,  // 7: warren.job.v1.BookRecord.orders:type_name -> warren.job.v1.BookOrder
-	14, // 8: warren.job.v1.BookOrder.state:type_name -> warren.job.v1.State
-	13, // 9: warren.job.v1.BookOrder.stop:type_name -> warren.job.v1.Result
-	13, // 10: warren.job.v1.LedgerRun.result:type_name -> warren.job.v1.Result
-	12, // 11: warren.job.v1.LedgerRun.assignment:type_name -> warren.job.v1.Assignment
-	7,  // 12: warren.job.v1.LedgerRun.process:type_name -> warren.job.v1.LedgerProcess
-	13, // 13: warren.job.v1.LedgerRun.stop:type_name -> warren.job.v1.Result
-	9,  // 14: warren.job.v1.LedgerRun.stdout:type_name -> warren.job.v1.LedgerOutput
-	9,  // 15: warren.job.v1.LedgerRun.stderr:type_name -> warren.job.v1.LedgerOutput
-	10, // 16: warren.job.v1.LedgerRun.note:type_name -> warren.job.v1.LedgerNote
-	7,  // 17: warren.job.v1.LedgerRun.spent:type_name -> warren.job.v1.LedgerProcess
-	8,  // 18: warren.job.v1.LedgerProcess.files:type_name -> warren.job.v1.LedgerFile
-	15, // 19: warren.job.v1.JournalRecord.action:type_name -> warren.job.v1.Action
-	16, // 20: warren.job.v1.JournalRecord.change:type_name -> warren.job.v1.Change
-	21, // [21:21] is the sub-list for method output_type
-	21, // [21:21] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	15, // 8: warren.job.v1.BookOrder.state:type_name -> warren.job.v1.State
+	14, // 9: warren.job.v1.BookOrder.stop:type_name -> warren.job.v1.Result
+	14, // 10: warren.job.v1.LedgerRun.result:type_name -> warren.job.v1.Result
+	13, // 11: warren.job.v1.LedgerRun.assignment:type_name -> warren.job.v1.Assignment
+	8,  // 12: warren.job.v1.LedgerRun.process:type_name -> warren.job.v1.LedgerProcess
+	14, // 13: warren.job.v1.LedgerRun.stop:type_name -> warren.job.v1.Result
+	10, // 14: warren.job.v1.LedgerRun.stdout:type_name -> warren.job.v1.LedgerOutput
+	10, // 15: warren.job.v1.LedgerRun.stderr:type_name -> warren.job.v1.LedgerOutput
+	11, // 16: warren.job.v1.LedgerRun.note:type_name -> warren.job.v1.LedgerNote
+	8,  // 17: warren.job.v1.LedgerRun.spent:type_name -> warren.job.v1.LedgerProcess
+	7,  // 18: warren.job.v1.LedgerRun.probation:type_name -> warren.job.v1.LedgerProbation
+	14, // 19: warren.job.v1.LedgerProbation.end:type_name -> warren.job.v1.Result
+	9,  // 20: warren.job.v1.LedgerProcess.files:type_name -> warren.job.v1.LedgerFile
+	16, // 21: warren.job.v1.JournalRecord.action:type_name -> warren.job.v1.Action
+	17, // 22: warren.job.v1.JournalRecord.change:type_name -> warren.job.v1.Change
+	23, // [23:23] is the sub-list for method output_type
+	23, // [23:23] is the sub-list for method input_type
+	23, // [23:23] is the sub-list for extension type_name
+	23, // [23:23] is the sub-list for extension extendee
+	0,  // [0:23] is the sub-list for field type_name
 }
 
 func init() { file_warren_job_v1_ledger_proto_init() }
@@ -1370,7 +1460,7 @@ func file_warren_job_v1_ledger_proto_init() {
 	}
 	file_warren_job_v1_device_proto_init()
 	file_warren_job_v1_manifest_proto_init()
-	file_warren_job_v1_ledger_proto_msgTypes[11].OneofWrappers = []any{
+	file_warren_job_v1_ledger_proto_msgTypes[12].OneofWrappers = []any{
 		(*JournalRecord_Action)(nil),
 		(*JournalRecord_Change)(nil),
 		(*JournalRecord_Checkpoint)(nil),
@@ -1381,7 +1471,7 @@ func file_warren_job_v1_ledger_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_job_v1_ledger_proto_rawDesc), len(file_warren_job_v1_ledger_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   12,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

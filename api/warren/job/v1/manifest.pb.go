@@ -755,7 +755,9 @@ type Work struct {
 	// Environment variables.
 	Parameters map[string]string `protobuf:"bytes,4,rep,name=parameters,proto3" json:"parameters,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The names of the secrets, which are environment variables too.
-	Secrets       []string `protobuf:"bytes,5,rep,name=secrets,proto3" json:"secrets,omitempty"`
+	Secrets []string `protobuf:"bytes,5,rep,name=secrets,proto3" json:"secrets,omitempty"`
+	// From format 10 on.
+	Undo          *Undo `protobuf:"bytes,6,opt,name=undo,proto3" json:"undo,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -838,6 +840,13 @@ func (x *Work) GetSecrets() []string {
 	return nil
 }
 
+func (x *Work) GetUndo() *Undo {
+	if x != nil {
+		return x.Undo
+	}
+	return nil
+}
+
 type isWork_What interface {
 	isWork_What()
 }
@@ -860,6 +869,61 @@ func (*Work_Script) isWork_What() {}
 
 func (*Work_Action) isWork_What() {}
 
+// Undo reverts the work on a machine that it has cut off.
+type Undo struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// It runs as the work's user, with its parameters and secrets.
+	Script *Script `protobuf:"bytes,1,opt,name=script,proto3" json:"script,omitempty"`
+	// How long the machine may be out of reach.
+	AfterSeconds  uint32 `protobuf:"varint,2,opt,name=after_seconds,json=afterSeconds,proto3" json:"after_seconds,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Undo) Reset() {
+	*x = Undo{}
+	mi := &file_warren_job_v1_manifest_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Undo) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Undo) ProtoMessage() {}
+
+func (x *Undo) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_job_v1_manifest_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Undo.ProtoReflect.Descriptor instead.
+func (*Undo) Descriptor() ([]byte, []int) {
+	return file_warren_job_v1_manifest_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *Undo) GetScript() *Script {
+	if x != nil {
+		return x.Script
+	}
+	return nil
+}
+
+func (x *Undo) GetAfterSeconds() uint32 {
+	if x != nil {
+		return x.AfterSeconds
+	}
+	return 0
+}
+
 // Command is run as it stands, without a shell.
 type Command struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -870,7 +934,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_warren_job_v1_manifest_proto_msgTypes[9]
+	mi := &file_warren_job_v1_manifest_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -882,7 +946,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_manifest_proto_msgTypes[9]
+	mi := &file_warren_job_v1_manifest_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -895,7 +959,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_manifest_proto_rawDescGZIP(), []int{9}
+	return file_warren_job_v1_manifest_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Command) GetArgv() []string {
@@ -920,7 +984,7 @@ type Script struct {
 
 func (x *Script) Reset() {
 	*x = Script{}
-	mi := &file_warren_job_v1_manifest_proto_msgTypes[10]
+	mi := &file_warren_job_v1_manifest_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -932,7 +996,7 @@ func (x *Script) String() string {
 func (*Script) ProtoMessage() {}
 
 func (x *Script) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_manifest_proto_msgTypes[10]
+	mi := &file_warren_job_v1_manifest_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -945,7 +1009,7 @@ func (x *Script) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Script.ProtoReflect.Descriptor instead.
 func (*Script) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_manifest_proto_rawDescGZIP(), []int{10}
+	return file_warren_job_v1_manifest_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Script) GetName() string {
@@ -989,7 +1053,7 @@ type Action struct {
 
 func (x *Action) Reset() {
 	*x = Action{}
-	mi := &file_warren_job_v1_manifest_proto_msgTypes[11]
+	mi := &file_warren_job_v1_manifest_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1001,7 +1065,7 @@ func (x *Action) String() string {
 func (*Action) ProtoMessage() {}
 
 func (x *Action) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_manifest_proto_msgTypes[11]
+	mi := &file_warren_job_v1_manifest_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1014,7 +1078,7 @@ func (x *Action) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Action.ProtoReflect.Descriptor instead.
 func (*Action) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_manifest_proto_rawDescGZIP(), []int{11}
+	return file_warren_job_v1_manifest_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Action) GetName() string {
@@ -1048,7 +1112,7 @@ type Secrets struct {
 
 func (x *Secrets) Reset() {
 	*x = Secrets{}
-	mi := &file_warren_job_v1_manifest_proto_msgTypes[12]
+	mi := &file_warren_job_v1_manifest_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1060,7 +1124,7 @@ func (x *Secrets) String() string {
 func (*Secrets) ProtoMessage() {}
 
 func (x *Secrets) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_manifest_proto_msgTypes[12]
+	mi := &file_warren_job_v1_manifest_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1073,7 +1137,7 @@ func (x *Secrets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Secrets.ProtoReflect.Descriptor instead.
 func (*Secrets) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_manifest_proto_rawDescGZIP(), []int{12}
+	return file_warren_job_v1_manifest_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Secrets) GetValues() map[string]string {
@@ -1098,7 +1162,7 @@ type Target struct {
 
 func (x *Target) Reset() {
 	*x = Target{}
-	mi := &file_warren_job_v1_manifest_proto_msgTypes[13]
+	mi := &file_warren_job_v1_manifest_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1110,7 +1174,7 @@ func (x *Target) String() string {
 func (*Target) ProtoMessage() {}
 
 func (x *Target) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_manifest_proto_msgTypes[13]
+	mi := &file_warren_job_v1_manifest_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1123,7 +1187,7 @@ func (x *Target) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Target.ProtoReflect.Descriptor instead.
 func (*Target) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_manifest_proto_rawDescGZIP(), []int{13}
+	return file_warren_job_v1_manifest_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Target) GetNode() []byte {
@@ -1154,7 +1218,7 @@ type Polled struct {
 
 func (x *Polled) Reset() {
 	*x = Polled{}
-	mi := &file_warren_job_v1_manifest_proto_msgTypes[14]
+	mi := &file_warren_job_v1_manifest_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1166,7 +1230,7 @@ func (x *Polled) String() string {
 func (*Polled) ProtoMessage() {}
 
 func (x *Polled) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_manifest_proto_msgTypes[14]
+	mi := &file_warren_job_v1_manifest_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1179,7 +1243,7 @@ func (x *Polled) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Polled.ProtoReflect.Descriptor instead.
 func (*Polled) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_manifest_proto_rawDescGZIP(), []int{14}
+	return file_warren_job_v1_manifest_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Polled) GetDevice() string {
@@ -1219,7 +1283,7 @@ type SignedJob struct {
 
 func (x *SignedJob) Reset() {
 	*x = SignedJob{}
-	mi := &file_warren_job_v1_manifest_proto_msgTypes[15]
+	mi := &file_warren_job_v1_manifest_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1231,7 +1295,7 @@ func (x *SignedJob) String() string {
 func (*SignedJob) ProtoMessage() {}
 
 func (x *SignedJob) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_manifest_proto_msgTypes[15]
+	mi := &file_warren_job_v1_manifest_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1244,7 +1308,7 @@ func (x *SignedJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignedJob.ProtoReflect.Descriptor instead.
 func (*SignedJob) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_manifest_proto_rawDescGZIP(), []int{15}
+	return file_warren_job_v1_manifest_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *SignedJob) GetManifest() *v1.Statement {
@@ -1291,7 +1355,7 @@ type Assignment struct {
 
 func (x *Assignment) Reset() {
 	*x = Assignment{}
-	mi := &file_warren_job_v1_manifest_proto_msgTypes[16]
+	mi := &file_warren_job_v1_manifest_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1303,7 +1367,7 @@ func (x *Assignment) String() string {
 func (*Assignment) ProtoMessage() {}
 
 func (x *Assignment) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_manifest_proto_msgTypes[16]
+	mi := &file_warren_job_v1_manifest_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1316,7 +1380,7 @@ func (x *Assignment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assignment.ProtoReflect.Descriptor instead.
 func (*Assignment) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_manifest_proto_rawDescGZIP(), []int{16}
+	return file_warren_job_v1_manifest_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Assignment) GetManifest() *v1.Statement {
@@ -1367,7 +1431,7 @@ type Cancellation struct {
 
 func (x *Cancellation) Reset() {
 	*x = Cancellation{}
-	mi := &file_warren_job_v1_manifest_proto_msgTypes[17]
+	mi := &file_warren_job_v1_manifest_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1379,7 +1443,7 @@ func (x *Cancellation) String() string {
 func (*Cancellation) ProtoMessage() {}
 
 func (x *Cancellation) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_manifest_proto_msgTypes[17]
+	mi := &file_warren_job_v1_manifest_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1392,7 +1456,7 @@ func (x *Cancellation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cancellation.ProtoReflect.Descriptor instead.
 func (*Cancellation) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_manifest_proto_rawDescGZIP(), []int{17}
+	return file_warren_job_v1_manifest_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Cancellation) GetMesh() []byte {
@@ -1478,7 +1542,7 @@ const file_warren_job_v1_manifest_proto_rawDesc = "" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\x12%\n" +
 	"\x0eperiod_seconds\x18\x03 \x01(\rR\rperiodSeconds\",\n" +
 	"\x05Check\x12#\n" +
-	"\revery_seconds\x18\x01 \x01(\rR\feverySeconds\"\xc2\x02\n" +
+	"\revery_seconds\x18\x01 \x01(\rR\feverySeconds\"\xeb\x02\n" +
 	"\x04Work\x122\n" +
 	"\acommand\x18\x01 \x01(\v2\x16.warren.job.v1.CommandH\x00R\acommand\x12/\n" +
 	"\x06script\x18\x02 \x01(\v2\x15.warren.job.v1.ScriptH\x00R\x06script\x12/\n" +
@@ -1486,11 +1550,15 @@ const file_warren_job_v1_manifest_proto_rawDesc = "" +
 	"\n" +
 	"parameters\x18\x04 \x03(\v2#.warren.job.v1.Work.ParametersEntryR\n" +
 	"parameters\x12\x18\n" +
-	"\asecrets\x18\x05 \x03(\tR\asecrets\x1a=\n" +
+	"\asecrets\x18\x05 \x03(\tR\asecrets\x12'\n" +
+	"\x04undo\x18\x06 \x01(\v2\x13.warren.job.v1.UndoR\x04undo\x1a=\n" +
 	"\x0fParametersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x06\n" +
-	"\x04what\"\x1d\n" +
+	"\x04what\"Z\n" +
+	"\x04Undo\x12-\n" +
+	"\x06script\x18\x01 \x01(\v2\x15.warren.job.v1.ScriptR\x06script\x12#\n" +
+	"\rafter_seconds\x18\x02 \x01(\rR\fafterSeconds\"\x1d\n" +
 	"\aCommand\x12\x12\n" +
 	"\x04argv\x18\x01 \x03(\tR\x04argv\"`\n" +
 	"\x06Script\x12\x12\n" +
@@ -1546,7 +1614,7 @@ func file_warren_job_v1_manifest_proto_rawDescGZIP() []byte {
 	return file_warren_job_v1_manifest_proto_rawDescData
 }
 
-var file_warren_job_v1_manifest_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
+var file_warren_job_v1_manifest_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_warren_job_v1_manifest_proto_goTypes = []any{
 	(*Manifest)(nil),     // 0: warren.job.v1.Manifest
 	(*Terms)(nil),        // 1: warren.job.v1.Terms
@@ -1557,19 +1625,20 @@ var file_warren_job_v1_manifest_proto_goTypes = []any{
 	(*Trigger)(nil),      // 6: warren.job.v1.Trigger
 	(*Check)(nil),        // 7: warren.job.v1.Check
 	(*Work)(nil),         // 8: warren.job.v1.Work
-	(*Command)(nil),      // 9: warren.job.v1.Command
-	(*Script)(nil),       // 10: warren.job.v1.Script
-	(*Action)(nil),       // 11: warren.job.v1.Action
-	(*Secrets)(nil),      // 12: warren.job.v1.Secrets
-	(*Target)(nil),       // 13: warren.job.v1.Target
-	(*Polled)(nil),       // 14: warren.job.v1.Polled
-	(*SignedJob)(nil),    // 15: warren.job.v1.SignedJob
-	(*Assignment)(nil),   // 16: warren.job.v1.Assignment
-	(*Cancellation)(nil), // 17: warren.job.v1.Cancellation
-	nil,                  // 18: warren.job.v1.Work.ParametersEntry
-	nil,                  // 19: warren.job.v1.Action.OptionsEntry
-	nil,                  // 20: warren.job.v1.Secrets.ValuesEntry
-	(*v1.Statement)(nil), // 21: warren.v1.Statement
+	(*Undo)(nil),         // 9: warren.job.v1.Undo
+	(*Command)(nil),      // 10: warren.job.v1.Command
+	(*Script)(nil),       // 11: warren.job.v1.Script
+	(*Action)(nil),       // 12: warren.job.v1.Action
+	(*Secrets)(nil),      // 13: warren.job.v1.Secrets
+	(*Target)(nil),       // 14: warren.job.v1.Target
+	(*Polled)(nil),       // 15: warren.job.v1.Polled
+	(*SignedJob)(nil),    // 16: warren.job.v1.SignedJob
+	(*Assignment)(nil),   // 17: warren.job.v1.Assignment
+	(*Cancellation)(nil), // 18: warren.job.v1.Cancellation
+	nil,                  // 19: warren.job.v1.Work.ParametersEntry
+	nil,                  // 20: warren.job.v1.Action.OptionsEntry
+	nil,                  // 21: warren.job.v1.Secrets.ValuesEntry
+	(*v1.Statement)(nil), // 22: warren.v1.Statement
 }
 var file_warren_job_v1_manifest_proto_depIdxs = []int32{
 	2,  // 0: warren.job.v1.Manifest.scope:type_name -> warren.job.v1.Scope
@@ -1581,20 +1650,22 @@ var file_warren_job_v1_manifest_proto_depIdxs = []int32{
 	5,  // 6: warren.job.v1.Rollout.canary:type_name -> warren.job.v1.Amount
 	5,  // 7: warren.job.v1.Rollout.rings:type_name -> warren.job.v1.Amount
 	5,  // 8: warren.job.v1.Rollout.stop_at:type_name -> warren.job.v1.Amount
-	9,  // 9: warren.job.v1.Work.command:type_name -> warren.job.v1.Command
-	10, // 10: warren.job.v1.Work.script:type_name -> warren.job.v1.Script
-	11, // 11: warren.job.v1.Work.action:type_name -> warren.job.v1.Action
-	18, // 12: warren.job.v1.Work.parameters:type_name -> warren.job.v1.Work.ParametersEntry
-	19, // 13: warren.job.v1.Action.options:type_name -> warren.job.v1.Action.OptionsEntry
-	20, // 14: warren.job.v1.Secrets.values:type_name -> warren.job.v1.Secrets.ValuesEntry
-	21, // 15: warren.job.v1.SignedJob.manifest:type_name -> warren.v1.Statement
-	13, // 16: warren.job.v1.SignedJob.targets:type_name -> warren.job.v1.Target
-	21, // 17: warren.job.v1.Assignment.manifest:type_name -> warren.v1.Statement
-	18, // [18:18] is the sub-list for method output_type
-	18, // [18:18] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	10, // 9: warren.job.v1.Work.command:type_name -> warren.job.v1.Command
+	11, // 10: warren.job.v1.Work.script:type_name -> warren.job.v1.Script
+	12, // 11: warren.job.v1.Work.action:type_name -> warren.job.v1.Action
+	19, // 12: warren.job.v1.Work.parameters:type_name -> warren.job.v1.Work.ParametersEntry
+	9,  // 13: warren.job.v1.Work.undo:type_name -> warren.job.v1.Undo
+	11, // 14: warren.job.v1.Undo.script:type_name -> warren.job.v1.Script
+	20, // 15: warren.job.v1.Action.options:type_name -> warren.job.v1.Action.OptionsEntry
+	21, // 16: warren.job.v1.Secrets.values:type_name -> warren.job.v1.Secrets.ValuesEntry
+	22, // 17: warren.job.v1.SignedJob.manifest:type_name -> warren.v1.Statement
+	14, // 18: warren.job.v1.SignedJob.targets:type_name -> warren.job.v1.Target
+	22, // 19: warren.job.v1.Assignment.manifest:type_name -> warren.v1.Statement
+	20, // [20:20] is the sub-list for method output_type
+	20, // [20:20] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_warren_job_v1_manifest_proto_init() }
@@ -1613,7 +1684,7 @@ func file_warren_job_v1_manifest_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_job_v1_manifest_proto_rawDesc), len(file_warren_job_v1_manifest_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   21,
+			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -45,6 +45,9 @@ const (
 	// ControllerServiceFollowProcedure is the fully-qualified name of the ControllerService's Follow
 	// RPC.
 	ControllerServiceFollowProcedure = "/warren.v1.ControllerService/Follow"
+	// ControllerServiceAttendProcedure is the fully-qualified name of the ControllerService's Attend
+	// RPC.
+	ControllerServiceAttendProcedure = "/warren.v1.ControllerService/Attend"
 	// ControllerServiceAnnounceProcedure is the fully-qualified name of the ControllerService's
 	// Announce RPC.
 	ControllerServiceAnnounceProcedure = "/warren.v1.ControllerService/Announce"
@@ -204,6 +207,9 @@ func (UnimplementedEnrolServiceHandler) Await(context.Context, *v1.AwaitRequest)
 type ControllerServiceClient interface {
 	// Follow sends what is newer than what the member has, then every change.
 	Follow(context.Context, *v1.FollowRequest) (*connect.ServerStreamForClient[v1.View], error)
+	// Attend is a member's heartbeat: it keeps one such stream to every controller, and
+	// counts as online there while the stream lasts. The first answer comes at once.
+	Attend(context.Context, *v1.AttendRequest) (*connect.ServerStreamForClient[v1.AttendResponse], error)
 	// Announce hands in the member's own key and endpoint statements.
 	Announce(context.Context, *v1.AnnounceRequest) (*v1.AnnounceResponse, error)
 	// Propose orders a command. What it says must be signed by those entitled.
@@ -229,6 +235,12 @@ func NewControllerServiceClient(httpClient connect.HTTPClient, baseURL string, o
 			httpClient,
 			baseURL+ControllerServiceFollowProcedure,
 			connect.WithSchema(controllerServiceMethods.ByName("Follow")),
+			connect.WithClientOptions(opts...),
+		),
+		attend: connect.NewClient[v1.AttendRequest, v1.AttendResponse](
+			httpClient,
+			baseURL+ControllerServiceAttendProcedure,
+			connect.WithSchema(controllerServiceMethods.ByName("Attend")),
 			connect.WithClientOptions(opts...),
 		),
 		announce: connect.NewClient[v1.AnnounceRequest, v1.AnnounceResponse](
@@ -261,6 +273,7 @@ func NewControllerServiceClient(httpClient connect.HTTPClient, baseURL string, o
 // controllerServiceClient implements ControllerServiceClient.
 type controllerServiceClient struct {
 	follow   *connect.Client[v1.FollowRequest, v1.View]
+	attend   *connect.Client[v1.AttendRequest, v1.AttendResponse]
 	announce *connect.Client[v1.AnnounceRequest, v1.AnnounceResponse]
 	propose  *connect.Client[v1.ProposeRequest, v1.ProposeResponse]
 	renew    *connect.Client[v1.RenewRequest, v1.RenewResponse]
@@ -270,6 +283,11 @@ type controllerServiceClient struct {
 // Follow calls warren.v1.ControllerService.Follow.
 func (c *controllerServiceClient) Follow(ctx context.Context, req *v1.FollowRequest) (*connect.ServerStreamForClient[v1.View], error) {
 	return c.follow.CallServerStream(ctx, connect.NewRequest(req))
+}
+
+// Attend calls warren.v1.ControllerService.Attend.
+func (c *controllerServiceClient) Attend(ctx context.Context, req *v1.AttendRequest) (*connect.ServerStreamForClient[v1.AttendResponse], error) {
+	return c.attend.CallServerStream(ctx, connect.NewRequest(req))
 }
 
 // Announce calls warren.v1.ControllerService.Announce.
@@ -312,6 +330,9 @@ func (c *controllerServiceClient) Ledger(ctx context.Context, req *v1.LedgerRequ
 type ControllerServiceHandler interface {
 	// Follow sends what is newer than what the member has, then every change.
 	Follow(context.Context, *v1.FollowRequest, *connect.ServerStream[v1.View]) error
+	// Attend is a member's heartbeat: it keeps one such stream to every controller, and
+	// counts as online there while the stream lasts. The first answer comes at once.
+	Attend(context.Context, *v1.AttendRequest, *connect.ServerStream[v1.AttendResponse]) error
 	// Announce hands in the member's own key and endpoint statements.
 	Announce(context.Context, *v1.AnnounceRequest) (*v1.AnnounceResponse, error)
 	// Propose orders a command. What it says must be signed by those entitled.
@@ -333,6 +354,12 @@ func NewControllerServiceHandler(svc ControllerServiceHandler, opts ...connect.H
 		ControllerServiceFollowProcedure,
 		svc.Follow,
 		connect.WithSchema(controllerServiceMethods.ByName("Follow")),
+		connect.WithHandlerOptions(opts...),
+	)
+	controllerServiceAttendHandler := connect.NewServerStreamHandlerSimple(
+		ControllerServiceAttendProcedure,
+		svc.Attend,
+		connect.WithSchema(controllerServiceMethods.ByName("Attend")),
 		connect.WithHandlerOptions(opts...),
 	)
 	controllerServiceAnnounceHandler := connect.NewUnaryHandlerSimple(
@@ -363,6 +390,8 @@ func NewControllerServiceHandler(svc ControllerServiceHandler, opts ...connect.H
 		switch r.URL.Path {
 		case ControllerServiceFollowProcedure:
 			controllerServiceFollowHandler.ServeHTTP(w, r)
+		case ControllerServiceAttendProcedure:
+			controllerServiceAttendHandler.ServeHTTP(w, r)
 		case ControllerServiceAnnounceProcedure:
 			controllerServiceAnnounceHandler.ServeHTTP(w, r)
 		case ControllerServiceProposeProcedure:
@@ -382,6 +411,10 @@ type UnimplementedControllerServiceHandler struct{}
 
 func (UnimplementedControllerServiceHandler) Follow(context.Context, *v1.FollowRequest, *connect.ServerStream[v1.View]) error {
 	return connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.ControllerService.Follow is not implemented"))
+}
+
+func (UnimplementedControllerServiceHandler) Attend(context.Context, *v1.AttendRequest, *connect.ServerStream[v1.AttendResponse]) error {
+	return connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.ControllerService.Attend is not implemented"))
 }
 
 func (UnimplementedControllerServiceHandler) Announce(context.Context, *v1.AnnounceRequest) (*v1.AnnounceResponse, error) {

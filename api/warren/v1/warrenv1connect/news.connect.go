@@ -38,6 +38,8 @@ const (
 	NewsServiceNewerProcedure = "/warren.v1.NewsService/Newer"
 	// NewsServiceAbsentProcedure is the fully-qualified name of the NewsService's Absent RPC.
 	NewsServiceAbsentProcedure = "/warren.v1.NewsService/Absent"
+	// NewsServiceVisitProcedure is the fully-qualified name of the NewsService's Visit RPC.
+	NewsServiceVisitProcedure = "/warren.v1.NewsService/Visit"
 )
 
 // NewsServiceClient is a client for the warren.v1.NewsService service.
@@ -48,6 +50,8 @@ type NewsServiceClient interface {
 	// Absent gives what machines that are offline have last said of themselves in
 	// gossip, which tells whether they sleep. The caller verifies it.
 	Absent(context.Context, *v1.AbsentRequest) (*v1.AbsentResponse, error)
+	// Visit links a technician's machine with the callee's gossip pool.
+	Visit(context.Context, *v1.VisitRequest) (*v1.VisitResponse, error)
 }
 
 // NewNewsServiceClient constructs a client for the warren.v1.NewsService service. By default, it
@@ -73,6 +77,12 @@ func NewNewsServiceClient(httpClient connect.HTTPClient, baseURL string, opts ..
 			connect.WithSchema(newsServiceMethods.ByName("Absent")),
 			connect.WithClientOptions(opts...),
 		),
+		visit: connect.NewClient[v1.VisitRequest, v1.VisitResponse](
+			httpClient,
+			baseURL+NewsServiceVisitProcedure,
+			connect.WithSchema(newsServiceMethods.ByName("Visit")),
+			connect.WithClientOptions(opts...),
+		),
 	}
 }
 
@@ -80,6 +90,7 @@ func NewNewsServiceClient(httpClient connect.HTTPClient, baseURL string, opts ..
 type newsServiceClient struct {
 	newer  *connect.Client[v1.NewerRequest, v1.View]
 	absent *connect.Client[v1.AbsentRequest, v1.AbsentResponse]
+	visit  *connect.Client[v1.VisitRequest, v1.VisitResponse]
 }
 
 // Newer calls warren.v1.NewsService.Newer.
@@ -100,6 +111,15 @@ func (c *newsServiceClient) Absent(ctx context.Context, req *v1.AbsentRequest) (
 	return nil, err
 }
 
+// Visit calls warren.v1.NewsService.Visit.
+func (c *newsServiceClient) Visit(ctx context.Context, req *v1.VisitRequest) (*v1.VisitResponse, error) {
+	response, err := c.visit.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
 // NewsServiceHandler is an implementation of the warren.v1.NewsService service.
 type NewsServiceHandler interface {
 	// Newer gives what the member holds beyond what the caller has, once. The
@@ -108,6 +128,8 @@ type NewsServiceHandler interface {
 	// Absent gives what machines that are offline have last said of themselves in
 	// gossip, which tells whether they sleep. The caller verifies it.
 	Absent(context.Context, *v1.AbsentRequest) (*v1.AbsentResponse, error)
+	// Visit links a technician's machine with the callee's gossip pool.
+	Visit(context.Context, *v1.VisitRequest) (*v1.VisitResponse, error)
 }
 
 // NewNewsServiceHandler builds an HTTP handler from the service implementation. It returns the path
@@ -129,12 +151,20 @@ func NewNewsServiceHandler(svc NewsServiceHandler, opts ...connect.HandlerOption
 		connect.WithSchema(newsServiceMethods.ByName("Absent")),
 		connect.WithHandlerOptions(opts...),
 	)
+	newsServiceVisitHandler := connect.NewUnaryHandlerSimple(
+		NewsServiceVisitProcedure,
+		svc.Visit,
+		connect.WithSchema(newsServiceMethods.ByName("Visit")),
+		connect.WithHandlerOptions(opts...),
+	)
 	return "/warren.v1.NewsService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case NewsServiceNewerProcedure:
 			newsServiceNewerHandler.ServeHTTP(w, r)
 		case NewsServiceAbsentProcedure:
 			newsServiceAbsentHandler.ServeHTTP(w, r)
+		case NewsServiceVisitProcedure:
+			newsServiceVisitHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -150,4 +180,8 @@ func (UnimplementedNewsServiceHandler) Newer(context.Context, *v1.NewerRequest) 
 
 func (UnimplementedNewsServiceHandler) Absent(context.Context, *v1.AbsentRequest) (*v1.AbsentResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.NewsService.Absent is not implemented"))
+}
+
+func (UnimplementedNewsServiceHandler) Visit(context.Context, *v1.VisitRequest) (*v1.VisitResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.NewsService.Visit is not implemented"))
 }

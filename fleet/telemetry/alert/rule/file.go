@@ -30,6 +30,7 @@ var Defaults string
 const (
 	CutOff         = "ControllerCutOff"
 	StorageFailing = "ControllerStorageFailing"
+	Overloaded     = "ControllerOverloaded"
 )
 
 // The alerts about the register, which no rule file has or replaces.

@@ -87,6 +87,11 @@ function Item({ alert: a, here, silence }: { alert: Alert; here?: boolean; silen
 						{w.acknowledge}
 					</Button>
 				)}
+				{isFiring(a) && (
+					<Button slim disabled={busy} onClick={() => void run(async () => (await import("../api/tickets")).openTicket({ alert: a.id }))}>
+						{w.ticket}
+					</Button>
+				)}
 				{!resolved && !isSilenced(a) && (
 					<Button slim onClick={silence}>
 						{w.silence}

@@ -21,7 +21,7 @@ interface Props {
 	close: () => void;
 }
 
-const kinds = ["mail", "webhook", "teams", "url"] as const;
+const kinds = ["mail", "webhook", "teams", "url", "desk"] as const;
 
 /** A new receiver gets a route too, and the first one for mail a server. */
 export function ReceiverDialog({ file, item, customer, close }: Props): ReactElement {
@@ -33,8 +33,11 @@ export function ReceiverDialog({ file, item, customer, close }: Props): ReactEle
 	const [kind, setKind] = useState(kinds.find((k) => item?.fields[k]) ?? "mail");
 	const choose = (to: string): void => {
 		setKind(to as typeof kind);
-		receiver.set(Object.fromEntries([...kinds, "token"].map((key) => [key, key === to || (key === "token" && to === "webhook") ? (receiver.before[key] ?? "") : ""])));
+		const kept = to === "webhook" ? [to, "token", "tickets"] : [to];
+		const fields = Object.fromEntries([...kinds, "token", "tickets"].map((key) => [key, kept.includes(key) ? (receiver.before[key] ?? "") : ""]));
+		receiver.set({ ...fields, desk: to === "desk" ? "true" : "" });
 	};
+	const tickets = receiver.get("tickets") !== "";
 	const needsServer = kind === "mail" && !settings.before["smtp.server"];
 	const edits = (): Edit[] => [
 		{ section: "", fields: needsServer ? settings.changes() : {} },
@@ -45,14 +48,16 @@ export function ReceiverDialog({ file, item, customer, close }: Props): ReactEle
 		<ReceiversForm title={item ? w.changeReceiver(item.id) : w.add} {...{ file, edits, close }}>
 			<TextField label={t.common.name} {...receiver.of("name")} required autoFocus />
 			<Select label={w.kind} value={kind} set={choose} options={Object.entries(w.kinds)} />
-			{kind === "mail" ? <ListField label={w.addresses} note={w.commas} {...receiver.of("mail")} required /> : <SecretField label={w.url} note={w.urlNotes[kind]} draft={receiver} name={kind} />}
+			{kind === "mail" && <ListField label={w.addresses} note={w.commas} {...receiver.of("mail")} required />}
+			{kind !== "mail" && kind !== "desk" && <SecretField label={w.url} note={w.urlNotes[kind]} draft={receiver} name={kind} />}
 			{kind === "webhook" && <SecretField label={w.token} draft={receiver} name="token" optional />}
+			{kind === "webhook" && <Choice label={w.gets} {...receiver.of("tickets")} options={w.contents} />}
 			{needsServer && <MailServer draft={settings} required />}
 			<Choice label={w.language} {...receiver.of("language")} options={w.languages} />
 			{!item && (
 				<>
-					<CustomerField label={w.alertsOf} none={t.customers.all} {...route.of("customer")} />
-					<Several label={w.severities} note={w.anyOf} {...route.of("severity")} options={Object.entries(t.alerts.severities)} />
+					<CustomerField label={tickets ? w.ticketsOf : w.alertsOf} none={t.customers.all} {...route.of("customer")} />
+					{!tickets && <Several label={w.severities} note={w.anyOf} {...route.of("severity")} options={Object.entries(t.alerts.severities)} />}
 				</>
 			)}
 		</ReceiversForm>

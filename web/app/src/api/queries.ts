@@ -3,7 +3,7 @@ import { useMemo } from "react";
 import type { ListAuditResponse } from "../gen/audit_pb";
 import type { WhoamiResponse } from "../gen/console_pb";
 import type { Forward } from "../gen/forward_pb";
-import type { Device, Peer, PendingClaim, Session, StatusResponse } from "../gen/local_pb";
+import type { Device, Peer, PendingClaim, Session, StatusResponse, Technician } from "../gen/local_pb";
 import type { MineResponse } from "../gen/meaning_pb";
 import type { ListTerminalsResponse } from "../gen/terminal_pb";
 import { allWindows } from "../lib/system";
@@ -109,4 +109,10 @@ export const useAudit = ({ customer = "", person = "", machine = "" } = {}): Use
 	useQuery({
 		queryKey: ["audit", customer, person, machine],
 		queryFn: ({ signal }) => api.audit.list({ limit: auditShown, customer, person, machine }, { signal }),
+	});
+
+export const useTechnicians = (): UseQueryResult<Technician[]> =>
+	useQuery({
+		queryKey: ["technicians"],
+		queryFn: async ({ signal }) => (await api.node.technicians({}, { signal })).technicians,
 	});

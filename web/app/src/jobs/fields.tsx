@@ -32,7 +32,7 @@ export function Check(props: { label: string; checked: boolean; set: (checked: b
 	);
 }
 
-function Lines({ label, note, set, ...rest }: { label: string; note: string; value: string; set: (text: string) => void; required?: boolean }): ReactElement {
+export function Lines({ label, note, set, ...rest }: { label: string; note: string; value: string; set: (text: string) => void; required?: boolean }): ReactElement {
 	return (
 		<Field label={label} note={note}>
 			{(id, noteId) => <textarea id={id} aria-describedby={noteId} className="input mono" rows={3} spellCheck={false} onChange={(e) => set(e.target.value)} {...rest} />}

@@ -190,7 +190,7 @@ export function specOf(f: Form, selector: string[]): Spec {
 		selector,
 		continuous: f.continuous,
 		user: isAction(f.kind) ? "" : f.user.trim(),
-		work: { what: whatOf(f), parameters: f.kind === "kept" ? f.work?.parameters : values(false), secrets: Object.keys(secrets) },
+		work: { what: whatOf(f), parameters: f.kind === "kept" ? f.work?.parameters : values(false), secrets: Object.keys(secrets), undo: f.kind === "kept" ? f.work?.undo : undefined },
 		secrets,
 		terms: {
 			name: f.name.trim(),

@@ -159,8 +159,10 @@ export function Terms(props: { work: Work | undefined; terms: JobTerms | undefin
 					[w.timeLimit, minutes(terms?.timeoutSeconds)],
 					[t.common.reason, terms?.reason],
 					...(props.more ?? []),
+					[w.undo, work?.undo && w.undoAfter(minutes(work.undo.afterSeconds) || "")],
 				]}
 			/>
+			{work?.undo && <Output text={visible(new TextDecoder().decode(work.undo.script?.text))} label={w.undo} />}
 		</div>
 	);
 }

@@ -69,6 +69,7 @@ export const alerts: Text["alerts"] = {
 	gone: "nicht mehr vorhanden",
 	grouped: "jetzt mit anderen zusammengefasst",
 	affects: (operations) => `betrifft ${operations || "eine kritische Komponente"}`,
+	ticket: "Ticket",
 	openRow: "Im Register öffnen",
 	deadline: (a) => (a.row ? germanDeadline(a) : undefined),
 	switchedOff: "abgeschaltet, nicht behoben",

@@ -101,6 +101,8 @@ export const de: JobText = {
 	script: "Skript",
 	scriptNote: "Ausgeführt vom Interpreter in der ersten Zeile (#!), sonst von sh. Für Windows mit #!powershell oder #!cmd beginnen.",
 	args: "Argumente",
+	undo: "Skript zur Rücknahme",
+	undoAfter: (time: string) => `Läuft auf einem Gerät, das ${time} lang nicht erreichbar ist`,
 	parameter: "Parameter",
 	parameters: "Parameter",
 	value: "Wert",

@@ -25,6 +25,16 @@ const rights: Record<string, string> = {
 export const de: Text = {
 	said,
 	problems,
+	crisis: {
+		everybody: "Krise",
+		of: (customer) => `Krise bei ${customer}`,
+		until: (time) => `Bis ${time} warten Jobs, die nicht unverzichtbar sind.`,
+		asOf: (time) => `Stand: ${time}.`,
+		progress: (done, all) => `${done} von ${all} erledigt`,
+		left: (time) => `noch ${time}`,
+		overdue: (time) => `seit ${time} überfällig`,
+		days: (n) => `${n} Tg.`,
+	},
 	state: {
 		online: "online",
 		offline: "offline",
@@ -189,6 +199,7 @@ export const de: Text = {
 		"member-udp": "über Relay, UDP",
 		"member-tls": "über Relay, TLS",
 		none: "keine Verbindung",
+		closed: "bei Bedarf",
 		self: "dieses Gerät",
 		via: (name) => `über ${name}`,
 		unknown: "unbekannt",

@@ -69,6 +69,7 @@ export const alerts = {
 	gone: "no longer present",
 	grouped: "now counted with others",
 	affects: (operations: string) => `affects ${operations || "a critical component"}`,
+	ticket: "Ticket",
 	openRow: "Open in the register",
 	/** The words of an alert about the register, where its own will not do. */
 	deadline: (_: Alert): Told | undefined => undefined,

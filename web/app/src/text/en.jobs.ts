@@ -99,6 +99,8 @@ export const en = {
 	script: "Script",
 	scriptNote: "Run by the interpreter in its first line (#!), otherwise by sh. For Windows, begin with #!powershell or #!cmd.",
 	args: "Arguments",
+	undo: "Undo script",
+	undoAfter: (time: string) => `Runs on a machine that is out of reach for ${time}`,
 	parameter: "Parameter",
 	parameters: "Parameters",
 	value: "Value",

@@ -25,6 +25,16 @@ const rights: Record<string, string> = {
 export const en = {
 	said: said as Said,
 	problems: problems as Problems,
+	crisis: {
+		everybody: "Crisis",
+		of: (customer: string) => `Crisis at ${customer}`,
+		until: (time: string) => `Until ${time}, jobs that are not essential wait.`,
+		asOf: (time: string) => `As of ${time}.`,
+		progress: (done: number, all: number) => `${done} of ${all} done`,
+		left: (time: string) => `${time} left`,
+		overdue: (time: string) => `overdue by ${time}`,
+		days: (n: number) => `${n} days`,
+	},
 	state: {
 		online: "online",
 		offline: "offline",
@@ -187,10 +197,11 @@ export const en = {
 		"member-udp": "relayed, UDP",
 		"member-tls": "relayed, TLS",
 		none: "no connection",
+		closed: "on demand",
 		self: "this machine",
 		via: (name: string) => `via ${name}`,
 		unknown: "unknown",
-	} as Record<"lan" | "direct-v4" | "direct-v6" | "member-udp" | "member-tls" | "none" | "self" | "unknown", string> & {
+	} as Record<"lan" | "direct-v4" | "direct-v6" | "member-udp" | "member-tls" | "none" | "closed" | "self" | "unknown", string> & {
 		via: (name: string) => string;
 	},
 	device: {

@@ -8,6 +8,7 @@ import { pageOf, useRoute } from "../lib/router";
 import { useStore } from "../lib/store";
 import { pageNamed } from "../pages/table";
 import { useText } from "../text";
+import { Crises } from "./Crises";
 import { CustomerSwitch } from "./CustomerSwitch";
 import { Ending } from "./Gate";
 import { Icon, Mark } from "./Icon";
@@ -64,6 +65,7 @@ export function Frame({ who, children }: { who: WhoamiResponse; children: ReactN
 					</div>
 				)}
 				<Ending />
+				<Crises who={who} />
 				<main id="main" className={`content ${full ? "full" : ""}`} tabIndex={-1}>
 					{children}
 				</main>

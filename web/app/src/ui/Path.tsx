@@ -30,6 +30,9 @@ export function PathBadge({ path, short }: { path: Path | undefined; short?: boo
 	if (path === undefined || path.kind === "") {
 		return <span className="dim">–</span>;
 	}
+	if (path.said?.code === "tunnel-closed") {
+		return <Badge tone="">{t.path.closed}</Badge>;
+	}
 	return (
 		<span className="with-dot">
 			<Badge tone={tones[path.kind.split("-")[0] ?? ""] ?? ""}>{pathWord(path.kind, t)}</Badge>

@@ -36,6 +36,9 @@ const (
 const (
 	// RosterServiceApplyProcedure is the fully-qualified name of the RosterService's Apply RPC.
 	RosterServiceApplyProcedure = "/warren.fleet.v1.RosterService/Apply"
+	// RosterServiceApplyChangesProcedure is the fully-qualified name of the RosterService's
+	// ApplyChanges RPC.
+	RosterServiceApplyChangesProcedure = "/warren.fleet.v1.RosterService/ApplyChanges"
 	// RosterServiceApplyAgentlessProcedure is the fully-qualified name of the RosterService's
 	// ApplyAgentless RPC.
 	RosterServiceApplyAgentlessProcedure = "/warren.fleet.v1.RosterService/ApplyAgentless"
@@ -50,6 +53,8 @@ const (
 type RosterServiceClient interface {
 	// Apply replaces the roster.
 	Apply(context.Context, *v1.Roster) (*v1.ApplyRosterResponse, error)
+	// ApplyChanges is Apply for the roster that was applied last, with changes.
+	ApplyChanges(context.Context, *v1.RosterChanges) (*v1.ApplyRosterResponse, error)
 	// ApplyAgentless replaces the rows of sources, from the next Apply on.
 	ApplyAgentless(context.Context, *v1.AgentlessDevices) (*v1.ApplyRosterResponse, error)
 	// ApplyMany changes the devices of sources with many, from the next Apply on.
@@ -73,6 +78,12 @@ func NewRosterServiceClient(httpClient connect.HTTPClient, baseURL string, opts 
 			httpClient,
 			baseURL+RosterServiceApplyProcedure,
 			connect.WithSchema(rosterServiceMethods.ByName("Apply")),
+			connect.WithClientOptions(opts...),
+		),
+		applyChanges: connect.NewClient[v1.RosterChanges, v1.ApplyRosterResponse](
+			httpClient,
+			baseURL+RosterServiceApplyChangesProcedure,
+			connect.WithSchema(rosterServiceMethods.ByName("ApplyChanges")),
 			connect.WithClientOptions(opts...),
 		),
 		applyAgentless: connect.NewClient[v1.AgentlessDevices, v1.ApplyRosterResponse](
@@ -99,6 +110,7 @@ func NewRosterServiceClient(httpClient connect.HTTPClient, baseURL string, opts 
 // rosterServiceClient implements RosterServiceClient.
 type rosterServiceClient struct {
 	apply          *connect.Client[v1.Roster, v1.ApplyRosterResponse]
+	applyChanges   *connect.Client[v1.RosterChanges, v1.ApplyRosterResponse]
 	applyAgentless *connect.Client[v1.AgentlessDevices, v1.ApplyRosterResponse]
 	applyMany      *connect.Client[v1.AgentlessChanges, v1.ApplyRosterResponse]
 	applyRegister  *connect.Client[v1.RegisterDigest, v1.ApplyRosterResponse]
@@ -107,6 +119,15 @@ type rosterServiceClient struct {
 // Apply calls warren.fleet.v1.RosterService.Apply.
 func (c *rosterServiceClient) Apply(ctx context.Context, req *v1.Roster) (*v1.ApplyRosterResponse, error) {
 	response, err := c.apply.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// ApplyChanges calls warren.fleet.v1.RosterService.ApplyChanges.
+func (c *rosterServiceClient) ApplyChanges(ctx context.Context, req *v1.RosterChanges) (*v1.ApplyRosterResponse, error) {
+	response, err := c.applyChanges.CallUnary(ctx, connect.NewRequest(req))
 	if response != nil {
 		return response.Msg, err
 	}
@@ -144,6 +165,8 @@ func (c *rosterServiceClient) ApplyRegister(ctx context.Context, req *v1.Registe
 type RosterServiceHandler interface {
 	// Apply replaces the roster.
 	Apply(context.Context, *v1.Roster) (*v1.ApplyRosterResponse, error)
+	// ApplyChanges is Apply for the roster that was applied last, with changes.
+	ApplyChanges(context.Context, *v1.RosterChanges) (*v1.ApplyRosterResponse, error)
 	// ApplyAgentless replaces the rows of sources, from the next Apply on.
 	ApplyAgentless(context.Context, *v1.AgentlessDevices) (*v1.ApplyRosterResponse, error)
 	// ApplyMany changes the devices of sources with many, from the next Apply on.
@@ -163,6 +186,12 @@ func NewRosterServiceHandler(svc RosterServiceHandler, opts ...connect.HandlerOp
 		RosterServiceApplyProcedure,
 		svc.Apply,
 		connect.WithSchema(rosterServiceMethods.ByName("Apply")),
+		connect.WithHandlerOptions(opts...),
+	)
+	rosterServiceApplyChangesHandler := connect.NewUnaryHandlerSimple(
+		RosterServiceApplyChangesProcedure,
+		svc.ApplyChanges,
+		connect.WithSchema(rosterServiceMethods.ByName("ApplyChanges")),
 		connect.WithHandlerOptions(opts...),
 	)
 	rosterServiceApplyAgentlessHandler := connect.NewUnaryHandlerSimple(
@@ -187,6 +216,8 @@ func NewRosterServiceHandler(svc RosterServiceHandler, opts ...connect.HandlerOp
 		switch r.URL.Path {
 		case RosterServiceApplyProcedure:
 			rosterServiceApplyHandler.ServeHTTP(w, r)
+		case RosterServiceApplyChangesProcedure:
+			rosterServiceApplyChangesHandler.ServeHTTP(w, r)
 		case RosterServiceApplyAgentlessProcedure:
 			rosterServiceApplyAgentlessHandler.ServeHTTP(w, r)
 		case RosterServiceApplyManyProcedure:
@@ -204,6 +235,10 @@ type UnimplementedRosterServiceHandler struct{}
 
 func (UnimplementedRosterServiceHandler) Apply(context.Context, *v1.Roster) (*v1.ApplyRosterResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.RosterService.Apply is not implemented"))
+}
+
+func (UnimplementedRosterServiceHandler) ApplyChanges(context.Context, *v1.RosterChanges) (*v1.ApplyRosterResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.RosterService.ApplyChanges is not implemented"))
 }
 
 func (UnimplementedRosterServiceHandler) ApplyAgentless(context.Context, *v1.AgentlessDevices) (*v1.ApplyRosterResponse, error) {

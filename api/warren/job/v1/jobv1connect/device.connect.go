@@ -25,6 +25,8 @@ const _ = connect.IsAtLeastVersion1_13_0
 const (
 	// RunnerServiceName is the fully-qualified name of the RunnerService service.
 	RunnerServiceName = "warren.job.v1.RunnerService"
+	// ProbationServiceName is the fully-qualified name of the ProbationService service.
+	ProbationServiceName = "warren.job.v1.ProbationService"
 )
 
 // These constants are the fully-qualified names of the RPCs defined in this package. They're
@@ -46,6 +48,9 @@ const (
 	RunnerServiceWithdrawProcedure = "/warren.job.v1.RunnerService/Withdraw"
 	// RunnerServiceDescribeProcedure is the fully-qualified name of the RunnerService's Describe RPC.
 	RunnerServiceDescribeProcedure = "/warren.job.v1.RunnerService/Describe"
+	// ProbationServiceCallBackProcedure is the fully-qualified name of the ProbationService's CallBack
+	// RPC.
+	ProbationServiceCallBackProcedure = "/warren.job.v1.ProbationService/CallBack"
 )
 
 // RunnerServiceClient is a client for the warren.job.v1.RunnerService service.
@@ -254,4 +259,80 @@ func (UnimplementedRunnerServiceHandler) Withdraw(context.Context, *v1.WithdrawR
 
 func (UnimplementedRunnerServiceHandler) Describe(context.Context, *v1.DescribeRunnerRequest) (*v1.DescribeRunnerResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.job.v1.RunnerService.Describe is not implemented"))
+}
+
+// ProbationServiceClient is a client for the warren.job.v1.ProbationService service.
+type ProbationServiceClient interface {
+	// CallBack succeeds if a new connection to the caller's peer port does.
+	CallBack(context.Context, *v1.CallBackRequest) (*v1.CallBackResponse, error)
+}
+
+// NewProbationServiceClient constructs a client for the warren.job.v1.ProbationService service. By
+// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
+// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
+// connect.WithGRPC() or connect.WithGRPCWeb() options.
+//
+// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
+// http://api.acme.com or https://acme.com/grpc).
+func NewProbationServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) ProbationServiceClient {
+	baseURL = strings.TrimRight(baseURL, "/")
+	probationServiceMethods := v1.File_warren_job_v1_device_proto.Services().ByName("ProbationService").Methods()
+	return &probationServiceClient{
+		callBack: connect.NewClient[v1.CallBackRequest, v1.CallBackResponse](
+			httpClient,
+			baseURL+ProbationServiceCallBackProcedure,
+			connect.WithSchema(probationServiceMethods.ByName("CallBack")),
+			connect.WithClientOptions(opts...),
+		),
+	}
+}
+
+// probationServiceClient implements ProbationServiceClient.
+type probationServiceClient struct {
+	callBack *connect.Client[v1.CallBackRequest, v1.CallBackResponse]
+}
+
+// CallBack calls warren.job.v1.ProbationService.CallBack.
+func (c *probationServiceClient) CallBack(ctx context.Context, req *v1.CallBackRequest) (*v1.CallBackResponse, error) {
+	response, err := c.callBack.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// ProbationServiceHandler is an implementation of the warren.job.v1.ProbationService service.
+type ProbationServiceHandler interface {
+	// CallBack succeeds if a new connection to the caller's peer port does.
+	CallBack(context.Context, *v1.CallBackRequest) (*v1.CallBackResponse, error)
+}
+
+// NewProbationServiceHandler builds an HTTP handler from the service implementation. It returns the
+// path on which to mount the handler and the handler itself.
+//
+// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
+// and JSON codecs. They also support gzip compression.
+func NewProbationServiceHandler(svc ProbationServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
+	probationServiceMethods := v1.File_warren_job_v1_device_proto.Services().ByName("ProbationService").Methods()
+	probationServiceCallBackHandler := connect.NewUnaryHandlerSimple(
+		ProbationServiceCallBackProcedure,
+		svc.CallBack,
+		connect.WithSchema(probationServiceMethods.ByName("CallBack")),
+		connect.WithHandlerOptions(opts...),
+	)
+	return "/warren.job.v1.ProbationService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case ProbationServiceCallBackProcedure:
+			probationServiceCallBackHandler.ServeHTTP(w, r)
+		default:
+			http.NotFound(w, r)
+		}
+	})
+}
+
+// UnimplementedProbationServiceHandler returns CodeUnimplemented from all methods.
+type UnimplementedProbationServiceHandler struct{}
+
+func (UnimplementedProbationServiceHandler) CallBack(context.Context, *v1.CallBackRequest) (*v1.CallBackResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.job.v1.ProbationService.CallBack is not implemented"))
 }

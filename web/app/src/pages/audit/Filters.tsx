@@ -1,7 +1,7 @@
 import type { ReactElement } from "react";
 import { useDevices } from "../../api/queries";
+import { useTechnicians } from "../../api/queries";
 import { useOfCustomer } from "../../lib/customer";
-import { useTechnicians } from "./queries";
 import { useText } from "./text";
 
 export interface Narrowed {

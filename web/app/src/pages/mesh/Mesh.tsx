@@ -1,5 +1,5 @@
 import { type ReactElement, useState } from "react";
-import { cache, useDevices, useStatus, useWhoami } from "../../api/queries";
+import { cache, useDevices, useStatus, useTechnicians, useWhoami } from "../../api/queries";
 import type { ListedController } from "../../gen/controllers_pb";
 import type { Technician } from "../../gen/local_pb";
 import { go } from "../../lib/router";
@@ -9,7 +9,7 @@ import { List } from "../../ui/List";
 import { Await, Badge, Button, Card, Command, Dot, Name, Note, PageHead } from "../../ui/parts";
 import { complain, say } from "../../ui/toast";
 import { OwnKey, Until, usePassphraseCells } from "./Key";
-import { controllersService, useControllers, useTechnicians } from "./queries";
+import { controllersService, useControllers } from "./queries";
 import { RemoveTechnician } from "./RemoveTechnician";
 import { useText } from "./text";
 

@@ -3,6 +3,7 @@ import { api } from "../../api/clients";
 import { offboarding } from "../../api/offboarding";
 import { usePolled } from "../../api/polled";
 import { cache } from "../../api/queries";
+import { useSecrets } from "../../api/secrets";
 import type { Technician } from "../../gen/local_pb";
 import type { OffboardingItem } from "../../gen/offboarding_pb";
 import { useOffboardText } from "../../text/offboard";
@@ -21,6 +22,8 @@ export function RemoveTechnician({ technician: { name, revoked }, close }: { tec
 	const [failed, setFailed] = useState<OffboardingItem[]>([]);
 	const stay = useRef(false);
 	const { data, error } = usePolled(["hand-over", name, gone], (call) => offboarding.handOver({ technician: name, dryRun: true }, call), { every: 10_000, keep: true });
+	const known = useSecrets({ knownTo: name });
+	const secrets = known.data?.secrets.map((s) => s.name) ?? [];
 	const work = data?.items.filter((it) => it.kind !== "policy") ?? [];
 	const remove = async (reason: string): Promise<void> => {
 		if (!gone) {
@@ -64,6 +67,12 @@ export function RemoveTechnician({ technician: { name, revoked }, close }: { tec
 					</div>
 				</label>
 			))}
+			{secrets.length > 0 && (
+				<Note tone="warn">
+					<strong>{w.couldRead(name)}</strong> <Name className="whole">{secrets.join(", ")}</Name>
+				</Note>
+			)}
+			{(known.error !== undefined || known.data?.freshness?.stale) && <Note tone="warn">{w.secretsUnknown}</Note>}
 			<Noted title={w.lost} items={data?.left ?? []} />
 		</Confirm>
 	);

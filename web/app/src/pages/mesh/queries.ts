@@ -1,8 +1,7 @@
 import { createClient } from "@connectrpc/connect";
 import { type UseQueryResult, useQuery } from "@tanstack/react-query";
-import { api, transport } from "../../api/clients";
+import { transport } from "../../api/clients";
 import { ControllersService, type ListedController } from "../../gen/controllers_pb";
-import type { Technician } from "../../gen/local_pb";
 
 export const controllersService = createClient(ControllersService, transport);
 
@@ -10,10 +9,4 @@ export const useControllers = (): UseQueryResult<ListedController[]> =>
 	useQuery({
 		queryKey: ["controllers"],
 		queryFn: async ({ signal }) => (await controllersService.list({}, { signal })).controllers,
-	});
-
-export const useTechnicians = (): UseQueryResult<Technician[]> =>
-	useQuery({
-		queryKey: ["technicians"],
-		queryFn: async ({ signal }) => (await api.node.technicians({}, { signal })).technicians,
 	});

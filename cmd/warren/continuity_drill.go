@@ -1,0 +1,40 @@
+package main
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	snapshotv1 "warren/api/warren/snapshot/v1"
+	"warren/node/client"
+)
+
+func newContinuityDrill(a *app) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "drill",
+		Short: "Prove that a backup of the controllers opens",
+		Long: `Fetch the newest backup that a controller has put into a store, open it with your
+admin's key, verify it as warren restore would, and record that. Nothing is
+restored. The continuity plan shows the last drill.`,
+		Example: "  warren continuity drill\n  warren continuity drill --store nas",
+		Args:    noArgs,
+	}
+	store := cmd.Flags().String("store", "", "the store to fetch it from")
+	a.completeFlagWith(cmd, "store", storeNames)
+	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, _ []string) error {
+		r, err := snapshotService(c).Drill(ctx, &snapshotv1.DrillRequest{Store: validText(*store)})
+		if err != nil {
+			return err
+		}
+		if a.json {
+			return a.printJSON(map[string]any{
+				"time": stamp(millis(r.GetTime())), "store": r.GetStore(), "controller": r.GetController(), "made": stamp(millis(r.GetMade())),
+				"machines": r.GetMachines(), "technicians": r.GetTechnicians(),
+			})
+		}
+		a.say("The backup of controller %s in store %s opens. It was made at %s, and has %s and %s. The drill is recorded.", printable(r.GetController()), r.GetStore(),
+			clock(millis(r.GetMade())), count(uint64(r.GetMachines()), "machine"), count(uint64(r.GetTechnicians()), "technician"))
+		return nil
+	})
+	return cmd
+}

@@ -1,0 +1,275 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+
+	continuityv1 "warren/api/warren/continuity/v1"
+	"warren/api/warren/continuity/v1/continuityv1connect"
+	"warren/node/client"
+	"warren/node/fault"
+)
+
+func secretService(c *client.Local) continuityv1connect.SecretServiceClient {
+	return client.Service(c, continuityv1connect.NewSecretServiceClient)
+}
+
+type sealedSecretJSON struct {
+	Name      string   `json:"name"`
+	Customer  string   `json:"customer"`
+	Component string   `json:"component"`
+	Note      string   `json:"note"`
+	Readers   []string `json:"readers"`
+	Needs     uint32   `json:"needs"`
+	ExposedTo []string `json:"exposed_to"`
+	Author    string   `json:"author"`
+	Changed   string   `json:"changed"`
+}
+
+func sealedSecretOf(s *continuityv1.Secret) sealedSecretJSON {
+	return sealedSecretJSON{
+		s.GetName(), s.GetCustomer(), s.GetComponent(), s.GetNote(), nonNil(s.GetReaders()), s.GetNeeds(), nonNil(s.GetExposedTo()),
+		s.GetAuthor(), stamp(millis(s.GetChanged())),
+	}
+}
+
+func openersOf(s *continuityv1.Secret) string {
+	return onlyIf(s.GetNeeds() > 1, fmt.Sprintf("%d of ", s.GetNeeds())) + cmp.Or(strings.Join(s.GetReaders(), ", "), "nobody")
+}
+
+func newSecrets(a *app) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "secrets",
+		Short: "List passwords that are sealed to technicians",
+		Long: `List the passwords of customers and components, and who can open each. They are
+sealed to people, so controllers cannot read them, and they open from this
+machine's copy while no controller answers. A password is marked to be changed
+while somebody who has lost their access could read it.`,
+		Example: "  warren secrets\n  warren secrets --known-to anna\n  warren secrets open acme-router",
+		Args:    noArgs,
+	}
+	customer, knownTo := a.registerCustomerFlag(cmd), cmd.Flags().String("known-to", "", "only those whose password this technician could read")
+	a.completeFlag(cmd, "known-to", technicians)
+	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, _ []string) error {
+		r, err := secretService(c).List(ctx, &continuityv1.ListSecretsRequest{Customer: validText(*customer), KnownTo: validText(*knownTo)})
+		if err != nil {
+			return err
+		}
+		switch a.sayFreshness(r.GetFreshness()); {
+		case a.json:
+			return a.printJSON(nonNil(mapped(r.GetSecrets(), sealedSecretOf)))
+		case len(r.GetSecrets()) == 0:
+			a.say("No secret was found. To add one: %s secrets add NAME", a.self())
+			return nil
+		}
+		return a.table([]string{"NAME", "CUSTOMER", "COMPONENT", "OPENED BY", "NOTE", "STATE"}, mapped(r.GetSecrets(), func(s *continuityv1.Secret) []string {
+			state := onlyIf(len(s.GetExposedTo()) > 0, "to be changed: known to "+strings.Join(s.GetExposedTo(), ", "))
+			if len(s.GetReaders()) < max(1, int(s.GetNeeds())) {
+				state = "too few readers are left" + onlyIf(state != "", "; "+state)
+			}
+			return []string{s.GetName(), dash(s.GetCustomer()), dash(cmp.Or(s.GetComponentName(), s.GetComponent())), openersOf(s), dash(s.GetNote()), cmp.Or(state, "ok")}
+		}))
+	})
+	cmd.AddCommand(newSecretsAdd(a), newSecretsSet(a), newSecretsOpen(a), newSecretsShare(a), newSecretsRemove(a))
+	for _, sub := range cmd.Commands() {
+		sub.Args, sub.ValidArgsFunction = exactArgs("NAME"), a.completing(func(ctx context.Context, c *client.Local) []string {
+			r, _ := secretService(c).List(ctx, &continuityv1.ListSecretsRequest{})
+			return mapped(r.GetSecrets(), (*continuityv1.Secret).GetName)
+		})
+	}
+	return cmd
+}
+
+func newSecretsAdd(a *app) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "add NAME",
+		Short: "Seal a password to the people who may read it",
+		Long: `Seal a password to the technicians that --reader names, or else to you. Admins
+can read it only if they are named. With --needs it is a break-glass secret,
+which takes that many of its readers together. The name and the note are not
+encrypted.`,
+		Example: `  warren secrets add acme-router --customer acme --reader anna --reader ben
+  warren secrets add root --needs 2 --reader anna,ben,cem --secret-file root.txt`,
+	}
+	return a.savingSecret(cmd, a.registerCustomerFlag(cmd))
+}
+
+func newSecretsSet(a *app) *cobra.Command {
+	return a.savingSecret(&cobra.Command{
+		Use:   "set NAME",
+		Short: "Change a secret's password or readers",
+		Long: `Change a secret that you wrote last, or as an admin any. Without flags it asks
+for the new password. Readers who have lost their access are left out.
+
+--reader replaces all readers. To keep the password meanwhile you have to be
+able to open it alone; otherwise give a new one.`,
+		Example: "  warren secrets set acme-router\n  warren secrets set acme-router --reader anna,cem",
+	}, nil)
+}
+
+// savingSecret completes secrets add, or secrets set where customer is nil.
+func (a *app) savingSecret(cmd *cobra.Command, customer *string) *cobra.Command {
+	req, f := &continuityv1.SaveSecretRequest{Create: customer != nil}, cmd.Flags()
+	readers := f.StringSlice("reader", nil, "technician who may read it; repeatable")
+	f.Uint32Var(&req.Needs, "needs", 0, "how many readers it takes to open it (default: 1 for a new secret)")
+	component := f.String("component", "", "the component of the register that it belongs to")
+	note := f.String("note", "", "a line in the clear, such as the user name")
+	file := f.String("secret-file", "", "a file with the password; - is standard input (default: ask)")
+	a.completeFlag(cmd, "reader", technicians)
+	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, args []string) (err error) {
+		if req.Name, req.Readers = validText(args[0]), mapped(*readers, validText); customer != nil {
+			req.Customer = validText(*customer)
+		}
+		if f.Changed("component") {
+			req.Component = new(validText(*component))
+		}
+		if f.Changed("note") {
+			req.Note = new(validText(*note))
+		}
+		if req.GetCreate() || *file != "" || !slices.ContainsFunc([]string{"reader", "needs", "component", "note"}, f.Changed) {
+			if req.Password, err = a.passwordToSeal(*file); err != nil {
+				return err
+			}
+		}
+		s, err := secretService(c).Save(ctx, req)
+		if len(s.GetReaders()) == 1 {
+			a.say("warning: the secret is lost with the key of its only reader; name a second one: %s secrets set %s --reader %s,NAME", a.self(), s.GetName(), printable(s.GetReaders()[0]))
+		}
+		switch {
+		case err != nil:
+			return err
+		case a.json:
+			return a.printJSON(sealedSecretOf(s))
+		}
+		a.say("Saved %s. It can be opened by %s.", s.GetName(), printable(openersOf(s)))
+		if len(s.GetExposedTo()) > 0 {
+			a.say("The password still has to be changed: it is known to %s.", printable(strings.Join(s.GetExposedTo(), ", ")))
+		}
+		return nil
+	})
+	return cmd
+}
+
+func (a *app) passwordToSeal(file string) (string, error) {
+	var text []byte
+	var err error
+	switch {
+	case file != "":
+		text, err = a.readSecret(file)
+	case a.interactive():
+		fmt.Fprint(a.err, "Password: ")
+		text, err = a.unseen()
+		fmt.Fprintln(a.err)
+	default:
+		err = fault.New(fault.Invalid, "this needs the password, and there is no terminal to ask on").Try("--secret-file FILE")
+	}
+	if err == nil && (len(text) == 0 || !utf8.Valid(text)) {
+		err = fault.New(fault.Invalid, "the password is empty, or not text in UTF-8").Try("base64 for a binary key")
+	}
+	return string(text), err
+}
+
+func newSecretsOpen(a *app) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "open NAME",
+		Short: "Print a password",
+		Long: `Print a password that is sealed to you. This needs no controller, and is in the
+audit log once one answers. A break-glass secret also needs the shares that
+other holders have made for you with warren secrets share.`,
+		Example: "  warren secrets open acme-router\n  warren secrets open root --share share:root:ben:... --reason 'server is down'",
+	}
+	shares := cmd.Flags().StringArray("share", nil, "the line that another holder has made for you; repeatable")
+	return a.revealing(cmd, "password", func(ctx context.Context, c *client.Local, req *continuityv1.SecretRequest) (*continuityv1.SecretText, error) {
+		req.Shares = mapped(*shares, validText)
+		return secretService(c).Open(ctx, req)
+	})
+}
+
+func newSecretsShare(a *app) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "share NAME",
+		Short: "Pass your share of a break-glass secret to another holder",
+		Long: `Print your share of a break-glass secret as a line that only the holder in --to
+can use. Send it in any way; this needs no controller. The line works until the
+password is changed, and the audit log records that you made it.`,
+		Example: "  warren secrets share root --to anna --reason 'server is down'",
+	}
+	to := cmd.Flags().String("to", "", "the holder who is to open the secret")
+	a.completeFlag(cmd, "to", technicians)
+	return a.revealing(cmd, "share", func(ctx context.Context, c *client.Local, req *continuityv1.SecretRequest) (*continuityv1.SecretText, error) {
+		if req.To = validText(*to); req.GetTo() == "" {
+			return nil, fault.New(fault.Invalid, "--to is missing: who is to open the secret?").Try("--to NAME")
+		}
+		return secretService(c).Share(ctx, req)
+	})
+}
+
+// revealing completes a command that prints the text which ask gives. key names it in JSON.
+func (a *app) revealing(cmd *cobra.Command, key string, ask func(context.Context, *client.Local, *continuityv1.SecretRequest) (*continuityv1.SecretText, error)) *cobra.Command {
+	reason := cmd.Flags().String("reason", "", "reason, recorded in the audit log")
+	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, args []string) error {
+		r, err := ask(ctx, c, &continuityv1.SecretRequest{Name: validText(args[0]), Reason: validText(*reason)})
+		if err != nil {
+			return err
+		}
+		if a.sayFreshness(r.GetFreshness()); a.json {
+			return a.printJSON(map[string]string{"name": args[0], key: r.GetText()})
+		}
+		lines := strings.Split(r.GetText(), "\n")
+		if columns(a.out) > 0 { // a pipe gets it unchanged
+			lines = mapped(lines, printable)
+		}
+		return writeLines(a.out, lines)
+	})
+	return cmd
+}
+
+func newSecretsRemove(a *app) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "remove NAME",
+		Short:   "Remove a secret",
+		Long:    "Remove a secret that you wrote last, or as an admin any. Each technician's\nmachine drops its copy when it next reaches a controller.",
+		Example: "  warren secrets remove acme-router",
+	}
+	dry := cmd.Flags().Bool("dry-run", false, "show what would be removed, change nothing")
+	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, args []string) error {
+		var s *continuityv1.Secret
+		return a.removing(*dry, func(dry bool) (_ string, err error) {
+			s, err = secretService(c).Remove(ctx, &continuityv1.SecretRequest{Name: validText(args[0]), DryRun: dry})
+			return "the secret " + s.GetName(), err
+		}, func() any {
+			return struct {
+				sealedSecretJSON
+				DryRun bool `json:"dry_run"`
+			}{sealedSecretOf(s), *dry}
+		})
+	})
+	return cmd
+}
+
+// saySecretsKnownTo lists the passwords to change when a technician leaves, and gives their names.
+func (a *app) saySecretsKnownTo(ctx context.Context, c *client.Local, technician string) []string {
+	ctx, cancel := context.WithTimeout(ctx, standingWait)
+	defer cancel()
+	r, err := secretService(c).List(ctx, &continuityv1.ListSecretsRequest{KnownTo: validText(technician)})
+	name := printable(technician)
+	switch {
+	case err != nil:
+		a.say("It is not known which secrets %s could read: %s", name, printable(fault.Of(err).Message))
+	case len(r.GetSecrets()) > 0:
+		a.say("%s could read these secrets. Change each password, and enter it with %s secrets set NAME:", name, a.self())
+		a.sayEach(layOut(mapped(r.GetSecrets(), func(s *continuityv1.Secret) []string {
+			return []string{s.GetName(), s.GetCustomer(), onlyIf(s.GetNeeds() > 1, "break-glass"), s.GetNote()}
+		}), 0))
+	}
+	if r.GetFreshness().GetStale() != "" {
+		a.say("They may know secrets that this machine's copy lacks. To check later: %s secrets --known-to %s", a.self(), name)
+	}
+	return mapped(r.GetSecrets(), (*continuityv1.Secret).GetName)
+}

@@ -1,0 +1,301 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	deskv1 "warren/api/warren/desk/v1"
+	"warren/api/warren/desk/v1/deskv1connect"
+	"warren/node/client"
+	"warren/node/fault"
+)
+
+func deskService(c *client.Local) deskv1connect.DeskServiceClient {
+	return client.Service(c, deskv1connect.NewDeskServiceClient)
+}
+
+func newTickets(a *app) *cobra.Command {
+	var req deskv1.ListTicketsRequest
+	cmd := &cobra.Command{
+		Use:   "tickets",
+		Short: "Work on the help desk's tickets, or ask for help",
+		Long: `List the tickets that are not closed. Those that wait for an answer come first,
+the critical ones ahead, each by its deadline. The desk needs one controller.
+
+Anybody at a machine can use ask, mine and reply. The rest is for technicians.
+A session or job appears in a ticket if its --reason has the ticket's id.`,
+		Example: "  warren tickets --customer acme\n  warren tickets ask",
+		Args:    noArgs,
+		RunE: a.asking(func(ctx context.Context, c *client.Local, _ []string) error {
+			req.Customer, req.Assignee = validText(req.GetCustomer()), validText(req.GetAssignee())
+			list, err := deskService(c).List(ctx, &req)
+			if err != nil {
+				return ifDenied(err, "warren tickets mine for your own tickets")
+			}
+			return a.printQueue(list)
+		}),
+	}
+	f := cmd.Flags()
+	f.StringVar(&req.Customer, "customer", "", "only this customer's")
+	f.StringVar(&req.Assignee, "assignee", "", "only this technician's")
+	f.BoolVar(&req.All, "all", false, "closed tickets too")
+	f.Uint32Var(&req.Limit, "limit", 500, "list at most so many, up to 20000")
+	_ = cmd.RegisterFlagCompletionFunc("customer", a.completeCustomer) // the flag is there
+	a.completeFlag(cmd, "assignee", technicians)
+	cmd.AddCommand(newTicketsShow(a), newTicketsOpen(a), newTicketsAsk(a), newTicketsMine(a), newTicketsReply(a),
+		a.ticketChange("answer", "answer ID TEXT", "Answer the requester", "'Please restart the printer.'"),
+		a.ticketChange("note", "note ID TEXT", "Add a note that only technicians see", "'The toner is ordered.'"),
+		a.ticketChange("assigned", "assign ID [TECHNICIAN]", "Assign a ticket to a technician, or to nobody", "anna"),
+		a.ticketChange("closed", "close ID [TEXT]", "Close a ticket, with a last answer", "'It prints again.'"),
+		a.ticketChange("reopened", "reopen ID [TEXT]", "Open a closed ticket again", "'It has stopped again.'"))
+	return cmd
+}
+
+// ifDenied adds to a refusal what somebody who is no technician can do instead.
+func ifDenied(err error, instead string) error {
+	if f := fault.Of(err); f != nil && f.Kind == fault.Denied {
+		return fault.New(fault.Denied, "%s", f.Message).Because(f.Reason).Try("%s, or %s", instead, f.Hint)
+	}
+	return err
+}
+
+func ticketIDs(ctx context.Context, c *client.Local) []string {
+	list, _ := deskService(c).List(ctx, &deskv1.ListTicketsRequest{}) // there is nothing to complete then
+	return mapped(list.GetTickets(), (*deskv1.Ticket).GetId)
+}
+
+func newTicketsShow(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use:               "show ID",
+		Short:             "Show a ticket with its timeline",
+		Example:           "  warren tickets show T-4F7K2M9QXA\n  warren tickets show 4f7k",
+		Args:              exactArgs("ID"),
+		ValidArgsFunction: a.completing(ticketIDs),
+		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
+			t, err := deskService(c).Get(ctx, &deskv1.TicketRequest{Ticket: validText(args[0])})
+			if err != nil {
+				return err
+			}
+			return a.printTicket(t)
+		}),
+	}
+}
+
+// argument is empty where there are not that many.
+func argument(args []string, i int) string {
+	if i >= len(args) {
+		return ""
+	}
+	return validText(args[i])
+}
+
+func newTicketsOpen(a *app) *cobra.Command {
+	var device, customer, alert, mail string
+	cmd := &cobra.Command{
+		Use:   "open [TITLE [TEXT]]",
+		Short: "Open a ticket, for somebody or from an alert",
+		Long: `Open a ticket as a technician. Its customer is that of the machine or the alert.
+An alert has one ticket, which is reopened if it was closed, and gives the title.`,
+		Example:           "  warren tickets open 'No sound' --device desk-7 --mail ann@acme.example\n  warren tickets open --alert 3f9a",
+		Args:              upTo(2),
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
+			t, err := deskService(c).Write(ctx, &deskv1.TicketEvent{
+				Kind: "opened", Title: argument(args, 0), Text: argument(args, 1),
+				Device: validText(device), Customer: validText(customer), Alert: validText(alert), Mail: validText(mail),
+			})
+			return a.printWritten(t, ifDenied(err, "warren tickets ask for help with this machine"))
+		}),
+	}
+	f := cmd.Flags()
+	f.StringVar(&device, "device", "", "the machine or device that it is about")
+	f.StringVar(&customer, "customer", "", "the customer, where there is no machine")
+	f.StringVar(&alert, "alert", "", "the id of the alert that it is about")
+	f.StringVar(&mail, "mail", "", "mail the answers to this `address`")
+	_ = cmd.RegisterFlagCompletionFunc("customer", a.completeCustomer) // the flag is there
+	a.completeFlag(cmd, "device", devices)
+	return cmd
+}
+
+// ticketChange is the command that writes one kind of event.
+func (a *app) ticketChange(kind, use, short, example string) *cobra.Command {
+	words := strings.Fields(use)
+	args := exactArgs(words[1:]...)
+	if strings.HasSuffix(use, "]") {
+		args = upTo(2, "ID")
+	}
+	return &cobra.Command{
+		Use: use, Short: short, Args: args,
+		Example:           "  warren tickets " + words[0] + " T-4F7K2M9QXA " + example,
+		ValidArgsFunction: a.completing(ticketIDs),
+		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
+			e := &deskv1.TicketEvent{Kind: kind, Ticket: argument(args, 0), Text: argument(args, 1)}
+			if kind == "assigned" {
+				e.Assignee, e.Text = e.GetText(), ""
+			}
+			t, err := deskService(c).Write(ctx, e)
+			if t.GetNoMailServer() && (kind == "answer" || kind == "closed") {
+				a.say("warning: nothing is mailed to %s, because the receivers file has no smtp section; an admin can add one", printable(t.GetOpening().GetMail()))
+			}
+			return a.printWritten(t, err)
+		}),
+	}
+}
+
+type ticketJSON struct {
+	ID        string            `json:"id"`
+	Title     string            `json:"title"`
+	State     string            `json:"state"`
+	Customer  string            `json:"customer"`
+	Device    string            `json:"device"`
+	Requester string            `json:"requester"`
+	Mail      string            `json:"mail"`
+	Alert     string            `json:"alert"`
+	Assignee  string            `json:"assignee"`
+	Critical  bool              `json:"critical"`
+	Crisis    bool              `json:"crisis"`
+	Unsent    bool              `json:"unsent"`
+	Opened    time.Time         `json:"opened"`
+	Deadline  *time.Time        `json:"deadline"`
+	Timeline  []ticketEventJSON `json:"timeline"`
+}
+
+type ticketEventJSON struct {
+	ID       string    `json:"id"`
+	Kind     string    `json:"kind"`
+	Time     time.Time `json:"time"`
+	Author   string    `json:"author"`
+	Text     string    `json:"text"`
+	Assignee string    `json:"assignee"`
+	Device   string    `json:"device"`
+}
+
+func ticketOf(t *deskv1.Ticket) ticketJSON {
+	o := t.GetOpening()
+	out := ticketJSON{
+		ID: t.GetId(), Title: o.GetTitle(), State: t.GetState(), Customer: o.GetCustomer(), Device: o.GetDevice(), Requester: o.GetAuthor(),
+		Mail: o.GetMail(), Alert: o.GetAlert(), Assignee: t.GetAssignee(), Critical: t.GetCritical(), Crisis: t.GetCrisis(), Unsent: t.GetUnsent(),
+		Opened: time.UnixMilli(o.GetTime()).UTC(),
+		Timeline: nonNil(mapped(t.GetTimeline(), func(e *deskv1.TicketEvent) ticketEventJSON {
+			return ticketEventJSON{e.GetId(), e.GetKind(), time.UnixMilli(e.GetTime()).UTC(), e.GetAuthor(), e.GetText(), e.GetAssignee(), e.GetDevice()}
+		})),
+	}
+	if t.GetDeadline() != 0 {
+		out.Deadline = new(time.UnixMilli(t.GetDeadline()).UTC())
+	}
+	return out
+}
+
+const ticketMinute = "2006-01-02 15:04"
+
+func (t ticketJSON) state() string {
+	switch {
+	case t.Unsent:
+		return "not sent yet"
+	case t.Deadline != nil && t.Deadline.Before(time.Now()):
+		return "overdue"
+	}
+	return t.State
+}
+
+// due is the deadline with what it follows from.
+func (t ticketJSON) due() string {
+	if t.Deadline == nil {
+		return ""
+	}
+	due := t.Deadline.Local().Format(ticketMinute)
+	if t.Critical {
+		due += ", critical"
+	}
+	if t.Crisis {
+		due += ", crisis"
+	}
+	return due
+}
+
+func (a *app) warnOfTickets(list *deskv1.TicketList) {
+	for _, w := range list.GetWarnings() {
+		a.say("warning: %s", printable(w))
+	}
+}
+
+func (a *app) printQueue(list *deskv1.TicketList) error {
+	all := nonNil(mapped(list.GetTickets(), ticketOf))
+	if a.warnOfTickets(list); int(list.GetTotal()) > len(all) {
+		a.say("warning: these are the first %d of %d tickets; --limit lists more", len(all), list.GetTotal())
+	}
+	switch {
+	case a.json:
+		return a.printJSON(all)
+	case len(all) == 0:
+		a.say("There are no such tickets. warren tickets --all lists closed ones too.")
+		return nil
+	}
+	return a.table([]string{"TICKET", "STATE", "DUE", "CUSTOMER", "DEVICE", "ASSIGNEE", "TITLE"}, mapped(all, func(t ticketJSON) []string {
+		return []string{t.ID, t.state(), dash(t.due()), dash(t.Customer), dash(t.Device), dash(t.Assignee), t.Title}
+	}))
+}
+
+// printWritten tells what a change has made of a ticket.
+func (a *app) printWritten(t *deskv1.Ticket, err error) error {
+	switch {
+	case err != nil:
+		return err
+	case a.json:
+		return a.printJSON(ticketOf(t))
+	case t.GetUnsent():
+		a.say("The ticket is saved, and is sent as soon as the help desk can be reached.")
+	default:
+		a.say("The ticket is %s, and assigned to %s.", t.GetState(), printable(cmp.Or(t.GetAssignee(), "nobody")))
+	}
+	_, err = fmt.Fprintln(a.out, t.GetId())
+	return err
+}
+
+func (a *app) printTicket(from *deskv1.Ticket) error {
+	t := ticketOf(from)
+	if a.json {
+		return a.printJSON(t)
+	}
+	var facts [][]string
+	for _, fact := range [][]string{
+		{"ticket", t.ID},
+		{"title", t.Title},
+		{"state", t.state()},
+		{"due", t.due()},
+		{"customer", t.Customer},
+		{"device", t.Device},
+		{"alert", t.Alert},
+		{"assignee", t.Assignee},
+		{"mail", t.Mail},
+	} {
+		if fact[1] != "" {
+			facts = append(facts, fact)
+		}
+	}
+	lines := layOut(facts, columns(a.out))
+	for _, e := range t.Timeline {
+		what := e.Kind
+		switch e.Kind {
+		case "assigned":
+			what += " to " + cmp.Or(e.Assignee, "nobody")
+		case "session":
+			what, e.Text = e.Text+" session on "+e.Device, ""
+		case "job":
+			what += " " + e.ID + " on " + e.Device
+		}
+		if e.Author != "" {
+			what += " by " + e.Author
+		}
+		lines = append(lines, "", e.Time.Local().Format(ticketMinute)+"  "+printable(what))
+		for line := range strings.Lines(e.Text) { // indented, so that no text looks like an event
+			lines = append(lines, "    "+printable(strings.TrimSuffix(line, "\n")))
+		}
+	}
+	return writeLines(a.out, lines)
+}

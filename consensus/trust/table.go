@@ -1,0 +1,176 @@
+package trust
+
+import (
+	"encoding/binary"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"iter"
+	"slices"
+	"sort"
+	"sync"
+	"sync/atomic"
+)
+
+// A block ends with the first record that takes it to its size. Entries are read in long runs,
+// and other tables one record at a time. No block comes near maxBlock.
+const (
+	entryBlock  = 32 << 10
+	recordBlock = 2 << 10
+	maxBlock    = 16 << 20
+)
+
+// table is a sorted run of records in a file, each a key and a value behind their lengths. Only
+// the list of its blocks and the block that was read last are in memory.
+type table struct {
+	file   io.ReaderAt
+	damage *damage
+	blocks []block
+
+	mu     sync.Mutex
+	cached *block
+	buffer []byte
+}
+
+type block struct {
+	first     string // key
+	offset    int64
+	size, sum uint32
+}
+
+func checksum(b []byte) uint32 { return crc32.Checksum(b, crc32.MakeTable(crc32.Castagnoli)) }
+
+// damage is the first failure to read any table of a log.
+type damage struct {
+	err    atomic.Pointer[error]
+	notify func()
+}
+
+func (d *damage) note(err error) {
+	err = fmt.Errorf("%w: %w", ErrDamaged, err)
+	if d.err.CompareAndSwap(nil, &err) && d.notify != nil {
+		d.notify()
+	}
+}
+
+// read gives the bytes of a block, in buffer if they fit. It gives none if the block is damaged.
+func (t *table) read(b *block, buffer []byte) []byte {
+	buffer = slices.Grow(buffer[:0], int(b.size))[:b.size]
+	if n, err := t.file.ReadAt(buffer, b.offset); n < len(buffer) {
+		t.damage.note(fmt.Errorf("read at byte %d: %w", b.offset, err))
+		return buffer[:0]
+	}
+	if checksum(buffer) != b.sum {
+		t.damage.note(fmt.Errorf("the checksum at byte %d differs", b.offset))
+		return buffer[:0]
+	}
+	return buffer
+}
+
+// find gives the block that would hold key, or -1 for a key before the first.
+func (t *table) find(key []byte) int {
+	return sort.Search(len(t.blocks), func(i int) bool { return t.blocks[i].first > string(key) }) - 1
+}
+
+func (t *table) get(key []byte) (value string, ok bool) {
+	i := t.find(key)
+	if i < 0 {
+		return "", false
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if b := &t.blocks[i]; t.cached != b {
+		t.cached, t.buffer = b, t.read(b, t.buffer)
+	}
+	for k, v := range records(t.buffer) {
+		if string(k) == string(key) {
+			return string(v), true
+		}
+	}
+	return "", false
+}
+
+// from yields the records from a key on, each valid until the next. A nil table has none.
+func (t *table) from(key []byte) iter.Seq2[[]byte, []byte] {
+	return func(yield func(key, value []byte) bool) {
+		if t == nil {
+			return
+		}
+		var buffer []byte
+		for i := max(t.find(key), 0); i < len(t.blocks); i++ {
+			if buffer = t.read(&t.blocks[i], buffer); len(buffer) == 0 {
+				return
+			}
+			for k, v := range records(buffer) {
+				if string(k) >= string(key) && !yield(k, v) {
+					return
+				}
+			}
+		}
+	}
+}
+
+func records(b []byte) iter.Seq2[[]byte, []byte] {
+	return func(yield func(key, value []byte) bool) {
+		for len(b) > 0 {
+			var key, value []byte
+			key, b = cutField(b)
+			value, b = cutField(b)
+			if value == nil || !yield(key, value) {
+				return
+			}
+		}
+	}
+}
+
+// cutField gives nil twice for bytes that begin with no whole field.
+func cutField(b []byte) (field, rest []byte) {
+	size, n := binary.Uvarint(b)
+	if n <= 0 || size > uint64(len(b[n:])) {
+		return nil, nil
+	}
+	return b[n:][:size], b[n:][size:]
+}
+
+// tableWriter writes tables one after the other, and keeps its first error.
+type tableWriter struct {
+	file      io.WriterAt
+	offset    int64
+	blockSize int
+
+	blocks []block
+	first  string
+	buffer []byte
+	err    error
+}
+
+func (w *tableWriter) add(key, value []byte) bool {
+	if len(w.buffer) == 0 {
+		w.first = string(key)
+	}
+	for _, field := range [][]byte{key, value} {
+		w.buffer = append(binary.AppendUvarint(w.buffer, uint64(len(field))), field...)
+	}
+	if len(w.buffer) >= w.blockSize {
+		w.flush()
+	}
+	return w.err == nil
+}
+
+func (w *tableWriter) flush() {
+	if len(w.buffer) == 0 || w.err != nil {
+		return
+	}
+	_, w.err = w.file.WriteAt(w.buffer, w.offset)
+	w.blocks = append(w.blocks, block{w.first, w.offset, uint32(len(w.buffer)), checksum(w.buffer)})
+	w.offset += int64(len(w.buffer))
+	w.buffer = w.buffer[:0]
+}
+
+// end finishes a table, and gives its blocks.
+func (w *tableWriter) end() []block {
+	w.flush()
+	blocks := w.blocks
+	w.blocks = nil
+	return blocks
+}

@@ -1,0 +1,131 @@
+package crisis
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	crisisv1 "warren/api/warren/crisis/v1"
+	"warren/api/warren/crisis/v1/crisisv1connect"
+	fleetv1 "warren/api/warren/fleet/v1"
+	jobv1 "warren/api/warren/job/v1"
+	"warren/consensus/command"
+	"warren/consensus/document"
+	"warren/fleet/job"
+	"warren/node/directory"
+	"warren/node/documents"
+	"warren/node/fault"
+	"warren/node/host"
+)
+
+// Jobs finds a job by its name or ID, among those that this machine's technician may see.
+type Jobs interface {
+	Stored(ctx context.Context, word string) (*jobv1.Job, error)
+}
+
+type crises struct {
+	jobs      Jobs
+	documents *documents.Client
+	// last is the newest list, with the time at which it was read.
+	last atomic.Pointer[crisisv1.Crises]
+}
+
+// Feature serves CrisisService.
+func Feature(jobs Jobs) host.Feature {
+	c := &crises{jobs: jobs}
+	return host.Feature{
+		Open: func(h host.Host) { c.documents = h.Documents },
+		Local: func(l host.Local) []host.Route {
+			return []host.Route{host.Service(crisisv1connect.NewCrisisServiceHandler(service{host.WhenJoined(l, c)}, l.Options...))}
+		},
+	}
+}
+
+type service struct{ joined host.Joined[crises] }
+
+// List implements CrisisService.
+func (s service) List(ctx context.Context, _ *crisisv1.ListCrisesRequest) (*crisisv1.Crises, error) {
+	c, err := s.joined()
+	if err != nil {
+		return nil, err
+	}
+	if err := c.documents.Caller.Reader(ctx); err != nil {
+		return nil, err
+	}
+	asking, stop := context.WithTimeout(ctx, directory.RequiredWait)
+	defer stop()
+	all, err := c.list(asking)
+	if err != nil && asking.Err() != nil {
+		err = fault.New(fault.Unavailable, "no controller answered within %s", directory.RequiredWait).Try("warren status")
+	}
+	switch last, now := c.last.Load(), time.Now().UnixMilli(); {
+	case err == nil:
+		c.last.Store(&crisisv1.Crises{Crises: all, AsOf: now})
+		return &crisisv1.Crises{Crises: all}, nil
+	case fault.KindOf(err) == fault.Invalid && len(c.documents.View.ControllersBefore(command.BadDaysSince)) > 0:
+		return &crisisv1.Crises{}, nil // none can have been started
+	case fault.KindOf(err) == fault.Unavailable && last != nil:
+		over := func(one *crisisv1.Crisis) bool { return one.GetUntil() <= now }
+		if known := slices.DeleteFunc(slices.Clone(last.GetCrises()), over); len(known) > 0 {
+			return &crisisv1.Crises{Crises: known, AsOf: last.GetAsOf()}, nil
+		}
+	}
+	if fault.KindOf(err) == fault.Unavailable { // an old list without a crisis says nothing of now
+		return nil, fault.New(fault.Unavailable, "it is not known whether there is a crisis: %s", fault.Of(err).Message).Because(fault.Of(err).Reason).Try("warren status")
+	}
+	return nil, err
+}
+
+func (c *crises) list(ctx context.Context) (all []*crisisv1.Crisis, _ error) {
+	versions, err := c.documents.List(ctx, document.Crisis)
+	if err != nil {
+		return nil, err
+	}
+	for _, v := range versions {
+		one, err := c.describe(ctx, v)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, one)
+	}
+	slices.SortFunc(all, func(a, b *crisisv1.Crisis) int { return strings.Compare(a.GetCustomer(), b.GetCustomer()) })
+	return all, nil
+}
+
+func declarationOf(v *fleetv1.DocumentVersion) *crisisv1.Declaration {
+	d := &crisisv1.Declaration{}
+	_ = proto.Unmarshal(v.GetBody(), d) // one that cannot be read is in force all the same
+	return d
+}
+
+// describe leaves out the jobs that are forgotten, or hidden from the reader.
+func (c *crises) describe(ctx context.Context, v *fleetv1.DocumentVersion) (*crisisv1.Crisis, error) {
+	d := declarationOf(v)
+	out := &crisisv1.Crisis{Reason: d.GetReason(), Author: v.GetAuthor(), Started: d.GetStarted(), Until: v.GetExpires()}
+	if v.GetCustomer() != document.EveryCustomer {
+		out.Customer = v.GetCustomer()
+	}
+	for id, deadline := range d.GetEssential() {
+		j, err := c.jobs.Stored(ctx, id)
+		if err != nil && fault.KindOf(err) == fault.NotFound {
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		state := strings.ReplaceAll(strings.ToLower(strings.TrimPrefix(j.GetState().String(), "JOB_STATE_")), "_", "-")
+		out.Essential = append(out.Essential, &crisisv1.EssentialJob{
+			Id: id, Title: cmp.Or(j.GetTerms().GetName(), j.GetSummary()), Deadline: deadline,
+			State: state, Done: j.GetCounts()[job.Word(jobv1.State_STATE_DONE)], Targets: j.GetTargets(),
+		})
+	}
+	slices.SortFunc(out.Essential, func(a, b *crisisv1.EssentialJob) int {
+		return cmp.Or(cmp.Compare(a.GetDeadline(), b.GetDeadline()), strings.Compare(a.GetId(), b.GetId()))
+	})
+	return out, nil
+}

@@ -1,0 +1,18 @@
+// Package desk is the help desk: tickets from people at machines, from alerts and from technicians.
+//
+//	local user --> their machine signs --> outbox ---+
+//	alert -------> a controller signs ---------------+--> a controller's files <--> the others'
+//	technician --> their node signs -----------------+             |
+//	                                                               +--> notifier --> mail, webhook
+//
+// Tickets stay out of Raft, so one controller is enough to read and write them. The controller
+// that first takes an event checks its author's rights. Controllers then copy from each other
+// whatever has a valid signature, and package ticket makes the same state of it everywhere.
+//
+// The machines of technicians and of requesters verify the events that they show, so a controller
+// can withhold one but not forge it. The queue, the times, and the sessions and jobs in a
+// timeline are the controller's word.
+//
+// A machine keeps its users' tickets too, so that they can be written and read with no controller
+// in reach. It reads those files, and asks a controller, only when a user asks.
+package desk

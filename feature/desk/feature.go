@@ -1,0 +1,113 @@
+package desk
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"warren/api/warren/desk/v1/deskv1connect"
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/feature/desk/ticket"
+	"warren/fleet"
+	"warren/fleet/outbox"
+	"warren/node/controller"
+	"warren/node/fault"
+	"warren/node/host"
+)
+
+// lane carries what the users of a machine write.
+const lane fleet.Lane = "tickets"
+
+// Register tells a controller what the register says of devices.
+type Register interface {
+	// Critical tells whether the device with an ID is a critical component, or one that such a
+	// component needs. known is false until the register has been read.
+	Critical(device string) (critical, known bool)
+}
+
+// desk is the help desk on one member.
+type desk struct {
+	host host.Host
+	// keeper is nil but on controllers.
+	keeper *keeper
+
+	// requests has the tickets of this machine's users. writing is held from checking a user's
+	// limits until their event is stored, and asking paces the questions to controllers.
+	requests lazyStore
+	writing  sync.Mutex
+	asking   *rate.Limiter
+}
+
+// Feature is the help desk for one node.
+func Feature(register Register) host.Feature {
+	d := &desk{}
+	return host.Feature{
+		Open: func(h host.Host) {
+			d.host, d.asking = h, rate.NewLimiter(5, 20)
+			d.requests.dir = h.Machine.Files.Dir().Fleet("requests")
+			if h.Controller != nil {
+				d.keeper = newKeeper(&d.host, register)
+			}
+		},
+		Parts: func() ([]host.Part, error) {
+			if d.keeper == nil {
+				return nil, nil
+			}
+			return []host.Part{
+				{Name: "tickets", On: host.OnController, Run: d.keeper.copyFromOthers, Problems: d.keeper.problems, Optional: true},
+				{Name: "ticket notifications", On: host.OnController, Run: d.keeper.notify, Optional: true},
+			}, nil
+		},
+		Local: func(l host.Local) []host.Route {
+			joined := host.WhenJoined(l, d)
+			requests := host.Service(deskv1connect.NewRequestServiceHandler(requestService{joined}, l.Options...))
+			requests.Anybody = true
+			return []host.Route{requests, host.Service(deskv1connect.NewDeskServiceHandler(deskService{joined}, l.Options...))}
+		},
+		Controller: func() []controller.Route {
+			path, handler := deskv1connect.NewTicketStoreServiceHandler(d.keeper, controller.Options()...)
+			route := func(path string, access controller.Access) controller.Route {
+				return controller.Route{Path: path, Access: access, Handler: handler}
+			}
+			return []controller.Route{
+				route(path, controller.Controllers),
+				route(deskv1connect.TicketStoreServiceQueueProcedure, controller.People),
+				route(deskv1connect.TicketStoreServiceReadProcedure, controller.People),
+				route(deskv1connect.TicketStoreServiceAddProcedure, controller.People),
+				route(deskv1connect.TicketStoreServiceOwnProcedure, controller.Members),
+			}
+		},
+		Lanes: []controller.Lane{{
+			Lane: outbox.Lane{Name: lane, MaxEntries: 2000, MaxBytes: 4 << 20, Quiet: time.Hour}, Private: true,
+			Receive: func(_ context.Context, b *fleetv1.Batch) (*fleetv1.Receipt, error) { return d.keeper.receive(b) },
+		}},
+	}
+}
+
+// controllers is a client of the first controller that answers.
+func (d *desk) controllers() deskv1connect.TicketStoreServiceClient {
+	return controller.Client(d.host.Controllers, deskv1connect.NewTicketStoreServiceClient)
+}
+
+// lazyStore opens a folder when it is first needed, and tries again after a failure.
+type lazyStore struct {
+	dir     string
+	opening sync.Mutex
+	opened  atomic.Pointer[ticket.Store]
+}
+
+func (l *lazyStore) open() (*ticket.Store, error) {
+	l.opening.Lock()
+	defer l.opening.Unlock()
+	if l.opened.Load() == nil {
+		store, err := ticket.OpenStore(l.dir)
+		if err != nil {
+			return nil, fault.New(fault.Unavailable, "the tickets cannot be read: %w", err).Try("check that folder")
+		}
+		l.opened.Store(store)
+	}
+	return l.opened.Load(), nil
+}

@@ -1,0 +1,122 @@
+package desk
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
+
+	customerv1 "warren/api/warren/customer/v1"
+	deskv1 "warren/api/warren/desk/v1"
+	"warren/api/warren/desk/v1/deskv1connect"
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/consensus/document"
+	"warren/feature/desk/ticket"
+	"warren/fleet"
+	"warren/fleet/receivers"
+	"warren/internal/retry"
+	"warren/node/client"
+	"warren/node/controller"
+	"warren/node/fault"
+)
+
+const (
+	// maxLate must stay below the week for which the notifier remembers what it has sent.
+	maxLate       = 6 * 24 * time.Hour
+	notifyEvery   = 5 * time.Second
+	notifyTimeout = 2 * time.Minute
+)
+
+// progress is how far the notifications of one version of a ticket have come.
+type progress struct {
+	digest, receivers uint64
+	done              bool
+	err               error
+	backoff           retry.Backoff
+	next              time.Time
+}
+
+func (k *keeper) wake() {
+	select {
+	case k.changed <- struct{}{}:
+	default:
+	}
+}
+
+// notify shows the notifier every ticket that has changed lately, until it says that nothing is
+// left to send. Every controller does so, and their notifiers agree on which of them sends.
+func (k *keeper) notify(ctx context.Context) error {
+	store, err := k.tickets.open()
+	if err != nil {
+		return err
+	}
+	notifier := deskv1connect.NewTicketNoticeServiceClient(k.host.Controller.Unguarded(), controller.URL+"/peer/notify", client.Options()...)
+	tickets := map[string]*progress{}
+	for retry.PauseOrWake(ctx, notifyEvery, k.changed) {
+		recent, from := map[string]*progress{}, time.Now().Add(-maxLate).UnixMilli()
+		for _, file := range k.host.Controller.Roster().OfKind(fleet.ReceiversDocument) {
+			store.Each(func(id string, t ticket.Summary) {
+				if t.GetUpdated() < from {
+					return
+				}
+				if recent[id] = tickets[id]; recent[id] == nil || recent[id].digest != t.Digest || recent[id].receivers != file.GetRevision() {
+					recent[id] = &progress{digest: t.Digest, receivers: file.GetRevision(), backoff: retry.Backoff{First: notifyEvery, Max: 15 * time.Minute}}
+				}
+			})
+		}
+		tickets = recent
+		var failed []string
+		for _, id := range slices.Sorted(maps.Keys(tickets)) {
+			p := tickets[id]
+			if !p.done && time.Now().After(p.next) && ctx.Err() == nil {
+				sending, cancel := context.WithTimeout(ctx, notifyTimeout)
+				sending, call := connect.NewClientContext(sending)
+				call.RequestHeader().Set(fleet.UnfilteredHeader, "1")
+				answer, err := notifier.Notify(sending, k.notice(store, id, from))
+				cancel()
+				if p.done, p.err = answer.GetDone(), err; err != nil {
+					p.next = time.Now().Add(p.backoff.Next())
+				}
+			}
+			if p.err != nil && failed == nil {
+				failed = []string{fmt.Sprintf("a notification of ticket %s is not sent yet: %s", id, fault.Of(p.err).Message)}
+			}
+		}
+		k.unsent.Store(&failed)
+	}
+	return nil
+}
+
+// mayMail is false if it is certain that no mail server is set up.
+func mayMail(roster *fleet.Roster) bool {
+	return slices.ContainsFunc(roster.OfKind(fleet.ReceiversDocument), func(d *fleetv1.Document) bool {
+		file, err := receivers.Parse(d.GetBody())
+		return err != nil || slices.ContainsFunc(file.Items(), func(it *fleetv1.ReceiversItem) bool { return it.GetFields()["smtp.server"] != "" })
+	})
+}
+
+// notice has a ticket's events since a time, but for the internal ones.
+func (k *keeper) notice(store *ticket.Store, id string, from int64) *deskv1.TicketNotice {
+	records, _ := store.Records(id) // what comes back of a damaged one changes its digest
+	ordered := ticket.Ordered(records)
+	n := &deskv1.TicketNotice{Ticket: ticket.Fold(ordered)}
+	if n.GetTicket() == nil {
+		return n
+	}
+	n.Ticket = k.queued(n.GetTicket(), k.host.Controller.Roster(), map[string]bool{}).message()
+	for i, r := range ordered {
+		if r.GetReceived() >= from && !ticket.Internal(r.Body.GetKind()) {
+			n.Ticket.Timeline = append(n.Ticket.Timeline, r.Shown())
+			n.Closed = append(n.Closed, ticket.Fold(ordered[:i+1]).GetState() == ticket.StateClosed)
+		}
+	}
+	var profile customerv1.Profile
+	if versions := k.host.Controller.Documents().History(document.Customer, n.GetTicket().GetOpening().GetCustomer()); len(versions) > 0 && proto.Unmarshal(versions[0].Body, &profile) == nil {
+		n.Language = profile.GetLanguage()
+	}
+	return n
+}

@@ -1,0 +1,243 @@
+package desk
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
+
+	deskv1 "warren/api/warren/desk/v1"
+	"warren/feature/desk/ticket"
+	"warren/fleet"
+	"warren/mesh/identity"
+	"warren/node/fault"
+	"warren/node/host"
+	"warren/node/problem"
+)
+
+// How many tickets a list has unless it asks for another number, and at most.
+const usualListed, maxListed = 500, 20_000
+
+// keeper is a controller's part of the desk. It implements TicketStoreService.
+type keeper struct {
+	host     *host.Host
+	register Register
+	tickets  lazyStore
+	// changed wakes notify.
+	changed chan struct{}
+	// uncopied and unsent are what went wrong last in copyFromOthers and in notify.
+	uncopied, unsent atomic.Pointer[[]string]
+
+	// intake is held from checking an event until it is stored.
+	intake  sync.Mutex
+	senders map[string]*sender // by NodeID
+}
+
+func newKeeper(h *host.Host, register Register) *keeper {
+	k := &keeper{host: h, register: register, changed: make(chan struct{}, 1), senders: map[string]*sender{}}
+	k.tickets.dir = h.Machine.Files.Dir().Tickets()
+	k.uncopied.Store(new([]string))
+	k.unsent.Store(new([]string))
+	return k
+}
+
+// headerOf has what the controller has found out about the caller.
+func headerOf(ctx context.Context) http.Header {
+	if call, ok := connect.CallInfoForHandlerContext(ctx); ok {
+		return call.RequestHeader()
+	}
+	return http.Header{}
+}
+
+// reader is somebody who asks a controller about tickets.
+type reader struct {
+	fleet.Scope
+	roster *fleet.Roster
+}
+
+func (k *keeper) readerOf(ctx context.Context) reader {
+	roster := k.host.Controller.Roster()
+	return reader{roster.Scope(headerOf(ctx)), roster}
+}
+
+// sees tells whether the reader may read and write the ticket with that opening. A ticket about a
+// machine needs the right to read that machine. Once the machine has left, the customer decides.
+func (r reader) sees(opening *deskv1.TicketEvent) bool {
+	customer := opening.GetCustomer()
+	if opening == nil || !r.HasCustomer(customer) {
+		return false
+	}
+	if r.Admin {
+		return true
+	}
+	if m := r.roster.Machine(opening.GetMachine()); m != nil && identity.SameCustomer(m.GetCustomer(), customer) {
+		return r.Has(m.GetId())
+	}
+	return customer != "" || !r.Confined()
+}
+
+// queued is a ticket with what its place in the queue follows from.
+type queued struct {
+	*deskv1.Ticket
+	critical, crisis bool
+	deadline         int64
+	// rank puts open tickets first, and among them the critical ones.
+	rank int
+}
+
+func (k *keeper) queued(t *deskv1.Ticket, roster *fleet.Roster, crises map[string]bool) queued {
+	q, customer := queued{Ticket: t}, t.GetOpening().GetCustomer()
+	if _, known := crises[customer]; !known {
+		crises[customer] = roster.InCrisis(customer)
+	}
+	q.crisis = crises[customer]
+	q.critical, _ = k.register.Critical(t.GetOpening().GetMachine())
+	switch t.GetState() {
+	case ticket.StateClosed:
+		q.rank = 3
+	case ticket.StateAnswered:
+		q.rank = 2
+	default:
+		if q.deadline = t.GetSince() + ticket.ResponseTime(q.critical, q.crisis).Milliseconds(); !q.critical {
+			q.rank = 1
+		}
+	}
+	return q
+}
+
+func (q queued) message() *deskv1.Ticket {
+	t := proto.CloneOf(q.Ticket)
+	t.Critical, t.Crisis, t.Deadline = q.critical, q.crisis, q.deadline
+	return t
+}
+
+// Queue implements TicketStoreService.
+func (k *keeper) Queue(ctx context.Context, req *deskv1.ListTicketsRequest) (*deskv1.TicketList, error) {
+	return k.queue(k.readerOf(ctx), req, time.Now())
+}
+
+func (k *keeper) queue(r reader, req *deskv1.ListTicketsRequest, now time.Time) (*deskv1.TicketList, error) {
+	store, err := k.tickets.open()
+	if err != nil {
+		return nil, err
+	}
+	var all []queued
+	out, crises := &deskv1.TicketList{}, map[string]bool{}
+	store.Each(func(_ string, t ticket.Summary) {
+		switch {
+		case t.GetState() == ticket.StateClosed && !req.GetAll():
+		case req.GetCustomer() != "" && req.GetCustomer() != t.GetOpening().GetCustomer():
+		case req.GetAssignee() != "" && req.GetAssignee() != t.GetAssignee():
+		case r.sees(t.GetOpening()):
+			q := k.queued(t.Ticket, r.roster, crises)
+			if all = append(all, q); q.deadline != 0 && q.deadline < now.UnixMilli() {
+				out.Overdue++
+			}
+		}
+	})
+	slices.SortFunc(all, func(a, b queued) int {
+		if a.rank != b.rank || a.deadline != b.deadline {
+			return cmp.Or(cmp.Compare(a.rank, b.rank), cmp.Compare(a.deadline, b.deadline))
+		}
+		return cmp.Or(cmp.Compare(b.GetUpdated(), a.GetUpdated()), strings.Compare(a.GetId(), b.GetId()))
+	})
+	out.Total = uint32(len(all))
+	for _, q := range all[:min(len(all), int(min(cmp.Or(req.GetLimit(), usualListed), maxListed)))] {
+		out.Tickets = append(out.Tickets, q.message())
+	}
+	if _, known := k.register.Critical(""); !known && len(all) > 0 {
+		out.Warnings = append(out.Warnings, "the controller has not read the register yet, so no ticket counts as critical")
+	}
+	if len(*k.uncopied.Load()) > 0 {
+		out.Warnings = append(out.Warnings, "another controller does not answer, so tickets that only it has are missing")
+	}
+	if !r.Confined() {
+		out.Warnings = append(out.Warnings, k.troubles(store)...)
+	}
+	return out, nil
+}
+
+// find gives the one ticket whose id begins with a word. A hidden ticket is one that does not exist.
+func find(store *ticket.Store, word string, sees func(opening *deskv1.TicketEvent) bool) (string, error) {
+	if strings.TrimSpace(word) == "" {
+		return "", fault.New(fault.Invalid, "the ticket's id is empty").Try("warren tickets")
+	}
+	var found []string
+	prefix := ticket.Typed(word)
+	store.Each(func(id string, t ticket.Summary) {
+		if strings.HasPrefix(id, prefix) && t.Ticket != nil && sees(t.GetOpening()) {
+			found = append(found, id)
+		}
+	})
+	switch len(found) {
+	case 0:
+		return "", fault.New(fault.NotFound, "there is no ticket %.40q", word).Try("warren tickets --all, or warren tickets mine")
+	case 1:
+		return found[0], nil
+	}
+	return "", fault.New(fault.Invalid, "the ids of %d tickets begin with %.40q", len(found), word).Try("more of the id")
+}
+
+// Read implements TicketStoreService.
+func (k *keeper) Read(ctx context.Context, req *deskv1.TicketRequest) (*deskv1.StoredTicket, error) {
+	store, err := k.tickets.open()
+	if err != nil {
+		return nil, err
+	}
+	r := k.readerOf(ctx)
+	id, err := find(store, req.GetTicket(), r.sees)
+	if err != nil {
+		return nil, err
+	}
+	records, err := store.Records(id)
+	t := ticket.Fold(ticket.Ordered(records))
+	if err != nil || t == nil {
+		return nil, fault.New(fault.Unavailable, "the file of ticket %s is damaged on this controller", id).Try("again in a moment, if there is another controller to copy it from")
+	}
+	out := &deskv1.StoredTicket{Ticket: k.queued(t, r.roster, map[string]bool{}).message(), Records: messages(records)}
+	out.Ticket.Timeline = work(k.host.Controller.State().Snapshot().Audit(), id, r)
+	out.Ticket.NoMailServer = t.GetOpening().GetMail() != "" && !mayMail(r.roster)
+	return out, nil
+}
+
+func messages(records []ticket.Record) (out []*deskv1.TicketRecord) {
+	for _, r := range records {
+		out = append(out, r.TicketRecord)
+	}
+	return out
+}
+
+// troubles are what somebody has to see to, a sentence each. They may name any customer's things.
+func (k *keeper) troubles(store *ticket.Store) []string {
+	var damaged []string
+	store.Each(func(id string, t ticket.Summary) {
+		if t.Damaged {
+			damaged = append(damaged, id)
+		}
+	})
+	out := slices.Clone(*k.unsent.Load())
+	if slices.Sort(damaged); len(damaged) > 0 {
+		out = append(out, fmt.Sprintf("events may be missing from %s, whose files in %s are damaged", fault.FirstNames(damaged), k.tickets.dir))
+	}
+	if held := k.heldBack(); len(held) > 0 {
+		out = append(out, fmt.Sprintf("%s has sent too many tickets, so further ones wait on that machine; answer or close some, or revoke it", fault.FirstNames(held)))
+	}
+	return out
+}
+
+// problems name nothing, since every local user may ask for the status.
+func (k *keeper) problems() []problem.Problem {
+	if store := k.tickets.opened.Load(); store == nil || len(k.troubles(store)) == 0 {
+		return nil
+	}
+	const said = "the help desk needs attention, and warren tickets tells an admin why"
+	return []problem.Problem{{Code: problem.MonitoringImpaired, Severity: problem.Warning, Target: problem.Here, Summary: said, Args: []string{said}}}
+}

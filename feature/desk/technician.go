@@ -1,0 +1,189 @@
+package desk
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	deskv1 "warren/api/warren/desk/v1"
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/api/warren/fleet/v1/fleetv1connect"
+	"warren/feature/desk/ticket"
+	"warren/mesh/identity"
+	"warren/node/client"
+	"warren/node/controller"
+	"warren/node/directory"
+	"warren/node/fault"
+	"warren/node/host"
+)
+
+// deskService implements DeskService.
+type deskService struct{ joined host.Joined[desk] }
+
+func (s deskService) reader(ctx context.Context) (*desk, error) {
+	d, err := s.joined()
+	if err != nil {
+		return nil, err
+	}
+	return d, d.host.Caller.Reader(ctx)
+}
+
+// List implements DeskService.
+func (s deskService) List(ctx context.Context, req *deskv1.ListTicketsRequest) (*deskv1.TicketList, error) {
+	d, err := s.reader(ctx)
+	if err == nil && req.GetCustomer() != "" {
+		req.Customer, err = d.host.Records.Customer(ctx, req.GetCustomer())
+	}
+	if err != nil {
+		return nil, err
+	}
+	return d.controllers().Queue(ctx, req)
+}
+
+// Get implements DeskService.
+func (s deskService) Get(ctx context.Context, req *deskv1.TicketRequest) (*deskv1.Ticket, error) {
+	d, err := s.reader(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return d.checked(d.controllers().Read(ctx, req))
+}
+
+// checked makes a ticket of a controller's answer, from the events whose signatures hold.
+func (d *desk) checked(stored *deskv1.StoredTicket, err error) (*deskv1.Ticket, error) {
+	if err != nil {
+		return nil, err
+	}
+	said := stored.GetTicket()
+	records, err := verified(stored.GetRecords(), d.host.Machine.Trust())
+	if err != nil {
+		return nil, err
+	}
+	t := ticket.WithTimeline(ticket.Ordered(slices.DeleteFunc(records, func(r ticket.Record) bool { return r.Body.GetTicket() != said.GetId() })))
+	if t == nil {
+		return nil, fault.New(fault.Conflict, "the controller has sent a ticket without its opening").Try("warren status")
+	}
+	t.Critical, t.Crisis, t.Deadline, t.NoMailServer = said.GetCritical(), said.GetCrisis(), said.GetDeadline(), said.GetNoMailServer()
+	for _, e := range said.GetTimeline() {
+		if e.GetKind() == "session" || e.GetKind() == "job" {
+			t.Timeline = append(t.Timeline, e)
+		}
+	}
+	slices.SortStableFunc(t.GetTimeline()[1:], func(a, b *deskv1.TicketEvent) int { return cmp.Compare(a.GetTime(), b.GetTime()) })
+	return t, nil
+}
+
+// Write implements DeskService.
+func (s deskService) Write(ctx context.Context, req *deskv1.TicketEvent) (*deskv1.Ticket, error) {
+	d, err := s.joined()
+	if err != nil {
+		return nil, err
+	}
+	person, key, err := d.host.Caller.Person(ctx)
+	if err != nil {
+		return nil, err
+	}
+	e := &deskv1.TicketEvent{Kind: req.GetKind(), Time: time.Now().UnixMilli(), Author: person.Name, Text: req.GetText()}
+	switch {
+	case e.GetKind() == ticket.Opened:
+		err = d.draftOpening(ctx, e, req)
+	case ticket.ByTechnician(e.GetKind()):
+		err = d.draftChange(ctx, e, req)
+	default:
+		err = fault.New(fault.Invalid, "a technician cannot write an event of the kind %.20q", e.GetKind()).Try("warren tickets --help")
+	}
+	if err != nil {
+		return nil, err
+	}
+	signed, err := ticket.Sign(e, d.host.Machine.Mesh, key)
+	if err != nil {
+		return nil, err
+	}
+	stored, err := d.controllers().Add(ctx, signed)
+	if err != nil && fault.KindOf(err) == fault.NotFound && e.GetAssignee() != "" { // a controller does not say who exists
+		if t, ok := d.host.Machine.Shown().TechnicianByName(e.GetAssignee()); ok && !t.Revoked {
+			return nil, fault.New(fault.NotFound, "%s may not read this ticket, so it cannot be assigned to them", t.Name).
+				Try("a grant in the policy for its machine or customer, or another technician")
+		}
+	}
+	return d.checked(stored, err)
+}
+
+func (d *desk) draftChange(ctx context.Context, e, req *deskv1.TicketEvent) error {
+	t, err := d.checked(d.controllers().Read(ctx, &deskv1.TicketRequest{Ticket: req.GetTicket()}))
+	if err != nil {
+		return err
+	}
+	e.Ticket = t.GetId()
+	switch closed := t.GetState() == ticket.StateClosed; {
+	case e.GetKind() == ticket.Closed && closed:
+		return fault.New(fault.Conflict, "ticket %s is closed already", t.GetId()).Try("warren tickets show %s", t.GetId())
+	case e.GetKind() == ticket.Reopened && !closed:
+		return fault.New(fault.Conflict, "ticket %s is not closed", t.GetId()).Try("warren tickets show %s", t.GetId())
+	case e.GetKind() == ticket.Assigned:
+		e.Assignee = req.GetAssignee()
+	case e.GetKind() == ticket.Answer || e.GetKind() == ticket.Closed:
+		e.Heard = min(cmp.Or(req.GetHeard(), t.GetCalls()), t.GetCalls())
+	}
+	return nil
+}
+
+// draftOpening takes the customer from the machine, and both from the alert.
+func (d *desk) draftOpening(ctx context.Context, e, req *deskv1.TicketEvent) (err error) {
+	e.Title, e.Mail = req.GetTitle(), req.GetMail()
+	if req.GetCustomer() != "" {
+		if e.Customer, err = d.host.Records.Customer(ctx, req.GetCustomer()); err != nil {
+			return err
+		}
+	}
+	var label string
+	switch {
+	case req.GetAlert() != "" && req.GetDevice() != "":
+		return fault.New(fault.Invalid, "an alert names its own machine").Try("only the alert")
+	case req.GetAlert() != "":
+		a, err := d.findAlert(ctx, req.GetAlert())
+		if err != nil {
+			return err
+		}
+		e.Alert, e.Machine, e.Device, label = a.GetId(), a.GetNode(), a.GetDevice(), a.GetCustomer()
+		summary := cmp.Or(a.GetSummary(), a.GetName())
+		e.Title = cmp.Or(e.GetTitle(), strings.ToValidUTF8(summary[:min(len(summary), ticket.MaxTitle)], ""))
+		e.Text = cmp.Or(e.GetText(), a.GetAction())
+	case req.GetDevice() != "":
+		if e.Machine, e.Device, label, err = d.findDevice(ctx, req.GetDevice()); err != nil {
+			return err
+		}
+	default:
+		return nil
+	}
+	if e.GetCustomer() != "" && !identity.SameCustomer(label, e.GetCustomer()) {
+		return fault.New(fault.Invalid, "that machine or alert does not belong to the customer %s", e.GetCustomer()).Try("again without the customer")
+	}
+	e.Customer = identity.CustomerCode(label)
+	return nil
+}
+
+// findDevice finds a member, or else a device without an agent.
+func (d *desk) findDevice(ctx context.Context, word string) (id, name, customer string, _ error) {
+	member, missing := directory.Find(d.host.Machine.Shown(), word)
+	if missing == nil {
+		return member.ID.String(), member.Name, member.Customer, nil
+	}
+	found, _ := d.host.Devices.Search(ctx, &fleetv1.SearchRequest{Selector: []string{word}, RecordsOnly: true}) // without it, missing is the answer
+	for _, hit := range found.GetHits() {
+		if r := hit.GetRecord(); r.GetName() == word {
+			return r.GetId(), r.GetName(), r.GetCustomer(), nil
+		}
+	}
+	return "", "", "", missing
+}
+
+func (d *desk) findAlert(ctx context.Context, prefix string) (*fleetv1.Alert, error) {
+	found, err := controller.Client(d.host.Controllers, fleetv1connect.NewAlertServiceClient).List(ctx, &fleetv1.ListAlertsRequest{Id: strings.ToLower(prefix), MaxMachines: 1})
+	if err != nil {
+		return nil, err
+	}
+	return client.OneAlert(found.GetAlerts(), prefix)
+}

@@ -1,0 +1,208 @@
+package ticket
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+
+	"google.golang.org/protobuf/proto"
+
+	deskv1 "warren/api/warren/desk/v1"
+	"warren/internal/disk"
+)
+
+// Buckets is the number of groups in which two stores compare their tickets.
+const Buckets = 256
+
+// Store is a folder of tickets. It verifies nothing: its caller does that before Add. It is safe
+// for concurrent use.
+type Store struct {
+	dir string
+	// files is held from reading a file until its summary is in the index.
+	files sync.Mutex
+
+	mu      sync.RWMutex
+	index   map[string]Summary
+	buckets [Buckets]uint64
+}
+
+// Summary is what a Store keeps in memory of a ticket. It is immutable.
+type Summary struct {
+	// Ticket is nil while the opening is missing.
+	*deskv1.Ticket
+	// Digest is the same in two stores that have the same records.
+	Digest uint64
+	// Damaged says that the file, or a line of it, cannot be read. The next Add mends it.
+	Damaged bool
+}
+
+// OpenStore reads all files of a folder, which need not exist.
+func OpenStore(dir string) (*Store, error) {
+	s := &Store{dir: dir, index: map[string]Summary{}}
+	files, err := os.ReadDir(dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	for _, f := range files {
+		if ValidID(f.Name()) {
+			_, _, _ = s.read(f.Name()) // its summary says that it is damaged
+		}
+	}
+	return s, nil
+}
+
+// Summary is the zero value for an unknown ticket.
+func (s *Store) Summary(id string) Summary {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.index[id]
+}
+
+// Each shows every ticket to visit, which must be quick and must not call the store.
+func (s *Store) Each(visit func(id string, t Summary)) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	for id, t := range s.index {
+		visit(id, t)
+	}
+}
+
+// Sums gives the digest of each bucket.
+func (s *Store) Sums() []uint64 {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return slices.Clone(s.buckets[:])
+}
+
+// BucketOf is the bucket that a ticket is in.
+func BucketOf(id string) int { return int(crc32.ChecksumIEEE([]byte(id)) % Buckets) }
+
+// Records gives a ticket's records that can be read, in no order.
+func (s *Store) Records(id string) ([]Record, error) {
+	if !ValidID(id) {
+		return nil, nil
+	}
+	s.files.Lock()
+	defer s.files.Unlock()
+	records, _, err := s.read(id)
+	return records, err
+}
+
+// Add returns when the records are on disk. Of an event that is there it keeps the earlier time.
+func (s *Store) Add(records ...Record) error {
+	byTicket := map[string][]Record{}
+	for _, r := range records {
+		byTicket[r.Body.GetTicket()] = append(byTicket[r.Body.GetTicket()], r)
+	}
+	for _, id := range slices.Sorted(maps.Keys(byTicket)) {
+		if err := s.add(id, byTicket[id]); err != nil {
+			return fmt.Errorf("store ticket %s: %w", id, err)
+		}
+	}
+	return nil
+}
+
+func (s *Store) add(id string, records []Record) error {
+	s.files.Lock()
+	defer s.files.Unlock()
+	all, appendable, err := s.read(id)
+	if err != nil {
+		return err
+	}
+	all, news := merge(all, records)
+	switch path := filepath.Join(s.dir, id); {
+	case len(news) == 0:
+		return nil
+	case appendable:
+		err = disk.Append(path, encode(news))
+	default:
+		if err = os.MkdirAll(s.dir, 0o700); err == nil {
+			err = disk.Replace(path, encode(all), 0o600, disk.SyncFileAndDir)
+		}
+	}
+	if err == nil {
+		s.summarise(id, all, false)
+	}
+	return err
+}
+
+// merge gives the union, and those of records that have changed it.
+func merge(held, records []Record) (all, news []Record) {
+	places := make(map[[32]byte]int, len(held))
+	for i, r := range held {
+		places[r.Hash] = i
+	}
+	for _, r := range records {
+		switch i, known := places[r.Hash]; {
+		case !known:
+			places[r.Hash], held = len(held), append(held, r)
+		case r.GetReceived() < held[i].GetReceived():
+			held[i] = r
+		default:
+			continue
+		}
+		news = append(news, r)
+	}
+	return held, news
+}
+
+// read renews the ticket's summary, so that damage shows in its digest and other controllers fill
+// in what is lost. A file is appendable if it exists and all its lines are whole.
+func (s *Store) read(id string) (_ []Record, appendable bool, _ error) {
+	content, err := os.ReadFile(filepath.Join(s.dir, id))
+	if errors.Is(err, fs.ErrNotExist) {
+		err = nil
+	}
+	lines, damaged := decode(content, id)
+	records, _ := merge(nil, lines)
+	s.summarise(id, records, damaged || err != nil)
+	return records, !damaged && bytes.HasSuffix(content, []byte("\n")), err
+}
+
+func (s *Store) summarise(id string, records []Record, damaged bool) {
+	t := Summary{Ticket: Fold(Ordered(records)), Damaged: damaged}
+	for _, r := range records {
+		t.Digest += binary.BigEndian.Uint64(r.Hash[:]) ^ uint64(r.GetReceived())
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.buckets[BucketOf(id)] += t.Digest - s.index[id].Digest
+	if s.index[id] = t; len(records) == 0 && !damaged {
+		delete(s.index, id)
+	}
+}
+
+// encode writes a line for each record: its CRC-32 and its protobuf encoding, in base64.
+func encode(records []Record) (out []byte) {
+	for _, r := range records {
+		raw, _ := proto.Marshal(r.TicketRecord) // it was decoded from this form
+		raw = append(binary.BigEndian.AppendUint32(nil, crc32.ChecksumIEEE(raw)), raw...)
+		out = append(base64.StdEncoding.AppendEncode(out, raw), '\n')
+	}
+	return out
+}
+
+// decode skips the lines that it cannot read.
+func decode(content []byte, id string) (records []Record, damaged bool) {
+	for line := range bytes.Lines(content) {
+		m := &deskv1.TicketRecord{}
+		raw, err := base64.StdEncoding.AppendDecode(nil, line)
+		if err == nil && len(raw) > crc32.Size && binary.BigEndian.Uint32(raw) == crc32.ChecksumIEEE(raw[crc32.Size:]) && proto.Unmarshal(raw[crc32.Size:], m) == nil {
+			if r, err := Decode(m); err == nil && r.Body.GetTicket() == id {
+				records = append(records, r)
+				continue
+			}
+		}
+		damaged = true
+	}
+	return records, damaged
+}

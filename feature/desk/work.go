@@ -1,0 +1,53 @@
+package desk
+
+import (
+	"bytes"
+	"encoding/hex"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	deskv1 "warren/api/warren/desk/v1"
+	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/audit"
+	"warren/fleet/job"
+	"warren/node/fault"
+)
+
+// work finds in the audit log the sessions and jobs whose reason names a ticket, on the machines
+// that the reader may read. Each is one event, on however many machines and however often a job
+// has run. The reason itself is left out, since it may name another customer.
+func work(log audit.Log, id string, r reader) (out []*deskv1.TicketEvent) {
+	upper, lower := []byte(id), []byte(strings.ToLower(id))
+	machines := map[string][]string{} // by event
+	for i := log.First(); i < log.Size(); i++ {
+		raw := log.Record(i)
+		if !bytes.Contains(raw, upper) && !bytes.Contains(raw, lower) {
+			continue
+		}
+		var note warrenv1.Note
+		record, err := audit.Decode(raw)
+		if err != nil || record.GetAct() != warrenv1.AuditAct_AUDIT_ACT_SESSION_OPENED || proto.Unmarshal(record.GetNote().GetPayload(), &note) != nil ||
+			!strings.Contains(strings.ToUpper(record.GetReason()), id) || !r.Admin && !r.Has(hex.EncodeToString(record.GetTarget().GetId())) {
+			continue
+		}
+		e := &deskv1.TicketEvent{Ticket: id, Kind: "session", Id: hex.EncodeToString(note.GetSession()), Time: record.GetTime(), Text: note.GetVerb()}
+		for _, actor := range record.GetActors() {
+			e.Author = actor.GetName()
+		}
+		if note.GetVerb() == job.Verb { // the sessions of all its runs begin with the job's short id
+			var whole job.ID
+			copy(whole[:], note.GetSession())
+			e.Kind, e.Id, e.Text = "job", whole.Short(), ""
+		}
+		if machines[e.GetId()] == nil {
+			out = append(out, e)
+		}
+		machines[e.GetId()] = append(machines[e.GetId()], record.GetTarget().GetName())
+	}
+	for _, e := range out {
+		e.Device = fault.FirstNames(slices.Compact(slices.Sorted(slices.Values(machines[e.GetId()]))))
+	}
+	return out
+}

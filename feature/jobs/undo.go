@@ -1,0 +1,98 @@
+package jobs
+
+import (
+	"context"
+	"net"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	jobv1 "warren/api/warren/job/v1"
+	"warren/api/warren/job/v1/jobv1connect"
+	"warren/consensus/command"
+	"warren/fleet/job"
+	"warren/mesh/identity"
+	"warren/node/client"
+	"warren/node/fault"
+	"warren/node/host"
+	"warren/node/peertls"
+)
+
+const (
+	// callBackWait bounds a call and its call back.
+	callBackWait = 4 * time.Second
+	// moreWitnesses is how many further members a controller asks.
+	moreWitnesses = 4
+)
+
+// checkUndo refuses to store a job that an older leader would hand to nobody.
+func (js *Jobs) checkUndo(j *job.Job) error {
+	if older := js.machine.View.ControllersBefore(command.BadDaysSince); j.Work.GetUndo() != nil && len(older) > 0 {
+		return fault.New(fault.Unavailable, "a job with an undo script needs this version of warren on every controller, but %s", fault.RunOlder(older)).
+			Because("early").Try("upgrade %s; warren run works without", older[0])
+	}
+	return nil
+}
+
+// reachable has members connect to this machine, since a firewall may let it call out and
+// nobody in. Neighbours do not count: they still reach a machine that has lost its default
+// route. Only a controller asks others too, as it may be the only one.
+func (js *Jobs) reachable(ctx context.Context, ask ...identity.NodeID) bool {
+	log := js.machine.Trust()
+	ask = append(ask, log.Controllers()...)
+	if log.IsController(js.machine.ID) {
+		var online, others []identity.NodeID
+		heard := js.peers.Heard()
+		for _, p := range js.machine.Plan().Mesh.Peers {
+			if heard[p.ID].Online {
+				online = append(online, p.ID)
+			} else {
+				others = append(others, p.ID)
+			}
+		}
+		ask = append(ask, append(online, others...)[:min(len(online)+len(others), moreWitnesses)]...)
+	}
+	ctx, stop := context.WithTimeout(ctx, callBackWait)
+	defer stop()
+	var asking sync.WaitGroup
+	var reached atomic.Bool
+	for i, id := range ask {
+		d, member := log.Device(id)
+		if !member || id == js.machine.ID || slices.Index(ask, id) < i {
+			continue
+		}
+		asking.Go(func() {
+			witness, hangUp := client.PeerService(func(context.Context) (net.Conn, error) { return js.peers.Dial(ctx, d) }, jobv1connect.NewProbationServiceClient)
+			defer hangUp()
+			if _, err := witness.CallBack(ctx, &jobv1.CallBackRequest{}); err == nil {
+				reached.Store(true)
+				stop()
+			}
+		})
+	}
+	asking.Wait()
+	return reached.Load()
+}
+
+type callBackService struct{ jobs *Jobs }
+
+func (js *Jobs) callBackRoute() host.Route {
+	return host.Service(jobv1connect.NewProbationServiceHandler(callBackService{js}, host.PeerOptions(1<<10)...))
+}
+
+// CallBack implements ProbationService.
+func (s callBackService) CallBack(ctx context.Context, _ *jobv1.CallBackRequest) (*jobv1.CallBackResponse, error) {
+	peer, _ := peertls.PeerFrom(ctx) // no device has the zero ID
+	d, member := s.jobs.machine.Trust().Device(peer.ID)
+	if !member {
+		return nil, fault.New(fault.Denied, "only members are called back").Try("warren status")
+	}
+	ctx, stop := context.WithTimeout(ctx, callBackWait)
+	defer stop()
+	conn, err := s.jobs.peers.Dial(ctx, d)
+	if err != nil {
+		return nil, client.Lost(d.Name)
+	}
+	return &jobv1.CallBackResponse{}, conn.Close()
+}

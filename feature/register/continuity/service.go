@@ -1,0 +1,123 @@
+package continuity
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	continuityv1 "warren/api/warren/continuity/v1"
+	"warren/api/warren/continuity/v1/continuityv1connect"
+	registerv1 "warren/api/warren/register/v1"
+	"warren/feature/register/store"
+	"warren/fleet/report"
+	"warren/node/directory"
+	"warren/node/fault"
+	"warren/node/host"
+)
+
+// How often an idle machine asks the controllers for crises, and for all that it keeps.
+const crisesEvery, keepEvery = time.Minute, 5 * time.Minute
+
+// service implements ContinuityService.
+type service struct {
+	joined host.Joined[keeper]
+	local  host.Local
+}
+
+// Feature serves ContinuityService, and keeps what it needs on the machines of the register's readers.
+func Feature(r *store.Register) host.Feature {
+	k := &keeper{Register: r}
+	var local atomic.Pointer[host.Local]
+	return host.Feature{
+		Parts: func() ([]host.Part, error) {
+			return []host.Part{r.Keeping(keptFile, crisesEvery, func(ctx context.Context) bool {
+				return local.Load() != nil && k.keepUp(ctx, k.questions(*local.Load()))
+			})}, nil
+		},
+		Local: func(l host.Local) []host.Route {
+			l.Services = sync.OnceValue(l.Services)
+			local.CompareAndSwap(nil, &l)
+			return []host.Route{host.Service(continuityv1connect.NewContinuityServiceHandler(service{host.WhenJoined(l, k), l}, l.Options...))}
+		},
+	}
+}
+
+func (s service) Get(ctx context.Context, req *continuityv1.ContinuityRequest) (*continuityv1.ContinuityPlan, error) {
+	language, err := report.ParseLanguage(req.GetLanguage())
+	if err != nil {
+		return nil, err
+	}
+	k, err := s.joined()
+	if err != nil {
+		return nil, err
+	}
+	person, err := k.Host.Caller.Who(ctx)
+	if err == nil {
+		_, err = k.Rights(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	in := inputs{Language: language, now: time.Now(), site: req.GetSite(), admin: person.Admin, seesAll: k.Host.Caller.Visible(ctx).All}
+	var secrets *continuityv1.ListSecretsResponse
+	var unlisted error
+	var asking sync.WaitGroup
+	asking.Go(func() { in.kept, in.parts = k.refresh(ctx, k.questions(s.local), directory.OptionalWait) })
+	asking.Go(func() {
+		secrets, unlisted = host.Client(s.local, continuityv1connect.NewSecretServiceClient).List(ctx, &continuityv1.ListSecretsRequest{})
+	})
+	in.book, in.scope, err = k.OpenFor(ctx, req.GetCustomer())
+	if asking.Wait(); err != nil {
+		return nil, err
+	}
+	in.secrets, in.parts[registerPart], in.parts[secretsPart] = secrets.GetSecrets(), in.book.Freshness, secrets.GetFreshness()
+	if unlisted != nil {
+		in.parts[secretsPart] = &registerv1.Freshness{Stale: fault.Of(unlisted).Message}
+	}
+	in.customers = k.Host.Records.Customers(ctx)
+
+	out, err := compose(in)
+	if err != nil {
+		return nil, err
+	}
+	d := in.document(out)
+	if req.GetFormat() == "text" {
+		for i, section := range d.Sections {
+			d.Sections[i] = narrow(section)
+		}
+	}
+	if out.Report, err = d.Render(cmp.Or(req.GetFormat(), "csv"), language, k.Host.Machine.MeshName, in.now); err == nil && req.GetFormat() == "" {
+		out.Report.Content = nil
+	}
+	return out, err
+}
+
+// document is the plan as a report, whose CSV has the gaps.
+func (in inputs) document(plan *continuityv1.ContinuityPlan) report.Document {
+	gaps := report.Section{Title: in.T("Gaps", "Lücken"), Heading: []string{in.T("What is missing", "Was fehlt"), in.T("What to do", "Was zu tun ist")}}
+	several := slices.ContainsFunc(plan.GetGaps(), func(g *continuityv1.Gap) bool { return g.GetCustomer() != "" })
+	if several {
+		gaps.Heading = append([]string{in.T("Customer", "Kunde")}, gaps.Heading...)
+	}
+	for _, g := range plan.GetGaps() {
+		gaps.Rows = append(gaps.Rows, []string{g.GetCustomer(), g.GetText(), g.GetRemedy()}[3-len(gaps.Heading):])
+	}
+	d := report.Document{
+		Name: "continuity", Title: in.T("Continuity plan", "Notfallplan"), Warnings: plan.GetWarnings(), Sections: []report.Section{gaps}, Sheet: gaps,
+		Summary: in.T("The plan has %s.", "Der Plan hat %s.", in.Count(len(plan.GetGaps()), "gap", "Lücke", "Lücken")), Selection: in.site,
+	}
+	if in.scope.Only {
+		d.Selection = join(" · ", in.nameOf(in.scope.Customer), in.site)
+	}
+	for _, s := range plan.GetSections() {
+		section := report.Section{Title: join(": ", s.GetChapter(), s.GetTitle()), Heading: s.GetHeadings()}
+		for _, line := range s.GetLines() {
+			section.Rows = append(section.Rows, line.GetCells())
+		}
+		d.Sections = append(d.Sections, section)
+	}
+	return d
+}

@@ -1,0 +1,14 @@
+// Package secrets keeps passwords that are sealed to technicians.
+//
+//	password --seal--> signed document --> controllers --> each technician's copy (verified, on disk)
+//	                                                          |
+//	      shares of other holders, passed by hand ---------> open --> a note for the audit log
+//
+// A random key encrypts the password, and is split into one share for each reader, which is sealed
+// to that person's key. An ordinary secret takes one share, and a break-glass secret several.
+// Controllers hold nothing that opens a secret, and cannot add a reader.
+//
+// Opening asks the controllers for news, and goes on with the copy where they do not answer. A
+// technician whose access has an end keeps no copy on disk. Readers who bypass warren leave no
+// note. The register's DESIGN.md has the reasons.
+package secrets

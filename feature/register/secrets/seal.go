@@ -1,0 +1,137 @@
+package secrets
+
+import (
+	"bytes"
+	"crypto/aes"
+	"crypto/cipher"
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/cloudflare/circl/group"
+	"github.com/cloudflare/circl/secretsharing"
+
+	continuityv1 "warren/api/warren/continuity/v1"
+	"warren/mesh/identity"
+)
+
+// sealed is a secret's body with what its seal is tied to.
+type sealed struct {
+	*continuityv1.SealedSecret
+	name, customer string
+}
+
+var errDamaged = errors.New("the seal is damaged")
+
+// needs is the number of shares that open it.
+func (s sealed) needs() int { return len(s.GetCommitments()) }
+
+// place is a key's index among the readers, or -1.
+func (s sealed) place(key []byte) int {
+	return slices.IndexFunc(s.GetReaders(), func(reader []byte) bool { return bytes.Equal(reader, key) })
+}
+
+func (s sealed) wellFormed() bool {
+	return s.needs() >= 1 && s.needs() <= len(s.GetReaders()) && len(s.GetReaders()) <= maxReaders && len(s.GetShares()) == len(s.GetReaders())
+}
+
+// purpose ties each share to the secret and to all its readers. Somebody who copies the shares
+// into a document with another name or another reader gets nothing that a holder can unseal.
+func (s sealed) purpose() string {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %x %x %x", s.name, s.customer, s.GetReaders(), s.GetCommitments(), s.GetCiphertext()))
+	return fmt.Sprintf("warren/secret/v1 %x", sum)
+}
+
+// seal replaces the password and the readers. Any needs of the readers can open it.
+func (s sealed) seal(password string, readers [][]byte, needs int) error {
+	key := group.Ristretto255.RandomScalar(rand.Reader)
+	aead, err := cipherOf(key)
+	if err != nil {
+		return err
+	}
+	// The padding hides the length of a password.
+	padded := append([]byte(password), make([]byte, padding-len(password)%padding)...)
+	s.Ciphertext, s.Readers, s.Shares, s.Commitments = aead.Seal(nil, nil, padded, nil), readers, nil, nil
+	sharing := secretsharing.New(rand.Reader, uint(needs-1), key) // its threshold is the most shares that open nothing
+	for _, c := range sharing.CommitSecret() {
+		raw, err := c.MarshalBinary()
+		if err != nil {
+			return err
+		}
+		s.Commitments = append(s.Commitments, raw)
+	}
+	purpose := s.purpose()
+	for i, share := range sharing.Share(uint(len(readers))) {
+		raw, err := share.Value.MarshalBinary()
+		if err == nil {
+			raw, err = identity.Seal(readers[i], purpose, raw)
+		}
+		if err != nil {
+			return err
+		}
+		s.Shares = append(s.Shares, raw)
+	}
+	return nil
+}
+
+func cipherOf(key group.Scalar) (cipher.AEAD, error) {
+	raw, err := key.MarshalBinary()
+	if err != nil {
+		return nil, err
+	}
+	sum := sha256.Sum256(raw)
+	block, err := aes.NewCipher(sum[:])
+	if err != nil {
+		return nil, err
+	}
+	return cipher.NewGCMWithRandomNonce(block)
+}
+
+// unseal is identity's Unseal for a technician's key, which has the same form as a node's.
+func unseal(key ed25519.PrivateKey, purpose string, box []byte) ([]byte, error) {
+	k, err := identity.NodeKeyFromSeed(key.Seed())
+	if err != nil {
+		return nil, err
+	}
+	return k.Unseal(purpose, box)
+}
+
+// verify checks the share of the reader at a place. Unchecked, a wrong one would silently give a wrong key.
+func (s sealed) verify(place int, raw []byte) (_ secretsharing.Share, ok bool) {
+	g := group.Ristretto255
+	share := secretsharing.Share{ID: g.NewScalar().SetUint64(uint64(place + 1)), Value: g.NewScalar()}
+	var commitment secretsharing.SecretCommitment
+	for _, c := range s.GetCommitments() {
+		element := g.NewElement()
+		if element.UnmarshalBinary(c) != nil {
+			return share, false
+		}
+		commitment = append(commitment, element)
+	}
+	return share, share.Value.UnmarshalBinary(raw) == nil && secretsharing.Verify(uint(s.needs()-1), share, commitment)
+}
+
+// open takes verified shares by their readers' places. That keeps out a repeated share, on which
+// Recover panics.
+func (s sealed) open(byPlace map[int]secretsharing.Share) (string, error) {
+	var shares []secretsharing.Share
+	for _, share := range byPlace {
+		shares = append(shares, share)
+	}
+	key, err := secretsharing.Recover(uint(s.needs()-1), shares)
+	if err != nil {
+		return "", err
+	}
+	aead, err := cipherOf(key)
+	if err != nil {
+		return "", err
+	}
+	padded, err := aead.Open(nil, nil, s.GetCiphertext(), nil)
+	if err != nil {
+		return "", errDamaged
+	}
+	return string(bytes.TrimRight(padded, "\x00")), nil
+}

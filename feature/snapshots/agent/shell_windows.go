@@ -1,0 +1,16 @@
+package agent
+
+import (
+	"context"
+	"os/exec"
+	"syscall"
+
+	"warren/feature/snapshots/restic"
+)
+
+// shell is cmd.exe, since PowerShell would recode a dump as text. It has its own rules for quotes.
+func shell(ctx context.Context, line string) *exec.Cmd {
+	cmd := restic.Command(ctx, "cmd.exe")
+	cmd.SysProcAttr = &syscall.SysProcAttr{CmdLine: `cmd.exe /d /s /c "` + line + `"`}
+	return cmd
+}

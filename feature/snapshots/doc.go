@@ -1,0 +1,8 @@
+// Package snapshots backs machines up with restic, proves that the backups restore, and restores them.
+//
+//	admin ── signs stores, plans ──> controllers ──> member (a verified copy on disk)
+//	                                     ▲ reports      ├─ agent: schedule, backup, restore
+//	technician: manage ── permits ──> machine, store    └─ store: append only, verify, prune
+//
+// This package only puts the others together. DESIGN.md has the reasons.
+package snapshots

@@ -1,0 +1,79 @@
+package snapshots
+
+import (
+	"net/http"
+	"sync"
+
+	"warren/api/warren/job/v1/jobv1connect"
+	snapshotv1 "warren/api/warren/snapshot/v1"
+	"warren/api/warren/snapshot/v1/snapshotv1connect"
+	"warren/feature/snapshots/agent"
+	"warren/feature/snapshots/manage"
+	"warren/feature/snapshots/member"
+	"warren/feature/snapshots/status"
+	"warren/feature/snapshots/store"
+	"warren/fleet/update"
+	"warren/node/controller"
+	"warren/node/host"
+)
+
+// Snapshots is backups, for one node. The zero value is ready for Feature.
+type Snapshots struct {
+	member member.Member
+	agent  *agent.Agent
+	stores *store.Stores
+	// status is nil except on controllers.
+	status *status.Controller
+}
+
+// Feature declares it.
+func (s *Snapshots) Feature() host.Feature {
+	return host.Feature{
+		Open: s.open, Parts: s.parts, Peer: s.peerRoutes, Wants: s.member.Wants,
+		Controller: func() []controller.Route { return s.status.Routes() },
+		Local: func(l host.Local) []host.Route {
+			return []host.Route{host.Service(snapshotv1connect.NewSnapshotServiceHandler(manage.Service{Joined: host.WhenJoined(l, &s.member)}, l.Options...))}
+		},
+	}
+}
+
+func (s *Snapshots) open(h host.Host) {
+	s.member.Open(h)
+	s.agent, s.stores = agent.New(&s.member), store.New(&s.member)
+	if h.Controller != nil {
+		s.status = status.New(&s.member)
+	}
+	s.member.Fill = func(r *snapshotv1.Report) { s.agent.Fill(r); s.stores.Fill(r) }
+	s.member.Routes = sync.OnceValue(func() http.Handler {
+		mux := http.NewServeMux()
+		for _, r := range s.peerRoutes() {
+			mux.Handle(r.Path, r.Handler)
+		}
+		return mux
+	})
+}
+
+func (s *Snapshots) parts() ([]host.Part, error) {
+	return []host.Part{
+		{Name: "backup plans", Run: s.member.Run},
+		{Name: "backups", Run: s.agent.Run},
+		{Name: "backup stores", Run: s.stores.Run},
+		{Name: "backup status", On: host.OnController, Run: s.status.Run},
+		{Name: "controller backups", On: host.OnController, Run: s.status.RunCopies, Problems: s.status.Problems},
+	}, nil
+}
+
+func (s *Snapshots) peerRoutes() []host.Route {
+	options := host.PeerOptions(host.MaxPeerMessage)
+	path, stores := snapshotv1connect.NewStoreServiceHandler(s.stores, options...)
+	_, programs := jobv1connect.NewPackageServiceHandler(update.NewStore(s.member.Path(member.ProgramsFolder)), controller.BulkOptions()...)
+	copies := http.HandlerFunc(s.stores.ServeCopies)
+	return []host.Route{
+		host.Service(snapshotv1connect.NewAgentServiceHandler(s.agent, options...)),
+		{Path: path, Handler: stores, Limited: true},
+		{Path: member.RepositoryPath, Handler: http.HandlerFunc(s.stores.ServeRepository), Limited: true},
+		{Path: jobv1connect.PackageServiceReadProcedure, Handler: programs, Limited: true},
+		{Path: "PUT " + member.CopiesPath + "{store}/{$}", Handler: copies},
+		{Path: "GET " + member.CopiesPath + "{store}/{file}", Handler: copies},
+	}
+}

@@ -1,0 +1,38 @@
+package manage
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	snapshotv1 "warren/api/warren/snapshot/v1"
+)
+
+func TestARestoreFindsItsPlanOrAsks(t *testing.T) {
+	row := func(plan string, last int64, paths ...string) *snapshotv1.Row {
+		return &snapshotv1.Row{Device: "web", Store: "nas", Plan: plan, LastBackup: last, Paths: paths}
+	}
+	near, far, users := row("near", 2, "/srv"), row("far", 1, "/srv"), row("users", 3, `C:\Users`)
+	former := row("near", 1, "/srv")
+	former.Retired, former.FirstBackup, near.FirstBackup, far.FirstBackup, users.FirstBackup = true, 1, 2, 1, 3
+	if got, _ := choose([]*snapshotv1.Row{near, former}, "web", nil, 1); got != former {
+		t.Errorf("a time before the plan changed its store has found %v", got)
+	}
+	for _, c := range []struct {
+		rows       []*snapshotv1.Row
+		path, want string
+	}{
+		{[]*snapshotv1.Row{far, near}, "", "near"},
+		{[]*snapshotv1.Row{far, near, users}, "/srv/shop", "near"},
+		{[]*snapshotv1.Row{near, users}, "/C/Users/zofia", "users"},
+		{[]*snapshotv1.Row{near, users}, "/srv2", "web has several plans"},
+		{[]*snapshotv1.Row{near, users}, "", "web has several plans"},
+		{[]*snapshotv1.Row{far, row("new", 0, "/etc")}, "", "far"},
+		{nil, "", "web has no backup that you may see"},
+	} {
+		got, err := choose(slices.Clone(c.rows), "web", strings.Fields(c.path), 0)
+		if err != nil && err.Error() != c.want || err == nil && got.GetPlan() != c.want {
+			t.Errorf("%q among %d rows: %s, %v; want %s", c.path, len(c.rows), got.GetPlan(), err, c.want)
+		}
+	}
+}

@@ -1,0 +1,184 @@
+package runner
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	jobv1 "warren/api/warren/job/v1"
+	"warren/fleet/job"
+	"warren/fleet/probation"
+	"warren/internal/retry"
+	"warren/mesh/identity"
+)
+
+// onProbation is the reason of a run whose work has ended, and which may still be undone.
+const onProbation = "it is on probation, and is undone unless it can be reached"
+
+func probationOf(w *jobv1.Work) (limit, steady time.Duration) {
+	return job.UndoAfter(w), min(probation.Steady, job.UndoAfter(w)/2)
+}
+
+// guarded is work, followed by a probation where the job has an undo script. Each step is
+// on disk before the next begins, and a later node goes on from there.
+//
+//	work ─> probation ─┬─ reached ─> the work's own result
+//	                   └─ cut off ─> undo script ─> failed
+func (a *attempt) guarded(ctx context.Context) *jobv1.Result {
+	p := proto.CloneOf(a.run.GetProbation())
+	fresh := p == nil
+	if a.job.Work.GetUndo() == nil || fresh && (a.refusal != nil || a.run.GetBoot() != a.boot) {
+		return a.work(ctx)
+	}
+	if fresh {
+		if refusal := a.arm(ctx); refusal != nil || ctx.Err() != nil {
+			return refusal
+		}
+		p = &jobv1.LedgerProbation{}
+	}
+	if p.GetEnd() == nil {
+		if p.End, p.Failure = a.watchedWork(ctx); p.GetEnd() == nil || fresh && !a.started {
+			return p.GetEnd()
+		}
+		a.enter(p)
+	} else if p.GetFailure() == "" {
+		if p.Restarts++; p.GetRestarts() >= probation.MaxRestarts {
+			p.Failure = fmt.Sprintf("restarted %d times on probation", p.GetRestarts())
+		}
+		a.enter(p)
+	}
+	if p.GetFailure() == "" {
+		limit, steady := a.probation(a.job.Work)
+		switch err := probation.Await(ctx, limit, steady, a.reading); {
+		case err == nil:
+			return p.GetEnd()
+		case ctx.Err() != nil:
+			return nil
+		default:
+			p.Failure = err.Error()
+			a.enter(p)
+		}
+	}
+	return a.undo(ctx, p.GetFailure())
+}
+
+// arm records the probation. It refuses the job if the machine is unreachable already, or the undo
+// script cannot start. It returns nil on success and when ctx ends.
+func (a *attempt) arm(ctx context.Context) *jobv1.Result {
+	limit, _ := a.probation(a.job.Work)
+	if err := probation.Await(ctx, limit, 0, a.reading); ctx.Err() != nil {
+		return nil
+	} else if err != nil {
+		return outcome(failed, "warren doctor on "+a.cfg.Name(), "not started: the machine %v even before the job, so it would have undone it", err)
+	}
+	output, err := newSpool(&jobv1.LedgerRun{}, tailSize)
+	if err != nil {
+		return a.notStarted(err)
+	}
+	defer output.close()
+	trial, err := a.prepare(a.undoJob(), launch{output: output})
+	if err != nil {
+		return a.notStarted(fmt.Errorf("its undo script cannot run: %w", err))
+	}
+	trial.release(true)
+	if err := a.record(true, func(run *jobv1.LedgerRun) { run.Probation, a.run.Stop = &jobv1.LedgerProbation{}, run.GetStop() }); err != nil {
+		return a.unrecorded(err)
+	}
+	return nil
+}
+
+// reading asks whoever has handed the job over, and its author.
+func (a *attempt) reading(ctx context.Context) (probation.Reading, error) {
+	var from identity.NodeID
+	copy(from[:], a.run.GetNote().GetFrom())
+	if a.cfg.Reachable(ctx, from, a.job.Author.Node) {
+		return probation.Reading{}, nil
+	}
+	return probation.Reading{Lack: "could not be reached", Silent: true}, nil
+}
+
+// watchedWork is work that is ended if the machine stays out of reach, since a program may
+// hang on the network that it has cut. failure is then set.
+func (a *attempt) watchedWork(ctx context.Context) (end *jobv1.Result, failure string) {
+	outer, stop := a.stop, make(chan *jobv1.Result, 2)
+	a.stop = stop
+	watching, done := context.WithCancel(ctx)
+	var watchers sync.WaitGroup
+	watchers.Go(func() {
+		select {
+		case why := <-outer:
+			stop <- why
+		case <-watching.Done():
+		}
+	})
+	limit, steady := a.probation(a.job.Work)
+	var cutOff error
+	watchers.Go(func() {
+		for cutOff == nil && retry.Pause(watching, steady) {
+			if err := probation.Await(watching, limit, 0, a.reading); err != nil && watching.Err() == nil {
+				cutOff = err
+				stop <- outcome(failed, "", "%v", err)
+			}
+		}
+	})
+	end = a.work(ctx)
+	done()
+	if watchers.Wait(); cutOff != nil {
+		failure = cutOff.Error()
+	}
+	return end, failure
+}
+
+// enter records how far the probation is, and lets go of the program that has ended. A disk
+// that takes nothing is no reason to leave the machine cut off.
+func (a *attempt) enter(p *jobv1.LedgerProbation) {
+	if a.output != nil {
+		a.run.Stdout, a.run.Stderr = a.output.excerpt(stdout), a.output.excerpt(stderr)
+	}
+	a.run.Probation, a.run.Process, a.run.Boot = proto.CloneOf(p), nil, a.boot
+	_ = a.record(true, func(run *jobv1.LedgerRun) {
+		run.Probation, run.Stdout, run.Stderr = proto.CloneOf(p), a.run.GetStdout(), a.run.GetStderr()
+		run.Spent, run.Process, run.Boot = run.GetProcess(), nil, a.boot
+		run.Result.Reason, run.Reported = onProbation, false
+		a.announce()
+	})
+	a.process.release(true)
+	a.process = nil
+}
+
+func (a *attempt) undoJob() job.Accepted {
+	j := a.job
+	j.Work = &jobv1.Work{What: &jobv1.Work_Script{Script: j.Work.GetUndo().GetScript()}, Parameters: j.Work.GetParameters()}
+	return j
+}
+
+// undo runs the undo script, which no cancellation ends, and says how the run has failed.
+func (a *attempt) undo(ctx context.Context, failure string) *jobv1.Result {
+	work, journal := a.job, a.journal
+	a.job, a.journal, a.stop, a.run.Stop = a.undoJob(), "", nil, nil
+	defer func() { a.job, a.journal, a.orderly = work, journal, false }()
+	end := a.interrupted("it did not come to its end in several tries")
+	for a.orderly = false; !a.orderly; {
+		p := a.run.GetProbation()
+		if a.run.GetProcess() == nil || a.run.GetBoot() != a.boot {
+			if p.Tries++; p.GetTries() > probation.MaxRestarts {
+				break
+			}
+			a.enter(p)
+		}
+		if end = a.work(ctx); end == nil {
+			return nil
+		}
+		// After an interruption the machine is probably going down, and the next node tries again.
+		if a.run.Process = nil; !a.orderly && !retry.Pause(ctx, a.grace) {
+			return nil
+		}
+	}
+	if end.GetState() == done {
+		return outcome(failed, "", "undone: the machine %s", failure)
+	}
+	return outcome(failed, "check the machine on site, or with warren shell "+a.cfg.Name(), "the machine %s, and its undo script failed: %s", failure, end.GetReason())
+}

@@ -1,0 +1,209 @@
+package notify
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/mail"
+	"slices"
+	"strings"
+	"time"
+
+	"connectrpc.com/connect"
+
+	deskv1 "warren/api/warren/desk/v1"
+	"warren/fleet"
+	"warren/fleet/report"
+)
+
+const (
+	// ticketsPrefix puts TicketNoticeService among the paths that only controllers reach.
+	ticketsPrefix = "/peer/notify"
+	// ticketsQueue is the queue of all that is sent about tickets, and in the journal the
+	// receiver that stands for requesters. No receiver can have that name.
+	ticketsQueue = "/tickets"
+	// maxTicketTitle is the help desk's bound, in bytes, and maxTicketText is well below its.
+	maxTicketTitle, maxTicketText = 200, 4000
+)
+
+// helpDesk is where alerts become tickets.
+type helpDesk interface {
+	Alert(context.Context, *deskv1.TicketEvent) (*deskv1.TicketRecords, error)
+}
+
+// desk opens a ticket for each alert, and tells it of the alert's end. An event that is sent again
+// is the same event, so the desk counts it once.
+type desk struct{ helpDesk }
+
+func (d desk) send(ctx context.Context, m *message) error {
+	for _, a := range m.alerts {
+		title := oneLine(cmp.Or(a.Annotations["summary"], a.Labels["alertname"]), maxTicketTitle)
+		e := &deskv1.TicketEvent{
+			Kind: "alerted", Time: a.Start.UnixMilli(), Alert: a.ID, Customer: a.Labels["customer"],
+			Title: cut(title, maxTicketTitle), Text: cut(a.Annotations["action"], maxTicketText),
+		}
+		// An alert of several machines does not list them, since the ticket's readers may not read them all.
+		if len(a.Nodes) == 1 {
+			e.Machine, e.Device = a.Nodes[0], a.Labels["device"]
+		}
+		if m.status() == resolved {
+			e.Kind, e.Text = "resolved", a.Reason
+		}
+		if _, err := d.Alert(ctx, e); err != nil {
+			return fmt.Errorf("the help desk did not take it: %w", err)
+		}
+	}
+	return nil
+}
+
+func cut(text string, most int) string { return strings.ToValidUTF8(text[:min(len(text), most)], "") }
+
+// ticketHook is a webhook that gets tickets in place of alerts.
+type ticketHook struct{ *endpoint }
+
+type ticketBody struct {
+	ID       string    `json:"id"`
+	Key      string    `json:"key"`
+	Status   string    `json:"status"`
+	Event    string    `json:"event"`
+	Time     time.Time `json:"time"`
+	Author   string    `json:"author"`
+	Text     string    `json:"text"`
+	Title    string    `json:"title"`
+	Customer string    `json:"customer"`
+	Device   string    `json:"device"`
+	Mail     string    `json:"mail"`
+	Assignee string    `json:"assignee"`
+	Critical bool      `json:"critical"`
+	Deadline time.Time `json:"deadline,omitzero"`
+}
+
+// send is called for test notifications only.
+func (h ticketHook) send(ctx context.Context, m *message) error {
+	return h.post(ctx, m.id, ticketBody{ID: m.id, Key: "test", Status: "closed", Event: "test", Time: time.Now().UTC(), Title: m.alerts[0].Annotations["summary"]})
+}
+
+func (h ticketHook) event(ctx context.Context, t *deskv1.Ticket, e *deskv1.TicketEvent, closed bool) error {
+	opening := t.GetOpening()
+	body := ticketBody{
+		ID: e.GetId(), Key: t.GetId(), Status: "open", Event: e.GetKind(), Time: time.UnixMilli(e.GetTime()).UTC(), Author: e.GetAuthor(), Text: e.GetText(),
+		Title: opening.GetTitle(), Customer: opening.GetCustomer(), Device: opening.GetDevice(), Mail: opening.GetMail(), Assignee: t.GetAssignee(), Critical: t.GetCritical(),
+	}
+	if closed {
+		body.Status = "closed"
+	} else if t.GetDeadline() != 0 {
+		body.Deadline = time.UnixMilli(t.GetDeadline()).UTC()
+	}
+	return h.post(ctx, body.ID, body)
+}
+
+// ticketService answers TicketNoticeService.
+type ticketService struct{ service }
+
+// ticketMessage is one event for one receiver, or for the requester.
+type ticketMessage struct {
+	to, subject string
+	send        func(context.Context) error
+}
+
+// Notify sends in order. A receiver that fails gets nothing later, and holds up nobody else.
+func (s ticketService) Notify(ctx context.Context, n *deskv1.TicketNotice) (*deskv1.TicketNoticeResponse, error) {
+	if scope := s.scope(ctx); scope.Name != "" || !scope.All || len(n.GetClosed()) != len(n.GetTicket().GetTimeline()) {
+		return nil, fleet.Refuse(connect.CodePermissionDenied, "warren tickets --help", "only a controller's help desk sends tickets")
+	}
+	s.mu.Lock()
+	settings, revision := s.settings, s.revision
+	s.mu.Unlock()
+	switch {
+	case settings == nil:
+		return &deskv1.TicketNoticeResponse{}, nil
+	case len(s.unsent(settings, n)) == 0:
+		return &deskv1.TicketNoticeResponse{Done: true}, nil
+	case !s.claim(ticketsQueue):
+		return &deskv1.TicketNoticeResponse{}, nil
+	}
+	defer s.release(ticketsQueue)
+	s.share(ctx)
+	s.mu.Lock()
+	due := s.elected(time.Now()) && !s.contested(ticketsQueue, time.Now())
+	s.mu.Unlock()
+	if !due {
+		return &deskv1.TicketNoticeResponse{}, nil
+	}
+	var failed []string
+	var errs []error
+	for _, m := range s.unsent(settings, n) {
+		if slices.Contains(failed, m.to) {
+			continue
+		}
+		err := m.send(ctx)
+		s.mu.Lock()
+		if m.to != ticketsQueue { // one requester's wrong address says nothing of the others
+			s.record(m.to, revision, err)
+		}
+		if err == nil {
+			s.journal.merge(s.next(entry{Receiver: m.to, Subject: m.subject}, nil, time.Now()))
+		} else {
+			failed, errs = append(failed, m.to), append(errs, err)
+		}
+		s.mu.Unlock()
+	}
+	if s.share(ctx); len(errs) > 0 {
+		return nil, fleet.Refuse(connect.CodeUnavailable, "warren alerts notify test", "%s", oneLine(errors.Join(errs...).Error(), 500))
+	}
+	return &deskv1.TicketNoticeResponse{Done: true}, nil
+}
+
+// unsent lists what the journal does not have of a notice, the requester's mail first.
+func (s ticketService) unsent(settings *settings, n *deskv1.TicketNotice) (out []ticketMessage) {
+	t := n.GetTicket()
+	subject := func(e *deskv1.TicketEvent) string { return "ticket/" + e.GetId() }
+	sent := func(to string, e *deskv1.TicketEvent) bool { return s.journal.get(to, subject(e)).Sequence > 0 }
+	for _, e := range t.GetTimeline() {
+		answers := e.GetKind() == "answer" || e.GetKind() == "closed"
+		if answers && settings.server != nil && t.GetOpening().GetMail() != "" && !sent(ticketsQueue, e) {
+			out = append(out, ticketMessage{ticketsQueue, subject(e), func(ctx context.Context) error {
+				m := &mailer{settings.server, []*mail.Address{{Address: t.GetOpening().GetMail()}}}
+				return m.mail(ctx, m.addresses(), answerLetter(t, e, report.Language(n.GetLanguage())))
+			}})
+		}
+	}
+	for _, r := range settings.receivers {
+		hook, ok := r.sender.(ticketHook)
+		if !ok || !slices.ContainsFunc(r.routes, func(to route) bool { return to.covers("", t.GetOpening().GetCustomer()) }) {
+			continue
+		}
+		for i, e := range t.GetTimeline() {
+			if sent(r.name, e) {
+				continue
+			}
+			// An event from another controller may come after later ones. So the last message
+			// has the state that the ticket has now.
+			closed := n.GetClosed()[i]
+			if !slices.ContainsFunc(t.GetTimeline()[i+1:], func(later *deskv1.TicketEvent) bool { return !sent(r.name, later) }) {
+				closed = t.GetState() == "closed"
+			}
+			out = append(out, ticketMessage{r.name, subject(e), func(ctx context.Context) error { return hook.event(ctx, t, e, closed) }})
+		}
+	}
+	return out
+}
+
+func answerLetter(t *deskv1.Ticket, e *deskv1.TicketEvent, l report.Language) letter {
+	lines := []string{l.T("%s has answered your ticket %s:", "%s hat auf Ihr Ticket %s geantwortet:", e.GetAuthor(), t.GetId())}
+	if e.GetKind() == "closed" {
+		lines[0] = l.T("%s has closed your ticket %s.", "%s hat Ihr Ticket %s geschlossen.", e.GetAuthor(), t.GetId())
+	}
+	if e.GetText() != "" {
+		lines = append(lines, e.GetText())
+	}
+	footer := l.T("Replies to this mail do not reach the ticket.", "Antworten auf diese Mail erreichen das Ticket nicht.")
+	if opening := t.GetOpening(); opening.GetKind() == "requested" {
+		footer += l.T(" To reply, run this on %s: warren tickets ask", " Zum Antworten führen Sie auf %s aus: warren tickets ask", opening.GetDevice())
+	}
+	return letter{
+		id: e.GetId(), subject: "[" + t.GetId() + "] " + t.GetOpening().GetTitle(), date: time.UnixMilli(e.GetTime()).UTC(),
+		text: strings.Join(append(lines, footer), "\n\n") + "\n",
+	}
+}

@@ -1,0 +1,126 @@
+package notify
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"mime/quotedprintable"
+	"net/http"
+	"net/http/httptest"
+	"net/mail"
+	"strings"
+	"testing"
+	"time"
+
+	"connectrpc.com/connect"
+
+	deskv1 "warren/api/warren/desk/v1"
+	"warren/api/warren/desk/v1/deskv1connect"
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet"
+)
+
+func (c *controller) tickets(t *testing.T, header string) deskv1connect.TicketNoticeServiceClient {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		r.Header.Set(header, "ann")
+		c.mux.ServeHTTP(w, r)
+	}))
+	t.Cleanup(server.Close)
+	return deskv1connect.NewTicketNoticeServiceClient(server.Client(), server.URL+ticketsPrefix)
+}
+
+func TestATicketIsMailedAndPostedOnce(t *testing.T) {
+	sink := newMailSink(t, "none", "")
+	host, requests := listen(t)
+	c := alone(t, sink.settings+fmt.Sprintf(`receivers:
+- {name: acme, webhook: "http://%[1]s/acme", tickets: true}
+- {name: bolt, webhook: "http://%[1]s/bolt", tickets: true}
+- {name: alerts, webhook: "http://%[1]s/alerts"}
+routes: [{to: [acme, alerts], customer: acme}, {to: bolt, customer: bolt}]`, host))
+	asked := &deskv1.TicketEvent{Id: "1", Kind: "requested", Title: "<b>jam</b>\r\nBcc: x@example.com", Customer: "acme", Device: "kiosk", Mail: "bob@example.com"}
+	closed := &deskv1.TicketEvent{Id: "3", Kind: "closed", Author: "anna", Text: "<i>100%s</i>"}
+	n := &deskv1.TicketNotice{
+		Ticket: &deskv1.Ticket{Id: "T-1", State: "closed", Opening: asked, Timeline: []*deskv1.TicketEvent{asked, closed}},
+		Closed: []bool{false, true}, Language: "de",
+	}
+	if _, err := c.tickets(t, fleet.CallerHeader).Notify(t.Context(), n); connect.CodeOf(err) != connect.CodePermissionDenied {
+		t.Errorf("a technician: %v", err)
+	}
+	node := c.tickets(t, fleet.UnfilteredHeader)
+	posted := func(want string) {
+		t.Helper()
+		var got []string
+		for len(requests) > 0 {
+			var body ticketBody
+			r := <-requests
+			if err := json.Unmarshal([]byte(r.body), &body); err != nil {
+				t.Fatal(err)
+			}
+			got = append(got, strings.Join([]string{r.URL.Path, body.Key, body.Event, body.Status}, " "))
+		}
+		if strings.Join(got, ", ") != want {
+			t.Errorf("posted %q, want %s", got, want)
+		}
+	}
+	sink.greylist.Store(true)
+	_, err := node.Notify(t.Context(), n)
+	contains(t, fmt.Sprint(err), "450")
+	posted("/acme T-1 requested open, /acme T-1 closed closed")
+	sink.greylist.Store(false)
+	for range 2 {
+		if answer, err := node.Notify(t.Context(), n); !answer.GetDone() || len(sink.mails) != 1 {
+			t.Fatalf("%v, %v, %d mails", answer, err, len(sink.mails))
+		}
+	}
+	posted("")
+	m, err := mail.ReadMessage(strings.NewReader(<-sink.mails))
+	if err != nil || m.Header.Get("Bcc") != "" {
+		t.Fatal(m, err)
+	}
+	text, _ := io.ReadAll(quotedprintable.NewReader(m.Body))
+	contains(t, fmt.Sprint(m.Header), "text/plain", "[T-1] <b>jam</b>", "auto-generated", "bob@example.com")
+	contains(t, string(text), "anna hat Ihr Ticket T-1 geschlossen", "<i>100%s</i>", "warren tickets ask")
+
+	// Another controller had a reply, and before it a closing, of which the other system hears last.
+	reply, earlier := &deskv1.TicketEvent{Id: "5", Kind: "reply"}, &deskv1.TicketEvent{Id: "4", Kind: "closed"}
+	n.Ticket.State, n.Ticket.Timeline, n.Closed = "open", []*deskv1.TicketEvent{reply}, []bool{false}
+	_, _ = node.Notify(t.Context(), n)
+	n.Ticket.Timeline, n.Closed = []*deskv1.TicketEvent{earlier, reply}, []bool{true, false}
+	_, _ = node.Notify(t.Context(), n)
+	posted("/acme T-1 reply open, /acme T-1 closed open")
+}
+
+func TestAWebhookForTicketsGetsNoAlerts(t *testing.T) {
+	s, _ := mustParse(t, "receivers: [{name: psa, webhook: 'https://psa.example/x', tickets: true}, {name: own, desk: true}]\nroutes: [{to: [psa, own]}]")
+	if a := fires("a"); s.receiver("psa").routed(a, time.Now()) != nil || s.receiver("own").routed(a, time.Now()) == nil {
+		t.Error("the alert goes to the webhook, or not to the desk")
+	}
+	for _, receiver := range []string{"desk: false", "desk: true, tickets: true", "webhook: 'https://psa.example/x', tickets: no"} {
+		if s, _ := parse([]byte("receivers: [{name: x, "+receiver+"}]"), vocabulary{}); s != nil {
+			t.Errorf("%s is accepted", receiver)
+		}
+	}
+}
+
+type fakeDesk []*deskv1.TicketEvent
+
+func (d *fakeDesk) Alert(_ context.Context, e *deskv1.TicketEvent) (*deskv1.TicketRecords, error) {
+	*d = append(*d, e)
+	return nil, nil
+}
+
+func TestTheDeskIsToldOfAnAlertAndItsEnd(t *testing.T) {
+	long := func(a *fleetv1.Alert) { a.Summary, a.Node, a.Customer = strings.Repeat("ä", 500), "node", "acme" }
+	var got fakeDesk
+	fired, ended := messageOf(fires("a", long)), messageOf(fires("a", long))
+	ended.alerts[0].End = time.Now()
+	for _, m := range []*message{fired, ended} {
+		if err := (desk{&got}).send(t.Context(), m); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if e := got[0]; e.GetKind() != "alerted" || len(e.GetTitle()) > maxTicketTitle || e.GetMachine() != "node" || e.GetCustomer() != "acme" || got[1].GetKind() != "resolved" {
+		t.Errorf("%v", got)
+	}
+}

@@ -1,0 +1,235 @@
+package store
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/prometheus/common/model"
+	"github.com/prometheus/prometheus/model/labels"
+	"github.com/prometheus/prometheus/promql"
+	"github.com/prometheus/prometheus/promql/parser"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet"
+	"warren/fleet/series"
+)
+
+const (
+	// maxLag is how far the remote storage may be behind and still evaluate queries about the present.
+	maxLag = 5 * minute
+	// present is how far back an instant query may read and be left to the controller, which has
+	// the last minute too.
+	present = 15 * minute
+	// maxRemoteQuery is about 60,000 IDs. Go's HTTP servers take forms of up to 10 MB.
+	maxRemoteQuery = 4 << 20
+	// distrustedFor is how long a storage evaluates nothing after it has ignored a scope.
+	distrustedFor = 10 * minute
+	probeTimeout  = 10 * time.Second
+
+	longQueries = "The remote storage refuses queries that name many machines, so this controller evaluates them"
+)
+
+var (
+	errForeign  = errors.New("it answered with series that were not asked for")
+	errNotShown = errors.New("it does not show the samples that it was sent")
+	errUnprobed = errors.New("it has not been checked yet")
+)
+
+// Evaluate has a primary storage evaluate an expression, of which the engine has made stmt. The value
+// is nil where the controller has to do that itself, through Queryable: it then knows which samples it
+// lacks, and says so.
+func (s *Store) Evaluate(ctx context.Context, scope fleet.Scope, text string, stmt *parser.EvalStmt) (_ parser.Value, warnings []string) {
+	v := s.view.Load()
+	if !v.settings.Remote.Primary || stmt.Expr.Type() != parser.ValueTypeVector || s.distrust() != nil || s.hangs() {
+		return nil, nil
+	}
+	from, to := promql.FindMinMaxTime(stmt)
+	now, m := s.now(), s.progress.overview()
+	switch {
+	case stmt.Interval == 0 && from >= now-present:
+		return nil, nil
+	case from <= m.Start && s.oldest() < m.Start: // history from before the storage
+		return nil, nil
+	case min(to, now) > m.sent()+maxLag:
+		return nil, nil
+	}
+	q := &querier{store: s, view: v, scope: scope, readsAll: v.ReadsAll(scope)}
+	expr, err := parser.NewParser(parser.Options{}).ParseExpr(text)
+	if err != nil || !q.rewrite(expr) {
+		return nil, nil
+	}
+	start, end, step := stmt.Start.UnixMilli(), stmt.End.UnixMilli(), stmt.Interval.Milliseconds()
+	// VictoriaMetrics looks back as far as max_lookback at most, and an instant query as far as step.
+	lookback := model.Duration(stmt.LookbackDelta).String()
+	path, form := "query", url.Values{"query": {expr.String()}, "time": {model.Time(end).String()}, "step": {lookback}, "max_lookback": {lookback}}
+	if step != 0 {
+		path = "query_range"
+		form.Set("start", model.Time(start).String())
+		form.Set("end", model.Time(end).String())
+		form.Set("step", model.Time(step).String())
+		form.Del("time")
+	}
+	var data results
+	partial, err := s.ask(ctx, v, path, form, &data)
+	if len(form.Get("query")) > 16<<10 && (err == nil || statusOf(err)/100 == 4) {
+		s.problems.set(longQueries, err, "For VictoriaMetrics, set -search.maxQueryLen=4MiB.")
+	}
+	if err != nil {
+		return nil, nil
+	}
+	matrix, err := q.check(expr, data, start, end, step)
+	if errors.Is(err, errForeign) {
+		s.foreignAt.Store(now)
+	}
+	if err != nil {
+		return nil, nil
+	}
+	if partial {
+		warnings = append(warnings, errPartial.Error())
+	}
+	if err := q.lacking(m, from, to); err != nil {
+		warnings = append(warnings, err.Error())
+	}
+	if step != 0 {
+		slices.SortFunc(matrix, func(a, b promql.Series) int { return labels.Compare(a.Metric, b.Metric) })
+		return matrix, warnings
+	}
+	vector := make(promql.Vector, len(matrix))
+	for i, one := range matrix {
+		vector[i] = promql.Sample{Metric: one.Metric, T: end, F: one.Floats[0].F}
+	}
+	return vector, warnings
+}
+
+// check refuses an answer that does not fit its query or the reader's scope, and gives its series
+// the labels that their owners have now. A sum has no owner, and cannot be checked.
+func (q *querier) check(expr parser.Expr, data results, start, end, step int64) (promql.Matrix, error) {
+	out, index, b := promql.Matrix{}, map[string]int{}, labels.NewScratchBuilder(8)
+	customers := oneOf(labels.MatchRegexp, "customer", q.customers())
+	owned, nameless := keeps(expr, nodeLabel), dropsName(expr)
+	dropped := slices.DeleteFunc([]string{deviceLabel, classLabel, "site", "customer", "tags"}, func(l string) bool { return keeps(expr, l) })
+	for _, r := range data.Result {
+		got := labels.FromMap(r.Metric)
+		id, l := got.Get(nodeLabel), labels.NewBuilder(got)
+		switch own, known := q.view.owner(&b, id); {
+		case id == "" && owned && !q.readsAll, id != "" && !q.scope.Has(id):
+			return nil, errForeign
+		case id == "" && q.scope.Confined() && !customers.Matches(got.Get("customer")):
+			return nil, errForeign
+		case known:
+			l.Reset(shown(&b, q.view.stored(got, id), own))
+			l.Del(slices.DeleteFunc(slices.Clone(dropped), got.Has)...)
+		case id != "":
+			continue
+		}
+		if nameless {
+			l.Del(nameLabel)
+		}
+		one := promql.Series{Metric: l.Labels()}
+		if step == 0 && r.Value != nil {
+			one.Floats = []promql.FPoint{{T: end, F: float64(r.Value.Value)}}
+		}
+		for _, p := range r.Values {
+			if t := int64(p.Timestamp); step != 0 && start <= t && t <= end && (t-start)%step == 0 {
+				one.Floats = append(one.Floats, promql.FPoint{T: t, F: float64(p.Value)})
+			}
+		}
+		// A machine that was renamed or moved has a series for each of its records.
+		key := one.Metric.String()
+		switch i, again := index[key]; {
+		case len(one.Floats) < max(1, len(r.Values)):
+			return nil, errors.New("the answer has other times than the query")
+		case !again:
+			index[key], out = len(out), append(out, one)
+		case step == 0:
+			return nil, errors.New("the answer has two values for a series")
+		default:
+			all := slices.Concat(one.Floats, out[i].Floats) // where both have a point, the first stays
+			if one.Floats[0].T < out[i].Floats[0].T {
+				all = slices.Concat(out[i].Floats, one.Floats)
+			}
+			slices.SortStableFunc(all, func(a, b promql.FPoint) int { return cmp.Compare(a.T, b.T) })
+			out[i].Floats = slices.CompactFunc(all, func(a, b promql.FPoint) bool { return a.T == b.T })
+		}
+	}
+	return out, nil
+}
+
+// lacking says if the remote storage lacks samples of a period that the reader may see.
+func (q *querier) lacking(m marks, from, to int64) error {
+	var all interval
+	for owner, lacks := range m.Lacking {
+		if q.scope.Has(owner) {
+			all = all.with(lacks.within(from, to))
+		}
+	}
+	if all.empty() {
+		return nil
+	}
+	return fmt.Errorf("some samples from %s to %s UTC may be missing, as the remote storage has rejected them or they came too late", date(all.From), date(all.To))
+}
+
+// distrust says why the remote storage is neither left to evaluate queries nor to keep samples alone.
+func (s *Store) distrust() error {
+	if ago := s.now() - s.foreignAt.Load(); ago >= 0 && ago < distrustedFor {
+		return errForeign
+	}
+	return *s.probed.Load()
+}
+
+// probe reads back one machine's presence. A storage that answers may still be another one than that
+// which takes the writes, or have lost them.
+func (s *Store) probe(ctx context.Context, v *view) error {
+	if !v.settings.Remote.Primary {
+		return errUnprobed
+	}
+	m := s.progress.overview()
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	// A storage takes a while to show what it has taken.
+	to := min(m.sent(), s.now()) - minute
+	from, id := max(to-10*minute, m.Start+1), "-"
+	var written bool
+	if i := slices.IndexFunc(v.ids, func(id string) bool { return v.Machine(id).GetPresence() != fleetv1.Presence_PRESENCE_UNSPECIFIED }); i >= 0 {
+		id = v.ids[i]
+		if err := s.scan(ctx, from, to-minute, metricOf(id, series.Up), func(run) error { written = true; return nil }); err != nil {
+			return err
+		}
+	}
+	if !written {
+		from, to = s.now()-minute, s.now()
+	}
+	data, _, err := s.readRemote(ctx, v, []*labels.Matcher{equal(nameLabel, series.Up), equal(nodeLabel, id)}, from, to)
+	switch {
+	case os.IsTimeout(err):
+		s.hungAt.Store(s.now())
+		return errors.New("it does not answer in time")
+	case err != nil:
+		return err
+	case slices.ContainsFunc(data.Result, func(r result) bool { return r.Metric[nodeLabel] != id }):
+		return errForeign
+	case written && len(data.Result) == 0 && m.Lacking[id].within(from, to).empty():
+		return errNotShown
+	}
+	return nil
+}
+
+// primaryProblems lists what is wrong with a primary storage.
+func (s *Store) primaryProblems() (out []string) {
+	if !s.view.Load().settings.Remote.Primary {
+		return nil
+	}
+	if err := s.distrust(); err != nil && !errors.Is(err, errUnprobed) {
+		out = append(out, fmt.Sprintf("The remote storage cannot answer queries: %v. Charts may lack older samples; alerts go on. Check it, and warren storage show.", err))
+	}
+	if m := s.progress.overview(); m.Start != 0 && s.now()-m.sent() > 2*maxLag {
+		out = append(out, fmt.Sprintf("The remote storage has no samples since %s UTC. The controllers keep them for the retention, and the leader sends them when it can. The leader's status says why it cannot.", date(m.sent())))
+	}
+	return out
+}

@@ -1,0 +1,137 @@
+package store
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/prometheus/prometheus/model/labels"
+	"github.com/prometheus/prometheus/promql"
+	"github.com/prometheus/prometheus/promql/parser"
+)
+
+func TestAFaultyPrimaryStorageLeaksNothingAndIsNamed(t *testing.T) {
+	p := newPrimary(t, "victoria-metrics", 24*time.Hour)
+	m := p.mesh
+	p.live(8*time.Hour, 10*time.Minute)
+	p.settle()
+	p.compact()
+	var asked atomic.Int32
+	says := func(status int, body string) http.HandlerFunc {
+		return func(w http.ResponseWriter, _ *http.Request) {
+			w.WriteHeader(status)
+			_, _ = io.WriteString(w, strings.ReplaceAll(body, "NOW", fmt.Sprint(m.clock.Add(-90*time.Second).Unix())))
+		}
+	}
+	answers := func(metric string) http.HandlerFunc {
+		return says(200, `{"status":"success","data":{"result":[{"metric":{`+metric+`},"values":[[NOW,"777"]]}]}}`)
+	}
+	for _, c := range []struct {
+		name, expr string
+		fault      http.HandlerFunc
+		problem    string
+	}{
+		{"another machine", "warren_load1", answers(`"__name__":"warren_load1","node":"02","customer":"bank"`), "not asked for"},
+		{"no machine", "warren_load1", answers(`"__name__":"warren_load1","device":"bank"`), "not asked for"},
+		{"another customer's sum", "sum by (customer) (warren_load1)", answers(`"customer":"bank"`), "not asked for"},
+		{"an error that names series", "warren_load1", says(422, `{"status":"error","error":"bank"}`), "422"},
+		{"a login page", "warren_load1", says(200, `<html>bank`), "cannot answer"},
+		{"other JSON", "warren_load1", says(200, `{}`), "not that of a Prometheus API"},
+		{"no answer", "warren_load1", func(_ http.ResponseWriter, r *http.Request) {
+			asked.Add(1)
+			_, _ = io.Copy(io.Discard, r.Body)
+			<-r.Context().Done()
+		}, "does not answer in time"},
+	} {
+		p.fault.Store(nil)
+		p.outside.Timeout = time.Minute
+		p.live(20*time.Minute, 10*time.Minute)
+		p.settle()
+		if p.fail(c.fault); c.name == "no answer" {
+			p.outside.Timeout = 100 * time.Millisecond
+		}
+		for range 3 {
+			got, remote := p.answer(p.tom(), c.expr, 6*time.Hour, nil)
+			if remote || strings.Contains(got, "bank") || strings.Contains(got, "777") || !strings.Contains(got, "older samples") {
+				t.Errorf("with %s, tom reads %s", c.name, got)
+			}
+		}
+		if asked.Load() > 1 {
+			t.Errorf("a storage that hangs was asked %d times", asked.Load())
+		}
+		p.tend(t.Context(), &trimmer{Store: p.Store}, p.view.Load())
+		p.wantProblem(c.problem)
+		p.want("count(warren_load1)", "2") // as rules read it
+	}
+
+	// A storage that takes samples and shows none, as under another tenant, is left nothing.
+	p.outside.Timeout = time.Minute
+	p.fail(says(200, `{"status":"success","data":{"result":[]}}`))
+	p.live(8*time.Hour, 10*time.Minute)
+	m.must(p.forwardOnce())
+	p.compact()
+	p.wantProblem("does not show the samples")
+	if got, _ := p.answer(p.tom(), `sum(count_over_time(warren_load1[8h]))`, 0, nil); got != "48" {
+		t.Errorf("the controller has %s samples", got)
+	}
+	if got, _ := p.answer(p.tom(), `sum(count_over_time(warren_load1[1d]))`, 0, nil); !strings.Contains(got, "older samples may be missing") {
+		t.Errorf("a day gives %s", got)
+	}
+}
+
+func tomsQuerier(t testing.TB) *querier {
+	c := newMesh(t).add()
+	return &querier{store: c.Store, view: c.view.Load(), scope: c.tom()}
+}
+
+func FuzzEverySelectorIsConfined(f *testing.F) {
+	for _, seed := range []string{
+		`a`, `{node="02"} or {node=~".+"}`, `max_over_time((a / scalar(b offset 1h))[1d:] @ 5)`, `topk(scalar(a), b)`, `with{or="}"}`,
+		`a{b="\"} or a{c=\""}`, `a # {node="02"}`, `{"a b", "c d"="e"}`, `WITH (x = a) x`, `a{node="01" or node="02"}`, `-a ^ on () group_right (x) b`,
+	} {
+		f.Add(seed)
+	}
+	q, promQL := tomsQuerier(f), parser.NewParser(parser.Options{})
+	f.Fuzz(func(t *testing.T, text string) {
+		expr, err := promQL.ParseExpr(text)
+		if err != nil || !q.rewrite(expr) {
+			return
+		}
+		keeps(expr, nodeLabel)
+		dropsName(expr)
+		sent, err := promQL.ParseExpr(expr.String())
+		if err != nil {
+			return // the storage refuses it too
+		}
+		for _, matchers := range parser.ExtractSelectors(sent) {
+			if own := on(matchers, nodeLabel); len(own) != 1 || own[0].Type != labels.MatchRegexp || own[0].Value != "01" && own[0].Value != "-" {
+				t.Errorf("%s became %s", text, sent)
+			}
+		}
+	})
+}
+
+func FuzzAnswersStayInScopeAndRange(f *testing.F) {
+	f.Add(`{"result":[{"metric":{"node":"01"},"values":[[60,"1"]]},{"metric":{"node":"01","site":"x"},"values":[[120,"NaN"],[60,"2"]]}]}`)
+	f.Add(`{"result":[{"metric":{"node":"01"},"values":[[61,"1"],[-5,"1"],[9e9,"1"]]}]}`)
+	f.Add(`{"result":[{"metric":{"node":"02"},"values":[[60,"1"]]},null]}`)
+	q := tomsQuerier(f)
+	f.Fuzz(func(t *testing.T, body string) {
+		var data results
+		if into(&data)(strings.NewReader(body)) != nil {
+			return
+		}
+		matrix, _ := q.check(&parser.VectorSelector{}, data, minute, 2*minute, minute)
+		for _, s := range matrix {
+			if s.Metric.Get(nodeLabel) != "01" || s.Metric.Get("site") != "oslo" ||
+				slices.ContainsFunc(s.Floats, func(p promql.FPoint) bool { return p.T != minute && p.T != 2*minute }) {
+				t.Errorf("%s gave %s", body, s)
+			}
+		}
+	})
+}

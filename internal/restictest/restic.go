@@ -1,0 +1,32 @@
+package restictest
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"warren/internal/needtest"
+)
+
+// Folder holds the program, and is empty if there is none.
+func Folder() string {
+	dir, _ := os.Getwd() // without it, none is found
+	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		if _, err := os.Stat(filepath.Join(dir, "tools", "restic", "go.mod")); err != nil {
+			continue
+		}
+		if _, err := os.Stat(filepath.Join(dir, "bin", "restic")); err == nil {
+			return filepath.Join(dir, "bin")
+		}
+	}
+	return ""
+}
+
+// Program is its path. The test ends if there is none.
+func Program(t testing.TB) string {
+	t.Helper()
+	if Folder() == "" {
+		needtest.Missing(t, "bin/restic")
+	}
+	return filepath.Join(Folder(), "restic")
+}

@@ -1,0 +1,56 @@
+package controller
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"warren/mesh/identity"
+	"warren/node/peertls"
+)
+
+func TestRequestsThatBeginTogetherShareOneDial(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		var serving sync.WaitGroup
+		defer serving.Wait()
+		defer cancel()
+		pipe := peertls.NewPipe()
+		serving.Go(func() { _ = peertls.Serve(ctx, peertls.Server(http.NotFoundHandler(), nil), pipe) })
+		var dials atomic.Int32
+		links := &Links{Connect: func(identity.NodeID) *http.Transport {
+			return peertls.Transport(func(ctx context.Context) (net.Conn, error) {
+				time.Sleep(time.Second)
+				if dials.Add(1) == 1 {
+					return nil, errors.New("no answer")
+				}
+				return pipe.Dial(ctx)
+			})
+		}}
+		defer links.Reconnect()
+		for round, wantFailed := range []int32{6, 0, 0} {
+			var asking sync.WaitGroup
+			var failed atomic.Int32
+			for range 6 {
+				asking.Go(func() {
+					req, _ := http.NewRequestWithContext(ctx, http.MethodGet, URL, nil)
+					if res, err := links.To(identity.NodeID{1}).RoundTrip(req); err != nil || res.Body.Close() != nil {
+						failed.Add(1)
+					}
+				})
+			}
+			asking.Wait()
+			if int(dials.Load()) != round+1 || failed.Load() != wantFailed {
+				t.Errorf("round %d: %d dials, and %d requests failed", round, dials.Load(), failed.Load())
+			}
+			links.Reconnect()
+			time.Sleep(time.Second)
+		}
+	})
+}

@@ -1,0 +1,12 @@
+// Package followers sends a controller's news to the members that follow it.
+//
+//	view, facts, presence --+--> technicians, relays, older members: all of it, at once
+//	                        '--> Hub.Run --> the devices that a change concerns, at once
+//	                                    a beat --> each other device: what has gathered
+//
+// A device of a large mesh names the machines that concern it. Revocations, policies, and changes
+// of technicians, controllers and sites concern everybody. So a join, a rename or a new address
+// wakes a few streams, however many there are.
+//
+// It does not decide who may follow, and members verify all that they are sent.
+package followers

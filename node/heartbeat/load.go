@@ -1,0 +1,69 @@
+package heartbeat
+
+import (
+	"context"
+	"runtime"
+	"sync"
+	"time"
+
+	"warren/internal/retry"
+)
+
+// A process that gets no processor time, or has more to do than it can, wakes late. What it
+// is late adds up to a debt, of which each tick forgives a little. It is overloaded from
+// tooLate on until the debt is gone, which takes at most 24 s.
+const (
+	forgiven = tick / 4
+	tooLate  = 4 * time.Second
+	mostDebt = 6 * time.Second
+)
+
+// Load tells whether this process is too busy to hear others in time. The zero value is not.
+type Load struct {
+	mu    sync.Mutex
+	due   time.Time // when it should wake next
+	debt  time.Duration
+	first time.Time // when the debt began
+	over  bool
+}
+
+// Watch measures until ctx ends, for a process that runs no Register.
+func (l *Load) Watch(ctx context.Context) {
+	for l.wait(ctx, tick) {
+	}
+}
+
+// wait pauses, and notes how much longer that took. It is false when ctx has ended.
+func (l *Load) wait(ctx context.Context, d time.Duration) bool {
+	l.mu.Lock()
+	l.due = time.Now().Add(d)
+	l.mu.Unlock()
+	ok := retry.Pause(ctx, d)
+	runtime.Gosched() // a timer's goroutine jumps the queue, and others do not
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.note(time.Since(l.due))
+	l.due = time.Time{}
+	return ok
+}
+
+func (l *Load) note(late time.Duration) {
+	if l.debt == 0 {
+		l.first = time.Now().Add(-late)
+	}
+	l.debt = min(max(l.debt+late-forgiven, 0), mostDebt)
+	l.over = l.debt >= tooLate || l.over && l.debt > 0
+}
+
+// Since is when the overload began, or zero. It is right at once after a long stall.
+func (l *Load) Since() time.Time {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch stalled := !l.due.IsZero() && l.debt+time.Since(l.due)-forgiven >= tooLate; {
+	case l.over, stalled && l.debt > 0:
+		return l.first
+	case stalled:
+		return l.due
+	}
+	return time.Time{}
+}

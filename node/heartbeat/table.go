@@ -1,0 +1,153 @@
+package heartbeat
+
+import (
+	"sync"
+	"time"
+
+	warrenv1 "warren/api/warren/v1"
+	"warren/internal/wake"
+	"warren/mesh/gossip"
+	"warren/mesh/identity"
+)
+
+// State is how a machine is. The zero value is unknown.
+type State struct {
+	Online bool
+	// Since is when that began; zero where it is not known how the machine is.
+	Since time.Time
+	// Sleep is its verified metadata while that announces sleep.
+	Sleep *gossip.Absentee
+}
+
+// Member is the state in the terms of gossip.
+func (s State) Member(id identity.NodeID) gossip.Member {
+	m := gossip.Member{ID: id, Online: s.Online, Since: s.Since}
+	if s.Sleep != nil {
+		m.Power = s.Sleep.Power
+	}
+	return m
+}
+
+// Wire is the state as it travels.
+func (s State) Wire(id identity.NodeID) *warrenv1.MemberPresence {
+	out := &warrenv1.MemberPresence{Node: id[:], Online: s.Online}
+	if !s.Since.IsZero() {
+		out.Since = s.Since.UnixMilli()
+	}
+	if s.Sleep != nil {
+		out.Metadata = s.Sleep.Metadata
+	}
+	return out
+}
+
+// Table has the state of machines, and tells what has changed. Safe for concurrent use.
+type Table struct {
+	mesh    identity.MeshID
+	changed wake.Signal
+
+	mu      sync.Mutex
+	rows    map[identity.NodeID]row
+	version uint64
+}
+
+type row struct {
+	State
+	version uint64
+}
+
+// NewTable knows nobody yet.
+func NewTable(mesh identity.MeshID) *Table {
+	return &Table{mesh: mesh, rows: map[identity.NodeID]row{}}
+}
+
+// Get is the state of one machine.
+func (t *Table) Get(id identity.NodeID) State {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.rows[id].State
+}
+
+func (t *Table) set(id identity.NodeID, s State) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.rows[id].State == s {
+		return
+	}
+	t.version++
+	t.rows[id] = row{s, t.version}
+	t.changed.Raise()
+}
+
+// Watch gives a channel that is closed at the next change. Take it before reading.
+func (t *Table) Watch() <-chan struct{} { return t.changed.Watch() }
+
+// Since tells what has changed after a version, of some machines or of all where that is nil.
+func (t *Table) Since(version uint64, only []identity.NodeID) (news []*warrenv1.MemberPresence, now uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, id := range only {
+		if r := t.rows[id]; r.version > version {
+			news = append(news, r.Wire(id))
+		}
+	}
+	if only == nil && version < t.version {
+		for id, r := range t.rows {
+			if r.version > version {
+				news = append(news, r.Wire(id))
+			}
+		}
+	}
+	return news, t.version
+}
+
+// Take keeps what another machine says.
+func (t *Table) Take(news []*warrenv1.MemberPresence) {
+	for _, p := range news {
+		if len(p.GetNode()) != len(identity.NodeID{}) {
+			continue
+		}
+		id := identity.NodeID(p.GetNode())
+		var s State
+		if p.GetSince() > 0 {
+			s = State{Online: p.GetOnline(), Since: time.UnixMilli(p.GetSince()), Sleep: t.sleep(id, p.GetMetadata())}
+		}
+		t.set(id, s)
+	}
+}
+
+// sleep opens metadata in which a machine announces its sleep; any other is nil.
+func (t *Table) sleep(id identity.NodeID, metadata []byte) *gossip.Absentee {
+	a, ok := gossip.Glance(metadata)
+	if !ok || a.ID != id || !a.Asleep() {
+		return nil
+	}
+	if held := t.Get(id).Sleep; held != nil && held.Counter == a.Counter {
+		return held
+	}
+	if !gossip.Verify(t.mesh, metadata) {
+		return nil
+	}
+	return &a
+}
+
+// Doubt forgets who was online, when whoever said so is no longer heard.
+func (t *Table) Doubt() {
+	all, _ := t.Since(0, nil)
+	for _, p := range all {
+		if p.GetOnline() {
+			t.set(identity.NodeID(p.GetNode()), State{})
+		}
+	}
+}
+
+// Asleep lists the machines that are offline and have announced it.
+func (t *Table) Asleep() (out []gossip.Absentee) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, r := range t.rows {
+		if !r.Online && r.Sleep != nil {
+			out = append(out, *r.Sleep)
+		}
+	}
+	return out
+}

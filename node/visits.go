@@ -1,0 +1,244 @@
+package node
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"net"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+	"google.golang.org/protobuf/proto"
+
+	warrenv1 "warren/api/warren/v1"
+	"warren/internal/retry"
+	"warren/mesh"
+	"warren/mesh/gossip"
+	"warren/mesh/identity"
+	"warren/node/client"
+	"warren/node/heartbeat"
+	"warren/node/view"
+)
+
+// A technician's machine links the pools of a large mesh, by visiting one member of each.
+// Fixed links would be cut whenever their machines are off.
+const (
+	// visitEvery is how often it does so while no controller answers.
+	visitEvery = 15 * time.Second
+	// visitAfter lets controllers that answer bring a revocation first.
+	visitAfter = 2 * time.Second
+	// A member has visitTime to answer. After nextAfter the next one of its pool is tried as well.
+	visitTime    = 5 * time.Second
+	nextAfter    = 500 * time.Millisecond
+	visitsAtOnce = 64
+	// lastWords is how many of the newest revocations are also sent to the machines that they revoke.
+	lastWords = 8
+	// maxVisit bounds what a visit brings, in bytes.
+	maxVisit = 4 << 20
+)
+
+// visitPools visits after each revocation that may not have got there, and all the time while stranded.
+func (g *gossiper) visitPools(ctx context.Context) error {
+	m := g.node
+	for revoked := g.revoked.Watch(); ; {
+		replanned, then := m.replanned.Watch(), m.view.Now()
+		var again <-chan time.Time
+		if g.stranded.Load() {
+			revoked = g.revoked.Watch()
+			g.visitAll(ctx, revoked)
+			again = time.After(visitEvery)
+		}
+		for waiting := true; waiting; {
+			select {
+			case <-ctx.Done():
+				return nil
+			case <-again:
+				waiting = false
+			case <-replanned:
+				now := m.view.Now()
+				replanned = m.replanned.Watch()
+				waiting = g.stranded.Load() == (again != nil) && now.Log == then.Log && bytes.Equal(now.PolicyText, then.PolicyText)
+			case <-revoked:
+				waiting, revoked = false, g.revoked.Watch()
+				if !g.stranded.Load() && retry.Pause(ctx, visitAfter) {
+					revoked = g.revoked.Watch()
+					g.visitAll(ctx, revoked)
+				}
+			}
+		}
+	}
+}
+
+// visitAll visits every pool once. It stops early when outdated is closed, since a further
+// revocation begins a new round.
+func (g *gossiper) visitAll(ctx context.Context, outdated <-chan struct{}) {
+	p := g.node.now().Pool
+	if p == nil || len(p.Others) == 0 {
+		return
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go func() { // ends with ctx
+		retry.PauseOrWake(ctx, time.Hour, outdated)
+		cancel()
+	}()
+	var pools [][]identity.NodeID
+	for _, pool := range p.Others {
+		if pool = slices.SortedStableFunc(slices.Values(pool), g.likelier); len(pool) > 0 {
+			pools = append(pools, pool)
+		}
+	}
+	slices.SortStableFunc(pools, func(a, b []identity.NodeID) int { return g.likelier(a[0], b[0]) })
+	var load heartbeat.Load
+	go load.Watch(ctx)
+	var visits errgroup.Group
+	visits.SetLimit(visitsAtOnce)
+	answered := make([]bool, len(pools))
+	for i, pool := range pools {
+		visits.Go(func() error { answered[i] = g.visitPool(ctx, pool); return nil })
+	}
+	_ = visits.Wait()
+	if ctx.Err() != nil || !g.stranded.Load() {
+		return
+	}
+	// Silence says nothing to a machine that reaches nobody, or was too busy to listen.
+	var silent heartbeat.State
+	hears := slices.Contains(answered, true) || slices.ContainsFunc(g.pool.Picture(), func(m gossip.Member) bool { return m.Online })
+	if hears && load.Since().IsZero() {
+		silent.Since = time.Now()
+	}
+	for i, pool := range pools {
+		for _, id := range pool {
+			if s := g.node.presence.Get(id); !answered[i] && (s.Online || s.Since.IsZero()) {
+				g.node.presence.Take([]*warrenv1.MemberPresence{silent.Wire(id)})
+			}
+		}
+	}
+}
+
+// likelier puts the online before the unknown, and those before the offline.
+func (g *gossiper) likelier(a, b identity.NodeID) int {
+	rank := func(s heartbeat.State) int {
+		switch {
+		case s.Online:
+			return 0
+		case s.Since.IsZero():
+			return 1
+		}
+		return 2
+	}
+	return cmp.Compare(rank(g.node.presence.Get(a)), rank(g.node.presence.Get(b)))
+}
+
+// visitPool tries one member after the other until one answers, and tells whether any did.
+func (g *gossiper) visitPool(ctx context.Context, pool []identity.NodeID) bool {
+	trying, done := context.WithCancel(ctx)
+	defer done()
+	var tries errgroup.Group
+	var answered atomic.Bool
+	for _, id := range pool {
+		ended := make(chan struct{})
+		tries.Go(func() error {
+			if g.visit(trying, id, pool, &answered) == nil {
+				done()
+			}
+			close(ended)
+			return nil
+		})
+		if !retry.PauseOrWake(trying, nextAfter, ended) {
+			break
+		}
+	}
+	_ = tries.Wait()
+	return answered.Load()
+}
+
+// visit hears how a member's pool is, and brings whichever of the two is behind up to date.
+func (g *gossiper) visit(ctx context.Context, member identity.NodeID, pool []identity.NodeID, answered *atomic.Bool) error {
+	ctx, cancel := context.WithTimeout(ctx, visitTime)
+	defer cancel()
+	c, done := client.NewNews(func(ctx context.Context) (net.Conn, error) { return g.dial(mesh.PeerPort)(ctx, member) })
+	defer done()
+	answer, err := c.Visit(ctx, &warrenv1.VisitRequest{})
+	if err != nil {
+		return err
+	}
+	answered.Store(true)
+	m, held := g.node, answer.GetHeld()
+	now := m.view.Now()
+	if g.stranded.Load() {
+		m.presence.Take(slices.DeleteFunc(answer.GetPresence(), func(p *warrenv1.MemberPresence) bool {
+			return !slices.ContainsFunc(pool, func(id identity.NodeID) bool { return bytes.Equal(id[:], p.GetNode()) })
+		}))
+		for _, f := range answer.GetFacts() {
+			_, _ = m.view.Facts().Merge(f) // a bad one is no reason to stop
+		}
+	}
+	news := hearsay(m.view.Newer(view.Held{
+		Entries: min(held.GetEntries(), now.Log.Len()), Policy: view.Hash(held.GetPolicy()),
+		Format: held.GetFormat(), Changes: held.GetChanges(), LastChange: view.Hash(held.GetLastChange()),
+	}))
+	if proto.Size(news) > maxVisit {
+		news = &warrenv1.View{FromSequence: held.GetEntries(), Revocations: news.GetRevocations()}
+	}
+	digest := g.pool.RevocationsDigest()
+	if !bytes.Equal(answer.GetRevocationsDigest(), digest[:]) || g.stranded.Load() && len(news.GetEntries())+len(news.GetChanges())+len(news.GetPolicy()) > 0 {
+		if _, err := c.Visit(ctx, &warrenv1.VisitRequest{News: news}); err != nil {
+			return err
+		}
+	}
+	if g.stranded.Load() && (held.GetEntries() > now.Log.Len() || held.GetChanges() > now.Log.Changed()) {
+		return g.behind(ctx, member)
+	}
+	return nil
+}
+
+// visited takes what a technician's machine brings, which may be nil, and tells it of this pool.
+func (g *gossiper) visited(news *warrenv1.View) (*warrenv1.VisitResponse, error) {
+	m := g.node
+	if news != nil {
+		if err := g.takeVisit(news); err != nil {
+			return nil, err
+		}
+	}
+	self, digest := m.key.ID(), g.pool.RevocationsDigest()
+	out := &warrenv1.VisitResponse{Held: heldIn(m.view.Now()), RevocationsDigest: digest[:]}
+	out.Presence = append(out.Presence, heartbeat.State{Online: true, Since: m.started}.Wire(self))
+	pool := m.now().Pool
+	if pool == nil {
+		return out, nil
+	}
+	if !g.stranded.Load() { // it reaches a controller that the visitor does not
+		told, _ := m.presence.Since(0, append([]identity.NodeID{self}, pool.Members...))
+		out.Presence = append(told, out.GetPresence()...)
+		return out, nil
+	}
+	absent := g.pool.Absent()
+	for _, peer := range g.pool.Picture() {
+		s := heartbeat.State{Online: peer.Online, Since: peer.Since}
+		if n := slices.IndexFunc(absent, func(a gossip.Absentee) bool { return a.ID == peer.ID }); n >= 0 && peer.Asleep() {
+			s.Sleep = &absent[n]
+		}
+		if pool.Has(peer.ID) && !peer.Since.IsZero() {
+			out.Presence = append(out.Presence, s.Wire(peer.ID))
+		}
+	}
+	out.Facts, _ = m.view.Facts().OfSince(append([]identity.NodeID{self}, pool.Members...), g.factsThen.Load())
+	return out, nil
+}
+
+// takeVisit passes new revocations on at once. The pool hears of all else by this machine's new head.
+func (g *gossiper) takeVisit(news *warrenv1.View) error {
+	m := g.node
+	before := m.view.Now().Log
+	for _, s := range news.GetRevocations()[max(0, len(news.GetRevocations())-lastWords):] {
+		g.lastWord(s, g.pool.Tell)
+	}
+	_, err := m.view.Merge(hearsay(news))
+	for _, s := range view.Beyond(m.view.Now().Log, before) {
+		_ = g.pool.Broadcast(s) // a revocation always travels
+	}
+	return err
+}

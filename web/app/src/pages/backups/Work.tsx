@@ -1,0 +1,62 @@
+import type { CallOptions } from "@connectrpc/connect";
+import { type ReactElement, useEffect, useState } from "react";
+import type { Progress } from "../../gen/snapshots_pb";
+import { useAct } from "../../lib/act";
+import { figure } from "../../lib/units";
+import { word } from "../../text/word";
+import { Dialog } from "../../ui/Dialog";
+import { Button, Fault, Name, Note } from "../../ui/parts";
+import { follow } from "./service";
+import { useText } from "./text";
+
+export interface Task {
+	title: string;
+	open: (call: CallOptions) => AsyncIterable<Progress>;
+	/** What to say when it has gone well, given the size and the number of files. */
+	done: (size: string, files: number) => string;
+}
+
+/** Does a task and shows its progress and result. Closing it ends the call. */
+export function Work({ task, close }: { task: Task; close: () => void }): ReactElement {
+	const t = useText();
+	const w = t.backups;
+	const [last, setLast] = useState<Progress>();
+	const { error, run } = useAct();
+	useEffect(() => {
+		const left = new AbortController();
+		void run(() => follow(() => task.open({ signal: left.signal }), setLast));
+		return () => left.abort();
+	}, [task, run]);
+	const running = !last?.state && error === null;
+	return (
+		<Dialog open sticky={running} close={close} title={task.title} footer={<Button onClick={close}>{running ? t.common.cancel : w.done}</Button>}>
+			{running && <Advance progress={last} label={task.title} />}
+			{running && <p className="dim small">{w.stay}</p>}
+			<div role="status">
+				{last?.state && (
+					<Note tone={last.state === "failed" ? "bad" : last.state === "ok" && last.reason === "" ? "ok" : "warn"}>
+						{last.state === "ok" ? task.done(figure(last.bytes, "bytes", t.common.decimal), Number(last.files)) : <strong>{word(w.states, last.state)}</strong>}
+						{last.skipped > 0n && <div>{w.skipped(Number(last.skipped))}</div>}
+						<div>
+							<Name className="whole">{last.reason}</Name>
+						</div>
+					</Note>
+				)}
+			</div>
+			{error !== null && <Fault error={error} />}
+		</Dialog>
+	);
+}
+
+/** A bar that moves to and fro until the total is known. */
+export function Advance({ progress, label }: { progress: Progress | undefined; label: string }): ReactElement {
+	const t = useText();
+	const [done, total] = [Number(progress?.bytes ?? 0), Number(progress?.totalBytes ?? 0)];
+	const size = (n: number): string => figure(n, "bytes", t.common.decimal);
+	return (
+		<div>
+			<progress className="backup-progress" aria-label={label} max={total || 1} value={total > 0 ? done : undefined} />
+			<p className="dim small">{total > 0 ? t.backups.soFar(size(done), size(total)) : done > 0 ? size(done) : t.backups.working}</p>
+		</div>
+	);
+}

@@ -1,0 +1,122 @@
+import { type ReactElement, useState } from "react";
+import { usePolled } from "../../api/polled";
+import { useTechnicians } from "../../api/queries";
+import { deskService, writeEvent } from "../../api/tickets";
+import type { Ticket, TicketEvent } from "../../gen/tickets_pb";
+import { useAct } from "../../lib/act";
+import { href } from "../../lib/router";
+import { word } from "../../text/word";
+import { Answer } from "../../ui/Answer";
+import { CustomerLink } from "../../ui/CustomerLink";
+import { Facts } from "../../ui/Facts";
+import { Button, Card, Command, Fault, Field, Name, PageHead, Time } from "../../ui/parts";
+import { Select } from "../../ui/Select";
+import { State } from "./State";
+import { useText } from "./text";
+
+export function TicketPage({ id }: { id: string }): ReactElement {
+	const w = useText().tickets;
+	const answer = usePolled(["tickets", id], (call) => deskService.get({ ticket: id }, call), { every: 5000 });
+	return (
+		<div className="page">
+			<PageHead title={<Name className="whole">{answer.data?.opening?.title ?? id}</Name>} sub={<a href={href("desk")}>{w.back}</a>} />
+			<Answer of={answer}>
+				{(ticket) => (
+					<div className="ticket">
+						<About ticket={ticket} />
+						<Card title={w.timeline}>
+							<ol className="ticket-timeline">
+								{ticket.timeline.map((e) => (
+									<Entry key={e.id} event={e} />
+								))}
+							</ol>
+							<Write ticket={ticket} />
+						</Card>
+					</div>
+				)}
+			</Answer>
+		</div>
+	);
+}
+
+function About({ ticket }: { ticket: Ticket }): ReactElement {
+	const t = useText();
+	const w = t.tickets;
+	const { customer = "", machine = "", device = "", mail = "" } = ticket.opening ?? {};
+	const { error, run } = useAct();
+	const names = (useTechnicians().data ?? []).flatMap((x) => (x.revoked ? [] : x.name));
+	const options = [...new Set(["", ticket.assignee, ...names])].map((name): [string, string] => [name, name || w.nobody]);
+	const link = (
+		<a href={href("devices", machine)}>
+			<Name>{device}</Name>
+		</a>
+	);
+	return (
+		<Card title={ticket.id}>
+			<div className="stack">
+				<Facts
+					list={[
+						[w.state, <State key="state" ticket={ticket} />],
+						[w.due, ticket.deadline > 0n && <Time ms={Number(ticket.deadline)} />],
+						[t.customers.one, customer && <CustomerLink label={customer} />],
+						[w.device, machine && link],
+						[w.mail, mail],
+					]}
+				/>
+				<Select label={w.assignee} value={ticket.assignee} options={options} set={(assignee) => void run(() => writeEvent({ kind: "assigned", ticket: ticket.id, assignee }))} />
+				{error !== null && <Fault error={error} />}
+				<p className="dim small">{w.work}</p>
+				<Command text={ticket.id} />
+			</div>
+		</Card>
+	);
+}
+
+function Entry({ event: e }: { event: TicketEvent }): ReactElement {
+	const w = useText().tickets;
+	const work = e.kind === "session" || e.kind === "job";
+	return (
+		<li data-kind={e.kind}>
+			<p className="bar small">
+				<strong>{word(w.kinds, e.kind)}</strong>
+				{e.author !== "" && <Name>{e.author}</Name>}
+				<span className="dim">
+					<Time ms={Number(e.time)} />
+				</span>
+			</p>
+			<p className="lines" dir="auto">
+				{e.kind === "job" ? <a href={href("jobs", e.id)}>{e.id}</a> : e.kind === "assigned" ? `→ ${e.assignee || w.nobody}` : e.text}
+				{work && ` · ${e.device}`}
+			</p>
+		</li>
+	);
+}
+
+function Write({ ticket }: { ticket: Ticket }): ReactElement {
+	const w = useText().tickets;
+	const [text, setText] = useState("");
+	const { busy, error, run } = useAct();
+	// heard keeps the ticket open where a reply has come that this page does not show yet.
+	const act = (kind: keyof typeof w.acts, needsText: boolean): ReactElement => (
+		<Button
+			look={kind === "answer" ? "main" : undefined}
+			disabled={busy || (needsText && text.trim() === "")}
+			onClick={() => void run(() => writeEvent({ kind, ticket: ticket.id, text, heard: ticket.calls }).then(() => setText("")))}
+		>
+			{w.acts[kind]}
+		</Button>
+	);
+	return (
+		<div className="stack">
+			<Field label={w.write} note={w.writeNote}>
+				{(id, noteId) => <textarea id={id} aria-describedby={noteId} className="input" rows={4} value={text} onChange={(e) => setText(e.target.value)} />}
+			</Field>
+			{error !== null && <Fault error={error} />}
+			<div className="bar">
+				{act("answer", true)}
+				{act("note", true)}
+				{act(ticket.state === "closed" ? "reopened" : "closed", false)}
+			</div>
+		</div>
+	);
+}

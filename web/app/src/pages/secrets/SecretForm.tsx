@@ -1,0 +1,65 @@
+import { type ReactElement, useState } from "react";
+import { api } from "../../api/clients";
+import { refresh, usePolled } from "../../api/polled";
+import { ownerWord, useReadsRegister } from "../../api/register";
+import { secretService } from "../../api/secrets";
+import type { Secret } from "../../gen/secrets_pb";
+import { useCustomer } from "../../lib/customer";
+import { CustomerField } from "../../ui/CustomerField";
+import { FormDialog } from "../../ui/FormDialog";
+import { Fault, Name, TextField } from "../../ui/parts";
+import { type Picked, RowPicker } from "../../ui/RowPicker";
+import { say } from "../../ui/toast";
+import { useText } from "./text";
+
+/** Adds a secret, or changes the old one. */
+export function SecretForm({ me, old, close }: { me: string; old?: Secret; close: () => void }): ReactElement {
+	const w = useText().secrets;
+	const chosen = useCustomer();
+	const readsRegister = useReadsRegister();
+	const people = usePolled(["secret readers"], (call) => api.node.technicians({}, call), { every: 30_000 });
+	const [name, setName] = useState(old?.name ?? "");
+	const [customer, setCustomer] = useState(old?.customer ?? chosen);
+	const [component, setComponent] = useState<Picked[]>(old?.component ? [{ id: old.component, name: old.componentName }] : []);
+	const [note, setNote] = useState(old?.note ?? "");
+	const [password, setPassword] = useState("");
+	const [readers, setReaders] = useState(old?.readers ?? [me]);
+	const [needs, setNeeds] = useState(String(old?.needs || 1));
+	const names = people.data?.technicians.filter((t) => !t.revoked && (t.until === 0n || Number(t.until) * 1000 > Date.now())).map((t) => t.name) ?? [];
+	const save = async (): Promise<void> => {
+		const id = component[0]?.id ?? "";
+		await secretService.save({
+			name,
+			create: old === undefined,
+			customer: ownerWord(customer),
+			component: id === (old?.component ?? "") ? undefined : id,
+			note,
+			password,
+			readers,
+			needs: Number(needs),
+		});
+		await refresh("secrets");
+		say(w.saved(name));
+	};
+	return (
+		<FormDialog title={old ? w.editTitle(name) : w.add} verb={w.save} close={close} submit={save} waiting={readers.length === 0}>
+			{!old && <TextField label={w.name} note={w.nameNote} value={name} set={setName} required autoFocus />}
+			{!old && <CustomerField value={customer} set={(code) => (setCustomer(code), setComponent([]))} />}
+			<TextField label={w.password} note={old && w.keepPassword} type="password" autoComplete="new-password" value={password} set={setPassword} required={!old} />
+			<TextField label={w.note} note={w.noteNote} value={note} set={setNote} />
+			{readsRegister && <RowPicker label={w.component} table="components" customer={customer} value={component} set={setComponent} />}
+			<fieldset className="secret-readers">
+				<legend>{w.readers}</legend>
+				{[...new Set([...names, ...readers])].map((reader) => (
+					<label key={reader} className="check">
+						<input type="checkbox" checked={readers.includes(reader)} onChange={(e) => setReaders(e.target.checked ? [...readers, reader] : readers.filter((r) => r !== reader))} />
+						<Name>{reader}</Name>
+					</label>
+				))}
+				<p className="dim small">{w.readersNote}</p>
+				{people.error !== undefined && <Fault error={people.error} />}
+			</fieldset>
+			<TextField label={w.needs} note={w.needsNote} type="number" min={1} max={Math.max(1, readers.length)} value={needs} set={setNeeds} required />
+		</FormDialog>
+	);
+}
