@@ -1,38 +1,45 @@
 #!/usr/bin/env bash
-# Format, shape, schemas, lint and vet. Stops at the first that finds something.
+# Format, shape, schemas, lint and vet. It runs them all, and names those that failed.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 export PATH="$PWD/.bin:$PATH"
-
-step() { echo "check: $*"; }
-
-step format
-unformatted=$(gofumpt -l .)
-if [ -n "$unformatted" ]; then
-	printf '%s\n' "$unformatted"
-	echo "check: not formatted; try: .bin/gofumpt -w ." >&2
-	exit 1
-fi
-
-step shape
-go run ./scripts/shape
-
-step schemas
 fresh=$(mktemp -d)
 trap 'rm -rf "$fresh"' EXIT
-(cd api && buf lint && buf generate -o "$fresh")
-if ! diff -r -x '*.proto' -x 'buf*' -x '*.binpb' api "$fresh"; then
-	echo "check: api/ does not hold what its schemas generate; try: make generate" >&2
-	exit 1
-fi
 
-step "schemas keep what they promised"
-if ! (cd api && buf breaking --against baseline.binpb); then
-	echo "check: old bytes would read differently; undo it, or, before a release, make baseline" >&2
-	exit 1
-fi
+failed=()
 
-step "lint and vet" # govet is one of the linters
-golangci-lint run ./...
-(cd fleet/telemetry && golangci-lint run ./...)
-(cd fleet/poller && golangci-lint run ./...)
+# step NAME ADVICE COMMAND... Inside COMMAND, a failure does not end the shell.
+step() {
+	local name=$1
+	local advice=$2
+	shift 2
+	echo "check: $name"
+	"$@" || failed+=("$name; $advice")
+}
+
+formatted() {
+	local unformatted
+	unformatted=$(gofumpt -l .) || return
+	[ -n "$unformatted" ] || return 0
+	printf '%s\n' "$unformatted"
+	return 1
+}
+
+generated() {
+	env -C api buf generate -o "$fresh" && diff -r -x '*.proto' -x 'buf*' -x '*.binpb' api "$fresh"
+}
+
+step format "try: .bin/gofumpt -w ." formatted
+step shape "try: go run ./scripts/shape" go run ./scripts/shape
+step "lint of the schemas" "try: .bin/buf lint api" env -C api buf lint
+step "generated code" "api/ does not hold what its schemas generate; try: make generate" generated
+step "compatible schemas" "old bytes would read differently; undo it, or, before a release, make baseline" \
+	env -C api buf breaking --against baseline.binpb
+# govet is one of the linters.
+for module in . fleet/telemetry fleet/poller; do
+	step "lint of the module in $module" "mend the findings above" env -C "$module" golangci-lint run ./...
+done
+
+[ ${#failed[@]} -gt 0 ] || exit 0
+printf 'FAIL: check: %s\n' "${failed[@]}" >&2
+exit 1

@@ -59,7 +59,7 @@ func (r *Run) Rand(stream uint64) *rand.Rand { return rand.New(rand.NewPCG(r.see
 // Long reports whether this is the long form.
 func (r *Run) Long() bool { return os.Getenv(Soak) != "" }
 
-// Pick is how often: short in make ci, long in make soak.
+// Pick is how often: short in make full, long in make soak.
 func (r *Run) Pick(short, long int) int {
 	if r.Long() {
 		return long

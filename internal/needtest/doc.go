@@ -4,7 +4,7 @@
 // environment, which the Makefile sets, add to that:
 //
 //	WARREN_TEST_MISSING=FILE  appends what was missing to FILE, a line each (make test)
-//	WARREN_TEST_ALL=1         fails the test instead of skipping it (make ci)
+//	WARREN_TEST_ALL=1         fails the test instead of skipping it (make full)
 //
 // What no installation changes, such as a kernel without IPv6, is a plain t.Skip.
 package needtest

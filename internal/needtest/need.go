@@ -44,7 +44,7 @@ func Missing(t testing.TB, what ...string) {
 	t.Helper()
 	list := strings.Join(what, ", ")
 	if os.Getenv("WARREN_TEST_ALL") != "" {
-		t.Fatalf("this test needs %s, and make ci skips nothing; see scripts/packages.txt", list)
+		t.Fatalf("this test needs %s, and WARREN_TEST_ALL forbids skipping it; see scripts/packages.txt", list)
 	}
 	if path := os.Getenv("WARREN_TEST_MISSING"); path != "" {
 		if err := record(path, what); err != nil {

@@ -28,7 +28,7 @@ func TestAMissingProgramSkipsOrFails(t *testing.T) {
 	}{
 		{"installed", "1", []string{self}, "", ""},
 		{"make test", "", []string{"no-such-one", self, "/no/such/other"}, "skipped", "earlier\nno-such-one\nother\n"},
-		{"make ci", "1", []string{"no-such-one"}, "failed", ""},
+		{"make full", "1", []string{"no-such-one"}, "failed", ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			file := filepath.Join(t.TempDir(), "missing")

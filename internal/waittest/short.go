@@ -8,11 +8,11 @@ import (
 )
 
 // Long skips a test in the short form (go test -short, which make test runs). It is
-// for a test that takes many seconds or compiles a program. make ci runs it.
+// for a test that takes many seconds or compiles a program. make full runs it.
 func Long(t testing.TB) {
 	t.Helper()
 	if testing.Short() {
-		t.Skip("a long test, which make ci runs")
+		t.Skip("a long test, which make full runs")
 	}
 }
 

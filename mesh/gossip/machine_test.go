@@ -419,7 +419,7 @@ func (f *fleet) all(ok func(*machine) bool) bool {
 
 // mostRaced machines are simulated under the race detector, where the runtime
 // of Go 1.26 crashes now and then as timers of virtual time fire
-// (timer.maybeRunChan). make ci runs the larger fleets without the detector.
+// (timer.maybeRunChan). make full runs the larger fleets without the detector.
 const mostRaced = 6
 
 func unlessRaced(t *testing.T, n int) {

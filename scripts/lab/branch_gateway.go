@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// branchShort needs no package beyond those of make ci.
+// branchShort needs no package beyond those of make full.
 func branchShort() story {
 	return story{
 		id: "branch", about: "two equal LANs at once, behind a kernel and a userspace gateway", limit: 3 * time.Minute, short: true,

@@ -39,7 +39,7 @@ func main() {
 	flag.StringVar(&o.warren, "warren", "bin/warren", "the binary to run")
 	flag.StringVar(&o.run, "run", "", "only stories whose name matches this `pattern`")
 	flag.Int64Var(&o.seed, "seed", 0, "what a story draws comes from here; 0 draws a seed")
-	flag.BoolVar(&o.short, "short", false, "only the stories that make ci tells too")
+	flag.BoolVar(&o.short, "short", false, "only the stories that make full tells too")
 	flag.BoolVar(&o.quick, "quick", false, "small sizes and few repetitions, to try a story out")
 	flag.BoolVar(&o.list, "list", false, "name the stories and end")
 	flag.StringVar(&o.keep, "keep", "", "copy the nodes' logs to this `folder`")

@@ -23,7 +23,7 @@ type story struct {
 	id    string
 	about string
 	limit time.Duration
-	short bool // part of make ci
+	short bool // part of make full
 	bench bool // measures for make bench, and is told there alone
 	tell  func(*teller)
 }
