@@ -47,7 +47,7 @@ func controllerOf(w *hosttest.World, delivered *string) *controller.Controller {
 	var routes []controller.Route
 	c := controller.New(controller.Config{
 		Self: w.Self, Lanes: lanes, Routes: func() []controller.Route { return routes },
-		Allow: func(identity.NodeID) error { return nil }, Apply: func(*fleet.Roster) {},
+		Allow: func(context.Context, identity.NodeID) error { return nil }, Apply: func(*fleet.Roster) {},
 		Mesh: func() controller.Mesh {
 			return controller.Mesh{View: w.View.Now(), WasUp: func(identity.NodeID) bool { return false }}
 		},

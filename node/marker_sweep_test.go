@@ -185,10 +185,6 @@ var closed = regexp.MustCompile(`^404 page not found|"unimplemented"|may not ask
 // call tells whether another request could get another answer.
 func (s *sweep) call(method, path, kind string, body []byte, request string) (open bool) {
 	status, answer := s.exchange(method, path, kind, body)
-	for began := time.Now(); bytes.Contains(answer, []byte("too many requests")) && time.Since(began) < patience; { // which would hide the real one
-		time.Sleep(400 * time.Millisecond)
-		status, answer = s.exchange(method, path, kind, body)
-	}
 	var refusal struct{ Details []struct{ Value string } }
 	if json.NewDecoder(bytes.NewReader(answer)).Decode(&refusal) == nil {
 		for _, d := range refusal.Details {

@@ -234,8 +234,8 @@ func (o *daemon) command(ctx context.Context, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// run runs a verb to its end, whatever that is. Where a controller's rate limit turns it away,
-// which hides the answer that the test is about, it runs again after a pause.
+// run runs a verb to its end, whatever that is. Where an older controller's rate limit turns
+// it away, which hides the answer that the test is about, it runs again after a pause.
 func (o *daemon) run(args ...string) result {
 	o.mesh.t.Helper()
 	r := o.runOnce(args...)

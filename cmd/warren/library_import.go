@@ -62,6 +62,9 @@ The exit code is 1 if a script could not be imported.`,
 			}
 			var report []importedJSON
 			notice := sync.OnceFunc(func() { a.say("The controllers take about 10 scripts a second, so this takes a moment.") })
+			if len(files) > scriptsAtOnce {
+				notice()
+			}
 			for _, f := range files {
 				line, err := paced(ctx, notice, func() (importedJSON, error) {
 					return importFile(ctx, c, f, &jobv1.PutScriptRequest{DryRun: dry, TakeOver: takeOver, Customer: code})
@@ -85,8 +88,12 @@ The exit code is 1 if a script could not be imported.`,
 	return cmd
 }
 
+// scriptsAtOnce is how many scripts a controller takes before its rate limit applies.
+const scriptsAtOnce = 100
+
 // paced repeats a call that a controller has turned away for its rate limit, each second
-// for up to a minute. All versions of controllers say that in the same words.
+// for up to a minute. Controllers up to format 9 refuse such a call instead of delaying it.
+// All versions of controllers say that in the same words.
 func paced[T any](ctx context.Context, waiting func(), call func() (T, error)) (T, error) {
 	for tries := 1; ; tries++ {
 		result, err := call()

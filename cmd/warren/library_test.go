@@ -6,8 +6,9 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"golang.org/x/time/rate"
+
 	jobv1 "warren/api/warren/job/v1"
-	"warren/node/api"
 	"warren/node/fault"
 )
 
@@ -27,9 +28,16 @@ func TestScriptListKeepsNamesWhole(t *testing.T) {
 
 func TestAnImportKeepsWithinAControllersRateLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		rates := api.NewRates()
+		// A fake of an older controller, which refuses at once. A script takes two calls.
+		limit := rate.NewLimiter(20, 200)
+		call := func() error {
+			if limit.Allow() {
+				return nil
+			}
+			return fault.New(fault.Unavailable, "node 00000000 sends too many requests")
+		}
 		for i := range 500 {
-			_, err := paced(t.Context(), func() {}, func() (int, error) { return i, cmp.Or(rates.Allow([16]byte{}), rates.Allow([16]byte{})) })
+			_, err := paced(t.Context(), func() {}, func() (int, error) { return i, cmp.Or(call(), call()) })
 			if err != nil {
 				t.Fatalf("script %d: %v", i, err)
 			}

@@ -89,7 +89,7 @@ func (s ClusterService) mayChangeCluster(ctx context.Context) (controller bool, 
 	if t, ok := log.TechnicianOfNode(peer.ID); !ok || t.Revoked || !t.Admin {
 		return false, fault.New(fault.Denied, "no admin works from node %s", peer.ID.Short()).Because("no-technician")
 	}
-	return false, s.Rates.Allow(peer.ID)
+	return false, s.Rates.Allow(ctx, peer.ID)
 }
 
 // Seat implements CouncilService: it makes a controller a voter.

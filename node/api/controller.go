@@ -152,7 +152,7 @@ func (s ControllerService) Announce(ctx context.Context, req *warrenv1.AnnounceR
 	if err != nil {
 		return nil, err
 	}
-	if err := s.Rates.Allow(peer.ID); err != nil {
+	if err := s.Rates.Allow(ctx, peer.ID); err != nil {
 		return nil, err
 	}
 	if len(req.GetMetadata()) > MostSigns {
@@ -182,7 +182,7 @@ func (s ControllerService) Propose(ctx context.Context, req *warrenv1.ProposeReq
 	if err != nil {
 		return nil, err
 	}
-	if err := s.Rates.Allow(peer.ID); err != nil {
+	if err := s.Rates.Allow(ctx, peer.ID); err != nil {
 		return nil, err
 	}
 	c, err := command.Decode(req.GetCommand())
@@ -242,7 +242,7 @@ func (s ControllerService) Renew(ctx context.Context, req *warrenv1.RenewRequest
 	if err != nil {
 		return nil, err
 	}
-	if err := s.Rates.Allow(peer.ID); err != nil {
+	if err := s.Rates.Allow(ctx, peer.ID); err != nil {
 		return nil, err
 	}
 	var here warrenv1.StillHere

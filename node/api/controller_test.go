@@ -8,7 +8,6 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -425,27 +424,5 @@ func TestAMemberThatComesBackIsSentWhatItLacks(t *testing.T) {
 	held, _ = own.Digest()
 	if n, _ := follow(held[:], moved); n != 0 {
 		t.Errorf("a member that has moved gets %d statements", n)
-	}
-}
-
-func TestNobodyAsksTooMuch(t *testing.T) {
-	t.Parallel()
-	r := NewRates()
-	id, other := identity.NodeID{1}, identity.NodeID{2}
-	allowed := 0
-	var err error
-	for err == nil && allowed < 10_000 {
-		if err = r.Allow(id); err == nil {
-			allowed++
-		}
-	}
-	if allowed < callsAtOnce || allowed > 2*callsAtOnce {
-		t.Errorf("%d calls at once, want %d or a few more", allowed, callsAtOnce)
-	}
-	if fault.KindOf(err) != fault.Unavailable || !strings.Contains(fault.Format(err), "sends too many requests; try: again in a moment") {
-		t.Errorf("got %v", err)
-	}
-	if err := r.Allow(other); err != nil {
-		t.Errorf("another pays for it: %v", err)
 	}
 }

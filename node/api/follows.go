@@ -28,7 +28,7 @@ type follow struct{ end context.CancelCauseFunc }
 // its oldest ends: the context it got is done, with a fault as cause. leave is
 // called when the stream has ended.
 func (r *Rates) Follow(ctx context.Context, id identity.NodeID) (_ context.Context, leave func(), err error) {
-	if err := r.Allow(id); err != nil {
+	if err := r.Allow(ctx, id); err != nil {
 		return nil, nil, err
 	}
 	return r.follows.enter(ctx, id)
@@ -36,7 +36,7 @@ func (r *Rates) Follow(ctx context.Context, id identity.NodeID) (_ context.Conte
 
 // Attend is Follow for a member's heartbeat.
 func (r *Rates) Attend(ctx context.Context, id identity.NodeID) (_ context.Context, leave func(), err error) {
-	if err := r.Allow(id); err != nil {
+	if err := r.Allow(ctx, id); err != nil {
 		return nil, nil, err
 	}
 	return r.heartbeats.enter(ctx, id)

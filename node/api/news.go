@@ -16,6 +16,7 @@ const (
 	newerPerSecond = 1
 	newerAtOnce    = 8
 	newerTogether  = 4
+	newerWait      = 0 // the caller can ask another peer
 )
 
 // NewsService answers members inside the overlay that hold less of the log,
@@ -33,7 +34,7 @@ type NewsService struct {
 
 // NewNewsService serves what v holds, and what absent machines have last said.
 func NewNewsService(v *view.Cache, absent func() []gossip.Absentee) NewsService {
-	return NewsService{Facts: v.Facts().All, view: v, absent: absent, rates: newRates(newerPerSecond, newerAtOnce), busy: make(chan struct{}, newerTogether)}
+	return NewsService{Facts: v.Facts().All, view: v, absent: absent, rates: newRates(newerPerSecond, newerAtOnce, newerWait), busy: make(chan struct{}, newerTogether)}
 }
 
 // Newer implements NewsService. A caller that is further, or holds another
@@ -43,7 +44,7 @@ func (s NewsService) Newer(ctx context.Context, req *warrenv1.NewerRequest) (*wa
 	if err != nil {
 		return nil, err
 	}
-	if err := s.rates.Allow(p.ID); err != nil {
+	if err := s.rates.Allow(ctx, p.ID); err != nil {
 		return nil, err
 	}
 	select {
@@ -75,7 +76,7 @@ func (s NewsService) Absent(ctx context.Context, req *warrenv1.AbsentRequest) (*
 	if err != nil {
 		return nil, err
 	}
-	if err := s.rates.Allow(p.ID); err != nil {
+	if err := s.rates.Allow(ctx, p.ID); err != nil {
 		return nil, err
 	}
 	held := make(map[string]uint64, len(req.GetMachines()))
@@ -100,7 +101,7 @@ func (s NewsService) Visit(ctx context.Context, req *warrenv1.VisitRequest) (*wa
 	if t, ok := s.view.Now().Log.TechnicianOfNode(p.ID); !ok || t.Revoked {
 		return nil, fault.New(fault.Denied, "no technician works from node %s", p.ID.Short()).Because("no-technician")
 	}
-	if err := s.rates.Allow(p.ID); err != nil {
+	if err := s.rates.Allow(ctx, p.ID); err != nil {
 		return nil, err
 	}
 	return s.Visited(req.GetNews())

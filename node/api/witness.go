@@ -66,7 +66,7 @@ func (s WitnessService) caller(ctx context.Context) (identity.NodeID, error) {
 	if err := mustBeMember(s.View.Now().Log, id); err != nil {
 		return id, err
 	}
-	return id, s.Rates.Allow(id)
+	return id, s.Rates.Allow(ctx, id)
 }
 
 // vouch signs for the log as it is now. What was ordered before the call is

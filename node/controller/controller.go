@@ -31,8 +31,8 @@ type Config struct {
 	Lanes  []Lane
 	// Apply is given each new roster before any request is judged by it.
 	Apply func(*fleet.Roster)
-	// Allow counts a member's request, or turns it away.
-	Allow func(identity.NodeID) error
+	// Allow counts a member's request, and may delay or refuse it.
+	Allow func(context.Context, identity.NodeID) error
 }
 
 // Controller answers members with the routes and lanes of the features.

@@ -83,7 +83,7 @@ func (c *Controller) Guard(may Access, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set(ServedHeader, "1")
 		peer, _ := peertls.PeerFrom(r.Context())
-		if err := c.cfg.Allow(peer.ID); err != nil {
+		if err := c.cfg.Allow(r.Context(), peer.ID); err != nil {
 			Refuse(w, r, err)
 			return
 		}

@@ -79,7 +79,7 @@ func (w *world) start() {
 	w.feature = w.tracker.Feature(w)
 	started := time.Now()
 	w.Controller = controller.New(controller.Config{
-		Self: w.Self, Agentless: w.feature.Agentless, Routes: w.feature.Controller, Apply: w.catalog.Apply, Allow: func(identity.NodeID) error { return nil },
+		Self: w.Self, Agentless: w.feature.Agentless, Routes: w.feature.Controller, Apply: w.catalog.Apply, Allow: func(context.Context, identity.NodeID) error { return nil },
 		Mesh: func() controller.Mesh {
 			m := controller.Mesh{View: w.View.Now(), WasUp: func(identity.NodeID) bool { return false }}
 			if !w.leaderless {
