@@ -73,7 +73,7 @@ type link struct {
 
 	opened chan *webrtc.DataChannel // the technician's side gets it here
 	lost   chan struct{}            // closed when ICE gives up, or after a reset
-	gone   chan struct{}            // closed when the SCTP association has ended
+	gone   chan struct{}            // closed when the SCTP association or its channel has ended
 	once   sync.Once
 	leave  sync.Once
 	stop   sync.Once
@@ -139,7 +139,7 @@ func newLink(p *path, own credentials, cert certificate) (*link, error) {
 		return nil, fmt.Errorf("prepare link: %w", err)
 	}
 	l.sctp = api.NewSCTPTransport(l.dtls)
-	l.sctp.OnClose(func(error) { l.leave.Do(func() { close(l.gone) }) })
+	l.sctp.OnClose(func(error) { l.markGone() })
 	l.sctp.OnDataChannel(func(c *webrtc.DataChannel) {
 		c.OnOpen(func() {
 			select {
@@ -245,6 +245,12 @@ func (l *link) giveUp() {
 			l.wake()
 		}
 	})
+}
+
+// markGone notes that the channel carries nothing any more. close then sends no
+// ABORT, and a peer that is still there learns of the end from DTLS.
+func (l *link) markGone() {
+	l.leave.Do(func() { close(l.gone) })
 }
 
 // whenLost has f called when the peer is lost, at once if it is already. f

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"errors"
 	"net"
 	"net/netip"
 	"testing"
@@ -137,6 +138,36 @@ func TestDeviceIsDoneBeforeItsChannelIsAccepted(t *testing.T) {
 	}
 	a.link.close()
 	waittest.Next(t, "the device's side to close", dev.closed)
+}
+
+// pion reports the end of an association from a goroutine of its own, so a reader
+// can be ahead of it. Here that report never comes.
+func TestReaderTellsTheLinkThatThePeerHasGone(t *testing.T) {
+	tech, dev := linkPair(t, newTestHub(t), newTestHub(t))
+	dev.link.sctp.OnClose(nil)
+	tech.Drop()
+	if _, err := dev.Receive(waittest.Context(t)); !errors.Is(err, session.ErrLost) {
+		t.Errorf("the device is told %v", err)
+	}
+	dev.Close()
+	if dev.link.sctp.State() == webrtc.SCTPTransportStateClosed {
+		t.Error("the device waited to abort an association that had ended")
+	}
+}
+
+// A read also fails where the peer closes only its channel. No ABORT is sent
+// then, and the peer's association must end all the same.
+func TestAssociationEndsAfterThePeerClosesItsChannel(t *testing.T) {
+	tech, dev := linkPair(t, newTestHub(t), newTestHub(t))
+	defer tech.Drop()
+	if err := tech.link.raw.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := dev.Receive(waittest.Context(t)); !errors.Is(err, session.ErrLost) {
+		t.Errorf("the device is told %v", err)
+	}
+	dev.Close()
+	waittest.Next(t, "the end of the technician's association", tech.link.gone)
 }
 
 func BenchmarkLink(b *testing.B) {

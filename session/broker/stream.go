@@ -139,6 +139,7 @@ func (s *stream) Receive(ctx context.Context) ([]byte, error) {
 			default:
 			}
 		case err != nil:
+			s.link.markGone() // pion's own report may come after the caller has closed the stream
 			s.end(session.ErrLost)
 		case text:
 			s.end(endOf(s.buffer[:n]))
