@@ -25,6 +25,7 @@ import (
 //	fails CODE REGEXP VERB  must end with CODE and one sentence that matches
 //	exits CODE VERB ...     must end with CODE, as a remote command did
 //	until REGEXP VERB ...   is repeated until it ends with 0 and prints a match
+//	retries CODE REGEXP VERB  likewise, until it ends with CODE
 //	needs root|PROGRAM ...  skips the rest where one is missing; see needtest
 //	input FILE              standard input of the next verb
 //	as USER                 the uid of what follows; needs root
@@ -76,7 +77,7 @@ func TestScripts(t *testing.T) {
 		Condition:           condition,
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
 			"on": on, "as": as, "input": input, "needs": needs,
-			"ok": ok, "fails": fails, "exits": exits, "until": until,
+			"ok": ok, "fails": fails, "exits": exits, "until": until, "retries": retries,
 			"up": up, "starting": starting, "says": says, "halt": halt, "crash": crash, "ended": ended,
 			"found": found, "enrol": enrolled, "lanhost": lanHost, "oldernode": fakeOlderNode,
 			"json": look, "take": take, "bend": bend, "fetch": fetchPackage, "squat": squat, "batter": batter,

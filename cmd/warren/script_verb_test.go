@@ -161,16 +161,28 @@ func exits(ts *testscript.TestScript, neg bool, args []string) {
 
 func until(ts *testscript.TestScript, neg bool, args []string) {
 	usage(ts, neg, len(args) > 1, "until REGEXP VERB ...")
-	pattern, began := compile(ts, args[0]), time.Now()
+	repeat(ts, 0, compile(ts, args[0]), args[1:])
+}
+
+func retries(ts *testscript.TestScript, neg bool, args []string) {
+	usage(ts, neg, len(args) > 2, "retries CODE REGEXP VERB ...")
+	code, err := strconv.Atoi(args[0])
+	ts.Check(err)
+	repeat(ts, code, compile(ts, args[1]), args[2:])
+}
+
+// repeat runs a verb until it ends with code and prints a match.
+func repeat(ts *testscript.TestScript, code int, pattern *regexp.Regexp, verb []string) {
+	began := time.Now()
 	for {
-		r := of(ts).run(ts, args[1:])
-		if r.code == 0 && pattern.MatchString(r.out) {
+		r := of(ts).run(ts, verb)
+		if r.code == code && pattern.MatchString(r.out) {
 			r.show(ts)
 			return
 		}
 		if time.Since(began) > patience {
 			r.show(ts)
-			ts.Fatalf("exit code %d, and no match for %q in\n%s\n%s", r.code, args[0], r.out, r.errors)
+			ts.Fatalf("exit code %d, and no match for %q in\n%s\n%s", r.code, strings.TrimPrefix(pattern.String(), "(?m)"), r.out, r.errors)
 		}
 		// Each attempt is a process, so a long wait asks less often.
 		time.Sleep(min(100*time.Millisecond+time.Since(began)/20, time.Second))
