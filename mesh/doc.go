@@ -2,7 +2,7 @@
 // must be told to take part in the overlay, and what machines say of
 // themselves.
 //
-// Two things stand here. Config is the part of a Plan that concerns packets:
+// Config is the part of a Plan that concerns packets:
 // who this machine is, whom it may meet, and what may enter. It is computed
 // from what all agree on and given to mesh/engine, which converges to it.
 // Directory holds what nobody needs to agree on because each machine vouches
@@ -11,6 +11,9 @@
 //
 //	trust log, policy -> node/plan -> Config -> mesh/engine
 //	statements (controllers, gossip, disk) -> Directory -> node/plan
+//
+// Pong, PathKind and Forwarder are what mesh/engine exchanges with its users.
+// They stand here so that those need not import it, which is slow to compile.
 //
 // Promises: a Config is a value that nobody changes once it is handed over. A
 // Directory keeps at most two statements a member, of at most MaxFact bytes

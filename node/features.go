@@ -46,7 +46,8 @@ func (m *member) openFeatures() {
 		Caller: keys, Peers: peers, Documents: signed, Controllers: links,
 		Devices: &directory.Devices{View: m.view, Caller: keys, Peers: peers, Documents: signed, Controllers: links},
 		Records: &records.Editor{View: m.view, Proposer: m.proposer, Documents: signed, Log: m.log.With("part", "api")},
-		Engine:  m.engine, Outbox: m.outbox, Activity: activity{m.power, m.auditor.queue}, Replan: m.converge, Features: features,
+		Tunnel:  m.engine, Router: m.engine,
+		Outbox: m.outbox, Activity: activity{m.power, m.auditor.queue}, Replan: m.converge, Features: features,
 	}
 	if m.cluster != nil {
 		m.controller = m.openServing()

@@ -232,7 +232,7 @@ func (p *provider) sweepOthers(name string, h host.Host) {
 		}
 		for port, routes := range ports {
 			way := peertls.Transport(func(ctx context.Context) (net.Conn, error) {
-				return h.Engine.Dial(ctx, "tcp", netip.AddrPortFrom(h.Machine.Mesh.Address(d.ID), port))
+				return h.Tunnel.Dial(ctx, "tcp", netip.AddrPortFrom(h.Machine.Mesh.Address(d.ID), port))
 			})
 			p.sweep(way).findsNothing(fmt.Sprintf("%s on port %d of %s", name, port, d.Name), routes)
 			way.CloseIdleConnections()

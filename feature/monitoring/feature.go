@@ -16,7 +16,6 @@ import (
 	"warren/fleet/metrics"
 	"warren/fleet/outbox"
 	"warren/fleet/report"
-	"warren/mesh/engine"
 	"warren/node/caller"
 	"warren/node/controller"
 	"warren/node/directory"
@@ -50,7 +49,7 @@ type monitor struct {
 	peers       *presence.Tracker
 	documents   *documents.Client
 	controllers *controller.Links
-	engine      *engine.Engine
+	tunnel      host.Tunnel
 	jobs        Jobs
 	backups     Backups
 
@@ -112,7 +111,7 @@ func Feature(jobs Jobs, backups Backups) (host.Feature, Storage) {
 
 func (m *monitor) open(h host.Host) {
 	m.machine, m.caller, m.devices, m.peers = &h.Machine, h.Caller, h.Devices, h.Peers
-	m.documents, m.controllers, m.engine = h.Documents, h.Controllers, h.Engine
+	m.documents, m.controllers, m.tunnel = h.Documents, h.Controllers, h.Tunnel
 	m.openReadings(h.Outbox)
 	if m.controller = h.Controller; m.controller != nil {
 		m.openStorage()

@@ -29,7 +29,7 @@ func (m *monitor) serveMetrics(ctx context.Context) error {
 		}
 	}()
 	for _, own := range m.machine.Plan().Mesh.Addresses {
-		l, err := m.engine.Listen(ctx, netip.AddrPortFrom(own.Addr(), mesh.MetricsPort))
+		l, err := m.tunnel.Listen(ctx, netip.AddrPortFrom(own.Addr(), mesh.MetricsPort))
 		if err != nil {
 			return err
 		}

@@ -11,7 +11,6 @@ import (
 	"warren/feature/sessions/forwards"
 	"warren/feature/sessions/hostshell"
 	"warren/mesh"
-	"warren/mesh/engine"
 	"warren/node/caller"
 	"warren/node/client"
 	"warren/node/directory"
@@ -45,7 +44,7 @@ type Sessions struct {
 	devices  *directory.Devices
 	peers    *presence.Tracker
 	records  *records.Editor
-	engine   *engine.Engine
+	tunnel   host.Tunnel
 	activity host.Activity
 	gateways Gateways
 	allKinds func() (own, onHosts []session.Kind)
@@ -72,7 +71,7 @@ func (ss *Sessions) Feature(gateways Gateways) host.Feature {
 func (ss *Sessions) open(h host.Host) {
 	self := &h.Machine
 	ss.machine, ss.caller, ss.devices, ss.peers = self, h.Caller, h.Devices, h.Peers
-	ss.records, ss.engine, ss.activity, ss.allKinds = h.Records, h.Engine, h.Activity, h.Features.Sessions
+	ss.records, ss.tunnel, ss.activity, ss.allKinds = h.Records, h.Tunnel, h.Activity, h.Features.Sessions
 	ss.terminals = shell.NewTerminals(&holder.Dialer{Socket: self.Files.Dir().HolderSocket(), Helper: self.Helper, HostFiles: self.Options.HostFiles}, self.Log)
 	ss.terminalHosts, ss.opened, ss.forwards = newTerminalHosts(self.Files), newOpenedSessions(), ss.openForwards()
 	ss.hostKeys = &hostshell.Keys{Path: self.Files.HostKeysPath()}
@@ -81,7 +80,7 @@ func (ss *Sessions) open(h host.Host) {
 // parts opens the sessions' socket in the overlay.
 func (ss *Sessions) parts() ([]host.Part, error) {
 	self := ss.machine
-	socket, err := ss.engine.ListenPacket(netip.AddrPortFrom(self.Mesh.Address(self.ID), mesh.SessionPort))
+	socket, err := ss.tunnel.ListenPacket(netip.AddrPortFrom(self.Mesh.Address(self.ID), mesh.SessionPort))
 	if err != nil {
 		return nil, fmt.Errorf("session socket: %w", err)
 	}

@@ -36,8 +36,8 @@ func (ss *Sessions) forwardNetwork() forward.Network {
 		InOverlay: func(a netip.Addr) bool {
 			return slices.ContainsFunc(ss.machine.Plan().Mesh.Routes, func(route netip.Prefix) bool { return route.Contains(a) })
 		},
-		DialOverlay: ss.engine.Dial,
-		Routed:      ss.engine.Routed,
+		DialOverlay: ss.tunnel.Dial,
+		Routed:      ss.tunnel.Routed,
 		Resolve:     ss.resolveName,
 		MeshPorts:   []uint16{mesh.PeerPort, mesh.SessionPort, mesh.GossipPort, mesh.MetricsPort},
 		ConsolePort: ss.machine.Options.ConsolePort(),

@@ -14,12 +14,12 @@ import (
 	"warren/consensus/trust"
 	"warren/gateway"
 	"warren/gateway/clients"
-	"warren/mesh/engine"
 	"warren/mesh/identity"
 	"warren/node/caller"
 	"warren/node/client"
 	"warren/node/directory"
 	"warren/node/fault"
+	"warren/node/host"
 	"warren/node/peertls"
 	"warren/node/view"
 )
@@ -29,7 +29,7 @@ type clientGateway struct {
 	Key    identity.NodeKey
 	View   *view.Cache
 	Server *clients.Server
-	Engine *engine.Engine
+	Router host.Router
 	// Public are the addresses of --public.
 	Public []string
 }
@@ -51,7 +51,7 @@ func (g *clientGateway) Prepare(ctx context.Context, req *gatewayv1.PrepareClien
 	if err != nil {
 		return nil, err
 	}
-	endpoints, _ := g.Engine.Endpoints()
+	endpoints, _ := g.Router.Endpoints()
 	interfaces, _ := net.InterfaceAddrs() // without them, every address is taken for a NAT's
 	host, nat := hostForClients(g.Public, endpoints, interfaces)
 	return &gatewayv1.PrepareClientResponse{

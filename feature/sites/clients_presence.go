@@ -11,7 +11,7 @@ import (
 
 	gatewayv1 "warren/api/warren/gateway/v1"
 	"warren/consensus/trust"
-	"warren/mesh/engine"
+	"warren/mesh"
 	"warren/mesh/identity"
 	"warren/node/fault"
 	"warren/node/presence"
@@ -63,7 +63,7 @@ func (st *Sites) PingClient(ctx context.Context, d trust.Device) (presence.Path,
 	}
 	gateway, _ := st.machine.Trust().Device(d.Client.Gateway)
 	silent := presence.Path{ID: d.ID, Reason: "its gateway " + gateway.Name + " does not answer", Said: fault.Said{Code: fault.ClientGatewaySilent, Args: []string{gateway.Name}}}
-	path := presence.Path{Online: true, Pong: engine.Pong{Kind: engine.KindLAN}}
+	path := presence.Path{Online: true, Pong: mesh.Pong{Kind: mesh.PathLAN}}
 	if gateway.ID != st.machine.ID {
 		peer, err := st.peers.Peer(ctx, gateway)
 		if !gateway.Revoked && (fault.KindOf(err) == fault.Denied || err == nil && !slices.Contains(peer.AllowedIPs, netip.PrefixFrom(d.IPv4, 32))) {
@@ -75,7 +75,7 @@ func (st *Sites) PingClient(ctx context.Context, d trust.Device) (presence.Path,
 	}
 	for ctx.Err() == nil {
 		attempt, cancel := context.WithTimeout(ctx, presence.PingLimit/3)
-		rtt, err := st.engine.Echo(attempt, d.IPv4)
+		rtt, err := st.router.Echo(attempt, d.IPv4)
 		if err == nil {
 			cancel()
 			path.ID, path.Pong.Via, path.Pong.RTT = d.ID, gateway.Name, rtt

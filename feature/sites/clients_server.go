@@ -20,7 +20,7 @@ import (
 // become a gateway; until it has clients the server holds nothing.
 func (st *Sites) openClients() *clients.Server {
 	cfg := clients.Config{
-		Key: st.machine.Key, Forward: st.engine.FromClient,
+		Key: st.machine.Key, Forward: st.router.FromClient,
 		Listen: func() (*net.UDPConn, error) { return listenForClients(st.machine.Options, st.machine.Files) },
 		Answer: func(query []byte) []byte { return resolver.Answer(st.machine.Shown(), query) },
 	}
@@ -53,7 +53,7 @@ func (st *Sites) clientGateway() *clientGateway {
 	if st.machine.Options.Loopback {
 		public = nil
 	}
-	return &clientGateway{Key: st.machine.Key, View: st.machine.View, Server: st.clients, Engine: st.engine, Public: public}
+	return &clientGateway{Key: st.machine.Key, View: st.machine.View, Server: st.clients, Router: st.router, Public: public}
 }
 
 // listenForClients opens their socket.

@@ -12,7 +12,6 @@ import (
 	"warren/consensus/policy"
 	"warren/consensus/trust"
 	"warren/mesh"
-	"warren/mesh/engine"
 	"warren/node/fault"
 	"warren/node/host"
 	"warren/node/records"
@@ -64,7 +63,7 @@ func (s routingService) UseExit(ctx context.Context, req *gatewayv1.UseExitReque
 	if err := st.exit.Choose(ctx, site.Exit.Name); err != nil {
 		return nil, err
 	}
-	if _, refused := st.engine.Unrouted(); refused != nil {
+	if _, refused := st.router.Unrouted(); refused != nil {
 		return nil, cmp.Or[error](st.exit.Choose(ctx, before),
 			fault.New(fault.Unavailable, "the kernel refuses the exit's routes: %w", refused).Try("a kernel with policy routing for IPv4 and IPv6"))
 	}
@@ -137,7 +136,7 @@ func (x exits) refusal(site trust.Site) error {
 	case !x.policy.MayExit(self.ID, site.Exit.Name):
 		return fault.New(fault.Denied, "the policy does not let %s use %s", self.Name, site.Exit.Name).
 			Try(`ask an admin for the grant {"src": [%q], "dst": [%q], "ip": ["*"]}`, self.Name, site.Exit.Name)
-	case x.sites.engine.Mode() != engine.ModeKernel:
+	case !x.sites.router.InKernel():
 		hint := "run it as root, with --tun kernel"
 		if runtime.GOOS == "windows" {
 			hint = "warren socks GATEWAY; Windows has no other mode"

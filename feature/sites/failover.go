@@ -23,7 +23,7 @@ import (
 
 // failoverPart chooses the gateway of each network that this machine uses.
 func (st *Sites) failoverPart() host.Part {
-	s := failover.New(failover.Config{Router: st.engine, Connect: st.connectGateway})
+	s := failover.New(failover.Config{Router: st.router, Connect: st.connectGateway})
 	return host.Part{
 		Name: "fail-over", Run: s.Run,
 		Apply: func(_ view.Now, p plan.Plan) error {
@@ -40,7 +40,7 @@ func (st *Sites) failoverPart() host.Part {
 
 func (st *Sites) connectGateway(id identity.NodeID) (failover.Ask, func()) {
 	at := netip.AddrPortFrom(st.machine.Mesh.Address(id), mesh.PeerPort)
-	c, hangUp := client.NewGatewayState(func(ctx context.Context) (net.Conn, error) { return st.engine.Dial(ctx, "tcp", at) })
+	c, hangUp := client.NewGatewayState(func(ctx context.Context) (net.Conn, error) { return st.tunnel.Dial(ctx, "tcp", at) })
 	return func(ctx context.Context) (map[string]gatewayv1.Reach, error) {
 		state, err := reach.Ask(ctx, c, id, false)
 		if connect.CodeOf(err) == connect.CodeUnimplemented {

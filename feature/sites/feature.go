@@ -12,7 +12,7 @@ import (
 	"warren/gateway/reach"
 	"warren/gateway/subnet"
 	"warren/gateway/wake"
-	"warren/mesh/engine"
+	"warren/mesh"
 	"warren/node/caller"
 	"warren/node/client"
 	"warren/node/directory"
@@ -42,7 +42,8 @@ type Sites struct {
 	devices  *directory.Devices
 	peers    *presence.Tracker
 	records  *records.Editor
-	engine   *engine.Engine
+	tunnel   host.Tunnel
+	router   host.Router
 	sessions Sessions
 
 	exit    *exitChoice
@@ -65,14 +66,16 @@ func (st *Sites) Feature(sessions Sessions) host.Feature {
 }
 
 func (st *Sites) open(h host.Host) {
-	st.machine, st.caller, st.devices, st.peers, st.records, st.engine = &h.Machine, h.Caller, h.Devices, h.Peers, h.Records, h.Engine
+	st.machine, st.caller, st.devices, st.peers, st.records = &h.Machine, h.Caller, h.Devices, h.Peers, h.Records
+	st.tunnel = h.Tunnel
+	st.router = h.Router
 	loopback := st.machine.Options.Loopback
 	st.exit, st.names, st.clients, st.neighbours = st.openExitChoice(h.Replan), st.openNames(), st.openClients(), st.openNeighbours()
-	st.lans = reach.New(reach.Config{System: reach.OS{Tunnel: st.engine.Device()}, Loopback: loopback})
-	st.engine.ToClients(st.clients.Deliver)
+	st.lans = reach.New(reach.Config{System: reach.OS{Tunnel: st.router.Device()}, Loopback: loopback})
+	st.router.ToClients(st.clients.Deliver)
 	if platform.MayBe(trust.RoleGateway) == nil { // else forwarding says so, should its record make it one
 		lan := dial.Dialer{Plan: func() gateway.Plan { return st.machine.Plan().Gateway }, Loopback: loopback}
-		st.engine.Forward(engine.Forwarder{Dial: lan.Dial, Ping: lan.Ping, InLAN: lan.InLAN, Join: session.Join})
+		st.router.Forward(mesh.Forwarder{Dial: lan.Dial, Ping: lan.Ping, InLAN: lan.InLAN, Join: session.Join})
 	}
 }
 

@@ -61,12 +61,12 @@ func (st *Sites) echoHost(ctx context.Context, h *directory.Host, refusesRoutes 
 		return 0, fault.New(fault.Denied, "this machine accepts no routes, and the policy grants you no verb on %s", h).
 			Try("warren up --accept-routes=true, or ask an admin for a verb on the host")
 	}
-	if !h.Virtual.IsValid() || !st.engine.Routed(h.Virtual) {
+	if !h.Virtual.IsValid() || !st.tunnel.Routed(h.Virtual) {
 		return 0, fault.New(fault.Denied, "the policy does not let this machine reach %s", h).Try("%s", why).Says(fault.NotMet, h.String())
 	}
 	ctx, cancel := context.WithTimeout(ctx, hostEchoWait)
 	defer cancel()
-	rtt, err := st.engine.Echo(ctx, h.Virtual)
+	rtt, err := st.router.Echo(ctx, h.Virtual)
 	if err != nil {
 		return 0, fault.New(fault.Unavailable, "%s does not answer: it is off, or the policy drops the packets", h).Try("%s", why)
 	}

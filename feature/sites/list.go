@@ -200,7 +200,7 @@ func (st *Sites) askGateway(ctx context.Context, seen presence.Sight, d trust.De
 		return nil
 	}
 	if d.ID != st.machine.ID {
-		if pong, err := st.engine.Ping(ctx, d.ID); err == nil {
+		if pong, err := st.router.Ping(ctx, d.ID); err == nil {
 			out.Path, out.RttMs = string(pong.Kind), presence.Milliseconds(pong.RTT)
 		}
 	}

@@ -6,7 +6,6 @@ import (
 
 	"warren/feature/sites/resolver"
 	"warren/fleet/job"
-	"warren/mesh/engine"
 	"warren/node/host"
 	"warren/node/plan"
 	"warren/node/platform"
@@ -29,8 +28,8 @@ func (st *Sites) openNames() *resolver.Publisher {
 		st.machine.Log.Warn("names of an earlier run may be left in the hosts file", "err", err)
 	}
 	cfg := resolver.Config{Want: resolver.Resolver(st.machine.Options.Names), Hosts: st.hostsFile(), ResolvConf: "/etc/resolv.conf", Log: st.machine.Log.With("part", "names")}
-	if st.engine.Mode() == engine.ModeKernel {
-		cfg.Device = st.engine.Device()
+	if st.router.InKernel() {
+		cfg.Device = st.router.Device()
 	}
 	return resolver.NewPublisher(cfg, st.machine.Shown())
 }

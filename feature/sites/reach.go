@@ -11,7 +11,6 @@ import (
 	"warren/gateway"
 	"warren/gateway/reach"
 	"warren/mesh"
-	"warren/mesh/engine"
 	"warren/node/host"
 	"warren/node/plan"
 	"warren/node/problem"
@@ -46,10 +45,10 @@ func (st *Sites) ownState(details bool) *gatewayv1.State {
 	if !details {
 		return out
 	}
-	if out.Mode = "userspace"; st.engine.Mode() == engine.ModeKernel {
+	if out.Mode = "userspace"; st.router.InKernel() {
 		out.Mode = "kernel"
 	}
-	endpoints, _ := st.engine.Endpoints()
+	endpoints, _ := st.router.Endpoints()
 	out.PublicAddress = publicAddress(endpoints)
 	for _, p := range slices.Concat(troubles, lanProblems(results)) {
 		out.Troubles = append(out.Troubles, &gatewayv1.Trouble{Code: string(p.Code), Args: p.Args, Summary: p.Summary, Hint: p.Hint})

@@ -8,7 +8,6 @@ import (
 
 	"warren/gateway/subnet"
 	"warren/mesh"
-	"warren/mesh/engine"
 	"warren/node/fault"
 	"warren/node/host"
 	"warren/node/plan"
@@ -26,7 +25,7 @@ func (st *Sites) routesPart() host.Part {
 			case <-usesExit: // outdated
 			default:
 			}
-			usesExit <- st.engine.Mode() == engine.ModeKernel && slices.ContainsFunc(p.Mesh.Networks, func(n mesh.Network) bool { return n.ID == mesh.ExitNetwork })
+			usesExit <- st.router.InKernel() && slices.ContainsFunc(p.Mesh.Networks, func(n mesh.Network) bool { return n.ID == mesh.ExitNetwork })
 			return nil
 		},
 		Run: func(ctx context.Context) error {
@@ -46,7 +45,7 @@ func (st *Sites) routesPart() host.Part {
 				inUse, stop := context.WithCancel(ctx)
 				var answering sync.WaitGroup
 				answering.Go(func() {
-					if err := subnet.AnswerDirectly(inUse, st.engine.Device()); err != nil {
+					if err := subnet.AnswerDirectly(inUse, st.router.Device()); err != nil {
 						st.machine.Log.Warn("UDP servers that listen on all addresses answer through the exit", "err", err)
 					}
 				})
@@ -60,7 +59,7 @@ func (st *Sites) routesPart() host.Part {
 }
 
 func (st *Sites) routingProblems() []problem.Problem {
-	hidden, _ := st.engine.Unrouted() // a refusal is among the tunnel's problems
+	hidden, _ := st.router.Unrouted() // a refusal is among the tunnel's problems
 	out := hiddenProblems(st.machine.Plan().Mesh.Networks, hidden)
 	name := st.exit.Chosen()
 	if name == "" {

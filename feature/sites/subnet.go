@@ -8,7 +8,6 @@ import (
 
 	"warren/consensus/trust"
 	"warren/gateway/subnet"
-	"warren/mesh/engine"
 	"warren/node/fault"
 	"warren/node/host"
 	"warren/node/plan"
@@ -24,12 +23,12 @@ const forwardingJournal = "forwarding.json"
 // subnetPart has the kernel forward for a gateway.
 func (st *Sites) subnetPart() host.Part {
 	const name = "forwarding"
-	cfg := subnet.Config{Device: st.engine.Device(), Journal: st.machine.Files.Dir().Path(forwardingJournal), Log: st.machine.Log.With("part", name)}
+	cfg := subnet.Config{Device: st.router.Device(), Journal: st.machine.Files.Dir().Path(forwardingJournal), Log: st.machine.Log.With("part", name)}
 	if st.machine.Options.HostFiles {
 		cfg.Unconfined = detach.Files
 	}
 	troubles := func() []problem.Problem { _, list := st.forwarding(); return list }
-	if st.engine.Mode() != engine.ModeKernel {
+	if !st.router.InKernel() {
 		return host.Part{Name: name, Problems: troubles, Run: func(ctx context.Context) error {
 			if err := subnet.Undo(ctx, cfg); err != nil {
 				cfg.Log.Warn("forwarding of an earlier run was not undone", "err", err)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"warren/internal/waittest"
+	"warren/mesh"
 	"warren/mesh/identity"
 )
 
@@ -54,18 +55,18 @@ func TestKeysStayOutOfLogs(t *testing.T) {
 
 func TestPathKind(t *testing.T) {
 	a := start(t, 1, Options{Loopback: true})
-	for text, want := range map[string]Kind{
-		"127.0.0.1:1":       KindLAN,
-		"[::1]:1":           KindLAN,
-		"[fe80::1%lo]:1":    KindLAN,
-		"203.0.113.7:1":     KindDirect4,
-		"[2001:db8:f::7]:1": KindDirect6,
+	for text, want := range map[string]mesh.PathKind{
+		"127.0.0.1:1":       mesh.PathLAN,
+		"[::1]:1":           mesh.PathLAN,
+		"[fe80::1%lo]:1":    mesh.PathLAN,
+		"203.0.113.7:1":     mesh.PathDirect4,
+		"[2001:db8:f::7]:1": mesh.PathDirect6,
 	} {
 		if got := a.PathKind(netip.MustParseAddrPort(text)); got != want {
 			t.Errorf("%s: %s, want %s", text, got, want)
 		}
 	}
-	if got := a.PathKind(netip.AddrPort{}); got != KindNone {
+	if got := a.PathKind(netip.AddrPort{}); got != mesh.PathNone {
 		t.Errorf("no endpoint: %s", got)
 	}
 }

@@ -286,6 +286,9 @@ func (e *Engine) Device() string { return e.device }
 // Mode tells where overlay packets meet IP: never ModeAuto.
 func (e *Engine) Mode() Mode { return e.opts.Mode }
 
+// InKernel reports whether the mode is ModeKernel.
+func (e *Engine) InKernel() bool { return e.opts.Mode == ModeKernel }
+
 // stack undoes, last first.
 type stack struct{ fns []func() }
 

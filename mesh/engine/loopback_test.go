@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"warren/internal/waittest"
+	"warren/mesh"
 )
 
 func TestLoopbackEnginesCarryTCP(t *testing.T) {
@@ -22,7 +23,7 @@ func TestLoopbackEnginesCarryTCP(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Logf("apply to first pong %v: %+v", time.Since(begin), pong)
-	if pong.Kind != KindLAN {
+	if pong.Kind != mesh.PathLAN {
 		t.Errorf("kind %q, want lan", pong.Kind)
 	}
 	for _, at := range []netip.Addr{b.addr, b.addr4} {
@@ -144,10 +145,10 @@ func TestUnknownAndUnreachable(t *testing.T) {
 	a := start(t, 1, Options{Loopback: true})
 	b := start(t, 2, Options{Loopback: true})
 	ctx := within(t, 300*time.Millisecond)
-	if _, err := a.Ping(ctx, b.id); !errors.Is(err, ErrUnknownPeer) {
+	if _, err := a.Ping(ctx, b.id); !errors.Is(err, mesh.ErrUnknownPeer) {
 		t.Errorf("ping a stranger: %v", err)
 	}
-	if _, err := a.Dial(ctx, "tcp", b.at(1)); !errors.Is(err, ErrUnknownPeer) {
+	if _, err := a.Dial(ctx, "tcp", b.at(1)); !errors.Is(err, mesh.ErrUnknownPeer) {
 		t.Errorf("dial a stranger: %v", err)
 	}
 	a.apply(nil, b) // b does not know a

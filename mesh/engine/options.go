@@ -19,8 +19,6 @@ var (
 	ErrNoAdapters = errors.New("the network adapters cannot be listed")
 	// ErrClosed says that the engine has ended.
 	ErrClosed = errors.New("engine closed")
-	// ErrUnknownPeer says that no configured peer has that name or address.
-	ErrUnknownPeer = errors.New("unknown peer")
 	// ErrNoPath says that a peer answered on none of its endpoints.
 	ErrNoPath = errors.New("no path")
 	// ErrUnsupported says that this system cannot do it.

@@ -7,20 +7,8 @@ import (
 
 	"tailscale.com/ipn/ipnstate"
 
+	"warren/mesh"
 	"warren/mesh/identity"
-)
-
-// Kind is how packets to a peer travel; the words are those of
-// "warren peers".
-type Kind string
-
-const (
-	KindLAN       Kind = "lan" // on a prefix that is on-link here, or loopback
-	KindDirect6   Kind = "direct-v6"
-	KindDirect4   Kind = "direct-v4"
-	KindMemberUDP Kind = "member-udp"
-	KindMemberTLS Kind = "member-tls"
-	KindNone      Kind = "none"
 )
 
 // PeerStatus is what the tunnel to one peer has done.
@@ -60,17 +48,17 @@ func (e *Engine) Peers() []PeerStatus {
 }
 
 // PathKind names the kind of path that ends at an underlay address.
-func (e *Engine) PathKind(ep netip.AddrPort) Kind {
+func (e *Engine) PathKind(ep netip.AddrPort) mesh.PathKind {
 	a := ep.Addr().Unmap()
 	switch {
 	case !ep.IsValid() || ep.Port() == 0:
-		return KindNone
+		return mesh.PathNone
 	case a.IsLoopback() || a.IsLinkLocalUnicast() || e.onLink(a):
-		return KindLAN
+		return mesh.PathLAN
 	case a.Is4():
-		return KindDirect4
+		return mesh.PathDirect4
 	default:
-		return KindDirect6
+		return mesh.PathDirect6
 	}
 }
 

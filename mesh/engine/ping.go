@@ -12,6 +12,7 @@ import (
 	"tailscale.com/ipn/ipnstate"
 	"tailscale.com/tailcfg"
 
+	"warren/mesh"
 	"warren/mesh/identity"
 )
 
@@ -31,20 +32,9 @@ const (
 	betterAgain = 20 * time.Second
 )
 
-// Pong is the answer to a Ping.
-type Pong struct {
-	// Endpoint is where the answer came from, a packet relay's address where
-	// it came through one; invalid where it came over a relay's TLS.
-	Endpoint netip.AddrPort
-	// Via names the member between, if any.
-	Via  string
-	RTT  time.Duration
-	Kind Kind
-}
-
 // worse orders answers: straight ones first, TLS last, then the slower.
-func (p Pong) worse(q Pong) int {
-	rank := map[Kind]int{KindMemberUDP: 1, KindMemberTLS: 2, KindNone: 3}
+func worse(p, q mesh.Pong) int {
+	rank := map[mesh.PathKind]int{mesh.PathMemberUDP: 1, mesh.PathMemberTLS: 2, mesh.PathNone: 3}
 	return cmp.Or(cmp.Compare(rank[p.Kind], rank[q.Kind]), cmp.Compare(p.RTT, q.RTT))
 }
 
@@ -52,11 +42,11 @@ func (p Pong) worse(q Pong) int {
 // until it answers or ctx ends; without a deadline it gives up after five
 // seconds with ErrNoPath. The answer also opens the path for data. Where it
 // comes through a member, a better path is looked for before that is told.
-func (e *Engine) Ping(ctx context.Context, id identity.NodeID) (Pong, error) {
+func (e *Engine) Ping(ctx context.Context, id identity.NodeID) (mesh.Pong, error) {
 	return e.ping(ctx, id, true)
 }
 
-func (e *Engine) ping(ctx context.Context, id identity.NodeID, patient bool) (Pong, error) {
+func (e *Engine) ping(ctx context.Context, id identity.NodeID, patient bool) (mesh.Pong, error) {
 	if _, ok := ctx.Deadline(); !ok {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, pingTimeout)
@@ -65,12 +55,12 @@ func (e *Engine) ping(ctx context.Context, id identity.NodeID, patient bool) (Po
 	answers := make(chan *ipnstate.PingResult, 8)
 	again := time.NewTicker(pingEvery)
 	defer again.Stop()
-	best := Pong{Kind: KindNone}
+	best := mesh.Pong{Kind: mesh.PathNone}
 	var settled <-chan time.Time
 	for {
 		p, ok := e.view.Load().byID[id]
 		if !ok {
-			return Pong{}, fmt.Errorf("ping %s: %w", id.Short(), ErrUnknownPeer)
+			return mesh.Pong{}, fmt.Errorf("ping %s: %w", id.Short(), mesh.ErrUnknownPeer)
 		}
 		e.sock.Ping(p.node, new(ipnstate.PingResult), 0, func(r *ipnstate.PingResult) {
 			select {
@@ -82,18 +72,18 @@ func (e *Engine) ping(ctx context.Context, id identity.NodeID, patient bool) (Po
 			select {
 			case r := <-answers:
 				if r.Err != "" {
-					return Pong{}, fmt.Errorf("ping %s: %s", id.Short(), r.Err)
+					return mesh.Pong{}, fmt.Errorf("ping %s: %s", id.Short(), r.Err)
 				}
 				e.tunnels.setSeen(p.key)
 				pong := e.pong(r)
 				if pong.Via == "" || !patient {
 					return pong, nil
 				}
-				if best.Kind == KindNone {
+				if best.Kind == mesh.PathNone {
 					settled = time.After(e.better(p, pong))
 					again.Reset(pingSoon)
 				}
-				if best.worse(pong) > 0 {
+				if worse(best, pong) > 0 {
 					best = pong
 				}
 			case <-settled:
@@ -101,16 +91,16 @@ func (e *Engine) ping(ctx context.Context, id identity.NodeID, patient bool) (Po
 			case <-again.C:
 				waiting = false
 			case <-e.wg.Done():
-				return Pong{}, fmt.Errorf("ping %s: %w", id.Short(), ErrClosed)
+				return mesh.Pong{}, fmt.Errorf("ping %s: %w", id.Short(), ErrClosed)
 			case <-ctx.Done():
-				if best.Kind != KindNone {
+				if best.Kind != mesh.PathNone {
 					return best, nil
 				}
 				err := ctx.Err()
 				if errors.Is(err, context.DeadlineExceeded) {
 					err = ErrNoPath
 				}
-				return Pong{}, fmt.Errorf("ping %s: %w", id.Short(), err)
+				return mesh.Pong{}, fmt.Errorf("ping %s: %w", id.Short(), err)
 			}
 		}
 	}
@@ -118,7 +108,7 @@ func (e *Engine) ping(ctx context.Context, id identity.NodeID, patient bool) (Po
 
 // better says how long to wait for a better path than through a member. The
 // library looks for one when there is something to carry, so it gets that.
-func (e *Engine) better(p *peer, through Pong) time.Duration {
+func (e *Engine) better(p *peer, through mesh.Pong) time.Duration {
 	if !e.tunnels.mayImprove(p.key) {
 		return through.RTT/2 + 20*time.Millisecond // what races it
 	}
@@ -128,15 +118,15 @@ func (e *Engine) better(p *peer, through Pong) time.Duration {
 	return 2*through.RTT + betterWithin
 }
 
-func (e *Engine) pong(r *ipnstate.PingResult) Pong {
-	pong := Pong{RTT: time.Duration(r.LatencySeconds * float64(time.Second))}
+func (e *Engine) pong(r *ipnstate.PingResult) mesh.Pong {
+	pong := mesh.Pong{RTT: time.Duration(r.LatencySeconds * float64(time.Second))}
 	regions := e.view.Load().regions
 	switch {
 	case r.DERPRegionID != 0:
 		m, _ := regions.of(r.DERPRegionID)
-		pong.Kind, pong.Via = KindMemberTLS, memberName(m.Name)
+		pong.Kind, pong.Via = mesh.PathMemberTLS, memberName(m.Name)
 	case r.PeerRelay != "":
-		pong.Kind, pong.Endpoint = KindMemberUDP, relayAddress(r.PeerRelay)
+		pong.Kind, pong.Endpoint = mesh.PathMemberUDP, relayAddress(r.PeerRelay)
 		pong.Via = memberName(regions.relayAt(pong.Endpoint).Name)
 	default:
 		pong.Endpoint, _ = netip.ParseAddrPort(r.Endpoint)

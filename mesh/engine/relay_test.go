@@ -152,7 +152,7 @@ func TestMeetThroughARelay(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Logf("met after %v: %+v", time.Since(begin), pong)
-	if pong.Kind != KindLAN || pong.Via != "" || !pong.Endpoint.Addr().IsLoopback() {
+	if pong.Kind != mesh.PathLAN || pong.Via != "" || !pong.Endpoint.Addr().IsLoopback() {
 		t.Errorf("met by %+v, want straight over loopback", pong)
 	}
 	b.echo(b.at(2200))

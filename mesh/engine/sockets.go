@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+
+	"warren/mesh"
 )
 
 // Listen accepts TCP connections on an own overlay address. The packet rules
@@ -54,7 +56,7 @@ func (e *Engine) openFor(ctx context.Context, to netip.Addr) error {
 	case v.isSelf(to), v.clients[to], n != nil && len(n.gateways) > 1:
 		return nil
 	case p == nil:
-		return ErrUnknownPeer
+		return mesh.ErrUnknownPeer
 	default:
 		return e.open(ctx, p)
 	}

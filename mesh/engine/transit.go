@@ -3,7 +3,6 @@ package engine
 import (
 	"context"
 	"errors"
-	"io"
 	"net"
 	"net/netip"
 	"sync"
@@ -18,6 +17,7 @@ import (
 	"gvisor.dev/gvisor/pkg/waiter"
 	"tailscale.com/net/packet"
 
+	"warren/mesh"
 	"warren/mesh/filter"
 )
 
@@ -35,28 +35,15 @@ const (
 	keepAlive = time.Minute
 )
 
-// Forwarder reaches Config.Forwarded by the system's sockets. It is given addresses
-// as they were dialled.
-type Forwarder struct {
-	// Dial connects over "tcp" or "udp".
-	Dial func(ctx context.Context, network string, to netip.AddrPort) (net.Conn, error)
-	Ping func(ctx context.Context, to netip.Addr) error
-	// InLAN tells the addresses that are Routed for this machine too. The others are
-	// the internet behind its exit, whose limits do not bind its own connections.
-	InLAN func(netip.Addr) bool
-	// Join copies between two TCP connections until they end, and closes them.
-	Join func(a, b io.ReadWriteCloser) error
-}
-
 // Forward names the way to Config.Forwarded: for Dial and Echo, and in ModeUserspace
 // for what peers and clients begin.
-func (e *Engine) Forward(f Forwarder) { e.guard.transit.forwarder.Store(&f) }
+func (e *Engine) Forward(f mesh.Forwarder) { e.guard.transit.forwarder.Store(&f) }
 
 // transit forwards in ModeUserspace: it ends what is sent to Config.Forwarded, and
 // begins it again by the Forwarder. It has a stack of its own, which takes every
 // address for its own, and which only gateways pay for.
 type transit struct {
-	forwarder atomic.Pointer[Forwarder]
+	forwarder atomic.Pointer[mesh.Forwarder]
 	stack     atomic.Pointer[userStack]
 	running   sync.WaitGroup
 
@@ -92,7 +79,7 @@ func (t *transit) start(out func(*gstack.PacketBuffer) error, mtu int) error {
 }
 
 // begin runs work beside the packet path, unless too much is under way.
-func (t *transit) begin(f flow, protocol filter.Protocol, work func(context.Context, *Forwarder)) bool {
+func (t *transit) begin(f flow, protocol filter.Protocol, work func(context.Context, *mesh.Forwarder)) bool {
 	by, source := t.forwarder.Load(), f.from.Addr()
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -144,7 +131,7 @@ func (t *transit) close() {
 // connection answers a SYN once the host has, so that a closed port looks closed.
 func (t *transit) connection(r *tcp.ForwarderRequest) {
 	f := flowOf(r.ID())
-	began := t.begin(f, filter.TCP, func(ctx context.Context, by *Forwarder) {
+	began := t.begin(f, filter.TCP, func(ctx context.Context, by *mesh.Forwarder) {
 		bounded, cancel := context.WithTimeout(ctx, transitPatience)
 		far, err := by.Dial(bounded, "tcp", f.to)
 		cancel()
@@ -178,7 +165,7 @@ func (t *transit) datagrams(r *udp.ForwarderRequest) bool {
 		return false
 	}
 	f, near := flowOf(r.ID()), gonet.NewUDPConn(&events, ep)
-	began := t.begin(f, filter.UDP, func(ctx context.Context, by *Forwarder) {
+	began := t.begin(f, filter.UDP, func(ctx context.Context, by *mesh.Forwarder) {
 		defer near.Close()
 		if far, err := by.Dial(ctx, "udp", f.to); err == nil {
 			idle := udpIdle
@@ -223,7 +210,7 @@ func joinDatagrams(ctx context.Context, a, b net.Conn, idle time.Duration) {
 // ping answers an echo request once the host has. gVisor would answer for any address.
 func (t *transit) ping(request *packet.Parsed, send func([]byte) error) {
 	f, reply := flow{request.Src, request.Dst}, echoReply(request)
-	t.begin(f, filter.ICMP, func(ctx context.Context, by *Forwarder) {
+	t.begin(f, filter.ICMP, func(ctx context.Context, by *mesh.Forwarder) {
 		ctx, cancel := context.WithTimeout(ctx, transitPatience)
 		defer cancel()
 		if by.Ping(ctx, f.to.Addr()) == nil {

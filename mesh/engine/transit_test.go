@@ -39,7 +39,7 @@ func (m *machine) fakeLAN() *atomic.Int32 {
 	go echoAll(l)
 	go bounce(pc)
 	dialled := new(atomic.Int32)
-	m.Forward(Forwarder{
+	m.Forward(mesh.Forwarder{
 		Dial: func(_ context.Context, network string, to netip.AddrPort) (net.Conn, error) {
 			if dialled.Add(1); !slices.Contains(servers, to) {
 				return nil, syscall.ECONNREFUSED
@@ -185,8 +185,8 @@ func TestNoNetworkHoldsTheOverlay(t *testing.T) {
 func TestOneSourceCannotFillTheGateway(t *testing.T) {
 	var all transit
 	defer all.close()
-	all.forwarder.Store(new(Forwarder))
-	hold := func(ctx context.Context, _ *Forwarder) { <-ctx.Done() }
+	all.forwarder.Store(new(mesh.Forwarder))
+	hold := func(ctx context.Context, _ *mesh.Forwarder) { <-ctx.Done() }
 	began := 0
 	for all.begin(flow{from: servers[0]}, filter.TCP, hold) {
 		began++

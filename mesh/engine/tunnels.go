@@ -14,6 +14,7 @@ import (
 	"tailscale.com/wgengine"
 
 	"warren/internal/retry"
+	"warren/mesh"
 	"warren/mesh/identity"
 )
 
@@ -366,7 +367,7 @@ func (e *Engine) hasKeys(k key.NodePublic) bool {
 func (e *Engine) Open(ctx context.Context, id identity.NodeID) error {
 	p, ok := e.view.Load().byID[id]
 	if !ok {
-		return fmt.Errorf("open tunnel to %s: %w", id.Short(), ErrUnknownPeer)
+		return fmt.Errorf("open tunnel to %s: %w", id.Short(), mesh.ErrUnknownPeer)
 	}
 	return e.open(ctx, p)
 }

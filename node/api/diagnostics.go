@@ -11,7 +11,7 @@ import (
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/trust"
-	"warren/mesh/engine"
+	"warren/mesh"
 	"warren/node/diagnostics"
 	"warren/node/presence"
 	"warren/node/problem"
@@ -75,7 +75,7 @@ func (m *Member) udp(ctx context.Context, clocks []Clock) *warrenv1.Finding {
 		switch {
 		case !p.Online:
 			silent = append(silent, d.Name)
-		case p.Pong.Kind == engine.KindMemberTLS:
+		case p.Pong.Kind == mesh.PathMemberTLS:
 			relayed = append(relayed, d.Name)
 		default:
 			reached = append(reached, fmt.Sprintf("%s (%s, %.1f ms)", d.Name, p.Pong.Kind, presence.Milliseconds(p.Pong.RTT)))

@@ -11,6 +11,7 @@ import (
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/trust"
 	"warren/internal/retry"
+	"warren/mesh"
 	"warren/mesh/engine"
 	"warren/mesh/gossip"
 	"warren/mesh/identity"
@@ -75,7 +76,7 @@ func (s nodeService) Ping(ctx context.Context, req *warrenv1.PingRequest, stream
 	}
 	if d.ID == m.Self {
 		return stream.Send(&warrenv1.PingResponse{
-			Device: d.Name, Ok: true, Path: &warrenv1.Path{Kind: string(engine.KindLAN), Endpoint: "this machine"},
+			Device: d.Name, Ok: true, Path: &warrenv1.Path{Kind: string(mesh.PathLAN), Endpoint: "this machine"},
 		})
 	}
 	reach := m.Peers.Reach

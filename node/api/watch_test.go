@@ -12,7 +12,7 @@ import (
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/internal/waittest"
-	"warren/mesh/engine"
+	"warren/mesh"
 	"warren/mesh/gossip"
 	"warren/mesh/identity"
 	"warren/node/presence"
@@ -108,14 +108,14 @@ func TestWatcher(t *testing.T) {
 	if len(m.GetDevices()) != 1 || m.GetDevices()[0].GetName() != "kiosk" || !m.GetDevices()[0].GetOnline() {
 		t.Errorf("rows of one that comes up: %v", m.GetDevices())
 	}
-	lan := presence.Path{ID: kiosk.ID, Online: true, Pong: engine.Pong{Kind: engine.KindLAN}}
+	lan := presence.Path{ID: kiosk.ID, Online: true, Pong: mesh.Pong{Kind: mesh.PathLAN}}
 	looked <- []presence.Path{lan}
 	slower := lan
 	slower.Pong.RTT = time.Second
 	looked <- []presence.Path{slower}
 	// The same way, only slower, is no news; another way is.
 	other := lan
-	other.Pong.Kind = engine.KindMemberUDP
+	other.Pong.Kind = mesh.PathMemberUDP
 	looked <- []presence.Path{other}
 	m = hears("another way")
 	want("another way", m, "status", "peers")

@@ -11,7 +11,6 @@ import (
 	"warren/consensus/state"
 	"warren/consensus/trust"
 	"warren/fleet"
-	"warren/mesh/engine"
 	"warren/mesh/identity"
 	"warren/node/auditqueue"
 	"warren/node/caller"
@@ -39,7 +38,8 @@ type Host struct {
 	// Controller is nil but on controllers.
 	Controller Controller
 
-	Engine   *engine.Engine
+	Tunnel   Tunnel
+	Router   Router
 	Outbox   fleet.Outbox
 	Activity Activity
 	// Replan returns when a plan with what features want now is in force.

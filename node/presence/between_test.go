@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"warren/mesh"
-	"warren/mesh/engine"
 	"warren/mesh/identity"
 )
 
@@ -34,7 +33,7 @@ func TestAMemberIsNoWayToItself(t *testing.T) {
 }
 
 func TestPathThroughAMember(t *testing.T) {
-	got := Path{Online: true, Pong: engine.Pong{Kind: engine.KindMemberTLS, Via: "hq"}}.Wire()
+	got := Path{Online: true, Pong: mesh.Pong{Kind: mesh.PathMemberTLS, Via: "hq"}}.Wire()
 	if got.GetKind() != "member-tls" || got.GetVia() != "hq" || got.GetEndpoint() != "" {
 		t.Errorf("got %v", got)
 	}

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
-	"warren/mesh/engine"
+	"warren/mesh"
 	"warren/mesh/gossip"
 	"warren/mesh/identity"
 	"warren/node/fault"
@@ -17,7 +17,7 @@ const NotUp = "it has not been online yet"
 type Path struct {
 	ID     identity.NodeID
 	Online bool
-	Pong   engine.Pong
+	Pong   mesh.Pong
 	// Since is when the path became what it is, as far as this node saw.
 	Since time.Time
 	// Reason says why there is no path, and Said says it for a page.
@@ -30,7 +30,7 @@ func (p Path) Asked() bool { return p.Said.Code != fault.TunnelClosed }
 
 // Wire is the path as the API has it.
 func (p Path) Wire() *warrenv1.Path {
-	out := &warrenv1.Path{Kind: string(engine.KindNone), Reason: p.Reason, Said: p.Said.Wire()}
+	out := &warrenv1.Path{Kind: string(mesh.PathNone), Reason: p.Reason, Said: p.Said.Wire()}
 	if p.Online {
 		out.Kind = string(p.Pong.Kind)
 		out.Via = p.Pong.Via

@@ -16,7 +16,6 @@ import (
 
 	"warren/consensus/trust"
 	"warren/mesh"
-	"warren/mesh/engine"
 	"warren/mesh/gossip"
 	"warren/mesh/identity"
 	"warren/node/caller"
@@ -40,7 +39,7 @@ const (
 
 // Engine is what a Tracker needs of the tunnels.
 type Engine interface {
-	Ping(context.Context, identity.NodeID) (engine.Pong, error)
+	Ping(context.Context, identity.NodeID) (mesh.Pong, error)
 	Dial(ctx context.Context, network string, to netip.AddrPort) (net.Conn, error)
 }
 
@@ -211,7 +210,7 @@ func (t *Tracker) Ask(ctx context.Context, peer mesh.Peer) Path {
 		out.Pong.Via = t.relayName(pong.Via)
 	case len(peer.Endpoints) == 0:
 		out.Reason, out.Said.Code = "it has not published an address yet", fault.NoAddress
-	case errors.Is(err, engine.ErrUnknownPeer):
+	case errors.Is(err, mesh.ErrUnknownPeer):
 		out.Reason, out.Said.Code = "the tunnel to it is not set up yet", fault.NoTunnel
 	default:
 		var words string

@@ -20,7 +20,7 @@ import (
 	"warren/fleet/posture"
 	"warren/fleet/report"
 	"warren/fleet/search"
-	"warren/mesh/engine"
+	"warren/mesh"
 	"warren/mesh/identity"
 	"warren/node/fault"
 	"warren/node/host"
@@ -235,7 +235,7 @@ func (v *survey) addPath(m *registerv1.ReachedMachine, d *policy.Device) {
 		m.Path = "unknown"
 	case !p.Online:
 		m.Path = "none"
-	case p.Pong.Kind == engine.KindMemberUDP || p.Pong.Kind == engine.KindMemberTLS:
+	case p.Pong.Kind == mesh.PathMemberUDP || p.Pong.Kind == mesh.PathMemberTLS:
 		m.Path, m.RoundTripMs = "relayed", presence.Milliseconds(p.Pong.RTT)
 		if relay, ok := v.log.DeviceByName(p.Pong.Via); ok {
 			m.Via = v.name(relay.ID)

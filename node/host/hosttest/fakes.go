@@ -17,7 +17,7 @@ import (
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/document"
 	"warren/consensus/state"
-	"warren/mesh/engine"
+	"warren/mesh"
 	"warren/mesh/identity"
 	"warren/node/controller"
 	"warren/node/proposer"
@@ -25,11 +25,11 @@ import (
 
 type fakeEngine struct{ w *World }
 
-func (e fakeEngine) Ping(_ context.Context, id identity.NodeID) (engine.Pong, error) {
+func (e fakeEngine) Ping(_ context.Context, id identity.NodeID) (mesh.Pong, error) {
 	if !e.w.Answers[id] {
-		return engine.Pong{}, context.DeadlineExceeded
+		return mesh.Pong{}, context.DeadlineExceeded
 	}
-	return engine.Pong{Kind: engine.KindLAN}, nil
+	return mesh.Pong{Kind: mesh.PathLAN}, nil
 }
 
 func (fakeEngine) Dial(context.Context, string, netip.AddrPort) (net.Conn, error) {

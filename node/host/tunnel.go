@@ -1,0 +1,46 @@
+package host
+
+import (
+	"context"
+	"net"
+	"net/netip"
+	"time"
+
+	"warren/mesh"
+	"warren/mesh/identity"
+)
+
+// Tunnel opens sockets inside the overlay. Any goroutine may call it.
+//
+// mesh/engine implements Tunnel and Router, and describes each method. A package that
+// names the engine's own type compiles the tunnel library's generic types again.
+type Tunnel interface {
+	Dial(ctx context.Context, network string, to netip.AddrPort) (net.Conn, error)
+	Listen(ctx context.Context, at netip.AddrPort) (net.Listener, error)
+	ListenPacket(at netip.AddrPort) (net.PacketConn, error)
+	// Routed reports whether an address is for Dial, rather than for the system.
+	Routed(netip.Addr) bool
+}
+
+// Router is the tunnel's part in reaching what lies behind gateways. Any goroutine may call it.
+type Router interface {
+	// InKernel reports whether packets pass through the TUN device that Device names.
+	InKernel() bool
+	Device() string
+	Endpoints() ([]netip.AddrPort, <-chan struct{})
+	Unrouted() (hidden []netip.Prefix, refused error)
+
+	// Ping asks a member for a sign of life, and Echo asks any other host.
+	Ping(context.Context, identity.NodeID) (mesh.Pong, error)
+	Echo(context.Context, netip.Addr) (time.Duration, error)
+
+	// These choose among the gateways of a network.
+	Prefer(network string, gateway identity.NodeID)
+	Used() []string
+	FirstUse() <-chan struct{}
+
+	// These carry the packets that this machine forwards as a gateway.
+	Forward(mesh.Forwarder)
+	ToClients(deliver func(packet []byte))
+	FromClient(packet []byte)
+}
