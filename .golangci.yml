@@ -219,6 +219,12 @@ linters:
               desc: a feature gets the kernel through node/host
             - pkg: warren/node/api
               desc: a feature gets the kernel through node/host
+        tunnel:
+          list-mode: lax
+          files: ["${config-path}/feature/**", "${config-path}/node/host/**", "${config-path}/node/presence/**"]
+          deny:
+            - pkg: warren/mesh/engine
+              desc: each importer compiles the tunnel library's generic types again; use host.Tunnel or host.Router
         cmd:
           list-mode: lax
           files: ["${config-path}/cmd/**"]

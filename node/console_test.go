@@ -24,6 +24,7 @@ import (
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/api/warren/v1/warrenv1connect"
+	"warren/internal/porttest"
 	"warren/internal/waittest"
 )
 
@@ -37,7 +38,7 @@ type page struct {
 // console gives the machine a port for its console, from its next start on.
 func (o *daemon) console() int {
 	o.mesh.t.Helper()
-	port := freePort(o.mesh.t)
+	port := porttest.Port(o.mesh.t)
 	text := fmt.Sprintf("console: localhost:%d\n", port)
 	if err := os.WriteFile(filepath.Join(o.dir, "warren.yaml"), []byte(text), 0o600); err != nil {
 		o.mesh.t.Fatal(err)

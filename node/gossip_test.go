@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"warren/internal/porttest"
 	"warren/internal/waittest"
 	overlay "warren/mesh"
 )
@@ -190,7 +191,7 @@ func TestNewPlacesThroughAThird(t *testing.T) {
 		o.stop()
 	}
 	for _, o := range []*daemon{anna, kiosk} {
-		o.port = freePort(t)
+		o.port = porttest.Port(t)
 		o.up()
 	}
 	anna.refused(6, "is offline", "shell", "kiosk", "--", "true")

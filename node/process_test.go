@@ -8,8 +8,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"math/rand/v2"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -22,6 +20,7 @@ import (
 	"time"
 
 	"warren/internal/faulttest"
+	"warren/internal/porttest"
 	"warren/internal/restictest"
 	"warren/internal/waittest"
 	"warren/session/sessiontest"
@@ -162,50 +161,9 @@ func (m *mesh) at(name string) *daemon {
 	if o := m.machines[name]; o != nil {
 		return o
 	}
-	o := &daemon{mesh: m, name: name, dir: filepath.Join(m.dir, name), port: freePort(m.t)}
+	o := &daemon{mesh: m, name: name, dir: filepath.Join(m.dir, name), port: porttest.Port(m.t)}
 	m.machines[name] = o
 	return o
-}
-
-// drawn keeps the listeners that reserve ports from being collected.
-var drawn sync.Map
-
-// freePort draws a port that is free together with the three above it, below
-// the range other programs draw from. A listener on the fifth reserves them, also
-// against the tests that run in a process of their own.
-func freePort(t *testing.T) int {
-	t.Helper()
-	const first, count, each = 12000, 800, 4 // those of the verbs have the ones above
-	for range 200 {
-		base := first + (each+1)*rand.IntN(count)
-		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", base+each))
-		if err != nil {
-			continue
-		}
-		if drawn.Store(base, l); free(base, each) {
-			return base
-		}
-	}
-	t.Fatal("no free port found")
-	return 0
-}
-
-func free(base, count int) bool {
-	for p := base; p < base+count; p++ {
-		l, err := net.Listen("tcp", fmt.Sprintf(":%d", p))
-		if err != nil {
-			return false
-		}
-		u, err := net.ListenPacket("udp", fmt.Sprintf(":%d", p))
-		if err == nil {
-			_ = u.Close()
-		}
-		_ = l.Close()
-		if err != nil {
-			return false
-		}
-	}
-	return true
 }
 
 // result is how a verb ended.

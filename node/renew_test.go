@@ -19,6 +19,7 @@ import (
 	"warren/consensus/trust"
 	"warren/feature"
 	"warren/gateway/clients"
+	"warren/internal/porttest"
 	"warren/mesh/identity"
 	"warren/node"
 	"warren/node/enrol"
@@ -89,7 +90,7 @@ func TestRecordIsRenewed(t *testing.T) {
 	data, err := hq.View().Load()
 	must(err)
 	must(kiosk.View().Store(data))
-	ports := [2]int{freePort(t), freePort(t)}
+	ports := [2]int{porttest.Port(t), porttest.Port(t)}
 	controller, err := hq.NodeKey()
 	must(err)
 	must(kiosk.SaveMember(statedir.Member{

@@ -7,7 +7,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"os/exec"
 	"slices"
@@ -17,6 +16,8 @@ import (
 	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
+
+	"warren/internal/porttest"
 )
 
 // daemon is a process of warren up.
@@ -74,7 +75,7 @@ func (s *story) start(ts *testscript.TestScript, flags []string) *daemon {
 	if before != nil && before.cmd != nil && !before.ended() {
 		ts.Fatalf("the node of %s is up", state)
 	}
-	n := &daemon{done: make(chan struct{}), port: s.port(ts, state)}
+	n := &daemon{done: make(chan struct{}), port: s.port(state)}
 	args := append([]string{"up", "--loopback", "--listen", fmt.Sprintf(":%d", n.port)}, flags...)
 	n.cmd = s.command(context.Background(), ts, args)
 	n.cmd.Stderr = n
@@ -88,45 +89,11 @@ func (s *story) start(ts *testscript.TestScript, flags []string) *daemon {
 }
 
 // port is the one that the node of state has, or a free one.
-func (s *story) port(ts *testscript.TestScript, state string) int {
+func (s *story) port(state string) int {
 	if n := s.nodes[state]; n != nil {
 		return n.port
 	}
-	port, err := freePort()
-	ts.Check(err)
-	return port
-}
-
-// taken keeps the scripts of this process from drawing one port twice.
-var taken sync.Map
-
-// freePort draws a port that is free together with the three above it. Other
-// programs draw from the range above 32768.
-func freePort() (int, error) {
-	const first, count, each = 16000, 1000, 4 // the node's own tests have those below, demos those above
-	for range 200 {
-		base := first + each*rand.IntN(count)
-		if _, loaded := taken.LoadOrStore(base, true); !loaded && free(base, each) {
-			return base, nil
-		}
-	}
-	return 0, fmt.Errorf("no free port found")
-}
-
-func free(base, count int) bool {
-	for p := base; p < base+count; p++ {
-		t, err := net.Listen("tcp", fmt.Sprintf(":%d", p))
-		if err != nil {
-			return false
-		}
-		_ = t.Close()
-		u, err := net.ListenPacket("udp", fmt.Sprintf(":%d", p))
-		if err != nil {
-			return false
-		}
-		_ = u.Close()
-	}
-	return true
+	return porttest.Port(s.t)
 }
 
 func (s *story) node(ts *testscript.TestScript) *daemon {
@@ -263,7 +230,7 @@ func (s *story) must(ts *testscript.TestScript, args ...string) string {
 func squat(ts *testscript.TestScript, neg bool, args []string) {
 	usage(ts, neg, len(args) == 1 && (args[0] == "tcp" || args[0] == "udp"), "squat tcp|udp")
 	s, state := of(ts), ts.Getenv("WARREN_STATE")
-	port := s.port(ts, state)
+	port := s.port(state)
 	at := fmt.Sprintf("127.0.0.1:%d", port)
 	var release func() error
 	if args[0] == "tcp" {

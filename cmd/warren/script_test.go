@@ -14,6 +14,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"warren/internal/needtest"
+	"warren/internal/porttest"
 	"warren/internal/restictest"
 	"warren/internal/waittest"
 )
@@ -128,12 +129,8 @@ func setup(env *testscript.Env) error {
 		env.Setenv("USERID", u.Uid)
 	}
 	env.Setenv("MUCH", "20000000")
-	console, err := freePort()
-	if err != nil {
-		return err
-	}
 	env.Setenv("PROGRAM", programDir(env.Getenv("PATH")))
-	env.Setenv("CONSOLE", strconv.Itoa(console))
+	env.Setenv("CONSOLE", strconv.Itoa(porttest.Port(t)))
 	if race { // the detector makes every byte dear
 		env.Setenv("MUCH", "3000000")
 	}

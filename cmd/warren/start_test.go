@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"warren/internal/needtest"
+	"warren/internal/porttest"
 )
 
 // TestStart does what docs/start.md says, as it is written there: each command
@@ -144,14 +145,8 @@ func (r *reader) open(machine, line string) *screen {
 	r.t.Helper()
 	state := filepath.Join(r.dir, machine)
 	if r.ports[machine] == 0 {
-		port, err := freePort()
-		if err != nil {
-			r.t.Fatal(err)
-		}
-		console, err := freePort()
-		if err != nil {
-			r.t.Fatal(err)
-		}
+		port := porttest.Port(r.t)
+		console := porttest.Port(r.t)
 		r.ports[machine] = port
 		r.write(filepath.Join(state, "warren.yaml"), fmt.Sprintf("loopback: true\nlisten: :%d\nconsole: 127.0.0.1:%d\n", port, console), 0o600)
 	}

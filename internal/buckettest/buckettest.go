@@ -1,7 +1,6 @@
 package buckettest
 
 import (
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -9,6 +8,7 @@ import (
 	"testing"
 
 	"warren/internal/needtest"
+	"warren/internal/porttest"
 	"warren/internal/waittest"
 )
 
@@ -23,12 +23,7 @@ func Bucket(t testing.TB) string {
 	t.Helper()
 	minio, dir := program(), t.TempDir()
 	needtest.Programs(t, minio)
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	address := free.Addr().String()
-	free.Close()
+	address := porttest.Address(t)
 	if err := os.MkdirAll(filepath.Join(dir, "data", "backups"), 0o700); err != nil {
 		t.Fatal(err)
 	}

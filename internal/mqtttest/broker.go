@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"warren/internal/needtest"
+	"warren/internal/porttest"
 	"warren/internal/retry"
 )
 
@@ -24,6 +25,7 @@ type Broker struct {
 	// Address is HOST:PORT, and stays the same over restarts.
 	Address string
 
+	ports   *porttest.Block // reserved for as long as the broker may start again
 	config  string
 	running *exec.Cmd
 }
@@ -44,16 +46,15 @@ func Start(t testing.TB, config ...string) *Broker {
 	return b
 }
 
-// New prepares a broker with its files in dir, on a port that is free now.
+// New prepares a broker with its files in dir, on a port that is reserved for it.
 func New(dir string, config ...string) (*Broker, error) {
-	free, err := net.ListenTCP("tcp4", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	ports, err := porttest.Take()
 	if err != nil {
 		return nil, err
 	}
-	defer free.Close()
-	b := &Broker{Address: free.Addr().String(), config: filepath.Join(dir, "mosquitto.conf")}
+	b := &Broker{Address: ports.Address(), ports: ports, config: filepath.Join(dir, "mosquitto.conf")}
 	// Started by root, it would become a user who cannot read a test's files.
-	text := fmt.Sprintf("user root\nlistener %d 127.0.0.1\nallow_anonymous true\n%s\n", free.Addr().(*net.TCPAddr).Port, strings.Join(config, "\n"))
+	text := fmt.Sprintf("user root\nlistener %d 127.0.0.1\nallow_anonymous true\n%s\n", ports.Port, strings.Join(config, "\n"))
 	return b, os.WriteFile(b.config, []byte(text), 0o600)
 }
 

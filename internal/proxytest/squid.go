@@ -6,9 +6,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"testing"
 
 	"warren/internal/needtest"
+	"warren/internal/porttest"
 	"warren/internal/waittest"
 )
 
@@ -29,10 +31,8 @@ func Squid(t testing.TB, host, target, port string) string {
 			t.Fatal(err)
 		}
 	}
-	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", net.JoinHostPort(host, "0"))
-	must(err)
-	address := l.Addr().String()
-	must(l.Close())
+	ownPort := strconv.Itoa(porttest.Port(t))
+	address := net.JoinHostPort(host, ownPort)
 
 	dir, err := os.MkdirTemp("", "squid") //nolint:usetesting // squid gives up root, and could not enter the test's folder
 	must(err)
@@ -44,7 +44,7 @@ func Squid(t testing.TB, host, target, port string) string {
 	if err != nil {
 		path = "/usr/sbin/squid"
 	}
-	cmd := exec.CommandContext(t.Context(), path, "-N", "-n", fmt.Sprint("test", l.Addr().(*net.TCPAddr).Port), "-f", filepath.Join(dir, "squid.conf"))
+	cmd := exec.CommandContext(t.Context(), path, "-N", "-n", "test"+ownPort, "-f", filepath.Join(dir, "squid.conf"))
 	must(cmd.Start())
 	t.Cleanup(func() { _ = cmd.Wait() }) // the context has killed it
 	waittest.Until(t, "squid listens", func() bool {

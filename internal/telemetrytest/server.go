@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"warren/fleet"
+	"warren/internal/porttest"
 )
 
 // Server is a process that answers the Prometheus HTTP API. It is also a
@@ -31,7 +32,7 @@ type Server struct {
 
 // Program starts cmd as the node starts the telemetry program.
 func Program(ctx context.Context, cmd *exec.Cmd, dir string) (*Server, error) {
-	l, err := listen()
+	l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	if err != nil {
 		return nil, err
 	}
@@ -43,7 +44,7 @@ func Program(ctx context.Context, cmd *exec.Cmd, dir string) (*Server, error) {
 	defer socket.Close()
 	cmd.Args = append(cmd.Args, "--dir", dir, "--peers", filepath.Join(dir, "peers.sock"))
 	cmd.ExtraFiles = []*os.File{socket}
-	return start(ctx, cmd, l.Addr())
+	return start(ctx, cmd, l.Addr().String())
 }
 
 // Prometheus starts Prometheus with a configuration. It takes remote writes.
@@ -62,22 +63,18 @@ func VictoriaMetrics(ctx context.Context, dir string) (*Server, error) {
 		"-retentionPeriod=2", "-search.disableCache", "-search.latencyOffset=1s")
 }
 
-func listen() (*net.TCPListener, error) {
-	return net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
-}
-
 func onFreePort(ctx context.Context, name, listenFlag string, args ...string) (*Server, error) {
-	l, err := listen()
+	ports, err := porttest.Take()
 	if err != nil {
 		return nil, err
 	}
-	l.Close()
-	return start(ctx, exec.Command(name, append(args, listenFlag+l.Addr().String())...), l.Addr())
+	defer ports.Release() // by then the server holds its port itself
+	return start(ctx, exec.Command(name, append(args, listenFlag+ports.Address())...), ports.Address())
 }
 
-func start(ctx context.Context, cmd *exec.Cmd, at net.Addr) (_ *Server, err error) {
+func start(ctx context.Context, cmd *exec.Cmd, address string) (_ *Server, err error) {
 	s := &Server{
-		URL: "http://" + at.String(), Cmd: cmd, output: &bytes.Buffer{}, ended: make(chan struct{}),
+		URL: "http://" + address, Cmd: cmd, output: &bytes.Buffer{}, ended: make(chan struct{}),
 		client: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 16, DisableCompression: true}},
 	}
 	cmd.Stdout, cmd.Stderr = s.output, s.output

@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"runtime"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/fstest"
@@ -17,6 +18,7 @@ import (
 	"github.com/coder/websocket"
 
 	"warren/api/warren/v1/warrenv1connect"
+	"warren/internal/porttest"
 	"warren/internal/waittest"
 )
 
@@ -31,12 +33,7 @@ func endsWhole(t *testing.T) time.Duration {
 	t.Helper()
 	w := newWorld(t, true)
 	before := runtime.NumGoroutine()
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, port, _ := net.SplitHostPort(free.Addr().String())
-	free.Close()
+	port := strconv.Itoa(porttest.Port(t))
 	key, err := w.home.EnsureConsoleKey()
 	if err != nil {
 		t.Fatal(err)

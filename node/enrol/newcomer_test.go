@@ -20,6 +20,7 @@ import (
 	warrenv1 "warren/api/warren/v1"
 	"warren/api/warren/v1/warrenv1connect"
 	"warren/consensus/invite"
+	"warren/internal/porttest"
 	"warren/internal/waittest"
 	"warren/mesh/identity"
 	"warren/node/api"
@@ -404,18 +405,13 @@ func TestGreetTriesEveryController(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	k := w.invite()
-	gone, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_ = gone.Close()
 	stranger := newJoiner(t, here).key.ID()
-	dead := invite.Endpoint{Node: stranger, Address: gone.Addr().String()}
+	dead := invite.Endpoint{Node: stranger, Address: porttest.Address(t)}
 	live := w.serve(w.server)
 	if _, err := apply(t, newHome(t), w.link(k, dead, live), "cam"); err != nil {
 		t.Errorf("one of two is dead: %v", err)
 	}
-	_, err = apply(t, newHome(t), w.link(k, dead), "box")
+	_, err := apply(t, newHome(t), w.link(k, dead), "box")
 	refused(t, err, fault.Unavailable, "unreached")
 	_, err = apply(t, newHome(t), w.link(k), "box")
 	refused(t, err, fault.Denied, "altered")

@@ -19,6 +19,7 @@ import (
 	"github.com/pion/ice/v4"    //nolint:depguard // its errors, as they are
 	"github.com/pion/webrtc/v4" //nolint:depguard // its errors, as they are
 
+	"warren/internal/porttest"
 	"warren/node/fault"
 )
 
@@ -48,12 +49,7 @@ func TestLibrariesAreNotQuoted(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer silent.Close()
-	gone, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_ = gone.Close()
-	_, refused := net.DialTimeout("tcp", gone.Addr().String(), time.Second)
+	_, refused := net.DialTimeout("tcp", porttest.Address(t), time.Second)
 	_, noSocket := net.DialTimeout("unix", filepath.Join(t.TempDir(), "none"), time.Second)
 	near, far := net.Pipe()
 	_ = near.SetReadDeadline(time.Now().Add(-time.Second))
@@ -76,7 +72,7 @@ func TestLibrariesAreNotQuoted(t *testing.T) {
 		"pipe":              {piped, fault.Unavailable},
 		"end of file":       {io.ErrUnexpectedEOF, fault.Unavailable},
 		"file, late":        {os.ErrDeadlineExceeded, fault.Unavailable},
-		"http, refused":     {overHTTP(t, gone.Addr().String(), time.Second), fault.Unavailable},
+		"http, refused":     {overHTTP(t, porttest.Address(t), time.Second), fault.Unavailable},
 		"http, silent":      {overHTTP(t, silent.Addr().String(), 20*time.Millisecond), fault.Unavailable},
 		"raft, leader":      {raft.ErrNotLeader, 0},
 		"raft, lost":        {raft.ErrLeadershipLost, 0},

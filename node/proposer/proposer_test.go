@@ -24,6 +24,7 @@ import (
 	"warren/consensus/state/statetest"
 	"warren/consensus/store"
 	"warren/consensus/store/storetest"
+	"warren/internal/porttest"
 	"warren/internal/waittest"
 	"warren/mesh/identity"
 	"warren/node/fault"
@@ -142,12 +143,7 @@ func serve(t *testing.T, c *controller) *controller {
 // dead is a controller that nobody answers for.
 func dead(t *testing.T) proposer.Controller {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return proposer.Controller{Node: newKey(t).ID(), Addresses: []string{l.Addr().String()}}
+	return proposer.Controller{Node: newKey(t).ID(), Addresses: []string{porttest.Address(t)}}
 }
 
 func remote(t *testing.T, controllers ...proposer.Controller) proposer.Remote {

@@ -1,7 +1,6 @@
 package peer
 
 import (
-	"net"
 	"net/netip"
 	"os/exec"
 	"strings"
@@ -9,6 +8,7 @@ import (
 	"time"
 
 	"warren/internal/needtest"
+	"warren/internal/porttest"
 	"warren/internal/waittest"
 )
 
@@ -19,12 +19,7 @@ func TestSSH(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	free.Close()
-	s, err := NewSSH(t.Context(), t.TempDir(), netip.MustParseAddrPort(free.Addr().String()), strings.TrimSpace(string(whoami)))
+	s, err := NewSSH(t.Context(), t.TempDir(), netip.MustParseAddrPort(porttest.Address(t)), strings.TrimSpace(string(whoami)))
 	if err != nil {
 		t.Fatal(err)
 	}

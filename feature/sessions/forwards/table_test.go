@@ -12,6 +12,7 @@ import (
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/internal/porttest"
 	"warren/internal/waittest"
 	"warren/node/fault"
 	"warren/session"
@@ -48,22 +49,9 @@ func TestStartsAllOrNone(t *testing.T) {
 	}
 }
 
-// unusedPort is below the range from which the system gives out ports, so that it
-// stays free while a forward lets go of it.
-func unusedPort(t *testing.T) int {
-	for port := 9000 + os.Getpid()%500; port < 10000; port++ {
-		if l, err := (forward.Network{}).Listen(false, forward.Address{Host: forward.Localhost, Port: uint16(port)}); err == nil {
-			l.Close()
-			return port
-		}
-	}
-	t.Fatal("no free port")
-	return 0
-}
-
 func TestReconnectsOnTheSamePort(t *testing.T) {
 	bothWays(t, func(t *testing.T, w *world, kind string) {
-		f := w.hold(kind, "%d:127.0.0.1:%d", unusedPort(t), server(t, echo))
+		f := w.hold(kind, "%d:127.0.0.1:%d", porttest.Port(t), server(t, echo))
 		c := echoes(t, f.GetPort())
 		w.offline.Store(true)
 		w.latest.Load().Drop()
@@ -93,7 +81,7 @@ func TestNarrowingEndsWhatIsNoLongerAllowed(t *testing.T) {
 
 func TestKeptForwardWaitsForPortDeviceAndPolicy(t *testing.T) {
 	w := newWorld(t)
-	spec := fmt.Sprintf("%d:127.0.0.1:%d", unusedPort(t), server(t, echo))
+	spec := fmt.Sprintf("%d:127.0.0.1:%d", porttest.Port(t), server(t, echo))
 	w.offline.Store(true)
 	f := w.keep(Local, "%s", spec)
 	if again := w.keep(Local, "%s", spec); again.GetId() != f.GetId() {

@@ -15,9 +15,7 @@ func TestConformance(t *testing.T) {
 }
 
 func TestAClosedPortSaysSo(t *testing.T) {
-	server := httptest.NewServer(nil)
-	server.Close()
-	_, err := kindtest.Poll(t, kindtest.Open(t, Kind(), kindtest.Device{Target: server.Listener.Addr().String()}))
+	_, err := kindtest.Poll(t, kindtest.Open(t, Kind(), kindtest.Device{Target: kindtest.FreeAddress(t)}))
 	if err == nil || !strings.HasPrefix(err.Error(), "connection refused: nothing listens at 127.0.0.1:") {
 		t.Error(err)
 	}

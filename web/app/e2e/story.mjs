@@ -111,10 +111,15 @@ export class Story {
 		return child;
 	}
 
-	/** A port with three free ones behind it, as a node wants them. */
+	/** A port with three free ones behind it, reserved until the story ends, as internal/porttest describes. */
 	async freePort() {
 		for (;;) {
-			const first = 30_000 + Math.floor(Math.random() * 20_000);
+			const first = 12_000 + 5 * Math.floor(Math.random() * 1600);
+			const guard = await listen(first + 4);
+			if (!guard) {
+				continue;
+			}
+			this.endings.push(() => guard.close());
 			const free = await Promise.all([0, 1, 2, 3].map((i) => isFree(first + i)));
 			if (free.every(Boolean)) {
 				return first;
@@ -252,12 +257,22 @@ export class Story {
 	}
 }
 
-function isFree(port) {
+/** A server on this port of loopback, or null if the port is taken. */
+function listen(port) {
 	return new Promise((done) => {
 		const server = createServer();
-		server.on("error", () => done(false));
-		server.listen(port, "127.0.0.1", () => server.close(() => done(true)));
+		server.on("error", () => done(null));
+		server.listen(port, "127.0.0.1", () => done(server));
 	});
+}
+
+async function isFree(port) {
+	const server = await listen(port);
+	if (!server) {
+		return false;
+	}
+	await new Promise((done) => server.close(done));
+	return true;
 }
 
 export function assert(condition, message) {

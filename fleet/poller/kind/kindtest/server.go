@@ -8,11 +8,12 @@ import (
 	"testing"
 
 	"warren/internal/needtest"
+	"warren/internal/porttest"
 	"warren/internal/waittest"
 )
 
 // FreeAddress is a port of loopback on which nothing listens, by TCP or by UDP.
-func FreeAddress(t testing.TB) string { return listen(t, nil).String() }
+func FreeAddress(t testing.TB) string { return porttest.Address(t) }
 
 // Serve runs a program until the test ends, and returns when it accepts connections at address.
 func Serve(t *testing.T, address, program string, args ...string) {

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"warren/internal/porttest"
 	"warren/internal/retry"
 )
 
@@ -37,8 +38,18 @@ func badTargets() map[string]answer {
 
 // listen runs a bad target on one port of loopback, by TCP and by UDP, until the test ends.
 func listen(t testing.TB, answer answer) netip.AddrPort {
-	stream, packets := bothPorts(t)
-	address := stream.Addr().(*net.TCPAddr).AddrPort()
+	address := netip.MustParseAddrPort(porttest.Address(t))
+	if answer == nil {
+		return address
+	}
+	stream, err := net.Listen("tcp4", address.String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	packets, err := net.ListenPacket("udp4", address.String())
+	if err != nil {
+		t.Fatal(err)
+	}
 	ctx, stop := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	hangUp := func() {
@@ -46,10 +57,6 @@ func listen(t testing.TB, answer answer) netip.AddrPort {
 		stream.Close()
 		packets.Close()
 		running.Wait()
-	}
-	if answer == nil {
-		hangUp()
-		return address
 	}
 	t.Cleanup(hangUp)
 	running.Go(func() {
@@ -81,19 +88,4 @@ func listen(t testing.TB, answer answer) netip.AddrPort {
 		}
 	})
 	return address
-}
-
-func bothPorts(t testing.TB) (net.Listener, net.PacketConn) {
-	for range 100 {
-		stream, err := net.Listen("tcp4", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		if packets, err := net.ListenPacket("udp4", stream.Addr().String()); err == nil {
-			return stream, packets
-		}
-		stream.Close()
-	}
-	t.Fatal("no port is free for both TCP and UDP")
-	return nil, nil
 }
