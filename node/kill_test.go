@@ -16,27 +16,9 @@ import (
 	"testing"
 	"time"
 
+	"warren/internal/faulttest"
 	"warren/internal/waittest"
 )
-
-// chance is drawn anew each time; a failing one is said, and replayed with
-// WARREN_SEED.
-func chance(t *testing.T) *rand.Rand {
-	t.Helper()
-	seed := rand.Uint64()
-	if text := os.Getenv("WARREN_SEED"); text != "" {
-		var err error
-		if seed, err = strconv.ParseUint(text, 10, 64); err != nil {
-			t.Fatal(err)
-		}
-	}
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Logf("replay: WARREN_SEED=%d go test ./node -run '^%s$'", seed, t.Name())
-		}
-	})
-	return rand.New(rand.NewPCG(seed, seed))
-}
 
 // acknowledged is what the mesh has said it holds.
 type acknowledged struct {
@@ -191,7 +173,7 @@ func (a *acknowledged) checkLedger(o *daemon) {
 
 func TestNothingAcknowledgedIsLost(t *testing.T) {
 	t.Parallel()
-	draw := chance(t)
+	draw := faulttest.Rand(t)
 	m := newMesh(t)
 	hq := m.found()
 	anna := m.join(hq, "anna", "--role", "technician", "--admin")
@@ -250,7 +232,7 @@ func (o *daemon) kill(after time.Duration, args ...string) bool {
 func TestFoundingAndJoiningMayBeKilled(t *testing.T) {
 	waittest.Long(t)
 	t.Parallel()
-	draw := chance(t)
+	draw := faulttest.Rand(t)
 	m := newMesh(t)
 	// A verb takes some 30 ms, a few times that under the race detector.
 	span := 60

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"encoding/binary"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -19,6 +18,7 @@ import (
 	"warren/consensus/state/statetest"
 	"warren/consensus/store/storetest"
 	"warren/consensus/trust"
+	"warren/internal/faulttest"
 	"warren/internal/waittest"
 )
 
@@ -95,9 +95,7 @@ func TestKill(t *testing.T) {
 	}
 	dir := filepath.Join(t.TempDir(), "state")
 	m := statetest.New(t, "acme")
-	seed := uint64(time.Now().UnixNano())
-	random := rand.New(rand.NewPCG(seed, 0))
-	t.Logf("seed %d", seed)
+	random := faulttest.Rand(t)
 	acknowledged := map[uint64]bool{}
 	for cycle := range cycles {
 		if cycle%5 == 0 { // now and then at the very start

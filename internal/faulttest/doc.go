@@ -3,5 +3,5 @@
 //
 // A fault test is called TestFault…; make full runs the short forms, make soak
 // the long ones. WARREN_SEED=N replays one, WARREN_SOAK=1 chooses the long
-// form.
+// form. Other tests that depend on chance take it from Rand, and so from the same seed.
 package faulttest

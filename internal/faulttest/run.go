@@ -5,10 +5,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"strconv"
 	"sync"
 	"testing"
-	"time"
 )
 
 // The variables of the environment.
@@ -39,15 +37,7 @@ type Line struct {
 // line goes to standard output.
 func Begin(t testing.TB, id string) *Run {
 	t.Helper()
-	r := &Run{t: t, id: id, figures: map[string]any{}}
-	r.seed = uint64(time.Now().UnixNano()) //nolint:gosec // after 1970
-	if text := os.Getenv(Seed); text != "" {
-		n, err := strconv.ParseUint(text, 10, 64)
-		if err != nil {
-			t.Fatalf("%s=%q is no seed", Seed, text)
-		}
-		r.seed = n
-	}
+	r := &Run{t: t, id: id, seed: seedOf(t), figures: map[string]any{}}
 	t.Cleanup(r.end)
 	return r
 }
@@ -77,9 +67,6 @@ func (r *Run) Figure(name string, value any) {
 func (r *Run) end() {
 	if r.t.Skipped() {
 		return
-	}
-	if r.t.Failed() {
-		r.t.Logf("replay: %s=%d go test -count=1 -run '^%s$'", Seed, r.seed, r.t.Name())
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()

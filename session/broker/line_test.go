@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"warren/internal/faulttest"
 	"warren/internal/waittest"
 	"warren/session"
 	"warren/session/sessiontest"
@@ -21,8 +22,9 @@ import (
 // wire joins sockets in memory, so that what goes over it does so in virtual
 // time (testing/synctest).
 type wire struct {
-	mu    sync.Mutex
-	gates map[netip.AddrPort]*gate
+	mu     sync.Mutex
+	gates  map[netip.AddrPort]*gate
+	random *rand.Rand // decides which packets are lost
 }
 
 // gate is a socket whose packets stop when it is shut, and of which some are
@@ -59,8 +61,9 @@ func (g *gate) WriteTo(b []byte, to net.Addr) (int, error) {
 	g.longest.Store(max(g.longest.Load(), int64(len(b))))
 	g.wire.mu.Lock()
 	other := g.wire.gates[to.(*net.UDPAddr).AddrPort()] //nolint:forcetypeassert // a Hub sends to nothing else
+	lost := g.wire.random.Int64N(1000) < g.lose.Load()
 	g.wire.mu.Unlock()
-	if other == nil || g.shut.Load() || rand.Int64N(1000) < g.lose.Load() {
+	if other == nil || g.shut.Load() || lost {
 		return len(b), nil
 	}
 	select {
@@ -96,7 +99,7 @@ func (g *gate) SetWriteDeadline(time.Time) error { return nil }
 func gated(t *testing.T, silence time.Duration, kinds ...session.Kind) (*sessiontest.Pair, []*gate) {
 	t.Helper()
 	t.Cleanup(func() { time.Sleep(time.Minute) }) // in which the timers of what has ended end, too
-	var w wire
+	w := wire{random: faulttest.Rand(t)}
 	gates := []*gate{w.open(), w.open()}
 	technician, device := sessiontest.NewHubOn(t, gates[0], silence), sessiontest.NewHubOn(t, gates[1], silence)
 	return sessiontest.NewPairOver(t, technician, device, kinds...), gates

@@ -1,9 +1,10 @@
 package screen
 
 import (
-	"math/rand/v2"
 	"testing"
 	"time"
+
+	"warren/internal/faulttest"
 )
 
 // TestBeat: pictures of a film are grabbed as they come, and no more than 32 a
@@ -39,10 +40,11 @@ func TestBeat(t *testing.T) {
 				dirty = time.Time{}
 			}
 			const seconds = 20
+			random := faulttest.Rand(t)
 			for at := time.Duration(0); at < seconds*time.Second; at += every {
 				now := begin.Add(at)
 				if jitter > 0 {
-					now = now.Add(rand.N(jitter))
+					now = now.Add(time.Duration(random.Int64N(int64(jitter))))
 				}
 				if !dirty.IsZero() && b.next.Before(now) { // a timer's
 					step(b.next)

@@ -3,7 +3,6 @@ package ticket
 import (
 	"bytes"
 	"crypto/ed25519"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -13,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	deskv1 "warren/api/warren/desk/v1"
+	"warren/internal/faulttest"
 	"warren/mesh/identity"
 	"warren/node/fault"
 	"warren/node/host/hosttest"
@@ -59,11 +59,12 @@ func TestStateFollowsFromTheEventsInAnyOrder(t *testing.T) {
 		"an alert after its ticket closed": {[]*event{fired(), {Kind: Closed, Heard: 1}, fired(), ended()}, StateClosed, "", 0},
 	} {
 		records := history(t, c.events...)
+		random := faulttest.Rand(t)
 		for range 10 {
 			if got := Fold(Ordered(records)); got.GetState() != c.state || got.GetAssignee() != c.assignee || got.GetSince() != c.since {
 				t.Errorf("%s: %v", name, got)
 			}
-			rand.Shuffle(len(records), func(i, j int) { records[i], records[j] = records[j], records[i] })
+			random.Shuffle(len(records), func(i, j int) { records[i], records[j] = records[j], records[i] })
 		}
 	}
 }
