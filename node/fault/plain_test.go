@@ -56,6 +56,11 @@ func TestLibrariesAreNotQuoted(t *testing.T) {
 	_, late := near.Read(make([]byte, 1))
 	_ = far.Close()
 	_, piped := near.Write([]byte("x"))
+	gone, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_ = gone.Close()
 	_, accept := gone.Accept()
 
 	for name, tt := range map[string]struct {
