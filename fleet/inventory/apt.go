@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"os"
 	"slices"
 	"strings"
 
@@ -64,16 +65,19 @@ func (a apt) installed(context.Context) (all []*fleetv1.InstalledPackage, err er
 }
 
 func (a apt) pending(ctx context.Context) (*fleetv1.Updates, error) {
-	if len(a.glob(aptLists+"/*_Packages*")) == 0 {
+	lists := a.listsFolder(ctx)
+	if !hasAptIndex(lists) {
 		return nil, lacking("the machine has no package lists; apt-get update fetches them")
 	}
-	defer takeTurn(ctx, a.path(aptLists))() // apt takes some 100 MB
+	defer takeTurn(ctx, lists)() // apt takes some 100 MB
 	sources, err := a.sources(ctx)
 	if err != nil {
 		return nil, err
 	}
 	u := updatesAsOf(datable(sources))
-	u.ListsTime = cmp.Or(u.ListsTime, a.modified(aptLists))
+	if info, err := os.Stat(lists); err == nil {
+		u.ListsTime = cmp.Or(u.ListsTime, info.ModTime().UnixMilli())
+	}
 	var kept []*fleetv1.PendingUpdate // held packages are among them
 	var inKept bool
 	err = a.simulate(ctx, func(line []byte) {
@@ -107,6 +111,21 @@ func (a apt) pending(ctx context.Context) (*fleetv1.Updates, error) {
 	}
 	u.OldKernels = a.oldKernels(ctx)
 	return u, pick(causeOf(err) == unsupported && len(u.Packages) > 0, nil, err)
+}
+
+// listsFolder is the full path of apt's package lists, which its configuration may move.
+func (a apt) listsFolder(ctx context.Context) string {
+	var answer string
+	err := a.run(ctx, lines(func(line []byte) { answer = string(line) }), "apt-config", "shell", "LISTS", "Dir::State::lists/d")
+	if folder := setting(answer, "LISTS", "="); err == nil && folder != "" {
+		return folder
+	}
+	return a.path(aptLists)
+}
+
+func hasAptIndex(folder string) bool {
+	entries, _ := os.ReadDir(folder) // a folder that cannot be read has none
+	return slices.ContainsFunc(entries, func(e os.DirEntry) bool { return strings.Contains(e.Name(), "_Packages") })
 }
 
 func (a apt) simulate(ctx context.Context, each func(line []byte), command string) error {

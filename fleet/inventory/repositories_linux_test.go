@@ -44,6 +44,18 @@ func (f *fakeMachine) fetch() *fleetv1.Updates {
 	return f.inventory().GetUpdates()
 }
 
+func TestAptListsAreFoundWhereItsConfigurationPutsThem(t *testing.T) {
+	f := newAptMachine(t)
+	f.sh(`mkdir -p moved/partial; echo "Dir::State::lists \"$ROOT/moved\";" >>apt.conf`)
+	f.programs["apt-config"] = confined + `env APT_CONFIG=apt.conf apt-config "$@"`
+	f.publish("stable-security", time.Hour, "")
+	updates := f.fetch()
+	equal(t, f.unread("updates"), "")
+	if updates.GetListsTime() == 0 {
+		t.Errorf("the lists have no date: %v", updates)
+	}
+}
+
 func (f *fakeMachine) expectCheck(id string, state fleetv1.PostureState, reason string) {
 	f.t.Helper()
 	for _, c := range posture.Judge(f.c.posture(), f.now) {

@@ -59,6 +59,10 @@ const elsewhere = { via, notepad };
 const stories = { ...look, ...work, ...desktop, ...clips, ...hands, ...harm, ...sights, ...govern, ...honest, ...mates, ...edges, ...begin, ...german, ...resume, ...forwards, ...files, ...firefox, ...fleet, ...alerting, ...sites, ...jobs, ...scripts, ...agentless, ...sensors, ...vms, ...tickets, ...customers, ...week, ...reports, ...readiness, ...matrix, ...people, ...forms, ...crisis, ...due, ...register, ...loans, ...continuity, ...backups };
 
 const bin = resolve(process.env.WARREN_BIN ?? "../../bin/warren");
+if (!forDocs) {
+	// No story depends on this machine's updates. The manual's pictures show real ones.
+	process.env.APT_CONFIG = resolve("../../scripts/testdata/apt.conf");
+}
 const only = process.argv.slice(2);
 const known = { ...stories, ...elsewhere };
 const unknown = only.filter((name) => !Object.hasOwn(known, name));
