@@ -46,7 +46,10 @@ var buildLab = sync.OnceValues(func() (string, error) {
 	}
 	labDir = dir
 	bin := filepath.Join(dir, "lab")
-	out, err := exec.Command("go", "build", "-o", bin, "./testdata/lab").CombinedOutput()
+	// The flags are those of make build, also under make race, so that Go's cache has the packages.
+	build := exec.Command("go", "build", "-trimpath", "-gcflags=all=-dwarf=false", "-o", bin, "./testdata/lab")
+	build.Env = append(os.Environ(), "CGO_ENABLED=0")
+	out, err := build.CombinedOutput()
 	if err != nil {
 		return "", fmt.Errorf("build lab: %w: %s", err, out)
 	}
