@@ -48,8 +48,8 @@ if [ ! -e $guard ]; then
 fi
 echo "setup: installing ${missing[*]}"
 export DEBIAN_FRONTEND=noninteractive
-apt-get update -q </dev/null
-apt-get install -q -y --no-install-recommends "${missing[@]}" </dev/null
+scripts/apt-get.sh update -q
+scripts/apt-get.sh install -q -y --no-install-recommends "${missing[@]}"
 # Nor at the next boot.
 command -v systemctl >/dev/null || exit 0
 for package in "${missing[@]}"; do

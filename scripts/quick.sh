@@ -1,0 +1,33 @@
+#!/usr/bin/env bash
+# Runs go test in each module that the patterns reach, for make quick.
+#   scripts/quick.sh 'PATTERN ...' [FLAG ...]
+set -euo pipefail
+cd "$(dirname "$0")/.."
+read -ra patterns <<<"$1"
+shift
+if [ ${#patterns[@]} = 0 ]; then
+	echo "quick: it needs the packages to test; try: make quick PKG=./session/..." >&2
+	exit 2
+fi
+
+declare -A packages
+for pattern in "${patterns[@]}"; do
+	pattern=./${pattern#./}
+	own=yes
+	for module in ./fleet/telemetry ./fleet/poller; do
+		if [[ $pattern/ == "$module"/* ]]; then
+			packages[$module]+=" .${pattern#"$module"}"
+			own=
+		elif [[ $pattern == */... && $module == "${pattern%...}"* ]]; then
+			packages[$module]+=" ./..."
+		fi
+	done
+	[ -z "$own" ] || packages[.]+=" $pattern"
+done
+
+status=0
+for module in "${!packages[@]}"; do
+	read -ra list <<<"${packages[$module]}"
+	go test -C "$module" -vet=off "$@" "${list[@]}" || status=1
+done
+exit $status

@@ -1,0 +1,162 @@
+# The Makefile's tests and checks. docs/dev/tests.md says what runs when.
+
+.PHONY: disk form lint check test quick ci windows promises full full-packages full-tools long race wine-short firefox cross pwsh powershell soak
+.PHONY: test-downloads test-embedded test-packages test-modules test-libraries test-node test-go test-telemetry test-poller test-pages test-install test-browser
+
+# DISK overrides the gigabytes that a run asks for.
+disk:
+	@scripts/disk.sh $(or $(DISK),6)
+
+form: .bin/gofumpt $(SCHEMA_TOOLS) ## check format, shape and schemas, in seconds
+	@scripts/check.sh form
+
+# The console's types are generated together with its pages.
+lint: .bin/golangci-lint pages ## lint the Go code, and the console's new files
+	@scripts/check.sh lint
+
+check: form lint ## make form and make lint
+
+# The gate repeats its random choices. The slow stages draw a seed for each run.
+FIXED_SEED := WARREN_SEED=$${WARREN_SEED:-1}
+NEW_SEED := WARREN_SEED=$${WARREN_SEED:-$$RANDOM$$RANDOM}
+GOTEST := $(NO_UPDATES) "$(CURDIR)/scripts/gotest.sh"
+SHORT_TEST := $(FIXED_SEED) $(GOTEST)
+LONG_TEST := $(NEW_SEED) WARREN_TEST_ALL=1 $(GOTEST)
+LONG_FLAGS := -shuffle=on -timeout 45m
+# Tests that run this program need -count 1, because Go's cache of results does not see its sources.
+BUILT := WARREN_TEST_BINARY="$(CURDIR)/bin/warren"
+# Where a test lacks a program, it notes that in this file (internal/needtest). The name
+# is new each time, so that Go never takes such a package's result from its cache.
+MISSING = WARREN_TEST_MISSING="$$(mktemp)"; export WARREN_TEST_MISSING; trap 'rm -f "$$WARREN_TEST_MISSING"' EXIT
+
+# Downloads run beside the compiler. Go commands that need the same packages run one
+# after the other, because each would compile them.
+test: ## build, and run the short tests and one browser story; needs no root
+	@scripts/setup.sh
+	@$(MAKE) disk
+	@$(MAKE) -j 4 test-downloads
+	@$(MAKE) -j 3 test-embedded
+	@$(MAKE) -o codec build
+	@$(MISSING); \
+	$(MAKE) test-go test-node test-telemetry test-poller test-pages test-install test-browser; \
+	missing=$$(sort -fu "$$WARREN_TEST_MISSING" | paste -sd , - | sed 's/,/, /g'); \
+	echo "test: passed$${missing:+; skipped the tests that need $$missing (make full runs them)}"
+
+test-downloads: test-packages test-modules $(NODE_MODULES) telemetry
+test-embedded: test-libraries pages codec poller bin/restic .bin/gotestsum
+
+test-packages:
+	@scripts/setup.sh codec test
+
+# Not ./..., which would walk the folders that npm is writing.
+DEPENDENCIES := go list -deps -test ./cmd/warren ./node
+test-modules:
+	@$(DEPENDENCIES) >/dev/null
+
+# They do not depend on the files that the binary embeds, which are made meanwhile.
+test-libraries:
+	@$(GO) build $$($(DEPENDENCIES) | grep -v '^warren')
+
+# The slowest start first.
+test-go:
+	@$(SHORT_TEST) "./consensus/store $$(go list ./... | grep -vxE 'warren/(node|cmd/warren)')" -short
+
+test-node:
+	@$(BUILT) $(SHORT_TEST) './cmd/warren ./node' -short -count 1
+
+test-telemetry test-poller: test-%:
+	@cd fleet/$* && $(SHORT_TEST) ./... -short
+
+test-pages:
+	cd web/app && npm run --silent test
+
+test-install:
+	scripts/install-test.sh
+
+test-browser:
+	@if [ -x "$${WARREN_CHROMIUM:-/usr/bin/chromium}" ]; then cd web/app && npm run --silent e2e -- first; \
+	else echo chromium >>"$${WARREN_TEST_MISSING:-/dev/stderr}"; fi
+
+# The race detector leaves out the arithmetic behind signatures, where nodes spend much of
+# their time. GOFLAGS reaches the programs that tests build, too.
+RACE_BUILD := CGO_ENABLED=1 GOFLAGS="$(filter-out $(FLAGS),$(GOFLAGS)) $(TAGS) $(NO_DWARF) -gcflags=crypto/internal/fips140/edwards25519/...=-race=false"
+
+quick: telemetry poller bin/restic ## the short tests of PKG=./FOLDER/..., or those that match RUN; also LONG=1, RACE=1
+	@$(NO_UPDATES) $(FIXED_SEED) $(if $(RACE),$(RACE_BUILD)) scripts/quick.sh '$(PKG)' \
+		-run '$(value RUN)' $(if $(LONG),-timeout 45m,-short) $(if $(RACE),-race)
+
+ci: form test lint windows promises ## the gate: make check, make test, types for Windows, and the tests of the promises
+
+windows:
+	go run ./scripts/typecheck windows ./...
+
+# The long tests that the gate runs. The upgrade is that from the newest released format.
+PROMISES := TestUpgradeFromFormat9|TestNobodySeesAnotherCustomer|TestEverythingGoesOnWithoutControllers|TestEvilControllerIsFoundOut|TestRestoreFromBackup
+promises: test-packages build .bin/gotestsum
+	@$(BUILT) WARREN_TEST_ALL=1 $(SHORT_TEST) ./node -count 1 -run '^($(PROMISES))$$'
+
+STAGES ?= form lint test windows promises long race wine-short firefox cross
+full: ## make ci and the slow checks, or those in STAGES; as root
+	@[ "$$(id -u)" = 0 ] || { echo "full: it installs packages and makes namespaces, which needs root; try: sudo make full" >&2; exit 1; }
+	@scripts/disk.sh $(or $(DISK),20)
+	@scripts/stages.sh $(foreach stage,$(STAGES),'make $(stage)')
+
+full-packages:
+	@scripts/setup.sh base ci codec e2e fleet sessions gateways agentless customers register msi wine
+
+full-tools: full-packages pwsh .bin/gotestsum
+	@scripts/moto.sh
+	@scripts/minio.sh
+
+# The race detector finds nothing where there are no goroutines, and takes eight
+# times as long.
+PURE := warren/(consensus/(command|document|invite|policy|rows|state|trust)|mesh/(filter|identity)|node/plan)
+
+# The long forms run under the race detector. These are the packages that it leaves
+# out, or in which some tests skip under it.
+long: full-tools build
+	@$(BUILT) $(LONG_TEST) "./node ./node/enrol ./mesh/gossip $$(go list ./... | grep -xE '$(PURE)')" $(LONG_FLAGS) -count 1
+
+RACE_TEST := $(RACE_BUILD) $(LONG_TEST)
+# The stories of package node run a dozen nodes each. Under the race detector, beside
+# other tests, they miss Raft's heartbeats on two slow cores.
+STORIES ?= ^TestHistoryAndAlertsOutliveTheLeader$$
+.PHONY: race-go race-node race-telemetry race-poller
+race: race-go race-node race-telemetry race-poller ## the Go tests under the race detector; STORIES=. for all of package node
+
+race-go: full-tools build
+	@$(RACE_TEST) "$$(go list ./... | grep -vxE '$(PURE)|warren/node')" $(LONG_FLAGS) -race
+
+race-node: full-tools build
+	@$(RACE_TEST) ./node $(LONG_FLAGS) -race -parallel 1 -run '$(STORIES)'
+
+race-telemetry race-poller: race-%: full-tools build
+	@cd fleet/$* && $(RACE_TEST) ./... $(LONG_FLAGS) -race
+
+wine-short: full-packages build
+	$(NO_UPDATES) go run ./scripts/wine -short
+
+firefox: full-packages build
+	cd web/app && npm run --silent e2e -- firefox
+
+CROSS := cross-linux-arm64 cross-windows-amd64 cross-darwin-arm64
+.PHONY: $(CROSS) cross-lint
+cross: $(CROSS) cross-lint ## compile for the other systems, and lint what is for Windows
+
+$(CROSS): cross-%:
+	export GOOS=$(firstword $(subst -, ,$*)) GOARCH=$(lastword $(subst -, ,$*)); $(GO) build ./... && $(GO) vet ./...
+
+cross-lint: .bin/golangci-lint
+	GOOS=windows .bin/golangci-lint run --allow-parallel-runners ./...
+
+# Debian has no PowerShell, and Wine only a stub.
+export PATH := $(PATH):$(CURDIR)/bin/powershell/bin
+pwsh:
+	@command -v pwsh >/dev/null || micromamba create -y -q -p "$(CURDIR)/bin/powershell" -c conda-forge powershell || \
+		{ echo "pwsh: it is missing, and micromamba did not install it; try: install either, and run this again" >&2; exit 1; }
+
+powershell: pwsh .bin/gotestsum ## the PowerShell wrapper and starter scripts, with PowerShell 7
+	@$(LONG_TEST) './fleet/script ./fleet/job/runner' $(LONG_FLAGS) -run 'PowerShell|Windows'
+
+soak: ## the long forms of the fault tests, a line of figures each
+	@scripts/soak.sh $(SOAK)
