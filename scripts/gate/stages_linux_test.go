@@ -74,7 +74,7 @@ func TestANewFileOfTheConsoleIsLintedAndNoOlderOne(t *testing.T) {
 	needtest.Programs(t, inRepository(t, "web/app/node_modules/.bin/oxlint"))
 	path := inRepository(t, "web/app/test/lint-sample.ts")
 	must(t, os.WriteFile(path, []byte("export function forget(): void {\n\tfetch(\"/\");\n}\n"), 0o600))
-	defer os.Remove(path)
+	t.Cleanup(func() { must(t, os.Remove(path)) })
 	got := run(t, script(t, "lint-console.sh"))
 	got.failed()
 	got.says("test/lint-sample.ts:2:2")
