@@ -7,43 +7,166 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
+	"strings"
+	"time"
+
+	"warren/internal/disk"
+	"warren/internal/retry"
 )
 
 // ErrNoHistory tells that the clone is too shallow.
 var ErrNoHistory = errors.New("this clone does not reach back that far; try: git fetch --unshallow")
 
-// Build gives warren as of a commit of the clone at root, without the console's
-// pages and the codecs. It is built once, and kept in bin/old.
+// recipe is part of the programs' path. Raise it when Build makes a different program of
+// the same commit, so that programs that were kept earlier are not used.
+const recipe = "v1"
+
+// goFlags are the FLAGS of today's Makefile. With any others, Go would compile all
+// third-party packages again. The Makefiles of earlier commits add no flag to them.
+const goFlags = "-tags=ts_omit_cloud -gcflags=all=-dwarf=false -trimpath -buildvcs=false"
+
+// lockInterval is how often a caller asks whether another caller's build has ended.
+const lockInterval = 100 * time.Millisecond
+
+// Build returns the absolute path of warren as of a commit of the clone at root. The commit
+// is a full hash. If no caller has built it yet, Build does so, which can take minutes. If
+// another caller is building it, in any process, Build waits for that one.
 func Build(ctx context.Context, root, commit string) (string, error) {
-	exe, err := filepath.Abs(filepath.Join(root, "bin", "old", commit[:12], "warren"))
+	exe, err := findOrCompile(ctx, root, commit)
+	if err != nil {
+		return "", fmt.Errorf("build commit %s: %w", commit, err)
+	}
+	return exe, nil
+}
+
+func findOrCompile(ctx context.Context, root, commit string) (string, error) {
+	dir, err := makeFolder(root, commit)
 	if err != nil {
 		return "", err
 	}
-	if _, err := os.Stat(exe); err == nil {
+	exe := filepath.Join(dir, "warren")
+	if exists(exe) {
 		return exe, nil
 	}
-	if exec.CommandContext(ctx, "git", "-C", root, "cat-file", "-e", commit+"^{commit}").Run() != nil {
-		return "", fmt.Errorf("build commit %s: %w", commit, ErrNoHistory)
+	lock, err := waitForLock(ctx, filepath.Join(dir, "lock"))
+	if err != nil {
+		return "", err
+	}
+	defer disk.Unlock(lock)
+	if exists(exe) { // the previous holder of the lock has built it
+		return exe, nil
+	}
+	return exe, compile(ctx, root, commit, exe)
+}
+
+// makeFolder creates the folder for a commit's program. It is in the clone only for a caller
+// without a cache folder, such as a test that has pointed HOME at nothing.
+func makeFolder(root, commit string) (string, error) {
+	name := filepath.Join(recipe, commit+"-"+runtime.GOOS+"-"+runtime.GOARCH)
+	if cache, err := os.UserCacheDir(); err == nil {
+		dir := filepath.Join(cache, "warren", "releases", name)
+		if os.MkdirAll(dir, 0o750) == nil {
+			return filepath.Abs(dir)
+		}
+	}
+	dir := filepath.Join(root, "bin", "old", name)
+	if err := os.MkdirAll(dir, 0o750); err != nil {
+		return "", err
+	}
+	return filepath.Abs(dir)
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
+}
+
+// waitForLock returns the locked file, which the caller passes to disk.Unlock.
+func waitForLock(ctx context.Context, path string) (*os.File, error) {
+	file, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	for !disk.TryLock(file, disk.FirstByte) {
+		if !retry.Pause(ctx, lockInterval) {
+			_ = file.Close()
+			return nil, fmt.Errorf("wait for another build: %w", ctx.Err())
+		}
+	}
+	return file, nil
+}
+
+// compile builds the commit in a temporary folder, and gives the program the name exe last.
+func compile(ctx context.Context, root, commit, exe string) error {
+	if err := run(ctx, root, "git", "cat-file", "-e", commit+"^{commit}"); err != nil {
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		return ErrNoHistory
 	}
 	source, err := os.MkdirTemp("", "warren-old")
 	if err != nil {
-		return "", err
+		return err
 	}
 	defer func() { _ = os.RemoveAll(source) }()
 	archive := filepath.Join(source, "source.tar")
-	unfinished := exe + "." + filepath.Base(source) // tests may build the same commit at once
-	for _, args := range [][]string{
-		{"git", "-C", root, "archive", "-o", archive, commit},
-		{"tar", "-C", source, "-xf", archive},
-		{"sh", "-c", `cd "$0" && if grep -q ^telemetry: Makefile; then make telemetry; fi`, source},
-		// Under another name first: what has the right one is whole.
-		{"go", "-C", source, "build", "-tags=ts_omit_cloud", "-trimpath", "-buildvcs=false", "-ldflags=-s -w", "-o", unfinished, "./cmd/warren"},
-	} {
-		cmd := exec.CommandContext(ctx, args[0], args[1:]...)
-		cmd.Env = append(cmd.Environ(), "CGO_ENABLED=0")
-		if out, err := cmd.CombinedOutput(); err != nil {
-			return "", fmt.Errorf("build commit %s: %s: %w\n%s", commit, args[0], err, out)
+	if err := run(ctx, root, "git", "archive", "-o", archive, commit); err != nil {
+		return err
+	}
+	if err := run(ctx, source, "tar", "-xf", archive); err != nil {
+		return err
+	}
+	if err := makeEmbedded(ctx, source); err != nil {
+		return err
+	}
+	// The name is unique, because the linker of a caller that was killed may still be writing.
+	unfinished := filepath.Join(filepath.Dir(exe), "unfinished-"+filepath.Base(source))
+	defer func() { _ = os.Remove(unfinished) }()
+	if err := run(ctx, source, "go", "build", "-ldflags=-s -w", "-o", unfinished, "./cmd/warren"); err != nil {
+		return err
+	}
+	if err := disk.SyncPath(unfinished); err != nil {
+		return err
+	}
+	return os.Rename(unfinished, exe)
+}
+
+// makeEmbedded builds those of the embedded programs that the commit's Makefile knows.
+func makeEmbedded(ctx context.Context, source string) error {
+	makefile, err := os.ReadFile(filepath.Join(source, "Makefile"))
+	if err != nil {
+		return err
+	}
+	for _, target := range []string{"telemetry", "poller"} {
+		if !strings.Contains(string(makefile), "\n"+target+":") {
+			continue
+		}
+		if err := run(ctx, source, "make", target); err != nil {
+			return err
 		}
 	}
-	return exe, os.Rename(unfinished, exe)
+	return nil
+}
+
+// run runs one step of a build in dir. The result is kept for all callers, so it must not
+// depend on this caller's flags for Go or for make.
+func run(ctx context.Context, dir, program string, args ...string) error {
+	cmd := exec.CommandContext(ctx, program, args...)
+	cmd.Dir = dir
+	cmd.Env = append(cmd.Environ(),
+		"GOFLAGS="+goFlags,
+		"CGO_ENABLED=0",
+		"GOOS="+runtime.GOOS,
+		"GOARCH="+runtime.GOARCH,
+		"GOWORK=off",
+		"MAKEFLAGS=",
+		// As in the Makefile: the compiler is faster when it collects garbage only at a limit.
+		"GOGC=off",
+		"GOMEMLIMIT=1500MiB",
+	)
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("%s %s: %w\n%s", program, args[0], err, out)
+	}
+	return nil
 }
