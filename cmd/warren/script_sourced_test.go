@@ -48,6 +48,7 @@ func startBroker(ts *testscript.TestScript, neg bool, args []string) {
 //	sensor NAME interval N    it changes that setting by itself
 //	sensor NAME sets N        waits until each has heard exactly so many settings
 //	sensor NAME updates N     likewise, for updates
+//	sensor NAME recount       counts the updates from 0 again
 func changeSensor(ts *testscript.TestScript, neg bool, args []string) {
 	usage(ts, neg, len(args) == 2 || len(args) == 3, "sensor NAME HOW [N]")
 	s, names := of(ts), compile(ts, args[0])
@@ -63,6 +64,8 @@ func changeSensor(ts *testscript.TestScript, neg bool, args []string) {
 				one.Stubborn = how == "stubborn"
 			case how == "interval":
 				one.Settings[how] = n
+			case how == "recount":
+				one.Updates = 0
 			case how == "sets":
 				heard = one.Sets
 			case how == "updates":
