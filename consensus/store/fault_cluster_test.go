@@ -19,6 +19,7 @@ import (
 
 	"warren/consensus/state/statetest"
 	"warren/consensus/trust"
+	"warren/internal/waittest"
 )
 
 // processes are controllers as processes, and who talks to them.
@@ -87,7 +88,25 @@ func newProcesses(t *testing.T, n int) *processes {
 	if err := first.Call("Node.Found", true, new(bool)); err != nil {
 		t.Fatalf("found: %v\n%s", err, c.procs[0].said.String())
 	}
+	c.promoteAll()
 	return c
+}
+
+// promoteAll asks the controllers in turn, since a busy machine may change its leader at any time.
+func (c *processes) promoteAll() {
+	c.t.Helper()
+	next := 0
+	waittest.Until(c.t, "all controllers vote", func() bool {
+		i := next % len(c.procs)
+		next++
+		client := c.dial(i)
+		defer client.Close()
+		err := client.Call("Node.PromoteAll", true, new(bool))
+		if err != nil {
+			c.t.Logf("controller %d has not promoted the others: %v", i, err)
+		}
+		return err == nil
+	})
 }
 
 func (c *processes) start(i int) {

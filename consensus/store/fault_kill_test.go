@@ -39,15 +39,13 @@ func TestFaultR01KillMinority(t *testing.T) {
 	for i := range writers {
 		working.Go(func() { h.work(c, i, run.Rand(uint64(i)), stop, false) })
 	}
-	dead := killings(c, run, kills)
+	dead := killings(c, run, kills, h.acknowledged)
+	waittest.Until(t, "a write is acknowledged after each dead leader", func() bool { return len(h.leaderless(dead)) == len(dead) })
 	close(stop)
 	working.Wait()
 	h.readAll(c, t)
 
 	gaps := h.leaderless(dead)
-	if len(gaps) != len(dead) {
-		t.Fatalf("after %d of %d dead leaders nobody else acknowledged a write", len(dead)-len(gaps), len(dead))
-	}
 	slices.Sort(gaps)
 	median, worst := gaps[len(gaps)/2], gaps[len(gaps)-1]
 	lost := h.lost(c, t)
@@ -67,9 +65,6 @@ func TestFaultR01KillMinority(t *testing.T) {
 	if lost != 0 {
 		t.Errorf("%d acknowledged writes are lost", lost)
 	}
-	if len(h.acks) < 20*kills {
-		t.Errorf("only %d acknowledged writes: the test shows little", len(h.acks))
-	}
 	if run.Long() && (median > 1500*time.Millisecond || worst > 5*time.Second) {
 		t.Errorf("without a leader for %s, at worst %s; want 1.5 s and 5 s", median, worst)
 	}
@@ -84,20 +79,34 @@ func TestFaultR01StaleReads(t *testing.T) {
 	}
 	c := newProcesses(t, 3)
 	h := newHistory()
-	stop := make(chan struct{})
-	var working sync.WaitGroup
-	for i := range 16 {
-		working.Go(func() { h.work(c, i, run.Rand(uint64(i)), stop, true) })
+	// Whether a read is stale is a matter of chance, so there are rounds until one was.
+	const rounds = 50
+	result := porcupine.Ok
+	for round := 0; round < rounds && result == porcupine.Ok; round++ {
+		h.staleRound(c, run, round)
+		result = h.check(5 * time.Minute)
 	}
-	time.Sleep(time.Duration(run.Pick(3, 20)) * time.Second)
-	close(stop)
-	working.Wait()
-	result := h.check(5 * time.Minute)
 	run.Figure("operations", len(h.ops))
 	run.Figure("linearisable", result)
 	if result != porcupine.Illegal {
 		t.Errorf("a history with stale reads is %s, want Illegal", result)
 	}
+}
+
+// staleRound has clients with stale reads do a number of operations. It returns when none is
+// under way, since the judge would miss a write that is not noted yet.
+func (h *history) staleRound(c *processes, run *faulttest.Run, round int) {
+	const clients = 16
+	want := h.operations() + run.Pick(1000, 10_000)
+	stop := make(chan struct{})
+	var working sync.WaitGroup
+	defer working.Wait()
+	defer close(stop)
+	for i := range clients {
+		id := round*clients + i // which keeps the values of the rounds apart
+		working.Go(func() { h.work(c, id, run.Rand(uint64(id)), stop, true) })
+	}
+	waittest.Until(c.t, "the clients have done a round", func() bool { return h.operations() >= want })
 }
 
 // death is when a leader was killed.
@@ -106,8 +115,12 @@ type death struct {
 	at   time.Time
 }
 
-// killings kills that many controllers, one at a time: never most of them.
-func killings(c *processes, run *faulttest.Run, kills int) []death {
+// writesPerKill is how many acknowledged writes a test needs for each kill to show something.
+const writesPerKill = 20
+
+// killings kills that many controllers, one at a time: never most of them. Each kill waits
+// until acknowledged has counted writesPerKill for it and for each kill before it.
+func killings(c *processes, run *faulttest.Run, kills int, acknowledged func() int) []death {
 	r := run.Rand(1 << 32)
 	between := func(shortest, longest time.Duration) time.Duration {
 		if !run.Long() {
@@ -118,6 +131,7 @@ func killings(c *processes, run *faulttest.Run, kills int) []death {
 	var dead []death
 	for n := range kills {
 		time.Sleep(between(3*time.Second, 8*time.Second))
+		waittest.Until(c.t, "enough writes are acknowledged for the next kill", func() bool { return acknowledged() >= writesPerKill*(n+1) })
 		victim := c.leader()
 		if n%2 != 0 {
 			victim = (victim + 1 + r.IntN(len(c.procs)-1)) % len(c.procs)
@@ -136,6 +150,8 @@ func killings(c *processes, run *faulttest.Run, kills int) []death {
 // leaderless is for each dead leader the time until another acknowledged a
 // write, or itself one that was asked later: it may lead again.
 func (h *history) leaderless(dead []death) []time.Duration {
+	h.mu.Lock()
+	defer h.mu.Unlock()
 	var out []time.Duration
 	for _, d := range dead {
 		for _, a := range h.acks {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -40,13 +41,14 @@ func (l *ledger) since(at time.Time) bool {
 }
 
 // underFaults writes and reads while faults are made, heals, and checks that
-// no acknowledged write was lost or missing from a later read.
+// no acknowledged write was lost or missing from a later read. It repeats the
+// faults until a write and a read have got through them.
 func (c *cluster) underFaults(t *testing.T, run *faulttest.Run, faults func(*ledger)) {
 	t.Helper()
 	var l ledger
 	ctx, cancel := context.WithCancel(t.Context())
 	var working sync.WaitGroup
-	reads := 0
+	var reads atomic.Int64
 	working.Go(func() { // reads
 		for r := run.Rand(2); ctx.Err() == nil; {
 			before := l.all()
@@ -58,7 +60,7 @@ func (c *cluster) underFaults(t *testing.T, run *faulttest.Run, faults func(*led
 				time.Sleep(5 * time.Millisecond)
 				continue
 			}
-			reads++
+			reads.Add(1)
 			log := s.State().Log()
 			for _, n := range before {
 				if !revoked(log, n) {
@@ -71,7 +73,12 @@ func (c *cluster) underFaults(t *testing.T, run *faulttest.Run, faults func(*led
 	})
 	working.Go(func() {
 		defer cancel()
-		faults(&l)
+		for began := time.Now(); time.Since(began) < waittest.Patience; {
+			faults(&l)
+			if t.Failed() || len(l.all()) > 0 && reads.Load() > 0 {
+				return
+			}
+		}
 	})
 	// Writes, each asked once: what is not acknowledged may be done or not.
 	asked := 0
@@ -109,8 +116,8 @@ func (c *cluster) underFaults(t *testing.T, run *faulttest.Run, faults func(*led
 	}
 	run.Figure("writes_asked", asked)
 	run.Figure("writes_acknowledged", len(acked))
-	run.Figure("reads_served", reads)
-	if len(acked) == 0 || reads == 0 {
+	run.Figure("reads_served", reads.Load())
+	if len(acked) == 0 || reads.Load() == 0 {
 		t.Error("nothing was written, or nothing read")
 	}
 }

@@ -294,7 +294,7 @@ func (n *Node) leader() int {
 	return -1
 }
 
-// Found makes the first controller's mesh and lets the others in.
+// Found makes the first controller's mesh.
 func (n *Node) Found(_ bool, _ *bool) error {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
@@ -302,9 +302,13 @@ func (n *Node) Found(_ bool, _ *bool) error {
 	if err != nil {
 		return err
 	}
-	if err := n.store.Bootstrap(ctx, founding); err != nil {
-		return err
-	}
+	return n.store.Bootstrap(ctx, founding)
+}
+
+// PromoteAll gives each controller its vote. It fails unless this one leads, and can be repeated.
+func (n *Node) PromoteAll(_ bool, _ *bool) error {
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	defer cancel()
 	applied := func(_ context.Context, id identity.NodeID) (uint64, error) {
 		c, err := rpc.Dial("tcp", n.rpc[slices.Index(n.ids, id)])
 		if err != nil {

@@ -73,6 +73,20 @@ func (h *history) ack(asked time.Time, node int) {
 	h.acks = append(h.acks, ack{asked, time.Now(), node})
 }
 
+// operations counts the reads and writes of cells so far.
+func (h *history) operations() int {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return len(h.ops)
+}
+
+// acknowledged counts the acknowledged writes so far.
+func (h *history) acknowledged() int {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return len(h.acks)
+}
+
 // model is a register for each key: what a put or a swap that was acknowledged
 // wrote is read by all who begin later.
 func model() porcupine.Model {
