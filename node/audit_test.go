@@ -8,8 +8,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
+	"google.golang.org/protobuf/proto"
+
+	warrenv1 "warren/api/warren/v1"
 	"warren/internal/waittest"
 	"warren/node/platform"
 	"warren/node/statedir"
@@ -38,6 +40,24 @@ func (r auditRecord) String() string {
 func (o *daemon) audited() []auditRecord {
 	o.mesh.t.Helper()
 	return read[[]auditRecord](o, "audit", "--limit", "0")
+}
+
+// openOnDisk returns the reasons of the sessions that the machine's audit queue on disk has as open.
+func (o *daemon) openOnDisk() []string {
+	o.mesh.t.Helper()
+	data, old, err := statedir.At(platform.Dir(o.dir)).AuditQueue().Load()
+	if err != nil || old { // The node is replacing the file.
+		return nil
+	}
+	var queue warrenv1.Notebook
+	if err := proto.Unmarshal(data, &queue); err != nil {
+		o.mesh.t.Fatal(err)
+	}
+	var reasons []string
+	for _, note := range queue.GetOpen() {
+		reasons = append(reasons, note.GetReason())
+	}
+	return reasons
 }
 
 // sessionsOn are the sessions on a device: opened, ended, refused, by reason.
@@ -93,7 +113,9 @@ func TestAuditTellsWhatWasDone(t *testing.T) {
 	anna.refused(6, "no controller answers", "audit")
 	s := anna.open("kiosk")
 	want = append(want, "opened ", "ended ")
-	time.Sleep(time.Second) // a note is on disk soon after its event, and nothing tells when
+	until(t, patience, "the open session is on kiosk's disk", func() bool {
+		return slices.Contains(kiosk.openOnDisk(), "")
+	})
 	kiosk.crash()
 	<-s.done
 	kiosk.up()

@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -39,6 +40,12 @@ type result struct {
 // the technician while the process runs.
 func play(t testing.TB, user string, r *warrenv1.ShellRequest, drive func(context.Context, *shell.Client)) result {
 	t.Helper()
+	return playAfter(t, user, r, "", drive)
+}
+
+// playAfter is play with a technician who waits until the process has printed cue.
+func playAfter(t testing.TB, user string, r *warrenv1.ShellRequest, cue string, drive func(context.Context, *shell.Client)) result {
+	t.Helper()
 	payload, err := shell.Payload(r)
 	if err != nil {
 		t.Fatal(err)
@@ -56,9 +63,17 @@ func play(t testing.TB, user string, r *warrenv1.ShellRequest, drive func(contex
 	}()
 	var out result
 	var c *shell.Client
+	cued := make(chan struct{})
+	begin := sync.OnceFunc(func() { close(cued) })
+	if cue == "" {
+		begin()
+	}
 	take := func(ch shell.Channel, to *[]byte) func([]byte) {
 		return func(p []byte) {
 			*to = append(*to, p...)
+			if cue != "" && bytes.Contains(*to, []byte(cue)) {
+				begin()
+			}
 			if err := c.Acked(ctx, ch, len(p)); err != nil {
 				t.Errorf("ack: %v", err)
 			}
@@ -70,6 +85,7 @@ func play(t testing.TB, user string, r *warrenv1.ShellRequest, drive func(contex
 	driven := make(chan struct{})
 	go func() {
 		defer close(driven)
+		<-cued
 		if drive != nil {
 			drive(ctx, c)
 		}
@@ -77,6 +93,7 @@ func play(t testing.TB, user string, r *warrenv1.ShellRequest, drive func(contex
 	out.exit, out.err = c.Run(ctx)
 	technician.Close()
 	out.served = <-served
+	begin() // The process may have ended without the cue.
 	<-driven
 	return out
 }
@@ -229,17 +246,17 @@ func TestInputEnd(t *testing.T) {
 // it there is one, as on a pipe.
 func TestInputEndOnATerminal(t *testing.T) {
 	for _, test := range []struct {
-		typed, want string
-		argv        []string
+		cue, typed, want string
+		argv             []string
 	}{
-		{"abc", "abc", []string{"cat"}},
-		{"abc\n", "abc\r\n", []string{"cat"}},
-		{"", "", []string{"cat"}},
-		{"abc", "abc, again, done", []string{"sh", "-c", "cat; printf ', again'; cat; sleep 0.2; cat; printf ', done'"}},
-		{"sleep 0.3\necho $((6*7))\n", "42", []string{"bash", "--norc", "-i"}}, // which reads by keys
+		{"no echo", "abc", "abc", []string{"cat"}},
+		{"no echo", "abc\n", "abc\r\n", []string{"cat"}},
+		{"no echo", "", "", []string{"cat"}},
+		{"no echo", "abc", "abc, again, done", []string{"sh", "-c", "cat; printf ', again'; cat; sleep 0.2; cat; printf ', done'"}},
+		{"prompt", "sleep 0.3\necho $((6*7))\n", "42", []string{"env", "PS1=prompt", "bash", "--norc", "-i"}}, // which reads by keys
 	} {
-		r := play(t, me(t), &warrenv1.ShellRequest{Argv: append([]string{"sh", "-c", `stty -echo; exec "$@"`, "-"}, test.argv...), Terminal: true}, func(ctx context.Context, c *shell.Client) {
-			time.Sleep(300 * time.Millisecond) // until echo is off
+		request := &warrenv1.ShellRequest{Argv: append([]string{"sh", "-c", `stty -echo; echo no echo; exec "$@"`, "-"}, test.argv...), Terminal: true}
+		r := playAfter(t, me(t), request, test.cue, func(ctx context.Context, c *shell.Client) {
 			_ = c.Write(ctx, []byte(test.typed))
 			_ = c.CloseStdin(ctx)
 		})
@@ -334,9 +351,14 @@ func TestResizeAndSignals(t *testing.T) {
 	if r.exit.Code != 9 || !strings.Contains(string(r.stdout), "40 120") {
 		t.Errorf("%+v %q", r.exit, r.stdout)
 	}
+	// cat prints the file, which shows that it runs, and then waits for input.
+	greeting := filepath.Join(t.TempDir(), "greeting")
+	if err := os.WriteFile(greeting, []byte("running\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	waiting := []string{"cat", greeting, "-"}
 	for _, terminal := range []bool{false, true} {
-		r = play(t, me(t), &warrenv1.ShellRequest{Argv: []string{"sleep", "20"}, Terminal: terminal}, func(ctx context.Context, c *shell.Client) {
-			time.Sleep(100 * time.Millisecond)
+		r = playAfter(t, me(t), &warrenv1.ShellRequest{Argv: waiting, Terminal: terminal}, "running", func(ctx context.Context, c *shell.Client) {
 			if err := c.Signal(ctx, "INT"); err != nil {
 				t.Error(err)
 			}
@@ -348,8 +370,7 @@ func TestResizeAndSignals(t *testing.T) {
 			t.Errorf("terminal %v: %+v", terminal, r.exit)
 		}
 	}
-	r = play(t, me(t), &warrenv1.ShellRequest{Argv: []string{"cat"}, Terminal: true}, func(ctx context.Context, c *shell.Client) {
-		time.Sleep(100 * time.Millisecond)
+	r = playAfter(t, me(t), &warrenv1.ShellRequest{Argv: waiting, Terminal: true}, "running", func(ctx context.Context, c *shell.Client) {
 		_ = c.Write(ctx, []byte{3}) // Ctrl-C is the terminal's own business
 	})
 	if r.exit.Signal != "INT" {

@@ -163,11 +163,18 @@ func programsOf(t *testing.T, scripts map[string]string) {
 // TestDisplayThatEndsIsNotHandedOut: who comes while it ends waits for that.
 func TestDisplayThatEndsIsNotHandedOut(t *testing.T) {
 	needtest.Programs(t, "Xvfb")
-	programsOf(t, map[string]string{"openbox": "trap '' TERM\nwhile :; do sleep 1; done\n"}) // it takes its time
+	dir := t.TempDir()
+	if err := os.Chmod(dir, 0o777); err != nil { //nolint:gosec // the display's user writes there
+		t.Fatal(err)
+	}
+	trapped := filepath.Join(dir, "trapped")
+	programsOf(t, map[string]string{"openbox": "trap '' TERM\n: > '" + trapped + "'\nwhile :; do sleep 1; done\n"}) // it takes its time
 	k := newBackend()
 	first := open(t, k, screen.Want{Virtual: true})
-	managed(t, first.Name())
-	time.Sleep(100 * time.Millisecond) // the script has to get to its trap
+	waittest.Until(t, "the window manager ignores SIGTERM", func() bool {
+		_, err := os.Stat(trapped)
+		return err == nil
+	})
 	old := k.running
 	closed := make(chan struct{})
 	go func() {

@@ -51,21 +51,18 @@ func TestSilentViewer(t *testing.T) {
 		y := s.sit(t, session.Rights{}, nil)
 		y.key("ShiftLeft", "Shift", true, 1)
 		y.pointer(10, 10, 1)
+		waittest.Until(t, "both are down", func() bool { return s.holds(t) })
 		return s, y
 	}
 	old, _ := start()
 	s, y := start()
 	fell := time.Now()
 	y.held()
-	time.Sleep(lapse - time.Second) // as long as a wire's outage of two seconds
-	// Later than that, this machine had an outage of its own.
-	if !s.holds(t) && time.Since(fell) < lapse {
-		t.Fatal("an outage of the wire takes the button out of the hand")
+	waittest.Until(t, "Shift or the button comes up", func() bool { return !s.holds(t) })
+	if took := time.Since(fell); took < lapse {
+		t.Fatalf("it is let go after %s, so an outage of the wire takes the button out of the hand", took)
 	}
 	s.atRest(t)
-	if took := time.Since(fell); took < lapse {
-		t.Errorf("it is let go after %s", took)
-	}
 	if !old.holds(t) {
 		t.Error("a viewer that never says that it holds something is not waited for")
 	}
@@ -76,8 +73,10 @@ func TestSilentViewer(t *testing.T) {
 		t.Error("something is dragged that nobody has taken there")
 	}
 	y.pointer(200, 200, 0)
+	pressed := time.Now()
 	y.pointer(200, 200, 1)
-	if !s.holds(t) {
+	// If this machine stalls for a whole lapse, they are rightly up again.
+	if !s.holds(t) && time.Since(pressed) < lapse {
 		t.Error("Shift and the button, pressed anew, are not down")
 	}
 	y.pointer(200, 200, 0)
@@ -96,9 +95,13 @@ func TestSilentViewer(t *testing.T) {
 	y.held()
 	s.atRest(t)
 	y.key("ShiftLeft", "Shift", false, 0)
+	pressed = time.Now()
 	y.pointer(200, 200, 1)
-	if s.down(t) != 0 || !s.buttonDown(t) {
+	if s.down(t) != 0 {
 		t.Error("a Shift that came up is down again")
+	}
+	if !s.buttonDown(t) && time.Since(pressed) < lapse {
+		t.Error("the button, pressed without Shift, is not down")
 	}
 }
 
