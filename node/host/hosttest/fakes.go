@@ -36,6 +36,16 @@ func (fakeEngine) Dial(context.Context, string, netip.AddrPort) (net.Conn, error
 	return nil, errors.ErrUnsupported
 }
 
+func (fakeEngine) Listen(context.Context, netip.AddrPort) (net.Listener, error) {
+	return nil, errors.ErrUnsupported
+}
+
+func (fakeEngine) ListenPacket(netip.AddrPort) (net.PacketConn, error) {
+	return nil, errors.ErrUnsupported
+}
+
+func (fakeEngine) Routed(netip.Addr) bool { return false }
+
 func (w *World) controllers() []identity.NodeID {
 	if w.Controller == nil {
 		return nil

@@ -104,6 +104,7 @@ func (w *World) Restart() {
 	h, log := &w.Host, w.Host.Machine.Log
 	h.Caller = caller.Keys{Self: w.Self, Files: w.Home, View: w.View, Unlocked: new(passphrase.Unlocked)}
 	h.Controllers = &controller.Links{Controllers: w.controllers, Connect: w.connect, Reachable: func() bool { return w.Controller != nil }}
+	h.Tunnel = fakeEngine{w}
 	h.Peers = presence.New(presence.Config{
 		Self: w.Self, View: w.View, Plan: h.Machine.Plan, Engine: fakeEngine{w}, Caller: h.Caller,
 		Picture:     func() []gossip.Member { return w.Picture() },
