@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# make reproduce: what dist/ holds is built again from a copy of the sources in
-# another folder, with another home, umask, zone and language and an empty
+# make reproduce: what make dist has made is built again from a copy of the sources
+# in another folder, with another home, umask, zone and language and an empty
 # build cache, and compared byte for byte. It ends with "reproduce: the same", or
 # names the files that differ.
 set -euo pipefail
@@ -23,10 +23,10 @@ echo "reproduce: building in $there, from nothing"
 (
 	cd "$there"
 	umask 077
-	export HOME=$work/home GOCACHE=$work/cache GOMODCACHE=$modules TZ=Asia/Tokyo LANG=C
+	export HOME=$work/home XDG_CACHE_HOME=$work/home/.cache GOCACHE=$work/cache GOMODCACHE=$modules TZ=Asia/Tokyo LANG=C
 	make --no-print-directory -o .bin/nfpm dist >"$work/log" 2>&1 || { tail -n 30 "$work/log" >&2; exit 1; }
 )
-if ! diff -r dist "$there/dist"; then
+if ! diff -r dist "$there/dist" || ! diff -r dist-restic "$there/dist-restic"; then
 	echo "reproduce: two builds of one commit differ" >&2
 	exit 1
 fi

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"strings"
 
 	jobv1 "warren/api/warren/job/v1"
@@ -60,7 +59,7 @@ func besidePackages(name string) bool {
 			return true
 		}
 	}
-	return strings.HasPrefix(filepath.Base(name), "warren-restic")
+	return false
 }
 
 // Upload sends all packages to the controller with that NodeID, and tells progress

@@ -70,11 +70,8 @@ func dist(o options) error {
 	if out, err := exec.Command(here, "manual", share).CombinedOutput(); err != nil { //nolint:noctx // ends by itself
 		return fmt.Errorf("write man pages: %w\n%s", err, out)
 	}
-	if err := os.RemoveAll(o.to); err != nil {
-		return fmt.Errorf("clear: %w", err)
-	}
-	if err := os.MkdirAll(o.to, 0o755); err != nil { //nolint:gosec // for all to read
-		return fmt.Errorf("make folder: %w", err)
+	if err := emptyFolder(o.to); err != nil {
+		return err
 	}
 	for _, arch := range arches() {
 		r := release{options: o, version: version, when: when, system: "linux", arch: arch, share: share, scratch: filepath.Join(scratch, arch)}
@@ -90,11 +87,22 @@ func dist(o options) error {
 	}
 	if o.restic != "" {
 		r := release{options: o, version: version, when: when, arch: "all", scratch: filepath.Join(scratch, "restic")}
-		if err := r.makeRestic("tools/restic"); err != nil {
+		if err := r.makeResticFolder("tools/restic"); err != nil {
 			return fmt.Errorf("restic: %w", err)
 		}
 	}
 	return sums(o.to)
+}
+
+// emptyFolder makes a folder, or removes all that is in it.
+func emptyFolder(dir string) error {
+	if err := os.RemoveAll(dir); err != nil {
+		return fmt.Errorf("clear: %w", err)
+	}
+	if err := os.MkdirAll(dir, 0o755); err != nil { //nolint:gosec // for all to read
+		return fmt.Errorf("make folder: %w", err)
+	}
+	return nil
 }
 
 // packageVersion turns what git describe says into a version that dpkg and rpm

@@ -23,6 +23,20 @@ func resticFiles() []string {
 	return []string{"restic-linux-amd64", "restic-linux-arm64", "restic-windows-amd64.exe"}
 }
 
+// makeResticFolder puts the package and its sums into a folder beside that of warren's packages.
+// People give all files of that one to warren update, and released programs refuse a file that
+// they do not know.
+func (r release) makeResticFolder(module string) error {
+	r.to = filepath.Clean(r.to) + "-restic"
+	if err := emptyFolder(r.to); err != nil {
+		return err
+	}
+	if err := r.makeRestic(module); err != nil {
+		return err
+	}
+	return sums(r.to)
+}
+
 // makeRestic packs the restics of all systems, which were built in the folder module. They are
 // data for other machines, so one package serves every architecture.
 func (r release) makeRestic(module string) error {

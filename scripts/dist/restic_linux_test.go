@@ -23,7 +23,7 @@ func TestResticPackage(t *testing.T) {
 		version: "1.2.3", when: time.Unix(1795800000, 0), arch: "all", scratch: t.TempDir(),
 	}
 	const module = "../../tools/restic"
-	if err := r.makeRestic(module); err == nil || !strings.Contains(err.Error(), "restic-linux-amd64") {
+	if err := r.makeResticFolder(module); err == nil || !strings.Contains(err.Error(), "restic-linux-amd64") {
 		t.Errorf("without the programs: %v", err)
 	}
 	for _, name := range resticFiles() {
@@ -31,8 +31,11 @@ func TestResticPackage(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := r.makeRestic(module); err != nil {
+	if err := r.makeResticFolder(module); err != nil {
 		t.Fatal(err)
+	}
+	if files, err := os.ReadDir(r.to); err != nil || len(files) > 0 {
+		t.Errorf("the folder that people give to warren update has %v: %v", files, err)
 	}
 	for format, licence := range map[string]string{"deb": "/usr/share/doc/warren-restic/copyright", "rpm": "/usr/share/licenses/warren-restic/LICENSE"} {
 		var c recipe
@@ -53,9 +56,9 @@ func TestResticPackage(t *testing.T) {
 			t.Errorf("the recipe of the %s is\n%s", format, text)
 		}
 	}
-	unpack := exec.CommandContext(t.Context(), "sh", "-ec", `tar -xzf warren-restic_1.2.3_all.tar.gz; cd warren-restic-1.2.3
+	unpack := exec.CommandContext(t.Context(), "sh", "-ec", `sha256sum -c SHA256SUMS; tar -xzf warren-restic_1.2.3_all.tar.gz; cd warren-restic-1.2.3
 		cmp restic-windows-amd64.exe "$0"; test -x restic-linux-arm64; grep -q "Alexander Neumann" LICENSE; zgrep -q minio-go third-party.txt.gz`, restic)
-	unpack.Dir = r.to
+	unpack.Dir = r.to + "-restic"
 	if out, err := unpack.CombinedOutput(); err != nil {
 		t.Errorf("the archive: %v\n%s", err, out)
 	}
