@@ -32,9 +32,10 @@ func newBackup(a *app) *cobra.Command {
 		Use:   "backup FILE",
 		Short: "Back up a controller to an encrypted file",
 		Long: `Back up this controller to an encrypted age file, from which warren restore can
-rebuild the mesh. It contains the trust log, policy, invites, join requests and
-tickets, this machine's key, and the key of the technician who works from here.
-If that has a passphrase, it stays encrypted with it, also after a restore.
+rebuild the mesh. It contains the trust log, policy, invites, join requests,
+tickets and sensors' settings, this machine's key, and the key of the technician
+who works from here. If that has a passphrase, it stays encrypted with it, also
+after a restore.
 
 Store the file and its passphrase separately: whoever has both can act as this
 controller and its technician.`,
@@ -72,8 +73,8 @@ controller and its technician.`,
 			if err := platform.WriteSecret(args[0], file); err != nil {
 				return err
 			}
-			if n := b.GetTicketsLeftOut(); n > 0 {
-				a.say("warning: the backup lacks %s that could not be read or did not fit; check %s", count(uint64(n), "ticket file"), d.Tickets())
+			for _, omission := range recovery.Omissions(b) {
+				a.say("warning: %s", omission)
 			}
 			if a.json {
 				return a.printJSON(struct {
@@ -257,6 +258,9 @@ Next: start the node with warren up.`,
 				for _, name := range r.Removed() {
 					a.say("%s will no longer be a controller.", printable(name))
 				}
+			}
+			for _, omission := range r.Omissions() {
+				a.say("warning: %s", omission)
 			}
 			if !dry {
 				if err := a.confirm(fmt.Sprintf("Make this machine %s, the only controller?", printable(r.Name))); err != nil {

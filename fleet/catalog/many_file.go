@@ -58,6 +58,18 @@ func decodeRecord(data []byte) *fleetv1.CatalogDevice {
 	return record
 }
 
+// appendRecord adds a record with its header to data.
+func appendRecord(data []byte, record *fleetv1.CatalogDevice) ([]byte, error) {
+	message, err := proto.Marshal(record)
+	if err != nil {
+		return nil, err
+	}
+	data = binary.BigEndian.AppendUint32(data, uint32(len(message)))
+	data = binary.BigEndian.AppendUint32(data, crc32.ChecksumIEEE(data[len(data)-4:]))
+	data = binary.BigEndian.AppendUint32(data, crc32.ChecksumIEEE(message))
+	return append(data, message...), nil
+}
+
 // open shows each record that is whole, in order.
 func (f *recordFile) open(each func(*fleetv1.CatalogDevice, recordPlace)) (damaged bool, err error) {
 	defer func() { f.unread = err }()
@@ -97,14 +109,12 @@ func (f *recordFile) append(records []*fleetv1.CatalogDevice) (places []recordPl
 	}
 	var data []byte
 	for _, record := range records {
-		message, err := proto.Marshal(record)
+		start := len(data)
+		data, err = appendRecord(data, record)
 		if err != nil {
 			return nil, err
 		}
-		places = append(places, recordPlace{f.size + int64(len(data)), int64(recordHeader + len(message))})
-		data = binary.BigEndian.AppendUint32(data, uint32(len(message)))
-		data = binary.BigEndian.AppendUint32(data, crc32.ChecksumIEEE(data[len(data)-4:]))
-		data = append(binary.BigEndian.AppendUint32(data, crc32.ChecksumIEEE(message)), message...)
+		places = append(places, recordPlace{f.size + int64(start), int64(len(data) - start)})
 	}
 	if err := f.prepare(); err != nil {
 		return nil, err

@@ -52,6 +52,9 @@ func (d Dir) Fleet(name ...string) string { return d.Path(append([]string{"fleet
 // Tickets is a controller's folder with a file for each of the help desk's tickets.
 func (d Dir) Tickets() string { return d.Fleet("tickets") }
 
+// Catalog is a controller's folder with the inventories and events of all devices.
+func (d Dir) Catalog() string { return d.Fleet("catalog") }
+
 // Held is a folder that says what technicians hold down on this machine's
 // displays.
 func (d Dir) Held() string { return d.Path("held") }

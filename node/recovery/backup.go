@@ -19,7 +19,7 @@ import (
 	"warren/node/view"
 )
 
-// Complete adds to what a node gave of its replica the keys and the tickets of its folder.
+// Complete adds to what a node gave of its replica the keys, tickets and sensors of its folder.
 func Complete(h statedir.Files, part []byte) (*warrenv1.Backup, error) {
 	b := &warrenv1.Backup{}
 	if err := proto.Unmarshal(part, b); err != nil {
@@ -41,7 +41,7 @@ func Complete(h statedir.Files, part []byte) (*warrenv1.Backup, error) {
 	case !missing(err):
 		return nil, err
 	}
-	addTickets(b, h.Dir().Tickets(), archive.MaxSize-len(part))
+	addFiles(b, h.Dir())
 	raw, err := proto.Marshal(b)
 	if err != nil {
 		return nil, err
@@ -144,7 +144,10 @@ func (r *Restoration) Run(h statedir.Files, recovery ed25519.PrivateKey, uid int
 	if err != nil {
 		return fault.New(fault.Invalid, "%w", err)
 	}
-	if err := restoreTickets(r.backup, h.Dir().Tickets()); err != nil {
+	if err := restoreFiles(h.Dir().Tickets(), r.backup.GetTickets()); err != nil {
+		return err
+	}
+	if err := restoreFiles(h.Dir().Catalog(), r.backup.GetSensors()); err != nil {
 		return err
 	}
 	return h.SaveMember(statedir.Member{

@@ -47,6 +47,10 @@ type Backup struct {
 	// The help desk's files by name, and how many could not be read or did not fit.
 	Tickets        map[string][]byte `protobuf:"bytes,11,rep,name=tickets,proto3" json:"tickets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	TicketsLeftOut uint32            `protobuf:"varint,12,opt,name=tickets_left_out,json=ticketsLeftOut,proto3" json:"tickets_left_out,omitempty"`
+	// The sensors of each source as a file of the catalog, by its path there with slashes, and how
+	// many such files were damaged, could not be read or did not fit.
+	Sensors        map[string][]byte `protobuf:"bytes,13,rep,name=sensors,proto3" json:"sensors,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	SensorsLeftOut uint32            `protobuf:"varint,14,opt,name=sensors_left_out,json=sensorsLeftOut,proto3" json:"sensors_left_out,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -165,11 +169,25 @@ func (x *Backup) GetTicketsLeftOut() uint32 {
 	return 0
 }
 
+func (x *Backup) GetSensors() map[string][]byte {
+	if x != nil {
+		return x.Sensors
+	}
+	return nil
+}
+
+func (x *Backup) GetSensorsLeftOut() uint32 {
+	if x != nil {
+		return x.SensorsLeftOut
+	}
+	return 0
+}
+
 var File_warren_v1_backup_proto protoreflect.FileDescriptor
 
 const file_warren_v1_backup_proto_rawDesc = "" +
 	"\n" +
-	"\x16warren/v1/backup.proto\x12\twarren.v1\x1a\x19warren/v1/statement.proto\"\xea\x03\n" +
+	"\x16warren/v1/backup.proto\x12\twarren.v1\x1a\x19warren/v1/statement.proto\"\x8a\x05\n" +
 	"\x06Backup\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x1a\n" +
 	"\bsnapshot\x18\x02 \x01(\fR\bsnapshot\x12*\n" +
@@ -183,8 +201,13 @@ const file_warren_v1_backup_proto_rawDesc = "" +
 	"\x15locked_technician_key\x18\n" +
 	" \x01(\fR\x13lockedTechnicianKey\x128\n" +
 	"\atickets\x18\v \x03(\v2\x1e.warren.v1.Backup.TicketsEntryR\atickets\x12(\n" +
-	"\x10tickets_left_out\x18\f \x01(\rR\x0eticketsLeftOut\x1a:\n" +
+	"\x10tickets_left_out\x18\f \x01(\rR\x0eticketsLeftOut\x128\n" +
+	"\asensors\x18\r \x03(\v2\x1e.warren.v1.Backup.SensorsEntryR\asensors\x12(\n" +
+	"\x10sensors_left_out\x18\x0e \x01(\rR\x0esensorsLeftOut\x1a:\n" +
 	"\fTicketsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\x1a:\n" +
+	"\fSensorsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01B\x1fZ\x1dwarren/api/warren/v1;warrenv1b\x06proto3"
 
@@ -200,20 +223,22 @@ func file_warren_v1_backup_proto_rawDescGZIP() []byte {
 	return file_warren_v1_backup_proto_rawDescData
 }
 
-var file_warren_v1_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
+var file_warren_v1_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
 var file_warren_v1_backup_proto_goTypes = []any{
 	(*Backup)(nil),    // 0: warren.v1.Backup
 	nil,               // 1: warren.v1.Backup.TicketsEntry
-	(*Statement)(nil), // 2: warren.v1.Statement
+	nil,               // 2: warren.v1.Backup.SensorsEntry
+	(*Statement)(nil), // 3: warren.v1.Statement
 }
 var file_warren_v1_backup_proto_depIdxs = []int32{
-	2, // 0: warren.v1.Backup.facts:type_name -> warren.v1.Statement
+	3, // 0: warren.v1.Backup.facts:type_name -> warren.v1.Statement
 	1, // 1: warren.v1.Backup.tickets:type_name -> warren.v1.Backup.TicketsEntry
-	2, // [2:2] is the sub-list for method output_type
-	2, // [2:2] is the sub-list for method input_type
-	2, // [2:2] is the sub-list for extension type_name
-	2, // [2:2] is the sub-list for extension extendee
-	0, // [0:2] is the sub-list for field type_name
+	2, // 2: warren.v1.Backup.sensors:type_name -> warren.v1.Backup.SensorsEntry
+	3, // [3:3] is the sub-list for method output_type
+	3, // [3:3] is the sub-list for method input_type
+	3, // [3:3] is the sub-list for extension type_name
+	3, // [3:3] is the sub-list for extension extendee
+	0, // [0:3] is the sub-list for field type_name
 }
 
 func init() { file_warren_v1_backup_proto_init() }
@@ -228,7 +253,7 @@ func file_warren_v1_backup_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_v1_backup_proto_rawDesc), len(file_warren_v1_backup_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   2,
+			NumMessages:   3,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 	"time"
 
 	"warren/consensus/trust"
@@ -54,6 +55,8 @@ type copying struct {
 	of   string
 	rest time.Duration
 	err  error
+	// omissions are those of the last copy.
+	omissions []string
 }
 
 // RunCopies backs this controller up to the stores until ctx ends.
@@ -71,12 +74,16 @@ func (c *Controller) RunCopies(ctx context.Context) error {
 			}
 			of, age := fmt.Sprint(log.Size(), sequence, c.host.State().Snapshot().Rows().Size()), now.Sub(s.made)
 			if !now.Before(s.next) && (age >= copyEvery || age >= s.rest && of != s.of) {
-				if s.err = c.copyTo(ctx, st); s.err == nil {
+				s.omissions, s.err = c.copyTo(ctx, st)
+				if s.err == nil {
 					s.Reset()
 					s.made, s.of, s.rest = now, of, min(100*time.Since(now), longestRest)
 				} else {
 					s.next = time.Now().Add(s.Next())
 				}
+			}
+			if len(s.omissions) > 0 && failure == nil {
+				failure = errors.New(strings.Join(s.omissions, "; "))
 			}
 			if s.err != nil && age > copyEvery+longestRest {
 				failure = fmt.Errorf("store %s: %w", st.GetName(), s.err)
@@ -89,21 +96,26 @@ func (c *Controller) RunCopies(ctx context.Context) error {
 	return nil
 }
 
-func (c *Controller) copyTo(ctx context.Context, st signed.Store) error {
+// copyTo backs this controller up to a store, and says what the backup lacks.
+func (c *Controller) copyTo(ctx context.Context, st signed.Store) (omissions []string, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, copyTime)
 	defer cancel()
 	part, err := c.host.Backup(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	b, err := recovery.Complete(c.member.Host.Machine.Files, part)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	file, err := recovery.WriteForAdmins(b, c.member.Trust())
 	if err != nil {
-		return err
+		return nil, err
 	}
+	return recovery.Omissions(b), c.upload(ctx, st, file)
+}
+
+func (c *Controller) upload(ctx context.Context, st signed.Store, file []byte) error {
 	r, err := http.NewRequestWithContext(ctx, http.MethodPut, member.URL(st.Member)+member.CopiesPath+st.GetName()+"/", bytes.NewReader(file))
 	if err != nil {
 		return err
@@ -119,7 +131,8 @@ func (c *Controller) copyTo(ctx context.Context, st signed.Store) error {
 	return nil
 }
 
-// Problems tells of a store that has had no backup of this controller for more than a day.
+// Problems tells of a store that has had no backup of this controller for more than a day, and
+// of a backup that is incomplete.
 func (c *Controller) Problems() []problem.Problem {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -130,6 +143,6 @@ func (c *Controller) Problems() []problem.Problem {
 	why := fault.Of(c.uncopied).Message
 	return []problem.Problem{{
 		Code: problem.PartFailed, Severity: problem.Warning, Target: part, Args: []string{part, why},
-		Summary: "this controller cannot back itself up: " + why, Hint: "warren snapshots stores",
+		Summary: "this controller cannot back itself up completely: " + why, Hint: "warren snapshots stores",
 	}}
 }

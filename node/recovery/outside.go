@@ -1,0 +1,115 @@
+package recovery
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	agentlessv1 "warren/api/warren/agentless/v1"
+	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/archive"
+	"warren/consensus/document"
+	"warren/fleet/catalog"
+	"warren/internal/disk"
+	"warren/node/platform"
+)
+
+// encryptionOverhead is more than age adds to the largest backup, in bytes.
+const encryptionOverhead = 1 << 20
+
+// addFiles adds what people have entered and controllers keep outside Raft: tickets and sensors.
+// A file that cannot be read, or that would make the backup too large to restore, is counted and
+// left out, because the keys and the trust log matter more.
+func addFiles(b *warrenv1.Backup, dir platform.Dir) {
+	b.Tickets, b.TicketsLeftOut = ticketFiles(dir.Tickets())
+	b.Sensors, b.SensorsLeftOut = catalog.SensorFiles(dir.Catalog())
+	excess := proto.Size(b) + encryptionOverhead - archive.MaxSize
+	b.SensorsLeftOut += dropFiles(b.GetSensors(), &excess)
+	b.TicketsLeftOut += dropFiles(b.GetTickets(), &excess)
+}
+
+// ticketFiles copies the help desk's files as they are, since the desk skips what is damaged in them.
+func ticketFiles(dir string) (files map[string][]byte, unread uint32) {
+	entries, err := os.ReadDir(dir)
+	if err != nil && !missing(err) {
+		unread++
+	}
+	files = map[string][]byte{}
+	for _, entry := range entries {
+		content, err := os.ReadFile(filepath.Join(dir, entry.Name()))
+		if err != nil {
+			unread++
+			continue
+		}
+		files[entry.Name()] = content
+	}
+	return files, unread
+}
+
+// dropFiles removes files, and subtracts their sizes from excess, while that is positive.
+func dropFiles(files map[string][]byte, excess *int) (dropped uint32) {
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		if *excess <= 0 {
+			break
+		}
+		*excess -= len(files[name])
+		delete(files, name)
+		dropped++
+	}
+	return dropped
+}
+
+// Omissions says what addFiles has left out of a backup, a sentence each.
+func Omissions(b *warrenv1.Backup) []string {
+	var sentences []string
+	if n := b.GetTicketsLeftOut(); n > 0 {
+		sentences = append(sentences, "the backup lacks "+counted(n, "ticket file")+" that could not be read or did not fit; check fleet/tickets in the controller's state folder")
+	}
+	if n := b.GetSensorsLeftOut(); n > 0 {
+		sentences = append(sentences, "the backup lacks sensors of "+counted(n, "source")+", whose file was damaged or did not fit; check their areas and desired settings with warren sensors")
+	}
+	return sentences
+}
+
+func counted(n uint32, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
+}
+
+// Omissions says what will be missing after the restore, a sentence each.
+func (r *Restoration) Omissions() []string {
+	sentences := Omissions(r.backup)
+	if len(r.backup.GetSensors()) == 0 && r.hasBroker() {
+		sentences = append(sentences, "the backup has an MQTT source but no sensors, as those of earlier versions do; leave the poller's node running, which restores their areas and desired settings")
+	}
+	return sentences
+}
+
+func (r *Restoration) hasBroker() bool {
+	for v := range r.state.Snapshot().Documents().Newest() {
+		var source agentlessv1.Source
+		if v.Kind == document.Source && proto.Unmarshal(v.Body, &source) == nil && source.GetKind() == "mqtt" {
+			return true
+		}
+	}
+	return false
+}
+
+// restoreFiles writes files below dir, and skips a name that would leave it.
+func restoreFiles(dir string, files map[string][]byte) error {
+	for name, content := range files {
+		if !filepath.IsLocal(name) {
+			continue
+		}
+		if err := disk.Save(filepath.Join(dir, name), content); err != nil {
+			return err
+		}
+	}
+	return nil
+}
