@@ -189,6 +189,12 @@ func (a *app) tryThis(s demo.Status) {
 	}
 	a.say("  # see the example register: what is due, and what stops without the fibre line")
 	a.say("  %s due --within 90d; %s register show contracts 'Fibre line' --impact", exe, exe)
+	a.say("  # back up the log of %s to a store on hq-2, and have the store prove that it restores", one)
+	a.say("  %s snapshots stores add nas --on hq-2 --dir %s", exe, quoted(filepath.Join(s.Dir, "store")))
+	a.say("  %s snapshots plans add log %s --store nas --path %s", exe, one, quoted(filepath.Join(s.Dir, one+".log")))
+	a.say("  %s snapshots take %s; %s snapshots verify %s; %s snapshots", exe, one, exe, one, exe)
+	a.say("  # ask for help as the person at %s, and see the desk's queue and the continuity plan", one)
+	a.say("  %s --state %s tickets ask 'The printer jams'; %s tickets; %s continuity", exe, quoted(filepath.Join(s.Dir, one)), exe, exe)
 	if other != demo.TechnicianNode {
 		a.say("  # see what is wrong: a certificate on %s expires soon", one)
 		a.say("  %s alerts", exe)
