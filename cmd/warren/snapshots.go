@@ -166,6 +166,10 @@ func (a *app) followBackups(ctx context.Context, c *client.Local, doing string, 
 				ended(p)
 			}
 		}
+		if p.GetState() == "" && p.GetReason() != "" && !a.json {
+			meter.replace("", false)
+			a.say("%s: %s ...", printable(p.GetDevice()+", "+p.GetPlan()), printable(p.GetReason()))
+		}
 		var bytes, total int64
 		for _, p := range running {
 			bytes, total = bytes+p.GetBytes(), total+max(p.GetBytes(), p.GetTotalBytes())

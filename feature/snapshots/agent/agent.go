@@ -33,6 +33,8 @@ type Agent struct {
 	mu sync.Mutex
 	// attempts are by plan. Each is replaced and never changed.
 	attempts map[string]*snapshotv1.Attempt
+	// running names the plan whose backup has the turn.
+	running string
 }
 
 // New reads the last attempts.
@@ -77,21 +79,40 @@ func (a *Agent) note(plan string, change func(*snapshotv1.Attempt)) {
 	a.attempts = all
 }
 
-func (a *Agent) takeTurn(ctx context.Context) (done func(), _ error) {
+// takeTurn waits until no other backup runs. If it has to wait, it tells progress for which plan.
+func (a *Agent) takeTurn(ctx context.Context, plan string, progress func(*snapshotv1.Progress)) (done func(), _ error) {
+	a.mu.Lock()
+	other := a.running
+	a.mu.Unlock()
+	if other != "" {
+		progress(&snapshotv1.Progress{Reason: "waiting until the running backup of plan " + other + " has ended"})
+	}
 	select {
 	case a.turn <- struct{}{}:
-		return func() { <-a.turn }, nil
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
+	a.setRunning(plan)
+	return func() {
+		a.setRunning("")
+		<-a.turn
+	}, nil
 }
+
+func (a *Agent) setRunning(plan string) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.running = plan
+}
+
+func noProgress(*snapshotv1.Progress) {}
 
 // Run follows the schedules until ctx ends.
 func (a *Agent) Run(ctx context.Context) error {
 	for _, stage := range a.left {
 		a.removeStage(stage)
 	}
-	if done, err := a.takeTurn(ctx); err == nil {
+	if done, err := a.takeTurn(ctx, "", noProgress); err == nil {
 		for plan := range a.all() {
 			if err := a.settle(ctx, plan); err != nil {
 				a.member.Log.Warn("the command after an interrupted backup failed", "err", err)
@@ -116,8 +137,8 @@ func (a *Agent) Run(ctx context.Context) error {
 			if pauses[name] == nil {
 				pauses[name] = &pause{Backoff: retry.Backoff{First: 30 * time.Second, Max: 30 * time.Minute}}
 			}
-			if wait := pauses[name]; p.Selects(self) && !now.Before(wait.until) && due(p, a.all()[name].GetMinute(), self.NotBefore, now) {
-				if _, err := a.take(ctx, name, func(*snapshotv1.Progress) {}); err != nil {
+			if wait := pauses[name]; p.Selects(self) && !now.Before(wait.until) && due(p, a.all()[name], self.NotBefore, now) {
+				if _, err := a.take(ctx, name, noProgress); err != nil {
 					a.member.Log.Warn("a backup failed", "err", err)
 					wait.until = time.Now().Round(0).Add(retry.Jitter(wait.Next()))
 				} else {
@@ -134,16 +155,20 @@ func (a *Agent) Run(ctx context.Context) error {
 	return nil
 }
 
-// due tells whether the schedule has come since the wall-clock minute up to which it is done. For a
-// new plan that is when it was signed, or when the machine joined.
-func due(p signed.Plan, done uint64, joined, now time.Time) bool {
+// due tells whether the schedule has come since the last attempt that counts. For a new plan it
+// looks back to when the plan was signed, or when the machine joined.
+func due(p signed.Plan, last *snapshotv1.Attempt, joined, now time.Time) bool {
 	schedule, zone, err := signed.Schedule(p.Plan, time.Local)
 	if err != nil {
 		return true // so that the attempt says what is wrong
 	}
-	const day = 24 * 60
 	minute := job.Minute(now.In(zone))
-	if done == 0 || done > minute+day { // the clock was ahead then
+	// Where summer time has ended or the zone has changed, the wall clock shows the same minutes
+	// again. So the attempt is also dated by today's offset: a backup too many is better than a gap.
+	_, offset := now.In(zone).Zone()
+	ended := time.UnixMilli(last.GetTime()).In(time.FixedZone("", offset))
+	done := min(last.GetMinute(), job.Minute(ended))
+	if done == 0 || done > minute { // the machine's clock was ahead then
 		done = max(job.Minute(p.Version.Time.In(zone)), job.Minute(joined.In(zone)))
 	}
 	return schedule.Latest(done, minute) != 0
@@ -151,7 +176,7 @@ func due(p signed.Plan, done uint64, joined, now time.Time) bool {
 
 // take makes a backup when it is its turn, and tells the controllers how that went.
 func (a *Agent) take(ctx context.Context, name string, progress func(*snapshotv1.Progress)) (*snapshotv1.Run, error) {
-	done, err := a.takeTurn(ctx)
+	done, err := a.takeTurn(ctx, name, progress)
 	if err != nil {
 		return nil, err
 	}
@@ -160,6 +185,11 @@ func (a *Agent) take(ctx context.Context, name string, progress func(*snapshotv1
 	if self := a.member.Self(); !held || !p.Selects(self) {
 		return nil, fault.New(fault.Unavailable, "%s has not received plan %.70q", self.Name, name).Try("again when it has reached a controller")
 	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	defer cancel(nil)
+	watching.Go(func() { cancel(a.awaitRemoval(ctx, name)) })
 	began := time.Now()
 	var run *snapshotv1.Run
 	_, zone, err := signed.Schedule(p.Plan, time.Local)
@@ -167,7 +197,7 @@ func (a *Agent) take(ctx context.Context, name string, progress func(*snapshotv1
 		run, err = a.backup(ctx, p, progress)
 	}
 	if ctx.Err() != nil {
-		return nil, ctx.Err()
+		return nil, context.Cause(ctx)
 	}
 	a.note(name, func(t *snapshotv1.Attempt) {
 		t.Time, t.Error = time.Now().UnixMilli(), member.Reason(err)
@@ -177,4 +207,20 @@ func (a *Agent) take(ctx context.Context, name string, progress func(*snapshotv1
 	})
 	a.member.Publish(ctx)
 	return run, err
+}
+
+// awaitRemoval returns when a plan no longer covers this machine, or with nil when ctx ends.
+func (a *Agent) awaitRemoval(ctx context.Context, name string) error {
+	for {
+		changed := a.member.Watch()
+		p, held := a.member.Set().Plan(name)
+		if !held || !p.Selects(a.member.Self()) {
+			return fault.New(fault.Conflict, "the backup was stopped, because plan %q no longer covers the machine", name).Try("warren snapshots plans")
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-changed:
+		}
+	}
 }

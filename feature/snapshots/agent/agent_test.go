@@ -30,8 +30,26 @@ func TestAMissedBackupIsMadeUpForOnce(t *testing.T) {
 		{"the clocks have skipped the minute", "2027-03-27 02:30", "", "2027-03-28 03:00", true},
 		{"the clock was years ahead", "2036-01-01 02:30", "", "2027-03-09 09:00", true},
 	} {
-		if got := due(p, job.Minute(at(c.done)), at(c.joined), at(c.now)); got != c.want {
+		if got := due(p, attemptAt(at(c.done)), at(c.joined), at(c.now)); got != c.want {
 			t.Errorf("%s: due is %t", c.why, got)
+		}
+	}
+}
+
+func attemptAt(when time.Time) *snapshotv1.Attempt {
+	return &snapshotv1.Attempt{Time: when.UnixMilli(), Minute: job.Minute(when)}
+}
+
+func TestBackupsGoOnWhenTheWallClockGoesBack(t *testing.T) {
+	berlin, _ := time.LoadLocation("Europe/Berlin")
+	// Berlin's clocks show 02:00 now, and again an hour later.
+	last := time.Date(2027, time.October, 31, 0, 0, 0, 0, time.UTC).In(berlin)
+	for _, zone := range []string{"Europe/Berlin", "America/New_York"} {
+		p := signed.Plan{Plan: &snapshotv1.Plan{Every: "0 * * * *", Zone: zone}, Version: &document.Version{Time: last.AddDate(0, -1, 0)}}
+		early := due(p, attemptAt(last), time.Time{}, last.Add(59*time.Minute))
+		onTime := due(p, attemptAt(last), time.Time{}, last.Add(time.Hour))
+		if early || !onTime {
+			t.Errorf("in %s an hourly plan is due after 59 minutes: %t, and after an hour: %t", zone, early, onTime)
 		}
 	}
 }

@@ -157,10 +157,13 @@ func (s *saving) all(ctx context.Context, r restic.Repository) error {
 }
 
 func (s *saving) files(ctx context.Context, r restic.Repository) error {
-	var paths []string
+	var paths, present []string
 	for _, path := range s.plan.GetPaths() {
 		found, err := s.resolve(path)
 		s.lacks(err)
+		if err == nil {
+			present = append(present, path)
+		}
 		paths = append(paths, found...)
 	}
 	if len(paths) == 0 {
@@ -176,8 +179,35 @@ func (s *saving) files(ctx context.Context, r restic.Repository) error {
 	}
 	if result.Files == 0 || result.Snapshot == "" {
 		s.lacks(errors.New("the paths hold no file that may be saved"))
-	} else {
-		s.add(result, unchanged(picked))
+		return nil
+	}
+	s.add(result, unchanged(picked))
+	return s.noteExcluded(ctx, r, result.Snapshot, present)
+}
+
+// noteExcluded finds the paths that an exclude has left out whole. restic applies a pattern also
+// to the folders above a path, and does not mention a path that it then passes over.
+func (s *saving) noteExcluded(ctx context.Context, r restic.Repository, snapshot string, paths []string) error {
+	if len(s.plan.GetExcludes()) == 0 || len(paths) < 2 { // a single path shows in the count of files
+		return nil
+	}
+	var wanted []string
+	for _, path := range paths {
+		wanted = append(wanted, restic.SnapshotPath(path))
+	}
+	saved := make([]bool, len(wanted))
+	err := r.List(ctx, snapshot, wanted, func(path string, _ *snapshotv1.Entry) {
+		for i := range wanted {
+			saved[i] = saved[i] || path == wanted[i] || wanted[i] == "/"
+		}
+	})
+	if err != nil {
+		return err
+	}
+	for i, path := range paths {
+		if !saved[i] {
+			s.lacks(fmt.Errorf("%s was left out whole, because an exclude matches it or a folder above it", path))
+		}
 	}
 	return nil
 }

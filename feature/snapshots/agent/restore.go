@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -35,6 +36,7 @@ func (a *Agent) restore(ctx context.Context, r restic.Repository, snapshots []st
 	with := func(r restic.Result) *snapshotv1.Progress {
 		return &snapshotv1.Progress{Files: done.GetFiles() + r.Files, Bytes: done.GetBytes() + r.Bytes, TotalBytes: done.GetTotalBytes() + r.TotalBytes}
 	}
+	var warning string
 	for _, snapshot := range snapshots {
 		result, err := r.Restore(ctx, snapshot, p.GetPaths(), files, func(r restic.Result) { _ = send(with(r)) }) // ctx ends with the caller
 		if err == nil && result.Complaints != "" {
@@ -46,11 +48,13 @@ func (a *Agent) restore(ctx context.Context, r restic.Repository, snapshots []st
 			return fault.New(fault.KindOf(err), "nothing was restored: %w", err)
 		}
 		done = with(result)
+		warning = cmp.Or(warning, result.Warning)
 	}
 	if err := (placing{p.GetOverwrite(), done}).merge(ctx, files, p.GetDir()); err != nil {
 		return fault.New(fault.Internal, "only some of the files were restored: %w", err).Try("again, or another folder")
 	}
 	done.State = member.OK
+	done.Reason = warning
 	return send(done)
 }
 

@@ -5,6 +5,7 @@ package agent
 import (
 	"context"
 	"os/exec"
+	"strconv"
 
 	"warren/feature/snapshots/restic"
 )
@@ -17,4 +18,25 @@ func shell(ctx context.Context, line string) *exec.Cmd {
 	}
 	cmd.Dir = "/"
 	return cmd
+}
+
+// runWithNode runs a command of shell. If the node is killed meanwhile, the command's process
+// group is killed too: it might otherwise stop a service after the next node has started that again.
+func runWithNode(cmd *exec.Cmd) error {
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+	// The guard reads from a pipe that only this process has open, and that closes when it dies.
+	guard := exec.Command("/bin/sh", "-c", `read -r _; kill -s KILL -- "-$0"`, strconv.Itoa(cmd.Process.Pid)) //nolint:gosec,noctx // a number; it is killed below
+	_, err := guard.StdinPipe()
+	if err == nil {
+		err = guard.Start()
+	}
+	if err != nil {
+		return cmd.Wait() // the backup matters more than the guard
+	}
+	err = cmd.Wait()
+	_ = guard.Process.Kill() // Wait would close the pipe
+	_ = guard.Wait()         // it was killed
+	return err
 }

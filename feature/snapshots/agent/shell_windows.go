@@ -14,3 +14,6 @@ func shell(ctx context.Context, line string) *exec.Cmd {
 	cmd.SysProcAttr = &syscall.SysProcAttr{CmdLine: `cmd.exe /d /s /c "` + line + `"`}
 	return cmd
 }
+
+// runWithNode runs a command of shell. On Windows the command outlives a node that is killed.
+func runWithNode(cmd *exec.Cmd) error { return cmd.Run() }

@@ -23,6 +23,8 @@ type Result struct {
 	Files, Bytes, TotalBytes int64
 	// Complaints are about files that were left out.
 	Complaints string
+	// Warning is about metadata that was left out.
+	Warning string
 }
 
 // counted runs a backup or a restore.
@@ -74,13 +76,22 @@ func (r Repository) BackupStream(ctx context.Context, l Label, name string, stre
 	return r.counted(ctx, stream, progress, "backup", "--host="+l.Host, "--tag="+l.Plan+",dump", "--stdin", "--stdin-filename="+name)
 }
 
-// Restore writes paths of a snapshot below a new folder; no path is all of them. Its Files count folders too.
+// Restore writes paths of a snapshot below a new folder; no path is all of them. Its Files count
+// folders too. An extended attribute that the folder's file system refuses is only a Warning.
 func (r Repository) Restore(ctx context.Context, snapshot string, paths []string, dir string, progress func(Result)) (Result, error) {
 	args := []string{"restore", "--no-lock", "--sparse", "--target=" + dir}
 	for _, p := range paths {
 		args = append(args, "--include="+Literal(p))
 	}
-	return r.counted(ctx, nil, progress, append(args, "--", snapshot)...)
+	first, err := r.counted(ctx, nil, progress, append(args, "--", snapshot)...)
+	if !errors.Is(err, ErrFailed) || !strings.Contains(err.Error(), "xattr.") {
+		return first, err
+	}
+	// The second run checks the files, keeps the attributes that were set, and shows any other error.
+	second, secondErr := r.counted(ctx, nil, func(Result) {}, append(args, "--exclude-xattr=*", "--", snapshot)...)
+	first.Complaints = second.Complaints
+	first.Warning = "some extended attributes could not be restored: " + strings.ReplaceAll(strings.TrimPrefix(err.Error(), ErrFailed.Error()+": "), dir, "")
+	return first, secondErr
 }
 
 // Literal is the pattern that matches one path alone.

@@ -121,6 +121,10 @@ func (p place) examine(ctx context.Context, r restic.Repository, l *snapshotv1.L
 	for name, runs := range runsOf(l) {
 		var ended []*snapshotv1.Run
 		plan, continued := p.member.Set().Plan(name)
+		if !continued && p.forgotten(ctx, runs) {
+			old = append(old, runs...)
+			continue
+		}
 		if continued && plan.GetStore() == p.store.GetName() && signed.InForce(plan.Version, p.member.Trust(), began) == nil {
 			ended = expired(runs, plan.GetKeep(), began)
 		}
@@ -148,6 +152,19 @@ func (p place) examine(ctx context.Context, r restic.Repository, l *snapshotv1.L
 		}
 	}
 	return results, nil
+}
+
+// forgotten tells that none of the runs has a snapshot left. That is how a person removes the
+// backups of a plan that no longer exists.
+func (p place) forgotten(ctx context.Context, runs []*snapshotv1.Run) bool {
+	for _, run := range runs {
+		for _, snapshot := range run.GetSnapshots() {
+			if _, err := p.store.shelf.Size(ctx, p.file("snapshots/"+snapshot.GetId())); !errors.Is(err, fs.ErrNotExist) {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // present notices snapshots that have vanished, which restic's check cannot know of.

@@ -923,7 +923,8 @@ type Progress struct {
 	// Files that a restore has left as they were.
 	Skipped int64 `protobuf:"varint,6,opt,name=skipped,proto3" json:"skipped,omitempty"`
 	// "ok", "unverified", "partial" or "failed".
-	State  string `protobuf:"bytes,7,opt,name=state,proto3" json:"state,omitempty"`
+	State string `protobuf:"bytes,7,opt,name=state,proto3" json:"state,omitempty"`
+	// Without a state, it says what the work is waiting for.
 	Reason string `protobuf:"bytes,8,opt,name=reason,proto3" json:"reason,omitempty"`
 	// The exit code that goes with the reason.
 	Code uint32 `protobuf:"varint,9,opt,name=code,proto3" json:"code,omitempty"`

@@ -56,7 +56,7 @@ export function Advance({ progress, label }: { progress: Progress | undefined; l
 	return (
 		<div>
 			<progress className="backup-progress" aria-label={label} max={total || 1} value={total > 0 ? done : undefined} />
-			<p className="dim small">{total > 0 ? t.backups.soFar(size(done), size(total)) : done > 0 ? size(done) : t.backups.working}</p>
+			<p className="dim small">{total > 0 ? t.backups.soFar(size(done), size(total)) : done > 0 ? size(done) : progress?.reason || t.backups.working}</p>
 		</div>
 	);
 }

@@ -1,0 +1,146 @@
+package main
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"warren/internal/retry"
+	"warren/scripts/benchmesh"
+)
+
+// storeMemory has real nodes back up to one store, by a schedule that comes for all at once.
+func storeMemory(ctx context.Context, r *run, out *report) error {
+	machines := 200
+	if r.quick {
+		machines = 4
+	}
+	m, err := benchmesh.Start(ctx, r.warren, r.short, 1)
+	if err != nil {
+		return err
+	}
+	defer m.Stop()
+	var nodes []*exec.Cmd
+	defer func() {
+		var ending sync.WaitGroup
+		for _, node := range nodes {
+			ending.Go(func() { benchmesh.End(node) })
+		}
+		ending.Wait()
+	}()
+	store, _, err := m.Join(ctx, r.warren, "store")
+	if err != nil {
+		return err
+	}
+	nodes = append(nodes, store)
+	var states []string
+	for n := range machines {
+		name := fmt.Sprint("m", n+1)
+		node, _, err := m.Join(ctx, r.warren, name, "--tag", "saved")
+		if err != nil {
+			return fmt.Errorf("join %s: %w", name, err)
+		}
+		nodes = append(nodes, node)
+		states = append(states, m.Dir+"-"+name)
+	}
+	if err := r.shareRestic(states); err != nil {
+		return err
+	}
+	folder, err := r.addPlan(ctx, m, "store", "tag:saved", 10*int(mb))
+	if err != nil {
+		return err
+	}
+	if err := r.makeRepositories(ctx, m, folder, m.Dir+"-store"); err != nil {
+		return err
+	}
+	// The machines get at least half a minute to receive the schedule.
+	start := time.Now().UTC().Add(90 * time.Second).Truncate(time.Minute)
+	if err := m.Ask(ctx, nil, "snapshots", "plans", "set", "bench", "--every", start.Format("4 15 * * *"), "--timezone", "UTC"); err != nil {
+		return err
+	}
+	retry.Pause(ctx, time.Until(start))
+	before, _, err := benchmesh.Resident(store.Process.Pid)
+	if err != nil {
+		return err
+	}
+	failed, err := awaitBackups(ctx, m, machines)
+	if err != nil {
+		return err
+	}
+	_, peak, err := benchmesh.Resident(store.Process.Pid)
+	if err != nil {
+		return err
+	}
+	result := fmt.Sprintf("%.0f MB (%.0f MB before; done in %s; %d attempts failed)", peak, before, short(time.Since(start)), failed)
+	out.add(rowStoreMemory, result, "", "at most 150 MB", atMost(peak, 150, "%.0f MB"))
+	return nil
+}
+
+// awaitBackups returns when so many machines have a backup. It counts the machines that have
+// failed first, and prints why.
+func awaitBackups(ctx context.Context, m *benchmesh.Mesh, machines int) (failed int, _ error) {
+	hasFailed := map[string]bool{}
+	for retry.Pause(ctx, 5*time.Second) {
+		var rows []struct {
+			Device, State, Reason string
+			LastBackup            string `json:"last_backup"`
+		}
+		if err := m.Ask(ctx, &rows, "snapshots"); err != nil {
+			fmt.Fprintln(os.Stderr, err) // the controller shares two cores with all machines
+			continue
+		}
+		saved := 0
+		for _, row := range rows {
+			if row.LastBackup != "" {
+				saved++
+			}
+			if row.State == "failed" && !hasFailed[row.Device] {
+				hasFailed[row.Device] = true
+				fmt.Fprintf(os.Stderr, "%s: %s\n", row.Device, row.Reason)
+			}
+		}
+		fmt.Printf("%d of %d machines have a backup\n", saved, machines)
+		if saved == machines {
+			return len(hasFailed), nil
+		}
+	}
+	return 0, ctx.Err()
+}
+
+func (r *run) restic() string { return filepath.Join(filepath.Dir(r.warren), "restic") }
+
+// shareRestic links one restic into state folders, as if each machine had fetched it before.
+func (r *run) shareRestic(states []string) error {
+	program, err := os.ReadFile(r.restic())
+	if err != nil {
+		return err
+	}
+	name := fmt.Sprintf("%x", sha256.Sum256(program))
+	shared := filepath.Join(r.short, name)
+	err = os.WriteFile(shared, program, 0o700)
+	for _, state := range states {
+		dir := filepath.Join(state, backupsState, "programs")
+		err = errors.Join(err, os.MkdirAll(dir, 0o700), os.Link(shared, filepath.Join(dir, name)))
+	}
+	return err
+}
+
+// makeRepositories gives every member a copy of one empty repository, which saves minutes of restic init.
+func (r *run) makeRepositories(ctx context.Context, m *benchmesh.Mesh, folder, storeState string) error {
+	const password = "bench"
+	empty, passwords := folder+"-empty", filepath.Join(storeState, backupsState, "passwords", "bench")
+	create := exec.CommandContext(ctx, r.restic(), "init", "--no-cache", "-r", empty)
+	create.Env = append(create.Environ(), "RESTIC_PASSWORD="+password)
+	var devices []struct{ ID string }
+	err := errors.Join(benchmesh.Do(create, nil), m.Ask(ctx, &devices, "devices", "tag:saved"), os.MkdirAll(passwords, 0o700))
+	for _, d := range devices {
+		err = errors.Join(err, os.CopyFS(filepath.Join(folder, d.ID), os.DirFS(empty)), os.WriteFile(filepath.Join(passwords, d.ID), []byte(password), 0o600))
+	}
+	return err
+}
