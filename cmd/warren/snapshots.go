@@ -118,9 +118,13 @@ func (a *app) snapshotTable(rows []*snapshotv1.Row) error {
 			restore = "~" + secondsWords(r.GetRestoreSeconds())
 		}
 		const minutes = "2006-01-02 15:04"
+		none := "never"
+		if r.GetUnreported() && r.GetState() != "never" {
+			none = "unknown"
+		}
 		when := func(ms int64) string {
 			text := clock(millis(ms))
-			return cmp.Or(text[:min(len(text), len(minutes))], "never")
+			return cmp.Or(text[:min(len(text), len(minutes))], none)
 		}
 		return []string{r.GetDevice(), r.GetPlan(), state, when(r.GetLastBackup()), when(r.GetLastVerified()), bytes, restore}
 	}))

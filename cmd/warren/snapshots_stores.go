@@ -46,6 +46,45 @@ func backupStoreOf(st *snapshotv1.Store, names map[string]string) backupStoreJSO
 	return backupStoreJSON{st.GetName(), st.GetNode(), names[st.GetNode()], st.GetDir(), st.GetBucket(), st.GetQuota()}
 }
 
+// listedStoreJSON is a store with its state.
+type listedStoreJSON struct {
+	backupStoreJSON
+	State  string `json:"state"`
+	Reason string `json:"reason"`
+}
+
+func (a *app) listStores(ctx context.Context, c *client.Local) error {
+	settings, err := backupSettings(ctx, c)
+	if err != nil {
+		return err
+	}
+	list, _ := snapshotService(c).List(ctx, &snapshotv1.ListRequest{}) // without it, the states are unknown
+	stores := mapped(settings.GetStores(), func(st *snapshotv1.Store) listedStoreJSON {
+		state := list.GetStores()[st.GetName()]
+		return listedStoreJSON{backupStoreOf(st, settings.GetDevices()), cmp.Or(state.GetState(), "unknown"), state.GetReason()}
+	})
+	if a.json {
+		return a.printJSON(nonNil(stores))
+	}
+	if len(stores) == 0 {
+		a.say("There is no store yet. Add one with: %s snapshots stores add NAME --on NODE --dir DIR", a.self())
+		return nil
+	}
+	err = a.table([]string{"NAME", "ON", "STATE", "PLACE", "QUOTA"}, mapped(stores, func(st listedStoreJSON) []string {
+		quota := "-"
+		if st.Quota > 0 {
+			quota = bytesWords(st.Quota)
+		}
+		return []string{st.Name, st.Device, st.State, st.Dir + st.Bucket, quota}
+	}))
+	for _, st := range stores {
+		if st.Reason != "" {
+			a.say("%s", printable(st.Name+": "+st.Reason))
+		}
+	}
+	return err
+}
+
 func newSnapshotStores(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "stores",
@@ -55,23 +94,7 @@ such a machine uses. Machines can only append to it. It can read what it holds.`
 		Example: "  warren snapshots stores",
 		Args:    noArgs,
 		RunE: a.asking(func(ctx context.Context, c *client.Local, _ []string) error {
-			r, err := backupSettings(ctx, c)
-			switch {
-			case err != nil:
-				return err
-			case a.json:
-				return a.printJSON(nonNil(mapped(r.GetStores(), func(st *snapshotv1.Store) backupStoreJSON { return backupStoreOf(st, r.GetDevices()) })))
-			case len(r.GetStores()) == 0:
-				a.say("There is no store yet. Add one with: %s snapshots stores add NAME --on NODE --dir DIR", a.self())
-				return nil
-			}
-			return a.table([]string{"NAME", "ON", "PLACE", "QUOTA"}, mapped(r.GetStores(), func(st *snapshotv1.Store) []string {
-				quota := "-"
-				if st.GetQuota() > 0 {
-					quota = bytesWords(st.GetQuota())
-				}
-				return []string{st.GetName(), r.GetDevices()[st.GetNode()], st.GetDir() + st.GetBucket(), quota}
-			}))
+			return a.listStores(ctx, c)
 		}),
 	}
 	cmd.AddCommand(a.savingStore(false, &cobra.Command{

@@ -94,7 +94,7 @@ func (n node) all(ctx context.Context) (*snapshotv1.ListResponse, error) {
 			return out, err
 		}
 	}
-	out := status.List(n.Set(), n.Trust(), n.gather(ctx), time.Now())
+	out := status.List(n.Set(), n.Trust(), n.gather(ctx), nil, time.Now())
 	out.WithoutController = true
 	return out, nil
 }

@@ -36,14 +36,15 @@ func (c *Controller) standings(now time.Time) iter.Seq[standing] {
 	if len(set.Plans) == 0 {
 		return func(func(standing) bool) {}
 	}
+	offline := c.offlineStores(set)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return standings(set, c.member.Trust(), maps.Clone(c.reports), c.started, now)
+	return standings(set, c.member.Trust(), maps.Clone(c.reports), offline, c.started, now)
 }
 
-func standings(set *signed.Set, log *trust.Log, reports Reports, started, now time.Time) iter.Seq[standing] {
+func standings(set *signed.Set, log *trust.Log, reports Reports, offline map[identity.NodeID]bool, started, now time.Time) iter.Seq[standing] {
 	return func(yield func(standing) bool) {
-		for _, row := range List(set, log, reports, now).GetRows() {
+		for _, row := range List(set, log, reports, offline, now).GetRows() {
 			if row.GetRetired() {
 				continue
 			}

@@ -16,6 +16,7 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 
+	fleetv1 "warren/api/warren/fleet/v1"
 	snapshotv1 "warren/api/warren/snapshot/v1"
 	"warren/api/warren/snapshot/v1/snapshotv1connect"
 	"warren/consensus/document"
@@ -137,13 +138,23 @@ func (c *Controller) All(now time.Time) *snapshotv1.ListResponse {
 	c.mu.Lock()
 	reports := maps.Clone(c.reports)
 	c.mu.Unlock()
-	out := List(set, c.member.Trust(), reports, now)
+	out := List(set, c.member.Trust(), reports, c.offlineStores(set), now)
 	if drills := c.host.Documents().History(document.Drill, ""); len(drills) > 0 {
 		if last := (&snapshotv1.DrillRecord{}); !drills[0].Deleted && proto.Unmarshal(drills[0].Body, last) == nil {
 			out.LastDrill = last
 		}
 	}
 	return out
+}
+
+// offlineStores has the members of stores that this controller knows to be offline.
+func (c *Controller) offlineStores(set *signed.Set) map[identity.NodeID]bool {
+	offline := map[identity.NodeID]bool{}
+	roster := c.host.Roster()
+	for _, st := range set.Stores {
+		offline[st.Member] = roster.Machine(st.GetNode()).GetPresence() == fleetv1.Presence_PRESENCE_OFFLINE
+	}
+	return offline
 }
 
 // List implements StatusService.
@@ -156,6 +167,7 @@ func (c *Controller) List(ctx context.Context, _ *snapshotv1.ListRequest) (*snap
 	if scope.Admin || scope.All && scope.Name == "" {
 		return out, nil
 	}
+	out.Stores = nil
 	out.Rows = slices.DeleteFunc(out.GetRows(), func(r *snapshotv1.Row) bool { return !scope.Has(r.GetNode()) || !scope.HasCustomer(r.GetCustomer()) })
 	out.ControllerCopies = slices.DeleteFunc(out.GetControllerCopies(), func(c *snapshotv1.ControllerCopy) bool { return !scope.Has(c.GetStoreNode()) })
 	if drill := out.GetLastDrill(); drill != nil && scope.Confined() {

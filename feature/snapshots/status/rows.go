@@ -22,14 +22,17 @@ type Reports map[identity.NodeID]*snapshotv1.Report
 type holdingKey [3]string
 
 // List gives a row for each machine and plan, and a retired one for backups that no plan continues.
-func List(set *signed.Set, log *trust.Log, reports Reports, now time.Time) *snapshotv1.ListResponse {
+// offline has the stores' members that are known to be so.
+func List(set *signed.Set, log *trust.Log, reports Reports, offline map[identity.NodeID]bool, now time.Time) *snapshotv1.ListResponse {
 	out, holdings := &snapshotv1.ListResponse{}, map[holdingKey]*snapshotv1.Holding{}
+	out.Stores = map[string]*snapshotv1.StoreState{}
 	for _, st := range set.Stores {
 		report := reports[st.Member].GetStores()[st.GetName()]
+		out.Stores[st.GetName()] = storeState(st, report, offline[st.Member], log, now)
 		for _, h := range report.GetHoldings() {
 			holdings[holdingKey{st.GetName(), h.GetRepository(), h.GetPlan()}] = h
 		}
-		if holder, _ := log.Device(st.Member); report.GetControllerCopy() != nil && signed.Managed(holder) {
+		if holder, _ := log.Device(st.Member); report.GetControllerCopy() != nil && report.GetProblem() == "" && signed.Managed(holder) {
 			c := report.GetControllerCopy()
 			out.ControllerCopies = append(out.ControllerCopies, &snapshotv1.ControllerCopy{
 				Store: st.GetName(), File: c.GetFile(), Time: min(c.GetTime(), now.UnixMilli()), Bytes: c.GetBytes(),
@@ -49,7 +52,9 @@ func List(set *signed.Set, log *trust.Log, reports Reports, now time.Time) *snap
 			row := newRow(d, p.Plan, st, key[1], h, log)
 			row.MaxAgeSeconds, row.MaxRestoreSeconds = p.GetMaxAgeSeconds(), p.GetMaxRestoreSeconds()
 			row.Due = cmp.Or(row.GetLastBackup(), max(p.Version.Time.UnixMilli(), d.NotBefore.UnixMilli())) + 1000*p.GetMaxAgeSeconds()
-			facts{row, p.Plan, refusal, reports[st.Member].GetStores()[st.GetName()], h, reports[d.ID]}.judge(now)
+			report := reports[st.Member].GetStores()[st.GetName()]
+			row.Unreported = report == nil
+			facts{row, p.Plan, refusal, report, h, reports[d.ID], offline[st.Member]}.judge(now)
 			out.Rows = append(out.Rows, row)
 		}
 	}
@@ -70,6 +75,23 @@ func List(set *signed.Set, log *trust.Log, reports Reports, now time.Time) *snap
 	return out
 }
 
+func storeState(st signed.Store, report *snapshotv1.StoreReport, offline bool, log *trust.Log, now time.Time) *snapshotv1.StoreState {
+	holder, _ := log.Device(st.Member)
+	switch unsigned := signed.InForce(st.Version, log, now); {
+	case unsigned != nil:
+		return &snapshotv1.StoreState{State: member.Failed, Reason: member.Reason(unsigned)}
+	case !signed.Managed(holder):
+		return &snapshotv1.StoreState{State: member.Failed, Reason: holder.Name + " is no longer a managed machine"}
+	case offline:
+		return &snapshotv1.StoreState{State: "offline", Reason: holder.Name + " is offline"}
+	case report == nil:
+		return &snapshotv1.StoreState{State: "unknown", Reason: holder.Name + " has not reported"}
+	case report.GetProblem() != "":
+		return &snapshotv1.StoreState{State: member.Failed, Reason: report.GetProblem()}
+	}
+	return &snapshotv1.StoreState{State: member.OK}
+}
+
 func newRow(d trust.Device, p *snapshotv1.Plan, st signed.Store, repository string, h *snapshotv1.Holding, log *trust.Log) *snapshotv1.Row {
 	row := &snapshotv1.Row{
 		Node: d.ID.String(), Device: d.Name, Customer: identity.CustomerCode(d.Customer), Site: d.Site, Plan: p.GetName(), Paths: slices.Clone(p.GetPaths()),
@@ -87,7 +109,7 @@ func newRow(d trust.Device, p *snapshotv1.Plan, st signed.Store, repository stri
 	return row
 }
 
-// facts are what is known of one row. All but the first two may be nil.
+// facts are what is known of one row. All pointers but the first two may be nil.
 type facts struct {
 	row     *snapshotv1.Row
 	plan    *snapshotv1.Plan
@@ -95,6 +117,8 @@ type facts struct {
 	store   *snapshotv1.StoreReport
 	holding *snapshotv1.Holding
 	machine *snapshotv1.Report
+
+	storeOffline bool
 }
 
 // judge fills in the state and the reason. The worst comes first.
@@ -109,7 +133,7 @@ func (f facts) judge(now time.Time) {
 		state, reason = member.Failed, member.Reason(f.refusal)
 	case f.store.GetProblem() != "":
 		state, reason = member.Failed, f.store.GetProblem()
-	case verification.GetDamaged():
+	case verification.GetDamaged(), f.holding.GetVanished():
 		state, reason = member.Failed, verification.GetError()
 	case attempt.GetError() != "":
 		state, reason = member.Failed, attempt.GetError()
@@ -128,6 +152,9 @@ func (f facts) judge(now time.Time) {
 		state, reason = member.Partial, f.holding.GetLast().GetPartial()
 	case !bytes.Equal(f.holding.GetLast().GetContent(), signed.Content(f.plan)):
 		state, reason = member.Unverified, "the plan's paths or dumps have changed since the last backup"
+	case f.storeOffline:
+		state = member.Unverified
+		reason = fmt.Sprintf("nothing can be restored now, since the store's machine %s is offline", f.row.GetStoreDevice())
 	case !verified:
 		state, reason = member.Unverified, verification.GetError()
 	default:

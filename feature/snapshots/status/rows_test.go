@@ -26,6 +26,7 @@ func TestOnlyARecentCompleteAndVerifiedBackupIsOK(t *testing.T) {
 		"damaged":                 {func(f *facts) { f.holding.Verification.Damaged = true }, "failed"},
 		"the last try failed":     {func(f *facts) { f.machine.Attempts["files"].Error = "no" }, "failed"},
 		"the disk is gone":        {func(f *facts) { f.store.Problem = "not mounted" }, "failed"},
+		"the store is offline":    {func(f *facts) { f.storeOffline = true }, "unverified"},
 		"its admin is revoked":    {func(f *facts) { f.refusal = errors.New("revoked") }, "failed"},
 		"nothing has arrived, whatever the machine says": {func(f *facts) { f.holding, f.row.LastBackup = nil, 0 }, "never"},
 		"the store is silent, which is not never":        {func(f *facts) { f.store, f.holding, f.row.LastBackup = nil, nil, 0 }, "unverified"},

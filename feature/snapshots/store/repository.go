@@ -29,7 +29,9 @@ import (
 
 const (
 	ledgerFile, passwordFile = "ledger.json", "password.age"
-	maxLedger                = 32 << 20
+	// passwordsFolder is in the state folder, and has a folder for each store.
+	passwordsFolder = "passwords"
+	maxLedger       = 32 << 20
 	// blockSize is the least that a file counts for, so that empty ones cannot use up a disk.
 	blockSize = 4 << 10
 )
@@ -78,6 +80,11 @@ func (p place) edit(ctx context.Context, change func(*snapshotv1.Ledger)) (*snap
 	l := &snapshotv1.Ledger{}
 	raw, err := shelf.Read(ctx, p.store.shelf, p.file(ledgerFile), maxLedger)
 	switch {
+	case errors.Is(err, fs.ErrNotExist) && change == nil && p.vanished(ctx):
+		err := fault.New(fault.NotFound, "the machine's backups have disappeared from store %q", p.store.GetName()).
+			Try("put the folder %s back, or begin anew with warren snapshots take", p.name)
+		p.hold([]*snapshotv1.Holding{{Repository: p.name, Verification: &snapshotv1.Verification{Error: member.Reason(err)}, Vanished: true}})
+		return l, nil
 	case errors.Is(err, fs.ErrNotExist):
 	case err != nil:
 		return nil, p.store.unusable(err)
@@ -100,6 +107,15 @@ func (p place) edit(ctx context.Context, change func(*snapshotv1.Ledger)) (*snap
 	}
 	p.hold(holdings(p.name, l, used))
 	return l, nil
+}
+
+// vanished tells that a repository is gone, although this machine has its password and so has had it.
+func (p place) vanished(ctx context.Context) bool {
+	if _, err := os.Stat(p.plainPassword()); err != nil {
+		return false
+	}
+	_, err := p.store.shelf.Size(ctx, p.file("config"))
+	return errors.Is(err, fs.ErrNotExist)
 }
 
 func (p place) hold(all []*snapshotv1.Holding) {
@@ -173,7 +189,9 @@ func (p place) password(ctx context.Context, create bool) (string, error) {
 }
 
 // plainPassword is the file for plain restic on the store's own machine.
-func (p place) plainPassword() string { return p.member.Path("passwords", p.store.GetName(), p.name) }
+func (p place) plainPassword() string {
+	return p.member.Path(passwordsFolder, p.store.GetName(), p.name)
+}
 
 // knownPassword also tells whether the password came from the sealed file.
 func (p place) knownPassword(ctx context.Context) (password []byte, sealed bool, _ error) {

@@ -202,7 +202,7 @@ func (s *Stores) look(ctx context.Context) bool {
 		stale, cheap := st.problem != nil || time.Since(st.scanned) > rescanEvery, st.GetBucket() == ""
 		s.mu.Unlock()
 		if stale || cheap {
-			if _, err = s.find(ctx, st.GetName()); err == nil && (stale || s.lostRepository(ctx, st)) {
+			if _, err = s.find(ctx, st.GetName()); err == nil && (stale || s.repositoryMoved(ctx, st)) {
 				err = s.scan(ctx, st)
 			}
 			s.mu.Lock()
@@ -222,20 +222,26 @@ func (s *Stores) look(ctx context.Context) bool {
 	return busy
 }
 
-// lostRepository tells whether somebody has moved one away.
-func (s *Stores) lostRepository(ctx context.Context, st *store) bool {
-	var held []string
+// repositoryMoved tells whether somebody has moved a repository away, or put it back.
+func (s *Stores) repositoryMoved(ctx context.Context, st *store) bool {
+	wasThere := map[string]bool{}
 	s.mu.Lock()
 	for name, r := range st.repositories {
 		if len(r.holdings) > 0 {
-			held = append(held, name)
+			wasThere[name] = !r.holdings[0].GetVanished()
 		}
 	}
 	s.mu.Unlock()
-	return slices.ContainsFunc(held, func(name string) bool { _, err := st.shelf.Size(ctx, name+"/"+ledgerFile); return err != nil })
+	for name, was := range wasThere {
+		_, err := st.shelf.Size(ctx, name+"/"+ledgerFile)
+		if is := err == nil; is != was {
+			return true
+		}
+	}
+	return false
 }
 
-// scan reads all ledgers, which are a store's only memory, so that its folder can be moved.
+// scan reads all ledgers, which are a store's only list of backups, so that its folder can be moved.
 func (s *Stores) scan(ctx context.Context, st *store) error {
 	if folder, ok := st.shelf.(shelf.Folder); ok {
 		folder.Tidy()
@@ -244,8 +250,13 @@ func (s *Stores) scan(ctx context.Context, st *store) error {
 	if err != nil {
 		return st.unusable(err)
 	}
+	// A repository may have vanished, also while this node was not running.
+	passwords, _ := os.ReadDir(s.member.Path(passwordsFolder, st.GetName())) // there may be none
+	for _, file := range passwords {
+		names = append(names, file.Name())
+	}
 	s.mu.Lock()
-	names = append(names, slices.Collect(maps.Keys(st.repositories))...) // one may have vanished
+	names = append(names, slices.Collect(maps.Keys(st.repositories))...)
 	s.mu.Unlock()
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
 		if _, _, ok := signed.Owner(name); ok {

@@ -568,7 +568,9 @@ type Holding struct {
 	StoredBytes  int64         `protobuf:"varint,5,opt,name=stored_bytes,json=storedBytes,proto3" json:"stored_bytes,omitempty"`
 	Verification *Verification `protobuf:"bytes,6,opt,name=verification,proto3" json:"verification,omitempty"`
 	// When the oldest backup that is kept arrived.
-	First         int64 `protobuf:"varint,7,opt,name=first,proto3" json:"first,omitempty"`
+	First int64 `protobuf:"varint,7,opt,name=first,proto3" json:"first,omitempty"`
+	// The store has had the repository, and no longer finds it. The verification says so.
+	Vanished      bool `protobuf:"varint,8,opt,name=vanished,proto3" json:"vanished,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -650,6 +652,13 @@ func (x *Holding) GetFirst() int64 {
 		return x.First
 	}
 	return 0
+}
+
+func (x *Holding) GetVanished() bool {
+	if x != nil {
+		return x.Vanished
+	}
+	return false
 }
 
 // Ledger is the store's own record of a repository, and lies beside restic's files.
@@ -1402,7 +1411,7 @@ const file_warren_snapshot_v1_snapshot_members_proto_rawDesc = "" +
 	"\vStoreReport\x12\x18\n" +
 	"\aproblem\x18\x01 \x01(\tR\aproblem\x127\n" +
 	"\bholdings\x18\x02 \x03(\v2\x1b.warren.snapshot.v1.HoldingR\bholdings\x12K\n" +
-	"\x0fcontroller_copy\x18\x03 \x01(\v2\".warren.snapshot.v1.ControllerCopyR\x0econtrollerCopy\"\x8a\x02\n" +
+	"\x0fcontroller_copy\x18\x03 \x01(\v2\".warren.snapshot.v1.ControllerCopyR\x0econtrollerCopy\"\xa6\x02\n" +
 	"\aHolding\x12\x1e\n" +
 	"\n" +
 	"repository\x18\x01 \x01(\tR\n" +
@@ -1413,7 +1422,8 @@ const file_warren_snapshot_v1_snapshot_members_proto_rawDesc = "" +
 	"shrunkFrom\x12!\n" +
 	"\fstored_bytes\x18\x05 \x01(\x03R\vstoredBytes\x12D\n" +
 	"\fverification\x18\x06 \x01(\v2 .warren.snapshot.v1.VerificationR\fverification\x12\x14\n" +
-	"\x05first\x18\a \x01(\x03R\x05first\"\xee\x01\n" +
+	"\x05first\x18\a \x01(\x03R\x05first\x12\x1a\n" +
+	"\bvanished\x18\b \x01(\bR\bvanished\"\xee\x01\n" +
 	"\x06Ledger\x12+\n" +
 	"\x04runs\x18\x01 \x03(\v2\x17.warren.snapshot.v1.RunR\x04runs\x12S\n" +
 	"\rverifications\x18\x02 \x03(\v2-.warren.snapshot.v1.Ledger.VerificationsEntryR\rverifications\x1ab\n" +

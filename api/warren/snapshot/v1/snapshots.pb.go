@@ -488,8 +488,10 @@ type ListResponse struct {
 	LastDrill *DrillRecord `protobuf:"bytes,3,opt,name=last_drill,json=lastDrill,proto3" json:"last_drill,omitempty"`
 	// No controller has answered, so the rows are what the machines in reach have said.
 	WithoutController bool `protobuf:"varint,4,opt,name=without_controller,json=withoutController,proto3" json:"without_controller,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// By the store's name; for admins.
+	Stores        map[string]*StoreState `protobuf:"bytes,5,rep,name=stores,proto3" json:"stores,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListResponse) Reset() {
@@ -550,6 +552,68 @@ func (x *ListResponse) GetWithoutController() bool {
 	return false
 }
 
+func (x *ListResponse) GetStores() map[string]*StoreState {
+	if x != nil {
+		return x.Stores
+	}
+	return nil
+}
+
+// StoreState says whether a store works.
+type StoreState struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// "ok", "failed", "offline" or "unknown".
+	State string `protobuf:"bytes,1,opt,name=state,proto3" json:"state,omitempty"`
+	// What is wrong, in English.
+	Reason        string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StoreState) Reset() {
+	*x = StoreState{}
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StoreState) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StoreState) ProtoMessage() {}
+
+func (x *StoreState) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StoreState.ProtoReflect.Descriptor instead.
+func (*StoreState) Descriptor() ([]byte, []int) {
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *StoreState) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *StoreState) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
 // Row is how one plan stands on one machine.
 type Row struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -592,14 +656,16 @@ type Row struct {
 	// When the oldest backup that is kept arrived.
 	FirstBackup int64 `protobuf:"varint,26,opt,name=first_backup,json=firstBackup,proto3" json:"first_backup,omitempty"`
 	// The last verification has found the repository damaged.
-	Damaged       bool `protobuf:"varint,27,opt,name=damaged,proto3" json:"damaged,omitempty"`
+	Damaged bool `protobuf:"varint,27,opt,name=damaged,proto3" json:"damaged,omitempty"`
+	// The store has not said what it holds, so a time of 0 is unknown and not never.
+	Unreported    bool `protobuf:"varint,28,opt,name=unreported,proto3" json:"unreported,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Row) Reset() {
 	*x = Row{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[6]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -611,7 +677,7 @@ func (x *Row) String() string {
 func (*Row) ProtoMessage() {}
 
 func (x *Row) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[6]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -624,7 +690,7 @@ func (x *Row) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Row.ProtoReflect.Descriptor instead.
 func (*Row) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{6}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Row) GetNode() string {
@@ -816,6 +882,13 @@ func (x *Row) GetDamaged() bool {
 	return false
 }
 
+func (x *Row) GetUnreported() bool {
+	if x != nil {
+		return x.Unreported
+	}
+	return false
+}
+
 // ControllerCopy is an encrypted backup of a controller.
 type ControllerCopy struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -834,7 +907,7 @@ type ControllerCopy struct {
 
 func (x *ControllerCopy) Reset() {
 	*x = ControllerCopy{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[7]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -846,7 +919,7 @@ func (x *ControllerCopy) String() string {
 func (*ControllerCopy) ProtoMessage() {}
 
 func (x *ControllerCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[7]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -859,7 +932,7 @@ func (x *ControllerCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControllerCopy.ProtoReflect.Descriptor instead.
 func (*ControllerCopy) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{7}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ControllerCopy) GetStore() string {
@@ -936,7 +1009,7 @@ type Progress struct {
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[8]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -948,7 +1021,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[8]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -961,7 +1034,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{8}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Progress) GetDevice() string {
@@ -1050,7 +1123,7 @@ type Wanted struct {
 
 func (x *Wanted) Reset() {
 	*x = Wanted{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[9]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1062,7 +1135,7 @@ func (x *Wanted) String() string {
 func (*Wanted) ProtoMessage() {}
 
 func (x *Wanted) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[9]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1075,7 +1148,7 @@ func (x *Wanted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Wanted.ProtoReflect.Descriptor instead.
 func (*Wanted) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{9}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Wanted) GetDevice() string {
@@ -1122,7 +1195,7 @@ type Folder struct {
 
 func (x *Folder) Reset() {
 	*x = Folder{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[10]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1134,7 +1207,7 @@ func (x *Folder) String() string {
 func (*Folder) ProtoMessage() {}
 
 func (x *Folder) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[10]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1147,7 +1220,7 @@ func (x *Folder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Folder.ProtoReflect.Descriptor instead.
 func (*Folder) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{10}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Folder) GetEntries() []*Entry {
@@ -1191,7 +1264,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[11]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1203,7 +1276,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[11]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1216,7 +1289,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{11}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Entry) GetName() string {
@@ -1259,7 +1332,7 @@ type Backup struct {
 
 func (x *Backup) Reset() {
 	*x = Backup{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[12]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1271,7 +1344,7 @@ func (x *Backup) String() string {
 func (*Backup) ProtoMessage() {}
 
 func (x *Backup) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[12]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1284,7 +1357,7 @@ func (x *Backup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Backup.ProtoReflect.Descriptor instead.
 func (*Backup) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{12}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Backup) GetTime() int64 {
@@ -1330,7 +1403,7 @@ type RestoreRequest struct {
 
 func (x *RestoreRequest) Reset() {
 	*x = RestoreRequest{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[13]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1342,7 +1415,7 @@ func (x *RestoreRequest) String() string {
 func (*RestoreRequest) ProtoMessage() {}
 
 func (x *RestoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[13]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1355,7 +1428,7 @@ func (x *RestoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreRequest.ProtoReflect.Descriptor instead.
 func (*RestoreRequest) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{13}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *RestoreRequest) GetWanted() *Wanted {
@@ -1401,7 +1474,7 @@ type SettingsRequest struct {
 
 func (x *SettingsRequest) Reset() {
 	*x = SettingsRequest{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[14]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1413,7 +1486,7 @@ func (x *SettingsRequest) String() string {
 func (*SettingsRequest) ProtoMessage() {}
 
 func (x *SettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[14]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1426,7 +1499,7 @@ func (x *SettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingsRequest.ProtoReflect.Descriptor instead.
 func (*SettingsRequest) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{14}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{15}
 }
 
 type SettingsResponse struct {
@@ -1441,7 +1514,7 @@ type SettingsResponse struct {
 
 func (x *SettingsResponse) Reset() {
 	*x = SettingsResponse{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[15]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1453,7 +1526,7 @@ func (x *SettingsResponse) String() string {
 func (*SettingsResponse) ProtoMessage() {}
 
 func (x *SettingsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[15]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1466,7 +1539,7 @@ func (x *SettingsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingsResponse.ProtoReflect.Descriptor instead.
 func (*SettingsResponse) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{15}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *SettingsResponse) GetStores() []*Store {
@@ -1503,7 +1576,7 @@ type SaveStoreRequest struct {
 
 func (x *SaveStoreRequest) Reset() {
 	*x = SaveStoreRequest{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[16]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1515,7 +1588,7 @@ func (x *SaveStoreRequest) String() string {
 func (*SaveStoreRequest) ProtoMessage() {}
 
 func (x *SaveStoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[16]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1528,7 +1601,7 @@ func (x *SaveStoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveStoreRequest.ProtoReflect.Descriptor instead.
 func (*SaveStoreRequest) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{16}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *SaveStoreRequest) GetStore() *Store {
@@ -1557,7 +1630,7 @@ type SavePlanRequest struct {
 
 func (x *SavePlanRequest) Reset() {
 	*x = SavePlanRequest{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[17]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1569,7 +1642,7 @@ func (x *SavePlanRequest) String() string {
 func (*SavePlanRequest) ProtoMessage() {}
 
 func (x *SavePlanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[17]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1582,7 +1655,7 @@ func (x *SavePlanRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SavePlanRequest.ProtoReflect.Descriptor instead.
 func (*SavePlanRequest) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{17}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *SavePlanRequest) GetPlan() *Plan {
@@ -1611,7 +1684,7 @@ type RemoveRequest struct {
 
 func (x *RemoveRequest) Reset() {
 	*x = RemoveRequest{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[18]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1623,7 +1696,7 @@ func (x *RemoveRequest) String() string {
 func (*RemoveRequest) ProtoMessage() {}
 
 func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[18]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1636,7 +1709,7 @@ func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveRequest.ProtoReflect.Descriptor instead.
 func (*RemoveRequest) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{18}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *RemoveRequest) GetStore() string {
@@ -1668,7 +1741,7 @@ type RemoveResponse struct {
 
 func (x *RemoveResponse) Reset() {
 	*x = RemoveResponse{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[19]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1680,7 +1753,7 @@ func (x *RemoveResponse) String() string {
 func (*RemoveResponse) ProtoMessage() {}
 
 func (x *RemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[19]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1693,7 +1766,7 @@ func (x *RemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveResponse.ProtoReflect.Descriptor instead.
 func (*RemoveResponse) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{19}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{20}
 }
 
 type DrillRequest struct {
@@ -1706,7 +1779,7 @@ type DrillRequest struct {
 
 func (x *DrillRequest) Reset() {
 	*x = DrillRequest{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[20]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1718,7 +1791,7 @@ func (x *DrillRequest) String() string {
 func (*DrillRequest) ProtoMessage() {}
 
 func (x *DrillRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[20]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1731,7 +1804,7 @@ func (x *DrillRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrillRequest.ProtoReflect.Descriptor instead.
 func (*DrillRequest) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{20}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *DrillRequest) GetStore() string {
@@ -1760,7 +1833,7 @@ type DrillRecord struct {
 
 func (x *DrillRecord) Reset() {
 	*x = DrillRecord{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[21]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1772,7 +1845,7 @@ func (x *DrillRecord) String() string {
 func (*DrillRecord) ProtoMessage() {}
 
 func (x *DrillRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[21]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1785,7 +1858,7 @@ func (x *DrillRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrillRecord.ProtoReflect.Descriptor instead.
 func (*DrillRecord) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{21}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *DrillRecord) GetTime() int64 {
@@ -1886,13 +1959,21 @@ const file_warren_snapshot_v1_snapshots_proto_rawDesc = "" +
 	"\vListRequest\x12\x1a\n" +
 	"\bselector\x18\x01 \x03(\tR\bselector\x12\x12\n" +
 	"\x04plan\x18\x02 \x01(\tR\x04plan\x12\x18\n" +
-	"\aretired\x18\x03 \x01(\bR\aretired\"\xfb\x01\n" +
+	"\aretired\x18\x03 \x01(\bR\aretired\"\x9c\x03\n" +
 	"\fListResponse\x12+\n" +
 	"\x04rows\x18\x01 \x03(\v2\x17.warren.snapshot.v1.RowR\x04rows\x12O\n" +
 	"\x11controller_copies\x18\x02 \x03(\v2\".warren.snapshot.v1.ControllerCopyR\x10controllerCopies\x12>\n" +
 	"\n" +
 	"last_drill\x18\x03 \x01(\v2\x1f.warren.snapshot.v1.DrillRecordR\tlastDrill\x12-\n" +
-	"\x12without_controller\x18\x04 \x01(\bR\x11withoutController\"\x8c\x06\n" +
+	"\x12without_controller\x18\x04 \x01(\bR\x11withoutController\x12D\n" +
+	"\x06stores\x18\x05 \x03(\v2,.warren.snapshot.v1.ListResponse.StoresEntryR\x06stores\x1aY\n" +
+	"\vStoresEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x124\n" +
+	"\x05value\x18\x02 \x01(\v2\x1e.warren.snapshot.v1.StoreStateR\x05value:\x028\x01\":\n" +
+	"\n" +
+	"StoreState\x12\x14\n" +
+	"\x05state\x18\x01 \x01(\tR\x05state\x12\x16\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\"\xac\x06\n" +
 	"\x03Row\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
 	"\x06device\x18\x02 \x01(\tR\x06device\x12\x1a\n" +
@@ -1927,7 +2008,10 @@ const file_warren_snapshot_v1_snapshots_proto_rawDesc = "" +
 	"\x13max_restore_seconds\x18\x18 \x01(\x03R\x11maxRestoreSeconds\x12\x18\n" +
 	"\aretired\x18\x19 \x01(\bR\aretired\x12!\n" +
 	"\ffirst_backup\x18\x1a \x01(\x03R\vfirstBackup\x12\x18\n" +
-	"\adamaged\x18\x1b \x01(\bR\adamaged\"\xc2\x01\n" +
+	"\adamaged\x18\x1b \x01(\bR\adamaged\x12\x1e\n" +
+	"\n" +
+	"unreported\x18\x1c \x01(\bR\n" +
+	"unreported\"\xc2\x01\n" +
 	"\x0eControllerCopy\x12\x14\n" +
 	"\x05store\x18\x01 \x01(\tR\x05store\x12\x12\n" +
 	"\x04file\x18\x02 \x01(\tR\x04file\x12\x12\n" +
@@ -2034,7 +2118,7 @@ func file_warren_snapshot_v1_snapshots_proto_rawDescGZIP() []byte {
 	return file_warren_snapshot_v1_snapshots_proto_rawDescData
 }
 
-var file_warren_snapshot_v1_snapshots_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
+var file_warren_snapshot_v1_snapshots_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
 var file_warren_snapshot_v1_snapshots_proto_goTypes = []any{
 	(*Store)(nil),            // 0: warren.snapshot.v1.Store
 	(*Plan)(nil),             // 1: warren.snapshot.v1.Plan
@@ -2042,65 +2126,69 @@ var file_warren_snapshot_v1_snapshots_proto_goTypes = []any{
 	(*Keep)(nil),             // 3: warren.snapshot.v1.Keep
 	(*ListRequest)(nil),      // 4: warren.snapshot.v1.ListRequest
 	(*ListResponse)(nil),     // 5: warren.snapshot.v1.ListResponse
-	(*Row)(nil),              // 6: warren.snapshot.v1.Row
-	(*ControllerCopy)(nil),   // 7: warren.snapshot.v1.ControllerCopy
-	(*Progress)(nil),         // 8: warren.snapshot.v1.Progress
-	(*Wanted)(nil),           // 9: warren.snapshot.v1.Wanted
-	(*Folder)(nil),           // 10: warren.snapshot.v1.Folder
-	(*Entry)(nil),            // 11: warren.snapshot.v1.Entry
-	(*Backup)(nil),           // 12: warren.snapshot.v1.Backup
-	(*RestoreRequest)(nil),   // 13: warren.snapshot.v1.RestoreRequest
-	(*SettingsRequest)(nil),  // 14: warren.snapshot.v1.SettingsRequest
-	(*SettingsResponse)(nil), // 15: warren.snapshot.v1.SettingsResponse
-	(*SaveStoreRequest)(nil), // 16: warren.snapshot.v1.SaveStoreRequest
-	(*SavePlanRequest)(nil),  // 17: warren.snapshot.v1.SavePlanRequest
-	(*RemoveRequest)(nil),    // 18: warren.snapshot.v1.RemoveRequest
-	(*RemoveResponse)(nil),   // 19: warren.snapshot.v1.RemoveResponse
-	(*DrillRequest)(nil),     // 20: warren.snapshot.v1.DrillRequest
-	(*DrillRecord)(nil),      // 21: warren.snapshot.v1.DrillRecord
-	nil,                      // 22: warren.snapshot.v1.SettingsResponse.DevicesEntry
-	(*v1.Scope)(nil),         // 23: warren.job.v1.Scope
+	(*StoreState)(nil),       // 6: warren.snapshot.v1.StoreState
+	(*Row)(nil),              // 7: warren.snapshot.v1.Row
+	(*ControllerCopy)(nil),   // 8: warren.snapshot.v1.ControllerCopy
+	(*Progress)(nil),         // 9: warren.snapshot.v1.Progress
+	(*Wanted)(nil),           // 10: warren.snapshot.v1.Wanted
+	(*Folder)(nil),           // 11: warren.snapshot.v1.Folder
+	(*Entry)(nil),            // 12: warren.snapshot.v1.Entry
+	(*Backup)(nil),           // 13: warren.snapshot.v1.Backup
+	(*RestoreRequest)(nil),   // 14: warren.snapshot.v1.RestoreRequest
+	(*SettingsRequest)(nil),  // 15: warren.snapshot.v1.SettingsRequest
+	(*SettingsResponse)(nil), // 16: warren.snapshot.v1.SettingsResponse
+	(*SaveStoreRequest)(nil), // 17: warren.snapshot.v1.SaveStoreRequest
+	(*SavePlanRequest)(nil),  // 18: warren.snapshot.v1.SavePlanRequest
+	(*RemoveRequest)(nil),    // 19: warren.snapshot.v1.RemoveRequest
+	(*RemoveResponse)(nil),   // 20: warren.snapshot.v1.RemoveResponse
+	(*DrillRequest)(nil),     // 21: warren.snapshot.v1.DrillRequest
+	(*DrillRecord)(nil),      // 22: warren.snapshot.v1.DrillRecord
+	nil,                      // 23: warren.snapshot.v1.ListResponse.StoresEntry
+	nil,                      // 24: warren.snapshot.v1.SettingsResponse.DevicesEntry
+	(*v1.Scope)(nil),         // 25: warren.job.v1.Scope
 }
 var file_warren_snapshot_v1_snapshots_proto_depIdxs = []int32{
-	23, // 0: warren.snapshot.v1.Plan.scope:type_name -> warren.job.v1.Scope
+	25, // 0: warren.snapshot.v1.Plan.scope:type_name -> warren.job.v1.Scope
 	2,  // 1: warren.snapshot.v1.Plan.dumps:type_name -> warren.snapshot.v1.Dump
 	3,  // 2: warren.snapshot.v1.Plan.keep:type_name -> warren.snapshot.v1.Keep
-	6,  // 3: warren.snapshot.v1.ListResponse.rows:type_name -> warren.snapshot.v1.Row
-	7,  // 4: warren.snapshot.v1.ListResponse.controller_copies:type_name -> warren.snapshot.v1.ControllerCopy
-	21, // 5: warren.snapshot.v1.ListResponse.last_drill:type_name -> warren.snapshot.v1.DrillRecord
-	11, // 6: warren.snapshot.v1.Folder.entries:type_name -> warren.snapshot.v1.Entry
-	12, // 7: warren.snapshot.v1.Folder.backups:type_name -> warren.snapshot.v1.Backup
-	9,  // 8: warren.snapshot.v1.RestoreRequest.wanted:type_name -> warren.snapshot.v1.Wanted
-	0,  // 9: warren.snapshot.v1.SettingsResponse.stores:type_name -> warren.snapshot.v1.Store
-	1,  // 10: warren.snapshot.v1.SettingsResponse.plans:type_name -> warren.snapshot.v1.Plan
-	22, // 11: warren.snapshot.v1.SettingsResponse.devices:type_name -> warren.snapshot.v1.SettingsResponse.DevicesEntry
-	0,  // 12: warren.snapshot.v1.SaveStoreRequest.store:type_name -> warren.snapshot.v1.Store
-	1,  // 13: warren.snapshot.v1.SavePlanRequest.plan:type_name -> warren.snapshot.v1.Plan
-	4,  // 14: warren.snapshot.v1.SnapshotService.List:input_type -> warren.snapshot.v1.ListRequest
-	4,  // 15: warren.snapshot.v1.SnapshotService.Take:input_type -> warren.snapshot.v1.ListRequest
-	4,  // 16: warren.snapshot.v1.SnapshotService.Verify:input_type -> warren.snapshot.v1.ListRequest
-	9,  // 17: warren.snapshot.v1.SnapshotService.Browse:input_type -> warren.snapshot.v1.Wanted
-	13, // 18: warren.snapshot.v1.SnapshotService.Restore:input_type -> warren.snapshot.v1.RestoreRequest
-	14, // 19: warren.snapshot.v1.SnapshotService.Settings:input_type -> warren.snapshot.v1.SettingsRequest
-	16, // 20: warren.snapshot.v1.SnapshotService.SaveStore:input_type -> warren.snapshot.v1.SaveStoreRequest
-	17, // 21: warren.snapshot.v1.SnapshotService.SavePlan:input_type -> warren.snapshot.v1.SavePlanRequest
-	18, // 22: warren.snapshot.v1.SnapshotService.Remove:input_type -> warren.snapshot.v1.RemoveRequest
-	20, // 23: warren.snapshot.v1.SnapshotService.Drill:input_type -> warren.snapshot.v1.DrillRequest
-	5,  // 24: warren.snapshot.v1.SnapshotService.List:output_type -> warren.snapshot.v1.ListResponse
-	8,  // 25: warren.snapshot.v1.SnapshotService.Take:output_type -> warren.snapshot.v1.Progress
-	8,  // 26: warren.snapshot.v1.SnapshotService.Verify:output_type -> warren.snapshot.v1.Progress
-	10, // 27: warren.snapshot.v1.SnapshotService.Browse:output_type -> warren.snapshot.v1.Folder
-	8,  // 28: warren.snapshot.v1.SnapshotService.Restore:output_type -> warren.snapshot.v1.Progress
-	15, // 29: warren.snapshot.v1.SnapshotService.Settings:output_type -> warren.snapshot.v1.SettingsResponse
-	0,  // 30: warren.snapshot.v1.SnapshotService.SaveStore:output_type -> warren.snapshot.v1.Store
-	8,  // 31: warren.snapshot.v1.SnapshotService.SavePlan:output_type -> warren.snapshot.v1.Progress
-	19, // 32: warren.snapshot.v1.SnapshotService.Remove:output_type -> warren.snapshot.v1.RemoveResponse
-	21, // 33: warren.snapshot.v1.SnapshotService.Drill:output_type -> warren.snapshot.v1.DrillRecord
-	24, // [24:34] is the sub-list for method output_type
-	14, // [14:24] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	7,  // 3: warren.snapshot.v1.ListResponse.rows:type_name -> warren.snapshot.v1.Row
+	8,  // 4: warren.snapshot.v1.ListResponse.controller_copies:type_name -> warren.snapshot.v1.ControllerCopy
+	22, // 5: warren.snapshot.v1.ListResponse.last_drill:type_name -> warren.snapshot.v1.DrillRecord
+	23, // 6: warren.snapshot.v1.ListResponse.stores:type_name -> warren.snapshot.v1.ListResponse.StoresEntry
+	12, // 7: warren.snapshot.v1.Folder.entries:type_name -> warren.snapshot.v1.Entry
+	13, // 8: warren.snapshot.v1.Folder.backups:type_name -> warren.snapshot.v1.Backup
+	10, // 9: warren.snapshot.v1.RestoreRequest.wanted:type_name -> warren.snapshot.v1.Wanted
+	0,  // 10: warren.snapshot.v1.SettingsResponse.stores:type_name -> warren.snapshot.v1.Store
+	1,  // 11: warren.snapshot.v1.SettingsResponse.plans:type_name -> warren.snapshot.v1.Plan
+	24, // 12: warren.snapshot.v1.SettingsResponse.devices:type_name -> warren.snapshot.v1.SettingsResponse.DevicesEntry
+	0,  // 13: warren.snapshot.v1.SaveStoreRequest.store:type_name -> warren.snapshot.v1.Store
+	1,  // 14: warren.snapshot.v1.SavePlanRequest.plan:type_name -> warren.snapshot.v1.Plan
+	6,  // 15: warren.snapshot.v1.ListResponse.StoresEntry.value:type_name -> warren.snapshot.v1.StoreState
+	4,  // 16: warren.snapshot.v1.SnapshotService.List:input_type -> warren.snapshot.v1.ListRequest
+	4,  // 17: warren.snapshot.v1.SnapshotService.Take:input_type -> warren.snapshot.v1.ListRequest
+	4,  // 18: warren.snapshot.v1.SnapshotService.Verify:input_type -> warren.snapshot.v1.ListRequest
+	10, // 19: warren.snapshot.v1.SnapshotService.Browse:input_type -> warren.snapshot.v1.Wanted
+	14, // 20: warren.snapshot.v1.SnapshotService.Restore:input_type -> warren.snapshot.v1.RestoreRequest
+	15, // 21: warren.snapshot.v1.SnapshotService.Settings:input_type -> warren.snapshot.v1.SettingsRequest
+	17, // 22: warren.snapshot.v1.SnapshotService.SaveStore:input_type -> warren.snapshot.v1.SaveStoreRequest
+	18, // 23: warren.snapshot.v1.SnapshotService.SavePlan:input_type -> warren.snapshot.v1.SavePlanRequest
+	19, // 24: warren.snapshot.v1.SnapshotService.Remove:input_type -> warren.snapshot.v1.RemoveRequest
+	21, // 25: warren.snapshot.v1.SnapshotService.Drill:input_type -> warren.snapshot.v1.DrillRequest
+	5,  // 26: warren.snapshot.v1.SnapshotService.List:output_type -> warren.snapshot.v1.ListResponse
+	9,  // 27: warren.snapshot.v1.SnapshotService.Take:output_type -> warren.snapshot.v1.Progress
+	9,  // 28: warren.snapshot.v1.SnapshotService.Verify:output_type -> warren.snapshot.v1.Progress
+	11, // 29: warren.snapshot.v1.SnapshotService.Browse:output_type -> warren.snapshot.v1.Folder
+	9,  // 30: warren.snapshot.v1.SnapshotService.Restore:output_type -> warren.snapshot.v1.Progress
+	16, // 31: warren.snapshot.v1.SnapshotService.Settings:output_type -> warren.snapshot.v1.SettingsResponse
+	0,  // 32: warren.snapshot.v1.SnapshotService.SaveStore:output_type -> warren.snapshot.v1.Store
+	9,  // 33: warren.snapshot.v1.SnapshotService.SavePlan:output_type -> warren.snapshot.v1.Progress
+	20, // 34: warren.snapshot.v1.SnapshotService.Remove:output_type -> warren.snapshot.v1.RemoveResponse
+	22, // 35: warren.snapshot.v1.SnapshotService.Drill:output_type -> warren.snapshot.v1.DrillRecord
+	26, // [26:36] is the sub-list for method output_type
+	16, // [16:26] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_warren_snapshot_v1_snapshots_proto_init() }
@@ -2114,7 +2202,7 @@ func file_warren_snapshot_v1_snapshots_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_snapshot_v1_snapshots_proto_rawDesc), len(file_warren_snapshot_v1_snapshots_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   23,
+			NumMessages:   25,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
