@@ -31,7 +31,6 @@ func All() host.Features {
 	gateways.Renamed = func(ctx context.Context, label, name string) error {
 		return cmp.Or(polled.Sources.FollowRename(ctx, label, name), storage.FollowRename(ctx, label, name))
 	}
-	registers, rows := register.Features(storage)
 	return slices.Concat(host.Features{
 		gateways.Feature(people),
 		people.Feature(gateways),
@@ -41,7 +40,7 @@ func All() host.Features {
 		customers.Feature(),
 		keys.Feature(),
 		desk.Feature(storage),
-		offboard.Feature(rows),
+		offboard.Feature(),
 		backups.Feature(),
-	}, polled.Features(storage), registers)
+	}, polled.Features(storage), register.Features(storage))
 }

@@ -43,6 +43,7 @@ func Feature(jobs Jobs) host.Feature {
 		Local: func(l host.Local) []host.Route {
 			return []host.Route{host.Service(crisisv1connect.NewCrisisServiceHandler(service{host.WhenJoined(l, c)}, l.Options...))}
 		},
+		Offboarding: host.Offboarding{Stage: host.BeforePolicy, Left: c.left},
 	}
 }
 

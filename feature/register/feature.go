@@ -19,8 +19,8 @@ import (
 	"warren/node/host"
 )
 
-// Features are the register's, for one node. The second result is for offboarding a customer.
-func Features(monitoring alerting.Monitoring) (host.Features, offboarding.Rows) {
+// Features are the register's, for one node.
+func Features(monitoring alerting.Monitoring) host.Features {
 	known := new(facts.Collector)
 	r := &store.Register{Facts: known.Of}
 	return host.Features{
@@ -38,5 +38,6 @@ func Features(monitoring alerting.Monitoring) (host.Features, offboarding.Rows) 
 		loans.Feature(r),
 		secrets.Feature(r),
 		continuity.Feature(r),
-	}, offboarding.Rows{Register: r}
+		offboarding.Feature(r),
+	}
 }

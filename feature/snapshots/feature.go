@@ -34,6 +34,7 @@ func (s *Snapshots) Feature() host.Feature {
 		Local: func(l host.Local) []host.Route {
 			return []host.Route{host.Service(snapshotv1connect.NewSnapshotServiceHandler(manage.Service{Joined: host.WhenJoined(l, &s.member)}, l.Options...))}
 		},
+		Offboarding: manage.Offboarding(&s.member),
 	}
 }
 

@@ -39,6 +39,8 @@ type Feature struct {
 	// Helper is main where the feature has started this program anew; else ours is
 	// false. actions are those of all features.
 	Helper func(args []string, actions func() []job.Action) (code int, ours bool)
+	// Offboarding is its part when a customer or a technician leaves.
+	Offboarding Offboarding
 
 	// The kernel asks one feature each for the following.
 

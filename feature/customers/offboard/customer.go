@@ -18,6 +18,7 @@ import (
 	"warren/fleet"
 	"warren/mesh/identity"
 	"warren/node/fault"
+	"warren/node/host"
 )
 
 // item is one thing that is ended or left.
@@ -173,9 +174,15 @@ func (s *step) addUnlessShared(sh share, it *item, end func(context.Context) err
 // meanwhile. The policy is edited while the names in it still stand for something, and members
 // come last, since all else is known by them.
 func (c *customer) steps() []func(context.Context, *step) error {
-	return []func(context.Context, *step) error{
-		c.invites, c.jobs, c.silences, c.reports, c.alertSettings, c.library, c.secrets, c.crisis, c.backups, c.grants, c.rows, c.polled, c.networks, c.machines,
-	}
+	type steps = []func(context.Context, *step) error
+	return slices.Concat(
+		steps{c.invites, c.jobs, c.silences, c.reports, c.alertSettings, c.library},
+		c.declared(host.WithLibrary),
+		c.declared(host.BeforePolicy),
+		steps{c.grants},
+		c.declared(host.AfterPolicy),
+		steps{c.polled, c.networks, c.machines},
+	)
 }
 
 func (c *customer) answer(s *step) *customerv1.Offboarding {

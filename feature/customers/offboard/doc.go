@@ -9,5 +9,7 @@
 // profile only says that it has begun, after which no export is made: it would lack what has
 // been ended.
 //
+// Other features add their steps, files and hand-overs through host.Offboarding.
+//
 // Controllers and the machines of admins are never revoked here. They are listed as left.
 package offboard

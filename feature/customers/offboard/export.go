@@ -4,7 +4,6 @@ import (
 	"archive/zip"
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -25,6 +24,7 @@ import (
 	"warren/fleet"
 	"warren/mesh/identity"
 	"warren/node/fault"
+	"warren/node/host"
 )
 
 // export is an archive that is being written. It may go to the customer, so it has no secrets,
@@ -52,7 +52,7 @@ func (s service) Export(ctx context.Context, req *customerv1.OffboardRequest) (*
 	}
 	var archive bytes.Buffer
 	e := &export{customer: c, zip: zip.NewWriter(&archive), now: time.Now()}
-	for _, part := range []func(context.Context) error{e.inventories, e.reports, e.settings, e.runs, e.scripts, e.rows, e.backupPlaces, e.audit} {
+	for _, part := range []func(context.Context) error{e.inventories, e.reports, e.settings, e.runs, e.scripts, e.declared, e.audit} {
 		if err := part(ctx); err != nil {
 			return nil, err
 		}
@@ -69,21 +69,6 @@ func (e *export) file(name string, content []byte) error {
 		_, err = w.Write(content)
 	}
 	return err
-}
-
-// list writes messages as a JSON array.
-func list[M proto.Message](e *export, name string, all []M) (err error) {
-	raw := make([]json.RawMessage, len(all))
-	for i, m := range all {
-		if raw[i], err = (protojson.MarshalOptions{UseProtoNames: true}).Marshal(m); err != nil {
-			return err
-		}
-	}
-	text, err := json.MarshalIndent(raw, "", "  ")
-	if err != nil {
-		return err
-	}
-	return e.file(name, append(text, '\n'))
 }
 
 func (e *export) selector() []string { return []string{"customer:" + e.code} }
@@ -120,7 +105,7 @@ func (e *export) inventories(ctx context.Context) error {
 	if missing != "" {
 		return fault.New(fault.Unavailable, "the export would lack inventories: %s", missing).Try("again once a controller answers; warren status")
 	}
-	return list(e, "machines.json", records)
+	return host.WriteJSON(e.file, "machines.json", records)
 }
 
 // reports are the summary of the month in progress, and the history as tables.
@@ -167,7 +152,7 @@ func (e *export) settings(ctx context.Context) error {
 	for _, source := range e.sources {
 		source.Secret = nil
 	}
-	return errors.Join(list(e, "customer.json", []*customerv1.Profile{e.profile}), list(e, "sites.json", sites), list(e, "sources.json", e.sources))
+	return errors.Join(host.WriteJSON(e.file, "customer.json", []*customerv1.Profile{e.profile}), host.WriteJSON(e.file, "sites.json", sites), host.WriteJSON(e.file, "sources.json", e.sources))
 }
 
 // runs are the jobs that concern their devices, and what became of them there. Reasons,
@@ -196,7 +181,7 @@ func (e *export) runs(ctx context.Context) error {
 			Terms: &jobv1.Terms{Name: terms.GetName(), Schedule: terms.GetSchedule(), Check: terms.GetCheck(), Trigger: terms.GetTrigger()},
 		}
 	}
-	return errors.Join(list(e, "jobs.json", jobs), list(e, "job-runs.json", runs))
+	return errors.Join(host.WriteJSON(e.file, "jobs.json", jobs), host.WriteJSON(e.file, "job-runs.json", runs))
 }
 
 func (e *export) scripts(ctx context.Context) error {
@@ -221,10 +206,8 @@ func (e *export) scripts(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return list(e, "searches.json", slices.DeleteFunc(searches.GetSearches(), func(s *fleetv1.SavedSearch) bool { return !e.searches[s.GetName()] }))
+	return host.WriteJSON(e.file, "searches.json", slices.DeleteFunc(searches.GetSearches(), func(s *fleetv1.SavedSearch) bool { return !e.searches[s.GetName()] }))
 }
-
-func (e *export) rows(ctx context.Context) error { return e.register.Export(ctx, e.code, e.file) }
 
 func (e *export) audit(ctx context.Context) error {
 	r, err := ask(e.admin, warrenv1connect.NewAuditServiceClient).List(ctx, &warrenv1.ListAuditRequest{Customer: e.code})
@@ -234,5 +217,5 @@ func (e *export) audit(ctx context.Context) error {
 	for _, record := range r.GetRecords() { // a shared job's reason, or a move, may name another customer
 		record.Before, record.After, record.Reason, record.Note = nil, nil, "", nil
 	}
-	return list(e, "audit.json", r.GetRecords())
+	return host.WriteJSON(e.file, "audit.json", r.GetRecords())
 }

@@ -16,20 +16,13 @@ import (
 	"warren/node/view"
 )
 
-// Register has the rows of customers. Its methods answer the local caller of ctx.
-type Register interface {
-	Export(ctx context.Context, customer string, write func(name string, content []byte) error) error
-	// Left counts the rows that erase would drop. revision changes with them.
-	Left(ctx context.Context, customer string) (count int, revision uint64, erase func(context.Context) error, _ error)
-}
-
 // kernel is what offboarding uses of a node.
 type kernel struct {
 	view      *view.Cache
 	caller    caller.Keys
 	documents *documents.Client
 	records   *records.Editor
-	register  Register
+	features  host.Features
 }
 
 // service implements OffboardingService.
@@ -39,10 +32,10 @@ type service struct {
 }
 
 // Feature serves OffboardingService.
-func Feature(register Register) host.Feature {
+func Feature() host.Feature {
 	k := &kernel{}
 	return host.Feature{
-		Open: func(h host.Host) { *k = kernel{h.Machine.View, h.Caller, h.Documents, h.Records, register} },
+		Open: func(h host.Host) { *k = kernel{h.Machine.View, h.Caller, h.Documents, h.Records, h.Features} },
 		Local: func(l host.Local) []host.Route {
 			l.Services = sync.OnceValue(l.Services)
 			s := service{host.WhenJoined(l, k), l}

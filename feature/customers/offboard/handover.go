@@ -91,7 +91,7 @@ func (s service) HandOver(ctx context.Context, req *customerv1.HandOverRequest) 
 	case !h.from.Revoked && !req.GetDryRun():
 		return nil, fault.New(fault.Conflict, "%s is still a technician", h.from.Name).Try("warren technicians remove %s", h.from.Name)
 	}
-	for _, list := range []func(context.Context) error{h.grants, h.jobs, h.schedules, h.backups, h.links} {
+	for _, list := range []func(context.Context) error{h.grants, h.jobs, h.schedules, h.declared, h.links} {
 		if err := list(ctx); err != nil {
 			return nil, err
 		}
@@ -196,7 +196,7 @@ func (h *handOver) schedules(ctx context.Context) error {
 				it.Note = "wider"
 			}
 			it.Id = fmt.Sprintf("%s.%s.%d", kind, v.GetName(), v.GetRevision())
-			h.add(it, func(ctx context.Context) error { return h.signAnew(ctx, v) })
+			h.add(it, func(ctx context.Context) error { return h.documents.SignAnew(ctx, v) })
 		}
 	}
 	return nil

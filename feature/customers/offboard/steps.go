@@ -7,7 +7,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -19,8 +18,6 @@ import (
 	jobv1 "warren/api/warren/job/v1"
 	warrenv1 "warren/api/warren/v1"
 	"warren/api/warren/v1/warrenv1connect"
-	"warren/consensus/command"
-	"warren/consensus/document"
 	"warren/consensus/invite"
 	"warren/consensus/policy"
 	"warren/consensus/state"
@@ -126,7 +123,7 @@ func (c *customer) silences(ctx context.Context, s *step) error {
 		sh.count(c.withoutFormer(one.GetMachines()), c.hasDevice)
 		sh.count(one.GetSites(), c.selectsOwnSite)
 		sh.count(one.GetCustomers(), c.is)
-		s.addUnlessShared(sh, silenceItem(v, &one), c.deleting(v))
+		s.addUnlessShared(sh, silenceItem(v, &one), c.documents.Deleting(v))
 	}
 	return err
 }
@@ -137,16 +134,6 @@ func silenceItem(v *fleetv1.DocumentVersion, s *fleetv1.Silence) *item {
 		it.Kind = "window"
 	}
 	return it
-}
-
-func (c *customer) deleting(v *fleetv1.DocumentVersion) func(context.Context) error {
-	return func(ctx context.Context) error {
-		_, err := c.documents.Delete(ctx, v.GetKind(), v.GetName())
-		if fault.KindOf(err) == fault.NotFound { // it has expired meanwhile
-			return nil
-		}
-		return err
-	}
 }
 
 // reports takes the customer out of a schedule that covers others too, which would fail on a
@@ -160,7 +147,7 @@ func (c *customer) reports(ctx context.Context, s *step) error {
 		}
 		it := &item{Kind: "report", Name: v.GetName()}
 		if schedule.Selector = slices.DeleteFunc(schedule.Selector, c.confines); len(schedule.GetSelector()) == 0 {
-			s.add(it, c.deleting(v))
+			s.add(it, c.documents.Deleting(v))
 			continue
 		}
 		it.Note = "shared"
@@ -168,7 +155,7 @@ func (c *customer) reports(ctx context.Context, s *step) error {
 			if v.Body, err = proto.Marshal(schedule); err != nil {
 				return err
 			}
-			return c.signAnew(ctx, v)
+			return c.documents.SignAnew(ctx, v)
 		})
 	}
 	return err
@@ -256,34 +243,10 @@ func (c *customer) library(ctx context.Context, s *step) error {
 			return err
 		}
 		for _, v := range all {
-			s.add(&item{Kind: kind, Name: v.GetName()}, c.deleting(v))
+			s.add(&item{Kind: kind, Name: v.GetName()}, c.documents.Deleting(v))
 		}
 	}
 	return nil
-}
-
-// secrets removes their passwords.
-func (c *customer) secrets(ctx context.Context, s *step) error {
-	if len(c.view.ControllersBefore(command.BadDaysSince)) > 0 { // there can be none yet
-		return nil
-	}
-	all, err := c.own(ctx, document.Secret)
-	for _, v := range all {
-		s.add(&item{Kind: document.Secret, Name: v.GetName()}, c.deleting(v))
-	}
-	return err
-}
-
-// crisis ends theirs. It comes after their jobs, which it may hold back.
-func (c *customer) crisis(ctx context.Context, s *step) error {
-	if len(c.view.ControllersBefore(command.BadDaysSince)) > 0 { // there can be none yet
-		return nil
-	}
-	all, err := c.own(ctx, document.Crisis)
-	for _, v := range all {
-		s.add(&item{Kind: document.Crisis, Name: c.code}, c.deleting(v))
-	}
-	return err
 }
 
 // grants takes the customer and their own technicians out of the policy.
@@ -308,15 +271,6 @@ func (c *customer) grants(_ context.Context, s *step) error {
 		}
 	}
 	return nil
-}
-
-// rows erases their part of the register, which no grant lets anybody write any more.
-func (c *customer) rows(ctx context.Context, s *step) error {
-	count, revision, erase, err := c.register.Left(ctx, c.code)
-	if count > 0 {
-		s.add(&item{Kind: "register", Name: strconv.Itoa(count), Id: strconv.FormatUint(revision, 10)}, erase)
-	}
-	return err
 }
 
 // words are what a policy can call their things by, unless something that stays has the same name.
@@ -383,19 +337,5 @@ func (a *admin) apply(ctx context.Context, was view.Now, text []byte) error {
 	}
 	_, revision := was.Log.Policy()
 	_, err := a.records.ReplacePolicy(ctx, a.key, text, revision)
-	return err
-}
-
-// signAnew makes the admin the author of a document, unless it has changed since it was read.
-func (a *admin) signAnew(ctx context.Context, v *fleetv1.DocumentVersion) error {
-	d := document.Draft{Kind: v.GetKind(), Name: v.GetName(), Customer: v.GetCustomer(), Body: v.GetBody()}
-	if v.GetExpires() != 0 {
-		d.Expires = time.UnixMilli(v.GetExpires())
-	}
-	w, err := a.documents.NewWriter(ctx, d)
-	if err == nil {
-		w.IfRevision = &v.Revision
-		_, err = w.Write(ctx)
-	}
 	return err
 }

@@ -4,37 +4,46 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strconv"
 
+	customerv1 "warren/api/warren/customer/v1"
 	"warren/consensus/command"
 	"warren/feature/register/book"
 	"warren/feature/register/export"
 	"warren/feature/register/store"
 	"warren/node/fault"
+	"warren/node/host"
 )
 
-// Rows are the register's, as an admin who offboards a customer sees them.
-type Rows struct{ Register *store.Register }
+// rows are the register's, as an admin who offboards a customer sees them.
+type rows struct{ register *store.Register }
+
+// Feature declares the register's part of offboarding.
+func Feature(register *store.Register) host.Feature {
+	r := rows{register}
+	return host.Feature{Offboarding: host.Offboarding{Stage: host.AfterPolicy, Left: r.left, Export: r.export}}
+}
 
 // open gives nil where there can be no rows yet.
-func (r Rows) open(ctx context.Context) (*book.Book, error) {
-	b, err := r.Register.Open(ctx)
+func (r rows) open(ctx context.Context) (*book.Book, error) {
+	b, err := r.register.Open(ctx)
 	switch {
 	case err != nil || b.Freshness.GetStale() == "":
 		return b, err
-	case len(r.Register.Host.Machine.View.ControllersBefore(command.RowsSince)) > 0:
+	case len(r.register.Host.Machine.View.ControllersBefore(command.RowsSince)) > 0:
 		return nil, nil
 	}
 	return nil, fault.New(fault.Unavailable, "the customer's rows of the register are not known: %s", b.Freshness.GetStale()).Try("again once a controller answers; warren status")
 }
 
-// Export writes a CSV file for each table in which a customer has rows, as register export does.
-func (r Rows) Export(ctx context.Context, customer string, write func(name string, content []byte) error) error {
+// export writes a CSV file for each table in which a customer has rows, as register export does.
+func (r rows) export(ctx context.Context, customer host.Customer, write host.Archive) error {
 	b, err := r.open(ctx)
 	if b == nil {
 		return err
 	}
 	tables := map[string][]*book.Row{}
-	for row := range b.In(book.Of(customer), "") {
+	for row := range b.In(book.Of(customer.Code), "") {
 		tables[row.Table] = append(tables[row.Table], row)
 	}
 	for name, rows := range tables {
@@ -50,22 +59,28 @@ func (r Rows) Export(ctx context.Context, customer string, write func(name strin
 	return nil
 }
 
-// Left counts a customer's rows of which some version still has text. revision grows with each
-// change of them, and erase drops them with their history.
-func (r Rows) Left(ctx context.Context, customer string) (count int, revision uint64, erase func(context.Context) error, _ error) {
+// left counts, in one item, a customer's rows of which some version still has text. Its Id grows
+// with each change of them, and its End drops them with their history.
+func (r rows) left(ctx context.Context, customer host.Customer) ([]host.Item, error) {
 	b, err := r.open(ctx)
 	if b == nil {
-		return 0, 0, nil, err
+		return nil, err
 	}
+	var revision uint64
 	change := store.Change{Cause: "erase"}
 	for id, history := range b.Histories() {
-		if newest := history[0]; newest.Customer == customer && (!newest.Removed() || len(history) > 1) {
+		if newest := history[0]; newest.Customer == customer.Code && (!newest.Removed() || len(history) > 1) {
 			change.Edits = append(change.Edits, book.Edit{Row: new(book.RowOf(id, newest)), Remove: true, Erase: true})
 			revision = max(revision, newest.Batch.Sequence)
 		}
 	}
-	return len(change.Edits), revision, func(ctx context.Context) error {
-		_, err := r.Register.Write(ctx, change)
+	if len(change.Edits) == 0 {
+		return nil, nil
+	}
+	shown := &customerv1.OffboardingItem{Kind: "register", Name: strconv.Itoa(len(change.Edits)), Id: strconv.FormatUint(revision, 10)}
+	erase := func(ctx context.Context) error {
+		_, err := r.register.Write(ctx, change)
 		return err
-	}, nil
+	}
+	return []host.Item{{Shown: shown, End: erase}}, nil
 }

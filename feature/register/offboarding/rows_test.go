@@ -9,12 +9,14 @@ import (
 	"warren/feature/register/offboarding"
 	"warren/feature/register/store/storetest"
 	"warren/node/fault"
+	"warren/node/host"
 )
 
 func TestACustomersRowsAreExportedAndErased(t *testing.T) {
 	t.Parallel()
 	w := storetest.New(t, "acme", "bolt")
-	rows := offboarding.Rows{Register: w.Register}
+	rows := offboarding.Feature(w.Register).Offboarding
+	acme := host.Customer{Code: "acme"}
 	eva := w.AddRow(book.People, "acme", "name", "Eva Maiden")
 	w.Write(eva.Set(map[string]string{"name": "Eva Roth"}))
 	w.Write(book.Edit{Row: w.AddRow(book.Vendors, "acme", "name", "Former Vendor"), Remove: true})
@@ -23,21 +25,24 @@ func TestACustomersRowsAreExportedAndErased(t *testing.T) {
 
 	exported := map[string]string{}
 	write := func(name string, content []byte) error { exported[name] = string(content); return nil }
-	err := rows.Export(w.Ctx, "acme", write)
+	err := rows.Export(w.Ctx, acme, write)
 	if people := exported["register-people.csv"]; err != nil || len(exported) != 1 || !strings.Contains(people, "Eva Roth") || strings.Contains(people, "Bob") {
 		t.Fatalf("the export is %v, %v", exported, err)
 	}
-	_, shown, _, _ := rows.Left(w.Ctx, "acme")
-	w.AddRow(book.Runbooks, "acme", "name", "Late Runbook")
-	count, revision, erase, err := rows.Left(w.Ctx, "acme")
-	if err != nil || count != 3 || revision <= shown {
-		t.Fatalf("%d rows are left at revision %d, after %d: %v", count, revision, shown, err)
+	before, err := rows.Left(w.Ctx, acme)
+	if err != nil || len(before) != 1 {
+		t.Fatalf("%v is left: %v", before, err)
 	}
-	if err := erase(w.Ctx); err != nil {
+	w.AddRow(book.Runbooks, "acme", "name", "Late Runbook")
+	left, err := rows.Left(w.Ctx, acme)
+	if err != nil || len(left) != 1 || left[0].Shown.GetName() != "3" || left[0].Shown.GetId() == before[0].Shown.GetId() {
+		t.Fatalf("%v is left, after %v: %v", left, before, err)
+	}
+	if err := left[0].End(w.Ctx); err != nil {
 		t.Fatal(err)
 	}
-	if count, _, _, err := rows.Left(w.Ctx, "acme"); count != 0 || err != nil {
-		t.Errorf("%d rows are left after the erasure: %v", count, err)
+	if left, err := rows.Left(w.Ctx, acme); len(left) != 0 || err != nil {
+		t.Errorf("%v is left after the erasure: %v", left, err)
 	}
 	data, err := os.ReadFile(w.Home.Dir().Path("register", "rows"))
 	if err != nil {
@@ -50,7 +55,7 @@ func TestACustomersRowsAreExportedAndErased(t *testing.T) {
 	}
 
 	w.Controller = nil
-	if err := rows.Export(w.Ctx, "bolt", write); fault.KindOf(err) != fault.Unavailable {
+	if err := rows.Export(w.Ctx, host.Customer{Code: "bolt"}, write); fault.KindOf(err) != fault.Unavailable {
 		t.Errorf("an export from a copy that may be old: %v", err)
 	}
 }

@@ -58,6 +58,7 @@ func Feature(r *store.Register) host.Feature {
 		Local: func(l host.Local) []host.Route {
 			return []host.Route{host.Service(continuityv1connect.NewSecretServiceHandler(service{host.WhenJoined(l, k)}, l.Options...))}
 		},
+		Offboarding: host.Offboarding{Stage: host.WithLibrary, Left: k.left},
 	}
 }
 

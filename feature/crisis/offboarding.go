@@ -1,0 +1,24 @@
+package crisis
+
+import (
+	"context"
+
+	customerv1 "warren/api/warren/customer/v1"
+	"warren/consensus/document"
+	"warren/node/host"
+)
+
+// left lists the crisis of a customer who leaves. It ends after their jobs, which it may hold back.
+func (c *crises) left(ctx context.Context, customer host.Customer) (items []host.Item, _ error) {
+	all, err := c.documents.ListIfSupported(ctx, document.Crisis)
+	if err != nil {
+		return nil, err
+	}
+	for _, v := range all {
+		if v.GetCustomer() == customer.Code {
+			shown := &customerv1.OffboardingItem{Kind: document.Crisis, Name: customer.Code}
+			items = append(items, host.Item{Shown: shown, End: c.documents.Deleting(v)})
+		}
+	}
+	return items, nil
+}

@@ -1,0 +1,24 @@
+package secrets
+
+import (
+	"context"
+
+	customerv1 "warren/api/warren/customer/v1"
+	"warren/consensus/document"
+	"warren/node/host"
+)
+
+// left lists the secrets of a customer who leaves.
+func (k *keeper) left(ctx context.Context, customer host.Customer) (items []host.Item, _ error) {
+	all, err := k.Host.Documents.ListIfSupported(ctx, document.Secret)
+	if err != nil {
+		return nil, err
+	}
+	for _, v := range all {
+		if v.GetCustomer() == customer.Code {
+			shown := &customerv1.OffboardingItem{Kind: document.Secret, Name: v.GetName()}
+			items = append(items, host.Item{Shown: shown, End: k.Host.Documents.Deleting(v)})
+		}
+	}
+	return items, nil
+}
