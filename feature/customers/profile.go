@@ -76,7 +76,16 @@ func unique(code, name string, profiles map[string]*customerv1.Profile) error {
 	return nil
 }
 
+// save keeps the erasure of a former customer with that code, since a controller that has been down
+// may have yet to carry it out.
 func (c *customers) save(ctx context.Context, code string, p *customerv1.Profile) error {
+	stored, err := c.documents.Read(ctx, document.Customer, &code)
+	if err != nil {
+		return err
+	}
+	var former customerv1.Profile
+	_ = proto.Unmarshal(stored.InForce().GetBody(), &former) // one that cannot be read erases nothing
+	p.Erased = former.GetErased()
 	body, err := proto.Marshal(p)
 	if err != nil {
 		return err

@@ -30,11 +30,11 @@ const (
 // copyFromOthers takes what the other controllers have and this one lacks. Each does the same, so
 // nobody has to remember who has what, and a file that was lost or damaged comes back.
 func (k *keeper) copyFromOthers(ctx context.Context) error {
-	store, err := k.tickets.open()
-	if err != nil {
-		return err
-	}
 	for {
+		store, err := k.open() // which also erases, on a controller that nobody asks
+		if err != nil {
+			return err
+		}
 		var failed []string
 		log := k.host.Machine.Trust()
 		for _, id := range log.Controllers() {
@@ -112,7 +112,7 @@ func verified(all []*deskv1.TicketRecord, log *trust.Log) (valid []ticket.Record
 
 // Compare implements TicketStoreService.
 func (k *keeper) Compare(_ context.Context, req *deskv1.TicketDigests) (*deskv1.TicketDigests, error) {
-	store, err := k.tickets.open()
+	store, err := k.open()
 	if err != nil {
 		return nil, err
 	}
@@ -133,7 +133,7 @@ func (k *keeper) Compare(_ context.Context, req *deskv1.TicketDigests) (*deskv1.
 
 // Fetch implements TicketStoreService.
 func (k *keeper) Fetch(_ context.Context, req *deskv1.TicketDigests) (*deskv1.TicketRecords, error) {
-	store, err := k.tickets.open()
+	store, err := k.open()
 	if err != nil {
 		return nil, err
 	}

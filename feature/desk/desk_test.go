@@ -19,6 +19,7 @@ import (
 	"warren/api/warren/desk/v1/deskv1connect"
 	fleetv1 "warren/api/warren/fleet/v1"
 	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/document"
 	"warren/consensus/state"
 	"warren/feature/desk/ticket"
 	"warren/fleet"
@@ -35,15 +36,18 @@ type event = deskv1.TicketEvent
 type office struct {
 	*hosttest.World
 	host.Controller
-	t        testing.TB
-	desk     *desk
-	roster   *fleetv1.Roster
-	critical map[string]bool
-	outbox   []*fleetv1.Entry
-	store    http.Handler
+	t         testing.TB
+	desk      *desk
+	roster    *fleetv1.Roster
+	critical  map[string]bool
+	outbox    []*fleetv1.Entry
+	store     http.Handler
+	documents document.Set
 }
 
 func (o *office) Roster() *fleet.Roster { return fleet.NewRoster(o.roster) }
+
+func (o *office) Documents() document.Set { return o.documents }
 
 func (*office) State() *state.State { return state.New() }
 

@@ -13,6 +13,9 @@
 // can withhold one but not forge it. The queue, the times, and the sessions and jobs in a
 // timeline are the controller's word.
 //
+// Offboarding a customer puts a time into their profile, which only admins can sign. Each controller
+// then deletes the customer's events up to that time, and leaves them out when they come again.
+//
 // A machine keeps its users' tickets too, so that they can be written and read with no controller
 // in reach. It reads those files, and asks a controller, only when a user asks.
 package desk

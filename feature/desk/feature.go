@@ -77,6 +77,7 @@ func Feature(register Register) host.Feature {
 				route(deskv1connect.TicketStoreServiceQueueProcedure, controller.People),
 				route(deskv1connect.TicketStoreServiceReadProcedure, controller.People),
 				route(deskv1connect.TicketStoreServiceAddProcedure, controller.People),
+				route(deskv1connect.TicketStoreServiceExportProcedure, controller.People),
 				route(deskv1connect.TicketStoreServiceOwnProcedure, controller.Members),
 			}
 		},
@@ -84,6 +85,7 @@ func Feature(register Register) host.Feature {
 			Lane: outbox.Lane{Name: lane, MaxEntries: 2000, MaxBytes: 4 << 20, Quiet: time.Hour}, Private: true,
 			Receive: func(_ context.Context, b *fleetv1.Batch) (*fleetv1.Receipt, error) { return d.keeper.receive(b) },
 		}},
+		Offboarding: host.Offboarding{Stage: host.AfterPolicy, Left: d.left, Export: d.export},
 	}
 }
 

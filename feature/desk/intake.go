@@ -41,7 +41,7 @@ type sender struct {
 
 // receive takes a batch of the lane. An entry that is not acceptable is acknowledged and dropped.
 func (k *keeper) receive(b *fleetv1.Batch) (*fleetv1.Receipt, error) {
-	store, err := k.tickets.open()
+	store, err := k.open()
 	if err != nil {
 		return nil, err
 	}
@@ -143,7 +143,7 @@ func (k *keeper) store(store *ticket.Store, r ticket.Record) error {
 
 // Add implements TicketStoreService.
 func (k *keeper) Add(ctx context.Context, signed *warrenv1.Statement) (*deskv1.StoredTicket, error) {
-	store, err := k.tickets.open()
+	store, err := k.open()
 	if err != nil {
 		return nil, err
 	}
@@ -186,7 +186,7 @@ func (k *keeper) takeFromTechnician(store *ticket.Store, r ticket.Record, who re
 
 // Alert implements TicketStoreService. An alert that fires again reopens its ticket.
 func (k *keeper) Alert(ctx context.Context, e *deskv1.TicketEvent) (*deskv1.TicketRecords, error) {
-	store, err := k.tickets.open()
+	store, err := k.open()
 	if err != nil {
 		return nil, err
 	}
@@ -210,7 +210,7 @@ func (k *keeper) Alert(ctx context.Context, e *deskv1.TicketEvent) (*deskv1.Tick
 
 // Own implements TicketStoreService.
 func (k *keeper) Own(ctx context.Context, req *deskv1.TicketDigests) (*deskv1.TicketRecords, error) {
-	store, err := k.tickets.open()
+	store, err := k.open()
 	if err != nil {
 		return nil, err
 	}

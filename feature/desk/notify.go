@@ -50,7 +50,7 @@ func (k *keeper) wake() {
 // notify shows the notifier every ticket that has changed lately, until it says that nothing is
 // left to send. Every controller does so, and their notifiers agree on which of them sends.
 func (k *keeper) notify(ctx context.Context) error {
-	store, err := k.tickets.open()
+	store, err := k.open()
 	if err != nil {
 		return err
 	}

@@ -30,7 +30,9 @@ const usualListed, maxListed = 500, 20_000
 type keeper struct {
 	host     *host.Host
 	register Register
-	tickets  lazyStore
+	// tickets is reached through open, which applies the erasures.
+	tickets lazyStore
+	eraser  eraser
 	// changed wakes notify.
 	changed chan struct{}
 	// uncopied and unsent are what went wrong last in copyFromOthers and in notify.
@@ -125,7 +127,7 @@ func (k *keeper) Queue(ctx context.Context, req *deskv1.ListTicketsRequest) (*de
 }
 
 func (k *keeper) queue(r reader, req *deskv1.ListTicketsRequest, now time.Time) (*deskv1.TicketList, error) {
-	store, err := k.tickets.open()
+	store, err := k.open()
 	if err != nil {
 		return nil, err
 	}
@@ -188,7 +190,7 @@ func find(store *ticket.Store, word string, sees func(opening *deskv1.TicketEven
 
 // Read implements TicketStoreService.
 func (k *keeper) Read(ctx context.Context, req *deskv1.TicketRequest) (*deskv1.StoredTicket, error) {
-	store, err := k.tickets.open()
+	store, err := k.open()
 	if err != nil {
 		return nil, err
 	}
@@ -226,6 +228,9 @@ func (k *keeper) troubles(store *ticket.Store) []string {
 	out := slices.Clone(*k.unsent.Load())
 	if slices.Sort(damaged); len(damaged) > 0 {
 		out = append(out, fmt.Sprintf("events may be missing from %s, whose files in %s are damaged", fault.FirstNames(damaged), k.tickets.dir))
+	}
+	if err := k.eraser.failure(); err != nil {
+		out = append(out, fmt.Sprintf("tickets of a former customer are not erased yet: %v", err))
 	}
 	if held := k.heldBack(); len(held) > 0 {
 		out = append(out, fmt.Sprintf("%s has sent too many tickets, so further ones wait on that machine; answer or close some, or revoke it", fault.FirstNames(held)))

@@ -52,6 +52,10 @@ type Customer struct {
 	HasDevice func(id string) bool
 	// SelectsOwnSite tells whether a site's name selects a site of theirs, and no other.
 	SelectsOwnSite func(name string) bool
+	// Erase is the End of what controllers keep outside Raft. It signs the present time into the
+	// customer's profile as Erased, which the feature has to follow on every controller. The end
+	// of the offboarding does the same, for what only a controller that is down has.
+	Erase func(context.Context) error
 }
 
 // Item is one thing of a customer or a technician.

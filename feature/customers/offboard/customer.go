@@ -287,6 +287,8 @@ func (c *customer) finish(ctx context.Context) (*customerv1.Offboarding, error) 
 	if len(rest.items) > 0 {
 		return nil, fault.New(fault.Conflict, "%s %q has not ended yet", rest.items[0].GetKind(), rest.items[0].GetName()).Try("warren customers offboard %s", c.code)
 	}
+	// This also erases what no step has listed, because only a controller that is down has it.
+	c.profile.Erased = max(c.profile.GetErased(), time.Now().UnixMilli())
 	if err := c.mark(ctx, &c.profile.Offboarded); err != nil {
 		return nil, err
 	}
@@ -299,6 +301,16 @@ func (c *customer) mark(ctx context.Context, at *int64) error {
 		return nil
 	}
 	*at = time.Now().UnixMilli()
+	return c.saveProfile(ctx)
+}
+
+// erase has the controllers erase what they keep of the customer outside Raft, up to now.
+func (c *customer) erase(ctx context.Context) error {
+	c.profile.Erased = max(c.profile.GetErased(), time.Now().UnixMilli())
+	return c.saveProfile(ctx)
+}
+
+func (c *customer) saveProfile(ctx context.Context) error {
 	body, err := proto.Marshal(c.profile)
 	if err == nil {
 		_, err = c.documents.Write(ctx, document.Draft{Kind: document.Customer, Name: c.code, Customer: c.code, Body: body})

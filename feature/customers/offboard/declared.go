@@ -50,7 +50,7 @@ func (h *handOver) declared(ctx context.Context) error {
 }
 
 func (c *customer) forFeatures() host.Customer {
-	return host.Customer{Code: c.code, HasDevice: c.hasDevice, SelectsOwnSite: c.selectsOwnSite}
+	return host.Customer{Code: c.code, HasDevice: c.hasDevice, SelectsOwnSite: c.selectsOwnSite, Erase: c.erase}
 }
 
 func (s *step) addDeclared(items []host.Item) {

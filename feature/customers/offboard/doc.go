@@ -7,7 +7,7 @@
 // Each step lists what is left of its kind, and ends that. Nothing records which steps are
 // done, so an offboarding that was interrupted goes on from any admin's machine. The customer's
 // profile only says that it has begun, after which no export is made: it would lack what has
-// been ended.
+// been ended. It also has the time up to which controllers erase the customer's tickets.
 //
 // Other features add their steps, files and hand-overs through host.Offboarding.
 //

@@ -12,5 +12,6 @@
 // not signed. A machine's own clock decides nothing.
 //
 // A Store keeps one file for each ticket, with one line for each event, and only summaries in
-// memory. The package does not decide who may read or write a ticket.
+// memory. It erases a customer's events up to a time, by the earlier of their signed time and the
+// controller's. The package does not decide who may read or write a ticket.
 package ticket

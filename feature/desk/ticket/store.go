@@ -9,6 +9,7 @@ import (
 	"hash/crc32"
 	"io/fs"
 	"maps"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -27,8 +28,9 @@ const Buckets = 256
 // for concurrent use.
 type Store struct {
 	dir string
-	// files is held from reading a file until its summary is in the index.
-	files sync.Mutex
+	// files is held from reading a file until its summary is in the index. It guards erasures.
+	files    sync.Mutex
+	erasures Erasures
 
 	mu      sync.RWMutex
 	index   map[string]Summary
@@ -43,6 +45,10 @@ type Summary struct {
 	Digest uint64
 	// Damaged says that the file, or a line of it, cannot be read. The next Add mends it.
 	Damaged bool
+
+	// customer and earliest tell whether an erasure covers any of its records.
+	customer string
+	earliest int64
 }
 
 // OpenStore reads all files of a folder, which need not exist.
@@ -97,7 +103,8 @@ func (s *Store) Records(id string) ([]Record, error) {
 	return records, err
 }
 
-// Add returns when the records are on disk. Of an event that is there it keeps the earlier time.
+// Add returns when the records are on disk. Of an event that is there it keeps the earlier time. It
+// leaves out what is erased.
 func (s *Store) Add(records ...Record) error {
 	byTicket := map[string][]Record{}
 	for _, r := range records {
@@ -111,18 +118,25 @@ func (s *Store) Add(records ...Record) error {
 	return nil
 }
 
+// add also drops the records in the file that are erased.
 func (s *Store) add(id string, records []Record) error {
 	s.files.Lock()
 	defer s.files.Unlock()
-	all, appendable, err := s.read(id)
+	held, appendable, err := s.read(id)
 	if err != nil {
 		return err
 	}
-	all, news := merge(all, records)
+	// Erased records are dropped before the merge. Otherwise a controller could have a newer event
+	// erased, by sending it with an earlier time.
+	erased := s.erasures.filter(slices.Concat(held, records))
+	shrinks := slices.ContainsFunc(held, erased)
+	all, news := merge(slices.DeleteFunc(held, erased), slices.DeleteFunc(records, erased))
 	switch path := filepath.Join(s.dir, id); {
-	case len(news) == 0:
+	case len(news) == 0 && !shrinks:
 		return nil
-	case appendable:
+	case len(all) == 0:
+		err = os.Remove(path)
+	case appendable && !shrinks:
 		err = disk.Append(path, encode(news))
 	default:
 		if err = os.MkdirAll(s.dir, 0o700); err == nil {
@@ -169,12 +183,17 @@ func (s *Store) read(id string) (_ []Record, appendable bool, _ error) {
 }
 
 func (s *Store) summarise(id string, records []Record, damaged bool) {
-	t := Summary{Ticket: Fold(Ordered(records)), Damaged: damaged}
+	t := Summary{Ticket: Fold(Ordered(records)), Damaged: damaged, customer: customerOf(records), earliest: math.MaxInt64}
 	for _, r := range records {
+		t.earliest = min(t.earliest, r.earliest())
 		t.Digest += binary.BigEndian.Uint64(r.Hash[:]) ^ uint64(r.GetReceived())
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if len(records) == 0 { // an erasure still has to find a file that cannot be read just now
+		t.customer = s.index[id].customer
+		t.earliest = s.index[id].earliest
+	}
 	s.buckets[BucketOf(id)] += t.Digest - s.index[id].Digest
 	if s.index[id] = t; len(records) == 0 && !damaged {
 		delete(s.index, id)

@@ -36,8 +36,11 @@ type Profile struct {
 	// Whom to call there.
 	Contact string `protobuf:"bytes,5,opt,name=contact,proto3" json:"contact,omitempty"`
 	// When offboarding began and when it was complete, in Unix milliseconds; 0 is not yet.
-	Offboarding   int64 `protobuf:"varint,6,opt,name=offboarding,proto3" json:"offboarding,omitempty"`
-	Offboarded    int64 `protobuf:"varint,7,opt,name=offboarded,proto3" json:"offboarded,omitempty"`
+	Offboarding int64 `protobuf:"varint,6,opt,name=offboarding,proto3" json:"offboarding,omitempty"`
+	Offboarded  int64 `protobuf:"varint,7,opt,name=offboarded,proto3" json:"offboarded,omitempty"`
+	// Controllers erase the customer's tickets up to this time, in Unix milliseconds; 0 is none.
+	// It stays when the code is used again.
+	Erased        int64 `protobuf:"varint,8,opt,name=erased,proto3" json:"erased,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -117,6 +120,13 @@ func (x *Profile) GetOffboarding() int64 {
 func (x *Profile) GetOffboarded() int64 {
 	if x != nil {
 		return x.Offboarded
+	}
+	return 0
+}
+
+func (x *Profile) GetErased() int64 {
+	if x != nil {
+		return x.Erased
 	}
 	return 0
 }
@@ -810,7 +820,7 @@ var File_warren_customer_v1_customers_proto protoreflect.FileDescriptor
 
 const file_warren_customer_v1_customers_proto_rawDesc = "" +
 	"\n" +
-	"\"warren/customer/v1/customers.proto\x12\x12warren.customer.v1\"\xe2\x01\n" +
+	"\"warren/customer/v1/customers.proto\x12\x12warren.customer.v1\"\xfa\x01\n" +
 	"\aProfile\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\blanguage\x18\x02 \x01(\tR\blanguage\x12\x1a\n" +
@@ -820,7 +830,8 @@ const file_warren_customer_v1_customers_proto_rawDesc = "" +
 	"\voffboarding\x18\x06 \x01(\x03R\voffboarding\x12\x1e\n" +
 	"\n" +
 	"offboarded\x18\a \x01(\x03R\n" +
-	"offboarded\"\xcb\x01\n" +
+	"offboarded\x12\x16\n" +
+	"\x06erased\x18\b \x01(\x03R\x06erased\"\xcb\x01\n" +
 	"\bCustomer\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x125\n" +
 	"\aprofile\x18\x02 \x01(\v2\x1b.warren.customer.v1.ProfileR\aprofile\x12\x1a\n" +

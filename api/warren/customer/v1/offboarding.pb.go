@@ -204,8 +204,8 @@ type OffboardingItem struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// "invite", "claim", "job", "check", "remediation", "window", "silence", "report",
 	// "source", "route", "host", "exit", "client", "machine", "technician", "script",
-	// "search", "alerts" (thresholds and routes), "receiver", "policy", or "register", whose name
-	// is the number of rows.
+	// "search", "alerts" (thresholds and routes), "receiver", "policy", "register", whose name
+	// is the number of rows, or "tickets", whose name is their number.
 	Kind string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
 	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	Id   string `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"`

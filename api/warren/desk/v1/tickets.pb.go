@@ -683,6 +683,113 @@ func (x *StoredTicket) GetRecords() []*TicketRecord {
 	return nil
 }
 
+type ExportTicketsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A code.
+	Customer string `protobuf:"bytes,1,opt,name=customer,proto3" json:"customer,omitempty"`
+	// The id at which the page begins; empty is the first.
+	From          string `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExportTicketsRequest) Reset() {
+	*x = ExportTicketsRequest{}
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExportTicketsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExportTicketsRequest) ProtoMessage() {}
+
+func (x *ExportTicketsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExportTicketsRequest.ProtoReflect.Descriptor instead.
+func (*ExportTicketsRequest) Descriptor() ([]byte, []int) {
+	return file_warren_desk_v1_tickets_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *ExportTicketsRequest) GetCustomer() string {
+	if x != nil {
+		return x.Customer
+	}
+	return ""
+}
+
+func (x *ExportTicketsRequest) GetFrom() string {
+	if x != nil {
+		return x.From
+	}
+	return ""
+}
+
+type ExportedTickets struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Records []*TicketRecord        `protobuf:"bytes,1,rep,name=records,proto3" json:"records,omitempty"`
+	// Where the next page begins; empty on the last.
+	Next          string `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExportedTickets) Reset() {
+	*x = ExportedTickets{}
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExportedTickets) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExportedTickets) ProtoMessage() {}
+
+func (x *ExportedTickets) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExportedTickets.ProtoReflect.Descriptor instead.
+func (*ExportedTickets) Descriptor() ([]byte, []int) {
+	return file_warren_desk_v1_tickets_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *ExportedTickets) GetRecords() []*TicketRecord {
+	if x != nil {
+		return x.Records
+	}
+	return nil
+}
+
+func (x *ExportedTickets) GetNext() string {
+	if x != nil {
+		return x.Next
+	}
+	return ""
+}
+
 type TicketDigests struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Buckets []uint64               `protobuf:"fixed64,1,rep,packed,name=buckets,proto3" json:"buckets,omitempty"`
@@ -694,7 +801,7 @@ type TicketDigests struct {
 
 func (x *TicketDigests) Reset() {
 	*x = TicketDigests{}
-	mi := &file_warren_desk_v1_tickets_proto_msgTypes[8]
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -706,7 +813,7 @@ func (x *TicketDigests) String() string {
 func (*TicketDigests) ProtoMessage() {}
 
 func (x *TicketDigests) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_desk_v1_tickets_proto_msgTypes[8]
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -719,7 +826,7 @@ func (x *TicketDigests) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TicketDigests.ProtoReflect.Descriptor instead.
 func (*TicketDigests) Descriptor() ([]byte, []int) {
-	return file_warren_desk_v1_tickets_proto_rawDescGZIP(), []int{8}
+	return file_warren_desk_v1_tickets_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *TicketDigests) GetBuckets() []uint64 {
@@ -750,7 +857,7 @@ type TicketNotice struct {
 
 func (x *TicketNotice) Reset() {
 	*x = TicketNotice{}
-	mi := &file_warren_desk_v1_tickets_proto_msgTypes[9]
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -762,7 +869,7 @@ func (x *TicketNotice) String() string {
 func (*TicketNotice) ProtoMessage() {}
 
 func (x *TicketNotice) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_desk_v1_tickets_proto_msgTypes[9]
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -775,7 +882,7 @@ func (x *TicketNotice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TicketNotice.ProtoReflect.Descriptor instead.
 func (*TicketNotice) Descriptor() ([]byte, []int) {
-	return file_warren_desk_v1_tickets_proto_rawDescGZIP(), []int{9}
+	return file_warren_desk_v1_tickets_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *TicketNotice) GetTicket() *Ticket {
@@ -809,7 +916,7 @@ type TicketNoticeResponse struct {
 
 func (x *TicketNoticeResponse) Reset() {
 	*x = TicketNoticeResponse{}
-	mi := &file_warren_desk_v1_tickets_proto_msgTypes[10]
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -821,7 +928,7 @@ func (x *TicketNoticeResponse) String() string {
 func (*TicketNoticeResponse) ProtoMessage() {}
 
 func (x *TicketNoticeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_desk_v1_tickets_proto_msgTypes[10]
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -834,7 +941,7 @@ func (x *TicketNoticeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TicketNoticeResponse.ProtoReflect.Descriptor instead.
 func (*TicketNoticeResponse) Descriptor() ([]byte, []int) {
-	return file_warren_desk_v1_tickets_proto_rawDescGZIP(), []int{10}
+	return file_warren_desk_v1_tickets_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *TicketNoticeResponse) GetDone() bool {
@@ -902,7 +1009,13 @@ const file_warren_desk_v1_tickets_proto_rawDesc = "" +
 	"\arecords\x18\x01 \x03(\v2\x1c.warren.desk.v1.TicketRecordR\arecords\"v\n" +
 	"\fStoredTicket\x12.\n" +
 	"\x06ticket\x18\x01 \x01(\v2\x16.warren.desk.v1.TicketR\x06ticket\x126\n" +
-	"\arecords\x18\x02 \x03(\v2\x1c.warren.desk.v1.TicketRecordR\arecords\"\xab\x01\n" +
+	"\arecords\x18\x02 \x03(\v2\x1c.warren.desk.v1.TicketRecordR\arecords\"F\n" +
+	"\x14ExportTicketsRequest\x12\x1a\n" +
+	"\bcustomer\x18\x01 \x01(\tR\bcustomer\x12\x12\n" +
+	"\x04from\x18\x02 \x01(\tR\x04from\"]\n" +
+	"\x0fExportedTickets\x126\n" +
+	"\arecords\x18\x01 \x03(\v2\x1c.warren.desk.v1.TicketRecordR\arecords\x12\x12\n" +
+	"\x04next\x18\x02 \x01(\tR\x04next\"\xab\x01\n" +
 	"\rTicketDigests\x12\x18\n" +
 	"\abuckets\x18\x01 \x03(\x06R\abuckets\x12D\n" +
 	"\atickets\x18\x02 \x03(\v2*.warren.desk.v1.TicketDigests.TicketsEntryR\atickets\x1a:\n" +
@@ -921,11 +1034,12 @@ const file_warren_desk_v1_tickets_proto_rawDesc = "" +
 	"\x05Write\x12\x1b.warren.desk.v1.TicketEvent\x1a\x16.warren.desk.v1.Ticket2\x90\x01\n" +
 	"\x0eRequestService\x12A\n" +
 	"\x04Mine\x12\x1d.warren.desk.v1.TicketRequest\x1a\x1a.warren.desk.v1.TicketList\x12;\n" +
-	"\x04Send\x12\x1b.warren.desk.v1.TicketEvent\x1a\x16.warren.desk.v1.Ticket2\xf7\x03\n" +
+	"\x04Send\x12\x1b.warren.desk.v1.TicketEvent\x1a\x16.warren.desk.v1.Ticket2\xc8\x04\n" +
 	"\x12TicketStoreService\x12G\n" +
 	"\x05Queue\x12\".warren.desk.v1.ListTicketsRequest\x1a\x1a.warren.desk.v1.TicketList\x12C\n" +
 	"\x04Read\x12\x1d.warren.desk.v1.TicketRequest\x1a\x1c.warren.desk.v1.StoredTicket\x129\n" +
-	"\x03Add\x12\x14.warren.v1.Statement\x1a\x1c.warren.desk.v1.StoredTicket\x12C\n" +
+	"\x03Add\x12\x14.warren.v1.Statement\x1a\x1c.warren.desk.v1.StoredTicket\x12O\n" +
+	"\x06Export\x12$.warren.desk.v1.ExportTicketsRequest\x1a\x1f.warren.desk.v1.ExportedTickets\x12C\n" +
 	"\x03Own\x12\x1d.warren.desk.v1.TicketDigests\x1a\x1d.warren.desk.v1.TicketRecords\x12G\n" +
 	"\aCompare\x12\x1d.warren.desk.v1.TicketDigests\x1a\x1d.warren.desk.v1.TicketDigests\x12E\n" +
 	"\x05Fetch\x12\x1d.warren.desk.v1.TicketDigests\x1a\x1d.warren.desk.v1.TicketRecords\x12C\n" +
@@ -945,7 +1059,7 @@ func file_warren_desk_v1_tickets_proto_rawDescGZIP() []byte {
 	return file_warren_desk_v1_tickets_proto_rawDescData
 }
 
-var file_warren_desk_v1_tickets_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_warren_desk_v1_tickets_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_warren_desk_v1_tickets_proto_goTypes = []any{
 	(*TicketEvent)(nil),          // 0: warren.desk.v1.TicketEvent
 	(*Ticket)(nil),               // 1: warren.desk.v1.Ticket
@@ -955,53 +1069,58 @@ var file_warren_desk_v1_tickets_proto_goTypes = []any{
 	(*TicketRecord)(nil),         // 5: warren.desk.v1.TicketRecord
 	(*TicketRecords)(nil),        // 6: warren.desk.v1.TicketRecords
 	(*StoredTicket)(nil),         // 7: warren.desk.v1.StoredTicket
-	(*TicketDigests)(nil),        // 8: warren.desk.v1.TicketDigests
-	(*TicketNotice)(nil),         // 9: warren.desk.v1.TicketNotice
-	(*TicketNoticeResponse)(nil), // 10: warren.desk.v1.TicketNoticeResponse
-	nil,                          // 11: warren.desk.v1.TicketDigests.TicketsEntry
-	(*v1.Statement)(nil),         // 12: warren.v1.Statement
+	(*ExportTicketsRequest)(nil), // 8: warren.desk.v1.ExportTicketsRequest
+	(*ExportedTickets)(nil),      // 9: warren.desk.v1.ExportedTickets
+	(*TicketDigests)(nil),        // 10: warren.desk.v1.TicketDigests
+	(*TicketNotice)(nil),         // 11: warren.desk.v1.TicketNotice
+	(*TicketNoticeResponse)(nil), // 12: warren.desk.v1.TicketNoticeResponse
+	nil,                          // 13: warren.desk.v1.TicketDigests.TicketsEntry
+	(*v1.Statement)(nil),         // 14: warren.v1.Statement
 }
 var file_warren_desk_v1_tickets_proto_depIdxs = []int32{
 	0,  // 0: warren.desk.v1.Ticket.opening:type_name -> warren.desk.v1.TicketEvent
 	0,  // 1: warren.desk.v1.Ticket.timeline:type_name -> warren.desk.v1.TicketEvent
 	1,  // 2: warren.desk.v1.TicketList.tickets:type_name -> warren.desk.v1.Ticket
-	12, // 3: warren.desk.v1.TicketRecord.event:type_name -> warren.v1.Statement
+	14, // 3: warren.desk.v1.TicketRecord.event:type_name -> warren.v1.Statement
 	5,  // 4: warren.desk.v1.TicketRecords.records:type_name -> warren.desk.v1.TicketRecord
 	1,  // 5: warren.desk.v1.StoredTicket.ticket:type_name -> warren.desk.v1.Ticket
 	5,  // 6: warren.desk.v1.StoredTicket.records:type_name -> warren.desk.v1.TicketRecord
-	11, // 7: warren.desk.v1.TicketDigests.tickets:type_name -> warren.desk.v1.TicketDigests.TicketsEntry
-	1,  // 8: warren.desk.v1.TicketNotice.ticket:type_name -> warren.desk.v1.Ticket
-	2,  // 9: warren.desk.v1.DeskService.List:input_type -> warren.desk.v1.ListTicketsRequest
-	4,  // 10: warren.desk.v1.DeskService.Get:input_type -> warren.desk.v1.TicketRequest
-	0,  // 11: warren.desk.v1.DeskService.Write:input_type -> warren.desk.v1.TicketEvent
-	4,  // 12: warren.desk.v1.RequestService.Mine:input_type -> warren.desk.v1.TicketRequest
-	0,  // 13: warren.desk.v1.RequestService.Send:input_type -> warren.desk.v1.TicketEvent
-	2,  // 14: warren.desk.v1.TicketStoreService.Queue:input_type -> warren.desk.v1.ListTicketsRequest
-	4,  // 15: warren.desk.v1.TicketStoreService.Read:input_type -> warren.desk.v1.TicketRequest
-	12, // 16: warren.desk.v1.TicketStoreService.Add:input_type -> warren.v1.Statement
-	8,  // 17: warren.desk.v1.TicketStoreService.Own:input_type -> warren.desk.v1.TicketDigests
-	8,  // 18: warren.desk.v1.TicketStoreService.Compare:input_type -> warren.desk.v1.TicketDigests
-	8,  // 19: warren.desk.v1.TicketStoreService.Fetch:input_type -> warren.desk.v1.TicketDigests
-	0,  // 20: warren.desk.v1.TicketStoreService.Alert:input_type -> warren.desk.v1.TicketEvent
-	9,  // 21: warren.desk.v1.TicketNoticeService.Notify:input_type -> warren.desk.v1.TicketNotice
-	3,  // 22: warren.desk.v1.DeskService.List:output_type -> warren.desk.v1.TicketList
-	1,  // 23: warren.desk.v1.DeskService.Get:output_type -> warren.desk.v1.Ticket
-	1,  // 24: warren.desk.v1.DeskService.Write:output_type -> warren.desk.v1.Ticket
-	3,  // 25: warren.desk.v1.RequestService.Mine:output_type -> warren.desk.v1.TicketList
-	1,  // 26: warren.desk.v1.RequestService.Send:output_type -> warren.desk.v1.Ticket
-	3,  // 27: warren.desk.v1.TicketStoreService.Queue:output_type -> warren.desk.v1.TicketList
-	7,  // 28: warren.desk.v1.TicketStoreService.Read:output_type -> warren.desk.v1.StoredTicket
-	7,  // 29: warren.desk.v1.TicketStoreService.Add:output_type -> warren.desk.v1.StoredTicket
-	6,  // 30: warren.desk.v1.TicketStoreService.Own:output_type -> warren.desk.v1.TicketRecords
-	8,  // 31: warren.desk.v1.TicketStoreService.Compare:output_type -> warren.desk.v1.TicketDigests
-	6,  // 32: warren.desk.v1.TicketStoreService.Fetch:output_type -> warren.desk.v1.TicketRecords
-	6,  // 33: warren.desk.v1.TicketStoreService.Alert:output_type -> warren.desk.v1.TicketRecords
-	10, // 34: warren.desk.v1.TicketNoticeService.Notify:output_type -> warren.desk.v1.TicketNoticeResponse
-	22, // [22:35] is the sub-list for method output_type
-	9,  // [9:22] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	5,  // 7: warren.desk.v1.ExportedTickets.records:type_name -> warren.desk.v1.TicketRecord
+	13, // 8: warren.desk.v1.TicketDigests.tickets:type_name -> warren.desk.v1.TicketDigests.TicketsEntry
+	1,  // 9: warren.desk.v1.TicketNotice.ticket:type_name -> warren.desk.v1.Ticket
+	2,  // 10: warren.desk.v1.DeskService.List:input_type -> warren.desk.v1.ListTicketsRequest
+	4,  // 11: warren.desk.v1.DeskService.Get:input_type -> warren.desk.v1.TicketRequest
+	0,  // 12: warren.desk.v1.DeskService.Write:input_type -> warren.desk.v1.TicketEvent
+	4,  // 13: warren.desk.v1.RequestService.Mine:input_type -> warren.desk.v1.TicketRequest
+	0,  // 14: warren.desk.v1.RequestService.Send:input_type -> warren.desk.v1.TicketEvent
+	2,  // 15: warren.desk.v1.TicketStoreService.Queue:input_type -> warren.desk.v1.ListTicketsRequest
+	4,  // 16: warren.desk.v1.TicketStoreService.Read:input_type -> warren.desk.v1.TicketRequest
+	14, // 17: warren.desk.v1.TicketStoreService.Add:input_type -> warren.v1.Statement
+	8,  // 18: warren.desk.v1.TicketStoreService.Export:input_type -> warren.desk.v1.ExportTicketsRequest
+	10, // 19: warren.desk.v1.TicketStoreService.Own:input_type -> warren.desk.v1.TicketDigests
+	10, // 20: warren.desk.v1.TicketStoreService.Compare:input_type -> warren.desk.v1.TicketDigests
+	10, // 21: warren.desk.v1.TicketStoreService.Fetch:input_type -> warren.desk.v1.TicketDigests
+	0,  // 22: warren.desk.v1.TicketStoreService.Alert:input_type -> warren.desk.v1.TicketEvent
+	11, // 23: warren.desk.v1.TicketNoticeService.Notify:input_type -> warren.desk.v1.TicketNotice
+	3,  // 24: warren.desk.v1.DeskService.List:output_type -> warren.desk.v1.TicketList
+	1,  // 25: warren.desk.v1.DeskService.Get:output_type -> warren.desk.v1.Ticket
+	1,  // 26: warren.desk.v1.DeskService.Write:output_type -> warren.desk.v1.Ticket
+	3,  // 27: warren.desk.v1.RequestService.Mine:output_type -> warren.desk.v1.TicketList
+	1,  // 28: warren.desk.v1.RequestService.Send:output_type -> warren.desk.v1.Ticket
+	3,  // 29: warren.desk.v1.TicketStoreService.Queue:output_type -> warren.desk.v1.TicketList
+	7,  // 30: warren.desk.v1.TicketStoreService.Read:output_type -> warren.desk.v1.StoredTicket
+	7,  // 31: warren.desk.v1.TicketStoreService.Add:output_type -> warren.desk.v1.StoredTicket
+	9,  // 32: warren.desk.v1.TicketStoreService.Export:output_type -> warren.desk.v1.ExportedTickets
+	6,  // 33: warren.desk.v1.TicketStoreService.Own:output_type -> warren.desk.v1.TicketRecords
+	10, // 34: warren.desk.v1.TicketStoreService.Compare:output_type -> warren.desk.v1.TicketDigests
+	6,  // 35: warren.desk.v1.TicketStoreService.Fetch:output_type -> warren.desk.v1.TicketRecords
+	6,  // 36: warren.desk.v1.TicketStoreService.Alert:output_type -> warren.desk.v1.TicketRecords
+	12, // 37: warren.desk.v1.TicketNoticeService.Notify:output_type -> warren.desk.v1.TicketNoticeResponse
+	24, // [24:38] is the sub-list for method output_type
+	10, // [10:24] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_warren_desk_v1_tickets_proto_init() }
@@ -1015,7 +1134,7 @@ func file_warren_desk_v1_tickets_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_desk_v1_tickets_proto_rawDesc), len(file_warren_desk_v1_tickets_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   12,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   4,
 		},

@@ -34,6 +34,7 @@ const en = {
 		backup: "Backups",
 		policy: "Grants in the policy",
 		register: "Rows of the register, erased with their history",
+		tickets: "Tickets, erased on every controller",
 	} as Record<string, string>,
 	stays: "These stay:",
 	notes: {
@@ -106,6 +107,7 @@ const de: typeof en = {
 		backup: "Sicherungen",
 		policy: "Freigaben in der Richtlinie",
 		register: "Einträge des Registers, samt Verlauf gelöscht",
+		tickets: "Tickets, auf allen Controllern gelöscht",
 	},
 	stays: "Das bleibt:",
 	notes: {

@@ -58,6 +58,9 @@ const (
 	TicketStoreServiceReadProcedure = "/warren.desk.v1.TicketStoreService/Read"
 	// TicketStoreServiceAddProcedure is the fully-qualified name of the TicketStoreService's Add RPC.
 	TicketStoreServiceAddProcedure = "/warren.desk.v1.TicketStoreService/Add"
+	// TicketStoreServiceExportProcedure is the fully-qualified name of the TicketStoreService's Export
+	// RPC.
+	TicketStoreServiceExportProcedure = "/warren.desk.v1.TicketStoreService/Export"
 	// TicketStoreServiceOwnProcedure is the fully-qualified name of the TicketStoreService's Own RPC.
 	TicketStoreServiceOwnProcedure = "/warren.desk.v1.TicketStoreService/Own"
 	// TicketStoreServiceCompareProcedure is the fully-qualified name of the TicketStoreService's
@@ -324,10 +327,12 @@ func (UnimplementedRequestServiceHandler) Send(context.Context, *v1.TicketEvent)
 
 // TicketStoreServiceClient is a client for the warren.desk.v1.TicketStoreService service.
 type TicketStoreServiceClient interface {
-	// Queue, Read and Add answer technicians.
+	// Queue, Read, Add and Export answer technicians.
 	Queue(context.Context, *v1.ListTicketsRequest) (*v1.TicketList, error)
 	Read(context.Context, *v1.TicketRequest) (*v1.StoredTicket, error)
 	Add(context.Context, *v11.Statement) (*v1.StoredTicket, error)
+	// Export gives the records of a customer's tickets, a page at a time and in the order of the ids.
+	Export(context.Context, *v1.ExportTicketsRequest) (*v1.ExportedTickets, error)
 	// Own gives a member what requesters see of the tickets that it has opened.
 	Own(context.Context, *v1.TicketDigests) (*v1.TicketRecords, error)
 	// Compare gives another controller the digests of the tickets in the buckets that differ.
@@ -367,6 +372,12 @@ func NewTicketStoreServiceClient(httpClient connect.HTTPClient, baseURL string, 
 			connect.WithSchema(ticketStoreServiceMethods.ByName("Add")),
 			connect.WithClientOptions(opts...),
 		),
+		export: connect.NewClient[v1.ExportTicketsRequest, v1.ExportedTickets](
+			httpClient,
+			baseURL+TicketStoreServiceExportProcedure,
+			connect.WithSchema(ticketStoreServiceMethods.ByName("Export")),
+			connect.WithClientOptions(opts...),
+		),
 		own: connect.NewClient[v1.TicketDigests, v1.TicketRecords](
 			httpClient,
 			baseURL+TicketStoreServiceOwnProcedure,
@@ -399,6 +410,7 @@ type ticketStoreServiceClient struct {
 	queue   *connect.Client[v1.ListTicketsRequest, v1.TicketList]
 	read    *connect.Client[v1.TicketRequest, v1.StoredTicket]
 	add     *connect.Client[v11.Statement, v1.StoredTicket]
+	export  *connect.Client[v1.ExportTicketsRequest, v1.ExportedTickets]
 	own     *connect.Client[v1.TicketDigests, v1.TicketRecords]
 	compare *connect.Client[v1.TicketDigests, v1.TicketDigests]
 	fetch   *connect.Client[v1.TicketDigests, v1.TicketRecords]
@@ -426,6 +438,15 @@ func (c *ticketStoreServiceClient) Read(ctx context.Context, req *v1.TicketReque
 // Add calls warren.desk.v1.TicketStoreService.Add.
 func (c *ticketStoreServiceClient) Add(ctx context.Context, req *v11.Statement) (*v1.StoredTicket, error) {
 	response, err := c.add.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// Export calls warren.desk.v1.TicketStoreService.Export.
+func (c *ticketStoreServiceClient) Export(ctx context.Context, req *v1.ExportTicketsRequest) (*v1.ExportedTickets, error) {
+	response, err := c.export.CallUnary(ctx, connect.NewRequest(req))
 	if response != nil {
 		return response.Msg, err
 	}
@@ -470,10 +491,12 @@ func (c *ticketStoreServiceClient) Alert(ctx context.Context, req *v1.TicketEven
 
 // TicketStoreServiceHandler is an implementation of the warren.desk.v1.TicketStoreService service.
 type TicketStoreServiceHandler interface {
-	// Queue, Read and Add answer technicians.
+	// Queue, Read, Add and Export answer technicians.
 	Queue(context.Context, *v1.ListTicketsRequest) (*v1.TicketList, error)
 	Read(context.Context, *v1.TicketRequest) (*v1.StoredTicket, error)
 	Add(context.Context, *v11.Statement) (*v1.StoredTicket, error)
+	// Export gives the records of a customer's tickets, a page at a time and in the order of the ids.
+	Export(context.Context, *v1.ExportTicketsRequest) (*v1.ExportedTickets, error)
 	// Own gives a member what requesters see of the tickets that it has opened.
 	Own(context.Context, *v1.TicketDigests) (*v1.TicketRecords, error)
 	// Compare gives another controller the digests of the tickets in the buckets that differ.
@@ -509,6 +532,12 @@ func NewTicketStoreServiceHandler(svc TicketStoreServiceHandler, opts ...connect
 		connect.WithSchema(ticketStoreServiceMethods.ByName("Add")),
 		connect.WithHandlerOptions(opts...),
 	)
+	ticketStoreServiceExportHandler := connect.NewUnaryHandlerSimple(
+		TicketStoreServiceExportProcedure,
+		svc.Export,
+		connect.WithSchema(ticketStoreServiceMethods.ByName("Export")),
+		connect.WithHandlerOptions(opts...),
+	)
 	ticketStoreServiceOwnHandler := connect.NewUnaryHandlerSimple(
 		TicketStoreServiceOwnProcedure,
 		svc.Own,
@@ -541,6 +570,8 @@ func NewTicketStoreServiceHandler(svc TicketStoreServiceHandler, opts ...connect
 			ticketStoreServiceReadHandler.ServeHTTP(w, r)
 		case TicketStoreServiceAddProcedure:
 			ticketStoreServiceAddHandler.ServeHTTP(w, r)
+		case TicketStoreServiceExportProcedure:
+			ticketStoreServiceExportHandler.ServeHTTP(w, r)
 		case TicketStoreServiceOwnProcedure:
 			ticketStoreServiceOwnHandler.ServeHTTP(w, r)
 		case TicketStoreServiceCompareProcedure:
@@ -568,6 +599,10 @@ func (UnimplementedTicketStoreServiceHandler) Read(context.Context, *v1.TicketRe
 
 func (UnimplementedTicketStoreServiceHandler) Add(context.Context, *v11.Statement) (*v1.StoredTicket, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.desk.v1.TicketStoreService.Add is not implemented"))
+}
+
+func (UnimplementedTicketStoreServiceHandler) Export(context.Context, *v1.ExportTicketsRequest) (*v1.ExportedTickets, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.desk.v1.TicketStoreService.Export is not implemented"))
 }
 
 func (UnimplementedTicketStoreServiceHandler) Own(context.Context, *v1.TicketDigests) (*v1.TicketRecords, error) {

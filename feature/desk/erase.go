@@ -1,0 +1,63 @@
+package desk
+
+import (
+	"sync"
+
+	"google.golang.org/protobuf/proto"
+
+	customerv1 "warren/api/warren/customer/v1"
+	"warren/consensus/document"
+	"warren/feature/desk/ticket"
+)
+
+// eraser carries out the erasures in the customers' profiles. Only admins can sign those, and
+// every controller has verified them itself.
+type eraser struct {
+	mu sync.Mutex
+	// applied is the Sequence of the documents whose erasures were carried out last.
+	applied uint64
+	// err is why some of them have failed.
+	err error
+}
+
+// open gives the store, without the tickets that are erased by now.
+func (k *keeper) open() (*ticket.Store, error) {
+	store, err := k.tickets.open()
+	if err != nil {
+		return nil, err
+	}
+	k.eraser.apply(store, k.host.Controller.Documents())
+	return store, nil
+}
+
+// apply does nothing while the documents stay the same, unless it has failed. Callers wait for
+// each other, so that none gets to see a ticket that is being erased.
+func (e *eraser) apply(store *ticket.Store, documents document.Set) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if documents.Sequence() < e.applied || documents.Sequence() == e.applied && e.err == nil {
+		return
+	}
+	e.applied = documents.Sequence()
+	e.err = store.Erase(erasuresIn(documents))
+}
+
+func (e *eraser) failure() error {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.err
+}
+
+func erasuresIn(documents document.Set) ticket.Erasures {
+	erasures := ticket.Erasures{}
+	for v := range documents.Newest() {
+		if v.Kind != document.Customer {
+			continue
+		}
+		var profile customerv1.Profile
+		if proto.Unmarshal(v.Body, &profile) == nil && profile.GetErased() != 0 {
+			erasures[v.Name] = profile.GetErased()
+		}
+	}
+	return erasures
+}
