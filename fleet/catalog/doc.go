@@ -13,9 +13,9 @@
 // at 256 bytes and lose control characters. The signed record decides whether an
 // inventory is cut to a private machine's fields.
 //
-// Every ten seconds each controller copies what it lacks from the others, so a new one
-// also learns of machines that are switched off. The later inventory wins, events are
-// keyed by stream and sequence number, and times are corrected by the clocks'
+// Every ten seconds each controller copies what it lacks from the others, through package
+// changefeed, so a new one also learns of machines that are switched off. The later inventory
+// wins, events are keyed by stream and sequence number, and times are corrected by the clocks'
 // difference. A former member's files go 30 days after it was last seen.
 //
 // A device without an agent has the same files, which its pollers' deliveries fill. How far

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"sort"
 	"sync"
 	"time"
 	"unique"
@@ -12,6 +11,7 @@ import (
 	agentlessv1 "warren/api/warren/agentless/v1"
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet"
+	"warren/fleet/changefeed"
 	"warren/fleet/series"
 )
 
@@ -54,8 +54,8 @@ type deviceSet struct {
 	devices map[string]*heldDevice
 	// present counts those that have an inventory, and awaited those that are polled without one.
 	present, awaited int
-	// journal is in the order of versions. An entry is outdated once its device has a later one.
-	journal []journalEntry
+	// journal has the devices that were stored, by Catalog.manyVersion.
+	journal changefeed.Journal[*heldDevice]
 	// refused is when a device last found no room, and lacking when one was found to lack its inventory.
 	refused, lacking time.Time
 	// newest is the time of the newest inventory.
@@ -70,7 +70,6 @@ type heldDevice struct {
 	// summary is replaced, never changed. It has a record while the device is in the table.
 	summary *fleetv1.DeviceSummary
 	values  []latestValue
-	version uint64
 	// The times of its record, of its newest event, and of its newest poll.
 	first, named, removed, event, polled int64
 	// awaited is about when it was last polled without having an inventory, or 0.
@@ -80,11 +79,6 @@ type heldDevice struct {
 type latestValue struct {
 	name  unique.Handle[string]
 	value float64
-}
-
-type journalEntry struct {
-	version uint64
-	device  *heldDevice
 }
 
 func (d *heldDevice) present() bool { return d.summary.GetInventory() != nil }
@@ -295,8 +289,8 @@ func (c *Catalog) KnownSince(source, kind string, version uint64) (out []Known) 
 	s := c.set(setKey{source, kind})
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, e := range s.since(version, maxHeld) {
-		out = append(out, Known{e.device.summary, e.device.first, e.device.named})
+	for _, e := range s.journal.Since(version, maxHeld) {
+		out = append(out, Known{e.Key.summary, e.Key.first, e.Key.named})
 	}
 	return out
 }
@@ -309,20 +303,6 @@ func (c *Catalog) Refused(source, kind string) time.Time {
 	return s.refused
 }
 
-// since gives the entries in force after a version, up to a number. The caller holds s.mu.
-func (s *deviceSet) since(version uint64, most int) (out []journalEntry) {
-	start := sort.Search(len(s.journal), func(i int) bool { return s.journal[i].version > version })
-	for _, e := range s.journal[start:] {
-		if len(out) == most {
-			break
-		}
-		if e.version == e.device.version {
-			out = append(out, e)
-		}
-	}
-	return out
-}
-
 // forget drops the devices whose inventory never came, and old removals.
 func (s *deviceSet) forget() {
 	s.files.Lock()
@@ -333,7 +313,8 @@ func (s *deviceSet) forget() {
 	var removed []*heldDevice
 	drop := func(d *heldDevice) {
 		delete(s.devices, d.summary.GetNode())
-		d.version, s.file.live = 0, s.file.live-d.place.size
+		s.journal.Forget(d)
+		s.file.live -= d.place.size
 	}
 	for _, d := range s.devices {
 		if d.awaited != 0 && now.Sub(time.UnixMilli(d.awaited)) > keepAwaited {

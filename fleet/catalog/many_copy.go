@@ -10,6 +10,7 @@ import (
 	agentlessv1 "warren/api/warren/agentless/v1"
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet"
+	"warren/fleet/changefeed"
 )
 
 // pageBytes is where a page of many devices ends.
@@ -17,14 +18,11 @@ const pageBytes = 1 << 20
 
 // page gives the records that were stored after a cursor, each with its last seen.
 func (s *deviceSet) page(after *fleetv1.CatalogCursor) (*fleetv1.CatalogDevices, error) {
-	out := &fleetv1.CatalogDevices{Cursor: &fleetv1.CatalogCursor{Epoch: s.catalog.epoch}}
-	if after.GetEpoch() == s.catalog.epoch {
-		out.Cursor.Version = after.GetVersion()
-	}
+	out := &fleetv1.CatalogDevices{Cursor: changefeed.Resume(after, s.catalog.epoch)}
 	s.files.RLock()
 	defer s.files.RUnlock()
 	s.mu.Lock()
-	entries := s.since(out.GetCursor().GetVersion(), pageSize+1)
+	entries := s.journal.Since(out.GetCursor().GetVersion(), pageSize+1)
 	s.mu.Unlock()
 	reader, size := s.file.reader(), int64(0)
 	defer reader.close()
@@ -32,17 +30,18 @@ func (s *deviceSet) page(after *fleetv1.CatalogCursor) (*fleetv1.CatalogDevices,
 		if out.More = i == pageSize || size >= pageBytes; out.GetMore() {
 			break
 		}
-		record, err := reader.read(e.device)
+		record, err := reader.read(e.Key)
 		if err != nil {
 			return nil, err
 		}
-		if out.Cursor.Version = e.version; record.GetId() == "" {
+		out.Cursor.Version = e.Version
+		if record.GetId() == "" {
 			continue
 		}
 		s.mu.Lock()
-		record.LastSeen = e.device.summary.GetLastSeen()
+		record.LastSeen = e.Key.summary.GetLastSeen()
 		s.mu.Unlock()
-		out.Devices, size = append(out.Devices, record), size+e.device.place.size
+		out.Devices, size = append(out.Devices, record), size+e.Key.place.size
 	}
 	return out, nil
 }
@@ -102,19 +101,17 @@ func (p *peer) copyDevices(ctx context.Context, source *fleetv1.Machine, entry *
 	if at := set.copied[p.id]; at.GetEpoch() == theirs.GetStream() && at.GetVersion() >= theirs.GetSequence() {
 		return nil
 	}
-	for more := true; more; {
+	cursor, err := changefeed.Follow(set.copied[p.id], func(after *changefeed.Cursor) (changefeed.Page, error) {
 		call, cancel := context.WithTimeout(ctx, laneWait)
-		page, err := p.client.Devices(call, &fleetv1.CatalogDevicesRequest{Source: set.source, Kind: set.kind, After: set.copied[p.id]})
-		cancel()
+		defer cancel()
+		page, err := p.client.Devices(call, &fleetv1.CatalogDevicesRequest{Source: set.source, Kind: set.kind, After: after})
 		if err != nil {
-			return err
+			return nil, err
 		}
-		if err := p.mergePage(set, page.GetDevices()); err != nil {
-			return err
-		}
-		set.copied[p.id], more = page.GetCursor(), page.GetMore()
-	}
-	return nil
+		return page, p.mergePage(set, page.GetDevices())
+	})
+	set.copied[p.id] = cursor
+	return err
 }
 
 // mergePage leaves the times first and named as they are. Each controller takes the earliest,

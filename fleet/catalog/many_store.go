@@ -172,10 +172,8 @@ func (s *deviceSet) take(record *fleetv1.CatalogDevice, at recordPlace) {
 	for _, e := range record.GetEvents() {
 		d.event = max(d.event, e.GetTime())
 	}
-	d.version, s.newest = s.catalog.manyVersion.Add(1), max(s.newest, summary.GetReported())
-	if s.journal = append(s.journal, journalEntry{d.version, d}); len(s.journal) > 2*len(s.devices) {
-		s.journal = s.since(0, len(s.journal))
-	}
+	s.newest = max(s.newest, summary.GetReported())
+	s.journal.Add(d, s.catalog.manyVersion.Add(1))
 	s.publish(d)
 }
 
@@ -204,10 +202,7 @@ func brief(inv *fleetv1.Inventory) *fleetv1.Inventory {
 func (s *deviceSet) announce() {
 	c := s.catalog
 	s.mu.Lock()
-	mark := &fleetv1.CatalogMark{Stream: c.epoch, Time: s.newest}
-	if len(s.journal) > 0 {
-		mark.Sequence = s.journal[len(s.journal)-1].version
-	}
+	mark := &fleetv1.CatalogMark{Stream: c.epoch, Sequence: s.journal.Version(), Time: s.newest}
 	s.mu.Unlock()
 	c.mu.Lock()
 	m := c.ensure(s.source)

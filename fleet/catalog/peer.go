@@ -3,6 +3,7 @@ package catalog
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/fleet"
+	"warren/fleet/changefeed"
 )
 
 const (
@@ -76,22 +78,21 @@ type peer struct {
 }
 
 func (p *peer) copyAll(ctx context.Context, cursor *fleetv1.CatalogCursor) (*fleetv1.CatalogCursor, error) {
-	var incomplete error
-	for more := true; more; {
-		page, err := p.page(ctx, cursor)
+	return changefeed.Follow(cursor, func(after *changefeed.Cursor) (changefeed.Page, error) {
+		page, err := p.page(ctx, after)
 		if err != nil {
 			return nil, err
 		}
+		var incomplete error
 		for _, entry := range page.GetMachines() {
 			if m, listed := p.member(entry.GetNode()); m == nil {
-				incomplete = errStranger
+				incomplete = fmt.Errorf("%w: %w", changefeed.ErrIncomplete, errStranger)
 			} else if err := p.copyMachine(ctx, m, listed, entry); err != nil {
 				return nil, err
 			}
 		}
-		cursor, more = page.GetCursor(), page.GetMore()
-	}
-	return cursor, incomplete
+		return page, incomplete
+	})
 }
 
 // page asks for a page of the index, and compares clocks.

@@ -1,0 +1,55 @@
+package changefeed
+
+import "sort"
+
+// Journal lists keys in the order of their latest change. The zero value is empty. It is not safe
+// for concurrent use.
+type Journal[K comparable] struct {
+	// changes are in the order of versions. One is outdated unless latest has its version.
+	changes []Change[K]
+	latest  map[K]uint64
+}
+
+// Change says that a key has changed.
+type Change[K comparable] struct {
+	Key     K
+	Version uint64
+}
+
+// Add records a change. Its version must be greater than Version.
+func (j *Journal[K]) Add(key K, version uint64) {
+	if j.latest == nil {
+		j.latest = map[K]uint64{}
+	}
+	j.latest[key] = version
+	j.changes = append(j.changes, Change[K]{key, version})
+	if len(j.changes) > 2*len(j.latest) {
+		j.changes = j.Since(0, len(j.changes))
+	}
+}
+
+// Forget drops a key. Copiers are not told.
+func (j *Journal[K]) Forget(key K) { delete(j.latest, key) }
+
+// Version is that of the last change, or 0.
+func (j *Journal[K]) Version() uint64 {
+	if len(j.changes) == 0 {
+		return 0
+	}
+	return j.changes[len(j.changes)-1].Version
+}
+
+// Since gives the latest change of each key that has changed after a version, the oldest first and
+// up to a limit.
+func (j *Journal[K]) Since(version uint64, limit int) (changes []Change[K]) {
+	start := sort.Search(len(j.changes), func(i int) bool { return j.changes[i].Version > version })
+	for _, c := range j.changes[start:] {
+		if len(changes) == limit {
+			break
+		}
+		if j.latest[c.Key] == c.Version {
+			changes = append(changes, c)
+		}
+	}
+	return changes
+}
