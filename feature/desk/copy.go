@@ -2,6 +2,8 @@ package desk
 
 import (
 	"context"
+	"errors"
+	"maps"
 	"net/http"
 	"slices"
 	"time"
@@ -12,24 +14,27 @@ import (
 	"warren/api/warren/desk/v1/deskv1connect"
 	"warren/consensus/trust"
 	"warren/feature/desk/ticket"
+	"warren/fleet/changefeed"
 	"warren/internal/retry"
+	"warren/mesh/identity"
 	"warren/node/controller"
-	"warren/node/fault"
 )
 
 const (
 	copyEvery = 3 * time.Second
-	// A controller that is down delays a round by compareTimeout.
-	compareTimeout = 5 * time.Second
-	fetchTimeout   = time.Minute
-	// One Fetch asks for fetchTickets, and its answer ends with the ticket that passes fetchBytes.
-	fetchTickets = 500
-	fetchBytes   = 2 << 20
+	// A controller that is down delays a round by indexTimeout.
+	indexTimeout = 5 * time.Second
+	fetchTimeout = time.Minute
+	// indexTickets is the size of a page of the index.
+	indexTickets = 500
+	// answerBytes is the size after which an answer takes no further ticket.
+	answerBytes = 2 << 20
 )
 
 // copyFromOthers takes what the other controllers have and this one lacks. Each does the same, so
 // nobody has to remember who has what, and a file that was lost or damaged comes back.
 func (k *keeper) copyFromOthers(ctx context.Context) error {
+	peers := map[identity.NodeID]*peer{}
 	for {
 		store, err := k.open() // which also erases, on a controller that nobody asks
 		if err != nil {
@@ -41,53 +46,92 @@ func (k *keeper) copyFromOthers(ctx context.Context) error {
 			if id == k.host.Machine.ID {
 				continue
 			}
-			other := controller.Client(&http.Client{Transport: k.host.Controllers.To(id)}, deskv1connect.NewTicketStoreServiceClient)
-			before := store.Sums()
-			if err := copyFrom(ctx, other, store, log); err != nil {
+			if peers[id] == nil {
+				way := &http.Client{Transport: k.host.Controllers.To(id)}
+				peers[id] = &peer{client: controller.Client(way, deskv1connect.NewTicketStoreServiceClient)}
+			}
+			before := store.Version()
+			if err := peers[id].copyTo(ctx, store, log); err != nil {
 				k.host.Machine.Log.Debug("tickets not copied", "part", "desk", "peer", id.Short(), "err", err)
 				failed = append(failed, id.String())
 			}
-			if !slices.Equal(before, store.Sums()) {
+			if store.Version() != before {
 				k.wake()
 			}
 		}
-		if k.uncopied.Store(&failed); !retry.Pause(ctx, retry.Jitter(copyEvery)) {
+		k.uncopied.Store(&failed)
+		if !retry.Pause(ctx, retry.Jitter(copyEvery)) {
 			return nil
 		}
 	}
 }
 
-// source is another controller.
+// source is what one controller asks of another.
 type source interface {
-	Compare(context.Context, *deskv1.TicketDigests) (*deskv1.TicketDigests, error)
+	Index(context.Context, *deskv1.TicketIndexRequest) (*deskv1.TicketIndex, error)
 	Fetch(context.Context, *deskv1.TicketDigests) (*deskv1.TicketRecords, error)
 }
 
-func copyFrom(ctx context.Context, other source, store *ticket.Store, log *trust.Log) error {
-	comparing, cancel := context.WithTimeout(ctx, compareTimeout)
-	defer cancel()
-	theirs, err := other.Compare(comparing, &deskv1.TicketDigests{Buckets: store.Sums()})
-	if err != nil {
-		return err
+// peer is another controller, and how much has been copied from it.
+type peer struct {
+	client source
+	cursor *changefeed.Cursor
+	// losses is what the store's Losses were when the cursor was last at the beginning.
+	losses uint64
+}
+
+// copyTo copies the tickets that have changed. An event that cannot be verified yet is no error:
+// the cursor stays before it, so it is tried again with a newer trust log.
+func (p *peer) copyTo(ctx context.Context, store *ticket.Store, log *trust.Log) (err error) {
+	if losses := store.Losses(); losses != p.losses { // what is lost here has not changed there
+		p.losses = losses
+		p.cursor = nil
 	}
-	var differing []string
-	for id, digest := range theirs.GetTickets() {
-		if store.Summary(id).Digest != digest {
-			differing = append(differing, id)
+	p.cursor, err = changefeed.Follow(p.cursor, func(after *changefeed.Cursor) (changefeed.Page, error) {
+		call, cancel := context.WithTimeout(ctx, indexTimeout)
+		defer cancel()
+		page, err := p.client.Index(call, &deskv1.TicketIndexRequest{After: after})
+		if err != nil {
+			return nil, err
 		}
+		var differing []string
+		for id, digest := range page.GetTickets() {
+			if store.Summary(id).Digest != digest {
+				differing = append(differing, id)
+			}
+		}
+		return page, p.fetch(ctx, differing, store, log)
+	})
+	if errors.Is(err, changefeed.ErrIncomplete) {
+		return nil
 	}
-	for ids := range slices.Chunk(differing, fetchTickets) {
-		fetching, cancel := context.WithTimeout(ctx, fetchTimeout)
-		got, err := other.Fetch(fetching, naming(ids))
-		if cancel(); err != nil {
+	return err
+}
+
+// fetch stores the valid records of some tickets. It returns changefeed.ErrIncomplete if there
+// were others.
+func (p *peer) fetch(ctx context.Context, ids []string, store *ticket.Store, log *trust.Log) error {
+	var incomplete error
+	for len(ids) > 0 {
+		call, cancel := context.WithTimeout(ctx, fetchTimeout)
+		got, err := p.client.Fetch(call, naming(ids))
+		cancel()
+		if err != nil {
 			return err
 		}
-		records, _ := verified(got.GetRecords(), log) // the others are tried again, with a newer trust log
+		records, invalid := verified(got.GetRecords(), log)
+		if invalid != nil {
+			incomplete = changefeed.ErrIncomplete
+		}
 		if err := store.Add(records...); err != nil {
 			return err
 		}
+		if len(got.GetLeftOut()) >= len(ids) {
+			return errors.New("the controller has left out every ticket")
+		}
+		ids = got.GetLeftOut()
 	}
-	return nil
+	return incomplete
 }
 
 func naming(ids []string) *deskv1.TicketDigests {
@@ -110,25 +154,13 @@ func verified(all []*deskv1.TicketRecord, log *trust.Log) (valid []ticket.Record
 	return valid, invalid
 }
 
-// Compare implements TicketStoreService.
-func (k *keeper) Compare(_ context.Context, req *deskv1.TicketDigests) (*deskv1.TicketDigests, error) {
+// Index implements TicketStoreService.
+func (k *keeper) Index(_ context.Context, req *deskv1.TicketIndexRequest) (*deskv1.TicketIndex, error) {
 	store, err := k.open()
 	if err != nil {
 		return nil, err
 	}
-	theirs, own := req.GetBuckets(), store.Sums()
-	if len(theirs) != ticket.Buckets {
-		return nil, fault.New(fault.Invalid, "tickets are compared in %d buckets, not %d", ticket.Buckets, len(theirs)).Try("the same version of warren on all controllers")
-	}
-	out := &deskv1.TicketDigests{Tickets: map[string]uint64{}}
-	if !slices.Equal(theirs, own) {
-		store.Each(func(id string, t ticket.Summary) {
-			if b := ticket.BucketOf(id); theirs[b] != own[b] {
-				out.Tickets[id] = t.Digest
-			}
-		})
-	}
-	return out, nil
+	return store.Changes(req.GetAfter(), indexTickets), nil
 }
 
 // Fetch implements TicketStoreService.
@@ -137,14 +169,17 @@ func (k *keeper) Fetch(_ context.Context, req *deskv1.TicketDigests) (*deskv1.Ti
 	if err != nil {
 		return nil, err
 	}
-	out, room := &deskv1.TicketRecords{}, fetchBytes
-	for id := range req.GetTickets() {
+	out := &deskv1.TicketRecords{}
+	size := 0
+	for _, id := range slices.Sorted(maps.Keys(req.GetTickets())) {
+		if size >= answerBytes {
+			out.LeftOut = append(out.LeftOut, id)
+			continue
+		}
 		records, _ := store.Records(id) // one damaged file must not hold up the others
 		for _, m := range messages(records) {
-			out.Records, room = append(out.Records, m), room-proto.Size(m)
-		}
-		if room < 0 {
-			break
+			out.Records = append(out.Records, m)
+			size += proto.Size(m)
 		}
 	}
 	return out, nil

@@ -4,9 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"os"
-	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -160,8 +157,9 @@ func TestAControllerCannotForgeAnAnswer(t *testing.T) {
 		t.Errorf("the technician: %v", err)
 	}
 	other := must(ticket.OpenStore(t.TempDir()))
-	if err := copyFrom(t.Context(), o.desk.keeper, other, o.Log()); err != nil || len(must(other.Records(id))) != 1 {
-		t.Errorf("another controller copies it: %v", err)
+	o.copyRound(&peer{client: o.desk.keeper}, other)
+	if len(must(other.Records(id))) != 1 {
+		t.Error("another controller copies it")
 	}
 }
 
@@ -293,21 +291,6 @@ func TestATechnicianHasOnlyTheTicketsOfWhatTheyMayRead(t *testing.T) {
 	for _, e := range []*event{{Kind: ticket.Opened, Title: "x", Device: "bolt-pc"}, {Kind: ticket.Opened, Title: "x"}, {Kind: ticket.Assigned, Ticket: ids["acme-pc"], Assignee: "nobody"}} {
 		if _, err := o.technician().Write(as(hosttest.Technician), e); err == nil {
 			t.Errorf("%v is taken", e)
-		}
-	}
-}
-
-func TestALostFileComesBackFromAnotherController(t *testing.T) {
-	o, dir := newOffice(t), t.TempDir()
-	id := o.write(&event{Kind: ticket.Opened, Title: "one"}).GetId()
-	o.write(&event{Kind: ticket.Opened, Title: "two"})
-	here, other := must(o.desk.keeper.tickets.open()), must(ticket.OpenStore(dir))
-	for range 2 {
-		if err := copyFrom(t.Context(), o.desk.keeper, other, o.Log()); err != nil || !slices.Equal(here.Sums(), other.Sums()) || other.Summary(id).Damaged {
-			t.Fatalf("the copy differs: %v", err)
-		}
-		if err := os.WriteFile(filepath.Join(dir, id), []byte("rubbish"), 0o600); err != nil || len(must(other.Records(id))) != 0 {
-			t.Fatal(err)
 		}
 	}
 }

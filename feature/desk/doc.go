@@ -6,8 +6,9 @@
 //	                                                               +--> notifier --> mail, webhook
 //
 // Tickets stay out of Raft, so one controller is enough to read and write them. The controller
-// that first takes an event checks its author's rights. Controllers then copy from each other
-// whatever has a valid signature, and package ticket makes the same state of it everywhere.
+// that first takes an event checks its author's rights. Controllers then follow each other's
+// changes through package changefeed, and copy whatever has a valid signature. Package ticket
+// makes the same state of it everywhere.
 //
 // The machines of technicians and of requesters verify the events that they show, so a controller
 // can withhold one but not forge it. The queue, the times, and the sessions and jobs in a

@@ -16,9 +16,6 @@ import (
 	"warren/node/host"
 )
 
-// exportBytes is the size after which a page of an export ends.
-const exportBytes = 2 << 20
-
 // unlessTooOld drops the error of a call if all controllers are too old to have tickets.
 func (d *desk) unlessTooOld(err error) error {
 	older := d.host.Machine.View.ControllersBefore(command.BadDaysSince)
@@ -109,7 +106,7 @@ func (k *keeper) Export(ctx context.Context, req *deskv1.ExportTicketsRequest) (
 	page := &deskv1.ExportedTickets{}
 	size := 0
 	for _, id := range ids {
-		if size >= exportBytes {
+		if size >= answerBytes {
 			page.Next = id
 			break
 		}

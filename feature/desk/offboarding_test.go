@@ -48,9 +48,7 @@ func (r *replica) restart() {
 // copyTickets has one controller copy from another.
 func (o *office) copyTickets(from, to *keeper) {
 	o.t.Helper()
-	if err := copyFrom(o.t.Context(), from, must(to.open()), o.Log()); err != nil {
-		o.t.Fatal(err)
-	}
+	o.copyRound(&peer{client: from}, must(to.open()))
 }
 
 // erase has the admin sign that a customer's tickets are erased as of now.
@@ -214,7 +212,7 @@ func TestTheExportHasAllPagesAndNothingInternal(t *testing.T) {
 	o.write(&event{Kind: ticket.Note, Ticket: id, Text: "between us"})
 	o.write(&event{Kind: ticket.Assigned, Ticket: id, Assignee: admin})
 	o.write(&event{Kind: ticket.Closed, Ticket: id, Text: "it prints"})
-	const long = exportBytes/ticket.MaxText + 10
+	const long = answerBytes/ticket.MaxText + 10
 	for i := range long {
 		e := &event{Kind: ticket.Opened, Title: fmt.Sprint(i), Author: admin, Customer: "acme", Text: strings.Repeat("x", ticket.MaxText)}
 		if err := must(o.desk.keeper.open()).Add(o.record(e, o.Owner, time.Now())); err != nil {

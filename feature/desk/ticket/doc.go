@@ -11,7 +11,9 @@
 // Times are those at which a controller took an event, the earliest where several did. They are
 // not signed. A machine's own clock decides nothing.
 //
-// A Store keeps one file for each ticket, with one line for each event, and only summaries in
-// memory. It erases a customer's events up to a time, by the earlier of their signed time and the
-// controller's. The package does not decide who may read or write a ticket.
+// A Store keeps one file for each ticket, with one line for each event. In memory it has only
+// summaries, and a journal of the tickets that have changed. It erases a customer's events up to a
+// time, by the earlier of their signed time and the controller's.
+//
+// The package does not decide who may read or write a ticket.
 package ticket

@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"maps"
 	"math"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -18,23 +19,24 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	deskv1 "warren/api/warren/desk/v1"
+	"warren/fleet/changefeed"
 	"warren/internal/disk"
 )
-
-// Buckets is the number of groups in which two stores compare their tickets.
-const Buckets = 256
 
 // Store is a folder of tickets. It verifies nothing: its caller does that before Add. It is safe
 // for concurrent use.
 type Store struct {
 	dir string
+	// epoch is random, so that the cursors of an earlier run start at the beginning.
+	epoch uint64
 	// files is held from reading a file until its summary is in the index. It guards erasures.
 	files    sync.Mutex
 	erasures Erasures
 
 	mu      sync.RWMutex
 	index   map[string]Summary
-	buckets [Buckets]uint64
+	journal changefeed.Journal[string]
+	losses  uint64
 }
 
 // Summary is what a Store keeps in memory of a ticket. It is immutable.
@@ -53,7 +55,7 @@ type Summary struct {
 
 // OpenStore reads all files of a folder, which need not exist.
 func OpenStore(dir string) (*Store, error) {
-	s := &Store{dir: dir, index: map[string]Summary{}}
+	s := &Store{dir: dir, epoch: rand.Uint64(), index: map[string]Summary{}}
 	files, err := os.ReadDir(dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
@@ -82,15 +84,33 @@ func (s *Store) Each(visit func(id string, t Summary)) {
 	}
 }
 
-// Sums gives the digest of each bucket.
-func (s *Store) Sums() []uint64 {
+// Changes gives the digests of up to limit tickets that have changed after a cursor.
+func (s *Store) Changes(after *changefeed.Cursor, limit int) *deskv1.TicketIndex {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return slices.Clone(s.buckets[:])
+	page := &deskv1.TicketIndex{Tickets: map[string]uint64{}, Cursor: changefeed.Resume(after, s.epoch)}
+	changes := s.journal.Since(page.GetCursor().GetVersion(), limit+1)
+	page.More = len(changes) > limit
+	for _, c := range changes[:min(len(changes), limit)] {
+		page.Tickets[c.Key] = s.index[c.Key].Digest
+		page.Cursor.Version = c.Version
+	}
+	return page
 }
 
-// BucketOf is the bucket that a ticket is in.
-func BucketOf(id string) int { return int(crc32.ChecksumIEEE([]byte(id)) % Buckets) }
+// Version grows whenever a ticket gets other records.
+func (s *Store) Version() uint64 {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.journal.Version()
+}
+
+// Losses grows whenever a ticket has lost records, to damage or to an erasure.
+func (s *Store) Losses() uint64 {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.losses
+}
 
 // Records gives a ticket's records that can be read, in no order.
 func (s *Store) Records(id string) ([]Record, error) {
@@ -143,10 +163,14 @@ func (s *Store) add(id string, records []Record) error {
 			err = disk.Replace(path, encode(all), 0o600, disk.SyncFileAndDir)
 		}
 	}
-	if err == nil {
-		s.summarise(id, all, false)
+	if err != nil {
+		return err
 	}
-	return err
+	s.summarise(id, all, false)
+	if shrinks {
+		s.countLoss()
+	}
+	return nil
 }
 
 // merge gives the union, and those of records that have changed it.
@@ -169,8 +193,8 @@ func merge(held, records []Record) (all, news []Record) {
 	return held, news
 }
 
-// read renews the ticket's summary, so that damage shows in its digest and other controllers fill
-// in what is lost. A file is appendable if it exists and all its lines are whole.
+// read renews the ticket's summary, and counts a loss if the file is no longer what was written.
+// A file is appendable if it exists and all its lines are whole.
 func (s *Store) read(id string) (_ []Record, appendable bool, _ error) {
 	content, err := os.ReadFile(filepath.Join(s.dir, id))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -178,8 +202,18 @@ func (s *Store) read(id string) (_ []Record, appendable bool, _ error) {
 	}
 	lines, damaged := decode(content, id)
 	records, _ := merge(nil, lines)
+	before := s.Summary(id).Digest
 	s.summarise(id, records, damaged || err != nil)
+	if before != 0 && s.Summary(id).Digest != before {
+		s.countLoss()
+	}
 	return records, !damaged && bytes.HasSuffix(content, []byte("\n")), err
+}
+
+func (s *Store) countLoss() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.losses++
 }
 
 func (s *Store) summarise(id string, records []Record, damaged bool) {
@@ -194,8 +228,13 @@ func (s *Store) summarise(id string, records []Record, damaged bool) {
 		t.customer = s.index[id].customer
 		t.earliest = s.index[id].earliest
 	}
-	s.buckets[BucketOf(id)] += t.Digest - s.index[id].Digest
-	if s.index[id] = t; len(records) == 0 && !damaged {
+	if len(records) == 0 {
+		s.journal.Forget(id)
+	} else if t.Digest != s.index[id].Digest {
+		s.journal.Add(id, s.journal.Version()+1)
+	}
+	s.index[id] = t
+	if len(records) == 0 && !damaged {
 		delete(s.index, id)
 	}
 }

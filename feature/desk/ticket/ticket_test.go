@@ -5,7 +5,6 @@ import (
 	"crypto/ed25519"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -146,11 +145,11 @@ func TestDamageCostsOneEventAndIsMended(t *testing.T) {
 			t.Fatal(err)
 		}
 		left, _ := s.Records(id)
-		if before := s.Sums(); len(left) != 2 || !s.Summary(id).Damaged || s.Add(records...) != nil || slices.Equal(before, s.Sums()) {
+		if before := s.Summary(id).Digest; len(left) != 2 || !s.Summary(id).Damaged || s.Add(records...) != nil || s.Summary(id).Digest == before {
 			t.Errorf("%s: %d events are left, %+v", name, len(left), s.Summary(id))
 		}
 		again, _ := OpenStore(dir)
-		if got := again.Summary(id); got.Damaged || got.GetState() != StateAnswered || !slices.Equal(again.Sums(), s.Sums()) {
+		if got := again.Summary(id); got.Damaged || got.GetState() != StateAnswered || got.Digest != s.Summary(id).Digest {
 			t.Errorf("%s: after a restart %+v", name, got)
 		}
 	}

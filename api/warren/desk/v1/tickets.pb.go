@@ -14,6 +14,7 @@ import (
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+	v11 "warren/api/warren/fleet/v1"
 	v1 "warren/api/warren/v1"
 )
 
@@ -587,8 +588,10 @@ func (x *TicketRecord) GetReceived() int64 {
 }
 
 type TicketRecords struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Records       []*TicketRecord        `protobuf:"bytes,1,rep,name=records,proto3" json:"records,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Records []*TicketRecord        `protobuf:"bytes,1,rep,name=records,proto3" json:"records,omitempty"`
+	// Of Fetch: the ids of the tickets that did not fit.
+	LeftOut       []string `protobuf:"bytes,2,rep,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -626,6 +629,13 @@ func (*TicketRecords) Descriptor() ([]byte, []int) {
 func (x *TicketRecords) GetRecords() []*TicketRecord {
 	if x != nil {
 		return x.Records
+	}
+	return nil
+}
+
+func (x *TicketRecords) GetLeftOut() []string {
+	if x != nil {
+		return x.LeftOut
 	}
 	return nil
 }
@@ -790,9 +800,114 @@ func (x *ExportedTickets) GetNext() string {
 	return ""
 }
 
+type TicketIndexRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	After         *v11.CatalogCursor     `protobuf:"bytes,1,opt,name=after,proto3" json:"after,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TicketIndexRequest) Reset() {
+	*x = TicketIndexRequest{}
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TicketIndexRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TicketIndexRequest) ProtoMessage() {}
+
+func (x *TicketIndexRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TicketIndexRequest.ProtoReflect.Descriptor instead.
+func (*TicketIndexRequest) Descriptor() ([]byte, []int) {
+	return file_warren_desk_v1_tickets_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *TicketIndexRequest) GetAfter() *v11.CatalogCursor {
+	if x != nil {
+		return x.After
+	}
+	return nil
+}
+
+type TicketIndex struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The digests, by id.
+	Tickets map[string]uint64 `protobuf:"bytes,1,rep,name=tickets,proto3" json:"tickets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"fixed64,2,opt,name=value"`
+	// Where this page ends, and whether another follows.
+	Cursor        *v11.CatalogCursor `protobuf:"bytes,2,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	More          bool               `protobuf:"varint,3,opt,name=more,proto3" json:"more,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TicketIndex) Reset() {
+	*x = TicketIndex{}
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TicketIndex) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TicketIndex) ProtoMessage() {}
+
+func (x *TicketIndex) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TicketIndex.ProtoReflect.Descriptor instead.
+func (*TicketIndex) Descriptor() ([]byte, []int) {
+	return file_warren_desk_v1_tickets_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *TicketIndex) GetTickets() map[string]uint64 {
+	if x != nil {
+		return x.Tickets
+	}
+	return nil
+}
+
+func (x *TicketIndex) GetCursor() *v11.CatalogCursor {
+	if x != nil {
+		return x.Cursor
+	}
+	return nil
+}
+
+func (x *TicketIndex) GetMore() bool {
+	if x != nil {
+		return x.More
+	}
+	return false
+}
+
 type TicketDigests struct {
-	state   protoimpl.MessageState `protogen:"open.v1"`
-	Buckets []uint64               `protobuf:"fixed64,1,rep,packed,name=buckets,proto3" json:"buckets,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
 	// By id. Own and Fetch read only the ids.
 	Tickets       map[string]uint64 `protobuf:"bytes,2,rep,name=tickets,proto3" json:"tickets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"fixed64,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
@@ -801,7 +916,7 @@ type TicketDigests struct {
 
 func (x *TicketDigests) Reset() {
 	*x = TicketDigests{}
-	mi := &file_warren_desk_v1_tickets_proto_msgTypes[10]
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -813,7 +928,7 @@ func (x *TicketDigests) String() string {
 func (*TicketDigests) ProtoMessage() {}
 
 func (x *TicketDigests) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_desk_v1_tickets_proto_msgTypes[10]
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -826,14 +941,7 @@ func (x *TicketDigests) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TicketDigests.ProtoReflect.Descriptor instead.
 func (*TicketDigests) Descriptor() ([]byte, []int) {
-	return file_warren_desk_v1_tickets_proto_rawDescGZIP(), []int{10}
-}
-
-func (x *TicketDigests) GetBuckets() []uint64 {
-	if x != nil {
-		return x.Buckets
-	}
-	return nil
+	return file_warren_desk_v1_tickets_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *TicketDigests) GetTickets() map[string]uint64 {
@@ -857,7 +965,7 @@ type TicketNotice struct {
 
 func (x *TicketNotice) Reset() {
 	*x = TicketNotice{}
-	mi := &file_warren_desk_v1_tickets_proto_msgTypes[11]
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -869,7 +977,7 @@ func (x *TicketNotice) String() string {
 func (*TicketNotice) ProtoMessage() {}
 
 func (x *TicketNotice) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_desk_v1_tickets_proto_msgTypes[11]
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -882,7 +990,7 @@ func (x *TicketNotice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TicketNotice.ProtoReflect.Descriptor instead.
 func (*TicketNotice) Descriptor() ([]byte, []int) {
-	return file_warren_desk_v1_tickets_proto_rawDescGZIP(), []int{11}
+	return file_warren_desk_v1_tickets_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *TicketNotice) GetTicket() *Ticket {
@@ -916,7 +1024,7 @@ type TicketNoticeResponse struct {
 
 func (x *TicketNoticeResponse) Reset() {
 	*x = TicketNoticeResponse{}
-	mi := &file_warren_desk_v1_tickets_proto_msgTypes[12]
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -928,7 +1036,7 @@ func (x *TicketNoticeResponse) String() string {
 func (*TicketNoticeResponse) ProtoMessage() {}
 
 func (x *TicketNoticeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_desk_v1_tickets_proto_msgTypes[12]
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -941,7 +1049,7 @@ func (x *TicketNoticeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TicketNoticeResponse.ProtoReflect.Descriptor instead.
 func (*TicketNoticeResponse) Descriptor() ([]byte, []int) {
-	return file_warren_desk_v1_tickets_proto_rawDescGZIP(), []int{12}
+	return file_warren_desk_v1_tickets_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *TicketNoticeResponse) GetDone() bool {
@@ -955,7 +1063,7 @@ var File_warren_desk_v1_tickets_proto protoreflect.FileDescriptor
 
 const file_warren_desk_v1_tickets_proto_rawDesc = "" +
 	"\n" +
-	"\x1cwarren/desk/v1/tickets.proto\x12\x0ewarren.desk.v1\x1a\x19warren/v1/statement.proto\"\xf7\x02\n" +
+	"\x1cwarren/desk/v1/tickets.proto\x12\x0ewarren.desk.v1\x1a\x1dwarren/fleet/v1/catalog.proto\x1a\x19warren/v1/statement.proto\"\xf7\x02\n" +
 	"\vTicketEvent\x12\x12\n" +
 	"\x04mesh\x18\x01 \x01(\fR\x04mesh\x12\x16\n" +
 	"\x06ticket\x18\x02 \x01(\tR\x06ticket\x12\x12\n" +
@@ -1004,9 +1112,10 @@ const file_warren_desk_v1_tickets_proto_rawDesc = "" +
 	"\x06ticket\x18\x01 \x01(\tR\x06ticket\"V\n" +
 	"\fTicketRecord\x12*\n" +
 	"\x05event\x18\x01 \x01(\v2\x14.warren.v1.StatementR\x05event\x12\x1a\n" +
-	"\breceived\x18\x02 \x01(\x03R\breceived\"G\n" +
+	"\breceived\x18\x02 \x01(\x03R\breceived\"b\n" +
 	"\rTicketRecords\x126\n" +
-	"\arecords\x18\x01 \x03(\v2\x1c.warren.desk.v1.TicketRecordR\arecords\"v\n" +
+	"\arecords\x18\x01 \x03(\v2\x1c.warren.desk.v1.TicketRecordR\arecords\x12\x19\n" +
+	"\bleft_out\x18\x02 \x03(\tR\aleftOut\"v\n" +
 	"\fStoredTicket\x12.\n" +
 	"\x06ticket\x18\x01 \x01(\v2\x16.warren.desk.v1.TicketR\x06ticket\x126\n" +
 	"\arecords\x18\x02 \x03(\v2\x1c.warren.desk.v1.TicketRecordR\arecords\"F\n" +
@@ -1015,13 +1124,21 @@ const file_warren_desk_v1_tickets_proto_rawDesc = "" +
 	"\x04from\x18\x02 \x01(\tR\x04from\"]\n" +
 	"\x0fExportedTickets\x126\n" +
 	"\arecords\x18\x01 \x03(\v2\x1c.warren.desk.v1.TicketRecordR\arecords\x12\x12\n" +
-	"\x04next\x18\x02 \x01(\tR\x04next\"\xab\x01\n" +
-	"\rTicketDigests\x12\x18\n" +
-	"\abuckets\x18\x01 \x03(\x06R\abuckets\x12D\n" +
+	"\x04next\x18\x02 \x01(\tR\x04next\"J\n" +
+	"\x12TicketIndexRequest\x124\n" +
+	"\x05after\x18\x01 \x01(\v2\x1e.warren.fleet.v1.CatalogCursorR\x05after\"\xd9\x01\n" +
+	"\vTicketIndex\x12B\n" +
+	"\atickets\x18\x01 \x03(\v2(.warren.desk.v1.TicketIndex.TicketsEntryR\atickets\x126\n" +
+	"\x06cursor\x18\x02 \x01(\v2\x1e.warren.fleet.v1.CatalogCursorR\x06cursor\x12\x12\n" +
+	"\x04more\x18\x03 \x01(\bR\x04more\x1a:\n" +
+	"\fTicketsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x06R\x05value:\x028\x01\"\x97\x01\n" +
+	"\rTicketDigests\x12D\n" +
 	"\atickets\x18\x02 \x03(\v2*.warren.desk.v1.TicketDigests.TicketsEntryR\atickets\x1a:\n" +
 	"\fTicketsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x06R\x05value:\x028\x01\"r\n" +
+	"\x05value\x18\x02 \x01(\x06R\x05value:\x028\x01J\x04\b\x01\x10\x02\"r\n" +
 	"\fTicketNotice\x12.\n" +
 	"\x06ticket\x18\x01 \x01(\v2\x16.warren.desk.v1.TicketR\x06ticket\x12\x16\n" +
 	"\x06closed\x18\x02 \x03(\bR\x06closed\x12\x1a\n" +
@@ -1034,14 +1151,14 @@ const file_warren_desk_v1_tickets_proto_rawDesc = "" +
 	"\x05Write\x12\x1b.warren.desk.v1.TicketEvent\x1a\x16.warren.desk.v1.Ticket2\x90\x01\n" +
 	"\x0eRequestService\x12A\n" +
 	"\x04Mine\x12\x1d.warren.desk.v1.TicketRequest\x1a\x1a.warren.desk.v1.TicketList\x12;\n" +
-	"\x04Send\x12\x1b.warren.desk.v1.TicketEvent\x1a\x16.warren.desk.v1.Ticket2\xc8\x04\n" +
+	"\x04Send\x12\x1b.warren.desk.v1.TicketEvent\x1a\x16.warren.desk.v1.Ticket2\xc9\x04\n" +
 	"\x12TicketStoreService\x12G\n" +
 	"\x05Queue\x12\".warren.desk.v1.ListTicketsRequest\x1a\x1a.warren.desk.v1.TicketList\x12C\n" +
 	"\x04Read\x12\x1d.warren.desk.v1.TicketRequest\x1a\x1c.warren.desk.v1.StoredTicket\x129\n" +
 	"\x03Add\x12\x14.warren.v1.Statement\x1a\x1c.warren.desk.v1.StoredTicket\x12O\n" +
 	"\x06Export\x12$.warren.desk.v1.ExportTicketsRequest\x1a\x1f.warren.desk.v1.ExportedTickets\x12C\n" +
-	"\x03Own\x12\x1d.warren.desk.v1.TicketDigests\x1a\x1d.warren.desk.v1.TicketRecords\x12G\n" +
-	"\aCompare\x12\x1d.warren.desk.v1.TicketDigests\x1a\x1d.warren.desk.v1.TicketDigests\x12E\n" +
+	"\x03Own\x12\x1d.warren.desk.v1.TicketDigests\x1a\x1d.warren.desk.v1.TicketRecords\x12H\n" +
+	"\x05Index\x12\".warren.desk.v1.TicketIndexRequest\x1a\x1b.warren.desk.v1.TicketIndex\x12E\n" +
 	"\x05Fetch\x12\x1d.warren.desk.v1.TicketDigests\x1a\x1d.warren.desk.v1.TicketRecords\x12C\n" +
 	"\x05Alert\x12\x1b.warren.desk.v1.TicketEvent\x1a\x1d.warren.desk.v1.TicketRecords2c\n" +
 	"\x13TicketNoticeService\x12L\n" +
@@ -1059,7 +1176,7 @@ func file_warren_desk_v1_tickets_proto_rawDescGZIP() []byte {
 	return file_warren_desk_v1_tickets_proto_rawDescData
 }
 
-var file_warren_desk_v1_tickets_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_warren_desk_v1_tickets_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
 var file_warren_desk_v1_tickets_proto_goTypes = []any{
 	(*TicketEvent)(nil),          // 0: warren.desk.v1.TicketEvent
 	(*Ticket)(nil),               // 1: warren.desk.v1.Ticket
@@ -1071,56 +1188,63 @@ var file_warren_desk_v1_tickets_proto_goTypes = []any{
 	(*StoredTicket)(nil),         // 7: warren.desk.v1.StoredTicket
 	(*ExportTicketsRequest)(nil), // 8: warren.desk.v1.ExportTicketsRequest
 	(*ExportedTickets)(nil),      // 9: warren.desk.v1.ExportedTickets
-	(*TicketDigests)(nil),        // 10: warren.desk.v1.TicketDigests
-	(*TicketNotice)(nil),         // 11: warren.desk.v1.TicketNotice
-	(*TicketNoticeResponse)(nil), // 12: warren.desk.v1.TicketNoticeResponse
-	nil,                          // 13: warren.desk.v1.TicketDigests.TicketsEntry
-	(*v1.Statement)(nil),         // 14: warren.v1.Statement
+	(*TicketIndexRequest)(nil),   // 10: warren.desk.v1.TicketIndexRequest
+	(*TicketIndex)(nil),          // 11: warren.desk.v1.TicketIndex
+	(*TicketDigests)(nil),        // 12: warren.desk.v1.TicketDigests
+	(*TicketNotice)(nil),         // 13: warren.desk.v1.TicketNotice
+	(*TicketNoticeResponse)(nil), // 14: warren.desk.v1.TicketNoticeResponse
+	nil,                          // 15: warren.desk.v1.TicketIndex.TicketsEntry
+	nil,                          // 16: warren.desk.v1.TicketDigests.TicketsEntry
+	(*v1.Statement)(nil),         // 17: warren.v1.Statement
+	(*v11.CatalogCursor)(nil),    // 18: warren.fleet.v1.CatalogCursor
 }
 var file_warren_desk_v1_tickets_proto_depIdxs = []int32{
 	0,  // 0: warren.desk.v1.Ticket.opening:type_name -> warren.desk.v1.TicketEvent
 	0,  // 1: warren.desk.v1.Ticket.timeline:type_name -> warren.desk.v1.TicketEvent
 	1,  // 2: warren.desk.v1.TicketList.tickets:type_name -> warren.desk.v1.Ticket
-	14, // 3: warren.desk.v1.TicketRecord.event:type_name -> warren.v1.Statement
+	17, // 3: warren.desk.v1.TicketRecord.event:type_name -> warren.v1.Statement
 	5,  // 4: warren.desk.v1.TicketRecords.records:type_name -> warren.desk.v1.TicketRecord
 	1,  // 5: warren.desk.v1.StoredTicket.ticket:type_name -> warren.desk.v1.Ticket
 	5,  // 6: warren.desk.v1.StoredTicket.records:type_name -> warren.desk.v1.TicketRecord
 	5,  // 7: warren.desk.v1.ExportedTickets.records:type_name -> warren.desk.v1.TicketRecord
-	13, // 8: warren.desk.v1.TicketDigests.tickets:type_name -> warren.desk.v1.TicketDigests.TicketsEntry
-	1,  // 9: warren.desk.v1.TicketNotice.ticket:type_name -> warren.desk.v1.Ticket
-	2,  // 10: warren.desk.v1.DeskService.List:input_type -> warren.desk.v1.ListTicketsRequest
-	4,  // 11: warren.desk.v1.DeskService.Get:input_type -> warren.desk.v1.TicketRequest
-	0,  // 12: warren.desk.v1.DeskService.Write:input_type -> warren.desk.v1.TicketEvent
-	4,  // 13: warren.desk.v1.RequestService.Mine:input_type -> warren.desk.v1.TicketRequest
-	0,  // 14: warren.desk.v1.RequestService.Send:input_type -> warren.desk.v1.TicketEvent
-	2,  // 15: warren.desk.v1.TicketStoreService.Queue:input_type -> warren.desk.v1.ListTicketsRequest
-	4,  // 16: warren.desk.v1.TicketStoreService.Read:input_type -> warren.desk.v1.TicketRequest
-	14, // 17: warren.desk.v1.TicketStoreService.Add:input_type -> warren.v1.Statement
-	8,  // 18: warren.desk.v1.TicketStoreService.Export:input_type -> warren.desk.v1.ExportTicketsRequest
-	10, // 19: warren.desk.v1.TicketStoreService.Own:input_type -> warren.desk.v1.TicketDigests
-	10, // 20: warren.desk.v1.TicketStoreService.Compare:input_type -> warren.desk.v1.TicketDigests
-	10, // 21: warren.desk.v1.TicketStoreService.Fetch:input_type -> warren.desk.v1.TicketDigests
-	0,  // 22: warren.desk.v1.TicketStoreService.Alert:input_type -> warren.desk.v1.TicketEvent
-	11, // 23: warren.desk.v1.TicketNoticeService.Notify:input_type -> warren.desk.v1.TicketNotice
-	3,  // 24: warren.desk.v1.DeskService.List:output_type -> warren.desk.v1.TicketList
-	1,  // 25: warren.desk.v1.DeskService.Get:output_type -> warren.desk.v1.Ticket
-	1,  // 26: warren.desk.v1.DeskService.Write:output_type -> warren.desk.v1.Ticket
-	3,  // 27: warren.desk.v1.RequestService.Mine:output_type -> warren.desk.v1.TicketList
-	1,  // 28: warren.desk.v1.RequestService.Send:output_type -> warren.desk.v1.Ticket
-	3,  // 29: warren.desk.v1.TicketStoreService.Queue:output_type -> warren.desk.v1.TicketList
-	7,  // 30: warren.desk.v1.TicketStoreService.Read:output_type -> warren.desk.v1.StoredTicket
-	7,  // 31: warren.desk.v1.TicketStoreService.Add:output_type -> warren.desk.v1.StoredTicket
-	9,  // 32: warren.desk.v1.TicketStoreService.Export:output_type -> warren.desk.v1.ExportedTickets
-	6,  // 33: warren.desk.v1.TicketStoreService.Own:output_type -> warren.desk.v1.TicketRecords
-	10, // 34: warren.desk.v1.TicketStoreService.Compare:output_type -> warren.desk.v1.TicketDigests
-	6,  // 35: warren.desk.v1.TicketStoreService.Fetch:output_type -> warren.desk.v1.TicketRecords
-	6,  // 36: warren.desk.v1.TicketStoreService.Alert:output_type -> warren.desk.v1.TicketRecords
-	12, // 37: warren.desk.v1.TicketNoticeService.Notify:output_type -> warren.desk.v1.TicketNoticeResponse
-	24, // [24:38] is the sub-list for method output_type
-	10, // [10:24] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	18, // 8: warren.desk.v1.TicketIndexRequest.after:type_name -> warren.fleet.v1.CatalogCursor
+	15, // 9: warren.desk.v1.TicketIndex.tickets:type_name -> warren.desk.v1.TicketIndex.TicketsEntry
+	18, // 10: warren.desk.v1.TicketIndex.cursor:type_name -> warren.fleet.v1.CatalogCursor
+	16, // 11: warren.desk.v1.TicketDigests.tickets:type_name -> warren.desk.v1.TicketDigests.TicketsEntry
+	1,  // 12: warren.desk.v1.TicketNotice.ticket:type_name -> warren.desk.v1.Ticket
+	2,  // 13: warren.desk.v1.DeskService.List:input_type -> warren.desk.v1.ListTicketsRequest
+	4,  // 14: warren.desk.v1.DeskService.Get:input_type -> warren.desk.v1.TicketRequest
+	0,  // 15: warren.desk.v1.DeskService.Write:input_type -> warren.desk.v1.TicketEvent
+	4,  // 16: warren.desk.v1.RequestService.Mine:input_type -> warren.desk.v1.TicketRequest
+	0,  // 17: warren.desk.v1.RequestService.Send:input_type -> warren.desk.v1.TicketEvent
+	2,  // 18: warren.desk.v1.TicketStoreService.Queue:input_type -> warren.desk.v1.ListTicketsRequest
+	4,  // 19: warren.desk.v1.TicketStoreService.Read:input_type -> warren.desk.v1.TicketRequest
+	17, // 20: warren.desk.v1.TicketStoreService.Add:input_type -> warren.v1.Statement
+	8,  // 21: warren.desk.v1.TicketStoreService.Export:input_type -> warren.desk.v1.ExportTicketsRequest
+	12, // 22: warren.desk.v1.TicketStoreService.Own:input_type -> warren.desk.v1.TicketDigests
+	10, // 23: warren.desk.v1.TicketStoreService.Index:input_type -> warren.desk.v1.TicketIndexRequest
+	12, // 24: warren.desk.v1.TicketStoreService.Fetch:input_type -> warren.desk.v1.TicketDigests
+	0,  // 25: warren.desk.v1.TicketStoreService.Alert:input_type -> warren.desk.v1.TicketEvent
+	13, // 26: warren.desk.v1.TicketNoticeService.Notify:input_type -> warren.desk.v1.TicketNotice
+	3,  // 27: warren.desk.v1.DeskService.List:output_type -> warren.desk.v1.TicketList
+	1,  // 28: warren.desk.v1.DeskService.Get:output_type -> warren.desk.v1.Ticket
+	1,  // 29: warren.desk.v1.DeskService.Write:output_type -> warren.desk.v1.Ticket
+	3,  // 30: warren.desk.v1.RequestService.Mine:output_type -> warren.desk.v1.TicketList
+	1,  // 31: warren.desk.v1.RequestService.Send:output_type -> warren.desk.v1.Ticket
+	3,  // 32: warren.desk.v1.TicketStoreService.Queue:output_type -> warren.desk.v1.TicketList
+	7,  // 33: warren.desk.v1.TicketStoreService.Read:output_type -> warren.desk.v1.StoredTicket
+	7,  // 34: warren.desk.v1.TicketStoreService.Add:output_type -> warren.desk.v1.StoredTicket
+	9,  // 35: warren.desk.v1.TicketStoreService.Export:output_type -> warren.desk.v1.ExportedTickets
+	6,  // 36: warren.desk.v1.TicketStoreService.Own:output_type -> warren.desk.v1.TicketRecords
+	11, // 37: warren.desk.v1.TicketStoreService.Index:output_type -> warren.desk.v1.TicketIndex
+	6,  // 38: warren.desk.v1.TicketStoreService.Fetch:output_type -> warren.desk.v1.TicketRecords
+	6,  // 39: warren.desk.v1.TicketStoreService.Alert:output_type -> warren.desk.v1.TicketRecords
+	14, // 40: warren.desk.v1.TicketNoticeService.Notify:output_type -> warren.desk.v1.TicketNoticeResponse
+	27, // [27:41] is the sub-list for method output_type
+	13, // [13:27] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_warren_desk_v1_tickets_proto_init() }
@@ -1134,7 +1258,7 @@ func file_warren_desk_v1_tickets_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_desk_v1_tickets_proto_rawDesc), len(file_warren_desk_v1_tickets_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   14,
+			NumMessages:   17,
 			NumExtensions: 0,
 			NumServices:   4,
 		},

@@ -63,9 +63,9 @@ const (
 	TicketStoreServiceExportProcedure = "/warren.desk.v1.TicketStoreService/Export"
 	// TicketStoreServiceOwnProcedure is the fully-qualified name of the TicketStoreService's Own RPC.
 	TicketStoreServiceOwnProcedure = "/warren.desk.v1.TicketStoreService/Own"
-	// TicketStoreServiceCompareProcedure is the fully-qualified name of the TicketStoreService's
-	// Compare RPC.
-	TicketStoreServiceCompareProcedure = "/warren.desk.v1.TicketStoreService/Compare"
+	// TicketStoreServiceIndexProcedure is the fully-qualified name of the TicketStoreService's Index
+	// RPC.
+	TicketStoreServiceIndexProcedure = "/warren.desk.v1.TicketStoreService/Index"
 	// TicketStoreServiceFetchProcedure is the fully-qualified name of the TicketStoreService's Fetch
 	// RPC.
 	TicketStoreServiceFetchProcedure = "/warren.desk.v1.TicketStoreService/Fetch"
@@ -335,8 +335,8 @@ type TicketStoreServiceClient interface {
 	Export(context.Context, *v1.ExportTicketsRequest) (*v1.ExportedTickets, error)
 	// Own gives a member what requesters see of the tickets that it has opened.
 	Own(context.Context, *v1.TicketDigests) (*v1.TicketRecords, error)
-	// Compare gives another controller the digests of the tickets in the buckets that differ.
-	Compare(context.Context, *v1.TicketDigests) (*v1.TicketDigests, error)
+	// Index gives another controller the digests of the tickets that have changed after a cursor.
+	Index(context.Context, *v1.TicketIndexRequest) (*v1.TicketIndex, error)
 	// Fetch gives it the records of as many of the tickets as fit an answer.
 	Fetch(context.Context, *v1.TicketDigests) (*v1.TicketRecords, error)
 	// Alert takes an event about an alert from this controller's notifier, and signs it.
@@ -384,10 +384,10 @@ func NewTicketStoreServiceClient(httpClient connect.HTTPClient, baseURL string, 
 			connect.WithSchema(ticketStoreServiceMethods.ByName("Own")),
 			connect.WithClientOptions(opts...),
 		),
-		compare: connect.NewClient[v1.TicketDigests, v1.TicketDigests](
+		index: connect.NewClient[v1.TicketIndexRequest, v1.TicketIndex](
 			httpClient,
-			baseURL+TicketStoreServiceCompareProcedure,
-			connect.WithSchema(ticketStoreServiceMethods.ByName("Compare")),
+			baseURL+TicketStoreServiceIndexProcedure,
+			connect.WithSchema(ticketStoreServiceMethods.ByName("Index")),
 			connect.WithClientOptions(opts...),
 		),
 		fetch: connect.NewClient[v1.TicketDigests, v1.TicketRecords](
@@ -407,14 +407,14 @@ func NewTicketStoreServiceClient(httpClient connect.HTTPClient, baseURL string, 
 
 // ticketStoreServiceClient implements TicketStoreServiceClient.
 type ticketStoreServiceClient struct {
-	queue   *connect.Client[v1.ListTicketsRequest, v1.TicketList]
-	read    *connect.Client[v1.TicketRequest, v1.StoredTicket]
-	add     *connect.Client[v11.Statement, v1.StoredTicket]
-	export  *connect.Client[v1.ExportTicketsRequest, v1.ExportedTickets]
-	own     *connect.Client[v1.TicketDigests, v1.TicketRecords]
-	compare *connect.Client[v1.TicketDigests, v1.TicketDigests]
-	fetch   *connect.Client[v1.TicketDigests, v1.TicketRecords]
-	alert   *connect.Client[v1.TicketEvent, v1.TicketRecords]
+	queue  *connect.Client[v1.ListTicketsRequest, v1.TicketList]
+	read   *connect.Client[v1.TicketRequest, v1.StoredTicket]
+	add    *connect.Client[v11.Statement, v1.StoredTicket]
+	export *connect.Client[v1.ExportTicketsRequest, v1.ExportedTickets]
+	own    *connect.Client[v1.TicketDigests, v1.TicketRecords]
+	index  *connect.Client[v1.TicketIndexRequest, v1.TicketIndex]
+	fetch  *connect.Client[v1.TicketDigests, v1.TicketRecords]
+	alert  *connect.Client[v1.TicketEvent, v1.TicketRecords]
 }
 
 // Queue calls warren.desk.v1.TicketStoreService.Queue.
@@ -462,9 +462,9 @@ func (c *ticketStoreServiceClient) Own(ctx context.Context, req *v1.TicketDigest
 	return nil, err
 }
 
-// Compare calls warren.desk.v1.TicketStoreService.Compare.
-func (c *ticketStoreServiceClient) Compare(ctx context.Context, req *v1.TicketDigests) (*v1.TicketDigests, error) {
-	response, err := c.compare.CallUnary(ctx, connect.NewRequest(req))
+// Index calls warren.desk.v1.TicketStoreService.Index.
+func (c *ticketStoreServiceClient) Index(ctx context.Context, req *v1.TicketIndexRequest) (*v1.TicketIndex, error) {
+	response, err := c.index.CallUnary(ctx, connect.NewRequest(req))
 	if response != nil {
 		return response.Msg, err
 	}
@@ -499,8 +499,8 @@ type TicketStoreServiceHandler interface {
 	Export(context.Context, *v1.ExportTicketsRequest) (*v1.ExportedTickets, error)
 	// Own gives a member what requesters see of the tickets that it has opened.
 	Own(context.Context, *v1.TicketDigests) (*v1.TicketRecords, error)
-	// Compare gives another controller the digests of the tickets in the buckets that differ.
-	Compare(context.Context, *v1.TicketDigests) (*v1.TicketDigests, error)
+	// Index gives another controller the digests of the tickets that have changed after a cursor.
+	Index(context.Context, *v1.TicketIndexRequest) (*v1.TicketIndex, error)
 	// Fetch gives it the records of as many of the tickets as fit an answer.
 	Fetch(context.Context, *v1.TicketDigests) (*v1.TicketRecords, error)
 	// Alert takes an event about an alert from this controller's notifier, and signs it.
@@ -544,10 +544,10 @@ func NewTicketStoreServiceHandler(svc TicketStoreServiceHandler, opts ...connect
 		connect.WithSchema(ticketStoreServiceMethods.ByName("Own")),
 		connect.WithHandlerOptions(opts...),
 	)
-	ticketStoreServiceCompareHandler := connect.NewUnaryHandlerSimple(
-		TicketStoreServiceCompareProcedure,
-		svc.Compare,
-		connect.WithSchema(ticketStoreServiceMethods.ByName("Compare")),
+	ticketStoreServiceIndexHandler := connect.NewUnaryHandlerSimple(
+		TicketStoreServiceIndexProcedure,
+		svc.Index,
+		connect.WithSchema(ticketStoreServiceMethods.ByName("Index")),
 		connect.WithHandlerOptions(opts...),
 	)
 	ticketStoreServiceFetchHandler := connect.NewUnaryHandlerSimple(
@@ -574,8 +574,8 @@ func NewTicketStoreServiceHandler(svc TicketStoreServiceHandler, opts ...connect
 			ticketStoreServiceExportHandler.ServeHTTP(w, r)
 		case TicketStoreServiceOwnProcedure:
 			ticketStoreServiceOwnHandler.ServeHTTP(w, r)
-		case TicketStoreServiceCompareProcedure:
-			ticketStoreServiceCompareHandler.ServeHTTP(w, r)
+		case TicketStoreServiceIndexProcedure:
+			ticketStoreServiceIndexHandler.ServeHTTP(w, r)
 		case TicketStoreServiceFetchProcedure:
 			ticketStoreServiceFetchHandler.ServeHTTP(w, r)
 		case TicketStoreServiceAlertProcedure:
@@ -609,8 +609,8 @@ func (UnimplementedTicketStoreServiceHandler) Own(context.Context, *v1.TicketDig
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.desk.v1.TicketStoreService.Own is not implemented"))
 }
 
-func (UnimplementedTicketStoreServiceHandler) Compare(context.Context, *v1.TicketDigests) (*v1.TicketDigests, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.desk.v1.TicketStoreService.Compare is not implemented"))
+func (UnimplementedTicketStoreServiceHandler) Index(context.Context, *v1.TicketIndexRequest) (*v1.TicketIndex, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.desk.v1.TicketStoreService.Index is not implemented"))
 }
 
 func (UnimplementedTicketStoreServiceHandler) Fetch(context.Context, *v1.TicketDigests) (*v1.TicketRecords, error) {
