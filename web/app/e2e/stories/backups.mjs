@@ -5,6 +5,7 @@ import { BinaryWriter } from "@bufbuild/protobuf/wire";
 import { fakeCustomers, hostile } from "../fake.mjs";
 import { assert, navigate, until, visible } from "../story.mjs";
 import { switchTo } from "./customers.mjs";
+import { fake } from "./jobs.mjs";
 import { button, card, dialog, field, inGerman, row } from "./sensors.mjs";
 
 const markup = '<img src=x onerror="alert(1)"> 100%25 [a].txt';
@@ -40,6 +41,7 @@ async function setUp(s, page, data) {
 	await button(page, "Sign and save").click();
 	await row(page, "kiosk-1").getByText("No backup yet").waitFor();
 	await row(page, "kiosk-1").getByText("at most 36 h").waitFor();
+	await row(page, "kiosk-1").getByText("never").first().waitFor();
 	await tab(page).getByText("1").waitFor();
 }
 
@@ -65,10 +67,34 @@ async function takeLocked(s, page) {
 	await s.go(page, "#/backups");
 }
 
+/** The cards say which store does not work, and which plan covers no machine. */
+async function faultySettings(s, data) {
+	s.warren("snapshots", "plans", "add", "typo", "tag:wbe", "--path", data, "--store", "nas");
+	const page = await s.enter();
+	await s.go(page, "#/backups");
+	await visible(card(page, "Stores"), "Working");
+	const plan = (name) => card(page, "Plans").locator(".backup-entry", { hasText: name });
+	await visible(plan("typo"), "Covers no machine");
+	assert((await plan("shop").locator(".badge").count()) === 0, "a plan with a machine is marked");
+
+	let stores = {};
+	await fake(page, "snapshots", "SnapshotService/List", "ListResponseSchema", (list) => ({ ...list, stores }));
+	await page.reload();
+	await visible(card(page, "Stores"), "Unknown");
+	stores = { nas: { $typeName: "warren.snapshot.v1.StoreState", state: "offline", reason: "hq-2 is offline" } };
+	await page.reload();
+	await card(page, "Stores").getByText("Offline", { exact: true }).waitFor();
+	await visible(card(page, "Stores"), "hq-2 is offline");
+	await s.show(page, "backups-faults", () => plan("typo").scrollIntoViewIfNeeded());
+	await page.unrouteAll({ behavior: "ignoreErrors" });
+	await page.close();
+	s.warren("snapshots", "plans", "remove", "typo", "--yes");
+}
+
 /** 3,000 rows of ten customers. The first five need attention. */
 function manyRows() {
 	const [w, now, hour] = [new BinaryWriter(), Date.now(), 3_600_000];
-	const odd = [{ 13: "failed", 14: hostile[2] }, { 13: "overdue", 15: now - 50 * hour, 17: now - 14 * hour }, { 20: 9e10 }, { 22: 9000 }, { 13: "unverified", 16: 0, 22: 0 }];
+	const odd = [{ 13: "failed", 14: hostile[2] }, { 13: "overdue", 15: now - 50 * hour, 17: now - 14 * hour }, { 20: 9e10 }, { 22: 9000 }, { 13: "unverified", 15: 0, 16: 0, 22: 0, 28: 1 }];
 	for (let i = 0; i < 3000; i++) {
 		const last = now - ((i * 7) % 24) * hour - hour;
 		const fields = { 1: String(i), 2: `host-${i}`, 3: `firm-${i % 10}`, 5: "files", 7: "nas", 13: "ok", 15: last, 16: now - 70 * hour, 17: last + 36 * hour, 18: 20_000, 19: 2e10, 22: 1500, 23: 36 * 3600, 24: 7200, ...odd[2999 - i] };
@@ -93,6 +119,8 @@ async function many(s) {
 	const states = await page.locator(".backup-rows .badge").allInnerTexts();
 	assert(states.length === 50 && states.slice(0, 6).join() === "Overdue,Failed,Not verified,Slow to restore,Much smaller,Verified", `the list has ${states}`);
 	await row(page, "host-2999").getByText(hostile[2]).waitFor();
+	const unreported = await row(page, "host-2995").innerText();
+	assert(unreported.includes("unknown") && !unreported.includes("never"), `the row of a store that has not reported says ${unreported}`);
 	await s.show(page, "backups-many");
 	const began = Date.now();
 	await page.getByRole("searchbox").fill("host-1234");
@@ -129,6 +157,7 @@ export const backups = {
 		await button(page, "Run a drill").click();
 		await card(page, "Backups of the controllers").getByText("desk · nas").waitFor();
 		await s.show(page, "backups");
+		await faultySettings(s, data);
 
 		// One file of the earlier backup goes to another machine.
 		await page.getByRole("link", { name: "Browse: kiosk-1, shop" }).click();

@@ -39,7 +39,7 @@ async function command(s, page, machines, line) {
 }
 
 /** Answers a call in the node's place: with a message, or with what a function makes of the node's. */
-async function fake(page, file, procedure, name, message) {
+export async function fake(page, file, procedure, name, message) {
 	const schema = (await runnerImport(fileURLToPath(new URL(`../../src/gen/${file}_pb.ts`, import.meta.url)))).module[name];
 	await page.route(`**/*.${procedure}`, async (r) => {
 		const answer = typeof message === "function" ? message(fromBinary(schema, await (await r.fetch()).body())) : create(schema, message);

@@ -39,7 +39,7 @@ export default function Backups({ args: [node, plan] }: { args: string[] }): Rea
 						{answer.withoutController && <Note tone="warn">{w.withoutController}</Note>}
 						{node !== undefined && <Note tone="warn">{w.noSuch}</Note>}
 						<Machines rows={rows} admin={admin} />
-						{admin && <Settings rows={rows} />}
+						{admin && <Settings list={answer} rows={rows} />}
 						{customer === "" && (admin || answer.controllerCopies.length > 0) && <Controllers list={answer} admin={admin} />}
 					</>
 				)}

@@ -21,7 +21,12 @@ export function Rows({ rows, now }: { rows: Row[]; now: number }): ReactElement 
 	const [task, setTask] = useState<Task>();
 	const size = (n: bigint): string => figure(n, "bytes", t.common.decimal);
 	const span = (seconds: bigint): string => figure(seconds, "seconds", t.common.decimal);
-	const when = (ms: bigint): ReactNode => (ms > 0n ? <Time ms={Number(ms)} /> : t.common.never);
+	const when = (r: Row, ms: bigint): ReactNode => {
+		if (ms > 0n) {
+			return <Time ms={Number(ms)} />;
+		}
+		return r.unreported && r.state !== "never" ? t.state.unknown : t.common.never;
+	};
 	const name = (r: Row): string => `${r.device}, ${r.plan}`;
 	const action = (what: "take" | "verify", r: Row): ReactElement => (
 		<Button
@@ -78,11 +83,11 @@ export function Rows({ rows, now }: { rows: Row[]; now: number }): ReactElement 
 		},
 		reading(w.lastBackup, (r) => (
 			<>
-				{when(r.lastBackup)}
+				{when(r, r.lastBackup)}
 				{against(r, (now - Number(r.due)) / 1000 + Number(r.maxAgeSeconds), r.maxAgeSeconds)}
 			</>
 		)),
-		reading(w.lastVerified, (r) => when(r.lastVerified)),
+		reading(w.lastVerified, (r) => when(r, r.lastVerified)),
 		reading(w.size, (r) =>
 			r.lastBackup === 0n ? (
 				"–"

@@ -1,17 +1,18 @@
-import { type ReactElement, useState } from "react";
+import { type ReactElement, type ReactNode, useState } from "react";
 import { refresh, usePolled } from "../../api/polled";
 import { useDevices } from "../../api/queries";
-import type { Progress, Row, Store } from "../../gen/snapshots_pb";
+import type { ListResponse, Plan, Progress, Row, Store } from "../../gen/snapshots_pb";
 import { Lines } from "../../jobs/fields";
 import { belongsTo, customerSelector, useCustomer } from "../../lib/customer";
 import { useLanguage } from "../../lib/settings";
 import { selectorOf } from "../../search/query";
 import { SelectorField } from "../../search/SelectorField";
 import { scheduleWords } from "../../text/schedule";
+import { word } from "../../text/word";
 import { Answer } from "../../ui/Answer";
 import { Confirm } from "../../ui/Dialog";
 import { FormDialog } from "../../ui/FormDialog";
-import { Button, Card, Name, TextField } from "../../ui/parts";
+import { Badge, Button, Card, Name, TextField, type Tone } from "../../ui/parts";
 import { SchedulePicker } from "../../ui/SchedulePicker";
 import { Select } from "../../ui/Select";
 import { MachineField } from "./MachineField";
@@ -21,8 +22,19 @@ import { Advance } from "./Work";
 
 type Kind = "store" | "plan";
 
+/** A store or a plan, as its card lists it. */
+interface Item {
+	name: string;
+	about: string;
+	badge?: ReactNode;
+	/** What is wrong with it. */
+	reason?: string;
+}
+
+const storeTones: Record<string, Tone> = { ok: "ok", failed: "bad", offline: "bad" };
+
 /** The stores and plans, for admins. Of a chosen customer, these are the plans of their rows and the stores that they can use. */
-export function Settings({ rows }: { rows: Row[] }): ReactElement {
+export function Settings({ list, rows }: { list: ListResponse; rows: Row[] }): ReactElement {
 	const w = useText().backups;
 	const language = useLanguage();
 	const customer = useCustomer();
@@ -32,7 +44,25 @@ export function Settings({ rows }: { rows: Row[] }): ReactElement {
 	const [removing, setRemoving] = useState<{ kind: Kind; name: string }>();
 	const stores = answer.data?.stores.filter((s) => belongsTo(customer, members?.find((d) => d.id === s.node)?.customer || customer)) ?? [];
 	const plans = answer.data?.plans.filter((p) => customer === "" || p.scope?.customers.some((c) => belongsTo(customer, c)) || rows.some((r) => r.plan === p.name && !r.retired)) ?? [];
-	const card = (kind: Kind, items: [name: string, about: string][]): ReactElement => (
+	const storeItem = (s: Store): Item => {
+		const health = list.stores[s.name];
+		const state = health?.state ?? "unknown";
+		return {
+			name: s.name,
+			about: `${answer.data?.devices[s.node]}: ${s.dir || s.bucket}`,
+			badge: <Badge tone={storeTones[state] ?? "warn"}>{word(w.store.states, state)}</Badge>,
+			reason: health?.reason,
+		};
+	};
+	const planItem = (p: Plan): Item => {
+		const contents = [...p.paths, ...p.dumps.map((d) => d.name)].join(", ");
+		const about = `${p.selector.join(", ")} → ${p.store} · ${scheduleWords(p.every, language)}\n${contents}`;
+		if (list.rows.some((r) => r.plan === p.name && !r.retired)) {
+			return { name: p.name, about };
+		}
+		return { name: p.name, about, badge: <Badge tone="warn">{w.plan.coversNothing}</Badge> };
+	};
+	const card = (kind: Kind, items: Item[]): ReactElement => (
 		<Card
 			title={w[kind].title}
 			actions={
@@ -43,13 +73,21 @@ export function Settings({ rows }: { rows: Row[] }): ReactElement {
 		>
 			<div className="stack">
 				{items.length === 0 && <p className="dim">{w[kind].what}</p>}
-				{items.map(([name, about]) => (
+				{items.map(({ name, about, badge, reason }) => (
 					<div key={name} className="backup-entry">
 						<div className="grow">
-							<Name className="whole">{name}</Name>
+							<div className="bar">
+								<Name className="whole">{name}</Name>
+								{badge}
+							</div>
 							<div className="dim small">
 								<Name className="whole">{about}</Name>
 							</div>
+							{reason && (
+								<div className="small">
+									<Name className="whole">{reason}</Name>
+								</div>
+							)}
 						</div>
 						<Button slim look="plain" icon="trash" aria-label={w[kind].remove(name)} onClick={() => setRemoving({ kind, name })} />
 					</div>
@@ -60,16 +98,10 @@ export function Settings({ rows }: { rows: Row[] }): ReactElement {
 	return (
 		<>
 			<Answer of={answer} rows={2}>
-				{({ devices }) => (
+				{() => (
 					<div className="cards top-aligned">
-						{card(
-							"store",
-							stores.map((s) => [s.name, `${devices[s.node]}: ${s.dir || s.bucket}`]),
-						)}
-						{card(
-							"plan",
-							plans.map((p) => [p.name, `${p.selector.join(", ")} → ${p.store} · ${scheduleWords(p.every, language)}\n${[...p.paths, ...p.dumps.map((d) => d.name)].join(", ")}`]),
-						)}
+						{card("store", stores.map(storeItem))}
+						{card("plan", plans.map(planItem))}
 					</div>
 				)}
 			</Answer>
