@@ -111,10 +111,12 @@ func newSnapshotPlans(a *app) *cobra.Command {
 				a.say("There is no plan yet. Add one with: %s snapshots plans add NAME SELECTOR --path PATH --store NAME", a.self())
 				return nil
 			}
-			return a.table([]string{"NAME", "MACHINES", "WHAT", "STORE", "EVERY", "KEEP"}, mapped(r.GetPlans(), func(p *snapshotv1.Plan) []string {
+			err = a.table([]string{"NAME", "MACHINES", "WHAT", "STORE", "EVERY", "KEEP"}, mapped(r.GetPlans(), func(p *snapshotv1.Plan) []string {
 				what := append(p.GetPaths(), mapped(p.GetDumps(), (*snapshotv1.Dump).GetName)...)
 				return []string{p.GetName(), strings.Join(p.GetSelector(), " "), strings.Join(what, " "), p.GetStore(), p.GetEvery(), strings.ReplaceAll(keepWords(p.GetKeep()), ",", " ")}
 			}))
+			a.warnOfEmptyPlans(ctx, c, r.GetPlans())
+			return err
 		}),
 	}
 	cmd.AddCommand(a.savingPlan(false, &cobra.Command{
@@ -141,6 +143,21 @@ Windows with cmd.exe. A dump's output is saved as the file /NAME.`,
 		Args:    upTo(1<<20, "NAME"),
 	}), a.removingSetting("plan", planNames, func(name string) *snapshotv1.RemoveRequest { return &snapshotv1.RemoveRequest{Plan: name} }))
 	return cmd
+}
+
+// warnOfEmptyPlans names the plans that cover no machine.
+func (a *app) warnOfEmptyPlans(ctx context.Context, c *client.Local, plans []*snapshotv1.Plan) {
+	list, err := snapshotService(c).List(ctx, &snapshotv1.ListRequest{})
+	if err != nil {
+		a.say("warning: it is not known which machines the plans cover: %s", printable(fault.Of(err).Message))
+		return
+	}
+	inUse := mapped(list.GetRows(), (*snapshotv1.Row).GetPlan)
+	for _, p := range plans {
+		if !slices.Contains(inUse, p.GetName()) {
+			a.say("warning: plan %s covers no machine; warren devices lists their tags", printable(p.GetName()))
+		}
+	}
 }
 
 // planFlags are those of plans add and set.
