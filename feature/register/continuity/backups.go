@@ -28,7 +28,7 @@ func (c *chapter) backups() {
 		if needed[r] || identity.CustomerCode(b.GetCustomer()) == c.customer && c.covers(b.GetSite()) {
 			saved[r] = append(saved[r], b)
 			add(b.GetDevice(), remark(b.GetPlan(), strings.Join(b.GetPaths(), ", ")), c.storeAt(b.GetStore(), remark(b.GetStoreDevice(), b.GetStoreSite()), b.GetLocation()),
-				c.stateWord(c.stateOf(b)), c.time(b.GetLastBackup()), c.time(b.GetLastVerified()))
+				c.stateWord(c.stateOf(b)), c.backupTime(b, b.GetLastBackup()), c.backupTime(b, b.GetLastVerified()))
 		}
 	}
 	for _, r := range c.rows[book.Components] {
@@ -50,6 +50,14 @@ func (c *chapter) storeAt(store, machine, location string) string {
 		store = c.T("%s on %s", "%s auf %s", store, machine)
 	}
 	return join(": ", store, location)
+}
+
+// backupTime formats one of a row's times. A missing one is unknown while the store has not reported.
+func (c *chapter) backupTime(b *snapshotv1.Row, ms int64) string {
+	if ms == 0 && b.GetUnreported() && b.GetState() != "never" {
+		return c.stateWord("unknown")
+	}
+	return c.time(ms)
 }
 
 // stateOf lets no backup stay good in a copy that has grown old.
@@ -79,9 +87,12 @@ func (c *chapter) judgeBackups(r *book.Row, all []*snapshotv1.Row) {
 	}
 	for _, b := range all {
 		if state := c.stateOf(b); state != "ok" {
+			remedy := c.T("Look at its backups, and verify them.", "Sehen Sie sich die Sicherungen an, und prüfen Sie sie.")
+			if b.GetReason() != "" {
+				remedy = c.T("Fix the cause, then take a backup and verify it.", "Beheben Sie die Ursache, sichern Sie dann, und prüfen Sie die Sicherung.")
+			}
 			c.gap("bad_backup", "", r, c.T("The backup %s of the critical server %s is not known to restore: %s.",
-				"Die Sicherung %s des kritischen Servers %s ist nicht nachweislich wiederherstellbar: %s.", b.GetPlan(), r.Name(), c.stateWord(state)),
-				c.T("Look at its backups, and verify them.", "Sehen Sie sich die Sicherungen an, und prüfen Sie sie."))
+				"Die Sicherung %s des kritischen Servers %s ist nicht nachweislich wiederherstellbar: %s.", b.GetPlan(), r.Name(), remark(c.stateWord(state), b.GetReason())), remedy)
 		}
 		if b.GetShrunkFrom() != 0 {
 			c.gap("shrunk_backup", "", r, c.T("The backup %s of the critical server %s is suddenly less than half its earlier size.",

@@ -226,6 +226,22 @@ func TestBackupsOfCriticalServers(t *testing.T) {
 	f.wantGaps("backup drill unknown", "unknown backups")
 }
 
+func TestBackupsOfAStoreThatHasNotReported(t *testing.T) {
+	f := newFirm(t)
+	f.server("db", "Paris", "critical", "yes")
+	f.in.kept.Backups.Rows = []*snapshotv1.Row{
+		{Node: "db", Device: "db", Customer: "acme", Plan: "files", State: "unverified", Reason: "nas has not reported", Unreported: true},
+		{Node: "db", Device: "db", Customer: "acme", Plan: "new", State: "never", Unreported: true},
+	}
+	f.wantLines("backups", 6, "db|files||unverified|unknown|unknown", "db|new||never||")
+	hasReason := func(g *continuityv1.Gap) bool {
+		return g.GetKind() == "bad_backup" && strings.HasSuffix(g.GetText(), "unverified (nas has not reported).")
+	}
+	if gaps := f.plan().GetGaps(); !slices.ContainsFunc(gaps, hasReason) {
+		t.Errorf("no gap gives the reason: %v", gaps)
+	}
+}
+
 func TestAnswersAreKeptWithTheirAge(t *testing.T) {
 	f := newFirm(t)
 	var failure error
