@@ -1,7 +1,8 @@
 // Bad days: a password, a break-glass secret, and the plan that names it and its own gaps.
+import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
-import { assert, until, visible } from "../story.mjs";
-import { button, inGerman } from "./sensors.mjs";
+import { assert, desktop, phone, until, visible } from "../story.mjs";
+import { button, card, inGerman, row } from "./sensors.mjs";
 
 /** Lets a second technician join, and gives their state folder. */
 async function colleague(s, name) {
@@ -12,6 +13,40 @@ async function colleague(s, name) {
 	s.endings.push(() => s.warren("revoke", name, "--reason", "the story ends", "--yes"));
 	s.start(state, "up", "--loopback", "--listen", `:${await s.freePort()}`, "--console", `127.0.0.1:${await s.freePort()}`);
 	return state;
+}
+
+/** A critical machine's backup fails, and the plan is read on a phone. */
+async function badBackup(s, page) {
+	s.warren("register", "set", "components", "name=Checkout", "kind=operation", "critical=yes", "needs=kiosk-2");
+	s.endings.unshift(() => s.warren("register", "remove", "components", "Checkout", "--yes"));
+	s.warren("snapshots", "stores", "add", "vault", "--on", "hq-2", "--dir", s.folder());
+	s.endings.unshift(() => s.warren("snapshots", "stores", "remove", "vault", "--yes"));
+	s.warren("snapshots", "plans", "add", "till", "kiosk-2", "--store", "vault", "--every", "0 2 29 2 *", "--dump", "till.sql=exit 7");
+	s.endings.unshift(() => s.warren("snapshots", "plans", "remove", "till", "--yes"));
+	let failed;
+	await until("the backup has failed", () => {
+		spawnSync(s.bin, ["--state", s.mesh.state, "snapshots", "take", "kiosk-2"]);
+		failed = JSON.parse(s.warren("snapshots", "--json")).find((r) => r.state === "failed");
+		return failed !== undefined;
+	});
+	await until("the plan gives the reason", () => s.warren("continuity", "--json").includes("restore: failed ("));
+
+	await page.setViewportSize(phone);
+	await page.reload();
+	const gap = row(card(page, "Gaps"), "The backup till of the critical server kiosk-2");
+	await visible(gap, failed.reason);
+	const link = await gap.getByRole("link").getAttribute("href");
+	assert(link === "#/backups", `the gap links to ${link}`);
+
+	const tab = await page.locator(".siblings [aria-current]").boundingBox();
+	assert(tab.x >= 0 && tab.x + tab.width <= phone.width, `the active tab is at ${tab.x}`);
+	const table = card(page, "Backups");
+	for (const word of ["Machine", "kiosk-2", "failed"]) {
+		const box = await table.locator("td").getByText(word, { exact: true }).boundingBox();
+		assert(box.height < 30, `"${word}" is broken across lines`);
+	}
+	await page.setViewportSize(desktop);
+	await s.show(page, "continuity-backups", () => table.scrollIntoViewIfNeeded());
 }
 
 export const continuity = {
@@ -89,6 +124,7 @@ export const continuity = {
 		await page.getByRole("row", { name: /^1 Uplink/ }).waitFor();
 		await page.getByRole("row", { name: /^2 Ledger/ }).waitFor();
 		await s.show(page, "continuity");
+		await badBackup(s, page);
 
 		const [file] = await Promise.all([page.waitForEvent("download"), button(page, "Save as file").click()]);
 		const html = readFileSync(await file.path(), "utf8");

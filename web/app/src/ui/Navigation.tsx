@@ -1,5 +1,6 @@
 import type { ReactElement } from "react";
 import { type Count, rolledUp, type Viewer } from "../lib/page";
+import { useReveal } from "../lib/reveal";
 import { href } from "../lib/router";
 import { useLanguage } from "../lib/settings";
 import { type Entry, entriesFor, type NamedPage } from "../pages/table";
@@ -35,12 +36,13 @@ function EntryLink({ entry: { title, pages }, here }: { entry: Entry; here: stri
 /** The pages of the entry that is open, above the page. */
 export function Siblings({ who, here }: { who: Viewer; here: string }): ReactElement | null {
 	const language = useLanguage();
+	const links = useReveal<HTMLElement>(here);
 	const entry = entriesFor(who).find((e) => e.pages.some((p) => p.name === here));
 	if (entry === undefined || entry.pages.length === 1) {
 		return null;
 	}
 	return (
-		<nav className="siblings" aria-label={entry.title[language]}>
+		<nav ref={links} className="siblings" aria-label={entry.title[language]}>
 			{entry.pages.map((page) => (
 				<PageLink key={page.name} page={page} here={here} />
 			))}

@@ -11,6 +11,7 @@ export const de: typeof en = {
 		missing: "Was fehlt",
 		remedy: "Was zu tun ist",
 		row: "Im Register öffnen",
+		backups: "Sicherungen öffnen",
 		made: (when) => `Stand: ${when}.`,
 	},
 };

@@ -9,6 +9,7 @@ export const en = {
 		missing: "What is missing",
 		remedy: "What to do",
 		row: "Open in the register",
+		backups: "Open Backups",
 		made: (when: string) => `As of ${when}.`,
 	},
 };
