@@ -179,9 +179,18 @@ func (a *app) printJob(r *jobv1.GetJobResponse, history bool) error {
 		progress += fmt.Sprintf("; ring %d of %d", j.GetRing(), j.GetRings())
 	}
 	machines := cmp.Or(scopeOf(j, r.GetWork()), count(uint64(j.GetTargets()), client.TargetWord(r.GetWork())))
+	undo := undoWords(r.GetWork().GetUndo())
+	latest := r.GetResults()
+	if history && len(latest) > 1 {
+		byStart := func(x, y *jobv1.Result) int { return cmp.Compare(x.GetStarted(), y.GetStarted()) }
+		latest = []*jobv1.Result{slices.MaxFunc(latest, byStart)}
+	}
+	if names := failedWithoutUndo(r.GetWork(), latest); len(names) > 0 {
+		undo += fmt.Sprintf("; not run on %s, which could still be reached", some(names, 0))
+	}
 	rows := append(termRows(j, j.GetSummary(), machines),
 		[]string{"parameters", quotedPairs(r.GetWork().GetParameters())}, []string{"secrets", strings.Join(r.GetWork().GetSecrets(), ", ")},
-		[]string{"undo", undoWords(r.GetWork().GetUndo())}, []string{"next", clock(millis(j.GetNext()))}, []string{"state", state}, []string{"results", progress})
+		[]string{"undo", undo}, []string{"next", clock(millis(j.GetNext()))}, []string{"state", state}, []string{"results", progress})
 	if err := printFields(a.out, rows); err != nil || len(r.GetResults()) == 0 {
 		return err
 	}

@@ -279,9 +279,28 @@ func (v *runView) report(spec *jobv1.Spec) error {
 	if len(kept) > 0 {
 		v.say("The change is kept on %s, which could still be reached.", some(kept, 0))
 	}
+	if names := failedWithoutUndo(spec.GetWork(), results); len(names) > 0 {
+		v.say("The undo script was not run on %s, where the work failed: it runs only on a machine that is cut off.", some(names, 0))
+	}
 	notFound := func(r *jobv1.Result) bool { return r.GetExit() == 127 }
 	if argv := spec.GetWork().GetCommand().GetArgv(); isLine(argv) && slices.ContainsFunc(results, notFound) {
 		v.say("warren: a command runs without a shell; try: -- sh -c %s", printable(quoted(strings.TrimSpace(argv[0]))))
 	}
 	return nil
+}
+
+// failedWithoutUndo names the machines on which the work has failed and its undo script was not run.
+// A run that was undone has no exit code.
+func failedWithoutUndo(work *jobv1.Work, results []*jobv1.Result) []string {
+	if work.GetUndo() == nil {
+		return nil
+	}
+	var names []string
+	for _, r := range results {
+		endedByItself := r.Exit != nil || r.GetReason() == client.TimedOut
+		if r.GetState() == jobv1.State_STATE_FAILED && endedByItself {
+			names = append(names, r.GetDevice())
+		}
+	}
+	return names
 }

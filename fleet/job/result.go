@@ -11,6 +11,9 @@ import (
 	jobv1 "warren/api/warren/job/v1"
 )
 
+// TimedOut is the reason of a run whose work has taken longer than its timeout.
+const TimedOut = "timed out"
+
 // HeldBack begins the reason of a job, or of a run, that waits for the end of a crisis.
 const HeldBack = "a crisis holds it back"
 

@@ -26,6 +26,8 @@ const (
 	UndoAfter = probation.Limit
 	// HeldBack begins the reason of a job that waits for the end of a crisis.
 	HeldBack = job.HeldBack
+	// TimedOut is the reason of a run whose work has taken longer than its timeout.
+	TimedOut = job.TimedOut
 )
 
 // RunWord is the state of a run as people and JSON have it: "done".

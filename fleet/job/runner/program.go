@@ -63,7 +63,7 @@ func (r *Runner) prepare(j job.Accepted, l launch) (*process, error) {
 }
 
 // timedOut is the reason of a run that took too long.
-const timedOut = "timed out"
+const timedOut = job.TimedOut
 
 const thingVariable = "WARREN_ALERT_THING"
 
