@@ -241,8 +241,18 @@ func (a *app) printQueue(list *deskv1.TicketList) error {
 	}))
 }
 
-// printWritten tells what a change has made of a ticket.
+// printWritten tells a technician what a change has made of a ticket.
 func (a *app) printWritten(t *deskv1.Ticket, err error) error {
+	assignee := printable(cmp.Or(t.GetAssignee(), "nobody"))
+	return a.printOutcome(t, fmt.Sprintf("The ticket is %s, and assigned to %s.", t.GetState(), assignee), err)
+}
+
+// printSent is printWritten for a requester, who does not see assignments.
+func (a *app) printSent(t *deskv1.Ticket, err error) error {
+	return a.printOutcome(t, fmt.Sprintf("The ticket is %s.", t.GetState()), err)
+}
+
+func (a *app) printOutcome(t *deskv1.Ticket, summary string, err error) error {
 	switch {
 	case err != nil:
 		return err
@@ -251,7 +261,7 @@ func (a *app) printWritten(t *deskv1.Ticket, err error) error {
 	case t.GetUnsent():
 		a.say("The ticket is saved, and is sent as soon as the help desk can be reached.")
 	default:
-		a.say("The ticket is %s, and assigned to %s.", t.GetState(), printable(cmp.Or(t.GetAssignee(), "nobody")))
+		a.say("%s", summary)
 	}
 	_, err = fmt.Fprintln(a.out, t.GetId())
 	return err

@@ -45,7 +45,7 @@ the answers and reply. The page lasts until Ctrl-C, or an hour without use.`,
 			if len(args) == 0 && mail == "" {
 				return a.serveTicketPage(ctx, requestService(c), noOpen)
 			}
-			return a.printWritten(requestService(c).Send(ctx, &deskv1.TicketEvent{Title: argument(args, 0), Text: argument(args, 1), Mail: validText(mail)}))
+			return a.printSent(requestService(c).Send(ctx, &deskv1.TicketEvent{Title: argument(args, 0), Text: argument(args, 1), Mail: validText(mail)}))
 		}),
 	}
 	cmd.Flags().StringVar(&mail, "mail", "", "get the answers at this `address` too")
@@ -139,7 +139,7 @@ func newTicketsReply(a *app) *cobra.Command {
 					err = fault.New(fault.NotFound, "reply is for your own tickets on this machine, and %s is not one of them", other.GetId()).Try("warren tickets answer %s TEXT", other.GetId())
 				}
 			}
-			return a.printWritten(t, err)
+			return a.printSent(t, err)
 		}),
 	}
 }
