@@ -2,8 +2,8 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
-import { assert, until, visible } from "../story.mjs";
-import { button, inGerman } from "./sensors.mjs";
+import { assert, desktop, phone, until, visible } from "../story.mjs";
+import { button, inGerman, row } from "./sensors.mjs";
 
 const markup = '<img src=x onerror="alert(1)"> & <b>jams</b>';
 
@@ -27,14 +27,21 @@ export const tickets = {
 		await button(page, "Open the ticket").click();
 		await page.getByRole("dialog").getByRole("alert").getByText("nowhere").waitFor();
 		await page.getByLabel("Machine", { exact: true }).fill("kiosk-1");
+		await page.getByLabel("Requester's mail address").fill("ann@acme.example");
 		await button(page, "Open the ticket").click();
 		await page.waitForURL(/#\/desk\/T-/);
+		await visible(page, "Nothing is mailed to ann@acme.example");
+		await s.show(page, "desk-no-mail");
 		await page.getByRole("link", { name: "All tickets" }).click();
 		await visible(page, `Printer ${markup}`);
 		await s.show(page, "desk");
+		await page.setViewportSize(phone);
+		await row(page, "Printer").getByText("Answer due").locator("time").waitFor();
+		await page.setViewportSize(desktop);
 
 		await page.getByRole("link", { name: "Printer" }).click();
 		await visible(page, "<script>alert(2)</script>");
+		assert((await page.getByText("Nothing is mailed").count()) === 0, "a ticket without an address warns about mail");
 		const id = page.url().split("/").at(-1);
 		const write = async (text, verb) => {
 			await page.getByLabel("Answer or note").fill(text);

@@ -6,6 +6,7 @@ import { deskService, openTicket } from "../../api/tickets";
 import type { Ticket, TicketList } from "../../gen/tickets_pb";
 import { useCustomer } from "../../lib/customer";
 import { Haystack } from "../../lib/filter";
+import { useNarrow } from "../../lib/narrow";
 import { useTitle } from "../../lib/page";
 import { href } from "../../lib/router";
 import { Answer } from "../../ui/Answer";
@@ -64,6 +65,7 @@ function Tickets({ list, filter }: { list: TicketList; filter: string }): ReactE
 	const t = useText();
 	const w = t.tickets;
 	const hasCustomers = Boolean(useCustomers().data?.customers.length);
+	const phone = useNarrow() === "s";
 	const words = ({ id, assignee, opening: o }: Ticket): string => [id, assignee, o?.title, o?.device, o?.author, o?.customer].join("\n");
 	const shown = list.tickets.filter(new Haystack(words).matcher(filter));
 	const customer: Cell<Ticket> = { header: t.customers.one, hide: "m", cell: (x) => <CustomerLink label={x.opening?.customer ?? ""} /> };
@@ -76,6 +78,11 @@ function Tickets({ list, filter }: { list: TicketList; filter: string }): ReactE
 						<Name className="whole">{x.opening?.title ?? ""}</Name>
 					</a>
 					<div className="dim small">{x.id}</div>
+					{phone && x.deadline > 0n && (
+						<div className="small">
+							{w.due} <Time ms={Number(x.deadline)} />
+						</div>
+					)}
 				</>
 			),
 		},

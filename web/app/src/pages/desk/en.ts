@@ -43,6 +43,7 @@ export const en = {
 		},
 		work: "Sessions and jobs appear here if their reason has this id:",
 		write: "Answer or note",
+		noMailServer: (address: string) => `Nothing is mailed to ${address}, because no mail server is set up. An admin can add one to the receivers of alerts.`,
 		writeNote: "The requester sees everything but notes and assignments.",
 		acts: { answer: "Send the answer", note: "Add as a note", closed: "Close the ticket", reopened: "Reopen" },
 	},
