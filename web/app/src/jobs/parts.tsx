@@ -11,7 +11,7 @@ import { type Fact, Facts } from "../ui/Facts";
 import { Badge, Button, Name, Note } from "../ui/parts";
 import { Waiting } from "../ui/Waiting";
 import { visible } from "./answers";
-import { amountText, type StateWord, toneOfJob, toneOfState } from "./state";
+import { amountText, awaitsCrisis, type StateWord, toneOfJob, toneOfState } from "./state";
 
 /** Says so while the technician may run jobs nowhere, and while no controller answers. */
 export function Caveats({ outage }: { outage?: string }): ReactElement {
@@ -42,7 +42,11 @@ export const Warning = ({ text }: { text: string | undefined }): ReactElement | 
 
 export const StateBadge = ({ state }: { state: StateWord }): ReactElement => <Badge tone={toneOfState(state)}>{useJobText().states[state]}</Badge>;
 
-export const JobBadge = ({ job }: { job: Job }): ReactElement => <Badge tone={toneOfJob(job)}>{useJobText().jobStates[job.state] ?? "–"}</Badge>;
+export function JobBadge({ job }: { job: Job }): ReactElement {
+	const w = useJobText();
+	const state = w.jobStates[job.state] ?? "–";
+	return <Badge tone={toneOfJob(job)}>{awaitsCrisis(job) ? w.inCrisis(state) : state}</Badge>;
+}
 
 const [fewNames, moreNames] = [8, 500];
 

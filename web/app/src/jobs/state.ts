@@ -24,6 +24,9 @@ const jobTones: Partial<Record<JobState, Tone>> = {
 };
 export const toneOfJob = (job: Job): Tone => jobTones[job.state] ?? "";
 
+/** A crisis holds it back. The reason begins with job.HeldBack of the Go code. */
+export const awaitsCrisis = (job: Job): boolean => job.reason.startsWith("a crisis holds it back");
+
 export const isOver = (job: Job): boolean => job.state >= JobState.DONE;
 
 /** It has no end of its own: it is standing or recurring, a check or a remediation. */

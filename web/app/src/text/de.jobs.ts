@@ -220,6 +220,7 @@ export const de: JobText = {
 		cancelled: "abgebrochen",
 	},
 	jobStates: ["unbekannt", "ungenehmigt", "wartet", "läuft", "aktiv", "erledigt", "fehlgeschlagen", "gestoppt", "abgebrochen", "abgelaufen"],
+	inCrisis: (state) => `${state} (Krise)`,
 	stages: { over: "fertig", running: "läuft", current: "wartet", waiting: "folgt", stopped: "gestoppt", never: "übersprungen" },
 	work: "Was ausgeführt wird",
 	changed: "Geändert",

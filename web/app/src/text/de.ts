@@ -27,6 +27,7 @@ export const de: Text = {
 	problems,
 	crisis: {
 		everybody: "Krise",
+		unknown: "Ohne Controller ist nicht bekannt, ob eine Krise besteht.",
 		of: (customer) => `Krise bei ${customer}`,
 		until: (time) => `Bis ${time} warten Jobs, die nicht unverzichtbar sind.`,
 		asOf: (time) => `Stand: ${time}.`,

@@ -209,6 +209,7 @@ export const en = {
 	states: { done: "done", failed: "failed", denied: "denied", offline: "offline", running: "running", scheduled: "scheduled", queued: "queued", skipped: "skipped", cancelled: "cancelled" },
 	/** By JobState. */
 	jobStates: ["unknown", "needs approval", "waiting", "running", "active", "done", "failed", "stopped", "cancelled", "expired"],
+	inCrisis: (state: string) => `${state} (crisis)`,
 	stages: { over: "finished", running: "running", current: "waiting", waiting: "queued", stopped: "stopped", never: "skipped" },
 	work: "What it runs",
 	changed: "Changed",

@@ -27,6 +27,7 @@ export const en = {
 	problems: problems as Problems,
 	crisis: {
 		everybody: "Crisis",
+		unknown: "Without a controller, it is not known whether there is a crisis.",
 		of: (customer: string) => `Crisis at ${customer}`,
 		until: (time: string) => `Until ${time}, jobs that are not essential wait.`,
 		asOf: (time: string) => `As of ${time}.`,

@@ -1,4 +1,4 @@
-import { createClient } from "@connectrpc/connect";
+import { Code, ConnectError, createClient } from "@connectrpc/connect";
 import type { ReactElement } from "react";
 import { transport } from "../api/clients";
 import { usePolled } from "../api/polled";
@@ -22,7 +22,9 @@ export function Crises({ who }: { who: WhoamiResponse }): ReactElement | null {
 	const crises = data?.crises.filter((c) => Number(c.until) > Date.now()) ?? [];
 	const asOf = Number(data?.asOf) || (error === undefined ? 0 : at);
 	if (crises.length === 0) {
-		return null;
+		// Where the node itself does not answer, the code is another, and the frame has its own banner.
+		const unknown = error instanceof ConnectError && error.code === Code.Unavailable;
+		return unknown ? <div className="banner quiet">{t.unknown}</div> : null;
 	}
 	return (
 		<section className="crises" aria-label={t.everybody} tabIndex={0}>
