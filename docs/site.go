@@ -151,6 +151,7 @@ func render() map[string][]byte {
 	// Screenshots and generated tables are not built in, so a parenthesis that only
 	// links to them would be left as words that lead nowhere.
 	aside := regexp.MustCompile(` \((\[[^]]+\]\((screens|measured)/[^)]+\)(, )?)+\)`)
+	screenshot := regexp.MustCompile(`(?m)^!\[[^]]*\]\(screens/[^)]+\)$`)
 	var all []page
 	names, links := pages(), map[string]link{}
 	for _, name := range names {
@@ -159,6 +160,7 @@ func render() map[string][]byte {
 			panic(err)
 		}
 		source = aside.ReplaceAll(source, nil)
+		source = screenshot.ReplaceAll(source, nil)
 		tree := md.Parser().Parse(text.NewReader(source))
 		p := page{Path: pathOf(name), Title: name}
 		p.shape(tree, source, names)

@@ -22,6 +22,7 @@ import { desktop } from "./stories/desktop.mjs";
 import { continuity } from "./stories/continuity.mjs";
 import { due } from "./stories/due.mjs";
 import { edges } from "./stories/edges.mjs";
+import { everyday } from "./stories/everyday.mjs";
 import { files } from "./stories/files.mjs";
 import { firefox } from "./stories/firefox.mjs";
 import { fleet } from "./stories/fleet.mjs";
@@ -56,7 +57,7 @@ import { oneBrowser, Story } from "./story.mjs";
 // Meshes that others bring: scripts/lab one where machines cannot meet directly,
 // scripts/wine one with Windows.
 const elsewhere = { via, notepad };
-const stories = { ...look, ...work, ...desktop, ...clips, ...hands, ...harm, ...sights, ...govern, ...honest, ...mates, ...edges, ...begin, ...german, ...resume, ...forwards, ...files, ...firefox, ...fleet, ...alerting, ...sites, ...jobs, ...scripts, ...agentless, ...sensors, ...vms, ...tickets, ...customers, ...week, ...reports, ...readiness, ...matrix, ...people, ...forms, ...crisis, ...due, ...register, ...loans, ...continuity, ...backups };
+const stories = { ...look, ...work, ...desktop, ...clips, ...hands, ...harm, ...sights, ...govern, ...honest, ...mates, ...edges, ...begin, ...german, ...resume, ...forwards, ...files, ...firefox, ...fleet, ...alerting, ...sites, ...jobs, ...scripts, ...agentless, ...sensors, ...vms, ...tickets, ...customers, ...week, ...reports, ...readiness, ...matrix, ...people, ...forms, ...crisis, ...due, ...register, ...loans, ...continuity, ...backups, ...everyday };
 
 const bin = resolve(process.env.WARREN_BIN ?? "../../bin/warren");
 if (!forDocs) {
