@@ -48,6 +48,12 @@ func newBursts(dev tun.GRODevice, mtu int) *bursts {
 	return b
 }
 
+// Write implements tun.Device.
+func (b *bursts) Write(packets [][]byte, offset int) (int, error) {
+	defer forgetBuffers(packets)
+	return b.GRODevice.Write(packets, offset)
+}
+
 // send takes ownership of a packet. Packets reach the tunnel in the order given.
 func (b *bursts) send(packet []byte) error {
 	b.mu.Lock()

@@ -24,6 +24,18 @@ func (d pipeDevice) Read(buffers [][]byte, sizes []int, offset int) (n int, err 
 	return 1, nil
 }
 
+func (pipeDevice) Write(packets [][]byte, _ int) (int, error) { return len(packets), nil }
+
+func TestAPeerHoldsNoBuffersAfterItsPacketsAreWritten(t *testing.T) {
+	for name, device := range map[string]tun.Device{"kernel": newBursts(pipeDevice{}, 1280), "userspace": newIntake(new(guard))} {
+		batch := [][]byte{make([]byte, 40), make([]byte, 40)}
+		n, err := device.Write(batch[:1], 0)
+		if n != 1 || err != nil || batch[0] != nil || batch[1] != nil {
+			t.Errorf("%s: wrote %d packets with error %v, and the batch is still %v", name, n, err, batch)
+		}
+	}
+}
+
 // TestBursts: runs of own packets are read in order and never taken for the kernel's,
 // nor the kernel's for them, and a lone short one waits for nothing.
 func TestBursts(t *testing.T) {

@@ -37,8 +37,15 @@ func (i *intake) Write(packets [][]byte, offset int) (int, error) {
 			pkt.DecRef()
 		}
 	}
+	forgetBuffers(packets)
 	return len(packets), nil
 }
+
+// forgetBuffers empties the slice in which WireGuard has passed a peer's packets to a device. Each
+// peer keeps its slice for the next batch, which would hold up to 128 buffers of 64 KiB for as long
+// as the peer exists. With some dozen busy peers those fill Go's memory limit, and the collector
+// then runs all the time. The packet filter shortens the slice, so its whole capacity is cleared.
+func forgetBuffers(packets [][]byte) { clear(packets[:cap(packets)]) }
 
 // stackFor is nil while the engine starts or ends.
 func (i *intake) stackFor(packet []byte) gstack.NetworkDispatcher {
