@@ -60,6 +60,7 @@ type Label struct{ Host, Plan string }
 
 // Backup saves files and folders. On Windows it reads them from a shadow copy.
 func (r Repository) Backup(ctx context.Context, l Label, paths, excludes []string, progress func(Result)) (Result, error) {
+	r.background = true
 	args := []string{"backup", "--host=" + l.Host, "--tag=" + l.Plan, "--group-by=host,tags", "--files-from-raw=-"}
 	if runtime.GOOS == "windows" {
 		args = append(args, "--use-fs-snapshot")
@@ -73,6 +74,7 @@ func (r Repository) Backup(ctx context.Context, l Label, paths, excludes []strin
 // BackupStream saves a stream as one file. restic takes any end of the stream for its proper
 // end, so a stream that breaks has to cancel ctx before it returns its error.
 func (r Repository) BackupStream(ctx context.Context, l Label, name string, stream io.Reader, progress func(Result)) (Result, error) {
+	r.background = true
 	return r.counted(ctx, stream, progress, "backup", "--host="+l.Host, "--tag="+l.Plan+",dump", "--stdin", "--stdin-filename="+name)
 }
 
@@ -118,12 +120,14 @@ func (r Repository) Init(ctx context.Context) error {
 
 // Check reads all data, and fails with ErrFailed where some is damaged.
 func (r Repository) Check(ctx context.Context) error {
+	r.background = true
 	_, err := r.run(ctx, nil, nil, "check", "--read-data")
 	return err
 }
 
 // Prune removes the data that no snapshot needs.
 func (r Repository) Prune(ctx context.Context) error {
+	r.background = true
 	_, err := r.run(ctx, nil, nil, "prune")
 	return err
 }

@@ -15,3 +15,9 @@ func Command(ctx context.Context, program string, args ...string) *exec.Cmd {
 	cmd.WaitDelay = 5 * time.Second
 	return cmd
 }
+
+// lowerPriority leaves a process of Command a tenth of a core that others want too.
+func lowerPriority(cmd *exec.Cmd) {
+	const nice = 10
+	_ = syscall.Setpriority(syscall.PRIO_PGRP, cmd.Process.Pid, nice) // it may have ended already
+}

@@ -14,3 +14,6 @@ func Command(ctx context.Context, program string, args ...string) *exec.Cmd {
 	cmd.WaitDelay = 5 * time.Second
 	return cmd
 }
+
+// lowerPriority does nothing on this system.
+func lowerPriority(*exec.Cmd) {}

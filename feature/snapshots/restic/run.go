@@ -46,6 +46,10 @@ type Repository struct {
 	// Cache is a folder for restic's cache; empty is none.
 	Cache   string
 	Handler http.Handler
+
+	// background runs restic at a lower priority. It takes all cores for as long as it can, which
+	// would slow the machine's own work and make the node miss its heartbeats.
+	background bool
 }
 
 // Refuse answers restic so that its run ends with err.
@@ -99,7 +103,13 @@ func (r Repository) run(ctx context.Context, stdin io.Reader, stdout io.Writer, 
 		"RESTIC_REST_USERNAME=warren", "RESTIC_REST_PASSWORD="+secret, "RESTIC_PROGRESS_FPS=2")
 	var said complaints
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = stdin, stdout, &lines{each: said.add}
-	err = cmd.Run()
+	err = cmd.Start()
+	if err == nil {
+		if r.background {
+			lowerPriority(cmd)
+		}
+		err = cmd.Wait()
+	}
 	if err != nil {
 		_ = server.Shutdown(ctx) // the handler that has refused may not have returned yet
 	}

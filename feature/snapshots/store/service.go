@@ -47,28 +47,40 @@ func (s *Stores) Begin(ctx context.Context, req *snapshotv1.BeginRequest) (*snap
 		return nil, err
 	}
 	next := &session{place: s.place(st, signed.Repository(d)), rights: appending, peer: d.ID, plan: plan.GetName(), access: &snapshotv1.Access{}}
-	if next.access.Password, err = next.password(ctx, true); err != nil {
-		return nil, err
-	}
-	l, err := next.edit(ctx, nil)
-	if err != nil {
-		return nil, err
-	}
-	if runs := l.GetRuns(); len(runs) >= maxRunsADay && time.Since(time.UnixMilli(runs[len(runs)-maxRunsADay].GetTime())) < recent {
-		return nil, fault.New(fault.Conflict, "%s has made %d backups within a day", d.Name, maxRunsADay).Try("again tomorrow, and find out why")
-	}
-	if proto.Size(l) > maxLedger/8 { // it is up to six times as long in JSON
-		return nil, fault.New(fault.Conflict, "the store's list of the backups of %s is full", d.Name).Try("warren snapshots verify %s, which removes those that have expired", d.Name)
-	}
+	// It is admitted first, so that machines which wait cost no work and little memory.
 	if err := s.admit(ctx, next); err != nil {
 		return nil, err
 	}
-	used, err := next.used(ctx)
-	if next.stored.Store(used); err != nil {
+	if err := next.prepareBackup(ctx, d.Name); err != nil {
 		s.end(next)
-		return nil, st.unusable(err)
+		return nil, err
 	}
 	return next.access, nil
+}
+
+// prepareBackup finds the repository's password and size, unless the machine has made too many backups.
+func (s *session) prepareBackup(ctx context.Context, machine string) (err error) {
+	s.access.Password, err = s.password(ctx, true)
+	if err != nil {
+		return err
+	}
+	l, err := s.edit(ctx, nil)
+	if err != nil {
+		return err
+	}
+	if runs := l.GetRuns(); len(runs) >= maxRunsADay && time.Since(time.UnixMilli(runs[len(runs)-maxRunsADay].GetTime())) < recent {
+		return fault.New(fault.Conflict, "%s has made %d backups within a day", machine, maxRunsADay).Try("again tomorrow, and find out why")
+	}
+	if proto.Size(l) > maxLedger/8 { // it is up to six times as long in JSON
+		return fault.New(fault.Conflict, "the store's list of the backups of %s is full", machine).Try("warren snapshots verify %s, which removes those that have expired", machine)
+	}
+	used, err := s.used(ctx)
+	if err != nil {
+		return s.store.unusable(err)
+	}
+	s.stored.Store(used)
+	s.seen.Store(time.Now().UnixNano())
+	return nil
 }
 
 // Finish implements StoreService.

@@ -20,7 +20,7 @@ import (
 
 const (
 	// maxSessions bounds the machines that are backed up at one time. The others wait.
-	maxSessions = 64
+	maxSessions = 32
 	// waitStep is how often those who wait look again.
 	waitStep = time.Second / 4
 	// connections is how many restic opens.
