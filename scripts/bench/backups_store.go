@@ -5,9 +5,11 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
@@ -39,15 +41,19 @@ func storeMemory(ctx context.Context, r *run, out *report) error {
 		return err
 	}
 	nodes = append(nodes, store)
-	var states []string
+	if err := preferServers(ctx, m, store.Process.Pid); err != nil {
+		return err
+	}
+	var names, states []string
 	for n := range machines {
 		name := fmt.Sprint("m", n+1)
-		node, _, err := m.Join(ctx, r.warren, name, "--tag", "saved")
-		if err != nil {
-			return fmt.Errorf("join %s: %w", name, err)
-		}
-		nodes = append(nodes, node)
+		names = append(names, name)
 		states = append(states, m.Dir+"-"+name)
+	}
+	joined, err := m.JoinMany(ctx, names, "--tag", "saved")
+	nodes = append(nodes, joined...)
+	if err != nil {
+		return err
 	}
 	if err := r.shareRestic(states); err != nil {
 		return err
@@ -79,6 +85,25 @@ func storeMemory(ctx context.Context, r *run, out *report) error {
 	}
 	result := fmt.Sprintf("%.0f MB (%.0f MB before; done in %s; %d attempts failed)", peak, before, short(time.Since(start)), failed)
 	out.add(rowStoreMemory, result, "", "at most 150 MB", atMost(peak, 150, "%.0f MB"))
+	return nil
+}
+
+// preferServers keeps the machines from starving the store, the controllers and the technician's
+// node. Starved controllers lose their leader, and all machines then reconnect, which starves them more.
+func preferServers(ctx context.Context, m *benchmesh.Mesh, store int) error {
+	pids := []int{store}
+	for _, role := range []string{"controller", "technician"} {
+		nodes, err := m.Nodes(ctx, role)
+		if err != nil {
+			return err
+		}
+		pids = slices.AppendSeq(pids, maps.Values(nodes))
+	}
+	for _, pid := range pids {
+		if err := benchmesh.Prefer(ctx, pid); err != nil {
+			return err
+		}
+	}
 	return nil
 }
 

@@ -146,6 +146,34 @@ func (m *Mesh) Join(ctx context.Context, exe, name string, inviteFlags ...string
 	return node, time.Since(began), nil
 }
 
+// JoinMany takes in machines by one link that needs no approval, and starts their nodes. A machine's
+// state directory is Dir, a dash and its name. The caller ends the nodes, also after an error.
+func (m *Mesh) JoinMany(ctx context.Context, names []string, inviteFlags ...string) (nodes []*exec.Cmd, _ error) {
+	var invite struct{ Link string }
+	if err := m.Ask(ctx, &invite, append([]string{"invite", "--uses", fmt.Sprint(len(names)), "--no-approval"}, inviteFlags...)...); err != nil {
+		return nil, err
+	}
+	for _, name := range names {
+		state := m.Dir + "-" + name
+		if err := Do(at(ctx, m.warren, state, "join", invite.Link, "--name", name, "--yes"), nil); err != nil {
+			return nodes, err
+		}
+		port, err := FreePorts(4)
+		if err != nil {
+			return nodes, err
+		}
+		node := at(ctx, m.warren, state, "up", "--loopback", "--listen", fmt.Sprintf("127.0.0.1:%d", port))
+		if err := node.Start(); err != nil {
+			return nodes, err
+		}
+		nodes = append(nodes, node)
+		if err := Within(ctx, time.Minute, func() error { return m.Ask(ctx, nil, "ping", name) }); err != nil {
+			return nodes, err
+		}
+	}
+	return nodes, nil
+}
+
 // End interrupts a program and waits for it.
 func End(cmd *exec.Cmd) {
 	_ = cmd.Process.Signal(os.Interrupt) // it may have ended

@@ -1,8 +1,10 @@
 package benchmesh
 
 import (
+	"context"
 	"fmt"
 	"os"
+	"os/exec"
 	"strings"
 	"time"
 )
@@ -33,4 +35,18 @@ func Resident(pid int) (now, peak float64, err error) {
 		return 0, 0, fmt.Errorf("process %d has ended", pid)
 	}
 	return now * 1024 / 1e6, peak * 1024 / 1e6, nil
+}
+
+// Prefer gives a process the processor before all others, as if it had a machine of its own. It
+// needs root.
+func Prefer(ctx context.Context, pid int) error {
+	threads, err := os.ReadDir(fmt.Sprintf("/proc/%d/task", pid))
+	if err != nil {
+		return err
+	}
+	args := []string{"--priority", "-20", "--pid"}
+	for _, thread := range threads {
+		args = append(args, thread.Name())
+	}
+	return Do(exec.CommandContext(ctx, "renice", args...), nil)
 }
