@@ -29,6 +29,8 @@ const (
 	maxLate       = 6 * 24 * time.Hour
 	notifyEvery   = 5 * time.Second
 	notifyTimeout = 2 * time.Minute
+	// stuckAfter is when a controller warns of a notification that another one has to send.
+	stuckAfter = 2 * time.Minute
 )
 
 // progress is how far the notifications of one version of a ticket have come.
@@ -37,7 +39,19 @@ type progress struct {
 	done              bool
 	err               error
 	backoff           retry.Backoff
-	next              time.Time
+	since, next       time.Time
+}
+
+// trouble says why a ticket's notifications are not sent, and is empty while nothing is wrong.
+// Only the controller that sends learns of errors, so the others go by the time.
+func (p *progress) trouble(now time.Time) string {
+	switch {
+	case p.err != nil:
+		return fault.Of(p.err).Message
+	case !p.done && now.Sub(p.since) > stuckAfter:
+		return "the controller that sends it has not succeeded, and warren tickets on that machine says why"
+	}
+	return ""
 }
 
 func (k *keeper) wake() {
@@ -64,7 +78,7 @@ func (k *keeper) notify(ctx context.Context) error {
 					return
 				}
 				if recent[id] = tickets[id]; recent[id] == nil || recent[id].digest != t.Digest || recent[id].receivers != file.GetRevision() {
-					recent[id] = &progress{digest: t.Digest, receivers: file.GetRevision(), backoff: retry.Backoff{First: notifyEvery, Max: 15 * time.Minute}}
+					recent[id] = &progress{digest: t.Digest, receivers: file.GetRevision(), since: time.Now(), backoff: retry.Backoff{First: notifyEvery, Max: 15 * time.Minute}}
 				}
 			})
 		}
@@ -82,8 +96,8 @@ func (k *keeper) notify(ctx context.Context) error {
 					p.next = time.Now().Add(p.backoff.Next())
 				}
 			}
-			if p.err != nil && failed == nil {
-				failed = []string{fmt.Sprintf("a notification of ticket %s is not sent yet: %s", id, fault.Of(p.err).Message)}
+			if why := p.trouble(time.Now()); why != "" && failed == nil {
+				failed = []string{fmt.Sprintf("a notification of ticket %s is not sent yet: %s", id, why)}
 			}
 		}
 		k.unsent.Store(&failed)

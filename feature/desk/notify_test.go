@@ -2,6 +2,7 @@ package desk
 
 import (
 	"testing"
+	"time"
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet"
@@ -13,5 +14,20 @@ func TestMailNeedsAServer(t *testing.T) {
 		if got := mayMail(roster); got != want {
 			t.Errorf("%s: got %v", file, got)
 		}
+	}
+}
+
+func TestAControllerThatDoesNotSendWarnsOfANotificationThatIsStuck(t *testing.T) {
+	p := progress{since: time.Now()}
+	if got := p.trouble(p.since.Add(time.Second)); got != "" {
+		t.Errorf("a new notification gives the warning %q", got)
+	}
+	late := p.since.Add(2 * stuckAfter)
+	if p.trouble(late) == "" {
+		t.Error("an old notification gives no warning")
+	}
+	p.done = true
+	if got := p.trouble(late); got != "" {
+		t.Errorf("a notification that was sent gives the warning %q", got)
 	}
 }

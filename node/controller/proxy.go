@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net/http"
 	"net/http/httputil"
+	"path"
 	"slices"
 	"strings"
 
@@ -74,7 +75,8 @@ func Refuse(w http.ResponseWriter, r *http.Request, err error) {
 	if f.Reason == NotReady {
 		w.Header().Set(notReadyHeader, "1")
 	}
-	if strings.HasPrefix(r.URL.Path, "/warren.") {
+	// A Connect path ends with a service and a procedure, and may have a prefix such as /peer/notify.
+	if service := path.Base(path.Dir(r.URL.Path)); strings.HasPrefix(service, "warren.") {
 		_ = connect.NewErrorWriter().Write(w, r, fault.Wire(f))
 		return
 	}
