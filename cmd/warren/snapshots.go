@@ -119,7 +119,7 @@ func (a *app) snapshotTable(rows []*snapshotv1.Row) error {
 		}
 		const minutes = "2006-01-02 15:04"
 		none := "never"
-		if r.GetUnreported() && r.GetState() != "never" {
+		if r.GetUnreported() {
 			none = "unknown"
 		}
 		when := func(ms int64) string {

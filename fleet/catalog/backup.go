@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"errors"
 	"io/fs"
 	"maps"
 	"os"
@@ -20,11 +21,8 @@ import (
 // the files that were damaged or could not be read. The catalog may be running meanwhile.
 func SensorFiles(dir string) (files map[string][]byte, incomplete uint32) {
 	files = map[string][]byte{}
-	names, _ := fs.Glob(os.DirFS(dir), "*/"+devicesPrefix+"*") // the pattern is valid
+	names, incomplete := deviceFiles(dir)
 	for _, name := range names {
-		if strings.HasSuffix(name, disk.TempSuffix) {
-			continue
-		}
 		content, whole := sensorFile(filepath.Join(dir, name))
 		if !whole {
 			incomplete++
@@ -36,18 +34,26 @@ func SensorFiles(dir string) (files map[string][]byte, incomplete uint32) {
 	return files, incomplete
 }
 
+// deviceFiles lists the files of many devices below dir, and counts the folders that it cannot read.
+func deviceFiles(dir string) (names []string, unread uint32) {
+	_ = fs.WalkDir(os.DirFS(dir), ".", func(name string, entry fs.DirEntry, err error) error { // it returns no error
+		switch {
+		case errors.Is(err, fs.ErrNotExist):
+		case err != nil:
+			unread++
+		case strings.HasPrefix(entry.Name(), devicesPrefix) && !strings.HasSuffix(name, disk.TempSuffix):
+			names = append(names, name)
+		}
+		return nil
+	})
+	return names, unread
+}
+
 // sensorFile returns the newest record of each sensor in a file of many devices.
 func sensorFile(path string) (content []byte, whole bool) {
 	sensors := map[string]*fleetv1.CatalogDevice{}
-	whole = true
-	var end int64
 	file := recordFile{path: path}
-	// Bytes after the last record are no damage: they were never acknowledged, or are being written.
-	_, err := file.open(func(d *fleetv1.CatalogDevice, at recordPlace) {
-		if at.offset != end {
-			whole = false
-		}
-		end = at.offset + at.size
+	damaged, err := file.open(func(d *fleetv1.CatalogDevice, _ recordPlace) {
 		if d.GetInventory().GetSensor() == nil {
 			delete(sensors, d.GetId())
 			return
@@ -55,9 +61,7 @@ func sensorFile(path string) (content []byte, whole bool) {
 		d.Events = nil
 		sensors[d.GetId()] = d
 	})
-	if err != nil {
-		whole = false
-	}
+	whole = !damaged && err == nil
 	for _, id := range slices.Sorted(maps.Keys(sensors)) {
 		content, err = appendRecord(content, sensors[id])
 		if err != nil {

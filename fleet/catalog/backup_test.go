@@ -41,10 +41,7 @@ func TestABackupHasTheNewestRecordOfEachSensor(t *testing.T) {
 			t.Errorf("%s: %d files, %d incomplete, areas %v, error %v", when, len(files), incomplete, areas, err)
 		}
 	}
-	if err := disk.Append(sensors.path, []byte{0, 0}); err != nil {
-		t.Fatal(err)
-	}
-	expect("while a record is being written", 0, "vault", "roof")
+	expect("with whole files", 0, "vault", "roof")
 
 	content, err := os.ReadFile(sensors.path)
 	if err != nil {

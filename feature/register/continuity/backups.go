@@ -54,7 +54,7 @@ func (c *chapter) storeAt(store, machine, location string) string {
 
 // backupTime formats one of a row's times. A missing one is unknown while the store has not reported.
 func (c *chapter) backupTime(b *snapshotv1.Row, ms int64) string {
-	if ms == 0 && b.GetUnreported() && b.GetState() != "never" {
+	if ms == 0 && b.GetUnreported() {
 		return c.stateWord("unknown")
 	}
 	return c.time(ms)

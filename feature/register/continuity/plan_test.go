@@ -231,7 +231,7 @@ func TestBackupsOfAStoreThatHasNotReported(t *testing.T) {
 	f.server("db", "Paris", "critical", "yes")
 	f.in.kept.Backups.Rows = []*snapshotv1.Row{
 		{Node: "db", Device: "db", Customer: "acme", Plan: "files", State: "unverified", Reason: "nas has not reported", Unreported: true},
-		{Node: "db", Device: "db", Customer: "acme", Plan: "new", State: "never", Unreported: true},
+		{Node: "db", Device: "db", Customer: "acme", Plan: "new", State: "never"},
 	}
 	f.wantLines("backups", 6, "db|files||unverified|unknown|unknown", "db|new||never||")
 	hasReason := func(g *continuityv1.Gap) bool {

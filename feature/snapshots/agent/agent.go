@@ -163,11 +163,14 @@ func due(p signed.Plan, last *snapshotv1.Attempt, joined, now time.Time) bool {
 		return true // so that the attempt says what is wrong
 	}
 	minute := job.Minute(now.In(zone))
-	// Where summer time has ended or the zone has changed, the wall clock shows the same minutes
-	// again. So the attempt is also dated by today's offset: a backup too many is better than a gap.
-	_, offset := now.In(zone).Zone()
-	ended := time.UnixMilli(last.GetTime()).In(time.FixedZone("", offset))
-	done := min(last.GetMinute(), job.Minute(ended))
+	done := last.GetMinute()
+	if done >= minute {
+		// Where summer time has ended or the zone has changed, the wall clock shows the same minutes
+		// again. The attempt is then dated by today's offset: a backup too many is better than a gap.
+		_, offset := now.In(zone).Zone()
+		ended := time.UnixMilli(last.GetTime()).In(time.FixedZone("", offset))
+		done = min(done, job.Minute(ended))
+	}
 	if done == 0 || done > minute { // the machine's clock was ahead then
 		done = max(job.Minute(p.Version.Time.In(zone)), job.Minute(joined.In(zone)))
 	}

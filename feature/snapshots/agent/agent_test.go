@@ -52,6 +52,10 @@ func TestBackupsGoOnWhenTheWallClockGoesBack(t *testing.T) {
 			t.Errorf("in %s an hourly plan is due after 59 minutes: %t, and after an hour: %t", zone, early, onTime)
 		}
 	}
+	nightly := signed.Plan{Plan: &snapshotv1.Plan{Every: "0 22 * * *", Zone: "Europe/Berlin"}, Version: &document.Version{Time: last.AddDate(0, -1, 0)}}
+	if due(nightly, attemptAt(last.Add(-4*time.Hour)), time.Time{}, last.Add(time.Hour)) {
+		t.Error("the backup of 22:00 is due again when summer time ends")
+	}
 }
 
 func TestSamplesAreFilesThatResticHasReadUnchanged(t *testing.T) {

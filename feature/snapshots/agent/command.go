@@ -52,11 +52,11 @@ func runCommand(ctx context.Context, what, line string) error {
 	// A pipe would kill a service that the command starts, as soon as that writes to it.
 	output, err := os.CreateTemp("", "warren-command-")
 	if err != nil {
-		return said.explain(what, runWithNode(cmd))
+		return said.explain(what, runGuarded(cmd))
 	}
 	defer func() { _, _ = output.Close(), os.Remove(output.Name()) }() // Windows keeps it for a service
 	cmd.Stdout, cmd.Stderr = output, output
-	err = runWithNode(cmd)
+	err = runGuarded(cmd)
 	if info, statErr := output.Stat(); statErr == nil {
 		_, _ = io.Copy(said, io.NewSectionReader(output, max(0, info.Size()-keptOutput), keptOutput)) // it only explains
 	}

@@ -20,9 +20,10 @@ func shell(ctx context.Context, line string) *exec.Cmd {
 	return cmd
 }
 
-// runWithNode runs a command of shell. If the node is killed meanwhile, the command's process
-// group is killed too: it might otherwise stop a service after the next node has started that again.
-func runWithNode(cmd *exec.Cmd) error {
+// runGuarded runs a command that the function shell has made. If the node is killed meanwhile, the
+// command's process group is killed too. It might otherwise stop a service after the restarted node
+// has run the command that starts it.
+func runGuarded(cmd *exec.Cmd) error {
 	if err := cmd.Start(); err != nil {
 		return err
 	}

@@ -15,5 +15,5 @@ func shell(ctx context.Context, line string) *exec.Cmd {
 	return cmd
 }
 
-// runWithNode runs a command of shell. On Windows the command outlives a node that is killed.
-func runWithNode(cmd *exec.Cmd) error { return cmd.Run() }
+// runGuarded has no guard on Windows, where the command outlives a node that is killed.
+func runGuarded(cmd *exec.Cmd) error { return cmd.Run() }

@@ -254,7 +254,10 @@ func (s Service) Restore(ctx context.Context, req *snapshotv1.RestoreRequest, st
 	}
 	send := func(p *snapshotv1.Progress) {
 		if p.Device, p.Plan, p.Time = row.GetDevice(), row.GetPlan(), backup.GetTime(); p.GetState() != "" && backup.GetPartial() {
-			p.Reason = strings.TrimSuffix("this backup is partial, so files may be missing from it; "+p.GetReason(), "; ")
+			if p.GetReason() != "" {
+				p.Reason += "; "
+			}
+			p.Reason += "this backup is partial, so files may be missing from it"
 		}
 		_ = stream.Send(p) // ctx ends with the caller
 	}

@@ -92,7 +92,9 @@ func (r Repository) Restore(ctx context.Context, snapshot string, paths []string
 	// The second run checks the files, keeps the attributes that were set, and shows any other error.
 	second, secondErr := r.counted(ctx, nil, func(Result) {}, append(args, "--exclude-xattr=*", "--", snapshot)...)
 	first.Complaints = second.Complaints
-	first.Warning = "some extended attributes could not be restored: " + strings.ReplaceAll(strings.TrimPrefix(err.Error(), ErrFailed.Error()+": "), dir, "")
+	cause := strings.TrimPrefix(err.Error(), ErrFailed.Error()+": ")
+	cause = strings.ReplaceAll(cause, dir, "")
+	first.Warning = "some extended attributes could not be restored: " + cause
 	return first, secondErr
 }
 

@@ -16,7 +16,7 @@ func Command(ctx context.Context, program string, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// lowerPriority leaves a process of Command a tenth of a core that others want too.
+// lowerPriority sets the process group of a started Command to nice 10.
 func lowerPriority(cmd *exec.Cmd) {
 	const nice = 10
 	_ = syscall.Setpriority(syscall.PRIO_PGRP, cmd.Process.Pid, nice) // it may have ended already

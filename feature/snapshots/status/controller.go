@@ -46,6 +46,8 @@ type Controller struct {
 	set      *signed.Set
 	sequence uint64
 	uncopied error
+	// omissions are what the last backup of this controller lacks.
+	omissions []string
 }
 
 // New reads the reports that were kept.

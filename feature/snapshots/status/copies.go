@@ -66,6 +66,7 @@ func (c *Controller) RunCopies(ctx context.Context) error {
 		set, sequence := c.documents()
 		log, now := c.member.Trust(), time.Now()
 		var failure error
+		var omissions []string
 		for _, st := range copyStores(set, log, now) {
 			s := states[st.Version.Hash]
 			if s == nil {
@@ -82,8 +83,8 @@ func (c *Controller) RunCopies(ctx context.Context) error {
 					s.next = time.Now().Add(s.Next())
 				}
 			}
-			if len(s.omissions) > 0 && failure == nil {
-				failure = errors.New(strings.Join(s.omissions, "; "))
+			if len(s.omissions) > 0 {
+				omissions = s.omissions
 			}
 			if s.err != nil && age > copyEvery+longestRest {
 				failure = fmt.Errorf("store %s: %w", st.GetName(), s.err)
@@ -91,6 +92,7 @@ func (c *Controller) RunCopies(ctx context.Context) error {
 		}
 		c.mu.Lock()
 		c.uncopied = failure
+		c.omissions = omissions
 		c.mu.Unlock()
 	}
 	return nil
@@ -136,13 +138,20 @@ func (c *Controller) upload(ctx context.Context, st signed.Store, file []byte) e
 func (c *Controller) Problems() []problem.Problem {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.uncopied == nil {
+	const part = "controller backups"
+	p := problem.Problem{Code: problem.PartFailed, Severity: problem.Warning, Target: part}
+	var why string
+	switch {
+	case c.uncopied != nil:
+		why = fault.Of(c.uncopied).Message
+		p.Summary = "this controller cannot back itself up: " + why
+		p.Hint = "warren snapshots stores"
+	case len(c.omissions) > 0:
+		why = strings.Join(c.omissions, "; ")
+		p.Summary = "this controller backs itself up, but " + why
+	default:
 		return nil
 	}
-	const part = "controller backups"
-	why := fault.Of(c.uncopied).Message
-	return []problem.Problem{{
-		Code: problem.PartFailed, Severity: problem.Warning, Target: part, Args: []string{part, why},
-		Summary: "this controller cannot back itself up completely: " + why, Hint: "warren snapshots stores",
-	}}
+	p.Args = []string{part, why}
+	return []problem.Problem{p}
 }

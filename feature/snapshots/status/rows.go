@@ -53,7 +53,6 @@ func List(set *signed.Set, log *trust.Log, reports Reports, offline map[identity
 			row.MaxAgeSeconds, row.MaxRestoreSeconds = p.GetMaxAgeSeconds(), p.GetMaxRestoreSeconds()
 			row.Due = cmp.Or(row.GetLastBackup(), max(p.Version.Time.UnixMilli(), d.NotBefore.UnixMilli())) + 1000*p.GetMaxAgeSeconds()
 			report := reports[st.Member].GetStores()[st.GetName()]
-			row.Unreported = report == nil
 			facts{row, p.Plan, refusal, report, h, reports[d.ID], offline[st.Member]}.judge(now)
 			out.Rows = append(out.Rows, row)
 		}
@@ -160,5 +159,10 @@ func (f facts) judge(now time.Time) {
 	default:
 		state, reason = member.OK, verification.GetError()
 	}
+	const lossShownFor = 30 * 24 * time.Hour
+	if replaced := time.UnixMilli(f.holding.GetReplaced()); reason == "" && now.Sub(replaced) < lossShownFor {
+		reason = "the backups from before " + replaced.UTC().Format(time.DateOnly) + " have disappeared from the store"
+	}
+	f.row.Unreported = f.store == nil && state != member.Never
 	f.row.State, f.row.Reason = state, fmt.Sprintf("%.1200s", reason)
 }

@@ -114,8 +114,10 @@ func (p place) vanished(ctx context.Context) bool {
 	if _, err := os.Stat(p.plainPassword()); err != nil {
 		return false
 	}
-	_, err := p.store.shelf.Size(ctx, p.file("config"))
-	return errors.Is(err, fs.ErrNotExist)
+	// An interrupted restic init leaves the sealed password without a config.
+	_, noPassword := p.store.shelf.Size(ctx, p.file(passwordFile))
+	_, noConfig := p.store.shelf.Size(ctx, p.file("config"))
+	return errors.Is(noPassword, fs.ErrNotExist) && errors.Is(noConfig, fs.ErrNotExist)
 }
 
 func (p place) hold(all []*snapshotv1.Holding) {
@@ -147,6 +149,7 @@ func holdings(repository string, l *snapshotv1.Ledger, used int64) (out []*snaps
 	for plan, runs := range runsOf(l) {
 		h := &snapshotv1.Holding{Repository: repository, Plan: plan, First: runs[0].GetTime(), Last: proto.CloneOf(runs[len(runs)-1]), StoredBytes: used, Verification: l.GetVerifications()[plan]}
 		h.Last.Snapshots = nil
+		h.Replaced = l.GetReplaced()
 		for _, earlier := range runs[max(0, len(runs)-1-compared) : len(runs)-1] {
 			if h.GetLast().GetBytes() < earlier.GetBytes()/2 {
 				h.ShrunkFrom = max(h.GetShrunkFrom(), earlier.GetBytes())

@@ -48,6 +48,8 @@ func (s *Stores) Begin(ctx context.Context, req *snapshotv1.BeginRequest) (*snap
 	}
 	next := &session{place: s.place(st, signed.Repository(d)), rights: appending, peer: d.ID, plan: plan.GetName(), access: &snapshotv1.Access{}}
 	// It is admitted first, so that machines which wait cost no work and little memory.
+	next.preparing.Store(true)
+	defer next.preparing.Store(false)
 	if err := s.admit(ctx, next); err != nil {
 		return nil, err
 	}
@@ -60,11 +62,15 @@ func (s *Stores) Begin(ctx context.Context, req *snapshotv1.BeginRequest) (*snap
 
 // prepareBackup finds the repository's password and size, unless the machine has made too many backups.
 func (s *session) prepareBackup(ctx context.Context, machine string) (err error) {
+	var noteLoss func(*snapshotv1.Ledger)
+	if s.vanished(ctx) {
+		noteLoss = func(l *snapshotv1.Ledger) { l.Replaced = time.Now().UnixMilli() }
+	}
 	s.access.Password, err = s.password(ctx, true)
 	if err != nil {
 		return err
 	}
-	l, err := s.edit(ctx, nil)
+	l, err := s.edit(ctx, noteLoss)
 	if err != nil {
 		return err
 	}

@@ -51,6 +51,8 @@ type session struct {
 	// stored is the repository's size in bytes, and seen the time of the last request.
 	stored, seen atomic.Int64
 	failures     atomic.Int32
+	// preparing is set while the machine waits for its token, and so cannot be heard from.
+	preparing atomic.Bool
 	// created has the snapshots that this session has added, by ID.
 	created sync.Map
 	// running aborts each request that is being answered. It is guarded by Stores.mu.
@@ -135,7 +137,7 @@ func (s *Stores) expire() {
 	var idle []*session
 	s.mu.Lock()
 	for _, open := range s.sessions {
-		if time.Since(time.Unix(0, open.seen.Load())) > member.Idle {
+		if !open.preparing.Load() && time.Since(time.Unix(0, open.seen.Load())) > member.Idle {
 			idle = append(idle, open)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	jobv1 "warren/api/warren/job/v1"
+	"warren/fleet/job"
 )
 
 // groupMarks stand between groups of thousands, and are never a decimal mark.
@@ -64,8 +65,8 @@ func complaint(res *jobv1.Result) string {
 	if res.GetExit() == 0 {
 		return ""
 	}
-	if res.GetExit() == statusTimedOut && res.GetReason() == timedOut {
-		return timedOut
+	if res.GetExit() == statusTimedOut && res.GetReason() == job.TimedOut {
+		return job.TimedOut
 	}
 	for _, line := range [][]byte{res.GetStdout(), res.GetStderr()} {
 		if at := performanceData().FindIndex(line); at != nil {

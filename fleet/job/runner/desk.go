@@ -243,7 +243,7 @@ func (v verdict) of(o *order, now time.Time) *jobv1.Result {
 	case !v.opens.IsZero() && !o.GetSent():
 		return &jobv1.Result{State: scheduled}
 	case !now.Before(v.deadline(o)):
-		return outcome(failed, "a longer --timeout", timedOut)
+		return outcome(failed, "a longer --timeout", job.TimedOut)
 	}
 	return nil
 }

@@ -37,7 +37,7 @@ func (a *attempt) act(ctx context.Context) *jobv1.Result {
 		return nil
 	}
 	if limited.Err() != nil {
-		return outcome(failed, "a longer --timeout", timedOut)
+		return outcome(failed, "a longer --timeout", job.TimedOut)
 	}
 	if err := a.record(true, func(run *jobv1.LedgerRun) { run.Sent = true }); err != nil {
 		return a.unrecorded(err)

@@ -62,9 +62,6 @@ func (r *Runner) prepare(j job.Accepted, l launch) (*process, error) {
 	return p, nil
 }
 
-// timedOut is the reason of a run that took too long.
-const timedOut = job.TimedOut
-
 const thingVariable = "WARREN_ALERT_THING"
 
 var errNoHelper = errors.New("this node cannot start its own program for an action")
@@ -170,7 +167,7 @@ func (r *Runner) await(ctx context.Context, p *process, ended <-chan struct{}, s
 				deadline = time.After(left)
 				continue
 			}
-			return watched{stopped: outcome(failed, "a longer --timeout", timedOut), timedOut: true}
+			return watched{stopped: outcome(failed, "a longer --timeout", job.TimedOut), timedOut: true}
 		case <-count.C:
 			if p.count() > r.maxProcesses {
 				p.kill()

@@ -570,7 +570,9 @@ type Holding struct {
 	// When the oldest backup that is kept arrived.
 	First int64 `protobuf:"varint,7,opt,name=first,proto3" json:"first,omitempty"`
 	// The store has had the repository, and no longer finds it. The verification says so.
-	Vanished      bool `protobuf:"varint,8,opt,name=vanished,proto3" json:"vanished,omitempty"`
+	Vanished bool `protobuf:"varint,8,opt,name=vanished,proto3" json:"vanished,omitempty"`
+	// That of the ledger.
+	Replaced      int64 `protobuf:"varint,9,opt,name=replaced,proto3" json:"replaced,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -661,6 +663,13 @@ func (x *Holding) GetVanished() bool {
 	return false
 }
 
+func (x *Holding) GetReplaced() int64 {
+	if x != nil {
+		return x.Replaced
+	}
+	return 0
+}
+
 // Ledger is the store's own record of a repository, and lies beside restic's files.
 type Ledger struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -668,6 +677,8 @@ type Ledger struct {
 	Runs []*Run `protobuf:"bytes,1,rep,name=runs,proto3" json:"runs,omitempty"`
 	// By plan.
 	Verifications map[string]*Verification `protobuf:"bytes,2,rep,name=verifications,proto3" json:"verifications,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// When the repository was begun in place of one that had disappeared; 0 if it was not.
+	Replaced      int64 `protobuf:"varint,3,opt,name=replaced,proto3" json:"replaced,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -714,6 +725,13 @@ func (x *Ledger) GetVerifications() map[string]*Verification {
 		return x.Verifications
 	}
 	return nil
+}
+
+func (x *Ledger) GetReplaced() int64 {
+	if x != nil {
+		return x.Replaced
+	}
+	return 0
 }
 
 // Run is one backup. All but the time is the machine's word.
@@ -1411,7 +1429,7 @@ const file_warren_snapshot_v1_snapshot_members_proto_rawDesc = "" +
 	"\vStoreReport\x12\x18\n" +
 	"\aproblem\x18\x01 \x01(\tR\aproblem\x127\n" +
 	"\bholdings\x18\x02 \x03(\v2\x1b.warren.snapshot.v1.HoldingR\bholdings\x12K\n" +
-	"\x0fcontroller_copy\x18\x03 \x01(\v2\".warren.snapshot.v1.ControllerCopyR\x0econtrollerCopy\"\xa6\x02\n" +
+	"\x0fcontroller_copy\x18\x03 \x01(\v2\".warren.snapshot.v1.ControllerCopyR\x0econtrollerCopy\"\xc2\x02\n" +
 	"\aHolding\x12\x1e\n" +
 	"\n" +
 	"repository\x18\x01 \x01(\tR\n" +
@@ -1423,10 +1441,12 @@ const file_warren_snapshot_v1_snapshot_members_proto_rawDesc = "" +
 	"\fstored_bytes\x18\x05 \x01(\x03R\vstoredBytes\x12D\n" +
 	"\fverification\x18\x06 \x01(\v2 .warren.snapshot.v1.VerificationR\fverification\x12\x14\n" +
 	"\x05first\x18\a \x01(\x03R\x05first\x12\x1a\n" +
-	"\bvanished\x18\b \x01(\bR\bvanished\"\xee\x01\n" +
+	"\bvanished\x18\b \x01(\bR\bvanished\x12\x1a\n" +
+	"\breplaced\x18\t \x01(\x03R\breplaced\"\x8a\x02\n" +
 	"\x06Ledger\x12+\n" +
 	"\x04runs\x18\x01 \x03(\v2\x17.warren.snapshot.v1.RunR\x04runs\x12S\n" +
-	"\rverifications\x18\x02 \x03(\v2-.warren.snapshot.v1.Ledger.VerificationsEntryR\rverifications\x1ab\n" +
+	"\rverifications\x18\x02 \x03(\v2-.warren.snapshot.v1.Ledger.VerificationsEntryR\rverifications\x12\x1a\n" +
+	"\breplaced\x18\x03 \x01(\x03R\breplaced\x1ab\n" +
 	"\x12VerificationsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x126\n" +
 	"\x05value\x18\x02 \x01(\v2 .warren.snapshot.v1.VerificationR\x05value:\x028\x01\"\xdd\x01\n" +

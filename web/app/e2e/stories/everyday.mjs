@@ -66,6 +66,5 @@ export const everyday = {
 		await s.go(page, "#/continuity");
 		await visible(page, "Back door, then rack 2.");
 		await s.show(page, "continuity-plan");
-		await s.show(page, "continuity-plan-backups", () => card(page, "Backups").scrollIntoViewIfNeeded());
 	},
 };

@@ -25,7 +25,7 @@ export function Rows({ rows, now }: { rows: Row[]; now: number }): ReactElement 
 		if (ms > 0n) {
 			return <Time ms={Number(ms)} />;
 		}
-		return r.unreported && r.state !== "never" ? t.state.unknown : t.common.never;
+		return r.unreported ? t.state.unknown : t.common.never;
 	};
 	const name = (r: Row): string => `${r.device}, ${r.plan}`;
 	const action = (what: "take" | "verify", r: Row): ReactElement => (

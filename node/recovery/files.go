@@ -86,7 +86,7 @@ func counted(n uint32, noun string) string {
 func (r *Restoration) Omissions() []string {
 	sentences := Omissions(r.backup)
 	if len(r.backup.GetSensors()) == 0 && r.hasBroker() {
-		sentences = append(sentences, "the backup has an MQTT source but no sensors, as those of earlier versions do; leave the poller's node running, which restores their areas and desired settings")
+		sentences = append(sentences, "the backup has an MQTT source but no sensors, which older versions did not back up; leave the poller's node running, so that it restores their areas and desired settings")
 	}
 	return sentences
 }
