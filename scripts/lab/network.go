@@ -80,7 +80,9 @@ func (t *teller) routerOf(name string, nat NAT, prefix string) *router {
 	t.namespace(name)
 	t.network.last++
 	t.plug(name, "wan", t.internet(), t.network.last)
-	t.ip("-n", name, "link", "add", "lan", "type", "bridge")
+	// A bridge without an address of its own takes the lowest of its ports'. A machine that is
+	// plugged in could then change it, and cut the others off until their ARP entries expire.
+	t.ip("-n", name, "link", "add", "lan", "address", fmt.Sprintf("02:00:00:00:00:%02x", t.network.last), "type", "bridge")
 	t.ip("-n", name, "addr", "add", prefix+"1/24", "dev", "lan")
 	t.ip("-n", name, "link", "set", "lan", "up")
 	t.in(name, "sysctl", "-qw", "net.ipv4.ip_forward=1")
