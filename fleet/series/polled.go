@@ -40,6 +40,7 @@ const (
 	ComponentFailing = "warren_component_failing"
 	SensorCelsius    = "warren_sensor_celsius"
 	FanRPM           = "warren_fan_rpm"
+	DeviceProblem    = "warren_device_problem"
 
 	Messages        = "warren_messages"
 	DiscoveredHosts = "warren_discovered_hosts"
@@ -93,5 +94,6 @@ func Polled() []Metric {
 		{0, BilledCalls, Count, "", "Calls and metrics in the last hour that the cloud charges for."},
 		{0, SensorDrift, Boolean, "setting", "1 while a sensor reports another value than was asked for."},
 		{0, SensorUnusual, Boolean, "name", "1 while a value lies far outside the sensor's own history."},
+		{0, DeviceProblem, Count, "problem", "Present while a device or a source is in a state that is not known to be healthy: 1 for a warning, 2 if it is critical."},
 	}
 }

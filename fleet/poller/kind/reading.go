@@ -56,6 +56,22 @@ func (r *Reading) AddBool(name string, value bool, labels ...string) {
 	}
 }
 
+// Severity is that of a problem.
+type Severity int
+
+// The values of series.DeviceProblem.
+const (
+	Warning  Severity = 1
+	Critical Severity = 2
+)
+
+// Problem reports a state that is not known to be healthy, and that has no metric of its own.
+// Its alert reads "DEVICE: problem", and ends with the first whole reading that lacks it. The
+// text identifies the alert, so it holds nothing that changes from poll to poll.
+func (r *Reading) Problem(severity Severity, problem string) {
+	r.Add(series.DeviceProblem, float64(severity), "problem", problem)
+}
+
 // Unread notes that a part of a device which answers could not be read. No alert about the
 // device ends by a series that is missing from such a reading.
 func (r *Reading) Unread(section string, why error) {

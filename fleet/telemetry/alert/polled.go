@@ -102,7 +102,7 @@ func pollsOf(ids map[string]bool) string {
 }
 
 func onlyWhileWrong(metric string) bool {
-	return slices.Contains([]string{series.PrinterFault, series.Messages, series.Omitted, series.SectionUnreadable, series.Silent}, metric)
+	return slices.Contains([]string{series.PrinterFault, series.DeviceProblem, series.Messages, series.Omitted, series.SectionUnreadable, series.Silent}, metric)
 }
 
 // goodPolls gives the time of the newest poll for the devices that have answered it. Since it

@@ -4,7 +4,7 @@
 # Keep this list in your copy. warren points out the newer rules that a file does not name.
 # Newer rules: DeviceDown, NoPoller, SupplyLow, PrinterFault, OnBattery, BatteryLow,
 #   BatteryBad, ComponentFailing, UplinkDown, UplinkErrors, CriticalMessage, MessageMatched,
-#   SourceDown, SensorSilent, SensorBatteryLow, SensorDrift, SensorUnusual
+#   SourceDown, SensorSilent, SensorBatteryLow, SensorDrift, SensorUnusual, DeviceProblem
 groups:
   - name: presence
     interval: 30s
@@ -103,6 +103,14 @@ groups:
         annotations:
           summary: '{{ $labels.component }} of {{ $labels.device }} {{ if ge $value 2.0 }}has failed{{ else }}reports a warning{{ end }}'
           action: 'Check the part and its cables, and replace it if the fault stays.'
+
+      - alert: DeviceProblem
+        expr: warren_device_problem > 0
+        labels:
+          severity: '{{ if ge $value 2.0 }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ $labels.device }}: {{ $labels.problem }}'
+          action: 'Look up the cause in the log or the management interface of the device.'
 
       # A port's neighbour vanishes with its link, so the rule looks back and then holds itself.
       - alert: UplinkDown
