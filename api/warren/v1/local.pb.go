@@ -9,11 +9,12 @@
 package warrenv1
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -1171,7 +1172,9 @@ type Device struct {
 	// Set with asleep where that is a fault: it is no desk or laptop.
 	Server bool `protobuf:"varint,19,opt,name=server,proto3" json:"server,omitempty"`
 	// It was let in for a time: expires cannot be put off, and after it the state is "expired".
-	Final         bool `protobuf:"varint,20,opt,name=final,proto3" json:"final,omitempty"`
+	Final bool `protobuf:"varint,20,opt,name=final,proto3" json:"final,omitempty"`
+	// It is no fault if it is offline: it is a desk or laptop, or somebody's own.
+	MayBeOff      bool `protobuf:"varint,22,opt,name=may_be_off,json=mayBeOff,proto3" json:"may_be_off,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1349,6 +1352,13 @@ func (x *Device) GetServer() bool {
 func (x *Device) GetFinal() bool {
 	if x != nil {
 		return x.Final
+	}
+	return false
+}
+
+func (x *Device) GetMayBeOff() bool {
+	if x != nil {
+		return x.MayBeOff
 	}
 	return false
 }
@@ -2328,7 +2338,10 @@ type PendingClaim struct {
 	Support  string   `protobuf:"bytes,18,opt,name=support,proto3" json:"support,omitempty"`
 	Services []string `protobuf:"bytes,19,rep,name=services,proto3" json:"services,omitempty"`
 	// What the machine will be called, where its name is taken.
-	Renamed       string `protobuf:"bytes,20,opt,name=renamed,proto3" json:"renamed,omitempty"`
+	Renamed string `protobuf:"bytes,20,opt,name=renamed,proto3" json:"renamed,omitempty"`
+	// It is for a managed device, brings no technician and has no warning, so that ApproveMany
+	// takes it.
+	Plain         bool `protobuf:"varint,21,opt,name=plain,proto3" json:"plain,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2503,6 +2516,111 @@ func (x *PendingClaim) GetRenamed() string {
 	return ""
 }
 
+func (x *PendingClaim) GetPlain() bool {
+	if x != nil {
+		return x.Plain
+	}
+	return false
+}
+
+type ApproveManyRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Each with its whole ID, and without seconds.
+	Claims        []*ApproveRequest `protobuf:"bytes,1,rep,name=claims,proto3" json:"claims,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ApproveManyRequest) Reset() {
+	*x = ApproveManyRequest{}
+	mi := &file_warren_v1_local_proto_msgTypes[33]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ApproveManyRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ApproveManyRequest) ProtoMessage() {}
+
+func (x *ApproveManyRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_v1_local_proto_msgTypes[33]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ApproveManyRequest.ProtoReflect.Descriptor instead.
+func (*ApproveManyRequest) Descriptor() ([]byte, []int) {
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{33}
+}
+
+func (x *ApproveManyRequest) GetClaims() []*ApproveRequest {
+	if x != nil {
+		return x.Claims
+	}
+	return nil
+}
+
+type ApproveManyResponse struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Approved []*ApproveResponse     `protobuf:"bytes,1,rep,name=approved,proto3" json:"approved,omitempty"`
+	// Why each of the others has failed, by its ID.
+	Failed        map[string]string `protobuf:"bytes,2,rep,name=failed,proto3" json:"failed,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ApproveManyResponse) Reset() {
+	*x = ApproveManyResponse{}
+	mi := &file_warren_v1_local_proto_msgTypes[34]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ApproveManyResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ApproveManyResponse) ProtoMessage() {}
+
+func (x *ApproveManyResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_v1_local_proto_msgTypes[34]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ApproveManyResponse.ProtoReflect.Descriptor instead.
+func (*ApproveManyResponse) Descriptor() ([]byte, []int) {
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{34}
+}
+
+func (x *ApproveManyResponse) GetApproved() []*ApproveResponse {
+	if x != nil {
+		return x.Approved
+	}
+	return nil
+}
+
+func (x *ApproveManyResponse) GetFailed() map[string]string {
+	if x != nil {
+		return x.Failed
+	}
+	return nil
+}
+
 type ApproveRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// NodeID prefix or name of a pending claim.
@@ -2517,7 +2635,7 @@ type ApproveRequest struct {
 
 func (x *ApproveRequest) Reset() {
 	*x = ApproveRequest{}
-	mi := &file_warren_v1_local_proto_msgTypes[33]
+	mi := &file_warren_v1_local_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2529,7 +2647,7 @@ func (x *ApproveRequest) String() string {
 func (*ApproveRequest) ProtoMessage() {}
 
 func (x *ApproveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[33]
+	mi := &file_warren_v1_local_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2542,7 +2660,7 @@ func (x *ApproveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveRequest.ProtoReflect.Descriptor instead.
 func (*ApproveRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{33}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ApproveRequest) GetId() string {
@@ -2584,7 +2702,7 @@ type ApproveResponse struct {
 
 func (x *ApproveResponse) Reset() {
 	*x = ApproveResponse{}
-	mi := &file_warren_v1_local_proto_msgTypes[34]
+	mi := &file_warren_v1_local_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2596,7 +2714,7 @@ func (x *ApproveResponse) String() string {
 func (*ApproveResponse) ProtoMessage() {}
 
 func (x *ApproveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[34]
+	mi := &file_warren_v1_local_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2609,7 +2727,7 @@ func (x *ApproveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveResponse.ProtoReflect.Descriptor instead.
 func (*ApproveResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{34}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ApproveResponse) GetId() string {
@@ -2663,7 +2781,7 @@ type RejectRequest struct {
 
 func (x *RejectRequest) Reset() {
 	*x = RejectRequest{}
-	mi := &file_warren_v1_local_proto_msgTypes[35]
+	mi := &file_warren_v1_local_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2675,7 +2793,7 @@ func (x *RejectRequest) String() string {
 func (*RejectRequest) ProtoMessage() {}
 
 func (x *RejectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[35]
+	mi := &file_warren_v1_local_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2688,7 +2806,7 @@ func (x *RejectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RejectRequest.ProtoReflect.Descriptor instead.
 func (*RejectRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{35}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *RejectRequest) GetId() string {
@@ -2708,7 +2826,7 @@ type RejectResponse struct {
 
 func (x *RejectResponse) Reset() {
 	*x = RejectResponse{}
-	mi := &file_warren_v1_local_proto_msgTypes[36]
+	mi := &file_warren_v1_local_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2720,7 +2838,7 @@ func (x *RejectResponse) String() string {
 func (*RejectResponse) ProtoMessage() {}
 
 func (x *RejectResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[36]
+	mi := &file_warren_v1_local_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2733,7 +2851,7 @@ func (x *RejectResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RejectResponse.ProtoReflect.Descriptor instead.
 func (*RejectResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{36}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *RejectResponse) GetId() string {
@@ -2758,7 +2876,7 @@ type GetPolicyRequest struct {
 
 func (x *GetPolicyRequest) Reset() {
 	*x = GetPolicyRequest{}
-	mi := &file_warren_v1_local_proto_msgTypes[37]
+	mi := &file_warren_v1_local_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2770,7 +2888,7 @@ func (x *GetPolicyRequest) String() string {
 func (*GetPolicyRequest) ProtoMessage() {}
 
 func (x *GetPolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[37]
+	mi := &file_warren_v1_local_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2783,7 +2901,7 @@ func (x *GetPolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPolicyRequest.ProtoReflect.Descriptor instead.
 func (*GetPolicyRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{37}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{39}
 }
 
 type GetPolicyResponse struct {
@@ -2801,7 +2919,7 @@ type GetPolicyResponse struct {
 
 func (x *GetPolicyResponse) Reset() {
 	*x = GetPolicyResponse{}
-	mi := &file_warren_v1_local_proto_msgTypes[38]
+	mi := &file_warren_v1_local_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2813,7 +2931,7 @@ func (x *GetPolicyResponse) String() string {
 func (*GetPolicyResponse) ProtoMessage() {}
 
 func (x *GetPolicyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[38]
+	mi := &file_warren_v1_local_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2826,7 +2944,7 @@ func (x *GetPolicyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPolicyResponse.ProtoReflect.Descriptor instead.
 func (*GetPolicyResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{38}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *GetPolicyResponse) GetPolicy() []byte {
@@ -2876,7 +2994,7 @@ type ApplyPolicyRequest struct {
 
 func (x *ApplyPolicyRequest) Reset() {
 	*x = ApplyPolicyRequest{}
-	mi := &file_warren_v1_local_proto_msgTypes[39]
+	mi := &file_warren_v1_local_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2888,7 +3006,7 @@ func (x *ApplyPolicyRequest) String() string {
 func (*ApplyPolicyRequest) ProtoMessage() {}
 
 func (x *ApplyPolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[39]
+	mi := &file_warren_v1_local_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2901,7 +3019,7 @@ func (x *ApplyPolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyPolicyRequest.ProtoReflect.Descriptor instead.
 func (*ApplyPolicyRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{39}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ApplyPolicyRequest) GetPolicy() []byte {
@@ -2936,7 +3054,7 @@ type ApplyPolicyResponse struct {
 
 func (x *ApplyPolicyResponse) Reset() {
 	*x = ApplyPolicyResponse{}
-	mi := &file_warren_v1_local_proto_msgTypes[40]
+	mi := &file_warren_v1_local_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2948,7 +3066,7 @@ func (x *ApplyPolicyResponse) String() string {
 func (*ApplyPolicyResponse) ProtoMessage() {}
 
 func (x *ApplyPolicyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[40]
+	mi := &file_warren_v1_local_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2961,7 +3079,7 @@ func (x *ApplyPolicyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyPolicyResponse.ProtoReflect.Descriptor instead.
 func (*ApplyPolicyResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{40}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ApplyPolicyResponse) GetRevision() uint64 {
@@ -3001,7 +3119,7 @@ type GrantRequest struct {
 
 func (x *GrantRequest) Reset() {
 	*x = GrantRequest{}
-	mi := &file_warren_v1_local_proto_msgTypes[41]
+	mi := &file_warren_v1_local_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3013,7 +3131,7 @@ func (x *GrantRequest) String() string {
 func (*GrantRequest) ProtoMessage() {}
 
 func (x *GrantRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[41]
+	mi := &file_warren_v1_local_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3026,7 +3144,7 @@ func (x *GrantRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrantRequest.ProtoReflect.Descriptor instead.
 func (*GrantRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{41}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *GrantRequest) GetTechnician() string {
@@ -3101,7 +3219,7 @@ type GrantResponse struct {
 
 func (x *GrantResponse) Reset() {
 	*x = GrantResponse{}
-	mi := &file_warren_v1_local_proto_msgTypes[42]
+	mi := &file_warren_v1_local_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3113,7 +3231,7 @@ func (x *GrantResponse) String() string {
 func (*GrantResponse) ProtoMessage() {}
 
 func (x *GrantResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[42]
+	mi := &file_warren_v1_local_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3126,7 +3244,7 @@ func (x *GrantResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrantResponse.ProtoReflect.Descriptor instead.
 func (*GrantResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{42}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *GrantResponse) GetText() string {
@@ -3175,7 +3293,7 @@ type ShellInput struct {
 
 func (x *ShellInput) Reset() {
 	*x = ShellInput{}
-	mi := &file_warren_v1_local_proto_msgTypes[43]
+	mi := &file_warren_v1_local_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3187,7 +3305,7 @@ func (x *ShellInput) String() string {
 func (*ShellInput) ProtoMessage() {}
 
 func (x *ShellInput) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[43]
+	mi := &file_warren_v1_local_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3200,7 +3318,7 @@ func (x *ShellInput) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShellInput.ProtoReflect.Descriptor instead.
 func (*ShellInput) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{43}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ShellInput) GetInput() isShellInput_Input {
@@ -3344,7 +3462,7 @@ type ShellOpen struct {
 
 func (x *ShellOpen) Reset() {
 	*x = ShellOpen{}
-	mi := &file_warren_v1_local_proto_msgTypes[44]
+	mi := &file_warren_v1_local_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3356,7 +3474,7 @@ func (x *ShellOpen) String() string {
 func (*ShellOpen) ProtoMessage() {}
 
 func (x *ShellOpen) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[44]
+	mi := &file_warren_v1_local_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3369,7 +3487,7 @@ func (x *ShellOpen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShellOpen.ProtoReflect.Descriptor instead.
 func (*ShellOpen) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{44}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ShellOpen) GetDevice() string {
@@ -3459,7 +3577,7 @@ type WindowSize struct {
 
 func (x *WindowSize) Reset() {
 	*x = WindowSize{}
-	mi := &file_warren_v1_local_proto_msgTypes[45]
+	mi := &file_warren_v1_local_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3471,7 +3589,7 @@ func (x *WindowSize) String() string {
 func (*WindowSize) ProtoMessage() {}
 
 func (x *WindowSize) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[45]
+	mi := &file_warren_v1_local_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3484,7 +3602,7 @@ func (x *WindowSize) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WindowSize.ProtoReflect.Descriptor instead.
 func (*WindowSize) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{45}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *WindowSize) GetColumns() uint32 {
@@ -3518,7 +3636,7 @@ type ShellOutput struct {
 
 func (x *ShellOutput) Reset() {
 	*x = ShellOutput{}
-	mi := &file_warren_v1_local_proto_msgTypes[46]
+	mi := &file_warren_v1_local_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3530,7 +3648,7 @@ func (x *ShellOutput) String() string {
 func (*ShellOutput) ProtoMessage() {}
 
 func (x *ShellOutput) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[46]
+	mi := &file_warren_v1_local_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3543,7 +3661,7 @@ func (x *ShellOutput) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShellOutput.ProtoReflect.Descriptor instead.
 func (*ShellOutput) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{46}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ShellOutput) GetOutput() isShellOutput_Output {
@@ -3662,7 +3780,7 @@ type ShellOpened struct {
 
 func (x *ShellOpened) Reset() {
 	*x = ShellOpened{}
-	mi := &file_warren_v1_local_proto_msgTypes[47]
+	mi := &file_warren_v1_local_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3674,7 +3792,7 @@ func (x *ShellOpened) String() string {
 func (*ShellOpened) ProtoMessage() {}
 
 func (x *ShellOpened) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[47]
+	mi := &file_warren_v1_local_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3687,7 +3805,7 @@ func (x *ShellOpened) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShellOpened.ProtoReflect.Descriptor instead.
 func (*ShellOpened) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{47}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ShellOpened) GetSession() string {
@@ -3729,7 +3847,7 @@ type ShellExit struct {
 
 func (x *ShellExit) Reset() {
 	*x = ShellExit{}
-	mi := &file_warren_v1_local_proto_msgTypes[48]
+	mi := &file_warren_v1_local_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3741,7 +3859,7 @@ func (x *ShellExit) String() string {
 func (*ShellExit) ProtoMessage() {}
 
 func (x *ShellExit) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[48]
+	mi := &file_warren_v1_local_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3754,7 +3872,7 @@ func (x *ShellExit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShellExit.ProtoReflect.Descriptor instead.
 func (*ShellExit) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{48}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ShellExit) GetCode() int32 {
@@ -3779,7 +3897,7 @@ type ListSessionsRequest struct {
 
 func (x *ListSessionsRequest) Reset() {
 	*x = ListSessionsRequest{}
-	mi := &file_warren_v1_local_proto_msgTypes[49]
+	mi := &file_warren_v1_local_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3791,7 +3909,7 @@ func (x *ListSessionsRequest) String() string {
 func (*ListSessionsRequest) ProtoMessage() {}
 
 func (x *ListSessionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[49]
+	mi := &file_warren_v1_local_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3804,7 +3922,7 @@ func (x *ListSessionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSessionsRequest.ProtoReflect.Descriptor instead.
 func (*ListSessionsRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{49}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{51}
 }
 
 type ListSessionsResponse struct {
@@ -3817,7 +3935,7 @@ type ListSessionsResponse struct {
 
 func (x *ListSessionsResponse) Reset() {
 	*x = ListSessionsResponse{}
-	mi := &file_warren_v1_local_proto_msgTypes[50]
+	mi := &file_warren_v1_local_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3829,7 +3947,7 @@ func (x *ListSessionsResponse) String() string {
 func (*ListSessionsResponse) ProtoMessage() {}
 
 func (x *ListSessionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[50]
+	mi := &file_warren_v1_local_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3842,7 +3960,7 @@ func (x *ListSessionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSessionsResponse.ProtoReflect.Descriptor instead.
 func (*ListSessionsResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{50}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ListSessionsResponse) GetSessions() []*Session {
@@ -3877,7 +3995,7 @@ type Session struct {
 
 func (x *Session) Reset() {
 	*x = Session{}
-	mi := &file_warren_v1_local_proto_msgTypes[51]
+	mi := &file_warren_v1_local_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3889,7 +4007,7 @@ func (x *Session) String() string {
 func (*Session) ProtoMessage() {}
 
 func (x *Session) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[51]
+	mi := &file_warren_v1_local_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3902,7 +4020,7 @@ func (x *Session) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Session.ProtoReflect.Descriptor instead.
 func (*Session) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{51}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Session) GetId() string {
@@ -3984,7 +4102,7 @@ type EndSessionRequest struct {
 
 func (x *EndSessionRequest) Reset() {
 	*x = EndSessionRequest{}
-	mi := &file_warren_v1_local_proto_msgTypes[52]
+	mi := &file_warren_v1_local_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3996,7 +4114,7 @@ func (x *EndSessionRequest) String() string {
 func (*EndSessionRequest) ProtoMessage() {}
 
 func (x *EndSessionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[52]
+	mi := &file_warren_v1_local_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4009,7 +4127,7 @@ func (x *EndSessionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndSessionRequest.ProtoReflect.Descriptor instead.
 func (*EndSessionRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{52}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *EndSessionRequest) GetId() string {
@@ -4027,7 +4145,7 @@ type EndSessionResponse struct {
 
 func (x *EndSessionResponse) Reset() {
 	*x = EndSessionResponse{}
-	mi := &file_warren_v1_local_proto_msgTypes[53]
+	mi := &file_warren_v1_local_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4039,7 +4157,7 @@ func (x *EndSessionResponse) String() string {
 func (*EndSessionResponse) ProtoMessage() {}
 
 func (x *EndSessionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[53]
+	mi := &file_warren_v1_local_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4052,7 +4170,7 @@ func (x *EndSessionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndSessionResponse.ProtoReflect.Descriptor instead.
 func (*EndSessionResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{53}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{55}
 }
 
 var File_warren_v1_local_proto protoreflect.FileDescriptor
@@ -4140,7 +4258,7 @@ const file_warren_v1_local_proto_rawDesc = "" +
 	"\rDeviceRequest\x12\x16\n" +
 	"\x06device\x18\x01 \x01(\tR\x06device\";\n" +
 	"\x0eDeviceResponse\x12)\n" +
-	"\x06device\x18\x01 \x01(\v2\x11.warren.v1.DeviceR\x06device\"\xfd\x03\n" +
+	"\x06device\x18\x01 \x01(\v2\x11.warren.v1.DeviceR\x06device\"\x9b\x04\n" +
 	"\x06Device\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -4163,7 +4281,9 @@ const file_warren_v1_local_proto_rawDesc = "" +
 	"\x06routes\x18\x11 \x03(\tR\x06routes\x12\x16\n" +
 	"\x06asleep\x18\x12 \x01(\bR\x06asleep\x12\x16\n" +
 	"\x06server\x18\x13 \x01(\bR\x06server\x12\x14\n" +
-	"\x05final\x18\x14 \x01(\bR\x05final\"x\n" +
+	"\x05final\x18\x14 \x01(\bR\x05final\x12\x1c\n" +
+	"\n" +
+	"may_be_off\x18\x16 \x01(\bR\bmayBeOff\"x\n" +
 	"\rRevokeRequest\x12\x16\n" +
 	"\x06target\x18\x01 \x01(\tR\x06target\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x17\n" +
@@ -4237,7 +4357,7 @@ const file_warren_v1_local_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"\x10\n" +
 	"\x0ePendingRequest\"D\n" +
 	"\x0fPendingResponse\x121\n" +
-	"\apending\x18\x01 \x03(\v2\x17.warren.v1.PendingClaimR\apending\"\xcd\x04\n" +
+	"\apending\x18\x01 \x03(\v2\x17.warren.v1.PendingClaimR\apending\"\xe3\x04\n" +
 	"\fPendingClaim\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -4259,9 +4379,18 @@ const file_warren_v1_local_proto_rawDesc = "" +
 	"\x06person\x18\x11 \x01(\tR\x06person\x12\x18\n" +
 	"\asupport\x18\x12 \x01(\tR\asupport\x12\x1a\n" +
 	"\bservices\x18\x13 \x03(\tR\bservices\x12\x18\n" +
-	"\arenamed\x18\x14 \x01(\tR\arenamed\x1a8\n" +
+	"\arenamed\x18\x14 \x01(\tR\arenamed\x12\x14\n" +
+	"\x05plain\x18\x15 \x01(\bR\x05plain\x1a8\n" +
 	"\n" +
 	"FactsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"G\n" +
+	"\x12ApproveManyRequest\x121\n" +
+	"\x06claims\x18\x01 \x03(\v2\x19.warren.v1.ApproveRequestR\x06claims\"\xcc\x01\n" +
+	"\x13ApproveManyResponse\x126\n" +
+	"\bapproved\x18\x01 \x03(\v2\x1a.warren.v1.ApproveResponseR\bapproved\x12B\n" +
+	"\x06failed\x18\x02 \x03(\v2*.warren.v1.ApproveManyResponse.FailedEntryR\x06failed\x1a9\n" +
+	"\vFailedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"P\n" +
 	"\x0eApproveRequest\x12\x0e\n" +
@@ -4385,13 +4514,14 @@ const file_warren_v1_local_proto_rawDesc = "" +
 	"\aDevices\x12\x19.warren.v1.DevicesRequest\x1a\x1a.warren.v1.DevicesResponse\x12=\n" +
 	"\x06Device\x12\x18.warren.v1.DeviceRequest\x1a\x19.warren.v1.DeviceResponse\x12=\n" +
 	"\x06Revoke\x12\x18.warren.v1.RevokeRequest\x1a\x19.warren.v1.RevokeResponse\x12L\n" +
-	"\vTechnicians\x12\x1d.warren.v1.TechniciansRequest\x1a\x1e.warren.v1.TechniciansResponse2\xaf\x03\n" +
+	"\vTechnicians\x12\x1d.warren.v1.TechniciansRequest\x1a\x1e.warren.v1.TechniciansResponse2\xfd\x03\n" +
 	"\rInviteService\x12I\n" +
 	"\x06Create\x12\x1e.warren.v1.CreateInviteRequest\x1a\x1f.warren.v1.CreateInviteResponse\x12E\n" +
 	"\x04List\x12\x1d.warren.v1.ListInvitesRequest\x1a\x1e.warren.v1.ListInvitesResponse\x12I\n" +
 	"\x06Revoke\x12\x1e.warren.v1.RevokeInviteRequest\x1a\x1f.warren.v1.RevokeInviteResponse\x12@\n" +
 	"\aPending\x12\x19.warren.v1.PendingRequest\x1a\x1a.warren.v1.PendingResponse\x12@\n" +
-	"\aApprove\x12\x19.warren.v1.ApproveRequest\x1a\x1a.warren.v1.ApproveResponse\x12=\n" +
+	"\aApprove\x12\x19.warren.v1.ApproveRequest\x1a\x1a.warren.v1.ApproveResponse\x12L\n" +
+	"\vApproveMany\x12\x1d.warren.v1.ApproveManyRequest\x1a\x1e.warren.v1.ApproveManyResponse\x12=\n" +
 	"\x06Reject\x12\x18.warren.v1.RejectRequest\x1a\x19.warren.v1.RejectResponse2\xd5\x01\n" +
 	"\rPolicyService\x12@\n" +
 	"\x03Get\x12\x1b.warren.v1.GetPolicyRequest\x1a\x1c.warren.v1.GetPolicyResponse\x12F\n" +
@@ -4414,75 +4544,81 @@ func file_warren_v1_local_proto_rawDescGZIP() []byte {
 	return file_warren_v1_local_proto_rawDescData
 }
 
-var file_warren_v1_local_proto_msgTypes = make([]protoimpl.MessageInfo, 56)
-var file_warren_v1_local_proto_goTypes = []any{
-	(*StatusRequest)(nil),        // 0: warren.v1.StatusRequest
-	(*StatusResponse)(nil),       // 1: warren.v1.StatusResponse
-	(*Problem)(nil),              // 2: warren.v1.Problem
-	(*Node)(nil),                 // 3: warren.v1.Node
-	(*Controller)(nil),           // 4: warren.v1.Controller
-	(*DownRequest)(nil),          // 5: warren.v1.DownRequest
-	(*DownResponse)(nil),         // 6: warren.v1.DownResponse
-	(*PeersRequest)(nil),         // 7: warren.v1.PeersRequest
-	(*PeersResponse)(nil),        // 8: warren.v1.PeersResponse
-	(*Peer)(nil),                 // 9: warren.v1.Peer
-	(*Path)(nil),                 // 10: warren.v1.Path
-	(*PingRequest)(nil),          // 11: warren.v1.PingRequest
-	(*PingResponse)(nil),         // 12: warren.v1.PingResponse
-	(*DevicesRequest)(nil),       // 13: warren.v1.DevicesRequest
-	(*DevicesResponse)(nil),      // 14: warren.v1.DevicesResponse
-	(*DeviceRequest)(nil),        // 15: warren.v1.DeviceRequest
-	(*DeviceResponse)(nil),       // 16: warren.v1.DeviceResponse
-	(*Device)(nil),               // 17: warren.v1.Device
-	(*RevokeRequest)(nil),        // 18: warren.v1.RevokeRequest
-	(*RevokeResponse)(nil),       // 19: warren.v1.RevokeResponse
-	(*TechniciansRequest)(nil),   // 20: warren.v1.TechniciansRequest
-	(*TechniciansResponse)(nil),  // 21: warren.v1.TechniciansResponse
-	(*Technician)(nil),           // 22: warren.v1.Technician
-	(*CreateInviteRequest)(nil),  // 23: warren.v1.CreateInviteRequest
-	(*CreateInviteResponse)(nil), // 24: warren.v1.CreateInviteResponse
-	(*ListInvitesRequest)(nil),   // 25: warren.v1.ListInvitesRequest
-	(*ListInvitesResponse)(nil),  // 26: warren.v1.ListInvitesResponse
-	(*InviteInfo)(nil),           // 27: warren.v1.InviteInfo
-	(*RevokeInviteRequest)(nil),  // 28: warren.v1.RevokeInviteRequest
-	(*RevokeInviteResponse)(nil), // 29: warren.v1.RevokeInviteResponse
-	(*PendingRequest)(nil),       // 30: warren.v1.PendingRequest
-	(*PendingResponse)(nil),      // 31: warren.v1.PendingResponse
-	(*PendingClaim)(nil),         // 32: warren.v1.PendingClaim
-	(*ApproveRequest)(nil),       // 33: warren.v1.ApproveRequest
-	(*ApproveResponse)(nil),      // 34: warren.v1.ApproveResponse
-	(*RejectRequest)(nil),        // 35: warren.v1.RejectRequest
-	(*RejectResponse)(nil),       // 36: warren.v1.RejectResponse
-	(*GetPolicyRequest)(nil),     // 37: warren.v1.GetPolicyRequest
-	(*GetPolicyResponse)(nil),    // 38: warren.v1.GetPolicyResponse
-	(*ApplyPolicyRequest)(nil),   // 39: warren.v1.ApplyPolicyRequest
-	(*ApplyPolicyResponse)(nil),  // 40: warren.v1.ApplyPolicyResponse
-	(*GrantRequest)(nil),         // 41: warren.v1.GrantRequest
-	(*GrantResponse)(nil),        // 42: warren.v1.GrantResponse
-	(*ShellInput)(nil),           // 43: warren.v1.ShellInput
-	(*ShellOpen)(nil),            // 44: warren.v1.ShellOpen
-	(*WindowSize)(nil),           // 45: warren.v1.WindowSize
-	(*ShellOutput)(nil),          // 46: warren.v1.ShellOutput
-	(*ShellOpened)(nil),          // 47: warren.v1.ShellOpened
-	(*ShellExit)(nil),            // 48: warren.v1.ShellExit
-	(*ListSessionsRequest)(nil),  // 49: warren.v1.ListSessionsRequest
-	(*ListSessionsResponse)(nil), // 50: warren.v1.ListSessionsResponse
-	(*Session)(nil),              // 51: warren.v1.Session
-	(*EndSessionRequest)(nil),    // 52: warren.v1.EndSessionRequest
-	(*EndSessionResponse)(nil),   // 53: warren.v1.EndSessionResponse
-	nil,                          // 54: warren.v1.PendingClaim.FactsEntry
-	nil,                          // 55: warren.v1.ShellOpen.EnvironmentEntry
-	(*Said)(nil),                 // 56: warren.v1.Said
-	(*ShellResume)(nil),          // 57: warren.v1.ShellResume
-	(*ShellAttached)(nil),        // 58: warren.v1.ShellAttached
-}
+var (
+	file_warren_v1_local_proto_msgTypes = make([]protoimpl.MessageInfo, 59)
+	file_warren_v1_local_proto_goTypes  = []any{
+		(*StatusRequest)(nil),        // 0: warren.v1.StatusRequest
+		(*StatusResponse)(nil),       // 1: warren.v1.StatusResponse
+		(*Problem)(nil),              // 2: warren.v1.Problem
+		(*Node)(nil),                 // 3: warren.v1.Node
+		(*Controller)(nil),           // 4: warren.v1.Controller
+		(*DownRequest)(nil),          // 5: warren.v1.DownRequest
+		(*DownResponse)(nil),         // 6: warren.v1.DownResponse
+		(*PeersRequest)(nil),         // 7: warren.v1.PeersRequest
+		(*PeersResponse)(nil),        // 8: warren.v1.PeersResponse
+		(*Peer)(nil),                 // 9: warren.v1.Peer
+		(*Path)(nil),                 // 10: warren.v1.Path
+		(*PingRequest)(nil),          // 11: warren.v1.PingRequest
+		(*PingResponse)(nil),         // 12: warren.v1.PingResponse
+		(*DevicesRequest)(nil),       // 13: warren.v1.DevicesRequest
+		(*DevicesResponse)(nil),      // 14: warren.v1.DevicesResponse
+		(*DeviceRequest)(nil),        // 15: warren.v1.DeviceRequest
+		(*DeviceResponse)(nil),       // 16: warren.v1.DeviceResponse
+		(*Device)(nil),               // 17: warren.v1.Device
+		(*RevokeRequest)(nil),        // 18: warren.v1.RevokeRequest
+		(*RevokeResponse)(nil),       // 19: warren.v1.RevokeResponse
+		(*TechniciansRequest)(nil),   // 20: warren.v1.TechniciansRequest
+		(*TechniciansResponse)(nil),  // 21: warren.v1.TechniciansResponse
+		(*Technician)(nil),           // 22: warren.v1.Technician
+		(*CreateInviteRequest)(nil),  // 23: warren.v1.CreateInviteRequest
+		(*CreateInviteResponse)(nil), // 24: warren.v1.CreateInviteResponse
+		(*ListInvitesRequest)(nil),   // 25: warren.v1.ListInvitesRequest
+		(*ListInvitesResponse)(nil),  // 26: warren.v1.ListInvitesResponse
+		(*InviteInfo)(nil),           // 27: warren.v1.InviteInfo
+		(*RevokeInviteRequest)(nil),  // 28: warren.v1.RevokeInviteRequest
+		(*RevokeInviteResponse)(nil), // 29: warren.v1.RevokeInviteResponse
+		(*PendingRequest)(nil),       // 30: warren.v1.PendingRequest
+		(*PendingResponse)(nil),      // 31: warren.v1.PendingResponse
+		(*PendingClaim)(nil),         // 32: warren.v1.PendingClaim
+		(*ApproveManyRequest)(nil),   // 33: warren.v1.ApproveManyRequest
+		(*ApproveManyResponse)(nil),  // 34: warren.v1.ApproveManyResponse
+		(*ApproveRequest)(nil),       // 35: warren.v1.ApproveRequest
+		(*ApproveResponse)(nil),      // 36: warren.v1.ApproveResponse
+		(*RejectRequest)(nil),        // 37: warren.v1.RejectRequest
+		(*RejectResponse)(nil),       // 38: warren.v1.RejectResponse
+		(*GetPolicyRequest)(nil),     // 39: warren.v1.GetPolicyRequest
+		(*GetPolicyResponse)(nil),    // 40: warren.v1.GetPolicyResponse
+		(*ApplyPolicyRequest)(nil),   // 41: warren.v1.ApplyPolicyRequest
+		(*ApplyPolicyResponse)(nil),  // 42: warren.v1.ApplyPolicyResponse
+		(*GrantRequest)(nil),         // 43: warren.v1.GrantRequest
+		(*GrantResponse)(nil),        // 44: warren.v1.GrantResponse
+		(*ShellInput)(nil),           // 45: warren.v1.ShellInput
+		(*ShellOpen)(nil),            // 46: warren.v1.ShellOpen
+		(*WindowSize)(nil),           // 47: warren.v1.WindowSize
+		(*ShellOutput)(nil),          // 48: warren.v1.ShellOutput
+		(*ShellOpened)(nil),          // 49: warren.v1.ShellOpened
+		(*ShellExit)(nil),            // 50: warren.v1.ShellExit
+		(*ListSessionsRequest)(nil),  // 51: warren.v1.ListSessionsRequest
+		(*ListSessionsResponse)(nil), // 52: warren.v1.ListSessionsResponse
+		(*Session)(nil),              // 53: warren.v1.Session
+		(*EndSessionRequest)(nil),    // 54: warren.v1.EndSessionRequest
+		(*EndSessionResponse)(nil),   // 55: warren.v1.EndSessionResponse
+		nil,                          // 56: warren.v1.PendingClaim.FactsEntry
+		nil,                          // 57: warren.v1.ApproveManyResponse.FailedEntry
+		nil,                          // 58: warren.v1.ShellOpen.EnvironmentEntry
+		(*Said)(nil),                 // 59: warren.v1.Said
+		(*ShellResume)(nil),          // 60: warren.v1.ShellResume
+		(*ShellAttached)(nil),        // 61: warren.v1.ShellAttached
+	}
+)
+
 var file_warren_v1_local_proto_depIdxs = []int32{
 	3,  // 0: warren.v1.StatusResponse.node:type_name -> warren.v1.Node
 	4,  // 1: warren.v1.StatusResponse.controllers:type_name -> warren.v1.Controller
 	2,  // 2: warren.v1.StatusResponse.problems:type_name -> warren.v1.Problem
 	9,  // 3: warren.v1.PeersResponse.peers:type_name -> warren.v1.Peer
 	10, // 4: warren.v1.Peer.path:type_name -> warren.v1.Path
-	56, // 5: warren.v1.Path.said:type_name -> warren.v1.Said
+	59, // 5: warren.v1.Path.said:type_name -> warren.v1.Said
 	10, // 6: warren.v1.PingResponse.path:type_name -> warren.v1.Path
 	17, // 7: warren.v1.DevicesResponse.devices:type_name -> warren.v1.Device
 	17, // 8: warren.v1.DeviceResponse.device:type_name -> warren.v1.Device
@@ -4490,66 +4626,71 @@ var file_warren_v1_local_proto_depIdxs = []int32{
 	22, // 10: warren.v1.TechniciansResponse.technicians:type_name -> warren.v1.Technician
 	27, // 11: warren.v1.ListInvitesResponse.invites:type_name -> warren.v1.InviteInfo
 	32, // 12: warren.v1.PendingResponse.pending:type_name -> warren.v1.PendingClaim
-	54, // 13: warren.v1.PendingClaim.facts:type_name -> warren.v1.PendingClaim.FactsEntry
-	56, // 14: warren.v1.PendingClaim.said:type_name -> warren.v1.Said
-	41, // 15: warren.v1.ApproveResponse.offer:type_name -> warren.v1.GrantRequest
-	44, // 16: warren.v1.ShellInput.open:type_name -> warren.v1.ShellOpen
-	45, // 17: warren.v1.ShellInput.window:type_name -> warren.v1.WindowSize
-	45, // 18: warren.v1.ShellOpen.window:type_name -> warren.v1.WindowSize
-	55, // 19: warren.v1.ShellOpen.environment:type_name -> warren.v1.ShellOpen.EnvironmentEntry
-	57, // 20: warren.v1.ShellOpen.resume:type_name -> warren.v1.ShellResume
-	47, // 21: warren.v1.ShellOutput.opened:type_name -> warren.v1.ShellOpened
-	48, // 22: warren.v1.ShellOutput.exit:type_name -> warren.v1.ShellExit
-	10, // 23: warren.v1.ShellOutput.path:type_name -> warren.v1.Path
-	10, // 24: warren.v1.ShellOpened.path:type_name -> warren.v1.Path
-	58, // 25: warren.v1.ShellOpened.attached:type_name -> warren.v1.ShellAttached
-	51, // 26: warren.v1.ListSessionsResponse.sessions:type_name -> warren.v1.Session
-	10, // 27: warren.v1.Session.path:type_name -> warren.v1.Path
-	0,  // 28: warren.v1.NodeService.Status:input_type -> warren.v1.StatusRequest
-	5,  // 29: warren.v1.NodeService.Down:input_type -> warren.v1.DownRequest
-	7,  // 30: warren.v1.NodeService.Peers:input_type -> warren.v1.PeersRequest
-	11, // 31: warren.v1.NodeService.Ping:input_type -> warren.v1.PingRequest
-	13, // 32: warren.v1.NodeService.Devices:input_type -> warren.v1.DevicesRequest
-	15, // 33: warren.v1.NodeService.Device:input_type -> warren.v1.DeviceRequest
-	18, // 34: warren.v1.NodeService.Revoke:input_type -> warren.v1.RevokeRequest
-	20, // 35: warren.v1.NodeService.Technicians:input_type -> warren.v1.TechniciansRequest
-	23, // 36: warren.v1.InviteService.Create:input_type -> warren.v1.CreateInviteRequest
-	25, // 37: warren.v1.InviteService.List:input_type -> warren.v1.ListInvitesRequest
-	28, // 38: warren.v1.InviteService.Revoke:input_type -> warren.v1.RevokeInviteRequest
-	30, // 39: warren.v1.InviteService.Pending:input_type -> warren.v1.PendingRequest
-	33, // 40: warren.v1.InviteService.Approve:input_type -> warren.v1.ApproveRequest
-	35, // 41: warren.v1.InviteService.Reject:input_type -> warren.v1.RejectRequest
-	37, // 42: warren.v1.PolicyService.Get:input_type -> warren.v1.GetPolicyRequest
-	39, // 43: warren.v1.PolicyService.Apply:input_type -> warren.v1.ApplyPolicyRequest
-	41, // 44: warren.v1.PolicyService.Grant:input_type -> warren.v1.GrantRequest
-	43, // 45: warren.v1.SessionService.Shell:input_type -> warren.v1.ShellInput
-	49, // 46: warren.v1.SessionService.List:input_type -> warren.v1.ListSessionsRequest
-	52, // 47: warren.v1.SessionService.End:input_type -> warren.v1.EndSessionRequest
-	1,  // 48: warren.v1.NodeService.Status:output_type -> warren.v1.StatusResponse
-	6,  // 49: warren.v1.NodeService.Down:output_type -> warren.v1.DownResponse
-	8,  // 50: warren.v1.NodeService.Peers:output_type -> warren.v1.PeersResponse
-	12, // 51: warren.v1.NodeService.Ping:output_type -> warren.v1.PingResponse
-	14, // 52: warren.v1.NodeService.Devices:output_type -> warren.v1.DevicesResponse
-	16, // 53: warren.v1.NodeService.Device:output_type -> warren.v1.DeviceResponse
-	19, // 54: warren.v1.NodeService.Revoke:output_type -> warren.v1.RevokeResponse
-	21, // 55: warren.v1.NodeService.Technicians:output_type -> warren.v1.TechniciansResponse
-	24, // 56: warren.v1.InviteService.Create:output_type -> warren.v1.CreateInviteResponse
-	26, // 57: warren.v1.InviteService.List:output_type -> warren.v1.ListInvitesResponse
-	29, // 58: warren.v1.InviteService.Revoke:output_type -> warren.v1.RevokeInviteResponse
-	31, // 59: warren.v1.InviteService.Pending:output_type -> warren.v1.PendingResponse
-	34, // 60: warren.v1.InviteService.Approve:output_type -> warren.v1.ApproveResponse
-	36, // 61: warren.v1.InviteService.Reject:output_type -> warren.v1.RejectResponse
-	38, // 62: warren.v1.PolicyService.Get:output_type -> warren.v1.GetPolicyResponse
-	40, // 63: warren.v1.PolicyService.Apply:output_type -> warren.v1.ApplyPolicyResponse
-	42, // 64: warren.v1.PolicyService.Grant:output_type -> warren.v1.GrantResponse
-	46, // 65: warren.v1.SessionService.Shell:output_type -> warren.v1.ShellOutput
-	50, // 66: warren.v1.SessionService.List:output_type -> warren.v1.ListSessionsResponse
-	53, // 67: warren.v1.SessionService.End:output_type -> warren.v1.EndSessionResponse
-	48, // [48:68] is the sub-list for method output_type
-	28, // [28:48] is the sub-list for method input_type
-	28, // [28:28] is the sub-list for extension type_name
-	28, // [28:28] is the sub-list for extension extendee
-	0,  // [0:28] is the sub-list for field type_name
+	56, // 13: warren.v1.PendingClaim.facts:type_name -> warren.v1.PendingClaim.FactsEntry
+	59, // 14: warren.v1.PendingClaim.said:type_name -> warren.v1.Said
+	35, // 15: warren.v1.ApproveManyRequest.claims:type_name -> warren.v1.ApproveRequest
+	36, // 16: warren.v1.ApproveManyResponse.approved:type_name -> warren.v1.ApproveResponse
+	57, // 17: warren.v1.ApproveManyResponse.failed:type_name -> warren.v1.ApproveManyResponse.FailedEntry
+	43, // 18: warren.v1.ApproveResponse.offer:type_name -> warren.v1.GrantRequest
+	46, // 19: warren.v1.ShellInput.open:type_name -> warren.v1.ShellOpen
+	47, // 20: warren.v1.ShellInput.window:type_name -> warren.v1.WindowSize
+	47, // 21: warren.v1.ShellOpen.window:type_name -> warren.v1.WindowSize
+	58, // 22: warren.v1.ShellOpen.environment:type_name -> warren.v1.ShellOpen.EnvironmentEntry
+	60, // 23: warren.v1.ShellOpen.resume:type_name -> warren.v1.ShellResume
+	49, // 24: warren.v1.ShellOutput.opened:type_name -> warren.v1.ShellOpened
+	50, // 25: warren.v1.ShellOutput.exit:type_name -> warren.v1.ShellExit
+	10, // 26: warren.v1.ShellOutput.path:type_name -> warren.v1.Path
+	10, // 27: warren.v1.ShellOpened.path:type_name -> warren.v1.Path
+	61, // 28: warren.v1.ShellOpened.attached:type_name -> warren.v1.ShellAttached
+	53, // 29: warren.v1.ListSessionsResponse.sessions:type_name -> warren.v1.Session
+	10, // 30: warren.v1.Session.path:type_name -> warren.v1.Path
+	0,  // 31: warren.v1.NodeService.Status:input_type -> warren.v1.StatusRequest
+	5,  // 32: warren.v1.NodeService.Down:input_type -> warren.v1.DownRequest
+	7,  // 33: warren.v1.NodeService.Peers:input_type -> warren.v1.PeersRequest
+	11, // 34: warren.v1.NodeService.Ping:input_type -> warren.v1.PingRequest
+	13, // 35: warren.v1.NodeService.Devices:input_type -> warren.v1.DevicesRequest
+	15, // 36: warren.v1.NodeService.Device:input_type -> warren.v1.DeviceRequest
+	18, // 37: warren.v1.NodeService.Revoke:input_type -> warren.v1.RevokeRequest
+	20, // 38: warren.v1.NodeService.Technicians:input_type -> warren.v1.TechniciansRequest
+	23, // 39: warren.v1.InviteService.Create:input_type -> warren.v1.CreateInviteRequest
+	25, // 40: warren.v1.InviteService.List:input_type -> warren.v1.ListInvitesRequest
+	28, // 41: warren.v1.InviteService.Revoke:input_type -> warren.v1.RevokeInviteRequest
+	30, // 42: warren.v1.InviteService.Pending:input_type -> warren.v1.PendingRequest
+	35, // 43: warren.v1.InviteService.Approve:input_type -> warren.v1.ApproveRequest
+	33, // 44: warren.v1.InviteService.ApproveMany:input_type -> warren.v1.ApproveManyRequest
+	37, // 45: warren.v1.InviteService.Reject:input_type -> warren.v1.RejectRequest
+	39, // 46: warren.v1.PolicyService.Get:input_type -> warren.v1.GetPolicyRequest
+	41, // 47: warren.v1.PolicyService.Apply:input_type -> warren.v1.ApplyPolicyRequest
+	43, // 48: warren.v1.PolicyService.Grant:input_type -> warren.v1.GrantRequest
+	45, // 49: warren.v1.SessionService.Shell:input_type -> warren.v1.ShellInput
+	51, // 50: warren.v1.SessionService.List:input_type -> warren.v1.ListSessionsRequest
+	54, // 51: warren.v1.SessionService.End:input_type -> warren.v1.EndSessionRequest
+	1,  // 52: warren.v1.NodeService.Status:output_type -> warren.v1.StatusResponse
+	6,  // 53: warren.v1.NodeService.Down:output_type -> warren.v1.DownResponse
+	8,  // 54: warren.v1.NodeService.Peers:output_type -> warren.v1.PeersResponse
+	12, // 55: warren.v1.NodeService.Ping:output_type -> warren.v1.PingResponse
+	14, // 56: warren.v1.NodeService.Devices:output_type -> warren.v1.DevicesResponse
+	16, // 57: warren.v1.NodeService.Device:output_type -> warren.v1.DeviceResponse
+	19, // 58: warren.v1.NodeService.Revoke:output_type -> warren.v1.RevokeResponse
+	21, // 59: warren.v1.NodeService.Technicians:output_type -> warren.v1.TechniciansResponse
+	24, // 60: warren.v1.InviteService.Create:output_type -> warren.v1.CreateInviteResponse
+	26, // 61: warren.v1.InviteService.List:output_type -> warren.v1.ListInvitesResponse
+	29, // 62: warren.v1.InviteService.Revoke:output_type -> warren.v1.RevokeInviteResponse
+	31, // 63: warren.v1.InviteService.Pending:output_type -> warren.v1.PendingResponse
+	36, // 64: warren.v1.InviteService.Approve:output_type -> warren.v1.ApproveResponse
+	34, // 65: warren.v1.InviteService.ApproveMany:output_type -> warren.v1.ApproveManyResponse
+	38, // 66: warren.v1.InviteService.Reject:output_type -> warren.v1.RejectResponse
+	40, // 67: warren.v1.PolicyService.Get:output_type -> warren.v1.GetPolicyResponse
+	42, // 68: warren.v1.PolicyService.Apply:output_type -> warren.v1.ApplyPolicyResponse
+	44, // 69: warren.v1.PolicyService.Grant:output_type -> warren.v1.GrantResponse
+	48, // 70: warren.v1.SessionService.Shell:output_type -> warren.v1.ShellOutput
+	52, // 71: warren.v1.SessionService.List:output_type -> warren.v1.ListSessionsResponse
+	55, // 72: warren.v1.SessionService.End:output_type -> warren.v1.EndSessionResponse
+	52, // [52:73] is the sub-list for method output_type
+	31, // [31:52] is the sub-list for method input_type
+	31, // [31:31] is the sub-list for extension type_name
+	31, // [31:31] is the sub-list for extension extendee
+	0,  // [0:31] is the sub-list for field type_name
 }
 
 func init() { file_warren_v1_local_proto_init() }
@@ -4559,7 +4700,7 @@ func file_warren_v1_local_proto_init() {
 	}
 	file_warren_v1_said_proto_init()
 	file_warren_v1_terminal_proto_init()
-	file_warren_v1_local_proto_msgTypes[43].OneofWrappers = []any{
+	file_warren_v1_local_proto_msgTypes[45].OneofWrappers = []any{
 		(*ShellInput_Open)(nil),
 		(*ShellInput_Stdin)(nil),
 		(*ShellInput_StdinEnd)(nil),
@@ -4568,7 +4709,7 @@ func file_warren_v1_local_proto_init() {
 		(*ShellInput_Acked)(nil),
 		(*ShellInput_HangUp)(nil),
 	}
-	file_warren_v1_local_proto_msgTypes[46].OneofWrappers = []any{
+	file_warren_v1_local_proto_msgTypes[48].OneofWrappers = []any{
 		(*ShellOutput_Opened)(nil),
 		(*ShellOutput_Stdout)(nil),
 		(*ShellOutput_Stderr)(nil),
@@ -4582,7 +4723,7 @@ func file_warren_v1_local_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_v1_local_proto_rawDesc), len(file_warren_v1_local_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   56,
+			NumMessages:   59,
 			NumExtensions: 0,
 			NumServices:   4,
 		},

@@ -10,11 +10,12 @@
 package warrenv1
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -27,7 +28,9 @@ const (
 type MatrixRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// With changes, which are for admins, the answer has only revision and policy.
-	Changes       []*MatrixCell `protobuf:"bytes,1,rep,name=changes,proto3" json:"changes,omitempty"`
+	Changes []*MatrixCell `protobuf:"bytes,1,rep,name=changes,proto3" json:"changes,omitempty"`
+	// The code of the customer for whom to fill in closed_hosts.
+	Customer      string `protobuf:"bytes,2,opt,name=customer,proto3" json:"customer,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -69,6 +72,13 @@ func (x *MatrixRequest) GetChanges() []*MatrixCell {
 	return nil
 }
 
+func (x *MatrixRequest) GetCustomer() string {
+	if x != nil {
+		return x.Customer
+	}
+	return ""
+}
+
 type MatrixResponse struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Revision uint64                 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
@@ -78,7 +88,8 @@ type MatrixResponse struct {
 	Cells  []*MatrixCell `protobuf:"bytes,3,rep,name=cells,proto3" json:"cells,omitempty"`
 	Grants []*GrantLine  `protobuf:"bytes,4,rep,name=grants,proto3" json:"grants,omitempty"`
 	// The text with the changes, for Compare and PolicyService.Apply.
-	Policy        []byte `protobuf:"bytes,5,opt,name=policy,proto3" json:"policy,omitempty"`
+	Policy        []byte         `protobuf:"bytes,5,opt,name=policy,proto3" json:"policy,omitempty"`
+	ClosedHosts   []*ClosedHosts `protobuf:"bytes,6,rep,name=closed_hosts,json=closedHosts,proto3" json:"closed_hosts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -148,6 +159,66 @@ func (x *MatrixResponse) GetPolicy() []byte {
 	return nil
 }
 
+func (x *MatrixResponse) GetClosedHosts() []*ClosedHosts {
+	if x != nil {
+		return x.ClosedHosts
+	}
+	return nil
+}
+
+// ClosedHosts are the adopted hosts of a customer that a technician may not open.
+type ClosedHosts struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Technician    string                 `protobuf:"bytes,1,opt,name=technician,proto3" json:"technician,omitempty"`
+	Hosts         []string               `protobuf:"bytes,2,rep,name=hosts,proto3" json:"hosts,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ClosedHosts) Reset() {
+	*x = ClosedHosts{}
+	mi := &file_warren_v1_meaning_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ClosedHosts) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ClosedHosts) ProtoMessage() {}
+
+func (x *ClosedHosts) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_v1_meaning_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ClosedHosts.ProtoReflect.Descriptor instead.
+func (*ClosedHosts) Descriptor() ([]byte, []int) {
+	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *ClosedHosts) GetTechnician() string {
+	if x != nil {
+		return x.Technician
+	}
+	return ""
+}
+
+func (x *ClosedHosts) GetHosts() []string {
+	if x != nil {
+		return x.Hosts
+	}
+	return nil
+}
+
 type MatrixCell struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	Technician string                 `protobuf:"bytes,1,opt,name=technician,proto3" json:"technician,omitempty"`
@@ -169,7 +240,7 @@ type MatrixCell struct {
 
 func (x *MatrixCell) Reset() {
 	*x = MatrixCell{}
-	mi := &file_warren_v1_meaning_proto_msgTypes[2]
+	mi := &file_warren_v1_meaning_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -181,7 +252,7 @@ func (x *MatrixCell) String() string {
 func (*MatrixCell) ProtoMessage() {}
 
 func (x *MatrixCell) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_meaning_proto_msgTypes[2]
+	mi := &file_warren_v1_meaning_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -194,7 +265,7 @@ func (x *MatrixCell) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MatrixCell.ProtoReflect.Descriptor instead.
 func (*MatrixCell) Descriptor() ([]byte, []int) {
-	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{2}
+	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *MatrixCell) GetTechnician() string {
@@ -254,7 +325,7 @@ type MineRequest struct {
 
 func (x *MineRequest) Reset() {
 	*x = MineRequest{}
-	mi := &file_warren_v1_meaning_proto_msgTypes[3]
+	mi := &file_warren_v1_meaning_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -266,7 +337,7 @@ func (x *MineRequest) String() string {
 func (*MineRequest) ProtoMessage() {}
 
 func (x *MineRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_meaning_proto_msgTypes[3]
+	mi := &file_warren_v1_meaning_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -279,7 +350,7 @@ func (x *MineRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MineRequest.ProtoReflect.Descriptor instead.
 func (*MineRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{3}
+	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{4}
 }
 
 type MineResponse struct {
@@ -293,7 +364,7 @@ type MineResponse struct {
 
 func (x *MineResponse) Reset() {
 	*x = MineResponse{}
-	mi := &file_warren_v1_meaning_proto_msgTypes[4]
+	mi := &file_warren_v1_meaning_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -305,7 +376,7 @@ func (x *MineResponse) String() string {
 func (*MineResponse) ProtoMessage() {}
 
 func (x *MineResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_meaning_proto_msgTypes[4]
+	mi := &file_warren_v1_meaning_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -318,7 +389,7 @@ func (x *MineResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MineResponse.ProtoReflect.Descriptor instead.
 func (*MineResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{4}
+	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *MineResponse) GetTechnician() string {
@@ -350,7 +421,7 @@ type Place struct {
 
 func (x *Place) Reset() {
 	*x = Place{}
-	mi := &file_warren_v1_meaning_proto_msgTypes[5]
+	mi := &file_warren_v1_meaning_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -362,7 +433,7 @@ func (x *Place) String() string {
 func (*Place) ProtoMessage() {}
 
 func (x *Place) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_meaning_proto_msgTypes[5]
+	mi := &file_warren_v1_meaning_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -375,7 +446,7 @@ func (x *Place) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Place.ProtoReflect.Descriptor instead.
 func (*Place) Descriptor() ([]byte, []int) {
-	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{5}
+	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Place) GetDevice() string {
@@ -414,7 +485,7 @@ type RightsRequest struct {
 
 func (x *RightsRequest) Reset() {
 	*x = RightsRequest{}
-	mi := &file_warren_v1_meaning_proto_msgTypes[6]
+	mi := &file_warren_v1_meaning_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -426,7 +497,7 @@ func (x *RightsRequest) String() string {
 func (*RightsRequest) ProtoMessage() {}
 
 func (x *RightsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_meaning_proto_msgTypes[6]
+	mi := &file_warren_v1_meaning_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -439,7 +510,7 @@ func (x *RightsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RightsRequest.ProtoReflect.Descriptor instead.
 func (*RightsRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{6}
+	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{7}
 }
 
 type RightsResponse struct {
@@ -452,7 +523,7 @@ type RightsResponse struct {
 
 func (x *RightsResponse) Reset() {
 	*x = RightsResponse{}
-	mi := &file_warren_v1_meaning_proto_msgTypes[7]
+	mi := &file_warren_v1_meaning_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -464,7 +535,7 @@ func (x *RightsResponse) String() string {
 func (*RightsResponse) ProtoMessage() {}
 
 func (x *RightsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_meaning_proto_msgTypes[7]
+	mi := &file_warren_v1_meaning_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -477,7 +548,7 @@ func (x *RightsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RightsResponse.ProtoReflect.Descriptor instead.
 func (*RightsResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{7}
+	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *RightsResponse) GetRights() []*Right {
@@ -503,7 +574,7 @@ type Right struct {
 
 func (x *Right) Reset() {
 	*x = Right{}
-	mi := &file_warren_v1_meaning_proto_msgTypes[8]
+	mi := &file_warren_v1_meaning_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -515,7 +586,7 @@ func (x *Right) String() string {
 func (*Right) ProtoMessage() {}
 
 func (x *Right) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_meaning_proto_msgTypes[8]
+	mi := &file_warren_v1_meaning_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -528,7 +599,7 @@ func (x *Right) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Right.ProtoReflect.Descriptor instead.
 func (*Right) Descriptor() ([]byte, []int) {
-	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{8}
+	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Right) GetTechnician() string {
@@ -580,7 +651,7 @@ type ExplainRequest struct {
 
 func (x *ExplainRequest) Reset() {
 	*x = ExplainRequest{}
-	mi := &file_warren_v1_meaning_proto_msgTypes[9]
+	mi := &file_warren_v1_meaning_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -592,7 +663,7 @@ func (x *ExplainRequest) String() string {
 func (*ExplainRequest) ProtoMessage() {}
 
 func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_meaning_proto_msgTypes[9]
+	mi := &file_warren_v1_meaning_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -605,7 +676,7 @@ func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainRequest.ProtoReflect.Descriptor instead.
 func (*ExplainRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{9}
+	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ExplainRequest) GetSrc() string {
@@ -649,7 +720,7 @@ type ExplainResponse struct {
 
 func (x *ExplainResponse) Reset() {
 	*x = ExplainResponse{}
-	mi := &file_warren_v1_meaning_proto_msgTypes[10]
+	mi := &file_warren_v1_meaning_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -661,7 +732,7 @@ func (x *ExplainResponse) String() string {
 func (*ExplainResponse) ProtoMessage() {}
 
 func (x *ExplainResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_meaning_proto_msgTypes[10]
+	mi := &file_warren_v1_meaning_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -674,7 +745,7 @@ func (x *ExplainResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainResponse.ProtoReflect.Descriptor instead.
 func (*ExplainResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{10}
+	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ExplainResponse) GetAllowed() bool {
@@ -713,14 +784,16 @@ type GrantLine struct {
 	// It is on "*" at every customer.
 	Everywhere bool `protobuf:"varint,4,opt,name=everywhere,proto3" json:"everywhere,omitempty"`
 	// "read", "write" or empty.
-	Register      string `protobuf:"bytes,5,opt,name=register,proto3" json:"register,omitempty"`
+	Register string `protobuf:"bytes,5,opt,name=register,proto3" json:"register,omitempty"`
+	// The highest level of MatrixCell that it includes now.
+	Level         uint32 `protobuf:"varint,6,opt,name=level,proto3" json:"level,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GrantLine) Reset() {
 	*x = GrantLine{}
-	mi := &file_warren_v1_meaning_proto_msgTypes[11]
+	mi := &file_warren_v1_meaning_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -732,7 +805,7 @@ func (x *GrantLine) String() string {
 func (*GrantLine) ProtoMessage() {}
 
 func (x *GrantLine) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_meaning_proto_msgTypes[11]
+	mi := &file_warren_v1_meaning_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -745,7 +818,7 @@ func (x *GrantLine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrantLine.ProtoReflect.Descriptor instead.
 func (*GrantLine) Descriptor() ([]byte, []int) {
-	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{11}
+	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *GrantLine) GetLine() uint32 {
@@ -783,6 +856,13 @@ func (x *GrantLine) GetRegister() string {
 	return ""
 }
 
+func (x *GrantLine) GetLevel() uint32 {
+	if x != nil {
+		return x.Level
+	}
+	return 0
+}
+
 type CompareRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Policy        []byte                 `protobuf:"bytes,1,opt,name=policy,proto3" json:"policy,omitempty"`
@@ -792,7 +872,7 @@ type CompareRequest struct {
 
 func (x *CompareRequest) Reset() {
 	*x = CompareRequest{}
-	mi := &file_warren_v1_meaning_proto_msgTypes[12]
+	mi := &file_warren_v1_meaning_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -804,7 +884,7 @@ func (x *CompareRequest) String() string {
 func (*CompareRequest) ProtoMessage() {}
 
 func (x *CompareRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_meaning_proto_msgTypes[12]
+	mi := &file_warren_v1_meaning_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -817,7 +897,7 @@ func (x *CompareRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareRequest.ProtoReflect.Descriptor instead.
 func (*CompareRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{12}
+	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *CompareRequest) GetPolicy() []byte {
@@ -844,7 +924,7 @@ type CompareResponse struct {
 
 func (x *CompareResponse) Reset() {
 	*x = CompareResponse{}
-	mi := &file_warren_v1_meaning_proto_msgTypes[13]
+	mi := &file_warren_v1_meaning_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -856,7 +936,7 @@ func (x *CompareResponse) String() string {
 func (*CompareResponse) ProtoMessage() {}
 
 func (x *CompareResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_meaning_proto_msgTypes[13]
+	mi := &file_warren_v1_meaning_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -869,7 +949,7 @@ func (x *CompareResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareResponse.ProtoReflect.Descriptor instead.
 func (*CompareResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{13}
+	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *CompareResponse) GetAllowed() []*RightChange {
@@ -927,7 +1007,7 @@ type RightChange struct {
 
 func (x *RightChange) Reset() {
 	*x = RightChange{}
-	mi := &file_warren_v1_meaning_proto_msgTypes[14]
+	mi := &file_warren_v1_meaning_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -939,7 +1019,7 @@ func (x *RightChange) String() string {
 func (*RightChange) ProtoMessage() {}
 
 func (x *RightChange) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_meaning_proto_msgTypes[14]
+	mi := &file_warren_v1_meaning_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -952,7 +1032,7 @@ func (x *RightChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RightChange.ProtoReflect.Descriptor instead.
 func (*RightChange) Descriptor() ([]byte, []int) {
-	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{14}
+	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *RightChange) GetWho() []string {
@@ -1026,7 +1106,7 @@ type HistoryRequest struct {
 
 func (x *HistoryRequest) Reset() {
 	*x = HistoryRequest{}
-	mi := &file_warren_v1_meaning_proto_msgTypes[15]
+	mi := &file_warren_v1_meaning_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1038,7 +1118,7 @@ func (x *HistoryRequest) String() string {
 func (*HistoryRequest) ProtoMessage() {}
 
 func (x *HistoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_meaning_proto_msgTypes[15]
+	mi := &file_warren_v1_meaning_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1051,7 +1131,7 @@ func (x *HistoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryRequest.ProtoReflect.Descriptor instead.
 func (*HistoryRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{15}
+	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{16}
 }
 
 type HistoryResponse struct {
@@ -1064,7 +1144,7 @@ type HistoryResponse struct {
 
 func (x *HistoryResponse) Reset() {
 	*x = HistoryResponse{}
-	mi := &file_warren_v1_meaning_proto_msgTypes[16]
+	mi := &file_warren_v1_meaning_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1076,7 +1156,7 @@ func (x *HistoryResponse) String() string {
 func (*HistoryResponse) ProtoMessage() {}
 
 func (x *HistoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_meaning_proto_msgTypes[16]
+	mi := &file_warren_v1_meaning_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1089,7 +1169,7 @@ func (x *HistoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryResponse.ProtoReflect.Descriptor instead.
 func (*HistoryResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{16}
+	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *HistoryResponse) GetRevisions() []*PolicyRevision {
@@ -1113,7 +1193,7 @@ type PolicyRevision struct {
 
 func (x *PolicyRevision) Reset() {
 	*x = PolicyRevision{}
-	mi := &file_warren_v1_meaning_proto_msgTypes[17]
+	mi := &file_warren_v1_meaning_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1125,7 +1205,7 @@ func (x *PolicyRevision) String() string {
 func (*PolicyRevision) ProtoMessage() {}
 
 func (x *PolicyRevision) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_meaning_proto_msgTypes[17]
+	mi := &file_warren_v1_meaning_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1138,7 +1218,7 @@ func (x *PolicyRevision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyRevision.ProtoReflect.Descriptor instead.
 func (*PolicyRevision) Descriptor() ([]byte, []int) {
-	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{17}
+	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *PolicyRevision) GetRevision() uint64 {
@@ -1173,15 +1253,22 @@ var File_warren_v1_meaning_proto protoreflect.FileDescriptor
 
 const file_warren_v1_meaning_proto_rawDesc = "" +
 	"\n" +
-	"\x17warren/v1/meaning.proto\x12\twarren.v1\"@\n" +
+	"\x17warren/v1/meaning.proto\x12\twarren.v1\"\\\n" +
 	"\rMatrixRequest\x12/\n" +
-	"\achanges\x18\x01 \x03(\v2\x15.warren.v1.MatrixCellR\achanges\"\xc1\x01\n" +
+	"\achanges\x18\x01 \x03(\v2\x15.warren.v1.MatrixCellR\achanges\x12\x1a\n" +
+	"\bcustomer\x18\x02 \x01(\tR\bcustomer\"\xfc\x01\n" +
 	"\x0eMatrixResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12 \n" +
 	"\vtechnicians\x18\x02 \x03(\tR\vtechnicians\x12+\n" +
 	"\x05cells\x18\x03 \x03(\v2\x15.warren.v1.MatrixCellR\x05cells\x12,\n" +
 	"\x06grants\x18\x04 \x03(\v2\x14.warren.v1.GrantLineR\x06grants\x12\x16\n" +
-	"\x06policy\x18\x05 \x01(\fR\x06policy\"\xcf\x01\n" +
+	"\x06policy\x18\x05 \x01(\fR\x06policy\x129\n" +
+	"\fclosed_hosts\x18\x06 \x03(\v2\x16.warren.v1.ClosedHostsR\vclosedHosts\"C\n" +
+	"\vClosedHosts\x12\x1e\n" +
+	"\n" +
+	"technician\x18\x01 \x01(\tR\n" +
+	"technician\x12\x14\n" +
+	"\x05hosts\x18\x02 \x03(\tR\x05hosts\"\xcf\x01\n" +
 	"\n" +
 	"MatrixCell\x12\x1e\n" +
 	"\n" +
@@ -1224,7 +1311,7 @@ const file_warren_v1_meaning_proto_rawDesc = "" +
 	"\aallowed\x18\x01 \x01(\bR\aallowed\x12,\n" +
 	"\x06grants\x18\x02 \x03(\v2\x14.warren.v1.GrantLineR\x06grants\x12\x18\n" +
 	"\areasons\x18\x03 \x03(\tR\areasons\x12\x18\n" +
-	"\amissing\x18\x04 \x01(\tR\amissing\"\x85\x01\n" +
+	"\amissing\x18\x04 \x01(\tR\amissing\"\x9b\x01\n" +
 	"\tGrantLine\x12\x12\n" +
 	"\x04line\x18\x01 \x01(\rR\x04line\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\tR\x04text\x12\x14\n" +
@@ -1232,7 +1319,8 @@ const file_warren_v1_meaning_proto_rawDesc = "" +
 	"\n" +
 	"everywhere\x18\x04 \x01(\bR\n" +
 	"everywhere\x12\x1a\n" +
-	"\bregister\x18\x05 \x01(\tR\bregister\"(\n" +
+	"\bregister\x18\x05 \x01(\tR\bregister\x12\x14\n" +
+	"\x05level\x18\x06 \x01(\rR\x05level\"(\n" +
 	"\x0eCompareRequest\x12\x16\n" +
 	"\x06policy\x18\x01 \x01(\fR\x06policy\"\xc6\x01\n" +
 	"\x0fCompareResponse\x120\n" +
@@ -1279,54 +1367,59 @@ func file_warren_v1_meaning_proto_rawDescGZIP() []byte {
 	return file_warren_v1_meaning_proto_rawDescData
 }
 
-var file_warren_v1_meaning_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
-var file_warren_v1_meaning_proto_goTypes = []any{
-	(*MatrixRequest)(nil),   // 0: warren.v1.MatrixRequest
-	(*MatrixResponse)(nil),  // 1: warren.v1.MatrixResponse
-	(*MatrixCell)(nil),      // 2: warren.v1.MatrixCell
-	(*MineRequest)(nil),     // 3: warren.v1.MineRequest
-	(*MineResponse)(nil),    // 4: warren.v1.MineResponse
-	(*Place)(nil),           // 5: warren.v1.Place
-	(*RightsRequest)(nil),   // 6: warren.v1.RightsRequest
-	(*RightsResponse)(nil),  // 7: warren.v1.RightsResponse
-	(*Right)(nil),           // 8: warren.v1.Right
-	(*ExplainRequest)(nil),  // 9: warren.v1.ExplainRequest
-	(*ExplainResponse)(nil), // 10: warren.v1.ExplainResponse
-	(*GrantLine)(nil),       // 11: warren.v1.GrantLine
-	(*CompareRequest)(nil),  // 12: warren.v1.CompareRequest
-	(*CompareResponse)(nil), // 13: warren.v1.CompareResponse
-	(*RightChange)(nil),     // 14: warren.v1.RightChange
-	(*HistoryRequest)(nil),  // 15: warren.v1.HistoryRequest
-	(*HistoryResponse)(nil), // 16: warren.v1.HistoryResponse
-	(*PolicyRevision)(nil),  // 17: warren.v1.PolicyRevision
-}
+var (
+	file_warren_v1_meaning_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
+	file_warren_v1_meaning_proto_goTypes  = []any{
+		(*MatrixRequest)(nil),   // 0: warren.v1.MatrixRequest
+		(*MatrixResponse)(nil),  // 1: warren.v1.MatrixResponse
+		(*ClosedHosts)(nil),     // 2: warren.v1.ClosedHosts
+		(*MatrixCell)(nil),      // 3: warren.v1.MatrixCell
+		(*MineRequest)(nil),     // 4: warren.v1.MineRequest
+		(*MineResponse)(nil),    // 5: warren.v1.MineResponse
+		(*Place)(nil),           // 6: warren.v1.Place
+		(*RightsRequest)(nil),   // 7: warren.v1.RightsRequest
+		(*RightsResponse)(nil),  // 8: warren.v1.RightsResponse
+		(*Right)(nil),           // 9: warren.v1.Right
+		(*ExplainRequest)(nil),  // 10: warren.v1.ExplainRequest
+		(*ExplainResponse)(nil), // 11: warren.v1.ExplainResponse
+		(*GrantLine)(nil),       // 12: warren.v1.GrantLine
+		(*CompareRequest)(nil),  // 13: warren.v1.CompareRequest
+		(*CompareResponse)(nil), // 14: warren.v1.CompareResponse
+		(*RightChange)(nil),     // 15: warren.v1.RightChange
+		(*HistoryRequest)(nil),  // 16: warren.v1.HistoryRequest
+		(*HistoryResponse)(nil), // 17: warren.v1.HistoryResponse
+		(*PolicyRevision)(nil),  // 18: warren.v1.PolicyRevision
+	}
+)
+
 var file_warren_v1_meaning_proto_depIdxs = []int32{
-	2,  // 0: warren.v1.MatrixRequest.changes:type_name -> warren.v1.MatrixCell
-	2,  // 1: warren.v1.MatrixResponse.cells:type_name -> warren.v1.MatrixCell
-	11, // 2: warren.v1.MatrixResponse.grants:type_name -> warren.v1.GrantLine
-	5,  // 3: warren.v1.MineResponse.places:type_name -> warren.v1.Place
-	8,  // 4: warren.v1.RightsResponse.rights:type_name -> warren.v1.Right
-	11, // 5: warren.v1.ExplainResponse.grants:type_name -> warren.v1.GrantLine
-	14, // 6: warren.v1.CompareResponse.allowed:type_name -> warren.v1.RightChange
-	14, // 7: warren.v1.CompareResponse.denied:type_name -> warren.v1.RightChange
-	17, // 8: warren.v1.HistoryResponse.revisions:type_name -> warren.v1.PolicyRevision
-	9,  // 9: warren.v1.MeaningService.Explain:input_type -> warren.v1.ExplainRequest
-	12, // 10: warren.v1.MeaningService.Compare:input_type -> warren.v1.CompareRequest
-	15, // 11: warren.v1.MeaningService.History:input_type -> warren.v1.HistoryRequest
-	6,  // 12: warren.v1.MeaningService.Rights:input_type -> warren.v1.RightsRequest
-	3,  // 13: warren.v1.MeaningService.Mine:input_type -> warren.v1.MineRequest
-	0,  // 14: warren.v1.MeaningService.Matrix:input_type -> warren.v1.MatrixRequest
-	10, // 15: warren.v1.MeaningService.Explain:output_type -> warren.v1.ExplainResponse
-	13, // 16: warren.v1.MeaningService.Compare:output_type -> warren.v1.CompareResponse
-	16, // 17: warren.v1.MeaningService.History:output_type -> warren.v1.HistoryResponse
-	7,  // 18: warren.v1.MeaningService.Rights:output_type -> warren.v1.RightsResponse
-	4,  // 19: warren.v1.MeaningService.Mine:output_type -> warren.v1.MineResponse
-	1,  // 20: warren.v1.MeaningService.Matrix:output_type -> warren.v1.MatrixResponse
-	15, // [15:21] is the sub-list for method output_type
-	9,  // [9:15] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	3,  // 0: warren.v1.MatrixRequest.changes:type_name -> warren.v1.MatrixCell
+	3,  // 1: warren.v1.MatrixResponse.cells:type_name -> warren.v1.MatrixCell
+	12, // 2: warren.v1.MatrixResponse.grants:type_name -> warren.v1.GrantLine
+	2,  // 3: warren.v1.MatrixResponse.closed_hosts:type_name -> warren.v1.ClosedHosts
+	6,  // 4: warren.v1.MineResponse.places:type_name -> warren.v1.Place
+	9,  // 5: warren.v1.RightsResponse.rights:type_name -> warren.v1.Right
+	12, // 6: warren.v1.ExplainResponse.grants:type_name -> warren.v1.GrantLine
+	15, // 7: warren.v1.CompareResponse.allowed:type_name -> warren.v1.RightChange
+	15, // 8: warren.v1.CompareResponse.denied:type_name -> warren.v1.RightChange
+	18, // 9: warren.v1.HistoryResponse.revisions:type_name -> warren.v1.PolicyRevision
+	10, // 10: warren.v1.MeaningService.Explain:input_type -> warren.v1.ExplainRequest
+	13, // 11: warren.v1.MeaningService.Compare:input_type -> warren.v1.CompareRequest
+	16, // 12: warren.v1.MeaningService.History:input_type -> warren.v1.HistoryRequest
+	7,  // 13: warren.v1.MeaningService.Rights:input_type -> warren.v1.RightsRequest
+	4,  // 14: warren.v1.MeaningService.Mine:input_type -> warren.v1.MineRequest
+	0,  // 15: warren.v1.MeaningService.Matrix:input_type -> warren.v1.MatrixRequest
+	11, // 16: warren.v1.MeaningService.Explain:output_type -> warren.v1.ExplainResponse
+	14, // 17: warren.v1.MeaningService.Compare:output_type -> warren.v1.CompareResponse
+	17, // 18: warren.v1.MeaningService.History:output_type -> warren.v1.HistoryResponse
+	8,  // 19: warren.v1.MeaningService.Rights:output_type -> warren.v1.RightsResponse
+	5,  // 20: warren.v1.MeaningService.Mine:output_type -> warren.v1.MineResponse
+	1,  // 21: warren.v1.MeaningService.Matrix:output_type -> warren.v1.MatrixResponse
+	16, // [16:22] is the sub-list for method output_type
+	10, // [10:16] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_warren_v1_meaning_proto_init() }
@@ -1340,7 +1433,7 @@ func file_warren_v1_meaning_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_v1_meaning_proto_rawDesc), len(file_warren_v1_meaning_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   18,
+			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -9,11 +9,12 @@
 package customerv1
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -221,8 +222,15 @@ type OffboardingItem struct {
 	Taken bool   `protobuf:"varint,6,opt,name=taken,proto3" json:"taken,omitempty"`
 	Error string `protobuf:"bytes,7,opt,name=error,proto3" json:"error,omitempty"`
 	// Of a job in HandOver: the OS user, and its scope or the names of its machines.
-	User          string   `protobuf:"bytes,8,opt,name=user,proto3" json:"user,omitempty"`
-	Targets       []string `protobuf:"bytes,9,rep,name=targets,proto3" json:"targets,omitempty"`
+	User string `protobuf:"bytes,8,opt,name=user,proto3" json:"user,omitempty"`
+	// Of a window or silence: what it mutes, in the words of a selector.
+	Targets []string `protobuf:"bytes,9,rep,name=targets,proto3" json:"targets,omitempty"`
+	// Of a window or silence: who has signed it, and when it ends, in Unix milliseconds. A window
+	// that recurs has its schedule and the length of each period instead of an end.
+	Author        string `protobuf:"bytes,10,opt,name=author,proto3" json:"author,omitempty"`
+	Until         int64  `protobuf:"varint,11,opt,name=until,proto3" json:"until,omitempty"`
+	Every         string `protobuf:"bytes,12,opt,name=every,proto3" json:"every,omitempty"`
+	DurationMs    int64  `protobuf:"varint,13,opt,name=duration_ms,json=durationMs,proto3" json:"duration_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -318,6 +326,34 @@ func (x *OffboardingItem) GetTargets() []string {
 		return x.Targets
 	}
 	return nil
+}
+
+func (x *OffboardingItem) GetAuthor() string {
+	if x != nil {
+		return x.Author
+	}
+	return ""
+}
+
+func (x *OffboardingItem) GetUntil() int64 {
+	if x != nil {
+		return x.Until
+	}
+	return 0
+}
+
+func (x *OffboardingItem) GetEvery() string {
+	if x != nil {
+		return x.Every
+	}
+	return ""
+}
+
+func (x *OffboardingItem) GetDurationMs() int64 {
+	if x != nil {
+		return x.DurationMs
+	}
+	return 0
 }
 
 type CustomerExport struct {
@@ -534,7 +570,7 @@ const file_warren_customer_v1_offboarding_proto_rawDesc = "" +
 	"\x04left\x18\x06 \x03(\v2#.warren.customer.v1.OffboardingItemR\x04left\x12\x14\n" +
 	"\x05shown\x18\a \x01(\tR\x05shown\x12\x12\n" +
 	"\x04next\x18\b \x01(\rR\x04next\x12\x18\n" +
-	"\aoutcome\x18\t \x01(\tR\aoutcome\"\xcf\x01\n" +
+	"\aoutcome\x18\t \x01(\tR\aoutcome\"\xb4\x02\n" +
 	"\x0fOffboardingItem\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x0e\n" +
@@ -544,7 +580,13 @@ const file_warren_customer_v1_offboarding_proto_rawDesc = "" +
 	"\x05taken\x18\x06 \x01(\bR\x05taken\x12\x14\n" +
 	"\x05error\x18\a \x01(\tR\x05error\x12\x12\n" +
 	"\x04user\x18\b \x01(\tR\x04user\x12\x18\n" +
-	"\atargets\x18\t \x03(\tR\atargets\"V\n" +
+	"\atargets\x18\t \x03(\tR\atargets\x12\x16\n" +
+	"\x06author\x18\n" +
+	" \x01(\tR\x06author\x12\x14\n" +
+	"\x05until\x18\v \x01(\x03R\x05until\x12\x14\n" +
+	"\x05every\x18\f \x01(\tR\x05every\x12\x1f\n" +
+	"\vduration_ms\x18\r \x01(\x03R\n" +
+	"durationMs\"V\n" +
 	"\x0eCustomerExport\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aarchive\x18\x02 \x01(\fR\aarchive\x12\x16\n" +
@@ -579,15 +621,18 @@ func file_warren_customer_v1_offboarding_proto_rawDescGZIP() []byte {
 	return file_warren_customer_v1_offboarding_proto_rawDescData
 }
 
-var file_warren_customer_v1_offboarding_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
-var file_warren_customer_v1_offboarding_proto_goTypes = []any{
-	(*OffboardRequest)(nil),    // 0: warren.customer.v1.OffboardRequest
-	(*Offboarding)(nil),        // 1: warren.customer.v1.Offboarding
-	(*OffboardingItem)(nil),    // 2: warren.customer.v1.OffboardingItem
-	(*CustomerExport)(nil),     // 3: warren.customer.v1.CustomerExport
-	(*RevokeGroupRequest)(nil), // 4: warren.customer.v1.RevokeGroupRequest
-	(*HandOverRequest)(nil),    // 5: warren.customer.v1.HandOverRequest
-}
+var (
+	file_warren_customer_v1_offboarding_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+	file_warren_customer_v1_offboarding_proto_goTypes  = []any{
+		(*OffboardRequest)(nil),    // 0: warren.customer.v1.OffboardRequest
+		(*Offboarding)(nil),        // 1: warren.customer.v1.Offboarding
+		(*OffboardingItem)(nil),    // 2: warren.customer.v1.OffboardingItem
+		(*CustomerExport)(nil),     // 3: warren.customer.v1.CustomerExport
+		(*RevokeGroupRequest)(nil), // 4: warren.customer.v1.RevokeGroupRequest
+		(*HandOverRequest)(nil),    // 5: warren.customer.v1.HandOverRequest
+	}
+)
+
 var file_warren_customer_v1_offboarding_proto_depIdxs = []int32{
 	2, // 0: warren.customer.v1.Offboarding.items:type_name -> warren.customer.v1.OffboardingItem
 	2, // 1: warren.customer.v1.Offboarding.left:type_name -> warren.customer.v1.OffboardingItem

@@ -9,11 +9,12 @@
 package fleetv1
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -967,7 +968,9 @@ type GetRulesResponse struct {
 	Author   string `protobuf:"bytes,3,opt,name=author,proto3" json:"author,omitempty"`
 	Time     int64  `protobuf:"varint,4,opt,name=time,proto3" json:"time,omitempty"`
 	// The default rules that came with a later version than the file in force.
-	Lacking       []*LackingRule `protobuf:"bytes,5,rep,name=lacking,proto3" json:"lacking,omitempty"`
+	Lacking []*LackingRule `protobuf:"bytes,5,rep,name=lacking,proto3" json:"lacking,omitempty"`
+	// The default rules hold beside those of the text.
+	WithDefaults  bool `protobuf:"varint,6,opt,name=with_defaults,json=withDefaults,proto3" json:"with_defaults,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1035,6 +1038,13 @@ func (x *GetRulesResponse) GetLacking() []*LackingRule {
 		return x.Lacking
 	}
 	return nil
+}
+
+func (x *GetRulesResponse) GetWithDefaults() bool {
+	if x != nil {
+		return x.WithDefaults
+	}
+	return false
 }
 
 // LackingRule is a newer default rule that a file names nowhere, not even in a comment.
@@ -1465,13 +1475,14 @@ const file_warren_fleet_v1_alert_proto_rawDesc = "" +
 	"\bwithheld\x18\a \x01(\rR\bwithheld\x12>\n" +
 	"\fswitched_off\x18\b \x03(\v2\x1b.warren.fleet.v1.AdjustmentR\vswitchedOff\"-\n" +
 	"\x0fGetRulesRequest\x12\x1a\n" +
-	"\bdefaults\x18\x01 \x01(\bR\bdefaults\"\xa6\x01\n" +
+	"\bdefaults\x18\x01 \x01(\bR\bdefaults\"\xcb\x01\n" +
 	"\x10GetRulesResponse\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x16\n" +
 	"\x06author\x18\x03 \x01(\tR\x06author\x12\x12\n" +
 	"\x04time\x18\x04 \x01(\x03R\x04time\x126\n" +
-	"\alacking\x18\x05 \x03(\v2\x1c.warren.fleet.v1.LackingRuleR\alacking\"9\n" +
+	"\alacking\x18\x05 \x03(\v2\x1c.warren.fleet.v1.LackingRuleR\alacking\x12#\n" +
+	"\rwith_defaults\x18\x06 \x01(\bR\fwithDefaults\"9\n" +
 	"\vLackingRule\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06needed\x18\x02 \x01(\bR\x06needed\"-\n" +
@@ -1516,28 +1527,31 @@ func file_warren_fleet_v1_alert_proto_rawDescGZIP() []byte {
 	return file_warren_fleet_v1_alert_proto_rawDescData
 }
 
-var file_warren_fleet_v1_alert_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_warren_fleet_v1_alert_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
-var file_warren_fleet_v1_alert_proto_goTypes = []any{
-	(SilenceKind)(0),           // 0: warren.fleet.v1.SilenceKind
-	(*Alert)(nil),              // 1: warren.fleet.v1.Alert
-	(*AffectedOperation)(nil),  // 2: warren.fleet.v1.AffectedOperation
-	(*AlertMachine)(nil),       // 3: warren.fleet.v1.AlertMachine
-	(*Silence)(nil),            // 4: warren.fleet.v1.Silence
-	(*ListAlertsRequest)(nil),  // 5: warren.fleet.v1.ListAlertsRequest
-	(*ListAlertsResponse)(nil), // 6: warren.fleet.v1.ListAlertsResponse
-	(*GetRulesRequest)(nil),    // 7: warren.fleet.v1.GetRulesRequest
-	(*GetRulesResponse)(nil),   // 8: warren.fleet.v1.GetRulesResponse
-	(*LackingRule)(nil),        // 9: warren.fleet.v1.LackingRule
-	(*CheckRulesRequest)(nil),  // 10: warren.fleet.v1.CheckRulesRequest
-	(*CheckRulesResponse)(nil), // 11: warren.fleet.v1.CheckRulesResponse
-	(*TestRulesRequest)(nil),   // 12: warren.fleet.v1.TestRulesRequest
-	(*NamedRuleFile)(nil),      // 13: warren.fleet.v1.NamedRuleFile
-	(*TestRulesResponse)(nil),  // 14: warren.fleet.v1.TestRulesResponse
-	nil,                        // 15: warren.fleet.v1.Alert.LabelsEntry
-	nil,                        // 16: warren.fleet.v1.Alert.AnnotationsEntry
-	(*Adjustment)(nil),         // 17: warren.fleet.v1.Adjustment
-}
+var (
+	file_warren_fleet_v1_alert_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+	file_warren_fleet_v1_alert_proto_msgTypes  = make([]protoimpl.MessageInfo, 16)
+	file_warren_fleet_v1_alert_proto_goTypes   = []any{
+		SilenceKind(0),             // 0: warren.fleet.v1.SilenceKind
+		(*Alert)(nil),              // 1: warren.fleet.v1.Alert
+		(*AffectedOperation)(nil),  // 2: warren.fleet.v1.AffectedOperation
+		(*AlertMachine)(nil),       // 3: warren.fleet.v1.AlertMachine
+		(*Silence)(nil),            // 4: warren.fleet.v1.Silence
+		(*ListAlertsRequest)(nil),  // 5: warren.fleet.v1.ListAlertsRequest
+		(*ListAlertsResponse)(nil), // 6: warren.fleet.v1.ListAlertsResponse
+		(*GetRulesRequest)(nil),    // 7: warren.fleet.v1.GetRulesRequest
+		(*GetRulesResponse)(nil),   // 8: warren.fleet.v1.GetRulesResponse
+		(*LackingRule)(nil),        // 9: warren.fleet.v1.LackingRule
+		(*CheckRulesRequest)(nil),  // 10: warren.fleet.v1.CheckRulesRequest
+		(*CheckRulesResponse)(nil), // 11: warren.fleet.v1.CheckRulesResponse
+		(*TestRulesRequest)(nil),   // 12: warren.fleet.v1.TestRulesRequest
+		(*NamedRuleFile)(nil),      // 13: warren.fleet.v1.NamedRuleFile
+		(*TestRulesResponse)(nil),  // 14: warren.fleet.v1.TestRulesResponse
+		nil,                        // 15: warren.fleet.v1.Alert.LabelsEntry
+		nil,                        // 16: warren.fleet.v1.Alert.AnnotationsEntry
+		(*Adjustment)(nil),         // 17: warren.fleet.v1.Adjustment
+	}
+)
+
 var file_warren_fleet_v1_alert_proto_depIdxs = []int32{
 	3,  // 0: warren.fleet.v1.Alert.machines:type_name -> warren.fleet.v1.AlertMachine
 	15, // 1: warren.fleet.v1.Alert.labels:type_name -> warren.fleet.v1.Alert.LabelsEntry

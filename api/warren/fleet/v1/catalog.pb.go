@@ -10,11 +10,12 @@
 package fleetv1
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -1381,9 +1382,11 @@ type EventsRequest struct {
 	Limit uint32 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
 	// Only the events whose kind, subject, severity or summary holds each of these words,
 	// whatever their case.
-	Text          string `protobuf:"bytes,4,opt,name=text,proto3" json:"text,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Text string `protobuf:"bytes,4,opt,name=text,proto3" json:"text,omitempty"`
+	// Leaves out what a machine reported while it belonged to another customer than now.
+	PresentCustomer bool `protobuf:"varint,5,opt,name=present_customer,json=presentCustomer,proto3" json:"present_customer,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *EventsRequest) Reset() {
@@ -1442,6 +1445,13 @@ func (x *EventsRequest) GetText() string {
 		return x.Text
 	}
 	return ""
+}
+
+func (x *EventsRequest) GetPresentCustomer() bool {
+	if x != nil {
+		return x.PresentCustomer
+	}
+	return false
 }
 
 type EventsResponse struct {
@@ -2750,12 +2760,13 @@ const file_warren_fleet_v1_catalog_proto_rawDesc = "" +
 	"\tinventory\x18\x02 \x01(\v2\x1a.warren.fleet.v1.InventoryR\tinventory\x12!\n" +
 	"\fno_inventory\x18\x03 \x01(\tR\vnoInventory\x125\n" +
 	"\x06linked\x18\x04 \x01(\v2\x1d.warren.fleet.v1.DeviceRecordR\x06linked\x12\x1b\n" +
-	"\tis_source\x18\x05 \x01(\bR\bisSource\"e\n" +
+	"\tis_source\x18\x05 \x01(\bR\bisSource\"\x90\x01\n" +
 	"\rEventsRequest\x12\x14\n" +
 	"\x05nodes\x18\x01 \x03(\tR\x05nodes\x12\x14\n" +
 	"\x05since\x18\x02 \x01(\x03R\x05since\x12\x14\n" +
 	"\x05limit\x18\x03 \x01(\rR\x05limit\x12\x12\n" +
-	"\x04text\x18\x04 \x01(\tR\x04text\"Z\n" +
+	"\x04text\x18\x04 \x01(\tR\x04text\x12)\n" +
+	"\x10present_customer\x18\x05 \x01(\bR\x0fpresentCustomer\"Z\n" +
 	"\x0eEventsResponse\x124\n" +
 	"\x06events\x18\x01 \x03(\v2\x1c.warren.fleet.v1.DeviceEventR\x06events\x12\x12\n" +
 	"\x04more\x18\x02 \x01(\bR\x04more\"{\n" +
@@ -2873,49 +2884,52 @@ func file_warren_fleet_v1_catalog_proto_rawDescGZIP() []byte {
 	return file_warren_fleet_v1_catalog_proto_rawDescData
 }
 
-var file_warren_fleet_v1_catalog_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_warren_fleet_v1_catalog_proto_msgTypes = make([]protoimpl.MessageInfo, 35)
-var file_warren_fleet_v1_catalog_proto_goTypes = []any{
-	(InventoryState)(0),           // 0: warren.fleet.v1.InventoryState
-	(*SearchRequest)(nil),         // 1: warren.fleet.v1.SearchRequest
-	(*SearchResponse)(nil),        // 2: warren.fleet.v1.SearchResponse
-	(*SearchHit)(nil),             // 3: warren.fleet.v1.SearchHit
-	(*DeviceRecord)(nil),          // 4: warren.fleet.v1.DeviceRecord
-	(*AgentlessRecord)(nil),       // 5: warren.fleet.v1.AgentlessRecord
-	(*DeviceSummary)(nil),         // 6: warren.fleet.v1.DeviceSummary
-	(*LatestReadings)(nil),        // 7: warren.fleet.v1.LatestReadings
-	(*DiskReading)(nil),           // 8: warren.fleet.v1.DiskReading
-	(*SearchCount)(nil),           // 9: warren.fleet.v1.SearchCount
-	(*SearchFieldsRequest)(nil),   // 10: warren.fleet.v1.SearchFieldsRequest
-	(*SearchFieldsResponse)(nil),  // 11: warren.fleet.v1.SearchFieldsResponse
-	(*SearchField)(nil),           // 12: warren.fleet.v1.SearchField
-	(*DescribeRequest)(nil),       // 13: warren.fleet.v1.DescribeRequest
-	(*DescribeResponse)(nil),      // 14: warren.fleet.v1.DescribeResponse
-	(*EventsRequest)(nil),         // 15: warren.fleet.v1.EventsRequest
-	(*EventsResponse)(nil),        // 16: warren.fleet.v1.EventsResponse
-	(*DeviceEvent)(nil),           // 17: warren.fleet.v1.DeviceEvent
-	(*SavedSearch)(nil),           // 18: warren.fleet.v1.SavedSearch
-	(*SavedSearchesRequest)(nil),  // 19: warren.fleet.v1.SavedSearchesRequest
-	(*SavedSearchesResponse)(nil), // 20: warren.fleet.v1.SavedSearchesResponse
-	(*SaveSearchRequest)(nil),     // 21: warren.fleet.v1.SaveSearchRequest
-	(*RemoveSearchRequest)(nil),   // 22: warren.fleet.v1.RemoveSearchRequest
-	(*CatalogCursor)(nil),         // 23: warren.fleet.v1.CatalogCursor
-	(*SummariesRequest)(nil),      // 24: warren.fleet.v1.SummariesRequest
-	(*SummariesResponse)(nil),     // 25: warren.fleet.v1.SummariesResponse
-	(*InventoryRequest)(nil),      // 26: warren.fleet.v1.InventoryRequest
-	(*InventoryResponse)(nil),     // 27: warren.fleet.v1.InventoryResponse
-	(*FindRequest)(nil),           // 28: warren.fleet.v1.FindRequest
-	(*FindResponse)(nil),          // 29: warren.fleet.v1.FindResponse
-	(*MatchRequest)(nil),          // 30: warren.fleet.v1.MatchRequest
-	(*MatchResponse)(nil),         // 31: warren.fleet.v1.MatchResponse
-	(*InstalledRequest)(nil),      // 32: warren.fleet.v1.InstalledRequest
-	(*InstalledResponse)(nil),     // 33: warren.fleet.v1.InstalledResponse
-	(*InstalledOn)(nil),           // 34: warren.fleet.v1.InstalledOn
-	nil,                           // 35: warren.fleet.v1.LatestReadings.ValuesEntry
-	(*Inventory)(nil),             // 36: warren.fleet.v1.Inventory
-	(*UnreadSection)(nil),         // 37: warren.fleet.v1.UnreadSection
-	(*Event)(nil),                 // 38: warren.fleet.v1.Event
-}
+var (
+	file_warren_fleet_v1_catalog_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+	file_warren_fleet_v1_catalog_proto_msgTypes  = make([]protoimpl.MessageInfo, 35)
+	file_warren_fleet_v1_catalog_proto_goTypes   = []any{
+		InventoryState(0),             // 0: warren.fleet.v1.InventoryState
+		(*SearchRequest)(nil),         // 1: warren.fleet.v1.SearchRequest
+		(*SearchResponse)(nil),        // 2: warren.fleet.v1.SearchResponse
+		(*SearchHit)(nil),             // 3: warren.fleet.v1.SearchHit
+		(*DeviceRecord)(nil),          // 4: warren.fleet.v1.DeviceRecord
+		(*AgentlessRecord)(nil),       // 5: warren.fleet.v1.AgentlessRecord
+		(*DeviceSummary)(nil),         // 6: warren.fleet.v1.DeviceSummary
+		(*LatestReadings)(nil),        // 7: warren.fleet.v1.LatestReadings
+		(*DiskReading)(nil),           // 8: warren.fleet.v1.DiskReading
+		(*SearchCount)(nil),           // 9: warren.fleet.v1.SearchCount
+		(*SearchFieldsRequest)(nil),   // 10: warren.fleet.v1.SearchFieldsRequest
+		(*SearchFieldsResponse)(nil),  // 11: warren.fleet.v1.SearchFieldsResponse
+		(*SearchField)(nil),           // 12: warren.fleet.v1.SearchField
+		(*DescribeRequest)(nil),       // 13: warren.fleet.v1.DescribeRequest
+		(*DescribeResponse)(nil),      // 14: warren.fleet.v1.DescribeResponse
+		(*EventsRequest)(nil),         // 15: warren.fleet.v1.EventsRequest
+		(*EventsResponse)(nil),        // 16: warren.fleet.v1.EventsResponse
+		(*DeviceEvent)(nil),           // 17: warren.fleet.v1.DeviceEvent
+		(*SavedSearch)(nil),           // 18: warren.fleet.v1.SavedSearch
+		(*SavedSearchesRequest)(nil),  // 19: warren.fleet.v1.SavedSearchesRequest
+		(*SavedSearchesResponse)(nil), // 20: warren.fleet.v1.SavedSearchesResponse
+		(*SaveSearchRequest)(nil),     // 21: warren.fleet.v1.SaveSearchRequest
+		(*RemoveSearchRequest)(nil),   // 22: warren.fleet.v1.RemoveSearchRequest
+		(*CatalogCursor)(nil),         // 23: warren.fleet.v1.CatalogCursor
+		(*SummariesRequest)(nil),      // 24: warren.fleet.v1.SummariesRequest
+		(*SummariesResponse)(nil),     // 25: warren.fleet.v1.SummariesResponse
+		(*InventoryRequest)(nil),      // 26: warren.fleet.v1.InventoryRequest
+		(*InventoryResponse)(nil),     // 27: warren.fleet.v1.InventoryResponse
+		(*FindRequest)(nil),           // 28: warren.fleet.v1.FindRequest
+		(*FindResponse)(nil),          // 29: warren.fleet.v1.FindResponse
+		(*MatchRequest)(nil),          // 30: warren.fleet.v1.MatchRequest
+		(*MatchResponse)(nil),         // 31: warren.fleet.v1.MatchResponse
+		(*InstalledRequest)(nil),      // 32: warren.fleet.v1.InstalledRequest
+		(*InstalledResponse)(nil),     // 33: warren.fleet.v1.InstalledResponse
+		(*InstalledOn)(nil),           // 34: warren.fleet.v1.InstalledOn
+		nil,                           // 35: warren.fleet.v1.LatestReadings.ValuesEntry
+		(*Inventory)(nil),             // 36: warren.fleet.v1.Inventory
+		(*UnreadSection)(nil),         // 37: warren.fleet.v1.UnreadSection
+		(*Event)(nil),                 // 38: warren.fleet.v1.Event
+	}
+)
+
 var file_warren_fleet_v1_catalog_proto_depIdxs = []int32{
 	3,  // 0: warren.fleet.v1.SearchResponse.hits:type_name -> warren.fleet.v1.SearchHit
 	9,  // 1: warren.fleet.v1.SearchResponse.counts:type_name -> warren.fleet.v1.SearchCount

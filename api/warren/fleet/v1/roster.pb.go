@@ -9,11 +9,12 @@
 package fleetv1
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -666,7 +667,11 @@ type Machine struct {
 	// Set with asleep where that is a fault: it is no desk or laptop.
 	Server bool `protobuf:"varint,12,opt,name=server,proto3" json:"server,omitempty"`
 	// Where the role is "agentless". Its presence is unspecified while it is unknown.
-	Polled        *PolledDevice `protobuf:"bytes,13,opt,name=polled,proto3" json:"polled,omitempty"`
+	Polled *PolledDevice `protobuf:"bytes,13,opt,name=polled,proto3" json:"polled,omitempty"`
+	// The changes of a member's customer, oldest first.
+	Moves []*CustomerMove `protobuf:"bytes,14,rep,name=moves,proto3" json:"moves,omitempty"`
+	// As in Hardware; empty where the member has reported none.
+	Chassis       string `protobuf:"bytes,15,opt,name=chassis,proto3" json:"chassis,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -792,6 +797,75 @@ func (x *Machine) GetPolled() *PolledDevice {
 	return nil
 }
 
+func (x *Machine) GetMoves() []*CustomerMove {
+	if x != nil {
+		return x.Moves
+	}
+	return nil
+}
+
+func (x *Machine) GetChassis() string {
+	if x != nil {
+		return x.Chassis
+	}
+	return ""
+}
+
+// CustomerMove ends the time in which a machine belonged to a customer.
+type CustomerMove struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// By the clock of the admin who signed it.
+	Time int64 `protobuf:"varint,1,opt,name=time,proto3" json:"time,omitempty"`
+	// The code of the customer that it had until then; empty for none.
+	From          string `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CustomerMove) Reset() {
+	*x = CustomerMove{}
+	mi := &file_warren_fleet_v1_roster_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CustomerMove) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CustomerMove) ProtoMessage() {}
+
+func (x *CustomerMove) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_fleet_v1_roster_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CustomerMove.ProtoReflect.Descriptor instead.
+func (*CustomerMove) Descriptor() ([]byte, []int) {
+	return file_warren_fleet_v1_roster_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *CustomerMove) GetTime() int64 {
+	if x != nil {
+		return x.Time
+	}
+	return 0
+}
+
+func (x *CustomerMove) GetFrom() string {
+	if x != nil {
+		return x.From
+	}
+	return ""
+}
+
 type PolledDevice struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Record  *AgentlessRecord       `protobuf:"bytes,1,opt,name=record,proto3" json:"record,omitempty"`
@@ -816,7 +890,7 @@ type PolledDevice struct {
 
 func (x *PolledDevice) Reset() {
 	*x = PolledDevice{}
-	mi := &file_warren_fleet_v1_roster_proto_msgTypes[9]
+	mi := &file_warren_fleet_v1_roster_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -828,7 +902,7 @@ func (x *PolledDevice) String() string {
 func (*PolledDevice) ProtoMessage() {}
 
 func (x *PolledDevice) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_roster_proto_msgTypes[9]
+	mi := &file_warren_fleet_v1_roster_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -841,7 +915,7 @@ func (x *PolledDevice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolledDevice.ProtoReflect.Descriptor instead.
 func (*PolledDevice) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_roster_proto_rawDescGZIP(), []int{9}
+	return file_warren_fleet_v1_roster_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *PolledDevice) GetRecord() *AgentlessRecord {
@@ -922,7 +996,7 @@ type Reader struct {
 
 func (x *Reader) Reset() {
 	*x = Reader{}
-	mi := &file_warren_fleet_v1_roster_proto_msgTypes[10]
+	mi := &file_warren_fleet_v1_roster_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -934,7 +1008,7 @@ func (x *Reader) String() string {
 func (*Reader) ProtoMessage() {}
 
 func (x *Reader) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_roster_proto_msgTypes[10]
+	mi := &file_warren_fleet_v1_roster_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -947,7 +1021,7 @@ func (x *Reader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reader.ProtoReflect.Descriptor instead.
 func (*Reader) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_roster_proto_rawDescGZIP(), []int{10}
+	return file_warren_fleet_v1_roster_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Reader) GetNode() string {
@@ -1034,7 +1108,7 @@ type Document struct {
 
 func (x *Document) Reset() {
 	*x = Document{}
-	mi := &file_warren_fleet_v1_roster_proto_msgTypes[11]
+	mi := &file_warren_fleet_v1_roster_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1046,7 +1120,7 @@ func (x *Document) String() string {
 func (*Document) ProtoMessage() {}
 
 func (x *Document) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_roster_proto_msgTypes[11]
+	mi := &file_warren_fleet_v1_roster_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1059,7 +1133,7 @@ func (x *Document) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Document.ProtoReflect.Descriptor instead.
 func (*Document) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_roster_proto_rawDescGZIP(), []int{11}
+	return file_warren_fleet_v1_roster_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Document) GetKind() string {
@@ -1162,7 +1236,7 @@ const file_warren_fleet_v1_roster_proto_rawDesc = "" +
 	"operations\x18\x02 \x03(\v2\".warren.fleet.v1.AffectedOperationR\n" +
 	"operations\"1\n" +
 	"\x13ApplyRosterResponse\x12\x1a\n" +
-	"\bproblems\x18\x01 \x03(\tR\bproblems\"\xed\x02\n" +
+	"\bproblems\x18\x01 \x03(\tR\bproblems\"\xbc\x03\n" +
 	"\aMachine\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -1177,7 +1251,12 @@ const file_warren_fleet_v1_roster_proto_rawDesc = "" +
 	" \x01(\tR\aaddress\x12\x16\n" +
 	"\x06asleep\x18\v \x01(\bR\x06asleep\x12\x16\n" +
 	"\x06server\x18\f \x01(\bR\x06server\x125\n" +
-	"\x06polled\x18\r \x01(\v2\x1d.warren.fleet.v1.PolledDeviceR\x06polled\"\x83\x02\n" +
+	"\x06polled\x18\r \x01(\v2\x1d.warren.fleet.v1.PolledDeviceR\x06polled\x123\n" +
+	"\x05moves\x18\x0e \x03(\v2\x1d.warren.fleet.v1.CustomerMoveR\x05moves\x12\x18\n" +
+	"\achassis\x18\x0f \x01(\tR\achassis\"6\n" +
+	"\fCustomerMove\x12\x12\n" +
+	"\x04time\x18\x01 \x01(\x03R\x04time\x12\x12\n" +
+	"\x04from\x18\x02 \x01(\tR\x04from\"\x83\x02\n" +
 	"\fPolledDevice\x128\n" +
 	"\x06record\x18\x01 \x01(\v2 .warren.fleet.v1.AgentlessRecordR\x06record\x12\x19\n" +
 	"\bevery_ms\x18\x02 \x01(\rR\aeveryMs\x12\x18\n" +
@@ -1229,56 +1308,61 @@ func file_warren_fleet_v1_roster_proto_rawDescGZIP() []byte {
 	return file_warren_fleet_v1_roster_proto_rawDescData
 }
 
-var file_warren_fleet_v1_roster_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_warren_fleet_v1_roster_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
-var file_warren_fleet_v1_roster_proto_goTypes = []any{
-	(Presence)(0),               // 0: warren.fleet.v1.Presence
-	(*Roster)(nil),              // 1: warren.fleet.v1.Roster
-	(*RosterChanges)(nil),       // 2: warren.fleet.v1.RosterChanges
-	(*AgentlessDevices)(nil),    // 3: warren.fleet.v1.AgentlessDevices
-	(*AgentlessChanges)(nil),    // 4: warren.fleet.v1.AgentlessChanges
-	(*RegisterDigest)(nil),      // 5: warren.fleet.v1.RegisterDigest
-	(*Deadline)(nil),            // 6: warren.fleet.v1.Deadline
-	(*DeviceImpact)(nil),        // 7: warren.fleet.v1.DeviceImpact
-	(*ApplyRosterResponse)(nil), // 8: warren.fleet.v1.ApplyRosterResponse
-	(*Machine)(nil),             // 9: warren.fleet.v1.Machine
-	(*PolledDevice)(nil),        // 10: warren.fleet.v1.PolledDevice
-	(*Reader)(nil),              // 11: warren.fleet.v1.Reader
-	(*Document)(nil),            // 12: warren.fleet.v1.Document
-	nil,                         // 13: warren.fleet.v1.RegisterDigest.ImpactsEntry
-	(*AffectedOperation)(nil),   // 14: warren.fleet.v1.AffectedOperation
-	(*AgentlessRecord)(nil),     // 15: warren.fleet.v1.AgentlessRecord
-}
+var (
+	file_warren_fleet_v1_roster_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+	file_warren_fleet_v1_roster_proto_msgTypes  = make([]protoimpl.MessageInfo, 14)
+	file_warren_fleet_v1_roster_proto_goTypes   = []any{
+		Presence(0),                 // 0: warren.fleet.v1.Presence
+		(*Roster)(nil),              // 1: warren.fleet.v1.Roster
+		(*RosterChanges)(nil),       // 2: warren.fleet.v1.RosterChanges
+		(*AgentlessDevices)(nil),    // 3: warren.fleet.v1.AgentlessDevices
+		(*AgentlessChanges)(nil),    // 4: warren.fleet.v1.AgentlessChanges
+		(*RegisterDigest)(nil),      // 5: warren.fleet.v1.RegisterDigest
+		(*Deadline)(nil),            // 6: warren.fleet.v1.Deadline
+		(*DeviceImpact)(nil),        // 7: warren.fleet.v1.DeviceImpact
+		(*ApplyRosterResponse)(nil), // 8: warren.fleet.v1.ApplyRosterResponse
+		(*Machine)(nil),             // 9: warren.fleet.v1.Machine
+		(*CustomerMove)(nil),        // 10: warren.fleet.v1.CustomerMove
+		(*PolledDevice)(nil),        // 11: warren.fleet.v1.PolledDevice
+		(*Reader)(nil),              // 12: warren.fleet.v1.Reader
+		(*Document)(nil),            // 13: warren.fleet.v1.Document
+		nil,                         // 14: warren.fleet.v1.RegisterDigest.ImpactsEntry
+		(*AffectedOperation)(nil),   // 15: warren.fleet.v1.AffectedOperation
+		(*AgentlessRecord)(nil),     // 16: warren.fleet.v1.AgentlessRecord
+	}
+)
+
 var file_warren_fleet_v1_roster_proto_depIdxs = []int32{
 	9,  // 0: warren.fleet.v1.Roster.machines:type_name -> warren.fleet.v1.Machine
-	11, // 1: warren.fleet.v1.Roster.readers:type_name -> warren.fleet.v1.Reader
-	12, // 2: warren.fleet.v1.Roster.documents:type_name -> warren.fleet.v1.Document
+	12, // 1: warren.fleet.v1.Roster.readers:type_name -> warren.fleet.v1.Reader
+	13, // 2: warren.fleet.v1.Roster.documents:type_name -> warren.fleet.v1.Document
 	1,  // 3: warren.fleet.v1.RosterChanges.roster:type_name -> warren.fleet.v1.Roster
 	9,  // 4: warren.fleet.v1.AgentlessDevices.devices:type_name -> warren.fleet.v1.Machine
-	11, // 5: warren.fleet.v1.AgentlessDevices.readers:type_name -> warren.fleet.v1.Reader
+	12, // 5: warren.fleet.v1.AgentlessDevices.readers:type_name -> warren.fleet.v1.Reader
 	9,  // 6: warren.fleet.v1.AgentlessChanges.devices:type_name -> warren.fleet.v1.Machine
 	6,  // 7: warren.fleet.v1.RegisterDigest.deadlines:type_name -> warren.fleet.v1.Deadline
-	13, // 8: warren.fleet.v1.RegisterDigest.impacts:type_name -> warren.fleet.v1.RegisterDigest.ImpactsEntry
-	14, // 9: warren.fleet.v1.DeviceImpact.operations:type_name -> warren.fleet.v1.AffectedOperation
+	14, // 8: warren.fleet.v1.RegisterDigest.impacts:type_name -> warren.fleet.v1.RegisterDigest.ImpactsEntry
+	15, // 9: warren.fleet.v1.DeviceImpact.operations:type_name -> warren.fleet.v1.AffectedOperation
 	0,  // 10: warren.fleet.v1.Machine.presence:type_name -> warren.fleet.v1.Presence
-	10, // 11: warren.fleet.v1.Machine.polled:type_name -> warren.fleet.v1.PolledDevice
-	15, // 12: warren.fleet.v1.PolledDevice.record:type_name -> warren.fleet.v1.AgentlessRecord
-	7,  // 13: warren.fleet.v1.RegisterDigest.ImpactsEntry.value:type_name -> warren.fleet.v1.DeviceImpact
-	1,  // 14: warren.fleet.v1.RosterService.Apply:input_type -> warren.fleet.v1.Roster
-	2,  // 15: warren.fleet.v1.RosterService.ApplyChanges:input_type -> warren.fleet.v1.RosterChanges
-	3,  // 16: warren.fleet.v1.RosterService.ApplyAgentless:input_type -> warren.fleet.v1.AgentlessDevices
-	4,  // 17: warren.fleet.v1.RosterService.ApplyMany:input_type -> warren.fleet.v1.AgentlessChanges
-	5,  // 18: warren.fleet.v1.RosterService.ApplyRegister:input_type -> warren.fleet.v1.RegisterDigest
-	8,  // 19: warren.fleet.v1.RosterService.Apply:output_type -> warren.fleet.v1.ApplyRosterResponse
-	8,  // 20: warren.fleet.v1.RosterService.ApplyChanges:output_type -> warren.fleet.v1.ApplyRosterResponse
-	8,  // 21: warren.fleet.v1.RosterService.ApplyAgentless:output_type -> warren.fleet.v1.ApplyRosterResponse
-	8,  // 22: warren.fleet.v1.RosterService.ApplyMany:output_type -> warren.fleet.v1.ApplyRosterResponse
-	8,  // 23: warren.fleet.v1.RosterService.ApplyRegister:output_type -> warren.fleet.v1.ApplyRosterResponse
-	19, // [19:24] is the sub-list for method output_type
-	14, // [14:19] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	11, // 11: warren.fleet.v1.Machine.polled:type_name -> warren.fleet.v1.PolledDevice
+	10, // 12: warren.fleet.v1.Machine.moves:type_name -> warren.fleet.v1.CustomerMove
+	16, // 13: warren.fleet.v1.PolledDevice.record:type_name -> warren.fleet.v1.AgentlessRecord
+	7,  // 14: warren.fleet.v1.RegisterDigest.ImpactsEntry.value:type_name -> warren.fleet.v1.DeviceImpact
+	1,  // 15: warren.fleet.v1.RosterService.Apply:input_type -> warren.fleet.v1.Roster
+	2,  // 16: warren.fleet.v1.RosterService.ApplyChanges:input_type -> warren.fleet.v1.RosterChanges
+	3,  // 17: warren.fleet.v1.RosterService.ApplyAgentless:input_type -> warren.fleet.v1.AgentlessDevices
+	4,  // 18: warren.fleet.v1.RosterService.ApplyMany:input_type -> warren.fleet.v1.AgentlessChanges
+	5,  // 19: warren.fleet.v1.RosterService.ApplyRegister:input_type -> warren.fleet.v1.RegisterDigest
+	8,  // 20: warren.fleet.v1.RosterService.Apply:output_type -> warren.fleet.v1.ApplyRosterResponse
+	8,  // 21: warren.fleet.v1.RosterService.ApplyChanges:output_type -> warren.fleet.v1.ApplyRosterResponse
+	8,  // 22: warren.fleet.v1.RosterService.ApplyAgentless:output_type -> warren.fleet.v1.ApplyRosterResponse
+	8,  // 23: warren.fleet.v1.RosterService.ApplyMany:output_type -> warren.fleet.v1.ApplyRosterResponse
+	8,  // 24: warren.fleet.v1.RosterService.ApplyRegister:output_type -> warren.fleet.v1.ApplyRosterResponse
+	20, // [20:25] is the sub-list for method output_type
+	15, // [15:20] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_warren_fleet_v1_roster_proto_init() }
@@ -1294,7 +1378,7 @@ func file_warren_fleet_v1_roster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_fleet_v1_roster_proto_rawDesc), len(file_warren_fleet_v1_roster_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   13,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -9,11 +9,12 @@
 package fleetv1
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -262,7 +263,10 @@ type RuleThreshold struct {
 	// its threshold. Unset where the default holds.
 	Holds *Adjustment `protobuf:"bytes,8,opt,name=holds,proto3" json:"holds,omitempty"`
 	// No rule of that name is in force, so its adjustments have no effect.
-	Missing       bool `protobuf:"varint,9,opt,name=missing,proto3" json:"missing,omitempty"`
+	Missing bool `protobuf:"varint,9,opt,name=missing,proto3" json:"missing,omitempty"`
+	// It is a limit on one value of sensors, and has no default. The rule is then SensorHigh or
+	// SensorLow, a colon and the name of the value. Those two are also listed alone, to choose from.
+	SensorLimit   bool `protobuf:"varint,10,opt,name=sensor_limit,json=sensorLimit,proto3" json:"sensor_limit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -356,6 +360,13 @@ func (x *RuleThreshold) GetHolds() *Adjustment {
 func (x *RuleThreshold) GetMissing() bool {
 	if x != nil {
 		return x.Missing
+	}
+	return false
+}
+
+func (x *RuleThreshold) GetSensorLimit() bool {
+	if x != nil {
+		return x.SensorLimit
 	}
 	return false
 }
@@ -503,7 +514,7 @@ const file_warren_fleet_v1_threshold_proto_rawDesc = "" +
 	"\x15ListThresholdsRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\"N\n" +
 	"\x16ListThresholdsResponse\x124\n" +
-	"\x05rules\x18\x01 \x03(\v2\x1e.warren.fleet.v1.RuleThresholdR\x05rules\"\xa0\x02\n" +
+	"\x05rules\x18\x01 \x03(\v2\x1e.warren.fleet.v1.RuleThresholdR\x05rules\"\xc3\x02\n" +
 	"\rRuleThreshold\x12\x12\n" +
 	"\x04rule\x18\x01 \x01(\tR\x04rule\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -513,7 +524,9 @@ const file_warren_fleet_v1_threshold_proto_rawDesc = "" +
 	"\x03max\x18\x06 \x01(\x01R\x03max\x12=\n" +
 	"\vadjustments\x18\a \x03(\v2\x1b.warren.fleet.v1.AdjustmentR\vadjustments\x121\n" +
 	"\x05holds\x18\b \x01(\v2\x1b.warren.fleet.v1.AdjustmentR\x05holds\x12\x18\n" +
-	"\amissing\x18\t \x01(\bR\amissing\"t\n" +
+	"\amissing\x18\t \x01(\bR\amissing\x12!\n" +
+	"\fsensor_limit\x18\n" +
+	" \x01(\bR\vsensorLimit\"t\n" +
 	"\x13SetThresholdRequest\x12\x12\n" +
 	"\x04rule\x18\x01 \x01(\tR\x04rule\x12\x1a\n" +
 	"\bselector\x18\x02 \x03(\tR\bselector\x12\x14\n" +
@@ -538,16 +551,19 @@ func file_warren_fleet_v1_threshold_proto_rawDescGZIP() []byte {
 	return file_warren_fleet_v1_threshold_proto_rawDescData
 }
 
-var file_warren_fleet_v1_threshold_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
-var file_warren_fleet_v1_threshold_proto_goTypes = []any{
-	(*Adjustments)(nil),            // 0: warren.fleet.v1.Adjustments
-	(*Adjustment)(nil),             // 1: warren.fleet.v1.Adjustment
-	(*ListThresholdsRequest)(nil),  // 2: warren.fleet.v1.ListThresholdsRequest
-	(*ListThresholdsResponse)(nil), // 3: warren.fleet.v1.ListThresholdsResponse
-	(*RuleThreshold)(nil),          // 4: warren.fleet.v1.RuleThreshold
-	(*SetThresholdRequest)(nil),    // 5: warren.fleet.v1.SetThresholdRequest
-	(*SetThresholdResponse)(nil),   // 6: warren.fleet.v1.SetThresholdResponse
-}
+var (
+	file_warren_fleet_v1_threshold_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+	file_warren_fleet_v1_threshold_proto_goTypes  = []any{
+		(*Adjustments)(nil),            // 0: warren.fleet.v1.Adjustments
+		(*Adjustment)(nil),             // 1: warren.fleet.v1.Adjustment
+		(*ListThresholdsRequest)(nil),  // 2: warren.fleet.v1.ListThresholdsRequest
+		(*ListThresholdsResponse)(nil), // 3: warren.fleet.v1.ListThresholdsResponse
+		(*RuleThreshold)(nil),          // 4: warren.fleet.v1.RuleThreshold
+		(*SetThresholdRequest)(nil),    // 5: warren.fleet.v1.SetThresholdRequest
+		(*SetThresholdResponse)(nil),   // 6: warren.fleet.v1.SetThresholdResponse
+	}
+)
+
 var file_warren_fleet_v1_threshold_proto_depIdxs = []int32{
 	1, // 0: warren.fleet.v1.Adjustments.adjustments:type_name -> warren.fleet.v1.Adjustment
 	4, // 1: warren.fleet.v1.ListThresholdsResponse.rules:type_name -> warren.fleet.v1.RuleThreshold

@@ -10,11 +10,12 @@
 package jobv1
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	v1 "warren/api/warren/v1"
 )
 
@@ -852,7 +853,10 @@ type Result struct {
 	Polled *Polled `protobuf:"bytes,22,opt,name=polled,proto3" json:"polled,omitempty"`
 	// It is running, but its command has not gone out for a while: the device sleeps, is
 	// out of reach, or is busy with another job.
-	Asleep        bool `protobuf:"varint,23,opt,name=asleep,proto3" json:"asleep,omitempty"`
+	Asleep bool `protobuf:"varint,23,opt,name=asleep,proto3" json:"asleep,omitempty"`
+	// A customer's code. In a preview, it is that of the machine. In a stored job, it is that
+	// of the Target.
+	Customer      string `protobuf:"bytes,24,opt,name=customer,proto3" json:"customer,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1048,6 +1052,13 @@ func (x *Result) GetAsleep() bool {
 	return false
 }
 
+func (x *Result) GetCustomer() string {
+	if x != nil {
+		return x.Customer
+	}
+	return ""
+}
+
 type Change struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// "package", "service", "boot" and so on.
@@ -1173,7 +1184,7 @@ const file_warren_job_v1_device_proto_rawDesc = "" +
 	"\x10WithdrawResponse\"\x17\n" +
 	"\x15DescribeRunnerRequest\"G\n" +
 	"\x16DescribeRunnerResponse\x12-\n" +
-	"\x12extended_schedules\x18\x01 \x01(\bR\x11extendedSchedules\"\x94\x05\n" +
+	"\x12extended_schedules\x18\x01 \x01(\bR\x11extendedSchedules\"\xb0\x05\n" +
 	"\x06Result\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\rR\aversion\x12\x10\n" +
@@ -1200,7 +1211,8 @@ const file_warren_job_v1_device_proto_rawDesc = "" +
 	"\bmanifest\x18\x14 \x01(\v2\x14.warren.v1.StatementR\bmanifest\x12\x18\n" +
 	"\asummary\x18\x15 \x01(\tR\asummary\x12-\n" +
 	"\x06polled\x18\x16 \x01(\v2\x15.warren.job.v1.PolledR\x06polled\x12\x16\n" +
-	"\x06asleep\x18\x17 \x01(\bR\x06asleepB\a\n" +
+	"\x06asleep\x18\x17 \x01(\bR\x06asleep\x12\x1a\n" +
+	"\bcustomer\x18\x18 \x01(\tR\bcustomerB\a\n" +
 	"\x05_exit\"\x80\x01\n" +
 	"\x06Change\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x18\n" +
@@ -1242,29 +1254,32 @@ func file_warren_job_v1_device_proto_rawDescGZIP() []byte {
 	return file_warren_job_v1_device_proto_rawDescData
 }
 
-var file_warren_job_v1_device_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_warren_job_v1_device_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
-var file_warren_job_v1_device_proto_goTypes = []any{
-	(State)(0),                     // 0: warren.job.v1.State
-	(*CallBackRequest)(nil),        // 1: warren.job.v1.CallBackRequest
-	(*CallBackResponse)(nil),       // 2: warren.job.v1.CallBackResponse
-	(*SubmitRequest)(nil),          // 3: warren.job.v1.SubmitRequest
-	(*SubmitManyRequest)(nil),      // 4: warren.job.v1.SubmitManyRequest
-	(*PolledRun)(nil),              // 5: warren.job.v1.PolledRun
-	(*Results)(nil),                // 6: warren.job.v1.Results
-	(*RunUpdate)(nil),              // 7: warren.job.v1.RunUpdate
-	(*CancelRunsRequest)(nil),      // 8: warren.job.v1.CancelRunsRequest
-	(*CancelRunsResponse)(nil),     // 9: warren.job.v1.CancelRunsResponse
-	(*WithdrawRequest)(nil),        // 10: warren.job.v1.WithdrawRequest
-	(*WithdrawResponse)(nil),       // 11: warren.job.v1.WithdrawResponse
-	(*DescribeRunnerRequest)(nil),  // 12: warren.job.v1.DescribeRunnerRequest
-	(*DescribeRunnerResponse)(nil), // 13: warren.job.v1.DescribeRunnerResponse
-	(*Result)(nil),                 // 14: warren.job.v1.Result
-	(*Change)(nil),                 // 15: warren.job.v1.Change
-	(*Assignment)(nil),             // 16: warren.job.v1.Assignment
-	(*v1.Statement)(nil),           // 17: warren.v1.Statement
-	(*Polled)(nil),                 // 18: warren.job.v1.Polled
-}
+var (
+	file_warren_job_v1_device_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+	file_warren_job_v1_device_proto_msgTypes  = make([]protoimpl.MessageInfo, 15)
+	file_warren_job_v1_device_proto_goTypes   = []any{
+		State(0),                       // 0: warren.job.v1.State
+		(*CallBackRequest)(nil),        // 1: warren.job.v1.CallBackRequest
+		(*CallBackResponse)(nil),       // 2: warren.job.v1.CallBackResponse
+		(*SubmitRequest)(nil),          // 3: warren.job.v1.SubmitRequest
+		(*SubmitManyRequest)(nil),      // 4: warren.job.v1.SubmitManyRequest
+		(*PolledRun)(nil),              // 5: warren.job.v1.PolledRun
+		(*Results)(nil),                // 6: warren.job.v1.Results
+		(*RunUpdate)(nil),              // 7: warren.job.v1.RunUpdate
+		(*CancelRunsRequest)(nil),      // 8: warren.job.v1.CancelRunsRequest
+		(*CancelRunsResponse)(nil),     // 9: warren.job.v1.CancelRunsResponse
+		(*WithdrawRequest)(nil),        // 10: warren.job.v1.WithdrawRequest
+		(*WithdrawResponse)(nil),       // 11: warren.job.v1.WithdrawResponse
+		(*DescribeRunnerRequest)(nil),  // 12: warren.job.v1.DescribeRunnerRequest
+		(*DescribeRunnerResponse)(nil), // 13: warren.job.v1.DescribeRunnerResponse
+		(*Result)(nil),                 // 14: warren.job.v1.Result
+		(*Change)(nil),                 // 15: warren.job.v1.Change
+		(*Assignment)(nil),             // 16: warren.job.v1.Assignment
+		(*v1.Statement)(nil),           // 17: warren.v1.Statement
+		(*Polled)(nil),                 // 18: warren.job.v1.Polled
+	}
+)
+
 var file_warren_job_v1_device_proto_depIdxs = []int32{
 	16, // 0: warren.job.v1.SubmitRequest.assignment:type_name -> warren.job.v1.Assignment
 	17, // 1: warren.job.v1.SubmitManyRequest.manifest:type_name -> warren.v1.Statement

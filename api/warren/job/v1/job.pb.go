@@ -9,11 +9,12 @@
 package jobv1
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -97,6 +98,209 @@ func (JobState) EnumDescriptor() ([]byte, []int) {
 	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{0}
 }
 
+type PreviewMoveRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Machines      []*MovedMachine        `protobuf:"bytes,1,rep,name=machines,proto3" json:"machines,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PreviewMoveRequest) Reset() {
+	*x = PreviewMoveRequest{}
+	mi := &file_warren_job_v1_job_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PreviewMoveRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PreviewMoveRequest) ProtoMessage() {}
+
+func (x *PreviewMoveRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_job_v1_job_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PreviewMoveRequest.ProtoReflect.Descriptor instead.
+func (*PreviewMoveRequest) Descriptor() ([]byte, []int) {
+	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *PreviewMoveRequest) GetMachines() []*MovedMachine {
+	if x != nil {
+		return x.Machines
+	}
+	return nil
+}
+
+// MovedMachine is a machine with the customer and the site that it is about to get.
+type MovedMachine struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Node     string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Customer string                 `protobuf:"bytes,2,opt,name=customer,proto3" json:"customer,omitempty"`
+	// Absent where it stays the same.
+	Site          *string `protobuf:"bytes,3,opt,name=site,proto3,oneof" json:"site,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MovedMachine) Reset() {
+	*x = MovedMachine{}
+	mi := &file_warren_job_v1_job_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MovedMachine) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MovedMachine) ProtoMessage() {}
+
+func (x *MovedMachine) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_job_v1_job_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MovedMachine.ProtoReflect.Descriptor instead.
+func (*MovedMachine) Descriptor() ([]byte, []int) {
+	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *MovedMachine) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *MovedMachine) GetCustomer() string {
+	if x != nil {
+		return x.Customer
+	}
+	return ""
+}
+
+func (x *MovedMachine) GetSite() string {
+	if x != nil && x.Site != nil {
+		return *x.Site
+	}
+	return ""
+}
+
+type PreviewMoveResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Jobs          []*StoppedJob          `protobuf:"bytes,1,rep,name=jobs,proto3" json:"jobs,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PreviewMoveResponse) Reset() {
+	*x = PreviewMoveResponse{}
+	mi := &file_warren_job_v1_job_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PreviewMoveResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PreviewMoveResponse) ProtoMessage() {}
+
+func (x *PreviewMoveResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_job_v1_job_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PreviewMoveResponse.ProtoReflect.Descriptor instead.
+func (*PreviewMoveResponse) Descriptor() ([]byte, []int) {
+	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *PreviewMoveResponse) GetJobs() []*StoppedJob {
+	if x != nil {
+		return x.Jobs
+	}
+	return nil
+}
+
+type StoppedJob struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Job   *Job                   `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
+	// The names of the machines on which it stops.
+	Devices       []string `protobuf:"bytes,2,rep,name=devices,proto3" json:"devices,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StoppedJob) Reset() {
+	*x = StoppedJob{}
+	mi := &file_warren_job_v1_job_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StoppedJob) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StoppedJob) ProtoMessage() {}
+
+func (x *StoppedJob) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_job_v1_job_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StoppedJob.ProtoReflect.Descriptor instead.
+func (*StoppedJob) Descriptor() ([]byte, []int) {
+	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *StoppedJob) GetJob() *Job {
+	if x != nil {
+		return x.Job
+	}
+	return nil
+}
+
+func (x *StoppedJob) GetDevices() []string {
+	if x != nil {
+		return x.Devices
+	}
+	return nil
+}
+
 // Spec is a job as a person asks for it.
 type Spec struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -123,7 +327,7 @@ type Spec struct {
 
 func (x *Spec) Reset() {
 	*x = Spec{}
-	mi := &file_warren_job_v1_job_proto_msgTypes[0]
+	mi := &file_warren_job_v1_job_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -135,7 +339,7 @@ func (x *Spec) String() string {
 func (*Spec) ProtoMessage() {}
 
 func (x *Spec) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_job_proto_msgTypes[0]
+	mi := &file_warren_job_v1_job_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -148,7 +352,7 @@ func (x *Spec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Spec.ProtoReflect.Descriptor instead.
 func (*Spec) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{0}
+	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Spec) GetSelector() []string {
@@ -238,7 +442,7 @@ type PreviewResponse struct {
 
 func (x *PreviewResponse) Reset() {
 	*x = PreviewResponse{}
-	mi := &file_warren_job_v1_job_proto_msgTypes[1]
+	mi := &file_warren_job_v1_job_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -250,7 +454,7 @@ func (x *PreviewResponse) String() string {
 func (*PreviewResponse) ProtoMessage() {}
 
 func (x *PreviewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_job_proto_msgTypes[1]
+	mi := &file_warren_job_v1_job_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -263,7 +467,7 @@ func (x *PreviewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewResponse.ProtoReflect.Descriptor instead.
 func (*PreviewResponse) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{1}
+	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *PreviewResponse) GetTargets() []*Result {
@@ -341,7 +545,7 @@ type RunRequest struct {
 
 func (x *RunRequest) Reset() {
 	*x = RunRequest{}
-	mi := &file_warren_job_v1_job_proto_msgTypes[2]
+	mi := &file_warren_job_v1_job_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -353,7 +557,7 @@ func (x *RunRequest) String() string {
 func (*RunRequest) ProtoMessage() {}
 
 func (x *RunRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_job_proto_msgTypes[2]
+	mi := &file_warren_job_v1_job_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -366,7 +570,7 @@ func (x *RunRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunRequest.ProtoReflect.Descriptor instead.
 func (*RunRequest) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{2}
+	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *RunRequest) GetSpec() *Spec {
@@ -396,7 +600,7 @@ type RunEvent struct {
 
 func (x *RunEvent) Reset() {
 	*x = RunEvent{}
-	mi := &file_warren_job_v1_job_proto_msgTypes[3]
+	mi := &file_warren_job_v1_job_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -408,7 +612,7 @@ func (x *RunEvent) String() string {
 func (*RunEvent) ProtoMessage() {}
 
 func (x *RunEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_job_proto_msgTypes[3]
+	mi := &file_warren_job_v1_job_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -421,7 +625,7 @@ func (x *RunEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunEvent.ProtoReflect.Descriptor instead.
 func (*RunEvent) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{3}
+	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *RunEvent) GetJob() *Job {
@@ -481,7 +685,7 @@ type Job struct {
 
 func (x *Job) Reset() {
 	*x = Job{}
-	mi := &file_warren_job_v1_job_proto_msgTypes[4]
+	mi := &file_warren_job_v1_job_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -493,7 +697,7 @@ func (x *Job) String() string {
 func (*Job) ProtoMessage() {}
 
 func (x *Job) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_job_proto_msgTypes[4]
+	mi := &file_warren_job_v1_job_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -506,7 +710,7 @@ func (x *Job) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Job.ProtoReflect.Descriptor instead.
 func (*Job) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{4}
+	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Job) GetId() string {
@@ -653,7 +857,7 @@ type JobRequest struct {
 
 func (x *JobRequest) Reset() {
 	*x = JobRequest{}
-	mi := &file_warren_job_v1_job_proto_msgTypes[5]
+	mi := &file_warren_job_v1_job_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -665,7 +869,7 @@ func (x *JobRequest) String() string {
 func (*JobRequest) ProtoMessage() {}
 
 func (x *JobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_job_proto_msgTypes[5]
+	mi := &file_warren_job_v1_job_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -678,7 +882,7 @@ func (x *JobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobRequest.ProtoReflect.Descriptor instead.
 func (*JobRequest) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{5}
+	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *JobRequest) GetJob() string {
@@ -710,7 +914,7 @@ type AgainRequest struct {
 
 func (x *AgainRequest) Reset() {
 	*x = AgainRequest{}
-	mi := &file_warren_job_v1_job_proto_msgTypes[6]
+	mi := &file_warren_job_v1_job_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -722,7 +926,7 @@ func (x *AgainRequest) String() string {
 func (*AgainRequest) ProtoMessage() {}
 
 func (x *AgainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_job_proto_msgTypes[6]
+	mi := &file_warren_job_v1_job_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -735,7 +939,7 @@ func (x *AgainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgainRequest.ProtoReflect.Descriptor instead.
 func (*AgainRequest) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{6}
+	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *AgainRequest) GetJob() string {
@@ -789,7 +993,7 @@ type ListJobsRequest struct {
 
 func (x *ListJobsRequest) Reset() {
 	*x = ListJobsRequest{}
-	mi := &file_warren_job_v1_job_proto_msgTypes[7]
+	mi := &file_warren_job_v1_job_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -801,7 +1005,7 @@ func (x *ListJobsRequest) String() string {
 func (*ListJobsRequest) ProtoMessage() {}
 
 func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_job_proto_msgTypes[7]
+	mi := &file_warren_job_v1_job_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -814,7 +1018,7 @@ func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsRequest.ProtoReflect.Descriptor instead.
 func (*ListJobsRequest) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{7}
+	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ListJobsRequest) GetDevice() string {
@@ -880,7 +1084,7 @@ type ListJobsResponse struct {
 
 func (x *ListJobsResponse) Reset() {
 	*x = ListJobsResponse{}
-	mi := &file_warren_job_v1_job_proto_msgTypes[8]
+	mi := &file_warren_job_v1_job_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -892,7 +1096,7 @@ func (x *ListJobsResponse) String() string {
 func (*ListJobsResponse) ProtoMessage() {}
 
 func (x *ListJobsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_job_proto_msgTypes[8]
+	mi := &file_warren_job_v1_job_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -905,7 +1109,7 @@ func (x *ListJobsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsResponse.ProtoReflect.Descriptor instead.
 func (*ListJobsResponse) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{8}
+	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ListJobsResponse) GetJobs() []*Job {
@@ -945,7 +1149,7 @@ type GetJobRequest struct {
 
 func (x *GetJobRequest) Reset() {
 	*x = GetJobRequest{}
-	mi := &file_warren_job_v1_job_proto_msgTypes[9]
+	mi := &file_warren_job_v1_job_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -957,7 +1161,7 @@ func (x *GetJobRequest) String() string {
 func (*GetJobRequest) ProtoMessage() {}
 
 func (x *GetJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_job_proto_msgTypes[9]
+	mi := &file_warren_job_v1_job_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -970,7 +1174,7 @@ func (x *GetJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetJobRequest.ProtoReflect.Descriptor instead.
 func (*GetJobRequest) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{9}
+	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *GetJobRequest) GetJob() string {
@@ -1028,7 +1232,7 @@ type GetJobResponse struct {
 
 func (x *GetJobResponse) Reset() {
 	*x = GetJobResponse{}
-	mi := &file_warren_job_v1_job_proto_msgTypes[10]
+	mi := &file_warren_job_v1_job_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1040,7 +1244,7 @@ func (x *GetJobResponse) String() string {
 func (*GetJobResponse) ProtoMessage() {}
 
 func (x *GetJobResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_job_proto_msgTypes[10]
+	mi := &file_warren_job_v1_job_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1053,7 +1257,7 @@ func (x *GetJobResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetJobResponse.ProtoReflect.Descriptor instead.
 func (*GetJobResponse) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{10}
+	return file_warren_job_v1_job_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *GetJobResponse) GetJob() *Job {
@@ -1102,7 +1306,20 @@ var File_warren_job_v1_job_proto protoreflect.FileDescriptor
 
 const file_warren_job_v1_job_proto_rawDesc = "" +
 	"\n" +
-	"\x17warren/job/v1/job.proto\x12\rwarren.job.v1\x1a\x1awarren/job/v1/device.proto\x1a\x1cwarren/job/v1/manifest.proto\"\xf9\x02\n" +
+	"\x17warren/job/v1/job.proto\x12\rwarren.job.v1\x1a\x1awarren/job/v1/device.proto\x1a\x1cwarren/job/v1/manifest.proto\"M\n" +
+	"\x12PreviewMoveRequest\x127\n" +
+	"\bmachines\x18\x01 \x03(\v2\x1b.warren.job.v1.MovedMachineR\bmachines\"`\n" +
+	"\fMovedMachine\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1a\n" +
+	"\bcustomer\x18\x02 \x01(\tR\bcustomer\x12\x17\n" +
+	"\x04site\x18\x03 \x01(\tH\x00R\x04site\x88\x01\x01B\a\n" +
+	"\x05_site\"D\n" +
+	"\x13PreviewMoveResponse\x12-\n" +
+	"\x04jobs\x18\x01 \x03(\v2\x19.warren.job.v1.StoppedJobR\x04jobs\"L\n" +
+	"\n" +
+	"StoppedJob\x12$\n" +
+	"\x03job\x18\x01 \x01(\v2\x12.warren.job.v1.JobR\x03job\x12\x18\n" +
+	"\adevices\x18\x02 \x03(\tR\adevices\"\xf9\x02\n" +
 	"\x04Spec\x12\x1a\n" +
 	"\bselector\x18\x01 \x03(\tR\bselector\x12\x1e\n" +
 	"\n" +
@@ -1214,7 +1431,7 @@ const file_warren_job_v1_job_proto_rawDesc = "" +
 	"\n" +
 	"RunService\x12>\n" +
 	"\aPreview\x12\x13.warren.job.v1.Spec\x1a\x1e.warren.job.v1.PreviewResponse\x12;\n" +
-	"\x03Run\x12\x19.warren.job.v1.RunRequest\x1a\x17.warren.job.v1.RunEvent0\x012\xf9\x02\n" +
+	"\x03Run\x12\x19.warren.job.v1.RunRequest\x1a\x17.warren.job.v1.RunEvent0\x012\xcf\x03\n" +
 	"\n" +
 	"JobService\x121\n" +
 	"\x06Create\x12\x13.warren.job.v1.Spec\x1a\x12.warren.job.v1.Job\x12G\n" +
@@ -1222,7 +1439,8 @@ const file_warren_job_v1_job_proto_rawDesc = "" +
 	"\x03Get\x12\x1c.warren.job.v1.GetJobRequest\x1a\x1d.warren.job.v1.GetJobResponse\x127\n" +
 	"\x06Cancel\x12\x19.warren.job.v1.JobRequest\x1a\x12.warren.job.v1.Job\x128\n" +
 	"\aApprove\x12\x19.warren.job.v1.JobRequest\x1a\x12.warren.job.v1.Job\x128\n" +
-	"\x05Again\x12\x1b.warren.job.v1.AgainRequest\x1a\x12.warren.job.v1.JobB Z\x1ewarren/api/warren/job/v1;jobv1b\x06proto3"
+	"\x05Again\x12\x1b.warren.job.v1.AgainRequest\x1a\x12.warren.job.v1.Job\x12T\n" +
+	"\vPreviewMove\x12!.warren.job.v1.PreviewMoveRequest\x1a\".warren.job.v1.PreviewMoveResponseB Z\x1ewarren/api/warren/job/v1;jobv1b\x06proto3"
 
 var (
 	file_warren_job_v1_job_proto_rawDescOnce sync.Once
@@ -1236,67 +1454,79 @@ func file_warren_job_v1_job_proto_rawDescGZIP() []byte {
 	return file_warren_job_v1_job_proto_rawDescData
 }
 
-var file_warren_job_v1_job_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_warren_job_v1_job_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
-var file_warren_job_v1_job_proto_goTypes = []any{
-	(JobState)(0),            // 0: warren.job.v1.JobState
-	(*Spec)(nil),             // 1: warren.job.v1.Spec
-	(*PreviewResponse)(nil),  // 2: warren.job.v1.PreviewResponse
-	(*RunRequest)(nil),       // 3: warren.job.v1.RunRequest
-	(*RunEvent)(nil),         // 4: warren.job.v1.RunEvent
-	(*Job)(nil),              // 5: warren.job.v1.Job
-	(*JobRequest)(nil),       // 6: warren.job.v1.JobRequest
-	(*AgainRequest)(nil),     // 7: warren.job.v1.AgainRequest
-	(*ListJobsRequest)(nil),  // 8: warren.job.v1.ListJobsRequest
-	(*ListJobsResponse)(nil), // 9: warren.job.v1.ListJobsResponse
-	(*GetJobRequest)(nil),    // 10: warren.job.v1.GetJobRequest
-	(*GetJobResponse)(nil),   // 11: warren.job.v1.GetJobResponse
-	nil,                      // 12: warren.job.v1.Spec.SecretsEntry
-	nil,                      // 13: warren.job.v1.Job.CountsEntry
-	nil,                      // 14: warren.job.v1.AgainRequest.SecretsEntry
-	(*Work)(nil),             // 15: warren.job.v1.Work
-	(*Terms)(nil),            // 16: warren.job.v1.Terms
-	(*Result)(nil),           // 17: warren.job.v1.Result
-	(*RunUpdate)(nil),        // 18: warren.job.v1.RunUpdate
-}
+var (
+	file_warren_job_v1_job_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+	file_warren_job_v1_job_proto_msgTypes  = make([]protoimpl.MessageInfo, 18)
+	file_warren_job_v1_job_proto_goTypes   = []any{
+		JobState(0),                 // 0: warren.job.v1.JobState
+		(*PreviewMoveRequest)(nil),  // 1: warren.job.v1.PreviewMoveRequest
+		(*MovedMachine)(nil),        // 2: warren.job.v1.MovedMachine
+		(*PreviewMoveResponse)(nil), // 3: warren.job.v1.PreviewMoveResponse
+		(*StoppedJob)(nil),          // 4: warren.job.v1.StoppedJob
+		(*Spec)(nil),                // 5: warren.job.v1.Spec
+		(*PreviewResponse)(nil),     // 6: warren.job.v1.PreviewResponse
+		(*RunRequest)(nil),          // 7: warren.job.v1.RunRequest
+		(*RunEvent)(nil),            // 8: warren.job.v1.RunEvent
+		(*Job)(nil),                 // 9: warren.job.v1.Job
+		(*JobRequest)(nil),          // 10: warren.job.v1.JobRequest
+		(*AgainRequest)(nil),        // 11: warren.job.v1.AgainRequest
+		(*ListJobsRequest)(nil),     // 12: warren.job.v1.ListJobsRequest
+		(*ListJobsResponse)(nil),    // 13: warren.job.v1.ListJobsResponse
+		(*GetJobRequest)(nil),       // 14: warren.job.v1.GetJobRequest
+		(*GetJobResponse)(nil),      // 15: warren.job.v1.GetJobResponse
+		nil,                         // 16: warren.job.v1.Spec.SecretsEntry
+		nil,                         // 17: warren.job.v1.Job.CountsEntry
+		nil,                         // 18: warren.job.v1.AgainRequest.SecretsEntry
+		(*Work)(nil),                // 19: warren.job.v1.Work
+		(*Terms)(nil),               // 20: warren.job.v1.Terms
+		(*Result)(nil),              // 21: warren.job.v1.Result
+		(*RunUpdate)(nil),           // 22: warren.job.v1.RunUpdate
+	}
+)
+
 var file_warren_job_v1_job_proto_depIdxs = []int32{
-	15, // 0: warren.job.v1.Spec.work:type_name -> warren.job.v1.Work
-	12, // 1: warren.job.v1.Spec.secrets:type_name -> warren.job.v1.Spec.SecretsEntry
-	16, // 2: warren.job.v1.Spec.terms:type_name -> warren.job.v1.Terms
-	17, // 3: warren.job.v1.PreviewResponse.targets:type_name -> warren.job.v1.Result
-	1,  // 4: warren.job.v1.RunRequest.spec:type_name -> warren.job.v1.Spec
-	5,  // 5: warren.job.v1.RunEvent.job:type_name -> warren.job.v1.Job
-	18, // 6: warren.job.v1.RunEvent.update:type_name -> warren.job.v1.RunUpdate
-	16, // 7: warren.job.v1.Job.terms:type_name -> warren.job.v1.Terms
-	0,  // 8: warren.job.v1.Job.state:type_name -> warren.job.v1.JobState
-	13, // 9: warren.job.v1.Job.counts:type_name -> warren.job.v1.Job.CountsEntry
-	14, // 10: warren.job.v1.AgainRequest.secrets:type_name -> warren.job.v1.AgainRequest.SecretsEntry
-	5,  // 11: warren.job.v1.ListJobsResponse.jobs:type_name -> warren.job.v1.Job
-	17, // 12: warren.job.v1.ListJobsResponse.results:type_name -> warren.job.v1.Result
-	5,  // 13: warren.job.v1.GetJobResponse.job:type_name -> warren.job.v1.Job
-	15, // 14: warren.job.v1.GetJobResponse.work:type_name -> warren.job.v1.Work
-	17, // 15: warren.job.v1.GetJobResponse.results:type_name -> warren.job.v1.Result
-	1,  // 16: warren.job.v1.RunService.Preview:input_type -> warren.job.v1.Spec
-	3,  // 17: warren.job.v1.RunService.Run:input_type -> warren.job.v1.RunRequest
-	1,  // 18: warren.job.v1.JobService.Create:input_type -> warren.job.v1.Spec
-	8,  // 19: warren.job.v1.JobService.List:input_type -> warren.job.v1.ListJobsRequest
-	10, // 20: warren.job.v1.JobService.Get:input_type -> warren.job.v1.GetJobRequest
-	6,  // 21: warren.job.v1.JobService.Cancel:input_type -> warren.job.v1.JobRequest
-	6,  // 22: warren.job.v1.JobService.Approve:input_type -> warren.job.v1.JobRequest
-	7,  // 23: warren.job.v1.JobService.Again:input_type -> warren.job.v1.AgainRequest
-	2,  // 24: warren.job.v1.RunService.Preview:output_type -> warren.job.v1.PreviewResponse
-	4,  // 25: warren.job.v1.RunService.Run:output_type -> warren.job.v1.RunEvent
-	5,  // 26: warren.job.v1.JobService.Create:output_type -> warren.job.v1.Job
-	9,  // 27: warren.job.v1.JobService.List:output_type -> warren.job.v1.ListJobsResponse
-	11, // 28: warren.job.v1.JobService.Get:output_type -> warren.job.v1.GetJobResponse
-	5,  // 29: warren.job.v1.JobService.Cancel:output_type -> warren.job.v1.Job
-	5,  // 30: warren.job.v1.JobService.Approve:output_type -> warren.job.v1.Job
-	5,  // 31: warren.job.v1.JobService.Again:output_type -> warren.job.v1.Job
-	24, // [24:32] is the sub-list for method output_type
-	16, // [16:24] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	2,  // 0: warren.job.v1.PreviewMoveRequest.machines:type_name -> warren.job.v1.MovedMachine
+	4,  // 1: warren.job.v1.PreviewMoveResponse.jobs:type_name -> warren.job.v1.StoppedJob
+	9,  // 2: warren.job.v1.StoppedJob.job:type_name -> warren.job.v1.Job
+	19, // 3: warren.job.v1.Spec.work:type_name -> warren.job.v1.Work
+	16, // 4: warren.job.v1.Spec.secrets:type_name -> warren.job.v1.Spec.SecretsEntry
+	20, // 5: warren.job.v1.Spec.terms:type_name -> warren.job.v1.Terms
+	21, // 6: warren.job.v1.PreviewResponse.targets:type_name -> warren.job.v1.Result
+	5,  // 7: warren.job.v1.RunRequest.spec:type_name -> warren.job.v1.Spec
+	9,  // 8: warren.job.v1.RunEvent.job:type_name -> warren.job.v1.Job
+	22, // 9: warren.job.v1.RunEvent.update:type_name -> warren.job.v1.RunUpdate
+	20, // 10: warren.job.v1.Job.terms:type_name -> warren.job.v1.Terms
+	0,  // 11: warren.job.v1.Job.state:type_name -> warren.job.v1.JobState
+	17, // 12: warren.job.v1.Job.counts:type_name -> warren.job.v1.Job.CountsEntry
+	18, // 13: warren.job.v1.AgainRequest.secrets:type_name -> warren.job.v1.AgainRequest.SecretsEntry
+	9,  // 14: warren.job.v1.ListJobsResponse.jobs:type_name -> warren.job.v1.Job
+	21, // 15: warren.job.v1.ListJobsResponse.results:type_name -> warren.job.v1.Result
+	9,  // 16: warren.job.v1.GetJobResponse.job:type_name -> warren.job.v1.Job
+	19, // 17: warren.job.v1.GetJobResponse.work:type_name -> warren.job.v1.Work
+	21, // 18: warren.job.v1.GetJobResponse.results:type_name -> warren.job.v1.Result
+	5,  // 19: warren.job.v1.RunService.Preview:input_type -> warren.job.v1.Spec
+	7,  // 20: warren.job.v1.RunService.Run:input_type -> warren.job.v1.RunRequest
+	5,  // 21: warren.job.v1.JobService.Create:input_type -> warren.job.v1.Spec
+	12, // 22: warren.job.v1.JobService.List:input_type -> warren.job.v1.ListJobsRequest
+	14, // 23: warren.job.v1.JobService.Get:input_type -> warren.job.v1.GetJobRequest
+	10, // 24: warren.job.v1.JobService.Cancel:input_type -> warren.job.v1.JobRequest
+	10, // 25: warren.job.v1.JobService.Approve:input_type -> warren.job.v1.JobRequest
+	11, // 26: warren.job.v1.JobService.Again:input_type -> warren.job.v1.AgainRequest
+	1,  // 27: warren.job.v1.JobService.PreviewMove:input_type -> warren.job.v1.PreviewMoveRequest
+	6,  // 28: warren.job.v1.RunService.Preview:output_type -> warren.job.v1.PreviewResponse
+	8,  // 29: warren.job.v1.RunService.Run:output_type -> warren.job.v1.RunEvent
+	9,  // 30: warren.job.v1.JobService.Create:output_type -> warren.job.v1.Job
+	13, // 31: warren.job.v1.JobService.List:output_type -> warren.job.v1.ListJobsResponse
+	15, // 32: warren.job.v1.JobService.Get:output_type -> warren.job.v1.GetJobResponse
+	9,  // 33: warren.job.v1.JobService.Cancel:output_type -> warren.job.v1.Job
+	9,  // 34: warren.job.v1.JobService.Approve:output_type -> warren.job.v1.Job
+	9,  // 35: warren.job.v1.JobService.Again:output_type -> warren.job.v1.Job
+	3,  // 36: warren.job.v1.JobService.PreviewMove:output_type -> warren.job.v1.PreviewMoveResponse
+	28, // [28:37] is the sub-list for method output_type
+	19, // [19:28] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_warren_job_v1_job_proto_init() }
@@ -1306,13 +1536,14 @@ func file_warren_job_v1_job_proto_init() {
 	}
 	file_warren_job_v1_device_proto_init()
 	file_warren_job_v1_manifest_proto_init()
+	file_warren_job_v1_job_proto_msgTypes[1].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_job_v1_job_proto_rawDesc), len(file_warren_job_v1_job_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   14,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

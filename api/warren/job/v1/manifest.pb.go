@@ -11,11 +11,12 @@
 package jobv1
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	v1 "warren/api/warren/v1"
 )
 
@@ -1155,7 +1156,11 @@ type Target struct {
 	Node []byte `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
 	// Secrets; empty where the job has none. For a device without an agent: an encoded
 	// Polled, which is not secret.
-	Sealed        []byte `protobuf:"bytes,2,opt,name=sealed,proto3" json:"sealed,omitempty"`
+	Sealed []byte `protobuf:"bytes,2,opt,name=sealed,proto3" json:"sealed,omitempty"`
+	// The code of the machine's customer, where the selector has named that customer or one of
+	// its sites. The job runs there only while the machine belongs to them. This is outside the
+	// tree, so that older machines accept the job; it can only withhold a run.
+	Customer      string `protobuf:"bytes,3,opt,name=customer,proto3" json:"customer,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1202,6 +1207,13 @@ func (x *Target) GetSealed() []byte {
 		return x.Sealed
 	}
 	return nil
+}
+
+func (x *Target) GetCustomer() string {
+	if x != nil {
+		return x.Customer
+	}
+	return ""
 }
 
 // Polled is a device without an agent as a target.
@@ -1346,9 +1358,11 @@ type Assignment struct {
 	Work     []byte                 `protobuf:"bytes,2,opt,name=work,proto3" json:"work,omitempty"`
 	// For listed targets: the machine's leaf, and the proof that the tree has it. For a
 	// device in a scope, sealed is a Polled that nobody has signed.
-	Index         uint32   `protobuf:"varint,3,opt,name=index,proto3" json:"index,omitempty"`
-	Sealed        []byte   `protobuf:"bytes,4,opt,name=sealed,proto3" json:"sealed,omitempty"`
-	Proof         [][]byte `protobuf:"bytes,5,rep,name=proof,proto3" json:"proof,omitempty"`
+	Index  uint32   `protobuf:"varint,3,opt,name=index,proto3" json:"index,omitempty"`
+	Sealed []byte   `protobuf:"bytes,4,opt,name=sealed,proto3" json:"sealed,omitempty"`
+	Proof  [][]byte `protobuf:"bytes,5,rep,name=proof,proto3" json:"proof,omitempty"`
+	// As in Target.
+	Customer      string `protobuf:"bytes,6,opt,name=customer,proto3" json:"customer,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1416,6 +1430,13 @@ func (x *Assignment) GetProof() [][]byte {
 		return x.Proof
 	}
 	return nil
+}
+
+func (x *Assignment) GetCustomer() string {
+	if x != nil {
+		return x.Customer
+	}
+	return ""
 }
 
 // Cancellation ends a version of a job and all earlier ones, and what they run
@@ -1577,10 +1598,11 @@ const file_warren_job_v1_manifest_proto_rawDesc = "" +
 	"\x06values\x18\x01 \x03(\v2\".warren.job.v1.Secrets.ValuesEntryR\x06values\x1a9\n" +
 	"\vValuesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"4\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"P\n" +
 	"\x06Target\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\fR\x04node\x12\x16\n" +
-	"\x06sealed\x18\x02 \x01(\fR\x06sealed\"L\n" +
+	"\x06sealed\x18\x02 \x01(\fR\x06sealed\x12\x1a\n" +
+	"\bcustomer\x18\x03 \x01(\tR\bcustomer\"L\n" +
 	"\x06Polled\x12\x16\n" +
 	"\x06device\x18\x01 \x01(\tR\x06device\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
@@ -1589,14 +1611,15 @@ const file_warren_job_v1_manifest_proto_rawDesc = "" +
 	"\bmanifest\x18\x01 \x01(\v2\x14.warren.v1.StatementR\bmanifest\x12\x12\n" +
 	"\x04work\x18\x02 \x01(\fR\x04work\x12/\n" +
 	"\atargets\x18\x03 \x03(\v2\x15.warren.job.v1.TargetR\atargets\x12\x16\n" +
-	"\x06packed\x18\x04 \x01(\fR\x06packed\"\x96\x01\n" +
+	"\x06packed\x18\x04 \x01(\fR\x06packed\"\xb2\x01\n" +
 	"\n" +
 	"Assignment\x120\n" +
 	"\bmanifest\x18\x01 \x01(\v2\x14.warren.v1.StatementR\bmanifest\x12\x12\n" +
 	"\x04work\x18\x02 \x01(\fR\x04work\x12\x14\n" +
 	"\x05index\x18\x03 \x01(\rR\x05index\x12\x16\n" +
 	"\x06sealed\x18\x04 \x01(\fR\x06sealed\x12\x14\n" +
-	"\x05proof\x18\x05 \x03(\fR\x05proof\"L\n" +
+	"\x05proof\x18\x05 \x03(\fR\x05proof\x12\x1a\n" +
+	"\bcustomer\x18\x06 \x01(\tR\bcustomer\"L\n" +
 	"\fCancellation\x12\x12\n" +
 	"\x04mesh\x18\x01 \x01(\fR\x04mesh\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\fR\x02id\x12\x18\n" +
@@ -1614,32 +1637,35 @@ func file_warren_job_v1_manifest_proto_rawDescGZIP() []byte {
 	return file_warren_job_v1_manifest_proto_rawDescData
 }
 
-var file_warren_job_v1_manifest_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
-var file_warren_job_v1_manifest_proto_goTypes = []any{
-	(*Manifest)(nil),     // 0: warren.job.v1.Manifest
-	(*Terms)(nil),        // 1: warren.job.v1.Terms
-	(*Scope)(nil),        // 2: warren.job.v1.Scope
-	(*Schedule)(nil),     // 3: warren.job.v1.Schedule
-	(*Rollout)(nil),      // 4: warren.job.v1.Rollout
-	(*Amount)(nil),       // 5: warren.job.v1.Amount
-	(*Trigger)(nil),      // 6: warren.job.v1.Trigger
-	(*Check)(nil),        // 7: warren.job.v1.Check
-	(*Work)(nil),         // 8: warren.job.v1.Work
-	(*Undo)(nil),         // 9: warren.job.v1.Undo
-	(*Command)(nil),      // 10: warren.job.v1.Command
-	(*Script)(nil),       // 11: warren.job.v1.Script
-	(*Action)(nil),       // 12: warren.job.v1.Action
-	(*Secrets)(nil),      // 13: warren.job.v1.Secrets
-	(*Target)(nil),       // 14: warren.job.v1.Target
-	(*Polled)(nil),       // 15: warren.job.v1.Polled
-	(*SignedJob)(nil),    // 16: warren.job.v1.SignedJob
-	(*Assignment)(nil),   // 17: warren.job.v1.Assignment
-	(*Cancellation)(nil), // 18: warren.job.v1.Cancellation
-	nil,                  // 19: warren.job.v1.Work.ParametersEntry
-	nil,                  // 20: warren.job.v1.Action.OptionsEntry
-	nil,                  // 21: warren.job.v1.Secrets.ValuesEntry
-	(*v1.Statement)(nil), // 22: warren.v1.Statement
-}
+var (
+	file_warren_job_v1_manifest_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
+	file_warren_job_v1_manifest_proto_goTypes  = []any{
+		(*Manifest)(nil),     // 0: warren.job.v1.Manifest
+		(*Terms)(nil),        // 1: warren.job.v1.Terms
+		(*Scope)(nil),        // 2: warren.job.v1.Scope
+		(*Schedule)(nil),     // 3: warren.job.v1.Schedule
+		(*Rollout)(nil),      // 4: warren.job.v1.Rollout
+		(*Amount)(nil),       // 5: warren.job.v1.Amount
+		(*Trigger)(nil),      // 6: warren.job.v1.Trigger
+		(*Check)(nil),        // 7: warren.job.v1.Check
+		(*Work)(nil),         // 8: warren.job.v1.Work
+		(*Undo)(nil),         // 9: warren.job.v1.Undo
+		(*Command)(nil),      // 10: warren.job.v1.Command
+		(*Script)(nil),       // 11: warren.job.v1.Script
+		(*Action)(nil),       // 12: warren.job.v1.Action
+		(*Secrets)(nil),      // 13: warren.job.v1.Secrets
+		(*Target)(nil),       // 14: warren.job.v1.Target
+		(*Polled)(nil),       // 15: warren.job.v1.Polled
+		(*SignedJob)(nil),    // 16: warren.job.v1.SignedJob
+		(*Assignment)(nil),   // 17: warren.job.v1.Assignment
+		(*Cancellation)(nil), // 18: warren.job.v1.Cancellation
+		nil,                  // 19: warren.job.v1.Work.ParametersEntry
+		nil,                  // 20: warren.job.v1.Action.OptionsEntry
+		nil,                  // 21: warren.job.v1.Secrets.ValuesEntry
+		(*v1.Statement)(nil), // 22: warren.v1.Statement
+	}
+)
+
 var file_warren_job_v1_manifest_proto_depIdxs = []int32{
 	2,  // 0: warren.job.v1.Manifest.scope:type_name -> warren.job.v1.Scope
 	1,  // 1: warren.job.v1.Manifest.terms:type_name -> warren.job.v1.Terms

@@ -6,11 +6,12 @@
 package warrenv1connect
 
 import (
-	connect "connectrpc.com/connect"
 	context "context"
 	errors "errors"
 	http "net/http"
 	strings "strings"
+
+	connect "connectrpc.com/connect"
 	v1 "warren/api/warren/v1"
 )
 
@@ -66,6 +67,9 @@ const (
 	InviteServicePendingProcedure = "/warren.v1.InviteService/Pending"
 	// InviteServiceApproveProcedure is the fully-qualified name of the InviteService's Approve RPC.
 	InviteServiceApproveProcedure = "/warren.v1.InviteService/Approve"
+	// InviteServiceApproveManyProcedure is the fully-qualified name of the InviteService's ApproveMany
+	// RPC.
+	InviteServiceApproveManyProcedure = "/warren.v1.InviteService/ApproveMany"
 	// InviteServiceRejectProcedure is the fully-qualified name of the InviteService's Reject RPC.
 	InviteServiceRejectProcedure = "/warren.v1.InviteService/Reject"
 	// PolicyServiceGetProcedure is the fully-qualified name of the PolicyService's Get RPC.
@@ -371,6 +375,8 @@ type InviteServiceClient interface {
 	Revoke(context.Context, *v1.RevokeInviteRequest) (*v1.RevokeInviteResponse, error)
 	Pending(context.Context, *v1.PendingRequest) (*v1.PendingResponse, error)
 	Approve(context.Context, *v1.ApproveRequest) (*v1.ApproveResponse, error)
+	// ApproveMany approves plain claims. One that fails does not hold up the others.
+	ApproveMany(context.Context, *v1.ApproveManyRequest) (*v1.ApproveManyResponse, error)
 	Reject(context.Context, *v1.RejectRequest) (*v1.RejectResponse, error)
 }
 
@@ -415,6 +421,12 @@ func NewInviteServiceClient(httpClient connect.HTTPClient, baseURL string, opts 
 			connect.WithSchema(inviteServiceMethods.ByName("Approve")),
 			connect.WithClientOptions(opts...),
 		),
+		approveMany: connect.NewClient[v1.ApproveManyRequest, v1.ApproveManyResponse](
+			httpClient,
+			baseURL+InviteServiceApproveManyProcedure,
+			connect.WithSchema(inviteServiceMethods.ByName("ApproveMany")),
+			connect.WithClientOptions(opts...),
+		),
 		reject: connect.NewClient[v1.RejectRequest, v1.RejectResponse](
 			httpClient,
 			baseURL+InviteServiceRejectProcedure,
@@ -426,12 +438,13 @@ func NewInviteServiceClient(httpClient connect.HTTPClient, baseURL string, opts 
 
 // inviteServiceClient implements InviteServiceClient.
 type inviteServiceClient struct {
-	create  *connect.Client[v1.CreateInviteRequest, v1.CreateInviteResponse]
-	list    *connect.Client[v1.ListInvitesRequest, v1.ListInvitesResponse]
-	revoke  *connect.Client[v1.RevokeInviteRequest, v1.RevokeInviteResponse]
-	pending *connect.Client[v1.PendingRequest, v1.PendingResponse]
-	approve *connect.Client[v1.ApproveRequest, v1.ApproveResponse]
-	reject  *connect.Client[v1.RejectRequest, v1.RejectResponse]
+	create      *connect.Client[v1.CreateInviteRequest, v1.CreateInviteResponse]
+	list        *connect.Client[v1.ListInvitesRequest, v1.ListInvitesResponse]
+	revoke      *connect.Client[v1.RevokeInviteRequest, v1.RevokeInviteResponse]
+	pending     *connect.Client[v1.PendingRequest, v1.PendingResponse]
+	approve     *connect.Client[v1.ApproveRequest, v1.ApproveResponse]
+	approveMany *connect.Client[v1.ApproveManyRequest, v1.ApproveManyResponse]
+	reject      *connect.Client[v1.RejectRequest, v1.RejectResponse]
 }
 
 // Create calls warren.v1.InviteService.Create.
@@ -479,6 +492,15 @@ func (c *inviteServiceClient) Approve(ctx context.Context, req *v1.ApproveReques
 	return nil, err
 }
 
+// ApproveMany calls warren.v1.InviteService.ApproveMany.
+func (c *inviteServiceClient) ApproveMany(ctx context.Context, req *v1.ApproveManyRequest) (*v1.ApproveManyResponse, error) {
+	response, err := c.approveMany.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
 // Reject calls warren.v1.InviteService.Reject.
 func (c *inviteServiceClient) Reject(ctx context.Context, req *v1.RejectRequest) (*v1.RejectResponse, error) {
 	response, err := c.reject.CallUnary(ctx, connect.NewRequest(req))
@@ -495,6 +517,8 @@ type InviteServiceHandler interface {
 	Revoke(context.Context, *v1.RevokeInviteRequest) (*v1.RevokeInviteResponse, error)
 	Pending(context.Context, *v1.PendingRequest) (*v1.PendingResponse, error)
 	Approve(context.Context, *v1.ApproveRequest) (*v1.ApproveResponse, error)
+	// ApproveMany approves plain claims. One that fails does not hold up the others.
+	ApproveMany(context.Context, *v1.ApproveManyRequest) (*v1.ApproveManyResponse, error)
 	Reject(context.Context, *v1.RejectRequest) (*v1.RejectResponse, error)
 }
 
@@ -535,6 +559,12 @@ func NewInviteServiceHandler(svc InviteServiceHandler, opts ...connect.HandlerOp
 		connect.WithSchema(inviteServiceMethods.ByName("Approve")),
 		connect.WithHandlerOptions(opts...),
 	)
+	inviteServiceApproveManyHandler := connect.NewUnaryHandlerSimple(
+		InviteServiceApproveManyProcedure,
+		svc.ApproveMany,
+		connect.WithSchema(inviteServiceMethods.ByName("ApproveMany")),
+		connect.WithHandlerOptions(opts...),
+	)
 	inviteServiceRejectHandler := connect.NewUnaryHandlerSimple(
 		InviteServiceRejectProcedure,
 		svc.Reject,
@@ -553,6 +583,8 @@ func NewInviteServiceHandler(svc InviteServiceHandler, opts ...connect.HandlerOp
 			inviteServicePendingHandler.ServeHTTP(w, r)
 		case InviteServiceApproveProcedure:
 			inviteServiceApproveHandler.ServeHTTP(w, r)
+		case InviteServiceApproveManyProcedure:
+			inviteServiceApproveManyHandler.ServeHTTP(w, r)
 		case InviteServiceRejectProcedure:
 			inviteServiceRejectHandler.ServeHTTP(w, r)
 		default:
@@ -582,6 +614,10 @@ func (UnimplementedInviteServiceHandler) Pending(context.Context, *v1.PendingReq
 
 func (UnimplementedInviteServiceHandler) Approve(context.Context, *v1.ApproveRequest) (*v1.ApproveResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.InviteService.Approve is not implemented"))
+}
+
+func (UnimplementedInviteServiceHandler) ApproveMany(context.Context, *v1.ApproveManyRequest) (*v1.ApproveManyResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.InviteService.ApproveMany is not implemented"))
 }
 
 func (UnimplementedInviteServiceHandler) Reject(context.Context, *v1.RejectRequest) (*v1.RejectResponse, error) {

@@ -6,11 +6,12 @@
 package jobv1connect
 
 import (
-	connect "connectrpc.com/connect"
 	context "context"
 	errors "errors"
 	http "net/http"
 	strings "strings"
+
+	connect "connectrpc.com/connect"
 	v1 "warren/api/warren/job/v1"
 )
 
@@ -52,6 +53,8 @@ const (
 	JobServiceApproveProcedure = "/warren.job.v1.JobService/Approve"
 	// JobServiceAgainProcedure is the fully-qualified name of the JobService's Again RPC.
 	JobServiceAgainProcedure = "/warren.job.v1.JobService/Again"
+	// JobServicePreviewMoveProcedure is the fully-qualified name of the JobService's PreviewMove RPC.
+	JobServicePreviewMoveProcedure = "/warren.job.v1.JobService/PreviewMove"
 )
 
 // RunServiceClient is a client for the warren.job.v1.RunService service.
@@ -170,6 +173,8 @@ type JobServiceClient interface {
 	// Again signs the next version of a job. Of a direct job, or somebody else's, it
 	// makes a new one.
 	Again(context.Context, *v1.AgainRequest) (*v1.Job, error)
+	// PreviewMove lists the jobs that would stop on machines which get another customer.
+	PreviewMove(context.Context, *v1.PreviewMoveRequest) (*v1.PreviewMoveResponse, error)
 }
 
 // NewJobServiceClient constructs a client for the warren.job.v1.JobService service. By default, it
@@ -219,17 +224,24 @@ func NewJobServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...
 			connect.WithSchema(jobServiceMethods.ByName("Again")),
 			connect.WithClientOptions(opts...),
 		),
+		previewMove: connect.NewClient[v1.PreviewMoveRequest, v1.PreviewMoveResponse](
+			httpClient,
+			baseURL+JobServicePreviewMoveProcedure,
+			connect.WithSchema(jobServiceMethods.ByName("PreviewMove")),
+			connect.WithClientOptions(opts...),
+		),
 	}
 }
 
 // jobServiceClient implements JobServiceClient.
 type jobServiceClient struct {
-	create  *connect.Client[v1.Spec, v1.Job]
-	list    *connect.Client[v1.ListJobsRequest, v1.ListJobsResponse]
-	get     *connect.Client[v1.GetJobRequest, v1.GetJobResponse]
-	cancel  *connect.Client[v1.JobRequest, v1.Job]
-	approve *connect.Client[v1.JobRequest, v1.Job]
-	again   *connect.Client[v1.AgainRequest, v1.Job]
+	create      *connect.Client[v1.Spec, v1.Job]
+	list        *connect.Client[v1.ListJobsRequest, v1.ListJobsResponse]
+	get         *connect.Client[v1.GetJobRequest, v1.GetJobResponse]
+	cancel      *connect.Client[v1.JobRequest, v1.Job]
+	approve     *connect.Client[v1.JobRequest, v1.Job]
+	again       *connect.Client[v1.AgainRequest, v1.Job]
+	previewMove *connect.Client[v1.PreviewMoveRequest, v1.PreviewMoveResponse]
 }
 
 // Create calls warren.job.v1.JobService.Create.
@@ -286,6 +298,15 @@ func (c *jobServiceClient) Again(ctx context.Context, req *v1.AgainRequest) (*v1
 	return nil, err
 }
 
+// PreviewMove calls warren.job.v1.JobService.PreviewMove.
+func (c *jobServiceClient) PreviewMove(ctx context.Context, req *v1.PreviewMoveRequest) (*v1.PreviewMoveResponse, error) {
+	response, err := c.previewMove.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
 // JobServiceHandler is an implementation of the warren.job.v1.JobService service.
 type JobServiceHandler interface {
 	// Create signs a job and leaves it to the controllers.
@@ -298,6 +319,8 @@ type JobServiceHandler interface {
 	// Again signs the next version of a job. Of a direct job, or somebody else's, it
 	// makes a new one.
 	Again(context.Context, *v1.AgainRequest) (*v1.Job, error)
+	// PreviewMove lists the jobs that would stop on machines which get another customer.
+	PreviewMove(context.Context, *v1.PreviewMoveRequest) (*v1.PreviewMoveResponse, error)
 }
 
 // NewJobServiceHandler builds an HTTP handler from the service implementation. It returns the path
@@ -343,6 +366,12 @@ func NewJobServiceHandler(svc JobServiceHandler, opts ...connect.HandlerOption) 
 		connect.WithSchema(jobServiceMethods.ByName("Again")),
 		connect.WithHandlerOptions(opts...),
 	)
+	jobServicePreviewMoveHandler := connect.NewUnaryHandlerSimple(
+		JobServicePreviewMoveProcedure,
+		svc.PreviewMove,
+		connect.WithSchema(jobServiceMethods.ByName("PreviewMove")),
+		connect.WithHandlerOptions(opts...),
+	)
 	return "/warren.job.v1.JobService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case JobServiceCreateProcedure:
@@ -357,6 +386,8 @@ func NewJobServiceHandler(svc JobServiceHandler, opts ...connect.HandlerOption) 
 			jobServiceApproveHandler.ServeHTTP(w, r)
 		case JobServiceAgainProcedure:
 			jobServiceAgainHandler.ServeHTTP(w, r)
+		case JobServicePreviewMoveProcedure:
+			jobServicePreviewMoveHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -388,4 +419,8 @@ func (UnimplementedJobServiceHandler) Approve(context.Context, *v1.JobRequest) (
 
 func (UnimplementedJobServiceHandler) Again(context.Context, *v1.AgainRequest) (*v1.Job, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.job.v1.JobService.Again is not implemented"))
+}
+
+func (UnimplementedJobServiceHandler) PreviewMove(context.Context, *v1.PreviewMoveRequest) (*v1.PreviewMoveResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.job.v1.JobService.PreviewMove is not implemented"))
 }
