@@ -1,6 +1,9 @@
 package fleet
 
-import "strconv"
+import (
+	"strconv"
+	"strings"
+)
 
 // What an adjustment of a rule is on begins with one of these, or is empty for everything.
 const (
@@ -8,6 +11,25 @@ const (
 	OnSite     = "site:"
 	OnDevice   = "device:"
 )
+
+// The alerts about the limits that people set on the values of sensors. Their adjustments have the
+// name of the value after a colon: "SensorHigh:temperature".
+const (
+	SensorHigh = "SensorHigh"
+	SensorLow  = "SensorLow"
+)
+
+// SensorLimit splits the rule of such an adjustment, whose alert may be in any case. The alert is
+// empty for other rules.
+func SensorLimit(rule string) (alert, value string) {
+	before, value, _ := strings.Cut(rule, ":")
+	for _, alert := range []string{SensorHigh, SensorLow} {
+		if strings.EqualFold(before, alert) {
+			return alert, value
+		}
+	}
+	return "", ""
+}
 
 // SwitchedOff is the reason of an alert that ended because its rule was switched off.
 const SwitchedOff = "switched off"

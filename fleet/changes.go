@@ -11,7 +11,8 @@ import (
 // SameRecord tells whether two rows agree in all that is signed about a machine.
 func SameRecord(a, b *fleetv1.Machine) bool {
 	return a == b || a.GetId() == b.GetId() && a.GetName() == b.GetName() && a.GetRole() == b.GetRole() && a.GetSite() == b.GetSite() &&
-		a.GetCustomer() == b.GetCustomer() && a.GetPrivate() == b.GetPrivate() && slices.Equal(a.GetTags(), b.GetTags())
+		a.GetCustomer() == b.GetCustomer() && a.GetPrivate() == b.GetPrivate() && slices.Equal(a.GetTags(), b.GetTags()) &&
+		len(a.GetMoves()) == len(b.GetMoves())
 }
 
 // SameRecords tells whether r descends from an earlier roster, which may be nil, with no change to

@@ -16,6 +16,9 @@ type Reach struct {
 	All bool
 	// Author limits Groups and All to the devices that they may read.
 	Author Scope
+	// Signed is when it was made, in Unix milliseconds. The customers that the machines in IDs had
+	// then count too.
+	Signed int64
 }
 
 // Hidden tells whether something names or covers a customer that a reader may not be shown. Its
@@ -27,7 +30,10 @@ func (r *Roster) Hidden(reader Scope, reach Reach) bool {
 	}
 	hidden := func(label string) bool { return !reader.HasCustomer(label) }
 	site := func(name string) bool { code, _, ok := strings.Cut(name, "/"); return ok && hidden(code) }
-	device := func(id string) bool { m := r.Machine(id); return m == nil || hidden(m.GetCustomer()) }
+	device := func(id string) bool {
+		m := r.Machine(id)
+		return m == nil || hidden(m.GetCustomer()) || reader.HidesPast(m, reach.Signed)
+	}
 	g := reach.Groups
 	if slices.ContainsFunc(g.Customers, hidden) || slices.ContainsFunc(g.Sites, site) || slices.ContainsFunc(reach.IDs, device) {
 		return true
@@ -44,7 +50,7 @@ func (r *Roster) Hidden(reader Scope, reach Reach) bool {
 }
 
 // HiddenSilence is Hidden for a silence or a maintenance window. Its author may always see it.
-func (r *Roster) HiddenSilence(reader Scope, s *fleetv1.Silence, author string) bool {
+func (r *Roster) HiddenSilence(reader Scope, s *fleetv1.Silence, author string, signed int64) bool {
 	if s.Register != nil && reader.Name != author {
 		return !reader.HasRegister(s.GetRegister())
 	}
@@ -53,5 +59,5 @@ func (r *Roster) HiddenSilence(reader Scope, s *fleetv1.Silence, author string) 
 	}
 	g := GroupsOf(s)
 	all := len(s.GetMachines())+len(g.Tags)+len(g.Sites)+len(g.Customers) == 0
-	return r.Hidden(reader, Reach{IDs: s.GetMachines(), Groups: g, All: all, Author: r.ScopeOf(author)})
+	return r.Hidden(reader, Reach{IDs: s.GetMachines(), Groups: g, All: all, Author: r.ScopeOf(author), Signed: signed})
 }

@@ -17,6 +17,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"warren/internal/restictest"
 	"warren/internal/waittest"
@@ -92,6 +93,7 @@ func newProvider(t *testing.T) *provider {
 		m.join(hq, "zebra-srv", of(marker, "--tag", "web", "--tag", "zebra-tag", "--site", "Main Office")...),
 		m.join(hq, "zebra-gw", of(marker, "--role", "gateway", "--site", "Zebra Works")...),
 	}
+	moved := m.join(hq, "moved", of(marker, "--site", "Zebra Works")...)
 	// The controller stands in zebra's rack.
 	hq.must("device", "set", "hq", "--customer", marker, "--site", "Zebra Rack", "--yes")
 	hq.must("device", "set", "zebra-srv", "--owner", "Zebra Smith", "--yes")
@@ -104,7 +106,7 @@ func newProvider(t *testing.T) *provider {
 		hq.must(append([]string{"--yes", "gateway"}, strings.Fields(line)...)...)
 	}
 	hq.apply(markedPolicy)
-	agree(t, slices.Concat(p.callers, theirs, []*daemon{hq})...)
+	agree(t, slices.Concat(p.callers, theirs, []*daemon{hq, moved})...)
 
 	link := read[struct{ Link string }](hq, "invite", "--customer", marker, "--tag", "zebra-new", "--uses", "5").Link
 	claim := read[struct{ ID string }](m.at("zebra-new"), "join", link, "--name", "zebra-new", "--yes", "--no-wait").ID
@@ -149,6 +151,7 @@ func newProvider(t *testing.T) *provider {
 	for _, id := range jobs {
 		hq.prints(`"done": `, "--json", "job", "show", id)
 	}
+	jobs = append(jobs, p.moveToAcme(theirs[0])...)
 	hq.must("crisis", "start", "--customer", marker, "--reason", "zebra is flooded", "--until", "9h", "--essential", jobs[2])
 	hq.must("crisis", "start", "--reason", "a storm", "--until", "9h", "--essential", jobs[0], "--essential", jobs[1], "--essential", jobs[3])
 
@@ -156,7 +159,7 @@ func newProvider(t *testing.T) *provider {
 	server := id(theirs[1])
 	p.needles = regexp.MustCompile(`(?i)` + marker + `|` + regexp.QuoteMeta(markedLAN) + `|` + id(theirs[2]))
 	p.words = words{
-		any: []string{"acme-srv", "tag:web", "zebr", server},
+		any: []string{"acme-srv", "moved", "tag:web", "zebr", server},
 		byName: map[string][]string{
 			"job":      jobs,
 			"ticket":   append(tickets, "T-"),
@@ -175,7 +178,34 @@ func newProvider(t *testing.T) *provider {
 	}
 	p.fillRegister()
 	p.fillBackups()
+	until(t, patience, "zebra's rule has let go of the machine that has moved", func() bool {
+		type alert struct{ Name, State string }
+		return !slices.Contains(read[[]alert](hq, "alerts", "--device", "moved"), alert{"ZebraIsUp", "firing"})
+	})
 	return p
+}
+
+// moveToAcme has zebra's technician work on the machine "moved", and then gives that to acme. It
+// returns the IDs of zebra's jobs there.
+func (p *provider) moveToAcme(technician *daemon) (jobs []string) {
+	for _, terms := range [][]string{
+		{"moved", "--when-online", "--name", "zebra-once"},
+		{"moved", "--every", "@yearly", "--name", "zebra-yearly"},
+		{"customer:zebra", "--every", "@yearly", "--name", "zebra-all"},
+		{"site:Zebra Works", "--continuous", "--name", "zebra-site"},
+	} {
+		args := slices.Concat([]string{"job", "create", "--yes"}, terms, []string{"--", "echo", "for zebra"})
+		jobs = append(jobs, read[struct{ ID string }](technician, args...).ID)
+	}
+	technician.must("run", "moved", "--", "echo", "zebra at once")
+	technician.must("alerts", "maintenance", "moved", "--at", time.Now().Add(time.Hour).Format(time.RFC3339), "--reason", "zebra tidies up")
+	technician.prints("for zebra", "job", "logs", jobs[0])
+	technician.prints("for zebra", "job", "logs", jobs[3], "moved")
+	p.hq.prints("ZebraIsUp", "alerts", "--device", "moved")
+	p.hq.must("device", "set", "moved", "--customer", "acme", "--site", "Main Office", "--yes")
+	agree(p.t, p.hq, p.callers[0], technician)
+	technician.prints("for zebra", "job", "logs", jobs[0])
+	return jobs
 }
 
 func (p *provider) sweep(way http.RoundTripper) *sweep {
@@ -243,6 +273,7 @@ func (p *provider) sweepOthers(name string, h host.Host) {
 // commands put together what several routes give, or need a request that a sweep cannot make.
 var commands = []string{
 	"status", "doctor", "devices", "names", "ssh-config", "gateway sites", "gateway hosts", "job list", "alerts", "policy show", "patches", "crisis",
+	"job list --device moved", "device moved", "alerts --device moved", "alerts silences",
 	"run true --dry-run -- true", "wake true --dry-run", "device set acme-srv --tag x --dry-run", "report health", "report summary customer:acme",
 	"__complete shell ", "__complete ping ", "__complete run ", "__complete devices ", "__complete script show ", "__complete job show ",
 	"__complete customers show ", "__complete policy explain ", "__complete gateway hosts --site ", "__complete sources show ",

@@ -84,7 +84,7 @@ func (s *serving) mesh() controller.Mesh {
 	return controller.Mesh{
 		Name: m.membership().MeshName, View: m.view.Now(), Heard: m.gossip.Picture, Documents: s.documents.InForce(time.Now()),
 		WasUp:    func(id identity.NodeID) bool { _, ok := m.view.Facts().Endpoints(id); return ok },
-		LastSeen: s.lastSeen, Overloaded: !s.heartbeats.Load().Since().IsZero(),
+		LastSeen: s.lastSeen, Chassis: s.chassis, Overloaded: !s.heartbeats.Load().Since().IsZero(),
 	}
 }
 
@@ -96,6 +96,16 @@ func (s *serving) lastSeen(node string) time.Time {
 		}
 	}
 	return time.Time{}
+}
+
+// chassis is the one that a machine has reported; empty for none.
+func (s *serving) chassis(node string) string {
+	for i := range s.member.cfg.Features {
+		if chassis := s.member.cfg.Features[i].Chassis; chassis != nil {
+			return chassis(node)
+		}
+	}
+	return ""
 }
 
 // expect waits for the heartbeats of the machines that have been up, where this is a controller.

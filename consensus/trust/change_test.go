@@ -383,3 +383,18 @@ func TestGoldenChange(t *testing.T) {
 		t.Errorf("%v, at %d", err, m.GetTime())
 	}
 }
+
+func TestMovesLeaveOutOtherSpellings(t *testing.T) {
+	l := office(t)
+	first := identity.CustomerCode(find(t, l, box).Customer)
+	for _, label := range []string{"North", "north", "", "south"} {
+		l = amend(t, l, ann, member(box, func(m *warrenv1.MemberChange) { m.Customer = &label }), member(cam, tagged("other")))
+	}
+	var from []string
+	for _, move := range l.Moves()[nodeID(box)] {
+		from = append(from, move.From)
+	}
+	if want := []string{first, "north", ""}; !slices.Equal(from, want) || len(l.Moves()) != 1 {
+		t.Errorf("the moves are %v, want only those from %q", l.Moves(), want)
+	}
+}

@@ -143,6 +143,7 @@ func (d *jobDraft) polledTarget(device job.Agentless, log *trust.Log, seen prese
 		}
 	}
 	t.ID, t.Name = job.TargetOf(t.polled), r.GetName()
+	t.Customer = r.GetCustomer()
 	switch source := r.GetAgentless().GetSource(); {
 	case job.PolledAction(d.Work) == "":
 		t.refusal = fault.New(fault.Denied, "%q is a device without an agent, so it runs no commands, scripts or actions", t.Name).Try("warren device %s", t.Name)

@@ -46,7 +46,7 @@ type jobTarget struct {
 	online bool
 	// refusal is why the author may not run the job there; nil where they may.
 	refusal *fault.Error
-	// polled is set for a device without an agent, whose Device has only an ID and a name.
+	// polled is set for a device without an agent, whose Device has only an ID, a name and a customer.
 	polled *jobv1.Polled
 }
 
@@ -87,6 +87,9 @@ func (js *Jobs) draftFor(ctx context.Context, spec *jobv1.Spec, direct bool, sel
 		return nil, err
 	}
 	d.Manifest.Scope = selection.scope
+	if !direct && js.machine.View.Now().Policy.HasBoundaries() {
+		d.Customers = selection.customers
+	}
 	if d.Manifest.Expires, err = jobExpiry(d.Manifest, spec.GetExpires(), time.Now()); err != nil {
 		return nil, err
 	}
@@ -273,6 +276,7 @@ func (t jobTarget) result() *jobv1.Result {
 		r = direct.Target{Name: t.Name, Polled: t.polled}.Absent()
 	}
 	r.Node, r.Device, r.Polled = cmp.Or(t.polled.GetDevice(), t.ID.String()), t.Name, t.polled
+	r.Customer = identity.CustomerCode(t.Customer)
 	return r
 }
 

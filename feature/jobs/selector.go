@@ -12,6 +12,7 @@ import (
 	"warren/consensus/trust"
 	"warren/fleet/job"
 	"warren/fleet/search"
+	"warren/mesh/identity"
 	"warren/node/client"
 	"warren/node/directory"
 	"warren/node/fault"
@@ -23,9 +24,10 @@ const ambiguityWait = time.Second
 
 // jobSelection is what a job's selector stands for.
 type jobSelection struct {
-	devices            []trust.Device  // by name
-	polled             []job.Agentless // in the order of the roll-out
-	scope              *jobv1.Scope    // of a continuous job
+	devices            []trust.Device             // by name
+	polled             []job.Agentless            // in the order of the roll-out
+	customers          map[identity.NodeID]string // see job.Draft
+	scope              *jobv1.Scope               // of a continuous job
 	single, everything bool
 	leftOut            uint32
 }
@@ -82,6 +84,7 @@ func (js *Jobs) selectTargets(ctx context.Context, spec *jobv1.Spec) (out jobSel
 	}
 	if err == nil {
 		out.devices, err = f.Trusted(found)
+		out.customers = namedCustomers(words, f.Saved, out.devices)
 	}
 	return out, err
 }

@@ -49,9 +49,17 @@ func (js *Jobs) checkTrigger(ctx context.Context, t *jobv1.Trigger) error {
 	if t == nil {
 		return nil
 	}
-	rules, err := controller.Client(js.controllers, fleetv1connect.NewAlertServiceClient).GetRules(ctx, &fleetv1.GetRulesRequest{})
+	alerts := controller.Client(js.controllers, fleetv1connect.NewAlertServiceClient)
+	rules, err := alerts.GetRules(ctx, &fleetv1.GetRulesRequest{})
 	if err != nil {
 		return err
+	}
+	if rules.GetWithDefaults() {
+		defaults, err := alerts.GetRules(ctx, &fleetv1.GetRulesRequest{Defaults: true})
+		if err != nil {
+			return err
+		}
+		rules.Text += "\n" + defaults.GetText()
 	}
 	if found, _ := regexp.MatchString(`\balert["']?\s*:\s*["']?`+regexp.QuoteMeta(t.GetAlert())+`(["'\s,}]|$)`, rules.GetText()); !found {
 		return fault.New(fault.NotFound, "there is no alert rule %.70q", t.GetAlert()).Try("warren alerts rules show")
@@ -269,6 +277,7 @@ func (s jobService) Again(ctx context.Context, req *jobv1.AgainRequest) (*jobv1.
 		return nil, err
 	}
 	d.Work, d.Secrets = j.whole.Work, req.GetSecrets()
+	d.Customers = j.whole.Customers
 	if d.Manifest, err = nextManifest(j.Header, d.author, time.Now()); err != nil {
 		return nil, err
 	}
@@ -281,7 +290,7 @@ func (s jobService) Again(ctx context.Context, req *jobv1.AgainRequest) (*jobv1.
 	for _, id := range j.whole.Targets {
 		if p := j.whole.Polled[id]; p != nil && !done[p.GetDevice()] {
 			polled = append(polled, p)
-		} else if device, ok := js.machine.Shown().Device(id); ok && !device.Revoked && !done[id.String()] {
+		} else if device, ok := js.machine.Shown().Device(id); ok && !device.Revoked && !done[id.String()] && job.Belongs(device.Customer, d.Customers[id]) {
 			devices = append(devices, device)
 		}
 	}

@@ -380,3 +380,18 @@ func FuzzInventory(f *testing.F) {
 		}
 	})
 }
+
+func TestEventsStayWithTheEarlierCustomer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := first(t)
+		c.send("web", fleet.Events, 1, admin(1, 2*time.Hour, "north"), admin(2, 0, "south"))
+		r := rosterOf("a")
+		r.Machines[0] = &fleetv1.Machine{Id: "web", Customer: "south", Moves: []*fleetv1.CustomerMove{{Time: time.Now().Add(-time.Hour).UnixMilli(), From: "north"}}}
+		r.Readers[1] = &fleetv1.Reader{Node: "anna", Name: "anna", Machines: []string{"web"}, Confined: true, Customers: []string{"south"}}
+		c.Apply(fleet.NewRoster(r))
+		same(t, "events of south's technician", c.events("anna"), []string{"south 0s"})
+		same(t, "events of an admin", c.events("admin"), []string{"south 0s", "north 2h0m0s"})
+		forSouth := must(c.as("admin").Events(t.Context(), &fleetv1.EventsRequest{PresentCustomer: true}))
+		same(t, "events of a report for south", len(forSouth.GetEvents()), 1)
+	})
+}

@@ -137,6 +137,9 @@ func (s service) Events(ctx context.Context, req *fleetv1.EventsRequest) (*fleet
 			return nil, err
 		}
 		for _, e := range slices.Backward(held.GetEvents()) {
+			if scope.HidesPast(listed, e.GetTime()) || req.GetPresentCustomer() && fleet.HadAnotherCustomer(listed, e.GetTime()) {
+				continue
+			}
 			if e.GetTime() >= since && mentions(e.GetEvent(), words) {
 				out.Events = append(out.Events, &fleetv1.DeviceEvent{Node: d.id, Device: listed.GetName(), Time: e.GetTime(), Event: e.GetEvent()})
 			}

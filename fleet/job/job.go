@@ -63,8 +63,10 @@ type Draft struct {
 	// Targets are node keys, in the order of the roll-out; none for a standing job.
 	Targets []ed25519.PublicKey
 	// Polled are the devices without an agent, which come before those.
-	Polled  []*jobv1.Polled
-	Secrets map[string]string
+	Polled []*jobv1.Polled
+	// Customers has, for some targets, the code of the customer that they have to stay with.
+	Customers map[identity.NodeID]string
+	Secrets   map[string]string
 }
 
 // Sign completes the draft and signs it.
@@ -114,7 +116,7 @@ func (d Draft) leaves(purpose string) (targets []*jobv1.Target, err error) {
 	}
 	for _, key := range d.Targets {
 		id := identity.NodeIDOf(key)
-		target := &jobv1.Target{Node: id[:]}
+		target := &jobv1.Target{Node: id[:], Customer: d.Customers[id]}
 		if len(secrets) > 0 {
 			if target.Sealed, err = identity.Seal(key, purpose, secrets); err != nil {
 				return nil, err
@@ -183,6 +185,8 @@ type Job struct {
 	Targets []identity.NodeID
 	// Polled are those of them that are devices without an agent.
 	Polled map[identity.NodeID]*jobv1.Polled
+	// Customers is as in Draft.
+	Customers map[identity.NodeID]string
 
 	leaves []*jobv1.Target
 	tree   tree
@@ -191,7 +195,7 @@ type Job struct {
 
 // Open checks that the parts of a job belong together. s must not change afterwards.
 func Open(s *jobv1.SignedJob) (j *Job, err error) {
-	j = &Job{Signed: s, Polled: map[identity.NodeID]*jobv1.Polled{}, index: make(map[identity.NodeID]int, len(s.GetTargets()))}
+	j = &Job{Signed: s, Polled: map[identity.NodeID]*jobv1.Polled{}, Customers: map[identity.NodeID]string{}, index: make(map[identity.NodeID]int, len(s.GetTargets()))}
 	if j.Header, err = OpenManifest(s.GetManifest()); err != nil {
 		return nil, err
 	}
@@ -211,6 +215,9 @@ func Open(s *jobv1.SignedJob) (j *Job, err error) {
 		if p := polledIn(t.GetSealed(), func(of identity.NodeID) bool { return of == id }); p != nil {
 			j.Polled[id] = p
 		}
+		if code := t.GetCustomer(); code != "" {
+			j.Customers[id] = code
+		}
 	}
 	j.tree = newTree(j.leaves)
 	if len(j.index) != len(j.Targets) || len(j.Targets) != int(j.GetTargetCount()) || !bytes.Equal(j.tree.root(), j.GetTargetsRoot()) {
@@ -226,6 +233,7 @@ func (j *Job) Assign(node identity.NodeID) (*jobv1.Assignment, bool) {
 	i, listed := j.index[node]
 	if listed {
 		a.Index, a.Sealed, a.Proof = uint32(i), j.leaves[i].GetSealed(), j.tree.prove(i) //nolint:gosec // an index
+		a.Customer = j.Customers[node]
 	}
 	return a, listed || j.GetScope() != nil
 }

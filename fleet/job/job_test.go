@@ -281,3 +281,22 @@ func TestSecretsAreSealedToTheirAuthor(t *testing.T) {
 		t.Errorf("another author's job with that ID gets %v", got)
 	}
 }
+
+func TestAMachineThatHasLeftTheCustomerRefusesTheJob(t *testing.T) {
+	f := newFleet(2)
+	d := f.draft(2)
+	d.Customers = map[identity.NodeID]string{f[0].ID(): "north"}
+	j := must(d.Sign(tom))
+	for _, c := range []struct {
+		self     int
+		customer string
+		want     error
+	}{{0, "North", nil}, {0, "south", ErrLeftCustomer}, {0, "", ErrLeftCustomer}, {1, "south", nil}} {
+		assignment, _ := j.Assign(f[c.self].ID())
+		plan := f.plan(c.self)
+		plan.Self.Customer = c.customer
+		if _, err := plan.Accept(assignment); !errors.Is(err, c.want) {
+			t.Errorf("machine %d of %q: got %v, want %v", c.self, c.customer, err, c.want)
+		}
+	}
+}

@@ -24,6 +24,7 @@ var (
 	ErrStranger      = errors.New("the job's author is not a technician of this mesh")
 	ErrNotTarget     = errors.New("this machine is not a target of the job")
 	ErrOtherCustomer = errors.New("the script belongs to a customer, and this is none of their machines")
+	ErrLeftCustomer  = errors.New("the job is for a customer to whom the machine no longer belongs")
 	ErrNeedsSecond   = errors.New("a job for this many machines needs the signature of a second admin")
 )
 
@@ -54,9 +55,12 @@ func inGroups(s *jobv1.Scope, tags []string, site, customer string) bool {
 
 // RunsFor tells whether work may run on a machine with a customer's label.
 func RunsFor(w *jobv1.Work, label string) bool {
-	code := w.GetScript().GetCustomer()
-	return code == "" || identity.SameCustomer(code, label)
+	return Belongs(label, w.GetScript().GetCustomer())
 }
+
+// Belongs tells whether a machine with a customer's label may run what is tied to a code. The
+// empty code ties it to nobody.
+func Belongs(label, code string) bool { return code == "" || identity.SameCustomer(code, label) }
 
 // Technician is a person in force.
 type Technician struct {
@@ -181,6 +185,9 @@ func (p Plan) Accept(a *jobv1.Assignment) (j Accepted, err error) {
 	}
 	if !RunsFor(j.Work, p.Self.Customer) {
 		return j, ErrOtherCustomer
+	}
+	if !Belongs(p.Self.Customer, a.GetCustomer()) {
+		return j, ErrLeftCustomer
 	}
 	j.sealed = a.GetSealed()
 	return j, p.Authorise(j.Author.Key, j.GetUser())

@@ -37,7 +37,7 @@ func (src Source) changes(ctx context.Context, s subject) (*table, error) {
 	for batches := slices.Collect(slices.Chunk(s.machines, 500)); len(batches) > 0; {
 		batch := batches[0]
 		batches = batches[1:]
-		answer, err := src.Catalog.Events(ctx, &fleetv1.EventsRequest{Nodes: ids(batch), Since: s.since.UnixMilli(), Limit: eventsPerCall})
+		answer, err := src.Catalog.Events(ctx, &fleetv1.EventsRequest{Nodes: ids(batch), Since: s.since.UnixMilli(), Limit: eventsPerCall, PresentCustomer: s.forCustomer})
 		if err != nil {
 			return nil, err
 		}

@@ -109,6 +109,8 @@ var ruleTitles = [...][3]string{
 	{"SensorSilent", "Sensor silent", "Sensor meldet sich nicht"},
 	{"SensorDrift", "Sensor setting changed", "Sensoreinstellung weicht ab"},
 	{"SensorBatteryLow", "Sensor battery low", "Sensorbatterie fast leer"},
+	{"SensorHigh", "Sensor reading above its limit", "Messwert über der Grenze"},
+	{"SensorLow", "Sensor reading below its limit", "Messwert unter der Grenze"},
 	{"SensorUnusual", "Unusual sensor reading", "Ungewöhnlicher Messwert"},
 	{"DiskFull", "Disk almost full", "Datenträger fast voll"},
 	{"MountUnreadable", "Drive does not answer", "Laufwerk antwortet nicht"},

@@ -32,6 +32,8 @@ type subject struct {
 	// machines are sorted by customer, site and name.
 	machines     []*fleetv1.SearchHit
 	since, until time.Time
+	// forCustomer tells that the selector is one customer, to whom the report may be sent.
+	forCustomer bool
 	Language
 }
 
@@ -83,6 +85,7 @@ func Render(ctx context.Context, src Source, req *fleetv1.RenderReportRequest, n
 // periodOf is the subject without its machines. Its period ends at until, unless req names a month.
 func periodOf(req *fleetv1.RenderReportRequest, until time.Time) (s subject, err error) {
 	s = subject{since: until.Add(-defaultPeriod), until: until, Language: Language(strings.ToLower(req.GetLanguage()))}
+	s.forCustomer = CustomerOf(req.GetSelector()) != ""
 	if req.GetMonth()+req.GetUntil() != "" {
 		if req.GetReport() == "health" || req.GetReport() == "inventory" {
 			return s, fleet.Refuse(connect.CodeInvalidArgument, "the report summary, or leave out --month and --until", "the report %s shows only how things are now", req.GetReport())

@@ -6,10 +6,12 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/trust"
+	"warren/mesh/gossip"
 	"warren/node/controller"
 	"warren/node/fault"
 	"warren/node/presence"
@@ -190,21 +192,34 @@ func controllersDown(all []*warrenv1.ListedController, contact func() time.Time)
 // namedOffline is how many machines that are offline are problems of their own.
 const namedOffline = 10
 
-// peersDown says which machines this one should reach and does not. People shut
-// their laptops, so technicians' machines, private ones and sleeping desks are none of them.
+// chassisWait is how long a status waits for a controller to say which machines are laptops.
+const chassisWait = time.Second
+
+func (m *Member) mayBeOff(d trust.Device, heard gossip.Member) bool {
+	return controller.MayBeOff(d, heard, m.Devices.Chassis(d.ID))
+}
+
+// peersDown says which machines this one should reach and does not. Those that may be
+// off are none of them.
 func (m *Member) peersDown(ctx context.Context) []problem.Problem {
 	log, heard := m.log(), m.Peers.Heard()
 	var out []problem.Problem
 	var names []string
 	unknown := 0
 	paths := m.Peers.Look(ctx)
+	fetchChassis := sync.OnceFunc(func() {
+		ctx, cancel := context.WithTimeout(ctx, chassisWait)
+		defer cancel()
+		m.Devices.FetchChassis(ctx)
+	})
 	for _, p := range paths {
 		d, ok := log.Device(p.ID)
 		online, since := presence.Online(p, heard[p.ID])
-		if !ok || online || log.IsController(p.ID) || d.Ownership == warrenv1.Ownership_OWNERSHIP_BYOD || d.Role() == trust.RoleTechnician {
+		if !ok || online || log.IsController(p.ID) || m.mayBeOff(d, heard[p.ID]) {
 			continue
 		}
-		if heard[p.ID].Asleep() && !controller.SleepingServer(d, heard[p.ID]) {
+		fetchChassis() // the machine may be a laptop, which only its inventory tells
+		if m.mayBeOff(d, heard[p.ID]) {
 			continue
 		}
 		if !p.Asked() && since == 0 {

@@ -17,7 +17,6 @@ import (
 	"warren/mesh/gossip"
 	"warren/mesh/identity"
 	"warren/node/caller"
-	"warren/node/controller"
 	"warren/node/directory"
 	"warren/node/host"
 	"warren/node/presence"
@@ -278,7 +277,7 @@ func (w *watcher) refresh() {
 	seen := w.member.Peers.Sight()
 	for d := range w.now.Log.Devices() {
 		before := w.devices[d.ID]
-		if before.GetState() != seen.State(d) || before.GetAsleep() != seen.Asleep(d) {
+		if before.GetState() != seen.State(d) || before.GetAsleep() != seen.Asleep(d) || before.GetMayBeOff() != w.member.mayBeOff(d, seen.Heard(d.ID)) {
 			w.changed["status"] = true
 		} else if before.GetOs() == w.member.SharedReads.system(d.ID) && presence.SameWay(before.GetPath(), w.member.pathTo(d)) {
 			continue
@@ -378,7 +377,8 @@ func (w *watcher) take() *warrenv1.WatchResponse {
 // deviceNow is a machine's record with what this node knows of it beyond that.
 func (m *Member) deviceNow(log *trust.Log, d trust.Device, seen presence.Sight) *warrenv1.Device {
 	out := directory.Describe(log, d, seen)
-	out.Server = out.Asleep && controller.SleepingServer(d, seen.Heard(d.ID))
+	out.MayBeOff = m.mayBeOff(d, seen.Heard(d.ID))
+	out.Server = out.Asleep && !out.MayBeOff
 	out.Os, out.Path = m.SharedReads.system(d.ID), m.pathTo(d)
 	return out
 }

@@ -9,7 +9,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	fleetv1 "warren/api/warren/fleet/v1"
-	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/policy"
 	"warren/consensus/trust"
 	"warren/fleet"
@@ -35,7 +34,9 @@ type Mesh struct {
 	// WasUp tells whether a machine has ever said where it is.
 	WasUp func(identity.NodeID) bool
 	// LastSeen is when a machine reported last; zero is never.
-	LastSeen  func(node string) time.Time
+	LastSeen func(node string) time.Time
+	// Chassis is the one that a machine has reported. It may be nil.
+	Chassis   func(node string) string
 	Documents []*fleetv1.Document
 	// Overloaded tells that this controller is too busy to hear its machines, so that
 	// their silence means nothing.
@@ -45,8 +46,9 @@ type Mesh struct {
 // rosters makes one roster after the other, in which whatever has not changed is the same
 // pointer. It is for one goroutine at a time.
 type rosters struct {
-	self identity.NodeID
-	last *fleetv1.Roster
+	self  identity.NodeID
+	last  *fleetv1.Roster
+	moves moves
 
 	// What follows from a log and a policy, until a time.
 	log         *trust.Log
@@ -76,7 +78,7 @@ func (r *rosters) next(m Mesh, moved map[identity.NodeID]string, now time.Time) 
 	machines := was.GetMachines()
 	listed := m.View.Log != r.log || m.View.Policy != r.policy || !r.until.IsZero() && !now.Before(r.until)
 	if listed {
-		machines = r.list(m.View, now)
+		machines = r.list(m, now)
 	}
 	rest := min(time.Duration(len(machines)/fewMachines)*restForFew, lookEvery)
 	if listed || len(moved) > 0 || m.Overloaded != was.GetOverloaded() || now.Sub(r.judged).Abs() >= rest {
@@ -102,7 +104,8 @@ func same[T comparable](a, b []T) bool {
 }
 
 // list takes over a log and a policy, and gives their machines with the presence that they had.
-func (r *rosters) list(v view.Now, now time.Time) []*fleetv1.Machine {
+func (r *rosters) list(m Mesh, now time.Time) []*fleetv1.Machine {
+	v := m.View
 	log := v.Log
 	members, until := v.Policy.Members(log, now)
 	r.log, r.policy, r.until, r.controllers = log, v.Policy, until, nil
@@ -130,10 +133,8 @@ func (r *rosters) list(v view.Now, now time.Time) []*fleetv1.Machine {
 		if d.Final && (r.until.IsZero() || d.NotAfter.Before(r.until)) {
 			r.until = d.NotAfter
 		}
-		next, machine := row{id: d.ID, at: len(machines)}, &fleetv1.Machine{
-			Id: d.ID.String(), Name: d.Name, Role: d.Role(), Tags: d.Tags, Site: d.Site, Customer: d.Customer,
-			Private: d.Ownership == warrenv1.Ownership_OWNERSHIP_BYOD,
-		}
+		next, machine := row{id: d.ID, at: len(machines)}, machineOf(d)
+		machine.Moves = r.moves.of(d.ID, m)
 		if i, known := slices.BinarySearchFunc(r.rows, next, byID); known {
 			was := r.last.GetMachines()[r.rows[i].at]
 			machine.Presence, machine.Since, machine.Address = was.GetPresence(), was.GetSince(), was.GetAddress()
@@ -168,11 +169,16 @@ func (r *rosters) judge(machines []*fleetv1.Machine, m Mesh, moved map[identity.
 		was := machines[row.at]
 		presence, since := r.presence(row, was, heard, &m, now)
 		address, asleep, server := cmp.Or(moved[row.id], was.GetAddress()), heard.Asleep(), false
+		var chassis string
+		if m.Chassis != nil {
+			chassis = m.Chassis(was.GetId())
+		}
 		if asleep {
 			d, _ := r.log.Device(row.id)
-			server = SleepingServer(d, *heard)
+			server = !MayBeOff(d, *heard, chassis)
 		}
-		if presence == was.GetPresence() && since == was.GetSince() && address == was.GetAddress() && asleep == was.GetAsleep() && server == was.GetServer() {
+		if presence == was.GetPresence() && since == was.GetSince() && address == was.GetAddress() && asleep == was.GetAsleep() && server == was.GetServer() &&
+			chassis == was.GetChassis() {
 			continue
 		}
 		if !copied {
@@ -180,6 +186,7 @@ func (r *rosters) judge(machines []*fleetv1.Machine, m Mesh, moved map[identity.
 		}
 		is := proto.CloneOf(was)
 		is.Presence, is.Since, is.Address, is.Asleep, is.Server = presence, since, address, asleep, server
+		is.Chassis = chassis
 		machines[row.at] = is
 	}
 	return machines

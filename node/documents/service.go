@@ -111,7 +111,7 @@ func concerns(v *document.Version, reader fleet.Scope, roster *fleet.Roster) boo
 	if proto.Unmarshal(v.Body, &s) != nil {
 		return reader.All && !reader.Confined()
 	}
-	if hidden := roster.HiddenSilence(reader, &s, v.Author); hidden || s.Register != nil {
+	if hidden := roster.HiddenSilence(reader, &s, v.Author, v.Time.UnixMilli()); hidden || s.Register != nil {
 		return !hidden
 	}
 	// Reading every member gives no sight of the devices without an agent.

@@ -48,6 +48,8 @@ type Feature struct {
 	Wants func(*plan.Self)
 	// LastSeen is when a machine last reported to this controller; zero is never.
 	LastSeen func(node string) time.Time
+	// Chassis is the one that a machine has reported to this controller; empty for none.
+	Chassis func(node string) string
 	// Agentless gives, on a controller, the devices without an agent that go with the members
 	// of a roster. It is called for every question, and gives the same pointer until they change.
 	Agentless func(*fleet.Roster) *fleet.Agentless

@@ -57,6 +57,7 @@ type held struct {
 	statement *warrenv1.Statement
 	targets   []identity.NodeID
 	polled    map[identity.NodeID]*jobv1.Polled
+	customers map[identity.NodeID]string // see job.Draft
 	pollers   map[identity.NodeID]bool
 	summary   string
 	undoAfter time.Duration
@@ -107,6 +108,7 @@ func (h *held) read(own *time.Location) error {
 		return errors.New("its author has not left it to the controllers")
 	}
 	h.Header, h.statement, h.targets, h.summary = j.Header, j.Signed.GetManifest(), j.Targets, job.Summary(j.Work)
+	h.customers = j.Customers
 	h.undoAfter = job.UndoAfter(j.Work)
 	if h.polled, h.packed = j.Polled, len(j.Signed.GetPacked()) > 0; h.GetScope().GetAgentless() {
 		h.scoped = j.Work

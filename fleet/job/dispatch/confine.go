@@ -7,12 +7,22 @@ import (
 	jobv1 "warren/api/warren/job/v1"
 	"warren/fleet"
 	"warren/fleet/job"
+	"warren/fleet/job/results"
 	"warren/mesh/identity"
 )
 
-// hides tells that a machine belongs to a customer that the reader may not be shown.
-func (r *reading) hides(m *machine) bool {
-	return r.scope.Confined() && !r.scope.HasCustomer(r.world.roster.Machine(m.hex).GetCustomer())
+// hides tells that a job on a machine, or its run e, belongs to a customer that the reader may not
+// be shown.
+func (r *reading) hides(v *seen, m *machine, e *results.Entry) bool {
+	if !r.scope.Confined() {
+		return false
+	}
+	// A standing job that a machine has left by its move is not its new customer's business, not
+	// even the withdrawal, which comes after the move.
+	if scope := v.GetScope(); scope != nil && !m.In(scope) && r.scope.HidesPastSince(r.world.roster.Machine(m.hex), v.GetCreated()) {
+		return true
+	}
+	return !r.scope.HasCustomer(r.customerOf(v, m, e))
 }
 
 // confine takes the customers that the reader may not be shown out of a job. It counts only the
@@ -23,11 +33,16 @@ func (r *reading) confine(v *seen, concerned []*machine) {
 		return
 	}
 	p := v.GetProgress()
-	if slices.ContainsFunc(concerned, r.hides) || v.GetDirect() && !v.own && len(concerned) < int(p.GetTargets()) {
-		v.rows = slices.DeleteFunc(v.rows, func(one row) bool { return r.hides(one.machine) })
+	hiddenRow := func(one row) bool { return r.hides(v, one.machine, one.entry) }
+	// A job that was signed for a machine's earlier customer may tell of them, although it goes on.
+	foreign := func(m *machine) bool {
+		return r.hides(v, m, nil) || v.GetScope() == nil && r.scope.HidesPast(r.world.roster.Machine(m.hex), v.GetCreated())
+	}
+	if slices.ContainsFunc(concerned, foreign) || slices.ContainsFunc(v.rows, hiddenRow) || v.GetDirect() && !v.own && len(concerned) < int(p.GetTargets()) {
+		v.rows = slices.DeleteFunc(v.rows, hiddenRow)
 		targets := map[identity.NodeID]bool{}
 		for _, m := range concerned {
-			if !r.hides(m) {
+			if !r.hides(v, m, nil) {
 				targets[m.ID] = true
 			}
 		}
@@ -39,7 +54,7 @@ func (r *reading) confine(v *seen, concerned []*machine) {
 			p.State = jobv1.JobState_JOB_STATE_DONE
 		}
 	}
-	if v.own || !v.shared && !r.world.roster.Hidden(r.scope, reachOf(v.GetScope())) {
+	if v.own || !v.shared && !r.world.roster.Hidden(r.scope, reachOf(v.Manifest)) {
 		return
 	}
 	terms := v.GetTerms()
@@ -60,8 +75,9 @@ func (r *reading) confine(v *seen, concerned []*machine) {
 const sharedJob = "it is not only for your customers, so its name, reason and work are not shown"
 
 // reachOf takes a filter for one that may name any customer.
-func reachOf(s *jobv1.Scope) fleet.Reach {
-	reach := fleet.Reach{IDs: slices.Clone(s.GetDevices()), Groups: fleet.GroupsOf(s), All: s.GetAll(), Author: fleet.Scope{All: true}}
+func reachOf(m *jobv1.Manifest) fleet.Reach {
+	s := m.GetScope()
+	reach := fleet.Reach{IDs: slices.Clone(s.GetDevices()), Groups: fleet.GroupsOf(s), All: s.GetAll(), Author: fleet.Scope{All: true}, Signed: m.GetCreated()}
 	for i, id := range reach.IDs {
 		if len(id) == fleet.SourceIDLength {
 			reach.IDs[i] = fleet.DeviceID(id, "")

@@ -3,13 +3,51 @@ package dispatch
 import (
 	"slices"
 
+	"warren/fleet"
+	"warren/fleet/job"
+	"warren/fleet/job/results"
 	"warren/mesh/identity"
 )
+
+// hasLeft tells that a member no longer belongs to the customer for whom the job lists it.
+func (h *held) hasLeft(m *machine) bool {
+	return m.runsJobs && !job.Belongs(m.Customer, h.customers[m.ID])
+}
+
+// customerOf is the label of the customer whom a job on a machine is about: the one that it names,
+// or else the one at the time. That is the time of the run, if e is one, for a job that lasts or an
+// earlier version, and otherwise when the job was signed.
+func (r *reading) customerOf(v *seen, m *machine, e *results.Entry) string {
+	if code := v.customers[m.ID]; code != "" {
+		return code
+	}
+	at := v.GetCreated()
+	switch lasting := job.Lasting(v.Manifest); {
+	case e != nil && (lasting || e.Version != v.GetVersion()):
+		at = e.Time
+	case lasting:
+		at = r.now.UnixMilli()
+	}
+	return fleet.CustomerAt(r.world.roster.Machine(m.hex), at)
+}
 
 // isFor tells whether a job has a machine of a customer, or a scope that names them. Every job
 // is for the empty code, and none for a customer that the reader may not be shown.
 func (r *reading) isFor(v *seen, code string) bool {
-	theirs := func(label string) bool { return identity.SameCustomer(label, code) }
-	return code == "" || r.scope.HasCustomer(code) && (slices.ContainsFunc(v.GetScope().GetCustomers(), theirs) ||
-		slices.ContainsFunc(v.rows, func(one row) bool { return theirs(r.world.roster.Machine(one.hex).GetCustomer()) }))
+	if code == "" {
+		return true
+	}
+	rows := v.rows
+	if !r.device.IsZero() {
+		rows = r.history(v)
+	}
+	named := slices.ContainsFunc(v.GetScope().GetCustomers(), func(label string) bool { return identity.SameCustomer(label, code) })
+	return r.scope.HasCustomer(code) && (named || len(r.rowsFor(v, rows, code)) > 0)
+}
+
+// rowsFor keeps the rows that are about the customer with a code, or all for the empty code.
+func (r *reading) rowsFor(v *seen, rows []row, code string) []row {
+	return slices.DeleteFunc(slices.Clone(rows), func(one row) bool {
+		return !job.Belongs(r.customerOf(v, one.machine, one.entry), code)
+	})
 }

@@ -62,7 +62,7 @@ func (d *Dispatcher) progress(ctx context.Context, h *held, w *world, now time.T
 	p.targets = make([]target, 0, len(h.targets))
 	for _, id := range h.targets {
 		m := p.machine(id)
-		p.targets = append(p.targets, p.target(m, m.runsJobs))
+		p.targets = append(p.targets, p.target(m, m.runsJobs && !h.hasLeft(m)))
 	}
 	if scope.GetAgentless() {
 		p.addDevices(offered)
@@ -193,6 +193,8 @@ func (p *progress) row(t target) (row, bool) {
 	}
 	r := row{machine: t.machine, state: jobv1.State_STATE_SKIPPED}
 	switch {
+	case p.hasLeft(t.machine) && (e == nil || e.State == jobv1.State_STATE_SCHEDULED || e.Finding == jobv1.Finding_FINDING_WITHDRAWN):
+		r.reason = job.ErrLeftCustomer.Error()
 	case t.awaitsCrisis():
 		r.state, r.reason = jobv1.State_STATE_QUEUED, job.HeldBack
 	case e != nil && e.Finding == jobv1.Finding_FINDING_WITHDRAWN && t.wanted && p.inForce():

@@ -145,7 +145,9 @@ type seen struct {
 	own bool
 	// shared is true for a job that also has customers whom the reader may not be shown.
 	shared bool
-	rows   []row
+	// customers is as in job.Draft.
+	customers map[identity.NodeID]string
+	rows      []row
 	// runs gives a machine's stored results.
 	runs func(*machine) []*results.Entry
 }
@@ -156,7 +158,7 @@ func (r *reading) look(ctx context.Context, l listed) *seen {
 	var concerned []*machine
 	if h := l.stored; h != nil {
 		p := r.progress(ctx, h, r.world, r.now, nil)
-		v = &seen{Header: h.Header, StoredJob: &jobv1.StoredJob{Signed: &jobv1.SignedJob{Manifest: h.statement}}}
+		v = &seen{Header: h.Header, customers: h.customers, StoredJob: &jobv1.StoredJob{Signed: &jobv1.SignedJob{Manifest: h.statement}}}
 		v.Progress, v.rows = p.status()
 		v.runs = func(m *machine) []*results.Entry {
 			earlier := slices.DeleteFunc(slices.Clone(p.all[m.ID]), func(e *results.Entry) bool { return e.Version >= h.GetVersion() })
@@ -178,7 +180,7 @@ func (r *reading) look(ctx context.Context, l listed) *seen {
 	}
 	v.own = r.owns(v.Header)
 	visible := func(m *machine) bool {
-		return (v.own || r.scope.Has(m.hex)) && (r.device.IsZero() || m.ID == r.device) && !r.hides(m)
+		return (v.own || r.scope.Has(m.hex)) && (r.device.IsZero() || m.ID == r.device) && !r.hides(v, m, nil)
 	}
 	if !slices.ContainsFunc(concerned, visible) && (!v.own || !r.device.IsZero()) {
 		return nil
@@ -269,6 +271,7 @@ func (r *reading) add(v *seen, one row, output bool) {
 	}
 	result.Device, result.Reason, result.Manifest, result.Summary = one.name, cmp.Or(one.reason, result.GetReason()), nil, ""
 	result.Node, result.Polled = one.hex, one.polled
+	result.Customer = v.customers[one.ID]
 	size := len(result.GetStdout()) + len(result.GetStderr())
 	switch {
 	case !output:
@@ -295,7 +298,7 @@ func (r *reading) history(v *seen) (out []row) {
 	}
 	for _, e := range v.runs(m) {
 		handOver := e.Run == 0 && e.State == jobv1.State_STATE_SCHEDULED
-		if !handOver && (len(v.rows) == 0 || v.rows[0].entry != e) {
+		if !handOver && !r.hides(v, m, e) && (len(v.rows) == 0 || v.rows[0].entry != e) {
 			out = append(out, rowOf(m, e))
 		}
 	}
@@ -334,9 +337,9 @@ func (s Service) List(ctx context.Context, req *jobv1.ListJobsRequest) (*jobv1.S
 		}
 		var rows []row
 		if remediations {
-			rows = started(v, req.GetAlert())
+			rows = r.started(v, req.GetAlert())
 		} else if !r.device.IsZero() {
-			rows = r.history(v)
+			rows = r.rowsFor(v, r.history(v), req.GetCustomer())
 		}
 		if req.GetAlert() != "" && len(rows) == 0 {
 			continue
@@ -350,10 +353,10 @@ func (s Service) List(ctx context.Context, req *jobv1.ListJobsRequest) (*jobv1.S
 }
 
 // started are the runs of a remediation by alerts whose id begins so, newest first.
-func started(v *seen, alert string) (out []row) {
+func (r *reading) started(v *seen, alert string) (out []row) {
 	for _, one := range v.rows {
 		for _, e := range v.runs(one.machine) {
-			if e.Alert != "" && strings.HasPrefix(e.Alert, alert) {
+			if e.Alert != "" && strings.HasPrefix(e.Alert, alert) && !r.hides(v, one.machine, e) {
 				out = append(out, rowOf(one.machine, e))
 			}
 		}

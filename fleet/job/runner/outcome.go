@@ -32,6 +32,8 @@ func refused(err error) *jobv1.Result {
 		hint = refusal.Hint
 	case errors.Is(err, job.ErrOtherCustomer):
 		hint = "warren script set NAME --shared, and then a new job"
+	case errors.Is(err, job.ErrLeftCustomer):
+		hint = "a new job for the machine's present customer"
 	case errors.Is(err, job.ErrNeedsSecond):
 		hint = "warren job approve, as another admin"
 	case errors.Is(err, job.ErrNotTarget), errors.Is(err, job.ErrStranger):

@@ -45,7 +45,7 @@ type Kind string
 // The kinds. Only a machine of the first is expected to be up at all times.
 const (
 	AlwaysOn Kind = ""
-	// Workplace is a desk or a laptop, or has the tag "intermittent".
+	// Workplace is what fleet.IsWorkplace holds for.
 	Workplace Kind = "workplace"
 	// Unmeasured is a sensor, or a source that stands for many devices. It has only incidents.
 	Unmeasured Kind = "unmeasured"

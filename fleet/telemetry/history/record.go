@@ -34,13 +34,12 @@ type openIncident struct {
 
 func keyOf(m *fleetv1.Machine) Key { return Key{m.GetId(), identity.CustomerCode(m.GetCustomer())} }
 
-// KindOf goes by what is signed: the machine's role and tags.
+// KindOf says how a machine counts for availability.
 func KindOf(m *fleetv1.Machine) Kind {
-	has := func(tag string) bool { return slices.Contains(m.GetTags(), tag) }
 	switch {
 	case m.GetPolled().GetIsSource(), m.GetPolled().GetRecord().GetClass() == series.SensorClass:
 		return Unmeasured
-	case has("intermittent"), !has("server") && (has("desk") || has("laptop") || m.GetRole() == "technician"):
+	case fleet.IsWorkplace(m):
 		return Workplace
 	}
 	return AlwaysOn

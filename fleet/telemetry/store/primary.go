@@ -61,7 +61,7 @@ func (s *Store) Evaluate(ctx context.Context, scope fleet.Scope, text string, st
 	}
 	q := &querier{store: s, view: v, scope: scope, readsAll: v.ReadsAll(scope)}
 	expr, err := parser.NewParser(parser.Options{}).ParseExpr(text)
-	if err != nil || !q.rewrite(expr) {
+	if err != nil || q.hidesPastSince(from) || !q.rewrite(expr) {
 		return nil, nil
 	}
 	start, end, step := stmt.Start.UnixMilli(), stmt.End.UnixMilli(), stmt.Interval.Milliseconds()

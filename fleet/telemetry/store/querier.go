@@ -40,6 +40,8 @@ type querier struct {
 	local    storage.Querier
 	from, to int64
 	selected int
+	// hidesPast tells that some samples of the period belong to a machine's earlier customer.
+	hidesPast bool
 
 	readsRemote bool
 	readSamples int
@@ -52,7 +54,9 @@ func (s *Store) querier(scope fleet.Scope, from, to int64, readsRemote bool) (st
 		return nil, err
 	}
 	v := s.view.Load()
-	return &querier{store: s, view: v, scope: scope, readsAll: v.ReadsAll(scope), local: local, from: from, to: to, readsRemote: readsRemote}, nil
+	q := &querier{store: s, view: v, scope: scope, readsAll: v.ReadsAll(scope), local: local, from: from, to: to, readsRemote: readsRemote}
+	q.hidesPast = q.hidesPastSince(from)
+	return q, nil
 }
 
 func (q *querier) Close() error { return q.local.Close() }
@@ -87,6 +91,11 @@ func (q *querier) show(b *labels.ScratchBuilder, sel selector, s storage.Series)
 	if !q.scope.Has(owner) || isMachine(owner) && !known || owner == recordedOwner && !q.readsAll || q.view.hides(owner, name) {
 		return nil
 	}
+	if q.hidesPast && q.movedSince(q.view.Machine(owner), q.from) {
+		if s = q.withoutHiddenPast(s, q.view.Machine(owner)); s == nil {
+			return nil
+		}
+	}
 	if followsState(name) {
 		if m := q.view.Agentless.Device(owner); m != nil && m.GetPresence() == fleetv1.Presence_PRESENCE_UNSPECIFIED && m.GetSince() <= q.to {
 			s = ended{s, m.GetSince()}
@@ -101,6 +110,9 @@ func (q *querier) show(b *labels.ScratchBuilder, sel selector, s storage.Series)
 // each visits the matching series on this controller.
 func (q *querier) each(ctx context.Context, hints storage.SelectHints, sel selector, visit func(storage.Series) error) error {
 	hints.Limit = 0 // it would count series that are filtered out
+	if q.hidesPast {
+		hints.Func = "" // the times of the samples decide whether a series is shown
+	}
 	horizon := q.store.horizon()
 	// A PromQL function skips the samples outside its range by itself.
 	hints.DisableTrimming = hints.Func != "" && hints.Start >= horizon
@@ -183,7 +195,7 @@ func (q *querier) LabelValues(ctx context.Context, name string, _ *storage.Label
 
 // distinct lists the values that a label has in the matching series, or without a label, their labels.
 func (q *querier) distinct(ctx context.Context, label string, matchers []*labels.Matcher) (_ []string, _ annotations.Annotations, err error) {
-	found, sel, all := map[string]bool{}, q.divide(matchers), q.scope.All && q.readsAll
+	found, sel, all := map[string]bool{}, q.divide(matchers), q.scope.All && q.readsAll && !q.hidesPast
 	note := func(s storage.Series) error {
 		if found[s.Labels().Get(label)] = true; label == "" {
 			s.Labels().Range(func(l labels.Label) { found[l.Name] = true })
