@@ -38,11 +38,12 @@ func newAlertsRules(a *app) *cobra.Command {
 		Use:   "rules",
 		Short: "Show, test and change the rules that raise alerts",
 		Long: `Show, test and change the rules that raise alerts. They are one Prometheus rule
-file. Applying a file replaces all rules, the defaults too, so start from what
-show prints; reset brings the defaults back. A controller runs check and test.
-On Linux they also work without one, unless the rules in force are tested.`,
-		Example: "  warren alerts rules show > rules.yaml\n  warren alerts rules check rules.yaml\n  warren alerts rules apply rules.yaml",
-	}, newRulesTest(a))
+file. add puts rules of your own beside the defaults. apply replaces all rules,
+the defaults too, unless the file has the line "with_defaults: true". reset
+brings the defaults back. A controller runs check and test. On Linux they also
+work without one, unless the rules in force are tested.`,
+		Example: "  warren alerts rules add mine.yaml\n  warren alerts rules show > rules.yaml\n  warren alerts rules check rules.yaml\n  warren alerts rules apply rules.yaml",
+	}, newRulesTest(a), newRulesAdd(rules))
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		err := cmd.Help()
 		if c, noNode := a.local(); noNode == nil {

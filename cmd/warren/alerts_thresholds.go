@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -11,6 +12,7 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/api/warren/fleet/v1/fleetv1connect"
+	"warren/fleet"
 	"warren/node/client"
 	"warren/node/fault"
 )
@@ -72,7 +74,8 @@ wins. With --device, say what holds there and why.`,
 				return err
 			}
 			rules := slices.DeleteFunc(r.GetRules(), func(one *fleetv1.RuleThreshold) bool {
-				return len(args) > 0 && !strings.EqualFold(one.GetRule(), args[0])
+				alert, _ := fleet.SensorLimit(one.GetRule())
+				return len(args) > 0 && !strings.EqualFold(one.GetRule(), args[0]) && (alert == "" || !strings.EqualFold(alert, args[0]))
 			})
 			if len(args) > 0 && len(rules) == 0 {
 				return fault.New(fault.NotFound, "no alert rule is named %q", args[0]).Try("warren alerts thresholds")
@@ -87,10 +90,15 @@ wins. With --device, say what holds there and why.`,
 			Use:   "set RULE VALUE",
 			Short: "Set the threshold of a rule, or switch it off or on",
 			Long: `Set the threshold of a rule in its unit. The value off switches the rule off, and
-on switches it on again where it is off for a wider group. For admins.`,
+on switches it on again where it is off for a wider group. For admins.
+
+SensorHigh:NAME and SensorLow:NAME are limits on the sensors' value with that
+name, in the sensor's own unit. Put -- before a number below zero.`,
 			Example: `  warren alerts thresholds set DiskFull 90
   warren alerts thresholds set DiskFull 98 --on backup-1
-  warren alerts thresholds set RebootPending off --on customer:acme`,
+  warren alerts thresholds set RebootPending off --on customer:acme
+  warren alerts thresholds set SensorHigh:temperature 8 --on fridge.kitchen
+  warren alerts thresholds set SensorHigh:temperature --on freezer.kitchen -- -15`,
 			Args: exactArgs("RULE", "VALUE"),
 		}),
 		a.changingThresholds(&cobra.Command{
@@ -108,7 +116,9 @@ func (a *app) printThresholds(rules []*fleetv1.RuleThreshold, ofDevice bool) err
 	for _, r := range rules {
 		one := thresholdJSON{Rule: r.GetRule(), Threshold: r.GetName(), Unit: r.GetUnit(), InForce: !r.GetMissing(), Adjustments: adjustmentsOf(r.GetAdjustments()...)}
 		own := &fleetv1.Adjustment{Target: "default"}
-		if r.GetName() != "" {
+		if r.GetSensorLimit() {
+			own.Off = true
+		} else if r.GetName() != "" {
 			one.Default, one.Min, one.Max, own.Value = &r.DefaultValue, &r.Min, &r.Max, &r.DefaultValue
 		}
 		row := []string{r.GetRule(), dash(r.GetName()), cmp.Or(onlyIf(r.GetMissing(), "not in force"), client.Setting(own, r.GetUnit()))}
@@ -136,6 +146,9 @@ func (a *app) printThresholds(rules []*fleetv1.RuleThreshold, ofDevice bool) err
 	}
 	return a.table([]string{"RULE", "THRESHOLD", "DEFAULT", "ADJUSTED", "FOR"}, rows)
 }
+
+// negativeNumber finds one at the end of an error about an unknown flag.
+var negativeNumber = regexp.MustCompile(`-[0-9][0-9.]*$`)
 
 // changingThresholds completes set and unset, which lacks the value.
 func (a *app) changingThresholds(cmd *cobra.Command) *cobra.Command {
@@ -171,6 +184,12 @@ func (a *app) changingThresholds(cmd *cobra.Command) *cobra.Command {
 			a.say("%s", printable(fmt.Sprintf("The earlier adjustment for %s (%s) %s removed.", adjustedFor(one), client.Setting(one, before.GetUnit()), is)))
 		}
 		return nil
+	})
+	cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
+		if number := negativeNumber.FindString(err.Error()); number != "" {
+			return fault.New(fault.Invalid, "%s was taken for a flag", number).Try("the flags first, and at the end: -- %s", number)
+		}
+		return cmd.Root().FlagErrorFunc()(cmd, err)
 	})
 	cmd.Flags().StringArrayVar(&req.Selector, "on", nil, "a device, site:S or customer:C; may be repeated (default everything)")
 	cmd.Flags().BoolVar(&req.DryRun, "dry-run", false, "show what would happen, change nothing")

@@ -201,7 +201,7 @@ func (s settingsFile) newApply() *cobra.Command {
 
 func (s settingsFile) apply(ctx context.Context, c *client.Local, file string, req *fleetv1.PutDocumentRequest) error {
 	// Where nobody can be asked, whoever wrote the command has decided.
-	asks := s.question != "" && s.interactive() && !req.GetDryRun()
+	asks := s.question != "" && !keepsDefaults(req.GetBody()) && s.interactive() && !req.GetDryRun()
 	if asks {
 		checked, err := c.Check(ctx, s.kind, req.GetBody())
 		if err != nil {
@@ -232,7 +232,9 @@ func (s settingsFile) apply(ctx context.Context, c *client.Local, file string, r
 		return nil
 	}
 	s.say("%s is in force (revision %d).", file, r.GetRevision())
-	if s.defaults != nil {
+	if keepsDefaults(req.GetBody()) {
+		s.say("The default rules hold too.")
+	} else if s.defaults != nil {
 		s.say("It replaces the defaults. To go back to them: %s %s reset", s.self(), s.verb)
 	}
 	return nil

@@ -69,13 +69,10 @@ func (s thresholdService) Set(ctx context.Context, req *fleetv1.SetThresholdRequ
 		return nil, err
 	}
 	removes := strings.TrimSpace(req.GetValue()) == ""
-	i := slices.IndexFunc(list.GetRules(), func(r *fleetv1.RuleThreshold) bool {
-		return strings.EqualFold(r.GetRule(), req.GetRule()) && (removes || !r.GetMissing())
-	})
-	if i < 0 {
-		return nil, fault.New(fault.NotFound, "no alert rule is named %.70q", req.GetRule()).Try("warren alerts thresholds")
+	rule, err := ruleNamed(list.GetRules(), req.GetRule(), removes)
+	if err != nil {
+		return nil, err
 	}
-	rule := list.GetRules()[i]
 	setting, err := settingOf(rule, req.GetValue())
 	if err != nil {
 		return nil, err
@@ -83,6 +80,11 @@ func (s thresholdService) Set(ctx context.Context, req *fleetv1.SetThresholdRequ
 	targets, err := m.targets(ctx, rule, req.GetSelector())
 	if err != nil {
 		return nil, err
+	}
+	if rule.GetSensorLimit() && setting.Value != nil {
+		if err := m.checkSensorValue(ctx, rule.GetRule(), targets); err != nil {
+			return nil, err
+		}
 	}
 	out := &fleetv1.SetThresholdResponse{Before: rule}
 	err = m.documents.EditThresholds(ctx, req.GetDryRun(), func(all []*fleetv1.Adjustment) (kept []*fleetv1.Adjustment) {
@@ -109,6 +111,20 @@ func (s thresholdService) Set(ctx context.Context, req *fleetv1.SetThresholdRequ
 	return out, err
 }
 
+// ruleNamed finds a rule in any case. A limit on a sensor's value need not be listed yet.
+func ruleNamed(rules []*fleetv1.RuleThreshold, name string, orMissing bool) (*fleetv1.RuleThreshold, error) {
+	if alert, value := fleet.SensorLimit(name); alert != "" {
+		return sensorLimitRule(rules, alert, value)
+	}
+	i := slices.IndexFunc(rules, func(r *fleetv1.RuleThreshold) bool {
+		return strings.EqualFold(r.GetRule(), name) && (orMissing || !r.GetMissing())
+	})
+	if i < 0 {
+		return nil, fault.New(fault.NotFound, "no alert rule is named %.70q", name).Try("warren alerts thresholds")
+	}
+	return rules[i], nil
+}
+
 // settingOf reads "off", "on" or a threshold of a rule.
 func settingOf(rule *fleetv1.RuleThreshold, text string) (*fleetv1.Adjustment, error) {
 	switch text = strings.ToLower(strings.TrimSpace(text)); {
@@ -118,7 +134,11 @@ func settingOf(rule *fleetv1.RuleThreshold, text string) (*fleetv1.Adjustment, e
 		return nil, fault.New(fault.Invalid, "%s has no threshold that can be set", rule.GetRule()).Try("off or on")
 	}
 	value, err := strconv.ParseFloat(strings.TrimSpace(strings.TrimSuffix(text, strings.ToLower(rule.GetUnit()))), 64)
-	if within := value >= rule.GetMin() && value <= rule.GetMax(); err != nil || !within {
+	within := err == nil && value >= rule.GetMin() && value <= rule.GetMax()
+	if !within && rule.GetSensorLimit() {
+		return nil, fault.New(fault.Invalid, "the limit of %s is a number, not %.40q", rule.GetRule(), text).Try("a number without a unit, such as 8 or 7.5; warren device SENSOR shows its values")
+	}
+	if !within {
 		return nil, fault.New(fault.Invalid, "the threshold of %s is a number from %s to %s, not %.40q", rule.GetRule(),
 			fleet.Quantity(rule.GetMin(), rule.GetUnit()), fleet.Quantity(rule.GetMax(), rule.GetUnit()), text).
 			Try("%v, which is the default, or off", rule.GetDefaultValue())

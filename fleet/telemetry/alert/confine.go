@@ -48,7 +48,7 @@ func (m *mesh) withoutHiddenReasons(reader fleet.Scope) func(*fleetv1.Alert) *fl
 		reason := a.GetReason()
 		if _, judged := shown[reason]; !judged || !shown[reason] && len(m.silences[a.GetId()]) > 0 {
 			shown[reason] = slices.ContainsFunc(slices.Concat(m.silences[a.GetId()], m.windows), func(s silence) bool {
-				return s.GetReason() == reason && !m.HiddenSilence(reader, s.Silence, s.document.GetAuthor())
+				return s.GetReason() == reason && !m.HiddenSilence(reader, s.Silence, s.document.GetAuthor(), s.document.GetTime())
 			})
 		}
 		if !shown[reason] {
@@ -57,4 +57,14 @@ func (m *mesh) withoutHiddenReasons(reader fleet.Scope) func(*fleetv1.Alert) *fl
 		}
 		return a
 	}
+}
+
+// endedForAnother tells that a resolved alert began while one of its machines still belonged to a
+// customer whom the reader may not be shown. One that goes on is the machine's present state.
+func (m *mesh) endedForAnother(a *fleetv1.Alert, reader fleet.Scope) bool {
+	if a.GetResolvedAt() == 0 || !reader.Confined() {
+		return false
+	}
+	hidden := func(node string) bool { return reader.HidesPast(m.Machine(node), a.GetSince()) }
+	return hidden(a.GetNode()) || slices.ContainsFunc(a.GetMachines(), func(one *fleetv1.AlertMachine) bool { return hidden(one.GetNode()) })
 }

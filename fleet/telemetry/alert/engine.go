@@ -97,6 +97,7 @@ type snapshot struct {
 // and timings.
 type ruleSet struct {
 	*rule.File
+	written     *rule.File        // File without the limits on sensors' values
 	document    *fleetv1.Document // nil for the default rules
 	isDefault   map[string]bool   // by key, with an entry for each alerting rule
 	presence    map[*rule.Group]signal
@@ -209,16 +210,18 @@ func (e *Engine) adopt(document *fleetv1.Document, adjustments []byte) {
 				return
 			}
 			if file, document = e.defaults, nil; e.rules != nil {
-				file, document = e.rules.File, e.rules.document
+				file, document = e.rules.written, e.rules.document
 			}
 		}
 	}
+	adjusted, adjustedErr := readAdjustments(adjustments)
+	written := file
+	file = written.WithLimits(slices.Collect(maps.Keys(adjusted)))
 	set := &ruleSet{
-		File: file, document: document, isDefault: map[string]bool{}, presence: map[*rule.Group]signal{},
+		File: file, written: written, adjusted: adjusted, adjustedErr: adjustedErr, document: document, isDefault: map[string]bool{}, presence: map[*rule.Group]signal{},
 		unevaluated: map[*rule.Group]bool{}, failures: map[*rule.Rule]string{}, timings: map[*rule.Rule]timing{},
 		names: namesOf(file), thresholds: map[*rule.Rule]*rule.Threshold{}, adjustedBy: adjustments,
 	}
-	set.adjusted, set.adjustedErr = readAdjustments(adjustments)
 	for _, g := range file.Groups {
 		set.unevaluated[g] = true
 		if slices.ContainsFunc(g.Rules, (*rule.Rule).ReadsPresence) {
@@ -228,7 +231,7 @@ func (e *Engine) adopt(document *fleetv1.Document, adjustments []byte) {
 	for _, r := range file.Rules {
 		if r.Alert != "" {
 			set.thresholds[r] = rule.ThresholdOf(r, e.defaults)
-			set.isDefault[r.Key] = slices.ContainsFunc(e.defaults.Rules, func(d *rule.Rule) bool { return reflect.DeepEqual(d.Rule, r.Rule) })
+			set.isDefault[r.Key] = r.IsSensorLimit() || slices.ContainsFunc(e.defaults.Rules, func(d *rule.Rule) bool { return reflect.DeepEqual(d.Rule, r.Rule) })
 		}
 	}
 	e.rules = set

@@ -136,7 +136,7 @@ func (s *state) update(m *mesh, ev evaluation) (again bool) {
 		machine, revoked := m.machineOf(match.Series)
 		down := machine != nil && ev.rule.ReadsPresence() && !ev.rule.ReadsUnpolled() && match.Value == 0
 		many := m.Agentless.OneOfMany(machine.GetId())
-		if revoked || machine.GetPrivate() || down && personal(machine) || stopped(machine) || many && (down || ev.rule.ReadsSilent()) && !offline(machine) {
+		if revoked || machine.GetPrivate() || down && leftOut(machine, ev.rule.Key) || stopped(machine) || many && (down || ev.rule.ReadsSilent()) && !offline(machine) {
 			continue
 		}
 		id, thing := identify(ev.rule, machine, many, match.Series)
@@ -159,7 +159,7 @@ func (s *state) update(m *mesh, ev evaluation) (again bool) {
 		quoted := in.Annotations["output"]
 		in.Labels, in.Annotations, in.Value = match.Labels, match.Annotations, finite(match.Value)
 		in.Down, in.DefaultRule, in.Limit = down, ev.isDefault, nil
-		if len(ev.set.adjusted[ev.rule.Alert]) > 0 {
+		if len(ev.set.adjusted[ev.rule.Adjusted()]) > 0 {
 			in.Limit = ev.set.limitOf(ev.rule, in.machine(m))
 		}
 		s.changed = s.changed || !in.Cleared.IsZero()

@@ -12,6 +12,7 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet"
+	"warren/fleet/telemetry/alert/rule"
 )
 
 // mesh is a roster with what alerts look up in it. It is immutable.
@@ -43,7 +44,7 @@ func (m *mesh) next(roster *fleet.Roster, now time.Time) *mesh {
 		}
 	}
 	for was, is := range roster.Changes(m.Roster) {
-		if offline(is) && !personal(is) && !offline(was) {
+		if offline(is) && !fleet.MayBeOff(is) && !offline(was) {
 			out.lastLoss = now
 		}
 	}
@@ -73,7 +74,7 @@ func (m *mesh) next(roster *fleet.Roster, now time.Time) *mesh {
 
 func (m *mesh) presenceDiffers(before *mesh) bool {
 	for was, is := range m.Changes(before.Roster) {
-		if is != nil && (is.GetPresence() != was.GetPresence() || personal(is) != personal(was)) {
+		if is != nil && (is.GetPresence() != was.GetPresence() || is.GetAsleep() != was.GetAsleep() || fleet.MayBeOff(is) != fleet.MayBeOff(was)) {
 			return true
 		}
 	}
@@ -99,8 +100,12 @@ func (m *mesh) machineOf(series labels.Labels) (machine *fleetv1.Machine, revoke
 func online(m *fleetv1.Machine) bool  { return m.GetPresence() == fleetv1.Presence_PRESENCE_ONLINE }
 func offline(m *fleetv1.Machine) bool { return m.GetPresence() == fleetv1.Presence_PRESENCE_OFFLINE }
 
-// personal tells whether a machine's absence is its user's business: it is somebody's
-// own, or a desk or laptop that has gone to sleep.
-func personal(m *fleetv1.Machine) bool {
-	return m.GetPrivate() || m.GetRole() == "technician" || m.GetAsleep() && !m.GetServer()
+// leftOut tells whether a rule on presence leaves out a machine that is down. MachineDown leaves
+// out all that may be off. Somebody's own rule can be meant for a desk or laptop, such as one that
+// has been away for a month, so it leaves out only those of technicians and those that sleep.
+func leftOut(m *fleetv1.Machine, ruleKey string) bool {
+	if ruleKey == rule.MachineDown {
+		return fleet.MayBeOff(m)
+	}
+	return m.GetRole() == "technician" || m.GetAsleep() && !m.GetServer()
 }

@@ -127,7 +127,7 @@ func (f *findings) judgePoll(in *instance) verdict {
 		return recovered
 	case len(f.values[series.Omitted][in.Node])+len(f.values[series.SectionUnreadable][in.Node]) > 0,
 		f.has(f.exists, in.Node, thing), m.Label == "",
-		f.metric == series.SensorDrift, f.metric == series.SensorUnusual: // the sensor has not said it again
+		f.metric == series.SensorDrift, f.metric == series.SensorUnusual, f.metric == series.SensorValue: // the sensor has not said it again
 		return unread
 	case f.metric == series.PrinterFault:
 		return recovered

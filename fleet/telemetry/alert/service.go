@@ -77,7 +77,7 @@ func (e *Engine) List(ctx context.Context, req *fleetv1.ListAlertsRequest) (*fle
 		} else if !readsAll {
 			a = visible(counting(a, mesh.count(current.unpolled[a.GetId()], scope)), scope)
 		}
-		if a == nil || !strings.HasPrefix(a.GetId(), req.GetId()) || req.GetNode() != "" && !concerns(a, req.GetNode()) {
+		if a == nil || mesh.endedForAnother(a, scope) || !strings.HasPrefix(a.GetId(), req.GetId()) || req.GetNode() != "" && !concerns(a, req.GetNode()) {
 			continue
 		}
 		switch a.GetState() {
@@ -155,7 +155,7 @@ func (e *Engine) GetRules(ctx context.Context, req *fleetv1.GetRulesRequest) (*f
 	if scope, _ := e.caller(ctx); scope.Confined() && d != nil {
 		return &fleetv1.GetRulesResponse{Text: rulesWithheld + e.defaults.Text, Revision: d.GetRevision(), Author: d.GetAuthor(), Time: d.GetTime()}, nil
 	}
-	return &fleetv1.GetRulesResponse{Text: set.Text, Revision: d.GetRevision(), Author: d.GetAuthor(), Time: d.GetTime(), Lacking: e.lacking(ctx, set.File)}, nil
+	return &fleetv1.GetRulesResponse{Text: set.Text, Revision: d.GetRevision(), Author: d.GetAuthor(), Time: d.GetTime(), Lacking: e.lacking(ctx, set.File), WithDefaults: set.WithDefaults}, nil
 }
 
 const rulesHint = "warren alerts rules show, for a valid file to compare with"

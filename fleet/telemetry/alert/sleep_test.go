@@ -30,3 +30,28 @@ func TestAControllerAmongSleepingDesksIsNotCutOff(t *testing.T) {
 		c.pass(10 * minute)
 	})
 }
+
+func TestDesksAndLaptopsThatAreSwitchedOffRaiseNoMachineDown(t *testing.T) {
+	story(t, func(_ *testing.T, c *controller) {
+		c.at("berlin", "", "desk", "tagged", "laptop", "till")
+		c.machine("desk").Tags = []string{"desk"}
+		c.machine("tagged").Tags = []string{"laptop"}
+		c.machine("laptop").Chassis = "laptop"
+		c.machine("till").Chassis = "desktop"
+		c.pass(minute)
+		c.down("desk", "tagged", "laptop")
+		c.pass(10 * minute)
+		c.down("till")
+		c.pass(minute, "firing: till is down")
+	})
+}
+
+func TestAnOwnRuleStillSeesALaptopThatIsAway(t *testing.T) {
+	story(t, func(_ *testing.T, c *controller) {
+		c.rules(`{alert: Away, expr: warren_up == 0}`)
+		c.machine("web").Tags = []string{"laptop"}
+		c.pass(minute)
+		c.down("web")
+		c.pass(minute, "firing: Away on web")
+	})
+}

@@ -70,7 +70,7 @@ type limit struct {
 
 // limitOf is nil where the rule's own threshold holds for a machine.
 func (set *ruleSet) limitOf(r *rule.Rule, m *fleetv1.Machine) *limit {
-	t, a := set.thresholds[r], set.adjusted[r.Alert].holding(m)
+	t, a := set.thresholds[r], set.adjusted[r.Adjusted()].holding(m)
 	if t == nil || a == nil || a.Value == nil {
 		return nil
 	}
@@ -96,6 +96,10 @@ func (l *limit) describe(a *fleetv1.Alert) {
 
 // switchedOff tells whether an instance's rule is switched off for its machine.
 func (set *ruleSet) switchedOff(m *mesh, in *instance) bool {
+	if _, value := fleet.SensorLimit(in.Rule); value != "" { // it holds only where it has a threshold
+		a := set.adjusted[in.Rule].holding(in.machine(m))
+		return a == nil || a.GetOff()
+	}
 	all := set.adjusted[in.Labels["alertname"]]
 	return len(all) > 0 && all.holding(in.machine(m)).GetOff()
 }
@@ -120,7 +124,7 @@ func (ev evaluation) wait(in *instance) time.Duration {
 // matches evaluates an alerting rule with its adjustments. However many those are, it makes one
 // query, with the widest threshold, and holds each result against that of its machine.
 func (r *runner) matches(ctx context.Context, each *rule.Rule, now time.Time) ([]rule.Match, error) {
-	all, t := r.set.adjusted[each.Alert], r.set.thresholds[each]
+	all, t := r.set.adjusted[each.Adjusted()], r.set.thresholds[each]
 	if len(all) == 0 {
 		return r.evaluator.Matches(ctx, each, now)
 	}

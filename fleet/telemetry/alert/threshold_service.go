@@ -44,7 +44,10 @@ func (s thresholdService) List(ctx context.Context, req *fleetv1.ListThresholdsR
 	for _, name := range report.BackupRules() {
 		rules[name] = &fleetv1.RuleThreshold{Rule: name}
 	}
-	for _, r := range set.Rules {
+	for _, name := range []string{fleet.SensorHigh, fleet.SensorLow} {
+		rules[name] = sensorLimitOf(name)
+	}
+	for _, r := range set.written.Rules {
 		// People's own rules may be named after a customer.
 		if r.Alert == "" || rules[r.Alert].GetName() != "" || !s.engine.defaultNames[r.Alert] && scope.Confined() {
 			continue
@@ -57,7 +60,13 @@ func (s thresholdService) List(ctx context.Context, req *fleetv1.ListThresholdsR
 	shown := m.showing(scope)
 	for name, all := range set.adjusted {
 		for _, a := range all {
-			if a = shown(a); a == nil || rules[name] == nil && a.GetOn() == "" && scope.Confined() {
+			if a = shown(a); a == nil {
+				continue
+			}
+			if _, value := fleet.SensorLimit(name); value != "" && rules[name] == nil {
+				rules[name] = sensorLimitOf(name)
+			}
+			if rules[name] == nil && a.GetOn() == "" && scope.Confined() {
 				continue
 			}
 			if rules[name] == nil {
@@ -75,6 +84,10 @@ func (s thresholdService) List(ctx context.Context, req *fleetv1.ListThresholdsR
 	return &fleetv1.ListThresholdsResponse{
 		Rules: slices.SortedFunc(maps.Values(rules), func(a, b *fleetv1.RuleThreshold) int { return cmp.Compare(a.GetRule(), b.GetRule()) }),
 	}, nil
+}
+
+func sensorLimitOf(name string) *fleetv1.RuleThreshold {
+	return &fleetv1.RuleThreshold{Rule: name, Name: "value", Min: -rule.MaxLimit, Max: rule.MaxLimit, SensorLimit: true}
 }
 
 // showing gives a function that makes of an adjustment what a reader is shown, which may be nil.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet"
 	"warren/fleet/telemetry/alert/rule"
 )
 
@@ -165,7 +166,7 @@ func (m *mesh) siteState(p place) (lit, dark bool) {
 	for _, list := range [][]*fleetv1.Machine{m.devices.bySite[p.Site], m.GetMachines()} {
 		for _, machine := range list {
 			switch {
-			case !p.holds(machine) || personal(machine):
+			case !p.holds(machine) || fleet.MayBeOff(machine):
 			case online(machine):
 				return true, false
 			case !offline(machine) && !machine.GetPolled().GetUnpolled():

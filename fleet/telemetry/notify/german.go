@@ -103,6 +103,8 @@ func germanRules() map[string][2]string {
 		"SensorSilent":           {"{device} meldet sich nicht mehr", "Prüfen Sie Batterie oder Stromversorgung und die Funkverbindung."},
 		"SensorDrift":            {"{device} meldet für {thing} einen anderen Wert als vorgegeben", "Senden Sie die Einstellung erneut."},
 		"SensorBatteryLow":       {"Die Batterie von {device} ist schwach", "Tauschen Sie die Batterie aus, oder laden Sie sie."},
+		"SensorHigh":             {"{thing} von {device} liegt über der Grenze", "Prüfen Sie den Ort und den Sensor."},
+		"SensorLow":              {"{thing} von {device} liegt unter der Grenze", "Prüfen Sie den Ort und den Sensor."},
 		"SensorUnusual":          {"{thing} von {device} liegt weit außerhalb des üblichen Bereichs", "Prüfen Sie den Ort und den Sensor."},
 		"DiskFull":               {"{thing} auf {device} ist zu {percent} belegt", "Löschen Sie Dateien, oder vergrößern Sie das Dateisystem."},
 		"DiskFillingUp":          {"{thing} auf {device} ist in etwa {n} Std. voll", "Finden Sie heraus, was wächst, oder vergrößern Sie das Dateisystem."},

@@ -1,4 +1,5 @@
 # warren's default alert rules, in Prometheus' format.
+# To have rules of your own beside them: warren alerts rules add FILE
 # A file that you apply replaces all of them, so start from a copy:
 #   warren alerts rules show > rules.yaml
 # Keep this list in your copy. warren points out the newer rules that a file does not name.
@@ -9,7 +10,7 @@ groups:
   - name: presence
     interval: 30s
     rules:
-      # Tag machines "intermittent" if they are switched off in normal use.
+      # Desks and laptops are left out. Tag other machines "intermittent" if they are switched off in normal use.
       - alert: MachineDown
         expr: warren_up{tags!~".*,intermittent,.*"} == 0
         for: 10s

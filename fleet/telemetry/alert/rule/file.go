@@ -60,8 +60,10 @@ const (
 
 // File is a valid rule file. It is immutable.
 type File struct {
-	Text   string
-	Groups []*Group
+	Text string
+	// WithDefaults tells that the text adds to the default rules, which come first in Groups.
+	WithDefaults bool
+	Groups       []*Group
 	// Rules are those of all groups, in order.
 	Rules []*Rule
 }
@@ -89,6 +91,8 @@ type Rule struct {
 	expr   parser.Expr
 	offset time.Duration
 	limit  int
+
+	sensorLimit *Threshold
 }
 
 // Name is the name of the alert or of the recorded series.
@@ -126,6 +130,8 @@ func Parse(content []byte) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
+	f := &File{Text: text}
+	text, f.WithDefaults = cutWithDefaults(text)
 	if err := checkShape(text); err != nil {
 		return nil, err
 	}
@@ -138,7 +144,9 @@ func Parse(content []byte) (*File, error) {
 		}
 		return nil, errors.Join(errs...)
 	}
-	f := &File{Text: text}
+	if f.WithDefaults {
+		parsed.Groups = append(defaultsBeside(parsed.Groups), parsed.Groups...)
+	}
 	named := map[string]int{}
 	recorded := map[string][]*Rule{}
 	for _, g := range parsed.Groups {

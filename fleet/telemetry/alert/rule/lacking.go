@@ -15,6 +15,9 @@ var word = regexp.MustCompile(`\w+`)
 // Lacking lists the newer rules of defaults that f names nowhere, and for which it has no
 // rule with the same expression.
 func (f *File) Lacking(defaults *File) []*Rule {
+	if f.WithDefaults {
+		return nil
+	}
 	newer, named := word.FindAllString(laterDefaults.FindString(defaults.Text), -1), word.FindAllString(f.Text, -1)
 	return slices.DeleteFunc(slices.Clone(defaults.Rules), func(d *Rule) bool {
 		return !slices.Contains(newer, d.Alert) || slices.Contains(named, d.Alert) ||

@@ -23,8 +23,11 @@ type Threshold struct {
 }
 
 // ThresholdOf gives the threshold of a rule that has the name and the expression of one of
-// defaults, or nil.
+// defaults, or that is a limit on a sensor's value. It is nil for any other.
 func ThresholdOf(r *Rule, defaults *File) *Threshold {
+	if r.IsSensorLimit() {
+		return r.sensorLimit
+	}
 	const day = 24 * time.Hour
 	t, known := map[string]Threshold{
 		"DiskFull":             {Name: "used", Unit: "%", Default: 95, Min: 1, Max: 100, operator: ">", Release: 2},
