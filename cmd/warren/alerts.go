@@ -152,7 +152,7 @@ func alertState(one *fleetv1.Alert) string {
 	case state == "resolved":
 		return commas(state+" at "+clock(millis(one.GetResolvedAt())), one.GetResolvedReason())
 	case one.GetSilencedUntil() != 0:
-		return state + ", silenced by " + one.GetSilencedBy()
+		return state + ", silenced by " + one.GetSilencedBy() + " until " + clock(millis(one.GetSilencedUntil()))
 	case one.GetAcknowledgedBy() != "":
 		return state + ", acknowledged by " + one.GetAcknowledgedBy()
 	case one.GetStale():

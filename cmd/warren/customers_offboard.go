@@ -29,11 +29,39 @@ type endedItemJSON struct {
 	Name string `json:"name"`
 	ID   string `json:"id"`
 	Note string `json:"note"`
+	// These are for windows and silences.
+	Mutes  []string `json:"mutes,omitempty"`
+	Author string   `json:"author,omitempty"`
+	Until  string   `json:"until,omitempty"`
+	Every  string   `json:"every,omitempty"`
+}
+
+func mutes(it *endedItem) bool { return it.GetKind() == "window" || it.GetKind() == "silence" }
+
+// mutedWords says what a window or a silence mutes, by whom and until when. It is empty for
+// other items.
+func mutedWords(it *endedItem) string {
+	if !mutes(it) {
+		return ""
+	}
+	when := "until " + cmp.Or(clock(millis(it.GetUntil())), "it resolves")
+	if it.GetEvery() != "" {
+		length := span(time.Duration(it.GetDurationMs()) * time.Millisecond)
+		when = fmt.Sprintf("for %s on the schedule %s, without an end", length.String(), it.GetEvery())
+	}
+	return fmt.Sprintf("mutes %s %s (set by %s)", cmp.Or(some(it.GetTargets(), 0), "alerts"), when, it.GetAuthor())
 }
 
 func endedItemsJSON(items []*endedItem) []endedItemJSON {
 	return mapped(items, func(it *endedItem) endedItemJSON {
-		return endedItemJSON{it.GetKind(), it.GetName(), it.GetId(), it.GetNote()}
+		out := endedItemJSON{Kind: it.GetKind(), Name: it.GetName(), ID: it.GetId(), Note: it.GetNote()}
+		if mutes(it) {
+			out.Mutes = it.GetTargets()
+			out.Author = it.GetAuthor()
+			out.Until = stamp(millis(it.GetUntil()))
+			out.Every = it.GetEvery()
+		}
+		return out
 	})
 }
 
@@ -205,6 +233,11 @@ func (a *app) showEnding(plan *customerv1.Offboarding) error {
 	}
 	if slices.ContainsFunc(plan.GetItems(), func(it *endedItem) bool { return it.GetKind() == "secret" }) {
 		a.say("The export has no passwords. Hand the secrets over first: %s secrets --customer %s", a.self(), plan.GetCode())
+	}
+	for _, it := range slices.Concat(plan.GetItems(), plan.GetLeft()) {
+		if mutes(it) && !a.json {
+			a.say("The %s %q %s.", it.GetKind(), printable(it.GetName()), printable(mutedWords(it)))
+		}
 	}
 	for _, it := range plan.GetLeft() {
 		name := printable(it.GetName())

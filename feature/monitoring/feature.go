@@ -58,6 +58,8 @@ type monitor struct {
 	// sampler is nil on a private machine.
 	sampler *metrics.Sampler
 
+	longWindows longWindows
+
 	// These are nil but on controllers.
 	controller host.Controller
 	catalog    *catalog.Catalog
@@ -106,6 +108,7 @@ func Feature(jobs Jobs, backups Backups) (host.Feature, Storage) {
 			{Lane: outbox.Lane{Name: fleet.Events, MaxEntries: 20_000, MaxBytes: 8 << 20}, Receive: m.receive},
 		},
 		LastSeen: func(node string) time.Time { return m.catalog.LastSeen(node) },
+		Chassis:  func(node string) string { return Storage{m}.Hardware(node).GetChassis() },
 	}, Storage{m}
 }
 
@@ -140,7 +143,7 @@ func (m *monitor) openReadings(box fleet.Outbox) {
 }
 
 func (m *monitor) parts() ([]host.Part, error) {
-	all := []host.Part{{Name: "inventory", Run: m.inventory.Run, Optional: true}}
+	all := []host.Part{{Name: "inventory", Run: m.inventory.Run, Optional: true}, {Name: "windows", Problems: m.longWindowProblems}}
 	if m.sampler != nil {
 		all = append(all,
 			host.Part{Name: "metrics", Run: m.sampler.Run, Optional: true},

@@ -89,3 +89,25 @@ func (r *Window) Around(now time.Time) (last, next Period) {
 	}
 	return last, Period{}
 }
+
+// OpenShare is the share of the time in which the window is open, from its next period on. It
+// looks at five weeks or 200 periods, whichever ends first.
+func (r *Window) OpenShare(now time.Time) float64 {
+	const mostPeriods, horizon = 200, 35 * 24 * time.Hour
+	first := r.schedule.Next(job.Minute(now.In(r.zone)))
+	run := first
+	var open, elapsed time.Duration
+	for range mostPeriods {
+		if run == 0 || elapsed >= horizon {
+			break
+		}
+		if run = r.schedule.Next(run); run != 0 {
+			open += r.duration
+			elapsed = job.When(run, r.zone).Sub(job.When(first, r.zone))
+		}
+	}
+	if elapsed <= 0 {
+		return 0
+	}
+	return float64(open) / float64(elapsed)
+}

@@ -85,6 +85,7 @@ const (
 	SecretsUnreadable Code = "secrets-unreadable"  // the command that applies them
 	SecretsExposed    Code = "secrets-exposed"     // former controllers, the command that applies them
 	RegisterCopy      Code = "register-copy"       // the reason, in English
+	LongWindow        Code = "long-window"         // what is muted, the author, the last day or nothing if it recurs, the ID
 )
 
 // Of sites: on a gateway, and on the members that use it.

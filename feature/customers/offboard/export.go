@@ -163,7 +163,7 @@ func (e *export) runs(ctx context.Context) error {
 	var runs []*jobv1.Result
 	listed := map[string]bool{}
 	for _, id := range e.devices {
-		r, err := e.jobService().List(ctx, &jobv1.ListJobsRequest{Device: id, Limit: allJobs})
+		r, err := e.jobService().List(ctx, &jobv1.ListJobsRequest{Device: id, Customer: e.code, Limit: allJobs})
 		if err != nil {
 			return err
 		}

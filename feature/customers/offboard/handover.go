@@ -184,12 +184,15 @@ func (h *handOver) schedules(ctx context.Context) error {
 			return err
 		}
 		for _, v := range all {
+			if v.GetAuthor() != h.from.Name {
+				continue
+			}
 			it, window := &item{Kind: "report", Name: v.GetName()}, &fleetv1.Silence{}
 			if kind == fleet.SilenceDocument {
 				_ = proto.Unmarshal(v.GetBody(), window) // then it is no window
-				it = silenceItem(v, window)
+				it = h.silenceItem(ctx, v, window)
 			}
-			if v.GetAuthor() != h.from.Name || it.GetKind() == "silence" {
+			if it.GetKind() == "silence" {
 				continue
 			}
 			if !h.from.Admin && (kind == fleet.ReportDocument || len(window.GetTags())+len(window.GetSites())+len(window.GetCustomers()) > 0) {

@@ -2,7 +2,6 @@ package offboard
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -90,7 +89,11 @@ func (c *customer) jobs(ctx context.Context, s *step) error {
 			}
 			var targets []string
 			for _, r := range got.GetResults() {
-				targets = append(targets, r.GetNode())
+				if code := r.GetCustomer(); code != "" { // whoever has the machine now
+					sh.count([]string{code}, c.is)
+				} else {
+					targets = append(targets, r.GetNode())
+				}
 			}
 			sh.count(c.withoutFormer(targets), c.hasDevice)
 		} else if filter, ok := strings.CutPrefix(scope[len(scope)-1], "where "); ok && c.confines(filter) {
@@ -123,17 +126,9 @@ func (c *customer) silences(ctx context.Context, s *step) error {
 		sh.count(c.withoutFormer(one.GetMachines()), c.hasDevice)
 		sh.count(one.GetSites(), c.selectsOwnSite)
 		sh.count(one.GetCustomers(), c.is)
-		s.addUnlessShared(sh, silenceItem(v, &one), c.documents.Deleting(v))
+		s.addUnlessShared(sh, c.silenceItem(ctx, v, &one), c.documents.Deleting(v))
 	}
 	return err
-}
-
-func silenceItem(v *fleetv1.DocumentVersion, s *fleetv1.Silence) *item {
-	it := &item{Kind: "silence", Name: cmp.Or(s.GetReason(), v.GetName()), Id: v.GetName()}
-	if s.GetKind() == fleetv1.SilenceKind_SILENCE_KIND_MAINTENANCE {
-		it.Kind = "window"
-	}
-	return it
 }
 
 // reports takes the customer out of a schedule that covers others too, which would fail on a
