@@ -220,8 +220,9 @@ func newInvites(a *app) *cobra.Command {
 				if i.GetLasting() {
 					used, end = fmt.Sprint(i.GetUsed()), "never"
 				}
+				role := withSupport(i.GetRole(), i.GetSupport()) + onlyIf(!i.GetApproval(), ", no approval")
 				row := []string{
-					i.GetId(), i.GetState(), withSupport(i.GetRole(), i.GetSupport()), i.GetInviter(), used, end, dash(strings.Join(i.GetTags(), ", ")),
+					i.GetId(), i.GetState(), role, i.GetInviter(), used, end, dash(strings.Join(i.GetTags(), ", ")),
 				}
 				if placed {
 					row = slices.Insert(row, len(row)-1, dash(i.GetCustomer()), dash(i.GetSite()))

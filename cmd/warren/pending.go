@@ -118,19 +118,27 @@ func record(p *warrenv1.PendingClaim) string {
 
 func newApprove(a *app) *cobra.Command {
 	var stay span
+	var bulk bulkApproval
 	var cmd *cobra.Command
 	cmd = &cobra.Command{
-		Use:   "approve ID",
+		Use:   "approve {ID | --all}",
 		Short: "Let a waiting machine into the mesh",
 		Long: `Let a waiting machine into the mesh. First compare the six words with the person
 at that machine, for example by phone: both screens must show the same ones. ID
 is the name or ID of the machine, or the person's name, as in warren pending.
 
 With --for, the machine and its technician are let in for that long, counted
-from now. Then their sessions end by themselves. The end cannot be put off.`,
-		Example: "  warren approve 1a2b3c4d\n  warren approve web-1 --yes\n  warren approve printer-firm --for 4h",
-		Args:    exactArgs("ID"),
+from now. Then their sessions end by themselves. The end cannot be put off.
+
+After a silent install nobody has seen the words. --all lists the waiting devices
+by invite, and asks whether you expect them. It leaves out technicians, gateways,
+controllers and private machines, and any machine that comes after the list.`,
+		Example: "  warren approve 1a2b3c4d\n  warren approve web-1 --yes\n  warren approve printer-firm --for 4h\n  warren approve --all --customer acme",
+		Args:    bulk.checkArgs,
 		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
+			if bulk.all {
+				return a.approveAll(ctx, c, bulk)
+			}
 			if err := checkStay(ctx, c, cmd, stay); err != nil {
 				return err
 			}
@@ -178,6 +186,7 @@ from now. Then their sessions end by themselves. The end cannot be put off.`,
 	}
 	cmd.Flags().Var(&stay, "for", "let them in for this long only, such as 4h or 3d")
 	a.completeFlag(cmd, "for", oneOf("1h", "4h", "1d", "7d"))
+	bulk.addTo(a, cmd)
 	return cmd
 }
 

@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"crypto/ed25519"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"warren/consensus/command"
 	"warren/consensus/invite"
 	"warren/consensus/state"
+	"warren/consensus/trust"
 	"warren/mesh/identity"
 	"warren/node/directory"
 	"warren/node/enrol"
@@ -130,6 +132,7 @@ func (m *Member) pendingOf(w waiting) *warrenv1.PendingClaim {
 	} else if d, ok := m.log().DeviceByName(w.claim.Name); ok && d.ID != w.claim.Node {
 		warn("the mesh has a machine of that name already", fault.NameTaken)
 	}
+	out.Plain = w.invite.Role == trust.RoleDevice && out.GetOwnership() == "managed" && w.claim.Technician == nil && len(out.GetWarnings()) == 0
 	return out
 }
 
@@ -156,8 +159,7 @@ func (m *Member) find(ctx context.Context, word string) (waiting, error) {
 	return waiting{}, fault.New(fault.Conflict, "%d machines are waiting under %q", len(found), word).Try("warren pending, then use the full ID")
 }
 
-// Approve implements InviteService. Where others sign at the same moment it
-// signs anew on top of theirs.
+// Approve implements InviteService.
 func (s inviteService) Approve(ctx context.Context, req *warrenv1.ApproveRequest) (*warrenv1.ApproveResponse, error) {
 	m, err := s.joined()
 	if err != nil {
@@ -171,6 +173,52 @@ func (s inviteService) Approve(ctx context.Context, req *warrenv1.ApproveRequest
 	if err != nil {
 		return nil, err
 	}
+	return m.approve(ctx, key, w, req)
+}
+
+// ApproveMany implements InviteService.
+func (s inviteService) ApproveMany(ctx context.Context, req *warrenv1.ApproveManyRequest) (*warrenv1.ApproveManyResponse, error) {
+	m, err := s.joined()
+	if err != nil {
+		return nil, err
+	}
+	_, key, err := m.Caller.Admin(ctx)
+	if err != nil {
+		return nil, err
+	}
+	list, err := m.waiting(ctx)
+	if err != nil {
+		return nil, err
+	}
+	byID := map[string]waiting{}
+	for _, w := range list {
+		byID[w.claim.Node.String()] = w
+	}
+	out := &warrenv1.ApproveManyResponse{Failed: map[string]string{}}
+	for _, one := range req.GetClaims() {
+		w, waits := byID[one.GetId()]
+		if !waits {
+			out.Failed[one.GetId()] = "it is no longer waiting"
+			continue
+		}
+		// An approval earlier in the list may have taken its name.
+		if shown := m.pendingOf(w); !shown.GetPlain() {
+			out.Failed[one.GetId()] = strings.Join(append(shown.GetWarnings(), "it needs an approval of its own"), ", so ")
+			continue
+		}
+		approved, err := m.approve(ctx, key, m.named(ctx, w), &warrenv1.ApproveRequest{Id: one.GetId(), Shown: one.GetShown()})
+		if err != nil {
+			out.Failed[one.GetId()] = fault.Of(err).Message
+			continue
+		}
+		out.Approved = append(out.Approved, approved)
+	}
+	return out, nil
+}
+
+// approve admits a claim, if it is still what was shown. Where others sign at the same moment it
+// signs anew on top of theirs.
+func (m *Member) approve(ctx context.Context, key ed25519.PrivateKey, w waiting, req *warrenv1.ApproveRequest) (*warrenv1.ApproveResponse, error) {
 	if req.GetShown() != w.shown {
 		return nil, fault.New(fault.Conflict, "the request of %q has changed since it was shown", req.GetId()).Try("warren pending")
 	}
