@@ -53,6 +53,30 @@ func (g *Grant) level() Level {
 	return NoAccess
 }
 
+// Includes is the highest level of which a grant gives everything, to whomever and wherever.
+func (g *Grant) Includes() Level {
+	for l := Full; l > NoAccess; l-- {
+		wanted := l.grant()
+		lacksVerb := slices.ContainsFunc(wanted.Verbs, func(v Verb) bool { return v != Ping && !slices.Contains(g.Verbs, v) })
+		lacksUser := slices.ContainsFunc(wanted.Users, func(user string) bool { return !slices.Contains(g.Users, user) })
+		if !lacksVerb && !lacksUser && (wanted.Consent || !g.Consent) {
+			return l
+		}
+	}
+	return NoAccess
+}
+
+// ClosedHosts names the adopted hosts of a customer on which a technician may open nothing.
+func (c *Compiled) ClosedHosts(technician, code string) (names []string) {
+	opens := func(v Verb) bool { return v != Ping }
+	for i := range c.x.customers[code].all() {
+		if r := c.x.resource(i); r != nil && r.Kind == Host && !slices.ContainsFunc(c.HostVerbs(technician, r.Site, r.Name), opens) {
+			names = append(names, r.Name)
+		}
+	}
+	return names
+}
+
 // access is level for the register, which a form gives by a grant of its own.
 func (g *Grant) access() Access {
 	if !g.plain() || g.Verbs != nil {

@@ -154,3 +154,25 @@ func TestWhatIsShownMeansTheSame(t *testing.T) {
 		}
 	}
 }
+
+func TestAGrantOnAllMachinesLeavesHostsClosed(t *testing.T) {
+	p := parse(t, `{
+	"customers": {"acme": {}, "bolt": {}},
+	"grants": [
+		{"src": ["role:admin"], "dst": ["*"], "verbs": ["*"], "users": ["*", "root"]},
+		{"src": ["anna"], "dst": ["customer:acme"], "verbs": ["*"]},
+		{"src": ["ben"], "dst": ["*"], "verbs": ["view"], "consent": true},
+		{"src": ["ben"], "dst": ["*"], "verbs": ["files"]},
+	],
+}`)
+	for i, want := range []policy.Level{policy.Full, policy.Support, policy.Look, policy.NoAccess} {
+		if got := p.Grants[i].Includes(); got != want {
+			t.Errorf("grant %d includes the level %d, want %d", i, got, want)
+		}
+	}
+	c := policy.Compile(p, readMembers(t, providerMembers+"\ngw-paris gateway customer:acme site:paris\nhost paris printer 192.168.1.9"))
+	got := [][]string{c.ClosedHosts("owner", "acme"), c.ClosedHosts("anna", "acme"), c.ClosedHosts("owner", "bolt")}
+	if diff := cmp.Diff([][]string{{"printer"}, nil, nil}, got); diff != "" {
+		t.Errorf("closed hosts (-want +got):\n%s", diff)
+	}
+}

@@ -36,11 +36,24 @@ func (s meaningService) Matrix(ctx context.Context, req *warrenv1.MatrixRequest)
 		for _, i := range c.Others {
 			if _, ok := told[i]; !ok {
 				told[i] = uint32(len(told)) //nolint:gosec // at most policy.MaxGrants
-				out.Grants = append(out.Grants, grantLine(&shown.rules.Grants[i], shown.rules.Grants[i].Text()))
+				g := &shown.rules.Grants[i]
+				line := grantLine(g, g.Text())
+				if !g.From.After(time.Now()) {
+					line.Level = uint32(g.Includes())
+				}
+				out.Grants = append(out.Grants, line)
 			}
 			cell.Others = append(cell.Others, told[i])
 		}
 		out.Cells = append(out.Cells, cell)
+	}
+	if code := req.GetCustomer(); code != "" {
+		compiled := policy.Compile(shown.rules, shown.members)
+		for _, name := range out.GetTechnicians() {
+			if hosts := compiled.ClosedHosts(name, code); len(hosts) > 0 {
+				out.ClosedHosts = append(out.ClosedHosts, &warrenv1.ClosedHosts{Technician: name, Hosts: hosts})
+			}
+		}
 	}
 	return out, nil
 }

@@ -231,6 +231,9 @@ func (s meaningService) Compare(ctx context.Context, req *warrenv1.CompareReques
 		}
 	}
 	diff := policy.Compare(before, p, shown.members)
+	onSources := policy.CompareSources(before, p, shown.log, shown.sources(), time.Now())
+	diff.Allowed = append(diff.Allowed, onSources.Allowed...)
+	diff.Denied = append(diff.Denied, onSources.Denied...)
 	return &warrenv1.CompareResponse{
 		Allowed: records.ChangesOf(diff.Allowed), Denied: records.ChangesOf(diff.Denied),
 		Revision: shown.revision, SameText: bytes.Equal(shown.text, text),

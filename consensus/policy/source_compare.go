@@ -1,0 +1,54 @@
+package policy
+
+import (
+	"slices"
+	"time"
+
+	"warren/consensus/trust"
+)
+
+// CompareSources is Compare for the sources that there are, at one moment. A source has no
+// sessions, so only two rights can differ: "read", which any verb but ping gives, and run. Admins
+// have both without a grant.
+func CompareSources(before, after *Policy, log *trust.Log, sources []Source, now time.Time) (c Comparison) {
+	for _, t := range log.Technicians() {
+		if t.Admin || !InForce(t, now) {
+			continue
+		}
+		gained, lost := map[string][]string{}, map[string][]string{}
+		for _, source := range sources {
+			was, is := sourceRights(before.OnSource(log, t, source, now)), sourceRights(after.OnSource(log, t, source, now))
+			name := source.GetName() + " (source)"
+			for _, right := range is[min(len(was), len(is)):] {
+				gained[right] = append(gained[right], name)
+			}
+			for _, right := range was[min(len(was), len(is)):] {
+				lost[right] = append(lost[right], name)
+			}
+		}
+		c.Allowed = append(c.Allowed, sourceChanges(t.Name, gained)...)
+		c.Denied = append(c.Denied, sourceChanges(t.Name, lost)...)
+	}
+	return c
+}
+
+// sourceRights is what verbs come to on a source. Each list begins with the shorter ones.
+func sourceRights(verbs []Verb) []string {
+	switch {
+	case slices.Contains(verbs, Run):
+		return []string{"read", string(Run)}
+	case slices.ContainsFunc(verbs, func(v Verb) bool { return v != Ping }):
+		return []string{"read"}
+	}
+	return nil
+}
+
+func sourceChanges(technician string, sourcesByRight map[string][]string) (changes []Change) {
+	for _, right := range sourceRights([]Verb{Run}) {
+		if on := sourcesByRight[right]; on != nil {
+			slices.Sort(on)
+			changes = append(changes, Change{Who: []string{technician}, On: on, Verbs: []string{right}})
+		}
+	}
+	return changes
+}
