@@ -62,7 +62,7 @@ func (m *member) trackSleepers(ctx context.Context) error {
 		if about := slices.Concat(absent, []identity.NodeID{{}}, controllers); !slices.Equal(about, askedAbout) || !time.Now().Before(due) {
 			askedAbout, due = about, time.Now().Add(absentEvery)
 			for _, id := range controllers {
-				if err := m.gossip.askAbsent(ctx, id); err != nil && connect.CodeOf(err) != connect.CodeUnimplemented {
+				if err := m.gossip.askAbsent(ctx, id); err != nil && connect.CodeOf(err) != connect.CodeUnimplemented && connect.CodeOf(err) != connect.CodePermissionDenied {
 					due = time.Now().Add(absentRetry)
 				}
 			}

@@ -7,6 +7,7 @@ import (
 
 	"warren/feature/sites/resolver"
 	"warren/gateway/clients"
+	"warren/mesh/identity"
 	"warren/node/fault"
 	"warren/node/host"
 	"warren/node/plan"
@@ -22,12 +23,22 @@ func (st *Sites) openClients() *clients.Server {
 	cfg := clients.Config{
 		Key: st.machine.Key, Forward: st.router.FromClient,
 		Listen: func() (*net.UDPConn, error) { return listenForClients(st.machine.Options, st.machine.Files) },
-		Answer: func(query []byte) []byte { return resolver.Answer(st.machine.Shown(), query) },
+		Answer: st.answerClient,
 	}
 	if !st.machine.Options.Loopback {
 		cfg.Resolvers = clients.SystemResolvers
 	}
 	return clients.New(cfg)
+}
+
+// answerClient knows only the names that the client itself may be shown. Its gateway may serve
+// other customers too.
+func (st *Sites) answerClient(client identity.NodeID, query []byte) []byte {
+	log := st.machine.Trust()
+	if visible := st.machine.View.Visible(client, ""); !visible.All {
+		log = log.Only(visible)
+	}
+	return resolver.Answer(log, query)
 }
 
 func (st *Sites) clientsPart() host.Part {

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"golang.org/x/net/dns/dnsmessage"
+
 	warrenv1 "warren/api/warren/v1"
 	"warren/feature/sites/resolver"
 	"warren/internal/waittest"
@@ -52,4 +54,31 @@ func TestOtherCustomersLeaveTheHostsFile(t *testing.T) {
 		now := hosts()
 		return !strings.Contains(now, "zebra") && strings.Contains(now, "scales.") && strings.Contains(now, "hub.")
 	})
+}
+
+func TestAClientIsNotToldTheNamesThatOnlyItsGatewayMaySee(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	of := func(customer string) func(*warrenv1.DeviceRecord) {
+		return func(r *warrenv1.DeviceRecord) { r.Customer = customer }
+	}
+	phone := w.Device("phone", "phone", of("acme"))
+	w.Device("till", "till", of("acme"))
+	w.Device("zebra-srv", "zebra-srv", of("zebra"))
+	text := []byte(`{"customers": {"acme": {}, "zebra": {}}}`)
+	_, revision := w.Log().Policy()
+	hash := sha256.Sum256(text)
+	w.Merge(&warrenv1.View{FromSequence: w.Log().Len(), Entries: []*warrenv1.Statement{w.Sign(&warrenv1.PolicyRecord{Hash: hash[:], Revision: revision + 1})}, Policy: text})
+
+	st := &Sites{machine: &w.Host.Machine} // an admin works from it, so it sees every customer
+	for name, want := range map[string]dnsmessage.RCode{"till": dnsmessage.RCodeSuccess, "zebra-srv": dnsmessage.RCodeNameError} {
+		question := dnsmessage.Question{Name: dnsmessage.MustNewName(name + "." + st.machine.MeshName + ".internal."), Type: dnsmessage.TypeA, Class: dnsmessage.ClassINET}
+		query, err := (&dnsmessage.Message{Questions: []dnsmessage.Question{question}}).Pack()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if header, err := new(dnsmessage.Parser).Start(st.answerClient(phone.ID, query)); err != nil || header.RCode != want {
+			t.Errorf("%s: got %v, %v; want %v", name, header.RCode, err, want)
+		}
+	}
 }

@@ -13,6 +13,8 @@ import (
 
 	"golang.org/x/net/dns/dnsmessage"
 	"gvisor.dev/gvisor/pkg/tcpip/transport/tcp"
+
+	"warren/mesh/identity"
 )
 
 const (
@@ -27,7 +29,7 @@ const (
 // forwarder is the clients' DNS server. A WireGuard app sends it all lookups or none,
 // so it passes on what is not the mesh's.
 type forwarder struct {
-	answer    func(query []byte) []byte
+	answer    func(client identity.NodeID, query []byte) []byte
 	resolvers func() []netip.AddrPort
 	deliver   func(packet []byte)
 	roster    func() *roster
@@ -79,7 +81,7 @@ func (f *forwarder) openStreams(ctx context.Context) (_ *streams, err error) {
 		f.streams, err = newStreams(f.deliver, func(r *tcp.ForwarderRequest) {
 			id := r.ID()
 			from, _ := netip.AddrFromSlice(id.RemoteAddress.AsSlice())
-			if c := f.roster().byAddress[from]; c == nil || !f.begin(c, func() { f.serveStream(ctx, r) }) {
+			if c := f.roster().byAddress[from]; c == nil || !f.begin(c, func() { f.serveStream(ctx, c, r) }) {
 				r.Complete(true)
 			}
 		})
@@ -108,7 +110,7 @@ func (f *forwarder) begin(c *client, lookUp func()) bool {
 
 // serve answers a datagram. A query beyond the limits is dropped; the client repeats it.
 func (f *forwarder) serve(ctx context.Context, c *client, q query) {
-	switch reply, passOn := f.own(q.message); {
+	switch reply, passOn := f.own(c.ID, q.message); {
 	case passOn:
 		f.begin(c, func() { f.deliver(q.reply(f.resolve(ctx, q.message, reply, false))) })
 	case reply != nil:
@@ -117,8 +119,8 @@ func (f *forwarder) serve(ctx context.Context, c *client, q query) {
 }
 
 // own gives the mesh's reply, or nil, and tells whether the resolvers are to be asked instead.
-func (f *forwarder) own(message []byte) (reply []byte, passOn bool) {
-	reply = f.answer(message)
+func (f *forwarder) own(client identity.NodeID, message []byte) (reply []byte, passOn bool) {
+	reply = f.answer(client, message)
 	h, err := new(dnsmessage.Parser).Start(reply)
 	if err != nil {
 		return nil, false

@@ -14,6 +14,7 @@ import (
 
 	"warren/gateway/clients/clientstest"
 	"warren/internal/waittest"
+	"warren/mesh/identity"
 )
 
 func question(name string) []byte {
@@ -77,7 +78,7 @@ func TestGatewayAnswersLookups(t *testing.T) {
 		"no forwarding":   {nil, "example.org.", "RCodeRefused 0 false"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := start(t, Config{Answer: fakeZone(map[string]int{"web.home.internal.": 1}), Resolvers: c.resolvers})
+			r := start(t, Config{Answer: fakeMeshZone(map[string]int{"web.home.internal.": 1}), Resolvers: c.resolvers})
 			p := r.phone(time.Now())
 			must(t, p.Send(clientstest.UDP(p.Address, self4, dnsPort, []byte("?"))))
 			waittest.Until(t, "the answer is "+c.want, func() bool { // a busy machine misses resolverWait
@@ -130,8 +131,8 @@ func TestResolversOfAStream(t *testing.T) {
 		{resolvers(udp), "huge.example.org.", "RCodeServerFailure 0 false"},
 		{resolvers(udp, both), "huge.example.org.", "RCodeSuccess 1000 false"},
 	} {
-		f := newForwarder(Config{Answer: fakeZone(nil), Resolvers: c.resolvers}, nil, nil)
-		refusal, _ := f.own(question(c.name))
+		f := newForwarder(Config{Answer: fakeMeshZone(nil), Resolvers: c.resolvers}, nil, nil)
+		refusal, _ := f.own(identity.NodeID{}, question(c.name))
 		waittest.Until(t, "the answer is "+c.want, func() bool { // a busy machine misses resolverWait
 			var m dnsmessage.Message
 			must(t, m.Unpack(f.resolve(t.Context(), question(c.name), refusal, true)))
@@ -142,7 +143,7 @@ func TestResolversOfAStream(t *testing.T) {
 
 func TestLookupsAreLimited(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
-	f := newForwarder(Config{Answer: fakeZone(nil), Resolvers: func() []netip.AddrPort { <-ctx.Done(); return nil }}, nil, func([]byte) {})
+	f := newForwarder(Config{Answer: fakeMeshZone(nil), Resolvers: func() []netip.AddrPort { <-ctx.Done(); return nil }}, nil, func([]byte) {})
 	clients := make([]client, maxLookups/maxLookupsEach+1)
 	for i := range clients {
 		for range 100 {
@@ -182,4 +183,9 @@ func FuzzParseQuery(f *testing.F) {
 			}
 		}
 	})
+}
+
+// fakeMeshZone is fakeZone as Config.Answer, with the same names for every client.
+func fakeMeshZone(counts map[string]int) func(identity.NodeID, []byte) []byte {
+	return func(_ identity.NodeID, query []byte) []byte { return fakeZone(counts)(query) }
 }

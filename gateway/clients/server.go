@@ -26,8 +26,8 @@ type Config struct {
 	Listen func() (*net.UDPConn, error)
 	// Forward takes the clients' IP packets, from many goroutines. It must not keep them.
 	Forward func(packet []byte)
-	// Answer gives the mesh's reply to a DNS query without blocking; nil drops the query.
-	Answer func(query []byte) []byte
+	// Answer gives the mesh's reply to a client's DNS query without blocking; nil drops the query.
+	Answer func(client identity.NodeID, query []byte) []byte
 	// Resolvers get the queries that Answer replies to with REFUSED. Nil is none.
 	Resolvers func() []netip.AddrPort
 }

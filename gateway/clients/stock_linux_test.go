@@ -52,7 +52,7 @@ func TestStockClient(t *testing.T) {
 			must(t, exec.Command("ip", "link", "set", "lo", "up").Run())
 			socket, err := net.ListenUDP(c[0], &net.UDPAddr{Port: DefaultPort})
 			must(t, err)
-			r := start(t, Config{Listen: func() (*net.UDPConn, error) { return socket, nil }, Answer: fakeZone(map[string]int{"web.home.internal.": 1})})
+			r := start(t, Config{Listen: func() (*net.UDPConn, error) { return socket, nil }, Answer: fakeMeshZone(map[string]int{"web.home.internal.": 1})})
 			profile := r.add(c[1])
 			config, query := filepath.Join(t.TempDir(), "phone.conf"), filepath.Join(t.TempDir(), "query")
 			must(t, os.WriteFile(config, []byte(profile.Text()), 0o600))
@@ -103,7 +103,7 @@ func TestStockClientResolvesOverTCP(t *testing.T) {
 		return
 	}
 	resolver := fakeTruncatingResolver(t, fakeZone(map[string]int{"forty.example.org.": 40, "huge.example.org.": 2000}))
-	r := start(t, Config{Answer: fakeZone(map[string]int{"web.home.internal.": 1}), Resolvers: resolvers(resolver)})
+	r := start(t, Config{Answer: fakeMeshZone(map[string]int{"web.home.internal.": 1}), Resolvers: resolvers(resolver)})
 	config := filepath.Join(t.TempDir(), "phone.conf")
 	must(t, os.WriteFile(config, []byte(r.add("127.0.0.1").Text()), 0o600))
 	phone := exec.CommandContext(waittest.Context(t), "bash", "-ec", stockLookups, "phone", config)

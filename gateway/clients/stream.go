@@ -82,7 +82,7 @@ func (s *streams) WriteNotify() {
 }
 
 // serveStream completes the handshake, and answers queries in order (RFC 7766).
-func (f *forwarder) serveStream(ctx context.Context, r *tcp.ForwarderRequest) {
+func (f *forwarder) serveStream(ctx context.Context, from *client, r *tcp.ForwarderRequest) {
 	var events waiter.Queue
 	end, refused := r.CreateEndpoint(&events)
 	r.Complete(refused != nil)
@@ -96,7 +96,7 @@ func (f *forwarder) serveStream(ctx context.Context, r *tcp.ForwarderRequest) {
 		if err != nil {
 			return
 		}
-		reply, passOn := f.own(message)
+		reply, passOn := f.own(from.ID, message)
 		if passOn {
 			reply = f.resolve(ctx, message, reply, true)
 		}

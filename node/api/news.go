@@ -70,7 +70,8 @@ func (s NewsService) Newer(ctx context.Context, req *warrenv1.NewerRequest) (*wa
 	return v, nil
 }
 
-// Absent implements NewsService.
+// Absent implements NewsService. It answers controllers, and technicians' machines about the
+// customers that their technician may see.
 func (s NewsService) Absent(ctx context.Context, req *warrenv1.AbsentRequest) (*warrenv1.AbsentResponse, error) {
 	p, err := caller.Peer(ctx)
 	if err != nil {
@@ -79,13 +80,24 @@ func (s NewsService) Absent(ctx context.Context, req *warrenv1.AbsentRequest) (*
 	if err := s.rates.Allow(ctx, p.ID); err != nil {
 		return nil, err
 	}
+	log := s.view.Now().Log
+	if !log.IsController(p.ID) {
+		t, ok := log.TechnicianOfNode(p.ID)
+		if !ok || t.Revoked {
+			return nil, fault.New(fault.Denied, "no technician works from node %s", p.ID.Short()).Because("no-technician")
+		}
+		log = log.Only(s.view.Visible(p.ID, t.Name))
+	}
 	held := make(map[string]uint64, len(req.GetMachines()))
 	for _, m := range req.GetMachines() {
 		held[string(m.GetNode())] = m.GetCounter()
 	}
 	out := &warrenv1.AbsentResponse{}
 	for _, a := range s.absent() {
-		if counter, asked := held[string(a.ID[:])]; asked && a.Counter > counter {
+		if counter, asked := held[string(a.ID[:])]; !asked || a.Counter <= counter {
+			continue
+		}
+		if _, shown := log.Device(a.ID); shown {
 			out.Metadata = append(out.Metadata, a.Metadata)
 		}
 	}

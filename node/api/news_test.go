@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/mesh/gossip"
 	"warren/mesh/identity"
 	"warren/node/fault"
 	"warren/node/peertls"
@@ -99,5 +100,21 @@ func TestNewerIsForPeersAndNotForEver(t *testing.T) {
 	}
 	if _, err := s.Newer(from(t.Context(), box.ID), w.lacks()); fault.KindOf(err) != fault.Unavailable {
 		t.Errorf("with %d at work already: %v", newerTogether, err)
+	}
+}
+
+func TestAbsentIsForControllersAndTechnicians(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	cam, desk := w.Device("cam", "cam"), w.Device("desk", "desk")
+	s := NewNewsService(w.View, func() []gossip.Absentee {
+		return []gossip.Absentee{{Member: gossip.Member{ID: desk.ID}, Metadata: []byte("asleep"), Counter: 1}}
+	})
+	req := &warrenv1.AbsentRequest{Machines: []*warrenv1.AbsentMachine{{Node: desk.ID[:]}}}
+	if _, err := s.Absent(from(t.Context(), cam.ID), req); fault.KindOf(err) != fault.Denied {
+		t.Errorf("a device gets %v", err)
+	}
+	if answer, err := s.Absent(from(t.Context(), w.Self), req); err != nil || len(answer.GetMetadata()) != 1 {
+		t.Errorf("an admin's machine gets %v, %v", answer, err)
 	}
 }
