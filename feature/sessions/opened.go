@@ -202,7 +202,8 @@ func (s sessionService) End(ctx context.Context, req *warrenv1.EndSessionRequest
 		in, err = ss.endServed(ctx, id, session.ReasonEnded)
 	}
 	held := false
-	if in == nil && !other {
+	// A session that was still open says itself whether it has a terminal.
+	if in == nil && !other && (device != "" || !out) {
 		held, err = ss.endHeld(ctx, id.String(), device)
 	}
 	if err != nil {

@@ -1,9 +1,11 @@
 package sessions
 
 import (
+	"context"
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/node/caller"
@@ -27,5 +29,15 @@ func TestEndReportsASurvivingTerminal(t *testing.T) {
 	own.heldOn.Store(&device)
 	if _, err := service.End(caller.As(t.Context(), 0), req); err == nil || !strings.Contains(err.Error(), "may still be running") {
 		t.Errorf("a terminal that cannot be hung up: %v", err)
+	}
+	// Once the connection is lost, only the devices know where the terminal is.
+	delete(ss.opened.live, id)
+	kiosk := w.Device("kiosk", "kiosk")
+	w.Plan.Silent = append(w.Plan.Silent, kiosk.ID)
+	ss.terminalHosts.add(kiosk.ID)
+	hurried, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
+	defer cancel()
+	if _, err := service.End(caller.As(hurried, 0), req); err == nil || !strings.Contains(err.Error(), "may still be running: kiosk did not answer") {
+		t.Errorf("a terminal whose connection is lost: %v", err)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"context"
 	"net"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -80,12 +81,20 @@ func (ss *Sessions) endTerminal(ctx context.Context, req *warrenv1.EndTerminalRe
 	if err != nil {
 		return nil, err
 	}
-	for _, t := range all.GetTerminals() {
-		if t.GetId() == req.GetId() || t.GetSession() == req.GetId() {
-			return &warrenv1.EndTerminalResponse{}, terminal.End(ctx, ss, t)
-		}
+	if t := terminalOf(all, req.GetId()); t != nil {
+		return &warrenv1.EndTerminalResponse{}, terminal.End(ctx, ss, t)
 	}
 	return nil, fault.New(fault.NotFound, "you have no terminal %.40q", req.GetId()).Try("warren shell --list").Says(fault.TerminalGone)
+}
+
+// terminalOf is the terminal that a session has opened or last attached to, or nil.
+func terminalOf(all *warrenv1.ListTerminalsResponse, sessionID string) *warrenv1.HeldTerminal {
+	for _, t := range all.GetTerminals() {
+		if t.GetId() == sessionID || t.GetSession() == sessionID {
+			return t
+		}
+	}
+	return nil
 }
 
 // terminalsAnywhere asks all remembered devices at once.
@@ -197,13 +206,20 @@ func (ss *Sessions) heldHere(ctx context.Context) (out []*warrenv1.HeldTerminal)
 	return out
 }
 
-// endHeld hangs up the terminal of a session that is killed, on another
-// device, and reports whether there was one. device is empty unless it is known
-// to hold the terminal.
+// endHeld hangs up the terminal of a session that is killed, on another device, and reports
+// whether there was one. device is empty unless it is known to hold the terminal. That is no longer
+// known once the connection is lost, so a device that does not answer may then be the one.
 func (ss *Sessions) endHeld(ctx context.Context, id, device string) (bool, error) {
-	_, err := ss.endTerminal(ctx, &warrenv1.EndTerminalRequest{Id: id, Device: device})
-	if err != nil && (device == "" || fault.Of(err).Said.Code == fault.TerminalGone) {
-		return false, nil
+	ctx, cancel := context.WithTimeout(ctx, 2*openTime)
+	defer cancel()
+	all, err := ss.listTerminals(ctx, &warrenv1.ListTerminalsRequest{Device: device})
+	switch t := terminalOf(all, id); {
+	case err != nil && device != "":
+		return true, err
+	case t != nil:
+		return true, terminal.End(ctx, ss, t)
+	case len(all.GetUnreachable()) > 0:
+		return false, fault.New(fault.Unavailable, "%s did not answer", strings.Join(all.GetUnreachable(), ", "))
 	}
-	return true, err
+	return false, nil
 }
