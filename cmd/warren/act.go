@@ -53,6 +53,8 @@ func (a *app) act(cmd *cobra.Command, selector []string, work *jobv1.Work, f *ac
 		asks := len(allowed) > few || f.destructive && (len(allowed) > 0 || spec.GetContinuous())
 		if asks && !a.yes || !a.json && (!p.GetSingle() || f.later() || script != nil || p.GetStops() > 0) {
 			a.sayPreview(spec, p)
+		} else if asks && !a.json {
+			a.sayCustomers(targetsByCustomer(p))
 		}
 		if asks {
 			question := fmt.Sprintf("Go ahead on %s?", count(uint64(len(allowed)), client.TargetWord(work)))
@@ -137,6 +139,7 @@ func (a *app) sayPreview(spec *jobv1.Spec, p *jobv1.PreviewResponse) {
 	} else {
 		a.say("%s: on %s.", client.WorkSummary(spec.GetWork()), where)
 	}
+	a.sayCustomers(targetsByCustomer(p))
 	if effect := client.PolledEffect(spec.GetWork()); len(polled) > 0 && effect != "" {
 		a.say("Without an agent (%s): %s.", some(polled, 0), effect)
 	}

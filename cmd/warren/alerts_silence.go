@@ -119,6 +119,7 @@ until it is ended.`,
 				return err
 			}
 			a.sayLeftOut(ctx, c, args)
+			a.sayCustomersOf(ctx, c, args...)
 			window := fmt.Sprintf("%s from %s until %s%s", silenced(e), clock(millis(e.GetStart())), silenceEnd(e), prefixed(", and ", recurrence(e)))
 			if dry {
 				return a.printSilence(e, "There would be maintenance of %s.", window)
@@ -185,12 +186,21 @@ func windowStart(text string, now time.Time) (int64, error) {
 		}
 		return start.UnixMilli(), nil
 	}
-	for _, layout := range []string{time.RFC3339, time.DateTime, "2006-01-02 15:04", "2006-01-02T15:04", time.DateOnly} {
-		if t, err := time.ParseInLocation(layout, text, now.Location()); err == nil {
-			return max(1, t.UnixMilli()), nil
-		}
+	if t, ok := parseTime(text, now.Location()); ok {
+		return max(1, t.UnixMilli()), nil
 	}
 	return 0, fault.New(fault.Invalid, "--at %q is not a time", text).Try("--at 22:00, or --at '%s'", now.AddDate(0, 0, 1).Format("2006-01-02 15:04"))
+}
+
+// parseTime reads a time with a date. A date alone is its midnight, and a time without an offset
+// is in zone.
+func parseTime(text string, zone *time.Location) (time.Time, bool) {
+	for _, layout := range []string{time.RFC3339, time.DateTime, "2006-01-02 15:04", "2006-01-02T15:04", time.DateOnly} {
+		if t, err := time.ParseInLocation(layout, text, zone); err == nil {
+			return t, true
+		}
+	}
+	return time.Time{}, false
 }
 
 func newAlertsSilences(a *app) *cobra.Command {

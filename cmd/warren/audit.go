@@ -95,9 +95,9 @@ func sinceOf(text string, now time.Time) (int64, error) {
 	if d, err := parseSpan(text); err == nil && d >= 0 {
 		return max(1, now.Add(-d).UnixMilli()), nil
 	}
-	t, err := time.Parse(time.RFC3339, text)
-	if err != nil {
-		return 0, fault.New(fault.Invalid, "--since %q is neither a duration nor a time", text).Try("--since 2h, or --since 2026-11-27T08:00:00Z")
+	t, ok := parseTime(text, now.Location())
+	if !ok {
+		return 0, fault.New(fault.Invalid, "--since %q is neither a duration nor a time", text).Try("--since 2h, --since 2026-11-01, or --since 2026-11-27T08:00:00Z")
 	}
 	return max(1, t.UnixMilli()), nil
 }

@@ -29,13 +29,14 @@ type recordChangeJSON struct {
 }
 
 type editedJSON struct {
-	DryRun   bool               `json:"dry_run"`
-	Revision uint64             `json:"revision"`
-	Records  []recordChangeJSON `json:"records"`
-	Access   []string           `json:"access"`
-	Allowed  []changeJSON       `json:"allowed"`
-	Denied   []changeJSON       `json:"denied"`
-	Behind   []string           `json:"behind"`
+	DryRun      bool               `json:"dry_run"`
+	Revision    uint64             `json:"revision"`
+	Records     []recordChangeJSON `json:"records"`
+	Access      []string           `json:"access"`
+	Allowed     []changeJSON       `json:"allowed"`
+	Denied      []changeJSON       `json:"denied"`
+	Behind      []string           `json:"behind"`
+	StoppedJobs []stoppedJobJSON   `json:"stopped_jobs,omitempty"`
 }
 
 func newDeviceSet(a *app) *cobra.Command {
@@ -55,6 +56,9 @@ expression. Several of them add up.
 
 If you move all gateways of a site to a new one, its routes and hosts move with
 them: the site is renamed.
+
+A machine that gets another customer leaves its history behind, and jobs that
+named the old customer or one of its sites stop on it. The preview lists them.
 
 An empty value removes the old one: --site "". --undo reverts the last change of
 each machine; a second --undo restores it. Only admins can change machines.`,
@@ -132,6 +136,8 @@ func (a *app) setDevices(ctx context.Context, c *client.Local, edit *warrenv1.Re
 	if !a.json {
 		a.printEffect(a.err, effect)
 	}
+	a.sayCustomersOf(ctx, c, mapped(effect.GetRecords(), (*warrenv1.RecordChange).GetId)...)
+	stopped := a.previewMove(ctx, c, effect)
 	a.warnOfSpelling(ctx, c, effect, "site", edit.GetSite())
 	a.warnOfSpelling(ctx, c, effect, "customer", edit.GetCustomer())
 	a.sayLeftOut(ctx, c, edit.GetDevices())
@@ -152,7 +158,9 @@ func (a *app) setDevices(ctx context.Context, c *client.Local, edit *warrenv1.Re
 		}
 	}
 	if a.json {
-		return a.printJSON(editedOf(effect, revision, dry))
+		out := editedOf(effect, revision, dry)
+		out.StoppedJobs = stopped
+		return a.printJSON(out)
 	}
 	return nil
 }

@@ -262,8 +262,10 @@ func (a *app) confirmAgain(ctx context.Context, c *client.Local, r *jobv1.GetJob
 		if err := printSigned(a.err, r); err != nil {
 			return err
 		}
+		a.sayCustomersOf(ctx, c, r.GetTargets()...)
 		return a.confirm(fmt.Sprintf("This job is by %s. Sign it as your own?", j.GetAuthor()))
 	case machines > few || stopsSomething(r.GetWork().GetAction().GetName()) || r.GetWork().GetAction().GetOptions()["reboot"] == "auto":
+		a.sayCustomersOf(ctx, c, r.GetTargets()...)
 		return a.confirm(fmt.Sprintf("%s: again as %s on %s?", printable(j.GetSummary()), printable(j.GetUser()), count(uint64(machines), client.TargetWord(r.GetWork()))))
 	}
 	return nil
@@ -299,6 +301,7 @@ your signature covers exactly that.`,
 			if err := printSigned(to, r); err != nil {
 				return err
 			}
+			a.sayCustomersOf(ctx, c, r.GetTargets()...)
 			if dry {
 				return a.printChanged(j, "Dry run: nothing was signed.")
 			}

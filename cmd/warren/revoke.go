@@ -112,6 +112,9 @@ func (a *app) revoke(cmd *cobra.Command, req *warrenv1.RevokeRequest, dry bool) 
 	if !a.json {
 		a.sayMachineStays(cmd.Context(), c, r)
 		a.sayWhatGoes(r)
+		if r.GetKind() != "technician" {
+			a.sayCustomersOf(cmd.Context(), c, r.GetId())
+		}
 		a.sayClientsGo(cmd.Context(), c, r)
 	}
 	name, said := technicianOf(cmd.Context(), c, r), make(chan struct{})

@@ -33,6 +33,7 @@ type runResultJSON struct {
 	Started    string          `json:"started"`
 	Ended      string          `json:"ended"`
 	Changes    []runChangeJSON `json:"changes"`
+	Customer   string          `json:"customer,omitempty"`
 }
 
 type runChangeJSON struct {
@@ -50,7 +51,7 @@ func runResultsOf(results []*jobv1.Result) []runResultJSON {
 			Device: r.GetDevice(), State: client.RunWord(r.GetState()), Exit: r.Exit, Stdout: string(r.GetStdout()), Stderr: string(r.GetStderr()),
 			StdoutSize: r.GetStdoutSize(), StderrSize: r.GetStderrSize(), Reason: r.GetReason(), Hint: r.GetHint(), Node: r.GetNode(),
 			Version: r.GetVersion(), Run: r.GetRun(), Attempt: r.GetAttempt(), Started: stamp(millis(r.GetStarted())), Ended: stamp(millis(r.GetEnded())),
-			Changes: []runChangeJSON{},
+			Changes: []runChangeJSON{}, Customer: r.GetCustomer(),
 		}
 		for _, c := range r.GetChanges() {
 			one.Changes = append(one.Changes, runChangeJSON{c.GetKind(), c.GetSubject(), c.GetBefore(), c.GetAfter(), c.GetSecurity()})

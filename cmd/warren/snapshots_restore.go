@@ -148,6 +148,9 @@ the second. An admin needs neither the first machine nor a controller.`,
 		if req.Wanted, err = wanted(args); err != nil {
 			return err
 		}
+		if req.GetOverwrite() || req.GetDryRun() {
+			a.sayCustomersOf(ctx, c, req.GetTarget())
+		}
 		if req.GetOverwrite() && !req.GetDryRun() {
 			if err := a.confirm("Replace files that exist in " + printable(*to) + "?"); err != nil {
 				return err
