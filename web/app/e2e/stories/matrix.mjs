@@ -38,7 +38,7 @@ export const matrix = {
 		await s.show(page, "matrix");
 		assert(s.warren("policy", "show").includes('"until": "2099-01-0'), "the policy has no end");
 
-		await choose("No access");
+		await choose("Full, as on all machines"); // the grant of all admins stays
 		await apply();
 
 		const register = async (label) => {

@@ -140,6 +140,24 @@ async function drift(s, page, sensors) {
 	await card(page, "Device").getByText(hostile[2]).waitFor();
 }
 
+async function limit(s, page, sensors) {
+	await s.go(page, "#/alerts/thresholds");
+	await button(page.getByRole("listitem").filter({ hasText: "Sensor value above a limit" }), "Adjust").click();
+	await field(page, "Machine").fill("t00004.plant");
+	await field(page, "Name of the value").fill("warmth");
+	await field(page, "Threshold").fill("8");
+	await visible(page, 't00004.plant reports no value named "warmth"');
+	await field(page, "Name of the value").fill("temperature");
+	await visible(page, "not adjusted → 8");
+	await s.show(page, "sensor-limit");
+	await button(dialog(page), "Sign and save").click();
+	await dialog(page).waitFor({ state: "detached" });
+	sensors.report("t00004");
+	await s.go(page, "#/alerts");
+	await visible(page, "temperature of t00004.plant is 21.25, above its limit");
+	s.warren("alerts", "thresholds", "unset", "SensorHigh:temperature", "--on", "t00004.plant");
+}
+
 async function update(s, page, sensors) {
 	const deaf = obeyOnly(s, sensors, ["1.3.0", "1.4.2"], 39);
 	await s.go(page, "#/devices?class=sensor&q=plant");
@@ -187,7 +205,7 @@ export const sensors = {
 		removedAtEnd(s, "plant");
 		const simulated = await simulatedSensors(s, 40);
 		const page = await s.enter();
-		for (const part of [demo, add, settings, drift, update, down]) {
+		for (const part of [demo, add, settings, drift, limit, update, down]) {
 			await part(s, page, simulated);
 		}
 	},

@@ -22,7 +22,7 @@ async function sign(page) {
 	await closed(page);
 }
 
-async function up(s, state) {
+export async function up(s, state) {
 	s.start(state, "up", "--loopback", "--listen", `:${await s.freePort()}`, "--console", `127.0.0.1:${await s.freePort()}`);
 	await until("the node is ready", () => JSON.parse(s.warrenIn(state, "status", "--json")).ready);
 	return state;

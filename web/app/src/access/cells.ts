@@ -15,6 +15,12 @@ export function othersOf(matrix: MatrixResponse, cell: Cell, everywhere: Cell): 
 	return [...new Set([...cell.others, ...everywhere.others.filter((i) => matrix.grants[i]?.everywhere)])];
 }
 
+/** The level that a technician has on all machines beside the one of a cell. */
+export function inheritedLevel(matrix: MatrixResponse, cell: Cell, everywhere: Cell): number {
+	const levels = everywhere.others.map((i) => (matrix.grants[i]?.everywhere ? matrix.grants[i].level : 0));
+	return Math.max(cell === everywhere ? 0 : everywhere.level, ...levels);
+}
+
 /** A time as a datetime-local field holds it; 0 is the empty field. */
 export function fieldOf(ms: bigint): string {
 	const at = Number(ms);

@@ -6,9 +6,9 @@ import type { MatrixResponse, PolicyRevision } from "../gen/meaning_pb";
 export const usePolicy = (): UseQueryResult<GetPolicyResponse> =>
 	useQuery({ queryKey: ["policy"], queryFn: ({ signal }) => api.policy.get({}, { signal }) });
 
-/** It is asked again each minute, since grants end without any news. */
-export const useMatrix = (): UseQueryResult<MatrixResponse> =>
-	useQuery({ queryKey: ["policy", "matrix"], queryFn: ({ signal }) => api.meaning.matrix({}, { signal }), refetchInterval: 60_000 });
+/** It is asked again each minute, since grants end without any news. With a customer's code it also has their closed hosts. */
+export const useMatrix = (customer = ""): UseQueryResult<MatrixResponse> =>
+	useQuery({ queryKey: ["policy", "matrix", customer], queryFn: ({ signal }) => api.meaning.matrix({ customer }, { signal }), refetchInterval: 60_000 });
 
 export const usePolicyHistory = (): UseQueryResult<PolicyRevision[]> =>
 	useQuery({

@@ -1,8 +1,9 @@
 import { type ReactElement, useEffect, useMemo, useRef } from "react";
+import { useCustomerNames } from "../api/customers";
 import { State } from "../gen/device_pb";
 import type { PreviewResponse } from "../gen/job_pb";
 import { useJobText } from "../text/jobs";
-import { Note } from "../ui/parts";
+import { Name, Note } from "../ui/parts";
 import { answersOf } from "./answers";
 import { Machines } from "./parts";
 
@@ -12,6 +13,8 @@ export function Targets({ preview, waits, later, agentless }: { preview: Preview
 	const names = (state: State): string[] => preview.targets.filter((r) => r.state === state).map((r) => r.device);
 	const [ready, offline] = [names(State.QUEUED), names(State.OFFLINE)];
 	const denied = useMemo(() => answersOf(preview.targets.filter((r) => r.state === State.DENIED)), [preview]);
+	const nameOf = useCustomerNames();
+	const customers = [...new Set(preview.targets.map((r) => r.customer))].filter((code) => code !== "").sort();
 	// It takes the place of a form, which had the focus.
 	const head = useRef<HTMLHeadingElement>(null);
 	useEffect(() => head.current?.focus(), []);
@@ -23,6 +26,11 @@ export function Targets({ preview, waits, later, agentless }: { preview: Preview
 				</h3>
 				<Machines names={ready} />
 			</div>
+			{customers.length > 0 && (
+				<p>
+					<Name className="whole">{w.ofCustomers(customers.map(nameOf))}</Name>
+				</p>
+			)}
 			{offline.length > 0 && (
 				<Note tone={waits ? undefined : "warn"}>
 					<strong>{w.offlineCount(offline.length)}</strong> {waits ? w.offlineWaits : later ? w.offlineLater : w.offlineLeft}

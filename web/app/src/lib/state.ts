@@ -2,7 +2,7 @@ import type { Device } from "../gen/local_pb";
 import type { Text } from "../text";
 import type { Tone } from "../ui/parts";
 
-type Seen = Pick<Device, "online" | "revoked" | "state"> & Partial<Pick<Device, "role" | "asleep" | "server">>;
+type Seen = Pick<Device, "online" | "revoked" | "state"> & Partial<Pick<Device, "role" | "asleep" | "mayBeOff">>;
 export type State = keyof Text["state"];
 
 /** How a machine is, as seen from this node; one of an older version knows two states. */
@@ -29,14 +29,14 @@ export function stateOf(d: Seen): State {
 export const stateWord = (d: Seen, t: Text): string => t.state[d.asleep && stateOf(d) === "offline" ? "asleep" : stateOf(d)];
 
 /** Only what should be up, was asked, and is silent is a fault: people shut their laptops. */
-export function toneOf(d: Seen & Pick<Device, "role" | "ownership">): Tone {
+export function toneOf(d: Seen & Pick<Device, "role">): Tone {
 	switch (stateOf(d)) {
 		case "online":
 			return "ok";
 		case "revoked":
 			return "bad";
 		case "offline":
-			return d.role === "technician" || d.ownership === "byod" || (d.asleep && !d.server) ? "off" : "bad";
+			return d.mayBeOff ? "off" : "bad";
 		case "unknown":
 			return d.role === "agentless" ? "warn" : "off";
 		default:

@@ -57,6 +57,8 @@ const sentences: Record<string, RuleSentence> = {
 	SensorSilent: (device) => [`${device} meldet sich nicht mehr`, "Prüfen Sie Batterie oder Stromversorgung und die Funkverbindung."],
 	SensorBatteryLow: (device) => [`Die Batterie von ${device} ist schwach`, "Tauschen Sie die Batterie aus, oder laden Sie sie."],
 	SensorDrift: (device, setting) => [`${device} meldet für ${setting} einen anderen Wert als vorgegeben`, "Vergleichen Sie beide auf der Seite des Sensors, und senden Sie die Einstellung erneut."],
+	SensorHigh: (device, name, value) => [`${name} von ${device} liegt mit ${value.toLocaleString("de-DE")} über der Grenze`, "Prüfen Sie den Ort und den Sensor."],
+	SensorLow: (device, name, value) => [`${name} von ${device} liegt mit ${value.toLocaleString("de-DE")} unter der Grenze`, "Prüfen Sie den Ort und den Sensor."],
 	SensorUnusual: (device, name) => [`${name} von ${device} liegt weit außerhalb des üblichen Bereichs`, "Prüfen Sie den Ort und den Sensor."],
 	NoPoller: (device) => [`${device} hat keinen funktionierenden Poller`, "Den Grund nennt die Seite „Quellen“."],
 	SupplyLow: (device, supply, left) => [`${supply} von ${device} geht zur Neige${left >= 0 ? `: noch ${round(left * 100)} %` : ""}`, "Bestellen Sie Ersatz."],

@@ -74,6 +74,8 @@ export const de: Text = {
 		more: (n) => `und ${n} weitere`,
 		sameAccess: "Am Zugriff ändert sich nichts.",
 		access: "Dadurch ändert sich, wer Zugriff hat:",
+		jobsStop: "Diese Jobs enden auf den Geräten, die ihren Kunden verlassen:",
+		jobsUnknown: "Es ist nicht bekannt, welche Jobs enden, weil kein Controller geantwortet hat.",
 		behind: (names) => `Auf diesen Geräten läuft eine ältere Version von warren. Bis zum Update bleibt dort erlaubt, was Sie entziehen: ${names}.`,
 		selected: (n) => `${n} ausgewählt`,
 		select: (name) => `${name} auswählen`,

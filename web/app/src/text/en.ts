@@ -74,6 +74,8 @@ export const en = {
 		more: (n: number) => `and ${n} more`,
 		sameAccess: "Nobody gains or loses access.",
 		access: "This changes who has access:",
+		jobsStop: "These jobs stop on the machines that leave their customer:",
+		jobsUnknown: "It is not known which jobs stop, because no controller answered.",
 		behind: (names: string) => `These machines run an older version of warren. Until they are updated, they still allow what you take away: ${names}.`,
 		selected: (n: number) => `${n} selected`,
 		select: (name: string) => `Select ${name}`,

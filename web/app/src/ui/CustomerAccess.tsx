@@ -5,7 +5,7 @@ import { cache, useWhoami } from "../api/queries";
 import type { CompareResponse, MatrixResponse } from "../gen/meaning_pb";
 import { useAct } from "../lib/act";
 import { takesOwn } from "../lib/policytext";
-import { type Cell, cellsOf, fieldOf, givenBy, othersOf, timeOf } from "../access/cells";
+import { type Cell, cellsOf, fieldOf, givenBy, inheritedLevel, othersOf, timeOf } from "../access/cells";
 import { Meaning } from "../access/Meaning";
 import { useMatrix } from "../access/queries";
 import { useText } from "../access/text";
@@ -29,13 +29,13 @@ export function CustomerAccess({ customer, only, close }: { customer: string; on
 	const t = useText();
 	const who = useWhoami().data;
 	const nameOf = useCustomerNames();
-	const matrix = useMatrix();
+	const matrix = useMatrix(customer);
 	const [choices, setChoices] = useState<ReadonlyMap<string, Choice>>(new Map());
 	const [previewed, setPreviewed] = useState<Previewed>();
 	const { busy, error, run, forget } = useAct();
 
-	const preview = async (): Promise<void> => {
-		const changes = [...choices].map(([technician, c]) => ({
+	const preview = async (chosen: ReadonlyMap<string, Choice>): Promise<void> => {
+		const changes = [...chosen].map(([technician, c]) => ({
 			technician,
 			customer,
 			level: c.level,
@@ -69,7 +69,7 @@ export function CustomerAccess({ customer, only, close }: { customer: string; on
 		<>
 			<Button onClick={close}>{t.common.cancel}</Button>
 			{who?.admin && (
-				<Button look="main" disabled={busy || choices.size === 0} onClick={() => void run(preview)}>
+				<Button look="main" disabled={busy || choices.size === 0} onClick={() => void run(() => preview(choices))}>
 					{t.matrix.preview}
 				</Button>
 			)}
@@ -104,6 +104,11 @@ export function CustomerAccess({ customer, only, close }: { customer: string; on
 										}
 									: undefined
 							}
+							grant={(name, choice) => {
+								const chosen = new Map(choices).set(name, choice);
+								setChoices(chosen);
+								void run(() => preview(chosen));
+							}}
 						/>
 					)}
 				</Await>
@@ -119,6 +124,8 @@ function People(props: {
 	choices: ReadonlyMap<string, Choice>;
 	/** Missing for whoever may only look. */
 	choose?: (technician: string, choice: Choice) => void;
+	/** Chooses, and goes on to the preview. */
+	grant: (technician: string, choice: Choice) => void;
 }): ReactElement {
 	const t = useText();
 	const { matrix, customer, choose } = props;
@@ -134,6 +141,16 @@ function People(props: {
 				const until = level > 0 || register === 0 ? choice.until : choice.registerUntil;
 				const registerUntil = register > 0 ? choice.registerUntil : until;
 				const set = (changed: Partial<Choice>): void => choose?.(name, { level, register, until, registerUntil, ...changed });
+				const others = othersOf(matrix, cell, everywhere).flatMap((i) => matrix.grants[i] ?? []);
+				const inherited = inheritedLevel(matrix, cell, everywhere);
+				const levels = [...t.matrix.levels];
+				if (inherited > 0) {
+					levels[0] = t.matrix.inherited(t.matrix.levels[inherited] ?? "");
+				} else if (others.some((g) => g.verbs.length > 0)) {
+					levels[0] = t.matrix.onlyOthers;
+				}
+				// A grant on all machines does not include adopted hosts, and one on the customer does.
+				const closed = inherited > 1 && level < inherited ? matrix.closedHosts.find((c) => c.technician === name)?.hosts : undefined;
 				return (
 					<div key={name} className="stack">
 						<div className="person-level">
@@ -142,7 +159,7 @@ function People(props: {
 								note={t.matrix.meanings[level] || undefined}
 								value={String(level)}
 								set={(value) => set({ level: Number(value) })}
-								options={t.matrix.levels.map((label, i) => [String(i), label])}
+								options={levels.map((label, i) => [String(i), label])}
 							/>
 							<Select
 								label={t.matrix.register(name)}
@@ -157,13 +174,23 @@ function People(props: {
 						</div>
 						{customer !== "" && everywhere.level > 0 && <p className="small dim">{t.matrix.alsoEverywhere(t.matrix.levels[everywhere.level] ?? "")}</p>}
 						{customer !== "" && everywhere.register > 0 && <p className="small dim">{t.matrix.alsoRegister[everywhere.register]}</p>}
-						{othersOf(matrix, cell, everywhere)
-							.flatMap((i) => matrix.grants[i] ?? [])
-							.map((g) => (
-								<p key={`${g.line} ${g.text}`} className="small dim">
-									{t.matrix.alsoGives(g.line, givenBy([g], t.matrix.everyVerb))} <code>{g.text}</code>
+						{closed && (
+							<Note tone="warn">
+								<p>
+									<bdi>{t.matrix.closedHosts(name, closed.join(", "))}</bdi>
 								</p>
-							))}
+								{choose && (
+									<Button slim onClick={() => props.grant(name, { ...choice, level: inherited, until: inherited === everywhere.level ? everywhere.until : 0n })}>
+										{t.matrix.openHosts(name)}
+									</Button>
+								)}
+							</Note>
+						)}
+						{others.map((g) => (
+							<p key={`${g.line} ${g.text}`} className="small dim">
+								{t.matrix.alsoGives(g.line, givenBy([g], t.matrix.everyVerb))} <code>{g.text}</code>
+							</p>
+						))}
 					</div>
 				);
 			})}

@@ -12,6 +12,7 @@ import { type Text, useText } from "../text";
 import { CustomerField } from "./CustomerField";
 import { Dialog } from "./Dialog";
 import { Button, Fault, Loading, Name, Note, TextField } from "./parts";
+import { StoppedJobs } from "./StoppedJobs";
 import { say } from "./toast";
 
 type Edit = MessageInitShape<typeof RecordEditSchema>;
@@ -171,6 +172,7 @@ function Effect({ effect: e, many }: { effect: RecordEffect; many: boolean }): R
 					</ul>
 				</Note>
 			)}
+			<StoppedJobs records={e.records} />
 			{e.behind.length > 0 && <Note tone="warn">{t.edit.behind(e.behind.join(", "))}</Note>}
 		</div>
 	);

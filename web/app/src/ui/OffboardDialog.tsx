@@ -7,6 +7,7 @@ import { setCustomer } from "../lib/customer";
 import { download } from "../lib/download";
 import { go, href } from "../lib/router";
 import { useText } from "../text";
+import { useMutedWords } from "../text/muted";
 import { useOffboardText } from "../text/offboard";
 import { Dialog } from "./Dialog";
 import { Facts } from "./Facts";
@@ -109,9 +110,14 @@ function Ending({ plan }: { plan: Offboarding }): ReactElement {
 	const t = useText();
 	const w = useOffboardText();
 	const [all, setAll] = useState(false);
+	const muted = useMutedWords();
+	const nameOf = (it: Offboarding["items"][number]): string => {
+		const notes = [muted(it), w.notes[it.note]].filter(Boolean);
+		return notes.length === 0 ? it.name : `${it.name} (${notes.join(". ")})`;
+	};
 	const kinds = [...new Set(plan.items.map((it) => it.kind))].map((kind) => ({
 		label: w.kinds[kind] ?? kind,
-		names: plan.items.filter((it) => it.kind === kind).map((it) => (it.note === "" ? it.name : `${it.name} (${w.notes[it.note]})`)),
+		names: plan.items.filter((it) => it.kind === kind).map(nameOf),
 	}));
 	const hidden = all ? 0 : kinds.reduce((n, { names }) => n + Math.max(names.length - mostNames, 0), 0);
 	return (

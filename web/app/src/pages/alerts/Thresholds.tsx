@@ -21,7 +21,7 @@ import { useText } from "./text";
 const service = createClient(ThresholdService, transport);
 
 /** Gives the words for where an adjustment holds, and for what it does. */
-function useWords(): { where: (a: Adjustment) => string; what: (a: Adjustment, r: RuleThreshold) => string } {
+function useWords(): { where: (a: Adjustment) => string; what: (a: Adjustment, r: RuleThreshold) => string; title: (r: RuleThreshold) => string } {
 	const t = useText();
 	const w = t.thresholds;
 	const nameOf = useCustomerNames();
@@ -32,6 +32,10 @@ function useWords(): { where: (a: Adjustment) => string; what: (a: Adjustment, r
 				return [a.customer && nameOf(a.customer), shortSite(name, a.customer)].filter(Boolean).join(" · ");
 			}
 			return a.on === "" ? w.levels[""] : a.on.startsWith("customer:") ? nameOf(name) : a.target;
+		},
+		title(r) {
+			const colon = r.sensorLimit ? r.rule.indexOf(":") : -1;
+			return colon < 0 ? word(w.titles, r.rule) : `${word(w.titles, r.rule.slice(0, colon))}: ${r.rule.slice(colon + 1)}`;
 		},
 		what: (a, r) => (a.off ? w.off : a.value === undefined ? w.on : quantity(a.value, r.unit, t)),
 	};
@@ -60,7 +64,7 @@ export function Thresholds(): ReactElement {
 	const w = t.thresholds;
 	const customer = useCustomer();
 	const admin = useWhoami().data?.admin;
-	const { where, what } = useWords();
+	const { where, what, title } = useWords();
 	const [filter, setFilter] = useState("");
 	const [device, setDevice] = useState("");
 	const [editing, setEditing] = useState<{ rule: RuleThreshold; adjustment?: Adjustment }>();
@@ -68,8 +72,8 @@ export function Thresholds(): ReactElement {
 	const list = usePolled(["alerts", "thresholds", node], (call) => service.list({ node }, call), { every: 30_000 });
 	const shown = (r: RuleThreshold): Adjustment[] => r.adjustments.filter((a) => a.on === "" || belongsTo(customer, a.customer));
 	const rank = (r: RuleThreshold): number => (shown(r).length > 0 ? 0 : r.name !== "" ? 1 : 2);
-	const byDefault = (r: RuleThreshold): string => (r.name === "" ? w.on : `${word(w.names, r.name)} ${quantity(r.defaultValue, r.unit, t)}`);
-	const rules = (list.data?.rules ?? []).filter((r) => `${r.rule} ${word(w.titles, r.rule)}`.toLowerCase().includes(filter.toLowerCase())).toSorted((a, b) => rank(a) - rank(b));
+	const byDefault = (r: RuleThreshold): string => (r.sensorLimit ? w.off : r.name === "" ? w.on : `${word(w.names, r.name)} ${quantity(r.defaultValue, r.unit, t)}`);
+	const rules = (list.data?.rules ?? []).filter((r) => `${r.rule} ${title(r)}`.toLowerCase().includes(filter.toLowerCase())).toSorted((a, b) => rank(a) - rank(b));
 	return (
 		<div className="stack">
 			<p className="dim">{w.intro}</p>
@@ -88,7 +92,7 @@ export function Thresholds(): ReactElement {
 									<li key={r.rule} className="still">
 										<div>
 											<strong>
-												<Name className="whole">{word(w.titles, r.rule)}</Name>
+												<Name className="whole">{title(r)}</Name>
 											</strong>
 											<p className="dim small">
 												<Name>{r.rule}</Name> · {r.missing ? w.missing : `${w.byDefault}: ${byDefault(r)}`}
@@ -131,16 +135,18 @@ function ThresholdDialog({ rule, adjustment: old, close }: { rule: RuleThreshold
 	const t = useText();
 	const w = t.thresholds;
 	const customer = useCustomer();
-	const { where, what } = useWords();
-	const [level, setLevel] = useState(customer === "" ? "" : "customer");
-	const [name, setName] = useState(customer);
+	const { where, what, title } = useWords();
+	const [level, setLevel] = useState(rule.sensorLimit ? "device" : customer === "" ? "" : "customer");
+	const [name, setName] = useState(rule.sensorLimit ? "" : customer);
 	const [mode, setMode] = useState(rule.missing ? "" : old?.off || (!old && rule.name === "") ? "off" : (old && old.value === undefined) || rule.name === "" ? "on" : "value");
-	const [number, setNumber] = useState(String(old?.value ?? rule.defaultValue));
+	const [number, setNumber] = useState(String(old?.value ?? (rule.sensorLimit ? "" : rule.defaultValue)));
+	const [valueName, setValueName] = useState("temperature");
+	const needsValueName = rule.sensorLimit && !rule.rule.includes(":");
 	const sites = new Set(useListed().flatMap((d) => (d.site !== "" && belongsTo(customer, d.customer) ? d.site : [])));
 	const target = old ? old.on : level === "" || level === "device" ? name : `${level}:${name}`;
 	const value = mode === "value" ? number : mode;
 	const complete = (old !== undefined || level === "" || name !== "") && (mode !== "value" || number !== "");
-	const request = { rule: rule.rule, selector: target === "" ? [] : [target], value };
+	const request = { rule: needsValueName ? `${rule.rule}:${valueName.trim()}` : rule.rule, selector: target === "" ? [] : [target], value };
 	const key = JSON.stringify(request);
 	const settled = useSettled(key) === key && complete;
 	const { data: change, error } = usePolled(["threshold-change", key], (call) => service.set({ ...request, dryRun: true }, call), { every: 60_000, enabled: settled });
@@ -157,11 +163,12 @@ function ThresholdDialog({ rule, adjustment: old, close }: { rule: RuleThreshold
 	const [before, after] = [change?.before?.adjustments[0], change?.after[0]];
 	const changing = after ?? before;
 	return (
-		<FormDialog title={word(w.titles, rule.rule)} verb={t.edit.sign} close={close} submit={submit} waiting={change === undefined || error !== undefined}>
+		<FormDialog title={title(rule)} verb={t.edit.sign} close={close} submit={submit} waiting={change === undefined || error !== undefined}>
 			{!old && <Select label={w.level} value={level} set={chooseLevel} options={Object.entries(w.levels)} />}
 			{!old && level === "customer" && <CustomerField value={name} set={setName} none="" free />}
 			{!old && level === "site" && <Select label={t.common.site} value={name} set={setName} options={["", ...[...sites].sort()].map((s) => [s, s])} />}
 			{!old && level === "device" && <DeviceField label={w.device} value={name} set={setName} required />}
+			{needsValueName && <TextField label={w.valueName} note={w.valueNameNote} value={valueName} set={setValueName} required />}
 			<Select label={w.mode} value={mode} set={setMode} options={modes} />
 			{mode === "value" && (
 				<TextField
@@ -171,7 +178,7 @@ function ThresholdDialog({ rule, adjustment: old, close }: { rule: RuleThreshold
 					max={rule.max}
 					required
 					label={w.value}
-					note={w.bounds(word(w.names, rule.name), ...([rule.min, rule.max, rule.defaultValue].map((n) => quantity(n, rule.unit, t)) as [string, string, string]))}
+					note={rule.sensorLimit ? w.sensorUnit : w.bounds(word(w.names, rule.name), ...([rule.min, rule.max, rule.defaultValue].map((n) => quantity(n, rule.unit, t)) as [string, string, string]))}
 					value={number}
 					set={setNumber}
 				/>

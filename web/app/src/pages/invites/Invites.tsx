@@ -17,6 +17,7 @@ import { Await, Badge, Button, Card, Empty, Fault, Name, Note, PageHead, Time, t
 import { Phrase } from "../../ui/Phrase";
 import { say } from "../../ui/toast";
 import { Who } from "../../ui/Who";
+import { ApproveAll } from "./ApproveAll";
 import { OfferGrant } from "./OfferGrant";
 import { useInvites } from "./queries";
 import { Stay } from "./Stay";
@@ -64,8 +65,11 @@ export function Pending({ admin, customer }: { admin: boolean; customer: string 
 		void cache.invalidateQueries({ queryKey: ["devices"] });
 		void cache.invalidateQueries({ queryKey: ["invites"] });
 	};
+	const plain = pending.data?.filter((c) => c.plain && ofCustomer(c.customer)) ?? [];
+	const [all, setAll] = useState<PendingClaim[]>();
+	const approveAll = admin && plain.length > 1 && <Button onClick={() => setAll(plain)}>{t.invites.approveAll(plain.length)}</Button>;
 	return (
-		<Card title={admin ? t.invites.pending : t.invites.pendingAdmins} flush>
+		<Card title={admin ? t.invites.pending : t.invites.pendingAdmins} actions={approveAll} flush>
 			<Await query={pending} rows={2} of="controllers">
 				{(all) =>
 					!all.some((c) => ofCustomer(c.customer)) ? (
@@ -118,6 +122,7 @@ export function Pending({ admin, customer }: { admin: boolean; customer: string 
 					<Stay claim={approving} seconds={stay} set={setStay} />
 				</Confirm>
 			)}
+			{all && <ApproveAll claims={all} close={() => setAll(undefined)} changed={refresh} />}
 			{offer && <OfferGrant offer={offer} close={() => setOffer(undefined)} />}
 			{rejecting && (
 				<Confirm
@@ -182,6 +187,7 @@ function Made({ admin }: { admin: boolean }): ReactElement {
 											{roleWord(i.role, t)} {i.admin && <Badge tone="accent">{t.common.admin}</Badge>}
 											{i.ownership === "byod" && <Badge tone="accent">BYOD</Badge>} {i.support !== "" && <Badge>{w.levels[i.support] ?? i.support}</Badge>}
 											{i.lasting && <Badge>{w.installer}</Badge>}
+											{!i.approval && <Badge tone="warn">{w.noApproval}</Badge>}
 										</>
 									),
 								},

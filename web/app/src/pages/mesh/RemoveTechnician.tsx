@@ -6,6 +6,7 @@ import { cache } from "../../api/queries";
 import { useSecrets } from "../../api/secrets";
 import type { Technician } from "../../gen/local_pb";
 import type { OffboardingItem } from "../../gen/offboarding_pb";
+import { useMutedWords } from "../../text/muted";
 import { useOffboardText } from "../../text/offboard";
 import { Confirm, Dialog } from "../../ui/Dialog";
 import { Noted } from "../../ui/Noted";
@@ -17,6 +18,7 @@ import { useText } from "./text";
 export function RemoveTechnician({ technician: { name, revoked }, close }: { technician: Technician; close: () => void }): ReactElement {
 	const t = useText();
 	const w = useOffboardText();
+	const muted = useMutedWords();
 	const [gone, setGone] = useState(revoked);
 	const [take, setTake] = useState<string[]>([]);
 	const [failed, setFailed] = useState<OffboardingItem[]>([]);
@@ -62,7 +64,7 @@ export function RemoveTechnician({ technician: { name, revoked }, close }: { tec
 					<div>
 						{w.kinds[it.kind]}: <Name className="whole">{it.name}</Name>
 						<div className="dim small">
-							<Name className="whole">{[it.detail, it.user && w.runs(it.user, it.targets.slice(0, 8).join(", ") + (it.targets.length > 8 ? ", …" : "")), w.notes[it.note]].filter(Boolean).join(" · ")}</Name>
+							<Name className="whole">{[it.detail, muted(it), it.user && w.runs(it.user, it.targets.slice(0, 8).join(", ") + (it.targets.length > 8 ? ", …" : "")), w.notes[it.note]].filter(Boolean).join(" · ")}</Name>
 						</div>
 					</div>
 				</label>

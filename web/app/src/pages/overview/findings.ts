@@ -130,6 +130,8 @@ function pageAbout(p: Problem): string | undefined {
 	switch (p.code) {
 		case "devices-offline":
 			return hrefWith("devices", { state: "offline" });
+		case "long-window":
+			return href("alerts", "silences");
 		case "site-unreachable":
 		case "gateway-failed-over":
 			return href("sites", p.args[0] ?? "");
