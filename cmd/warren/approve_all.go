@@ -117,6 +117,9 @@ func (a *app) approveAll(ctx context.Context, c *client.Local, b bulkApproval) e
 
 // sayByInvite sorts the claims by invite and name, and lists every one of them.
 func (a *app) sayByInvite(claims []*warrenv1.PendingClaim) {
+	if len(claims) == 0 {
+		return
+	}
 	slices.SortFunc(claims, func(x, y *warrenv1.PendingClaim) int {
 		return cmp.Or(strings.Compare(x.GetInvite(), y.GetInvite()), strings.Compare(x.GetName(), y.GetName()))
 	})
