@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"warren/fleet/poller/internal/cloud"
@@ -82,9 +83,11 @@ type region struct {
 	ec2 *service
 	// watch is nil where the source goes without CloudWatch.
 	watch *cloudWatch
-	// types are by name, and impaired says by instance which checks failed when they were last read.
-	types    map[string]instanceType
-	impaired map[string]string
+	// types are by name. Polls change them under mu, and orders read them under it.
+	mu    sync.Mutex
+	types map[string]instanceType
+	// checks are by instance, as they were last read.
+	checks map[string]checks
 	// detailed are the instances that report to CloudWatch each minute.
 	detailed map[string]bool
 }
@@ -92,8 +95,12 @@ type region struct {
 type instanceType struct {
 	cpus, memory int
 	// xen types report no EBS metrics, and only types with an instance store report other disks.
-	xen, noStore bool
+	// Neither store nor noStore is set where AWS has not said it.
+	xen, store, noStore bool
 }
+
+// checks is the outcome of an instance's status checks, in the terms of cloud.Instance.
+type checks struct{ fault, warning, passing string }
 
 func open(s kind.Source) (*region, error) {
 	keys, err := readCredentials(s.Secret, s.Option("profile"))
@@ -151,8 +158,11 @@ func (a *region) List(ctx context.Context, r *kind.Reading) ([]cloud.Instance, e
 		t := a.types[i.Size.Type]
 		i.Size.CPUs, i.Size.Memory = cmp.Or(i.Size.CPUs, t.cpus), t.memory
 		if i.State == cloud.Running {
-			i.Fault = a.impaired[i.Key]
+			i.Fault = a.checks[i.Key].fault
+			i.Warning = a.checks[i.Key].warning
+			i.Passing = a.checks[i.Key].passing
 		}
+		i.StopRisk = stopRisk(*i, t)
 		if err == nil && !slices.ContainsFunc(groups[i.Key], func(id string) bool { return open[id] == nil }) {
 			i.OpenPorts = []string{}
 			for _, id := range groups[i.Key] {
@@ -178,6 +188,8 @@ func describe(item *cloud.Element) cloud.Instance {
 		i.State = cloud.Starting
 	case "shutting-down":
 		i.State = cloud.Stopping
+	default:
+		i.Fault = cloud.Unlisted("its state", state)
 	}
 	switch code := item.Text("stateReason/code"); code {
 	case "", "Client.UserInitiatedShutdown", "Client.UserInitiatedHibernate", "Client.InstanceInitiatedShutdown", "Client.InstanceTerminated":
@@ -209,16 +221,24 @@ func describe(item *cloud.Element) cloud.Instance {
 
 // readChecks leaves the last result in force where it fails.
 func (a *region) readChecks(ctx context.Context) error {
-	impaired := map[string]string{}
+	all := map[string]checks{}
 	err := a.ec2.list(ctx, "DescribeInstanceStatus", "instanceStatusSet/item", url.Values{"MaxResults": {"1000"}}, func(item *cloud.Element) {
+		var c checks
 		for _, check := range [][2]string{{"systemStatus", "system"}, {"instanceStatus", "instance"}, {"attachedEbsStatus", "attached EBS"}} {
-			if id := item.Text("instanceId"); item.Text(check[0]+"/status") == "impaired" {
-				impaired[id] = cmp.Or(impaired[id], "its "+check[1]+" status check fails")
+			switch status := item.Text(check[0] + "/status"); status {
+			case "", "ok", "not-applicable":
+			case "initializing":
+				c.passing = status
+			case "impaired":
+				c.fault = cmp.Or(c.fault, "its "+check[1]+" status check fails")
+			default:
+				c.warning = cmp.Or(c.warning, cloud.Unlisted("its "+check[1]+" status check", status))
 			}
 		}
+		all[item.Text("instanceId")] = c
 	})
 	if err == nil {
-		a.impaired = impaired
+		a.checks = all
 	}
 	return err
 }
@@ -241,14 +261,17 @@ func (a *region) readTypes(ctx context.Context, list []cloud.Instance) error {
 			found[item.Text("instanceType")] = instanceType{
 				cpus: item.Int("vCpuInfo/defaultVCpus"), memory: item.Int("memoryInfo/sizeInMiB"),
 				xen: item.Text("hypervisor") == "xen", noStore: item.Text("instanceStorageSupported") == "false",
+				store: item.Text("instanceStorageSupported") == "true",
 			}
 		})
 		if err != nil {
 			return err
 		}
+		a.mu.Lock()
 		for _, name := range names {
 			a.types[name] = found[name]
 		}
+		a.mu.Unlock()
 	}
 	return nil
 }

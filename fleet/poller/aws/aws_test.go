@@ -135,7 +135,7 @@ func TestWhatIsAnOutage(t *testing.T) {
 	a := cloudtest.Open(t, Kind(), at(f.url))
 	for range 2 {
 		a.Online()
-		for n, want := range []string{"stopped", "stopped", "offline: AWS has stopped it: Server.Spot", "online", "offline: its system status check fails", "unknown", "unknown"} {
+		for n, want := range []string{"stopped", "stopped", "offline: AWS has stopped it: Server.Spot", "online", "offline: its system status check fails", "unknown", `offline: its state is "resting"`} {
 			a.Expect(fmt.Sprint("i-", n+1), want)
 		}
 		f.say("DescribeInstanceStatus", "!InternalError") // which is no recovery

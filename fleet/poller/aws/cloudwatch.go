@@ -3,7 +3,6 @@ package aws
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"math"
 	"net/url"
@@ -106,6 +105,7 @@ func (w *cloudWatch) ask(ctx context.Context, queries []query, detailed map[stri
 	end := now.UTC().Truncate(time.Minute).Add(time.Minute)
 	params := url.Values{"StartTime": {end.Add(-window).Format(time.RFC3339)}, "EndTime": {end.Format(time.RFC3339)}}
 	byID, divisors := map[string]query{}, map[query]float64{}
+	newest := map[query]time.Time{} // the last beginning of a period that counts
 	for n, q := range queries {
 		stat, divisor := "Sum", period.Seconds()
 		switch {
@@ -116,6 +116,10 @@ func (w *cloudWatch) ask(ctx context.Context, queries []query, detailed map[stri
 		}
 		id, member := fmt.Sprint("m", n), fmt.Sprintf("MetricDataQueries.member.%d.", n+1)
 		byID[id], divisors[q] = q, divisor
+		newest[q] = end
+		if stat == "Sum" { // which is too low until its period is over
+			newest[q] = now.Add(-period)
+		}
 		for name, value := range map[string]string{
 			"Id": id, "MetricStat.Stat": stat, "MetricStat.Period": fmt.Sprint(period.Seconds()),
 			"MetricStat.Metric.Namespace": "AWS/EC2", "MetricStat.Metric.MetricName": q.metric,
@@ -137,15 +141,15 @@ func (w *cloudWatch) ask(ctx context.Context, queries []query, detailed map[stri
 		w.billed = append(w.billed, bill{at: now, metrics: len(queries)})
 		results := page.All("MetricDataResults/member")
 		for _, result := range results {
-			if status := result.Text("StatusCode"); status == "Forbidden" || status == "InternalError" {
-				withheld = errors.New("CloudWatch answers " + status + " for some metrics; check the IAM policy")
+			if status := result.Text("StatusCode"); status != "" && status != "Complete" && status != "PartialData" {
+				withheld = fmt.Errorf("CloudWatch answers %.40s for some metrics; check the IAM policy", w.Quote(status))
 			}
 			q, known := byID[result.Text("Id")]
 			times, values := result.Texts("Timestamps/member"), result.Texts("Values/member")
 			for n := 0; known && n < min(len(times), len(values)); n++ {
 				at, _ := time.Parse(time.RFC3339, times[n]) // the zero time is too old
 				value, err := strconv.ParseFloat(values[n], 64)
-				if err == nil && value >= 0 && !math.IsInf(value, 0) && !at.After(end) && !at.Before(w.points[q].at) {
+				if err == nil && value >= 0 && !math.IsInf(value, 0) && !at.After(newest[q]) && !at.Before(w.points[q].at) {
 					w.points[q] = point{at: at, value: value / divisors[q]}
 				}
 			}

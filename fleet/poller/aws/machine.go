@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net/url"
 	"slices"
+	"strings"
 
 	"warren/fleet/poller/internal/cloud"
 )
@@ -16,6 +17,7 @@ type machine struct {
 	ec2  *service
 	id   string
 	item *cloud.Element
+	typ  instanceType
 }
 
 func (a *region) Machine(ctx context.Context, id string) (cloud.Machine, error) {
@@ -25,13 +27,48 @@ func (a *region) Machine(ctx context.Context, id string) (cloud.Machine, error) 
 	}
 	for _, item := range answer.All(instances) {
 		if item.Text("instanceId") == id {
-			return machine{ec2: a.ec2, id: id, item: item}, nil
+			return machine{ec2: a.ec2, id: id, item: item, typ: a.typeOf(item.Text("instanceType"))}, nil
 		}
 	}
 	return nil, errors.New("AWS no longer has this instance")
 }
 
-func (m machine) Instance() cloud.Instance { return describe(m.item) }
+func (a *region) typeOf(name string) instanceType {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.types[name]
+}
+
+func (m machine) Instance() cloud.Instance {
+	i := describe(m.item)
+	i.StopRisk = stopRisk(i, m.typ)
+	return i
+}
+
+// stopRisk says what a stop of an instance can destroy.
+func stopRisk(i cloud.Instance, t instanceType) string {
+	var risks []string
+	if group, has := i.Tags["aws:autoscaling:groupName"]; has {
+		risks = append(risks, fmt.Sprintf("its Auto Scaling group %.40s may terminate it", group))
+	}
+	switch {
+	case t.store:
+		risks = append(risks, "a stop erases its instance store")
+	case !t.noStore && !namedWithoutStore(i.Size.Type):
+		risks = append(risks, "its type may have an instance store, which a stop erases")
+	}
+	return strings.Join(risks, ", and ")
+}
+
+// namedWithoutStore tells whether the name of a type rules out an instance store. The T types have
+// none, and from their fourth generation on, C, M and R types have one only with the option "d".
+func namedWithoutStore(name string) bool {
+	family, _, _ := strings.Cut(name, ".")
+	if len(family) < 2 || family[1] > '9' || strings.Contains(family, "d") {
+		return false
+	}
+	return family[0] == 't' || strings.Contains("cmr", family[:1]) && family[1] >= '4'
+}
 
 func (m machine) Power(ctx context.Context, action string) (_ cloud.Task, how string, err error) {
 	call, params := "StopInstances", url.Values{"InstanceId.1": {m.id}}

@@ -82,10 +82,11 @@ func TestAgainstMoto(t *testing.T) {
 	a.Does(a.Order(id, cloud.Resize, "--size=t3.large", "--stop=true"), "from t3.micro to t3.large, and started again")
 	a.Does(a.Order(id, cloud.Reset), "asks the operating system to reboot")
 	a.Does(a.Order(id, cloud.Tag, "env=a b&c", "backup", "--remove=Name"), "Tags set: 2. Tags removed: 1.")
+	a.Online() // since it has lost its name
 	a.Does(a.Order(id, cloud.Shutdown), "has shut down")
 	a.Does(a.Order(nameless, cloud.Off), "switched off")
 	a.Online()
-	const events = "[state running -> stopped size t3.micro -> t3.large tag Name=Web 1 removed tag backup added tag env=a b&c added]"
+	const events = "[size t3.micro -> t3.large tag Name=Web 1 removed tag backup added tag env=a b&c added state running -> stopped]"
 	if m = a.Expect(id, "stopped"); fmt.Sprint(m.Events) != events || m.GetHardware().GetMemoryBytes() != 8<<30 {
 		t.Errorf("%q, %v", m.Events, m.GetHardware())
 	}

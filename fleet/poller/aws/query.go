@@ -61,7 +61,7 @@ func (s *service) call(ctx context.Context, action string, params url.Values) (*
 	code := fmt.Sprintf("%.60s", s.Quote(failure.Text("Code")))
 	refusal := &cloud.Refusal{Code: code, Why: fmt.Sprintf("AWS refuses %s with %s", action, code)}
 	switch code {
-	case "RequestLimitExceeded", "Throttling", "ThrottlingException", "RequestThrottled", "ServiceUnavailable", "Unavailable":
+	case "RequestLimitExceeded", "Throttling", "ThrottlingException", "RequestThrottled":
 		refusal.Throttled, refusal.Why = true, "AWS is throttling the account's calls ("+code+"); if that lasts, poll less often with --every"
 	case "ExpiredToken", "ExpiredTokenException", "TokenRefreshRequired", "RequestExpired":
 		refusal.Why = "the credentials have expired, or the poller's clock is wrong (" + code + "); give new ones with warren sources set --secret-file"
@@ -69,9 +69,13 @@ func (s *service) call(ctx context.Context, action string, params url.Values) (*
 		refusal.Why = "AWS does not accept the credentials (" + code + "); check that the key is active, the region enabled and the poller's clock right, or give new ones with warren sources set --secret-file"
 	case "UnauthorizedOperation", "AccessDenied", "AccessDeniedException":
 		refusal.Why = fmt.Sprintf("access denied; allow %s:%s in the IAM policy of the credentials", s.prefix, action)
-	case "InternalError", "InternalFailure", "ServerInternal":
-		return nil, fmt.Errorf("AWS has failed with %s; check the AWS Health Dashboard", code)
+	case "ServiceUnavailable", "Unavailable":
+		return nil, fmt.Errorf("AWS answers %s; %w", code, cloud.ErrOverloaded)
 	default:
+		// Of the server's own errors, only a lack of capacity says that nothing was done.
+		if strings.Contains(code, "Internal") || answer.Status >= http.StatusInternalServerError && !strings.HasPrefix(code, "Insufficient") {
+			return nil, fmt.Errorf("AWS has failed with %s; check the AWS Health Dashboard", code)
+		}
 		refusal.Detail = s.Quote(failure.Text("Message"))
 	}
 	return nil, refusal

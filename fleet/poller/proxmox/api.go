@@ -58,7 +58,10 @@ func (a *api) call(ctx context.Context, method, path string, form url.Values) (g
 	if json.Valid(answer.Body) { // which, unlike gjson, bounds the depth
 		body = gjson.ParseBytes(answer.Body)
 	}
-	detail := a.Quote(cmp.Or(body.Get("message").Str, answer.Reason) + " " + body.Get("errors").Raw)
+	message := cmp.Or(body.Get("message").Str, answer.Reason)
+	detail := a.Quote(message + " " + body.Get("errors").Raw)
+	// A 500 is a refusal where it gives a reason, unless that is a timeout.
+	refuses := message != http.StatusText(answer.Status) && !strings.Contains(message, "got timeout")
 	switch data := body.Get("data"); {
 	case answer.Status == http.StatusOK && data.Exists():
 		return data, nil
@@ -66,7 +69,7 @@ func (a *api) call(ctx context.Context, method, path string, form url.Values) (g
 		err = cloud.Refuse("the API token is wrong, has expired or was removed; give a new one with warren sources set --secret-file")
 	case answer.Status == http.StatusForbidden:
 		err = &cloud.Refusal{Code: denied, Why: "permission denied; give the privilege to both the API token and its user", Detail: detail}
-	case answer.Status == http.StatusBadRequest, answer.Status == http.StatusInternalServerError && data.Exists():
+	case answer.Status == http.StatusBadRequest, answer.Status == http.StatusInternalServerError && data.Exists() && refuses:
 		err = &cloud.Refusal{Code: failed, Why: fmt.Sprintf("%s refuses the call with the status %d; its system log says why", product, answer.Status), Detail: detail}
 	case answer.Status >= 595: // its own, for a call that it passes on
 		err = errors.New("the guest's node does not answer; check the cluster")

@@ -66,13 +66,28 @@ func (m machine) Instance() cloud.Instance {
 	}
 	memory, _ := strconv.Atoi(properties(m.config["memory"].String(), "current")["current"]) // it is absent where it is the default
 	i.Size.Memory = cmp.Or(memory, i.Size.Memory)
+	i.Name = cmp.Or(i.Name, m.config["name"].Str, m.config["hostname"].Str)
+	i.StopRisk = cmp.Or(i.StopRisk, m.diskRisk())
+	m.complete(&i)
 	return i
+}
+
+// diskRisk names a disk in QEMU's snapshot mode, whose changes last only while the machine runs.
+func (m machine) diskRisk() string {
+	for _, name := range slices.Sorted(maps.Keys(m.config)) {
+		isDisk := slices.Contains([]string{"ide", "sata", "scsi", "virtio"}, strings.TrimRight(name, "0123456789"))
+		if isDisk && slices.Contains([]string{"1", "on", "yes", "true"}, properties(m.config[name].Str, "file")["snapshot"]) {
+			return "a stop discards the changes to its disk " + name
+		}
+	}
+	return ""
 }
 
 // complete adds what only the configuration has.
 func (m machine) complete(i *cloud.Instance) {
 	i.Hostname, i.Interfaces = m.config["hostname"].Str, nil
 	i.ResizeStops = !m.container && (!m.plugsMemory() || m.pluggableCPUs() <= i.Size.CPUs)
+	i.HotPlug = m.container || m.plugsMemory() || m.pluggableCPUs() > i.Size.CPUs
 	bios := properties(m.config["smbios1"].Str, "")
 	if serial, err := base64.StdEncoding.DecodeString(bios["serial"]); bios["base64"] == "1" && err == nil {
 		bios["serial"] = string(serial)
@@ -91,6 +106,10 @@ func (m machine) complete(i *cloud.Instance) {
 			}
 		}
 		i.Interfaces = append(i.Interfaces, nic)
+	}
+	i.Fingerprint = ""
+	if len(i.Interfaces) > 0 { // a container has no UUID
+		i.Fingerprint = strings.ToLower(i.Interfaces[0].MAC)
 	}
 }
 

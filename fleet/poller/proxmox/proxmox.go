@@ -75,6 +75,10 @@ type cluster struct {
 // guest is what is kept of one between polls.
 type guest struct {
 	cloud.Instance
+	// seen tells that its state has been known, and resting that it was then stopped on purpose.
+	seen, resting bool
+	// diskRisk is what its configuration adds to StopRisk.
+	diskRisk string
 	// read is when its details were read, and failed why they were not.
 	read   time.Time
 	failed error
@@ -90,24 +94,17 @@ func (c *cluster) List(ctx context.Context, r *kind.Reading) ([]cloud.Instance, 
 	if err != nil || !resources.IsArray() {
 		return nil, cmp.Or(err, cloud.Malformed(product))
 	}
-	offline := map[string]bool{}
-	for _, node := range resources.Get(`#(type=="node")#`).Array() {
-		offline[node.Get("node").Str] = node.Get("status").Str == "offline"
-	}
+	nodes := readNodes(resources, r)
 	var all []*guest
 	guests, templates := map[string]*guest{}, map[int64]bool{}
 	resources.ForEach(func(_, item gjson.Result) bool {
 		fields := item.Map()
-		if id := fields["vmid"].Int(); fields["template"].Bool() || c.templates[id] && fields["status"].Str == "unknown" {
+		if id := fields["vmid"].Int(); fields["template"].Bool() || c.templates[id] && fields["status"].Str == unknown {
 			templates[id] = true
 		} else if typ := fields["type"].Str; typ == "qemu" || typ == "lxc" {
 			i := describe(typ, fields["node"].Str, fields)
 			g := cmp.Or(c.guests[i.Key], &guest{})
-			if offline[i.Host] && g.State == cloud.Stopped && g.Fault == "" { // which is no loss
-				i.State = cloud.Stopped
-			} else if offline[i.Host] {
-				i.State, i.Fault = cloud.Unknown, "its node "+i.Host+" does not respond"
-			}
+			i = g.onNode(i, cmp.Or(nodes[i.Host], online))
 			if g.take(i, fields); guests[i.Key] == nil {
 				guests[i.Key], all = g, append(all, g)
 			}
@@ -115,10 +112,11 @@ func (c *cluster) List(ctx context.Context, r *kind.Reading) ([]cloud.Instance, 
 		return true
 	})
 	c.guests, c.templates = guests, templates
-	c.readDetails(ctx, r, slices.DeleteFunc(slices.Clone(all), func(g *guest) bool { return offline[g.Host] }), c.lately())
+	c.readDetails(ctx, r, slices.DeleteFunc(slices.Clone(all), func(g *guest) bool { return nodes[g.Host] == offline }), c.lately())
 	list := make([]cloud.Instance, len(all))
 	for n, g := range all {
 		list[n] = g.Instance
+		list[n].StopRisk = cmp.Or(g.StopRisk, g.diskRisk)
 	}
 	return list, nil
 }
@@ -142,36 +140,21 @@ func describe(typ, node string, fields map[string]gjson.Result) cloud.Instance {
 	for tag := range strings.FieldsFuncSeq(strings.Clone(fields["tags"].Str), func(r rune) bool { return strings.ContainsRune(";, ", r) }) {
 		i.Tags[tag] = ""
 	}
-	switch status := cmp.Or(fields["qmpstatus"].Str, fields["status"].Str); status {
-	case "running", "finish-migrate", "postmigrate", "inmigrate":
-		i.State = cloud.Running
-	case "stopped":
-		if i.State = cloud.Stopped; fields["lock"].Str == "suspended" {
-			i.State = cloud.Suspended
-		}
-	case "paused", "suspended", "prelaunch":
-		i.State = cloud.Suspended
-	case "io-error", "internal-error", "guest-panicked":
-		i.State, i.Fault = cloud.Suspended, "QEMU has halted it: "+status
-	default:
-		i.State = cloud.Unknown
-	}
-	switch ha := cmp.Or(fields["hastate"].Str, fields["ha"].Get("state").Str); {
-	case ha == "error", ha == "fence", ha == "recovery":
-		i.Fault = "its high availability is in the state " + ha
-	case ha == "started" && i.State == cloud.Stopped:
-		i.Fault = "it has stopped although high availability should keep it running"
-	}
+	readRunState(&i, fields)
+	readHA(&i, typ, fields)
 	return i
 }
 
 // take notes an entry of the cluster's list, and keeps the details.
 func (g *guest) take(i cloud.Instance, fields map[string]gjson.Result) {
-	if i.State != g.State || i.Size != g.Size || i.Ref != g.Ref {
+	i.Name = cmp.Or(i.Name, g.Name)
+	if i.State != g.State || i.Size != g.Size || i.Ref != g.Ref || i.Name != g.Name {
 		g.read = time.Time{}
 	}
 	if g.Key != "" {
 		i.Interfaces, i.Serial, i.Hostname, i.ResizeStops = g.Interfaces, g.Serial, g.Hostname, g.ResizeStops
+		i.Fingerprint = g.Fingerprint
+		i.HotPlug = g.HotPlug
 		i.Size = cloud.Size{CPUs: cmp.Or(i.Size.CPUs, g.Size.CPUs), Memory: cmp.Or(i.Size.Memory, g.Size.Memory)}
 	}
 	g.Instance = i
@@ -241,8 +224,10 @@ func (c *cluster) readGuest(ctx context.Context, g *guest, whole bool) error {
 	}
 	if whole {
 		g.Instance = m.Instance()
+		g.noteState(g.Instance)
 	}
 	m.complete(&g.Instance)
+	g.diskRisk = m.diskRisk()
 	path, agent := g.Ref+"/interfaces", m.config["agent"].String()
 	if !m.container {
 		path = g.Ref + "/agent/network-get-interfaces"

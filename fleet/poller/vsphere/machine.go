@@ -15,7 +15,7 @@ type machine struct {
 }
 
 func (c *center) Machine(ctx context.Context, id string) (cloud.Machine, error) {
-	vm, err := c.one(ctx, vmType, id, append(vmProperties(), "config.hardware.numCoresPerSocket", "config.hotPlugMemoryLimit")...)
+	vm, err := c.one(ctx, vmType, id, append(vmProperties(), "config.hardware.numCoresPerSocket", "config.hotPlugMemoryLimit", "config.hardware.device")...)
 	return machine{center: c, vm: vm}, err
 }
 

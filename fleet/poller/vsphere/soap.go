@@ -143,6 +143,8 @@ func (s *soap) refusal(method, code, message string) error {
 		r.Why = fmt.Sprintf("permission denied for %s; give the user a role that allows it, with propagation to children", method)
 	case "ToolsUnavailable":
 		r.Why, r.Detail = "VMware Tools do not run in the guest, so it cannot be asked to shut down; warren shutdown --force switches it off", ""
+	case "HostCommunication", "SystemError", "Timedout": // which can come after the host has acted
+		return fmt.Errorf("%s fails in %s with %s; check the health of the server and its hosts", product, method, code)
 	case "RestrictedVersion":
 		r.Why = "the host's licence allows no changes through the API"
 	}

@@ -110,8 +110,13 @@ func (t *tagging) send(ctx context.Context, token, method, path string, body fie
 	return gjson.Result{}, err
 }
 
-// call makes a call below /tagging. Each of them can be repeated without harm.
+// call makes a reading call below /tagging.
 func (t *tagging) call(ctx context.Context, method, path string, body fields) (gjson.Result, error) {
+	return cloud.Patiently(ctx, func() (gjson.Result, error) { return t.once(ctx, method, path, body) })
+}
+
+// once makes a call below /tagging that is not repeated.
+func (t *tagging) once(ctx context.Context, method, path string, body fields) (gjson.Result, error) {
 	open := func() (string, error) {
 		ctx, cancel := lasting(ctx)
 		defer cancel()
@@ -121,9 +126,7 @@ func (t *tagging) call(ctx context.Context, method, path string, body fields) (g
 		}
 		return token.Str, err
 	}
-	return cloud.Patiently(ctx, func() (gjson.Result, error) {
-		return with(&t.login, open, func(token string) (gjson.Result, error) { return t.send(ctx, token, method, "/tagging"+path, body) })
-	})
+	return with(&t.login, open, func(token string) (gjson.Result, error) { return t.send(ctx, token, method, "/tagging"+path, body) })
 }
 
 func (t *tagging) logOut(ctx context.Context) {
@@ -196,7 +199,7 @@ func (t *tagging) change(ctx context.Context, id string, set map[string]string, 
 		return err
 	}
 	associate := func(action, tagID string) error {
-		_, err := t.call(ctx, http.MethodPost, "/tag-association/id:"+url.PathEscape(tagID)+"?~action="+action, fields{"object_id": objectID(id)})
+		_, err := t.once(ctx, http.MethodPost, "/tag-association/id:"+url.PathEscape(tagID)+"?~action="+action, fields{"object_id": objectID(id)})
 		return err
 	}
 	wanted := map[string]string{}
@@ -233,7 +236,7 @@ func (t *tagging) find(ctx context.Context, category, name string) (string, erro
 				return id.Str, err
 			}
 		}
-		created, err := t.call(ctx, http.MethodPost, "/"+what, fields{"create_spec": spec})
+		created, err := t.once(ctx, http.MethodPost, "/"+what, fields{"create_spec": spec})
 		return created.Str, err
 	}
 	ids, err := t.call(ctx, http.MethodGet, "/category", nil)

@@ -37,8 +37,9 @@ func Kind() kind.Kind {
 			user, password := s.Option("username"), string(s.Secret)
 			client, err := cloud.NewClient(s, &base, password)
 			return cloud.New(s, &center{
-				soap: &soap{Client: client, url: base.String() + "/sdk", user: user, password: password},
-				tags: &tagging{Client: client, url: base.String() + "/rest/com/vmware/cis", user: user, password: password},
+				soap:  &soap{Client: client, url: base.String() + "/sdk", user: user, password: password},
+				tags:  &tagging{Client: client, url: base.String() + "/rest/com/vmware/cis", user: user, password: password},
+				known: map[string]known{},
 			}), err
 		},
 	}
@@ -55,10 +56,10 @@ type center struct {
 }
 
 type known struct {
-	key string
-	// adapters are those of the configuration with this version. They are long to read.
+	// adapters and stopRisk are those of the configuration with this version. They are long to read.
 	version  string
 	adapters []cloud.Interface
+	stopRisk string
 }
 
 // vmProperties are those that describe reads.
@@ -88,7 +89,7 @@ func (c *center) List(ctx context.Context, r *kind.Reading) ([]cloud.Instance, e
 	defer func() { _, _ = c.call(ctx, "DestroyView", "ContainerView", view, "") }() // or else it ends with the login
 	var list []cloud.Instance
 	places, versions := map[string]object{}, map[string]string{}
-	err = c.retrieve(ctx, propSet(vmType, vmProperties()...)+propSet("HostSystem", "name", "parent")+propSet("ClusterComputeResource", "name")+
+	err = c.retrieve(ctx, propSet(vmType, vmProperties()...)+propSet("HostSystem", "name", "parent", "runtime.connectionState", "runtime.powerState")+propSet("ClusterComputeResource", "name")+
 		"<objectSet>"+ref("obj", "ContainerView", view)+el("skip", true)+
 		`<selectSet xsi:type="TraversalSpec">`+el("type", "ContainerView")+el("path", "view")+"</selectSet></objectSet>",
 		func(o object) {
@@ -101,7 +102,17 @@ func (c *center) List(ctx context.Context, r *kind.Reading) ([]cloud.Instance, e
 	if err != nil {
 		return nil, err
 	}
-	c.remember(list)
+	for _, place := range places {
+		if place.typ == "HostSystem" {
+			reportHost(place, r)
+		}
+	}
+	// The oldest come first, since an original is older than its copies.
+	slices.SortFunc(list, func(a, b cloud.Instance) int { return cmp.Or(len(a.Ref)-len(b.Ref), strings.Compare(a.Ref, b.Ref)) })
+	maps.DeleteFunc(c.known, func(id string, _ known) bool {
+		_, listed := versions[id]
+		return !listed
+	})
 	if err := c.readAdapters(ctx, versions); err != nil {
 		r.Unread("adapters", err)
 	}
@@ -114,32 +125,60 @@ func (c *center) List(ctx context.Context, r *kind.Reading) ([]cloud.Instance, e
 		host := places[i.Host]
 		i.Host, i.Zone, i.Tags = unescape(host.text("name")), unescape(places[host.text("parent")].text("name")), tags[i.Ref]
 		i.Interfaces = join(c.known[i.Ref].adapters, i.Interfaces)
+		i.StopRisk = c.known[i.Ref].stopRisk
 	}
 	r.Found("The server is %s.", c.Quote(content.Text("about/fullName")))
 	return list, nil
 }
 
-// remember settles the keys. A machine keeps its own while vSphere cannot read its UUID, and a
-// copy that has another's UUID gets its reference instead.
-func (c *center) remember(list []cloud.Instance) {
-	now, taken := make(map[string]known, len(list)), map[string]bool{}
-	for _, i := range list {
-		if k, was := c.known[i.Ref]; was && (k.key == i.Key || i.Key == i.Ref) {
-			now[i.Ref], taken[k.key] = k, true
+// reportHost reports a host that vSphere cannot reach, unless it was put on standby.
+func reportHost(host object, r *kind.Reading) {
+	subject := "the host " + kind.Text(unescape(host.text("name")))
+	switch connection := host.text("runtime.connectionState"); {
+	case connection == "", connection == "connected", host.text("runtime.powerState") == "standBy":
+	case connection == "notResponding":
+		r.Problem(kind.Critical, subject+" is in the state notResponding")
+	default:
+		r.Problem(kind.Warning, cloud.Unlisted("the connection of "+subject, connection))
+	}
+}
+
+// readHealth judges a machine's connection and heartbeat. The heartbeat is gray without VMware Tools.
+func readHealth(i *cloud.Instance, o object) {
+	if i.State == cloud.Unknown {
+		i.Fault = cloud.Unlisted("its power state", o.text("runtime.powerState"))
+	}
+	if i.State == cloud.Running {
+		switch heartbeat := o.text("guestHeartbeatStatus"); heartbeat {
+		case "", "green", "gray":
+		case "red":
+			i.Fault = "its operating system sends no heartbeat"
+		default:
+			i.Warning = cloud.Unlisted("its heartbeat", heartbeat)
 		}
 	}
-	slices.SortFunc(list, func(a, b cloud.Instance) int { return cmp.Or(len(a.Ref)-len(b.Ref), strings.Compare(a.Ref, b.Ref)) }) // the oldest first
-	for n, i := range list {
-		if _, was := now[i.Ref]; !was {
-			k := c.known[i.Ref]
-			if k.key = i.Key; taken[k.key] {
-				k.key = i.Ref
-			}
-			now[i.Ref], taken[k.key] = k, true
-		}
-		list[n].Key = now[i.Ref].key
+	if o.properties["runtime.question"].Text("id") != "" {
+		i.Fault = "it waits for the answer to a question in " + product
 	}
-	c.known = now
+	switch connection := o.text("runtime.connectionState"); {
+	case connection == "", connection == "connected", connection == "disconnected" && i.State == cloud.Stopped:
+	case connection == "disconnected":
+		i.State = cloud.Unknown
+		i.Fault = "its host does not respond, or is disconnected"
+	default:
+		i.State = cloud.Unknown
+		i.Fault = product + " reports it as " + connection
+	}
+}
+
+// stopRisk names a disk whose changes last only until the machine is switched off.
+func stopRisk(o object) string {
+	for _, device := range o.properties["config.hardware.device"].All("VirtualDevice") {
+		if strings.HasSuffix(device.Text("backing/diskMode"), "nonpersistent") {
+			return fmt.Sprintf("a stop discards the changes to its disk %.40q, which is not persistent", device.Text("deviceInfo/label"))
+		}
+	}
+	return ""
 }
 
 // describe leaves the host's reference in Host, and gives the interfaces as the guest reports them.
@@ -148,22 +187,15 @@ func describe(o object) cloud.Instance {
 		Key: cmp.Or(o.text("summary.config.instanceUuid"), o.id), Ref: o.id, Name: unescape(o.text("name")), Host: o.text("runtime.host"),
 		Size:        cloud.Size{CPUs: o.number("summary.config.numCpu"), Memory: o.number("summary.config.memorySizeMB")},
 		ResizeStops: !o.is("config.cpuHotAddEnabled") || !o.is("config.memoryHotAddEnabled"), Hostname: o.text("guest.hostName"),
-		Vendor: "VMware, Inc.", Model: "VMware virtual machine",
+		Copyable: true, Fingerprint: o.text("summary.config.instanceUuid"), StopRisk: stopRisk(o),
+		HotPlug: o.is("config.cpuHotAddEnabled") || o.is("config.memoryHotAddEnabled"),
+		Vendor:  "VMware, Inc.", Model: "VMware virtual machine",
 		State: cmp.Or(map[string]string{"poweredOn": cloud.Running, "poweredOff": cloud.Stopped, "suspended": cloud.Suspended}[o.text("runtime.powerState")], cloud.Unknown),
 	}
 	if uuid, err := hex.DecodeString(strings.ReplaceAll(o.text("summary.config.uuid"), "-", "")); err == nil && len(uuid) == 16 {
 		i.Serial = fmt.Sprintf("VMware-% x-% x", uuid[:8], uuid[8:]) // as SMBIOS has it
 	}
-	switch connection := o.text("runtime.connectionState"); {
-	case connection == "disconnected" && i.State != cloud.Stopped:
-		i.State, i.Fault = cloud.Unknown, "its host does not respond, or is disconnected"
-	case connection == "orphaned", connection == "inaccessible", connection == "invalid":
-		i.State, i.Fault = cloud.Unknown, product+" reports it as "+connection
-	case o.properties["runtime.question"].Text("id") != "":
-		i.Fault = "it waits for the answer to a question in " + product
-	case i.State == cloud.Running && o.text("guestHeartbeatStatus") == "red":
-		i.Fault = "its operating system sends no heartbeat"
-	}
+	readHealth(&i, o)
 	for _, nic := range o.properties["guest.net"].All("GuestNicInfo") {
 		found := cloud.Interface{MAC: nic.Text("macAddress")}
 		for _, a := range nic.All("ipConfig/ipAddress") {
@@ -213,7 +245,7 @@ func (c *center) readAdapters(ctx context.Context, versions map[string]string) e
 	}
 	ask := func(ids []string) error {
 		return c.retrieve(ctx, propSet(vmType, "config.hardware.device")+objectSet(vmType, ids...), func(o object) {
-			k := known{key: c.known[o.id].key, version: versions[o.id], adapters: []cloud.Interface{}}
+			k := known{version: versions[o.id], adapters: []cloud.Interface{}, stopRisk: stopRisk(o)}
 			for _, device := range o.properties["config.hardware.device"].All("VirtualDevice") {
 				if mac := device.Text("macAddress"); mac != "" {
 					k.adapters = append(k.adapters, cloud.Interface{Name: device.Text("deviceInfo/label"), MAC: mac})

@@ -699,7 +699,15 @@ type VirtualMachine struct {
 	// It has security groups or the like, and they have been read.
 	OpenPortsKnown bool `protobuf:"varint,7,opt,name=open_ports_known,json=openPortsKnown,proto3" json:"open_ports_known,omitempty"`
 	// A resize has to stop it, as things are now.
-	ResizeStops   bool `protobuf:"varint,8,opt,name=resize_stops,json=resizeStops,proto3" json:"resize_stops,omitempty"`
+	ResizeStops bool `protobuf:"varint,8,opt,name=resize_stops,json=resizeStops,proto3" json:"resize_stops,omitempty"`
+	// What a stop can destroy, in English. A resize that stops it then needs the option "force".
+	StopRisk string `protobuf:"bytes,9,opt,name=stop_risk,json=stopRisk,proto3" json:"stop_risk,omitempty"`
+	// It can get processors or memory while it runs, so some resizes need no stop.
+	HotPlug bool `protobuf:"varint,10,opt,name=hot_plug,json=hotPlug,proto3" json:"hot_plug,omitempty"`
+	// A resize has asked it to stop, and it is not known to run again.
+	ResizeUnfinished bool `protobuf:"varint,11,opt,name=resize_unfinished,json=resizeUnfinished,proto3" json:"resize_unfinished,omitempty"`
+	// What the provider's calls take, where a copy can have the same UUID. It tells the two apart.
+	Reference     string `protobuf:"bytes,12,opt,name=reference,proto3" json:"reference,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -788,6 +796,34 @@ func (x *VirtualMachine) GetResizeStops() bool {
 		return x.ResizeStops
 	}
 	return false
+}
+
+func (x *VirtualMachine) GetStopRisk() string {
+	if x != nil {
+		return x.StopRisk
+	}
+	return ""
+}
+
+func (x *VirtualMachine) GetHotPlug() bool {
+	if x != nil {
+		return x.HotPlug
+	}
+	return false
+}
+
+func (x *VirtualMachine) GetResizeUnfinished() bool {
+	if x != nil {
+		return x.ResizeUnfinished
+	}
+	return false
+}
+
+func (x *VirtualMachine) GetReference() string {
+	if x != nil {
+		return x.Reference
+	}
+	return ""
 }
 
 // Equipment is what only a device without an agent has. Whatever changes with each poll is
@@ -3346,7 +3382,7 @@ const file_warren_fleet_v1_inventory_proto_rawDesc = "" +
 	"\adesired\x18\x03 \x01(\tR\adesired\x12\x14\n" +
 	"\x05asked\x18\x04 \x01(\x03R\x05asked\x12\x18\n" +
 	"\adrifted\x18\x05 \x01(\bR\adriftedB\v\n" +
-	"\t_reported\"\xc6\x02\n" +
+	"\t_reported\"\xc9\x03\n" +
 	"\x0eVirtualMachine\x12\x14\n" +
 	"\x05state\x18\x01 \x01(\tR\x05state\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\tR\x04size\x12\x12\n" +
@@ -3356,7 +3392,12 @@ const file_warren_fleet_v1_inventory_proto_rawDesc = "" +
 	"\n" +
 	"open_ports\x18\x06 \x03(\tR\topenPorts\x12(\n" +
 	"\x10open_ports_known\x18\a \x01(\bR\x0eopenPortsKnown\x12!\n" +
-	"\fresize_stops\x18\b \x01(\bR\vresizeStops\x1a7\n" +
+	"\fresize_stops\x18\b \x01(\bR\vresizeStops\x12\x1b\n" +
+	"\tstop_risk\x18\t \x01(\tR\bstopRisk\x12\x19\n" +
+	"\bhot_plug\x18\n" +
+	" \x01(\bR\ahotPlug\x12+\n" +
+	"\x11resize_unfinished\x18\v \x01(\bR\x10resizeUnfinished\x12\x1c\n" +
+	"\treference\x18\f \x01(\tR\treference\x1a7\n" +
 	"\tTagsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa6\x03\n" +

@@ -29,6 +29,8 @@ const (
 	throttledFor = 3 * time.Minute
 	// maxEvents bounds those of one instance that wait to be reported.
 	maxEvents = 300
+	// A state that should pass is a fault after passingFor. A provider may take unknownFor to learn a state.
+	passingFor, unknownFor = 30 * time.Minute, 20 * time.Second
 )
 
 // Values are those of one instance's series, by metric.
@@ -59,24 +61,33 @@ type Account struct {
 	// listed is when the last poll had a list, and throttled whether one was throttled since.
 	listed    time.Time
 	throttled bool
+	// problems are the source's at the last list.
+	problems []*agentlessv1.Series
 
 	mu      sync.Mutex
 	entries map[string]*entry
+	// keyByRef has the keys of the last list, where machines are copyable.
+	keyByRef map[string]string
 }
 
 // entry is what is known of one instance.
 type entry struct {
 	// ref is empty until this poller has seen the instance.
 	ref, name, fault string
-	inventory        *fleetv1.Inventory
-	values           Values
-	events           []*fleetv1.Event
+	// These are as in Instance. passingSince is when passing last changed.
+	fingerprint, warning, whyUnknown, passing string
+	passingSince                              time.Time
+	inventory                                 *fleetv1.Inventory
+	values                                    Values
+	events                                    []*fleetv1.Event
 	// missing is since when the provider has not listed it, and until when it is kept then.
 	missing, until time.Time
 	// hasHistory tells that it was recalled or has changed, so that what controllers know is no news.
 	hasHistory bool
-	// stranded tells that a resize has stopped it, and that it has not run since.
-	stranded bool
+	// informed tells that it was recalled or has had an order, so that a recall may be out of date.
+	informed    bool
+	resize      progress
+	resizeSince time.Time
 }
 
 // New makes the prober of a source.
@@ -107,13 +118,22 @@ func (a *Account) Poll(ctx context.Context, r *kind.Reading) error {
 	if IsThrottled(err) && !a.listed.IsZero() && (!a.throttled || time.Since(a.listed) < throttledFor) {
 		a.throttled = true
 		r.Unread("machines", err)
+		for _, s := range a.problems {
+			r.Series = append(r.Series, proto.CloneOf(s))
+		}
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	running, missing := a.update(list, !a.listed.IsZero())
+	running, missing := a.update(list, !a.listed.IsZero(), r)
 	a.listed, a.throttled = time.Now(), false
+	a.problems = nil
+	for _, s := range r.Series {
+		if s.GetName() == series.DeviceProblem {
+			a.problems = append(a.problems, proto.CloneOf(s))
+		}
+	}
 	switch {
 	case len(list) > 0:
 		r.Found("Machines: %d. Running: %d. No longer listed: %d.", len(list), len(running), missing)
@@ -139,9 +159,10 @@ func (a *Account) Poll(ctx context.Context, r *kind.Reading) error {
 }
 
 // update takes in a list. It gives those that run, and the number of those that are missing.
-func (a *Account) update(list []Instance, later bool) (running []Instance, missing int) {
+func (a *Account) update(list []Instance, later bool, r *kind.Reading) (running []Instance, missing int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	a.settleKeys(list)
 	seen := make(map[string]bool, len(list))
 	for _, i := range list {
 		e := a.entries[i.Key]
@@ -160,6 +181,10 @@ func (a *Account) update(list []Instance, later bool) (running []Instance, missi
 		}
 		if i.State == Running {
 			running = append(running, i)
+		}
+		// The problem is the source's, since a device that is unknown has no series and no alerts.
+		if e.passing == Unknown && time.Since(e.passingSince) >= unknownFor {
+			r.Problem(kind.Warning, "the provider does not know the state of "+e.name)
 		}
 	}
 	keep := keepOne
@@ -192,9 +217,22 @@ func (e *entry) take(i Instance) bool {
 	if i.State != Running {
 		e.values = nil
 	}
-	e.stranded = e.stranded && i.State != Running
+	if passing := i.passing(); passing != e.passing {
+		e.passing = passing
+		e.passingSince = time.Now()
+	}
+	if i.Fault == "" && e.passing != "" && e.passing != Unknown && time.Since(e.passingSince) > passingFor {
+		i.Fault = fmt.Sprintf("it has been in the state %s for over %.0f minutes", e.passing, passingFor.Minutes())
+	}
 	name, fault := kind.Text(cmp.Or(i.Name, e.name, i.Key)), kind.Text(i.Fault)
-	news := e.ref == "" || !e.missing.IsZero() || name != e.name || fault != e.fault || !proto.Equal(before, now)
+	news := e.ref == "" || !e.missing.IsZero() || name != e.name || fault != e.fault || i.Warning != e.warning || !proto.Equal(before, now)
+	if e.outlivesResize(i.State) {
+		e.setResize(finished)
+		news = true
+	}
+	e.fingerprint = i.Fingerprint
+	e.warning = i.Warning
+	e.whyUnknown = i.WhyUnknown
 	if news && before != nil {
 		e.note(changes(before.GetVm(), now.GetVm())...)
 		e.hasHistory = true
@@ -225,7 +263,16 @@ func (a *Account) Read(key string, r *kind.Reading) kind.Status {
 		return kind.Status{Name: key, State: agentlessv1.PollState_POLL_STATE_UNKNOWN, Reason: "it has been removed"}
 	}
 	r.Inventory, r.Events, e.events = proto.CloneOf(e.inventory), e.events, nil
+	r.Inventory.Vm.ResizeUnfinished = e.resize != finished
 	s := e.status()
+	if s.State == agentlessv1.PollState_POLL_STATE_ONLINE {
+		if e.warning != "" {
+			r.Problem(kind.Warning, kind.Text(e.warning))
+		}
+		if e.resize == interrupted {
+			r.Problem(kind.Warning, "a resize was interrupted, and the machine may still shut down")
+		}
+	}
 	if state := e.inventory.GetVm().GetState(); s.State != agentlessv1.PollState_POLL_STATE_UNKNOWN && state != Unknown {
 		r.AddBool(series.PowerOn, state == Running)
 	}
@@ -255,8 +302,8 @@ func (e *entry) status() kind.Status {
 	case state == Starting:
 		unknown("it is starting")
 	case state == Unknown:
-		unknown("its provider does not know its state")
-	case e.stranded:
+		unknown(cmp.Or(e.whyUnknown, "its provider does not know its state"))
+	case e.resize == interrupted:
 		s.Reason = "a resize has stopped it and could not start it again; try: warren wake"
 	default:
 		s.Reason, s.Stopped = "it is "+state, true
@@ -270,12 +317,15 @@ func (a *Account) Recall(known *agentlessv1.KnownDevice) {
 	defer a.mu.Unlock()
 	inv := known.GetInventory()
 	key := inv.GetOrigin().GetKey()
-	switch e := a.entries[key]; {
-	case known.GetGone():
-		if e != nil && (e.ref == "" || !e.missing.IsZero()) {
+	if known.GetGone() {
+		if e := a.entries[key]; e != nil && (e.ref == "" || !e.missing.IsZero()) {
 			delete(a.entries, key)
 			a.devices.Remove(key)
 		}
+		return
+	}
+	a.unmaskCopy(inv)
+	switch e := a.entries[key]; {
 	case e == nil:
 		if a.devices.Changed(key, kind.NoNews) {
 			a.entries[key] = &entry{name: inv.GetOrigin().GetName(), hasHistory: true, inventory: proto.CloneOf(&fleetv1.Inventory{
@@ -289,24 +339,27 @@ func (a *Account) Recall(known *agentlessv1.KnownDevice) {
 			a.devices.Changed(key, kind.Urgent)
 		}
 	}
+	e := a.entries[key]
+	if e == nil {
+		return
+	}
+	if e.name == key && e.whyUnknown != "" { // the provider has given no name
+		e.name = cmp.Or(inv.GetOrigin().GetName(), key)
+		a.devices.Changed(key, kind.Urgent)
+	}
+	if e.inheritsResize(inv.GetVm()) {
+		e.setResize(interrupted)
+		a.devices.Changed(key, kind.Urgent)
+	}
+	e.informed = true
 }
 
-// refOf is what the provider calls an instance that it has listed.
-func (a *Account) refOf(key string) (string, error) {
+// refOf is what the provider calls an instance that it has listed, and which machine that was.
+func (a *Account) refOf(key string) (string, identity, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if e := a.entries[key]; e != nil && e.ref != "" && e.missing.IsZero() {
-		return e.ref, nil
+		return e.ref, e.identity(), nil
 	}
-	return "", errors.New("the provider does not list this machine, so nothing was sent")
-}
-
-// strand makes an instance that is stopped count as down until it runs again.
-func (a *Account) strand(key string) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if e := a.entries[key]; e != nil {
-		e.stranded = true
-		a.devices.Changed(key, kind.Urgent)
-	}
+	return "", identity{}, errors.New("the provider does not list this machine, so nothing was sent")
 }

@@ -56,10 +56,14 @@ func CodeOf(err error) string {
 	return ""
 }
 
-// IsThrottled tells whether a call was refused for coming too often.
+// ErrOverloaded is wrapped by the error of an answer that asks for a pause, and does not say
+// whether the call was carried out. A proxy also answers so when its server is lost after delivery.
+var ErrOverloaded = errors.New("if that lasts, check its health, or poll less often with --every")
+
+// IsThrottled tells whether a reading call should be repeated after a pause.
 func IsThrottled(err error) bool {
 	r, ok := errors.AsType[*Refusal](err)
-	return ok && r.Throttled
+	return ok && r.Throttled || errors.Is(err, ErrOverloaded)
 }
 
 func detailed(err error) error {
@@ -152,16 +156,18 @@ func (c *Client) Quote(text string) string {
 // Close ends the connections. The Client can be used again.
 func (c *Client) Close() { c.http.CloseIdleConnections() }
 
-// Unexpected is the error of an answer that is not one of the API. Only a status below 500,
-// or one that asks for a pause, says that a command was not carried out.
+// Unexpected is the error of an answer that is not one of the API. Only a status from 300 to
+// 499 that is no timeout says that a command was not carried out.
 func (a Answer) Unexpected(api string) error {
 	status := strings.TrimSpace(fmt.Sprint(a.Status, " ", http.StatusText(a.Status)))
 	switch {
-	case a.Status == http.StatusTooManyRequests || a.Status == http.StatusServiceUnavailable:
-		return &Refusal{Throttled: true, Why: fmt.Sprintf("%s is throttling calls or is overloaded (%s); if that lasts, poll less often with --every", api, status)}
+	case a.Status == http.StatusTooManyRequests:
+		return &Refusal{Throttled: true, Why: fmt.Sprintf("%s is throttling calls (%s); if that lasts, poll less often with --every", api, status)}
+	case a.Status == http.StatusServiceUnavailable:
+		return fmt.Errorf("%s answers %s; %w", api, status, ErrOverloaded)
 	case a.Status/100 == 2:
 		return Malformed(api)
-	case a.Status >= http.StatusInternalServerError:
+	case a.Status >= http.StatusInternalServerError, a.Status == http.StatusRequestTimeout:
 		return fmt.Errorf("%s answers %s; check its health", api, status)
 	}
 	return &Refusal{Code: strconv.Itoa(a.Status), Why: fmt.Sprintf("the server answers %s; check that the address is that of %s", status, api)}

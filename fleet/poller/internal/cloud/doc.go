@@ -10,9 +10,13 @@
 // An instance that a reply lacks becomes unknown, with an event, and is removed after an hour.
 // Where the reply lists none at all, that takes a day, since a lost permission looks the same.
 //
-// An order reads the machine afresh, sends only what is needed, and waits for the result. A
-// command is repeated only after the provider has throttled it. Once a resize has asked a
-// machine to stop, it goes on until the machine runs again, also after its context has ended.
+// Only the words that a provider lists as healthy are healthy. Any other is a fault or a warning
+// of the machine, and a state that stays unknown is a problem of the source.
+//
+// An order reads the machine afresh, checks that it is the one that was signed for, sends only
+// what is needed, and waits for the result. A command is repeated only after the provider has
+// refused it for coming too often. Once a resize has asked a machine to stop, it goes on until
+// the machine runs again, also after its context has ended. If it cannot, the machine alerts.
 //
 // Connections and logins last only while a poll or an order runs.
 package cloud

@@ -31,12 +31,24 @@ const maxListed, maxPorts = 100, 1000
 type Instance struct {
 	// Key lasts, and Ref is what the provider's calls take.
 	Key, Ref, Name string
-	State          string
-	// Fault says why it is down or impaired although nobody has asked for that.
-	Fault string
-	Size  Size
-	// ResizeStops tells that it has to be stopped to grow.
-	ResizeStops           bool
+	// Copyable tells that this provider's copies can have the Key of their original. Where it
+	// cannot read a Key, it gives the Ref.
+	Copyable bool
+	// Fingerprint tells it, as Serial does, from a machine that gets its Ref later.
+	Fingerprint string
+	State       string
+	// Fault says why it is down or impaired although nobody has asked for that, and Warning
+	// what else is not known to be healthy while it runs.
+	Fault, Warning string
+	// Passing is the provider's word for a state that is healthy only if it does not last.
+	Passing string
+	// WhyUnknown explains the state Unknown, where the provider reports the cause as a problem of the source.
+	WhyUnknown string
+	Size       Size
+	// ResizeStops tells that it has to be stopped to grow, and HotPlug that some growth needs no stop.
+	ResizeStops, HotPlug bool
+	// StopRisk says what a stop can destroy.
+	StopRisk              string
 	Zone, Host            string
 	Vendor, Model, Serial string
 	Hostname              string
@@ -83,11 +95,28 @@ func (s Size) has(want Size) bool {
 	return s == Size{cmp.Or(want.Type, s.Type), cmp.Or(want.CPUs, s.CPUs), cmp.Or(want.Memory, s.Memory)}
 }
 
+// Unlisted is the Fault or the Warning about a word of the provider that is not listed as healthy.
+func Unlisted(what, word string) string {
+	return fmt.Sprintf("%s is %.40q, which is not known to be healthy", what, word)
+}
+
+// passing is the word for a state that should not last, or empty.
+func (i Instance) passing() string {
+	if i.State == Starting || i.State == Stopping || i.State == Unknown && i.Fault+i.WhyUnknown == "" {
+		return i.State
+	}
+	return i.Passing
+}
+
 // inventory describes i in texts that are safe to show.
 func (i Instance) inventory() *fleetv1.Inventory {
 	vm := &fleetv1.VirtualMachine{
 		State: cmp.Or(i.State, Unknown), Size: i.Size.String(), Zone: kind.Text(i.Zone), Host: kind.Text(i.Host),
 		OpenPortsKnown: i.OpenPorts != nil, ResizeStops: i.ResizeStops && i.State != Stopped, Tags: map[string]string{},
+		HotPlug: i.HotPlug, StopRisk: kind.Text(i.StopRisk),
+	}
+	if i.Copyable {
+		vm.Reference = kind.Text(i.Ref)
 	}
 	inv := &fleetv1.Inventory{Vm: vm, Hostname: kind.Text(i.Hostname), Hardware: &fleetv1.Hardware{
 		Vendor: kind.Text(i.Vendor), Model: kind.Text(i.Model), Serial: kind.Text(i.Serial), Virtual: true,

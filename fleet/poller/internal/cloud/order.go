@@ -55,6 +55,9 @@ type order struct {
 	*Account
 	kind.Order
 	ref string
+	// signedFor is the machine as the last poll before the order had it. The scheduler has
+	// checked its name against the job.
+	signedFor identity
 	// machine and now are from the last look.
 	machine Machine
 	now     Instance
@@ -64,7 +67,10 @@ type order struct {
 
 // Carry carries out an order, and has the source polled afterwards.
 func (a *Account) Carry(ctx context.Context, given kind.Order) (string, error) {
-	ref, err := a.refOf(given.Key)
+	if given.Sent && given.Action == Resize && given.Options["stop"] == "true" {
+		a.noteResize(given.Key, interrupted) // until the machine is seen to run with its new size
+	}
+	ref, signedFor, err := a.refOf(given.Key)
 	if err != nil {
 		return "", err
 	}
@@ -76,13 +82,20 @@ func (a *Account) Carry(ctx context.Context, given kind.Order) (string, error) {
 	}
 	defer a.use(ctx)()
 	defer a.devices.PollAgain()
-	o := &order{Account: a, Order: given, ref: ref}
-	if err := throttle(ctx, func() error { return o.look(ctx) }); err != nil {
+	o := &order{Account: a, Order: given, ref: ref, signedFor: signedFor}
+	switch err := throttle(ctx, func() error { return o.look(ctx) }); {
+	case errors.Is(err, errReplaced) && !o.Sent:
+		return "", fmt.Errorf("nothing was sent: %w; check it with warren vms, and run the job again", err)
+	case err != nil:
 		return "", fmt.Errorf("the machine cannot be read: %w", detailed(err))
 	}
 	switch o.Action {
 	case On, Off, Shutdown, Reset:
-		return o.power(ctx, o.Action)
+		said, err := o.power(ctx, o.Action)
+		if err == nil {
+			a.excuseResize(o.Key)
+		}
+		return said, err
 	case Resize:
 		return o.resize(ctx)
 	case Tag:
@@ -91,28 +104,35 @@ func (a *Account) Carry(ctx context.Context, given kind.Order) (string, error) {
 	return "", fmt.Errorf("a virtual machine has no action %.40q", o.Action)
 }
 
+// look reads the machine, and fails if it is not the one that the order was signed for.
 func (o *order) look(ctx context.Context) error {
-	if ref, err := o.refOf(o.Key); err == nil { // it may have moved to another host
+	if ref, _, err := o.refOf(o.Key); err == nil { // it may have moved to another host
 		o.ref = ref
 	}
 	m, err := o.provider.Machine(ctx, o.ref)
-	if err == nil {
-		o.machine, o.now = m, m.Instance()
+	if err != nil {
+		return err
 	}
-	return err
+	now := m.Instance()
+	if err := o.signedFor.confirm(now.identity(), o.recorded || o.Sent); err != nil {
+		return err
+	}
+	o.machine = m
+	o.now = now
+	return nil
 }
 
-// throttle repeats a call for as long as the provider throttles it.
+// throttle repeats a call for as long as the provider throttles it, but no command that may have been carried out.
 func throttle(ctx context.Context, call func() error) error {
 	backoff, began := retry.Backoff{First: time.Second, Max: 30 * time.Second}, time.Now()
 	for {
-		if err := call(); !IsThrottled(err) || time.Since(began) > patience || !backoff.Wait(ctx) {
+		if err := call(); !IsThrottled(err) || errors.Is(err, errUnconfirmed) || time.Since(began) > patience || !backoff.Wait(ctx) {
 			return err
 		}
 	}
 }
 
-// errUnconfirmed is wrapped by the error of a command that got no answer.
+// errUnconfirmed is wrapped by the error of a command that got no answer, or one that leaves the outcome open.
 var errUnconfirmed = errors.New("the command was sent, and may or may not have been carried out")
 
 // send records and sends a command, unless that may have happened before a restart.
@@ -121,7 +141,14 @@ func (o *order) send(ctx context.Context, command func() (Task, error)) (Task, e
 		return nil, nil
 	}
 	var task Task
+	repeated := false
 	err := throttle(ctx, func() (err error) {
+		if repeated { // minutes may have passed
+			if err := o.look(ctx); err != nil {
+				return fmt.Errorf("the command was throttled, and not sent again: %w", err)
+			}
+		}
+		repeated = true
 		first := !o.recorded
 		if first {
 			if err := o.Record(ctx, true); err != nil {
@@ -155,8 +182,8 @@ func (o *order) await(ctx context.Context, task Task, goal string, reached func(
 			}
 		}
 		if task == nil {
-			if err = o.look(ctx); err == nil && reached() {
-				return nil
+			if err = o.look(ctx); errors.Is(err, errReplaced) || err == nil && reached() {
+				return err
 			}
 		}
 		if time.Since(began) < patience && backoff.Wait(ctx) { // a failed look is no failed command
@@ -216,7 +243,7 @@ func (o *order) power(ctx context.Context, action string) (string, error) {
 		return o.now.State == goal || began && o.now.State == Stopped
 	})
 	switch {
-	case err != nil && action == Shutdown:
+	case err != nil && action == Shutdown && !errors.Is(err, errReplaced):
 		return "", fmt.Errorf("%w; if it does not shut down, use --force", err)
 	case err != nil:
 		return "", err

@@ -58,7 +58,8 @@ func TestPower(t *testing.T) {
 		a.Does(a.Order("a", cloud.On), "started")
 	})
 	story(t, "gives up on a guest that does not listen", cloud.Running, func(t *testing.T, f *fake, a *cloudtest.Account) {
-		f.put(cloud.Instance{Key: "a", Name: "deaf", State: cloud.Running})
+		f.put(cloud.Instance{Key: "a", Ref: "a", Name: "deaf", State: cloud.Running})
+		a.Online()
 		a.Fails(a.Order("a", cloud.Shutdown), "last seen running; if it does not shut down, use --force")
 		a.Fails(a.Order("a", cloud.Resize, "--size=large", "--stop=true"), "the size was not changed")
 		f.expect(t, "shutdown shutdown")
@@ -110,7 +111,8 @@ func TestResize(t *testing.T) {
 		f.expect(t, "resize")
 	})
 	story(t, "does not stop what can grow while it runs", cloud.Running, func(t *testing.T, f *fake, a *cloudtest.Account) {
-		f.put(cloud.Instance{Key: "a", Name: "hot", State: cloud.Running})
+		f.put(cloud.Instance{Key: "a", Ref: "a", Name: "hot", State: cloud.Running})
+		a.Online()
 		a.Does(resize(a, "large"), "to large")
 		f.expect(t, "resize")
 	})

@@ -10,9 +10,11 @@ import (
 	"strings"
 	"testing"
 
+	agentlessv1 "warren/api/warren/agentless/v1"
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet/poller/kind"
 	"warren/fleet/poller/kind/kindtest"
+	"warren/fleet/series"
 	"warren/internal/waittest"
 )
 
@@ -63,6 +65,8 @@ type Machine struct {
 	Values map[string]float64
 	// Events are their summaries.
 	Events []string
+	// Problems are as the function of that name gives them.
+	Problems string
 }
 
 // Machine reads one, and takes its events.
@@ -75,6 +79,7 @@ func (a *Account) Machine(key string) Machine {
 	m := Machine{Status: a.Read(key, r)}
 	kindtest.CheckReading(a.T.(*testing.T), r, "")
 	m.Inventory, m.Values = r.Inventory, kindtest.Values(r)
+	m.Problems = Problems(r)
 	for _, e := range r.Events {
 		m.Events = append(m.Events, e.GetSummary())
 	}
@@ -135,6 +140,24 @@ func Unread(r *kind.Reading) (text string) {
 		text += u.GetSection() + ": " + u.GetReason() + "\n"
 	}
 	return text
+}
+
+// Problems gives those of a reading, each on a line after its severity.
+func Problems(r *kind.Reading) (text string) {
+	for _, s := range r.Series {
+		if s.GetName() == series.DeviceProblem {
+			text += fmt.Sprintln(s.GetValue(), s.GetLabels()[1])
+		}
+	}
+	return text
+}
+
+// Known is what a controller would recall of a machine now.
+func (a *Account) Known(key string) *agentlessv1.KnownDevice {
+	a.T.Helper()
+	m := a.Machine(key)
+	m.Origin = &fleetv1.Origin{Key: key, Name: m.Name}
+	return &agentlessv1.KnownDevice{Inventory: m.Inventory}
 }
 
 // Serve runs a server until the test ends, and gives its URL.
