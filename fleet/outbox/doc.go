@@ -11,7 +11,8 @@
 // sent from memory, and written when that works again.
 //
 // A segment is a file of Lane.Batch and is sent as one batch, so there is no index, and one
-// segment of each lane is in memory.
+// segment of each lane is in memory. The name of a full one summarises it, so that a start
+// reads two headers of it and not the whole backlog.
 //
 // Sequence numbers rise within a stream, with gaps. They follow the time of day,
 // so a state folder that was restored from a copy does not repeat any. Where the

@@ -71,16 +71,20 @@ func (l *lane) load() {
 }
 
 func (l *lane) loadSegment(path string) {
-	data, err := os.ReadFile(path)
-	if err != nil {
-		l.log.Warn("queued entries could not be read", "error", err)
-		return
-	}
-	records, size := parse(data)
-	s := &segment{path: path, count: len(records), size: size, data: data[:size], saved: size}
-	if size < len(data) {
-		l.log.Warn("damaged end of a file was dropped", "path", path)
-		s.saved = 0
+	s, records := skim(path)
+	if s == nil {
+		data, err := os.ReadFile(path)
+		if err != nil {
+			l.log.Warn("queued entries could not be read", "error", err)
+			return
+		}
+		var size int
+		records, size = parse(data)
+		s = &segment{path: path, count: len(records), size: size, data: data[:size], saved: size}
+		if size < len(data) {
+			l.log.Warn("damaged end of a file was dropped", "path", path)
+			s.saved = 0
+		}
 	}
 	if len(records) == 0 || records[0].sequence <= l.last {
 		_ = os.Remove(path) // else the next start does
@@ -108,7 +112,8 @@ func (l *lane) growing() *segment {
 func (l *lane) release() {
 	growing := l.growing()
 	for _, s := range l.segments {
-		if s != growing && s.saved == s.size {
+		if s != growing && s.data != nil && s.saved == s.size {
+			s.summarise()
 			s.data = nil
 		}
 	}
@@ -187,6 +192,10 @@ func (l *lane) after(sequence uint64) (entries []*fleetv1.Entry, more bool, err 
 		records, err := s.records()
 		if err != nil && !errors.Is(err, fs.ErrNotExist) && s.failedReads < maxFailedReads {
 			return nil, false, err
+		}
+		if err == nil && len(records) < s.count { // which the start has not looked for
+			l.log.Warn("damaged end of a file was dropped", "path", s.path)
+			s.count = len(records)
 		}
 		now := l.times.now()
 		for _, r := range records {

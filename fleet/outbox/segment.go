@@ -57,19 +57,29 @@ func (r record) appendTo(b []byte) []byte {
 // bodies point into b.
 func parse(b []byte) (records []record, size int) {
 	le := binary.LittleEndian
-	for len(b) >= headerSize && uint64(le.Uint32(b[4:])) <= uint64(len(b)-headerSize) {
-		end := headerSize + int(le.Uint32(b[4:]))
+	for len(b) >= headerSize {
+		r, length := parseHeader(b)
+		if length > int64(len(b)-headerSize) {
+			break
+		}
+		end := headerSize + int(length)
 		if crc32.ChecksumIEEE(b[4:end]) != le.Uint32(b) {
 			break
 		}
-		records = append(records, record{
-			stream: le.Uint64(b[8:]), sequence: le.Uint64(b[16:]),
-			at:   stamp{boot: le.Uint64(b[24:]), uptime: int64(le.Uint64(b[32:])), wall: int64(le.Uint64(b[40:]))},
-			body: b[headerSize:end:end],
-		})
+		r.body = b[headerSize:end:end]
+		records = append(records, r)
 		b, size = b[end:], size+end
 	}
 	return records, size
+}
+
+// parseHeader gives a record without its body, and the length of that. It checks nothing.
+func parseHeader(b []byte) (r record, length int64) {
+	le := binary.LittleEndian
+	return record{
+		stream: le.Uint64(b[8:]), sequence: le.Uint64(b[16:]),
+		at: stamp{boot: le.Uint64(b[24:]), uptime: int64(le.Uint64(b[32:])), wall: int64(le.Uint64(b[40:]))},
+	}, int64(le.Uint32(b[4:]))
 }
 
 func (s *segment) add(r record) {
