@@ -1,13 +1,21 @@
 package subnet
 
 import (
-	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os/exec"
 	"strconv"
 	"strings"
+	"time"
+
+	"warren/internal/retry"
 )
+
+// maxRestarts is how often in a row a child that ends within a minute is started again.
+const maxRestarts = 20
+
+var errNftEnded = errors.New("nft: it has ended")
 
 // AnswerDirectly is for a machine that uses an exit. Until ctx ends, its UDP servers
 // answer from the address that was asked, and so past the tunnel's device.
@@ -17,7 +25,28 @@ import (
 // notes who has asked which address, and puts that one back; the kernel then routes the
 // packet anew. The table is owned by a child nft (Linux 5.12, nftables 0.9.9). So no
 // firewall flushes it, and it ends with that child's input even if the node is killed.
+//
+// A child that ends without a complaint, as one that is killed does, is started again.
 func AnswerDirectly(ctx context.Context, device string) error {
+	backoff := retry.Backoff{First: 100 * time.Millisecond, Max: time.Minute}
+	for restarts := 0; ; restarts++ {
+		began := time.Now()
+		err := holdAnswerTable(ctx, device)
+		if time.Since(began) > backoff.Max {
+			backoff.Reset()
+			restarts = 0
+		}
+		if !errors.Is(err, errNftEnded) || restarts == maxRestarts {
+			return err
+		}
+		if !backoff.Wait(ctx) {
+			return nil
+		}
+	}
+}
+
+// holdAnswerTable runs one child, until that ends or ctx does.
+func holdAnswerTable(ctx context.Context, device string) error {
 	path := program("nft")
 	if path == "" {
 		return ErrNoNft
@@ -46,7 +75,10 @@ func AnswerDirectly(ctx context.Context, device string) error {
 		return nil
 	}
 	first, _, _ := strings.Cut(string(complaint[:n]), "\n")
-	return fmt.Errorf("nft: %s", cmp.Or(first, "it has ended"))
+	if first == "" {
+		return errNftEnded
+	}
+	return fmt.Errorf("nft: %s", first)
 }
 
 // answerRules is one line, and so one transaction. The source is set before connection

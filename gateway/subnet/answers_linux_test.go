@@ -4,13 +4,57 @@ import (
 	"context"
 	"net"
 	"net/netip"
+	"os"
+	"path/filepath"
+	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	"warren/internal/netnstest"
 	"warren/internal/waittest"
 )
+
+func TestTheTableReturnsAfterItsNftIsKilled(t *testing.T) {
+	if !netnstest.Enter(t) {
+		return
+	}
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	ended := make(chan error, 1)
+	go func() { ended <- AnswerDirectly(ctx, "tunnel0") }()
+	// owner is the child that holds the table, or 0.
+	owner := func() int {
+		if !strings.Contains(netnstest.Sh(t, "nft list tables"), "warren-exit") {
+			return 0
+		}
+		lists, _ := filepath.Glob("/proc/self/task/*/children")
+		for _, list := range lists {
+			children, _ := os.ReadFile(list)
+			if pid, err := strconv.Atoi(strings.TrimSpace(string(children))); err == nil {
+				return pid
+			}
+		}
+		return 0
+	}
+	var first int
+	waittest.Until(t, "the table is loaded", func() bool {
+		first = owner()
+		return first != 0
+	})
+	if err := syscall.Kill(first, syscall.SIGKILL); err != nil {
+		t.Fatal(err)
+	}
+	waittest.Until(t, "the table is loaded again", func() bool {
+		next := owner()
+		return len(ended) > 0 || next != 0 && next != first
+	})
+	stop()
+	if err := waittest.Next(t, "the end", ended); err != nil {
+		t.Error(err)
+	}
+}
 
 func TestServersAnswerPastTheExit(t *testing.T) {
 	if !netnstest.Enter(t) {
