@@ -15,14 +15,18 @@ import (
 func newVMsResize(a *app) *cobra.Command {
 	var size, memory string
 	var cpus uint16
-	var stop bool
+	var stop, force bool
 	v := &deviceVerb{action: "vm.resize", class: "vm"}
 	cmd := &cobra.Command{
 		Use:   "resize SELECTOR... --to TYPE | [--cpus N] [--memory SIZE]",
 		Short: "Change the size of virtual machines",
 		Long: `Give virtual machines another instance type (AWS), or other processors and
 memory (vSphere, Proxmox VE). It asks first, and says how many have to be
-stopped for that. Those are shut down, resized and started again.`,
+stopped for that. Those are shut down, resized and started again.
+
+Where that stop can destroy something, the resize is refused without --force:
+an Auto Scaling group may terminate the instance, an instance store or a disk
+that is not persistent is erased, or Proxmox's high availability cuts the power.`,
 		Example: "  warren vms resize web-1.aws --to t3.large\n  warren vms resize db.lab --cpus 4 --memory 8G",
 	}
 	v.prepare = func(action *jobv1.Action) error {
@@ -40,6 +44,9 @@ stopped for that. Those are shut down, resized and started again.`,
 		if stop {
 			action.Options["stop"] = "true"
 		}
+		if force {
+			action.Options["force"] = "true"
+		}
 		if !given("memory") {
 			return nil
 		}
@@ -53,6 +60,7 @@ stopped for that. Those are shut down, resized and started again.`,
 	cmd.Flags().Uint16Var(&cpus, "cpus", 0, "the number of virtual processors")
 	cmd.Flags().StringVar(&memory, "memory", "", "the `SIZE` of the memory, such as 8G or 1536M")
 	cmd.Flags().BoolVar(&stop, "stop", false, "allow a stop also where the inventory does not foresee one")
+	cmd.Flags().BoolVar(&force, "force", false, "allow a stop also where it can destroy the machine or its data")
 	return v.verb(a, cmd)
 }
 

@@ -96,6 +96,7 @@ func (js *Jobs) draftFor(ctx context.Context, spec *jobv1.Spec, direct bool, sel
 	if err := d.check(); err != nil {
 		return nil, err
 	}
+	d.Work = withoutNeedlessForce(d.Work, selection.polled)
 	if d.admit(selection.devices, selection.polled); len(d.Polled) > 0 {
 		if err := job.CheckPolled(d.Manifest, d.Work); err != nil {
 			return nil, fault.Of(jobFault(err)).Try("--at, or leave out %s", d.Polled[0].GetName())
@@ -197,6 +198,7 @@ func (d *jobDraft) admit(devices []trust.Device, polled []job.Agentless) {
 	d.matches, d.Targets, d.Polled, d.preview = nil, nil, nil, &jobv1.PreviewResponse{User: as}
 	for _, device := range polled {
 		t := d.polledTarget(device, now.Log, seen)
+		t.refusal = cmp.Or(t.refusal, riskyResize(d.Work.GetAction(), device))
 		if d.matches = append(d.matches, t); t.refusal == nil && needsStop(d.Work.GetAction(), device.Inventory) {
 			d.preview.Stops++
 		}

@@ -95,8 +95,10 @@ func checkResize(a *jobv1.Action) error {
 		return fmt.Errorf("%.80q is not an instance type, such as t3.large", size)
 	case stop != "" && stop != "true":
 		return errors.New("the option stop can only be true")
+	case options["force"] != "" && options["force"] != "true":
+		return errors.New("the option force can only be true")
 	}
-	return checkShape(a, "size", "cpus", "memory", "stop")
+	return checkShape(a, "size", "cpus", "memory", "stop", "force")
 }
 
 func checkTag(a *jobv1.Action) error {

@@ -63,6 +63,9 @@ describe("jobs for sensors and virtual machines", () => {
 	it("stop a machine only where that was allowed", () => {
 		expect([false, true].map((stop) => (action({ kind: "resize", memoryGiB: "1.5", stop }) as { options: object }).options)).toEqual([{ memory: "1536" }, { memory: "1536", stop: "true" }]);
 	});
+	it("force a resize only where that was asked for", () => {
+		expect([false, true].map((force) => (action({ kind: "resize", cpus: "2", force }) as { options: object }).options)).toEqual([{ cpus: "2" }, { cpus: "2", force: "true" }]);
+	});
 	it("correct drift from the controllers", () => {
 		const form: Form = { ...blank, kind: "set", onDrift: true };
 		expect([isHeld(form), specOf(form, ["a"]).terms?.trigger?.alert]).toEqual([true, "SensorDrift"]);

@@ -27,6 +27,7 @@ export function PolledFields(props: Props & { standing?: boolean | undefined }):
 					<TextField label={w.memory} type="number" min={0.125} step="any" disabled={form.size !== ""} {...bound(props, "memoryGiB")} />
 				</div>
 			)}
+			{form.kind === "resize" && <Check label={w.forceResize} checked={form.force} set={(force) => set({ force })} />}
 			{form.kind === "tag" && (
 				<>
 					<Pairs {...props} name={w.tag} add={w.addTag} note={w.tagNote} required={form.remove.trim() === ""} />

@@ -155,7 +155,7 @@ function whatOf(f: Form): MessageInitShape<typeof WorkSchema>["what"] {
 		case "forget":
 			return action("sensor.forget", []);
 		case "resize":
-			return action("vm.resize", [], { size: f.size.trim(), cpus: f.cpus, memory: f.memoryGiB !== "" && String(Math.round(Number(f.memoryGiB) * 1024)), stop: f.stop && "true" });
+			return action("vm.resize", [], { size: f.size.trim(), cpus: f.cpus, memory: f.memoryGiB !== "" && String(Math.round(Number(f.memoryGiB) * 1024)), stop: f.stop && "true", force: f.force && "true" });
 		case "tag":
 			return action("vm.tag", pairs.map((pair) => pair.replace(/^([^=]*)=$/, "$1")), { remove: linesOf(f.remove).join("\n") });
 	}

@@ -79,6 +79,7 @@ export const de: JobText = {
 		cpusNote: "Für vSphere und Proxmox.",
 		memory: "Arbeitsspeicher in GiB",
 		stops: (n) => `Für diese Änderung ${n === 1 ? "muss 1 Maschine" : `müssen ${n} Maschinen`} gestoppt werden.`,
+		forceResize: "Erzwingen: eine Maschine auch dann stoppen, wenn das sie oder ihre Daten zerstören kann",
 		allowStop: "Stoppen, ändern und wieder starten",
 		tag: "Tag",
 		addTag: "Tag hinzufügen",

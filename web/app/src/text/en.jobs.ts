@@ -77,6 +77,7 @@ export const en = {
 		cpusNote: "For vSphere and Proxmox.",
 		memory: "Memory in GiB",
 		stops: (n: number) => `${machines(n)} ${n === 1 ? "has" : "have"} to be stopped for this resize.`,
+		forceResize: "Force: stop a machine even where that can destroy it or its data",
 		allowStop: "Stop, resize and start again",
 		tag: "Tag",
 		addTag: "Add tag",
