@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	"net/http"
 	"os"
 	"strconv"
 	"strings"
@@ -87,10 +88,15 @@ func changeSensor(ts *testscript.TestScript, neg bool, args []string) {
 
 // proxmoxStandIn serves the machines web and db, which run, and spare, which does not. Its URL
 // is $PROXMOX, and its token is in the file token. With an argument it compares the commands
-// that it has been sent, joined by commas, with that regular expression.
+// that it has been sent, joined by commas, with that regular expression. With two it
+// changes the cluster; see changeCluster.
 func proxmoxStandIn(ts *testscript.TestScript, neg bool, args []string) {
-	usage(ts, neg, len(args) <= 1, "proxmox [WANT]")
+	usage(ts, neg, len(args) <= 2, "proxmox [WANT | HOW NAME]")
 	s := of(ts)
+	if len(args) == 2 {
+		changeCluster(ts, s.cluster, args[0], args[1])
+		return
+	}
 	if len(args) == 1 {
 		if got := strings.Join(s.cluster.Commands(), ", "); !compile(ts, args[0]).MatchString(got) {
 			ts.Fatalf("the stand-in was sent %q, want %s", got, args[0])
@@ -100,4 +106,29 @@ func proxmoxStandIn(ts *testscript.TestScript, neg bool, args []string) {
 	s.cluster = proxmoxtest.Start(s.t, proxmoxtest.Guest{ID: 100, Name: "web"}, proxmoxtest.Guest{ID: 101, Name: "db"}, proxmoxtest.Guest{ID: 102, Name: "spare", Status: "stopped"})
 	ts.Check(os.WriteFile(ts.MkAbs("token"), []byte(proxmoxtest.Token), 0o600))
 	ts.Setenv("PROXMOX", s.cluster.URL)
+}
+
+// changeCluster changes the stand-in for Proxmox VE:
+//
+//	proxmox managed NAME   adds the machine 103, which high availability keeps running
+//	proxmox offline NODE   cuts the node off
+//	proxmox ignore METHOD  leaves the calls with that HTTP method without an answer
+func changeCluster(ts *testscript.TestScript, cluster *proxmoxtest.Server, how, name string) {
+	switch how {
+	case "managed":
+		cluster.Put(proxmoxtest.Guest{ID: 103, Name: name, HA: "started"})
+	case "offline":
+		cluster.SetOffline(name, true)
+	case "ignore":
+		cluster.Intercept(func(_ http.ResponseWriter, r *http.Request) bool {
+			if r.Method != name {
+				return false
+			}
+			_ = r.ParseForm() // until the body is read, the server does not notice that its client has gone
+			<-r.Context().Done()
+			return true
+		})
+	default:
+		ts.Fatalf("the stand-in cannot be changed by %q", how)
+	}
 }
