@@ -69,7 +69,7 @@ func TestSelect(t *testing.T) {
 	zofia := w.AddRow(book.People, "", "name", "Zofia")
 	w.AddRow(book.Components, "", "name", "PC-10", "cost", "EUR 90.00", "location", "MÜNCHEN", "holder", zofia.ID.String())
 	w.AddRow(book.Components, "", "name", "pc-9", "cost", "EUR 100.00", "state", "in stock")
-	w.AddRow(book.Components, "", "name", "pc-2")
+	w.AddRow(book.Components, "", "name", "pc-2", "note", "Łódź Straße Søren José Việt Αθήνα ガス")
 	for _, c := range []struct {
 		query book.Query
 		want  string
@@ -81,6 +81,12 @@ func TestSelect(t *testing.T) {
 		{book.Query{Search: "münchen zofia"}, "PC-10"},
 		{book.Query{Search: zofia.ID.String()[3:9]}, ""},
 		{book.Query{Search: "location"}, ""},
+		{book.Query{Search: "munchen"}, "PC-10"},
+		{book.Query{Search: "Muenchen"}, "PC-10"},
+		{book.Query{Search: "Zófia"}, "PC-10"},
+		{book.Query{Search: "lodz strasse soren jose viet αθηνα"}, "pc-2"},
+		{book.Query{Search: "ŁÓDŹ Jose\u0301 ガス"}, "pc-2"},
+		{book.Query{Search: "カス"}, ""},
 		{book.Query{Where: map[string]string{"state": "In-Stock"}}, "pc-9"},
 		{book.Query{Where: map[string]string{"holder": "zofia"}}, "PC-10"},
 		{book.Query{Where: map[string]string{"cost": ""}}, "pc-2"},

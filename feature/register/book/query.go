@@ -17,6 +17,7 @@ type Query struct {
 	// Table is empty for all.
 	Table string
 	// Search is words that must all occur in a row's values, its facts or the names that it links to.
+	// Letter case and diacritics do not count.
 	Search string
 	// Where is fields that must have these values, as people type them. An empty value asks
 	// for an empty field.
@@ -36,12 +37,8 @@ func (b *Book) Select(q Query) ([]*Row, error) {
 		}
 		tests = append(tests, test)
 	}
-	if words := bytes.Fields(appendLower(nil, Clean(q.Search))); len(words) > 0 {
-		var text []byte
-		tests = append(tests, func(r *Row) bool {
-			text = b.appendSearched(text[:0], r)
-			return !slices.ContainsFunc(words, func(word []byte) bool { return !bytes.Contains(text, word) })
-		})
+	if test := b.search(q.Search); test != nil {
+		tests = append(tests, test)
 	}
 	var found []*Row
 	for r := range b.In(q.Scope, q.Table) {
@@ -73,31 +70,6 @@ func (b *Book) where(q Query, key, text string) (func(*Row) bool, error) {
 	}
 	want = Fold(want)
 	return func(r *Row) bool { return sameFolded(r.Get(key), want) || key == "kind" && sameFolded(r.Kind(), want) }, nil
-}
-
-// appendSearched appends all that a search looks at, in lower case.
-func (b *Book) appendSearched(out []byte, r *Row) []byte {
-	for key, text := range r.All() {
-		if _, isID := ParseID(text[:min(len(text), idLength)]); isID {
-			text = b.Shown(r, key)
-		}
-		if key != "device" {
-			out = append(appendLower(out, text), '\n')
-		}
-	}
-	if f := r.Facts; f != nil {
-		for _, text := range []string{f.GetName(), f.GetSerial(), f.GetManufacturer(), f.GetModel(), f.GetOs(), f.GetHolder(), f.GetSite()} {
-			out = append(appendLower(out, text), '\n')
-		}
-	}
-	return out
-}
-
-func appendLower(out []byte, text string) []byte {
-	for _, r := range text {
-		out = utf8.AppendRune(out, unicode.ToLower(r))
-	}
-	return out
 }
 
 func (b *Book) sort(rows []*Row, q Query) {

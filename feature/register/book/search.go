@@ -1,0 +1,109 @@
+package book
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"golang.org/x/text/unicode/norm"
+)
+
+// search gives the test for rows that have all the words of a text, or nil if it has none.
+func (b *Book) search(text string) func(*Row) bool {
+	wanted, _ := appendPlain(nil, Clean(text), false)
+	words := bytes.Fields(wanted)
+	if len(words) == 0 {
+		return nil
+	}
+	var searched []byte
+	return func(r *Row) bool {
+		searched = b.appendSearched(searched[:0], r)
+		return !slices.ContainsFunc(words, func(word []byte) bool { return !bytes.Contains(searched, word) })
+	}
+}
+
+// appendSearched appends all that a search looks at.
+func (b *Book) appendSearched(out []byte, r *Row) []byte {
+	for key, text := range r.All() {
+		if _, isID := ParseID(text[:min(len(text), idLength)]); isID {
+			text = b.Shown(r, key)
+		}
+		if key != "device" {
+			out = appendSpellings(out, text)
+		}
+	}
+	if f := r.Facts; f != nil {
+		for _, text := range []string{f.GetName(), f.GetSerial(), f.GetManufacturer(), f.GetModel(), f.GetOs(), f.GetHolder(), f.GetSite()} {
+			out = appendSpellings(out, text)
+		}
+	}
+	return out
+}
+
+// appendSpellings appends a line for each spelling of a text: München is munchen and muenchen.
+func appendSpellings(out []byte, text string) []byte {
+	out, hasUmlaut := appendPlain(out, text, false)
+	if hasUmlaut {
+		out, _ = appendPlain(append(out, '\n'), text, true)
+	}
+	return append(out, '\n')
+}
+
+// appendPlain appends text in lower case and without diacritics. With spellOut, ä becomes ae.
+func appendPlain(out []byte, text string, spellOut bool) (_ []byte, hasUmlaut bool) {
+	for i, r := range text {
+		if r < utf8.RuneSelf {
+			if 'A' <= r && r <= 'Z' {
+				r += 'a' - 'A'
+			}
+			out = append(out, byte(r))
+			continue
+		}
+		out = appendBase(out, r, norm.NFD.PropertiesString(text[i:]).Decomposition())
+		if strings.ContainsRune("äöüÄÖÜ", r) {
+			hasUmlaut = true
+			if spellOut {
+				out = append(out, 'e')
+			}
+		}
+	}
+	return out, hasUmlaut
+}
+
+// appendBase appends a letter without its accents, given its canonical decomposition, if any.
+// The marks of scripts such as Japanese and Devanagari make other letters, and stay.
+func appendBase(out []byte, r rune, decomposed []byte) []byte {
+	isAccent := func(r rune) bool { return r >= 0x300 && r <= 0x36f }
+	if last, _ := utf8.DecodeLastRune(decomposed); isAccent(last) {
+		r, _ = utf8.DecodeRune(decomposed)
+	}
+	if isAccent(r) {
+		return out
+	}
+	// Unicode does not decompose these.
+	switch r = unicode.ToLower(r); r {
+	case 'ß':
+		return append(out, "ss"...)
+	case 'æ':
+		return append(out, "ae"...)
+	case 'œ':
+		return append(out, "oe"...)
+	case 'þ':
+		return append(out, "th"...)
+	case 'đ', 'ð':
+		r = 'd'
+	case 'ħ':
+		r = 'h'
+	case 'ı':
+		r = 'i'
+	case 'ł':
+		r = 'l'
+	case 'ø':
+		r = 'o'
+	case 'ς':
+		r = 'σ'
+	}
+	return utf8.AppendRune(out, r)
+}
