@@ -3,8 +3,10 @@ package sheet
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"warren/feature/register/value"
 )
@@ -16,7 +18,8 @@ type format struct {
 	mask string
 	// decimals are those that are shown even as zeros, as in the version 17.10.
 	decimals int
-	unit     [3]byte
+	// currency is a code or a sign, and unit the other words beside the number.
+	currency, unit string
 }
 
 // builtIn gives a code of the same meaning as a format that workbooks name only by its number
@@ -59,6 +62,7 @@ func parseFormat(code string) *format {
 		case c == '0':
 			symbols.WriteByte(c)
 			mask.WriteByte(0)
+			literal.WriteByte(' ')
 		case c >= 0x80 || strings.IndexByte("$-/() ", c) >= 0:
 			text = string([]byte{c})
 		default:
@@ -77,15 +81,37 @@ func parseFormat(code string) *format {
 	if _, after, _ := strings.Cut(s, "."); !f.scientific {
 		f.decimals = min(len(after)-len(strings.TrimLeft(after, "0")), 15)
 	}
-	word := strings.Trim(literal.String(), "-() \u00a0")
-	if code := value.Currency(word); code != "" {
-		copy(f.unit[:], code)
-	} else if word == "$" || word == "¥" || word == "￥" || word == "kr" || word == "kr." || word == "Fr." {
-		copy(f.unit[:], word)
-	} else if len(s) > 1 && strings.Trim(s, "0") == "" && strings.HasSuffix(mask.String(), "\x00") {
+	f.currency, f.unit = splitLiteral(strings.ToValidUTF8(literal.String(), ""))
+	switch {
+	case strings.HasSuffix(s, ","): // it shows thousands, so a unit such as "k" is not that of the stored number
+		f.unit = ""
+	case f.currency == "" && len(s) > 1 && strings.Trim(s, "0") == "" && strings.HasSuffix(mask.String(), "\x00"):
 		f.mask = strings.ToValidUTF8(mask.String(), "")
+		f.unit = ""
 	}
 	return f
+}
+
+// splitLiteral divides the text of a format into its currency and the other words.
+func splitLiteral(text string) (currency, unit string) {
+	var others []string
+	for word := range strings.FieldsSeq(strings.ReplaceAll(text, "/", " / ")) {
+		core := strings.Trim(word, "-()")
+		code := value.Currency(core)
+		switch {
+		case core == "":
+		case currency == "" && code != "" && (others == nil || core == strings.ToUpper(core)):
+			currency = code
+		case currency == "" && slices.Contains([]string{"$", "¥", "￥", "kr", "kr.", "Fr."}, core):
+			currency = core
+		default:
+			others = append(others, word)
+		}
+	}
+	if unit = strings.Join(others, " "); !strings.ContainsFunc(unit, unicode.IsLetter) {
+		return currency, ""
+	}
+	return currency, unit
 }
 
 // cell gives a stored number its meaning. A nil format is the general one.
@@ -112,7 +138,7 @@ func (f *format) cell(stored string, epoch1904 bool) (_ Cell, ok bool) {
 		// The second is 1.23E+11 from a CSV file, which a spreadsheet has filled up with zeros.
 		return Cell{Text: strconv.FormatFloat(n, 'E', -1, 64), Kind: Rounded}, true
 	}
-	c := Cell{Text: decimal(n), Kind: Number, epoch1904: epoch1904, unit: f.unit}
+	c := Cell{Text: decimal(n), Kind: Number, epoch1904: epoch1904, format: f}
 	whole, fraction, _ := strings.Cut(c.Text, ".")
 	if len(fraction) < f.decimals {
 		c.Text = whole + "." + fraction + strings.Repeat("0", f.decimals-len(fraction))

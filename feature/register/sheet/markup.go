@@ -109,9 +109,10 @@ func nextTag(data []byte) (start, end int) {
 }
 
 // text is that which precedes the tag: at the end of an element without children, its content.
+// Its line ends are line feeds (XML 1.0, section 2.11).
 func (t *tag) text() string {
 	var b strings.Builder
-	for rest := string(t.before); ; {
+	for rest := withLineFeeds(string(t.before)); ; {
 		plain, markup, found := strings.Cut(rest, "<")
 		if !found && b.Len() == 0 {
 			return html.UnescapeString(plain)

@@ -85,10 +85,12 @@ type Cell struct {
 	Kind Kind
 	// Merged says that the cell repeats the one above it, with which it is merged.
 	Merged bool
+	// Wide says that the cell is merged with those to its right, which are empty.
+	Wide bool
 
 	epoch1904 bool
-	// unit is the currency code or sign that the format of a Number shows, padded with zeros.
-	unit [3]byte
+	// format is that of a Number, and otherwise nil.
+	format *format
 }
 
 // Date reads the cell as a date.
@@ -105,10 +107,26 @@ func (c Cell) Number(n value.Notation) (int, error) { return c.notation(n).Numbe
 
 // Amount is the text, with the currency that the format of a Number shows.
 func (c Cell) Amount() string {
-	if c.unit[0] == 0 {
+	if c.format == nil || c.format.currency == "" {
 		return c.Text
 	}
-	return strings.TrimRight(string(c.unit[:]), "\x00") + " " + c.Text
+	return c.format.currency + " " + c.Text
+}
+
+// Unit is what the format of a Number shows apart from a currency, such as "years" or "/ month".
+func (c Cell) Unit() string {
+	if c.format == nil {
+		return ""
+	}
+	return c.format.unit
+}
+
+// WithUnit is the text, followed by its Unit.
+func (c Cell) WithUnit() string {
+	if c.Unit() == "" {
+		return c.Text
+	}
+	return c.Text + " " + c.Unit()
 }
 
 func (c Cell) notation(n value.Notation) value.Notation {
@@ -158,11 +176,13 @@ func (b *budget) place(l *Line, column int, c Cell) error {
 	return nil
 }
 
-func tidy(text string) string {
-	if strings.Contains(text, "\r") {
-		text = strings.ReplaceAll(strings.ReplaceAll(text, "\r\n", "\n"), "\r", "\n")
+func tidy(text string) string { return norm.NFC.String(strings.TrimSpace(withLineFeeds(text))) }
+
+func withLineFeeds(text string) string {
+	if !strings.Contains(text, "\r") {
+		return text
 	}
-	return norm.NFC.String(strings.TrimSpace(text))
+	return strings.ReplaceAll(strings.ReplaceAll(text, "\r\n", "\n"), "\r", "\n")
 }
 
 // written is the cell for a text that a person or a program has written.

@@ -113,6 +113,33 @@ func TestNumberFormats(t *testing.T) {
 	}
 }
 
+func TestUnitsInNumberFormats(t *testing.T) {
+	for code, want := range map[string]string{
+		`0" years"`:                       "3|years",
+		`General\ "Jahr(e)"`:              "3|Jahr(e)",
+		`[=1]0" month";0" months"`:        "3|month",
+		`"€"#,##0.00" / month"`:           "EUR 3.00|/ month",
+		`#,##0\ "€/Monat"`:                "EUR 3|/ Monat",
+		`[$$-409]0"pm"`:                   "$ 3|pm",
+		`#,##0,"k"`:                       "3|",
+		`_("$"* #,##0_);_("$"* \(#,##0\)`: "$ 3|",
+		`"INV-"000`:                       "INV-003|",
+	} {
+		if c, _ := parseFormat(code).cell("3", false); c.Amount()+"|"+c.Unit() != want {
+			t.Errorf("3 as %s is %q with the unit %q, want %s", code, c.Amount(), c.Unit(), want)
+		}
+	}
+}
+
+func TestALineBreakOfAWorkbookIsOneLineFeed(t *testing.T) {
+	for _, between := range []string{"_x000D_\r\n", "_x000D_\n", "&#13;\r\n", "&#13;&#10;", "\r\n", "\r"} {
+		f := mustRead(t, parts{strings: "<si><t>one" + between + "two</t></si>", rows: `<row><c t="s"><v>0</v></c></row>`}.zipped())
+		if got := f.Sheets[0].Lines[0].Cells[0].Text; got != "one\ntwo" {
+			t.Errorf("%q gives %q", between, got)
+		}
+	}
+}
+
 func TestANumberKeepsItsMeaningWhateverTheNotation(t *testing.T) {
 	cells := mustRead(t, parts{
 		properties: `<workbookPr date1904="true"/>`,

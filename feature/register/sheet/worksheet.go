@@ -135,15 +135,16 @@ func reference(text []byte) (column, row int) {
 	return column - 1, natural(text)
 }
 
-// merge repeats the first cell of a range in the lines below it that hold something.
+// merge marks the first cell of a range, and repeats it in the lines below it that hold something.
 func (s *worksheet) merge(ref []byte) error {
 	from, to, _ := bytes.Cut(ref, []byte(":"))
 	column, first := reference(from)
-	_, last := reference(to)
+	lastColumn, last := reference(to)
 	i, found := slices.BinarySearchFunc(s.lines, first, func(l Line, n int) int { return cmp.Compare(l.Number, n) })
 	if !found || s.lines[i].Cell(column).Text == "" {
 		return nil
 	}
+	s.lines[i].Cells[column].Wide = lastColumn > column
 	c := s.lines[i].Cells[column]
 	c.Merged = true
 	// Stopping where another range has been bounds the work, however many ranges overlap.

@@ -23,15 +23,15 @@ func ParsePeriod(text string) (Period, error) {
 	}
 	var one Period
 	switch unit = strings.Trim(unit, " -."); {
-	case oneOf(unit, "d day days day(s) t tag tage tagen"):
+	case oneOf(unit, "d day days day(s) t tag tage tagen tag(e)"):
 		one.Days = 1
-	case oneOf(unit, "w wk wks week weeks week(s) wo woche wochen"):
+	case oneOf(unit, "w wk wks week weeks week(s) wo woche wochen woche(n)"):
 		one.Days = 7
 	case oneOf(unit, "m mo mos mon mth mths month months month(s) monat monate monaten monat(e)"):
 		one.Months = 1
 	case oneOf(unit, "quarter quarters quartal quartale"):
 		one.Months = 3
-	case oneOf(unit, "y yr yrs year years year(s) j jahr jahre jahren"):
+	case oneOf(unit, "y yr yrs year years year(s) j jahr jahre jahren jahr(e)"):
 		one.Months = 12
 	case unit == "" && n == 0:
 		return Period{}, nil
