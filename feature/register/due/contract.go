@@ -2,7 +2,6 @@ package due
 
 import (
 	"math"
-	"strings"
 	"time"
 
 	"warren/feature/register/book"
@@ -45,6 +44,11 @@ func ContractOf(f book.Fields, today value.Date) Contract {
 	c.Yearly, c.CostUnknown = yearly(f)
 
 	renewal, renewalKnown := months(f, "renews_months")
+	extra := renewalFieldsOf(f)
+	if extra.never {
+		renewal = 0
+		renewalKnown = true
+	}
 	notice, err := value.Period{}, error(nil)
 	text := f.Get("notice")
 	if text != "" {
@@ -52,9 +56,9 @@ func ContractOf(f book.Fields, today value.Date) Contract {
 	}
 	noticeKnown := text != "" && err == nil
 	// A notice period or an extra field suggests a renewal, even where nobody has said for how long.
-	c.Renews = !c.Cancelled && (renewal > 0 || !renewalKnown && (text != "" || saysRenewal(f)))
+	c.Renews = !c.Cancelled && (renewal > 0 || !renewalKnown && (text != "" || extra.renews))
 
-	t, missing := termsOf(f, renewal)
+	t, missing := termsOf(f, renewal, extra)
 	if c.Missing = missing; t.start == 0 {
 		return c
 	}
@@ -97,19 +101,6 @@ func (c *Contract) firstTermOnly(t terms, notice value.Period, noticeKnown bool,
 	c.Missing = []string{"renews_months"}
 }
 
-// saysRenewal tells whether a field such as an imported column "Auto renew" says so.
-func saysRenewal(f book.Fields) bool {
-	for key, text := range f.All() {
-		if key = strings.ToLower(key); strings.Contains(key, "renew") || strings.Contains(key, "verläng") {
-			yes, _ := book.Field{Type: book.Bool}.Parse(text)
-			if text = book.Fold(text); key == "renews_months" || yes == "yes" || text == "tacit" || text == "stillschweigend" || strings.HasPrefix(text, "auto") {
-				return true
-			}
-		}
-	}
-	return false
-}
-
 // months reads a field that counts months, of at most a hundred years.
 func months(f book.Fields, key string) (n int, ok bool) {
 	if f.Get(key) == "" {
@@ -148,30 +139,40 @@ func yearly(f book.Fields) (_ value.Money, unknown bool) {
 type terms struct {
 	start          value.Date
 	first, renewal int // months
+	// overlap is 1 where a term's end is a renewal date, which may be the next term's first day.
+	// Notice deadlines are then a day earlier, so that they hold either way.
+	overlap value.Date
 }
 
 // termsOf has no start for a contract without an end, and for one that lacks fields. A typed
-// end overrules start and term, since it is how an extension is written down.
-func termsOf(f book.Fields, renewal int) (_ terms, missing []string) {
+// end overrules start and term, since it is how an extension is written down. A renewal date
+// stands in for it.
+func termsOf(f book.Fields, renewal int, extra renewalFields) (_ terms, missing []string) {
 	start := f.Date("start")
 	if expires := f.Date("expires"); expires != 0 {
 		if start != 0 {
-			if t := (terms{start, 0, 1}); t.end(t.on(expires)) == expires {
-				return terms{start, t.on(expires), renewal}, nil
+			if t := (terms{start: start, renewal: 1}); t.end(t.on(expires)) == expires {
+				return terms{start: start, first: t.on(expires), renewal: renewal}, nil
 			}
 		}
-		return terms{expires + 1, 0, renewal}, nil
+		return terms{start: expires + 1, renewal: renewal}, nil
 	}
 	first, known := months(f, "term_months")
 	if known && first == 0 {
 		first = renewal
+	}
+	if extra.date != 0 && f.Get("expires") == "" {
+		if t := (terms{start: start, renewal: 1}); known && start != 0 && t.end(t.on(extra.date-1)) == extra.date-1 {
+			return terms{start: start, first: t.on(extra.date - 1), renewal: renewal}, nil
+		}
+		return terms{start: extra.date + 1, renewal: renewal, overlap: 1}, nil
 	}
 	billed := f.Get("billed")
 	perpetual := f.Get("kind") == "licence" && (billed == "" || billed == "once") && f.Get("term_months") == "" && renewal == 0 && f.Get("notice") == ""
 	switch {
 	case f.Get("expires") != "":
 		return terms{}, []string{"expires"}
-	case perpetual, known && first == 0:
+	case perpetual && !extra.mentioned, known && first == 0:
 		return terms{}, nil
 	case start == 0:
 		missing = append(missing, "start")
@@ -182,7 +183,7 @@ func termsOf(f book.Fields, renewal int) (_ terms, missing []string) {
 	if missing != nil {
 		return terms{}, missing
 	}
-	return terms{start, first, renewal}, nil
+	return terms{start: start, first: first, renewal: renewal}, nil
 }
 
 // end is the last day of a term: the day before the start plus the months so far, or the last
@@ -197,7 +198,7 @@ func (t terms) end(term int) value.Date {
 
 // deadline is the day before the next term's first day minus the notice period.
 func (t terms) deadline(term int, notice value.Period) value.Date {
-	day, _ := addMonths(t.end(term)+1, -notice.Months)
+	day, _ := addMonths(t.end(term)+1-t.overlap, -notice.Months)
 	return day - value.Date(notice.Days) - 1
 }
 
@@ -220,6 +221,11 @@ func (t terms) open(day value.Date, notice value.Period) int {
 		term++
 	}
 	return term
+}
+
+// LastDay is that of a term or a warranty with a first day and a length.
+func LastDay(start value.Date, length value.Period) value.Date {
+	return terms{start: start, first: length.Months}.end(0) + value.Date(length.Days)
 }
 
 // addMonths stops at the last day of a month that is too short, and says so.

@@ -92,6 +92,23 @@ func TestContractOf(t *testing.T) {
 		{"start=2026-02-01,term_months=12,notice=1 month", "ends 2027-01-31, renews, missed 2026-12-31, missing [renews_months]"},
 		{"start=2020-02-01,term_months=12,notice=1 month", "renews, missing [renews_months]"},
 		{"start=2020-02-01,term_months=12,notice=1 month,renews_months=0", "ended, ends 2021-01-31"},
+
+		{yearly + "notice=1 month,Renewal=Never", "ended, ends 2026-03-31"},
+		{yearly + "notice=1 month,Renewal=Express", "ended, ends 2026-03-31"},
+		{yearly + "notice=1 month,Automatische Verlängerung=nein", "ended, ends 2026-03-31"},
+		{yearly + "notice=1 month,Renewal type=Auto-renew off", "ended, ends 2026-03-31"},
+		{yearly + "notice=1 month,Do not renew=x", "ended, ends 2026-03-31"},
+		{yearly + "notice=1 month,Renewal reminder=no", "ends 2027-03-31, renews, notice 2027-02-28 for 2027-03-31"},
+		{yearly + "notice=1 month,Renewal=not sure", "ends 2027-03-31, renews, notice 2027-02-28 for 2027-03-31"},
+		{"expires=2026-03-31,notice=30 days,Auto renew (Y/N)=N,Renewal reminder=yes", "ended, ends 2026-03-31"},
+		{"expires=2026-03-31,Renewal=ask Anna", "renews, missing [renews_months]"},
+		{"expires=2026-03-31,Renewal=n/a,Last renewal=2025-04-01", "ended, ends 2026-03-31"},
+		{"kind=licence,Renewal date=2027-02-10", "ends 2027-02-10, renews, missing [renews_months]"},
+		{"kind=licence,Renewal date=2027-02-10,Auto renew=no", "ends 2027-02-10"},
+		{"Nächste Verlängerung=2026-04-01,renews_months=12,notice=1 month", "ends 2027-04-01, renews, notice 2027-02-28 for 2027-04-01"},
+		{yearly + "notice=1 month,Renews on=2027-04-01", "ends 2027-03-31, renews, notice 2027-02-28 for 2027-03-31"},
+		{"kind=licence,Renewal date=spring", "renews, missing [start term_months]"},
+		{"kind=licence,Renewal quarter=Q1", "missing [start term_months]"},
 	}) {
 		if got := describe(ContractOf(fields(c[0]), day("2027-01-15"))); got != c[1] {
 			t.Errorf("%s:\n got %s\nwant %s", c[0], got, c[1])
@@ -159,7 +176,7 @@ func TestContractDatesAgreeWithWalkingTheCalendar(t *testing.T) {
 			}
 		}
 		// The end of the first term says as much as its length.
-		end := terms{start, first, renewal}.end(0)
+		end := LastDay(start, value.Period{Months: first})
 		if got := ContractOf(f.With(map[string]string{"term_months": "", "expires": end.String()}), today); describe(got) != describe(want) {
 			t.Fatalf("%v by its end %s:\n got %s\nwant %s", f.Map(), end, describe(got), describe(want))
 		}

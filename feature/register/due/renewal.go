@@ -1,0 +1,143 @@
+package due
+
+import (
+	"slices"
+	"strings"
+	"unicode"
+
+	"warren/feature/register/book"
+	"warren/feature/register/value"
+)
+
+// renewalFields is what a contract's extra fields, such as "Auto renew", say about its renewal.
+type renewalFields struct {
+	// renews says that it renews or may do so, and never that it does not. At most one is set.
+	renews, never bool
+	// mentioned says that some field is about a renewal, so that a licence is not perpetual.
+	mentioned bool
+	// date is that of the next renewal, or zero.
+	date value.Date
+}
+
+func renewalFieldsOf(f book.Fields) (out renewalFields) {
+	// A field that is certainly the switch for renewals overrules the others.
+	var switchedOn, switchedOff, suggested bool
+	for key, text := range f.All() {
+		if !mentionsRenewal(key) {
+			continue
+		}
+		renews, known := SaysRenews(text)
+		isFlag := IsRenewalFlag(key)
+		switch {
+		case key == "renews_months":
+			suggested = true
+			continue
+		case slices.Contains([]string{"", "na", "ka"}, strings.Join(lowerWords(text), "")):
+			continue
+		case isNegated(key):
+			switchedOff = switchedOff || known && renews
+			continue
+		case known && isFlag:
+			switchedOn = switchedOn || renews
+			switchedOff = switchedOff || !renews
+		case known:
+			suggested = suggested || renews
+		case isFlag || IsRenewalDate(key):
+			suggested = true
+			if date, err := value.ParseDate(text); err == nil {
+				out.date = date
+			}
+		}
+		out.mentioned = out.mentioned || renews || !known
+	}
+	out.never = switchedOff && !switchedOn
+	out.renews = switchedOn || suggested && !out.never
+	return out
+}
+
+func mentionsRenewal(key string) bool {
+	key = strings.ToLower(key)
+	return strings.Contains(key, "renew") || strings.Contains(key, "verläng") || strings.Contains(key, "verlaeng") || strings.Contains(key, "evergreen")
+}
+
+// The words of keys that say whether a contract renews, those that make it the day on which it
+// does, and those that turn a key or an answer round.
+const (
+	flagWords = "auto autom automatic automatically autorenew autorenews autorenewal renew renews renewal renewing evergreen tacit " +
+		"contract subscription licence license type mode will do does is it enabled " +
+		"automatisch automatische stillschweigend stillschweigende verlaengerung verlaengern vertragsverlaengerung autoverlaengerung verlaengerungsart art der sich"
+	dateWords = "date next on by at due month year renewaldate datum termin naechste am zum faellig verlaengerungsdatum verlaengerungstermin"
+	negations = "no not non never none off disabled without kein keine nein nicht nie niemals ohne aus deaktiviert"
+)
+
+// IsRenewalFlag tells whether an extra field with this key says whether its contract renews.
+func IsRenewalFlag(key string) bool { return consistsOf(key, flagWords) }
+
+// IsRenewalDate tells whether an extra field with this key has the day of the next renewal.
+func IsRenewalDate(key string) bool {
+	return consistsOf(key, flagWords+" "+dateWords) && !IsRenewalFlag(key)
+}
+
+// isNegated knows keys such as "Do not renew".
+func isNegated(key string) bool {
+	words := keyWords(key)
+	return consistsOf(key, flagWords+" "+negations) && !IsRenewalFlag(key) && !isOneOf(words[len(words)-1], negations)
+}
+
+func consistsOf(key, allowed string) bool {
+	words := keyWords(key)
+	// "Verlängert sich am" is about the future, and "Verlängert am" about the past.
+	if slices.Contains(words, "sich") {
+		allowed += " verlaengert"
+	}
+	return slices.ContainsFunc(words, mentionsRenewal) && !slices.ContainsFunc(words, func(word string) bool { return !isOneOf(word, allowed) })
+}
+
+// keyWords leave out a remark such as "(yes/no)".
+func keyWords(key string) []string {
+	key, _, _ = strings.Cut(key, "(")
+	return lowerWords(strings.TrimSuffix(strings.TrimSuffix(key, "Y/N"), "J/N"))
+}
+
+// SaysRenews reads an answer to whether a contract renews by itself. GLPI's "Express" means
+// that both sides have to agree anew.
+func SaysRenews(text string) (renews, known bool) {
+	if answer, _ := (book.Field{Type: book.Bool}).Parse(text); answer != "" {
+		return answer == "yes", true
+	}
+	words := lowerWords(text)
+	has := func(list string) bool {
+		return slices.ContainsFunc(words, func(word string) bool { return isOneOf(word, list) })
+	}
+	const (
+		yes = "yes ja tacit stillschweigend evergreen rolling auto automatic automatically automatisch autorenew autorenewal enabled aktiviert"
+		no  = negations + " manual manually manuell express ausdruecklich"
+	)
+	switch {
+	case len(words) == 0:
+		return false, false
+	case isOneOf(words[0], "yes ja"):
+		return true, true
+	case has(no) && !slices.ContainsFunc(words, func(word string) bool { return !isOneOf(word, no+" "+flagWords+" verlaengert") }):
+		return false, true
+	case has(yes) && !has(no), len(words) == 1 && isOneOf(words[0], "on an j renews"):
+		return true, true
+	}
+	return false, false
+}
+
+// lowerWords are the runs of letters and digits, in lower case and with ä and ü spelled out.
+func lowerWords(text string) []string {
+	text = strings.ReplaceAll(strings.ReplaceAll(strings.ToLower(text), "ä", "ae"), "ü", "ue")
+	return strings.FieldsFunc(text, func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) })
+}
+
+// isOneOf tells whether a word is in a list whose words are separated by single spaces.
+func isOneOf(word, list string) bool {
+	for listed := range strings.SplitSeq(list, " ") {
+		if listed == word {
+			return true
+		}
+	}
+	return false
+}
