@@ -186,6 +186,7 @@ func ownFields(table string) []Field {
 			plain("maintained", Bool),
 			plain("service_level", Text),
 			plain("contact", Text),
+			internal(plain("fingerprint", Text)), // tells imported licences apart by their keys, which are not stored
 		}
 	case People:
 		return []Field{

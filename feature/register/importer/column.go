@@ -26,6 +26,9 @@ type column struct {
 	// target is a field's key or one of the words asID to asLastName. rank is as in meaning.
 	target string
 	rank   int
+	// role is set for an extra field from which something is worked out: one of the words
+	// asWarrantyStart to asSeatHolder, or "cost". field then says how its cells are read.
+	role string
 	// key is the field or extra field that gets its values, if any.
 	key   string
 	field book.Field
@@ -40,6 +43,8 @@ type column struct {
 	currencies []string
 	// given is the last of them, if a person has given it.
 	given string
+	// rate is what its heading says that an amount is for.
+	rate rate
 }
 
 // readChoices checks what the person has said about columns.
@@ -50,7 +55,7 @@ func (p *planner) readChoices() error {
 		target := strings.NewReplacer("-", "_", " ", "_").Replace(strings.ToLower(word))
 		if _, known := p.table.Field(target); word == "" || word == asNothing {
 			target = asNothing
-		} else if m, ok := p.vocabulary[bare(word)]; ok && !known {
+		} else if m, ok := p.vocabulary.known[bare(word)]; ok && !known {
 			target = m.field
 		} else if !known && target != asExtra {
 			keys := []string{asCustomer, asExtra}
@@ -79,6 +84,8 @@ func (p *planner) mapColumns(header sheet.Line, below []sheet.Line, workbook boo
 		if i := slices.IndexFunc(below, func(l sheet.Line) bool { return l.Cell(at).Text != "" }); i >= 0 {
 			c.example = below[i].Cell(at).Text
 		}
+		c.unit = timeUnit(c.heading)
+		c.rate = rateOf(c.heading)
 		p.columns = append(p.columns, c)
 	}
 	stored := p.storedExtras()
@@ -97,12 +104,16 @@ func (p *planner) mapColumns(header sheet.Line, below []sheet.Line, workbook boo
 		switch secret, certain := secrecy(p.table.Name, written); {
 		case certain, secret && !chosen:
 			c.target = asSecret
+			if p.table.Name == book.Contracts && isLicenceKey(written) {
+				p.licenceKeys = append(p.licenceKeys, c)
+			}
 		case chosen:
 			c.target, c.rank = choice, -2
 		case exported && (own || c.at < 2):
 			c.target, c.rank = c.heading, -1
 		case exported:
 			c.target, c.key = asExtra, stored[written]
+			c.rank = -1
 		default:
 			c.target, c.rank = p.guess(c, written, below)
 		}
@@ -114,7 +125,11 @@ func (p *planner) mapColumns(header sheet.Line, below []sheet.Line, workbook boo
 			}
 		}
 	}
-	return p.settleColumns(stored)
+	p.findPersonColumn(below)
+	if p.table.Name == book.Contracts {
+		p.rankCosts()
+	}
+	return p.settleColumns(stored, below)
 }
 
 func (p *planner) headings() (out []string) {
@@ -166,74 +181,52 @@ func (p *planner) storedExtras() map[string]string {
 	return out
 }
 
-func holdsIDs(c *column, below []sheet.Line) bool {
-	return c.example == "" || slices.ContainsFunc(below, func(l sheet.Line) bool {
-		_, ok := book.ParseID(book.Fold(l.Cell(c.at).Text))
-		return ok
-	})
-}
-
-// guess gives the target of a heading that nobody has chosen one for.
-func (p *planner) guess(c *column, heading string, below []sheet.Line) (target string, rank int) {
-	m, known := p.vocabulary.of(heading)
-	has := func(heading string) bool {
-		return slices.ContainsFunc(p.columns, func(c *column) bool { return bare(c.heading) == heading })
+// weigh orders the columns that want one target: the lower wins. An empty column loses, and so
+// does one with other things than the field holds, such as "State" with TX beside "Status".
+func (p *planner) weigh(c *column, below []sheet.Line) int {
+	f, _ := p.table.Field(c.target)
+	contested := slices.ContainsFunc(p.columns, func(other *column) bool { return other != c && other.target == c.target })
+	switch {
+	case c.rank < 0:
+		return c.rank
+	case c.example == "":
+		return c.rank + 1000
+	case contested && (f.Type == book.Choice || f.Type == book.Date || f.Type == book.Number) && !mostly(c, below, p.suits(f)):
+		return c.rank + 1500
 	}
-	switch components := p.table.Name == book.Components; {
-	case !known:
-		return asExtra, 0
-	case m.field == asID && !holdsIDs(c, below): // another program's
-		return "reference", 50
-	case components && slices.Contains([]string{"type", "devicetype"}, bare(heading)) && (has("role") || has("devicerole")) && !has("model"):
-		return "model", 50 // NetBox
-	case !m.doubtful || p.mostlyReadable(c.at, m.field, below):
-		return m.field, m.rank
-	case components && bare(heading) == "owner":
-		return "holder", 50
-	}
-	return asExtra, 0
-}
-
-// mostlyReadable tells whether at least half of a column's values suit a field.
-func (p *planner) mostlyReadable(at int, key string, below []sheet.Line) bool {
-	f, _ := p.table.Field(key)
-	c, balance := &column{key: key, field: f, choices: choicesOf(p.table.Name, f), unit: "months", currencies: []string{"USD"}}, 0
-	for _, l := range below {
-		if cell := l.Cell(at); !isBlank(cell.Text) {
-			c.notation.Order = value.DMY
-			_, err := c.read(cell)
-			if c.notation.Order = value.MDY; err != nil {
-				_, err = c.read(cell)
-			}
-			if balance++; err != nil {
-				balance -= 2
-			}
-		}
-	}
-	return balance >= 0
+	return c.rank
 }
 
 // settleColumns gives each field its best column, and makes the others extra fields.
-func (p *planner) settleColumns(stored map[string]string) error {
+func (p *planner) settleColumns(stored map[string]string, below []sheet.Line) error {
 	ranked := slices.Clone(p.columns)
-	weight := func(c *column) int {
-		if c.example == "" && c.rank >= 0 {
-			return c.rank + 1000
-		}
-		return c.rank
+	weights := map[*column]int{}
+	for _, c := range ranked {
+		weights[c] = p.weigh(c, below)
 	}
-	slices.SortStableFunc(ranked, func(a, b *column) int { return weight(a) - weight(b) })
+	slices.SortStableFunc(ranked, func(a, b *column) int { return weights[a] - weights[b] })
 	for _, c := range ranked {
 		first := p.column[c.target]
 		switch {
 		case c.target == asExtra || c.target == asNothing || c.target == asSecret:
 		case c.target == "holder": // an address and a name are two ways to one person
 			p.holders, p.column[c.target] = append(p.holders, c), cmp.Or(first, c)
-		case first == nil:
-			p.column[c.target] = c
+		case first == nil, c.target == asSeatHolder, c.target == asRenewalFlag:
+			p.column[c.target] = cmp.Or(first, c)
+			if c.target == "cost" {
+				p.costs = append(p.costs, c)
+			}
 		case c.rank == -2:
 			return fault.New(fault.Invalid, "the columns %q and %q cannot both be the %s", first.heading, c.heading, c.target).Try("--map for one of them")
+		case c.target == "cost" && p.table.Name == book.Contracts && c.rank < lastResort && first.rank >= 0:
+			p.costs = append(p.costs, c)
+			c.role = "cost"
+			c.target = asExtra
 		default:
+			c.target = asExtra
+		}
+		if roleType(c.target) != "" {
+			c.role = c.target
 			c.target = asExtra
 		}
 	}
@@ -254,8 +247,8 @@ func (p *planner) settleColumns(stored map[string]string) error {
 		} else if _, known := p.table.Field(c.target); known {
 			c.key, c.choices = c.target, choicesOf(p.table.Name, c.field)
 		}
-		for _, word := range words(c.heading) {
-			c.unit = cmp.Or(c.unit, timeUnit(word))
+		if c.role != "" {
+			c.field.Type = cmp.Or(roleType(c.role), book.Money)
 		}
 		shown := &registerv1.ImportColumn{Heading: c.heading, Field: c.target}
 		if c.target == asSecret {

@@ -7,6 +7,7 @@ import (
 	"unicode"
 
 	"warren/feature/register/book"
+	"warren/feature/register/due"
 	"warren/feature/register/value"
 )
 
@@ -23,6 +24,28 @@ const (
 	asLastName  = "last_name"
 )
 
+// The roles of extra fields from which something is worked out.
+const (
+	asWarrantyStart  = "warranty_start"
+	asWarrantyLength = "warranty_length"
+	asRenewalDate    = "renewal_date"
+	asRenewalFlag    = "renewal_flag"
+	asSeatHolder     = "seat_holder"
+)
+
+// roleType is the type as which the cells of a role are read. It is empty for other targets.
+func roleType(target string) book.Type {
+	switch target {
+	case asWarrantyStart, asRenewalDate:
+		return book.Date
+	case asWarrantyLength:
+		return book.Period
+	case asRenewalFlag, asSeatHolder:
+		return book.Text
+	}
+	return ""
+}
+
 // meaning is what a heading stands for.
 type meaning struct {
 	field string
@@ -32,14 +55,18 @@ type meaning struct {
 	doubtful bool
 }
 
-// vocabulary has the meanings of a table's headings, by their bare form.
-type vocabulary map[string]meaning
+// vocabulary has the meanings of a table's headings.
+type vocabulary struct {
+	table book.Table
+	// known has them by their bare form.
+	known map[string]meaning
+}
 
 func vocabularyOf(table book.Table) vocabulary {
-	v := vocabulary{}
+	v := vocabulary{table, map[string]meaning{}}
 	add := func(field, heading string, rank int) {
-		if _, taken := v[bare(heading)]; !taken {
-			v[bare(heading)] = meaning{field, rank, strings.HasSuffix(heading, "?")}
+		if _, taken := v.known[bare(heading)]; !taken {
+			v.known[bare(heading)] = meaning{field, rank, strings.HasSuffix(heading, "?")}
 		}
 	}
 	for _, f := range table.Fields {
@@ -48,7 +75,7 @@ func vocabularyOf(table book.Table) vocabulary {
 		}
 	}
 	for field, headings := range entries(ownHeadings(table.Name) + commonHeadings) {
-		if _, known := table.Field(field); known || slices.Contains([]string{asID, asCustomer, asCurrency, asFirstName, asLastName}, field) {
+		if _, known := table.Field(field); known || roleType(field) != "" || slices.Contains([]string{asID, asCustomer, asCurrency, asFirstName, asLastName}, field) {
 			for i, heading := range headings {
 				add(field, heading, i+1)
 			}
@@ -63,24 +90,39 @@ func (v vocabulary) of(heading string) (meaning, bool) {
 		[]string{"financialandadministrativeinformation", "financialandadministrativeinformations", "finanzundverwaltungsinformationen"}, bare(section)) {
 		heading = rest // GLPI
 	}
-	if m, ok := v[bare(heading)]; ok || len(heading) > maxKey {
+	if m, ok := v.known[bare(heading)]; ok || len(heading) > maxKey {
 		return m, ok
 	}
-	_, heading = value.CurrencyIn(heading) // which drops brackets, where it finds one
+	if v.table.Name == book.Contracts && due.IsRenewalDate(heading) {
+		return meaning{field: asRenewalDate, rank: 100}, true
+	}
+	r := rateOf(heading)
+	currency, heading := value.CurrencyIn(heading) // which drops brackets, where it finds one
+	if _, hasCost := v.table.Field("cost"); hasCost && (r.named || currency != "" && (r.months != 0 || r.total)) {
+		// The total of a contract is that of its whole term.
+		ofTerm := r.total && r.months == 0 && hasAny(rateWords(heading), "contract vertrags")
+		if r.unknown || r.unusable || ofTerm {
+			return meaning{}, false
+		}
+		return meaning{field: "cost", rank: 100}, true
+	}
 	if i := strings.IndexAny(heading, "(["); i > 0 {
 		heading = heading[:i]
 	}
-	m, ok := v[bare(heading)]
+	m, ok := v.known[bare(heading)]
 	if !ok {
-		m, ok = v[strings.Join(slices.DeleteFunc(words(heading), isUnit), "")]
-		ok = ok && slices.Contains([]string{"cost", "notice", "term_months", "renews_months"}, m.field)
+		m, ok = v.known[strings.Join(slices.DeleteFunc(words(heading), isUnit), "")]
+		ok = ok && (isIn(m.field, "cost notice term_months renews_months "+asWarrantyLength) || m.field == "warranty_ends" && m.doubtful)
+	}
+	if !ok || m.field == "cost" && (r.unknown || r.unusable) {
+		return meaning{}, false
 	}
 	m.rank += 100
-	return m, ok
+	return m, true
 }
 
 func isUnit(word string) bool {
-	return timeUnit(word) != "" || billing(word) != "" ||
+	return len(word) > 1 && isTimeUnit(word) || monthsOf(word, "") != 0 ||
 		slices.Contains([]string{"in", "per", "pro", "je", "net", "gross", "netto", "brutto", "excl", "incl", "vat", "total"}, word)
 }
 
@@ -138,6 +180,21 @@ func secrecy(table, heading string) (secret, certain bool) {
 	return hasAny(all, "pwd pw passwd secret pin puk psk otp totp token credentials zugangsdaten") || whole == "key" || whole == "pass", false
 }
 
+// isLicenceKey tells whether a secret column of contracts has keys, which are too long to be
+// guessed from their fingerprint, and not passwords or PINs.
+func isLicenceKey(heading string) bool {
+	whole := bare(heading)
+	if isIn(whole, "key keys schluessel sn") || strings.Contains(whole, "seri") && !strings.Contains(whole, "pass") {
+		return true
+	}
+	for _, suffix := range []string{"key", "keys", "code", "schluessel"} {
+		if kind, found := strings.CutSuffix(whole, suffix); found && isIn(kind, "licence lizenz product produkt activation aktivierungs software windows office cd registration installation") {
+			return true
+		}
+	}
+	return false
+}
+
 // commonHeadings follow a table's own. Of a field's headings the earlier is the better, and a
 // question mark makes one doubtful.
 const commonHeadings = `
@@ -154,7 +211,7 @@ category: kategorie, type, typ, art
 department: abteilung, dept, team, bereich
 location: standort, locations, site, ort, default location, office, büro, physical location
 cost: purchase cost, price, purchase price, preis, kosten, kaufpreis, anschaffungskosten, anschaffungspreis, anschaffungswert, einkaufspreis, costs, amount, betrag, fee, gebühr, value?, wert?
-state: status, zustand, status label, asset status, state name
+state: status, zustand, current status, device status, gerätestatus, status label, asset status, state name
 email: email address, mail, e-mail-adresse, mailadresse, work email, primary email, emails, user principal name, upn
 phone: phone number, telephone, telefon, telefonnummer, tel, work phone, business phone, rufnummer, mobile, mobile phone, mobile number, mobil, handy
 contact: contact name, contact person, ansprechpartner, kontakt, account manager
@@ -171,11 +228,13 @@ tag: asset tag, inventory number, inventarnummer, inventarnr, inventory no, inve
 serial: serial number, seriennummer, serial no, seriennr, serial nr, s/n, service tag, asset serial, device serial number, serial num
 model: modell, model name, models, asset model, device model, modellbezeichnung, model number, model no
 category: kategorie, asset type, asset type name, role, device role, type, typ, device type, gerätetyp, geräteart, art, types, chassis type
-holder: checked out to email, primary user email address, primary user upn, user email, assigned to email, email, email address, assigned to, checked out to, checked out, assigned user, user, primary user, primary user display name, used by, employee, benutzer, nutzer, anwender, mitarbeiter, zugewiesen an, besitzer, herausgegeben an, full name, checked out to full name
+holder: checked out to email, primary user email address, primary user upn, user email, assigned to email, email, email address, assigned to, checked out to, checked out, assigned user, user, primary user, primary user display name, used by, employee, benutzer, nutzer, anwender, mitarbeiter, zugewiesen an, besitzer, herausgegeben an, full name, checked out to full name, checked out to name, assigned to name, assignee, issued to, given to, allocated to, loaned to, lent to, borrower, current user, custodian, employee name, ausgegeben an, verliehen an, ausgeliehen an, genutzt von, inhaber, mitarbeitername
 first_name: checked out to first name
 last_name: checked out to last name
-bought: purchase date, kaufdatum, date of purchase, purchased, purchased on, date purchased, bought on, buy date, anschaffungsdatum, gekauft, gekauft am, einkaufsdatum, beschaffungsdatum, acquired, acquisition date, anschaffung?
-warranty_ends: warranty end, warranty expire, warranty expires, warranty expiry, warranty expiration, warranty end date, warranty expiry date, warranty expiration date, warranty until, end of warranty, garantie bis, garantieende, garantieablauf, ablauf der garantie, gewährleistung bis, warranty date, warranty?, garantie?
+bought: purchase date, kaufdatum, date of purchase, purchased, purchased on, date purchased, bought on, buy date, anschaffungsdatum, gekauft, gekauft am, einkaufsdatum, beschaffungsdatum, acquired, acquisition date, anschaffung datum, einkauf datum, anschaffung?
+warranty_ends: warranty end, warranty expire, warranty expires, warranty expiry, warranty expiration, warranty end date, warranty expiry date, warranty expiration date, warranty until, end of warranty, garantie bis, garantieende, garantieablauf, ablauf der garantie, gewährleistung bis, warranty to, garantie ablaufdatum, gewährleistung ende, warranty date, warranty?, garantie?, gewährleistung?, guarantee?
+warranty_start: warranty start, warranty start date, warranty starts, warranty begin, warranty from, garantiebeginn, garantiestart, garantie ab, garantie von
+warranty_length: warranty length, warranty period, warranty duration, warranty term, garantiedauer, garantiezeit, garantielaufzeit, garantiemonate, garantiejahre, gewährleistungsdauer
 contract: vertrag, contracts
 needs: depends on, benötigt, hängt ab von
 critical: kritisch
@@ -183,18 +242,19 @@ critical: kritisch
 	case book.Contracts:
 		return `
 name: contract, contract name, vertrag, vertragsname, item name, licence, licence name, lizenz, software, software name, product, produkt, bezeichnung, service, subscription, leistung, application
-start: start date, contract start, starts, begin, beginn, vertragsbeginn, startdatum, effective date, valid from, gültig ab, purchase date, purchased, date of purchase, kaufdatum, gekauft am, bought, from?, von?
-expires: expiration date, expiry date, expiry, expiration, expire, expires on, end date, end, ends, contract end, valid until, valid to, ablaufdatum, ablauf, läuft ab, ende, enddatum, vertragsende, gültig bis, laufzeit bis, until?, bis?
-term_months: term, initial term, minimum term, contract term, duration, laufzeit, mindestlaufzeit, vertragslaufzeit, initial contract period
-renews_months: renews for, renewal term, renewal period, verlängerung, verlängert sich um, verlängerung um, contract renewal period, renews?, renewal?, auto renewal?, automatische verlängerung?
+start: start date, contract start, starts, begin, beginn, vertragsbeginn, startdatum, effective date, valid from, gültig ab, purchase date, purchased, date of purchase, kaufdatum, gekauft am, bought, term start, laufzeit von, laufzeitbeginn, from?, von?
+expires: expiration date, expiry date, expiry, expiration, expire, expires on, end date, end, ends, contract end, valid until, valid to, ablaufdatum, ablauf, läuft ab, ende, enddatum, vertragsende, gültig bis, laufzeit bis, term end, contract end date, laufzeitende, until?, bis?
+term_months: term, initial term, minimum term, contract term, duration, laufzeit, mindestlaufzeit, vertragslaufzeit, initial contract period, contract length, term length, contract duration, vertragsdauer, laufzeitmonate, laufzeitjahre
+renews_months: renews for, renewal term, renewal period, verlängerung, verlängert sich um, verlängerung um, contract renewal period, verlängerungszeitraum, verlängerungsdauer, renews?, renewal?, auto renewal?, automatische verlängerung?
 notice: notice period, kündigungsfrist, cancellation period, cancellation notice, kündigung?
 cancelled: canceled, cancelled on, notice given, gekündigt am, gekündigt?
-billed: billing, billing cycle, billing period, billing frequency, billing interval, payment frequency, invoice period, abrechnung, zahlungsweise, zahlweise, abrechnungszeitraum, zahlungsintervall, frequency?, interval?, intervall?, turnus?
-seats: total seats, licences, number of licences, lizenzen, anzahl lizenzen, plätze, arbeitsplätze, quantity, qty, anzahl, users?, total?
+billed: billing, billing cycle, billing period, billing frequency, billing interval, payment frequency, invoice period, abrechnung, zahlungsweise, zahlweise, abrechnungszeitraum, zahlungsintervall, abrechnungsintervall, abrechnungszyklus, zahlungsrhythmus, payment interval, payment cycle, invoiced, frequency?, interval?, intervall?, turnus?
+seats: total seats, licences, number of licences, lizenzen, anzahl lizenzen, plätze, arbeitsplätze, quantity, qty, anzahl, menge, stückzahl, number of seats, number of users, licence count, seat count, user count, lizenzanzahl, anzahl benutzer, anzahl nutzer, users?, total?
 category: kategorie, type, contract type, vertragsart, typ, art
 maintained: wartung?, maintenance?
 service_level: sla
-reference: contract number, contract no, vertragsnummer, vertragsnr
+reference: contract number, contract no, vertragsnummer, vertragsnr, contract id, contract ref, contract reference, contract nr, agreement number, agreement no, subscription id, subscription number, reference number, ref, vertrags-id
+seat_holder: email, email address, e-mail-adresse, mail, user, username, user email, full name, employee, person, holder, assigned to, assigned user, assignee, checked out to, used by, licensed to, licensed to name, licensed to email, benutzer, benutzername, nutzer, anwender, mitarbeiter, zugewiesen an, vorname, nachname, first name, last name
 `
 	case book.People:
 		return `
@@ -235,7 +295,7 @@ func choiceWords(table, key string) string {
 	case "components state":
 		return `
 in use: deployed, active, assigned, checked out, in service, in production, production, used, installed, online, offline, ready to deploy deployed, in benutzung, in betrieb, in verwendung, im einsatz, in gebrauch, aktiv, ausgegeben, herausgegeben, produktiv
-in stock: ready to deploy, ready to deploy deployable, deployable, available, stock, spare, inventory, staged, storage, in storage, unassigned, auf lager, im lager, lager, verfügbar, reserve, einsatzbereit, frei
+in stock: ready to deploy, ready to deploy deployable, deployable, available, stock, spare, inventory, staged, storage, in storage, unassigned, auf lager, im lager, lager, verfügbar, reserve, einsatzbereit, frei, bereit zum herausgeben
 ordered: on order, planned, pending, bestellt, geplant, ausstehend
 in repair: repair, out for repair, out for diagnostics, broken, failed, faulty, defective, maintenance, rma, in reparatur, reparatur, defekt
 retired: archived, disposed, decommissioned, decommissioning, broken not fixable, scrapped, sold, end of life, inactive, non-active, out of service, ausgemustert, ausgesondert, entsorgt, verkauft, archiviert, außer betrieb, stillgelegt, inaktiv
@@ -287,30 +347,21 @@ func choicesOf(table string, f book.Field) map[string]string {
 	return out
 }
 
-// billing is the choice of billed that a word of a heading stands for, or empty.
-func billing(word string) string {
-	switch word {
-	case "month", "monthly", "monat", "monatlich", "monatliche", "mtl":
-		return "monthly"
-	case "quarter", "quarterly", "quartal":
-		return "quarterly"
-	case "year", "yearly", "annual", "annum", "jahr", "jaehrlich", "jaehrliche":
-		return "yearly"
-	}
-	return ""
+func isTimeUnit(word string) bool {
+	_, err := value.ParsePeriod("1 " + word)
+	return err == nil
 }
 
-// timeUnit is the English unit that a word of a heading stands for, or empty.
-func timeUnit(word string) string {
-	switch word {
-	case "days", "tage", "tagen":
-		return "days"
-	case "weeks", "wochen":
-		return "weeks"
-	case "months", "monate", "monaten":
-		return "months"
-	case "years", "jahre", "jahren":
-		return "years"
+// timeUnit is the unit of time that a heading names, or empty. A single letter counts only at its end.
+func timeUnit(heading string) string {
+	all := words(heading)
+	for i, word := range all {
+		for _, compound := range []string{"garantie", "laufzeit"} {
+			word = strings.TrimPrefix(word, compound)
+		}
+		if isTimeUnit(word) && (len(word) > 1 || i > 0 && i == len(all)-1) {
+			return word
+		}
 	}
 	return ""
 }

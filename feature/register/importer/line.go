@@ -3,12 +3,14 @@ package importer
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 
 	registerv1 "warren/api/warren/register/v1"
 	"warren/feature/register/book"
+	"warren/feature/register/due"
 	"warren/feature/register/sheet"
 	"warren/feature/register/value"
 )
@@ -25,6 +27,8 @@ type line struct {
 	values map[string]string
 	// lostKey says that it had a serial number or tag, which a spreadsheet has damaged.
 	lostKey bool
+	// hasHolder says that it names one, who need not be in the register.
+	hasHolder bool
 	// problems count only if it is imported.
 	problems []*registerv1.ImportRemark
 	// set is its root in matchKeys.
@@ -33,7 +37,7 @@ type line struct {
 
 func (l *line) problem(c *column, code string, err error) {
 	l.problems = append(l.problems, &registerv1.ImportRemark{
-		Code: code, Reason: err.Error(), Line: uint32(l.Number), Column: c.heading, Text: clip(l.Cell(c.at).Text),
+		Code: code, Reason: err.Error(), Line: uint32(l.Number), Column: c.heading, Text: clip(l.Cell(c.at).WithUnit()),
 	})
 }
 
@@ -65,7 +69,7 @@ func (p *planner) place(l *line) bool {
 		return false
 	}
 	if !found || !p.book.Rights.Write.Has(l.customer) {
-		p.holdLine(l.Number, "customer", p.headingOf(asCustomer), word, "there is no such customer whose register you may write")
+		p.holdLine(l.Number, "customer", p.headingOf(asCustomer), word, "there is no such customer whose register you may write; "+adviceFor("customer", p.headingOf(asCustomer)))
 		return false
 	}
 	if named != nil && named.Customer == l.customer {
@@ -89,8 +93,8 @@ func (p *planner) customerOf(word string) (code string, found bool) {
 	return code, found
 }
 
-// readCells fills in the values of a line.
-func (p *planner) readCells(l *line) {
+// readCells fills in the values of a line. next is the line after it, or nil.
+func (p *planner) readCells(l, next *line) {
 	l.values = make(map[string]string, len(l.Cells))
 	for _, c := range p.columns {
 		cell := l.Cell(c.at)
@@ -120,6 +124,9 @@ func (p *planner) readCells(l *line) {
 			}
 			if stored, err := reader.read(cell); err != nil {
 				l.problem(c, cmp.Or(map[string]string{"email": "email"}[c.key], string(c.field.Type)), err)
+				if c.role != "" { // an extra field keeps any text
+					l.values[c.key] = text
+				}
 			} else if stored != "" {
 				l.values[c.key] = stored
 			}
@@ -128,8 +135,15 @@ func (p *planner) readCells(l *line) {
 	name := book.Clean(p.cell(l.Line, asFirstName).Text + " " + p.cell(l.Line, asLastName).Text)
 	if p.table.Name == book.Components {
 		p.readHolder(l, name)
+		p.takeFromStock(l, l.values, nil)
+		p.endWarranty(l.values, "")
 	} else if name != "" && l.values["name"] == "" {
 		l.values["name"] = name
+	}
+	p.dropMerged(l, next)
+	p.readCost(l)
+	if fingerprint := p.fingerprint(l); fingerprint != "" && len(l.values) > 0 {
+		l.values["fingerprint"] = fingerprint
 	}
 }
 
@@ -163,9 +177,7 @@ func (c *column) read(cell sheet.Cell) (string, error) {
 	case book.Number:
 		return c.number(cell)
 	case book.Period:
-		if n, err := cell.Number(c.notation); err == nil && c.unit != "" {
-			text = strconv.Itoa(n) + " " + c.unit
-		}
+		text = c.withUnit(cell)
 	case book.Choice:
 		if choice := c.choice(text); choice != "" {
 			return choice, nil
@@ -191,26 +203,55 @@ func address(text string) string {
 	return strings.TrimPrefix(text, "mailto:")
 }
 
-// number also reads a number of months that is written as "3 years".
+func (c *column) countsMonths() bool {
+	return c.target != asExtra && strings.HasSuffix(c.key, "_months")
+}
+
+// withUnit is a cell's text. A bare number gets the unit of its format, or else that of its column.
+func (c *column) withUnit(cell sheet.Cell) string {
+	if n, err := cell.Number(c.notation); err == nil {
+		return strings.TrimSpace(strconv.Itoa(n) + " " + cmp.Or(cell.Unit(), c.unit))
+	}
+	return book.Clean(cell.WithUnit())
+}
+
+// number also reads a number of months that is written as "3 years", and a renewal that is
+// "yearly" or "never".
 func (c *column) number(cell sheet.Cell) (string, error) {
-	n, err := cell.Number(c.notation)
-	if !strings.HasSuffix(c.key, "_months") || err == nil && (c.unit == "" || c.unit == "months") {
+	if !c.countsMonths() {
+		n, err := cell.Number(c.notation)
 		return strconv.Itoa(n), err
 	}
-	text := cell.Text
-	if err == nil {
-		text = strconv.Itoa(n) + " " + c.unit
-	}
+	text := c.withUnit(cell)
 	period, err := value.ParsePeriod(text)
-	if err != nil || period.Days != 0 {
+	if err != nil && c.key == "renews_months" {
+		if renews, known := due.SaysRenews(text); known && !renews {
+			return "0", nil
+		}
+		if months := monthsOf(bare(text), ""); months != 0 {
+			return strconv.Itoa(months), nil
+		}
+	}
+	switch {
+	case err != nil && isDigits(text):
+		return "", fmt.Errorf("it may count months or years; write the unit in the cell or the heading, or add --map %s for months", mapArgument(c.heading, c.key))
+	case err != nil || period.Days != 0:
 		return "", errors.New("it is not a whole number of months")
 	}
 	return strconv.Itoa(period.Months), nil
 }
 
-// choice is the one that a word stands for, also in the plural, or empty.
+// choice is the one that a word stands for, also in the plural, or empty. Snipe-IT adds to a state
+// in brackets whether the thing is deployed or archived, and that overrules "in stock".
 func (c *column) choice(text string) string {
 	word := bare(text)
-	before, _, _ := strings.Cut(text, "(")
-	return cmp.Or(c.choices[word], c.choices[strings.TrimSuffix(word, "s")], c.choices[bare(before)])
+	if choice := cmp.Or(c.choices[word], c.choices[strings.TrimSuffix(word, "s")]); choice != "" {
+		return choice
+	}
+	before, after, _ := strings.Cut(text, "(")
+	choice, remark := c.choices[bare(before)], bare(after)
+	if choice == inStock || choice == "" && isIn(remark, "deployed archived") {
+		return cmp.Or(c.choices[remark], choice)
+	}
+	return choice
 }

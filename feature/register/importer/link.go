@@ -183,6 +183,8 @@ func (p *planner) readHolder(l *line, name string) {
 			return false
 		}
 		stored, code, err := p.resolve(l.customer, l.row, f, text)
+		// An unknown owner may be the firm.
+		l.hasHolder = l.hasHolder || err == nil || !meansNobody(text) && bare(c.heading) != "owner"
 		id, _ := book.ParseID(stored)
 		isAddress := strings.Contains(text, "@")
 		if person := p.book.Row(id); person != nil && (isAddress || !hadAddress || person.Get("email") == "") {
@@ -200,6 +202,13 @@ func (p *planner) readHolder(l *line, name string) {
 		return
 	}
 	l.problems = append(l.problems, failed.problems...)
+}
+
+// meansNobody tells whether a holder's cell has words such as "Spare" or "IT storage" in place of a person.
+func meansNobody(text string) bool {
+	const nobody = "no not false assigned in it stock spare pool storage store storeroom room warehouse available free vacant dept department team " +
+		"nein nicht niemand falsch zugewiesen im auf edv frei lager reserve abteilung"
+	return !slices.ContainsFunc(words(text), func(word string) bool { return !isIn(word, nobody) && !isDigits(word) })
 }
 
 // linkWithin resolves a group's links that may lead to other lines.

@@ -109,7 +109,8 @@ func (p *planner) match(lines []*line) {
 		}
 	}
 	// Groups that are known to be different things are never merged by their name.
-	distinct, plain := p.matchKeys(keyed), []*group(nil)
+	distinct := p.matchKeys(keyed)
+	var named, plain []*group
 	byName := map[key]*group{}
 	for _, l := range unkeyed {
 		switch k := nameKey(l.customer, l.values["name"]); {
@@ -117,13 +118,21 @@ func (p *planner) match(lines []*line) {
 			distinct = append(distinct, &group{lines: []*line{l}, values: l.values})
 		case byName[k] == nil:
 			byName[k] = &group{lines: []*line{l}}
-			plain = append(plain, byName[k])
+			named = append(named, byName[k])
 		default:
 			byName[k].lines = append(byName[k].lines, l)
 		}
 	}
+	for _, g := range named {
+		// Contracts have no keys, so a name alone never says that a line is about a stored one.
+		if groups, apart := p.split(g.lines); apart || p.table.Name == book.Contracts {
+			distinct = append(distinct, groups...)
+		} else {
+			plain = append(plain, groups...)
+		}
+	}
 	p.matchDistinct(distinct)
-	p.matchNames(slices.DeleteFunc(plain, func(g *group) bool { return !p.merge(g) }))
+	p.matchNames(plain)
 }
 
 func (p *planner) hasKey(values map[string]string) bool {
@@ -275,6 +284,9 @@ func (p *planner) signature(customer string, get func(field string) string) key 
 			b.WriteString(keyWord(c.key, get(c.key)) + "\n")
 		}
 	}
+	if len(p.licenceKeys) > 0 {
+		b.WriteString(get("fingerprint"))
+	}
 	return key{customer: customer, word: book.Fold(get("name")) + "\n" + b.String()}
 }
 
@@ -302,7 +314,7 @@ func (p *planner) signatureOf(g *group) key {
 }
 
 // matchDistinct pairs groups with rows of their names: first with those that have their values
-// already, and then where one of each is left.
+// already, and then by what tells rows apart.
 func (p *planner) matchDistinct(groups []*group) {
 	if len(groups) == 0 {
 		return
@@ -342,22 +354,32 @@ func (p *planner) matchDistinct(groups []*group) {
 		delete(p.indexes, p.table.Name)
 	}
 	pair(alike, p.signatureOf)
-	left := map[key]int{}
-	for _, g := range groups {
-		left[nameKey(g.customer(), g.values["name"])]++
+	if len(p.licenceKeys) > 0 { // rows that were typed, or imported without their keys
+		pair(alike, func(g *group) key {
+			k := p.signatureOf(g)
+			k.word = strings.TrimSuffix(k.word, g.values["fingerprint"])
+			return k
+		})
 	}
-	for k, rows := range named {
-		named[k] = slices.DeleteFunc(rows, func(r *book.Row) bool { return p.groupOf[r] != nil })
-	}
+	var names []key
+	left := map[key][]*group{}
 	for _, g := range groups {
-		switch k := nameKey(g.customer(), g.values["name"]); {
-		case k.word == "" || len(named[k]) == 0:
+		k := nameKey(g.customer(), g.values["name"])
+		if k.word == "" || len(named[k]) == 0 {
 			p.assign(g, nil)
-		case len(named[k]) == 1 && left[k] == 1:
-			p.assign(g, named[k][0])
-		default:
-			p.holdNamesake(g)
+			continue
 		}
+		if left[k] == nil {
+			names = append(names, k)
+		}
+		left[k] = append(left[k], g)
+	}
+	c := comparison{
+		keys: p.traitKeys(), contracts: p.table.Name == book.Contracts,
+		purchases: hasAny(words(p.headingOf("start")), "purchase purchased bought kaufdatum kauf gekauft"),
+	}
+	for _, k := range names {
+		p.matchByTraits(c, left[k], named[k])
 	}
 }
 
@@ -386,5 +408,5 @@ func (p *planner) matchNames(groups []*group) {
 }
 
 func (p *planner) holdNamesake(g *group) {
-	p.hold(g, "several-names", p.headingOf("name"), "several rows have this name, and the line has no ID, asset tag, serial number or e-mail address to choose one by")
+	p.hold(g, "several-names", p.headingOf("name"), "several rows have this name, and the line has no ID, asset tag, serial number or e-mail address to choose one by; add one")
 }

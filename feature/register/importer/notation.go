@@ -15,7 +15,11 @@ func texts(lines []sheet.Line, columns ...*column) iter.Seq2[int, string] {
 	return func(yield func(int, string) bool) {
 		for _, l := range lines {
 			for _, c := range columns {
-				if cell := l.Cell(c.at); cell.Kind == sheet.Text && cell.Text != "" && !yield(l.Number, cell.Text) {
+				cell := l.Cell(c.at)
+				if c.field.Type == book.Money {
+					cell, _ = splitRate(cell)
+				}
+				if cell.Kind == sheet.Text && cell.Text != "" && !yield(l.Number, cell.Text) {
 					return
 				}
 			}
@@ -31,7 +35,7 @@ func (p *planner) settleDates(lines []sheet.Line) {
 	if _, own := value.OrderOf(texts(lines, dates...)); order == "" && len(own.Examples) > 0 {
 		evidence := slices.Clone(dates)
 		for _, c := range p.columns {
-			if c.target == asExtra && p.mostlyReadable(c.at, dates[0].key, lines) {
+			if c.target == asExtra && c.role == "" && mostly(c, lines, p.suits(dates[0].field)) {
 				evidence = append(evidence, c)
 			}
 		}
@@ -49,6 +53,27 @@ func (p *planner) settleDates(lines []sheet.Line) {
 	}
 	for _, c := range dates {
 		c.notation.Order = order
+	}
+}
+
+// settleLengths finds the unit of terms and warranties whose heading names none. A column with a
+// number such as 12 or 36 counts months. In others, 3 may be months or years.
+func (p *planner) settleLengths(lines []sheet.Line) {
+	for _, c := range p.columns {
+		if c.unit != "" || !c.countsMonths() && c.role != asWarrantyLength {
+			continue
+		}
+		i := slices.IndexFunc(lines, func(l sheet.Line) bool {
+			n, err := l.Cell(c.at).Number(c.notation)
+			return err == nil && l.Cell(c.at).Unit() == "" && (n == 18 || n > 0 && n <= 120 && n%12 == 0)
+		})
+		if c.rank < 0 || i >= 0 {
+			c.unit = "months"
+		}
+		if c.rank >= 0 && i >= 0 {
+			example := lines[i].Cell(c.at).Text
+			p.note("months", c.heading, example, "in the column %q, numbers such as %.40q are taken as months", c.heading, example)
+		}
 	}
 }
 
@@ -116,18 +141,32 @@ func (p *planner) settleCurrency(c *column, lines []sheet.Line) {
 
 // withCurrency is a column of amounts for a line whose currency has a cell of its own.
 func (p *planner) withCurrency(c *column, l sheet.Line) *column {
-	code := value.Currency(p.cell(l, asCurrency).Text)
-	if code == "" {
+	text := p.cell(l, asCurrency).Text
+	if isBlank(text) {
 		return c
 	}
 	own := *c
-	own.currencies = append([]string{code}, c.currencies...)
+	switch code := value.Currency(text); {
+	case code != "":
+		own.currencies = append([]string{code}, c.currencies...)
+	case c.given != "":
+		own.currencies = []string{c.given}
+	default: // such as "$", which is not the currency of the other lines
+		own.currencies = nil
+	}
 	return &own
 }
 
 // amount reads a cell with the first of the column's currencies that its sign allows. A sign that
 // several currencies share names none, so the one that a person has given counts for it anyway.
 func (c *column) amount(cell sheet.Cell) (m value.Money, err error) {
+	cell, tail := splitRate(cell)
+	if tail != "" {
+		// An unknown word in a number format, such as "Ft", may be the currency that a person has given.
+		if r := rateOf(tail); r.unusable || r.unknown && (cell.Kind != sheet.Number || c.given == "") {
+			return value.Money{}, unclearRate()
+		}
+	}
 	n := c.notation
 	if len(c.currencies) == 0 {
 		return cell.Money(n)

@@ -56,6 +56,11 @@ type planner struct {
 	// column has the best column of each target, and holders all that name the holder.
 	column  map[string]*column
 	holders []*column
+	// costs are the columns that may give a line its cost, the best first.
+	costs       []*column
+	licenceKeys []*column
+	// noted has the code and the heading of each note.
+	noted map[[2]string]bool
 
 	groups  []*group
 	groupOf map[*book.Row]*group
@@ -63,6 +68,8 @@ type planner struct {
 	// prepared are the vendors that lines name and the register lacks; vendors those that are added.
 	prepared map[book.ID]*book.Row
 	vendors  []*book.Row
+	// loans is nil until openLoans is called.
+	loans map[book.ID]*book.Row
 }
 
 // makePlan works out the import of a file into a table.
@@ -70,26 +77,30 @@ func makePlan(b *book.Book, table book.Table, f *sheet.File, o options) (plan, e
 	p := &planner{
 		plan: plan{Preview: &registerv1.ImportPreview{Freshness: b.Freshness}}, options: o, book: b, table: table, vocabulary: vocabularyOf(table),
 		column: map[string]*column{}, groupOf: map[*book.Row]*group{}, indexes: map[string]linkIndex{}, prepared: map[book.ID]*book.Row{},
+		noted: map[[2]string]bool{},
 	}
 	if err := p.readChoices(); err != nil {
 		return plan{}, err
 	}
-	s, header, err := p.chooseSheet(f)
+	s, at, err := p.chooseSheet(f)
 	if err != nil {
 		return plan{}, err
 	}
 	if f.Encoding == "Windows-1252" {
 		p.note("encoding", "", f.Encoding, "the file is not UTF-8, so it is read as Windows-1252")
 	}
-	if err := p.mapColumns(s.Lines[header], s.Lines[header+1:], f.Format == "xlsx"); err != nil {
+	h := p.headerAt(s.Lines, at)
+	if err := p.mapColumns(h.Line, s.Lines[h.last+1:], f.Format == "xlsx"); err != nil {
 		return plan{}, err
 	}
 	if !slices.ContainsFunc(p.columns, func(c *column) bool { return p.identifies(c.target) || c.target == "model" || c.target == asFirstName }) {
-		p.ask("columns", s.Lines[header].Number, "", "none of the headings in line %d is known as the name of a row: %s", s.Lines[header].Number, quoted(p.headings()))
+		p.ask("columns", h.Number, "", "none of the headings in line %d is known as the name of a row: %s", h.Number, quoted(p.headings()))
 	}
-	rows := p.sift(s.Lines, header)
+	rows := p.sift(s.Lines, h)
+	p.explainColumns(rows)
 	p.settleDates(rows)
 	p.settleAmounts(rows)
+	p.settleLengths(rows)
 	lines, hidden := make([]*line, 0, len(rows)), 0
 	for _, row := range rows {
 		if l := (&line{Line: row}); p.place(l) {
@@ -106,15 +117,24 @@ func makePlan(b *book.Book, table book.Table, f *sheet.File, o options) (plan, e
 		p.Preview.Held, p.Preview.Skipped = nil, nil
 		return p.plan, nil
 	}
+	for i, l := range lines {
+		var next *line
+		if i+1 < len(lines) {
+			next = lines[i+1]
+		}
+		p.readCells(l, next)
+	}
 	p.match(slices.DeleteFunc(lines, p.readsAsNothing))
 	p.settleRows()
 	p.count()
 	return p.plan, nil
 }
 
-// readsAsNothing reads a line's cells, and skips or holds back one that leaves no value.
+// readsAsNothing skips or holds back a line whose cells have left no value.
 func (p *planner) readsAsNothing(l *line) bool {
-	switch p.readCells(l); {
+	switch {
+	case p.namesOnlySeat(l):
+		p.skip(l.Line, "empty", "it names somebody who has a seat, and no licence")
 	case len(l.values) > 0 || l.row != nil:
 		return false
 	case len(l.problems) > 0:
@@ -124,6 +144,12 @@ func (p *planner) readsAsNothing(l *line) bool {
 		p.skip(l.Line, "empty", "it has nothing to import")
 	}
 	return true
+}
+
+// namesOnlySeat tells whether a line says who has a seat, and nothing of a licence.
+func (p *planner) namesOnlySeat(l *line) bool {
+	return p.column[asSeatHolder] != nil && len(l.values) > 0 &&
+		!slices.ContainsFunc(p.columns, func(c *column) bool { return p.describesLicence(c) && l.Cell(c.at).Text != "" })
 }
 
 // settleRows gives each group the fields of its row.
@@ -136,6 +162,7 @@ func (p *planner) settleRows() {
 		return !g.held
 	}
 	for _, g := range p.groups {
+		p.reconcile(g)
 		g.fields = p.fieldsOf(g, imply, false)
 		if id, ok := book.ParseID(g.values["vendor"]); fits(g) && ok && p.prepared[id] != nil {
 			p.vendors = append(p.vendors, p.prepared[id])
@@ -175,20 +202,14 @@ func (p *planner) fieldsOf(g *group, imply func(*group, map[string]string), link
 }
 
 // implications gives the function that fills in empty fields which follow from a row's changes:
-// the kind from a category or from the columns of a list of licences, and the billing from the
-// heading of the cost.
+// the kind from a category or from the columns of a list of licences.
 func (p *planner) implications() func(*group, map[string]string) {
 	kind, hasKind := p.table.Field("kind")
 	kinds := &column{choices: choicesOf(p.table.Name, kind)}
-	licences, billed := p.Licences, ""
+	licences := p.Licences
 	for _, c := range p.columns {
 		all := words(c.heading)
 		licences = licences || c.target == "maintained" || hasAny(all, "licence licences licenced lizenz lizenzen lizenzschluessel") || c.target == asSecret && hasAny(all, "key serial")
-		for _, word := range all {
-			if c.target == "cost" {
-				billed = cmp.Or(billed, billing(word))
-			}
-		}
 	}
 	return func(g *group, values map[string]string) {
 		fill := func(field, text string) {
@@ -198,9 +219,6 @@ func (p *planner) implications() func(*group, map[string]string) {
 		}
 		if hasKind && values["category"] != "" && g.row.Facts.GetKind() == "" {
 			fill("kind", kinds.choice(values["category"]))
-		}
-		if p.table.Name == book.Contracts && values["cost"] != "" {
-			fill("billed", billed)
 		}
 		if p.table.Name == book.Contracts && g.isNew() && values["kind"] == "" && (licences || values["seats"] != "") {
 			fill("kind", "licence")
@@ -247,6 +265,9 @@ func (p *planner) count() {
 	}
 	v.Added, v.Changed = uint32(len(added)), uint32(len(changed))
 	v.HeldBack, v.TotalProblems, v.TotalSkipped = uint32(len(v.Held)), uint32(len(v.Problems)), uint32(len(v.Skipped))
+	if v.HeldBack > 0 && v.Added+v.Changed+v.Unchanged == 0 {
+		p.explainAllHeld()
+	}
 }
 
 // show describes a group's edit. written has the rows of all edits, as they will be.
@@ -275,7 +296,12 @@ func clip(text string) string {
 	return strings.ToValidUTF8(text, "\ufffd")
 }
 
+// note adds a note, unless its column has one with this code.
 func (p *planner) note(code, heading, text, format string, args ...any) {
+	if p.noted[[2]string{code, heading}] {
+		return
+	}
+	p.noted[[2]string{code, heading}] = true
 	p.Preview.Notes = append(p.Preview.Notes, &registerv1.ImportRemark{Code: code, Reason: fmt.Sprintf(format, args...), Column: heading, Text: clip(text)})
 }
 

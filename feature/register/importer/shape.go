@@ -16,7 +16,7 @@ import (
 const maxTitles = 100
 
 // chooseSheet gives the sheet with the best header, and the header's place among its lines.
-func (p *planner) chooseSheet(f *sheet.File) (chosen *sheet.Sheet, header int, _ error) {
+func (p *planner) chooseSheet(f *sheet.File) (chosen *sheet.Sheet, headerAt int, _ error) {
 	best, lists := -1, []string(nil)
 	for i := range f.Sheets {
 		s := &f.Sheets[i]
@@ -37,7 +37,7 @@ func (p *planner) chooseSheet(f *sheet.File) (chosen *sheet.Sheet, header int, _
 			}
 		}
 		if score > best && (p.Sheet == "" || book.Fold(p.Sheet) == book.Fold(s.Name)) {
-			chosen, header, best = s, at, score
+			chosen, headerAt, best = s, at, score
 		}
 	}
 	switch {
@@ -52,7 +52,7 @@ func (p *planner) chooseSheet(f *sheet.File) (chosen *sheet.Sheet, header int, _
 	if others := slices.DeleteFunc(lists, func(name string) bool { return name == chosen.Name }); len(others) > 0 && p.Sheet == "" {
 		p.note("other-sheets", "", quoted(others), "only the sheet %q is read; --sheet reads one of %s", chosen.Name, quoted(others))
 	}
-	return chosen, header, nil
+	return chosen, headerAt, nil
 }
 
 // quoted lists the first of some texts for a message.
@@ -126,26 +126,28 @@ func label(l sheet.Line) (at int, text string) {
 }
 
 // sift gives the lines below the header that are rows. It names or holds back the others.
-func (p *planner) sift(lines []sheet.Line, header int) (rows []sheet.Line) {
+func (p *planner) sift(lines []sheet.Line, h header) (rows []sheet.Line) {
 	titles := map[string]bool{}
-	for _, l := range lines[:header] {
+	for _, l := range lines[:h.first] {
 		_, text := label(l)
 		titles[text] = true
 		p.skip(l, "title", "it is above the header")
 	}
 	isHeader := func(l sheet.Line) bool {
-		return slices.EqualFunc(l.Cells, lines[header].Cells, func(a, b sheet.Cell) bool { return a.Text == b.Text || book.Fold(a.Text) == book.Fold(b.Text) })
+		return slices.ContainsFunc(lines[h.first:h.last+1], func(headings sheet.Line) bool {
+			return slices.EqualFunc(l.Cells, headings.Cells, func(a, b sheet.Cell) bool { return a.Text == b.Text || book.Fold(a.Text) == book.Fold(b.Text) })
+		})
 	}
-	lastWide := header
-	for i := header + 1; i < len(lines); i++ {
+	lastWide := h.last
+	for i := h.last + 1; i < len(lines); i++ {
 		if filled(lines[i]) > 1 {
 			lastWide = i
 		}
 	}
-	for i := header + 1; i < len(lines); i++ {
+	for i := h.last + 1; i < len(lines); i++ {
 		l := lines[i]
 		at, text := label(l)
-		alone, apart := filled(l) == 1 && filled(lines[header]) > 1, l.Number > lines[i-1].Number+1+breaks(lines[i-1])
+		alone, apart := filled(l) == 1 && filled(h.Line) > 1, l.Number > lines[i-1].Number+1+breaks(lines[i-1])
 		switch {
 		case isHeader(l):
 			p.skip(l, "header", "it repeats the header")
@@ -154,14 +156,14 @@ func (p *planner) sift(lines []sheet.Line, header int) (rows []sheet.Line) {
 		case len(l.Cells) > len(p.columns):
 			p.holdLine(l.Number, "too-many-cells", "", "", fmt.Sprintf("it has %d cells, and the header %d; a cell with a separator needs quotation marks", len(l.Cells), len(p.columns)))
 		case alone && (titles[text] || isFootnote(text) || !p.identifies(p.columns[at].target) && p.columns[at].target != "model" ||
-			apart && i+1 < len(lines) && isHeader(lines[i+1]) || apart && i > lastWide && lastWide > header && len(strings.Fields(text)) > 3):
+			apart && i+1 < len(lines) && isHeader(lines[i+1]) || apart && i > lastWide && lastWide > h.last && len(strings.Fields(text)) > 3):
 			titles[text] = true
 			p.skip(l, "title", "it is a title or a note")
 		default:
 			rows = append(rows, l)
 		}
 	}
-	return rows
+	return p.dropSections(rows, h)
 }
 
 // breaks counts the further lines of the file that a record takes.

@@ -13,6 +13,7 @@ import (
 
 	registerv1 "warren/api/warren/register/v1"
 	"warren/api/warren/register/v1/registerv1connect"
+	"warren/consensus/policy"
 	"warren/feature/register/book"
 	"warren/feature/register/editing"
 	"warren/feature/register/store/storetest"
@@ -173,4 +174,8 @@ func (w *world) shown(r *book.Row, keys string) string {
 		}
 	}
 	return strings.Join(cells, "|")
+}
+
+func allRights() policy.RegisterRights {
+	return policy.RegisterRights{Read: policy.Owners{All: true}, Write: policy.Owners{All: true}}
 }

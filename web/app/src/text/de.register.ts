@@ -55,6 +55,7 @@ export const register: typeof english = {
 		seats: "Lizenzplätze",
 		program: "Installiertes Programm",
 		maintained: "Mit Wartung",
+		fingerprint: "Fingerabdruck des Lizenzschlüssels",
 		service_level: "Service-Level",
 		role: "Rolle",
 		remote_days: "Homeoffice-Tage pro Woche",

@@ -53,6 +53,7 @@ export const register = {
 		seats: "Seats",
 		program: "Installed program",
 		maintained: "Maintained",
+		fingerprint: "Fingerprint of the licence key",
 		service_level: "Service level",
 		role: "Role",
 		remote_days: "Remote days a week",

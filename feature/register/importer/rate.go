@@ -1,0 +1,189 @@
+package importer
+
+import (
+	"errors"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+
+	"warren/feature/register/sheet"
+	"warren/feature/register/value"
+)
+
+// rate is what a heading or a cell says that an amount is for, as in "per user and month".
+type rate struct {
+	// months is the time that it pays for, or 0 where that is not said.
+	months int
+	once   bool
+	// perSeat says that it is the price of one seat, and total that it is a sum.
+	perSeat, total bool
+	// named says that a word such as "cost" or "fee" is among the words.
+	named bool
+	// unknown says that a word is not understood, and unusable that the amount is certainly no
+	// bill as it stands: it is for a day, for a gigabyte, or in thousands.
+	unknown, unusable bool
+}
+
+func unclearRate() error {
+	return errors.New("it is not clear what the amount is for; write it alone, or as that of a month, a quarter or a year")
+}
+
+// The words of a rate.
+const (
+	costWords = "cost costs price prices fee fees amount charge charges spend rent " +
+		"kosten preis preise gebuehr gebuehren betrag beitrag miete entgelt"
+	// weakCostWords name a cost only together with a period, as in "annual value".
+	weakCostWords  = "value rate total payment subscription wert summe gesamt"
+	perWords       = "per pro je a"
+	seatWords      = "user users seat seats person head employee mailbox benutzer nutzer anwender mitarbeiter platz arbeitsplatz postfach"
+	itemWords      = "licence device item lizenz geraet"
+	scaleWords     = "k t m tsd teur keur kusd thousand thousands tausend 000 000s 1000 mio million millions cent cents"
+	oddPeriodWords = "hour hourly daily weekly stunde taeglich woechentlich bi biennial"
+	taxWords       = "vat tax taxes gst mwst ust"
+	fillerWords    = "in of the and und net gross netto brutto excl incl ex inc exkl inkl zzgl ohne excluding including plus " +
+		"approx ca est estimated current recurring running laufende purchase kauf anschaffung anschaffungs einkauf einkaufs " +
+		"contract vertrags licence licences licensing lizenz abo service named invoice rechnungs"
+)
+
+// rateOf reads a heading, or the words after an amount.
+func rateOf(text string) (r rate) {
+	_, text = value.CurrencyIn(text)
+	all := rateWords(text)
+	var billedMonths int
+	var weak bool
+	for i, word := range all {
+		before, after := wordAt(all, i-1), wordAt(all, i+1)
+		afterPer := isIn(before, perWords)
+		months := monthsOf(word, before)
+		switch {
+		case months != 0 && isIn(before, "billed paid"):
+			billedMonths = months
+		case months != 0:
+			r.unusable = r.unusable || r.months != 0 && r.months != months
+			r.months = months
+		case isIn(word, "once onetime oneoff einmalig einmalige einmaliger einmal"):
+			r.once = true
+		case isIn(word, "unit each apiece seat stueck stk einzel"), afterPer && isIn(word, seatWords+" "+itemWords), isIn(word, seatWords) && isIn(after, perWords):
+			r.perSeat = true
+		case isIn(word, costWords):
+			r.named = true
+		case isIn(word, weakCostWords):
+			weak = true
+			r.total = r.total || isIn(word, "total gesamt summe")
+		case isIn(word, perWords), isIn(word, fillerWords), isIn(word, taxWords), isIn(word, "billed paid half semi"):
+		case isDigits(word) && (isIn(after, taxWords) || monthsOf(after, word) != 0 || isYear(word)):
+		default:
+			r.unknown = true
+			r.unusable = r.unusable || afterPer || isIn(word, scaleWords) || isIn(word, oddPeriodWords) || isTimeUnit(word)
+		}
+	}
+	if r.months == 0 {
+		r.months = billedMonths
+	}
+	r.named = r.named || weak && r.months != 0
+	r.unusable = r.unusable || r.once && r.months != 0
+	return r
+}
+
+// rateWords are words, with abbreviations spelled out and German compounds taken apart.
+func rateWords(text string) (out []string) {
+	all := words(strings.ReplaceAll(text, "/", " per "))
+	for i := 0; i < len(all); i++ {
+		word := all[i]
+		if joined := word + wordAt(all, i+1); isIn(joined, "pa pm onetime oneoff") {
+			word = joined
+			i++
+		}
+		switch word {
+		case "pa":
+			out = append(out, "yearly")
+		case "pm", "pcm":
+			out = append(out, "monthly")
+		default:
+			out = append(out, splitCompound(word)...)
+		}
+	}
+	return out
+}
+
+// splitCompound makes "jahres", "lizenz" and "kosten" of "jahreslizenzkosten".
+func splitCompound(word string) []string {
+	const prefixes = "halbjahres jahres monats quartals einmal stueck einzel gesamt lizenz netto brutto vertrags abo kauf anschaffungs einkaufs rechnungs"
+	for prefix := range strings.FieldsSeq(prefixes) {
+		if rest, found := strings.CutPrefix(word, prefix); found && rest != "" {
+			parts := splitCompound(rest)
+			if isIn(parts[len(parts)-1], costWords+" wert rate summe") {
+				return append([]string{prefix}, parts...)
+			}
+		}
+	}
+	return []string{word}
+}
+
+// monthsOf is the number of months that a word stands for after another, or 0.
+func monthsOf(word, before string) int {
+	var months int
+	switch {
+	case isIn(word, "month months monthly mo mth mthly monat monate monats monatl monatlich monatliche monatlicher mtl"), word == "m" && before == "per":
+		months = 1
+	case isIn(word, "quarter quarterly qtr quartal quartals vierteljaehrlich vierteljaehrliche"):
+		months = 3
+	case isIn(word, "halbjahr halbjahres halbjaehrlich halbjaehrliche semiannual semiannually"):
+		months = 6
+	case isIn(word, "year years yearly yr annual annually annum jahr jahre jahres jaehrl jaehrlich jaehrliche jaehrlicher"), isIn(word, "y a") && before == "per":
+		months = 12
+	}
+	if months == 12 && isIn(before, "half semi") {
+		return 6
+	}
+	if n, err := strconv.Atoi(before); err == nil && n > 0 && n <= 120 {
+		return n * months
+	}
+	return months
+}
+
+func isYear(word string) bool { return len(word) == 4 && strings.HasPrefix(word, "20") }
+
+func wordAt(all []string, i int) string {
+	if i < 0 || i >= len(all) {
+		return ""
+	}
+	return all[i]
+}
+
+// isIn tells whether a word is in a list whose words are separated by white space.
+func isIn(word, list string) bool {
+	for listed := range strings.FieldsSeq(list) {
+		if listed == word {
+			return true
+		}
+	}
+	return false
+}
+
+// splitRate divides a cell such as "€12 per user" into its amount and the words after it.
+func splitRate(cell sheet.Cell) (amount sheet.Cell, tail string) {
+	first := strings.IndexFunc(cell.Text, unicode.IsDigit)
+	if cell.Kind != sheet.Text || first < 0 {
+		return cell, cell.Unit()
+	}
+	inWord := false
+	for i, r := range cell.Text[first:] {
+		starts := r == '/' || r == '(' || unicode.IsLetter(r) && !inWord
+		inWord = unicode.IsLetter(r)
+		if !starts {
+			continue
+		}
+		tail = cell.Text[first+i:]
+		word := tail[:strings.IndexAny(tail+" ", " /(),")]
+		if word == "" || value.Currency(word) == "" && !slices.Contains([]string{"kr", "kr.", "fr", "fr."}, strings.ToLower(word)) {
+			cell.Text = strings.TrimRight(cell.Text[:first+i], " ,\u00a0")
+			if code, _ := value.CurrencyIn(tail); code != "" {
+				cell.Text += " " + code
+			}
+			return cell, tail
+		}
+	}
+	return cell, ""
+}

@@ -1,0 +1,60 @@
+package importer
+
+import (
+	"slices"
+	"strings"
+
+	"warren/feature/register/book"
+	"warren/feature/register/sheet"
+)
+
+// dropSections takes out of the rows the lines that only head a part of the list, such as "Laptops".
+func (p *planner) dropSections(rows []sheet.Line, h header) []sheet.Line {
+	if filled(h.Line) < 2 {
+		return rows
+	}
+	kind, _ := p.table.Field("kind")
+	kinds := &column{choices: choicesOf(p.table.Name, kind)}
+	sectioned := p.isSectioned(rows)
+	kept := make([]sheet.Line, 0, len(rows))
+	for i, l := range rows {
+		at, text := label(l)
+		switch {
+		case filled(l) > 1:
+		case l.Cell(at).Wide && !h.Cell(at).Wide:
+			p.skip(l, "section", "it is the title of a section")
+			continue
+		case !mayHeadSection(rows, i):
+		case sectioned || kinds.choice(text) != "" || strings.HasSuffix(text, ":"):
+			p.skip(l, "section", "it is the title of a section")
+			continue
+		case filled(rows[i+1]) > 2:
+			p.note("name-only", "", text, "lines such as %.40q (line %d) have only a name, and are imported; remove them if they are titles", text, l.Number)
+		}
+		kept = append(kept, l)
+	}
+	return kept
+}
+
+// mayHeadSection tells whether a line has a single cell without digits, and a fuller line after it.
+func mayHeadSection(rows []sheet.Line, i int) bool {
+	_, text := label(rows[i])
+	return filled(rows[i]) == 1 && !strings.ContainsAny(text, "0123456789") && i+1 < len(rows) && filled(rows[i+1]) > 1
+}
+
+// isSectioned tells whether a list begins with a title and has more of them, while each of its
+// other lines has a key or an amount.
+func (p *planner) isSectioned(rows []sheet.Line) bool {
+	if len(rows) == 0 || !mayHeadSection(rows, 0) || p.table.Name != book.Components && p.table.Name != book.Contracts {
+		return false
+	}
+	titles := 0
+	for i, l := range rows {
+		if mayHeadSection(rows, i) {
+			titles++
+		} else if !slices.ContainsFunc([]string{"tag", "serial", "reference", "cost"}, func(key string) bool { return p.cell(l, key).Text != "" }) {
+			return false
+		}
+	}
+	return titles > 1
+}
