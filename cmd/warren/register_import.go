@@ -29,13 +29,16 @@ func newRegisterImport(a *app) *cobra.Command {
 ITFlow, NetBox, Intune or Lansweeper. FILE may be - for standard input.
 
 Known headings find their fields, and other columns become extra fields.
-Passwords and licence keys are left out. A line updates the row with its ID,
-asset tag, serial number or e-mail address; one with none of these goes by its
-name. An empty cell changes nothing, and neither does the same file again.
+One that may bear on cost, term, renewal, state or holder is then named in the
+notes. Passwords and licence keys are left out. A line updates the row with its
+ID, asset tag, serial number or e-mail address; one with none of these goes by
+its name, unless it is another contract of that name. An empty cell changes
+nothing, and neither does the same file again.
 
 On a terminal it shows a preview and asks. Where the file leaves the order of
 dates or the currency open, it writes nothing and says which flag it needs.
-"warren register undo" takes a whole import back.`,
+Lines that are held back are named, and the others are imported. The exit code
+is then 0, or 2 with --strict. "warren register undo" takes a whole import back.`,
 		Example: `  warren register import components inventory.xlsx --customer acme --dry-run
   warren register import contracts licences.csv --dates mdy --currency USD
   warren register import people staff.csv --map 'Cost centre=department'`,
@@ -53,6 +56,7 @@ dates or the currency open, it writes nothing and says which flag it needs.
 	f.StringVar(&req.Sheet, "sheet", "", "the workbook's sheet (default the one with the list)")
 	columns := f.StringArray("map", nil, "HEADING=FIELD, or HEADING=- to leave it out; may be repeated")
 	dry := f.Bool("dry-run", false, "only show the preview")
+	strict := f.Bool("strict", false, "exit with 2 if a line is held back; the other lines are still imported")
 	for flag, words := range map[string][]string{"dates": {"dmy", "mdy"}, "currency": {"EUR", "USD", "GBP", "CHF"}, "sheet": nil, "map": nil} {
 		_ = cmd.RegisterFlagCompletionFunc(flag, cobra.FixedCompletions(words, cobra.ShellCompDirectiveNoFileComp)) // the flag exists
 	}
@@ -70,7 +74,12 @@ dates or the currency open, it writes nothing and says which flag it needs.
 		if err != nil {
 			return err
 		}
-		return a.importRows(ctx, c, req, data, *dry)
+		v, err := a.importRows(ctx, c, req, data, *dry)
+		if held := v.GetHeldBack(); err == nil && *strict && held > 0 {
+			return fault.New(fault.Invalid, "the import has held back %s", count(uint64(held), "line")).
+				Because("held-back").Try("correct what is named, and import the file again")
+		}
+		return err
 	})
 	return cmd
 }
@@ -94,33 +103,38 @@ func (a *app) readSpreadsheet(path string) (data []byte, err error) {
 	return data, nil
 }
 
-func (a *app) importRows(ctx context.Context, c *client.Local, req *registerv1.ImportRequest, data []byte, dry bool) error {
+// importRows imports a file, prints the result, and gives it.
+func (a *app) importRows(ctx context.Context, c *client.Local, req *registerv1.ImportRequest, data []byte, dry bool) (*registerv1.ImportPreview, error) {
 	asks := !dry && !a.yes && a.interactive()
 	req.DryRun = dry || asks
 	v, change, err := a.sendImport(ctx, c, req, data)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	a.sayFreshness(v.GetFreshness())
 	if asks && v.GetAdded()+v.GetChanged() > 0 {
 		if err := printImport(a.err, v, true); err != nil {
-			return err
+			return nil, err
 		}
 		if err := a.confirm("Import this?"); err != nil {
-			return err
+			return nil, err
 		}
 		req.DryRun = false
 		if v, change, err = a.sendImport(ctx, c, req, data); err != nil {
-			return err
+			return nil, err
 		}
 	} else if !a.json {
 		if err := printImport(a.out, v, dry); err != nil {
-			return err
+			return nil, err
 		}
 	}
+	allHeld := slices.IndexFunc(v.GetNotes(), isAllHeld)
 	switch {
 	case a.json:
-		return a.printJSON(importOf(v, change, dry))
+		return v, a.printJSON(importOf(v, change, dry))
+	case allHeld >= 0:
+		reason := printable(v.GetNotes()[allHeld].GetReason())
+		a.say("%s%s.", strings.ToUpper(reason[:1]), reason[1:])
 	case dry:
 		a.say("Nothing was written, because of --dry-run.")
 	case change == "":
@@ -128,8 +142,11 @@ func (a *app) importRows(ctx context.Context, c *client.Local, req *registerv1.I
 	default:
 		a.say("Imported %s. To take it back: %s register undo %s", count(uint64(v.GetAdded()+v.GetChanged()), "row"), a.self(), change)
 	}
-	return nil
+	return v, nil
 }
+
+// isAllHeld knows the note that says what to do about a file of which every line is held back.
+func isAllHeld(note *registerv1.ImportRemark) bool { return note.GetCode() == "all-held" }
 
 // importPart is what one message takes of a file.
 const importPart = 3 << 20
@@ -197,7 +214,13 @@ func printImport(w io.Writer, v *registerv1.ImportPreview, preview bool) error {
 	}
 	section("Changed", int(v.GetChanged()), importedRows(v, false))
 	section("New vendors", len(v.GetVendors()), v.GetVendors())
-	section("Notes", len(v.GetNotes()), mapped(v.GetNotes(), (*registerv1.ImportRemark).GetReason))
+	// No note is cut off, since each may be about a column that matters.
+	for i, note := range slices.DeleteFunc(slices.Clone(v.GetNotes()), isAllHeld) {
+		if i == 0 {
+			lines = append(lines, "Notes:")
+		}
+		lines = append(lines, "  "+printable(oneLine(note.GetReason())))
+	}
 	section("Skipped", len(v.GetSkipped()), mapped(v.GetSkipped(), remarkWords))
 	section("Problems, whose cells are not imported", len(v.GetProblems()), mapped(v.GetProblems(), remarkWords))
 	section("Held back", len(v.GetHeld()), mapped(v.GetHeld(), remarkWords))
