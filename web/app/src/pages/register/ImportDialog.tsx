@@ -11,7 +11,7 @@ import { Meter } from "../../ui/Meter";
 import { Button, Fault, Note, TextField } from "../../ui/parts";
 import { Select } from "../../ui/Select";
 import { type Answers, maxMB, sendImport, useImportText } from "./import";
-import { Outcome, said } from "./ImportPreview";
+import { Notes, Outcome, said } from "./ImportPreview";
 import "../../styles/import.css";
 
 /** The preview of a file. While that of other answers is on its way, the last one stays and is not current. */
@@ -55,6 +55,7 @@ export function ImportDialog({ table, file, onClose }: { table: string; file: Fi
 	const asked = (code: string) => v?.questions.some((q) => q.code === code);
 	const settled = v !== undefined && v.questions.length === 0 && error === undefined;
 	const changes = settled && v.added + v.changed > 0;
+	const allHeld = settled ? v.notes.find((note) => note.code === "all-held") : undefined;
 	const finished = written?.whole === true || kept !== undefined;
 
 	const write = async () => {
@@ -130,6 +131,10 @@ export function ImportDialog({ table, file, onClose }: { table: string; file: Fi
 					<Note tone="warn">{t.stopped}</Note>
 				) : !current || act.busy ? (
 					t.reading
+				) : allHeld ? (
+					<Note tone="warn">
+						<bdi>{said(t.remarks, allHeld)}</bdi>
+					</Note>
 				) : (
 					settled && !changes && <Note>{t.nothing}</Note>
 				)}
@@ -175,13 +180,9 @@ export function ImportDialog({ table, file, onClose }: { table: string; file: Fi
 				</fieldset>
 			)}
 			{settled && kept === undefined && <Outcome of={v} fields={fields} />}
+			{v !== undefined && kept === undefined && <Notes of={v} />}
 			{v !== undefined && !finished && (
 				<>
-					{v.notes.map((note) => (
-						<p key={note.code + note.column} className="small">
-							<bdi>{said(t.remarks, note)}</bdi>
-						</p>
-					))}
 					<h3>{t.columns}</h3>
 					<fieldset className="field-row" disabled={act.busy}>
 						{v.columns.map(({ heading, field, example }) => (

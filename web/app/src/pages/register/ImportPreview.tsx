@@ -2,12 +2,38 @@ import type { ReactElement, ReactNode } from "react";
 import type { ImportPreview, ImportRemark, ImportRow } from "../../gen/import_pb";
 import type { Field } from "../../gen/register_pb";
 import { useWords } from "../../text/register";
+import { Note } from "../../ui/parts";
 import { useImportText } from "./import";
 
 /** A remark in the reader's language, or else as the node says it. */
 export function said(words: Record<string, (text: string, column: string) => string>, r: ImportRemark): string {
 	const own = Object.hasOwn(words, r.code) ? words[r.code] : undefined;
 	return own?.(r.text, r.column) ?? `${r.reason.charAt(0).toUpperCase()}${r.reason.slice(1)}.`;
+}
+
+/** The codes of the notes that ask the reader to check something. */
+const warnings = ["unread", "remark", "title-name", "all-seats", "renewal-unclear", "name-only", "beside"];
+
+/** The notes about a file and its columns. That every line is held back is the dialog's status instead. */
+export function Notes({ of: v }: { of: ImportPreview }): ReactElement {
+	const t = useImportText().importing;
+	const notes = v.notes.filter((note) => note.code !== "all-held");
+	return (
+		<>
+			{notes.map((note) => {
+				const text = <bdi>{said(t.remarks, note)}</bdi>;
+				return warnings.includes(note.code) ? (
+					<Note key={note.code + note.column} tone="warn">
+						{text}
+					</Note>
+				) : (
+					<p key={note.code + note.column} className="small">
+						{text}
+					</p>
+				);
+			})}
+		</>
+	);
 }
 
 /** A list that folds, and says how much it leaves out. */

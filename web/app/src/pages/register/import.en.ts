@@ -51,6 +51,18 @@ export const en = {
 		} as Record<string, Say>,
 		remarks: {
 			"other-sheets": (text) => `The workbook has other lists, which are not read: ${text}.`,
+			unread: (_, column) => `The column “${column}” may bear on cost, term, renewal, state or holder, but is only kept as text. Choose its field if it has one.`,
+			remark: (_, column) => `The column “${column}” is read without regard to the remark in its heading. Make it an extra field if that is wrong.`,
+			"title-name": (_, column) => `The column “${column}” is read as the name. Make it an extra field if it is the holder's job title.`,
+			"all-held": (code, column) =>
+				`Every line is held back, so nothing is imported. ${
+					code === "customer" && column !== ""
+						? `Add the customer, or leave the column “${column}” out if it names your own firm.`
+						: "Correct the lines as their remarks say, and drop the file again."
+				}`,
+			customer: () => "There is no such customer whose register you may write. Add the customer, or leave the column out if it names your own firm.",
+			"has-holder": () => "Somebody has this component, so it is not in stock. If it is back, clear its holder first.",
+			"on-loan": () => "A loan decides this value. Take the loan's next step on the page Loans.",
 		} as Record<string, Say>,
 	},
 };
