@@ -108,8 +108,11 @@ func (p *planner) guessRenewal(c *column, below []sheet.Line) string {
 
 // isLength tells whether a cell has a period, a word such as "yearly", or a number that is no year.
 func isLength(cell sheet.Cell) bool {
+	if n, err := cell.Number(value.Notation{}); err == nil {
+		return n < 1000
+	}
 	_, err := value.ParsePeriod(cell.WithUnit())
-	return err == nil || isDigits(cell.Text) && len(cell.Text) < 4 || monthsOf(bare(cell.Text), "") != 0
+	return err == nil || monthsOf(bare(cell.Text), "") != 0
 }
 
 // findPersonColumn looks at a column "Name" beside another that names the row. In a list of

@@ -44,7 +44,7 @@ func (p *planner) joinHeadings(upper, lower sheet.Line) (_ sheet.Line, ok bool) 
 	var group string
 	for at := range max(len(upper.Cells), len(lower.Cells)) {
 		above, below := upper.Cell(at).Text, lower.Cell(at)
-		if below.Text == "" || below.Merged {
+		if isBlank(below.Text) || below.Merged {
 			m, _ := p.vocabulary.of(above)
 			merged = merged || below.Merged
 			gap = gap || p.identifies(m.field)
@@ -60,7 +60,7 @@ func (p *planner) joinHeadings(upper, lower sheet.Line) (_ sheet.Line, ok bool) 
 		whole, isWholeKnown := p.vocabulary.of(heading)
 		_, isOwnKnown := p.vocabulary.of(below.Text)
 		switch {
-		case group != "" && isWholeKnown && whole.field != asCustomer && !isPlaceholder(below.Text):
+		case group != "" && isWholeKnown && whole.field != asCustomer && below.Text != "?":
 			joins++
 		case isOwnKnown && !p.isSubject(group):
 			heading = below.Text

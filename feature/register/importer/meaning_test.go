@@ -131,6 +131,7 @@ func TestTermsHaveUnits(t *testing.T) {
 		{"words", "Name,Renewal\na,yearly\nb,never\nc,2 years\n", "3 new", keys, "|12\n|0\n|24"},
 		{"one is yes", "Name,Auto renewal\na,1\nb,0\n", "2 new; notes renewal-flag", keys, "|\n|"},
 		{"words below the header", "Name,Term,Renewal\na,Annual,Annual\n", "1 new; 2 Term=Annual", keys, "|12"},
+		{"a line of units", "Name,Term,Notice,Cost\n,years,-,€\na,3,,5\n", "1 new", "term_months|cost", "36|EUR 5.00"},
 		{"a remark", "Name,Notice (working days)\na,10\n", "1 new; notes remark", "notice", "10 days"},
 	})
 }
@@ -268,6 +269,7 @@ func TestComponentsThatAreEasyToMisread(t *testing.T) {
 		{"months of warranty", hard(t, "12"), "1 new; notes warranty", "warranty_ends", "2027-01-14"},
 		{"years of warranty", "Name;Kaufdatum;Garantiebeginn;Garantie (Jahre)\na;1.1.24;1.3.24;2\n", "1 new; notes warranty; notes warranty", "warranty_ends", "2026-02-28"},
 		{"a warranty in a later file", "Tag,Bought\n1,2024-01-15\n+++Tag,Warranty\n1,3 years\n", "1 changed; notes warranty", "warranty_ends", "2027-01-14"},
+		{"a warranty with a point", "Name,Bought,Warranty months\na,2024-01-15,36.0\n", "1 new; notes warranty", "warranty_ends", "2027-01-14"},
 		{"a warranty without a unit", "Name,Bought,Garantie\na,2024-01-15,2\n", "1 new; 2 Garantie=2; notes warranty", "warranty_ends", ""},
 	})
 	w := newWorld(t)
