@@ -54,7 +54,7 @@ func sensorFile(path string) (content []byte, whole bool) {
 	sensors := map[string]*fleetv1.CatalogDevice{}
 	file := recordFile{path: path}
 	damaged, err := file.open(func(d *fleetv1.CatalogDevice, _ recordPlace) {
-		if d.GetInventory().GetSensor() == nil {
+		if d.GetInventory().GetSensor() == nil && d.GetDesired() == nil {
 			delete(sensors, d.GetId())
 			return
 		}

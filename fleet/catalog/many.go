@@ -219,7 +219,7 @@ func (s *deviceSet) observe(p Poll) {
 			values = append(values, latestValue{unique.Make(Text(l[1])), one.GetValue()})
 		}
 	}
-	if samples := samplesOf(p); len(samples)+len(values) > 0 {
+	if samples := samplesOf(p); len(samples)+len(values) > 0 || online && len(d.values) > 0 {
 		summary.Readings, d.values = readingsOf(samples, at), values
 	}
 	s.publish(d)

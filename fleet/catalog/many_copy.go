@@ -69,7 +69,11 @@ func (c *Catalog) Recall(source *fleetv1.Machine, cursor []byte) (*agentlessv1.R
 			case d.GetInventory() != nil:
 				out.Devices = append(out.Devices, known)
 			case d.GetRemoved() != nil && d.GetKey() != "":
-				out.Devices = append(out.Devices, &agentlessv1.KnownDevice{Gone: true, Inventory: &fleetv1.Inventory{Origin: &fleetv1.Origin{Key: d.GetKey()}}})
+				inv := &fleetv1.Inventory{Origin: &fleetv1.Origin{Key: d.GetKey()}}
+				if d.GetLeft() {
+					inv.Sensor = &fleetv1.Sensor{Settings: d.GetDesired().GetSensor().GetSettings()}
+				}
+				out.Devices = append(out.Devices, &agentlessv1.KnownDevice{Gone: true, Inventory: inv})
 			}
 		}
 		after, out.More = page.GetCursor(), page.GetMore()

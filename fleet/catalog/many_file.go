@@ -35,6 +35,8 @@ type recordFile struct {
 	size, live int64
 	// unread is why the file could not be read. It is then not written either.
 	unread error
+	// holdsSecret tells that a replaced record may have a password, until the file is compacted.
+	holdsSecret bool
 }
 
 // recordPlace is where a record is. The zero value is that there is none.
@@ -164,6 +166,7 @@ func (f *recordFile) compact(places []*recordPlace) error {
 		return err
 	}
 	f.size = 0
+	f.holdsSecret = false
 	for _, at := range places {
 		at.offset, f.size = f.size, f.size+at.size
 	}

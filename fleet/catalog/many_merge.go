@@ -37,6 +37,9 @@ func reportsOf(b *fleetv1.Batch, polls []Poll) (out []*fleetv1.CatalogDevice) {
 			}
 		case p.GetGone():
 			d.Removed = &fleetv1.CatalogMark{Stream: b.GetStream(), Sequence: next(), Time: at}
+			d.Left = p.GetInventory() != nil
+			d.Desired = p.GetInventory()
+			d.Key = p.GetInventory().GetOrigin().GetKey()
 		default:
 			d.Inventory, d.First, d.Named = p.GetInventory(), at, at
 			d.Mark = &fleetv1.CatalogMark{Stream: b.GetStream(), Sequence: next(), Time: at}
@@ -50,6 +53,7 @@ func reportsOf(b *fleetv1.Batch, polls []Poll) (out []*fleetv1.CatalogDevice) {
 // whose ID is made of its origin. It tells whether anything is left.
 func clean(d *fleetv1.CatalogDevice) bool {
 	d.Inventory, d.LastSeen = bounded(d.GetInventory(), maxManyInventory), 0
+	d.Desired = desiredOf(bounded(d.GetDesired(), maxManyInventory))
 	own := func(key string) bool { return key != "" && fleet.DeviceID(fleet.SourceOf(d.GetId()), key) == d.GetId() }
 	if d.GetMark() == nil || !own(d.GetInventory().GetOrigin().GetKey()) {
 		dropInventory(d)
@@ -87,7 +91,10 @@ func later(a, b *fleetv1.CatalogMark) bool {
 func merge(held, news *fleetv1.CatalogDevice) *fleetv1.CatalogDevice {
 	out := proto.CloneOf(held)
 	if out.Id = news.GetId(); later(news.GetRemoved(), out.GetRemoved()) {
-		if out.Removed = news.GetRemoved(); later(out.GetRemoved(), out.GetMark()) {
+		out.Removed = news.GetRemoved()
+		out.Left = news.GetLeft()
+		if later(out.GetRemoved(), out.GetMark()) {
+			out.Desired = desiredOf(out.GetDesired(), out.GetInventory())
 			dropInventory(out)
 		}
 	}
@@ -98,8 +105,13 @@ func merge(held, news *fleetv1.CatalogDevice) *fleetv1.CatalogDevice {
 	default:
 		mergeInventories(out, news)
 	}
+	mergeLeft(out, news)
+	secret := secretSettings(out.GetInventory())
+	for _, setting := range secret {
+		setting.Desired = ""
+	}
 	events := slices.DeleteFunc(mergeEvents(out.GetEvents(), news.GetEvents()), func(e *fleetv1.CatalogEvent) bool {
-		return e.GetTime() < out.GetRemoved().GetTime()
+		return !out.GetLeft() && e.GetTime() < out.GetRemoved().GetTime() || secret[e.GetEvent().GetSubject()] != nil
 	})
 	if events = withoutRepeats(events); len(events) > keepManyEvents {
 		events = events[:keepManyEvents]
@@ -109,6 +121,47 @@ func merge(held, news *fleetv1.CatalogDevice) *fleetv1.CatalogDevice {
 		out.Key = cmp.Or(held.GetKey(), held.GetInventory().GetOrigin().GetKey(), news.GetKey(), news.GetInventory().GetOrigin().GetKey())
 	}
 	return out
+}
+
+// mergeLeft keeps the desired settings of a sensor that has left, and gives them back when it returns.
+func mergeLeft(into, news *fleetv1.CatalogDevice) {
+	desired := into.GetDesired()
+	into.Desired = nil
+	if !into.GetLeft() {
+		return
+	}
+	if !later(into.GetRemoved(), news.GetRemoved()) {
+		desired = desiredOf(desired, news.GetDesired())
+	}
+	if into.GetInventory() == nil {
+		into.Desired = bounded(desired, maxManyInventory)
+	} else {
+		source.MergeDesired(into.GetInventory(), desired)
+	}
+}
+
+// desiredOf returns an inventory with only the desired settings of some others, or nil if they have none.
+func desiredOf(inventories ...*fleetv1.Inventory) *fleetv1.Inventory {
+	all := &fleetv1.Inventory{Sensor: &fleetv1.Sensor{}}
+	for _, inv := range inventories {
+		source.MergeDesired(all, inv)
+	}
+	if len(all.GetSensor().GetSettings()) == 0 {
+		return nil
+	}
+	return &fleetv1.Inventory{Sensor: all.GetSensor()}
+}
+
+// secretSettings returns those that the sensor marks as passwords, by name. An older poller may
+// have reported their values, and so may any before the sensor marked them.
+func secretSettings(inv *fleetv1.Inventory) map[string]*fleetv1.Setting {
+	secret := map[string]*fleetv1.Setting{}
+	for _, setting := range inv.GetSensor().GetSettings() {
+		if setting.GetReported() == source.SecretValue {
+			secret[setting.GetName()] = setting
+		}
+	}
+	return secret
 }
 
 func mergeInventories(into, news *fleetv1.CatalogDevice) {

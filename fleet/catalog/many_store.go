@@ -71,7 +71,7 @@ func (s *deviceSet) update(news []*fleetv1.CatalogDevice, most int) error {
 		s.take(changed[i], at)
 	}
 	s.announce()
-	if err == nil && s.file.wasteful() {
+	if err == nil && (s.file.wasteful() || s.file.holdsSecret) {
 		if err := s.file.compact(s.places()); err != nil {
 			s.catalog.log.Warn("could not compact a file", "path", s.file.path, "err", err)
 		}
@@ -116,6 +116,9 @@ func (s *deviceSet) merged(news []*fleetv1.CatalogDevice, most int) (changed []*
 			changed[i] = after
 		default:
 			index[one.GetId()], changed = len(changed), append(changed, after)
+		}
+		if had && len(secretSettings(after.GetInventory())) > len(secretSettings(before.GetInventory())) {
+			s.file.holdsSecret = true
 		}
 		present, held = present+oneIf(has)-oneIf(had), held+oneIf(isNew)
 	}

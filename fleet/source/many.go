@@ -15,6 +15,9 @@ import (
 // AreaSetting is the setting by which people say where a sensor is. It is never sent.
 const AreaSetting = "area"
 
+// SecretValue is what inventories have in place of a setting that its sensor marks as a password.
+const SecretValue = "[secret]"
+
 // MaxDevicesOption limits the devices of a source that has many.
 const MaxDevicesOption = "max-devices"
 

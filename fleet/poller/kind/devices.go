@@ -24,6 +24,8 @@ const (
 	Urgent
 	// Gone is of a device that has been removed.
 	Gone
+	// Left is of one that has been removed and may return. It is read once more.
+	Left
 )
 
 // Devices are those of one source that has many. A kind says which have news, and the scheduler
@@ -74,12 +76,17 @@ func (d *Devices) Changed(key string, news News) bool {
 }
 
 // Remove takes a device off all lists.
-func (d *Devices) Remove(key string) {
+func (d *Devices) Remove(key string) { d.remove(key, Gone) }
+
+// Leave is Remove for a device whose desired settings and events controllers keep for its return.
+func (d *Devices) Leave(key string) { d.remove(key, Left) }
+
+func (d *Devices) remove(key string, news News) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	delete(d.keys, d.ids[key])
 	delete(d.ids, key)
-	d.news[key] = Gone
+	d.news[key] = news
 	signal(d.Wake)
 }
 

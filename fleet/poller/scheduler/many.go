@@ -149,7 +149,7 @@ func (h *hub) report(ctx context.Context) {
 				continue
 			}
 			r := cmp.Or(h.reported[key], &reported{})
-			if r.news == kind.Gone { // and it is back
+			if r.news >= kind.Gone { // and it is back
 				r.news, r.sent = kind.NoNews, sentInventory{}
 			}
 			r.news, h.reported[key], h.due[key] = max(r.news, news), r, r
@@ -187,8 +187,13 @@ func (h *hub) reportDue(ctx context.Context) {
 	for key, r := range h.due {
 		online, since := h.online.Load(), now.Sub(r.at)
 		switch {
-		case r.news == kind.Gone:
-			h.queue.Add(&agentlessv1.Poll{Device: fleet.DeviceID(h.device.source.GetId(), key), Gone: true}, 0)
+		case r.news >= kind.Gone:
+			p := &agentlessv1.Poll{Device: fleet.DeviceID(h.device.source.GetId(), key)}
+			if r.news == kind.Left {
+				p = h.read(key, false)
+			}
+			p.Gone = true
+			h.queue.Add(p, 0)
 			delete(h.reported, key)
 			delete(h.due, key)
 		case r.news == kind.Urgent && since >= urgentGap, online && since >= gap:

@@ -138,6 +138,12 @@ func TestASensorIsReportedAtOnceThenSparinglyAndThenRepeated(t *testing.T) {
 		if after := b.drain()[idOf("a")]; len(after) != 1 || !after[0].GetGone() {
 			t.Errorf("a removed sensor is reported as %v", after)
 		}
+		f.hear("a", 1)
+		f.devices.Leave("a")
+		b.pass(5 * time.Minute)
+		if after := b.drain()[idOf("a")]; len(after) != 1 || !after[0].GetGone() || after[0].GetInventory() == nil {
+			t.Errorf("a sensor that has left is reported as %v", after)
+		}
 	})
 }
 

@@ -153,6 +153,7 @@ type Poll struct {
 	// It is offline because somebody has stopped it.
 	Stopped bool `protobuf:"varint,13,opt,name=stopped,proto3" json:"stopped,omitempty"`
 	// Its source no longer has this device, which leaves all lists. It travels with the inventories.
+	// With an inventory it may return, and controllers keep its desired settings and its events.
 	Gone          bool `protobuf:"varint,14,opt,name=gone,proto3" json:"gone,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

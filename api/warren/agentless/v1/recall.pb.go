@@ -158,7 +158,8 @@ type KnownDevice struct {
 	QuietMs *uint64 `protobuf:"varint,2,opt,name=quiet_ms,json=quietMs,proto3,oneof" json:"quiet_ms,omitempty"`
 	// How long ago it was first reported.
 	KnownMs uint64 `protobuf:"varint,3,opt,name=known_ms,json=knownMs,proto3" json:"known_ms,omitempty"`
-	// It has been removed, and the inventory has only its origin.
+	// It has been removed, and the inventory has only its origin. A sensor that has left its source
+	// and may return also has the inventory's sensor, with the desired settings.
 	Gone          bool `protobuf:"varint,4,opt,name=gone,proto3" json:"gone,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -590,14 +590,18 @@ type CatalogDevice struct {
 	// When it was first reported, and when first with its present label.
 	First int64 `protobuf:"varint,4,opt,name=first,proto3" json:"first,omitempty"`
 	Named int64 `protobuf:"varint,5,opt,name=named,proto3" json:"named,omitempty"`
-	// Its last removal. Nothing older counts.
+	// Its last removal. Nothing older counts, except as left says.
 	Removed *CatalogMark `protobuf:"bytes,6,opt,name=removed,proto3" json:"removed,omitempty"`
 	// The oldest first.
 	Events []*CatalogEvent `protobuf:"bytes,7,rep,name=events,proto3" json:"events,omitempty"`
 	// Only between controllers.
 	LastSeen int64 `protobuf:"varint,8,opt,name=last_seen,json=lastSeen,proto3" json:"last_seen,omitempty"`
 	// That of its origin, once it is removed.
-	Key           string `protobuf:"bytes,9,opt,name=key,proto3" json:"key,omitempty"`
+	Key string `protobuf:"bytes,9,opt,name=key,proto3" json:"key,omitempty"`
+	// It was not forgotten at its last removal, but left its source. Its events still count.
+	Left bool `protobuf:"varint,10,opt,name=left,proto3" json:"left,omitempty"`
+	// While it has left, this has its desired settings and nothing else.
+	Desired       *Inventory `protobuf:"bytes,11,opt,name=desired,proto3" json:"desired,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -695,6 +699,20 @@ func (x *CatalogDevice) GetKey() string {
 	return ""
 }
 
+func (x *CatalogDevice) GetLeft() bool {
+	if x != nil {
+		return x.Left
+	}
+	return false
+}
+
+func (x *CatalogDevice) GetDesired() *Inventory {
+	if x != nil {
+		return x.Desired
+	}
+	return nil
+}
+
 var File_warren_fleet_v1_catalog_store_proto protoreflect.FileDescriptor
 
 const file_warren_fleet_v1_catalog_store_proto_rawDesc = "" +
@@ -740,7 +758,7 @@ const file_warren_fleet_v1_catalog_store_proto_rawDesc = "" +
 	"\x0eCatalogDevices\x128\n" +
 	"\adevices\x18\x01 \x03(\v2\x1e.warren.fleet.v1.CatalogDeviceR\adevices\x126\n" +
 	"\x06cursor\x18\x02 \x01(\v2\x1e.warren.fleet.v1.CatalogCursorR\x06cursor\x12\x12\n" +
-	"\x04more\x18\x03 \x01(\bR\x04more\"\xd5\x02\n" +
+	"\x04more\x18\x03 \x01(\bR\x04more\"\x9f\x03\n" +
 	"\rCatalogDevice\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x128\n" +
 	"\tinventory\x18\x02 \x01(\v2\x1a.warren.fleet.v1.InventoryR\tinventory\x120\n" +
@@ -750,7 +768,10 @@ const file_warren_fleet_v1_catalog_store_proto_rawDesc = "" +
 	"\aremoved\x18\x06 \x01(\v2\x1c.warren.fleet.v1.CatalogMarkR\aremoved\x125\n" +
 	"\x06events\x18\a \x03(\v2\x1d.warren.fleet.v1.CatalogEventR\x06events\x12\x1b\n" +
 	"\tlast_seen\x18\b \x01(\x03R\blastSeen\x12\x10\n" +
-	"\x03key\x18\t \x01(\tR\x03key2\x81\x02\n" +
+	"\x03key\x18\t \x01(\tR\x03key\x12\x12\n" +
+	"\x04left\x18\n" +
+	" \x01(\bR\x04left\x124\n" +
+	"\adesired\x18\v \x01(\v2\x1a.warren.fleet.v1.InventoryR\adesired2\x81\x02\n" +
 	"\x12CatalogPeerService\x12L\n" +
 	"\x05Index\x12$.warren.fleet.v1.CatalogIndexRequest\x1a\x1d.warren.fleet.v1.CatalogIndex\x12I\n" +
 	"\x04Lane\x12#.warren.fleet.v1.CatalogLaneRequest\x1a\x1c.warren.fleet.v1.CatalogLane\x12R\n" +
@@ -803,18 +824,19 @@ var file_warren_fleet_v1_catalog_store_proto_depIdxs = []int32{
 	3,  // 13: warren.fleet.v1.CatalogDevice.mark:type_name -> warren.fleet.v1.CatalogMark
 	3,  // 14: warren.fleet.v1.CatalogDevice.removed:type_name -> warren.fleet.v1.CatalogMark
 	6,  // 15: warren.fleet.v1.CatalogDevice.events:type_name -> warren.fleet.v1.CatalogEvent
-	3,  // 16: warren.fleet.v1.CatalogIndexEntry.LanesEntry.value:type_name -> warren.fleet.v1.CatalogMark
-	0,  // 17: warren.fleet.v1.CatalogPeerService.Index:input_type -> warren.fleet.v1.CatalogIndexRequest
-	4,  // 18: warren.fleet.v1.CatalogPeerService.Lane:input_type -> warren.fleet.v1.CatalogLaneRequest
-	7,  // 19: warren.fleet.v1.CatalogPeerService.Devices:input_type -> warren.fleet.v1.CatalogDevicesRequest
-	1,  // 20: warren.fleet.v1.CatalogPeerService.Index:output_type -> warren.fleet.v1.CatalogIndex
-	5,  // 21: warren.fleet.v1.CatalogPeerService.Lane:output_type -> warren.fleet.v1.CatalogLane
-	8,  // 22: warren.fleet.v1.CatalogPeerService.Devices:output_type -> warren.fleet.v1.CatalogDevices
-	20, // [20:23] is the sub-list for method output_type
-	17, // [17:20] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	13, // 16: warren.fleet.v1.CatalogDevice.desired:type_name -> warren.fleet.v1.Inventory
+	3,  // 17: warren.fleet.v1.CatalogIndexEntry.LanesEntry.value:type_name -> warren.fleet.v1.CatalogMark
+	0,  // 18: warren.fleet.v1.CatalogPeerService.Index:input_type -> warren.fleet.v1.CatalogIndexRequest
+	4,  // 19: warren.fleet.v1.CatalogPeerService.Lane:input_type -> warren.fleet.v1.CatalogLaneRequest
+	7,  // 20: warren.fleet.v1.CatalogPeerService.Devices:input_type -> warren.fleet.v1.CatalogDevicesRequest
+	1,  // 21: warren.fleet.v1.CatalogPeerService.Index:output_type -> warren.fleet.v1.CatalogIndex
+	5,  // 22: warren.fleet.v1.CatalogPeerService.Lane:output_type -> warren.fleet.v1.CatalogLane
+	8,  // 23: warren.fleet.v1.CatalogPeerService.Devices:output_type -> warren.fleet.v1.CatalogDevices
+	21, // [21:24] is the sub-list for method output_type
+	18, // [18:21] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_warren_fleet_v1_catalog_store_proto_init() }
