@@ -10,6 +10,7 @@ import (
 	"math"
 	"net"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/tidwall/gjson"
@@ -37,7 +38,11 @@ type Dialect interface {
 type Wish struct{ Name, Text string }
 
 // Publication is a message to send.
-type Publication struct{ Topic, Payload string }
+type Publication struct {
+	Topic, Payload string
+	// Retain asks the broker to keep it for the device's next connection.
+	Retain bool
+}
 
 // Command is sent in order. Only the last message of an update starts it.
 type Command struct {
@@ -47,7 +52,7 @@ type Command struct {
 }
 
 func command(topic, payload string) Command {
-	return Command{Messages: []Publication{{topic, payload}}}
+	return Command{Messages: []Publication{{Topic: topic, Payload: payload}}}
 }
 
 var (
@@ -56,6 +61,17 @@ var (
 	// ErrNoUpdate is of a sensor whose dialect has no command for that.
 	ErrNoUpdate = errors.New("the sensor has no known command for updates; give the source one with warren sources set --update-topic and --update-payload")
 )
+
+// notSentToMany begins the error of a command that would reach the wrong device. What to do follows.
+const notSentToMany = "nothing was sent, since another device would obey the command too; "
+
+// removeFrom takes a device off the list of a key, and drops a list that is then empty.
+func removeFrom[T comparable](lists map[string][]T, key string, device T) {
+	lists[key] = slices.DeleteFunc(lists[key], func(other T) bool { return other == device })
+	if len(lists[key]) == 0 {
+		delete(lists, key)
+	}
+}
 
 // parseJSON gives a result that does not exist for what is not JSON, or is nested beyond reason.
 // It overlooks what firmware in C does to an object: a NUL at its end, and nan or inf for null.

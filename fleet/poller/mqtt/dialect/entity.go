@@ -20,12 +20,15 @@ const badTemplate = "has a template of a form that is not supported, so its enti
 type entity struct {
 	// config is the topic of its description, and id the part of that which names it.
 	config, id, platform string
+	// rawID is id as it was written, and node the level of config that can tell equal IDs apart.
+	rawID, node string
 	// name is that of its value or setting. It is wanted, unless another entity wants that too.
 	name, wanted string
 	// state has no template where its messages are only signs of life. latest is of the newest version.
 	state, latest reader
 	meaning       sensor.Meaning
-	battery       bool
+	// password tells that it is marked as one, and retain that its commands are to be retained.
+	password, retain bool
 	// control has the words of its state, and on and off are those of its command.
 	control                           sensor.Control
 	command, commandTemplate, on, off string
@@ -34,6 +37,8 @@ type entity struct {
 	// mode is "latest", "all" or "any", and absent what follows from it.
 	mode   string
 	absent bool
+	// wasAbsent is absent as the sensor's values last followed it.
+	wasAbsent bool
 }
 
 // reader takes a value from a topic, which may have wildcards.
@@ -52,7 +57,8 @@ func (r reader) read(topic string, in payload) sensor.Value {
 type availability struct {
 	reader
 	online, offline string
-	absent          bool
+	// Neither is set before its first message.
+	present, absent bool
 }
 
 // options are those of an entity, and behind them those that a device shares with its entities.
@@ -72,6 +78,10 @@ func (o options) get(names ...string) gjson.Result {
 
 func (o options) text(names ...string) string { return shortText(o.get(names...)) }
 
+func (o options) seconds(names ...string) time.Duration {
+	return time.Duration(min(max(o.get(names...).Int(), 0), 1e8)) * time.Second
+}
+
 // expand puts the base topic in place of a ~ at either end of a topic.
 func (o options) expand(topic string) string {
 	if rest, is := strings.CutPrefix(topic, "~"); is {
@@ -87,16 +97,23 @@ func (o options) expand(topic string) string {
 func (h *homeAssistant) parseEntity(config, platform, id string, own bool, o options) *entity {
 	class := o.text("device_class", "dev_cla")
 	e := &entity{
-		config: config, id: slug(id), platform: strings.Clone(platform), battery: class == "battery", mode: o.text("availability_mode", "avty_mode"),
+		config: config, id: slug(id), rawID: strings.Clone(id), platform: strings.Clone(platform), mode: o.text("availability_mode", "avty_mode"),
 		meaning: sensor.Meaning{
 			Unit:   o.text("unit_of_measurement", "unit_of_meas"),
-			Expiry: time.Duration(min(max(o.get("expire_after", "exp_aft").Int(), 0), 1e8)) * time.Second,
+			Expiry: o.seconds("expire_after", "exp_aft"),
 		},
+		password: platform == "text" && o.text("mode") == "password", retain: o.get("retain", "ret").Bool(),
 		command: o.expand(o.text("command_topic", "cmd_t")), commandTemplate: o.text("command_template", "cmd_tpl"),
 		on: cmp.Or(o.text("payload_on", "pl_on"), "ON"), off: cmp.Or(o.text("payload_off", "pl_off"), "OFF"),
 	}
 	e.state.topic = o.expand(o.text("state_topic", "stat_t"))
 	e.availability = h.parseAvailability(config, o)
+	if class == "battery" {
+		e.meaning.Battery = batteryEntity(platform, e.meaning.Unit)
+	}
+	if platform == "binary_sensor" {
+		e.meaning.OffDelay = o.seconds("off_delay", "off_dly")
+	}
 	switch platform {
 	case "sensor":
 	case "binary_sensor", "switch":
@@ -134,6 +151,29 @@ func (h *homeAssistant) parseEntity(config, platform, id string, own bool, o opt
 	device := slug(options{o.get("device", "dev")}.text("name"))
 	e.wanted = cmp.Or(key, strings.TrimPrefix(slug(o.text("name")), device+"_"), slug(class), e.id, e.platform)
 	return e
+}
+
+// batteryEntity judges one of the class battery. Home Assistant only warns of one in volts.
+func batteryEntity(platform, unit string) sensor.Battery {
+	switch unit = strings.TrimSpace(unit); {
+	case platform == "binary_sensor", platform == "sensor" && (unit == "%" || unit == "percent"):
+		return sensor.Charge
+	case platform == "sensor" && unit == "":
+		return sensor.ChargeOrVolts
+	}
+	return sensor.NoBattery
+}
+
+// reveals tells whether other is a password that e reads, as e itself may be.
+func (e *entity) reveals(other *entity) bool {
+	if !other.password || e == other {
+		return other.password
+	}
+	ours, theirs := e.state.template, other.state.template
+	if ours == nil || theirs == nil || e.state.topic == "" || e.state.topic != other.state.topic {
+		return false
+	}
+	return ours.key == theirs.key || ours.key == "" || theirs.key == ""
 }
 
 func (h *homeAssistant) reader(config, topic string, text gjson.Result) reader {
@@ -181,16 +221,33 @@ func (e *entity) readAvailability(topic string, in payload) (said bool) {
 	for i := range e.availability {
 		a := &e.availability[i]
 		if v := a.read(topic, in); v.Kind != sensor.None && (matches(v, a.online) || matches(v, a.offline)) {
-			a.absent, e.absent, said = !matches(v, a.online), !matches(v, a.online), true
+			a.present = matches(v, a.online)
+			a.absent = !a.present
+			e.absent = a.absent
+			said = true
 		}
+	}
+	if !said {
+		return false
 	}
 	switch e.mode {
 	case "all":
 		e.absent = slices.ContainsFunc(e.availability, func(a availability) bool { return a.absent })
 	case "any":
-		e.absent = !slices.ContainsFunc(e.availability, func(a availability) bool { return !a.absent })
+		e.absent = !slices.ContainsFunc(e.availability, func(a availability) bool { return a.present })
 	}
-	return said
+	return true
+}
+
+// forgetAvailability is for a new connection. What was retained comes again, and what was not may
+// have changed meanwhile.
+func (e *entity) forgetAvailability() {
+	e.absent = false
+	e.wasAbsent = false
+	for i := range e.availability {
+		e.availability[i].present = false
+		e.availability[i].absent = false
+	}
 }
 
 // readState tells whether the message had a value for the entity.
@@ -202,6 +259,8 @@ func (e *entity) readState(s *sensor.Sensor, topic string, in payload, live bool
 	switch {
 	case v.Kind == sensor.None:
 		return e.state.topic == topic && e.state.template == nil
+	case e.control.Secret:
+		return true
 	case e.platform == "update": // whose retained state is replaced with each version
 		installed := spelling(v)
 		if state := parseJSON(installed); state.IsObject() {
@@ -223,14 +282,14 @@ func (e *entity) readState(s *sensor.Sensor, topic string, in payload, live bool
 		v = number(numberOf(v))
 	}
 	s.Report(e.name, v, live, e.meaning)
-	if e.battery && live {
-		s.ReportBattery(v)
-	}
 	return true
 }
 
 // word gives the payload of a command. placeholder matches {{ value }} in its template.
 func (e *entity) word(v sensor.Value, placeholder *regexp.Regexp) string {
+	if e.platform == "update" {
+		return e.on
+	}
 	text := v.String()
 	if v.Kind == sensor.Boolean {
 		if text = e.off; v.Number != 0 {

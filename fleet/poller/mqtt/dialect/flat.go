@@ -3,10 +3,10 @@ package dialect
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/tidwall/gjson"
 
@@ -30,11 +30,7 @@ type Flat struct {
 	Awake bool
 }
 
-const (
-	flatKey = "json:"
-	// flatExpiry is how long a value holds that later messages leave out.
-	flatExpiry = 8 * 24 * time.Hour
-)
+const flatKey = "json:"
 
 // Name is that of Dialect.
 func (*Flat) Name() string { return "json" }
@@ -60,7 +56,7 @@ func (f *Flat) Receive(m client.Message) bool {
 	if key == "" {
 		return false
 	}
-	state, live := parseJSON(m.Payload), !m.Retained
+	state := parseJSON(m.Payload)
 	switch {
 	case m.Payload == "": // which only deletes a retained message
 		return true
@@ -71,6 +67,7 @@ func (f *Flat) Receive(m client.Message) bool {
 		f.Hub.Ignore("has an empty name", m.Topic)
 		return true
 	}
+	live := f.Hub.isLive(key, m)
 	s := f.claim(key, live)
 	if s == nil {
 		return true
@@ -87,11 +84,12 @@ func (f *Flat) Receive(m client.Message) bool {
 			if v.Type == gjson.JSON {
 				f.Hub.Ignore("has a nested object or array, which is left out", m.Topic)
 			}
-			report(s, name.Str, valueOf(v), live, sensor.Meaning{Expiry: flatExpiry})
+			report(s, name.Str, valueOf(v), live, sensor.Meaning{})
 		}
 		return true
 	})
 	if live {
+		s.EndReport(sensor.Partial, nil)
 		s.Hear()
 	}
 	return true
@@ -117,10 +115,25 @@ func (f *Flat) Recall(known *agentlessv1.KnownDevice) {
 
 // report takes a value, and knows the usual names of those about a battery.
 func report(s *sensor.Sensor, name string, v sensor.Value, live bool, m sensor.Meaning) {
+	m.Battery = batteryOf(name, v, m.Unit)
 	s.Report(name, v, live, m)
-	if live && (name == "battery" && v.Kind != sensor.Boolean || name == "battery_low" && v.Kind == sensor.Boolean) {
-		s.ReportBattery(v)
+}
+
+// batteryOf also knows further batteries, such as battery_2, and battery_l2 of a Zigbee endpoint.
+func batteryOf(name string, v sensor.Value, unit string) sensor.Battery {
+	if !strings.Contains(name, "battery") {
+		return sensor.NoBattery
 	}
+	switch stem := strings.TrimRight(name, "_0123456789"); {
+	case v.Kind == sensor.Boolean && stem == "battery_low":
+		return sensor.Charge
+	case v.Kind == sensor.Boolean:
+	case unit == "%" && (strings.HasSuffix(stem, "battery") || stem == "battery_l"):
+		return sensor.Charge
+	case unit == "" && stem == "battery":
+		return sensor.ChargeOrVolts
+	}
+	return sensor.NoBattery
 }
 
 // Set is that of Dialect. Any setting is taken, since these sensors declare none.
@@ -202,6 +215,22 @@ func (f *Flat) command(s *sensor.Sensor, option, pattern, payload string) (Comma
 		return Command{}, fmt.Errorf("the sensor's name %.60q cannot be a level of a topic; rename it", name)
 	case f.Key(topic) != "":
 		return Command{}, fmt.Errorf("a command on %q would be read as a sensor's state; give the source another --%s", topic, option)
+	case f.reachesOthers(s, option, topic):
+		return Command{}, errors.New(notSentToMany + "rename one of them, since --" + option + " tells them apart only by name, or forget one that is gone")
 	}
 	return command(topic, payload), nil
+}
+
+// reachesOthers tells whether another sensor of the same name takes commands on a topic too. A
+// topic below a flat sensor's own is meant for that one.
+func (f *Flat) reachesOthers(s *sensor.Sensor, option, topic string) bool {
+	own, flat := strings.CutPrefix(s.Key(), flatKey)
+	if !s.HasNamesake() || flat && strings.HasPrefix(topic, own+"/") {
+		return false
+	}
+	return option == "update-topic" || slices.ContainsFunc(f.Patterns, func(pattern string) bool {
+		above, _, _ := strings.Cut(pattern, "+")
+		key := flatKey + above + flatName(s.Key())
+		return key != s.Key() && f.Hub.Get(key) != nil
+	})
 }

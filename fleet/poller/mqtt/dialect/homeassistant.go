@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/tidwall/gjson"
 
@@ -25,6 +26,7 @@ func HomeAssistant(hub *Hub, prefix string) Dialect {
 	return &homeAssistant{
 		hub: hub, prefix: prefix + "/", templates: newTemplates(), placeholder: regexp.MustCompile(`\{\{\s*value\s*(\|\s*(int|float|tojson|to_json)\s*)?\}\}`),
 		configs: map[string]description{}, byKey: map[string]*discovered{}, byTopic: map[string][]*discovered{},
+		families: map[string][]*discovered{}, byCommand: map[string][]*discovered{},
 	}
 }
 
@@ -40,6 +42,10 @@ type homeAssistant struct {
 	byTopic map[string][]*discovered
 	// wild are the keys of byTopic that have a +.
 	wild []string
+	// families has the devices by their first identifiers, and byCommand by the topics of their commands.
+	families, byCommand map[string][]*discovered
+	// started is when Home Assistant last did.
+	started time.Time
 }
 
 type description struct {
@@ -52,17 +58,34 @@ type discovered struct {
 	key, mac                                   string
 	name, vendor, model, serial, area, version string
 	entities                                   []*entity
-	// topics are those under which byTopic has it.
-	topics []string
+	// family is the key that its first identifier gives. It has another if it shares that.
+	family   string
+	identity identity
+	// topics are those under which byTopic has it, and commands those of byCommand.
+	topics, commands []string
+	// restarted is when its gateway last came online.
+	restarted time.Time
+	// held are the last states that came for entities which were unavailable, by their topics.
+	held map[string]heldState
+}
+
+type heldState struct {
+	payload string
+	at      time.Time
 }
 
 func (*homeAssistant) Name() string { return homeAssistantName }
 
 // Start also follows where states usually lie, since one can come at once after its description.
 func (h *homeAssistant) Start() {
-	h.hub.follow(h.prefix+"+/+/config", h.prefix+"+/+/+/config", h.prefix+"+/+/state", h.prefix+"+/+/+/state")
+	h.hub.follow(h.prefix+"+/+/config", h.prefix+"+/+/+/config", h.prefix+"+/+/state", h.prefix+"+/+/+/state", h.prefix+"status")
 	for topic := range h.byTopic {
 		h.hub.follow(topic)
+	}
+	for _, d := range h.byKey {
+		for _, e := range d.entities {
+			e.forgetAvailability()
+		}
 	}
 }
 
@@ -72,6 +95,9 @@ func (h *homeAssistant) Receive(m client.Message) bool {
 			h.readConfig(m, levels[:len(levels)-1])
 			return true
 		}
+	}
+	if rest, is := strings.CutPrefix(m.Topic, h.prefix); is && rest == "status" && isBirth(m) {
+		h.started = time.Now()
 	}
 	taken := h.read(m.Topic, m)
 	for _, filter := range h.wild {
@@ -88,30 +114,77 @@ func (h *homeAssistant) read(topic string, m client.Message) bool {
 	if len(devices) == 0 || m.Payload == "" {
 		return len(devices) > 0
 	}
-	in, live := payload{m.Payload, parseJSON(m.Payload)}, !m.Retained
+	in := payload{m.Payload, parseJSON(m.Payload)}
 	for _, d := range devices {
+		live := h.hub.isLive(d.key, m)
 		will := d.readAvailability(topic, in)
 		if will {
 			h.hub.keepWill(client.Message{Topic: topic, Payload: m.Payload})
 		}
 		// That a gateway is online says nothing of the devices behind it.
-		heard := will && len(devices) == 1 && !d.absent()
-		s := h.claim(d, live && (heard || !will))
+		own := len(devices) == 1 && !strings.HasPrefix(d.key, zigbeeKey)
+		born := will && own && !d.absent()
+		s := h.claim(d, live && (born || !will))
 		if s == nil {
 			continue
 		}
-		for _, e := range d.entities {
-			heard = e.readState(s, topic, in, live) || heard
+		if will && !own && !m.Retained && !d.absent() {
+			d.restarted = time.Now()
+			s.Vouch()
 		}
-		if heard && live {
+		if s.Silent() && !born && min(time.Since(d.restarted), time.Since(h.started)) < cacheWindow {
+			live = false // a gateway may be repeating its cache
+		}
+		heard := d.readState(s, topic, in, live) || born && live
+		if will {
+			heard = d.applyAvailability(s) || heard
+		}
+		if heard {
 			d.noteVersion(s, sensor.Current)
 			s.Hear()
 		}
-		if will {
-			s.Will(!d.absent(), live)
+		if will && (own || !s.Silent()) { // a gateway that comes and goes does not end a silence
+			s.Will(!d.absent(), !m.Retained || d.mute())
 		}
 	}
 	return true
+}
+
+// readState tells whether a live message had a value for an entity that is available.
+func (d *discovered) readState(s *sensor.Sensor, topic string, in payload, live bool) (heard bool) {
+	for _, e := range d.entities {
+		has := e.readState(s, topic, in, live && !e.absent)
+		heard = heard || has && live && !e.absent
+		if has && live && e.absent {
+			if d.held == nil {
+				d.held = map[string]heldState{}
+			}
+			d.held[topic] = heldState{in.text, time.Now()}
+		}
+	}
+	if live && in.json.IsObject() {
+		s.EndReport(sensor.Partial, func(name string) bool {
+			return d.has(func(e *entity) bool { return e.name == name && e.state.topic == topic })
+		})
+	}
+	return heard
+}
+
+// applyAvailability ends the values of the entities that are unavailable. It tells whether another
+// had its state just before it became available.
+func (d *discovered) applyAvailability(s *sensor.Sensor) (heard bool) {
+	for _, e := range d.entities {
+		if e.absent {
+			s.Withdraw(e.name)
+		} else if held, has := d.held[e.state.topic]; has && e.wasAbsent && time.Since(held.at) <= holdFor {
+			heard = e.readState(s, e.state.topic, payload{held.payload, parseJSON(held.payload)}, true) || heard
+		}
+		e.wasAbsent = e.absent
+	}
+	if !d.has(func(e *entity) bool { return e.absent }) {
+		d.held = nil
+	}
+	return heard
 }
 
 func (d *discovered) readAvailability(topic string, in payload) (said bool) {
@@ -127,6 +200,9 @@ func (d *discovered) has(is func(*entity) bool) bool { return slices.ContainsFun
 func (d *discovered) absent() bool {
 	return !d.has(func(e *entity) bool { return len(e.availability) > 0 && !e.absent })
 }
+
+// mute tells that no entity is available, so that nothing which the device has sent counts.
+func (d *discovered) mute() bool { return !d.has(func(e *entity) bool { return !e.absent }) }
 
 func (d *discovered) updater() *entity {
 	if i := slices.IndexFunc(d.entities, func(e *entity) bool { return e.platform == "update" && e.state.template != nil }); i >= 0 {
@@ -146,9 +222,13 @@ func (d *discovered) noteVersion(s *sensor.Sensor, trust sensor.Trust) {
 
 // readConfig takes a description. levels are its platform, perhaps a node, and its ID.
 func (h *homeAssistant) readConfig(m client.Message, levels []string) {
-	old, c, sum := h.configs[m.Topic], options{parseJSON(m.Payload)}, digest(m.Payload)
+	old, sum := h.configs[m.Topic], digest(m.Payload)
+	if old.digest == sum {
+		return
+	}
+	c := options{parseJSON(m.Payload)}
 	switch {
-	case old.digest == sum, c.get("migrate_discovery", "migr_discvry").Bool():
+	case c.get("migrate_discovery", "migr_discvry").Bool():
 		return
 	case m.Payload != "" && !c[0].IsObject():
 		h.hub.Ignore("is not a JSON object", m.Topic)
@@ -172,7 +252,11 @@ func (h *homeAssistant) readConfig(m client.Message, levels []string) {
 		if len(d.entities) >= maxEntities {
 			h.hub.Ignore("describes more than 128 entities of one device", m.Topic)
 		} else {
-			d.entities = append(d.entities, h.parseEntity(m.Topic, platform, id, own, o))
+			e := h.parseEntity(m.Topic, platform, id, own, o)
+			if len(levels) == 3 || levels[0] == "device" {
+				e.node = levels[1]
+			}
+			d.entities = append(d.entities, e)
 		}
 	}
 	if levels[0] != "device" {
@@ -199,8 +283,10 @@ func (h *homeAssistant) device(c options, levels []string, m client.Message) *di
 			mac = macOf(connection.Get("1").Str)
 		}
 	}
-	id := cmp.Or(append(texts(about.get("identifiers", "ids")), "")[0], mac, about.text("connections.0.1", "cns.0.1"))
+	ids := append(texts(about.get("identifiers", "ids")), "")
+	id := cmp.Or(ids[0], mac, about.text("connections.0.1", "cns.0.1"))
 	name := about.text("name")
+	said := identity{name: name, mac: mac, others: slices.Sorted(slices.Values(ids[1:max(len(ids)-1, 1)]))}
 	if id == "" {
 		id, name = cmp.Or(c.text("unique_id", "uniq_id"), strings.Join(levels, "/")), cmp.Or(name, c.text("name"), levels[len(levels)-1])
 	}
@@ -210,10 +296,15 @@ func (h *homeAssistant) device(c options, levels []string, m client.Message) *di
 			return nil
 		}
 	}
-	d := h.byKey[key]
-	if d == nil {
-		d = &discovered{key: key, name: id}
+	d := h.member(key, said, m.Topic)
+	isNew := d == nil
+	if isNew {
+		d = &discovered{key: key, family: key, name: id, identity: said}
+		if len(h.families[key]) > 0 || h.hub.Get(d.distinctKey()) != nil {
+			d.key = d.distinctKey()
+		}
 	}
+	d.identity.complete(said)
 	d.mac, d.name, d.vendor = cmp.Or(mac, d.mac, macOf(id)), cmp.Or(name, d.name), cmp.Or(about.text("manufacturer", "mf"), d.vendor)
 	d.model, d.serial = cmp.Or(about.text("model", "mdl", "model_id", "mdl_id"), d.model), cmp.Or(about.text("serial_number", "sn"), d.serial)
 	d.area = cmp.Or(about.text("suggested_area", "sa"), d.area)
@@ -223,7 +314,9 @@ func (h *homeAssistant) device(c options, levels []string, m client.Message) *di
 	if h.yields(d) {
 		return nil
 	}
-	h.byKey[key] = d
+	if isNew {
+		h.enter(d, !m.Retained)
+	}
 	return d
 }
 
@@ -243,19 +336,18 @@ func (h *homeAssistant) yields(d *discovered) bool {
 // revise brings routes, names and the sensor in line with the entities of a device.
 func (h *homeAssistant) revise(d *discovered, live bool, trust sensor.Trust) {
 	h.route(d)
+	h.routeCommands(d)
 	if len(d.entities) == 0 {
-		if delete(h.byKey, d.key); !h.yields(d) {
-			h.hub.Remove(d.key)
+		delete(h.byKey, d.key)
+		removeFrom(h.families, d.family, d)
+		if !h.yields(d) {
+			h.hub.Leave(d.key)
 		}
 		return
 	}
+	d.nameEntities()
 	for _, e := range d.entities {
-		e.name = e.wanted
-		if d.has(func(other *entity) bool {
-			return other.wanted == e.wanted && other.id != e.id && (other.state != e.state || e.command != "" && other.command != "")
-		}) {
-			e.name = e.id
-		}
+		e.control.Secret = d.has(e.reveals)
 	}
 	if h.yields(d) {
 		return
@@ -316,17 +408,19 @@ func (h *homeAssistant) claim(d *discovered, live bool) *sensor.Sensor {
 
 func (h *homeAssistant) describe(d *discovered, s *sensor.Sensor) {
 	// The first of several descriptions may have only the device's identifier.
-	s.Note(sensor.Name, d.name, sensor.TrustOf("ha:"+d.name != d.key))
+	s.Note(sensor.Name, d.name, sensor.TrustOf("ha:"+d.name != d.family))
 	s.Note(sensor.Vendor, d.vendor, sensor.Current)
 	s.Note(sensor.Model, d.model, sensor.Current)
 	s.Note(sensor.Serial, d.serial, sensor.Current)
 	s.Note(sensor.Area, d.area, sensor.Current)
 	s.SetMAC(d.mac)
-	s.Drop(func(name string) bool { return !d.has(func(e *entity) bool { return e.name == name }) })
+	s.Drop(func(name string) bool {
+		return !d.has(func(e *entity) bool { return e.name == name && !e.control.Secret })
+	})
 	s.Undeclare(func(name string) bool { return d.writer(name) == nil })
 	// A device that measures also reports, so its silence means something, and waiting for it costs little.
 	hasWill, measures := d.has(func(e *entity) bool { return len(e.availability) > 0 }), d.has(func(e *entity) bool { return e.platform == "sensor" })
-	s.Traits = sensor.Traits{Watched: hasWill && !measures, Sleeps: !hasWill && measures}
+	s.Traits = sensor.Traits{HasWill: hasWill, Watched: hasWill && !measures, Sleeps: !hasWill && measures}
 	said := false
 	for _, e := range d.entities {
 		if s.Expiry = max(s.Expiry, e.meaning.Expiry); d.writer(e.name) == e {
@@ -339,6 +433,9 @@ func (h *homeAssistant) describe(d *discovered, s *sensor.Sensor) {
 		}
 	}
 	if said {
+		d.applyAvailability(s)
+	}
+	if said && !s.Silent() {
 		s.Will(!d.absent(), false)
 	}
 }
@@ -362,7 +459,11 @@ func (h *homeAssistant) Set(s *sensor.Sensor, wishes []Wish) (c Command, _ error
 		if err != nil || e == nil {
 			return c, cmp.Or(err, ErrUndiscovered)
 		}
-		c.Messages = append(c.Messages, Publication{e.command, e.word(v, h.placeholder)})
+		message, err := h.address(d, e, v)
+		if err != nil {
+			return c, err
+		}
+		c.Messages = append(c.Messages, message)
 	}
 	return c, nil
 }
@@ -376,5 +477,6 @@ func (h *homeAssistant) Update(s *sensor.Sensor, version, url string) (Command, 
 	if e == nil || e.command == "" {
 		return Command{}, ErrNoUpdate
 	}
-	return command(e.command, e.on), onlyNewest(s.Fact(sensor.Offered), version, url)
+	message, err := h.address(d, e, sensor.Value{})
+	return Command{Messages: []Publication{message}}, cmp.Or(err, onlyNewest(s.Fact(sensor.Offered), version, url))
 }

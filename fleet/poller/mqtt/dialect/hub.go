@@ -1,6 +1,7 @@
 package dialect
 
 import (
+	"hash/maphash"
 	"slices"
 	"strings"
 
@@ -28,6 +29,11 @@ type Hub struct {
 	questions []Publication
 	// wills are the last payloads on topics of presence, which can come before a sensor's description.
 	wills map[string]string
+	// stored are the sensors' retained messages, by a hash of the key and the topic.
+	stored map[uint64]storedMessage
+	seed   maphash.Seed
+	// sweeps are what dialects do as time passes.
+	sweeps []func()
 }
 
 // Tally counts messages.
@@ -39,7 +45,18 @@ type Tally struct {
 
 // NewHub follows nothing yet.
 func NewHub(table *sensor.Table) *Hub {
-	return &Hub{Table: table, Work: make(chan struct{}, 1), Ignored: map[string]*Tally{}, Down: map[string]bool{}, followed: map[string]bool{}, wills: map[string]string{}}
+	return &Hub{
+		Table: table, Work: make(chan struct{}, 1), Ignored: map[string]*Tally{}, Down: map[string]bool{},
+		followed: map[string]bool{}, wills: map[string]string{}, stored: map[uint64]storedMessage{}, seed: maphash.MakeSeed(),
+	}
+}
+
+// Sweep is called about once a second while there is a connection.
+func (h *Hub) Sweep() {
+	for _, sweep := range h.sweeps {
+		sweep()
+	}
+	h.Table.Sweep()
 }
 
 // Reset forgets the subscriptions and questions of a connection that has ended.
@@ -72,7 +89,7 @@ func (h *Hub) Ignore(why, topic string) {
 // follow subscribes to what no wider filter brings already, since brokers may deliver a message
 // once for each filter that it matches.
 func (h *Hub) follow(filters ...string) {
-	const maxWildcards = 64 // which each new filter is compared with
+	const maxWildcards = 128 // which each new filter is compared with
 	for _, filter := range filters {
 		switch {
 		case h.followed[filter], slices.ContainsFunc(h.wildcards, func(w string) bool { return client.Match(w, filter) }):
@@ -92,7 +109,7 @@ func (h *Hub) follow(filters ...string) {
 // ask publishes a question that discovery needs.
 func (h *Hub) ask(topic, payload string) {
 	if h.hasRoom(len(h.questions), topic) {
-		h.questions = append(h.questions, Publication{topic, payload})
+		h.questions = append(h.questions, Publication{Topic: topic, Payload: payload})
 		h.signal()
 	}
 }

@@ -26,23 +26,40 @@ const announceEvery = 10 * time.Minute
 // It publishes "announce" on shellies/command or a device's own command topic, and calls
 // Shelly.GetDeviceInfo, Shelly.GetStatus and Switch.GetConfig.
 func Shelly(hub *Hub) Dialect {
-	return &shelly{hub: hub, src: "warren-" + strings.ToLower(rand.Text()[:10]), byKey: map[string]*shellyDevice{}, byPrefix: map[string]*shellyDevice{}}
+	sh := &shelly{
+		hub: hub, src: "warren-" + strings.ToLower(rand.Text()[:10]), topics: strings.Fields(firstGenerationTopics),
+		byKey: map[string]*shellyDevice{}, byMAC: map[string]*shellyDevice{}, byPrefix: map[string]*shellyPrefix{}, byNumber: map[int64]*shellyPrefix{},
+	}
+	hub.sweeps = append(hub.sweeps, sh.askAgain)
+	return sh
 }
 
 type shelly struct {
 	hub *Hub
 	// src is the topic below which devices answer calls.
-	src             string
-	announced       time.Time
-	byKey, byPrefix map[string]*shellyDevice
+	src       string
+	topics    []string
+	announced time.Time
+	// byMAC has only the first generation.
+	byKey, byMAC map[string]*shellyDevice
+	byPrefix     map[string]*shellyPrefix
+	byNumber     map[int64]*shellyPrefix
 }
 
 type shellyDevice struct {
-	key, id, prefix string
+	key, id string
+	prefix  *shellyPrefix
 	// rpc is true from the second generation on.
 	rpc bool
 	// asked tells that it has been asked to describe itself, or has done so, on this connection.
 	asked bool
+	// heard tells that it has sent something on this connection, and answers that it has ever answered a call.
+	heard, answers bool
+	// unanswered counts the questions since its last message, and due is when the next one is.
+	unanswered int
+	due        time.Time
+	// macs are those of the devices of the first generation that have announced this ID.
+	macs []string
 	// beta is the version that it is offered beside the stable one.
 	beta string
 	// switches are the IDs of those that it has reported.
@@ -51,14 +68,22 @@ type shellyDevice struct {
 
 func (*shelly) Name() string { return "shelly" }
 
+// Start also follows the main values of IDs with a slash, since those come at once after an announcement.
 func (sh *shelly) Start() {
-	sh.hub.follow("+/announce", "+/online", "+/events/rpc", "+/+/events/rpc", sh.src+"/rpc")
-	for topic := range strings.FieldsSeq(`announce online info temperature overtemperature voltage sensor/+ input/+ adc/+ ext_temperature/+
-		ext_humidity/+ emeter/+/+ roller/+/pos relay/+ relay/+/power relay/+/energy light/+ light/+/power light/+/energy`) {
+	sh.hub.follow("+/online", sh.src+"/rpc")
+	for levels := 1; levels <= maxPrefixLevels; levels++ {
+		prefix := strings.Repeat("+/", levels)
+		sh.hub.follow(prefix+"announce", prefix+"events/rpc")
+	}
+	for _, topic := range sh.topics {
 		sh.hub.follow("shellies/+/" + topic)
 	}
+	sh.hub.follow("shellies/+/+/relay/+", "shellies/+/+/sensor/+")
 	for _, d := range sh.byKey {
 		d.asked = false
+		d.heard = false
+		d.unanswered = 0
+		d.due = time.Time{}
 		sh.follow(d)
 	}
 	if sh.announced.IsZero() || time.Since(sh.announced) >= announceEvery {
@@ -68,8 +93,13 @@ func (sh *shelly) Start() {
 }
 
 func (sh *shelly) follow(d *shellyDevice) {
+	prefix := d.prefix.topic
 	if d.rpc {
-		sh.hub.follow(d.prefix+"/online", d.prefix+"/events/rpc", d.prefix+"/status/+")
+		sh.hub.follow(prefix+"/online", prefix+"/events/rpc", prefix+"/status/+")
+	} else if strings.Contains(d.id, "/") {
+		for _, topic := range sh.topics {
+			sh.hub.follow(prefix + "/" + topic)
+		}
 	}
 }
 
@@ -77,26 +107,30 @@ func (sh *shelly) follow(d *shellyDevice) {
 func (sh *shelly) device(id, prefix string, rpc bool) *shellyDevice {
 	key := shellyKey + strings.ToLower(id)
 	d := sh.byKey[key]
-	if d != nil && (prefix == "" || prefix == d.prefix) && (d.rpc || !rpc) {
+	if d != nil && (prefix == "" || prefix == d.prefix.topic) && (d.rpc || !rpc) {
 		return d
 	}
 	if prefix == "" && d != nil {
-		prefix = d.prefix
+		prefix = d.prefix.topic
 	} else if prefix == "" && rpc {
 		prefix = id
 	}
 	prefix = cmp.Or(prefix, "shellies/"+id)
-	if id == "" || len(id) > 64 || !client.ValidTopic(prefix) || d == nil && !sh.hub.hasRoom(len(sh.byKey), prefix) {
+	if id == "" || len(id) > 64 || d == nil && !sh.hub.hasRoom(len(sh.byKey), prefix) {
+		return nil
+	}
+	p := sh.prefix(prefix)
+	if p == nil {
 		return nil
 	}
 	if d == nil {
 		d = &shellyDevice{key: key, id: strings.Clone(id)}
 		sh.byKey[key] = d
-	} else if sh.byPrefix[d.prefix] == d {
-		delete(sh.byPrefix, d.prefix)
+	} else {
+		d.prefix.devices = slices.DeleteFunc(d.prefix.devices, func(other *shellyDevice) bool { return other == d })
 	}
-	d.prefix, d.rpc, d.asked = strings.Clone(prefix), rpc, false
-	sh.byPrefix[d.prefix] = d
+	d.prefix, d.rpc, d.asked = p, rpc, false
+	p.devices = append(p.devices, d)
 	sh.follow(d)
 	return d
 }
@@ -116,10 +150,16 @@ func (sh *shelly) with(d *shellyDevice, live bool, read func(*sensor.Sensor)) bo
 		family, _, _ := strings.Cut(strings.TrimPrefix(d.key, shellyKey+"shelly"), "-")
 		s.Sleeps = slices.Contains(strings.Fields("ht flood dw dw2 button1 smoke plusht plussmoke htg3 floodg4"), family)
 		d.asked, d.switches = false, nil
+		sh.forgetMACs(d)
 	}
 	read(s)
-	if s.Watched = d.rpc && !s.Sleeps; live {
+	s.HasWill = !s.Sleeps
+	s.Watched = d.rpc && !s.Sleeps
+	if len(d.macs) > 1 {
+		s.Doubt("another Shelly device has its ID; " + sharedPrefix)
+	} else if live {
 		sh.introduce(d)
+		d.hear()
 		s.Hear()
 	}
 	return true
@@ -129,9 +169,9 @@ func (sh *shelly) with(d *shellyDevice, live bool, read func(*sensor.Sensor)) bo
 func (sh *shelly) introduce(d *shellyDevice) {
 	if !d.asked && d.rpc {
 		sh.ask(d, callInfo, "Shelly.GetDeviceInfo", "")
-		sh.ask(d, callStatus, "Shelly.GetStatus", "")
+		sh.askStatus(d)
 	} else if !d.asked {
-		sh.hub.ask(d.prefix+"/command", "announce")
+		sh.hub.ask(d.prefix.topic+"/command", "announce")
 	}
 	d.asked = true
 }
@@ -145,45 +185,88 @@ func (sh *shelly) Receive(m client.Message) bool {
 	case last == "announce":
 		return sh.readAnnouncement(rest, parseJSON(m.Payload), live)
 	case last == "online":
-		return sh.readWill(rest, m.Payload, live)
+		return sh.readWill(rest, m)
 	case last == "rpc" && (rest == sh.src || level == "events"):
 		return sh.readFrame(above, parseJSON(m.Payload), live)
-	case level == "status" && sh.byPrefix[above] != nil:
-		d, status := sh.byPrefix[above], parseJSON(m.Payload)
-		return status.IsObject() && sh.with(d, live, func(s *sensor.Sensor) { sh.readComponent(d, s, last, status, live) })
+	case level == "status" && len(sh.at(above)) > 0:
+		return sh.readStatus(sh.at(above), last, m)
 	}
 	return sh.readFirstGeneration(m)
 }
 
 // readWill overlooks that of a device which sleeps, since that goes offline after each report.
-func (sh *shelly) readWill(prefix, payload string, live bool) bool {
-	d, present := sh.byPrefix[prefix], payload == "true"
-	if !present && payload != "false" {
-		return d != nil
+func (sh *shelly) readWill(prefix string, m client.Message) bool {
+	devices, present := sh.at(prefix), m.Payload == "true"
+	if !present && m.Payload != "false" {
+		return len(devices) > 0
 	}
-	if above, id := cutLast(prefix); d == nil && strings.HasPrefix(id, "shelly") && strings.Contains(id, "-") { // as the maker names them
-		d = sh.device(id, prefix, above != "shellies")
+	if len(devices) > 1 {
+		sh.readSharedWill(devices, present)
+		return true
 	}
+	var d *shellyDevice
+	if len(devices) == 1 {
+		d = devices[0]
+	} else {
+		d = sh.deviceOfWill(prefix, m.Retained)
+	}
+	if d == nil {
+		return false
+	}
+	live := sh.hub.isLive(d.key, m)
 	return sh.with(d, live && present, func(s *sensor.Sensor) {
 		if !s.Sleeps {
-			s.Will(present, live)
+			s.Will(present, !m.Retained)
+		}
+		if !present && len(d.macs) == 1 { // the next one with its ID replaces it
+			sh.forgetMACs(d)
 		}
 		if present && d.rpc { // it may have restarted with other firmware
-			d.asked = d.asked && !live
+			d.asked = d.asked && m.Retained
 			sh.introduce(d)
 		}
 	})
 }
 
+// deviceOfWill finds a device by a prefix that ends in an ID as the maker gives them, or returns nil.
+// A retained will may be from before the device got another prefix.
+func (sh *shelly) deviceOfWill(prefix string, retained bool) *shellyDevice {
+	above, id := cutLast(prefix)
+	if !strings.HasPrefix(id, "shelly") || !strings.Contains(id, "-") || strings.HasPrefix(above, "shellies/") {
+		return nil
+	}
+	if retained && sh.byKey[shellyKey+strings.ToLower(id)] != nil {
+		return nil
+	}
+	return sh.device(id, prefix, above != "shellies")
+}
+
+// readSharedWill has the devices with one prefix asked, since the will does not say whose it is.
+func (sh *shelly) readSharedWill(devices []*shellyDevice, present bool) {
+	for _, d := range devices {
+		d.due = time.Time{}
+		if s := sh.hub.Get(d.key); !present && !s.Sleeps {
+			d.heard = false
+			s.Doubt("one of the Shelly devices with its prefix has disconnected; " + sharedPrefix)
+		}
+	}
+}
+
 func (sh *shelly) readAnnouncement(prefix string, r gjson.Result, live bool) bool {
-	if !r.Get("fw_ver").Exists() && !r.Get("fw_id").Exists() {
+	id, rpc := r.Get("id").Str, r.Get("gen").Int() >= 2
+	if !r.Get("fw_ver").Exists() && !r.Get("fw_id").Exists() || strings.HasSuffix(prefix, "/shellies") {
 		return false
 	}
 	if prefix == "shellies" {
 		prefix = ""
+	} else if !rpc && prefix != "shellies/"+id { // its values could not be read there
+		return false
 	}
-	d := sh.device(r.Get("id").Str, prefix, r.Get("gen").Int() >= 2)
+	d := sh.device(id, prefix, rpc)
 	return sh.with(d, live, func(s *sensor.Sensor) {
+		if !d.rpc && live {
+			sh.noteMAC(d, macOf(r.Get("mac").Str))
+		}
 		d.asked = d.asked || !d.rpc
 		sh.describe(s, r, live)
 	})
@@ -213,11 +296,15 @@ func shellyVersion(build string) string {
 
 func (sh *shelly) readFirstGeneration(m client.Message) bool {
 	below, is := strings.CutPrefix(m.Topic, "shellies/")
-	id, path, _ := strings.Cut(below, "/")
-	if d := sh.byPrefix["shellies/"+id]; !is || path == "" || d != nil && d.rpc || strings.HasSuffix(path, "command") {
+	if !is {
 		return false
 	}
-	live, info, v := !m.Retained, parseJSON(m.Payload), toggle(toggle(sensor.Parse(m.Payload), "on", "off"), "open", "close")
+	id, path := sh.splitFirstGeneration(below)
+	if devices := sh.at("shellies/" + id); path == "" || len(devices) > 0 && devices[0].rpc || strings.HasSuffix(path, "command") {
+		return false
+	}
+	live := sh.hub.isLive(shellyKey+strings.ToLower(id), m)
+	info, v := parseJSON(m.Payload), toggle(toggle(sensor.Parse(m.Payload), "on", "off"), "open", "close")
 	if path == "info" && !info.IsObject() || path != "info" && v.Kind == sensor.Text && len(v.Text) > 32 {
 		return false
 	}
@@ -278,9 +365,9 @@ func reportFirstGeneration(s *sensor.Sensor, name string, v sensor.Value, live b
 }
 
 func (sh *shelly) Set(s *sensor.Sensor, wishes []Wish) (c Command, _ error) {
-	d := sh.byKey[s.Key()]
-	if d == nil {
-		return c, ErrUndiscovered
+	d, err := sh.addressee(s)
+	if err != nil {
+		return c, err
 	}
 	for _, w := range wishes {
 		v, err := s.Declared(w.Name, w.Text)
@@ -290,22 +377,24 @@ func (sh *shelly) Set(s *sensor.Sensor, wishes []Wish) (c Command, _ error) {
 		case d.rpc:
 			c.Messages = append(c.Messages, sh.setSwitch(d, w.Name, v)...)
 		default:
-			c.Messages = append(c.Messages, Publication{d.prefix + "/" + strings.ReplaceAll(w.Name, "_", "/") + "/command", v.String()})
+			c.Messages = append(c.Messages, Publication{Topic: d.prefix.topic + "/" + strings.ReplaceAll(w.Name, "_", "/") + "/command", Payload: v.String()})
 		}
 	}
 	return c, nil
 }
 
 func (sh *shelly) Update(s *sensor.Sensor, version, url string) (Command, error) {
-	d, offered, version := sh.byKey[s.Key()], s.Fact(sensor.Offered), shellyVersion(version)
+	d, err := sh.addressee(s)
+	if err != nil {
+		return Command{}, err
+	}
+	offered, version := s.Fact(sensor.Offered), shellyVersion(version)
 	call := func(name, value string) Command {
 		return Command{Messages: []Publication{sh.call(d, callUpdate, "Shelly.Update", object(name, quote(value)))}, Confirmed: true}
 	}
 	switch {
-	case d == nil:
-		return Command{}, ErrUndiscovered
 	case !d.rpc:
-		return command(d.prefix+"/command", "update_fw"), onlyNewest(offered, version, url)
+		return command(d.prefix.topic+"/command", "update_fw"), onlyNewest(offered, version, url)
 	case url != "":
 		return call("url", url), nil
 	case sensor.SameVersion(d.beta, version):

@@ -4,61 +4,136 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/tidwall/gjson"
 
+	"warren/fleet/poller/mqtt/client"
 	"warren/fleet/poller/mqtt/sensor"
 )
 
-// The IDs of calls, which tell what an answer is about.
+// The sorts of calls. A call's ID is its sort plus callSorts times the number of its prefix.
 const (
 	callInfo = iota + 1
 	callStatus
 	callConfig
 	callSet
 	callUpdate
+	callSorts
+)
+
+const (
+	// A device is asked for its status every statusEvery, since it notifies only of changes. After
+	// a question without an answer it is asked every retryEvery, and is offline after retries of those.
+	statusEvery, retryEvery, retries = 3 * time.Minute, 30 * time.Second, 4
+	// One that has never answered may not be able to, and is offline only after about a day.
+	retriesIfNeverAnswered = int(26 * time.Hour / statusEvery)
 )
 
 // maxSwitches is more than any device has.
 const maxSwitches = 8
 
 // call words one. params is empty or a JSON object.
-func (sh *shelly) call(d *shellyDevice, id int, method, params string) Publication {
-	members := []string{"id", strconv.Itoa(id), "src", quote(sh.src), "method", quote(method)}
+func (sh *shelly) call(d *shellyDevice, sort int64, method, params string) Publication {
+	members := []string{"id", strconv.FormatInt(sort+callSorts*d.prefix.number, 10), "src", quote(sh.src), "method", quote(method)}
 	if params != "" {
 		members = append(members, "params", params)
 	}
-	return Publication{d.prefix + "/rpc", object(members...)}
+	return Publication{Topic: d.prefix.topic + "/rpc", Payload: object(members...)}
 }
 
-func (sh *shelly) ask(d *shellyDevice, id int, method, params string) {
-	p := sh.call(d, id, method, params)
+func (sh *shelly) ask(d *shellyDevice, sort int64, method, params string) {
+	p := sh.call(d, sort, method, params)
 	sh.hub.ask(p.Topic, p.Payload)
+}
+
+func (sh *shelly) askStatus(d *shellyDevice) {
+	sh.ask(d, callStatus, "Shelly.GetStatus", "")
+	d.unanswered++
+	d.due = time.Now().Add(retryEvery)
+	if d.unanswered > retries {
+		d.due = time.Now().Add(statusEvery)
+	}
+}
+
+// hear takes any live message as an answer.
+func (d *shellyDevice) hear() {
+	if d.unanswered > 0 {
+		d.due = time.Now().Add(statusEvery)
+	}
+	d.unanswered = 0
+	d.heard = true
+}
+
+// askAgain asks the devices that are due, and finds those that no longer answer. One that is heard
+// but has never answered is left to its last will.
+func (sh *shelly) askAgain() {
+	if len(sh.hub.questions) > 0 { // earlier ones have not been sent yet
+		return
+	}
+	now := time.Now()
+	for _, d := range sh.byKey {
+		if !d.rpc || now.Before(d.due) || d.heard && !d.answers {
+			continue
+		}
+		s := sh.hub.Get(d.key)
+		if s == nil || s.Sleeps {
+			continue
+		}
+		if d.answers && d.unanswered >= retries || d.unanswered >= retriesIfNeverAnswered {
+			s.Unanswered()
+		}
+		sh.askStatus(d)
+	}
+}
+
+// readStatus takes the whole status of a component on a topic of its own, which does not name its sender.
+func (sh *shelly) readStatus(devices []*shellyDevice, component string, m client.Message) bool {
+	if len(devices) > 1 {
+		sh.hub.Ignore("is on a topic of several Shelly devices; "+sharedPrefix, m.Topic)
+		return true
+	}
+	d, status := devices[0], parseJSON(m.Payload)
+	live := sh.hub.isLive(d.key, m)
+	return status.IsObject() && sh.with(d, live, func(s *sensor.Sensor) {
+		sh.readComponent(d, s, component, status, live)
+		if prefix := strings.ReplaceAll(component, ":", "_") + "_"; live {
+			s.EndReport(sensor.Whole, func(name string) bool { return strings.HasPrefix(name, prefix) })
+		}
+	})
 }
 
 // readFrame takes a notification below a prefix, or the answer to a call, which has no prefix.
 func (sh *shelly) readFrame(prefix string, frame gjson.Result, live bool) bool {
-	if !strings.HasPrefix(strings.ToLower(frame.Get("src").Str), "shelly") {
+	src, isAnswer := frame.Get("src").Str, prefix == ""
+	if !strings.HasPrefix(strings.ToLower(src), "shelly") {
 		return false
 	}
-	d := sh.device(frame.Get("src").Str, prefix, true)
+	// Whoever answers takes commands where the call went. Its ID is only the prefix that is tried first.
+	if called := sh.byNumber[frame.Get("id").Int()/callSorts]; isAnswer && called != nil && called.topic != src {
+		prefix = called.topic
+	}
+	d := sh.device(src, prefix, true)
 	return sh.with(d, live, func(s *sensor.Sensor) {
+		d.answers = d.answers || isAnswer
+		whole := frame.Get("method").Str == "NotifyFullStatus"
 		status, result, failure := frame.Get("params"), frame.Get("result"), frame.Get("error.message")
-		switch id := frame.Get("id").Int(); {
-		case prefix != "":
+		switch id := frame.Get("id").Int() % callSorts; {
+		case !isAnswer:
 			sh.readEvents(d, s, status.Get("events"), live)
 		case id == callUpdate && failure.Exists():
 			s.Answer(sensor.Failed, shortText(failure))
 		case id == callUpdate:
 			s.Answer(sensor.Taken, "")
 		case failure.Exists():
-			sh.hub.Ignore("is the error of a Shelly device, which may want a password for calls", d.prefix+"/rpc")
+			sh.hub.Ignore("is the error of a Shelly device, which may want a password for calls", d.prefix.topic+"/rpc")
 		case id == callInfo:
 			sh.describe(s, result, live)
 		case id == callConfig:
 			readSwitchConfig(s, result, live)
 		case id == callStatus:
 			status = result
+			whole = true
 		}
 		status.ForEach(func(component, r gjson.Result) bool {
 			if r.IsObject() {
@@ -66,6 +141,9 @@ func (sh *shelly) readFrame(prefix string, frame gjson.Result, live bool) bool {
 			}
 			return true
 		})
+		if whole && live {
+			s.EndReport(sensor.Whole, nil)
+		}
 	})
 }
 
@@ -101,8 +179,12 @@ func (sh *shelly) readComponent(d *shellyDevice, s *sensor.Sensor, component str
 	case "wifi":
 		s.Note(sensor.Address, status.Get("sta_ip").Str, sensor.TrustOf(live))
 	case "devicepower":
+		name := "battery"
+		if id != "0" && id != "" {
+			name += "_" + id
+		}
 		if percent := status.Get("battery.percent"); percent.Exists() {
-			report(s, "battery", valueOf(percent), live, sensor.Meaning{Unit: "%"})
+			report(s, name, valueOf(percent), live, sensor.Meaning{Unit: "%"})
 		}
 		return
 	case "switch":

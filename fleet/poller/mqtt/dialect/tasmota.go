@@ -16,18 +16,21 @@ import (
 const (
 	tasmotaKey  = "tasmota:"
 	sharedTopic = "give each a Topic of its own, or delete the retained tasmota/discovery/MAC/config of one that is gone"
+	// groupTopic is the one on which all devices take commands, unless they are told otherwise.
+	groupTopic = "tasmotas"
 )
 
 // Tasmota finds devices by Tasmota's own discovery. A sensor's key is its MAC address.
 func Tasmota(hub *Hub) Dialect {
-	return &tasmota{hub: hub, byKey: map[string]*tasmotaDevice{}, byTopic: map[string][]*tasmotaDevice{}}
+	return &tasmota{hub: hub, byKey: map[string]*tasmotaDevice{}, byTopic: map[string][]*tasmotaDevice{}, byCommand: map[string][]*tasmotaDevice{}}
 }
 
 type tasmota struct {
 	hub   *Hub
 	byKey map[string]*tasmotaDevice
-	// byTopic has each device by stat and by tele. Those with copied settings share their topics.
-	byTopic map[string][]*tasmotaDevice
+	// byTopic has each device by stat and by tele, and byCommand by cmnd. Those with copied
+	// settings share their topics.
+	byTopic, byCommand map[string][]*tasmotaDevice
 }
 
 type tasmotaDevice struct {
@@ -41,6 +44,10 @@ type tasmotaDevice struct {
 	// relays are the commands for them: POWER, or POWER1 and so on.
 	relays        []string
 	light, sleeps bool
+	// onGroupTopic tells that its own topic is groupTopic.
+	onGroupTopic bool
+	// sensed tells that a SENSOR has come since the last STATE.
+	sensed bool
 }
 
 func (*tasmota) Name() string { return "tasmota" }
@@ -58,7 +65,7 @@ func (t *tasmota) Receive(m client.Message) bool {
 		t.readConfig(tasmotaKey+strings.ToLower(id), m)
 		return true
 	}
-	devices, live := t.byTopic[topic], !m.Retained
+	devices := t.byTopic[topic]
 	if last == "LWT" {
 		t.hub.keepWill(m)
 	}
@@ -76,13 +83,14 @@ func (t *tasmota) Receive(m client.Message) bool {
 		return true
 	}
 	d := devices[0]
+	live := t.hub.isLive(d.key, m)
 	s := t.claim(d, live && m.Payload != d.offline)
 	if s == nil {
 		return true
 	}
 	switch body := parseJSON(m.Payload); {
 	case last == "LWT":
-		d.readWill(s, m.Payload, live)
+		d.readWill(s, m.Payload, !m.Retained)
 		live = live && m.Payload == d.online
 	case body.IsObject():
 		d.read(s, last, body, live)
@@ -117,14 +125,14 @@ func (t *tasmota) readConfig(key string, m client.Message) {
 	}
 	if old != nil {
 		for _, topic := range []string{old.stat, old.tele} {
-			if t.byTopic[topic] = slices.DeleteFunc(t.byTopic[topic], func(other *tasmotaDevice) bool { return other == old }); len(t.byTopic[topic]) == 0 {
-				delete(t.byTopic, topic)
-			}
+			removeFrom(t.byTopic, topic, old)
 		}
+		removeFrom(t.byCommand, old.cmnd, old)
+		defer t.doubtAt(old.tele)
 		delete(t.byKey, key)
 	}
 	if d == nil {
-		t.hub.Remove(key)
+		t.hub.Leave(key)
 		return
 	}
 	if !t.hub.hasRoom(len(t.byTopic), m.Topic) || !t.hub.hasRoom(len(t.byKey), m.Topic) {
@@ -134,10 +142,26 @@ func (t *tasmota) readConfig(key string, m client.Message) {
 	for _, topic := range slices.Compact([]string{d.stat, d.tele}) {
 		t.byTopic[topic] = append(t.byTopic[topic], d)
 	}
+	t.byCommand[d.cmnd] = append(t.byCommand[d.cmnd], d)
+	defer t.doubtAt(d.tele)
 	t.hub.follow(d.tele+"/+", d.stat+"/+")
 	if s, _ := t.hub.Claim(key, t.Name(), !m.Retained); s != nil {
 		if t.describe(d, s); !m.Retained {
 			s.Restarted()
+		}
+	}
+}
+
+// doubtAt makes the devices that share a topic unknown, and ends that for one that is alone again.
+func (t *tasmota) doubtAt(tele string) {
+	devices := t.byTopic[tele]
+	why := ""
+	if len(devices) > 1 {
+		why = "another Tasmota device has its topic; " + sharedTopic
+	}
+	for _, d := range devices[max(len(devices)-2, 0):] { // earlier ones are unknown already
+		if s := t.hub.Get(d.key); s != nil {
+			s.Doubt(why)
 		}
 	}
 }
@@ -149,16 +173,22 @@ func parseTasmota(key string, c gjson.Result) *tasmotaDevice {
 	d := &tasmotaDevice{
 		key: key, mac: macOf(mac), name: text("dn", topic), model: text("md", ""), firmware: tasmotaVersion(text("sw", "")), address: text("ip", ""),
 		off: text("state.0", "OFF"), on: text("state.1", "ON"), online: text("onln", "Online"), offline: text("ofln", "Offline"),
-		light: c.Get("lt_st").Int() > 0, sleeps: c.Get("dslp").Bool(),
+		light: c.Get("lt_st").Int() > 0, sleeps: c.Get("dslp").Bool(), onGroupTopic: topic == groupTopic,
 	}
 	if d.name == "Tasmota" { // as every new device is called
 		d.name = topic
 	}
-	full := func(prefix string) string {
-		fill := strings.NewReplacer("%prefix%", prefix, "%topic%", topic, "%hostname%", text("hn", ""), "%id%", mac[max(len(mac)-6, 0):])
-		return strings.TrimSuffix(fill.Replace(text("ft", "%prefix%/%topic%/")), "/")
+	full := func(pattern, prefix string) string {
+		fill := strings.NewReplacer("%prefix%", prefix, "%topic%", topic, "%hostname%", text("hn", ""), "%id%", mac)
+		return strings.TrimSuffix(strings.ReplaceAll(fill.Replace(pattern), "//", "/"), "/")
 	}
-	d.cmnd, d.stat, d.tele = full(text("tp.0", "cmnd")), full(text("tp.1", "stat")), full(text("tp.2", "tele"))
+	pattern := text("ft", "%prefix%/%topic%/")
+	d.stat = full(pattern, text("tp.1", "stat"))
+	d.tele = full(pattern, text("tp.2", "tele"))
+	if !strings.Contains(pattern, "%prefix%") { // the firmware adds it for commands, or it would hear itself
+		pattern += "/%prefix%"
+	}
+	d.cmnd = full(pattern, text("tp.0", "cmnd"))
 	for i, kind := range texts(c.Get("rl")) {
 		if kind == "1" || kind == "2" { // a relay or a light, and no shutter
 			d.relays = append(d.relays, "POWER"+strconv.Itoa(i+1))
@@ -208,6 +238,7 @@ func (t *tasmota) claim(d *tasmotaDevice, live bool) *sensor.Sensor {
 
 func (t *tasmota) describe(d *tasmotaDevice, s *sensor.Sensor) {
 	s.Sleeps = d.sleeps
+	s.HasWill = !d.sleeps
 	s.Note(sensor.Name, d.name, sensor.Current)
 	s.Note(sensor.Model, d.model, sensor.Current)
 	s.Note(sensor.Firmware, d.firmware, sensor.Current)
@@ -233,6 +264,10 @@ func (d *tasmotaDevice) read(s *sensor.Sensor, last string, body gjson.Result, l
 			}
 			s.Report(name, v, live, sensor.Meaning{Unit: tasmotaUnit(name, degrees)})
 		})
+		if live && !body.Get("ZbReceived").Exists() && !body.Get("ZbInfo").Exists() {
+			s.EndReport(sensor.Whole, isProbe)
+			d.sensed = true
+		}
 	case "INFO1", "STATUS2":
 		if version := tasmotaVersion(cmp.Or(body.Get("Info1.Version").Str, body.Get("Version").Str, body.Get("StatusFWR.Version").Str)); version != "" {
 			if s.Note(sensor.Firmware, version, sensor.TrustOf(live)); live && last == "INFO1" {
@@ -242,6 +277,22 @@ func (d *tasmotaDevice) read(s *sensor.Sensor, last string, body gjson.Result, l
 	default: // STATE, RESULT, and results on a topic of the command's name
 		flatten("", body, func(name string, v sensor.Value) { d.readResult(s, name, v, live) })
 	}
+	if last == "STATE" && live {
+		if !d.sensed { // a device whose only probe has failed sends no SENSOR
+			s.EndReport(sensor.Whole, isProbe)
+		}
+		d.sensed = false
+	}
+}
+
+// isProbe tells whether a value is one that each SENSOR has while its probe works. The others are
+// of STATE, or of Zigbee devices, each of which reports by itself.
+func isProbe(name string) bool {
+	switch strings.TrimRight(name, "0123456789") {
+	case "power", "dimmer", "vcc", "uptimesec", "wifi_rssi", "wifi_signal", "battery":
+		return false
+	}
+	return !strings.HasPrefix(name, "zb")
 }
 
 func (d *tasmotaDevice) readResult(s *sensor.Sensor, name string, v sensor.Value, live bool) {
@@ -290,8 +341,12 @@ func (t *tasmota) addressee(s *sensor.Sensor) (*tasmotaDevice, error) {
 	if d == nil {
 		return nil, ErrUndiscovered
 	}
-	if len(t.byTopic[d.stat]) > 1 {
-		return nil, errors.New("nothing was sent, since several Tasmota devices have this one's topic; " + sharedTopic)
+	shared := len(t.byTopic[d.stat]) > 1 || len(t.byCommand[d.cmnd]) > 1 || d.onGroupTopic && len(t.byKey) > 1
+	for above, _ := cutLast(d.cmnd); above != ""; above, _ = cutLast(above) { // a device obeys all below its topic
+		shared = shared || len(t.byCommand[above]) > 0
+	}
+	if shared {
+		return nil, errors.New(notSentToMany + sharedTopic)
 	}
 	return d, nil
 }
@@ -308,7 +363,7 @@ func (t *tasmota) Set(s *sensor.Sensor, wishes []Wish) (c Command, _ error) {
 		}
 		for command := range d.controls() {
 			if strings.EqualFold(command, w.Name) {
-				c.Messages = append(c.Messages, Publication{d.cmnd + "/" + command, v.String()})
+				c.Messages = append(c.Messages, Publication{Topic: d.cmnd + "/" + command, Payload: v.String()})
 			}
 		}
 	}
@@ -323,8 +378,8 @@ func (t *tasmota) Update(s *sensor.Sensor, _, url string) (Command, error) {
 	}
 	c := Command{Confirmed: true}
 	if url != "" {
-		c.Messages = append(c.Messages, Publication{d.cmnd + "/OtaUrl", url})
+		c.Messages = append(c.Messages, Publication{Topic: d.cmnd + "/OtaUrl", Payload: url})
 	}
-	c.Messages = append(c.Messages, Publication{d.cmnd + "/Upgrade", "1"})
+	c.Messages = append(c.Messages, Publication{Topic: d.cmnd + "/Upgrade", Payload: "1"})
 	return c, nil
 }

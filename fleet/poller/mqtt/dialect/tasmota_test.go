@@ -40,7 +40,7 @@ func TestTasmotaValuesAndWill(t *testing.T) {
 func TestTasmotaCommands(t *testing.T) {
 	s := newStand(t)
 	s.retained(tasmotaConfig, tasmotaDescription("13.1.0", "home/%id%/%topic%/%prefix%"))
-	const home = "home/DDEEFF/plug/"
+	const home = "home/AABBCCDDEEFF/plug/"
 	same(t, "settings", s.set(tasmotaPlug, "TelePeriod=60", "power=true"), home+"cmnd/TelePeriod 60\n"+home+"cmnd/POWER ON")
 	contains(t, s.set(tasmotaPlug, "reset=1"), "it has ledstate, power, poweronstate, teleperiod")
 	s.live(home+"stat/RESULT", `{"TelePeriod":60}`)

@@ -32,7 +32,8 @@ type payload struct {
 	json gjson.Result
 }
 
-// An expression gives None for what a message lacks. A number has its spelling as its Text.
+// An expression gives None for what a message lacks. A number has its spelling as its Text, and
+// so has an empty list or object, which is a boolean that is false.
 type expression func(payload) sensor.Value
 
 // templates compiles each text once.
@@ -118,7 +119,7 @@ func (p *parser) conditional() expression {
 		holds := v.Number != 0 || v.Kind == sensor.Text && v.Text != ""
 		if other != nil {
 			w := other(in)
-			holds = negated != ((v.Kind == sensor.Text) == (w.Kind == sensor.Text) && v.Number == w.Number && (v.Kind != sensor.Text || v.Text == w.Text))
+			holds = negated != ((v.Kind == sensor.Text) == (w.Kind == sensor.Text) && (v.Kind == sensor.Text && v.Text == w.Text || v.Kind != sensor.Text && numberOf(v) == numberOf(w)))
 		}
 		switch {
 		case defined && v.Kind == sensor.None && then(in).Kind != sensor.None: // so otherwise is no default for a missing reading
@@ -167,7 +168,7 @@ func numberOf(v sensor.Value) float64 {
 		if n, err := strconv.ParseFloat(strings.TrimSpace(v.Text), 64); err == nil {
 			return n
 		}
-	} else if v.Kind != sensor.None {
+	} else if v.Kind == sensor.Number || v.Kind == sensor.Boolean && v.Text == "" {
 		return v.Number
 	}
 	return math.NaN()
@@ -276,6 +277,8 @@ func (p *parser) path() expression {
 		v := valueOf(r)
 		if r.Type == gjson.Number {
 			v.Text = r.Raw
+		} else if r.Type == gjson.JSON && strings.Trim(r.Raw[1:], " \t\r\n]}") == "" {
+			v = sensor.Bool(false, r.Raw)
 		} else if r.Type == gjson.JSON || r.Exists() && r.Type == gjson.Null {
 			v = sensor.Value{Kind: sensor.Text, Text: strings.TrimPrefix(r.Raw, "null")}
 		}

@@ -2,6 +2,7 @@ package dialect
 
 import (
 	"cmp"
+	"errors"
 	"maps"
 	"slices"
 	"strconv"
@@ -16,44 +17,59 @@ import (
 
 const (
 	zigbeeName, zigbeeKey = "zigbee2mqtt", "zigbee:"
-	// A bridge that starts publishes its cache of each device's state within cacheWindow.
-	cacheWindow = time.Minute
-	// A state whose last_seen is older than staleAfter is no news. That allows for a wrong clock.
-	staleAfter   = 15 * time.Minute
-	updateAnswer = "/bridge/response/device/ota_update/update"
+	// homeAssistantStatus is where a bridge learns, by default, that Home Assistant has started.
+	homeAssistantStatus = "homeassistant/status"
+	sharedName          = "give each a friendly name of its own"
+	updateAnswer        = "/bridge/response/device/ota_update/update"
 )
 
 // Zigbee2MQTT reads the bridge at a base topic, and any whose base topic has one level. A sensor's
 // key is its IEEE address, so it outlasts a new name.
 func Zigbee2MQTT(hub *Hub, base string) Dialect {
-	return &zigbee{hub: hub, base: base, bridges: map[string]*bridge{}, byKey: map[string]*zigbeeDevice{}, byTopic: map[string]*zigbeeDevice{}}
+	return &zigbee{hub: hub, base: base, bridges: map[string]*bridge{}, byKey: map[string]*zigbeeDevice{}, byTopic: map[string][]*zigbeeDevice{}}
 }
 
 type zigbee struct {
 	hub  *Hub
 	base string
-	// bridges are by their base topics, and byTopic has the devices by those of their states.
-	bridges        map[string]*bridge
-	byKey, byTopic map[string]*zigbeeDevice
+	// bridges are by their base topics.
+	bridges map[string]*bridge
+	// byKey has the entry that counts for each sensor. A device that has moved to another bridge
+	// can still be in the list of the earlier one.
+	byKey map[string]*zigbeeDevice
+	// byTopic has all entries by the topics of their states.
+	byTopic map[string][]*zigbeeDevice
 }
 
 type bridge struct {
 	base string
-	// list is the digest of its devices.
-	list uint64
-	// restarted is when it last came back.
+	// list is the digest of its devices, which are by their IEEE addresses. grouped are those in a group.
+	list    uint64
+	devices map[string]*zigbeeDevice
+	grouped map[string]bool
+	// restarted is when it or Home Assistant last came back.
 	restarted time.Time
+	// stated tells that its state is known, and heard that it has sent something on this connection.
+	stated, heard bool
 }
 
+// zigbeeDevice is an entry in the list of a bridge.
 type zigbeeDevice struct {
 	bridge                                     *bridge
 	ieee, name, vendor, model, firmware, topic string
 	exposes                                    map[string]expose
-	// state and lastSeen are of its last message, which came after restarted of its bridge.
-	state     uint64
+	// lastSeen is of its last state, which came after restarted of its bridge.
 	lastSeen  string
 	restarted time.Time
+	// stated tells that it has had a state, heard that one came from the device, and watched that
+	// it has an availability.
+	stated, heard, watched bool
+	// unavailable is since when the bridge says that it is offline, or zero. held is the last state since.
+	unavailable, heldAt time.Time
+	held                string
 }
+
+func (d *zigbeeDevice) key() string { return zigbeeKey + d.ieee }
 
 // expose is one property of a device's state.
 type expose struct {
@@ -66,8 +82,9 @@ func (*zigbee) Name() string { return zigbeeName }
 
 func (z *zigbee) Start() {
 	z.followBridge(z.base)
-	z.hub.follow("+/bridge/devices")
-	for base := range z.bridges {
+	z.hub.follow("+/bridge/devices", homeAssistantStatus)
+	for base, b := range z.bridges {
+		b.heard = false
 		z.followBridge(base)
 	}
 	for topic := range z.byTopic {
@@ -76,31 +93,71 @@ func (z *zigbee) Start() {
 }
 
 func (z *zigbee) followBridge(base string) {
-	z.hub.follow(base+"/bridge/devices", base+"/bridge/state", base+updateAnswer, base+"/+", base+"/+/availability")
+	z.hub.follow(base+"/bridge/devices", base+"/bridge/state", base+"/bridge/groups", base+"/bridge/health", base+updateAnswer, base+"/+", base+"/+/availability")
 }
 
 func (z *zigbee) Receive(m client.Message) bool {
-	if d := z.byTopic[m.Topic]; d != nil {
-		z.readState(d, m)
+	if devices := z.byTopic[m.Topic]; len(devices) > 1 {
+		z.hub.Ignore("is on a topic of several Zigbee devices; "+sharedName, m.Topic)
+	} else if len(devices) == 1 {
+		z.hear(devices[0].bridge, m)
+		z.readState(devices[0], m)
 	} else if base, is := strings.CutSuffix(m.Topic, "/bridge/devices"); is {
 		return z.readList(base, m)
 	} else if base, is := strings.CutSuffix(m.Topic, "/bridge/state"); is {
 		z.hub.keepWill(m)
-		return z.readBridgeState(z.bridges[base], m.Payload, !m.Retained)
+		return z.readBridgeState(z.bridges[base], m)
 	} else if topic, is := strings.CutSuffix(m.Topic, "/availability"); is {
 		z.hub.keepWill(m)
-		if d = z.byTopic[topic]; d == nil {
-			return false
+		if devices := z.byTopic[topic]; len(devices) == 1 {
+			z.hear(devices[0].bridge, m)
+			z.readAvailability(devices[0], m.Payload, !m.Retained)
 		}
-		if s := z.claim(d, false); s != nil {
-			readAvailability(s, m.Payload, !m.Retained)
-		}
+		return len(z.byTopic[topic]) > 0
+	} else if base, is := strings.CutSuffix(m.Topic, "/bridge/groups"); is && z.bridges[base] != nil {
+		z.bridges[base].readGroups(parseJSON(m.Payload))
+	} else if base, is := strings.CutSuffix(m.Topic, "/bridge/health"); is && z.bridges[base] != nil {
+		z.hear(z.bridges[base], m)
 	} else if strings.HasSuffix(m.Topic, updateAnswer) && !m.Retained {
 		z.readAnswer(parseJSON(m.Payload))
 	} else {
+		if m.Topic == homeAssistantStatus && isBirth(m) {
+			for _, b := range z.bridges {
+				b.restarted = time.Now()
+			}
+		}
 		return false
 	}
 	return true
+}
+
+// hear takes a message of a bridge. One that is live shows that the bridge still watches its devices.
+func (z *zigbee) hear(b *bridge, m client.Message) {
+	if m.Retained || b.heard {
+		return
+	}
+	b.heard = true
+	for _, d := range b.devices {
+		if s := z.sensorOf(d); s != nil {
+			s.Vouch()
+		}
+	}
+}
+
+// sensorOf is nil for an entry that does not count, and for a sensor that has been forgotten.
+func (z *zigbee) sensorOf(d *zigbeeDevice) *sensor.Sensor {
+	if z.byKey[d.key()] != d {
+		return nil
+	}
+	return z.hub.Get(d.key())
+}
+
+func (b *bridge) readGroups(groups gjson.Result) {
+	b.grouped = map[string]bool{}
+	groups.Get("#.members.#.ieee_address|@flatten").ForEach(func(_, ieee gjson.Result) bool {
+		b.grouped[strings.ToLower(shortText(ieee))] = true
+		return true
+	})
 }
 
 // presence reads both forms: online, and {"state":"online"}.
@@ -109,26 +166,25 @@ func presence(payload string) (present, known bool) {
 	return word == "online", word == "online" || word == "offline"
 }
 
-func readAvailability(s *sensor.Sensor, payload string, live bool) {
-	present, known := presence(payload)
-	if s.Watched = known; known {
-		s.Will(present, live)
-	}
-}
-
-func (z *zigbee) readBridgeState(b *bridge, payload string, live bool) bool {
-	present, known := presence(payload)
-	if b == nil || !known || present != z.hub.Down[b.base] {
+// readBridgeState takes each online after the first as a start, since the bridge says it again
+// before it repeats its cache for Home Assistant.
+func (z *zigbee) readBridgeState(b *bridge, m client.Message) bool {
+	present, known := presence(m.Payload)
+	if b == nil || !known {
 		return b != nil
 	}
-	if z.hub.Down[b.base] = true; present {
-		delete(z.hub.Down, b.base)
-		if live {
-			b.restarted = time.Now()
-		}
+	if present && !m.Retained && b.stated {
+		b.restarted = time.Now()
 	}
-	for key, d := range z.byKey {
-		if s := z.hub.Get(key); s != nil && d.bridge == b {
+	b.stated = true
+	if present {
+		delete(z.hub.Down, b.base)
+		z.hear(b, m)
+	} else {
+		z.hub.Down[b.base] = true
+	}
+	for _, d := range b.devices {
+		if s := z.sensorOf(d); s != nil {
 			z.doubt(d, s)
 		}
 	}
@@ -136,9 +192,12 @@ func (z *zigbee) readBridgeState(b *bridge, payload string, live bool) bool {
 }
 
 func (z *zigbee) doubt(d *zigbeeDevice, s *sensor.Sensor) {
-	if z.hub.Down[d.bridge.base] {
+	switch {
+	case z.hub.Down[d.bridge.base]:
 		s.Doubt("its bridge, Zigbee2MQTT, is offline")
-	} else {
+	case len(z.byTopic[d.topic]) > 1:
+		s.Doubt("another Zigbee device has its topic; " + sharedName)
+	default:
 		s.Doubt("")
 	}
 }
@@ -157,50 +216,94 @@ func (z *zigbee) readList(base string, m client.Message) bool {
 		if !z.hub.hasRoom(len(z.bridges), m.Topic) {
 			return false
 		}
-		b = &bridge{base: base}
+		b = &bridge{base: base, devices: map[string]*zigbeeDevice{}}
 		z.bridges[base] = b
 		z.followBridge(base)
-		z.readBridgeState(b, z.hub.wills[base+"/bridge/state"], false)
+		z.readBridgeState(b, client.Message{Payload: z.hub.wills[base+"/bridge/state"], Retained: true})
 	}
 	b.list = sum
-	listed, models := map[string]bool{}, map[uint64]map[string]expose{}
-	list.ForEach(func(_, entry gjson.Result) bool {
-		ieee := strings.ToLower(shortText(entry.Get("ieee_address")))
-		if ieee != "" && len(ieee) <= 32 && entry.Get("type").Str != "Coordinator" && !entry.Get("disabled").Bool() {
-			listed[zigbeeKey+ieee] = true
-			z.readDevice(b, ieee, entry, models, !m.Retained)
-		}
-		return true
-	})
-	for key, d := range z.byKey {
-		if d.bridge == b && !listed[key] {
-			z.unroute(d)
-			delete(z.byKey, key)
-			z.hub.Remove(key)
-		}
-	}
+	z.readEntries(b, list, !m.Retained)
 	return true
 }
 
-func (z *zigbee) unroute(d *zigbeeDevice) {
-	if z.byTopic[d.topic] == d {
-		delete(z.byTopic, d.topic)
+func (z *zigbee) readEntries(b *bridge, list gjson.Result, live bool) {
+	var listed []*zigbeeDevice
+	earlier := b.devices
+	b.devices = map[string]*zigbeeDevice{}
+	models := map[uint64]map[string]expose{}
+	list.ForEach(func(_, entry gjson.Result) bool {
+		ieee := strings.ToLower(shortText(entry.Get("ieee_address")))
+		if ieee == "" || len(ieee) > 32 || entry.Get("type").Str == "Coordinator" || entry.Get("disabled").Bool() || b.devices[ieee] != nil {
+			return true
+		}
+		if earlier[ieee] == nil && !z.hub.hasRoom(len(z.byTopic)+len(listed), b.base) {
+			return true
+		}
+		d := cmp.Or(earlier[ieee], &zigbeeDevice{bridge: b, ieee: ieee})
+		b.devices[ieee] = d
+		listed = append(listed, d)
+		z.readDevice(d, entry, models)
+		return true
+	})
+	for ieee, d := range earlier {
+		if b.devices[ieee] == nil {
+			z.unlist(d)
+		}
+	}
+	for _, d := range listed {
+		if z.byKey[d.key()] == nil {
+			z.byKey[d.key()] = d
+		}
+		if z.byKey[d.key()] != d {
+			continue
+		}
+		if s, _ := z.hub.Claim(d.key(), zigbeeName, live && earlier[d.ieee] == nil); s != nil {
+			z.describe(d, s)
+		}
+	}
+}
+
+// unlist has a sensor leave, unless another bridge lists it too.
+func (z *zigbee) unlist(d *zigbeeDevice) {
+	removeFrom(z.byTopic, d.topic, d)
+	if z.byKey[d.key()] != d {
+		return
+	}
+	if other := z.elsewhere(d); other != nil {
+		z.prefer(other)
+		return
+	}
+	delete(z.byKey, d.key())
+	z.hub.Leave(d.key())
+}
+
+// elsewhere is the same device in the list of another bridge, or nil.
+func (z *zigbee) elsewhere(d *zigbeeDevice) *zigbeeDevice {
+	for _, b := range z.bridges {
+		if other := b.devices[d.ieee]; other != nil && other != d {
+			return other
+		}
+	}
+	return nil
+}
+
+// prefer makes an entry the one that counts for its sensor.
+func (z *zigbee) prefer(d *zigbeeDevice) {
+	if z.byKey[d.key()] == d {
+		return
+	}
+	z.byKey[d.key()] = d
+	if s := z.hub.Get(d.key()); s != nil {
+		z.describe(d, s)
 	}
 }
 
 // readDevice takes an entry of the list. Devices of one model share their exposes through models.
-func (z *zigbee) readDevice(b *bridge, ieee string, entry gjson.Result, models map[uint64]map[string]expose, live bool) {
-	d, definition := z.byKey[zigbeeKey+ieee], entry.Get("definition")
-	isNew := d == nil
-	if isNew {
-		if !z.hub.hasRoom(len(z.byKey), b.base) {
-			return
-		}
-		d = &zigbeeDevice{ieee: ieee}
-		z.byKey[zigbeeKey+ieee] = d
-	}
-	z.unroute(d)
-	d.bridge, d.name, d.firmware = b, cmp.Or(shortText(entry.Get("friendly_name")), ieee), shortText(entry.Get("software_build_id"))
+func (z *zigbee) readDevice(d *zigbeeDevice, entry gjson.Result, models map[uint64]map[string]expose) {
+	definition := entry.Get("definition")
+	removeFrom(z.byTopic, d.topic, d)
+	d.name = cmp.Or(shortText(entry.Get("friendly_name")), d.ieee)
+	d.firmware = shortText(entry.Get("software_build_id"))
 	d.vendor = cmp.Or(shortText(definition.Get("vendor")), shortText(entry.Get("manufacturer")))
 	d.model = cmp.Or(shortText(definition.Get("model")), shortText(entry.Get("model_id")))
 	exposes := definition.Get("exposes")
@@ -209,15 +312,15 @@ func (z *zigbee) readDevice(b *bridge, ieee string, entry gjson.Result, models m
 		models[sum] = map[string]expose{}
 		readExposes(exposes, models[sum], true)
 	}
-	d.exposes, d.topic = models[sum], b.base+"/"+d.name
+	d.exposes, d.topic = models[sum], d.bridge.base+"/"+d.name
 	if client.ValidTopic(d.topic) && !strings.HasSuffix(d.topic, "/set") {
-		z.byTopic[d.topic] = d
+		z.byTopic[d.topic] = append(z.byTopic[d.topic], d)
 		z.hub.follow(d.topic, d.topic+"/availability")
 	} else {
 		z.hub.Ignore("names a topic that cannot be subscribed to", d.topic)
 	}
-	if s, _ := z.hub.Claim(zigbeeKey+ieee, zigbeeName, live && isNew); s != nil {
-		z.describe(d, s)
+	if payload, known := z.hub.wills[d.topic+"/availability"]; known {
+		d.noteAvailability(payload)
 	}
 }
 
@@ -254,8 +357,13 @@ func readExposes(list gjson.Result, into map[string]expose, top bool) {
 	})
 }
 
+// claim returns nil also for an entry that does not count.
 func (z *zigbee) claim(d *zigbeeDevice, live bool) *sensor.Sensor {
-	s, fresh := z.hub.Claim(zigbeeKey+d.ieee, zigbeeName, live)
+	key := d.key()
+	if z.byKey[key] != d {
+		return nil
+	}
+	s, fresh := z.hub.Claim(key, zigbeeName, live)
 	if fresh {
 		z.describe(d, s)
 	}
@@ -275,62 +383,9 @@ func (z *zigbee) describe(d *zigbeeDevice, s *sensor.Sensor) {
 		}
 	}
 	z.doubt(d, s)
-	if payload, known := z.hub.wills[d.topic+"/availability"]; known {
-		readAvailability(s, payload, false)
-	}
-}
-
-// isNews tells a state that the device has sent from one that the bridge repeats.
-func (d *zigbeeDevice) isNews(m client.Message, state gjson.Result, s *sensor.Sensor) bool {
-	sum, seen := digest(m.Payload), state.Get("last_seen")
-	cached := !d.restarted.Equal(d.bridge.restarted) && time.Since(d.bridge.restarted) < cacheWindow && (d.state == sum || d.state == 0 || s != nil && s.Offline())
-	if seen.Type == gjson.String || seen.Type == gjson.Number {
-		when, err := time.Parse(time.RFC3339, seen.Str)
-		if err != nil {
-			when = time.UnixMilli(seen.Int())
-		}
-		cached = seen.String() == d.lastSeen || d.lastSeen == "" && time.Since(when) > staleAfter
-	}
-	d.state, d.lastSeen, d.restarted = sum, shortText(seen), d.bridge.restarted
-	return !m.Retained && !cached
-}
-
-func (z *zigbee) readState(d *zigbeeDevice, m client.Message) {
-	state := parseJSON(m.Payload)
-	if !state.IsObject() {
-		if m.Payload != "" {
-			z.hub.Ignore("is not a JSON object", m.Topic)
-		}
-		return
-	}
-	live := d.isNews(m, state, z.hub.Get(zigbeeKey+d.ieee))
-	s := z.claim(d, live)
-	if s == nil {
-		return
-	}
-	state.ForEach(func(key, r gjson.Result) bool {
-		switch e := d.exposes[key.Str]; key.Str {
-		case "last_seen", "elapsed":
-		case "update": // the bridge's own word, which does not age. It has -1 for what it does not know.
-			if installed := r.Get("installed_version"); installed.Num > 0 {
-				if s.NoteBuild(shortText(installed)); d.firmware == "" {
-					s.Note(sensor.Firmware, installed.Raw, sensor.Current)
-				}
-			}
-			if latest := r.Get("latest_version"); latest.Num > 0 {
-				s.Note(sensor.Offered, latest.Raw, sensor.Current)
-			}
-		default:
-			v := toggle(valueOf(r), e.On, e.Off)
-			if !m.Retained { // the bridge confirms a command with the last_seen that it had before
-				s.ReportSetting(key.Str, v, true)
-			}
-			report(s, key.Str, v, live, sensor.Meaning{Unit: e.unit})
-		}
-		return true
-	})
-	if live {
-		s.Hear()
+	d.applyAvailability(s, false)
+	if d.bridge.heard {
+		s.Vouch()
 	}
 }
 
@@ -348,10 +403,25 @@ func (z *zigbee) readAnswer(answer gjson.Result) {
 	}
 }
 
-func (z *zigbee) Set(s *sensor.Sensor, wishes []Wish) (Command, error) {
+// addressee refuses a device of which it is not known where it takes commands.
+func (z *zigbee) addressee(s *sensor.Sensor) (*zigbeeDevice, error) {
 	d := z.byKey[s.Key()]
 	if d == nil {
-		return Command{}, ErrUndiscovered
+		return nil, ErrUndiscovered
+	}
+	if !d.heard && z.elsewhere(d) != nil {
+		return nil, errors.New("nothing was sent, since two bridges list the device and neither has heard it yet; remove it from the one that it has left")
+	}
+	return d, nil
+}
+
+func (z *zigbee) Set(s *sensor.Sensor, wishes []Wish) (Command, error) {
+	d, err := z.addressee(s)
+	if err != nil {
+		return Command{}, err
+	}
+	if len(z.byTopic[d.topic]) > 1 {
+		return Command{}, errors.New(notSentToMany + sharedName)
 	}
 	var members []string
 	for _, w := range wishes {
@@ -367,10 +437,11 @@ func (z *zigbee) Set(s *sensor.Sensor, wishes []Wish) (Command, error) {
 // Update takes the version as the build's name or as the number of its file. The bridge offers
 // only a number, so only a number can be known to differ.
 func (z *zigbee) Update(s *sensor.Sensor, version, url string) (Command, error) {
-	d, offered := z.byKey[s.Key()], s.Fact(sensor.Offered)
-	if d == nil {
-		return Command{}, ErrUndiscovered
+	d, err := z.addressee(s)
+	if err != nil {
+		return Command{}, err
 	}
+	offered := s.Fact(sensor.Offered)
 	if _, err := strconv.ParseUint(version, 10, 32); err != nil {
 		offered = ""
 	}

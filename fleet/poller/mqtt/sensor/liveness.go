@@ -29,6 +29,8 @@ func (s *Sensor) Hear() {
 	s.rhythm.hear(now, s.heardWhileListening(), slices.ContainsFunc(s.values, func(v value) bool { return v.Kind == Boolean }))
 	s.heard, s.since, s.deaf = now, now, s.table.deafTime()
 	s.absence, s.doubt, s.unconfirmed = "", "", false
+	s.unanswered = false
+	s.vouched = s.table.connection
 	s.news(kind.Values)
 	s.judge(now)
 	s.wake()
@@ -39,6 +41,27 @@ func (s *Sensor) Heard() time.Time { return s.heard }
 
 // Offline tells whether it is silent or disconnected.
 func (s *Sensor) Offline() bool { return s.absence != "" }
+
+// Silent tells whether it is offline for lack of messages.
+func (s *Sensor) Silent() bool { return s.absence == silent }
+
+// InTime tells whether a pause of that length is within what the sensor is allowed.
+func (s *Sensor) InTime(pause time.Duration) bool { return pause <= cmp.Or(s.limit(), unlearnt) }
+
+// Vouch notes that the bridge which watches the sensor has been heard, and so would say if it were gone.
+func (s *Sensor) Vouch() {
+	s.vouched = s.table.connection
+	s.judge(time.Now())
+}
+
+// Unanswered notes that a sensor which has answered questions before no longer does.
+func (s *Sensor) Unanswered() {
+	if s.absence == "" {
+		s.absence = silent
+		s.unanswered = true
+		s.judge(time.Now())
+	}
+}
 
 // heardWhileListening tells that no message since the last one can have been missed.
 func (s *Sensor) heardWhileListening() bool {
@@ -98,13 +121,16 @@ func (s *Sensor) judge(now time.Time) {
 	switch {
 	case s.absence != "":
 		state = offline
-	case s.doubt != "", s.unconfirmed, s.heard.IsZero():
+	case s.doubt != "", s.unconfirmed, s.heard.IsZero(), !s.claimed, s.HasWill && s.vouched != t.connection:
 		state = unknown
 	case limit > 0 && now.Sub(s.heard) > limit, limit == 0 && now.Sub(s.heard) > unlearnt && !s.heardWhileListening():
 		state = unknown
 	}
 	if state != s.state {
 		s.state = state
+		if state == offline {
+			s.withdrawAll()
+		}
 		s.changed()
 	}
 }
@@ -116,8 +142,10 @@ func (s *Sensor) reason() string {
 		return ""
 	case s.absence == disconnected:
 		return "disconnected: its last will or its bridge says that it is offline"
+	case s.absence == silent && (s.unanswered || s.limit() == 0):
+		return "silent: it no longer answers, although the broker has sent no last will for it"
 	case s.absence == silent:
-		return fmt.Sprintf("silent: it has sent nothing for more than %s", short(cmp.Or(s.limit(), unlearnt)))
+		return fmt.Sprintf("silent: it has sent nothing for more than %s", short(s.limit()))
 	case s.doubt != "":
 		return s.doubt
 	case s.heard.IsZero():

@@ -13,12 +13,13 @@ import (
 
 // Read is that of kind.Many. Only a sensor that is online has series.
 func (t *Table) Read(key string, r *kind.Reading) kind.Status {
-	s := t.sensors[key]
+	s := cmp.Or(t.sensors[key], t.left[key])
 	if s == nil {
 		return kind.Status{State: unknown, Reason: "the sensor has been removed"}
 	}
 	now := time.Now()
 	s.judge(now)
+	s.expire(at(now))
 	for which := range s.facts { // what was held back may be due
 		s.tell(Fact(which))
 	}
@@ -29,7 +30,7 @@ func (t *Table) Read(key string, r *kind.Reading) kind.Status {
 	s.describe(r.Inventory)
 	r.Events, s.events = s.events, nil
 	if s.state == online {
-		s.measure(r, at(now))
+		s.measure(r)
 	}
 	status := kind.Status{Name: cmp.Or(s.facts[Name].told, s.key), Hearsay: s.facts[Name].told != s.named, State: s.state, Reason: s.reason(), Heard: s.heard}
 	if ip, err := netip.ParseAddr(s.facts[Address].told); err == nil {
@@ -79,10 +80,10 @@ func (s *Sensor) describe(inv *fleetv1.Inventory) {
 	}
 }
 
-func (s *Sensor) measure(r *kind.Reading, now seconds) {
+func (s *Sensor) measure(r *kind.Reading) {
 	for i := range s.values {
 		v := &s.values[i]
-		if !v.isSeries() || v.reported == 0 || v.expiry > 0 && now > v.reported+seconds(v.expiry) {
+		if !v.isSeries() || v.until == 0 {
 			continue
 		}
 		r.Add(series.SensorValue, v.Number, "name", v.name)
@@ -90,12 +91,7 @@ func (s *Sensor) measure(r *kind.Reading, now seconds) {
 			r.AddBool(series.SensorUnusual, h.left != 0, "name", v.name)
 		}
 	}
-	if s.battery.Kind != None {
-		r.Add(series.Battery, s.battery.Number/100)
-	}
-	if s.battery.Kind != None || s.batteryLow.Kind != None {
-		r.AddBool(series.BatteryLow, s.drained || s.batteryLow.Number != 0)
-	}
+	s.measureBattery(r)
 	for _, set := range s.settings {
 		if set.asked != 0 && set.name != source.AreaSetting && (set.drifted || set.desired == "" || s.Agrees(set.name, set.desired)) {
 			r.AddBool(series.SensorDrift, set.drifted, "setting", set.name)

@@ -15,7 +15,12 @@ func (t *Table) Recall(known *agentlessv1.KnownDevice) {
 	inv := known.GetInventory()
 	key := inv.GetOrigin().GetKey()
 	s := t.sensors[key]
+	if known.GetGone() && inv.GetSensor() != nil {
+		t.recallLeft(key, inv.GetSensor())
+		return
+	}
 	if known.GetGone() {
+		delete(t.left, key)
 		if s == nil {
 			t.bury(key)
 		} else if !s.live {
@@ -24,6 +29,10 @@ func (t *Table) Recall(known *agentlessv1.KnownDevice) {
 		return
 	}
 	if s == nil {
+		if t.left[key] != nil { // which the controller has yet to learn
+			t.recallLeft(key, inv.GetSensor())
+			return
+		}
 		if t.removed[key] {
 			return
 		}
@@ -82,14 +91,26 @@ func (s *Sensor) recallSetting(theirs *fleetv1.Setting) {
 	if set == nil {
 		return
 	}
+	if theirs.GetReported() == source.SecretValue && set.control == nil {
+		s.conceal(set)
+	}
+	if set.secret {
+		if theirs.GetDesired() != "" && theirs.GetAsked() >= set.asked { // a later wish makes controllers drop it
+			set.asked = theirs.GetAsked() + 1
+			s.changed()
+		}
+		return
+	}
 	if theirs.GetAsked() > set.asked {
 		set.ask(kind.Text(theirs.GetDesired()), theirs.GetAsked())
-		if theirs.GetDrifted() && set.name != source.AreaSetting {
-			set.drifted, set.answered = true, set.reported.trust == Current
+		set.drifted = set.drifted || theirs.GetDrifted() && set.name != source.AreaSetting
+		// All that this poller has heard came after a wish from before its start.
+		if theirs.GetDrifted() || theirs.GetAsked() < s.table.started.UnixMilli() {
+			set.answered = set.reported.trust == Current
 		}
 		s.changed()
 	}
-	if reported := kind.Text(theirs.GetReported()); reported != "" && set.name != source.AreaSetting {
+	if reported := kind.Text(theirs.GetReported()); reported != "" && reported != source.SecretValue && set.name != source.AreaSetting {
 		if set.same(reported, set.reported.told) {
 			reported = set.reported.told
 		}

@@ -40,9 +40,8 @@ type Sensor struct {
 	facts   [Address + 1]fact
 	values  []value
 	omitted *omissions
-	// battery is the charge and batteryLow the sensor's own judgement. drained is that of the charge.
-	battery, batteryLow Value
-	drained             bool
+	// No value ends or is reset before due, which is 0 if none will.
+	due seconds
 	// settings are sorted by name.
 	settings []*setting
 	// usual is what inventories say of the values, and usualAt when that was last worked out.
@@ -59,8 +58,14 @@ type Sensor struct {
 	absence, doubt string
 	// unconfirmed tells that it was offline, and only a retained message says otherwise.
 	unconfirmed bool
-	state       agentlessv1.PollState
-	rhythm      rhythm
+	// unanswered tells that it is silent because it has not answered questions.
+	unanswered bool
+	// vouched is the table's connection on which it was last heard, or its bridge was.
+	vouched uint32
+	// left is when it last left its source, or zero.
+	left   time.Time
+	state  agentlessv1.PollState
+	rhythm rhythm
 	// waiting are called at the next news.
 	waiting []*func()
 }
@@ -71,7 +76,10 @@ type Traits struct {
 	Expiry time.Duration
 	// Sleeps tells that it may listen only just after it has sent something.
 	Sleeps bool
-	// Watched tells that a last will or a bridge will say when it is gone, so silence means nothing.
+	// HasWill tells that a last will or a bridge will say when it is gone. A broker that loses
+	// power sends no wills, so it has to be heard anew on each connection.
+	HasWill bool
+	// Watched tells that it has such a will and reports only changes, so silence means nothing.
 	Watched bool
 }
 
@@ -113,6 +121,8 @@ func TrustOf(live bool) Trust {
 type seconds uint32
 
 func at(t time.Time) seconds { return seconds(t.Unix()) }
+
+func (s seconds) add(d time.Duration) seconds { return s + seconds(d/time.Second) } //nolint:gosec // a few years at most
 
 func (s seconds) since(earlier seconds) time.Duration {
 	return (time.Duration(s) - time.Duration(earlier)) * time.Second
@@ -160,11 +170,19 @@ func (s *Sensor) Dialect() string { return s.dialect }
 // Fact is what was last reported.
 func (s *Sensor) Fact(which Fact) string { return s.facts[which].value }
 
+// HasNamesake tells whether another sensor of the source has its name.
+func (s *Sensor) HasNamesake() bool { return s.table.names[s.Fact(Name)] > 1 }
+
 // Note takes a part of the inventory. An empty text says nothing, except of what is offered.
 func (s *Sensor) Note(which Fact, text string, trust Trust) {
 	if text = strings.TrimSpace(text); text != "" || which == Offered {
+		name := s.Fact(Name)
 		if s.facts[which].set(text, trust); which == Name && trust != recalled {
 			s.named = strings.Clone(kind.Text(text))
+		}
+		if name != s.Fact(Name) && s.listed() {
+			s.table.countName(name, -1)
+			s.table.countName(s.Fact(Name), 1)
 		}
 		s.tell(which)
 	}
@@ -199,8 +217,10 @@ func (s *Sensor) changed() {
 	s.wake()
 }
 
+func (s *Sensor) listed() bool { return s.table.sensors[s.key] == s }
+
 func (s *Sensor) news(news kind.News) {
-	if s.table.sensors[s.key] == s {
+	if s.listed() {
 		s.table.devices.Changed(s.key, news)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet/source"
 )
 
@@ -22,6 +23,8 @@ type Control struct {
 	Choices []string
 	// Min and Max bound a number, unless they are equal.
 	Min, Max float64
+	// Secret tells that the sensor marks it as a password. It can be sent, but no value is kept.
+	Secret bool
 }
 
 // Parse reads what a person has typed. The error says what the setting takes.
@@ -69,6 +72,8 @@ type setting struct {
 	asked int64
 	// answered tells that a live report has come since then.
 	answered, drifted bool
+	// secret tells that reported is source.SecretValue for good, and desired empty.
+	secret bool
 }
 
 // same compares two values by what they mean.
@@ -121,11 +126,40 @@ func (s *Sensor) Declare(name string, c *Control) {
 	if name == source.AreaSetting {
 		return
 	}
-	if set := s.addSetting(name, maxSettings); set != nil {
-		set.control = c
-	} else {
+	set := s.addSetting(name, maxSettings)
+	if set == nil {
 		s.omit(name)
+		return
 	}
+	set.control = c
+	if c.Secret {
+		s.conceal(set)
+	} else if set.secret {
+		set.secret = false
+		set.reported = fact{}
+		s.changed()
+	}
+}
+
+// conceal makes a setting secret, and forgets all that was known of its value.
+func (s *Sensor) conceal(set *setting) {
+	if set.secret {
+		return
+	}
+	if set.desired != "" {
+		set.ask("", set.asked+1)
+	}
+	set.secret = true
+	set.reported = fact{value: source.SecretValue, told: source.SecretValue}
+	s.events = slices.DeleteFunc(s.events, func(e *fleetv1.Event) bool { return e.GetSubject() == set.name })
+	s.Drop(func(name string) bool { return name == set.name })
+	s.changed()
+}
+
+// Secret tells whether the sensor marks a setting as a password.
+func (s *Sensor) Secret(name string) bool {
+	set := s.setting(name)
+	return set != nil && set.secret
 }
 
 // Undeclare ends what Declare has done for some settings. What people have asked for stays.
@@ -175,6 +209,9 @@ func (s *Sensor) Ask(name, desired string) error {
 			return fmt.Errorf("%.60q cannot be the name of a setting, or the sensor has %d settings already", name, 2*maxSettings)
 		}
 	}
+	if set.secret {
+		desired = ""
+	}
 	set.ask(desired, max(time.Now().UnixMilli(), set.asked+1))
 	set.reported.spent = min(set.reported.spent, at(time.Now())) // so that the answer is told at once
 	s.tellSetting(set)
@@ -199,7 +236,7 @@ func (s *Sensor) Agrees(name, text string) bool {
 // ReportSetting is Report for what is no series. It is false if there is no such setting.
 func (s *Sensor) ReportSetting(name string, v Value, live bool) bool {
 	set := s.setting(name)
-	if set == nil || v.Kind == None || name == source.AreaSetting {
+	if set == nil || set.secret || v.Kind == None || name == source.AreaSetting {
 		return set != nil
 	}
 	text := v.String()

@@ -19,8 +19,19 @@ type Table struct {
 	removed map[string]bool
 	// byMAC finds the device that two dialects announce.
 	byMAC map[string]*Sensor
+	// names counts the sensors that have each name.
+	names map[string]int
+	// left are the sensors that may return, by their keys.
+	left map[string]*Sensor
+	// departures counts those that have left since TakeEvents, and departed names the first of them.
+	departures int
+	departed   []string
 
 	listening bool
+	// connection counts how often listening has begun.
+	connection uint32
+	// started is when the table was made.
+	started time.Time
 	// since is when listening last began or ended, and deaf the time without it until then.
 	since time.Time
 	deaf  time.Duration
@@ -30,8 +41,9 @@ type Table struct {
 // silentAfter replaces what would be learnt of each sensor, unless it is 0.
 func NewTable(devices *kind.Devices, limit int, silentAfter time.Duration) *Table {
 	return &Table{
-		devices: devices, limit: limit, silentAfter: silentAfter, since: time.Now(),
+		devices: devices, limit: limit, silentAfter: silentAfter, started: time.Now(), since: time.Now(),
 		sensors: map[string]*Sensor{}, removed: map[string]bool{}, byMAC: map[string]*Sensor{},
+		names: map[string]int{}, left: map[string]*Sensor{},
 	}
 }
 
@@ -69,9 +81,16 @@ func (t *Table) add(key string) *Sensor {
 	if key = strings.Clone(key); !t.devices.Changed(key, kind.Urgent) {
 		return nil
 	}
-	s := &Sensor{table: t, key: key, since: time.Now(), deaf: t.deafTime()}
+	s := t.left[key]
+	if s == nil {
+		s = &Sensor{table: t, key: key, since: time.Now(), deaf: t.deafTime()}
+	} else {
+		s.welcome()
+	}
 	t.sensors[key] = s
+	t.countName(s.Fact(Name), 1)
 	delete(t.removed, key)
+	delete(t.left, key)
 	return s
 }
 
@@ -82,12 +101,24 @@ func (t *Table) Remove(key string) {
 		return
 	}
 	t.bury(key)
-	delete(t.sensors, key)
+	t.unlist(s)
+	t.devices.Remove(key)
+}
+
+func (t *Table) unlist(s *Sensor) {
+	delete(t.sensors, s.key)
 	if t.byMAC[s.mac] == s {
 		delete(t.byMAC, s.mac)
 	}
-	t.devices.Remove(key)
+	t.countName(s.Fact(Name), -1)
 	s.wake()
+}
+
+func (t *Table) countName(name string, change int) {
+	t.names[name] += change
+	if name == "" || t.names[name] <= 0 {
+		delete(t.names, name)
+	}
 }
 
 func (t *Table) bury(key string) {
@@ -104,6 +135,9 @@ func (t *Table) ByMAC(mac string) *Sensor { return t.byMAC[mac] }
 func (t *Table) Listening(listening bool) {
 	if listening != t.listening {
 		t.deaf, t.listening, t.since = t.deafTime(), listening, time.Now()
+		if listening {
+			t.connection++
+		}
 	}
 }
 
@@ -122,12 +156,14 @@ func (t *Table) deafTime() time.Duration {
 	return t.deaf + time.Since(t.since)
 }
 
-// Sweep finds the sensors that have fallen silent.
+// Sweep finds the sensors that have fallen silent, and the values that have ended.
 func (t *Table) Sweep() {
 	now := time.Now()
 	for _, s := range t.sensors {
 		s.judge(now)
+		s.expire(at(now))
 	}
+	t.forgetLeft(now)
 }
 
 // Count gives the number of sensors by dialect, and how many of all have never been heard.

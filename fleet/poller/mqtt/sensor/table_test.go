@@ -91,6 +91,7 @@ func (p *poller) successor(pause time.Duration) *poller {
 	known := p.known(pause)
 	next := newPoller(p.t, p.silentAfter)
 	next.Recall(known)
+	next.Claim(key, "json", false)
 	return next
 }
 
@@ -196,9 +197,43 @@ func TestBatteryIsLowUntilItIsWellAboveTheLimit(t *testing.T) {
 	story(t, 0, func(p *poller) {
 		var got []string
 		for _, percent := range []string{"16", "15", "18", "21", "3000"} {
-			p.say().ReportBattery(Parse(percent))
+			p.say().Report("battery", Parse(percent), true, Meaning{Battery: Charge})
 			got = append(got, p.series("warren_battery_low"))
 		}
 		same(p.t, "warren_battery_low", got, []string{"0", "1", "1", "0", "absent"})
 	})
+}
+
+func TestSensorThatHasLeftGetsItsWishesBackFromAController(t *testing.T) {
+	for name, returnsFirst := range map[string]bool{"it returns later": false, "it has returned meanwhile": true} {
+		t.Run(name, func(t *testing.T) {
+			story(t, 0, func(p *poller) {
+				p.say("interval", "30")
+				p.ask("interval", "60")
+				p.ask("area", "cellar")
+				p.Leave(key)
+				same(p.t, "news", p.devices.Take()[key], kind.Left)
+				same(p.t, "the source's event", p.TakeEvents()[0].GetSummary(), "a has left; its settings and events are kept for 30 days")
+				known := p.known(time.Hour)
+				known.Gone = true
+
+				p = newPoller(p.t, 0)
+				if returnsFirst {
+					p.Claim(key, "json", false)
+					p.Get(key).Report("interval", Parse("30"), true, Meaning{})
+					p.Recall(known)
+					p.say()
+				} else {
+					p.Recall(known)
+					same(p.t, "keys while it is away", len(p.devices.Keys()), 0)
+					p.Claim(key, "json", false)
+					p.say("interval", "30")
+				}
+				same(p.t, "events", p.events(), []string{"sensor.returned: returned after it had left"})
+				same(p.t, "drift", p.series("warren_sensor_drift interval"), "1")
+				r, _ := p.read()
+				same(p.t, "area", r.Inventory.GetArea(), "cellar")
+			})
+		})
+	}
 }

@@ -18,10 +18,9 @@ import (
 const (
 	MaxValues = 64
 	maxTexts  = 16
+	// maxBatteries find room beyond MaxValues, since alerts depend on them.
+	maxBatteries = 4
 )
-
-// A battery is low from lowBattery percent down, until it is above goodBattery again.
-const lowBattery, goodBattery = 15, 20
 
 // Kind is the type of a value.
 type Kind uint8
@@ -82,8 +81,12 @@ type value struct {
 	history    history
 	// reported is 0 where only a retained message had it.
 	reported seconds
-	// expiry is for how many seconds it holds, or 0.
-	expiry uint32
+	// until is how long it holds, and 0 once it has ended. resets is when it turns false, or 0.
+	until, resets seconds
+	attendance
+	battery Battery
+	// drained tells that it is the charge of a battery that is low.
+	drained bool
 }
 
 // omissions count the names that found no room. Names that share a bit count once.
@@ -118,10 +121,12 @@ func (s *Sensor) value(name string) *value {
 }
 
 // addValue returns nil where there is no room. A name that has been unused for a day makes room.
-func (s *Sensor) addValue(name string, isSeries bool) *value {
+func (s *Sensor) addValue(name string, isSeries, isBattery bool) *value {
 	room, now := MaxValues, at(time.Now())
 	if !isSeries {
 		room = maxTexts
+	} else if isBattery {
+		room += maxBatteries
 	}
 	alike, stale := 0, -1
 	for i := range s.values {
@@ -147,8 +152,11 @@ func (s *Sensor) addValue(name string, isSeries bool) *value {
 // Meaning is what a dialect knows about a value.
 type Meaning struct {
 	Unit string
-	// Expiry is how long the value holds, or 0.
+	// Expiry is how long the value holds by the sensor's own word, or 0.
 	Expiry time.Duration
+	// OffDelay is how long a boolean stays true, or 0 if the sensor reports its end.
+	OffDelay time.Duration
+	Battery  Battery
 }
 
 // Report takes a value, which is also the report of a setting of that name. One that is not live
@@ -157,7 +165,7 @@ func (s *Sensor) Report(name string, v Value, live bool, m Meaning) {
 	isSetting := s.ReportSetting(name, v, live)
 	kept := s.value(name)
 	if kept == nil && v.Kind != None {
-		kept = s.addValue(name, v.isSeries())
+		kept = s.addValue(name, v.isSeries(), m.Battery != NoBattery)
 	}
 	if kept == nil || !live && kept.reported != 0 {
 		return
@@ -170,18 +178,24 @@ func (s *Sensor) Report(name string, v Value, live bool, m Meaning) {
 	if kept.unit == "" && m.Unit != "" {
 		kept.unit = strings.Clone(kind.Text(m.Unit))
 	}
-	if live {
-		now := at(time.Now())
-		if kept.reported == 0 {
-			kept.history.resume(s.usual, name, now)
-			s.news(kind.Urgent)
-		}
-		if v.Kind == Number && !isSetting && kept.history.add(name, v.Number, kept.Number, now) {
-			s.changed()
-		}
-		kept.reported, kept.expiry = now, uint32(m.Expiry/time.Second)
-	}
+	before := kept.Number
 	kept.Value = v
+	if !live {
+		return
+	}
+	now := at(time.Now())
+	if kept.reported == 0 {
+		kept.history.resume(s.usual, name, now)
+		s.news(kind.Urgent)
+	}
+	if v.Kind == Number && !isSetting && kept.history.add(name, v.Number, before, now) {
+		s.changed()
+	}
+	if m.OffDelay > 0 && v.Number != before { // or it could be reset before it is read
+		s.news(kind.Urgent)
+	}
+	s.renew(kept, m, now)
+	kept.noteBattery(m.Battery)
 }
 
 // Last is the value that was last reported under a name.
@@ -195,17 +209,4 @@ func (s *Sensor) Last(name string) Value {
 // Drop forgets the values that the sensor no longer has.
 func (s *Sensor) Drop(which func(name string) bool) {
 	s.values = slices.DeleteFunc(s.values, func(v value) bool { return which(v.name) })
-}
-
-// ReportBattery takes a live value that is the charge in percent, or tells that it is low.
-func (s *Sensor) ReportBattery(v Value) {
-	switch {
-	case v.Kind == Boolean:
-		s.batteryLow = Bool(v.Number != 0, "")
-	case v.Kind == Number && v.Number >= 0 && v.Number <= 100:
-		s.battery = Value{Kind: Number, Number: v.Number}
-		s.drained = v.Number <= lowBattery || s.drained && v.Number <= goodBattery
-	default:
-		s.battery, s.drained = Value{}, false
-	}
 }
