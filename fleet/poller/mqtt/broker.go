@@ -43,6 +43,10 @@ type broker struct {
 	messages int
 	// reported are the reasons for ignoring a message that have been an event of the source.
 	reported []string
+	// burst has the topics of the retained messages since beginBurst, and is nil at other times.
+	burst []string
+	// dropped are the filters of whose retained messages the broker has dropped some.
+	dropped []string
 }
 
 // Limit is that of client.Receiver.
@@ -57,6 +61,9 @@ func (*broker) Limit(topic string) int {
 func (b *broker) Receive(m client.Message) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	if m.Retained && b.burst != nil && len(b.burst) < maxBurst {
+		b.burst = append(b.burst, m.Topic)
+	}
 	if b.messages++; m.TooLarge {
 		b.hub.Ignore(fmt.Sprintf("is larger than %d KiB", b.Limit(m.Topic)>>10), m.Topic)
 		return
@@ -107,6 +114,13 @@ func (b *broker) Poll(ctx context.Context, r *kind.Reading) error {
 		r.Found("No sensor has announced itself. For sensors that send flat JSON, give their topics, as in --topic 'sensors/+/state'. Check also that the user may read the topics.")
 	case len(counts) == 0:
 		r.Found("No sensor has been heard yet; each appears when it next reports. If none does, check --topic, and that the user may read those topics.")
+	}
+	r.Events = append(r.Events, b.hub.TakeEvents()...)
+	if len(b.dropped) > 0 {
+		r.Problem(kind.Warning, mayBeMissing)
+		r.Found("On %.60q %s.", b.dropped[0], mayBeMissing)
+	} else if len(b.burst) > crowd {
+		r.Found("Retained messages are still being read, so there may be more sensors.")
 	}
 	if b.refused.Count > 0 {
 		r.Found("Subscriptions that the broker refuses: %d, such as %.80q. Let the user read them, or choose dialects with --dialect.", b.refused.Count, b.refused.Topic)

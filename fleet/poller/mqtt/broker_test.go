@@ -69,7 +69,7 @@ func TestTenThousandRetainedMessagesGiveInventoryButNoLife(t *testing.T) {
 	if status.State != unknown || !status.Heard.IsZero() || len(r.Series) > 0 || r.Inventory.GetHardware().GetFirmware() != "1.0" {
 		t.Errorf("a retained message gives %+v, %v and %v", status, r.Series, r.Inventory)
 	}
-	l.say("sensors/s9999/state", `{"humidity":40}`)
+	l.sayUntil("sensors/s9999/state", `{"humidity":40}`, func() bool { return len(l.values("json:sensors/s9999")) > 0 })
 	same(t, "series", l.values("json:sensors/s9999"), map[string]float64{"warren_sensor_value humidity": 40})
 }
 
@@ -99,10 +99,10 @@ func TestThousandsOfDescriptionsGetTheirSubscriptions(t *testing.T) {
 		}
 	})
 	l := newLab(t, m, nil)
-	waittest.Until(t, "all wills", func() bool { return l.received() == 2*count })
-	for _, key := range l.source.Devices.Keys() {
-		if _, status := l.read(key); status.State != offline {
-			t.Fatalf("%s is %+v", key, status)
-		}
+	for i := range count {
+		waittest.Until(t, fmt.Sprint("the will of s", i), func() bool {
+			_, status := l.read(fmt.Sprint("ha:s", i))
+			return status.State == offline
+		})
 	}
 }

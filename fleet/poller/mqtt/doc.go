@@ -8,6 +8,6 @@
 // never while something is sent.
 //
 // Reading changes no device. All that is published without a job are the questions by which Shelly
-// devices are found and described. A job's command is recorded before it is sent, is never
-// retained, and is repeated only on evidence that it has not arrived.
+// devices are found and watched. A job's command is recorded before it is sent, is retained only
+// where the device asks for that, and is repeated only on evidence that it has not arrived.
 package mqtt

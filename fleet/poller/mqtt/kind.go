@@ -47,6 +47,10 @@ func Kind() kind.Kind {
 				prefix("discovery-prefix", "the topic below which Home Assistant's discovery lies", "homeassistant"),
 				prefix("zigbee2mqtt-topic", "Zigbee2MQTT's base topic; one of a single level is found by itself", "zigbee2mqtt"),
 				kind.Username(),
+				{
+					Name: "client-id", Type: kind.TextOption, Help: "the MQTT client ID, in which {random} keeps two connections from replacing each other",
+					Pattern: `[!-~]{1,128}`, Form: "up to 128 ASCII characters without spaces, such as plant-{random}",
+				},
 				{Name: "certificate", Type: kind.FileOption, Help: "log in with the client certificate in this PEM file, whose key is in the secret"},
 			}, kind.TLSOptions(), []*agentlessv1.Option{
 				kind.ServerName(),
@@ -85,7 +89,7 @@ func open(s kind.Source) (kind.Prober, error) {
 // readCredentials takes the secret apart. What it has beside blocks of PEM is the password.
 func (b *broker) readCredentials() (err error) {
 	s, blocks := b.source, regexp.MustCompile(`(?s)-----BEGIN [A-Z0-9 ]+-----.*?-----END [A-Z0-9 ]+-----`)
-	b.login = client.Config{Username: s.Option("username"), Password: string(s.Secret)}
+	b.login = client.Config{Username: s.Option("username"), Password: string(s.Secret), ClientID: s.Option("client-id")}
 	certificate, hasKey := s.Option("certificate"), blocks.Match(s.Secret)
 	if hasKey {
 		b.login.Password = strings.Trim(blocks.ReplaceAllString(b.login.Password, ""), "\r\n")

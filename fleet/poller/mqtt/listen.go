@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -67,6 +68,9 @@ func (b *broker) connected(c *client.Client, failure error) {
 func (b *broker) explain(err error) error {
 	if errors.Is(err, net.ErrClosed) { // after a write has failed
 		err = io.EOF
+	}
+	if id := b.login.ClientID; errors.Is(err, io.EOF) && id != "" && !strings.Contains(id, client.Random) {
+		return fmt.Errorf("%w; if another connection has the same client ID, put %s into --client-id", b.source.Explain(err), client.Random)
 	}
 	return b.source.Explain(err)
 }
@@ -162,29 +166,54 @@ func (b *broker) start() {
 
 // serve makes the subscriptions and asks the questions that the dialects need, as they come.
 func (b *broker) serve(ctx context.Context, c *client.Client) error {
+	recheck := time.NewTicker(recheckEvery)
+	defer recheck.Stop()
+	var again []string
 	for first := true; ; first = false {
 		b.mu.Lock()
 		filters, questions := b.hub.Take()
 		b.mu.Unlock()
-		refused, err := subscribe(ctx, c, filters)
-		if errors.Is(err, context.DeadlineExceeded) {
+		err := b.serveRound(ctx, c, append(filters, again...), questions, first)
+		if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, errSubscription) {
 			return err
 		} else if err != nil {
 			return nil // the client's Run says why the connection has ended
 		}
-		if err := b.noteRefused(refused, first && len(refused) == len(filters)); err != nil {
-			return err
-		}
-		if first {
-			b.connected(c, nil)
-		}
-		b.ask(ctx, c, questions)
 		select {
 		case <-b.hub.Work:
+			again = nil
+		case <-recheck.C:
+			b.mu.Lock()
+			again = slices.Clone(b.dropped)
+			b.mu.Unlock()
 		case <-ctx.Done():
 			return nil
 		}
 	}
+}
+
+func (b *broker) serveRound(ctx context.Context, c *client.Client, filters []string, questions []dialect.Publication, first bool) error {
+	b.beginBurst()
+	defer b.endBurst()
+	refused, err := subscribe(ctx, c, filters)
+	if err != nil {
+		return err
+	}
+	if err := b.noteRefused(refused, first && len(refused) == len(filters)); err != nil {
+		return err
+	}
+	if first {
+		b.connected(c, nil)
+	}
+	if !slices.ContainsFunc(filters, func(filter string) bool { return strings.Contains(filter, "+") }) {
+		b.ask(ctx, c, questions)
+		return nil
+	}
+	if err := c.Flush(ctx); err != nil {
+		return err
+	}
+	b.ask(ctx, c, questions)
+	return b.recoverRetained(ctx, c, filters, b.burstSoFar())
 }
 
 // subscribe keeps the order of a few filters, so that descriptions come before states. Thousands
@@ -198,12 +227,8 @@ func subscribe(ctx context.Context, c *client.Client, filters []string) (refused
 	chunks := slices.Collect(slices.Chunk(filters, filtersAtOnce))
 	for i := range chunks {
 		g.Go(func() (err error) {
-			ctx, cancel := context.WithTimeout(ctx, time.Minute)
-			defer cancel()
-			if chunks[i], err = c.Subscribe(ctx, chunks[i]); err != nil {
-				return cmp.Or(ctx.Err(), err)
-			}
-			return nil
+			chunks[i], err = c.Subscribe(ctx, chunks[i])
+			return err
 		})
 	}
 	err := g.Wait()
@@ -217,7 +242,7 @@ func (b *broker) ask(ctx context.Context, c *client.Client, questions []dialect.
 		g.Go(func() error {
 			ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 			defer cancel()
-			if err := c.Publish(ctx, q.Topic, q.Payload); errors.Is(err, client.ErrRefused) {
+			if err := c.Publish(ctx, q.Topic, q.Payload, false); errors.Is(err, client.ErrRefused) {
 				b.mu.Lock()
 				defer b.mu.Unlock()
 				b.hub.Ignore("the user may not publish, though it only asks Shelly devices to describe themselves", q.Topic)

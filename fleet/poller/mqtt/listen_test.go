@@ -143,6 +143,8 @@ func TestOldBrokerAndRefusedSubscription(t *testing.T) {
 				return toVersion5
 			case kind == 1:
 				return []byte{0x20, 2, 0, 0}
+			case kind == 12:
+				return []byte{0xd0, 0}
 			case kind == 8:
 				return []byte{0x90, 3, body[0], body[1], granted}
 			}

@@ -27,6 +27,8 @@ type settings struct {
 	via     *client.Client
 	command dialect.Command
 	agrees  bool
+	// secret tells that one of the settings is a password.
+	secret bool
 }
 
 func (b *broker) set(ctx context.Context, o kind.Order) (string, error) {
@@ -102,6 +104,7 @@ func (c *settings) prepare(s *sensor.Sensor) (bool, error) {
 		if err := s.Ask(w.Name, w.Text); err != nil {
 			return false, err
 		}
+		c.secret = c.secret || s.Secret(w.Name)
 	}
 	c.agrees = !slices.ContainsFunc(told, func(w dialect.Wish) bool { return !s.Agrees(w.Name, w.Text) })
 	return true, nil
@@ -111,7 +114,7 @@ func (c *settings) prepare(s *sensor.Sensor) (bool, error) {
 func (c *settings) send(ctx context.Context) (string, error) {
 	done := "The broker has taken the settings."
 	for i, m := range c.command.Messages {
-		switch err := c.via.Publish(ctx, m.Topic, m.Payload); {
+		switch err := c.via.Publish(ctx, m.Topic, m.Payload, m.Retain); {
 		case errors.Is(err, client.ErrNoSubscribers):
 			done = "The broker has taken the settings, but nobody listens for them; the sensor may be asleep."
 		case i > 0 && errors.Is(err, client.ErrNotSent):
@@ -119,6 +122,9 @@ func (c *settings) send(ctx context.Context) (string, error) {
 		case err != nil:
 			return "", err
 		}
+	}
+	if c.secret {
+		done += " A password is not kept as a desired setting, but this job has it as it was typed."
 	}
 	return done, nil
 }

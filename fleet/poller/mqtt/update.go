@@ -160,10 +160,10 @@ func (u *update) send(ctx context.Context) error {
 	u.sent = true
 	for i, m := range u.command.Messages {
 		began := time.Now()
-		err := u.via.Publish(ctx, m.Topic, m.Payload)
+		err := u.via.Publish(ctx, m.Topic, m.Payload, m.Retain)
 		// A sensor that has just woken may report first, and subscribe then.
 		for again := 0; again < 3 && errors.Is(err, client.ErrNoSubscribers) && retry.Pause(ctx, 200*time.Millisecond); again++ {
-			err = u.via.Publish(ctx, m.Topic, m.Payload)
+			err = u.via.Publish(ctx, m.Topic, m.Payload, m.Retain)
 		}
 		if errors.Is(err, client.ErrRefused) {
 			return cmp.Or(u.takeBack(ctx), err)

@@ -32,6 +32,10 @@ type Client struct {
 	qos       byte
 	// maxPacket is the broker's limit, or 0.
 	maxPacket int
+	// retains tells that the broker takes retained messages.
+	retains bool
+	// pong has a value after the answer to a ping.
+	pong chan struct{}
 	// slots has a value for each request that waits for its answer.
 	slots chan struct{}
 	ended chan struct{}
@@ -77,7 +81,7 @@ func (c *Client) Subscribe(ctx context.Context, filters []string) (refused []str
 	for _, filter := range filters {
 		p.Filters = append(p.Filters, packets.Subscription{Filter: filter})
 	}
-	codes, err := c.request(ctx, &p, p.SubscribeEncode)
+	codes, err := c.insist(ctx, &p, p.SubscribeEncode)
 	if err != nil {
 		return nil, err
 	}
@@ -89,9 +93,60 @@ func (c *Client) Subscribe(ctx context.Context, filters []string) (refused []str
 	return refused, nil
 }
 
+// Unsubscribe ends a subscription.
+func (c *Client) Unsubscribe(ctx context.Context, filter string) error {
+	p := c.packet(packets.Unsubscribe)
+	p.FixedHeader.Qos = 1 // as for Subscribe
+	p.Filters = packets.Subscriptions{{Filter: filter}}
+	_, err := c.insist(ctx, &p, p.UnsubscribeEncode)
+	return err
+}
+
+// insist repeats a request that is not answered, for about a minute. Mosquitto drops even its
+// answers while too many messages wait for the connection.
+func (c *Client) insist(ctx context.Context, p *packets.Packet, encode func(*bytes.Buffer) error) ([]byte, error) {
+	for patience := 2 * time.Second; patience < time.Minute; patience *= 2 {
+		attempt, cancel := context.WithTimeout(ctx, patience)
+		p.PacketID = 0
+		codes, err := c.request(attempt, p, encode)
+		timedOut := attempt.Err() != nil && ctx.Err() == nil
+		cancel()
+		if err == nil || !timedOut {
+			return codes, err
+		}
+		c.release(p.PacketID)
+	}
+	return nil, context.DeadlineExceeded
+}
+
+// Flush returns once the broker has answered a ping. By then Mosquitto has sent the retained
+// messages of all confirmed subscriptions, and the Receiver has had them. Calls must not overlap.
+func (c *Client) Flush(ctx context.Context) error {
+	select {
+	case <-c.pong:
+	default:
+	}
+	for ping := c.packet(packets.Pingreq); ; {
+		if err := c.write(ping.PingreqEncode); err != nil {
+			return err
+		}
+		select {
+		case <-c.pong:
+			return nil
+		case <-c.ended:
+			return net.ErrClosed
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(time.Second): // the answer may have been dropped
+		}
+	}
+}
+
 // Publish returns once the broker has taken a message. Only version 5 tells of one that it drops.
-func (c *Client) Publish(ctx context.Context, topic, payload string) error {
+// A broker that says that it retains nothing is not asked to.
+func (c *Client) Publish(ctx context.Context, topic, payload string, retain bool) error {
 	p := c.packet(packets.Publish)
+	p.FixedHeader.Retain = retain && c.retains
 	p.FixedHeader.Qos, p.TopicName, p.Payload = c.qos, topic, []byte(payload)
 	switch {
 	case !ValidTopic(topic):

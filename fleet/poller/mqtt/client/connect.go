@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"strings"
 	"time"
 
 	"github.com/mochi-mqtt/server/v2/packets"
@@ -21,6 +22,9 @@ const (
 
 // keepAlive is how long either side may hear nothing of the other.
 const keepAlive = 30 * time.Second
+
+// Random stands for 16 letters and digits in a client ID, which differ with each connection.
+const Random = "{random}"
 
 // maxInFlight bounds the requests that wait for the broker's answer.
 const maxInFlight = 64
@@ -38,17 +42,20 @@ var (
 type Config struct {
 	Version            byte
 	Username, Password string
+	// ClientID may have Random in it, and is "warren" followed by that if it is empty.
+	ClientID string
 }
 
 // Connect logs in, and gives up when ctx ends. The caller closes conn.
 func Connect(ctx context.Context, conn net.Conn, cfg Config) (*Client, error) {
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	c := &Client{conn: conn, version: cfg.Version, keepAlive: keepAlive, qos: 1, waiting: map[uint16]chan []byte{}, ended: make(chan struct{})}
+	c.pong = make(chan struct{}, 1)
 	c.in = bufio.NewReaderSize(patientReader{conn}, 32<<10)
 	hello := c.packet(packets.Connect)
 	hello.Connect = packets.ConnectParams{
 		ProtocolName: []byte("MQTT"), Clean: true, Keepalive: uint16(keepAlive / time.Second),
-		ClientIdentifier: "warren" + rand.Text()[:16], // every broker has to take 23 letters and digits
+		ClientIdentifier: strings.ReplaceAll(cmp.Or(cfg.ClientID, "warren"+Random), Random, rand.Text()[:16]), // every broker has to take 23 letters and digits
 		UsernameFlag:     cfg.Username != "", Username: []byte(cfg.Username),
 		PasswordFlag: cfg.Password != "", Password: []byte(cfg.Password),
 	}
@@ -84,6 +91,7 @@ func (c *Client) readConnack() error {
 	limits := ack.Properties
 	c.slots = make(chan struct{}, min(cmp.Or(limits.ReceiveMaximum, maxInFlight), maxInFlight))
 	c.maxPacket = int(limits.MaximumPacketSize)
+	c.retains = !limits.RetainAvailableFlag || limits.RetainAvailable != 0
 	if limits.MaximumQosFlag {
 		c.qos = min(limits.MaximumQos, 1)
 	}
@@ -101,7 +109,11 @@ func refusal(code byte) error {
 	case 0x04, 0x86:
 		return fmt.Errorf("%w: the user name or the password is wrong", ErrLogin)
 	case 0x05, 0x87, 0x8a, 0x8c:
-		return fmt.Errorf("%w: the broker does not admit this user; check --username and the password", ErrLogin)
+		return fmt.Errorf("%w: the broker does not admit this client; check --username and the password, and whether it wants a certain --client-id", ErrLogin)
+	case 0x02, 0x85:
+		return errors.New("the broker refuses the client ID; give one that it admits with --client-id")
+	case 0x8e:
+		return fmt.Errorf("another connection with the same client ID has replaced this one; put %s into --client-id", Random)
 	case 0x03, 0x88, 0x89, 0x8b:
 		return errors.New("the broker is busy or shutting down")
 	}

@@ -129,6 +129,10 @@ func (c *Client) readAnswer(p packets.Packet) error {
 	}
 	switch p.FixedHeader.Type {
 	case packets.Pingresp:
+		select {
+		case c.pong <- struct{}{}:
+		default:
+		}
 		return nil
 	case packets.Disconnect:
 		return refusal(append(body, 0)[0])
@@ -137,6 +141,8 @@ func (c *Client) readAnswer(p packets.Packet) error {
 		p.ReasonCodes = []byte{p.ReasonCode}
 	case packets.Suback:
 		err = p.SubackDecode(body)
+	case packets.Unsuback:
+		err = p.UnsubackDecode(body)
 	default:
 		return ErrProtocol
 	}

@@ -49,6 +49,7 @@ export const helps: Record<string, string> = {
 	'the label job of its series, if not "node" for a node_exporter and else the source\'s name': "das Label job seiner Zeitreihen; sonst „node“ für einen node_exporter oder der Name der Quelle",
 	"the method of the request": "die Methode der Anfrage",
 	"the name of a port that counts as an uplink": "der Name eines Ports, der als Uplink gilt",
+	"the MQTT client ID, in which {random} keeps two connections from replacing each other": "die MQTT-Client-ID; {random} darin verhindert, dass zwei Verbindungen einander verdrängen",
 	"the name to ask for and to expect in the certificate, if not the target's": "der Name, der angefragt und im Zertifikat erwartet wird, falls nicht der des Ziels",
 	"the name to look up, or an IP address for PTR": "der gesuchte Name, oder eine IP-Adresse für PTR",
 	"the port on which pollers take its syslog, by UDP and TCP; 0 for none": "der Port, auf dem Poller sein Syslog über UDP und TCP annehmen; 0 für keinen",
