@@ -44,7 +44,7 @@ func (d *zigbeeDevice) compare(state gjson.Result, s *sensor.Sensor) (diff diffe
 		case v == last, v.Kind == sensor.None, name == "elapsed", name == "update_available":
 		case v.Kind == sensor.Text && last.Kind == sensor.None: // a sensor keeps only a few texts
 		case name == "linkquality":
-			diff.received = true
+			diff.received = diff.received || last.Kind != sensor.None
 		case stem == "state", stem == "brightness", stem == "color":
 			diff.switched = true
 		default:
@@ -68,7 +68,7 @@ func (d *zigbeeDevice) originOf(state gjson.Result, s *sensor.Sensor) origin {
 	switch {
 	case expected && (first || s == nil || s.Offline()):
 		return fromCache
-	case s == nil, !expected && !s.Silent() && !d.bridge.grouped[d.ieee]:
+	case s == nil, !expected && !s.Silent() && (first || !d.bridge.grouped[d.ieee]):
 		return fromDevice
 	}
 	switch diff := d.compare(state, s); {
