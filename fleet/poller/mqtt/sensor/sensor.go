@@ -28,11 +28,11 @@ type Sensor struct {
 	// Update is the firmware update that a job is working on, or nil.
 	Update *Update
 
-	table        *Table
-	key, dialect string
+	table *Table
 	// claimed tells that its dialect has described it, live that a live message was about it, and
 	// recalled that a controller has told of it.
 	claimed, live, recalled bool
+	key, dialect            string
 	// build is another name of its firmware's version.
 	mac, build string
 	// named is the last name that came from the broker.
@@ -40,8 +40,6 @@ type Sensor struct {
 	facts   [Address + 1]fact
 	values  []value
 	omitted *omissions
-	// No value ends or is reset before due, which is 0 if none will.
-	due seconds
 	// settings are sorted by name.
 	settings []*setting
 	// usual is what inventories say of the values, and usualAt when that was last worked out.
@@ -62,10 +60,12 @@ type Sensor struct {
 	unanswered bool
 	// vouched is the table's connection on which it was last heard, or its bridge was.
 	vouched uint32
-	// left is when it last left its source, or zero.
-	left   time.Time
+	// No value ends or is reset before due, which is 0 if none will.
+	due    seconds
 	state  agentlessv1.PollState
 	rhythm rhythm
+	// left is when it last left its source, or zero.
+	left time.Time
 	// waiting are called at the next news.
 	waiting []*func()
 }

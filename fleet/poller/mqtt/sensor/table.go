@@ -159,9 +159,10 @@ func (t *Table) deafTime() time.Duration {
 // Sweep finds the sensors that have fallen silent, and the values that have ended.
 func (t *Table) Sweep() {
 	now := time.Now()
+	second := at(now)
 	for _, s := range t.sensors {
 		s.judge(now)
-		s.expire(at(now))
+		s.expire(second)
 	}
 	t.forgetLeft(now)
 }
