@@ -155,6 +155,7 @@ func ownFields(table string) []Field {
 			choice("automatable", "yes", "partly", "no"),
 			plain("reachable", Bool),
 			internal(plain("assessed", Date)),
+			internal(plain("for_model", Text)),
 			internal(plain("probe", Text)), // the last connection from a user's machine
 
 			// The continuity plan.
@@ -224,7 +225,7 @@ func ownFields(table string) []Field {
 			link("key_holders", Links, People), plain("access", Long), // how to get to the site's hardware
 		}
 	case Rules: // a rule's name is the role
-		return []Field{listed(plain("laptop", Bool)), listed(plain("min_remote_days", Number))}
+		return []Field{listed(plain("department", Text)), listed(plain("laptop", Bool)), listed(plain("min_remote_days", Number))}
 	}
 	return nil
 }

@@ -186,6 +186,9 @@ func (q request) check(row *book.Row, fields book.Fields) error {
 			continue
 		}
 		for other := range q.Candidates(book.Of(row.Customer), row.Table, text) {
+			if row.Table == book.Rules && book.Fold(other.Get("department")) != book.Fold(fields.Get("department")) {
+				continue // a role may have a rule for each department
+			}
 			if other.ID != row.ID && (!other.Automatic || key == "name") && strings.EqualFold(other.Get(key), text) {
 				return fault.New(fault.Conflict, "the row %.100q has that %s already", other.Name(), key).
 					Try("another %s, or warren register set %s %s FIELD=VALUE to change that row", key, row.Table, other.ID)

@@ -39,6 +39,7 @@ export const register: typeof english = {
 		automatable: "Automatisierbar",
 		reachable: "Aus der Ferne erreichbar",
 		assessed: "Bewertet am",
+		for_model: "Antworten für das Modell",
 		probe: "Letzter Verbindungstest",
 		contact: "Kontakt",
 		email: "E-Mail",

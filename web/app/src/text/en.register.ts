@@ -37,6 +37,7 @@ export const register = {
 		automatable: "Can be automated",
 		reachable: "Users reach it remotely",
 		assessed: "Assessed",
+		for_model: "Answers for its model",
 		probe: "Last connection test",
 		contact: "Contact",
 		email: "Email",
