@@ -15,6 +15,8 @@ import (
 // maxKept bounds the sentences about rows that an undo leaves.
 const maxKept = 20
 
+const noEarlierVersion = "has no earlier version: it was erased, or is more than ten changes old"
+
 func (s service) Undo(ctx context.Context, req *registerv1.UndoRowsRequest) (*registerv1.UndoRowsResponse, error) {
 	q, err := s.open(ctx, req.GetName().GetTable(), req.GetName().GetCustomer())
 	if err != nil {
@@ -26,9 +28,18 @@ func (s service) Undo(ctx context.Context, req *registerv1.UndoRowsRequest) (*re
 	}
 	// A change that is undone already is passed over, so that undoing again goes further back.
 	for _, c := range candidates {
+		if isLoanStep(c) {
+			c = q.whole(c)
+		}
 		edits, kept := q.reverse(c)
 		if len(edits) == 0 && len(kept) == 0 {
 			continue
+		}
+		if isLoanStep(c) {
+			if why := slices.Concat(kept, q.forgotten(c)); len(why) > 0 {
+				return nil, fault.New(fault.Conflict, "a loan's step is undone whole or not at all, and %s", why[0]).
+					Try("the loan's next step, or warren register set for both the loan and its component")
+			}
 		}
 		if len(edits) == 0 {
 			return nil, fault.New(fault.Conflict, "that change cannot be undone: %s", kept[0]).Try("warren register history %s", c.batch().Table)
@@ -76,6 +87,48 @@ func (q request) undoable(ctx context.Context, word string) ([]change, error) {
 	return slices.DeleteFunc(q.changes(row), func(c change) bool { return c.batch().Cause == "undo" && (!row.Removed || c[0].at > 0) }), nil
 }
 
+// isLoanStep tells whether a change keeps a loan and its component in step with each other.
+func isLoanStep(c change) bool { return c.batch().Cause == "loan" || c.batch().Cause == "lost" }
+
+// whole adds the other rows to a change that was found by one of them.
+func (q request) whole(c change) change {
+	first := c[0]
+	all := change{first}
+	for id, history := range q.Histories() {
+		for at, v := range history {
+			if v.Change == c.batch().Change && id != first.id {
+				all = append(all, step{id, history, at})
+			}
+		}
+	}
+	return all
+}
+
+// forgotten has a sentence for each loan or component that a loan's step may have written, and
+// whose history no longer reaches back to that step.
+func (q request) forgotten(c change) (sentences []string) {
+	for _, s := range c {
+		key := "loan"
+		if s.after().Table == book.Loans {
+			key = "component"
+		}
+		partners := s.after().IDs(key)
+		if before := s.before(); before != nil {
+			partners = append(partners, before.IDs(key)...)
+		}
+		for _, id := range partners {
+			history := q.History(id)
+			if len(history) == 0 || slices.ContainsFunc(c, func(other step) bool { return other.id == id }) {
+				continue
+			}
+			if oldest := history[len(history)-1]; oldest.Revision > 1 && oldest.Batch.Sequence > c.batch().Sequence {
+				sentences = append(sentences, fmt.Sprintf("%.100q %s", history[0].Name(), noEarlierVersion))
+			}
+		}
+	}
+	return sentences
+}
+
 // reverse gives the edits that take a change back, and says what has to stay because somebody
 // has built on it.
 func (q request) reverse(c change) (edits []book.Edit, kept []string) {
@@ -90,7 +143,7 @@ func (q request) reverse(c change) (edits []book.Edit, kept []string) {
 		}
 		switch {
 		case before == nil:
-			keep("has no earlier version: it was erased, or is more than ten changes old")
+			keep(noEarlierVersion)
 		case after.Removed && now.Removed && !before.Removed:
 			edits = append(edits, book.Edit{Row: now, Fields: before.Fields})
 		case after.Removed, now.Removed, s.undone():
