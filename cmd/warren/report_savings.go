@@ -25,6 +25,7 @@ type savingsJSON struct {
 	Unchecked []string          `json:"unchecked"`
 	Kinds     []savingsKindJSON `json:"kinds"`
 	Findings  []savingJSON      `json:"findings"`
+	savedJSON
 }
 
 type savingsKindJSON struct {
@@ -32,6 +33,13 @@ type savingsKindJSON struct {
 	Count     uint32       `json:"count"`
 	NotJudged uint32       `json:"not_judged"`
 	Total     []*moneyJSON `json:"total"`
+	savedJSON
+}
+
+// savedJSON is what can be saved a year, and apart from that what was paid once.
+type savedJSON struct {
+	Saving []*moneyJSON `json:"saving"`
+	OneOff []*moneyJSON `json:"one_off"`
 }
 
 type savingJSON struct {
@@ -45,17 +53,19 @@ type savingJSON struct {
 	Unpriced bool               `json:"unpriced"`
 	Command  string             `json:"command"`
 	Decision string             `json:"decision"`
+	savedJSON
 }
 
 func savingsOf(head reportJSON, r *registerv1.SavingsResponse) savingsJSON {
 	amounts := func(list []string) []*moneyJSON { return nonNil(mapped(list, moneyOf)) }
-	out := savingsJSON{head, amounts(r.GetTotal()), r.GetUnpriced(), nonNil(r.GetUnchecked()), nil, []savingJSON{}}
+	saved := func(saving, oneOff []string) savedJSON { return savedJSON{amounts(saving), amounts(oneOff)} }
+	out := savingsJSON{head, amounts(r.GetTotal()), r.GetUnpriced(), nonNil(r.GetUnchecked()), nil, []savingJSON{}, saved(r.GetSaving(), r.GetOneOff())}
 	for _, g := range r.GetGroups() {
-		out.Kinds = append(out.Kinds, savingsKindJSON{g.GetKind(), g.GetCount(), g.GetNotJudged(), amounts(g.GetTotal())})
+		out.Kinds = append(out.Kinds, savingsKindJSON{g.GetKind(), g.GetCount(), g.GetNotJudged(), amounts(g.GetTotal()), saved(g.GetSaving(), g.GetOneOff())})
 		for _, f := range g.GetFindings() {
 			out.Findings = append(out.Findings, savingJSON{
 				g.GetKind(), f.GetName(), f.GetCustomer(), nonNil(mapped(f.GetRows(), (*registerv1.Row).GetId)), f.GetEvidence(), f.GetFigures(),
-				amounts(f.GetCost()), f.GetUnpriced(), f.GetCommand(), f.GetDecision().GetId(),
+				amounts(f.GetCost()), f.GetUnpriced(), f.GetCommand(), f.GetDecision().GetId(), saved(f.GetSaving(), f.GetOneOff()),
 			})
 		}
 	}
@@ -68,9 +78,10 @@ func newReportSavings(a *app) *cobra.Command {
 		Short: "Find where money and time could be saved",
 		Long: `Name idle and oversized machines, unused seats of licences, products that overlap,
 servers that could be virtual, desktops that could be laptops, and commands that
-are run by hand again and again. Each has its evidence and its cost a year, from
-the register and the last 30 days. Without a controller, the report has what the
-register alone can say, and names what it could not check.`,
+are run by hand again and again. Each has its evidence and what it can save a
+year, from the register and the last 30 days. Purchases that are paid are listed
+apart, as one-off costs. Without a controller, the report has what the register
+alone can say, and names what it could not check.`,
 		Example: "  warren report savings\n  warren report savings --customer acme --out acme.html",
 	}, func(ctx context.Context, c *client.Local, req documentRequest) (*fleetv1.RenderedReport, func(reportJSON) any, error) {
 		r, err := savingsService(c).Savings(ctx, &registerv1.SavingsRequest{Customer: req.customer, Language: req.language, Format: req.format})

@@ -21,6 +21,11 @@ type Edges func(*book.Row) iter.Seq2[string, *book.Row]
 // IsOperation tells whether a row is a business operation.
 func IsOperation(r *book.Row) bool { return r.Table == book.Components && r.Kind() == "operation" }
 
+// IsLicence tells whether a row is a licence: a contract of that kind, or one with seats or programs.
+func IsLicence(r *book.Row) bool {
+	return r.Table == book.Contracts && (r.Get("kind") == "licence" || r.Get("seats") != "" || r.Get("program") != "")
+}
+
 // Gone tells whether a row is a component that is retired or lost.
 func Gone(r *book.Row) bool {
 	state := r.Get("state")

@@ -18,9 +18,11 @@ const maxFindings, maxRows = 1000, 20
 type group struct {
 	kind, title, method string
 	// action is that of a decision about one of them.
-	action    string
-	findings  []*finding
-	notJudged int
+	action string
+	// savesPercent is how much of a finding's recurring costs ends when it is acted on.
+	savesPercent int
+	findings     []*finding
+	notJudged    int
 }
 
 func (g *group) add(f *finding) { g.findings = append(g.findings, f) }
@@ -37,24 +39,17 @@ type finding struct {
 	rows              []*book.Row
 	evidence, command string
 	figures           map[string]float64
-	parts             []part
-	unpriced          bool
+	// parts are all that it costs a year. recurring are those of them that could end, and oneOff
+	// are the whole purchases behind the others.
+	parts, recurring, oneOff []part
+	unpriced                 bool
+	// mixed says that recurring is too little, because currencies could not be compared.
+	mixed bool
 	// rank orders a group, the highest first.
 	rank float64
 }
 
 func (f *finding) say(sentence string) { f.evidence = strings.TrimSpace(f.evidence + " " + sentence) }
-
-// count adds to sums what the ledger does not have yet.
-func (f *finding) count(l ledger, sums ...*value.Sum) {
-	for _, p := range f.parts {
-		if amount, isNew := l.enter(p); isNew {
-			for _, s := range sums {
-				s.Add(amount)
-			}
-		}
-	}
-}
 
 func amounts(s value.Sum) (out []string) {
 	for _, m := range s {
@@ -66,21 +61,31 @@ func amounts(s value.Sum) (out []string) {
 // answer orders the findings and adds up their costs.
 func (v *survey) answer(groups []*group, req *registerv1.SavingsRequest) (out *registerv1.SavingsResponse, err error) {
 	out = &registerv1.SavingsResponse{Unchecked: v.unchecked, Freshness: v.Freshness}
-	counted, total := newLedger(), value.Sum{}
+	cost, saving, oneOff := newTotal(), newTotal(), newTotal()
 	for _, g := range groups {
 		slices.SortFunc(g.findings, func(a, b *finding) int {
 			return cmp.Or(cmp.Compare(b.rank, a.rank), book.CompareText(a.name, b.name), cmp.Compare(a.customer, b.customer))
 		})
-		shown, sum := &registerv1.SavingsGroup{Kind: g.kind, Title: g.title, Method: g.method, Count: uint32(len(g.findings)), NotJudged: uint32(g.notJudged)}, value.Sum{}
+		shown := &registerv1.SavingsGroup{Kind: g.kind, Title: g.title, Method: g.method, Count: uint32(len(g.findings)), NotJudged: uint32(g.notJudged)}
+		var costs, savings, oneOffs []part
 		for _, f := range g.findings {
-			if f.count(counted, &sum, &total); f.unpriced {
+			costs = append(costs, f.parts...)
+			savings = append(savings, g.saved(f)...)
+			oneOffs = append(oneOffs, f.oneOff...)
+			if f.unpriced {
 				out.Unpriced++
 			}
 			shown.Findings = append(shown.Findings, v.message(g, f))
 		}
-		shown.Total, out.Groups = amounts(sum), append(out.Groups, shown)
+		shown.Total = amounts(cost.add(costs))
+		shown.Saving = amounts(saving.add(savings))
+		shown.OneOff = amounts(oneOff.add(oneOffs))
+		out.Groups = append(out.Groups, shown)
 	}
-	out.Total = amounts(total)
+	out.Total = amounts(cost.sum)
+	out.Saving = amounts(saving.sum)
+	out.OneOff = amounts(oneOff.sum)
+	out.SavingIncomplete = slices.ContainsFunc(out.GetGroups(), savesMore)
 	if out.Summary = v.summary(out); req.GetFormat() != "" {
 		out.Rendered, err = v.document(out).Render(req.GetFormat(), v.Language, v.host.Machine.MeshName, v.now)
 	}
@@ -91,10 +96,9 @@ func (v *survey) answer(groups []*group, req *registerv1.SavingsRequest) (out *r
 }
 
 func (v *survey) message(g *group, f *finding) *registerv1.Saving {
-	cost := value.Sum{}
-	f.count(newLedger(), &cost)
 	out := &registerv1.Saving{
-		Name: f.name, Customer: f.customer, Evidence: f.evidence, Figures: f.figures, Cost: amounts(cost), Unpriced: f.unpriced, Command: f.command, Action: g.action,
+		Name: f.name, Customer: f.customer, Evidence: f.evidence, Figures: f.figures, Cost: amounts(sumOf(f.parts)), Unpriced: f.unpriced, Command: f.command, Action: g.action,
+		Saving: amounts(sumOf(g.saved(f))), OneOff: amounts(sumOf(f.oneOff)), SavingIncomplete: g.savesPercent > 0 && (f.unpriced || f.mixed),
 	}
 	var decision *book.Row
 	program, _, _ := strings.Cut(f.name, " ")
@@ -115,17 +119,47 @@ func (v *survey) message(g *group, f *finding) *registerv1.Saving {
 // money is amounts for a sentence or a cell.
 func (v *survey) money(amounts []string) string { return v.Decimal(strings.Join(amounts, ", ")) }
 
+// savesMore tells whether a finding of a group may save more than it says.
+func savesMore(g *registerv1.SavingsGroup) bool {
+	return slices.ContainsFunc(g.GetFindings(), (*registerv1.Saving).GetSavingIncomplete)
+}
+
+func (v *survey) headline(r *registerv1.SavingsResponse) string {
+	switch saving := v.money(r.GetSaving()); {
+	case saving == "" && r.GetSavingIncomplete():
+		return v.T("What can be saved is not known.", "Was sich einsparen lässt, ist unbekannt.")
+	case saving == "":
+		return v.T("No recurring cost can be saved.", "Laufende Kosten lassen sich nicht einsparen.")
+	case r.GetSavingIncomplete():
+		return v.T("At least %s a year can be saved.", "Mindestens %s im Jahr lassen sich einsparen.", saving)
+	default:
+		return v.T("%s a year can be saved.", "%s im Jahr lassen sich einsparen.", saving)
+	}
+}
+
+// savingCell is a saving for a table.
+func (v *survey) savingCell(amounts []string, incomplete bool) string {
+	switch saving := v.money(amounts); {
+	case incomplete && saving == "":
+		return v.T("unknown", "unbekannt")
+	case incomplete:
+		return v.T("at least %s", "mindestens %s", saving)
+	default:
+		return saving
+	}
+}
+
 func (v *survey) summary(r *registerv1.SavingsResponse) string {
 	found, notJudged := 0, false
 	for _, g := range r.GetGroups() {
 		found, notJudged = found+int(g.GetCount()), notJudged || g.GetNotJudged() > 0
 	}
-	text := v.Count(found, "finding", "Befund", "Befunde") + "."
-	if found == 0 {
-		text = v.T("No findings.", "Keine Befunde.")
+	text := v.T("No findings.", "Keine Befunde.")
+	if found > 0 {
+		text = v.headline(r) + " " + v.Count(found, "finding", "Befund", "Befunde") + "."
 	}
-	if len(r.GetTotal()) > 0 {
-		text += v.T(" Together they concern %s a year.", " Zusammen geht es um %s im Jahr.", v.money(r.GetTotal()))
+	if len(r.GetOneOff()) > 0 {
+		text += v.T(" One-off costs, which are paid and cannot be saved: %s.", " Einmalige Kosten, die bezahlt sind und sich nicht einsparen lassen: %s.", v.money(r.GetOneOff()))
 	}
 	if n := int(r.GetUnpriced()); n > 0 {
 		text += v.T(" Costs are missing for %s.", " Bei %s fehlen Kosten.", v.Count(n, "finding", "Befund", "Befunden"))
@@ -139,53 +173,59 @@ func (v *survey) summary(r *registerv1.SavingsResponse) string {
 func (v *survey) document(r *registerv1.SavingsResponse) report.Document {
 	d := report.Document{
 		Name: "savings", Title: v.T("Savings report", "Einsparbericht"), Summary: r.GetSummary(), Selection: v.scope.Customer, Machines: len(v.machines), Warnings: slices.Clone(r.GetUnchecked()),
-		Sheet: report.Section{Heading: []string{"kind", "name", "customer", "evidence", "currency", "cost_a_year", "cost_complete"}, Numeric: []int{5}},
+		Sheet: report.Section{Heading: []string{"kind", "name", "customer", "evidence", "currency", "cost_a_year", "cost_complete", "saving_a_year", "one_off"}, Numeric: []int{5, 7, 8}},
 	}
 	if f := r.GetFreshness(); f.GetStale() != "" {
 		d.Warnings = append(d.Warnings, v.T("The register is this machine's copy, which may be out of date.", "Das Register ist die Kopie auf diesem Gerät und kann veraltet sein."))
 	}
+	saving, oneOff, evidence := v.T("Saving a year", "Ersparnis im Jahr"), v.T("One-off costs", "Einmalige Kosten"), v.T("Evidence", "Begründung")
 	overview := report.Section{
-		Title: v.T("Overview", "Übersicht"), Numeric: []int{1, 2, 3},
-		Heading: []string{v.T("Kind", "Art"), v.T("Findings", "Befunde"), v.T("Not judged", "Nicht beurteilt"), v.T("Cost a year", "Kosten im Jahr")},
-		Note: v.T("An amount counts where it first appears, and not all of it can be saved. A purchase is spread over its term, or over %d years.",
-			"Ein Betrag zählt dort, wo er zuerst vorkommt, und lässt sich nicht immer ganz einsparen. Ein Kauf wird auf seine Laufzeit oder auf %d Jahre verteilt.", purchaseYears),
+		Title: v.T("Overview", "Übersicht"), Numeric: []int{1, 2, 3, 4},
+		Heading: []string{v.T("Kind", "Art"), v.T("Findings", "Befunde"), v.T("Not judged", "Nicht beurteilt"), saving, oneOff},
+		Note: v.T("Only recurring costs can be saved; one-off costs are purchases that are paid. An amount counts where it first appears. What a change itself costs is not included.",
+			"Einsparen lassen sich nur laufende Kosten; einmalige Kosten sind bezahlte Käufe. Ein Betrag zählt dort, wo er zuerst vorkommt. Was eine Umstellung selbst kostet, ist nicht enthalten."),
 	}
 	for _, g := range r.GetGroups() {
-		overview.Rows = append(overview.Rows, []string{g.GetTitle(), v.T("%d", "%d", g.GetCount()), v.T("%d", "%d", g.GetNotJudged()), v.money(g.GetTotal())})
-		s := report.Section{Title: g.GetTitle(), Note: g.GetMethod(), Numeric: []int{1}, Heading: []string{"Name", overview.Heading[3], v.T("Evidence", "Begründung")}}
+		overview.Rows = append(overview.Rows, []string{g.GetTitle(), v.T("%d", "%d", g.GetCount()), v.T("%d", "%d", g.GetNotJudged()), v.savingCell(g.GetSaving(), savesMore(g)), v.money(g.GetOneOff())})
+		s := report.Section{Title: g.GetTitle(), Note: g.GetMethod(), Numeric: []int{1}, Heading: []string{"Name", saving, evidence}}
+		withOneOff := slices.ContainsFunc(g.GetFindings(), func(f *registerv1.Saving) bool { return len(f.GetOneOff()) > 0 })
 		if g.GetKind() == "job" {
-			s.Heading[1], s.Heading[2], s.Numeric = s.Heading[2], v.T("As a job", "Als Job"), nil
+			s.Heading = []string{"Name", evidence, v.T("As a job", "Als Job")}
+			s.Numeric = nil
+		} else if withOneOff {
+			s.Heading = []string{"Name", saving, oneOff, evidence}
+			s.Numeric = []int{1, 2}
 		}
 		for _, f := range g.GetFindings() {
-			s.Rows, d.Sheet.Rows = append(s.Rows, v.cells(g, f)), append(d.Sheet.Rows, records(g, f)...)
+			s.Rows = append(s.Rows, v.cells(g, f, withOneOff))
+			d.Sheet.Rows = append(d.Sheet.Rows, records(g, f)...)
 		}
 		if n := g.GetNotJudged(); n > 0 {
-			d.Sheet.Rows = append(d.Sheet.Rows, []string{"not judged", g.GetKind(), "", v.T("%d", "%d", n), "", "", ""})
+			d.Sheet.Rows = append(d.Sheet.Rows, []string{"not judged", g.GetKind(), "", v.T("%d", "%d", n), "", "", "", "", ""})
 		}
 		d.Sections = append(d.Sections, s)
 	}
 	for _, warning := range d.Warnings {
-		d.Sheet.Rows = append(d.Sheet.Rows, []string{"warning", "", "", warning, "", "", ""})
+		d.Sheet.Rows = append(d.Sheet.Rows, []string{"warning", "", "", warning, "", "", "", "", ""})
 	}
 	d.Sections = slices.Insert(d.Sections, 0, overview)
 	return d
 }
 
 // cells are a finding for people.
-func (v *survey) cells(g *registerv1.SavingsGroup, f *registerv1.Saving) []string {
-	name, cost := f.GetName(), v.money(f.GetCost())
+func (v *survey) cells(g *registerv1.SavingsGroup, f *registerv1.Saving, withOneOff bool) []string {
+	name := f.GetName()
+	saving := v.savingCell(f.GetSaving(), f.GetSavingIncomplete())
 	if f.GetCustomer() != "" && !v.scope.Only {
 		name += " (" + f.GetCustomer() + ")"
 	}
 	switch {
 	case g.GetKind() == "job":
 		return []string{name, f.GetEvidence(), f.GetCommand()}
-	case f.GetUnpriced() && cost == "":
-		cost = v.T("unknown", "unbekannt")
-	case f.GetUnpriced():
-		cost = v.T("at least %s", "mindestens %s", cost)
+	case withOneOff:
+		return []string{name, saving, v.money(f.GetOneOff()), f.GetEvidence()}
 	}
-	return []string{name, cost, f.GetEvidence()}
+	return []string{name, saving, f.GetEvidence()}
 }
 
 // records are a finding for a spreadsheet, with one for each currency.
@@ -199,7 +239,17 @@ func records(g *registerv1.SavingsGroup, f *registerv1.Saving) (out [][]string) 
 	}
 	for _, cost := range costs {
 		currency, amount, _ := strings.Cut(cost, " ")
-		out = append(out, []string{g.GetKind(), f.GetName(), f.GetCustomer(), f.GetEvidence(), currency, amount, complete})
+		out = append(out, []string{g.GetKind(), f.GetName(), f.GetCustomer(), f.GetEvidence(), currency, amount, complete, amountIn(f.GetSaving(), currency), amountIn(f.GetOneOff(), currency)})
 	}
 	return out
+}
+
+// amountIn is the number of the amount that has a currency, or empty.
+func amountIn(amounts []string, currency string) string {
+	for _, text := range amounts {
+		if amount, found := strings.CutPrefix(text, currency+" "); found {
+			return amount
+		}
+	}
+	return ""
 }

@@ -6,13 +6,14 @@ import (
 
 	"warren/feature/register/book"
 	"warren/feature/register/due"
+	"warren/feature/register/impact"
 	"warren/feature/register/value"
 )
 
 // purchaseYears is how many years a purchase without a term is spread over, whatever its age.
 const purchaseYears = 5
 
-// part is a share of what one row costs a year.
+// part is a share of what one row costs a year, or of its purchase.
 type part struct {
 	row *book.Row
 	// payer is the component that bears the share, or nil.
@@ -36,14 +37,14 @@ func purchase(r *book.Row) value.Money {
 // boughtOnce takes a licence that does not say how it is billed for a purchase.
 func boughtOnce(contract *book.Row) bool {
 	billed := contract.Get("billed")
-	return billed == "once" || billed == "" && isLicence(contract)
+	return billed == "once" || billed == "" && impact.IsLicence(contract)
 }
 
 // holds tells whether the firm has a contract today. It keeps a licence that it has bought:
 // what ends with such a licence is often only its maintenance.
 func (v *survey) holds(contract *book.Row) bool {
 	c := due.ContractOf(contract.Fields, v.today)
-	return c.Runs() || c.Ended && !c.Cancelled && isLicence(contract) && boughtOnce(contract)
+	return c.Runs() || c.Ended && !c.Cancelled && impact.IsLicence(contract) && boughtOnce(contract)
 }
 
 // yearly is what a contract costs a year; zero where that is unknown. A single payment is
@@ -59,13 +60,25 @@ func (v *survey) yearly(contract *book.Row) value.Money {
 	return scaled(purchase(contract), 12, max(12, cmp.Or(months, 12*purchaseYears)))
 }
 
-// charge adds a share of a row's yearly cost, which is zero where it is unknown.
-func (f *finding) charge(row, payer *book.Row, whole value.Money, times, over int) {
+// recurs tells whether a row has to be paid for again.
+func (v *survey) recurs(r *book.Row) bool {
+	return r.Table == book.Contracts && (!boughtOnce(r) || due.ContractOf(r.Fields, v.today).Renews)
+}
+
+// charge adds a share of a row's yearly cost, which is zero where it is unknown. That share of a
+// recurring cost can be saved, and that of a purchase is a one-off cost.
+func (v *survey) charge(f *finding, row, payer *book.Row, whole value.Money, times, over int) {
 	if whole.Currency == "" {
 		f.unpriced = true
 		return
 	}
-	f.parts = append(f.parts, part{row, payer, scaled(whole, times, over), whole})
+	yearly := part{row, payer, scaled(whole, times, over), whole}
+	f.parts = append(f.parts, yearly)
+	if v.recurs(row) {
+		f.recurring = append(f.recurring, yearly)
+	} else {
+		f.oneOff = append(f.oneOff, part{row, payer, scaled(purchase(row), times, over), purchase(row)})
+	}
 }
 
 // chargeComponents adds the purchases of components that are one thing, and their shares of their
@@ -74,7 +87,7 @@ func (v *survey) chargeComponents(f *finding, rows ...*book.Row) {
 	before := len(f.parts)
 	for _, r := range rows {
 		if cost := purchase(r); cost.Currency != "" {
-			f.charge(r, r, scaled(cost, 1, purchaseYears), 1, 1)
+			v.charge(f, r, r, scaled(cost, 1, purchaseYears), 1, 1)
 		}
 		for _, contract := range v.Linked(r, "contract") {
 			switch {
@@ -82,7 +95,7 @@ func (v *survey) chargeComponents(f *finding, rows ...*book.Row) {
 			case contract.Customer != r.Customer: // the provider's, which hidden customers may share
 				f.unpriced = true
 			default:
-				f.charge(contract, r, v.yearly(contract), 1, v.sharing(contract))
+				v.charge(f, contract, r, v.yearly(contract), 1, v.sharing(contract))
 			}
 		}
 	}
@@ -108,6 +121,39 @@ func (v *survey) priced(f *finding, m *machine) *finding {
 	f.name, f.customer, f.rows = m.name, m.customer, m.rows
 	v.chargeComponents(f, m.rows...)
 	return f
+}
+
+// saved gives the parts of a finding's recurring costs that acting on it would end.
+func (g *group) saved(f *finding) (parts []part) {
+	for _, p := range f.recurring {
+		if g.savesPercent > 0 {
+			p.share = scaled(p.share, g.savesPercent, 100)
+			parts = append(parts, p)
+		}
+	}
+	return parts
+}
+
+// sumOf adds up parts, each amount once.
+func sumOf(parts []part) value.Sum { return newTotal().add(parts) }
+
+// total is a sum into which each amount goes once.
+type total struct {
+	ledger ledger
+	sum    value.Sum
+}
+
+func newTotal() *total { return &total{ledger: newLedger()} }
+
+// add enters parts, and gives what was new of them.
+func (t *total) add(parts []part) (added value.Sum) {
+	for _, p := range parts {
+		if amount, isNew := t.ledger.enter(p); isNew {
+			t.sum.Add(amount)
+			added.Add(amount)
+		}
+	}
+	return added
 }
 
 // ledger lets each amount into the totals once.

@@ -32,7 +32,7 @@ func (v *survey) age(f *finding, r *book.Row) float64 {
 
 // virtualisable finds the physical servers that could be virtual, by their score.
 func (v *survey) virtualisable() *group {
-	g := &group{kind: "virtualise", action: "virtualise", title: v.T("Servers that could be virtual", "Server, die virtuell sein könnten"), method: v.T(
+	g := &group{kind: "virtualise", action: "virtualise", savesPercent: 100, title: v.T("Servers that could be virtual", "Server, die virtuell sein könnten"), method: v.T(
 		"Physical servers with at least %d of 100 points: up to 40 for low load, 6 for each of five years of age, and 30 for a warranty that has ended, or 15 within its last year.",
 		"Physische Server mit mindestens %d von 100 Punkten: bis zu 40 für geringe Last, 6 für jedes von fünf Jahren Alter und 30 für eine abgelaufene Garantie oder 15 in deren letztem Jahr.", leastScore)}
 	for _, m := range v.machines {

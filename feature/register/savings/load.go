@@ -100,12 +100,12 @@ func (v *survey) percent(share float64) string { return v.Decimal(fmt.Sprintf("%
 // underused finds the idle machines and the oversized ones.
 func (v *survey) underused() (idle, oversized *group) {
 	coverage := v.T(" A machine is judged with readings in %d hours on %d of the last %d days.", " Beurteilt wird ein Gerät mit Messwerten aus %d Stunden an %d der letzten %d Tage.", leastHours, leastDays, periodDays)
-	idle = &group{kind: "idle", action: "consolidate", title: v.T("Idle machines", "Ungenutzte Geräte"), method: v.T(
+	idle = &group{kind: "idle", action: "consolidate", savesPercent: 100, title: v.T("Idle machines", "Ungenutzte Geräte"), method: v.T(
 		"Processor use is below %.0f%% in 95%% of the hours, and below %.0f%% in the busiest.",
 		"Der Prozessor ist in 95 %% der Stunden zu weniger als %.0f %% ausgelastet, in der stärksten zu weniger als %.0f %%.", 100*idleUsual, 100*idlePeak) + coverage}
-	oversized = &group{kind: "oversized", action: "replace", title: v.T("Oversized machines", "Überdimensionierte Geräte"), method: v.T(
-		"Half the size would do: processor use is below %.0f%% in 95%% of the hours, and neither it nor memory reaches %.0f%%. The cost is that of the whole machine.",
-		"Die halbe Größe würde reichen: Der Prozessor ist in 95 %% der Stunden zu weniger als %.0f %% ausgelastet, und weder er noch der Arbeitsspeicher erreicht %.0f %%. Die Kosten sind die des ganzen Geräts.",
+	oversized = &group{kind: "oversized", action: "replace", savesPercent: 50, title: v.T("Oversized machines", "Überdimensionierte Geräte"), method: v.T(
+		"Half the size would do: processor use is below %.0f%% in 95%% of the hours, and neither it nor memory reaches %.0f%%. Half of its recurring costs can be saved.",
+		"Die halbe Größe würde reichen: Der Prozessor ist in 95 %% der Stunden zu weniger als %.0f %% ausgelastet, und weder er noch der Arbeitsspeicher erreicht %.0f %%. Die Hälfte der laufenden Kosten lässt sich einsparen.",
 		100*oversizedUsual, 100*oversizedPeak) + coverage}
 	for _, m := range v.machines {
 		if m.record == nil || m.private() {

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"warren/feature/register/book"
+	"warren/feature/register/impact"
+	"warren/feature/register/value"
 	"warren/node/fault"
 )
 
@@ -18,16 +20,16 @@ type product struct {
 
 func isProduct(r *book.Row) bool {
 	if r.Table == book.Contracts {
-		return isLicence(r)
+		return impact.IsLicence(r)
 	}
 	return r.Table == book.Components && inUse(r) && slices.Contains([]string{"software", "network application", "service", "cdn", "identity provider"}, r.Kind())
 }
 
 // overlaps finds the categories in which a customer has several products.
 func (v *survey) overlaps() *group {
-	g := &group{kind: "overlap", action: "consolidate", title: v.T("Products that overlap", "Produkte, die sich überschneiden"), method: v.T(
-		"Several licences, programs or services have the same category. The cost is that of all of them.",
-		"Mehrere Lizenzen, Programme oder Dienste haben dieselbe Kategorie. Die Kosten sind die aller zusammen.")}
+	g := &group{kind: "overlap", action: "consolidate", savesPercent: 100, title: v.T("Products that overlap", "Produkte, die sich überschneiden"), method: v.T(
+		"Several licences, programs or services have the same category. The saving assumes that the one with the highest recurring cost is kept.",
+		"Mehrere Lizenzen, Programme oder Dienste haben dieselbe Kategorie. Die Ersparnis setzt voraus, dass das Produkt mit den höchsten laufenden Kosten bleibt.")}
 	categories := map[[2]string]map[string]*product{}
 	for r := range v.In(v.scope, "") {
 		if !isProduct(r) || r.Table == book.Contracts && !v.holds(r) {
@@ -39,7 +41,7 @@ func (v *survey) overlaps() *group {
 			continue
 		}
 		for _, l := range v.Linked(r, "contract") { // a program and its licence are one product
-			if isLicence(l) && book.Fold(l.Get("category")) == key[1] {
+			if impact.IsLicence(l) && book.Fold(l.Get("category")) == key[1] {
 				name = l.Name()
 			}
 		}
@@ -63,6 +65,7 @@ func (v *survey) overlaps() *group {
 func (v *survey) overlap(products map[string]*product) *finding {
 	f, departments := &finding{rank: float64(len(products))}, map[string]string{}
 	var names []string
+	var recurring [][]part // by product
 	for _, key := range slices.Sorted(maps.Keys(products)) {
 		p := products[key]
 		maps.Copy(departments, p.departments)
@@ -72,14 +75,17 @@ func (v *survey) overlap(products map[string]*product) *finding {
 		}
 		names, f.rows = append(names, name), append(f.rows, p.rows...)
 		licensed := slices.ContainsFunc(p.rows, func(r *book.Row) bool { return r.Table == book.Contracts })
+		f.recurring = nil
 		for _, r := range p.rows {
 			if r.Table == book.Contracts {
-				f.charge(r, nil, v.yearly(r), 1, 1)
+				v.charge(f, r, nil, v.yearly(r), 1, 1)
 			} else if !licensed {
 				v.chargeComponents(f, r)
 			}
 		}
+		recurring = append(recurring, f.recurring)
 	}
+	f.recurring, f.mixed = withoutDearest(recurring)
 	if more := len(names) - maxRows; more > 0 {
 		names = append(names[:maxRows], v.T("and %d more", "und %d weitere", more))
 	}
@@ -87,4 +93,29 @@ func (v *survey) overlap(products map[string]*product) *finding {
 	f.figures = map[string]float64{"products": float64(len(products)), "departments": float64(len(departments))}
 	f.say(v.T("%d products: %s.", "%d Produkte: %s.", len(products), strings.Join(names, ", ")))
 	return f
+}
+
+// withoutDearest gives the costs that end at the least, whichever one product is kept. Currencies
+// cannot be compared, so it leaves out the dearest in each, and mixed tells that there are several.
+func withoutDearest(products [][]part) (rest []part, mixed bool) {
+	type offer struct {
+		product int
+		cost    value.Money
+	}
+	dearest := map[string]offer{}
+	for i, parts := range products {
+		for _, cost := range sumOf(parts) {
+			if known, ok := dearest[cost.Currency]; !ok || cost.Minor > known.cost.Minor {
+				dearest[cost.Currency] = offer{i, cost}
+			}
+		}
+	}
+	for i, parts := range products {
+		for _, p := range parts {
+			if dearest[p.share.Currency].product != i {
+				rest = append(rest, p)
+			}
+		}
+	}
+	return rest, len(dearest) > 1
 }

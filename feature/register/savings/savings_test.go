@@ -125,7 +125,8 @@ func TestTheFindingsAndSumsOfAFleet(t *testing.T) {
 		`  sh -c "rm -f /tmp/it's *.log" []`,
 		"[EUR 3160.00 GBP 600.00 USD 1138.00]",
 	})
-	same(t, r.GetSummary(), "14 findings. Together they concern EUR 3160.00, GBP 600.00, USD 1138.00 a year. Costs are missing for 4 findings. Not everything could be judged.")
+	same(t, r.GetSummary(), "At least GBP 600.00, USD 1000.00 a year can be saved. 14 findings. "+
+		"One-off costs, which are paid and cannot be saved: EUR 15800.00, USD 330.00. Costs are missing for 4 findings. Not everything could be judged.")
 	same(t, r.GetGroups()[4].GetFindings()[0].GetEvidence(), "2 products: Sample Draw (Sales), Specimen Paint.")
 	same(t, r.GetGroups()[5].GetFindings()[0].GetFigures(), map[string]float64{"score": 99, "cpu_p95": 0.01, "age_years": 6})
 	suggested := r.GetGroups()[7].GetFindings()[0]
@@ -141,7 +142,7 @@ func TestTheFindingsAndSumsOfAFleet(t *testing.T) {
 
 	short := f.report(&registerv1.SavingsRequest{Limit: 1, Format: "csv", Language: "de"})
 	same(t, []int{len(short.GetGroups()[0].GetFindings()), int(short.GetGroups()[0].GetCount())}, []int{1, 3})
-	if csv := string(short.GetRendered().GetContent()); !strings.Contains(csv, ",GBP,600.00,yes\r\n") || !strings.Contains(csv, ",,,no\r\n") || strings.Contains(csv, "%!") {
+	if csv := string(short.GetRendered().GetContent()); !strings.Contains(csv, ",GBP,600.00,yes,600.00,\r\n") || !strings.Contains(csv, ",,,no,,\r\n") || strings.Contains(csv, "%!") {
 		t.Error(csv)
 	}
 }

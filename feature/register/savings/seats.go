@@ -11,15 +11,12 @@ import (
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	registerv1 "warren/api/warren/register/v1"
 	"warren/feature/register/book"
+	"warren/feature/register/impact"
 	"warren/fleet/catalog"
 )
 
 // maxSeated bounds the names of machines in a licence's answer.
 const maxSeated = 200
-
-func isLicence(contract *book.Row) bool {
-	return contract.Get("kind") == "licence" || contract.Get("seats") != "" || contract.Get("program") != ""
-}
 
 func seatsOf(licence *book.Row) *uint32 {
 	if n, ok := licence.Number("seats"); ok && n >= 0 {
@@ -51,7 +48,7 @@ func poolOf(licence *book.Row) string {
 func (v *survey) licences() (out []*book.Row) {
 	starts := map[*book.Row]string{}
 	for r := range v.In(v.scope, book.Contracts) {
-		if isLicence(r) && v.holds(r) {
+		if impact.IsLicence(r) && v.holds(r) {
 			out, starts[r] = append(out, r), r.Get("start")
 		}
 	}
@@ -165,9 +162,9 @@ func (p *pool) fill(out map[*book.Row]*registerv1.LicenceSeats, unknown uint32, 
 
 // seatFindings finds the licences with unused seats, and those with too few.
 func (v *survey) seatFindings(counted map[*book.Row]*registerv1.LicenceSeats) (unused, tooFew *group) {
-	unused = &group{kind: "unused seats", action: "consolidate", title: v.T("Unused seats", "Ungenutzte Lizenzplätze"), method: v.T(
-		"Seats that are free even if each machine with unknown programs takes one. A licence that matches no installed program is not judged. The cost is that of the free seats.",
-		"Plätze, die frei bleiben, auch wenn jedes Gerät mit unbekannten Programmen einen belegt. Eine Lizenz, zu der kein installiertes Programm passt, wird nicht beurteilt. Die Kosten sind die der freien Plätze.")}
+	unused = &group{kind: "unused seats", action: "consolidate", savesPercent: 100, title: v.T("Unused seats", "Ungenutzte Lizenzplätze"), method: v.T(
+		"Seats that are free even if each machine with unknown programs takes one. A licence that matches no installed program is not judged. What the free seats of a subscription cost can be saved.",
+		"Plätze, die frei bleiben, auch wenn jedes Gerät mit unbekannten Programmen einen belegt. Eine Lizenz, zu der kein installiertes Programm passt, wird nicht beurteilt. Einsparen lässt sich, was die freien Plätze eines Abonnements kosten.")}
 	tooFew = &group{kind: "too few seats", action: "replace", title: v.T("Too few seats", "Zu wenige Lizenzplätze"), method: v.T(
 		"More machines have the program than there are seats.", "Das Programm ist auf mehr Geräten installiert, als es Plätze gibt.")}
 	for l, s := range counted {
@@ -185,7 +182,7 @@ func (v *survey) seatFindings(counted map[*book.Row]*registerv1.LicenceSeats) (u
 			tooFew.add(f)
 		} else {
 			f.say(v.T("Unused: %d of %s. In use: %d.", "Ungenutzt: %d von %s. Belegt: %d.", s.GetUnused(), v.Count(int(s.GetSeats()), "seat", "Platz", "Plätzen"), s.GetUsed()))
-			f.charge(l, nil, v.yearly(l), int(s.GetUnused()), int(s.GetSeats()))
+			v.charge(f, l, nil, v.yearly(l), int(s.GetUnused()), int(s.GetSeats()))
 			unused.add(f)
 		}
 		if n := int(s.GetUnknownMachines()); n > 0 {

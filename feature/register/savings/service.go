@@ -7,6 +7,7 @@ import (
 	registerv1 "warren/api/warren/register/v1"
 	"warren/api/warren/register/v1/registerv1connect"
 	"warren/feature/register/book"
+	"warren/feature/register/impact"
 	"warren/feature/register/store"
 	"warren/fleet/report"
 	"warren/node/host"
@@ -58,7 +59,7 @@ func (s service) Seats(ctx context.Context, req *registerv1.RowName) (*registerv
 	if err != nil {
 		return nil, err
 	}
-	out := &registerv1.LicenceSeats{Licence: isLicence(row)}
+	out := &registerv1.LicenceSeats{Licence: impact.IsLicence(row)}
 	switch {
 	case !out.GetLicence():
 	case !v.holds(row):

@@ -79,7 +79,7 @@ func isComputer(r *book.Row) bool {
 
 func inUse(r *book.Row) bool {
 	state := r.Get("state")
-	return state == "" || state == "in use" || state == "in repair"
+	return state == "" || state == "in use" || state == "in repair" || state == "in stock" && r.Get("holder") != ""
 }
 
 // findMachines lists the members, the virtual machines, and the other components that are computers.

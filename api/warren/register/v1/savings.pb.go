@@ -108,10 +108,16 @@ type SavingsResponse struct {
 	Unchecked []string `protobuf:"bytes,4,rep,name=unchecked,proto3" json:"unchecked,omitempty"`
 	Summary   string   `protobuf:"bytes,5,opt,name=summary,proto3" json:"summary,omitempty"`
 	// It has all findings, whatever the limit.
-	Rendered      *v1.RenderedReport `protobuf:"bytes,6,opt,name=rendered,proto3" json:"rendered,omitempty"`
-	Freshness     *Freshness         `protobuf:"bytes,7,opt,name=freshness,proto3" json:"freshness,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Rendered  *v1.RenderedReport `protobuf:"bytes,6,opt,name=rendered,proto3" json:"rendered,omitempty"`
+	Freshness *Freshness         `protobuf:"bytes,7,opt,name=freshness,proto3" json:"freshness,omitempty"`
+	// The recurring costs that acting on all findings would end, a year and by currency.
+	Saving []string `protobuf:"bytes,8,rep,name=saving,proto3" json:"saving,omitempty"`
+	// What was paid once for the things that the findings are about. It is no part of saving.
+	OneOff []string `protobuf:"bytes,9,rep,name=one_off,json=oneOff,proto3" json:"one_off,omitempty"`
+	// Some finding may save more than it says.
+	SavingIncomplete bool `protobuf:"varint,10,opt,name=saving_incomplete,json=savingIncomplete,proto3" json:"saving_incomplete,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *SavingsResponse) Reset() {
@@ -193,6 +199,27 @@ func (x *SavingsResponse) GetFreshness() *Freshness {
 	return nil
 }
 
+func (x *SavingsResponse) GetSaving() []string {
+	if x != nil {
+		return x.Saving
+	}
+	return nil
+}
+
+func (x *SavingsResponse) GetOneOff() []string {
+	if x != nil {
+		return x.OneOff
+	}
+	return nil
+}
+
+func (x *SavingsResponse) GetSavingIncomplete() bool {
+	if x != nil {
+		return x.SavingIncomplete
+	}
+	return false
+}
+
 type SavingsGroup struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// "idle", "oversized", "unused seats", "too few seats", "overlap", "virtualise", "laptop" or "job".
@@ -207,7 +234,10 @@ type SavingsGroup struct {
 	// How many things could not be judged for lack of readings or fields.
 	NotJudged uint32 `protobuf:"varint,6,opt,name=not_judged,json=notJudged,proto3" json:"not_judged,omitempty"`
 	// Its part of the response's total: what no earlier group has counted.
-	Total         []string `protobuf:"bytes,7,rep,name=total,proto3" json:"total,omitempty"`
+	Total []string `protobuf:"bytes,7,rep,name=total,proto3" json:"total,omitempty"`
+	// Its parts of the response's saving and one_off, likewise.
+	Saving        []string `protobuf:"bytes,8,rep,name=saving,proto3" json:"saving,omitempty"`
+	OneOff        []string `protobuf:"bytes,9,rep,name=one_off,json=oneOff,proto3" json:"one_off,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -291,6 +321,20 @@ func (x *SavingsGroup) GetTotal() []string {
 	return nil
 }
 
+func (x *SavingsGroup) GetSaving() []string {
+	if x != nil {
+		return x.Saving
+	}
+	return nil
+}
+
+func (x *SavingsGroup) GetOneOff() []string {
+	if x != nil {
+		return x.OneOff
+	}
+	return nil
+}
+
 // Saving is one finding.
 type Saving struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -310,9 +354,14 @@ type Saving struct {
 	// The action of a decision about it.
 	Action string `protobuf:"bytes,9,opt,name=action,proto3" json:"action,omitempty"`
 	// The newest decision with that action about one of its rows.
-	Decision      *Row `protobuf:"bytes,10,opt,name=decision,proto3" json:"decision,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Decision *Row `protobuf:"bytes,10,opt,name=decision,proto3" json:"decision,omitempty"`
+	// As in SavingsResponse, for this finding alone.
+	Saving []string `protobuf:"bytes,11,rep,name=saving,proto3" json:"saving,omitempty"`
+	OneOff []string `protobuf:"bytes,12,rep,name=one_off,json=oneOff,proto3" json:"one_off,omitempty"`
+	// More may be saved, because a cost is unknown or currencies differ.
+	SavingIncomplete bool `protobuf:"varint,13,opt,name=saving_incomplete,json=savingIncomplete,proto3" json:"saving_incomplete,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Saving) Reset() {
@@ -413,6 +462,27 @@ func (x *Saving) GetDecision() *Row {
 		return x.Decision
 	}
 	return nil
+}
+
+func (x *Saving) GetSaving() []string {
+	if x != nil {
+		return x.Saving
+	}
+	return nil
+}
+
+func (x *Saving) GetOneOff() []string {
+	if x != nil {
+		return x.OneOff
+	}
+	return nil
+}
+
+func (x *Saving) GetSavingIncomplete() bool {
+	if x != nil {
+		return x.SavingIncomplete
+	}
+	return false
 }
 
 type LicenceSeats struct {
@@ -565,7 +635,7 @@ const file_warren_register_v1_savings_proto_rawDesc = "" +
 	"\bcustomer\x18\x01 \x01(\tR\bcustomer\x12\x1a\n" +
 	"\blanguage\x18\x02 \x01(\tR\blanguage\x12\x16\n" +
 	"\x06format\x18\x03 \x01(\tR\x06format\x12\x14\n" +
-	"\x05limit\x18\x04 \x01(\rR\x05limit\"\xaf\x02\n" +
+	"\x05limit\x18\x04 \x01(\rR\x05limit\"\x8d\x03\n" +
 	"\x0fSavingsResponse\x128\n" +
 	"\x06groups\x18\x01 \x03(\v2 .warren.register.v1.SavingsGroupR\x06groups\x12\x14\n" +
 	"\x05total\x18\x02 \x03(\tR\x05total\x12\x1a\n" +
@@ -573,7 +643,11 @@ const file_warren_register_v1_savings_proto_rawDesc = "" +
 	"\tunchecked\x18\x04 \x03(\tR\tunchecked\x12\x18\n" +
 	"\asummary\x18\x05 \x01(\tR\asummary\x12;\n" +
 	"\brendered\x18\x06 \x01(\v2\x1f.warren.fleet.v1.RenderedReportR\brendered\x12;\n" +
-	"\tfreshness\x18\a \x01(\v2\x1d.warren.register.v1.FreshnessR\tfreshness\"\xd3\x01\n" +
+	"\tfreshness\x18\a \x01(\v2\x1d.warren.register.v1.FreshnessR\tfreshness\x12\x16\n" +
+	"\x06saving\x18\b \x03(\tR\x06saving\x12\x17\n" +
+	"\aone_off\x18\t \x03(\tR\x06oneOff\x12+\n" +
+	"\x11saving_incomplete\x18\n" +
+	" \x01(\bR\x10savingIncomplete\"\x84\x02\n" +
 	"\fSavingsGroup\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x14\n" +
 	"\x05title\x18\x02 \x01(\tR\x05title\x12\x16\n" +
@@ -582,7 +656,9 @@ const file_warren_register_v1_savings_proto_rawDesc = "" +
 	"\x05count\x18\x05 \x01(\rR\x05count\x12\x1d\n" +
 	"\n" +
 	"not_judged\x18\x06 \x01(\rR\tnotJudged\x12\x14\n" +
-	"\x05total\x18\a \x03(\tR\x05total\"\x97\x03\n" +
+	"\x05total\x18\a \x03(\tR\x05total\x12\x16\n" +
+	"\x06saving\x18\b \x03(\tR\x06saving\x12\x17\n" +
+	"\aone_off\x18\t \x03(\tR\x06oneOff\"\xf5\x03\n" +
 	"\x06Saving\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\bcustomer\x18\x02 \x01(\tR\bcustomer\x12+\n" +
@@ -594,7 +670,10 @@ const file_warren_register_v1_savings_proto_rawDesc = "" +
 	"\acommand\x18\b \x01(\tR\acommand\x12\x16\n" +
 	"\x06action\x18\t \x01(\tR\x06action\x123\n" +
 	"\bdecision\x18\n" +
-	" \x01(\v2\x17.warren.register.v1.RowR\bdecision\x1a:\n" +
+	" \x01(\v2\x17.warren.register.v1.RowR\bdecision\x12\x16\n" +
+	"\x06saving\x18\v \x03(\tR\x06saving\x12\x17\n" +
+	"\aone_off\x18\f \x03(\tR\x06oneOff\x12+\n" +
+	"\x11saving_incomplete\x18\r \x01(\bR\x10savingIncomplete\x1a:\n" +
 	"\fFiguresEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x01R\x05value:\x028\x01\"\xb0\x03\n" +

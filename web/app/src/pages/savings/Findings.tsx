@@ -36,7 +36,7 @@ function Finding({ finding: f, kind }: { finding: Saving; kind: string }): React
 	const mayWrite = useMayWrite(f.customer);
 	const [deciding, setDeciding] = useState(false);
 	const several = kind === "overlap" || kind === "job";
-	const cost = f.cost.map(words.money).join(" + ");
+	const saving = f.saving.map(words.money).join(" + ");
 	const state = f.decision?.fields.state;
 	return (
 		<li>
@@ -44,7 +44,8 @@ function Finding({ finding: f, kind }: { finding: Saving; kind: string }): React
 				<div className="bar">
 					<strong>{several || f.rows[0] === undefined ? <Name className="whole">{f.name}</Name> : <RowLink row={f.rows[0]} />}</strong>
 					{f.customer !== "" && chosen === "" && <Badge>{customerName(f.customer)}</Badge>}
-					<span className={cost === "" ? "dim" : undefined}>{cost === "" ? f.unpriced && w.unpriced : (f.unpriced ? w.atLeast : w.yearly)(cost)}</span>
+					{saving === "" ? f.savingIncomplete && <span className="dim">{w.unpriced}</span> : <span>{(f.savingIncomplete ? w.atLeast : w.yearly)(saving)}</span>}
+					{f.oneOff.length > 0 && <span className="dim">{w.paidOnce(f.oneOff.map(words.money).join(" + "))}</span>}
 				</div>
 				<bdi className="dim">{f.evidence}</bdi>
 				{several && (

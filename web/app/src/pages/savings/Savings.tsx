@@ -3,15 +3,14 @@ import type { ReactElement } from "react";
 import { useRegister } from "../../api/register";
 import { patience, savings } from "../../api/savings";
 import type { SavingsGroup, SavingsResponse } from "../../gen/savings_pb";
-import { useAct } from "../../lib/act";
 import { useCustomer } from "../../lib/customer";
-import { download } from "../../lib/download";
 import { useTitle } from "../../lib/page";
 import { useLanguage } from "../../lib/settings";
 import { useWords } from "../../text/register";
 import { RegisterAnswer } from "../../ui/Freshness";
 import { Meter } from "../../ui/Meter";
-import { Button, Card, Fault, Note, PageHead } from "../../ui/parts";
+import { Card, Note, PageHead } from "../../ui/parts";
+import { ReportDownloads } from "../../ui/ReportDownloads";
 import { Findings } from "./Findings";
 import { page } from "./page";
 import { useText } from "./text";
@@ -20,30 +19,10 @@ export default function Savings(): ReactElement {
 	const w = useText().savings;
 	const request = { customer: useCustomer(), language: useLanguage() };
 	const answer = useRegister(["savings", request], (call) => savings.savings({ ...request, limit: 50 }, { ...call, timeoutMs: patience }), { every: 600_000 });
-	const { busy, error, run } = useAct();
-	const saveAs = (format: string, word: string): ReactElement => {
-		const save = async (): Promise<void> => {
-			const { rendered } = await savings.savings({ ...request, format, limit: 1 });
-			if (rendered) {
-				download(rendered.filename, rendered.content);
-			}
-		};
-		return (
-			<Button icon="save" disabled={busy} onClick={() => void run(save)}>
-				{word}
-			</Button>
-		);
-	};
-	const actions = answer.data && (
-		<>
-			{saveAs("html", w.print)}
-			{saveAs("csv", w.sheet)}
-		</>
-	);
+	const actions = answer.data && <ReportDownloads words={w} render={(format) => savings.savings({ ...request, format, limit: 1 })} />;
 	return (
 		<div className="page">
 			<PageHead title={useTitle(page)} sub={w.sub} actions={actions} />
-			{error !== null && <Fault error={error} />}
 			<RegisterAnswer of={answer}>
 				{(report) => (
 					<>
@@ -72,11 +51,18 @@ function share(amount: string, totals: string[]): number {
 function Overview({ report }: { report: SavingsResponse }): ReactElement {
 	const w = useText().savings;
 	const words = useWords();
-	const without = (group: SavingsGroup): string => (group.findings.some((f) => f.cost.length > 0) ? w.countedAbove : group.findings.some((f) => f.unpriced) ? w.unpriced : "");
+	const without = (group: SavingsGroup): string => (group.findings.some((f) => f.saving.length > 0) ? w.countedAbove : group.findings.some((f) => f.savingIncomplete) ? w.unpriced : "");
+	const saving = report.saving.map(words.money).join(" + ");
+	const headline = saving === "" ? (report.savingIncomplete ? w.notKnown : w.nothing) : (report.savingIncomplete ? w.atLeast : w.yearly)(saving);
 	return (
 		<Card title={w.overview}>
 			<div className="stack">
-				{report.total.length > 0 && <p className="savings-total">{(report.unpriced > 0 ? w.atLeast : w.yearly)(report.total.map(words.money).join(" + "))}</p>}
+				{report.groups.some((group) => group.count > 0) && (
+					<div>
+						<p className="savings-total">{headline}</p>
+						{report.oneOff.length > 0 && <p className="dim">{w.oneOffApart(report.oneOff.map(words.money).join(" + "))}</p>}
+					</div>
+				)}
 				<ul className="savings-kinds">
 					{report.groups.map((group) => (
 						<li key={group.kind}>
@@ -87,13 +73,13 @@ function Overview({ report }: { report: SavingsResponse }): ReactElement {
 								{[(group.count > 0 || group.notJudged === 0) && w.findings(group.count), group.notJudged > 0 && w.notJudged(words.number(group.notJudged))].filter(Boolean).join(", ")}
 							</span>
 							<div className="amounts">
-								{group.total.map((amount) => (
+								{group.saving.map((amount) => (
 									<div key={amount}>
-										<Meter ratio={share(amount, report.total)} tone="" />
+										<Meter ratio={share(amount, report.saving)} tone="" />
 										<span>{words.money(amount)}</span>
 									</div>
 								))}
-								{group.total.length === 0 && <span className="dim">{without(group)}</span>}
+								{group.saving.length === 0 && <span className="dim">{without(group)}</span>}
 							</div>
 						</li>
 					))}
