@@ -13,7 +13,6 @@ import (
 	"warren/api/warren/register/v1/registerv1connect"
 	"warren/feature/register/book"
 	"warren/node/client"
-	"warren/node/fault"
 )
 
 func loanService(c *client.Local) registerv1connect.LoanServiceClient {
@@ -114,7 +113,7 @@ func newLoansStock(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "stock",
 		Short:   "List what can be lent",
-		Long:    `List the components whose state is "in stock" and that no loan has.`,
+		Long:    `List the components whose state is "in stock", and that no loan and no holder has.`,
 		Example: "  warren loans stock\n  warren register set components name=lt-042 kind=laptop 'state=in stock'",
 		Args:    noArgs,
 	}
@@ -128,12 +127,15 @@ func newLoansStock(a *app) *cobra.Command {
 		a.sayListCut(len(r.GetRows()), r.GetTotal(), "components")
 		if a.json {
 			return a.printJSON(map[string]any{
-				"total": r.GetTotal(), "laptops": r.GetLaptops(), "unknown_kind": r.GetUnknown(), "reserved": r.GetReserved(), "to_wipe": r.GetToWipe(),
+				"total": r.GetTotal(), "laptops": r.GetLaptops(), "unknown_kind": r.GetUnknown(), "reserved": r.GetReserved(), "to_wipe": r.GetToWipe(), "held": r.GetHeld(),
 				"components": nonNil(mapped(r.GetRows(), rowOf)),
 			})
 		}
 		a.say("In stock: %s, %d of unknown kind and %d of other kinds. Not in stock: %d reserved and %d to wipe.", count(uint64(r.GetLaptops()), "laptop"),
 			r.GetUnknown(), r.GetTotal()-r.GetLaptops()-r.GetUnknown(), r.GetReserved(), r.GetToWipe())
+		if n := r.GetHeld(); n > 0 {
+			a.say("Also not in stock: %s with the state \"in stock\" and a holder. Once one is back: %s register set components NAME holder=", count(uint64(n), "component"), a.self())
+		}
 		if r.GetTotal() == 0 {
 			a.say("Add one with: %s register set components name=NAME kind=laptop 'state=in stock'", a.self())
 			return nil
@@ -172,15 +174,26 @@ func (a *app) unequippedTable(all []*registerv1.Unequipped) error {
 	}))
 }
 
+// sayUnmatched warns of the rules that match nobody.
+func (a *app) sayUnmatched(rules []*registerv1.Row) {
+	for _, rule := range rules {
+		a.say("warning: the rule %q matches nobody", oneLine(rule.GetName()))
+	}
+	if len(rules) > 0 {
+		a.say("A rule's name is a role, and one for a whole department needs no name. Compare the spelling with: %s register list people", a.self())
+	}
+}
+
 func newLoansRules(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rules",
-		Short: "List which roles get a laptop, and who still lacks one",
+		Short: "List who gets a laptop, and who still lacks one",
 		Long: `List the rules, and the people who get a laptop by them and hold none. A rule is
-a row of the register whose name is a role. A customer's rule for a role goes
-before that of your own firm.`,
-		Example: "  warren loans rules\n  warren register set rules name=Sales laptop=yes\n  warren register set rules name=Support laptop=yes min_remote_days=2",
-		Args:    noArgs,
+a row of the register that names a role, a department or both. A customer's rule
+goes before that of your own firm, and one for a role before one for a department.`,
+		Example: "  warren loans rules\n  warren register set rules name=Sales laptop=yes\n  warren register set rules name=Support laptop=yes min_remote_days=2\n" +
+			"  warren register set rules department=Warehouse laptop=no",
+		Args: noArgs,
 	}
 	customer := a.registerCustomerFlag(cmd)
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, _ []string) error {
@@ -191,95 +204,22 @@ before that of your own firm.`,
 		a.sayFreshness(r.GetFreshness())
 		a.sayListCut(len(r.GetRules()), r.GetTotalRules(), "rules")
 		a.sayListCut(len(r.GetLacking()), r.GetShould()-r.GetHave(), "people")
+		a.sayUnmatched(r.GetUnmatched())
 		switch {
 		case a.json:
 			return a.printJSON(map[string]any{
 				"rules": nonNil(mapped(r.GetRules(), rowOf)), "should": r.GetShould(), "have": r.GetHave(), "undecided": r.GetUndecided(),
-				"lacking": nonNil(mapped(r.GetLacking(), unequippedOf)),
+				"lacking": nonNil(mapped(r.GetLacking(), unequippedOf)), "unmatched": nonNil(mapped(r.GetUnmatched(), rowOf)),
 			})
 		case r.GetTotalRules() == 0:
 			a.say("There are no rules yet. Add one with: %s register set rules name=ROLE laptop=yes", a.self())
 			return nil
 		}
-		err = a.customerTable([]string{"ROLE", "LAPTOP", "FROM REMOTE DAYS"}, mapped(r.GetRules(), func(rule *registerv1.Row) []string {
+		err = a.customerTable([]string{"ROLE OR DEPARTMENT", "LAPTOP", "FROM REMOTE DAYS"}, mapped(r.GetRules(), func(rule *registerv1.Row) []string {
 			return []string{rule.GetName(), rule.GetFields()["laptop"], rule.GetFields()["min_remote_days"], rule.GetCustomer()}
 		}))
 		a.say("\nPeople who get a laptop: %d, of whom %d hold one. People on whom no rule decides: %d.", r.GetShould(), r.GetHave(), r.GetUndecided())
 		return cmp.Or(err, a.unequippedTable(r.GetLacking()))
-	})
-	return cmd
-}
-
-func newLoansWhatIf(a *app) *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "what-if",
-		Short: "Say what is missing if people work from home tomorrow",
-		Long: `Say who has no laptop of the firm to take home, what is in stock, and how many
-laptops are missing. Machines of unknown kind are counted apart.
-
-With fewer --people than the register has, those without a laptop are taken
-first. With more, the others are taken to have none.`,
-		Example: "  warren loans what-if --people 40\n  warren loans what-if --department Sales --location Hamburg",
-		Args:    noArgs,
-	}
-	req, f, customer := &registerv1.WhatIfRequest{}, cmd.Flags(), a.registerCustomerFlag(cmd)
-	f.Uint32Var(&req.People, "people", 0, "how many work from home (default all that match)")
-	f.StringVar(&req.Department, "department", "", "only the people of this department")
-	f.StringVar(&req.Role, "role", "", "only the people with this role")
-	f.StringVar(&req.Location, "location", "", "only the people at this location")
-	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, _ []string) error {
-		if f.Changed("people") && req.GetPeople() == 0 {
-			return badFlag("people", "0", "a number of people").Try("--people 40")
-		}
-		req.Customer, req.Department, req.Role, req.Location = validText(*customer), validText(req.GetDepartment()), validText(req.GetRole()), validText(req.GetLocation())
-		r, err := loanService(c).WhatIf(ctx, req)
-		if err != nil {
-			return err
-		}
-		if a.sayFreshness(r.GetFreshness()); r.GetPeople() == 0 {
-			return fault.New(fault.NotFound, "nobody in the register matches").Try("--people 40, or warren register list people")
-		}
-		a.sayListCut(len(r.GetWho()), r.GetTotalWho(), "people")
-		if a.json {
-			return a.printJSON(map[string]any{
-				"people": r.GetPeople(), "matching": r.GetMatching(), "equipped": r.GetEquipped(), "reserved": r.GetReserved(), "unknown": r.GetUnknown(),
-				"lacking": r.GetLacking(), "unlisted": r.GetUnlisted(), "stock": r.GetStock(), "unknown_stock": r.GetUnknownStock(),
-				"shortfall": r.GetShortfall(), "who": nonNil(mapped(r.GetWho(), unequippedOf)),
-			})
-		}
-		if r.GetPeople() < r.GetMatching() {
-			a.say("This is the worst case: of the %d people who match, those without a laptop stay at home first.", r.GetMatching())
-		}
-		var lines []string
-		for _, l := range []struct {
-			what   string
-			n      uint32
-			always bool
-		}{
-			{"Working from home", r.GetPeople(), true},
-			{"  with a laptop", r.GetEquipped(), true},
-			{"  with one reserved", r.GetReserved(), false},
-			{"  with a machine of unknown kind", r.GetUnknown(), false},
-			{"  without a laptop", r.GetLacking(), true},
-			{"  not in the register", r.GetUnlisted(), false},
-			{"Laptops in stock", r.GetStock(), true},
-			{"Stock of unknown kind", r.GetUnknownStock(), false},
-			{"Shortfall", r.GetShortfall(), true},
-		} {
-			if l.always || l.n > 0 {
-				lines = append(lines, fmt.Sprintf("%-33s %5d", l.what, l.n))
-			}
-		}
-		if len(r.GetWho()) > 0 {
-			lines = append(lines, "")
-		}
-		if err := cmp.Or(writeLines(a.out, lines), a.unequippedTable(r.GetWho())); err != nil {
-			return err
-		}
-		if r.GetUnknown()+r.GetUnknownStock() > 0 {
-			a.say("The shortfall leaves machines of unknown kind out. Say what they are: %s register set components NAME kind=KIND", a.self())
-		}
-		return nil
 	})
 	return cmd
 }
@@ -314,7 +254,9 @@ kept too, and marked as such.`, "zofia@example.com --note 'starts in May'", "due
 
 	ship, req := a.loanStep("ship LOAN", "Send a machine out, and make its invite", `Mark the loan as shipped, and print an invite link for the machine. The link is
 shown only now, works once and lasts seven days. When the machine joins with it,
-the loan is received. Run this again for a new link.`+named, "zofia@example.com --method courier --tracking 00340434", "due", "method", "tracking", "address")
+the loan is received. Run this again for a new link.
+
+A laptop gets the tag "laptop", so that being switched off raises no alert.`+named, "zofia@example.com --method courier --tracking 00340434", "due", "method", "tracking", "address")
 	f := ship.Flags()
 	f.BoolVar(&req.NoApproval, "no-approval", false, "admit the machine without approval")
 	f.BoolVar(&req.NoInvite, "no-invite", false, "make no invite, as for a monitor or a member")
@@ -373,12 +315,20 @@ func (a *app) printLoanStep(req *registerv1.LoanStepRequest, r *registerv1.LoanS
 	if name := r.GetMemberLeft(); name != "" {
 		a.say("warning: it is still the member %s. If it was wiped whole: %s revoke %[1]s --reason wiped", name, a.self())
 	}
+	if name := r.GetUntagged(); name != "" {
+		a.say("warning: %s did not get the tag laptop: %s. An admin adds it with: %s device set %[1]s --tag +laptop", name, printable(r.GetUntaggedReason()), a.self())
+	}
+	if name := r.GetTagged(); name != "" && !a.json {
+		a.say("The member %s now has the tag laptop.", name)
+	}
 	if a.json {
 		out := struct {
 			loanJSON
-			Link    string `json:"link,omitempty"`
-			Expires string `json:"expires,omitempty"`
-		}{loanJSON: loanOf(l), Link: r.GetLink()}
+			Link     string `json:"link,omitempty"`
+			Expires  string `json:"expires,omitempty"`
+			Tagged   string `json:"tagged,omitempty"`
+			Untagged string `json:"untagged,omitempty"`
+		}{loanJSON: loanOf(l), Link: r.GetLink(), Tagged: r.GetTagged(), Untagged: r.GetUntagged()}
 		if out.Link != "" {
 			out.Expires = stamp(millis(r.GetExpires()))
 		}

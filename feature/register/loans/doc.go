@@ -10,6 +10,6 @@
 // Shipping makes an invite, of which the loan keeps only the ID. Package book shows the loan as
 // received once the trust log has the machine that used it, so nobody has to be online then.
 //
-// Rows authorise nothing. Invites, jobs and revocations go through the local API with the
+// Rows authorise nothing. Invites, tags, jobs and revocations go through the local API with the
 // caller's key, as if they had typed those commands.
 package loans

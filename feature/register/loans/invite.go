@@ -14,13 +14,13 @@ import (
 )
 
 // invite makes the invite of a shipment. Its link goes into out, and its ID into values.
-func (q request) invite(ctx context.Context, loan *book.Row, req *registerv1.LoanStepRequest, values map[string]string, out *registerv1.LoanStepResponse) error {
+func (q request) invite(ctx context.Context, loan *book.Row, tags []string, req *registerv1.LoanStepRequest, values map[string]string, out *registerv1.LoanStepResponse) error {
 	if values["invite"], values["invite_ends"] = "", ""; req.GetNoInvite() {
 		return nil
 	}
 	made, err := q.invites.Create(ctx, &warrenv1.CreateInviteRequest{
 		Role: invite.RoleDevice, Customer: loan.Customer, Uses: 1, Expires: int64(invite.MaxLifetime / time.Second),
-		NoApproval: req.GetNoApproval(), Tags: req.GetTags(), Site: req.GetSite(),
+		NoApproval: req.GetNoApproval(), Tags: tags, Site: req.GetSite(),
 	})
 	if err != nil {
 		return err

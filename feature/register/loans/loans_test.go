@@ -37,10 +37,13 @@ type firm struct {
 type fakeInvites struct {
 	warrenv1connect.UnimplementedInviteServiceHandler
 	made []*warrenv1.InviteInfo
+	// tags are those of the last one.
+	tags []string
 }
 
 func (f *fakeInvites) Create(_ context.Context, req *warrenv1.CreateInviteRequest) (*warrenv1.CreateInviteResponse, error) {
 	id := fmt.Sprintf("%016x", len(f.made)+1)
+	f.tags = req.GetTags()
 	f.made = append(f.made, &warrenv1.InviteInfo{Id: id, Role: req.GetRole(), Customer: req.GetCustomer(), Uses: req.GetUses(), State: "open"})
 	return &warrenv1.CreateInviteResponse{Id: id, Link: "secret-link", Expires: time.Now().Unix() + req.GetExpires()}, nil
 }

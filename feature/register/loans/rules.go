@@ -1,7 +1,10 @@
 package loans
 
 import (
+	"slices"
+
 	"warren/feature/register/book"
+	"warren/feature/register/impact"
 )
 
 // answer is one to a question about a person. No answer is ever taken for no.
@@ -25,17 +28,29 @@ const (
 
 // staff answers who should have a laptop, and who has one.
 type staff struct {
-	rules map[role][]*book.Row
+	rules map[audience][]*book.Row
+	// roles has each role that somebody has, without a department.
+	roles map[audience]bool
 	held  map[book.ID]answer
 }
 
-type role struct{ customer, name string }
+// audience is whom a rule is written for. Its name and department are folded, and may be empty.
+type audience struct{ customer, name, department string }
+
+func audienceOf(rule *book.Row) audience {
+	return audience{rule.Customer, book.Fold(rule.Get("name")), book.Fold(rule.Get("department"))}
+}
 
 func staffOf(b *book.Book) staff {
-	s := staff{map[role][]*book.Row{}, map[book.ID]answer{}}
+	s := staff{map[audience][]*book.Row{}, map[audience]bool{}, map[book.ID]answer{}}
 	for r := range b.Rows(book.Rules) {
-		if key := (role{r.Customer, book.Fold(r.Get("name"))}); key.name != "" {
+		if key := audienceOf(r); key.name != "" || key.department != "" {
 			s.rules[key] = append(s.rules[key], r)
+		}
+	}
+	if len(s.rules) > 0 {
+		for person := range b.Rows(book.People) {
+			s.roles[audience{customer: person.Customer, name: book.Fold(person.Get("role"))}] = true
 		}
 	}
 	rank := map[answer]int{unknown: 1, awaited: 2, yes: 3}
@@ -65,12 +80,13 @@ func isLaptop(c *book.Row) answer {
 // gives tells whether a component gives its holder a laptop to take home.
 func gives(c *book.Row) answer {
 	switch state, laptop := c.Get("state"), isLaptop(c); {
-	case state == setAside && laptop == yes:
+	case impact.Gone(c):
+		return no
+	case laptop == yes && (state == setAside || state == "ordered"):
 		return awaited
-	case state == "" || state == inUse || state == setAside:
+	default:
 		return laptop
 	}
-	return no
 }
 
 // has tells whether a person holds a laptop.
@@ -81,20 +97,59 @@ func (s staff) has(person *book.Row) answer {
 	return no
 }
 
-// rulesFor gives the rules for a person's role: their customer's, or else the provider's.
-func (s staff) rulesFor(person *book.Row) []*book.Row {
-	name := book.Fold(person.Get("role"))
-	if own := s.rules[role{person.Customer, name}]; len(own) > 0 {
-		return own
+// matching gives the rules that match a person, in groups of equal precedence. Their customer's
+// come before the provider's. Within each, those for their role in their department come first,
+// then those for their role, and then those for their department.
+func (s staff) matching(person *book.Row) (groups [][]*book.Row) {
+	role := book.Fold(person.Get("role"))
+	department := book.Fold(person.Get("department"))
+	for _, customer := range slices.Compact([]string{person.Customer, ""}) {
+		add := func(rules []*book.Row) {
+			if len(rules) > 0 {
+				groups = append(groups, rules)
+			}
+		}
+		if role != "" {
+			add(s.rules[audience{customer, role, department}])
+			add(s.rules[audience{customer, role, ""}])
+		}
+		rules := s.rules[audience{customer, "", department}]
+		// A rule's name stands for a department where nobody has it as their role.
+		if department != "" && !s.roles[audience{customer: person.Customer, name: department}] {
+			rules = slices.Concat(rules, s.rules[audience{customer, department, ""}], s.rules[audience{customer, department, department}])
+		}
+		add(rules)
 	}
-	return s.rules[role{"", name}]
+	return groups
+}
+
+// unmatched gives the rules of a scope that match nobody. One of the provider's may match the
+// people of any customer.
+func (s staff) unmatched(b *book.Book, scope book.Scope) []*book.Row {
+	rules := slices.Collect(b.In(scope, book.Rules))
+	if len(rules) == 0 {
+		return nil
+	}
+	matched := map[*book.Row]bool{}
+	for person := range b.Rows(book.People) {
+		for _, group := range s.matching(person) {
+			for _, rule := range group {
+				matched[rule] = true
+			}
+		}
+	}
+	return slices.DeleteFunc(rules, func(rule *book.Row) bool { return matched[rule] })
 }
 
 // eligible tells whether a person gets a laptop. It is unknown without a rule, and where two
-// rules for their role disagree.
+// rules of equal precedence disagree.
 func (s staff) eligible(person *book.Row) answer {
+	groups := s.matching(person)
+	if len(groups) == 0 {
+		return unknown
+	}
 	verdict := unknown
-	for i, rule := range s.rulesFor(person) {
+	for i, rule := range groups[0] {
 		next := applied(rule, person)
 		if i > 0 && next != verdict {
 			return unknown

@@ -52,10 +52,10 @@ func (l *loss) secure(ctx context.Context, folders []string, wait time.Duration,
 	}
 	result := l.run(ctx, l.spec(folders, true))
 	if result.GetState() == jobv1.State_STATE_DENIED && len(folders) > 0 { // it may refuse only the lock
-		report(steps[:1], result)
+		fillIn(steps[:1], result)
 		steps, result = steps[1:], l.run(ctx, l.spec(folders, false))
 	}
-	report(steps, result)
+	fillIn(steps, result)
 }
 
 func (l *loss) spec(folders []string, lock bool) *jobv1.Spec {
@@ -98,8 +98,8 @@ func settle(steps []*registerv1.LostStep, outcome, detail string) {
 	}
 }
 
-// report fills steps in. One is done only where the machine has said so.
-func report(steps []*registerv1.LostStep, r *jobv1.Result) {
+// fillIn gives steps the outcomes of a result. One is done only where the machine has said so.
+func fillIn(steps []*registerv1.LostStep, r *jobv1.Result) {
 	untouched := []jobv1.State{jobv1.State_STATE_OFFLINE, jobv1.State_STATE_DENIED, jobv1.State_STATE_SKIPPED}
 	if r.Exit != nil || slices.Contains(untouched, r.GetState()) {
 		settle(steps, notDone, r.GetReason())

@@ -29,6 +29,7 @@ type service struct {
 type clients struct {
 	invites warrenv1connect.InviteServiceClient
 	nodes   warrenv1connect.NodeServiceClient
+	records warrenv1connect.RecordServiceClient
 	runs    jobv1connect.RunServiceClient
 	jobs    jobv1connect.JobServiceClient
 }
@@ -36,6 +37,7 @@ type clients struct {
 func clientsOf(l host.Local) clients {
 	return clients{
 		host.Client(l, warrenv1connect.NewInviteServiceClient), host.Client(l, warrenv1connect.NewNodeServiceClient),
+		host.Client(l, warrenv1connect.NewRecordServiceClient),
 		host.Client(l, jobv1connect.NewRunServiceClient), host.Client(l, jobv1connect.NewJobServiceClient),
 	}
 }
@@ -142,11 +144,11 @@ func (q request) loanOf(component *book.Row) *book.Row {
 	return nil
 }
 
-// stock gives the components that can be lent. One that a loan has is never among them,
-// whatever somebody has typed as its state.
+// stock gives the components that can be lent. One that a loan or a holder has is never among
+// them, whatever somebody has typed as its state.
 func (q request) stock(scope book.Scope) (out []*book.Row) {
 	for c := range q.In(scope, book.Components) {
-		if c.Get("state") == inStock && !c.Facts.GetPrivate() && q.loanOf(c) == nil {
+		if c.Get("state") == inStock && c.Get("holder") == "" && !c.Facts.GetPrivate() && q.loanOf(c) == nil {
 			out = append(out, c)
 		}
 	}
@@ -165,11 +167,16 @@ func (s service) Stock(ctx context.Context, req *registerv1.LoansRequest) (*regi
 	for _, c := range all {
 		kinds[isLaptop(c)]++
 	}
+	var held uint32
 	for c := range q.In(q.scope, book.Components) {
-		states[c.Get("state")]++
+		state := c.Get("state")
+		states[state]++
+		if state == inStock && c.Get("holder") != "" {
+			held++
+		}
 	}
 	out := &registerv1.LoanStock{
-		Total: uint32(len(all)), Laptops: kinds[yes], Unknown: kinds[unknown], Reserved: states[setAside], ToWipe: states[toWipe], Freshness: q.Freshness,
+		Total: uint32(len(all)), Laptops: kinds[yes], Unknown: kinds[unknown], Reserved: states[setAside], ToWipe: states[toWipe], Held: held, Freshness: q.Freshness,
 	}
 	for _, c := range firstListed(all, laptopsFirst) {
 		out.Rows = append(out.Rows, q.Message(c))
@@ -200,11 +207,24 @@ func (s service) Rules(ctx context.Context, req *registerv1.LoansRequest) (*regi
 	out := &registerv1.LaptopRules{
 		TotalRules: uint32(len(rules)), Should: uint32(count.Should), Have: uint32(count.Have), Undecided: uint32(count.Undecided),
 		Lacking: q.unequipped(lacking, people), Freshness: q.Freshness,
-	}
-	for _, rule := range firstListed(rules, func(*book.Row) int { return 0 }) {
-		out.Rules = append(out.Rules, q.Message(rule))
+		Rules: q.ruleMessages(rules), Unmatched: q.ruleMessages(people.unmatched(q.Book, q.scope)),
 	}
 	return out, nil
+}
+
+// ruleMessages lists rules by name, to which it adds their department.
+func (q request) ruleMessages(rules []*book.Row) (out []*registerv1.Row) {
+	for _, rule := range firstListed(rules, func(*book.Row) int { return 0 }) {
+		m := q.Message(rule)
+		if name, department := rule.Get("name"), rule.Get("department"); name == "" {
+			m.Name = cmp.Or(department, m.GetName())
+		} else if department != "" && book.Fold(department) != book.Fold(name) {
+			m.Name = name + " (" + department + ")"
+		}
+		out = append(out, m)
+	}
+	slices.SortStableFunc(out, func(a, b *registerv1.Row) int { return book.CompareText(a.GetName(), b.GetName()) })
+	return out
 }
 
 // unequipped lists people, those first who are known to hold no laptop.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -99,8 +100,10 @@ func (q request) step(ctx context.Context, t transition, req *registerv1.LoanSte
 		values["component"] = component.ID.String()
 	case t.to == shipped && (component == nil || isUnusable(component)):
 		return nil, fault.New(fault.Conflict, "the component of %.100q is gone, lent otherwise, retired or in repair", loan.Name()).Try("warren loans decline %s, and a new request", loan.ID)
+	case t.to == shipped && heldByAnother(component, loan):
+		return nil, q.refuseHeld(component).Try("warren loans decline %s, and a new request", loan.ID)
 	case t.to == shipped:
-		if err := q.invite(ctx, loan, req, values, out); err != nil {
+		if err := q.invite(ctx, loan, inviteTags(component, req.GetTags()), req, values, out); err != nil {
 			return nil, err
 		}
 	}
@@ -114,6 +117,9 @@ func (q request) step(ctx context.Context, t transition, req *registerv1.LoanSte
 	}
 	if (t.to == returned || t.to == shipped) && q.hasUnusedInvite(loan) && q.cancelInvite(ctx, loan) != nil {
 		out.InviteLeft = loan.Get("invite")
+	}
+	if t.to == shipped {
+		q.tagMember(ctx, component, out)
 	}
 	if t.to == wiped && component != nil {
 		out.MemberLeft = component.Facts.GetName()
@@ -135,6 +141,20 @@ func (q request) heldBy(loan *book.Row) *book.Row {
 		return nil
 	}
 	return c
+}
+
+// heldByAnother tells whether a component has a holder who is not the loan's person.
+func heldByAnother(c, loan *book.Row) bool {
+	holder := c.Get("holder")
+	return holder != "" && holder != loan.Get("person")
+}
+
+func (q request) refuseHeld(c *book.Row) *fault.Error {
+	holder := "a person who was removed"
+	if person := q.First(c, "holder"); person != nil {
+		holder = fmt.Sprintf("%.100q", person.Name())
+	}
+	return fault.New(fault.Conflict, "%.100q is not in stock: %s holds it", c.Name(), holder)
 }
 
 func isUnusable(c *book.Row) bool {
@@ -241,6 +261,8 @@ func (q request) reserve(loan *book.Row, word string) (*book.Row, error) {
 		return nil, fault.New(fault.Conflict, "%.100q is a private machine, which the firm cannot lend", c.Name()).Try("warren loans stock")
 	case other != nil:
 		return nil, fault.New(fault.Conflict, "%.100q is not in stock: %.100q has it, and is %s", c.Name(), other.Name(), stateOf(other)).Try("warren loans stock")
+	case heldByAnother(c, loan):
+		return nil, q.refuseHeld(c).Try("warren loans stock, or once it is back: warren register set components %s holder=", c.ID)
 	case c.Get("state") != inStock:
 		return nil, fault.New(fault.Conflict, "%.100q is not in stock: its state is %.40q", c.Name(), cmp.Or(c.Get("state"), "unknown")).Try("warren loans stock")
 	}
@@ -249,7 +271,7 @@ func (q request) reserve(loan *book.Row, word string) (*book.Row, error) {
 
 // follow is the edit that gives a loan's component a state. It also writes down which device
 // the component is, so that this outlasts the loan. A component that somebody has retired or
-// sent for repair meanwhile keeps that state.
+// sent for repair meanwhile keeps that state. One that was given to somebody else also keeps its holder.
 func (q request) follow(c, loan *book.Row, state string) book.Edit {
 	values := map[string]string{"state": state, "loan": loan.ID.String(), "holder": loan.Get("person")}
 	if state == toWipe || state == inStock {
@@ -260,6 +282,10 @@ func (q request) follow(c, loan *book.Row, state string) book.Edit {
 	}
 	if isUnusable(c) {
 		delete(values, "state")
+	}
+	if heldByAnother(c, loan) {
+		delete(values, "state")
+		delete(values, "holder")
 	}
 	if device := q.register.Joined(loan.Get("invite"), loan.Customer).Device; device != "" {
 		values["device"] = device

@@ -14,6 +14,7 @@ import (
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+	v1 "warren/api/warren/fleet/v1"
 )
 
 const (
@@ -232,9 +233,11 @@ type LoanStock struct {
 	Laptops uint32 `protobuf:"varint,3,opt,name=laptops,proto3" json:"laptops,omitempty"`
 	Unknown uint32 `protobuf:"varint,4,opt,name=unknown,proto3" json:"unknown,omitempty"`
 	// These are not in stock.
-	Reserved      uint32     `protobuf:"varint,5,opt,name=reserved,proto3" json:"reserved,omitempty"`
-	ToWipe        uint32     `protobuf:"varint,6,opt,name=to_wipe,json=toWipe,proto3" json:"to_wipe,omitempty"`
-	Freshness     *Freshness `protobuf:"bytes,7,opt,name=freshness,proto3" json:"freshness,omitempty"`
+	Reserved  uint32     `protobuf:"varint,5,opt,name=reserved,proto3" json:"reserved,omitempty"`
+	ToWipe    uint32     `protobuf:"varint,6,opt,name=to_wipe,json=toWipe,proto3" json:"to_wipe,omitempty"`
+	Freshness *Freshness `protobuf:"bytes,7,opt,name=freshness,proto3" json:"freshness,omitempty"`
+	// How many have the state "in stock" and a holder, which keeps them out of stock.
+	Held          uint32 `protobuf:"varint,8,opt,name=held,proto3" json:"held,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -318,6 +321,13 @@ func (x *LoanStock) GetFreshness() *Freshness {
 	return nil
 }
 
+func (x *LoanStock) GetHeld() uint32 {
+	if x != nil {
+		return x.Held
+	}
+	return 0
+}
+
 // Unequipped is a person who is not known to hold a laptop.
 type Unequipped struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -391,8 +401,10 @@ type LaptopRules struct {
 	// The others of them.
 	Lacking []*Unequipped `protobuf:"bytes,5,rep,name=lacking,proto3" json:"lacking,omitempty"`
 	// How many people no rule decides on.
-	Undecided     uint32     `protobuf:"varint,6,opt,name=undecided,proto3" json:"undecided,omitempty"`
-	Freshness     *Freshness `protobuf:"bytes,7,opt,name=freshness,proto3" json:"freshness,omitempty"`
+	Undecided uint32     `protobuf:"varint,6,opt,name=undecided,proto3" json:"undecided,omitempty"`
+	Freshness *Freshness `protobuf:"bytes,7,opt,name=freshness,proto3" json:"freshness,omitempty"`
+	// The rules that match nobody.
+	Unmatched     []*Row `protobuf:"bytes,8,rep,name=unmatched,proto3" json:"unmatched,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -476,14 +488,24 @@ func (x *LaptopRules) GetFreshness() *Freshness {
 	return nil
 }
 
+func (x *LaptopRules) GetUnmatched() []*Row {
+	if x != nil {
+		return x.Unmatched
+	}
+	return nil
+}
+
 type WhatIfRequest struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Customer string                 `protobuf:"bytes,1,opt,name=customer,proto3" json:"customer,omitempty"`
 	// How many stay at home; 0 is all that match.
-	People        uint32 `protobuf:"varint,2,opt,name=people,proto3" json:"people,omitempty"`
-	Department    string `protobuf:"bytes,3,opt,name=department,proto3" json:"department,omitempty"`
-	Role          string `protobuf:"bytes,4,opt,name=role,proto3" json:"role,omitempty"`
-	Location      string `protobuf:"bytes,5,opt,name=location,proto3" json:"location,omitempty"`
+	People     uint32 `protobuf:"varint,2,opt,name=people,proto3" json:"people,omitempty"`
+	Department string `protobuf:"bytes,3,opt,name=department,proto3" json:"department,omitempty"`
+	Role       string `protobuf:"bytes,4,opt,name=role,proto3" json:"role,omitempty"`
+	Location   string `protobuf:"bytes,5,opt,name=location,proto3" json:"location,omitempty"`
+	// Of the hardware plan: "text", "html" or "csv", and "en" or "de". An empty format renders nothing.
+	Format        string `protobuf:"bytes,6,opt,name=format,proto3" json:"format,omitempty"`
+	Language      string `protobuf:"bytes,7,opt,name=language,proto3" json:"language,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -553,13 +575,27 @@ func (x *WhatIfRequest) GetLocation() string {
 	return ""
 }
 
+func (x *WhatIfRequest) GetFormat() string {
+	if x != nil {
+		return x.Format
+	}
+	return ""
+}
+
+func (x *WhatIfRequest) GetLanguage() string {
+	if x != nil {
+		return x.Language
+	}
+	return ""
+}
+
 type WhatIfResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// How many people of the register match, and how many stay at home.
 	Matching uint32 `protobuf:"varint,1,opt,name=matching,proto3" json:"matching,omitempty"`
 	People   uint32 `protobuf:"varint,2,opt,name=people,proto3" json:"people,omitempty"`
-	// Those who stay at home, in five parts. Where they are fewer than those who match, it is
-	// the worst case: those without a laptop are taken first. The unlisted are not in the register.
+	// Those who stay at home, in six parts with the ineligible. Where they are fewer than those who
+	// match, it is the worst case: the lacking are taken first. The unlisted are not in the register.
 	Equipped uint32 `protobuf:"varint,3,opt,name=equipped,proto3" json:"equipped,omitempty"`
 	Reserved uint32 `protobuf:"varint,4,opt,name=reserved,proto3" json:"reserved,omitempty"`
 	Unknown  uint32 `protobuf:"varint,5,opt,name=unknown,proto3" json:"unknown,omitempty"`
@@ -570,10 +606,22 @@ type WhatIfResponse struct {
 	UnknownStock uint32 `protobuf:"varint,9,opt,name=unknown_stock,json=unknownStock,proto3" json:"unknown_stock,omitempty"`
 	// How many of the lacking and the unlisted get none from their own customer's stock.
 	Shortfall uint32 `protobuf:"varint,10,opt,name=shortfall,proto3" json:"shortfall,omitempty"`
-	// Those who match and are not known to hold a laptop, and how many they are.
-	Who           []*Unequipped `protobuf:"bytes,11,rep,name=who,proto3" json:"who,omitempty"`
-	TotalWho      uint32        `protobuf:"varint,12,opt,name=total_who,json=totalWho,proto3" json:"total_who,omitempty"`
-	Freshness     *Freshness    `protobuf:"bytes,13,opt,name=freshness,proto3" json:"freshness,omitempty"`
+	// Those who match, may get a laptop and are not known to hold one, and how many they are.
+	Who       []*Unequipped `protobuf:"bytes,11,rep,name=who,proto3" json:"who,omitempty"`
+	TotalWho  uint32        `protobuf:"varint,12,opt,name=total_who,json=totalWho,proto3" json:"total_who,omitempty"`
+	Freshness *Freshness    `protobuf:"bytes,13,opt,name=freshness,proto3" json:"freshness,omitempty"`
+	// They have no laptop, and get none by the rules.
+	Ineligible uint32 `protobuf:"varint,14,opt,name=ineligible,proto3" json:"ineligible,omitempty"`
+	// How many of the lacking no rule decides on.
+	Undecided uint32 `protobuf:"varint,15,opt,name=undecided,proto3" json:"undecided,omitempty"`
+	// The rules that match nobody.
+	Unmatched []*Row `protobuf:"bytes,16,rep,name=unmatched,proto3" json:"unmatched,omitempty"`
+	// One for each customer that is short of laptops.
+	Purchases []*LaptopPurchase `protobuf:"bytes,17,rep,name=purchases,proto3" json:"purchases,omitempty"`
+	// What the shortfall costs, by currency, and for how many of its laptops no price is known.
+	Cost          []string           `protobuf:"bytes,18,rep,name=cost,proto3" json:"cost,omitempty"`
+	Unpriced      uint32             `protobuf:"varint,19,opt,name=unpriced,proto3" json:"unpriced,omitempty"`
+	Rendered      *v1.RenderedReport `protobuf:"bytes,20,opt,name=rendered,proto3" json:"rendered,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -699,6 +747,126 @@ func (x *WhatIfResponse) GetFreshness() *Freshness {
 	return nil
 }
 
+func (x *WhatIfResponse) GetIneligible() uint32 {
+	if x != nil {
+		return x.Ineligible
+	}
+	return 0
+}
+
+func (x *WhatIfResponse) GetUndecided() uint32 {
+	if x != nil {
+		return x.Undecided
+	}
+	return 0
+}
+
+func (x *WhatIfResponse) GetUnmatched() []*Row {
+	if x != nil {
+		return x.Unmatched
+	}
+	return nil
+}
+
+func (x *WhatIfResponse) GetPurchases() []*LaptopPurchase {
+	if x != nil {
+		return x.Purchases
+	}
+	return nil
+}
+
+func (x *WhatIfResponse) GetCost() []string {
+	if x != nil {
+		return x.Cost
+	}
+	return nil
+}
+
+func (x *WhatIfResponse) GetUnpriced() uint32 {
+	if x != nil {
+		return x.Unpriced
+	}
+	return 0
+}
+
+func (x *WhatIfResponse) GetRendered() *v1.RenderedReport {
+	if x != nil {
+		return x.Rendered
+	}
+	return nil
+}
+
+// LaptopPurchase is the laptops that one customer would have to buy.
+type LaptopPurchase struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Customer string                 `protobuf:"bytes,1,opt,name=customer,proto3" json:"customer,omitempty"`
+	Laptops  uint32                 `protobuf:"varint,2,opt,name=laptops,proto3" json:"laptops,omitempty"`
+	// Of one laptop; empty where none is known.
+	Price string `protobuf:"bytes,3,opt,name=price,proto3" json:"price,omitempty"`
+	// The price is the median cost of so many of the customer's laptops.
+	BasedOn       uint32 `protobuf:"varint,4,opt,name=based_on,json=basedOn,proto3" json:"based_on,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LaptopPurchase) Reset() {
+	*x = LaptopPurchase{}
+	mi := &file_warren_register_v1_loans_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LaptopPurchase) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LaptopPurchase) ProtoMessage() {}
+
+func (x *LaptopPurchase) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_register_v1_loans_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LaptopPurchase.ProtoReflect.Descriptor instead.
+func (*LaptopPurchase) Descriptor() ([]byte, []int) {
+	return file_warren_register_v1_loans_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *LaptopPurchase) GetCustomer() string {
+	if x != nil {
+		return x.Customer
+	}
+	return ""
+}
+
+func (x *LaptopPurchase) GetLaptops() uint32 {
+	if x != nil {
+		return x.Laptops
+	}
+	return 0
+}
+
+func (x *LaptopPurchase) GetPrice() string {
+	if x != nil {
+		return x.Price
+	}
+	return ""
+}
+
+func (x *LaptopPurchase) GetBasedOn() uint32 {
+	if x != nil {
+		return x.BasedOn
+	}
+	return 0
+}
+
 type LoanStepRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// "request", "approve", "decline", "ship", "receive", "return" or "wiped".
@@ -721,7 +889,7 @@ type LoanStepRequest struct {
 
 func (x *LoanStepRequest) Reset() {
 	*x = LoanStepRequest{}
-	mi := &file_warren_register_v1_loans_proto_msgTypes[8]
+	mi := &file_warren_register_v1_loans_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -733,7 +901,7 @@ func (x *LoanStepRequest) String() string {
 func (*LoanStepRequest) ProtoMessage() {}
 
 func (x *LoanStepRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_register_v1_loans_proto_msgTypes[8]
+	mi := &file_warren_register_v1_loans_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -746,7 +914,7 @@ func (x *LoanStepRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoanStepRequest.ProtoReflect.Descriptor instead.
 func (*LoanStepRequest) Descriptor() ([]byte, []int) {
-	return file_warren_register_v1_loans_proto_rawDescGZIP(), []int{8}
+	return file_warren_register_v1_loans_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *LoanStepRequest) GetStep() string {
@@ -821,15 +989,20 @@ type LoanStepResponse struct {
 	// The ID of an invite that is no longer needed, and may still work.
 	InviteLeft string `protobuf:"bytes,4,opt,name=invite_left,json=inviteLeft,proto3" json:"invite_left,omitempty"`
 	// After a wipe: the name of the member that the machine was, which is not revoked.
-	MemberLeft    string     `protobuf:"bytes,5,opt,name=member_left,json=memberLeft,proto3" json:"member_left,omitempty"`
-	Freshness     *Freshness `protobuf:"bytes,6,opt,name=freshness,proto3" json:"freshness,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	MemberLeft string     `protobuf:"bytes,5,opt,name=member_left,json=memberLeft,proto3" json:"member_left,omitempty"`
+	Freshness  *Freshness `protobuf:"bytes,6,opt,name=freshness,proto3" json:"freshness,omitempty"`
+	// After shipping a laptop that is a member already: its name, if it got the tag "laptop" now.
+	Tagged string `protobuf:"bytes,7,opt,name=tagged,proto3" json:"tagged,omitempty"`
+	// Its name if it could not be given that tag, and why not, in English.
+	Untagged       string `protobuf:"bytes,8,opt,name=untagged,proto3" json:"untagged,omitempty"`
+	UntaggedReason string `protobuf:"bytes,9,opt,name=untagged_reason,json=untaggedReason,proto3" json:"untagged_reason,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *LoanStepResponse) Reset() {
 	*x = LoanStepResponse{}
-	mi := &file_warren_register_v1_loans_proto_msgTypes[9]
+	mi := &file_warren_register_v1_loans_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -841,7 +1014,7 @@ func (x *LoanStepResponse) String() string {
 func (*LoanStepResponse) ProtoMessage() {}
 
 func (x *LoanStepResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_register_v1_loans_proto_msgTypes[9]
+	mi := &file_warren_register_v1_loans_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -854,7 +1027,7 @@ func (x *LoanStepResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoanStepResponse.ProtoReflect.Descriptor instead.
 func (*LoanStepResponse) Descriptor() ([]byte, []int) {
-	return file_warren_register_v1_loans_proto_rawDescGZIP(), []int{9}
+	return file_warren_register_v1_loans_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *LoanStepResponse) GetLoan() *Loan {
@@ -899,6 +1072,27 @@ func (x *LoanStepResponse) GetFreshness() *Freshness {
 	return nil
 }
 
+func (x *LoanStepResponse) GetTagged() string {
+	if x != nil {
+		return x.Tagged
+	}
+	return ""
+}
+
+func (x *LoanStepResponse) GetUntagged() string {
+	if x != nil {
+		return x.Untagged
+	}
+	return ""
+}
+
+func (x *LoanStepResponse) GetUntaggedReason() string {
+	if x != nil {
+		return x.UntaggedReason
+	}
+	return ""
+}
+
 type LostRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A device or a component.
@@ -916,7 +1110,7 @@ type LostRequest struct {
 
 func (x *LostRequest) Reset() {
 	*x = LostRequest{}
-	mi := &file_warren_register_v1_loans_proto_msgTypes[10]
+	mi := &file_warren_register_v1_loans_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -928,7 +1122,7 @@ func (x *LostRequest) String() string {
 func (*LostRequest) ProtoMessage() {}
 
 func (x *LostRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_register_v1_loans_proto_msgTypes[10]
+	mi := &file_warren_register_v1_loans_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -941,7 +1135,7 @@ func (x *LostRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LostRequest.ProtoReflect.Descriptor instead.
 func (*LostRequest) Descriptor() ([]byte, []int) {
-	return file_warren_register_v1_loans_proto_rawDescGZIP(), []int{10}
+	return file_warren_register_v1_loans_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *LostRequest) GetName() string {
@@ -1005,7 +1199,7 @@ type LostResponse struct {
 
 func (x *LostResponse) Reset() {
 	*x = LostResponse{}
-	mi := &file_warren_register_v1_loans_proto_msgTypes[11]
+	mi := &file_warren_register_v1_loans_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1017,7 +1211,7 @@ func (x *LostResponse) String() string {
 func (*LostResponse) ProtoMessage() {}
 
 func (x *LostResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_register_v1_loans_proto_msgTypes[11]
+	mi := &file_warren_register_v1_loans_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1030,7 +1224,7 @@ func (x *LostResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LostResponse.ProtoReflect.Descriptor instead.
 func (*LostResponse) Descriptor() ([]byte, []int) {
-	return file_warren_register_v1_loans_proto_rawDescGZIP(), []int{11}
+	return file_warren_register_v1_loans_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *LostResponse) GetDevice() string {
@@ -1105,7 +1299,7 @@ type LostStep struct {
 
 func (x *LostStep) Reset() {
 	*x = LostStep{}
-	mi := &file_warren_register_v1_loans_proto_msgTypes[12]
+	mi := &file_warren_register_v1_loans_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1117,7 +1311,7 @@ func (x *LostStep) String() string {
 func (*LostStep) ProtoMessage() {}
 
 func (x *LostStep) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_register_v1_loans_proto_msgTypes[12]
+	mi := &file_warren_register_v1_loans_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1130,7 +1324,7 @@ func (x *LostStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LostStep.ProtoReflect.Descriptor instead.
 func (*LostStep) Descriptor() ([]byte, []int) {
-	return file_warren_register_v1_loans_proto_rawDescGZIP(), []int{12}
+	return file_warren_register_v1_loans_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *LostStep) GetWhat() string {
@@ -1165,7 +1359,7 @@ var File_warren_register_v1_loans_proto protoreflect.FileDescriptor
 
 const file_warren_register_v1_loans_proto_rawDesc = "" +
 	"\n" +
-	"\x1ewarren/register/v1/loans.proto\x12\x12warren.register.v1\x1a!warren/register/v1/register.proto\"<\n" +
+	"\x1ewarren/register/v1/loans.proto\x12\x12warren.register.v1\x1a\x1cwarren/fleet/v1/report.proto\x1a!warren/register/v1/register.proto\"<\n" +
 	"\fLoansRequest\x12\x1a\n" +
 	"\bcustomer\x18\x01 \x01(\tR\bcustomer\x12\x10\n" +
 	"\x03all\x18\x02 \x01(\bR\x03all\"\xc9\x01\n" +
@@ -1180,7 +1374,7 @@ const file_warren_register_v1_loans_proto_rawDesc = "" +
 	"\bLoanList\x12.\n" +
 	"\x05loans\x18\x01 \x03(\v2\x18.warren.register.v1.LoanR\x05loans\x12\x14\n" +
 	"\x05total\x18\x02 \x01(\rR\x05total\x12;\n" +
-	"\tfreshness\x18\x03 \x01(\v2\x1d.warren.register.v1.FreshnessR\tfreshness\"\xf4\x01\n" +
+	"\tfreshness\x18\x03 \x01(\v2\x1d.warren.register.v1.FreshnessR\tfreshness\"\x88\x02\n" +
 	"\tLoanStock\x12+\n" +
 	"\x04rows\x18\x01 \x03(\v2\x17.warren.register.v1.RowR\x04rows\x12\x14\n" +
 	"\x05total\x18\x02 \x01(\rR\x05total\x12\x18\n" +
@@ -1188,13 +1382,14 @@ const file_warren_register_v1_loans_proto_rawDesc = "" +
 	"\aunknown\x18\x04 \x01(\rR\aunknown\x12\x1a\n" +
 	"\breserved\x18\x05 \x01(\rR\breserved\x12\x17\n" +
 	"\ato_wipe\x18\x06 \x01(\rR\x06toWipe\x12;\n" +
-	"\tfreshness\x18\a \x01(\v2\x1d.warren.register.v1.FreshnessR\tfreshness\"z\n" +
+	"\tfreshness\x18\a \x01(\v2\x1d.warren.register.v1.FreshnessR\tfreshness\x12\x12\n" +
+	"\x04held\x18\b \x01(\rR\x04held\"z\n" +
 	"\n" +
 	"Unequipped\x12/\n" +
 	"\x06person\x18\x01 \x01(\v2\x17.warren.register.v1.RowR\x06person\x12\x1d\n" +
 	"\n" +
 	"has_laptop\x18\x02 \x01(\tR\thasLaptop\x12\x1c\n" +
-	"\trequested\x18\x03 \x01(\bR\trequested\"\x9e\x02\n" +
+	"\trequested\x18\x03 \x01(\bR\trequested\"\xd5\x02\n" +
 	"\vLaptopRules\x12-\n" +
 	"\x05rules\x18\x01 \x03(\v2\x17.warren.register.v1.RowR\x05rules\x12\x1f\n" +
 	"\vtotal_rules\x18\x02 \x01(\rR\n" +
@@ -1203,7 +1398,8 @@ const file_warren_register_v1_loans_proto_rawDesc = "" +
 	"\x04have\x18\x04 \x01(\rR\x04have\x128\n" +
 	"\alacking\x18\x05 \x03(\v2\x1e.warren.register.v1.UnequippedR\alacking\x12\x1c\n" +
 	"\tundecided\x18\x06 \x01(\rR\tundecided\x12;\n" +
-	"\tfreshness\x18\a \x01(\v2\x1d.warren.register.v1.FreshnessR\tfreshness\"\x93\x01\n" +
+	"\tfreshness\x18\a \x01(\v2\x1d.warren.register.v1.FreshnessR\tfreshness\x125\n" +
+	"\tunmatched\x18\b \x03(\v2\x17.warren.register.v1.RowR\tunmatched\"\xc7\x01\n" +
 	"\rWhatIfRequest\x12\x1a\n" +
 	"\bcustomer\x18\x01 \x01(\tR\bcustomer\x12\x16\n" +
 	"\x06people\x18\x02 \x01(\rR\x06people\x12\x1e\n" +
@@ -1211,7 +1407,9 @@ const file_warren_register_v1_loans_proto_rawDesc = "" +
 	"department\x18\x03 \x01(\tR\n" +
 	"department\x12\x12\n" +
 	"\x04role\x18\x04 \x01(\tR\x04role\x12\x1a\n" +
-	"\blocation\x18\x05 \x01(\tR\blocation\"\xb1\x03\n" +
+	"\blocation\x18\x05 \x01(\tR\blocation\x12\x16\n" +
+	"\x06format\x18\x06 \x01(\tR\x06format\x12\x1a\n" +
+	"\blanguage\x18\a \x01(\tR\blanguage\"\xd5\x05\n" +
 	"\x0eWhatIfResponse\x12\x1a\n" +
 	"\bmatching\x18\x01 \x01(\rR\bmatching\x12\x16\n" +
 	"\x06people\x18\x02 \x01(\rR\x06people\x12\x1a\n" +
@@ -1226,7 +1424,21 @@ const file_warren_register_v1_loans_proto_rawDesc = "" +
 	" \x01(\rR\tshortfall\x120\n" +
 	"\x03who\x18\v \x03(\v2\x1e.warren.register.v1.UnequippedR\x03who\x12\x1b\n" +
 	"\ttotal_who\x18\f \x01(\rR\btotalWho\x12;\n" +
-	"\tfreshness\x18\r \x01(\v2\x1d.warren.register.v1.FreshnessR\tfreshness\"\xdd\x02\n" +
+	"\tfreshness\x18\r \x01(\v2\x1d.warren.register.v1.FreshnessR\tfreshness\x12\x1e\n" +
+	"\n" +
+	"ineligible\x18\x0e \x01(\rR\n" +
+	"ineligible\x12\x1c\n" +
+	"\tundecided\x18\x0f \x01(\rR\tundecided\x125\n" +
+	"\tunmatched\x18\x10 \x03(\v2\x17.warren.register.v1.RowR\tunmatched\x12@\n" +
+	"\tpurchases\x18\x11 \x03(\v2\".warren.register.v1.LaptopPurchaseR\tpurchases\x12\x12\n" +
+	"\x04cost\x18\x12 \x03(\tR\x04cost\x12\x1a\n" +
+	"\bunpriced\x18\x13 \x01(\rR\bunpriced\x12;\n" +
+	"\brendered\x18\x14 \x01(\v2\x1f.warren.fleet.v1.RenderedReportR\brendered\"w\n" +
+	"\x0eLaptopPurchase\x12\x1a\n" +
+	"\bcustomer\x18\x01 \x01(\tR\bcustomer\x12\x18\n" +
+	"\alaptops\x18\x02 \x01(\rR\alaptops\x12\x14\n" +
+	"\x05price\x18\x03 \x01(\tR\x05price\x12\x19\n" +
+	"\bbased_on\x18\x04 \x01(\rR\abasedOn\"\xdd\x02\n" +
 	"\x0fLoanStepRequest\x12\x12\n" +
 	"\x04step\x18\x01 \x01(\tR\x04step\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1a\n" +
@@ -1240,7 +1452,7 @@ const file_warren_register_v1_loans_proto_rawDesc = "" +
 	"\x04site\x18\t \x01(\tR\x04site\x1a9\n" +
 	"\vValuesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xed\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xca\x02\n" +
 	"\x10LoanStepResponse\x12,\n" +
 	"\x04loan\x18\x01 \x01(\v2\x18.warren.register.v1.LoanR\x04loan\x12\x12\n" +
 	"\x04link\x18\x02 \x01(\tR\x04link\x12\x18\n" +
@@ -1249,7 +1461,10 @@ const file_warren_register_v1_loans_proto_rawDesc = "" +
 	"inviteLeft\x12\x1f\n" +
 	"\vmember_left\x18\x05 \x01(\tR\n" +
 	"memberLeft\x12;\n" +
-	"\tfreshness\x18\x06 \x01(\v2\x1d.warren.register.v1.FreshnessR\tfreshness\"\xa7\x01\n" +
+	"\tfreshness\x18\x06 \x01(\v2\x1d.warren.register.v1.FreshnessR\tfreshness\x12\x16\n" +
+	"\x06tagged\x18\a \x01(\tR\x06tagged\x12\x1a\n" +
+	"\buntagged\x18\b \x01(\tR\buntagged\x12'\n" +
+	"\x0funtagged_reason\x18\t \x01(\tR\x0euntaggedReason\"\xa7\x01\n" +
 	"\vLostRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\bcustomer\x18\x02 \x01(\tR\bcustomer\x12\x14\n" +
@@ -1293,60 +1508,66 @@ func file_warren_register_v1_loans_proto_rawDescGZIP() []byte {
 	return file_warren_register_v1_loans_proto_rawDescData
 }
 
-var file_warren_register_v1_loans_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_warren_register_v1_loans_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_warren_register_v1_loans_proto_goTypes = []any{
-	(*LoansRequest)(nil),     // 0: warren.register.v1.LoansRequest
-	(*Loan)(nil),             // 1: warren.register.v1.Loan
-	(*LoanList)(nil),         // 2: warren.register.v1.LoanList
-	(*LoanStock)(nil),        // 3: warren.register.v1.LoanStock
-	(*Unequipped)(nil),       // 4: warren.register.v1.Unequipped
-	(*LaptopRules)(nil),      // 5: warren.register.v1.LaptopRules
-	(*WhatIfRequest)(nil),    // 6: warren.register.v1.WhatIfRequest
-	(*WhatIfResponse)(nil),   // 7: warren.register.v1.WhatIfResponse
-	(*LoanStepRequest)(nil),  // 8: warren.register.v1.LoanStepRequest
-	(*LoanStepResponse)(nil), // 9: warren.register.v1.LoanStepResponse
-	(*LostRequest)(nil),      // 10: warren.register.v1.LostRequest
-	(*LostResponse)(nil),     // 11: warren.register.v1.LostResponse
-	(*LostStep)(nil),         // 12: warren.register.v1.LostStep
-	nil,                      // 13: warren.register.v1.LoanStepRequest.ValuesEntry
-	(*Row)(nil),              // 14: warren.register.v1.Row
-	(*Freshness)(nil),        // 15: warren.register.v1.Freshness
+	(*LoansRequest)(nil),      // 0: warren.register.v1.LoansRequest
+	(*Loan)(nil),              // 1: warren.register.v1.Loan
+	(*LoanList)(nil),          // 2: warren.register.v1.LoanList
+	(*LoanStock)(nil),         // 3: warren.register.v1.LoanStock
+	(*Unequipped)(nil),        // 4: warren.register.v1.Unequipped
+	(*LaptopRules)(nil),       // 5: warren.register.v1.LaptopRules
+	(*WhatIfRequest)(nil),     // 6: warren.register.v1.WhatIfRequest
+	(*WhatIfResponse)(nil),    // 7: warren.register.v1.WhatIfResponse
+	(*LaptopPurchase)(nil),    // 8: warren.register.v1.LaptopPurchase
+	(*LoanStepRequest)(nil),   // 9: warren.register.v1.LoanStepRequest
+	(*LoanStepResponse)(nil),  // 10: warren.register.v1.LoanStepResponse
+	(*LostRequest)(nil),       // 11: warren.register.v1.LostRequest
+	(*LostResponse)(nil),      // 12: warren.register.v1.LostResponse
+	(*LostStep)(nil),          // 13: warren.register.v1.LostStep
+	nil,                       // 14: warren.register.v1.LoanStepRequest.ValuesEntry
+	(*Row)(nil),               // 15: warren.register.v1.Row
+	(*Freshness)(nil),         // 16: warren.register.v1.Freshness
+	(*v1.RenderedReport)(nil), // 17: warren.fleet.v1.RenderedReport
 }
 var file_warren_register_v1_loans_proto_depIdxs = []int32{
-	14, // 0: warren.register.v1.Loan.row:type_name -> warren.register.v1.Row
+	15, // 0: warren.register.v1.Loan.row:type_name -> warren.register.v1.Row
 	1,  // 1: warren.register.v1.LoanList.loans:type_name -> warren.register.v1.Loan
-	15, // 2: warren.register.v1.LoanList.freshness:type_name -> warren.register.v1.Freshness
-	14, // 3: warren.register.v1.LoanStock.rows:type_name -> warren.register.v1.Row
-	15, // 4: warren.register.v1.LoanStock.freshness:type_name -> warren.register.v1.Freshness
-	14, // 5: warren.register.v1.Unequipped.person:type_name -> warren.register.v1.Row
-	14, // 6: warren.register.v1.LaptopRules.rules:type_name -> warren.register.v1.Row
+	16, // 2: warren.register.v1.LoanList.freshness:type_name -> warren.register.v1.Freshness
+	15, // 3: warren.register.v1.LoanStock.rows:type_name -> warren.register.v1.Row
+	16, // 4: warren.register.v1.LoanStock.freshness:type_name -> warren.register.v1.Freshness
+	15, // 5: warren.register.v1.Unequipped.person:type_name -> warren.register.v1.Row
+	15, // 6: warren.register.v1.LaptopRules.rules:type_name -> warren.register.v1.Row
 	4,  // 7: warren.register.v1.LaptopRules.lacking:type_name -> warren.register.v1.Unequipped
-	15, // 8: warren.register.v1.LaptopRules.freshness:type_name -> warren.register.v1.Freshness
-	4,  // 9: warren.register.v1.WhatIfResponse.who:type_name -> warren.register.v1.Unequipped
-	15, // 10: warren.register.v1.WhatIfResponse.freshness:type_name -> warren.register.v1.Freshness
-	13, // 11: warren.register.v1.LoanStepRequest.values:type_name -> warren.register.v1.LoanStepRequest.ValuesEntry
-	1,  // 12: warren.register.v1.LoanStepResponse.loan:type_name -> warren.register.v1.Loan
-	15, // 13: warren.register.v1.LoanStepResponse.freshness:type_name -> warren.register.v1.Freshness
-	14, // 14: warren.register.v1.LostResponse.component:type_name -> warren.register.v1.Row
-	12, // 15: warren.register.v1.LostResponse.steps:type_name -> warren.register.v1.LostStep
-	15, // 16: warren.register.v1.LostResponse.freshness:type_name -> warren.register.v1.Freshness
-	0,  // 17: warren.register.v1.LoanService.List:input_type -> warren.register.v1.LoansRequest
-	0,  // 18: warren.register.v1.LoanService.Stock:input_type -> warren.register.v1.LoansRequest
-	0,  // 19: warren.register.v1.LoanService.Rules:input_type -> warren.register.v1.LoansRequest
-	6,  // 20: warren.register.v1.LoanService.WhatIf:input_type -> warren.register.v1.WhatIfRequest
-	8,  // 21: warren.register.v1.LoanService.Step:input_type -> warren.register.v1.LoanStepRequest
-	10, // 22: warren.register.v1.LoanService.Lost:input_type -> warren.register.v1.LostRequest
-	2,  // 23: warren.register.v1.LoanService.List:output_type -> warren.register.v1.LoanList
-	3,  // 24: warren.register.v1.LoanService.Stock:output_type -> warren.register.v1.LoanStock
-	5,  // 25: warren.register.v1.LoanService.Rules:output_type -> warren.register.v1.LaptopRules
-	7,  // 26: warren.register.v1.LoanService.WhatIf:output_type -> warren.register.v1.WhatIfResponse
-	9,  // 27: warren.register.v1.LoanService.Step:output_type -> warren.register.v1.LoanStepResponse
-	11, // 28: warren.register.v1.LoanService.Lost:output_type -> warren.register.v1.LostResponse
-	23, // [23:29] is the sub-list for method output_type
-	17, // [17:23] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	16, // 8: warren.register.v1.LaptopRules.freshness:type_name -> warren.register.v1.Freshness
+	15, // 9: warren.register.v1.LaptopRules.unmatched:type_name -> warren.register.v1.Row
+	4,  // 10: warren.register.v1.WhatIfResponse.who:type_name -> warren.register.v1.Unequipped
+	16, // 11: warren.register.v1.WhatIfResponse.freshness:type_name -> warren.register.v1.Freshness
+	15, // 12: warren.register.v1.WhatIfResponse.unmatched:type_name -> warren.register.v1.Row
+	8,  // 13: warren.register.v1.WhatIfResponse.purchases:type_name -> warren.register.v1.LaptopPurchase
+	17, // 14: warren.register.v1.WhatIfResponse.rendered:type_name -> warren.fleet.v1.RenderedReport
+	14, // 15: warren.register.v1.LoanStepRequest.values:type_name -> warren.register.v1.LoanStepRequest.ValuesEntry
+	1,  // 16: warren.register.v1.LoanStepResponse.loan:type_name -> warren.register.v1.Loan
+	16, // 17: warren.register.v1.LoanStepResponse.freshness:type_name -> warren.register.v1.Freshness
+	15, // 18: warren.register.v1.LostResponse.component:type_name -> warren.register.v1.Row
+	13, // 19: warren.register.v1.LostResponse.steps:type_name -> warren.register.v1.LostStep
+	16, // 20: warren.register.v1.LostResponse.freshness:type_name -> warren.register.v1.Freshness
+	0,  // 21: warren.register.v1.LoanService.List:input_type -> warren.register.v1.LoansRequest
+	0,  // 22: warren.register.v1.LoanService.Stock:input_type -> warren.register.v1.LoansRequest
+	0,  // 23: warren.register.v1.LoanService.Rules:input_type -> warren.register.v1.LoansRequest
+	6,  // 24: warren.register.v1.LoanService.WhatIf:input_type -> warren.register.v1.WhatIfRequest
+	9,  // 25: warren.register.v1.LoanService.Step:input_type -> warren.register.v1.LoanStepRequest
+	11, // 26: warren.register.v1.LoanService.Lost:input_type -> warren.register.v1.LostRequest
+	2,  // 27: warren.register.v1.LoanService.List:output_type -> warren.register.v1.LoanList
+	3,  // 28: warren.register.v1.LoanService.Stock:output_type -> warren.register.v1.LoanStock
+	5,  // 29: warren.register.v1.LoanService.Rules:output_type -> warren.register.v1.LaptopRules
+	7,  // 30: warren.register.v1.LoanService.WhatIf:output_type -> warren.register.v1.WhatIfResponse
+	10, // 31: warren.register.v1.LoanService.Step:output_type -> warren.register.v1.LoanStepResponse
+	12, // 32: warren.register.v1.LoanService.Lost:output_type -> warren.register.v1.LostResponse
+	27, // [27:33] is the sub-list for method output_type
+	21, // [21:27] is the sub-list for method input_type
+	21, // [21:21] is the sub-list for extension type_name
+	21, // [21:21] is the sub-list for extension extendee
+	0,  // [0:21] is the sub-list for field type_name
 }
 
 func init() { file_warren_register_v1_loans_proto_init() }
@@ -1361,7 +1582,7 @@ func file_warren_register_v1_loans_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_register_v1_loans_proto_rawDesc), len(file_warren_register_v1_loans_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   14,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

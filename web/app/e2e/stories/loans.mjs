@@ -28,6 +28,10 @@ export const loans = {
 		await page.getByLabel("People at home", { exact: true }).fill("40");
 		const { shortfall } = JSON.parse(s.warren("loans", "what-if", "--people", "40", "--department", "surge", "--json"));
 		await visible(page, `${shortfall} laptops are missing for 40 people.`);
+		const saved = page.waitForEvent("download");
+		await button(page, "Download to print").click();
+		const file = (await saved).suggestedFilename();
+		assert(/^hardware-.*\.html$/.test(file), `the plan is saved as ${file}`);
 		await s.show(page, "loans-what-if");
 
 		await s.go(page, "#/loans");

@@ -1,4 +1,4 @@
-import { type ReactElement, useState } from "react";
+import { Fragment, type ReactElement, useState } from "react";
 import { useCustomerNames } from "../../api/customers";
 import { loans } from "../../api/loans";
 import { useMayWrite, useRegister, useTables } from "../../api/register";
@@ -10,7 +10,7 @@ import { useWords } from "../../text/register";
 import { word } from "../../text/word";
 import { RegisterAnswer } from "../../ui/Freshness";
 import { List } from "../../ui/List";
-import { Badge, Button, Card, Empty, Name } from "../../ui/parts";
+import { Badge, Button, Card, Empty, Name, Note } from "../../ui/parts";
 import { RowForm } from "../../ui/RowForm";
 import { RowLink } from "../../ui/RowLink";
 import { complain } from "../../ui/toast";
@@ -31,8 +31,9 @@ export function Rules(): ReactElement {
 	return (
 		<>
 			<RegisterAnswer of={answer}>
-				{({ rules, totalRules, should, have, lacking, undecided }) => (
+				{({ rules, totalRules, should, have, lacking, undecided, unmatched }) => (
 					<>
+						<Unmatched rules={unmatched} />
 						<Card flush title={w.rules} actions={mayWrite && <Button slim icon="plus" onClick={() => setEditing({})}>{w.addRule}</Button>}>
 							{totalRules === 0 ? (
 								<Empty icon="register" title={w.noRules}>
@@ -43,7 +44,7 @@ export function Rules(): ReactElement {
 									rows={rules}
 									id={(r) => r.id}
 									cells={[
-										{ header: words.field("role"), cell: (r) => <RowLink row={r} /> },
+										{ header: w.audience, cell: (r) => <RowLink row={r} /> },
 										{ header: words.field("laptop"), cell: (r) => words.choice(r.fields.laptop ?? "") },
 										{ header: words.field("min_remote_days"), hide: "s", cell: (r) => r.fields.min_remote_days },
 										...(rules.some((r) => r.customer !== "") ? [{ header: t.common.customer, cell: (r: Row) => <Name>{r.customer ? customerName(r.customer) : w.ownFirm}</Name> }] : []),
@@ -64,6 +65,23 @@ export function Rules(): ReactElement {
 			</RegisterAnswer>
 			{editing && <RowForm table="rules" row={editing.row} title={w.ruleTitle} preset={editing.row ? {} : { laptop: "yes" }} close={() => setEditing(undefined)} />}
 		</>
+	);
+}
+
+/** Warns of the rules that match nobody. */
+export function Unmatched({ rules }: { rules: Row[] }): ReactElement | null {
+	const w = useText().loans;
+	return rules.length === 0 ? null : (
+		<Note tone="warn">
+			{w.unmatched(rules.length)}{" "}
+			{rules.map((rule, i) => (
+				<Fragment key={rule.id}>
+					{i > 0 && ", "}
+					<RowLink row={rule} />
+				</Fragment>
+			))}
+			. {w.unmatchedHint}
+		</Note>
 	);
 }
 

@@ -39,11 +39,11 @@ export function Stock(): ReactElement {
 	return (
 		<>
 			<RegisterAnswer of={answer}>
-				{({ rows, total, laptops, unknown, reserved, toWipe }) => (
+				{({ rows, total, laptops, unknown, reserved, toWipe, held }) => (
 					<>
 						<Card
 							flush
-							title={[w.stock(laptops), unknown && w.unknownStock(unknown), reserved && w.reserved(reserved), toWipe && w.toWipe(toWipe)].filter(Boolean).join(" · ")}
+							title={[w.stock(laptops), unknown && w.unknownStock(unknown), reserved && w.reserved(reserved), toWipe && w.toWipe(toWipe), held && w.held(held)].filter(Boolean).join(" · ")}
 							actions={mayWrite && <Button slim icon="plus" onClick={() => setAdding(true)}>{w.addStock}</Button>}
 						>
 							{total === 0 ? (

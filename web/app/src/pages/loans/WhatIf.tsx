@@ -1,20 +1,24 @@
 import { type ReactElement, useState } from "react";
+import { useCustomerNames } from "../../api/customers";
 import { problemOf } from "../../api/fault";
 import { loans } from "../../api/loans";
 import { useRegister } from "../../api/register";
 import type { WhatIfResponse } from "../../gen/loans_pb";
 import { useCustomer } from "../../lib/customer";
+import { useLanguage } from "../../lib/settings";
 import { useSettled } from "../../lib/settled";
 import { useWords } from "../../text/register";
 import { RegisterAnswer } from "../../ui/Freshness";
 import { Button, Card, Empty, Note, TextField } from "../../ui/parts";
-import { Lacking } from "./Rules";
+import { ReportDownloads } from "../../ui/ReportDownloads";
+import { Lacking, Unmatched } from "./Rules";
 import { useText } from "./text";
 
 export function WhatIf(): ReactElement {
 	const w = useText().loans;
 	const words = useWords();
 	const chosen = useCustomer();
+	const language = useLanguage();
 	const [typed, setTyped] = useState({ people: "", department: "", role: "", location: "" });
 	const [onlyOwn, setOnlyOwn] = useState(false);
 	const request = {
@@ -45,9 +49,15 @@ export function WhatIf(): ReactElement {
 				<RegisterAnswer of={answer}>
 					{(r) => (
 						<>
+							<Unmatched rules={r.unmatched} />
 							<Card>
 								{r.people > 0 ? (
-									<Picture of={r} />
+									<div className="stack">
+										<Picture of={r} />
+										<div className="bar">
+											<ReportDownloads words={w} render={(format) => loans.whatIf({ ...request, format, language })} />
+										</div>
+									</div>
 								) : (
 									<Empty icon="register" title={w.nobody}>
 										{w.nobodyHint}
@@ -66,14 +76,15 @@ export function WhatIf(): ReactElement {
 /** All who stay at home as one bar, by where their laptop comes from. */
 function Picture({ of: r }: { of: WhatIfResponse }): ReactElement {
 	const w = useText().loans;
-	const counts = { equipped: r.equipped, reserved: r.reserved, fromStock: r.lacking + r.unlisted - r.shortfall, unknown: r.unknown, shortfall: r.shortfall };
+	const counts = { equipped: r.equipped, reserved: r.reserved, fromStock: r.lacking + r.unlisted - r.shortfall, unknown: r.unknown, ineligible: r.ineligible, shortfall: r.shortfall };
 	const parts = (Object.keys(counts) as (keyof typeof counts)[]).filter((part) => counts[part] > 0);
-	const notes = [`${w.stock(r.stock)}.`, r.people < r.matching && w.worstCase(r.matching), r.unlisted && w.unlisted(r.unlisted), r.unknownStock && w.apart(r.unknownStock)];
+	const notes = [`${w.stock(r.stock)}.`, r.people < r.matching && w.worstCase(r.matching), r.undecided && w.takenToNeed(r.undecided), r.unlisted && w.unlisted(r.unlisted), r.unknownStock && w.apart(r.unknownStock)];
 	return (
 		<div className="stack">
 			<p className="surge-verdict" aria-live="polite">
 				{r.shortfall > 0 ? w.short(r.shortfall, r.people) : r.unknown > 0 ? w.unsure : w.enough}
 			</p>
+			{r.shortfall > 0 && <Cost of={r} />}
 			<div className="surge-bar" aria-hidden="true">
 				{parts.map((part) => (
 					<span key={part} className={`surge-${part}`} style={{ flexGrow: counts[part] }} />
@@ -88,6 +99,26 @@ function Picture({ of: r }: { of: WhatIfResponse }): ReactElement {
 				))}
 			</ul>
 			<p className="dim small">{notes.filter(Boolean).join(" ")}</p>
+		</div>
+	);
+}
+
+/** What the missing laptops cost, and where each price comes from. */
+function Cost({ of: r }: { of: WhatIfResponse }): ReactElement {
+	const w = useText().loans;
+	const words = useWords();
+	const customerName = useCustomerNames();
+	return r.cost.length === 0 ? (
+		<p>{w.noPrice}</p>
+	) : (
+		<div>
+			<p>{w.costs(r.cost.map(words.money).join(" + "))}</p>
+			{r.purchases.map((p) => (
+				<p key={p.customer} className="dim small">
+					{r.purchases.length > 1 && <bdi>{p.customer === "" ? w.yourFirm : customerName(p.customer)}: </bdi>}
+					{p.price === "" ? w.unpriced(p.laptops) : w.priced(p.laptops, words.money(p.price), p.basedOn)}
+				</p>
+			))}
 		</div>
 	);
 }

@@ -29,12 +29,12 @@ export function useStep(): (request: MessageInitShape<typeof LoanStepRequestSche
 	const words = useWords();
 	return async (request) => {
 		const answer = await loans.step(request);
-		const { loan, inviteLeft, memberLeft } = answer;
+		const { loan, inviteLeft, memberLeft, tagged, untagged } = answer;
 		if (loan?.row) {
 			const remark = loan.eligible === "no" ? ` (${t.loans.against})` : "";
 			say(t.loans.now(personOf(loan.row), words.choice(loan.row.fields.state ?? "")) + remark);
 		}
-		for (const warning of [inviteLeft && t.loans.inviteLeft(inviteLeft), memberLeft && t.loans.memberLeft(memberLeft)].filter(Boolean)) {
+		for (const warning of [inviteLeft && t.loans.inviteLeft(inviteLeft), memberLeft && t.loans.memberLeft(memberLeft), tagged && t.loans.tagged(tagged), untagged && t.loans.untagged(untagged)].filter(Boolean)) {
 			say(warning);
 		}
 		void refreshRegister();

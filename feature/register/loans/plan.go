@@ -1,0 +1,182 @@
+package loans
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	registerv1 "warren/api/warren/register/v1"
+	"warren/feature/register/book"
+	"warren/feature/register/impact"
+	"warren/feature/register/value"
+	"warren/fleet/report"
+	"warren/node/fault"
+)
+
+// hardwarePlan words the answer of WhatIf as a report.
+type hardwarePlan struct {
+	report.Language
+	scope  book.Scope
+	asked  *registerv1.WhatIfRequest
+	answer *registerv1.WhatIfResponse
+	people staff
+	// who are all of whom the answer lists the first.
+	who []*book.Row
+}
+
+func (p hardwarePlan) document() report.Document {
+	d := report.Document{
+		Name: "hardware", Title: p.T("Hardware plan for remote work", "Hardwareplan für mobile Arbeit"),
+		Summary: p.summary(), Selection: p.selection(), Warnings: p.warnings(),
+		Sheet: report.Section{Heading: []string{"kind", "name", "customer", "role", "department", "location", "laptop", "by_the_rules", "count", "currency", "price"}, Numeric: []int{8, 10}},
+	}
+	impact.SortBy(p.who, func(person *book.Row) int { return slices.Index([]answer{no, unknown, awaited}, p.people.has(person)) })
+	d.Sections = []report.Section{p.overview(), p.purchases(), p.persons()}
+	for _, purchase := range p.answer.GetPurchases() {
+		currency, amount, _ := strings.Cut(purchase.GetPrice(), " ")
+		d.Sheet.Rows = append(d.Sheet.Rows, []string{"to buy", "", purchase.GetCustomer(), "", "", "", "", "", fmt.Sprint(purchase.GetLaptops()), currency, amount})
+	}
+	for _, person := range p.who {
+		d.Sheet.Rows = append(d.Sheet.Rows, []string{
+			"person", person.Name(), person.Customer, person.Get("role"), person.Get("department"), person.Get("location"),
+			string(p.people.has(person)), string(p.people.eligible(person)), "", "", "",
+		})
+	}
+	for _, warning := range d.Warnings {
+		d.Sheet.Rows = append(d.Sheet.Rows, []string{"warning", warning, "", "", "", "", "", "", "", "", ""})
+	}
+	return d
+}
+
+func (p hardwarePlan) owner(customer string) string {
+	return cmp.Or(customer, p.T("own firm", "eigene Firma"))
+}
+
+func (p hardwarePlan) selection() string {
+	words := []string{p.asked.GetDepartment(), p.asked.GetRole(), p.asked.GetLocation()}
+	if p.scope.Only {
+		words = slices.Insert(words, 0, p.owner(p.scope.Customer))
+	}
+	return strings.Join(slices.DeleteFunc(words, func(word string) bool { return word == "" }), " · ")
+}
+
+func (p hardwarePlan) headcount(n uint32) string {
+	if n == 1 {
+		return p.T("1 person", "1 Person")
+	}
+	return p.T("%d people", "%d Personen", n)
+}
+
+func (p hardwarePlan) summary() string {
+	r := p.answer
+	people := p.headcount(r.GetPeople())
+	switch {
+	case r.GetPeople() == 0:
+		return p.T("Nobody in the register matches.", "Niemand im Register passt zur Auswahl.")
+	case r.GetShortfall() == 0 && r.GetUnknown() > 0:
+		return p.T("No laptop is known to be missing for %s.", "Für %s fehlt, soweit bekannt, kein Laptop.", people)
+	case r.GetShortfall() == 0:
+		return p.T("No laptop is missing for %s.", "Für %s fehlt kein Laptop.", people)
+	}
+	missing := p.T("%d laptops are missing for %s.", "Für %[2]s fehlen %[1]d Laptops.", r.GetShortfall(), people)
+	if r.GetShortfall() == 1 {
+		missing = p.T("1 laptop is missing for %s.", "Für %s fehlt 1 Laptop.", people)
+	}
+	cost := p.Decimal(strings.Join(r.GetCost(), " + "))
+	switch {
+	case cost == "":
+		return missing + p.T(" No price is known.", " Ein Preis ist nicht bekannt.")
+	case r.GetUnpriced() > 0:
+		return missing + p.T(" That costs about %s, without the %d for which no price is known.", " Das kostet etwa %s, ohne die %d, deren Preis unbekannt ist.", cost, r.GetUnpriced())
+	}
+	return missing + p.T(" That costs about %s.", " Das kostet etwa %s.", cost)
+}
+
+func (p hardwarePlan) warnings() (out []string) {
+	r := p.answer
+	if r.GetFreshness().GetStale() != "" {
+		out = append(out, p.T("The register is this machine's copy, which may be out of date.", "Das Register ist die Kopie auf diesem Gerät und kann veraltet sein."))
+	}
+	if n := r.GetUndecided(); n > 0 {
+		out = append(out, p.T("No rule decides on %s without a laptop. They are counted as needing one.", "Für %s ohne Laptop greift keine Regel. Hier wird Bedarf angenommen.", p.headcount(n)))
+	}
+	var rules []string
+	for _, rule := range r.GetUnmatched() {
+		rules = append(rules, rule.GetName())
+	}
+	if len(rules) > 0 {
+		out = append(out, p.T("Rules that match nobody: %s.", "Regeln, die zu niemandem passen: %s.", fault.FirstNames(rules)))
+	}
+	return out
+}
+
+func (p hardwarePlan) overview() report.Section {
+	r := p.answer
+	s := report.Section{Title: p.T("Overview", "Übersicht"), Heading: []string{p.T("What", "Was"), p.T("Number", "Anzahl")}, Numeric: []int{1}}
+	add := func(what string, n uint32) { s.Rows = append(s.Rows, []string{what, fmt.Sprint(n)}) }
+	addIfAny := func(what string, n uint32) {
+		if n > 0 {
+			add(what, n)
+		}
+	}
+	add(p.T("People who work from home", "Personen, die zu Hause arbeiten"), r.GetPeople())
+	add(p.T("With a laptop", "Mit Laptop"), r.GetEquipped())
+	addIfAny(p.T("With one reserved", "Mit Reservierung"), r.GetReserved())
+	addIfAny(p.T("With a machine of unknown kind", "Mit Gerät unbekannter Art"), r.GetUnknown())
+	addIfAny(p.T("Get none by the rules", "Bekommen nach den Regeln keinen"), r.GetIneligible())
+	add(p.T("Need a laptop", "Brauchen einen Laptop"), r.GetLacking())
+	addIfAny(p.T("Not in the register, and taken to need one", "Nicht im Register; Bedarf wird angenommen"), r.GetUnlisted())
+	add(p.T("Laptops in stock", "Laptops auf Lager"), r.GetStock())
+	addIfAny(p.T("Stock of unknown kind, which is not counted", "Lagerbestand unbekannter Art, nicht mitgezählt"), r.GetUnknownStock())
+	add(p.T("Laptops missing", "Fehlende Laptops"), r.GetShortfall())
+	if r.GetPeople() < r.GetMatching() {
+		s.Note = p.T("This is the worst case: of %s, those who need a laptop stay at home first.",
+			"Dies ist der ungünstigste Fall: Von %s bleiben zuerst die zu Hause, die einen Laptop brauchen.", p.headcount(r.GetMatching()))
+	}
+	return s
+}
+
+func (p hardwarePlan) purchases() report.Section {
+	s := report.Section{
+		Title: p.T("What to buy", "Was zu kaufen ist"), Numeric: []int{1, 2, 3},
+		Heading: []string{p.T("For", "Für"), "Laptops", p.T("Price of one", "Stückpreis"), p.T("Cost", "Kosten")},
+		Note: p.T("The price is the median cost of the laptops that were bought last. It is unknown where the register has no laptop with a cost.",
+			"Der Preis ist der Median der zuletzt gekauften Laptops. Er ist unbekannt, wenn das Register keinen Laptop mit Kosten hat."),
+	}
+	for _, purchase := range p.answer.GetPurchases() {
+		row := []string{p.owner(purchase.GetCustomer()), fmt.Sprint(purchase.GetLaptops())}
+		if price, err := value.ParseMoney(purchase.GetPrice()); err == nil {
+			price.Minor *= int64(purchase.GetLaptops())
+			row = append(row, p.Decimal(purchase.GetPrice()), p.Decimal(price.String()))
+		} else {
+			row = append(row, p.T("unknown", "unbekannt"), p.T("unknown", "unbekannt"))
+		}
+		s.Rows = append(s.Rows, row)
+	}
+	return s
+}
+
+func (p hardwarePlan) persons() report.Section {
+	s := report.Section{
+		Title:   p.T("Who has no laptop", "Wer keinen Laptop hat"),
+		Heading: []string{"Person", p.T("Role", "Rolle"), p.T("Department", "Abteilung"), p.T("Location", "Ort"), p.T("State", "Stand")},
+	}
+	for _, person := range p.who {
+		name := person.Name()
+		if person.Customer != "" && !p.scope.Only {
+			name += " (" + person.Customer + ")"
+		}
+		state := p.T("needs one", "braucht einen")
+		switch has := p.people.has(person); {
+		case has == awaited:
+			state = p.T("one is reserved", "einer ist reserviert")
+		case has == unknown:
+			state = p.T("holds a machine of unknown kind", "hat ein Gerät unbekannter Art")
+		case p.people.eligible(person) == unknown:
+			state = p.T("no rule decides", "keine Regel greift")
+		}
+		s.Rows = append(s.Rows, []string{name, person.Get("role"), person.Get("department"), person.Get("location"), state})
+	}
+	return s
+}
