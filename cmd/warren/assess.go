@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	fleetv1 "warren/api/warren/fleet/v1"
 	registerv1 "warren/api/warren/register/v1"
 	"warren/api/warren/register/v1/registerv1connect"
 	"warren/feature/register/book"
@@ -26,9 +27,9 @@ func newAssess(a *app) *cobra.Command {
 		Short: "Show how ready the business is to work remotely",
 		Long: `Show how far the four steps are, and how ready each business operation is. An
 operation is a component of the kind "operation". Its readiness is the share of
-the components that it needs, directly or not, which can be both managed and
-reached remotely. Components with open questions are counted apart.`,
-		Example: "  warren assess\n  warren assess questions",
+the components and licences that it needs, directly or not, which can be both
+managed and reached remotely. Those with open questions are counted apart.`,
+		Example: "  warren assess\n  warren assess questions\n  warren report readiness --out readiness.html",
 		Args:    noArgs,
 	}
 	customer := a.registerCustomerFlag(cmd)
@@ -38,14 +39,7 @@ reached remotely. Components with open questions are counted apart.`,
 		case err != nil:
 			return err
 		case a.json:
-			return a.printJSON(map[string]any{
-				"steps": mapped(r.GetSteps(), func(s *registerv1.ReadinessStep) any {
-					return map[string]any{"step": s.GetName(), "done": s.GetDone(), "total": s.GetTotal()}
-				}),
-				"operations": mapped(r.GetOperations(), operationOf), "total_operations": r.GetTotalOperations(),
-				"undecided": mapped(r.GetUndecided(), blockerOf), "total_undecided": r.GetTotalUndecided(),
-				"conflicts": mapped(r.GetConflicts(), rowOf), "total_conflicts": r.GetTotalConflicts(),
-			})
+			return a.printJSON(readinessOf(r))
 		}
 		return a.printReadiness(r)
 	})
@@ -59,14 +53,61 @@ func (a *app) readiness(ctx context.Context, c *client.Local, customer string) (
 	return r, err
 }
 
+func newReportReadiness(a *app) *cobra.Command {
+	return a.documentCommand(&cobra.Command{
+		Use:   "readiness",
+		Short: "Report how ready the business is to work remotely",
+		Long: `Report for a manager how much of each business operation can be carried out
+remotely, what holds it back, what nobody has assessed, and the decisions.`,
+		Example: "  warren report readiness --out readiness.html\n  warren report readiness --customer acme --language de --out acme.html",
+	}, func(ctx context.Context, c *client.Local, req documentRequest) (*fleetv1.RenderedReport, func(reportJSON) any, error) {
+		r, err := assessService(c).Readiness(ctx, &registerv1.ReadinessRequest{Customer: req.customer, Format: req.format, Language: req.language})
+		a.sayFreshness(r.GetFreshness())
+		return r.GetRendered(), func(head reportJSON) any {
+			return struct {
+				reportJSON
+				readinessJSON
+			}{head, readinessOf(r)}
+		}, err
+	})
+}
+
+type readinessJSON struct {
+	Steps           []readinessStepJSON `json:"steps"`
+	Operations      []operationJSON     `json:"operations"`
+	TotalOperations uint32              `json:"total_operations"`
+	Undecided       []blockerJSON       `json:"undecided"`
+	TotalUndecided  uint32              `json:"total_undecided"`
+	Conflicts       []rowJSON           `json:"conflicts"`
+	TotalConflicts  uint32              `json:"total_conflicts"`
+}
+
+type readinessStepJSON struct {
+	Step  string `json:"step"`
+	Done  uint32 `json:"done"`
+	Total uint32 `json:"total"`
+}
+
+func readinessOf(r *registerv1.ReadinessResponse) readinessJSON {
+	return readinessJSON{
+		Steps: mapped(r.GetSteps(), func(s *registerv1.ReadinessStep) readinessStepJSON {
+			return readinessStepJSON{s.GetName(), s.GetDone(), s.GetTotal()}
+		}),
+		Operations: mapped(r.GetOperations(), operationOf), TotalOperations: r.GetTotalOperations(),
+		Undecided: mapped(r.GetUndecided(), blockerOf), TotalUndecided: r.GetTotalUndecided(),
+		Conflicts: mapped(r.GetConflicts(), rowOf), TotalConflicts: r.GetTotalConflicts(),
+	}
+}
+
 type operationJSON struct {
 	briefRowJSON
-	Percent  *uint32       `json:"percent"`
-	Ready    uint32        `json:"ready"`
-	NotReady uint32        `json:"not_ready"`
-	Unknown  uint32        `json:"unknown"`
-	Missing  uint32        `json:"missing"`
-	Blockers []blockerJSON `json:"blockers"`
+	Percent    *uint32        `json:"percent"`
+	Ready      uint32         `json:"ready"`
+	NotReady   uint32         `json:"not_ready"`
+	Unknown    uint32         `json:"unknown"`
+	Missing    uint32         `json:"missing"`
+	Blockers   []blockerJSON  `json:"blockers"`
+	Unassessed []briefRowJSON `json:"unassessed"`
 }
 
 type blockerJSON struct {
@@ -77,7 +118,10 @@ type blockerJSON struct {
 }
 
 func operationOf(o *registerv1.OperationReadiness) operationJSON {
-	return operationJSON{briefRowOf(o.GetOperation()), o.Percent, o.GetReady(), o.GetNotReady(), o.GetUnknown(), o.GetMissing(), mapped(o.GetBlockers(), blockerOf)}
+	return operationJSON{
+		briefRowOf(o.GetOperation()), o.Percent, o.GetReady(), o.GetNotReady(), o.GetUnknown(), o.GetMissing(),
+		mapped(o.GetBlockers(), blockerOf), mapped(o.GetUnassessed(), briefRowOf),
+	}
 }
 
 func blockerOf(b *registerv1.ReadinessBlocker) blockerJSON {
@@ -151,6 +195,11 @@ func operationCells(o *registerv1.OperationReadiness) []string {
 	})
 	if more := int(o.GetNotReady()) - len(held); more > 0 {
 		held = append(held, fmt.Sprintf("%d more", more))
+	}
+	if open := o.GetUnassessed(); len(open) == 1 {
+		held = append(held, briefName(open[0])+" (not assessed)")
+	} else if len(open) > 1 {
+		held = append(held, fmt.Sprintf("%s and %d more (not assessed)", briefName(open[0]), o.GetUnknown()-o.GetMissing()-1))
 	}
 	if n := o.GetMissing(); n > 0 {
 		held = append(held, count(uint64(n), "row")+" gone or hidden")

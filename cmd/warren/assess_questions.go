@@ -30,7 +30,7 @@ func newAssessQuestions(a *app) *cobra.Command {
 		Short: "List the open questions, with what warren suggests",
 		Long: `List the open questions, first those about what business operations need. With
 a component, list all its questions; with an operation, also the open ones about
-what it needs.
+what it needs. Laptops and desktops of one model are listed once.
 
 ` + fiveQuestions,
 		Example:           "  warren assess questions\n  warren assess questions Payroll",
@@ -55,9 +55,17 @@ what it needs.
 		var rows [][]string
 		for i, one := range r.GetComponents() {
 			name := briefName(one.GetComponent())
+			if one.GetMachines() > 1 {
+				name += fmt.Sprintf(" (1 of %d %s)", one.GetMachines(), oneLine(one.GetModel()))
+			}
 			for _, q := range one.GetQuestions() {
 				if q.GetAnswer() == "" || i == 0 && len(args) > 0 {
-					rows, name = append(rows, []string{name, q.GetKey(), cmp.Or(q.GetAnswer(), "open"), dash(q.GetSuggestion()), dash(evidenceWords(q))}), ""
+					answer := cmp.Or(q.GetAnswer(), "open")
+					if by := q.GetAnsweredBy(); by != "" {
+						answer += ", as " + oneLine(by)
+					}
+					rows = append(rows, []string{name, q.GetKey(), answer, dash(q.GetSuggestion()), dash(evidenceWords(q))})
+					name = ""
 				}
 			}
 		}
@@ -75,6 +83,8 @@ type assessmentJSON struct {
 	Assessed  string         `json:"assessed,omitempty"`
 	NeededBy  string         `json:"needed_by,omitempty"`
 	Questions []questionJSON `json:"questions"`
+	Model     string         `json:"model,omitempty"`
+	Machines  uint32         `json:"machines,omitempty"`
 }
 
 type questionJSON struct {
@@ -85,12 +95,13 @@ type questionJSON struct {
 	Subject    string `json:"subject,omitempty"`
 	Date       string `json:"date,omitempty"`
 	Outdated   bool   `json:"outdated,omitempty"`
+	AnsweredBy string `json:"answered_by,omitempty"`
 }
 
 func assessmentOf(one *registerv1.Assessment) assessmentJSON {
 	return assessmentJSON{briefRowOf(one.GetComponent()), one.GetAssessed(), one.GetNeededBy(), mapped(one.GetQuestions(), func(q *registerv1.AssessmentQuestion) questionJSON {
-		return questionJSON{q.GetKey(), q.GetAnswer(), q.GetSuggestion(), q.GetEvidence(), q.GetSubject(), q.GetDate(), q.GetOutdated()}
-	})}
+		return questionJSON{q.GetKey(), q.GetAnswer(), q.GetSuggestion(), q.GetEvidence(), q.GetSubject(), q.GetDate(), q.GetOutdated(), q.GetAnsweredBy()}
+	}), one.GetModel(), one.GetMachines()}
 }
 
 // evidenceWords says what was found, and when.
@@ -125,7 +136,11 @@ func newAssessAnswer(a *app) *cobra.Command {
 		Use:   "answer COMPONENT... QUESTION=ANSWER...",
 		Short: "Answer questions about components",
 		Long: `Answer with yes or no, and for automatable also with partly. "unknown" opens a
-question again. conflicts_with names what a component is not compatible with.
+question again. conflicts_with names what a component is not compatible with. A
+licence, or another row that something needs, is named like a component.
+
+The first answer about a laptop or desktop holds for all of its model, except
+critical=yes. A later answer about another of them holds for that one alone.
 
 ` + fiveQuestions,
 		Example: `  warren assess answer erp critical=yes manageable=yes reachable=no
@@ -188,13 +203,16 @@ func (a *app) answerQuestions(ctx context.Context, c *client.Local, req *registe
 	what := fmt.Sprintf("%s about %s", count(uint64(r.GetAnswers()), "answer"), count(uint64(r.GetRows()), "component"))
 	switch {
 	case a.json:
-		return a.printJSON(map[string]any{"components": r.GetRows(), "answers": r.GetAnswers(), "change": r.GetChange(), "dry_run": req.GetDryRun()})
+		return a.printJSON(map[string]any{"components": r.GetRows(), "answers": r.GetAnswers(), "change": r.GetChange(), "dry_run": req.GetDryRun(), "same_model": r.GetSameModel()})
 	case r.GetRows() == 0:
 		a.say("%s", unchanged)
 	case req.GetDryRun():
 		a.say("Would record %s.", what)
 	default:
 		a.say("Recorded %s.", what)
+	}
+	if n := r.GetSameModel(); n > 0 {
+		a.say("This also holds for %s of the same model.", count(uint64(n), "other machine"))
 	}
 	return nil
 }

@@ -96,7 +96,7 @@ Without one, the report covers every machine that you have access to.`,
 	a.completeFlag(cmd, "format", oneOf("html", "csv"))
 	a.completeFlag(cmd, "language", oneOf("en", "de"))
 	a.completeFlag(cmd, "month", oneOf(recentMonths(time.Now())...))
-	cmd.AddCommand(newReportAccess(a), newReportSavings(a))
+	cmd.AddCommand(newReportAccess(a), newReportSavings(a), newReportReadiness(a), newReportHardware(a))
 	cmd.AddCommand(newReportBranding(a), newReportSchedule(a), newReportSchedules(a), newReportUnschedule(a))
 	return cmd
 }

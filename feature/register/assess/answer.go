@@ -27,25 +27,41 @@ func (s service) Answer(ctx context.Context, req *registerv1.AnswerRequest) (*re
 	}
 	var e evidence
 	if req.GetAccept() {
-		e = s.gather(ctx, g.Book, components)
+		e = s.gather(ctx, g, components)
 	}
 	out, change := &registerv1.AnswerResponse{Freshness: g.Book.Freshness}, store.Change{Cause: "edit"}
+	followers := map[*book.Row]bool{}
 	for _, r := range components {
-		values, err := stored(g.Book, r, req)
+		values, err := stored(g, r, req)
 		if err != nil {
 			return nil, err
 		}
 		for _, key := range questionsOf(r) {
-			if _, typed := values[key]; req.GetAccept() && !typed && r.Get(key) == "" {
+			if _, typed := values[key]; req.GetAccept() && !typed && g.models.answer(r, key) == "" {
 				values[key] = e.question(r, key).GetSuggestion()
 			}
 		}
-		if maps.DeleteFunc(values, func(key, text string) bool { return r.Get(key) == text }); len(values) > 0 {
-			out.Rows, out.Answers = out.GetRows()+1, out.GetAnswers()+uint32(len(values))
-			values["assessed"] = value.DateOf(time.Now()).String()
-			change.Edits = append(change.Edits, r.Set(values))
+		var claimed []string
+		if !req.GetAll() { // the evidence of one machine answers for no other unseen
+			claimed = g.models.claim(r, values)
 		}
+		maps.DeleteFunc(values, func(key, text string) bool { return r.Get(key) == text && !slices.Contains(claimed, key) })
+		if len(values) == 0 {
+			continue
+		}
+		out.Rows++
+		out.Answers += uint32(len(values))
+		for _, machine := range g.models.followers(r, values) {
+			followers[machine] = true
+		}
+		values[forModel] = g.models.claims(r, values)
+		values["assessed"] = value.DateOf(time.Now()).String()
+		change.Edits = append(change.Edits, r.Set(values))
 	}
+	for _, r := range components {
+		delete(followers, r)
+	}
+	out.SameModel = uint32(len(followers))
 	if req.GetDryRun() || len(change.Edits) == 0 {
 		return out, nil
 	}
@@ -60,7 +76,7 @@ func (s service) Answer(ctx context.Context, req *registerv1.AnswerRequest) (*re
 }
 
 // toAnswer gives each component of a request once.
-func toAnswer(g impact.Graph, req *registerv1.AnswerRequest) (out []*book.Row, _ error) {
+func toAnswer(g graph, req *registerv1.AnswerRequest) (out []*book.Row, _ error) {
 	switch rows := len(req.GetRows()); {
 	case !req.GetAccept() && len(req.GetAnswers()) == 0:
 		return nil, fault.New(fault.Invalid, "no answer is given").Try("critical=yes")
@@ -76,7 +92,7 @@ func toAnswer(g impact.Graph, req *registerv1.AnswerRequest) (out []*book.Row, _
 		}), nil
 	}
 	for _, word := range req.GetRows() {
-		r, err := component(g, word)
+		r, err := subject(g, word)
 		if err != nil {
 			return nil, err
 		}
@@ -91,14 +107,14 @@ func toAnswer(g impact.Graph, req *registerv1.AnswerRequest) (out []*book.Row, _
 }
 
 // stored gives the typed answers about one component in their stored form.
-func stored(b *book.Book, r *book.Row, req *registerv1.AnswerRequest) (_ map[string]string, err error) {
+func stored(g graph, r *book.Row, req *registerv1.AnswerRequest) (_ map[string]string, err error) {
 	values, keys := map[string]string{}, questionsOf(r)
 	for _, key := range slices.Sorted(maps.Keys(req.GetAnswers())) {
-		f, _ := b.Table(book.Components).Field(key)
+		f, _ := g.Book.Table(book.Components).Field(key)
 		text := req.GetAnswers()[key]
 		switch {
-		case key == "conflicts_with" && counts(r):
-			if values[key], err = conflictLinks(b, r, f, text); err != nil {
+		case key == "conflicts_with" && r.Table == book.Components && !impact.IsOperation(r):
+			if values[key], err = conflictLinks(g.Book, r, f, text); err != nil {
 				return nil, err
 			}
 			if values[key] != "" && req.GetAnswers()[compatible] == "" && r.Get(compatible) == "" {
@@ -113,8 +129,8 @@ func stored(b *book.Book, r *book.Row, req *registerv1.AnswerRequest) (_ map[str
 				return nil, fault.New(fault.Invalid, "%.60q cannot answer %s: %w", text, key, err).Try("%s=unknown leaves the question open", key)
 			}
 		}
-		if has := r.Get(key); req.GetOnlyOpen() && has != "" && has != values[key] {
-			return nil, fault.New(fault.Conflict, "%s has been answered with %s for %.100q meanwhile", key, has, r.Name()).Try("warren register history components %s", r.ID)
+		if has := g.models.answer(r, key); req.GetOnlyOpen() && has != "" && has != values[key] {
+			return nil, fault.New(fault.Conflict, "%s has been answered with %s for %.100q meanwhile", key, has, r.Name()).Try("warren assess questions %s", r.ID)
 		}
 	}
 	return values, nil

@@ -8,6 +8,10 @@
 //
 // A component is ready when it is both manageable and reachable. An operation's readiness is
 // the share of ready ones among the components that it needs, as package impact finds them.
+// Licences, and rows of other tables that are named as needs, are assessed and counted too.
+//
+// Laptops and desktops of one model share their questions. The first machine that answers one
+// notes that in its field for_model, and the others take its answer unless they have their own.
 //
 // Only answers and the outcome of the last probe are stored. Scores, suggestions and the
 // progress of the four steps are derived for each request.

@@ -23,8 +23,9 @@ const jobsWait = 3 * time.Second
 
 // evidence is what is known about some components today.
 type evidence struct {
-	book  *book.Book
-	today value.Date
+	book   *book.Book
+	models models
+	today  value.Date
 	// jobs are by the word in the field job.
 	jobs map[string]*linkedJob
 }
@@ -37,8 +38,8 @@ type linkedJob struct {
 }
 
 // gather asks once for each job that one of the components links to.
-func (s service) gather(ctx context.Context, b *book.Book, components []*book.Row) evidence {
-	e := evidence{b, value.DateOf(time.Now()), map[string]*linkedJob{}}
+func (s service) gather(ctx context.Context, g graph, components []*book.Row) evidence {
+	e := evidence{g.Book, g.models, value.DateOf(time.Now()), map[string]*linkedJob{}}
 	ctx, cancel := context.WithTimeout(ctx, jobsWait)
 	defer cancel()
 	var asking errgroup.Group
@@ -81,7 +82,13 @@ func dateOf(millis int64) value.Date { return value.DateOf(time.UnixMilli(millis
 
 // question gives the answer to one question about a component, and the evidence beside it.
 func (e evidence) question(r *book.Row, key string) *registerv1.AssessmentQuestion {
-	q := &registerv1.AssessmentQuestion{Key: key, Answer: r.Get(key)}
+	q := &registerv1.AssessmentQuestion{Key: key, Answer: e.models.answer(r, key)}
+	if q.GetAnswer() != r.Get(key) {
+		q.AnsweredBy = e.models.source(r, key).Name()
+	}
+	if r.Table != book.Components {
+		return q
+	}
 	switch key {
 	case compatible:
 		if names := e.conflicts(r); len(names) > 0 {

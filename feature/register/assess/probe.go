@@ -81,7 +81,7 @@ func (s service) Probe(ctx context.Context, req *registerv1.ProbeComponentReques
 	if err != nil {
 		return nil, err
 	}
-	r, err := component(g, req.GetRow())
+	r, err := find(g, book.Components, req.GetRow())
 	if err != nil {
 		return nil, err
 	}
@@ -115,7 +115,7 @@ func (s service) Probe(ctx context.Context, req *registerv1.ProbeComponentReques
 	}
 	return &registerv1.ProbeComponentResponse{
 		Component: impact.Brief(r), Address: to.String(), Freshness: g.Book.Freshness,
-		Reachable: evidence{today: p.date}.question(&book.Row{Fields: edit.Fields}, reachable),
+		Reachable: evidence{today: p.date}.question(&book.Row{Table: r.Table, Fields: edit.Fields.With(map[string]string{reachable: g.models.answer(r, reachable)})}, reachable),
 	}, nil
 }
 

@@ -24,41 +24,33 @@ const (
 
 const yes, partly, no = "yes", "partly", "no"
 
-// questionsOf gives those that apply to a component. An operation is only critical or not: the
-// rest follows from what it needs.
+// questionsOf gives those that apply to a row. An operation is only critical or not: the rest
+// follows from what it needs. A vendor, a person or a runbook can only be reached or not.
 func questionsOf(r *book.Row) []string {
-	if impact.IsOperation(r) {
+	switch {
+	case impact.IsOperation(r):
 		return []string{critical}
+	case r.Table != book.Components && r.Table != book.Contracts:
+		return []string{reachable}
 	}
 	return []string{critical, compatible, manageable, automatable, reachable}
 }
 
-// countOpen counts the questions of a component. One that is retired or lost has none.
-func countOpen(r *book.Row) (open, all uint32) {
-	if impact.Gone(r) {
-		return 0, 0
-	}
-	keys := questionsOf(r)
-	open = uint32(len(keys))
-	for key := range r.All() {
-		if slices.Contains(keys, key) {
-			open--
-		}
-	}
-	return open, uint32(len(keys))
-}
-
-// neededBy gives the components that some operations need, those of the first operation first.
+// neededBy gives the rows that count for some operations, those of the first operation first.
 // first has, for each of them, the first operation that needs it.
-func neededBy(g impact.Graph, operations []*book.Row) (needed []*book.Row, first map[*book.Row]*book.Row) {
+func neededBy(g graph, operations []*book.Row) (needed []*book.Row, first map[*book.Row]*book.Row) {
 	first = map[*book.Row]*book.Row{}
+	visited := map[*book.Row]bool{}
 	for _, operation := range operations {
 		for queue := []*book.Row{operation}; len(queue) > 0; queue = queue[1:] {
-			for _, r := range g.Needs(queue[0]) {
-				if first[r] != nil {
-					continue
+			for key, r := range g.Needs(queue[0]) {
+				if !visited[r] {
+					visited[r] = true
+					queue = append(queue, r)
 				}
-				if first[r], queue = operation, append(queue, r); counts(r) {
+				// An operation that is carried on has its question among the operations.
+				if first[r] == nil && counts(key, r) && (!impact.IsOperation(r) || impact.Gone(r)) {
+					first[r] = operation
 					needed = append(needed, r)
 				}
 			}
@@ -67,8 +59,14 @@ func neededBy(g impact.Graph, operations []*book.Row) (needed []*book.Row, first
 	return needed, first
 }
 
-// counts tells whether a row that an operation needs is part of its score.
-func counts(r *book.Row) bool { return r.Table == book.Components && !impact.IsOperation(r) }
+// counts tells whether a row that an operation needs is part of its score. key is the field that
+// links to it. Another operation stands for what it needs, unless that is not recorded.
+func counts(key string, r *book.Row) bool {
+	if impact.IsOperation(r) {
+		return impact.Gone(r) || r.Get("needs") == ""
+	}
+	return r.Table == book.Components || key == "needs" || impact.IsLicence(r)
+}
 
 // subjects are the components to assess, in the order in which their questions matter.
 type subjects struct {
@@ -81,7 +79,7 @@ type subjects struct {
 	rest []*book.Row
 }
 
-func subjectsOf(g impact.Graph) (s subjects) {
+func subjectsOf(g graph) (s subjects) {
 	for r := range g.Book.In(g.Scope, book.Components) {
 		switch {
 		case impact.Gone(r):
@@ -109,7 +107,7 @@ func (s service) Questions(ctx context.Context, req *registerv1.QuestionsRequest
 	var of subjects
 	if req.GetRow() == "" {
 		of = subjectsOf(g)
-	} else if named, err = component(g, req.GetRow()); err != nil {
+	} else if named, err = subject(g, req.GetRow()); err != nil {
 		return nil, err
 	} else if impact.IsOperation(named) {
 		of.operations = []*book.Row{named}
@@ -120,26 +118,41 @@ func (s service) Questions(ctx context.Context, req *registerv1.QuestionsRequest
 
 	impact.Sort(of.rest)
 	out := &registerv1.QuestionsResponse{Freshness: g.Book.Freshness}
-	all := slices.DeleteFunc(of.all(), func(r *book.Row) bool {
+	count := newTally(g.models)
+	var all []*book.Row
+	// asks has the open questions of the machines that have a model, which share them.
+	asks := map[*book.Row][]string{}
+	for _, r := range of.all() {
 		if req.GetWritable() && !g.Book.Rights.Write.Has(r.Customer) {
-			return true
+			continue
 		}
-		open, _ := countOpen(r)
-		out.TotalOpen += open
-		return open == 0 && r != named
-	})
+		open := count.add(r)
+		if len(open) > 0 || r == named {
+			all = append(all, r)
+		}
+		if len(open) > 0 && r != named && g.models[r] != nil {
+			asks[r] = open
+		}
+	}
+	out.TotalOpen = count.open
 	out.TotalComponents = uint32(len(all))
 	all = all[min(req.GetOffset(), out.GetTotalComponents()):]
 	all = all[:min(uint32(len(all)), cmp.Or(req.GetLimit(), maxComponents), maxComponents)]
 
-	e := s.gather(ctx, g.Book, all)
+	e := s.gather(ctx, g, all)
 	for _, r := range all {
 		a := &registerv1.Assessment{Component: impact.Brief(r), Assessed: r.Get("assessed"), Address: r.Get("address")}
-		if operation := of.first[r]; operation != nil && counts(r) {
+		if operation := of.first[r]; operation != nil {
 			a.NeededBy = operation.Name()
 		}
+		if m := g.models[r]; m != nil {
+			a.Model = m.name
+			a.Machines = uint32(len(m.machines))
+		}
 		for _, key := range questionsOf(r) {
-			a.Questions = append(a.Questions, e.question(r, key))
+			if q := e.question(r, key); q.GetAnswer() != "" || asks[r] == nil || slices.Contains(asks[r], key) {
+				a.Questions = append(a.Questions, q)
+			}
 		}
 		out.Components = append(out.Components, a)
 	}

@@ -51,7 +51,7 @@ func TestAnOperationsScore(t *testing.T) {
 	const blockers = " scanner[reachable]:improve remote access server[manageable]:virtualise"
 	want := map[string]string{
 		"payroll": "60% 3/2/0" + blockers, "nested": "50% 3/2/1" + blockers,
-		"empty": "none 0/0/0", "paper": "none 0/0/0", "unasked": "none 0/0/1", "dangling": "50% 1/0/1", "stranded": "0% 0/1/0 fax[retired]:replace",
+		"empty": "none 0/0/0", "paper": "none 0/0/1", "unasked": "none 0/0/1", "dangling": "50% 1/0/1", "stranded": "0% 0/1/0 fax[retired]:replace",
 	}
 	if diff := cmp.Diff(want, scores(w.readiness(""))); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)

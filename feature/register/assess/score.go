@@ -10,7 +10,7 @@ import (
 type standing uint8
 
 const (
-	// passed is a row that only leads to components: a contract, a vendor, another operation.
+	// passed is a row that only leads to others: a supplier, its contract, another operation.
 	passed standing = iota
 	ready
 	notReady
@@ -32,14 +32,20 @@ type node struct {
 
 // scorer works out the readiness of operations, one after the other.
 type scorer struct {
-	graph impact.Graph
-	nodes map[book.ID]*node
+	graph graph
+	nodes map[nodeKey]*node
 	walk  int
 	queue []*node
 }
 
+// nodeKey gives a row two nodes where it counts for one link and is passed for another.
+type nodeKey struct {
+	id      book.ID
+	counted bool
+}
+
 // node takes a nil row for a link that leads nowhere.
-func (s *scorer) node(id book.ID, r *book.Row) *node {
+func (s *scorer) node(id nodeKey, r *book.Row) *node {
 	if n := s.nodes[id]; n != nil && n.row == r {
 		return n
 	}
@@ -47,11 +53,11 @@ func (s *scorer) node(id book.ID, r *book.Row) *node {
 	switch {
 	case r == nil:
 		n.standing, n.expanded = missing, true
-	case !counts(r):
+	case !id.counted:
 		n.standing = passed
-	case len(reasons(r)) > 0:
+	case len(reasons(s.graph, r)) > 0:
 		n.standing = notReady
-	case r.Get(manageable) == yes && r.Get(reachable) == yes:
+	case isReady(s.graph, r):
 		n.standing = ready
 	}
 	if s.nodes[id] == nil || r != nil {
@@ -62,11 +68,11 @@ func (s *scorer) node(id book.ID, r *book.Row) *node {
 
 func (s *scorer) expand(n *node) {
 	n.expanded = true
-	for _, r := range s.graph.Needs(n.row) {
-		n.needs = append(n.needs, s.node(r.ID, r))
+	for key, r := range s.graph.Needs(n.row) {
+		n.needs = append(n.needs, s.node(nodeKey{r.ID, counts(key, r)}, r))
 	}
 	for _, id := range s.graph.Missing(n.row) {
-		n.needs = append(n.needs, s.node(id, nil))
+		n.needs = append(n.needs, s.node(nodeKey{id, true}, nil))
 	}
 }
 
@@ -74,7 +80,7 @@ func (s *scorer) score(operation *book.Row) *registerv1.OperationReadiness {
 	out := &registerv1.OperationReadiness{Operation: impact.Brief(operation)}
 	var tally [missing + 1]uint32
 	s.walk++
-	s.queue = append(s.queue[:0], s.node(operation.ID, operation))
+	s.queue = append(s.queue[:0], s.node(nodeKey{id: operation.ID}, operation))
 	s.queue[0].walk = s.walk
 	for i := 0; i < len(s.queue); i++ {
 		n := s.queue[i]
@@ -83,6 +89,9 @@ func (s *scorer) score(operation *book.Row) *registerv1.OperationReadiness {
 				n.blocker = blocker(s.graph, n.row)
 			}
 			out.Blockers = append(out.Blockers, n.blocker)
+		}
+		if n.standing == unknown && len(out.GetUnassessed()) < maxBlockers {
+			out.Unassessed = append(out.Unassessed, impact.Brief(n.row))
 		}
 		if !n.expanded {
 			s.expand(n)

@@ -9,6 +9,7 @@ import (
 	"warren/feature/register/book"
 	"warren/feature/register/impact"
 	"warren/feature/register/store"
+	"warren/node/fault"
 	"warren/node/host"
 )
 
@@ -31,18 +32,55 @@ func Feature(r *store.Register) host.Feature {
 	}}
 }
 
-func (s service) open(ctx context.Context, customer string) (r *store.Register, g impact.Graph, err error) {
+// graph is the dependencies of one request, with the models of its machines.
+type graph struct {
+	impact.Graph
+	models models
+}
+
+func (s service) open(ctx context.Context, customer string) (r *store.Register, g graph, err error) {
 	if r, err = s.joined(); err == nil {
 		g.Book, g.Scope, err = r.OpenFor(ctx, customer)
+	}
+	if err == nil {
+		g.models = modelsOf(g.Book)
 	}
 	return r, g, err
 }
 
-// component finds one by a word. A customer's operations may need the provider's components,
-// so those are found for any customer.
-func component(g impact.Graph, word string) (*book.Row, error) {
+// find finds a row by a word. A customer's operations may need the provider's rows, so those are
+// found for any customer.
+func find(g graph, table, word string) (*book.Row, error) {
 	if g.Scope.Only {
-		return g.Book.FindLink(g.Scope.Customer, book.Field{To: book.Components}, word)
+		return g.Book.FindLink(g.Scope.Customer, book.Field{To: table}, word)
 	}
-	return g.Book.Find(g.Scope, book.Components, word)
+	return g.Book.Find(g.Scope, table, word)
+}
+
+// subject finds what a word names among the rows that have questions: a component, or else a
+// licence or another row that something needs.
+func subject(g graph, word string) (*book.Row, error) {
+	r, missing := find(g, book.Components, word)
+	if missing == nil || fault.KindOf(missing) != fault.NotFound {
+		return r, missing
+	}
+	for _, table := range book.TableNames() {
+		r, err := find(g, table, word)
+		if err != nil && fault.KindOf(err) != fault.NotFound {
+			return nil, err
+		}
+		if err == nil && (impact.IsLicence(r) || isNeeded(g, r)) {
+			return r, nil
+		}
+	}
+	return nil, missing
+}
+
+func isNeeded(g graph, r *book.Row) bool {
+	for key := range g.NeededBy(r) {
+		if counts(key, r) {
+			return true
+		}
+	}
+	return false
 }

@@ -14,6 +14,7 @@ import (
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+	v1 "warren/api/warren/fleet/v1"
 )
 
 const (
@@ -24,8 +25,11 @@ const (
 )
 
 type ReadinessRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Customer      string                 `protobuf:"bytes,1,opt,name=customer,proto3" json:"customer,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Customer string                 `protobuf:"bytes,1,opt,name=customer,proto3" json:"customer,omitempty"`
+	// Of the report: "text", "html" or "csv", and "en" or "de". An empty format renders nothing.
+	Format        string `protobuf:"bytes,2,opt,name=format,proto3" json:"format,omitempty"`
+	Language      string `protobuf:"bytes,3,opt,name=language,proto3" json:"language,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -67,6 +71,20 @@ func (x *ReadinessRequest) GetCustomer() string {
 	return ""
 }
 
+func (x *ReadinessRequest) GetFormat() string {
+	if x != nil {
+		return x.Format
+	}
+	return ""
+}
+
+func (x *ReadinessRequest) GetLanguage() string {
+	if x != nil {
+		return x.Language
+	}
+	return ""
+}
+
 type ReadinessResponse struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	Steps      []*ReadinessStep       `protobuf:"bytes,1,rep,name=steps,proto3" json:"steps,omitempty"`
@@ -82,9 +100,10 @@ type ReadinessResponse struct {
 	Decisions      []*Row `protobuf:"bytes,8,rep,name=decisions,proto3" json:"decisions,omitempty"`
 	TotalDecisions uint32 `protobuf:"varint,9,opt,name=total_decisions,json=totalDecisions,proto3" json:"total_decisions,omitempty"`
 	// Components that conflict with others; at most 100.
-	Conflicts      []*Row     `protobuf:"bytes,10,rep,name=conflicts,proto3" json:"conflicts,omitempty"`
-	TotalConflicts uint32     `protobuf:"varint,11,opt,name=total_conflicts,json=totalConflicts,proto3" json:"total_conflicts,omitempty"`
-	Freshness      *Freshness `protobuf:"bytes,12,opt,name=freshness,proto3" json:"freshness,omitempty"`
+	Conflicts      []*Row             `protobuf:"bytes,10,rep,name=conflicts,proto3" json:"conflicts,omitempty"`
+	TotalConflicts uint32             `protobuf:"varint,11,opt,name=total_conflicts,json=totalConflicts,proto3" json:"total_conflicts,omitempty"`
+	Freshness      *Freshness         `protobuf:"bytes,12,opt,name=freshness,proto3" json:"freshness,omitempty"`
+	Rendered       *v1.RenderedReport `protobuf:"bytes,13,opt,name=rendered,proto3" json:"rendered,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -203,6 +222,13 @@ func (x *ReadinessResponse) GetFreshness() *Freshness {
 	return nil
 }
 
+func (x *ReadinessResponse) GetRendered() *v1.RenderedReport {
+	if x != nil {
+		return x.Rendered
+	}
+	return nil
+}
+
 type ReadinessStep struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// "map" counts the operations that need something, "assess" the answered questions,
@@ -270,7 +296,7 @@ func (x *ReadinessStep) GetTotal() uint32 {
 type OperationReadiness struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Operation *Dependency            `protobuf:"bytes,1,opt,name=operation,proto3" json:"operation,omitempty"`
-	// Of the components that it needs, directly or not.
+	// Of the components, licences and other rows that it needs, directly or not.
 	Ready    uint32 `protobuf:"varint,2,opt,name=ready,proto3" json:"ready,omitempty"`
 	NotReady uint32 `protobuf:"varint,3,opt,name=not_ready,json=notReady,proto3" json:"not_ready,omitempty"`
 	Unknown  uint32 `protobuf:"varint,4,opt,name=unknown,proto3" json:"unknown,omitempty"`
@@ -279,7 +305,9 @@ type OperationReadiness struct {
 	// The share of ready ones, rounded down. Absent where it needs none, or all are unknown.
 	Percent *uint32 `protobuf:"varint,6,opt,name=percent,proto3,oneof" json:"percent,omitempty"`
 	// The nearest ten that are not ready.
-	Blockers      []*ReadinessBlocker `protobuf:"bytes,7,rep,name=blockers,proto3" json:"blockers,omitempty"`
+	Blockers []*ReadinessBlocker `protobuf:"bytes,7,rep,name=blockers,proto3" json:"blockers,omitempty"`
+	// The nearest ten of the unknown ones, without the missing.
+	Unassessed    []*Dependency `protobuf:"bytes,8,rep,name=unassessed,proto3" json:"unassessed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -359,6 +387,13 @@ func (x *OperationReadiness) GetPercent() uint32 {
 func (x *OperationReadiness) GetBlockers() []*ReadinessBlocker {
 	if x != nil {
 		return x.Blockers
+	}
+	return nil
+}
+
+func (x *OperationReadiness) GetUnassessed() []*Dependency {
+	if x != nil {
+		return x.Unassessed
 	}
 	return nil
 }
@@ -591,8 +626,11 @@ type Assessment struct {
 	// The date of the newest answer.
 	Assessed string `protobuf:"bytes,3,opt,name=assessed,proto3" json:"assessed,omitempty"`
 	// The name of an operation that needs it.
-	NeededBy      string `protobuf:"bytes,4,opt,name=needed_by,json=neededBy,proto3" json:"needed_by,omitempty"`
-	Address       string `protobuf:"bytes,5,opt,name=address,proto3" json:"address,omitempty"`
+	NeededBy string `protobuf:"bytes,4,opt,name=needed_by,json=neededBy,proto3" json:"needed_by,omitempty"`
+	Address  string `protobuf:"bytes,5,opt,name=address,proto3" json:"address,omitempty"`
+	// Of a laptop or desktop: its model, and how many machines in use its customer has of that.
+	Model         string `protobuf:"bytes,6,opt,name=model,proto3" json:"model,omitempty"`
+	Machines      uint32 `protobuf:"varint,7,opt,name=machines,proto3" json:"machines,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -662,6 +700,20 @@ func (x *Assessment) GetAddress() string {
 	return ""
 }
 
+func (x *Assessment) GetModel() string {
+	if x != nil {
+		return x.Model
+	}
+	return ""
+}
+
+func (x *Assessment) GetMachines() uint32 {
+	if x != nil {
+		return x.Machines
+	}
+	return 0
+}
+
 type AssessmentQuestion struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Key   string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
@@ -678,7 +730,9 @@ type AssessmentQuestion struct {
 	// Of the last contact, the last run or the probe; empty where none is known.
 	Date string `protobuf:"bytes,6,opt,name=date,proto3" json:"date,omitempty"`
 	// The evidence is too old for a suggestion.
-	Outdated      bool `protobuf:"varint,7,opt,name=outdated,proto3" json:"outdated,omitempty"`
+	Outdated bool `protobuf:"varint,7,opt,name=outdated,proto3" json:"outdated,omitempty"`
+	// Where the answer is that of its model: the name of the machine that has it.
+	AnsweredBy    string `protobuf:"bytes,8,opt,name=answered_by,json=answeredBy,proto3" json:"answered_by,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -760,6 +814,13 @@ func (x *AssessmentQuestion) GetOutdated() bool {
 		return x.Outdated
 	}
 	return false
+}
+
+func (x *AssessmentQuestion) GetAnsweredBy() string {
+	if x != nil {
+		return x.AnsweredBy
+	}
+	return ""
 }
 
 type AnswerRequest struct {
@@ -864,8 +925,10 @@ type AnswerResponse struct {
 	Rows    uint32 `protobuf:"varint,1,opt,name=rows,proto3" json:"rows,omitempty"`
 	Answers uint32 `protobuf:"varint,2,opt,name=answers,proto3" json:"answers,omitempty"`
 	// For Undo; empty where nothing was written.
-	Change        string     `protobuf:"bytes,3,opt,name=change,proto3" json:"change,omitempty"`
-	Freshness     *Freshness `protobuf:"bytes,4,opt,name=freshness,proto3" json:"freshness,omitempty"`
+	Change    string     `protobuf:"bytes,3,opt,name=change,proto3" json:"change,omitempty"`
+	Freshness *Freshness `protobuf:"bytes,4,opt,name=freshness,proto3" json:"freshness,omitempty"`
+	// How many other machines of the same models take one of these answers.
+	SameModel     uint32 `protobuf:"varint,5,opt,name=same_model,json=sameModel,proto3" json:"same_model,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -926,6 +989,13 @@ func (x *AnswerResponse) GetFreshness() *Freshness {
 		return x.Freshness
 	}
 	return nil
+}
+
+func (x *AnswerResponse) GetSameModel() uint32 {
+	if x != nil {
+		return x.SameModel
+	}
+	return 0
 }
 
 type ProbeComponentRequest struct {
@@ -1062,9 +1132,11 @@ var File_warren_register_v1_assess_proto protoreflect.FileDescriptor
 
 const file_warren_register_v1_assess_proto_rawDesc = "" +
 	"\n" +
-	"\x1fwarren/register/v1/assess.proto\x12\x12warren.register.v1\x1a\x1fwarren/register/v1/impact.proto\x1a!warren/register/v1/register.proto\".\n" +
+	"\x1fwarren/register/v1/assess.proto\x12\x12warren.register.v1\x1a\x1cwarren/fleet/v1/report.proto\x1a\x1fwarren/register/v1/impact.proto\x1a!warren/register/v1/register.proto\"b\n" +
 	"\x10ReadinessRequest\x12\x1a\n" +
-	"\bcustomer\x18\x01 \x01(\tR\bcustomer\"\xe3\x04\n" +
+	"\bcustomer\x18\x01 \x01(\tR\bcustomer\x12\x16\n" +
+	"\x06format\x18\x02 \x01(\tR\x06format\x12\x1a\n" +
+	"\blanguage\x18\x03 \x01(\tR\blanguage\"\xa0\x05\n" +
 	"\x11ReadinessResponse\x127\n" +
 	"\x05steps\x18\x01 \x03(\v2!.warren.register.v1.ReadinessStepR\x05steps\x12\x1e\n" +
 	"\n" +
@@ -1082,11 +1154,12 @@ const file_warren_register_v1_assess_proto_rawDesc = "" +
 	"\tconflicts\x18\n" +
 	" \x03(\v2\x17.warren.register.v1.RowR\tconflicts\x12'\n" +
 	"\x0ftotal_conflicts\x18\v \x01(\rR\x0etotalConflicts\x12;\n" +
-	"\tfreshness\x18\f \x01(\v2\x1d.warren.register.v1.FreshnessR\tfreshness\"M\n" +
+	"\tfreshness\x18\f \x01(\v2\x1d.warren.register.v1.FreshnessR\tfreshness\x12;\n" +
+	"\brendered\x18\r \x01(\v2\x1f.warren.fleet.v1.RenderedReportR\brendered\"M\n" +
 	"\rReadinessStep\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04done\x18\x02 \x01(\rR\x04done\x12\x14\n" +
-	"\x05total\x18\x03 \x01(\rR\x05total\"\xa6\x02\n" +
+	"\x05total\x18\x03 \x01(\rR\x05total\"\xe6\x02\n" +
 	"\x12OperationReadiness\x12<\n" +
 	"\toperation\x18\x01 \x01(\v2\x1e.warren.register.v1.DependencyR\toperation\x12\x14\n" +
 	"\x05ready\x18\x02 \x01(\rR\x05ready\x12\x1b\n" +
@@ -1094,7 +1167,10 @@ const file_warren_register_v1_assess_proto_rawDesc = "" +
 	"\aunknown\x18\x04 \x01(\rR\aunknown\x12\x18\n" +
 	"\amissing\x18\x05 \x01(\rR\amissing\x12\x1d\n" +
 	"\apercent\x18\x06 \x01(\rH\x00R\apercent\x88\x01\x01\x12@\n" +
-	"\bblockers\x18\a \x03(\v2$.warren.register.v1.ReadinessBlockerR\bblockersB\n" +
+	"\bblockers\x18\a \x03(\v2$.warren.register.v1.ReadinessBlockerR\bblockers\x12>\n" +
+	"\n" +
+	"unassessed\x18\b \x03(\v2\x1e.warren.register.v1.DependencyR\n" +
+	"unassessedB\n" +
 	"\n" +
 	"\b_percent\"\xc2\x01\n" +
 	"\x10ReadinessBlocker\x12<\n" +
@@ -1115,14 +1191,16 @@ const file_warren_register_v1_assess_proto_rawDesc = "" +
 	"\x10total_components\x18\x02 \x01(\rR\x0ftotalComponents\x12\x1d\n" +
 	"\n" +
 	"total_open\x18\x03 \x01(\rR\ttotalOpen\x12;\n" +
-	"\tfreshness\x18\x04 \x01(\v2\x1d.warren.register.v1.FreshnessR\tfreshness\"\xe3\x01\n" +
+	"\tfreshness\x18\x04 \x01(\v2\x1d.warren.register.v1.FreshnessR\tfreshness\"\x95\x02\n" +
 	"\n" +
 	"Assessment\x12<\n" +
 	"\tcomponent\x18\x01 \x01(\v2\x1e.warren.register.v1.DependencyR\tcomponent\x12D\n" +
 	"\tquestions\x18\x02 \x03(\v2&.warren.register.v1.AssessmentQuestionR\tquestions\x12\x1a\n" +
 	"\bassessed\x18\x03 \x01(\tR\bassessed\x12\x1b\n" +
 	"\tneeded_by\x18\x04 \x01(\tR\bneededBy\x12\x18\n" +
-	"\aaddress\x18\x05 \x01(\tR\aaddress\"\xc4\x01\n" +
+	"\aaddress\x18\x05 \x01(\tR\aaddress\x12\x14\n" +
+	"\x05model\x18\x06 \x01(\tR\x05model\x12\x1a\n" +
+	"\bmachines\x18\a \x01(\rR\bmachines\"\xe5\x01\n" +
 	"\x12AssessmentQuestion\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x16\n" +
 	"\x06answer\x18\x02 \x01(\tR\x06answer\x12\x1e\n" +
@@ -1132,7 +1210,9 @@ const file_warren_register_v1_assess_proto_rawDesc = "" +
 	"\bevidence\x18\x04 \x01(\tR\bevidence\x12\x18\n" +
 	"\asubject\x18\x05 \x01(\tR\asubject\x12\x12\n" +
 	"\x04date\x18\x06 \x01(\tR\x04date\x12\x1a\n" +
-	"\boutdated\x18\a \x01(\bR\boutdated\"\xa5\x02\n" +
+	"\boutdated\x18\a \x01(\bR\boutdated\x12\x1f\n" +
+	"\vanswered_by\x18\b \x01(\tR\n" +
+	"answeredBy\"\xa5\x02\n" +
 	"\rAnswerRequest\x12\x1a\n" +
 	"\bcustomer\x18\x01 \x01(\tR\bcustomer\x12\x12\n" +
 	"\x04rows\x18\x02 \x03(\tR\x04rows\x12H\n" +
@@ -1143,12 +1223,14 @@ const file_warren_register_v1_assess_proto_rawDesc = "" +
 	"\adry_run\x18\a \x01(\bR\x06dryRun\x1a:\n" +
 	"\fAnswersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x93\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xb2\x01\n" +
 	"\x0eAnswerResponse\x12\x12\n" +
 	"\x04rows\x18\x01 \x01(\rR\x04rows\x12\x18\n" +
 	"\aanswers\x18\x02 \x01(\rR\aanswers\x12\x16\n" +
 	"\x06change\x18\x03 \x01(\tR\x06change\x12;\n" +
-	"\tfreshness\x18\x04 \x01(\v2\x1d.warren.register.v1.FreshnessR\tfreshness\"]\n" +
+	"\tfreshness\x18\x04 \x01(\v2\x1d.warren.register.v1.FreshnessR\tfreshness\x12\x1d\n" +
+	"\n" +
+	"same_model\x18\x05 \x01(\rR\tsameModel\"]\n" +
 	"\x15ProbeComponentRequest\x12\x1a\n" +
 	"\bcustomer\x18\x01 \x01(\tR\bcustomer\x12\x10\n" +
 	"\x03row\x18\x02 \x01(\tR\x03row\x12\x16\n" +
@@ -1194,7 +1276,8 @@ var file_warren_register_v1_assess_proto_goTypes = []any{
 	nil,                            // 13: warren.register.v1.AnswerRequest.AnswersEntry
 	(*Row)(nil),                    // 14: warren.register.v1.Row
 	(*Freshness)(nil),              // 15: warren.register.v1.Freshness
-	(*Dependency)(nil),             // 16: warren.register.v1.Dependency
+	(*v1.RenderedReport)(nil),      // 16: warren.fleet.v1.RenderedReport
+	(*Dependency)(nil),             // 17: warren.register.v1.Dependency
 }
 var file_warren_register_v1_assess_proto_depIdxs = []int32{
 	2,  // 0: warren.register.v1.ReadinessResponse.steps:type_name -> warren.register.v1.ReadinessStep
@@ -1203,32 +1286,34 @@ var file_warren_register_v1_assess_proto_depIdxs = []int32{
 	14, // 3: warren.register.v1.ReadinessResponse.decisions:type_name -> warren.register.v1.Row
 	14, // 4: warren.register.v1.ReadinessResponse.conflicts:type_name -> warren.register.v1.Row
 	15, // 5: warren.register.v1.ReadinessResponse.freshness:type_name -> warren.register.v1.Freshness
-	16, // 6: warren.register.v1.OperationReadiness.operation:type_name -> warren.register.v1.Dependency
-	4,  // 7: warren.register.v1.OperationReadiness.blockers:type_name -> warren.register.v1.ReadinessBlocker
-	16, // 8: warren.register.v1.ReadinessBlocker.component:type_name -> warren.register.v1.Dependency
-	16, // 9: warren.register.v1.ReadinessBlocker.decision:type_name -> warren.register.v1.Dependency
-	7,  // 10: warren.register.v1.QuestionsResponse.components:type_name -> warren.register.v1.Assessment
-	15, // 11: warren.register.v1.QuestionsResponse.freshness:type_name -> warren.register.v1.Freshness
-	16, // 12: warren.register.v1.Assessment.component:type_name -> warren.register.v1.Dependency
-	8,  // 13: warren.register.v1.Assessment.questions:type_name -> warren.register.v1.AssessmentQuestion
-	13, // 14: warren.register.v1.AnswerRequest.answers:type_name -> warren.register.v1.AnswerRequest.AnswersEntry
-	15, // 15: warren.register.v1.AnswerResponse.freshness:type_name -> warren.register.v1.Freshness
-	16, // 16: warren.register.v1.ProbeComponentResponse.component:type_name -> warren.register.v1.Dependency
-	8,  // 17: warren.register.v1.ProbeComponentResponse.reachable:type_name -> warren.register.v1.AssessmentQuestion
-	15, // 18: warren.register.v1.ProbeComponentResponse.freshness:type_name -> warren.register.v1.Freshness
-	0,  // 19: warren.register.v1.AssessService.Readiness:input_type -> warren.register.v1.ReadinessRequest
-	5,  // 20: warren.register.v1.AssessService.Questions:input_type -> warren.register.v1.QuestionsRequest
-	9,  // 21: warren.register.v1.AssessService.Answer:input_type -> warren.register.v1.AnswerRequest
-	11, // 22: warren.register.v1.AssessService.Probe:input_type -> warren.register.v1.ProbeComponentRequest
-	1,  // 23: warren.register.v1.AssessService.Readiness:output_type -> warren.register.v1.ReadinessResponse
-	6,  // 24: warren.register.v1.AssessService.Questions:output_type -> warren.register.v1.QuestionsResponse
-	10, // 25: warren.register.v1.AssessService.Answer:output_type -> warren.register.v1.AnswerResponse
-	12, // 26: warren.register.v1.AssessService.Probe:output_type -> warren.register.v1.ProbeComponentResponse
-	23, // [23:27] is the sub-list for method output_type
-	19, // [19:23] is the sub-list for method input_type
-	19, // [19:19] is the sub-list for extension type_name
-	19, // [19:19] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	16, // 6: warren.register.v1.ReadinessResponse.rendered:type_name -> warren.fleet.v1.RenderedReport
+	17, // 7: warren.register.v1.OperationReadiness.operation:type_name -> warren.register.v1.Dependency
+	4,  // 8: warren.register.v1.OperationReadiness.blockers:type_name -> warren.register.v1.ReadinessBlocker
+	17, // 9: warren.register.v1.OperationReadiness.unassessed:type_name -> warren.register.v1.Dependency
+	17, // 10: warren.register.v1.ReadinessBlocker.component:type_name -> warren.register.v1.Dependency
+	17, // 11: warren.register.v1.ReadinessBlocker.decision:type_name -> warren.register.v1.Dependency
+	7,  // 12: warren.register.v1.QuestionsResponse.components:type_name -> warren.register.v1.Assessment
+	15, // 13: warren.register.v1.QuestionsResponse.freshness:type_name -> warren.register.v1.Freshness
+	17, // 14: warren.register.v1.Assessment.component:type_name -> warren.register.v1.Dependency
+	8,  // 15: warren.register.v1.Assessment.questions:type_name -> warren.register.v1.AssessmentQuestion
+	13, // 16: warren.register.v1.AnswerRequest.answers:type_name -> warren.register.v1.AnswerRequest.AnswersEntry
+	15, // 17: warren.register.v1.AnswerResponse.freshness:type_name -> warren.register.v1.Freshness
+	17, // 18: warren.register.v1.ProbeComponentResponse.component:type_name -> warren.register.v1.Dependency
+	8,  // 19: warren.register.v1.ProbeComponentResponse.reachable:type_name -> warren.register.v1.AssessmentQuestion
+	15, // 20: warren.register.v1.ProbeComponentResponse.freshness:type_name -> warren.register.v1.Freshness
+	0,  // 21: warren.register.v1.AssessService.Readiness:input_type -> warren.register.v1.ReadinessRequest
+	5,  // 22: warren.register.v1.AssessService.Questions:input_type -> warren.register.v1.QuestionsRequest
+	9,  // 23: warren.register.v1.AssessService.Answer:input_type -> warren.register.v1.AnswerRequest
+	11, // 24: warren.register.v1.AssessService.Probe:input_type -> warren.register.v1.ProbeComponentRequest
+	1,  // 25: warren.register.v1.AssessService.Readiness:output_type -> warren.register.v1.ReadinessResponse
+	6,  // 26: warren.register.v1.AssessService.Questions:output_type -> warren.register.v1.QuestionsResponse
+	10, // 27: warren.register.v1.AssessService.Answer:output_type -> warren.register.v1.AnswerResponse
+	12, // 28: warren.register.v1.AssessService.Probe:output_type -> warren.register.v1.ProbeComponentResponse
+	25, // [25:29] is the sub-list for method output_type
+	21, // [21:25] is the sub-list for method input_type
+	21, // [21:21] is the sub-list for extension type_name
+	21, // [21:21] is the sub-list for extension extendee
+	0,  // [0:21] is the sub-list for field type_name
 }
 
 func init() { file_warren_register_v1_assess_proto_init() }

@@ -139,10 +139,11 @@ function Question({ asked: { of, question: q }, round }: { asked: Asked; round: 
 							<RowLink row={of.component} />
 						</p>
 						<p className="dim">
-							<Name>{[words.choice(of.component?.kind ?? ""), of.component?.customer, of.neededBy && w.neededBy(of.neededBy)].filter(Boolean).join(" · ")}</Name>
+							<Name>{[words.choice(of.component?.kind ?? "") || words.one(of.component?.table ?? ""), of.component?.customer, of.neededBy && w.neededBy(of.neededBy)].filter(Boolean).join(" · ")}</Name>
 						</p>
 					</div>
 					<h2>{word(w.asked, q.key)}</h2>
+					{of.machines > 1 && <p className="dim"><bdi>{(q.key === "critical" ? w.forModelUnlessCritical : w.forModel)(of.machines, of.model)}</bdi></p>}
 					<Evidence of={q} />
 				</div>
 				<div className="bar">
@@ -154,7 +155,7 @@ function Question({ asked: { of, question: q }, round }: { asked: Asked; round: 
 					{key(w.skip, "S", () => round.move(1), { look: "plain" })}
 					{key(w.skipComponent, "C", round.skipComponent, { look: "plain" })}
 				</div>
-				{q.key === "reachable" && <Probe key={round.at} of={of} found={(question) => round.found(round.at, question)} />}
+				{q.key === "reachable" && of.component?.table === "components" && <Probe key={round.at} of={of} found={(question) => round.found(round.at, question)} />}
 			</div>
 		</Card>
 	);

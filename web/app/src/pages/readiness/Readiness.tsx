@@ -4,17 +4,19 @@ import type { ReadinessBlocker, ReadinessResponse, ReadinessStep } from "../../g
 import { useCustomer } from "../../lib/customer";
 import { useTitle } from "../../lib/page";
 import { href } from "../../lib/router";
+import { useLanguage } from "../../lib/settings";
 import "../../styles/readiness.css";
 import { useWords } from "../../text/register";
 import { RegisterAnswer } from "../../ui/Freshness";
 import { List } from "../../ui/List";
 import { Badge, Button, Card, Empty, Note, PageHead } from "../../ui/parts";
+import { ReportDownloads } from "../../ui/ReportDownloads";
 import { RowForm } from "../../ui/RowForm";
 import { RowLink, RowValue } from "../../ui/RowLink";
 import { Tile } from "../../ui/Tile";
 import { page } from "./page";
 import { Questions } from "./Questions";
-import { useReadiness } from "./queries";
+import { assess, useReadiness } from "./queries";
 import { Blocker, Score } from "./Score";
 import { useText } from "./text";
 
@@ -34,6 +36,7 @@ function Overview(): ReactElement {
 	const title = useTitle(page);
 	const writes = useMayWrite();
 	const readiness = useReadiness();
+	const request = { customer: useCustomer(), language: useLanguage() };
 	const [form, setForm] = useState<Form>();
 	const addOperation = writes && (
 		<Button icon="plus" onClick={() => setForm({ table: "components", title: w.addOperation, preset: { kind: "operation" }, first: ["name", "critical", "needs"] })}>
@@ -45,14 +48,19 @@ function Overview(): ReactElement {
 		const preset = { name: w.decisionName(words.choice(proposal), name), action: proposal, about: id, state: "proposed" };
 		setForm({ table: "decisions", preset, names: { [id]: name }, customer, first: decisionFields });
 	};
-	const answer = writes && (
-		<a className="btn main-act" href={href("readiness", "questions")}>
-			{w.answer}
-		</a>
+	const actions = (
+		<>
+			{readiness.data && <ReportDownloads words={w} render={(format) => assess.readiness({ ...request, format })} />}
+			{writes && (
+				<a className="btn main-act" href={href("readiness", "questions")}>
+					{w.answer}
+				</a>
+			)}
+		</>
 	);
 	return (
 		<div className="page readiness">
-			<PageHead title={title} sub={w.sub} actions={answer} />
+			<PageHead title={title} sub={w.sub} actions={actions} />
 			<RegisterAnswer of={readiness}>
 				{(r) => (
 					<>

@@ -1,4 +1,4 @@
-import type { ReactElement } from "react";
+import { Fragment, type ReactElement } from "react";
 import { useMayWrite } from "../../api/register";
 import type { OperationReadiness, ReadinessBlocker } from "../../gen/assess_pb";
 import { href } from "../../lib/router";
@@ -13,6 +13,7 @@ export function Score({ of: o }: { of: OperationReadiness }): ReactElement {
 	const w = useText().readiness;
 	const { id = "", name = "", critical, customer = "" } = o.operation ?? {};
 	const writes = useMayWrite(customer);
+	const unlisted = o.unknown - o.missing - o.unassessed.length;
 	const parts = [
 		{ look: "ready", n: o.ready, text: w.ready(o.ready) },
 		{ look: "not-ready", n: o.notReady, text: w.notReady(o.notReady) },
@@ -49,12 +50,26 @@ export function Score({ of: o }: { of: OperationReadiness }): ReactElement {
 					</p>
 				</>
 			)}
-			{o.notReady + o.missing > 0 && (
+			{o.notReady + o.unknown > 0 && (
 				<ul className="blockers">
 					{o.blockers.map((b) => (
 						<Blocker key={b.component?.id} of={b} />
 					))}
 					{o.notReady > o.blockers.length && <li className="dim">{w.more(o.notReady - o.blockers.length)}</li>}
+					{o.unassessed.length > 0 && (
+						<li>
+							<span>
+								{w.unassessed}{" "}
+								{o.unassessed.map((row, i) => (
+									<Fragment key={row.id}>
+										{i > 0 && ", "}
+										<RowLink row={row} />
+									</Fragment>
+								))}{" "}
+								{unlisted > 0 && w.more(unlisted)}
+							</span>
+						</li>
+					)}
 					{o.missing > 0 && <li>{w.missing(o.missing)}</li>}
 				</ul>
 			)}
