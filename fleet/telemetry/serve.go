@@ -7,10 +7,12 @@ import (
 	"net"
 	"net/http"
 	"path/filepath"
+	"sync/atomic"
 
 	"connectrpc.com/connect"
 	"golang.org/x/sync/errgroup"
 
+	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/fleet"
 	"warren/fleet/telemetry/alert"
@@ -52,11 +54,17 @@ func serve(ctx context.Context, listener net.Listener, dir string, peers *http.C
 	// A roster sets off an evaluation, which needs its warren_up and its receivers.
 	parts := []part{past, series, notifier, alerts}
 
+	var digest atomic.Pointer[fleetv1.RegisterDigest]
+	applyRegister := func(d *fleetv1.RegisterDigest) {
+		digest.Store(d)
+		alerts.ApplyRegister(d)
+	}
+
 	mux, small := http.NewServeMux(), connect.WithCompressMinBytes(16<<10)
-	mux.Handle(fleetv1connect.NewRosterServiceHandler(&rosterService{parts: parts, register: alerts.ApplyRegister}, small))
+	mux.Handle(fleetv1connect.NewRosterServiceHandler(&rosterService{parts: parts, register: applyRegister}, small))
 	mux.Handle(fleetv1connect.NewDeliveryServiceHandler(alerts.Listen(series), small))
 	mux.Handle(fleetv1connect.NewAlertServiceHandler(alerts, small))
-	mux.Handle(fleetv1connect.NewSummaryServiceHandler(summary.Service{History: past}, small))
+	mux.Handle(fleetv1connect.NewSummaryServiceHandler(summary.Service{History: past, Register: digest.Load}, small))
 	past.Register(mux)
 	mux.Handle(fleetv1connect.NewThresholdServiceHandler(alerts.Thresholds(), small))
 	alerts.Register(mux)

@@ -9,12 +9,11 @@
 package warrenv1
 
 import (
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
-
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -4544,74 +4543,71 @@ func file_warren_v1_local_proto_rawDescGZIP() []byte {
 	return file_warren_v1_local_proto_rawDescData
 }
 
-var (
-	file_warren_v1_local_proto_msgTypes = make([]protoimpl.MessageInfo, 59)
-	file_warren_v1_local_proto_goTypes  = []any{
-		(*StatusRequest)(nil),        // 0: warren.v1.StatusRequest
-		(*StatusResponse)(nil),       // 1: warren.v1.StatusResponse
-		(*Problem)(nil),              // 2: warren.v1.Problem
-		(*Node)(nil),                 // 3: warren.v1.Node
-		(*Controller)(nil),           // 4: warren.v1.Controller
-		(*DownRequest)(nil),          // 5: warren.v1.DownRequest
-		(*DownResponse)(nil),         // 6: warren.v1.DownResponse
-		(*PeersRequest)(nil),         // 7: warren.v1.PeersRequest
-		(*PeersResponse)(nil),        // 8: warren.v1.PeersResponse
-		(*Peer)(nil),                 // 9: warren.v1.Peer
-		(*Path)(nil),                 // 10: warren.v1.Path
-		(*PingRequest)(nil),          // 11: warren.v1.PingRequest
-		(*PingResponse)(nil),         // 12: warren.v1.PingResponse
-		(*DevicesRequest)(nil),       // 13: warren.v1.DevicesRequest
-		(*DevicesResponse)(nil),      // 14: warren.v1.DevicesResponse
-		(*DeviceRequest)(nil),        // 15: warren.v1.DeviceRequest
-		(*DeviceResponse)(nil),       // 16: warren.v1.DeviceResponse
-		(*Device)(nil),               // 17: warren.v1.Device
-		(*RevokeRequest)(nil),        // 18: warren.v1.RevokeRequest
-		(*RevokeResponse)(nil),       // 19: warren.v1.RevokeResponse
-		(*TechniciansRequest)(nil),   // 20: warren.v1.TechniciansRequest
-		(*TechniciansResponse)(nil),  // 21: warren.v1.TechniciansResponse
-		(*Technician)(nil),           // 22: warren.v1.Technician
-		(*CreateInviteRequest)(nil),  // 23: warren.v1.CreateInviteRequest
-		(*CreateInviteResponse)(nil), // 24: warren.v1.CreateInviteResponse
-		(*ListInvitesRequest)(nil),   // 25: warren.v1.ListInvitesRequest
-		(*ListInvitesResponse)(nil),  // 26: warren.v1.ListInvitesResponse
-		(*InviteInfo)(nil),           // 27: warren.v1.InviteInfo
-		(*RevokeInviteRequest)(nil),  // 28: warren.v1.RevokeInviteRequest
-		(*RevokeInviteResponse)(nil), // 29: warren.v1.RevokeInviteResponse
-		(*PendingRequest)(nil),       // 30: warren.v1.PendingRequest
-		(*PendingResponse)(nil),      // 31: warren.v1.PendingResponse
-		(*PendingClaim)(nil),         // 32: warren.v1.PendingClaim
-		(*ApproveManyRequest)(nil),   // 33: warren.v1.ApproveManyRequest
-		(*ApproveManyResponse)(nil),  // 34: warren.v1.ApproveManyResponse
-		(*ApproveRequest)(nil),       // 35: warren.v1.ApproveRequest
-		(*ApproveResponse)(nil),      // 36: warren.v1.ApproveResponse
-		(*RejectRequest)(nil),        // 37: warren.v1.RejectRequest
-		(*RejectResponse)(nil),       // 38: warren.v1.RejectResponse
-		(*GetPolicyRequest)(nil),     // 39: warren.v1.GetPolicyRequest
-		(*GetPolicyResponse)(nil),    // 40: warren.v1.GetPolicyResponse
-		(*ApplyPolicyRequest)(nil),   // 41: warren.v1.ApplyPolicyRequest
-		(*ApplyPolicyResponse)(nil),  // 42: warren.v1.ApplyPolicyResponse
-		(*GrantRequest)(nil),         // 43: warren.v1.GrantRequest
-		(*GrantResponse)(nil),        // 44: warren.v1.GrantResponse
-		(*ShellInput)(nil),           // 45: warren.v1.ShellInput
-		(*ShellOpen)(nil),            // 46: warren.v1.ShellOpen
-		(*WindowSize)(nil),           // 47: warren.v1.WindowSize
-		(*ShellOutput)(nil),          // 48: warren.v1.ShellOutput
-		(*ShellOpened)(nil),          // 49: warren.v1.ShellOpened
-		(*ShellExit)(nil),            // 50: warren.v1.ShellExit
-		(*ListSessionsRequest)(nil),  // 51: warren.v1.ListSessionsRequest
-		(*ListSessionsResponse)(nil), // 52: warren.v1.ListSessionsResponse
-		(*Session)(nil),              // 53: warren.v1.Session
-		(*EndSessionRequest)(nil),    // 54: warren.v1.EndSessionRequest
-		(*EndSessionResponse)(nil),   // 55: warren.v1.EndSessionResponse
-		nil,                          // 56: warren.v1.PendingClaim.FactsEntry
-		nil,                          // 57: warren.v1.ApproveManyResponse.FailedEntry
-		nil,                          // 58: warren.v1.ShellOpen.EnvironmentEntry
-		(*Said)(nil),                 // 59: warren.v1.Said
-		(*ShellResume)(nil),          // 60: warren.v1.ShellResume
-		(*ShellAttached)(nil),        // 61: warren.v1.ShellAttached
-	}
-)
-
+var file_warren_v1_local_proto_msgTypes = make([]protoimpl.MessageInfo, 59)
+var file_warren_v1_local_proto_goTypes = []any{
+	(*StatusRequest)(nil),        // 0: warren.v1.StatusRequest
+	(*StatusResponse)(nil),       // 1: warren.v1.StatusResponse
+	(*Problem)(nil),              // 2: warren.v1.Problem
+	(*Node)(nil),                 // 3: warren.v1.Node
+	(*Controller)(nil),           // 4: warren.v1.Controller
+	(*DownRequest)(nil),          // 5: warren.v1.DownRequest
+	(*DownResponse)(nil),         // 6: warren.v1.DownResponse
+	(*PeersRequest)(nil),         // 7: warren.v1.PeersRequest
+	(*PeersResponse)(nil),        // 8: warren.v1.PeersResponse
+	(*Peer)(nil),                 // 9: warren.v1.Peer
+	(*Path)(nil),                 // 10: warren.v1.Path
+	(*PingRequest)(nil),          // 11: warren.v1.PingRequest
+	(*PingResponse)(nil),         // 12: warren.v1.PingResponse
+	(*DevicesRequest)(nil),       // 13: warren.v1.DevicesRequest
+	(*DevicesResponse)(nil),      // 14: warren.v1.DevicesResponse
+	(*DeviceRequest)(nil),        // 15: warren.v1.DeviceRequest
+	(*DeviceResponse)(nil),       // 16: warren.v1.DeviceResponse
+	(*Device)(nil),               // 17: warren.v1.Device
+	(*RevokeRequest)(nil),        // 18: warren.v1.RevokeRequest
+	(*RevokeResponse)(nil),       // 19: warren.v1.RevokeResponse
+	(*TechniciansRequest)(nil),   // 20: warren.v1.TechniciansRequest
+	(*TechniciansResponse)(nil),  // 21: warren.v1.TechniciansResponse
+	(*Technician)(nil),           // 22: warren.v1.Technician
+	(*CreateInviteRequest)(nil),  // 23: warren.v1.CreateInviteRequest
+	(*CreateInviteResponse)(nil), // 24: warren.v1.CreateInviteResponse
+	(*ListInvitesRequest)(nil),   // 25: warren.v1.ListInvitesRequest
+	(*ListInvitesResponse)(nil),  // 26: warren.v1.ListInvitesResponse
+	(*InviteInfo)(nil),           // 27: warren.v1.InviteInfo
+	(*RevokeInviteRequest)(nil),  // 28: warren.v1.RevokeInviteRequest
+	(*RevokeInviteResponse)(nil), // 29: warren.v1.RevokeInviteResponse
+	(*PendingRequest)(nil),       // 30: warren.v1.PendingRequest
+	(*PendingResponse)(nil),      // 31: warren.v1.PendingResponse
+	(*PendingClaim)(nil),         // 32: warren.v1.PendingClaim
+	(*ApproveManyRequest)(nil),   // 33: warren.v1.ApproveManyRequest
+	(*ApproveManyResponse)(nil),  // 34: warren.v1.ApproveManyResponse
+	(*ApproveRequest)(nil),       // 35: warren.v1.ApproveRequest
+	(*ApproveResponse)(nil),      // 36: warren.v1.ApproveResponse
+	(*RejectRequest)(nil),        // 37: warren.v1.RejectRequest
+	(*RejectResponse)(nil),       // 38: warren.v1.RejectResponse
+	(*GetPolicyRequest)(nil),     // 39: warren.v1.GetPolicyRequest
+	(*GetPolicyResponse)(nil),    // 40: warren.v1.GetPolicyResponse
+	(*ApplyPolicyRequest)(nil),   // 41: warren.v1.ApplyPolicyRequest
+	(*ApplyPolicyResponse)(nil),  // 42: warren.v1.ApplyPolicyResponse
+	(*GrantRequest)(nil),         // 43: warren.v1.GrantRequest
+	(*GrantResponse)(nil),        // 44: warren.v1.GrantResponse
+	(*ShellInput)(nil),           // 45: warren.v1.ShellInput
+	(*ShellOpen)(nil),            // 46: warren.v1.ShellOpen
+	(*WindowSize)(nil),           // 47: warren.v1.WindowSize
+	(*ShellOutput)(nil),          // 48: warren.v1.ShellOutput
+	(*ShellOpened)(nil),          // 49: warren.v1.ShellOpened
+	(*ShellExit)(nil),            // 50: warren.v1.ShellExit
+	(*ListSessionsRequest)(nil),  // 51: warren.v1.ListSessionsRequest
+	(*ListSessionsResponse)(nil), // 52: warren.v1.ListSessionsResponse
+	(*Session)(nil),              // 53: warren.v1.Session
+	(*EndSessionRequest)(nil),    // 54: warren.v1.EndSessionRequest
+	(*EndSessionResponse)(nil),   // 55: warren.v1.EndSessionResponse
+	nil,                          // 56: warren.v1.PendingClaim.FactsEntry
+	nil,                          // 57: warren.v1.ApproveManyResponse.FailedEntry
+	nil,                          // 58: warren.v1.ShellOpen.EnvironmentEntry
+	(*Said)(nil),                 // 59: warren.v1.Said
+	(*ShellResume)(nil),          // 60: warren.v1.ShellResume
+	(*ShellAttached)(nil),        // 61: warren.v1.ShellAttached
+}
 var file_warren_v1_local_proto_depIdxs = []int32{
 	3,  // 0: warren.v1.StatusResponse.node:type_name -> warren.v1.Node
 	4,  // 1: warren.v1.StatusResponse.controllers:type_name -> warren.v1.Controller

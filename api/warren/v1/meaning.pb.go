@@ -10,12 +10,11 @@
 package warrenv1
 
 import (
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
-
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -1367,31 +1366,28 @@ func file_warren_v1_meaning_proto_rawDescGZIP() []byte {
 	return file_warren_v1_meaning_proto_rawDescData
 }
 
-var (
-	file_warren_v1_meaning_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
-	file_warren_v1_meaning_proto_goTypes  = []any{
-		(*MatrixRequest)(nil),   // 0: warren.v1.MatrixRequest
-		(*MatrixResponse)(nil),  // 1: warren.v1.MatrixResponse
-		(*ClosedHosts)(nil),     // 2: warren.v1.ClosedHosts
-		(*MatrixCell)(nil),      // 3: warren.v1.MatrixCell
-		(*MineRequest)(nil),     // 4: warren.v1.MineRequest
-		(*MineResponse)(nil),    // 5: warren.v1.MineResponse
-		(*Place)(nil),           // 6: warren.v1.Place
-		(*RightsRequest)(nil),   // 7: warren.v1.RightsRequest
-		(*RightsResponse)(nil),  // 8: warren.v1.RightsResponse
-		(*Right)(nil),           // 9: warren.v1.Right
-		(*ExplainRequest)(nil),  // 10: warren.v1.ExplainRequest
-		(*ExplainResponse)(nil), // 11: warren.v1.ExplainResponse
-		(*GrantLine)(nil),       // 12: warren.v1.GrantLine
-		(*CompareRequest)(nil),  // 13: warren.v1.CompareRequest
-		(*CompareResponse)(nil), // 14: warren.v1.CompareResponse
-		(*RightChange)(nil),     // 15: warren.v1.RightChange
-		(*HistoryRequest)(nil),  // 16: warren.v1.HistoryRequest
-		(*HistoryResponse)(nil), // 17: warren.v1.HistoryResponse
-		(*PolicyRevision)(nil),  // 18: warren.v1.PolicyRevision
-	}
-)
-
+var file_warren_v1_meaning_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
+var file_warren_v1_meaning_proto_goTypes = []any{
+	(*MatrixRequest)(nil),   // 0: warren.v1.MatrixRequest
+	(*MatrixResponse)(nil),  // 1: warren.v1.MatrixResponse
+	(*ClosedHosts)(nil),     // 2: warren.v1.ClosedHosts
+	(*MatrixCell)(nil),      // 3: warren.v1.MatrixCell
+	(*MineRequest)(nil),     // 4: warren.v1.MineRequest
+	(*MineResponse)(nil),    // 5: warren.v1.MineResponse
+	(*Place)(nil),           // 6: warren.v1.Place
+	(*RightsRequest)(nil),   // 7: warren.v1.RightsRequest
+	(*RightsResponse)(nil),  // 8: warren.v1.RightsResponse
+	(*Right)(nil),           // 9: warren.v1.Right
+	(*ExplainRequest)(nil),  // 10: warren.v1.ExplainRequest
+	(*ExplainResponse)(nil), // 11: warren.v1.ExplainResponse
+	(*GrantLine)(nil),       // 12: warren.v1.GrantLine
+	(*CompareRequest)(nil),  // 13: warren.v1.CompareRequest
+	(*CompareResponse)(nil), // 14: warren.v1.CompareResponse
+	(*RightChange)(nil),     // 15: warren.v1.RightChange
+	(*HistoryRequest)(nil),  // 16: warren.v1.HistoryRequest
+	(*HistoryResponse)(nil), // 17: warren.v1.HistoryResponse
+	(*PolicyRevision)(nil),  // 18: warren.v1.PolicyRevision
+}
 var file_warren_v1_meaning_proto_depIdxs = []int32{
 	3,  // 0: warren.v1.MatrixRequest.changes:type_name -> warren.v1.MatrixCell
 	3,  // 1: warren.v1.MatrixResponse.cells:type_name -> warren.v1.MatrixCell

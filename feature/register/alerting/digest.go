@@ -2,6 +2,7 @@ package alerting
 
 import (
 	"slices"
+	"time"
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/feature/register/book"
@@ -9,21 +10,29 @@ import (
 	"warren/feature/register/impact"
 	"warren/feature/register/value"
 	"warren/fleet"
+	"warren/fleet/report"
 )
 
 const (
 	// A customer gets maxOfKind alerts for each kind of date, and all together get maxDeadlines.
 	// One more alert counts the rest of each kind.
 	maxOfKind, maxDeadlines = 20, 2000
+	// maxOutlook is maxDeadlines for the monthly summaries, which look outlookDays ahead.
+	maxOutlook  = 10_000
+	outlookDays = value.Date(report.Horizon / (24 * time.Hour))
 	// maxOperations is how many an alert names.
 	maxOperations = 10
 )
 
-// deadlines gives what is due soon, overdue or unknown.
-func deadlines(b *book.Book, today value.Date) (out []*fleetv1.Deadline) {
+// deadlines gives those of some items that are overdue, due within some days, or unknown. Beyond
+// the most that it may name, it only counts.
+func deadlines(b *book.Book, items []due.Item, today, days value.Date, most int) (out []*fleetv1.Deadline) {
 	type group struct{ customer, kind string }
 	listed, rest := map[group]int{}, map[group]*fleetv1.Deadline{}
-	for _, it := range due.Items(b, book.Scope{}, today, today+due.Soon) {
+	for _, it := range items {
+		if it.Date > today+days {
+			continue
+		}
 		g := group{it.Row.Customer, string(it.Kind)}
 		if it.Date == 0 {
 			g.kind = fleet.UnknownDate
@@ -36,7 +45,7 @@ func deadlines(b *book.Book, today value.Date) (out []*fleetv1.Deadline) {
 		if it.Date != 0 {
 			d.Days = int32(it.Date - today)
 		}
-		if listed[g]++; listed[g] > maxOfKind || len(out) >= maxDeadlines {
+		if listed[g]++; listed[g] > maxOfKind || len(out) >= most {
 			d.Count, rest[g] = 1, d
 		} else {
 			d.Name = it.PublicName(b)

@@ -1,4 +1,4 @@
-// Package alerting tells a controller's alert engine what it needs of the register.
+// Package alerting tells a controller's alerts and monthly summaries what they need of the register.
 //
 //	rows, roster, catalogue -> book.Book -> RegisterDigest -> telemetry program
 //

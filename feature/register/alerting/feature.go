@@ -14,6 +14,7 @@ import (
 	"warren/consensus/policy"
 	"warren/consensus/rows"
 	"warren/feature/register/book"
+	"warren/feature/register/due"
 	"warren/feature/register/store"
 	"warren/feature/register/value"
 	"warren/fleet"
@@ -101,17 +102,18 @@ func (w *watcher) update(ctx context.Context, today value.Date) {
 	if w.linked {
 		devices = w.listDevices()
 	}
-	next := &fleetv1.RegisterDigest{Confirmed: confirmed}
+	next := &fleetv1.RegisterDigest{}
 	switch {
 	case signed.Size() == 0:
 	case signed == w.rows && today == w.today && slices.Equal(devices, w.devices):
 		if confirmed == w.digest.GetConfirmed() {
 			return
 		}
-		next.Deadlines, next.Impacts = w.digest.GetDeadlines(), w.digest.GetImpacts()
+		next = proto.CloneOf(w.digest)
 	default:
-		next.Deadlines, next.Impacts = evaluate(signed, devices, w.joins, today)
+		next = evaluate(signed, devices, w.joins, today)
 	}
+	next.Confirmed = confirmed
 	if w.rows, w.today, w.devices = signed, today, devices; !proto.Equal(next, w.digest) {
 		w.digest = next
 		w.monitoring.ApplyRegister(next)
@@ -145,7 +147,7 @@ func (w *watcher) listDevices() (out []device) {
 
 // evaluate takes a member, the virtual machine that it runs on and its management controller
 // for one device, as package facts does.
-func evaluate(signed rows.Set, devices []device, joins book.Joins, today value.Date) ([]*fleetv1.Deadline, map[string]*fleetv1.DeviceImpact) {
+func evaluate(signed rows.Set, devices []device, joins book.Joins, today value.Date) *fleetv1.RegisterDigest {
 	var facts []*registerv1.Facts
 	members, partOf := map[[2]string]*registerv1.Facts{}, map[string]string{} // members are by customer and ID or serial number
 	for _, agentless := range []bool{false, true} {
@@ -171,5 +173,10 @@ func evaluate(signed rows.Set, devices []device, joins book.Joins, today value.D
 			byDevice[id] = same
 		}
 	}
-	return deadlines(b, today), byDevice
+	items := due.Items(b, book.Scope{}, today, today+outlookDays)
+	return &fleetv1.RegisterDigest{
+		Deadlines: deadlines(b, items, today, due.Soon, maxDeadlines),
+		Outlook:   deadlines(b, items, today, outlookDays, maxOutlook),
+		Impacts:   byDevice,
+	}
 }

@@ -100,11 +100,26 @@ func TestTheDigestIsBoundedAndNamesNoPerson(t *testing.T) {
 	c.AddRow(book.Decisions, "", "name", "Fax", "responsible", "Zofia", "due", "2027-02-14")
 	c.AddRow(book.Components, "acme", "name", "theirs", "warranty_ends", "2027-02-14")
 	d := c.on("2027-01-15")
-	if text := d.String(); len(d.GetDeadlines()) != maxOfKind+4 || strings.Contains(text, "Zofia") || !strings.Contains(text, "lt-1") || len(text) > 8000 {
-		t.Fatalf("%d deadlines: %s", len(d.GetDeadlines()), text)
+	for _, list := range [][]*fleetv1.Deadline{d.GetDeadlines(), d.GetOutlook()} {
+		if text := fmt.Sprint(list); len(list) != maxOfKind+4 || strings.Contains(text, "Zofia") || !strings.Contains(text, "lt-1") || len(text) > 8000 {
+			t.Fatalf("%d deadlines: %s", len(list), text)
+		}
 	}
 	if rest := d.GetDeadlines()[maxOfKind]; rest.GetCount() != 300-maxOfKind || rest.GetDate() != "2027-01-17" {
 		t.Errorf("the rest is %v", rest)
+	}
+}
+
+func TestTheOutlookReachesFurtherThanTheAlerts(t *testing.T) {
+	c := newController(t)
+	for _, ends := range []string{"2027-02-14", "2027-04-15", "2027-04-16"} {
+		c.AddRow(book.Components, "acme", "name", "pc", "warranty_ends", ends)
+	}
+	c.noLeader = true
+	c.on("2027-01-15")
+	c.noLeader = false
+	if d := c.on("2027-01-15"); len(d.GetDeadlines()) != 1 || len(d.GetOutlook()) != 2 || d.GetOutlook()[1].GetCustomer() != "acme" {
+		t.Errorf("the digest is %v", d)
 	}
 }
 

@@ -43,6 +43,8 @@ type month struct {
 	incidents []incident
 	work      map[string]int
 	cut       bool
+	// due is nil unless the summary was asked for one customer.
+	due *dueList
 }
 
 // machine is one machine for the time in which it was one customer's.

@@ -28,16 +28,22 @@ func (m *month) html(v verdict) []byte {
 		p.Add(`<img alt="" src="data:%s;base64,%s">`, m.logoType, base64.StdEncoding.EncodeToString(m.logo))
 	}
 	p.Add("<bdi>%s</bdi></div>\n</header>\n<main>\n<section class=\"verdict %s\"><h2>%s</h2>\n<p>%s</p></section>\n", m.provider, v.tone, v.headline, strings.Join(v.reasons, " "))
+	var sections []func(*report.Page)
 	if len(m.machines) > 0 {
-		sections := []func(*report.Page){m.figures, m.availability, m.planning, m.incidentList}
+		sections = []func(*report.Page){m.figures, m.availability, m.planning, m.incidentList}
 		if m.hasBackups() {
 			sections = append(sections, m.backups)
 		}
-		for _, section := range append(sections, m.updates, m.security, m.workDone, m.coverage) {
-			p.Add("<section>")
-			section(p)
-			p.Add("</section>\n")
-		}
+		sections = append(sections, m.updates, m.security, m.workDone, m.coverage)
+	}
+	if m.due != nil {
+		const afterPlanning = 3
+		sections = slices.Insert(sections, min(afterPlanning, len(sections)), m.dueDates)
+	}
+	for _, section := range sections {
+		p.Add("<section>")
+		section(p)
+		p.Add("</section>\n")
 	}
 	p.Add("</main>\n<footer>%s</footer>\n</body>\n</html>\n",
 		m.T("Prepared by %s on %s. Times are in the time zone %s.", "Erstellt von %s am %s. Zeiten gelten in der Zeitzone %s.", m.provider, m.date(m.now), m.zone()))

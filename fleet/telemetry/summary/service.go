@@ -30,7 +30,11 @@ const (
 )
 
 // Service answers SummaryService.
-type Service struct{ History *history.History }
+type Service struct {
+	History *history.History
+	// Register gives the newest digest of the register, or nil before the first.
+	Register func() *fleetv1.RegisterDigest
+}
 
 // Render makes a summary of what the caller may read.
 func (s Service) Render(ctx context.Context, req *fleetv1.RenderSummaryRequest) (*fleetv1.RenderedReport, error) {
@@ -52,6 +56,9 @@ func (s Service) Render(ctx context.Context, req *fleetv1.RenderSummaryRequest) 
 	}
 	if err := sel.check(); err != nil {
 		return nil, err
+	}
+	if _, asked := sel.customers[m.code]; asked && m.code != "" {
+		m.due = dueOf(s.Register(), scope, m.code)
 	}
 	v := m.verdict()
 	out := &fleetv1.RenderedReport{

@@ -35,6 +35,7 @@ type fakeMesh struct {
 	incidents map[string][]history.Incident
 	each      func(name string, day time.Time, r *history.Row)
 	caller    string
+	register  *fleetv1.RegisterDigest
 }
 
 // noAlerts is an alert engine that has not evaluated its rules.
@@ -49,8 +50,9 @@ func (noAlerts) Maintenance(time.Time) func(*fleetv1.Machine) bool {
 func newMesh(t testing.TB) *fakeMesh {
 	return &fakeMesh{
 		t: t, history: history.New(history.Config{Dir: t.TempDir(), Engine: noAlerts{}}),
-		roster: &fleetv1.Roster{Mesh: "home", Readers: []*fleetv1.Reader{{Node: "admin", Name: "admin", Admin: true, All: true}}},
-		states: map[string][]history.Span{}, incidents: map[string][]history.Incident{}, each: func(string, time.Time, *history.Row) {},
+		roster:   &fleetv1.Roster{Mesh: "home", Readers: []*fleetv1.Reader{{Node: "admin", Name: "admin", Admin: true, All: true, AllRegisters: true}}},
+		register: &fleetv1.RegisterDigest{Confirmed: true},
+		states:   map[string][]history.Span{}, incidents: map[string][]history.Incident{}, each: func(string, time.Time, *history.Row) {},
 	}
 }
 
@@ -98,7 +100,7 @@ func (f *fakeMesh) fill(from, to time.Time) {
 }
 
 func (f *fakeMesh) Do(r *http.Request) (*http.Response, error) {
-	_, handler := fleetv1connect.NewSummaryServiceHandler(Service{f.history})
+	_, handler := fleetv1connect.NewSummaryServiceHandler(Service{f.history, func() *fleetv1.RegisterDigest { return f.register }})
 	w := httptest.NewRecorder()
 	r.Header.Set(fleet.CallerHeader, f.caller)
 	handler.ServeHTTP(w, r)

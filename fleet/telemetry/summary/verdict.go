@@ -125,6 +125,8 @@ func (m *month) verdict() verdict {
 	say(len(partly) > 0, remarks, m.T("Some security checks gave no result on %s.", "Auf %s blieben einzelne Sicherheitsprüfungen ohne Ergebnis.", on(partly)))
 	plans := len(m.plans())
 	say(plans > 0, remarks, m.T("We recommend planning for %s.", "Wir empfehlen, %s einzuplanen.", m.Count(plans, "item", "Punkt", "Punkte")))
+	dates := m.due.dated()
+	say(dates > 0, remarks, m.T("Dates of contracts, warranties and the like that are near or past: %d.", "Nahe oder verstrichene Termine aus Verträgen, Garantien und Ähnlichem: %d.", dates))
 	say(m.withheld > 0, unknown, m.T("Left out for lack of access: %s.", "Mangels Zugriff ausgelassen: %s.", m.Machines(m.withheld, false)))
 
 	switch {

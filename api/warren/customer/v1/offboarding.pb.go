@@ -9,12 +9,11 @@
 package customerv1
 
 import (
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
-
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -621,18 +620,15 @@ func file_warren_customer_v1_offboarding_proto_rawDescGZIP() []byte {
 	return file_warren_customer_v1_offboarding_proto_rawDescData
 }
 
-var (
-	file_warren_customer_v1_offboarding_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
-	file_warren_customer_v1_offboarding_proto_goTypes  = []any{
-		(*OffboardRequest)(nil),    // 0: warren.customer.v1.OffboardRequest
-		(*Offboarding)(nil),        // 1: warren.customer.v1.Offboarding
-		(*OffboardingItem)(nil),    // 2: warren.customer.v1.OffboardingItem
-		(*CustomerExport)(nil),     // 3: warren.customer.v1.CustomerExport
-		(*RevokeGroupRequest)(nil), // 4: warren.customer.v1.RevokeGroupRequest
-		(*HandOverRequest)(nil),    // 5: warren.customer.v1.HandOverRequest
-	}
-)
-
+var file_warren_customer_v1_offboarding_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_warren_customer_v1_offboarding_proto_goTypes = []any{
+	(*OffboardRequest)(nil),    // 0: warren.customer.v1.OffboardRequest
+	(*Offboarding)(nil),        // 1: warren.customer.v1.Offboarding
+	(*OffboardingItem)(nil),    // 2: warren.customer.v1.OffboardingItem
+	(*CustomerExport)(nil),     // 3: warren.customer.v1.CustomerExport
+	(*RevokeGroupRequest)(nil), // 4: warren.customer.v1.RevokeGroupRequest
+	(*HandOverRequest)(nil),    // 5: warren.customer.v1.HandOverRequest
+}
 var file_warren_customer_v1_offboarding_proto_depIdxs = []int32{
 	2, // 0: warren.customer.v1.Offboarding.items:type_name -> warren.customer.v1.OffboardingItem
 	2, // 1: warren.customer.v1.Offboarding.left:type_name -> warren.customer.v1.OffboardingItem

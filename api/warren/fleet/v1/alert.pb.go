@@ -9,12 +9,11 @@
 package fleetv1
 
 import (
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
-
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -1527,31 +1526,28 @@ func file_warren_fleet_v1_alert_proto_rawDescGZIP() []byte {
 	return file_warren_fleet_v1_alert_proto_rawDescData
 }
 
-var (
-	file_warren_fleet_v1_alert_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-	file_warren_fleet_v1_alert_proto_msgTypes  = make([]protoimpl.MessageInfo, 16)
-	file_warren_fleet_v1_alert_proto_goTypes   = []any{
-		SilenceKind(0),             // 0: warren.fleet.v1.SilenceKind
-		(*Alert)(nil),              // 1: warren.fleet.v1.Alert
-		(*AffectedOperation)(nil),  // 2: warren.fleet.v1.AffectedOperation
-		(*AlertMachine)(nil),       // 3: warren.fleet.v1.AlertMachine
-		(*Silence)(nil),            // 4: warren.fleet.v1.Silence
-		(*ListAlertsRequest)(nil),  // 5: warren.fleet.v1.ListAlertsRequest
-		(*ListAlertsResponse)(nil), // 6: warren.fleet.v1.ListAlertsResponse
-		(*GetRulesRequest)(nil),    // 7: warren.fleet.v1.GetRulesRequest
-		(*GetRulesResponse)(nil),   // 8: warren.fleet.v1.GetRulesResponse
-		(*LackingRule)(nil),        // 9: warren.fleet.v1.LackingRule
-		(*CheckRulesRequest)(nil),  // 10: warren.fleet.v1.CheckRulesRequest
-		(*CheckRulesResponse)(nil), // 11: warren.fleet.v1.CheckRulesResponse
-		(*TestRulesRequest)(nil),   // 12: warren.fleet.v1.TestRulesRequest
-		(*NamedRuleFile)(nil),      // 13: warren.fleet.v1.NamedRuleFile
-		(*TestRulesResponse)(nil),  // 14: warren.fleet.v1.TestRulesResponse
-		nil,                        // 15: warren.fleet.v1.Alert.LabelsEntry
-		nil,                        // 16: warren.fleet.v1.Alert.AnnotationsEntry
-		(*Adjustment)(nil),         // 17: warren.fleet.v1.Adjustment
-	}
-)
-
+var file_warren_fleet_v1_alert_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_warren_fleet_v1_alert_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_warren_fleet_v1_alert_proto_goTypes = []any{
+	(SilenceKind)(0),           // 0: warren.fleet.v1.SilenceKind
+	(*Alert)(nil),              // 1: warren.fleet.v1.Alert
+	(*AffectedOperation)(nil),  // 2: warren.fleet.v1.AffectedOperation
+	(*AlertMachine)(nil),       // 3: warren.fleet.v1.AlertMachine
+	(*Silence)(nil),            // 4: warren.fleet.v1.Silence
+	(*ListAlertsRequest)(nil),  // 5: warren.fleet.v1.ListAlertsRequest
+	(*ListAlertsResponse)(nil), // 6: warren.fleet.v1.ListAlertsResponse
+	(*GetRulesRequest)(nil),    // 7: warren.fleet.v1.GetRulesRequest
+	(*GetRulesResponse)(nil),   // 8: warren.fleet.v1.GetRulesResponse
+	(*LackingRule)(nil),        // 9: warren.fleet.v1.LackingRule
+	(*CheckRulesRequest)(nil),  // 10: warren.fleet.v1.CheckRulesRequest
+	(*CheckRulesResponse)(nil), // 11: warren.fleet.v1.CheckRulesResponse
+	(*TestRulesRequest)(nil),   // 12: warren.fleet.v1.TestRulesRequest
+	(*NamedRuleFile)(nil),      // 13: warren.fleet.v1.NamedRuleFile
+	(*TestRulesResponse)(nil),  // 14: warren.fleet.v1.TestRulesResponse
+	nil,                        // 15: warren.fleet.v1.Alert.LabelsEntry
+	nil,                        // 16: warren.fleet.v1.Alert.AnnotationsEntry
+	(*Adjustment)(nil),         // 17: warren.fleet.v1.Adjustment
+}
 var file_warren_fleet_v1_alert_proto_depIdxs = []int32{
 	3,  // 0: warren.fleet.v1.Alert.machines:type_name -> warren.fleet.v1.AlertMachine
 	15, // 1: warren.fleet.v1.Alert.labels:type_name -> warren.fleet.v1.Alert.LabelsEntry

@@ -9,12 +9,11 @@
 package fleetv1
 
 import (
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
-
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -370,14 +369,16 @@ func (x *AgentlessChanges) GetRemoved() []string {
 	return nil
 }
 
-// RegisterDigest is what alerts need of the register. It does not grow with the rows.
+// RegisterDigest is what alerts and summaries need of the register. It does not grow with the rows.
 type RegisterDigest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The leader has confirmed the rows, so that a deadline which is not listed is over.
 	Confirmed bool        `protobuf:"varint,1,opt,name=confirmed,proto3" json:"confirmed,omitempty"`
 	Deadlines []*Deadline `protobuf:"bytes,2,rep,name=deadlines,proto3" json:"deadlines,omitempty"`
 	// By the ID of a device; only those that are critical or that an operation needs.
-	Impacts       map[string]*DeviceImpact `protobuf:"bytes,3,rep,name=impacts,proto3" json:"impacts,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Impacts map[string]*DeviceImpact `protobuf:"bytes,3,rep,name=impacts,proto3" json:"impacts,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Like deadlines, but as far ahead as a monthly summary looks.
+	Outlook       []*Deadline `protobuf:"bytes,4,rep,name=outlook,proto3" json:"outlook,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -429,6 +430,13 @@ func (x *RegisterDigest) GetDeadlines() []*Deadline {
 func (x *RegisterDigest) GetImpacts() map[string]*DeviceImpact {
 	if x != nil {
 		return x.Impacts
+	}
+	return nil
+}
+
+func (x *RegisterDigest) GetOutlook() []*Deadline {
+	if x != nil {
+		return x.Outlook
 	}
 	return nil
 }
@@ -1212,11 +1220,12 @@ const file_warren_fleet_v1_roster_proto_rawDesc = "" +
 	"\x10AgentlessChanges\x12\x14\n" +
 	"\x05clear\x18\x01 \x01(\bR\x05clear\x122\n" +
 	"\adevices\x18\x02 \x03(\v2\x18.warren.fleet.v1.MachineR\adevices\x12\x18\n" +
-	"\aremoved\x18\x03 \x03(\tR\aremoved\"\x8a\x02\n" +
+	"\aremoved\x18\x03 \x03(\tR\aremoved\"\xbf\x02\n" +
 	"\x0eRegisterDigest\x12\x1c\n" +
 	"\tconfirmed\x18\x01 \x01(\bR\tconfirmed\x127\n" +
 	"\tdeadlines\x18\x02 \x03(\v2\x19.warren.fleet.v1.DeadlineR\tdeadlines\x12F\n" +
-	"\aimpacts\x18\x03 \x03(\v2,.warren.fleet.v1.RegisterDigest.ImpactsEntryR\aimpacts\x1aY\n" +
+	"\aimpacts\x18\x03 \x03(\v2,.warren.fleet.v1.RegisterDigest.ImpactsEntryR\aimpacts\x123\n" +
+	"\aoutlook\x18\x04 \x03(\v2\x19.warren.fleet.v1.DeadlineR\aoutlook\x1aY\n" +
 	"\fImpactsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x123\n" +
 	"\x05value\x18\x02 \x01(\v2\x1d.warren.fleet.v1.DeviceImpactR\x05value:\x028\x01\"\xce\x01\n" +
@@ -1308,30 +1317,27 @@ func file_warren_fleet_v1_roster_proto_rawDescGZIP() []byte {
 	return file_warren_fleet_v1_roster_proto_rawDescData
 }
 
-var (
-	file_warren_fleet_v1_roster_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-	file_warren_fleet_v1_roster_proto_msgTypes  = make([]protoimpl.MessageInfo, 14)
-	file_warren_fleet_v1_roster_proto_goTypes   = []any{
-		Presence(0),                 // 0: warren.fleet.v1.Presence
-		(*Roster)(nil),              // 1: warren.fleet.v1.Roster
-		(*RosterChanges)(nil),       // 2: warren.fleet.v1.RosterChanges
-		(*AgentlessDevices)(nil),    // 3: warren.fleet.v1.AgentlessDevices
-		(*AgentlessChanges)(nil),    // 4: warren.fleet.v1.AgentlessChanges
-		(*RegisterDigest)(nil),      // 5: warren.fleet.v1.RegisterDigest
-		(*Deadline)(nil),            // 6: warren.fleet.v1.Deadline
-		(*DeviceImpact)(nil),        // 7: warren.fleet.v1.DeviceImpact
-		(*ApplyRosterResponse)(nil), // 8: warren.fleet.v1.ApplyRosterResponse
-		(*Machine)(nil),             // 9: warren.fleet.v1.Machine
-		(*CustomerMove)(nil),        // 10: warren.fleet.v1.CustomerMove
-		(*PolledDevice)(nil),        // 11: warren.fleet.v1.PolledDevice
-		(*Reader)(nil),              // 12: warren.fleet.v1.Reader
-		(*Document)(nil),            // 13: warren.fleet.v1.Document
-		nil,                         // 14: warren.fleet.v1.RegisterDigest.ImpactsEntry
-		(*AffectedOperation)(nil),   // 15: warren.fleet.v1.AffectedOperation
-		(*AgentlessRecord)(nil),     // 16: warren.fleet.v1.AgentlessRecord
-	}
-)
-
+var file_warren_fleet_v1_roster_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_warren_fleet_v1_roster_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_warren_fleet_v1_roster_proto_goTypes = []any{
+	(Presence)(0),               // 0: warren.fleet.v1.Presence
+	(*Roster)(nil),              // 1: warren.fleet.v1.Roster
+	(*RosterChanges)(nil),       // 2: warren.fleet.v1.RosterChanges
+	(*AgentlessDevices)(nil),    // 3: warren.fleet.v1.AgentlessDevices
+	(*AgentlessChanges)(nil),    // 4: warren.fleet.v1.AgentlessChanges
+	(*RegisterDigest)(nil),      // 5: warren.fleet.v1.RegisterDigest
+	(*Deadline)(nil),            // 6: warren.fleet.v1.Deadline
+	(*DeviceImpact)(nil),        // 7: warren.fleet.v1.DeviceImpact
+	(*ApplyRosterResponse)(nil), // 8: warren.fleet.v1.ApplyRosterResponse
+	(*Machine)(nil),             // 9: warren.fleet.v1.Machine
+	(*CustomerMove)(nil),        // 10: warren.fleet.v1.CustomerMove
+	(*PolledDevice)(nil),        // 11: warren.fleet.v1.PolledDevice
+	(*Reader)(nil),              // 12: warren.fleet.v1.Reader
+	(*Document)(nil),            // 13: warren.fleet.v1.Document
+	nil,                         // 14: warren.fleet.v1.RegisterDigest.ImpactsEntry
+	(*AffectedOperation)(nil),   // 15: warren.fleet.v1.AffectedOperation
+	(*AgentlessRecord)(nil),     // 16: warren.fleet.v1.AgentlessRecord
+}
 var file_warren_fleet_v1_roster_proto_depIdxs = []int32{
 	9,  // 0: warren.fleet.v1.Roster.machines:type_name -> warren.fleet.v1.Machine
 	12, // 1: warren.fleet.v1.Roster.readers:type_name -> warren.fleet.v1.Reader
@@ -1342,27 +1348,28 @@ var file_warren_fleet_v1_roster_proto_depIdxs = []int32{
 	9,  // 6: warren.fleet.v1.AgentlessChanges.devices:type_name -> warren.fleet.v1.Machine
 	6,  // 7: warren.fleet.v1.RegisterDigest.deadlines:type_name -> warren.fleet.v1.Deadline
 	14, // 8: warren.fleet.v1.RegisterDigest.impacts:type_name -> warren.fleet.v1.RegisterDigest.ImpactsEntry
-	15, // 9: warren.fleet.v1.DeviceImpact.operations:type_name -> warren.fleet.v1.AffectedOperation
-	0,  // 10: warren.fleet.v1.Machine.presence:type_name -> warren.fleet.v1.Presence
-	11, // 11: warren.fleet.v1.Machine.polled:type_name -> warren.fleet.v1.PolledDevice
-	10, // 12: warren.fleet.v1.Machine.moves:type_name -> warren.fleet.v1.CustomerMove
-	16, // 13: warren.fleet.v1.PolledDevice.record:type_name -> warren.fleet.v1.AgentlessRecord
-	7,  // 14: warren.fleet.v1.RegisterDigest.ImpactsEntry.value:type_name -> warren.fleet.v1.DeviceImpact
-	1,  // 15: warren.fleet.v1.RosterService.Apply:input_type -> warren.fleet.v1.Roster
-	2,  // 16: warren.fleet.v1.RosterService.ApplyChanges:input_type -> warren.fleet.v1.RosterChanges
-	3,  // 17: warren.fleet.v1.RosterService.ApplyAgentless:input_type -> warren.fleet.v1.AgentlessDevices
-	4,  // 18: warren.fleet.v1.RosterService.ApplyMany:input_type -> warren.fleet.v1.AgentlessChanges
-	5,  // 19: warren.fleet.v1.RosterService.ApplyRegister:input_type -> warren.fleet.v1.RegisterDigest
-	8,  // 20: warren.fleet.v1.RosterService.Apply:output_type -> warren.fleet.v1.ApplyRosterResponse
-	8,  // 21: warren.fleet.v1.RosterService.ApplyChanges:output_type -> warren.fleet.v1.ApplyRosterResponse
-	8,  // 22: warren.fleet.v1.RosterService.ApplyAgentless:output_type -> warren.fleet.v1.ApplyRosterResponse
-	8,  // 23: warren.fleet.v1.RosterService.ApplyMany:output_type -> warren.fleet.v1.ApplyRosterResponse
-	8,  // 24: warren.fleet.v1.RosterService.ApplyRegister:output_type -> warren.fleet.v1.ApplyRosterResponse
-	20, // [20:25] is the sub-list for method output_type
-	15, // [15:20] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	6,  // 9: warren.fleet.v1.RegisterDigest.outlook:type_name -> warren.fleet.v1.Deadline
+	15, // 10: warren.fleet.v1.DeviceImpact.operations:type_name -> warren.fleet.v1.AffectedOperation
+	0,  // 11: warren.fleet.v1.Machine.presence:type_name -> warren.fleet.v1.Presence
+	11, // 12: warren.fleet.v1.Machine.polled:type_name -> warren.fleet.v1.PolledDevice
+	10, // 13: warren.fleet.v1.Machine.moves:type_name -> warren.fleet.v1.CustomerMove
+	16, // 14: warren.fleet.v1.PolledDevice.record:type_name -> warren.fleet.v1.AgentlessRecord
+	7,  // 15: warren.fleet.v1.RegisterDigest.ImpactsEntry.value:type_name -> warren.fleet.v1.DeviceImpact
+	1,  // 16: warren.fleet.v1.RosterService.Apply:input_type -> warren.fleet.v1.Roster
+	2,  // 17: warren.fleet.v1.RosterService.ApplyChanges:input_type -> warren.fleet.v1.RosterChanges
+	3,  // 18: warren.fleet.v1.RosterService.ApplyAgentless:input_type -> warren.fleet.v1.AgentlessDevices
+	4,  // 19: warren.fleet.v1.RosterService.ApplyMany:input_type -> warren.fleet.v1.AgentlessChanges
+	5,  // 20: warren.fleet.v1.RosterService.ApplyRegister:input_type -> warren.fleet.v1.RegisterDigest
+	8,  // 21: warren.fleet.v1.RosterService.Apply:output_type -> warren.fleet.v1.ApplyRosterResponse
+	8,  // 22: warren.fleet.v1.RosterService.ApplyChanges:output_type -> warren.fleet.v1.ApplyRosterResponse
+	8,  // 23: warren.fleet.v1.RosterService.ApplyAgentless:output_type -> warren.fleet.v1.ApplyRosterResponse
+	8,  // 24: warren.fleet.v1.RosterService.ApplyMany:output_type -> warren.fleet.v1.ApplyRosterResponse
+	8,  // 25: warren.fleet.v1.RosterService.ApplyRegister:output_type -> warren.fleet.v1.ApplyRosterResponse
+	21, // [21:26] is the sub-list for method output_type
+	16, // [16:21] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_warren_fleet_v1_roster_proto_init() }

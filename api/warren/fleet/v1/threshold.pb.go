@@ -9,12 +9,11 @@
 package fleetv1
 
 import (
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
-
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -551,19 +550,16 @@ func file_warren_fleet_v1_threshold_proto_rawDescGZIP() []byte {
 	return file_warren_fleet_v1_threshold_proto_rawDescData
 }
 
-var (
-	file_warren_fleet_v1_threshold_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
-	file_warren_fleet_v1_threshold_proto_goTypes  = []any{
-		(*Adjustments)(nil),            // 0: warren.fleet.v1.Adjustments
-		(*Adjustment)(nil),             // 1: warren.fleet.v1.Adjustment
-		(*ListThresholdsRequest)(nil),  // 2: warren.fleet.v1.ListThresholdsRequest
-		(*ListThresholdsResponse)(nil), // 3: warren.fleet.v1.ListThresholdsResponse
-		(*RuleThreshold)(nil),          // 4: warren.fleet.v1.RuleThreshold
-		(*SetThresholdRequest)(nil),    // 5: warren.fleet.v1.SetThresholdRequest
-		(*SetThresholdResponse)(nil),   // 6: warren.fleet.v1.SetThresholdResponse
-	}
-)
-
+var file_warren_fleet_v1_threshold_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_warren_fleet_v1_threshold_proto_goTypes = []any{
+	(*Adjustments)(nil),            // 0: warren.fleet.v1.Adjustments
+	(*Adjustment)(nil),             // 1: warren.fleet.v1.Adjustment
+	(*ListThresholdsRequest)(nil),  // 2: warren.fleet.v1.ListThresholdsRequest
+	(*ListThresholdsResponse)(nil), // 3: warren.fleet.v1.ListThresholdsResponse
+	(*RuleThreshold)(nil),          // 4: warren.fleet.v1.RuleThreshold
+	(*SetThresholdRequest)(nil),    // 5: warren.fleet.v1.SetThresholdRequest
+	(*SetThresholdResponse)(nil),   // 6: warren.fleet.v1.SetThresholdResponse
+}
 var file_warren_fleet_v1_threshold_proto_depIdxs = []int32{
 	1, // 0: warren.fleet.v1.Adjustments.adjustments:type_name -> warren.fleet.v1.Adjustment
 	4, // 1: warren.fleet.v1.ListThresholdsResponse.rules:type_name -> warren.fleet.v1.RuleThreshold

@@ -10,12 +10,11 @@
 package jobv1
 
 import (
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
-
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	v1 "warren/api/warren/v1"
 )
 
@@ -1254,32 +1253,29 @@ func file_warren_job_v1_device_proto_rawDescGZIP() []byte {
 	return file_warren_job_v1_device_proto_rawDescData
 }
 
-var (
-	file_warren_job_v1_device_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-	file_warren_job_v1_device_proto_msgTypes  = make([]protoimpl.MessageInfo, 15)
-	file_warren_job_v1_device_proto_goTypes   = []any{
-		State(0),                       // 0: warren.job.v1.State
-		(*CallBackRequest)(nil),        // 1: warren.job.v1.CallBackRequest
-		(*CallBackResponse)(nil),       // 2: warren.job.v1.CallBackResponse
-		(*SubmitRequest)(nil),          // 3: warren.job.v1.SubmitRequest
-		(*SubmitManyRequest)(nil),      // 4: warren.job.v1.SubmitManyRequest
-		(*PolledRun)(nil),              // 5: warren.job.v1.PolledRun
-		(*Results)(nil),                // 6: warren.job.v1.Results
-		(*RunUpdate)(nil),              // 7: warren.job.v1.RunUpdate
-		(*CancelRunsRequest)(nil),      // 8: warren.job.v1.CancelRunsRequest
-		(*CancelRunsResponse)(nil),     // 9: warren.job.v1.CancelRunsResponse
-		(*WithdrawRequest)(nil),        // 10: warren.job.v1.WithdrawRequest
-		(*WithdrawResponse)(nil),       // 11: warren.job.v1.WithdrawResponse
-		(*DescribeRunnerRequest)(nil),  // 12: warren.job.v1.DescribeRunnerRequest
-		(*DescribeRunnerResponse)(nil), // 13: warren.job.v1.DescribeRunnerResponse
-		(*Result)(nil),                 // 14: warren.job.v1.Result
-		(*Change)(nil),                 // 15: warren.job.v1.Change
-		(*Assignment)(nil),             // 16: warren.job.v1.Assignment
-		(*v1.Statement)(nil),           // 17: warren.v1.Statement
-		(*Polled)(nil),                 // 18: warren.job.v1.Polled
-	}
-)
-
+var file_warren_job_v1_device_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_warren_job_v1_device_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_warren_job_v1_device_proto_goTypes = []any{
+	(State)(0),                     // 0: warren.job.v1.State
+	(*CallBackRequest)(nil),        // 1: warren.job.v1.CallBackRequest
+	(*CallBackResponse)(nil),       // 2: warren.job.v1.CallBackResponse
+	(*SubmitRequest)(nil),          // 3: warren.job.v1.SubmitRequest
+	(*SubmitManyRequest)(nil),      // 4: warren.job.v1.SubmitManyRequest
+	(*PolledRun)(nil),              // 5: warren.job.v1.PolledRun
+	(*Results)(nil),                // 6: warren.job.v1.Results
+	(*RunUpdate)(nil),              // 7: warren.job.v1.RunUpdate
+	(*CancelRunsRequest)(nil),      // 8: warren.job.v1.CancelRunsRequest
+	(*CancelRunsResponse)(nil),     // 9: warren.job.v1.CancelRunsResponse
+	(*WithdrawRequest)(nil),        // 10: warren.job.v1.WithdrawRequest
+	(*WithdrawResponse)(nil),       // 11: warren.job.v1.WithdrawResponse
+	(*DescribeRunnerRequest)(nil),  // 12: warren.job.v1.DescribeRunnerRequest
+	(*DescribeRunnerResponse)(nil), // 13: warren.job.v1.DescribeRunnerResponse
+	(*Result)(nil),                 // 14: warren.job.v1.Result
+	(*Change)(nil),                 // 15: warren.job.v1.Change
+	(*Assignment)(nil),             // 16: warren.job.v1.Assignment
+	(*v1.Statement)(nil),           // 17: warren.v1.Statement
+	(*Polled)(nil),                 // 18: warren.job.v1.Polled
+}
 var file_warren_job_v1_device_proto_depIdxs = []int32{
 	16, // 0: warren.job.v1.SubmitRequest.assignment:type_name -> warren.job.v1.Assignment
 	17, // 1: warren.job.v1.SubmitManyRequest.manifest:type_name -> warren.v1.Statement

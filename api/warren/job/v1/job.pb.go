@@ -9,12 +9,11 @@
 package jobv1
 
 import (
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
-
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -1454,36 +1453,33 @@ func file_warren_job_v1_job_proto_rawDescGZIP() []byte {
 	return file_warren_job_v1_job_proto_rawDescData
 }
 
-var (
-	file_warren_job_v1_job_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-	file_warren_job_v1_job_proto_msgTypes  = make([]protoimpl.MessageInfo, 18)
-	file_warren_job_v1_job_proto_goTypes   = []any{
-		JobState(0),                 // 0: warren.job.v1.JobState
-		(*PreviewMoveRequest)(nil),  // 1: warren.job.v1.PreviewMoveRequest
-		(*MovedMachine)(nil),        // 2: warren.job.v1.MovedMachine
-		(*PreviewMoveResponse)(nil), // 3: warren.job.v1.PreviewMoveResponse
-		(*StoppedJob)(nil),          // 4: warren.job.v1.StoppedJob
-		(*Spec)(nil),                // 5: warren.job.v1.Spec
-		(*PreviewResponse)(nil),     // 6: warren.job.v1.PreviewResponse
-		(*RunRequest)(nil),          // 7: warren.job.v1.RunRequest
-		(*RunEvent)(nil),            // 8: warren.job.v1.RunEvent
-		(*Job)(nil),                 // 9: warren.job.v1.Job
-		(*JobRequest)(nil),          // 10: warren.job.v1.JobRequest
-		(*AgainRequest)(nil),        // 11: warren.job.v1.AgainRequest
-		(*ListJobsRequest)(nil),     // 12: warren.job.v1.ListJobsRequest
-		(*ListJobsResponse)(nil),    // 13: warren.job.v1.ListJobsResponse
-		(*GetJobRequest)(nil),       // 14: warren.job.v1.GetJobRequest
-		(*GetJobResponse)(nil),      // 15: warren.job.v1.GetJobResponse
-		nil,                         // 16: warren.job.v1.Spec.SecretsEntry
-		nil,                         // 17: warren.job.v1.Job.CountsEntry
-		nil,                         // 18: warren.job.v1.AgainRequest.SecretsEntry
-		(*Work)(nil),                // 19: warren.job.v1.Work
-		(*Terms)(nil),               // 20: warren.job.v1.Terms
-		(*Result)(nil),              // 21: warren.job.v1.Result
-		(*RunUpdate)(nil),           // 22: warren.job.v1.RunUpdate
-	}
-)
-
+var file_warren_job_v1_job_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_warren_job_v1_job_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_warren_job_v1_job_proto_goTypes = []any{
+	(JobState)(0),               // 0: warren.job.v1.JobState
+	(*PreviewMoveRequest)(nil),  // 1: warren.job.v1.PreviewMoveRequest
+	(*MovedMachine)(nil),        // 2: warren.job.v1.MovedMachine
+	(*PreviewMoveResponse)(nil), // 3: warren.job.v1.PreviewMoveResponse
+	(*StoppedJob)(nil),          // 4: warren.job.v1.StoppedJob
+	(*Spec)(nil),                // 5: warren.job.v1.Spec
+	(*PreviewResponse)(nil),     // 6: warren.job.v1.PreviewResponse
+	(*RunRequest)(nil),          // 7: warren.job.v1.RunRequest
+	(*RunEvent)(nil),            // 8: warren.job.v1.RunEvent
+	(*Job)(nil),                 // 9: warren.job.v1.Job
+	(*JobRequest)(nil),          // 10: warren.job.v1.JobRequest
+	(*AgainRequest)(nil),        // 11: warren.job.v1.AgainRequest
+	(*ListJobsRequest)(nil),     // 12: warren.job.v1.ListJobsRequest
+	(*ListJobsResponse)(nil),    // 13: warren.job.v1.ListJobsResponse
+	(*GetJobRequest)(nil),       // 14: warren.job.v1.GetJobRequest
+	(*GetJobResponse)(nil),      // 15: warren.job.v1.GetJobResponse
+	nil,                         // 16: warren.job.v1.Spec.SecretsEntry
+	nil,                         // 17: warren.job.v1.Job.CountsEntry
+	nil,                         // 18: warren.job.v1.AgainRequest.SecretsEntry
+	(*Work)(nil),                // 19: warren.job.v1.Work
+	(*Terms)(nil),               // 20: warren.job.v1.Terms
+	(*Result)(nil),              // 21: warren.job.v1.Result
+	(*RunUpdate)(nil),           // 22: warren.job.v1.RunUpdate
+}
 var file_warren_job_v1_job_proto_depIdxs = []int32{
 	2,  // 0: warren.job.v1.PreviewMoveRequest.machines:type_name -> warren.job.v1.MovedMachine
 	4,  // 1: warren.job.v1.PreviewMoveResponse.jobs:type_name -> warren.job.v1.StoppedJob

@@ -11,12 +11,11 @@
 package jobv1
 
 import (
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
-
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	v1 "warren/api/warren/v1"
 )
 
@@ -1637,35 +1636,32 @@ func file_warren_job_v1_manifest_proto_rawDescGZIP() []byte {
 	return file_warren_job_v1_manifest_proto_rawDescData
 }
 
-var (
-	file_warren_job_v1_manifest_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
-	file_warren_job_v1_manifest_proto_goTypes  = []any{
-		(*Manifest)(nil),     // 0: warren.job.v1.Manifest
-		(*Terms)(nil),        // 1: warren.job.v1.Terms
-		(*Scope)(nil),        // 2: warren.job.v1.Scope
-		(*Schedule)(nil),     // 3: warren.job.v1.Schedule
-		(*Rollout)(nil),      // 4: warren.job.v1.Rollout
-		(*Amount)(nil),       // 5: warren.job.v1.Amount
-		(*Trigger)(nil),      // 6: warren.job.v1.Trigger
-		(*Check)(nil),        // 7: warren.job.v1.Check
-		(*Work)(nil),         // 8: warren.job.v1.Work
-		(*Undo)(nil),         // 9: warren.job.v1.Undo
-		(*Command)(nil),      // 10: warren.job.v1.Command
-		(*Script)(nil),       // 11: warren.job.v1.Script
-		(*Action)(nil),       // 12: warren.job.v1.Action
-		(*Secrets)(nil),      // 13: warren.job.v1.Secrets
-		(*Target)(nil),       // 14: warren.job.v1.Target
-		(*Polled)(nil),       // 15: warren.job.v1.Polled
-		(*SignedJob)(nil),    // 16: warren.job.v1.SignedJob
-		(*Assignment)(nil),   // 17: warren.job.v1.Assignment
-		(*Cancellation)(nil), // 18: warren.job.v1.Cancellation
-		nil,                  // 19: warren.job.v1.Work.ParametersEntry
-		nil,                  // 20: warren.job.v1.Action.OptionsEntry
-		nil,                  // 21: warren.job.v1.Secrets.ValuesEntry
-		(*v1.Statement)(nil), // 22: warren.v1.Statement
-	}
-)
-
+var file_warren_job_v1_manifest_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
+var file_warren_job_v1_manifest_proto_goTypes = []any{
+	(*Manifest)(nil),     // 0: warren.job.v1.Manifest
+	(*Terms)(nil),        // 1: warren.job.v1.Terms
+	(*Scope)(nil),        // 2: warren.job.v1.Scope
+	(*Schedule)(nil),     // 3: warren.job.v1.Schedule
+	(*Rollout)(nil),      // 4: warren.job.v1.Rollout
+	(*Amount)(nil),       // 5: warren.job.v1.Amount
+	(*Trigger)(nil),      // 6: warren.job.v1.Trigger
+	(*Check)(nil),        // 7: warren.job.v1.Check
+	(*Work)(nil),         // 8: warren.job.v1.Work
+	(*Undo)(nil),         // 9: warren.job.v1.Undo
+	(*Command)(nil),      // 10: warren.job.v1.Command
+	(*Script)(nil),       // 11: warren.job.v1.Script
+	(*Action)(nil),       // 12: warren.job.v1.Action
+	(*Secrets)(nil),      // 13: warren.job.v1.Secrets
+	(*Target)(nil),       // 14: warren.job.v1.Target
+	(*Polled)(nil),       // 15: warren.job.v1.Polled
+	(*SignedJob)(nil),    // 16: warren.job.v1.SignedJob
+	(*Assignment)(nil),   // 17: warren.job.v1.Assignment
+	(*Cancellation)(nil), // 18: warren.job.v1.Cancellation
+	nil,                  // 19: warren.job.v1.Work.ParametersEntry
+	nil,                  // 20: warren.job.v1.Action.OptionsEntry
+	nil,                  // 21: warren.job.v1.Secrets.ValuesEntry
+	(*v1.Statement)(nil), // 22: warren.v1.Statement
+}
 var file_warren_job_v1_manifest_proto_depIdxs = []int32{
 	2,  // 0: warren.job.v1.Manifest.scope:type_name -> warren.job.v1.Scope
 	1,  // 1: warren.job.v1.Manifest.terms:type_name -> warren.job.v1.Terms

@@ -6,12 +6,11 @@
 package warrenv1connect
 
 import (
+	connect "connectrpc.com/connect"
 	context "context"
 	errors "errors"
 	http "net/http"
 	strings "strings"
-
-	connect "connectrpc.com/connect"
 	v1 "warren/api/warren/v1"
 )
 

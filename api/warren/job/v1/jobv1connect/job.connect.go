@@ -6,12 +6,11 @@
 package jobv1connect
 
 import (
+	connect "connectrpc.com/connect"
 	context "context"
 	errors "errors"
 	http "net/http"
 	strings "strings"
-
-	connect "connectrpc.com/connect"
 	v1 "warren/api/warren/job/v1"
 )
 
