@@ -175,7 +175,7 @@ func costLines(r *registerv1.WhatIfResponse) (lines []string) {
 		if p.GetPrice() == "" {
 			lines = append(lines, "  not included: "+what+", for which no price is known")
 		} else {
-			lines = append(lines, fmt.Sprintf("  %s at a price of %s, the median cost of the last %s bought", what, p.GetPrice(), count(uint64(p.GetBasedOn()), "laptop")))
+			lines = append(lines, fmt.Sprintf("  %s at a price of %s, based on %s", what, p.GetPrice(), count(uint64(p.GetBasedOn()), "recent purchase")))
 		}
 	}
 	return lines

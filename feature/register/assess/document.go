@@ -30,7 +30,7 @@ func (p readinessReport) document() report.Document {
 		d.Selection = cmp.Or(p.scope.Customer, p.T("own firm", "eigene Firma"))
 	}
 	for _, o := range p.answer.GetOperations() {
-		isCritical, percent := no, ""
+		var isCritical, percent string
 		if o.GetOperation().GetCritical() {
 			isCritical = yes
 		}

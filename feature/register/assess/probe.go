@@ -113,9 +113,12 @@ func (s service) Probe(ctx context.Context, req *registerv1.ProbeComponentReques
 		f := fault.Of(err)
 		return nil, fault.New(f.Kind, "the outcome (%s) was not stored: %s", p.outcome, f.Message).Try("%s", cmp.Or(f.Hint, "the same again"))
 	}
+	probed := &book.Row{Table: r.Table, Fields: edit.Fields}
+	question := evidence{today: p.date}.question(probed, reachable)
+	question.Answer = g.models.answer(r, reachable)
 	return &registerv1.ProbeComponentResponse{
 		Component: impact.Brief(r), Address: to.String(), Freshness: g.Book.Freshness,
-		Reachable: evidence{today: p.date}.question(&book.Row{Table: r.Table, Fields: edit.Fields.With(map[string]string{reachable: g.models.answer(r, reachable)})}, reachable),
+		Reachable: question,
 	}, nil
 }
 

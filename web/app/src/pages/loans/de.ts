@@ -77,7 +77,7 @@ export const de: typeof en = {
 		unlisted: (n) => `Personen, die nicht im Register stehen (${n}), gelten als ohne Laptop.`,
 		takenToNeed: (n) => `Für Personen, bei denen keine Regel greift (${n}), wird Bedarf angenommen.`,
 		costs: (amounts) => `Das kostet etwa ${amounts}.`,
-		priced: (n, price, basedOn) => `${n} Laptop${n === 1 ? "" : "s"} zu je ${price}, dem Median der zuletzt gekauften (${basedOn}).`,
+		priced: (n, price, basedOn) => `${n} Laptop${n === 1 ? "" : "s"} zu je ${price}, nach ${basedOn === 1 ? "dem letzten Kauf" : `den letzten ${basedOn} Käufen`}.`,
 		unpriced: (n) => `${n} Laptop${n === 1 ? "" : "s"} ohne bekannten Preis, nicht enthalten.`,
 		noPrice: "Ein Preis ist nicht bekannt. Tragen Sie im Register bei einem Laptop ein, was er gekostet hat.",
 		print: "Zum Drucken herunterladen",

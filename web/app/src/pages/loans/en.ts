@@ -76,7 +76,7 @@ export const en = {
 		unlisted: (n: number) => `People who are not in the register (${n}) are taken to have none.`,
 		takenToNeed: (n: number) => `People on whom no rule decides (${n}) are taken to need one.`,
 		costs: (amounts: string) => `That costs about ${amounts}.`,
-		priced: (n: number, price: string, basedOn: number) => `${n} laptop${s(n)} at ${price}, the median cost of the last ${basedOn} bought.`,
+		priced: (n: number, price: string, basedOn: number) => `${n} laptop${s(n)} at ${price}, based on ${basedOn} recent purchase${s(basedOn)}.`,
 		unpriced: (n: number) => `${n} laptop${s(n)} without a known price, not included.`,
 		noPrice: "No price is known. Enter what a laptop has cost in its row of the register.",
 		print: "Download to print",
