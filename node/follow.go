@@ -146,6 +146,8 @@ func (f *follower) try(ctx context.Context, controller proposer.Controller) bool
 func byReplica(v *warrenv1.View) {
 	v.Controller, v.Leader, v.Voters = nil, nil, nil
 	v.FromSequence, v.Entries, v.Policy, v.Changes = 0, nil, nil, nil
+	// Whoever awaits a revision would otherwise go on before its entries and changes are here.
+	v.Revision = 0
 }
 
 // all follows every other controller, as long as this one is one itself.
