@@ -125,8 +125,8 @@ type Inventory struct {
 	ScreenLockRules *ScreenLockRules `protobuf:"bytes,26,opt,name=screen_lock_rules,json=screenLockRules,proto3" json:"screen_lock_rules,omitempty"`
 	// Windows only: the last day's errors, then its warnings, each newest first; at most 25.
 	EventLog []*LoggedEvent `protobuf:"bytes,27,rep,name=event_log,json=eventLog,proto3" json:"event_log,omitempty"`
-	// Of a device without an agent: "switch", "printer", "ups", "storage", "server", "vm",
-	// "sensor", "service" or "other".
+	// Of a device without an agent: "switch", "router", "firewall", "access point", "printer",
+	// "ups", "pdu", "storage", "server", "vm", "sensor", "service" or "other".
 	Class     string     `protobuf:"bytes,28,opt,name=class,proto3" json:"class,omitempty"`
 	Equipment *Equipment `protobuf:"bytes,29,opt,name=equipment,proto3" json:"equipment,omitempty"`
 	// Of a device whose source has many.
@@ -844,7 +844,9 @@ type Equipment struct {
 	// What it complains of, in English: "paper jam".
 	Faults []string `protobuf:"bytes,10,rep,name=faults,proto3" json:"faults,omitempty"`
 	// Of a server: "on", "off", or empty where unknown.
-	Power         string `protobuf:"bytes,11,opt,name=power,proto3" json:"power,omitempty"`
+	Power string `protobuf:"bytes,11,opt,name=power,proto3" json:"power,omitempty"`
+	// No profile reads more of it than its ports, so its health is not monitored.
+	PortsOnly     bool `protobuf:"varint,12,opt,name=ports_only,json=portsOnly,proto3" json:"ports_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -954,6 +956,13 @@ func (x *Equipment) GetPower() string {
 		return x.Power
 	}
 	return ""
+}
+
+func (x *Equipment) GetPortsOnly() bool {
+	if x != nil {
+		return x.PortsOnly
+	}
+	return false
 }
 
 type Port struct {
@@ -3400,7 +3409,7 @@ const file_warren_fleet_v1_inventory_proto_rawDesc = "" +
 	"\treference\x18\f \x01(\tR\treference\x1a7\n" +
 	"\tTagsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa6\x03\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc5\x03\n" +
 	"\tEquipment\x12 \n" +
 	"\vdescription\x18\x01 \x01(\tR\vdescription\x12\x1a\n" +
 	"\blocation\x18\x02 \x01(\tR\blocation\x12\x18\n" +
@@ -3418,7 +3427,9 @@ const file_warren_fleet_v1_inventory_proto_rawDesc = "" +
 	"components\x12\x16\n" +
 	"\x06faults\x18\n" +
 	" \x03(\tR\x06faults\x12\x14\n" +
-	"\x05power\x18\v \x01(\tR\x05power\"\xc6\x01\n" +
+	"\x05power\x18\v \x01(\tR\x05power\x12\x1d\n" +
+	"\n" +
+	"ports_only\x18\f \x01(\bR\tportsOnly\"\xc6\x01\n" +
 	"\x04Port\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12 \n" +
 	"\vdescription\x18\x02 \x01(\tR\vdescription\x12\x10\n" +
