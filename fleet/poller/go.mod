@@ -2,6 +2,9 @@ module warren/fleet/poller
 
 go 1.26.6
 
+// Many devices have a certificate with a negative serial number, which curl and browsers accept.
+godebug x509negativeserial=1
+
 replace warren => ../..
 
 require (

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"time"
 
 	agentlessv1 "warren/api/warren/agentless/v1"
@@ -44,11 +45,15 @@ func (p *prober) Poll(ctx context.Context, r *kind.Reading) error {
 	if err != nil {
 		return p.Explain(err)
 	}
-	secure := tls.Client(conn, p.config)
-	defer secure.Close()
-	if err := secure.HandshakeContext(ctx); err != nil {
+	defer conn.Close()
+	secure, err := kind.Handshake(ctx, conn, p.config)
+	if errors.Is(err, kind.ErrClientCertificate) {
+		r.Found("The server wants a client certificate, so the handshake ended after it had shown its own.")
+		return nil
+	} else if err != nil {
 		return p.Explain(err)
 	}
+	defer secure.Close()
 	r.Found("The server speaks %s.", tls.VersionName(secure.ConnectionState().Version))
 	return nil
 }

@@ -1,6 +1,7 @@
 package certificate
 
 import (
+	"bytes"
 	"crypto/ed25519"
 	"crypto/rand"
 	"crypto/sha256"
@@ -11,6 +12,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
+	"math/big"
 	"net"
 	"net/http/httptest"
 	"strings"
@@ -120,5 +122,31 @@ func TestAnOldDeviceNeedsInsecure(t *testing.T) {
 		if got := kindtest.Outcome(kindtest.Poll(t, kindtest.Open(t, Kind(), kindtest.Device{Target: address, Options: options}))); !strings.Contains(got, want) {
 			t.Errorf("%v: %s", options, got)
 		}
+	}
+}
+
+func TestAServerThatWantsAClientCertificateIsOnline(t *testing.T) {
+	root := issue(t, "root", "root", 900)
+	for _, version := range []uint16{tls.VersionTLS12, tls.VersionTLS13} {
+		address := serve(t, &tls.Config{ClientAuth: tls.RequireAnyClientCert, MaxVersion: version}, issue(t, "server", "root", 90))
+		r, err := kindtest.Poll(t, kindtest.Open(t, Kind(), kindtest.Device{Target: address, Options: trust(root)}))
+		if err != nil || len(r.Inventory.GetCertificates()) != 1 {
+			t.Errorf("%s: %v, %v", tls.VersionName(version), err, r.Findings)
+		}
+		if _, err := kindtest.Poll(t, kindtest.Open(t, Kind(), kindtest.Device{Target: address})); err == nil {
+			t.Errorf("%s: a certificate that is not trusted has passed", tls.VersionName(version))
+		}
+	}
+}
+
+func TestACertificateMayHaveANegativeSerialNumber(t *testing.T) {
+	template := &x509.Certificate{SerialNumber: big.NewInt(0x71727374), NotAfter: time.Now().Add(day)}
+	der, err := x509.CreateCertificate(rand.Reader, template, template, keyOf("server").Public(), keyOf("server"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	der = bytes.Replace(der, []byte("\x02\x04qrst"), []byte("\x02\x04\xf1rst"), 1)
+	if _, err := x509.ParseCertificate(der); err != nil {
+		t.Error(err)
 	}
 }

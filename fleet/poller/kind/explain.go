@@ -46,6 +46,8 @@ func (s Source) Explain(err error) error {
 		return fmt.Errorf("connection closed: %s hung up before it had answered in full", where)
 	case errors.As(err, &notTLS):
 		return fmt.Errorf("%s does not speak TLS", where)
+	case errors.As(err, &alert) && alert.Op == "remote error" && alert.Err.Error() == "tls: certificate required": // which has no exported type
+		return ErrClientCertificate
 	case errors.As(err, &alert) && alert.Op == "remote error":
 		return fmt.Errorf("%s refuses the handshake (%w); only --insecure allows old versions and ciphers", where, alert.Err)
 	case err != nil && strings.Contains(err.Error(), "tls: server selected unsupported protocol version"): // which has no type

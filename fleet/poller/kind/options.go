@@ -94,7 +94,9 @@ func (s Source) TLS(seen func(sent []*x509.Certificate, chains [][]*x509.Certifi
 		return err
 	}
 	config := &tls.Config{ServerName: name, InsecureSkipVerify: true, VerifyConnection: verify} //nolint:forbidigo // verify checks the chain or the fingerprint
-	if s.Flag("insecure") {                                                                     // old printers and management controllers speak nothing newer
+	// IIS and Apache renegotiate for some paths. The server has to keep its certificate.
+	config.Renegotiation = tls.RenegotiateFreelyAsClient
+	if s.Flag("insecure") { // old printers and management controllers speak nothing newer
 		config.MinVersion = tls.VersionTLS10
 		for _, suite := range append(tls.CipherSuites(), tls.InsecureCipherSuites()...) {
 			config.CipherSuites = append(config.CipherSuites, suite.ID)

@@ -3,6 +3,7 @@ package kind
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"unicode"
 
@@ -67,9 +68,23 @@ const (
 
 // Problem reports a state that is not known to be healthy, and that has no metric of its own.
 // Its alert reads "DEVICE: problem", and ends with the first whole reading that lacks it. The
-// text identifies the alert, so it holds nothing that changes from poll to poll.
+// text identifies the alert, so it holds nothing that changes from poll to poll. A text that
+// is reported twice is one problem, of the higher severity.
 func (r *Reading) Problem(severity Severity, problem string) {
+	problem = series.LabelValue(Text(problem))
+	for _, s := range r.Series {
+		if s.GetName() == series.DeviceProblem && slices.Contains(s.GetLabels(), problem) {
+			s.Value = max(s.GetValue(), float64(severity))
+			return
+		}
+	}
 	r.Add(series.DeviceProblem, float64(severity), "problem", problem)
+}
+
+// Unlisted is the text of the problem that a device reports a value whose meaning warren does
+// not know. what names the enumeration: "output status".
+func Unlisted(what, value string) string {
+	return fmt.Sprintf("%s %.60s is not known to be healthy", what, value)
 }
 
 // Unread notes that a part of a device which answers could not be read. No alert about the

@@ -1,7 +1,6 @@
 package fetch
 
 import (
-	"bufio"
 	"cmp"
 	"compress/gzip"
 	"context"
@@ -10,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"net"
 	"net/http"
 	"net/http/httptrace"
@@ -150,11 +148,9 @@ func (c *Client) exchange(ctx context.Context, method string, at *url.URL, read 
 	defer hangUp()
 	c.ended(connecting)
 	if at.Scheme == "https" {
-		secure := tls.Client(conn, c.tls)
-		if err := secure.Handshake(); err != nil { //nolint:noctx // the connection ends with ctx
+		if conn, err = kind.Handshake(ctx, conn, c.tls); err != nil {
 			return 0, nil, err
 		}
-		conn = secure
 		c.ended(handshaking)
 	}
 	answer, err := roundTrip(conn, c.request(method, at)) //nolint:bodyclose // that would read an endless body; the connection is closed
@@ -207,25 +203,6 @@ func (c *Client) keepCookies(answer *http.Response) {
 		c.cookies = slices.DeleteFunc(c.cookies, func(old *http.Cookie) bool { return old.Name == cookie.Name })
 		if cookie.MaxAge >= 0 && len(c.cookies) < maxCookies {
 			c.cookies = append(c.cookies, cookie)
-		}
-	}
-}
-
-func roundTrip(conn net.Conn, request *http.Request) (*http.Response, error) {
-	if err := request.Write(conn); err != nil {
-		return nil, err
-	}
-	limited := &io.LimitedReader{R: conn, N: maxHeader}
-	for buffered := bufio.NewReader(limited); ; {
-		answer, err := http.ReadResponse(buffered, request)
-		switch {
-		case limited.N == 0:
-			return nil, fmt.Errorf("the answer is not HTTP, or its header is longer than %d KiB", maxHeader>>10)
-		case err != nil:
-			return nil, unquoted(err, "the answer is not HTTP")
-		case answer.StatusCode/100 != 1: // hints precede the answer
-			limited.N = math.MaxInt64
-			return answer, nil
 		}
 	}
 }

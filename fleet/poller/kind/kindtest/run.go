@@ -82,7 +82,7 @@ func checkDescription(t *testing.T, k kind.Kind) {
 	if !word.MatchString(k.GetName()) || !strings.HasSuffix(k.GetHelp(), ".") || k.GetTarget() == 0 || k.Timeout <= 0 {
 		t.Error("a kind needs a name, a sentence of help, the form of its target and a timeout")
 	}
-	if !slices.Contains(strings.Fields("switch printer ups storage server vm sensor service other"), k.Class) {
+	if !slices.Contains(strings.Split("switch,router,firewall,access point,printer,ups,pdu,storage,server,vm,sensor,service,other", ","), k.Class) {
 		t.Errorf("there is no class %q", k.Class)
 	}
 	if _, err := source.ParseTarget(k.Kind, k.GetExample()); err != nil {
