@@ -12,6 +12,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/gosnmp/gosnmp"
+
+	snmpclient "warren/fleet/poller/snmp/client"
 )
 
 const (
@@ -51,7 +53,7 @@ func openTrap(client *gosnmp.GoSNMP, packet []byte) *gosnmp.SnmpPacket {
 	if client == nil {
 		return nil
 	}
-	p, err := client.UnmarshalTrap(bytes.Clone(packet), true) // it decrypts in place
+	p, err := client.UnmarshalTrap(snmpclient.Mend(bytes.Clone(packet)), true) // both work in place
 	if err != nil || (p.Version == gosnmp.Version3) != (client.Version == gosnmp.Version3) {
 		return nil
 	}

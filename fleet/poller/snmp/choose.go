@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"warren/fleet/poller/snmp/client"
+	"warren/fleet/poller/snmp/mib"
 	"warren/fleet/poller/snmp/profile"
 )
 
@@ -32,14 +33,18 @@ type candidate struct {
 
 // choose settles which profiles fit. It asks for all at once, and for each alone where that
 // fails, since one slow table is enough to hold up the answer.
-func choose(ctx context.Context, c *client.Client, candidates []*candidate, objectID string, now time.Time) {
+func choose(ctx context.Context, c *client.Client, candidates []*candidate, system mib.System, now time.Time) {
 	var open []*candidate
+	objectID := system.ObjectID
 	for _, f := range candidates {
 		below := slices.ContainsFunc(f.ObjectIDs, func(root string) bool { return strings.HasPrefix(objectID+".", root+".") })
 		switch {
 		case f.checked:
 		case len(f.ObjectIDs) > 0 && !below:
 			f.checked, f.fitted = objectID != "", time.Time{}
+		case f.SysDescr != nil && !f.SysDescr.MatchString(system.Description):
+			f.checked = system.Description != ""
+			f.fitted = time.Time{}
 		case len(f.When) == 0:
 			f.checked, f.fitted = true, now
 		default:

@@ -86,7 +86,7 @@ func (p *prober) read(ctx context.Context, c *client.Client, uptime client.Value
 }
 
 func (p *prober) readProfiles(ctx context.Context, c *client.Client, poll *mib.Poll, candidates []*candidate) {
-	share(ctx, c, new(int), 1, func(ctx context.Context) { choose(ctx, c, candidates, p.system.ObjectID, p.now()) })
+	share(ctx, c, new(int), 1, func(ctx context.Context) { choose(ctx, c, candidates, p.system, p.now()) })
 	var chosen []*candidate
 	for _, f := range candidates {
 		if f.slow = errors.Is(f.why, client.ErrTimeout); !f.fitted.IsZero() {
@@ -153,6 +153,7 @@ func Identify(ctx context.Context, s kind.Source, address string) (Identity, err
 	for _, f := range all {
 		brief := *f
 		brief.Metrics, brief.Components = nil, nil
+		brief.States = nil
 		brief.Reader = map[string]string{"entity": "entity", "printer": "printer"}[f.Reader]
 		p.profiles = append(p.profiles, &brief)
 	}

@@ -101,15 +101,16 @@ func TestQuirksRaiseNoFalseAlertAndHideNoTrueOne(t *testing.T) {
 		recording []string
 		values    map[string]float64
 	}{
-		"a self-test":                  {"ups", []string{onBattery, "m.33.1.7.3.0|2|5\nm.33.1.3.3.1.3.1|2|228"}, map[string]float64{"on_battery": 0}},
-		"a blackout during a test":     {"ups", []string{onBattery, "m.33.1.7.3.0|2|5\nm.33.1.3.3.1.3.1|2|0"}, map[string]float64{"on_battery": 1}},
-		"a test, and no input voltage": {"ups", []string{onBattery, "m.33.1.7.3.0|2|5"}, map[string]float64{"on_battery": 1}},
-		"bad mains after a test":       {"ups", []string{onBattery, "m.33.1.7.3.0|2|1\nm.33.1.3.3.1.3.1|2|228"}, map[string]float64{"on_battery": 1}},
-		"APC's self-test":              {"ups", []string{apcOnBattery, "e.318.1.1.1.7.2.3.0|2|4\ne.318.1.1.1.3.2.1.0|66|231"}, map[string]float64{"on_battery": 0}},
-		"APC's brownout during a test": {"ups", []string{apcOnBattery, "e.318.1.1.1.7.2.3.0|2|4\ne.318.1.1.1.3.2.1.0|66|150"}, map[string]float64{"on_battery": 1}},
-		"a failed self-test":           {"ups", []string{"m.33.1.2.1.0|2|2\nm.33.1.7.3.0|2|3"}, map[string]float64{"component_failing Self-test": 2}},
-		"APC's failed self-test":       {"ups", []string{"e.318.1.1.1.4.1.1.0|2|2\ne.318.1.1.1.7.2.3.0|2|2"}, map[string]float64{"component_failing Self-test": 2}},
-		"RouterOS without a UPS":       {"other", []string{"m.1.2.0|6|1.3.6.1.4.1.14988.1\nm.33.1.3.2.0|2|1\nm.33.1.4.3.0|2|1"}, nil},
+		"a self-test":                     {"ups", []string{onBattery, "m.33.1.7.3.0|2|5\nm.33.1.3.3.1.3.1|2|228"}, map[string]float64{"on_battery": 0}},
+		"a blackout during a test":        {"ups", []string{onBattery, "m.33.1.7.3.0|2|5\nm.33.1.3.3.1.3.1|2|0"}, map[string]float64{"on_battery": 1}},
+		"a test, and no input voltage":    {"ups", []string{onBattery, "m.33.1.7.3.0|2|5"}, map[string]float64{"on_battery": 1}},
+		"bad mains after a test":          {"ups", []string{onBattery, "m.33.1.7.3.0|2|1\nm.33.1.3.3.1.3.1|2|228"}, map[string]float64{"on_battery": 1}},
+		"APC's self-test":                 {"ups", []string{apcOnBattery, "e.318.1.1.1.7.2.3.0|2|4\ne.318.1.1.1.3.2.1.0|66|231"}, map[string]float64{"on_battery": 0}},
+		"APC's brownout during a test":    {"ups", []string{apcOnBattery, "e.318.1.1.1.7.2.3.0|2|4\ne.318.1.1.1.3.2.1.0|66|150"}, map[string]float64{"on_battery": 1}},
+		"a failed self-test":              {"ups", []string{"m.33.1.2.1.0|2|2\nm.33.1.7.3.0|2|3"}, map[string]float64{"component_failing Self-test": 2}},
+		"APC's failed self-test":          {"ups", []string{"e.318.1.1.1.4.1.1.0|2|2\ne.318.1.1.1.7.2.3.0|2|2"}, map[string]float64{"component_failing Self-test": 2}},
+		"RouterOS without a UPS":          {"router", []string{"m.1.2.0|6|1.3.6.1.4.1.14988.1\nm.33.1.3.2.0|2|1\nm.33.1.4.3.0|2|1"}, nil},
+		"an empty slot for a transceiver": {"other", []string{sensor(1, "SFP 2 Temperature Sensor", 8, 9, 0, 0, 3)}, map[string]float64{"device_problem SFP 2 Temperature Sensor: the sensor is broken": none}},
 		"Arista's caches": {
 			"other",
 			[]string{volume(1, "2", "RAM", 1024, 1000, 970), volume(2, "2", "RAM (Buffers)", 1024, 1000, 70), volume(3, "2", "RAM (Cache)", 1024, 1000, 400)},

@@ -96,7 +96,7 @@ var devices = map[string]struct {
 	},
 	"Windows, with a printer's driver": {
 		[]string{
-			"m.1.2.0|6|1.3.6.1.4.1.311.1.1.3.1.2\nm.25.1.1.0|67|500\nm.25.3.5.1.2.1|4x|00\nm.25.3.3.1.2.5|2|10\nm.25.3.3.1.2.6|2|30", ports(9),
+			"m.1.2.0|6|1.3.6.1.4.1.311.1.1.3.1.2\nm.25.1.1.0|67|5000\nm.25.3.5.1.2.1|4x|00\nm.25.3.3.1.2.5|2|10\nm.25.3.3.1.2.6|2|30", ports(9),
 			volume(1, "4", `C:\ Label:System  Serial Number 1a`, 4096, -1<<31, 1<<30), volume(2, "7", `D:\`, 2048, 10, 10),
 			volume(3, "3", "Virtual Memory", 65536, 200, 10), volume(4, "2", "Physical Memory", 65536, 100, 25),
 		},

@@ -63,7 +63,7 @@ func New(ctx context.Context, conn net.Conn, config *gosnmp.GoSNMP, wait time.Du
 		return nil, err
 	}
 	config.Conn.Close()
-	config.Conn = conn
+	config.Conn = mending{conn}
 	return &Client{Batch: UsualBatch, snmp: config, wait: wait}, nil
 }
 

@@ -31,6 +31,10 @@ type Device struct {
 	answering map[string]bool
 	hardware  identity
 	class     string
+	// hot says that it is a UPS that is too hot.
+	hot bool
+	// portsOnly says that the last whole poll has read nothing of its health.
+	portsOnly bool
 
 	ports       []*port // by ascending index
 	byDescr     bool    // the ports have no ifName
@@ -82,6 +86,8 @@ type Poll struct {
 	system    System
 
 	profile    string // that which is being read
+	monitored  bool   // a profile has read more than ports and inventory
+	problems   []problem
 	added      map[[2]string]*agentlessv1.Series
 	found      identity
 	components []*component
@@ -106,9 +112,13 @@ func (d *Device) Begin(c *client.Client, r *kind.Reading, system System, now fun
 func (p *Poll) Read(ctx context.Context, f *profile.Profile, wildcard string) error {
 	p.profile, p.equipment.Profiles = f.Name, append(p.equipment.Profiles, f.Name)
 	p.reading.Inventory.Class = cmp.Or(p.reading.Inventory.Class, f.Class)
+	before := len(p.added) + len(p.components)
 	err := p.readEntries(ctx, f, wildcard)
 	if f.Reader != "" && !errors.Is(err, client.ErrTimeout) {
 		err = cmp.Or(p.reader(f.Reader)(ctx), err)
+	}
+	if len(f.States) > 0 || len(p.added)+len(p.components) > before && f.Reader != "interfaces" && f.Reader != "poe" {
+		p.monitored = true
 	}
 	if err != nil {
 		p.Unread(f.Name, err)
@@ -119,7 +129,7 @@ func (p *Poll) Read(ctx context.Context, f *profile.Profile, wildcard string) er
 func (p *Poll) reader(name string) func(context.Context) error {
 	return map[string]func(context.Context) error{
 		"printer": p.readPrinter, "ups": p.readUPS, "interfaces": p.readInterfaces, "addresses": p.readAddresses, "entity": p.readEntity,
-		"host": p.readHost, "poe": p.readPoE, "lldp": p.readLLDP, "bridge": p.readBridge,
+		"host": p.readHost, "poe": p.readPoE, "apc": p.readAPC, "eaton": p.readEaton, "lldp": p.readLLDP, "bridge": p.readBridge,
 		"sensors":       func(ctx context.Context) error { return p.readSensors(ctx, entPhySensorEntry) },
 		"cisco-sensors": func(ctx context.Context) error { return p.readSensors(ctx, entSensorValueEntry) },
 	}[name]
@@ -202,19 +212,6 @@ func plausible(m series.Metric, value float64) bool {
 	return value >= 0
 }
 
-// judge notes whether a component or flag is bad. One that was bad and is now unknown has not
-// recovered, so the profile counts as unread, which keeps the alert.
-func (p *Poll) judge(section, what string, known, bad bool) {
-	switch {
-	case !known && p.alarms[what]:
-		p.Unread(section, fmt.Errorf("%s was bad, and is now unknown", what))
-	case bad && len(p.alarms) < client.MaxRows:
-		p.alarms[what] = true
-	case !bad:
-		delete(p.alarms, what)
-	}
-}
-
 // Finish adds what depends on several profiles.
 func (p *Poll) Finish() {
 	p.finishComponents()
@@ -247,8 +244,15 @@ func (p *Poll) Finish() {
 		p.add(series.Temperature, slices.Max(temperatures))
 		p.reading.Found("Temperatures: %d, the highest %.0f °C.", len(temperatures), slices.Max(temperatures))
 	}
-	p.excuseSelfTest()
-	p.describeBattery()
+	p.finishUPS()
+	p.finishProblems()
+	if p.monitored || len(inventory.GetUnread()) == 0 {
+		p.portsOnly = !p.monitored
+	}
+	p.equipment.PortsOnly = p.portsOnly
+	if p.portsOnly {
+		p.reading.Found("Its health is not monitored, since no profile reads more than its ports. To add one: warren sources profiles add FILE")
+	}
 	p.reading.Findings = append(p.introduction(), p.reading.Findings...)
 }
 

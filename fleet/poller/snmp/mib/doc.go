@@ -7,5 +7,8 @@
 // reader for each standard MIB that needs logic. Where two profiles give the same series or
 // field, the first counts, except that any of them can raise a flag such as warren_battery_bad.
 //
+// Only a state that is listed as healthy is healthy. Any other raises a flag, fails a component
+// or is a problem, and profiles that give the same text raise one problem.
+//
 // A reader reports what it has got before an error, too.
 package mib

@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"context"
 	"math"
+	"regexp"
 	"slices"
 
+	"warren/fleet/poller/kind"
 	"warren/fleet/poller/snmp/client"
 	"warren/fleet/series"
 )
@@ -75,6 +77,9 @@ func (p *Poll) mainEntities(ctx context.Context) (indexes []string, _ error) {
 	return indexes[:min(len(indexes), 8)], err
 }
 
+// transceiver matches the names of sensors that some switches call broken while their slot is empty.
+var transceiver = regexp.MustCompile(`(?i)[sx]fp|transceiver|xcvr|optic|\bDOM\b`)
+
 // maxSensors bounds those of one table. A router has several in each transceiver.
 const maxSensors = 500
 
@@ -112,6 +117,15 @@ func (p *Poll) readSensors(ctx context.Context, entry string) error {
 			name += " (" + unit + ")"
 		}
 		name = taken.unique(name)
+		switch status.Int() {
+		case 0, 1, 2: // untold, ok, and unavailable, as that of an empty slot is
+		case 3:
+			if !transceiver.MatchString(name) {
+				p.addProblem(kind.Warning, name+": the sensor is broken")
+			}
+		default:
+			p.addUnlisted(name+": state", status.Text())
+		}
 		// Scale 9 is units, and each step a factor of 1,000. A billion means an overflow.
 		exponent := 3*(cmp.Or(row.Cells[1].Int(), 9)-9) - max(row.Cells[2].Int(), 0)
 		if value, ok := row.Cells[3].Number(); ok && math.Abs(value) < 1e9 && (status.Int() == 1 || !status.Exists()) {

@@ -98,7 +98,7 @@ func (a answers) each(e profile.Entry, noun string, use func(name, value string,
 	}
 	taken := names{}
 	for i := 0; isColumn && i < len(a.rows); i++ {
-		if row := &a.rows[i]; row.Cells[column].Exists() {
+		if row := &a.rows[i]; row.Cells[column].Exists() && (e.Where.OID == "" || a.text(e.Where, row) != "") {
 			name := a.text(e.Name, row)
 			if row.Index == "0" && len(a.rows) == 1 { // a scalar that was written without its 0
 				name = cmp.Or(name, noun)
@@ -114,10 +114,13 @@ func (p *Poll) readEntries(ctx context.Context, f *profile.Profile, wildcard str
 		oids = append(oids, t.OID)
 	}
 	for _, m := range f.Metrics {
-		oids = append(oids, m.OID, m.Name.OID)
+		oids = append(oids, m.OID, m.Name.OID, m.Where.OID)
 	}
 	for _, c := range f.Components {
-		oids = append(oids, c.OID, c.Name.OID, c.Detail.OID, c.Model.OID, c.Serial.OID)
+		oids = append(oids, c.OID, c.Name.OID, c.Where.OID, c.Detail.OID, c.Model.OID, c.Serial.OID)
+	}
+	for _, s := range f.States {
+		oids = append(oids, s.OID, s.Name.OID, s.Where.OID)
 	}
 	slices.Sort(oids)
 	a, err := p.fetch(ctx, slices.DeleteFunc(slices.Compact(oids), func(oid string) bool { return oid == "" }), wildcard)
@@ -125,34 +128,58 @@ func (p *Poll) readEntries(ctx context.Context, f *profile.Profile, wildcard str
 	field := func(name string) string { return a.text(f.Inventory[name], nil) }
 	p.found.fill(identity{field("vendor"), field("model"), field("serial"), field("firmware")})
 	for _, m := range f.Metrics {
-		a.each(m.Entry, "", func(name, value string, _ *client.Row) { p.addMetric(m, name, value) })
+		p.addMetric(a, m, f.Strict)
 	}
 	for _, c := range f.Components {
 		a.each(c.Entry, strings.ToUpper(c.Kind[:1])+c.Kind[1:], func(name, value string, row *client.Row) {
-			p.addComponent(component{
+			part := component{
 				kind: c.Kind, name: name, health: cmp.Or(c.Map[strings.ToLower(value)], "unknown"),
 				detail: a.text(c.Detail, row), model: a.text(c.Model, row), serial: a.text(c.Serial, row),
-			})
+			}
+			if f.Strict && len(c.Map) > 0 && c.Map[strings.ToLower(value)] == "" {
+				part.unlisted = value
+			}
+			p.addComponent(part)
 		})
+	}
+	for _, s := range f.States {
+		p.addStates(a, s)
 	}
 	return cmp.Or(err, p.stillThere(f.Name, len(a.scalars)+len(a.columns) > 0))
 }
 
-func (p *Poll) addMetric(m profile.Metric, name, text string) {
-	value, known := client.ParseNumber(text)
-	if m.Map != nil {
-		value, known = m.Map[strings.ToLower(text)]
-		p.judge(p.profile, strings.TrimSpace(m.Metric+" "+m.OID[1:]+" "+name), known, value != 0 && isFlag(m.Metric))
+func (p *Poll) addMetric(a answers, m profile.Metric, strict bool) {
+	var unlabelled []float64
+	a.each(m.Entry, "", func(name, text string, _ *client.Row) {
+		value, known := client.ParseNumber(text)
+		if m.Map != nil {
+			value, known = m.Map[strings.ToLower(text)]
+			p.judge(p.profile, strings.TrimSpace(m.Metric+" "+m.OID[1:]+" "+name), known, value != 0 && isFlag(m.Metric))
+			if strict && !known && text != "" {
+				p.addUnlisted(enumerationOf(m, name), text)
+			}
+		}
+		if divisor := math.Round(1 / m.Scale); divisor*m.Scale == 1 {
+			value /= divisor // 21 × 0.01 is not 0.21
+		} else {
+			value *= m.Scale
+		}
+		if known && m.Label == "" {
+			unlabelled = append(unlabelled, value)
+		} else if known {
+			p.add(m.Metric, value, m.Label, name)
+		}
+	})
+	// The first value counts, so the worst goes first: the emptiest battery, or the busiest processor.
+	switch m.Metric {
+	case series.Battery, series.BatterySeconds:
+		slices.Sort(unlabelled)
+	case series.CPUUsed, series.MemoryUsed, series.Temperature:
+		slices.Sort(unlabelled)
+		slices.Reverse(unlabelled)
 	}
-	if divisor := math.Round(1 / m.Scale); divisor*m.Scale == 1 {
-		value /= divisor // 21 × 0.01 is not 0.21
-	} else {
-		value *= m.Scale
-	}
-	if known && m.Label == "" {
+	for _, value := range unlabelled {
 		p.add(m.Metric, value)
-	} else if known {
-		p.add(m.Metric, value, m.Label, name)
 	}
 }
 
@@ -165,17 +192,22 @@ func isFlag(metric string) bool {
 const maxComponents = 1000
 
 // component is a part that can fail, or a disk.
-type component struct{ profile, kind, name, health, detail, model, serial string }
+type component struct {
+	profile, kind, name, health, detail, model, serial string
+	// unlisted is a value of its state that a strict profile does not know.
+	unlisted string
+}
 
 // addComponent merges c with one of the same name. A part that is absent has no health.
 func (p *Poll) addComponent(c component) {
-	order := []string{"unknown", "ok", "warning", "failed", "absent"}
+	order := []string{"unknown", "ok", "absent", "warning", "failed"}
 	c.profile = p.profile
 	switch i := slices.IndexFunc(p.components, func(other *component) bool { return other.name == c.name && other.kind == c.kind }); {
 	case i >= 0:
 		earlier := p.components[i]
 		earlier.health = order[max(slices.Index(order, earlier.health), slices.Index(order, c.health))]
 		earlier.detail, earlier.model, earlier.serial = cmp.Or(earlier.detail, c.detail), cmp.Or(earlier.model, c.model), cmp.Or(earlier.serial, c.serial)
+		earlier.unlisted = cmp.Or(earlier.unlisted, c.unlisted)
 	case len(p.components) == maxComponents:
 		p.reading.Omitted["component"]++
 	default:
@@ -186,11 +218,18 @@ func (p *Poll) addComponent(c component) {
 func (p *Poll) finishComponents() {
 	disks, others, taken := map[string]int{}, map[string]int{}, names{}
 	for _, c := range p.components {
+		if c.health == "absent" && p.alarms[c.name] && (c.kind == "power supply" || c.kind == "fan") {
+			c.health = "failed" // the device is still short of one
+			c.detail = "removed after it failed"
+		}
 		level := slices.Index([]string{"ok", "warning", "failed"}, c.health)
 		if p.judge(c.profile, c.name, c.health != "unknown", level > 0); c.health == "absent" {
 			continue
 		}
 		name := taken.unique(c.name)
+		if c.unlisted != "" {
+			p.addUnlisted(name+": state", c.unlisted)
+		}
 		switch {
 		case level < 0:
 		case c.kind == "disk":

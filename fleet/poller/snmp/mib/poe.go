@@ -55,6 +55,8 @@ func (p *Poll) readPoE(ctx context.Context) error {
 		}
 		if health := map[int]string{1: "ok", 2: "absent", 3: "failed"}[row.Cells[2].Int()]; health != "" {
 			p.addComponent(component{kind: "power supply", name: "PoE " + row.Index, health: health})
+		} else if row.Cells[2].Text() != "" {
+			p.addUnlisted("PoE "+row.Index+": state", row.Cells[2].Text())
 		}
 	}
 	if budget > 0 && err == nil {

@@ -152,6 +152,7 @@ func (p *Poll) readPagesAndFaults(ctx context.Context) (faults []string, _ error
 		for i, fault := range []string{
 			"low paper", "no paper", "low toner", "no toner", "door open", "paper jam", "offline", "service requested",
 			"input tray missing", "output tray missing", "supply missing", "output nearly full", "output full", "input tray empty", "maintenance overdue",
+			"an unknown fault", // the last bit has no meaning yet
 		} {
 			if i/8 < len(bits) && bits[i/8]&(0x80>>(i%8)) != 0 && !slices.Contains(faults, fault) {
 				faults = append(faults, fault)
@@ -257,12 +258,6 @@ func (p *Poll) addSupplies(supplies []*supply, faults []string) {
 	}
 	for _, fault := range faults {
 		p.flag(series.PrinterFault, true, "fault", fault)
-	}
-	p.addFaults(faults)
-}
-
-func (p *Poll) addFaults(faults []string) {
-	if p.equipment.Faults = append(p.equipment.Faults, faults...); len(faults) > 0 {
-		p.reading.Found("It reports: %s.", strings.Join(faults, ", "))
+		p.addFault(fault)
 	}
 }

@@ -3,7 +3,7 @@ package mib
 import (
 	"cmp"
 	"context"
-	"slices"
+	"math"
 	"strings"
 	"time"
 
@@ -16,8 +16,12 @@ const SysUpTime = ".1.3.6.1.2.1.1.3.0"
 const (
 	systemGroup    = ".1.3.6.1.2.1.1"
 	hrSystemUptime = ".1.3.6.1.2.1.25.1.1.0"
+	snmpEngineTime = ".1.3.6.1.6.3.10.2.1.3.0"
 	enterprises    = ".1.3.6.1.4.1"
 )
+
+// ticksWrap is the time after which TimeTicks begin anew: 497 days.
+const ticksWrap = 1 << 32 * 10 * time.Millisecond
 
 // System is the system group (RFC 3418), of which an agent may lack any part.
 type System struct {
@@ -30,11 +34,47 @@ type System struct {
 
 // ReadSystem takes the agent's sysUpTime, which its caller has read.
 func ReadSystem(ctx context.Context, c *client.Client, uptime client.Value) (System, error) {
-	v, err := c.Get(ctx, systemGroup+".1.0", systemGroup+".2.0", systemGroup+".4.0", systemGroup+".5.0", systemGroup+".6.0", hrSystemUptime)
-	return System{
+	v, err := c.Get(ctx, systemGroup+".1.0", systemGroup+".2.0", systemGroup+".4.0", systemGroup+".5.0", systemGroup+".6.0", hrSystemUptime, snmpEngineTime)
+	s := System{
 		Description: v[0].Text(), ObjectID: oidOf(v[1]), Contact: v[2].Text(), Name: v[3].Text(), Location: v[4].Text(),
-		Uptime: cmp.Or(Ticks(v[5]), Ticks(uptime)), host: v[5].Exists(),
-	}, err
+		host: v[5].Exists(),
+	}
+	agent, host := Ticks(uptime), Ticks(v[5])
+	if agent > 0 {
+		agent = unwrapped(agent, time.Duration(v[6].Int())*time.Second)
+	}
+	if s.enterprise() == microsoft {
+		host = windowsUptime(host, agent)
+	} else if host > 0 {
+		host = unwrapped(host, agent)
+	}
+	s.Uptime = cmp.Or(host, agent)
+	return s, err
+}
+
+// unwrapped adds the wraps that bring ticks close to another clock, which was started at about
+// the same time. It adds none if no number of wraps does, since some engines give the date.
+func unwrapped(ticks, other time.Duration) time.Duration {
+	const mostWraps, drift = 10, 36 * time.Hour
+	wraps := int(math.Round(float64(other-ticks) / float64(ticksWrap)))
+	if whole := ticks + time.Duration(wraps)*ticksWrap; wraps > 0 && wraps <= mostWraps && (whole-other).Abs() < drift {
+		return whole
+	}
+	return ticks
+}
+
+// windowsUptime corrects hrSystemUptime, in which Windows counts milliseconds, so that it wraps
+// after 49 days. The system has been up for at least as long as its agent.
+func windowsUptime(ticks, agent time.Duration) time.Duration {
+	const drift = 10 * time.Minute
+	uptime := ticks / 10
+	if ticks == 0 || uptime < agent && (ticks-agent).Abs() < drift { // it keeps to the MIB after all
+		return ticks
+	}
+	for uptime < agent-drift {
+		uptime += ticksWrap / 10
+	}
+	return uptime
 }
 
 // Ticks reads TimeTicks; it is 0 for anything else.
@@ -69,36 +109,4 @@ func (s System) vendor() string {
 		"18334": "Konica Minolta", "24681": "QNAP", "25461": "Palo Alto Networks", "25506": "H3C", "29671": "Meraki", "30065": "Arista",
 		"41112": "Ubiquiti", "44738": "Asustor", "47196": "Aruba", "50536": "iXsystems", "55062": "QNAP",
 	}[s.enterprise()]
-}
-
-// guessClass is for a device of which no profile tells the class.
-func (p *Poll) guessClass() string {
-	var sockets, uplinks, downlinks int
-	for _, port := range p.ports {
-		if !port.physical {
-			continue
-		}
-		sockets++
-		if h, has := p.heard[port.name]; h.uplink {
-			uplinks++
-		} else if has {
-			downlinks++
-		}
-	}
-	maker := p.system.enterprise()
-	computer := slices.Contains([]string{"311", "2021", "6876", "8072"}, maker) // Microsoft, VMware and Net-SNMP
-	switch {
-	case slices.Contains([]string{"789", "5227", "6574", "12124", "24681", "44738", "50536", "55062"}, maker):
-		return "storage"
-	case slices.Contains(p.equipment.GetProfiles(), "bridge"), slices.Contains(p.equipment.GetProfiles(), "poe"), sockets >= 8 && !computer:
-		return "switch"
-	// A hypervisor is a bridge too, but on its sockets it hears only switches.
-	case p.lldp.bridge && (downlinks > 0 && uplinks+downlinks > 1 || p.class == "switch"):
-		return "switch"
-	case p.system.host && p.system.vendor() == "", computer && slices.Contains(p.equipment.GetProfiles(), "host-resources"):
-		return "server"
-	case p.lldp.bridge:
-		return "switch"
-	}
-	return "other"
 }

@@ -66,10 +66,12 @@ func (p *parser) fail(n *yaml.Node, format string, args ...any) {
 }
 
 func (p *parser) profile(n *yaml.Node) {
-	f := p.fields(n, "description", "object-id", "when", "class", "reader", "inventory", "metrics", "components")
+	f := p.fields(n, "description", "object-id", "sys-descr", "when", "class", "reader", "strict", "inventory", "metrics", "components", "states")
 	p.Description = kind.Text(p.scalar(f["description"]))
-	p.Class = p.choice(f["class"], "switch", "printer", "ups", "storage", "server", "vm", "sensor", "service", "other")
+	p.Class = p.choice(f["class"], "switch", "router", "firewall", "access point", "printer", "ups", "pdu", "storage", "server", "vm", "sensor", "service", "other")
 	p.Reader = p.choice(f["reader"], Readers()...)
+	p.Strict = p.choice(f["strict"], "true", "false") == "true"
+	p.SysDescr = p.pattern(f["sys-descr"])
 	for _, id := range p.list(f["object-id"]) {
 		p.ObjectIDs = append(p.ObjectIDs, p.oid(id))
 	}
@@ -99,10 +101,15 @@ func (p *parser) profile(n *yaml.Node) {
 		c := p.component(item)
 		p.Components, read = append(p.Components, c), append(read, c.OID)
 	}
+	for _, item := range p.list(f["states"]) {
+		s := p.state(item)
+		p.States = append(p.States, s)
+		read = append(read, s.OID)
+	}
 	if len(read) == 0 && p.Reader == "" && p.Class == "" {
 		p.fail(n, "the profile reads nothing; give it metrics, components or inventory")
 	}
-	if len(p.When)+len(p.ObjectIDs) == 0 {
+	if len(p.When)+len(p.ObjectIDs) == 0 && p.SysDescr == nil {
 		if p.When = slices.DeleteFunc(read, func(oid string) bool { return oid == "" }); len(p.When) == 0 {
 			p.fail(n, "say by when or object-id which devices the profile fits")
 		}
@@ -113,11 +120,15 @@ func (p *parser) entry(n *yaml.Node, f map[string]*yaml.Node) Entry {
 	if f["oid"] == nil {
 		p.fail(n, "oid is missing")
 	}
-	return Entry{OID: p.oid(f["oid"]), Name: p.text(f["name"]), Match: p.pattern(f["match"])}
+	e := Entry{OID: p.oid(f["oid"]), Name: p.text(f["name"]), Match: p.pattern(f["match"]), Where: p.text(f["where"])}
+	if f["where"] != nil && e.Where.OID == "" {
+		p.fail(f["where"], "where takes an OID, or {oid: OID, match: REGEXP}")
+	}
+	return e
 }
 
 func (p *parser) metric(n *yaml.Node) Metric {
-	f := p.fields(n, "metric", "oid", "name", "match", "scale", "map")
+	f := p.fields(n, "metric", "oid", "name", "match", "where", "scale", "map")
 	m := Metric{Entry: p.entry(n, f), Metric: series.SensorValue, Scale: 1}
 	if f["metric"] != nil {
 		m.Metric = p.scalar(f["metric"])
@@ -161,7 +172,7 @@ func Known(name string) (series.Metric, bool) {
 }
 
 func (p *parser) component(n *yaml.Node) Component {
-	f := p.fields(n, "kind", "oid", "name", "match", "map", "detail", "model", "serial")
+	f := p.fields(n, "kind", "oid", "name", "match", "where", "map", "detail", "model", "serial")
 	if f["kind"] == nil {
 		p.fail(n, "kind is missing")
 	}
@@ -173,6 +184,27 @@ func (p *parser) component(n *yaml.Node) Component {
 		c.Map[strings.ToLower(p.scalar(key))] = p.choice(value, "ok", "warning", "failed", "absent", "unknown")
 	})
 	return c
+}
+
+func (p *parser) state(n *yaml.Node) State {
+	f := p.fields(n, "oid", "name", "match", "where", "healthy", "warning", "critical")
+	if f["name"] == nil || f["healthy"] == nil {
+		p.fail(n, "give the state a name, and list its values that are healthy")
+	}
+	s := State{Entry: p.entry(n, f), Problems: map[string]Problem{}}
+	add := func(value *yaml.Node, problem Problem) {
+		text := strings.ToLower(p.scalar(value))
+		if _, listed := s.Problems[text]; listed {
+			p.fail(value, "%.60q is given twice", text)
+		}
+		s.Problems[text] = problem
+	}
+	for _, value := range p.list(f["healthy"]) {
+		add(value, Problem{})
+	}
+	p.pairs(f["warning"], func(value, text *yaml.Node) { add(value, Problem{kind.Warning, p.scalar(text)}) })
+	p.pairs(f["critical"], func(value, text *yaml.Node) { add(value, Problem{kind.Critical, p.scalar(text)}) })
+	return s
 }
 
 // text reads an OID, words with at most one {OID} or {index}, or {oid: OID, match: PATTERN}.

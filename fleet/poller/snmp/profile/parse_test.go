@@ -73,6 +73,9 @@ func TestAnErrorNamesItsLine(t *testing.T) {
 		{"    name", "   name", "line "},
 		{"scale: 0.1\n", "scale: 0.1\n---\nclass: ups\n", "line 10: a file holds one profile"},
 		{"description", "\x1b[2J", "control characters are not allowed"},
+		{"scale: 0.1", "where: fans", "line 9: where takes an OID"},
+		{cooler, "states: [{oid: 1.3.6.1.0, name: Door}]\n", "line 1: give the state a name, and list its values that are healthy"},
+		{cooler, "states: [{oid: 1.3.6.1.0, name: Door, healthy: 1, warning: {1: open}}]\n", `line 1: "1" is given twice`},
 		{cooler, "# nothing\n", "the profile is empty"},
 		{cooler, "class: ups\n", "line 1: say by when or object-id"},
 		{cooler, "when: 1.3.6.1\n", "line 1: the profile reads nothing"},
@@ -96,7 +99,7 @@ func FuzzParse(f *testing.F) {
 		if err != nil && strings.ContainsAny(err.Error(), "\x1b\n") {
 			t.Errorf("the error is not plain text: %q", err)
 		}
-		if err == nil && (p.Summary() == "" || len(p.When)+len(p.ObjectIDs) == 0) {
+		if err == nil && (p.Summary() == "" || len(p.When)+len(p.ObjectIDs) == 0 && p.SysDescr == nil) {
 			t.Errorf("%+v reads nothing, or fits everything", p)
 		}
 	})

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	agentlessv1 "warren/api/warren/agentless/v1"
+	"warren/fleet/poller/kind"
 )
 
 // Profile is never changed once it is parsed. Its OIDs have a leading dot.
@@ -18,6 +19,8 @@ type Profile struct {
 	// It fits a device whose sysObjectID is at or below one of ObjectIDs, if there are any,
 	// and which has a value at or below one of When, if there are any.
 	ObjectIDs, When []string
+	// SysDescr, if any, has to match the device's description too.
+	SysDescr *regexp.Regexp
 	// Wildcard says that the number which follows When on the device replaces "*" in OIDs.
 	Wildcard bool
 	Class    string
@@ -27,11 +30,14 @@ type Profile struct {
 	Inventory  map[string]Text
 	Metrics    []Metric
 	Components []Component
+	States     []State
+	// Strict makes a problem of a value that the Map of a metric or a component lacks.
+	Strict bool
 }
 
 // Readers are the names of the readers in package mib, in the order in which they run.
 func Readers() []string {
-	return []string{"printer", "ups", "interfaces", "addresses", "entity", "host", "sensors", "cisco-sensors", "poe", "lldp", "bridge"}
+	return []string{"apc", "eaton", "printer", "ups", "interfaces", "addresses", "entity", "host", "sensors", "cisco-sensors", "poe", "lldp", "bridge"}
 }
 
 // Text is Before, the value of OID in the same row (or the row's index), and After.
@@ -47,6 +53,8 @@ type Entry struct {
 	OID   string
 	Name  Text
 	Match *regexp.Regexp
+	// Where, if it has an OID, leaves out the rows in which it is empty.
+	Where Text
 }
 
 // Metric makes series of an entry.
@@ -67,6 +75,19 @@ type Component struct {
 	// Map gives "ok", "warning", "failed" or "absent", by the value's text in lower case.
 	Map                   map[string]string
 	Detail, Model, Serial Text
+}
+
+// State makes problems of an entry. A value that Problems lacks is one too.
+type State struct {
+	Entry
+	// Problems is by the value's text in lower case. A healthy value has the zero Problem.
+	Problems map[string]Problem
+}
+
+// Problem is what is wrong with a device, in English.
+type Problem struct {
+	Severity kind.Severity
+	Text     string
 }
 
 // Cut gives the first group that has matched, or else the whole match. Without a pattern it
@@ -101,6 +122,9 @@ func (p *Profile) Summary() string {
 	}
 	for _, c := range p.Components {
 		parts = append(parts, "health of each "+c.Kind)
+	}
+	if len(p.States) > 0 {
+		parts = append(parts, "states")
 	}
 	for field := range p.Inventory {
 		parts = append(parts, field)

@@ -1,5 +1,6 @@
 description: Processor, temperatures, fans and power supplies of Cisco's switches and routers
 when: [1.3.6.1.4.1.9.9.13.1, 1.3.6.1.4.1.9.9.109.1.1.1.1.7]
+strict: true
 metrics:
   - {metric: warren_cpu_used_ratio, oid: 1.3.6.1.4.1.9.9.109.1.1.1.1.7, scale: 0.01}
   - {metric: warren_sensor_celsius, oid: 1.3.6.1.4.1.9.9.13.1.3.1.3, name: "Sensor {index}"}

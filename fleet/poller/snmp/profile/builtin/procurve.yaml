@@ -1,6 +1,7 @@
 description: Processor, fans and power supplies of HP's ProCurve and Aruba's switches
 object-id: 1.3.6.1.4.1.11.2.3.7.11
 class: switch
+strict: true
 inventory:
   model: {oid: 1.3.6.1.2.1.1.1.0, match: '^(.+?), revision'} # the entity table has only the part number
   firmware: {oid: 1.3.6.1.2.1.1.1.0, match: 'revision ([^ ,]+)'}

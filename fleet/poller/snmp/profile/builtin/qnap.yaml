@@ -1,6 +1,7 @@
 description: Disks, volumes, fans and power of QNAP's NASs (NAS-MIB)
 when: 1.3.6.1.4.1.24681.1
 class: storage
+strict: true
 inventory:
   vendor: QNAP
   model: 1.3.6.1.4.1.24681.1.2.12.0
@@ -21,6 +22,7 @@ components:
   - kind: disk
     oid: 1.3.6.1.4.1.24681.1.2.11.1.7
     name: Disk {index}
+    match: ^\D+$|^\S+$ # a state is words, or one code
     map: {good: ok, normal: ok, warning: warning, abnormal: failed, error: failed, "--": absent}
   - kind: disk
     oid: 1.3.6.1.4.1.24681.1.4.1.1.1.1.5.2.1.5
@@ -31,7 +33,7 @@ components:
     oid: 1.3.6.1.4.1.24681.1.2.17.1.6
     name: Volume {index}
     detail: 1.3.6.1.4.1.24681.1.2.17.1.2
-    match: (?i)ready|degraded|rebuilding|not active
-    map: {ready: ok, rebuilding: warning, degraded: failed, not active: failed}
+    match: (?i)^.*(degraded|rebuilding|not active)|^(ready|synchronizing|scrubbing|migrating|expanding)|^(\D+|\S+)$
+    map: {ready: ok, synchronizing: ok, scrubbing: ok, migrating: ok, expanding: ok, rebuilding: warning, degraded: failed, not active: failed}
   - {kind: fan, oid: 1.3.6.1.4.1.24681.1.4.1.1.1.1.2.2.1.4, name: "Fan {index}", map: {0: ok, -1: failed}}
   - {kind: power supply, oid: 1.3.6.1.4.1.24681.1.4.1.1.1.1.3.2.1.4, name: "Power supply {index}", map: {0: ok, -1: failed}}

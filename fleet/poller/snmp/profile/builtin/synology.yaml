@@ -1,6 +1,7 @@
 description: Disks, volumes, fans and power of Synology's NASs
 when: [1.3.6.1.4.1.6574.1, 1.3.6.1.4.1.6574.2]
 class: storage
+strict: true
 inventory:
   vendor: Synology
   model: 1.3.6.1.4.1.6574.1.5.1.0

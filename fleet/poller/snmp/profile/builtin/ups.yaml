@@ -2,6 +2,7 @@ description: Battery, load and alarms of UPSs (UPS-MIB)
 when: [1.3.6.1.2.1.33.1.1, 1.3.6.1.2.1.33.1.2, 1.3.6.1.2.1.33.1.4.1] # RouterOS counts input and output lines without a UPS
 class: ups
 reader: ups
+strict: true
 inventory:
   vendor: 1.3.6.1.2.1.33.1.1.1.0
   model: 1.3.6.1.2.1.33.1.1.2.0
@@ -15,6 +16,12 @@ metrics:
   - {metric: warren_output_load_ratio, oid: 1.3.6.1.2.1.33.1.4.4.1.5, scale: 0.01}
   - {oid: 1.3.6.1.2.1.33.1.3.3.1.3, name: "Input {index} (V)"}
   - {oid: 1.3.6.1.2.1.33.1.4.4.1.2, name: "Output {index} (V)"}
-  - {oid: 1.3.6.1.2.1.33.1.7.3.0, name: Self-test running, map: {1: 0, 2: 0, 3: 0, 4: 0, 5: 1, 6: 0}}
+  - {oid: 1.3.6.1.2.1.33.1.7.3.0, name: Self-test running, match: '^[1-6]$', map: {1: 0, 2: 0, 3: 0, 4: 0, 5: 1, 6: 0}}
 components:
-  - {kind: system, oid: 1.3.6.1.2.1.33.1.7.3.0, name: Self-test, map: {1: ok, 2: warning, 3: failed, 6: absent}}
+  - {kind: system, oid: 1.3.6.1.2.1.33.1.7.3.0, name: Self-test, map: {1: ok, 2: warning, 3: failed, 4: unknown, 5: unknown, 6: absent}} # 4 is aborted, and 5 in progress
+states:
+  - oid: 1.3.6.1.2.1.33.1.4.1.0
+    name: output status
+    healthy: [3, 5, 6, 7] # 5, on battery, has an alert of its own
+    warning: {4: on bypass}
+    critical: {2: output off}

@@ -1,0 +1,179 @@
+package mib
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"regexp"
+	"slices"
+	"strings"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet/poller/snmp/client"
+	"warren/fleet/poller/snmp/profile"
+	"warren/fleet/series"
+)
+
+// The file systems of HOST-RESOURCES-MIB (RFC 2790), and Net-SNMP's own table (UCD-SNMP-MIB).
+const (
+	hrStorageFixedDisk   = ".1.3.6.1.2.1.25.2.1.4"
+	hrStorageNetworkDisk = ".1.3.6.1.2.1.25.2.1.10"
+	hrFSEntry            = ".1.3.6.1.2.1.25.3.8.1"
+	hrFSTypes            = ".1.3.6.1.2.1.25.3.9"
+	hrFSOther            = hrFSTypes + ".1"
+	hrFSLinuxExt2        = hrFSTypes + ".23"
+	dskEntry             = ".1.3.6.1.4.1.2021.9.1"
+)
+
+// maxMounts bounds the file systems of one device.
+const maxMounts = 100
+
+var (
+	// Net-SNMP calls all of these fixed disks. QNAP's /mnt/ext is always nearly full.
+	pseudoMount = regexp.MustCompile(`^/(dev|proc|sys|run|snap|rom|var/run|var/lock|mnt/ext|mnt/snapshot)(/|$)|/@?(docker|containers|kubelet)/|/\.zfs/`)
+	// Windows writes "C:\ Label:System  Serial Number 1a2b3c", Junos "/dev/da0s1a, mounted on: /",
+	// and FreeBSD's bsnmpd "/var, type: zfs, dev: pool/var".
+	mountIn = regexp.MustCompile(`^([A-Z]:)\\|mounted on:? (/.*)|^(/.*), type: `)
+	// pseudoType matches bsnmpd's names of what is always full, or is mounted elsewhere too.
+	pseudoType = regexp.MustCompile(`, type: (devfs|fdescfs|procfs|linprocfs|linsysfs|nullfs|autofs|cd9660|udf),`)
+)
+
+// mount is what hrFSTable tells of a row of hrStorageTable.
+type mount struct {
+	point    string
+	readOnly bool
+	// kind is hrFSOther for tmpfs, and for btrfs, XFS and ZFS.
+	kind string
+}
+
+// filesystem has its sizes in bytes. As in df, free lacks what is reserved for root.
+type filesystem struct {
+	storage
+	free float64
+}
+
+// usedRatio is df's: it is 1 once an ordinary user can write no more.
+func (f filesystem) usedRatio() float64 { return f.used / max(f.used+f.free, 1) }
+
+func (p *Poll) addFilesystems(ctx context.Context, all []storage) error {
+	err := p.once("mounts", func() error { return p.readMounts(ctx) })
+	if err != nil && p.mounts == nil {
+		return err
+	}
+	kept := p.realFilesystems(all)
+	if len(kept) == 0 {
+		return err
+	}
+	unread := p.subtractReserves(ctx, kept)
+	if errors.Is(unread, client.ErrTimeout) { // a full disk would seem to have room again
+		return unread
+	}
+	for _, f := range kept {
+		p.add(series.DiskSize, f.size, "mount", f.name)
+		p.add(series.DiskFree, f.free, "mount", f.name)
+		p.add(series.DiskUsed, f.usedRatio(), "mount", f.name)
+		step := uint64(min(f.size, 1<<62))/50 + 1 // the inventory is sent again whenever it changes
+		p.reading.Inventory.Filesystems = append(p.reading.Inventory.Filesystems,
+			&fleetv1.Filesystem{Mount: f.name, SizeBytes: uint64(f.size), FreeBytes: uint64(f.free) / step * step})
+	}
+	fullest := slices.MaxFunc(kept, func(a, b filesystem) int { return cmp.Compare(a.usedRatio(), b.usedRatio()) })
+	p.reading.Found("File systems: %d, the fullest %s at %.1f %%.", len(kept), fullest.name, 100*fullest.usedRatio())
+	return cmp.Or(err, unread)
+}
+
+func (p *Poll) readMounts(ctx context.Context) error {
+	rows, err := p.client.Walk(ctx, columns(hrFSEntry, 7, 5, 4, 2)...)
+	if err != nil {
+		return err
+	}
+	p.mounts = map[string]mount{}
+	for _, row := range rows {
+		p.mounts[row.Cells[0].Text()] = mount{readOnly: row.Cells[1].Int() == 2, kind: oidOf(row.Cells[2]), point: row.Cells[3].Text()}
+	}
+	return nil
+}
+
+// realFilesystems gives those that can fill up, by their mount points.
+func (p *Poll) realFilesystems(all []storage) (kept []filesystem) {
+	for _, s := range all {
+		m, description := p.mounts[s.index], s.name
+		// AIX describes a file system by its logical volume.
+		volume := p.system.enterprise() == ibm && strings.HasPrefix(description, "/dev/")
+		if volume {
+			s.name = cmp.Or(m.point, s.name)
+		}
+		s.name = series.LabelValue(cmp.Or(profile.Cut(mountIn, s.name), s.name, s.index))
+		small := s.size < 1<<30
+		switch {
+		case !holdsFiles(s.kind), s.size == 0, pseudoType.MatchString(description):
+		case !volume && pseudoMount.MatchString(s.name), strings.HasSuffix(s.name, "/dev") && s.size < 1<<20: // also in a chroot
+		case m.readOnly && (small || s.used >= s.size): // a firmware image
+		case m.kind == hrFSOther && (small || s.name == "/tmp") && p.isAppliance(): // a RAM disk
+		case slices.ContainsFunc(kept, func(k filesystem) bool { // mounted twice
+			return k.name == s.name || k.size == s.size && k.used == s.used && strings.HasPrefix(s.name, strings.TrimSuffix(k.name, "/")+"/")
+		}):
+		case len(kept) == maxMounts:
+			p.reading.Omitted["mount"]++
+		case s.used > s.size: // one of the two has overflowed
+			p.add(series.MountUnreadable, 1, "mount", s.name)
+		default:
+			kept = append(kept, filesystem{s, s.size - s.used})
+		}
+	}
+	slices.SortFunc(kept, func(a, b filesystem) int { return cmp.Compare(a.name, b.name) })
+	return kept
+}
+
+// holdsFiles takes the type of a row of hrStorageTable. bsnmpd gives that of the file system.
+func holdsFiles(kind string) bool {
+	_, ofFilesystem := client.Below(kind, hrFSTypes)
+	kind = strings.TrimSuffix(kind, ".0")
+	return ofFilesystem || strings.HasSuffix(kind, hrStorageFixedDisk) || kind == hrStorageNetworkDisk
+}
+
+// isAppliance tells whether a maker has laid out the file systems, and not an admin.
+func (p *Poll) isAppliance() bool {
+	class := cmp.Or(p.reading.Inventory.GetClass(), p.system.class())
+	return class != "" && class != "server" && class != "firewall" || !p.system.isComputer()
+}
+
+// subtractReserves takes from the free space what only root can use, which HOST-RESOURCES-MIB
+// counts as free. Net-SNMP tells it for the file systems that its configuration names. For another
+// of the ext family, it is the default of mke2fs, 5 %, and that of the kernel, 2 % up to 16 MiB.
+func (p *Poll) subtractReserves(ctx context.Context, all []filesystem) error {
+	available, err := p.readAvailable(ctx)
+	estimated := false
+	for i := range all {
+		f := &all[i]
+		if told, ok := available[f.name]; ok {
+			f.free = min(f.free, told)
+		} else if p.mounts[f.index].kind == hrFSLinuxExt2 && !p.isAppliance() {
+			f.free = max(0, f.free-0.05*f.size-min(0.02*f.size, 16<<20))
+			estimated = true
+		}
+	}
+	if estimated {
+		p.reading.Found("The free space of ext file systems assumes that 5 %% are reserved for root. With includeAllDisks in snmpd.conf it is exact.")
+	}
+	return err
+}
+
+// readAvailable gives the bytes that an ordinary user can still write, by mount point.
+func (p *Poll) readAvailable(ctx context.Context) (map[string]float64, error) {
+	rows, err := p.client.Walk(ctx, columns(dskEntry, 2, 6, 7, 13, 14)...)
+	available := map[string]float64{}
+	for _, row := range rows {
+		name := series.LabelValue(row.Cells[0].Text())
+		total, _ := row.Cells[1].Number()
+		kibibytes, known := row.Cells[2].Number()
+		low, _ := row.Cells[3].Count()
+		high, wide := row.Cells[4].Count()
+		switch {
+		case known && total > 0 && total < 1<<31-1: // BSD counts below zero once root uses its reserve
+			available[name] = max(kibibytes, 0) * 1024
+		case wide && total != 0:
+			available[name] = (float64(high)*(1<<32) + float64(low)) * 1024
+		}
+	}
+	return available, err
+}
