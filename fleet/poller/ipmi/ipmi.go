@@ -62,7 +62,9 @@ func (p *prober) Poll(ctx context.Context, r *kind.Reading) error {
 			}
 		}
 		read("hardware", func() error { return readHardware(ctx, c, state.Hardware) })
+		unreadBefore := len(r.Inventory.GetUnread())
 		read("sensors", func() error { return p.readSensors(ctx, c, &state) })
+		state.Partial = len(r.Inventory.GetUnread()) > unreadBefore
 		read("event_log", func() error { return p.readLog(ctx, c, r) })
 		if drawn, err := c.GetDCMIPowerReading(ctx); err == nil && drawn.PowerMeasurementActive { // many controllers lack it
 			state.Watts = new(float64(drawn.CurrentPower))

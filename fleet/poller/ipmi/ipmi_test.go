@@ -233,3 +233,19 @@ func TestDamagedAnswersEndInAnErrorAtWorst(t *testing.T) {
 	}
 	polls.Wait()
 }
+
+func TestAPulledSupplyKeepsAlerting(t *testing.T) {
+	t.Parallel()
+	s := start(t, discrete(1, 8, "PS1", 0)+discrete(2, 8, "PS2", 0, 3)+discrete(3, 8, "PS3", 0)+discrete(4, 8, "PS4"))
+	p := kindtest.Open(t, ipmi.Kind(), s.device("lab", "labpass"))
+	poll(t, p)
+	s.stop()
+	s.run(discrete(1, 8, "PS1", 0) + discrete(2, 8, "PS2") + discrete(3, 8, "PS3") + discrete(4, 8, "PS4"))
+	for range 2 {
+		got := kindtest.Values(poll(t, p))
+		_, listed := got["warren_component_failing PS4"]
+		if got["warren_component_failing PS2"] != 2 || got["warren_component_failing PS3"] != 1 || listed {
+			t.Errorf("got %v", got)
+		}
+	}
+}

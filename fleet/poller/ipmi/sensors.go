@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/bougou/go-ipmi/pkg/client"
@@ -129,9 +130,12 @@ func partOf(s types.Sensor, reading *sensor.GetSensorReadingResponse) (p server.
 			p.Health, p.Detail = server.Warning, "beyond a non-critical threshold"
 		}
 	default:
-		p.Health, p.Detail, present = discrete(s, reading.ActiveStates.TrueEvents())
+		present = discrete(&p, s, reading.ActiveStates.TrueEvents())
 	}
-	return p, present && (p.Kind != server.System || p.Health > server.OK)
+	if s.EventReadingType == redundancy {
+		p.Covers = p.Kind
+	}
+	return p, present && (p.Kind != server.System || p.Health > server.OK || p.Unlisted != "")
 }
 
 // valueOf is a reading in degrees Celsius or revolutions a minute; nil for any other.
@@ -151,28 +155,32 @@ func valueOf(s types.Sensor, raw uint8) *float64 {
 	}
 }
 
-// states are the offsets of a discrete sensor by what they mean, as masks.
-type states struct{ present, warning, failed uint16 }
+// states are the offsets of a discrete sensor by what they mean, as masks. present is
+// the offset that tells that the part is there, if there is one.
+type states struct{ present, healthy, warning, failed uint16 }
+
+// redundancy is the reading type of a sensor that watches a group of parts.
+const redundancy types.EventReadingType = 0x0b
 
 // statesOf follows tables 42-2 and 42-3 of IPMI 2.0. It is false for a sensor whose states
 // mean what its maker likes.
 func statesOf(t types.SensorType, r types.EventReadingType) (s states, known bool) {
 	if r == types.EventReadingTypeSensorSpecific {
 		s, known = map[types.SensorType]states{
-			types.SensorTypeProcessor:   {present: 0x80, warning: 0x1500, failed: 0xa7f},
-			types.SensorTypePowerSupply: {present: 0x01, warning: 0x64, failed: 0x1a},
-			types.SensorTypePowerUnit:   {warning: 0x80, failed: 0x70},
-			types.SensorTypeMemory:      {warning: 0x230, failed: 0x48e},
-			types.SensorTypeDriveSlot:   {present: 0x01, warning: 0x124, failed: 0x42},
-			types.SensorTypeBattery:     {warning: 0x01, failed: 0x02},
+			types.SensorTypeProcessor:   {present: 0x80, healthy: 0x280, warning: 0x1500, failed: 0x87f},
+			types.SensorTypePowerSupply: {present: 0x01, healthy: 0x81, warning: 0x64, failed: 0x1a},
+			types.SensorTypePowerUnit:   {healthy: 0x03, warning: 0x8c, failed: 0x70},
+			types.SensorTypeMemory:      {healthy: 0x141, warning: 0x230, failed: 0x48e},
+			types.SensorTypeDriveSlot:   {present: 0x01, healthy: 0x19, warning: 0x1a4, failed: 0x42},
+			types.SensorTypeBattery:     {healthy: 0x04, warning: 0x01, failed: 0x02},
 		}[t]
 		return s, known
 	}
 	s, known = map[types.EventReadingType]states{
-		0x04: {warning: 0x02},               // predictive failure
-		0x05: {warning: 0x02},               // limit exceeded
-		0x07: {warning: 0x12, failed: 0x6c}, // severity
-		0x0b: {warning: 0xde, failed: 0x20}, // redundancy
+		0x04:       {healthy: 0x01, warning: 0x02},                // predictive failure
+		0x05:       {healthy: 0x01, warning: 0x02},                // limit exceeded
+		0x07:       {healthy: 0x181, warning: 0x12, failed: 0x6c}, // severity
+		redundancy: {healthy: 0x01, warning: 0xde, failed: 0x20},
 	}[r]
 	return s, known
 }
@@ -187,14 +195,21 @@ func (s states) health(active uint16) server.Health {
 	return server.OK
 }
 
-func discrete(s types.Sensor, offsets []uint8) (_ server.Health, detail string, present bool) {
+// discrete fills in the health of p by the offsets that are set, and tells whether p is there.
+func discrete(p *server.Part, s types.Sensor, offsets []uint8) (present bool) {
 	meaning, known := statesOf(s.SensorType, s.EventReadingType)
 	var active uint16
 	var words []string
 	for _, offset := range offsets {
-		if active |= 1 << offset; meaning.health(1<<offset) > server.OK {
+		state := uint16(1) << offset
+		active |= state
+		if meaning.health(state) > server.OK {
 			words = append(words, s.EventString(offset))
+		} else if meaning.healthy&state == 0 {
+			p.Unlisted = cmp.Or(p.Unlisted, strconv.Itoa(int(offset)))
 		}
 	}
-	return meaning.health(active), strings.Join(words, ", "), known && (meaning.present == 0 || active != 0)
+	p.Health = meaning.health(active)
+	p.Detail = strings.Join(words, ", ")
+	return known && (meaning.present == 0 || active != 0)
 }

@@ -1,6 +1,7 @@
 package ipmi_test
 
 import (
+	"context"
 	"fmt"
 	"net"
 	"os"
@@ -8,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"warren/fleet/poller/kind/kindtest"
@@ -30,6 +32,7 @@ esac
 type sim struct {
 	t            *testing.T
 	dir, address string
+	stop         func()
 }
 
 func hexOf(b []byte) string { return strings.TrimSpace(fmt.Sprintf("% #x", b)) }
@@ -90,7 +93,6 @@ func start(t *testing.T, equipment string) *sim {
 	s := &sim{t: t, dir: t.TempDir(), address: kindtest.FreeAddress(t)}
 	s.write("chassis", chassis)
 	s.write("power", "1\n")
-	s.write("bmc.emu", "mc_setbmc 0x20\nmc_add 0x20 0 no-device-sdrs 0x23 9 8 0x9f 0x1291 0xf02 persist_sdr\nsel_enable 0x20 1000 0x0a\n"+equipment+"mc_enable 0x20\n")
 	s.write("lan.conf", fmt.Sprintf(`name "bmc"
 set_working_mc 0x20
 startlan 1
@@ -103,14 +105,27 @@ chassis_control "%s/chassis 0x20"
 user 2 true "lab" "labpass" admin 10 md5
 user 3 true "reader" "labpass" user 10 md5
 `, strings.Replace(s.address, ":", " ", 1), s.dir))
-	cmd := exec.CommandContext(t.Context(), "ipmi_sim", "-n", "-c", "lan.conf", "-f", "bmc.emu", "-s", s.dir)
+	s.run(equipment)
+	return s
+}
+
+// run starts the controller, without any state from an earlier run.
+func (s *sim) run(equipment string) {
+	t := s.t
+	t.Helper()
+	s.write("bmc.emu", "mc_setbmc 0x20\nmc_add 0x20 0 no-device-sdrs 0x23 9 8 0x9f 0x1291 0xf02 persist_sdr\nsel_enable 0x20 1000 0x0a\n"+equipment+"mc_enable 0x20\n")
+	ctx, kill := context.WithCancel(t.Context())
+	cmd := exec.CommandContext(ctx, "ipmi_sim", "-n", "-c", "lan.conf", "-f", "bmc.emu", "-s", t.TempDir())
 	cmd.Dir, cmd.Stdout, cmd.Stderr = s.dir, t.Output(), t.Output()
+	s.stop = sync.OnceFunc(func() {
+		kill()
+		_ = cmd.Wait() // it has been killed
+	})
+	t.Cleanup(s.stop)
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = cmd.Wait() }) // the test's context has killed it
 	waittest.Until(t, "ipmi_sim answers", func() bool { return s.command("mc", "info").Run() == nil })
-	return s
 }
 
 func (s *sim) write(name, text string) {

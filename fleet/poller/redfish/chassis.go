@@ -10,7 +10,6 @@ import (
 
 	"github.com/tidwall/gjson"
 
-	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet/poller/internal/server"
 )
 
@@ -27,6 +26,12 @@ func (v *visit) readChassis(ctx context.Context, system gjson.Result, thermal, p
 	}
 	thermal.note(err)
 	power.note(err)
+	for _, chassis := range all {
+		power.rollups = append(power.rollups, power.part(server.System, "Chassis "+text(chassis, "Id"), chassis))
+		for _, battery := range chassis.Get("Oem.Hp*.SmartStorageBattery").Array() { // it keeps the caches of HPE's RAID controllers
+			power.addRated(server.Battery, "Storage battery", battery, "")
+		}
+	}
 	sensors := make([]func() ([]gjson.Result, error), len(all))
 	for i, chassis := range all {
 		sensors[i] = sync.OnceValues(func() ([]gjson.Result, error) { return v.collection(ctx, chassis.Get("Sensors")) })
@@ -56,7 +61,7 @@ func (v *visit) older(ctx context.Context, chassis gjson.Result, name string, s 
 // add adds the resources that are present, with a reading where that is not nil.
 func (s *section) add(kind string, resources []gjson.Result, reading func(gjson.Result) *float64) {
 	for _, r := range resources {
-		if p := part(kind, cmp.Or(name(r), text(r, "DeviceName")), r); present(r) {
+		if p := s.part(kind, cmp.Or(name(r), text(r, "DeviceName")), r); present(r) {
 			if reading != nil {
 				p.Reading = reading(r)
 			}
@@ -82,6 +87,7 @@ func (v *visit) readThermal(ctx context.Context, chassis gjson.Result, readSenso
 	if thermal, ok := v.older(ctx, chassis, "Thermal", s); ok {
 		s.add(server.Fan, thermal.Get("Fans").Array(), rpm)
 		s.add(server.Temperature, thermal.Get("Temperatures").Array(), celsius)
+		s.addRedundancy(thermal.Get("Redundancy"), server.Fan)
 		return
 	}
 	subsystem, err := v.follow(ctx, chassis.Get("ThermalSubsystem"))
@@ -101,6 +107,7 @@ func (v *visit) readThermal(ctx context.Context, chassis gjson.Result, readSenso
 	}
 	s.add(server.Fan, fans, rpm)
 	s.add(server.Temperature, temperatures, celsius)
+	s.addRedundancy(subsystem.Get("FanRedundancy"), server.Fan)
 }
 
 // readPower takes the draw of the first chassis that gives one, since another may lie within it.
@@ -108,8 +115,9 @@ func (v *visit) readPower(ctx context.Context, chassis gjson.Result, readSensors
 	if power, ok := v.older(ctx, chassis, "Power", s); ok {
 		s.watts = cmp.Or(s.watts, number(power, "PowerControl.0.PowerConsumedWatts", "PowerControl.PowerConsumedWatts", "PowerConsumedWatts"))
 		s.add(server.Supply, power.Get("PowerSupplies").Array(), nil)
+		s.addRedundancy(power.Get("Redundancy"), server.Supply)
 		// A server has dozens of voltages, so only a wrong one is worth a line.
-		s.add(server.System, slices.DeleteFunc(power.Get("Voltages").Array(), func(r gjson.Result) bool { return part("", "", r).Health <= server.OK }), nil)
+		s.add(server.System, slices.DeleteFunc(power.Get("Voltages").Array(), func(r gjson.Result) bool { return !unwell(s.part("", "", r)) }), nil)
 		if len(power.Get("PowerSupplies").Array()) > 0 || link(chassis.Get("PowerSubsystem")) == "" {
 			return
 		}
@@ -119,6 +127,7 @@ func (v *visit) readPower(ctx context.Context, chassis gjson.Result, readSensors
 	supplies, err := v.collection(ctx, subsystem.Get("PowerSupplies"))
 	s.note(err)
 	s.add(server.Supply, supplies, nil)
+	s.addRedundancy(subsystem.Get("PowerSupplyRedundancy"), server.Supply)
 	metrics, err := v.follow(ctx, chassis.Get("EnvironmentMetrics"))
 	if s.watts = cmp.Or(s.watts, number(metrics, "PowerWatts.Reading")); s.watts != nil {
 		return
@@ -132,65 +141,4 @@ func (v *visit) readPower(ctx context.Context, chassis gjson.Result, readSensors
 	if s.watts == nil {
 		s.note(err)
 	}
-}
-
-// readStorage reads the drives of a system. A collection that is linked but not there
-// means that the controller does not see them.
-func (v *visit) readStorage(ctx context.Context, system gjson.Result, s *section) {
-	var drives []gjson.Result
-	for _, property := range []string{"Storage", "SimpleStorage"} {
-		page, err := v.follow(ctx, system.Get(property))
-		if statusOf(err) == http.StatusNotFound {
-			continue
-		}
-		controllers, unread := v.members(ctx, page)
-		s.note(cmp.Or(err, unread))
-		for _, controller := range controllers {
-			listed, err := v.each(ctx, controller.Get("Drives").Array())
-			s.note(err)
-			drives = slices.Concat(drives, listed, controller.Get("Devices").Array())
-		}
-		if len(drives) > 0 || s.err != nil {
-			break
-		}
-	}
-	for _, d := range v.smartArrayDrives(ctx, system, s) {
-		serial := text(d, "SerialNumber")
-		if serial == "" || !slices.ContainsFunc(drives, func(other gjson.Result) bool { return text(other, "SerialNumber") == serial }) {
-			drives = append(drives, d)
-		}
-	}
-	for _, d := range drives {
-		// Many makers give all drives the same name.
-		p := part(server.Disk, cmp.Or(text(d, "PhysicalLocation.PartLocation.ServiceLabel", "Location"), name(d)), d)
-		p.Disk = &fleetv1.Disk{
-			Model: text(d, "Model"), Serial: text(d, "SerialNumber"), SizeBytes: cmp.Or(amount(d, "CapacityBytes", 1), amount(d, "CapacityMiB", 1<<20)),
-			Rotational: text(d, "MediaType") == "HDD",
-		}
-		if d.Get("FailurePredicted").Type == gjson.True {
-			p.Health, p.Detail = max(p.Health, server.Warning), "its failure is predicted"
-		} else if p.Health > server.OK {
-			p.Detail = "the management controller gives its health as " + p.Health.String()
-		}
-		if present(d) {
-			s.parts = append(s.parts, p)
-		}
-	}
-}
-
-// smartArrayDrives reads those behind HPE's RAID controllers, which iLO 4 and older firmware of
-// iLO 5 list nowhere else.
-func (v *visit) smartArrayDrives(ctx context.Context, system gjson.Result, s *section) (drives []gjson.Result) {
-	storage, err := v.follow(ctx, system.Get("Oem.Hp*.Links.SmartStorage"))
-	if statusOf(err) == http.StatusNotFound {
-		return nil
-	}
-	controllers, unread := v.collection(ctx, storage.Get("Links.ArrayControllers"))
-	s.note(cmp.Or(err, unread))
-	for _, controller := range controllers {
-		listed, err := v.collection(ctx, controller.Get("Links.PhysicalDrives"))
-		s.note(err)
-		drives = append(drives, listed...)
-	}
-	return drives
 }

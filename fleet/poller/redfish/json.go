@@ -5,8 +5,6 @@ import (
 	"strings"
 
 	"github.com/tidwall/gjson"
-
-	"warren/fleet/poller/internal/server"
 )
 
 // text is the first of the properties that is a text or a number, and not blank.
@@ -41,18 +39,3 @@ func amount(v gjson.Result, path string, unit float64) uint64 {
 func link(v gjson.Result) string { return text(v, `\@odata\.id`) }
 
 func name(v gjson.Result) string { return text(v, "Name", "FanName", "Id", "MemberId") }
-
-// present is false for a part that is absent or disabled.
-func present(v gjson.Result) bool {
-	state := strings.ToLower(text(v, "Status.State"))
-	return v.IsObject() && state != "absent" && state != "disabled"
-}
-
-func healthOf(word string) server.Health {
-	return map[string]server.Health{"ok": server.OK, "warning": server.Warning, "critical": server.Failed}[strings.ToLower(word)]
-}
-
-// part describes a resource with a Status.
-func part(kind, name string, v gjson.Result) server.Part {
-	return server.Part{Kind: kind, Name: name, Health: max(healthOf(text(v, "Status.Health")), healthOf(text(v, "Status.HealthRollup")))}
-}

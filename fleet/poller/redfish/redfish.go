@@ -63,9 +63,13 @@ type prober struct {
 
 // section is what one goroutine of a poll has read.
 type section struct {
-	name  string
+	name string
+	// off says that the server is switched off.
+	off   bool
 	parts []server.Part
-	watts *float64
+	// rollups sum up the health of other parts. One is reported only if none of those explains it.
+	rollups []server.Part
+	watts   *float64
 	// err is the first thing that could not be read.
 	err error
 }
@@ -84,7 +88,10 @@ func (p *prober) Poll(ctx context.Context, r *kind.Reading) error {
 	if len(systems) > 1 {
 		r.Found("The controller has %d systems. This is the first; for another, end the target with its path, as in %s.", len(systems), link(systems[1]))
 	}
-	thermal, power, storage := &section{name: "sensors"}, &section{name: "power"}, &section{name: "disks"}
+	off := powerOf(system) == "off"
+	thermal := &section{name: "sensors", off: off}
+	power := &section{name: "power", off: off}
+	storage := &section{name: "disks", off: off}
 	var entries []server.Entry
 	var unlogged error
 	var reading sync.WaitGroup
@@ -93,18 +100,24 @@ func (p *prober) Poll(ctx context.Context, r *kind.Reading) error {
 	v.readChassis(ctx, system, thermal, power)
 	reading.Wait()
 
-	state := server.State{Power: powerOf(system), Watts: power.watts, Parts: summaries(system), Hardware: &fleetv1.Hardware{
+	state := server.State{Power: powerOf(system), Watts: power.watts, Parts: power.summaries(system), Hardware: &fleetv1.Hardware{
 		Vendor: cmp.Or(text(system, "Manufacturer"), text(v.root, "Vendor")), Model: text(system, "Model"), Serial: text(system, "SerialNumber", "SKU"),
 		Firmware: text(system, "BiosVersion"), Cpu: text(system, "ProcessorSummary.Model"),
 		Cores: uint32(amount(system, "ProcessorSummary.LogicalProcessorCount", 1)), MemoryBytes: amount(system, "MemorySummary.TotalSystemMemoryGiB", 1<<30),
 	}}
+	storage.parts = append(storage.parts, unexplained(storage.rollups, storage.parts)...)
 	for _, s := range []*section{power, thermal, storage} {
 		if state.Parts = append(state.Parts, s.parts...); s.err != nil {
+			state.Partial = true
 			r.Unread(s.name, s.err)
 			r.Found("Not all of its %s could be read: %v.", s.name, s.err)
 		}
 	}
+	state.Parts = append(state.Parts, unexplained(power.rollups, state.Parts)...)
 	p.reporter.Report(r, state)
+	if word := text(system, "PowerState"); word != "" && state.Power == "" {
+		server.Problem(r, kind.Unlisted("power state", word))
+	}
 	r.Inventory.Hostname = kind.Text(text(system, "HostName"))
 	if tag := text(system, "SKU"); tag != "" && strings.HasPrefix(text(system, "Manufacturer"), "Dell") {
 		r.Inventory.Equipment.Description = kind.Text("Service tag " + tag)
@@ -139,13 +152,13 @@ func powerOf(system gjson.Result) string {
 }
 
 // summaries are the health of a system as a whole, of its processors and of its memory.
-func summaries(system gjson.Result) []server.Part {
-	parts := []server.Part{part(server.System, "System", system)}
+func (s *section) summaries(system gjson.Result) []server.Part {
+	parts := []server.Part{s.part(server.System, "System", system)}
 	if v := system.Get("ProcessorSummary"); v.Get("Status").IsObject() && present(v) {
-		parts = append(parts, part(server.Processor, "Processors", v))
+		parts = append(parts, s.part(server.Processor, "Processors", v))
 	}
 	if v := system.Get("MemorySummary"); v.Get("Status").IsObject() && present(v) {
-		parts = append(parts, part(server.Memory, "Memory", v))
+		parts = append(parts, s.part(server.Memory, "Memory", v))
 	}
 	return parts
 }

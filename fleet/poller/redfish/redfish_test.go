@@ -83,7 +83,7 @@ func TestSubsystemsAndSensors(t *testing.T) {
 		"~/Thermal":   `{"Fans": >~/Fans}`, "~/Power": `{"PowerSupplies": >~/Supplies}`, "~/Metrics": `{"PowerWatts": {"Reading": 310.5}}`,
 		"~/Fans":     `{"Members": [>~/Fan]}`,
 		"~/Fan":      `{"Name": "Fan", "SpeedPercent": {"Reading": 45, "SpeedRPM": 2200}, "Status": {"Health": "Warning"}}`,
-		"~/Supplies": `{"Members": [{"Id": "1", "Name": "PSU", "Status": {"Health": "Critical"}}, {"Id": "2", "Status": {"State": "Absent", "Health": "Critical"}}]}`,
+		"~/Supplies": `{"Members": [{"Id": "1", "Name": "PSU", "Status": {"Health": "Critical"}}, {"Id": "2", "Status": {"State": "Absent", "Health": "Warning"}}]}`,
 		"~/Sensors":  `{"Members": [{"Id": "v", "ReadingType": "Voltage", "Reading": 12}], "Members@odata.nextLink": "~/More"}`,
 		"~/More":     `{"Members": [{"Id": "t", "Name": "Inlet", "ReadingType": "Temperature", "Reading": 21, "Status": {"Health": "OK"}}]}`,
 	})

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 
 	fleetv1 "warren/api/warren/fleet/v1"
@@ -37,13 +38,18 @@ const (
 	Battery     = "battery"
 	Temperature = "temperature"
 	Disk        = "disk"
+	Array       = "array"
 )
 
-// Part is one that is present and enabled.
+// Part is one that is present and enabled, or whose absence is a fault.
 type Part struct {
 	Kind, Name string
 	Health     Health
 	Detail     string
+	// Unlisted is a state that it reports, and that is not known to be healthy or otherwise.
+	Unlisted string
+	// Covers is the kind of the parts that it is made of, for an array or a redundancy group.
+	Covers string
 	// Reading is in degrees Celsius for a Temperature and in revolutions a minute for a Fan;
 	// nil where there is none.
 	Reading *float64
@@ -58,12 +64,16 @@ type State struct {
 	Power string
 	Watts *float64
 	Parts []Part
+	// Partial says that some of the parts could not be read.
+	Partial bool
 }
 
 // Reporter reports the polls of one server. The zero value is ready.
 type Reporter struct {
 	// failing are the parts that were not well when their health was last known.
 	failing map[string]bool
+	// pullable are the supplies, fans and disks as they were last seen, by name.
+	pullable map[string]Part
 }
 
 // Report adds s to r.
@@ -80,16 +90,14 @@ func (rep *Reporter) Report(r *kind.Reading, s State) {
 		r.Add(series.PowerWatts, *s.Watts)
 		r.Found("It draws %.0f W.", *s.Watts)
 	}
-	taken, counts, failing := map[string]int{}, map[string]int{}, map[string]bool{}
+	counts, failing := map[string]int{}, map[string]bool{}
 	var silent []string
 	r.Omitted["component"] = max(0, len(s.Parts)-maxParts)
-	for _, p := range s.Parts[:min(len(s.Parts), maxParts)] {
-		p.Name, p.Detail = series.LabelValue(cmp.Or(kind.Text(p.Name), p.Kind)), kind.Text(p.Detail)
-		for name := p.Name; taken[p.Name] > 0; p.Name = series.LabelValue(fmt.Sprintf("%s #%d", name, taken[name])) {
-			taken[name]++
-		}
-		taken[p.Name]++
+	s.Parts = named(s.Parts[:min(len(s.Parts), maxParts)])
+	for _, p := range s.Parts {
 		counts[p.Kind]++
+	}
+	for _, p := range slices.Concat(s.Parts, rep.removedParts(s)) {
 		switch p.add(r); {
 		case p.Health > OK:
 			failing[p.Name] = true
@@ -104,9 +112,27 @@ func (rep *Reporter) Report(r *kind.Reading, s State) {
 	r.Found("Temperatures: %d. Fans: %d. Power supplies: %d. Disks: %d.", counts[Temperature], counts[Fan], counts[Supply], counts[Disk])
 }
 
+// named makes the texts of parts safe to show, and gives no two of them the same name.
+func named(parts []Part) (out []Part) {
+	taken := map[string]int{}
+	for _, p := range parts {
+		p.Name = series.LabelValue(cmp.Or(kind.Text(p.Name), p.Kind))
+		p.Detail = kind.Text(p.Detail)
+		for name := p.Name; taken[p.Name] > 0; p.Name = series.LabelValue(fmt.Sprintf("%s #%d", name, taken[name])) {
+			taken[name]++
+		}
+		taken[p.Name]++
+		out = append(out, p)
+	}
+	return out
+}
+
 func finite(v *float64) bool { return v != nil && !math.IsNaN(*v) && !math.IsInf(*v, 0) }
 
 func (p Part) add(r *kind.Reading) {
+	if p.Unlisted != "" {
+		Problem(r, kind.Unlisted(p.Name+": state", p.Unlisted))
+	}
 	if p.Kind == Disk {
 		d := cmp.Or(p.Disk, &fleetv1.Disk{})
 		d.Name, d.Model, d.Serial, d.HealthDetail = p.Name, kind.Text(d.GetModel()), kind.Text(d.GetSerial()), p.Detail
@@ -118,7 +144,11 @@ func (p Part) add(r *kind.Reading) {
 	}
 	e := r.Inventory.GetEquipment()
 	e.Components = append(e.Components, &fleetv1.Component{Kind: p.Kind, Name: p.Name, Health: p.Health.String(), Detail: p.Detail})
-	if p.Health != Unknown {
+	switch {
+	case p.Health == Unknown:
+	case p.Kind == Array:
+		r.AddBool(series.ArrayDegraded, p.Health > OK, "array", p.Name)
+	default:
 		r.Add(series.ComponentFailing, float64(p.Health-OK), "component", p.Name)
 	}
 	switch {
@@ -128,4 +158,11 @@ func (p Part) add(r *kind.Reading) {
 	case p.Kind == Fan:
 		r.Add(series.FanRPM, *p.Reading, "fan", p.Name)
 	}
+}
+
+// Problem reports a state whose meaning is not known. It is called after Report.
+func Problem(r *kind.Reading, text string) {
+	r.Problem(kind.Warning, text)
+	r.Found("It reports: %s.", text)
+	r.Inventory.Equipment.Faults = append(r.Inventory.Equipment.Faults, kind.Text(text))
 }
