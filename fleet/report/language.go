@@ -73,6 +73,7 @@ func (l Language) word(english string) string {
 		"yes": "ja", "no": "nein", "critical": "kritisch", "warning": "Warnung", "ok": "in Ordnung", "unknown": "unbekannt", "private": "privat",
 		"nothing yet": "noch nichts gemeldet", "not asked": "nicht gefragt", "not shared": "nicht freigegeben",
 		"switch": "Switch", "printer": "Drucker", "ups": "USV", "storage": "Speicher", "server": "Server", "vm": "VM",
+		"router": "Router", "firewall": "Firewall", "access point": "Access Point", "pdu": "Stromverteiler",
 		"sensor": "Sensor", "service": "Dienst", "other": "Sonstiges",
 	}[english]; known {
 		return german
@@ -102,6 +103,7 @@ var ruleTitles = [...][3]string{
 	{"BatteryLow", "Battery low", "Batterie fast leer"},
 	{"BatteryBad", "Battery worn out", "Batterie verschlissen"},
 	{"ComponentFailing", "Hardware fault", "Hardwarefehler"},
+	{"DeviceProblem", "The device reports a problem", "Das Gerät meldet ein Problem"},
 	{"UplinkDown", "Network link down", "Netzwerkverbindung ausgefallen"},
 	{"UplinkErrors", "Errors on a network link", "Fehler auf einer Netzwerkverbindung"},
 	{"CriticalMessage", "Critical message from the device", "Kritische Meldung des Geräts"},

@@ -38,7 +38,7 @@ func agentlessFields() []field {
 		return inv.value("string", func(i *inventory) ref.Val { return types.String(get(i.GetEquipment())) })
 	}
 	return []field{
-		{"class", "switch, printer, ups, storage, server, vm, sensor, service or other; computer for a member", value{"string", Summary, func(d *Device) ref.Val {
+		{"class", "switch, router, firewall, access point, printer, ups, pdu, storage, server, vm, sensor, service or other; computer for a member", value{"string", Summary, func(d *Device) ref.Val {
 			return nonZero(types.String(classOf(d)))
 		}}},
 		{"firmware", "short for hardware.firmware", within(inv, (*inventory).GetHardware).text((*fleetv1.Hardware).GetFirmware)},

@@ -52,13 +52,13 @@ func pollersOf(device *fleetv1.Machine) string {
 
 func polled(m *fleetv1.Machine) bool { return fleet.SourceOf(m.GetId()) != "" }
 
-// switchRank is 2 for a switch, 1 for an SNMP device with links that may be one, such as a Linux
-// bridge, and 0 for anything else.
+// switchRank is 2 for a switch, a router or a firewall, 1 for an SNMP device with links that may
+// forward too, such as a Linux bridge or an access point, and 0 for anything else.
 func switchRank(m *fleetv1.Machine) int {
 	switch r := m.GetPolled().GetRecord(); {
-	case r.GetClass() == "switch":
+	case slices.Contains([]string{"switch", "router", "firewall"}, r.GetClass()):
 		return 2
-	case r.GetKind() == "snmp" && len(m.GetPolled().GetLinks()) > 0 && slices.Contains([]string{"server", "other", ""}, r.GetClass()):
+	case r.GetKind() == "snmp" && len(m.GetPolled().GetLinks()) > 0 && slices.Contains([]string{"access point", "server", "other", ""}, r.GetClass()):
 		return 1
 	}
 	return 0

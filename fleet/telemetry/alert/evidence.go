@@ -34,6 +34,8 @@ type subject struct {
 	exists string
 	// gone is there when the thing was removed.
 	gone string
+	// whole is 1 while what the things of a polled device are parts of is degraded.
+	whole string
 	// section is the part of the inventory that finds the things.
 	section string
 	// removable tells that a thing which nothing mentions has been removed.
@@ -49,7 +51,7 @@ func subjectOf(metric string) subject {
 	case series.CertificateRemaining, series.CertificateUnreadable:
 		return subject{read: series.CertificateRemaining, exists: series.CertificateUnreadable, section: "certificates", removable: true}
 	case series.DiskFailing:
-		return subject{read: metric, section: "disk_health", removable: true}
+		return subject{read: metric, whole: series.ArrayDegraded, section: "disk_health", removable: true}
 	case series.ArrayDegraded:
 		return subject{read: metric, section: "arrays", removable: true}
 	case series.BackupAge:
@@ -91,7 +93,7 @@ func (r *runner) find(ctx context.Context, each *rule.Rule, nodes, devices map[s
 	f := &findings{metric: each.Metrics[0], subject: subjectOf(each.Metrics[0]), values: map[string]map[string]map[string]float64{}, overtaken: map[string]bool{}}
 	all := maps.Clone(nodes)
 	maps.Copy(all, devices)
-	for _, name := range []string{series.Settled, series.Omitted, series.SectionUnreadable, f.metric, f.read, f.exists, f.gone} {
+	for _, name := range []string{series.Settled, series.Omitted, series.SectionUnreadable, f.metric, f.read, f.exists, f.gone, f.whole} {
 		m, known := series.LookupBuiltIn(name)
 		if !known || f.values[name] != nil {
 			continue

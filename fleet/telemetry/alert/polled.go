@@ -123,6 +123,10 @@ func (f *findings) judgePoll(in *instance) verdict {
 	switch {
 	case f.metric == series.InterfaceUp && read && value == 0 && !f.has(f.exists, in.Node, thing):
 		return unread // the port is still down, and only the memory that it is an uplink is lost
+	case f.metric == series.DeviceProblem && !read && (len(f.values[series.SectionUnreadable][in.Node]) > 0 || f.values[series.Omitted][in.Node]["series"] > 0):
+		return unread
+	case f.metric == series.DiskFailing && !read && slices.Contains(slices.Collect(maps.Values(f.values[f.whole][in.Node])), 1):
+		return unread // pulling a failed disk does not mend its array
 	case read, f.has(f.read, in.Node, thing), onlyWhileWrong(f.metric) && f.metric != series.PrinterFault:
 		return recovered
 	case len(f.values[series.Omitted][in.Node])+len(f.values[series.SectionUnreadable][in.Node]) > 0,

@@ -87,6 +87,53 @@ func TestOnlyAGoodPollEndsAnAlert(t *testing.T) {
 	})
 }
 
+func TestAProblemEndsWithTheFirstWholeReadingThatLacksIt(t *testing.T) {
+	story(t, func(t *testing.T, c *controller) {
+		d := c.device("ups")
+		for value, severity := range []string{"warning", "critical"} {
+			d.reports(reading(series.DeviceProblem, float64(value+1), "problem", "on bypass"))
+			c.pass(2*minute, "firing: ups: on bypass")
+			listed := must(c.as("ann").List(t.Context(), &fleetv1.ListAlertsRequest{})).Alerts
+			if len(listed) == 0 || listed[0].Severity != severity {
+				t.Errorf("got %v, want the severity %s", listed, severity)
+			}
+			d.reports(reading(series.SectionUnreadable, 1, "section", "apc"))
+			c.pass(5 * minute)
+			d.reports()
+			c.pass(2*minute, "resolved: ups: on bypass")
+			c.pass(20 * minute)
+		}
+	})
+}
+
+func TestAUPSThatGoesFromBatteryToOffDoesNotResolve(t *testing.T) {
+	story(t, func(_ *testing.T, c *controller) {
+		d := c.device("ups")
+		d.reports(reading(series.OnBattery, 1))
+		c.pass(minute, "firing: ups is running on its battery")
+		d.reports(reading(series.DeviceProblem, 2, "problem", "output off"))
+		c.pass(20*minute, "firing: ups: output off")
+		d.reports(reading(series.OnBattery, 1))
+		c.pass(2*minute, "resolved: ups: output off")
+		d.reports(reading(series.OnBattery, 0))
+		c.pass(2*minute, "resolved: ups is running on its battery")
+	})
+}
+
+func TestAPulledDiskAlertsUntilItIsReplaced(t *testing.T) {
+	story(t, func(_ *testing.T, c *controller) {
+		d, degraded := c.device("nas"), reading(series.ArrayDegraded, 1, "array", "one")
+		d.reports(degraded)
+		c.pass(2*minute, "firing: Array one of nas is degraded")
+		d.reports(reading(series.DiskFailing, 1, "disk", "2"), degraded)
+		c.pass(2*minute, "firing: Disk 2 of nas is failing")
+		d.reports(degraded)
+		c.pass(20 * minute)
+		d.reports(reading(series.DiskFailing, 0, "disk", "2"), degraded)
+		c.pass(2*minute, "resolved: Disk 2 of nas is failing")
+	})
+}
+
 func TestAnExpiredCertificateAlertsWhileItsDeviceIsDown(t *testing.T) {
 	story(t, func(t *testing.T, c *controller) {
 		d := c.device("shop")
@@ -194,11 +241,11 @@ func TestAFirmsOwnFileIsToldOfNewerDefaults(t *testing.T) {
 		}
 		check("[]", 0)
 		c.rules(`{alert: MachineDown, expr: warren_up == 0}`)
-		check("[]", 17)
+		check("[]", 18)
 		c.device("ups").reports(reading(series.OnBattery, 0), reading(series.BatteryLow, 0), reading(series.InterfaceUp, 1, "interface", "e0"))
-		check("[DeviceDown NoPoller OnBattery BatteryLow]", 17)
+		check("[DeviceDown NoPoller OnBattery BatteryLow]", 18)
 		c.rules(`{alert: Mains, expr: warren_on_battery==1} # without BatteryLow`)
-		check("[DeviceDown NoPoller]", 15)
+		check("[DeviceDown NoPoller]", 16)
 		header, _, _ := strings.Cut(rule.Defaults, "groups:")
 		c.roster.Documents[0].Body = []byte(header + "groups: []") // a copy from which all rules were taken
 		check("[]", 0)

@@ -86,6 +86,17 @@ func TestALinuxBridgeCountsAsASwitchAndANASDoesNot(t *testing.T) {
 	}
 }
 
+func TestARouterGroupsTheAlertsOfWhatIsBehindIt(t *testing.T) {
+	for _, class := range []string{"router", "firewall", "access point"} {
+		story(t, func(_ *testing.T, c *controller) {
+			c.links("edge", "till")
+			c.device("edge").Polled.Record = &fleetv1.AgentlessRecord{Kind: "snmp", Class: class}
+			c.kill(true, "edge", "till")
+			c.pass(2*minute, "firing: Switch edge is down, and 1 more behind it: till")
+		})
+	}
+}
+
 func TestASiteIsUnreachableOnlyWhenEverythingThereIsDown(t *testing.T) {
 	story(t, func(_ *testing.T, c *controller) {
 		const outage = "Site bern is unreachable: 3 devices are down: nas, printer, ups"

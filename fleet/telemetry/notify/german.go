@@ -96,6 +96,7 @@ func germanRules() map[string][2]string {
 		"BatteryLow":             {"Die Batterie von {device} ist fast leer", "Fahren Sie die angeschlossenen Geräte jetzt herunter, sofern sie nicht geladen wird."},
 		"BatteryBad":             {"Die Batterie von {device} ist verschlissen oder defekt", "Tauschen Sie die Batterie aus."},
 		"ComponentFailing":       {"{thing} von {device} meldet einen Fehler", "Prüfen Sie das Teil und seine Kabel."},
+		"DeviceProblem":          {"{device} meldet ein Problem: {thing}", "Suchen Sie die Ursache im Protokoll oder in der Verwaltungsoberfläche des Geräts."},
 		"UplinkDown":             {"Uplink {thing} von {device} ist getrennt", "Prüfen Sie das Kabel und die Gegenstelle."},
 		"UplinkErrors":           {"Uplink {thing} von {device} hat {value} Fehler pro Sekunde", "Tauschen Sie Kabel oder Transceiver."},
 		"CriticalMessage":        {"{device} hat eine kritische Trap- oder Protokollmeldung gesendet", events},

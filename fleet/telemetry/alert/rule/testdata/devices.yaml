@@ -147,6 +147,28 @@ tests:
               summary: 'PSU2 of a has failed'
               action: 'Check the part and its cables, and replace it if the fault stays.'
 
+  - name: problems
+    interval: 1m
+    input_series:
+      - series: warren_device_problem{node="a", device="a", problem="on bypass"}
+        values: _ 1 stale
+      - series: warren_device_problem{node="a", device="a", problem="output off"}
+        values: _ 2 stale
+    alert_rule_test:
+      - {eval_time: 0m, alertname: DeviceProblem}
+      - eval_time: 1m
+        alertname: DeviceProblem
+        exp_alerts:
+          - exp_labels: {severity: warning, node: a, device: a, problem: on bypass}
+            exp_annotations:
+              summary: 'a: on bypass'
+              action: 'Look up the cause in the log or the management interface of the device.'
+          - exp_labels: {severity: critical, node: a, device: a, problem: output off}
+            exp_annotations:
+              summary: 'a: output off'
+              action: 'Look up the cause in the log or the management interface of the device.'
+      - {eval_time: 2m, alertname: DeviceProblem}
+
   - name: an uplink stays down after its neighbour is forgotten, and a desk's port or a disabled one is no alert
     interval: 1m
     input_series:
