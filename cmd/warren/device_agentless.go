@@ -100,6 +100,7 @@ func (d description) equipment() [][2]string {
 		{"contact", e.GetContact()},
 		{"power", commas(e.GetPower(), d.power)},
 		{"battery", d.battery},
+		{"health", onlyIf(e.GetPortsOnly(), "not monitored: only its ports are read; warren sources profiles add FILE reads more")},
 		{"faults", strings.Join(e.GetFaults(), ", ")},
 		{"ports", onlyIf(len(e.GetPorts()) > 0, fmt.Sprintf("%d of %d up; --ports lists them", up, len(e.GetPorts())))},
 		{"uplinks", mention(e.GetPorts(), func(p *fleetv1.Port) string { return onlyIf(p.GetUplink(), p.GetName()+" "+p.GetState()) })},
@@ -115,7 +116,7 @@ func supplyLevel(s *fleetv1.Supply) string {
 // while those cannot be had.
 func (d *description) readPower(ctx context.Context, c *client.Local) {
 	r, class := d.GetHit().GetRecord(), d.GetInventory().GetClass()
-	if class != "ups" && class != "server" {
+	if class != "ups" && class != "pdu" && class != "server" {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
@@ -133,11 +134,12 @@ func (d *description) readPower(ctx context.Context, c *client.Local) {
 		}
 	}
 	has := func(name string) bool { _, ok := values[name]; return ok }
+	bypassed := slices.Contains(d.GetInventory().GetEquipment().GetFaults(), "on bypass")
 	d.power = onlyIf(has("power_watts"), fmt.Sprintf("%.0f W", values["power_watts"]))
 	d.battery = cmp.Or(commas(
 		onlyIf(has("battery_ratio"), usedShare(values["battery_ratio"])+" charged"),
 		onlyIf(has("battery_remaining_seconds"), fmt.Sprintf("lasts %.0f min", values["battery_remaining_seconds"]/60)),
-		onlyIf(has("on_battery"), cmp.Or(onlyIf(values["on_battery"] > 0, "on battery"), "on mains")),
+		onlyIf(has("on_battery"), cmp.Or(onlyIf(values["on_battery"] > 0, "on battery"), onlyIf(bypassed, "on bypass"), "on mains")),
 		onlyIf(values["battery_low"] > 0, "low"), onlyIf(values["battery_bad"] > 0, "has to be replaced"),
 	), onlyIf(class == "ups", "no current reading"))
 }

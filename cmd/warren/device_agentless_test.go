@@ -16,6 +16,7 @@ func TestEquipmentIsShownAsText(t *testing.T) {
 			Record:         &fleetv1.DeviceRecord{Name: "laser", State: "offline", Agentless: &fleetv1.AgentlessRecord{Reason: "timeout"}},
 		},
 		Inventory: &fleetv1.Inventory{Equipment: &fleetv1.Equipment{
+			PortsOnly:  true,
 			Location:   "hall \x1b[2J",
 			Ports:      []*fleetv1.Port{{Name: "1", State: "down", Uplink: true}, {Name: "2", State: "up"}},
 			Neighbours: []*fleetv1.Neighbour{{Port: "1", Name: "core"}},
@@ -25,7 +26,7 @@ func TestEquipmentIsShownAsText(t *testing.T) {
 	}})
 	for _, want := range []string{
 		"reason      timeout\n", "as it last reported:\n", "hall \ufffd[2J\n", "1 of 2 up", "uplinks     1 down\n", "core on 1\n",
-		"black: 7%, low\n", "drum: unknown\n", "1 of 2 ok\n", "fan 2: unknown\n",
+		"black: 7%, low\n", "drum: unknown\n", "1 of 2 ok\n", "fan 2: unknown\n", "health      not monitored",
 	} {
 		if err != nil || !strings.Contains(out.String(), want) {
 			t.Errorf("no %q in:\n%s\n%v", want, out.String(), err)

@@ -116,6 +116,13 @@ describe("tiles", () => {
 		expect(tiles({ class: "ups" }, { on_battery: 1, battery_ratio: 0.75, battery_low: 1 })).toEqual(["Running on: battery: bad", "Battery: 75 %: bad", "Time left on battery", "Output load"]);
 		expect(tiles({ class: "ups" }, {})[0]).toBe("Running on");
 	});
+	it("of a UPS on bypass do not say mains", () => {
+		expect(tiles({ class: "ups", equipment: { faults: ["on bypass"] } }, { on_battery: 0 })[0]).toBe("Running on: bypass: warn");
+	});
+	it("of a router and a firewall count their ports", () => {
+		const first = (name: string) => tiles({ class: name, equipment: { ports: [{ state: "up" }, { state: "down" }] } }, {})[0];
+		expect([first("router"), first("firewall")]).toEqual(["Ports up: 1 of 2", "Ports up: 1 of 2"]);
+	});
 	it("of a printer deny faults only if all of it was read", () => {
 		expect(tiles({ class: "printer" }, { pages_printed: 42_976 })).toEqual(["Faults: 0", "Pages printed: 42,976"]);
 		expect(tiles({ class: "printer", unread: [{ section: "printer" }] }, {})[0]).toBe("Faults");

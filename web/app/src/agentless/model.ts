@@ -75,10 +75,17 @@ const sourceIdLength = 16;
 /** The list of a source's devices. */
 export const listOf = (s: ManySource, state?: PolledState): string => hrefWith("devices", { class: s.class, source: s.name, state });
 
+/** Other devices are behind one of these classes. */
+export const forwards = (name = ""): boolean => ["switch", "router", "firewall"].includes(name);
+
 const other = { path: "M4 7h16v10H4zM8 12h.2M12 12h4" };
 
 const icons = new Map<string, Drawing>([
 	["switch", { path: "M2.500 8h19v8h-19zM6 11v2M9.500 11v2M13 11v2M17.800 12h.2" }],
+	["router", { path: "M3 13h18v6H3zM7 13V6M17 13V6M6.500 16h.2M10 16h.2" }],
+	["firewall", { path: "M3 6h18v12H3zM3 10h18M3 14h18M9 6v4M15 6v4M12 10v4M9 14v4M15 14v4" }],
+	["access point", { path: "M4 10a11.300 11.300 0 0 1 16 0M7.500 13.500a6.400 6.400 0 0 1 9 0M12 17.500h.2" }],
+	["pdu", { path: "M2.500 8h19v8h-19zM6.500 11v2M9 11v2M15 11v2M17.500 11v2" }],
 	["printer", { path: "M7 9V4h10v5M7 17H4V9h16v8h-3M7 14h10v6H7z" }],
 	["ups", { path: "M3 7h16v10H3zM21.500 10.500v3M12 9.500 9.500 12h3L10 14.500" }],
 	["storage", { path: "M5 6c0-3.300 14-3.300 14 0s-14 3.300-14 0v12c0 3.300 14 3.300 14 0V6M5 12c0 3.300 14 3.300 14 0" }],

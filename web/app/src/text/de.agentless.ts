@@ -13,8 +13,12 @@ export const agentless: Text["agentless"] = {
 	role: "Ohne Agent",
 	classes: {
 		switch: "Switch",
+		router: "Router",
+		firewall: "Firewall",
+		"access point": "Access Point",
 		printer: "Drucker",
 		ups: "USV",
+		pdu: "Stromverteiler",
 		storage: "Speicher",
 		server: "Server",
 		vm: "Virtuelle Maschine",

@@ -67,6 +67,7 @@ const sentences: Record<string, RuleSentence> = {
 	BatteryLow: (device) => [`Die Batterie von ${device} ist fast leer`, "Fahren Sie die angeschlossenen Geräte jetzt herunter, sofern sie nicht geladen wird."],
 	BatteryBad: (device) => [`Die Batterie von ${device} ist verschlissen oder defekt`, "Tauschen Sie die Batterie aus."],
 	ComponentFailing: (device, part, value) => [`${part} von ${device} ${value >= 2 ? "ist ausgefallen" : "meldet eine Warnung"}`, "Prüfen Sie das Teil und seine Kabel, und tauschen Sie es aus, wenn der Fehler bleibt."],
+	DeviceProblem: (device, problem) => [`${device} meldet ein Problem: ${problem}`, "Suchen Sie die Ursache im Protokoll oder in der Verwaltungsoberfläche des Geräts."],
 	UplinkDown: (device, port) => [`Uplink ${port} von ${device} ist getrennt`, "Prüfen Sie das Kabel und die Gegenstelle. Wird die Verbindung nicht mehr gebraucht, deaktivieren Sie den Port."],
 	UplinkErrors: (device, port, rate) => [`Uplink ${port} von ${device} hat ${String(round(rate * 10) / 10).replace(".", ",")} Fehler pro Sekunde`, "Tauschen Sie Kabel oder Transceiver, und vergleichen Sie Geschwindigkeit und Duplex an beiden Enden."],
 	CriticalMessage: (device) => [`${device} hat eine kritische Trap- oder Protokollmeldung gesendet`, events],

@@ -6,8 +6,12 @@ export const agentless = {
 	role: "Agentless",
 	classes: {
 		switch: "Switch",
+		router: "Router",
+		firewall: "Firewall",
+		"access point": "Access point",
 		printer: "Printer",
 		ups: "UPS",
+		pdu: "PDU",
 		storage: "Storage",
 		server: "Server",
 		vm: "Virtual machine",

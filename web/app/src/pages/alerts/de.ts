@@ -79,6 +79,7 @@ export const de: Words = {
 			ComponentFailing: "Bauteil fehlerhaft",
 			CriticalMessage: "Kritische Trap- oder Protokollmeldung",
 			DeviceDown: "Gerät ohne Agent offline",
+			DeviceProblem: "Gerät meldet ein Problem",
 			DiskFailing: "Datenträger droht auszufallen",
 			DiskFillingUp: "Datenträger läuft voll",
 			DiskFull: "Datenträger voll",

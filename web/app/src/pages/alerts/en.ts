@@ -77,6 +77,7 @@ export const en = {
 			ComponentFailing: "Hardware part failing",
 			CriticalMessage: "Critical trap or log message",
 			DeviceDown: "Device without an agent offline",
+			DeviceProblem: "Device reports a problem",
 			DiskFailing: "Disk failing",
 			DiskFillingUp: "Disk filling up",
 			DiskFull: "Disk full",

@@ -18,7 +18,7 @@ export const de: Words = {
 	},
 	many: {
 		class: "Klasse",
-		classes: { computer: "Computer", server: "Server", vm: "Virtuelle Maschinen", switch: "Switches", printer: "Drucker", ups: "USV", storage: "Speicher", service: "Dienste", sensor: "Sensoren", other: "Andere" },
+		classes: { computer: "Computer", server: "Server", vm: "Virtuelle Maschinen", switch: "Switches", router: "Router", firewall: "Firewalls", "access point": "Access Points", printer: "Drucker", ups: "USV", pdu: "Stromverteiler", storage: "Speicher", service: "Dienste", sensor: "Sensoren", other: "Andere" },
 		apart: (devices) => `${devices}, in einer eigenen Liste`,
 		groupBy: "Gruppieren nach",
 		none: "ohne Angabe",

@@ -17,7 +17,7 @@ export const en = {
 	},
 	many: {
 		class: "Class",
-		classes: { computer: "Computers", server: "Servers", vm: "Virtual machines", switch: "Switches", printer: "Printers", ups: "UPS", storage: "Storage", service: "Services", sensor: "Sensors", other: "Others" },
+		classes: { computer: "Computers", server: "Servers", vm: "Virtual machines", switch: "Switches", router: "Routers", firewall: "Firewalls", "access point": "Access points", printer: "Printers", ups: "UPS", pdu: "PDUs", storage: "Storage", service: "Services", sensor: "Sensors", other: "Others" },
 		apart: (devices: string) => `${devices}, in a list of their own`,
 		groupBy: "Group by",
 		none: "not given",

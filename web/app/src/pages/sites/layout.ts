@@ -1,3 +1,4 @@
+import { forwards } from "../../agentless/model";
 import type { MapLink, MapNode } from "../../gen/map_pb";
 
 export const boxHeight = 46;
@@ -32,7 +33,7 @@ interface Branch {
 }
 
 const byName = new Intl.Collator("en", { numeric: true }).compare;
-const isSwitch = (n: MapNode): boolean => n.class === "switch";
+const isSwitch = (n: MapNode): boolean => forwards(n.class);
 
 /** A tree for each connected part. Its root is the switch with the most switches beside it. */
 function treesOf(nodes: MapNode[], links: MapLink[]): { trees: Branch[]; spare: MapLink[]; loose: MapNode[] } {

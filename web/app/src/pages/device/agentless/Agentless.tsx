@@ -1,6 +1,6 @@
 import { Tabs } from "radix-ui";
 import { type ReactElement, type ReactNode, useState } from "react";
-import { type Listed, manyClasses } from "../../../agentless/model";
+import { forwards, type Listed, manyClasses } from "../../../agentless/model";
 import { ClassMark, PolledBadge } from "../../../agentless/parts";
 import { TestDialog } from "../../../agentless/Trial";
 import { AlertList } from "../../../alerts/AlertList";
@@ -54,7 +54,7 @@ export default function Agentless({ device: d, named = d.id, wanted }: { device:
 	const ports = equipment && <PortsView device={d} equipment={equipment} moment={moment} />;
 	const tabs = {
 		health: t.fleet.health,
-		...(ports && kind !== "switch" && { ports: t.ports.title }),
+		...(ports && !forwards(kind) && { ports: t.ports.title }),
 		charts: t.charts.title,
 		events: t.events.title,
 		...(inventory && { inventory: t.inventory.title }),
@@ -151,7 +151,7 @@ export default function Agentless({ device: d, named = d.id, wanted }: { device:
 										</Empty>
 									</Card>
 								) : (
-									readings(<Condition device={d} described={described} inventory={inventory} moment={current ? { ...moment, at: 0n } : moment} ports={kind === "switch" && ports} />)
+									readings(<Condition device={d} described={described} inventory={inventory} moment={current ? { ...moment, at: 0n } : moment} ports={forwards(kind) && ports} />)
 								)
 							}
 						</Answer>
@@ -199,6 +199,7 @@ function Condition(props: { device: Listed; described: DescribeResponse; invento
 	const availability = useAvailability(moment.device);
 	const readings = answer.data ?? new Readings(ofDevice);
 	const gaps = [
+		...(inventory.equipment?.portsOnly ? [w.portsOnly] : []),
 		...inventory.unread.map((u) => t.agentless.unread(word(t.inventory.sections, u.section), u.reason || u.cause)),
 		...readings.all("series_omitted").flatMap(([kind, n]) => (n > 0 ? w.omitted(n, kind) : [])),
 		...(readings.cut > 0 ? [w.notShown(readings.cut)] : []),

@@ -1,3 +1,4 @@
+import { forwards } from "../../../agentless/model";
 import type { Inventory, Supply } from "../../../gen/inventory_pb";
 import { figure, type Unit } from "../../../lib/units";
 import { word } from "../../../text/word";
@@ -17,6 +18,9 @@ export interface Figure {
 /** What a class is expected to report, and is said to lack where it does not. */
 const expected: Record<string, string[]> = {
 	switch: ["ports"],
+	router: ["ports"],
+	firewall: ["ports"],
+	pdu: ["watts"],
 	printer: ["faults", "pages"],
 	ups: ["mains", "battery", "runtime", "load"],
 	server: ["power", "health", "watts"],
@@ -41,6 +45,7 @@ export function figuresOf(i: Inventory, r: DeviceReadings, [day, month]: (number
 	const sockets = ports.some((p) => p.physical) ? ports.filter((p) => p.physical) : ports;
 	const uplinksDown = ports.filter((p) => p.uplink && p.state === "down").length;
 	const [onBattery, low, bad] = [r.get("on_battery"), r.get("battery_low") === 1, r.get("battery_bad") === 1];
+	const bypassed = faults.includes("on bypass");
 	const health = ["failed", "warning", "ok"].find((h) => components.some((c) => c.health === h));
 	const unrated = components.filter((c) => toneOfHealth(c.health) === "").length;
 	const failing = i.disks.filter((d) => d.health === "failing").length;
@@ -53,14 +58,14 @@ export function figuresOf(i: Inventory, r: DeviceReadings, [day, month]: (number
 	const all: Record<string, Figure> = {
 		state: { what: t.common.state, big: i.vm && word(t.vm.states, i.vm.state), tone: i.vm?.state === "unknown" ? "warn" : undefined },
 		size: { what: t.agentless.details.size, big: i.vm?.size || undefined },
-		mains: { what: w.supply, big: when(onBattery !== undefined, onBattery ? w.onBattery : w.onMains), tone: onBattery ? "bad" : undefined },
+		mains: { what: w.supply, big: when(onBattery !== undefined, onBattery ? w.onBattery : bypassed ? w.onBypass : w.onMains), tone: onBattery ? "bad" : bypassed ? "warn" : undefined },
 		battery: { ...gauge(t.charts.panels.battery, r.get("battery_ratio")), tone: low || bad ? "bad" : "", more: [low && w.batteryLow, bad && w.batteryBad].filter(Boolean).join(" · ") },
 		runtime: { what: w.runtime, big: of(r.get("battery_remaining_seconds"), "seconds") },
 		load: gauge(t.charts.panels.output, r.highest("output_load_ratio")),
 		power: { what: w.power, big: when(power !== "", word(t.inventory.states, power)), tone: power === "off" ? "warn" : undefined },
 		health: { what: t.fleet.health, big: health && word(w.healths, health), tone: toneOfHealth(health), more: when(unrated > 0, w.unrated(unrated)) },
-		watts: { what: i.class === "server" ? w.draw : t.charts.panels.power, big: of(r.get("power_watts"), "watts") },
-		ports: { what: w.portsUp, big: when(i.class === "switch" && ports.length > 0, w.outOf(sockets.filter((p) => p.state === "up").length, sockets.length)), ...(uplinksDown > 0 && { tone: "bad", more: w.uplinksDown(uplinksDown) }) },
+		watts: { what: i.class === "server" || i.class === "pdu" ? w.draw : t.charts.panels.power, big: of(r.get("power_watts"), "watts") },
+		ports: { what: w.portsUp, big: when(forwards(i.class) && ports.length > 0, w.outOf(sockets.filter((p) => p.state === "up").length, sockets.length)), ...(uplinksDown > 0 && { tone: "bad", more: w.uplinksDown(uplinksDown) }) },
 		poe: { what: "PoE", big: of(poe, "watts"), ratio: poe !== undefined && budget ? poe / budget : undefined, more: budget ? w.budget(figure(budget, "watts", decimal)) : undefined },
 		faults: { what: w.faults, big: when(faults.length > 0 || (i.class === "printer" && i.unread.length === 0), String(faults.length)), tone: faults.length > 0 ? "bad" : undefined },
 		pages: { what: w.pages, big: r.get("pages_printed")?.toLocaleString(decimal === "," ? "de" : "en") },
