@@ -53,7 +53,8 @@ func TestWhatDfCallsFullIsFull(t *testing.T) {
 	needtest.Root(t)
 	needtest.Programs(t, "snmpd", "mkfs.ext4", "mount")
 	mount := fullFilesystem(t)
-	for config, tolerance := range map[string]float64{"includeAllDisks 1%": 0, "# the reserve is estimated": 0.02} {
+	// An estimate has to stay above the 95 % of DiskFull.
+	for config, tolerance := range map[string]float64{"includeAllDisks 1%": 0, "# the reserve is estimated": 0.04} {
 		address := kindtest.FreeAddress(t)
 		snmptest.Snmpd(t, address, "rocommunity public 127.0.0.1", config)
 		r := mustPoll(t, kindtest.Open(t, Kind(), kindtest.Device{Target: address}))

@@ -115,7 +115,10 @@ func (c *Client) Fetch(ctx context.Context, r *kind.Reading, read func(body io.R
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{DNSDone: func(httptrace.DNSDoneInfo) { c.ended(resolving) }})
 	at, method := c.URL, c.Method
 	for range maxRedirects + 1 {
-		status, next, err := c.exchange(ctx, method, at, read)
+		status, next, err := c.exchange(ctx, method, at, true, read)
+		if status == 0 && refusedLocally(err, "unexpected message") {
+			status, next, err = c.exchange(ctx, method, at, false, read)
+		}
 		if next != nil {
 			if at = next; method != http.MethodHead && status < http.StatusTemporaryRedirect {
 				method = http.MethodGet
@@ -140,7 +143,7 @@ func (c *Client) ended(phase int) {
 }
 
 // exchange makes one request. next is where to go on.
-func (c *Client) exchange(ctx context.Context, method string, at *url.URL, read func(io.Reader) error) (status int, next *url.URL, err error) {
+func (c *Client) exchange(ctx context.Context, method string, at *url.URL, renegotiate bool, read func(io.Reader) error) (status int, next *url.URL, err error) {
 	conn, hangUp, err := c.source.Dialer.Connect(ctx, "tcp", net.JoinHostPort(at.Hostname(), port(at)))
 	if err != nil {
 		return 0, nil, err
@@ -148,7 +151,12 @@ func (c *Client) exchange(ctx context.Context, method string, at *url.URL, read 
 	defer hangUp()
 	c.ended(connecting)
 	if at.Scheme == "https" {
-		if conn, err = kind.Handshake(ctx, conn, c.tls); err != nil {
+		if renegotiate {
+			conn, err = kind.Handshake(ctx, conn, c.tls)
+		} else {
+			conn, err = handshakeOnce(ctx, conn, c.tls)
+		}
+		if err != nil {
 			return 0, nil, err
 		}
 		c.ended(handshaking)
