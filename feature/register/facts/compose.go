@@ -149,7 +149,7 @@ func classOf(s *fleetv1.DeviceSummary) string {
 func KindOf(s *fleetv1.DeviceSummary) string {
 	hardware := s.GetInventory().GetHardware()
 	switch class := classOf(s); {
-	case class == "switch":
+	case class == "switch", class == "router", class == "firewall", class == "access point":
 		return "network device"
 	case class == "printer", class == "service", class == "server":
 		return class
