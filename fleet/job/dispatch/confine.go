@@ -17,12 +17,18 @@ func (r *reading) hides(v *seen, m *machine, e *results.Entry) bool {
 	if !r.scope.Confined() {
 		return false
 	}
-	// A standing job that a machine has left by its move is not its new customer's business, not
-	// even the withdrawal, which comes after the move.
-	if scope := v.GetScope(); scope != nil && !m.In(scope) && r.scope.HidesPastSince(r.world.roster.Machine(m.hex), v.GetCreated()) {
+	// A job that a move has ended on a machine is not its new customer's business, not even the
+	// withdrawal or the refusal that comes after the move.
+	if r.scope.HidesPastSince(r.world.roster.Machine(m.hex), v.GetCreated()) && job.Lasting(v.Manifest) && !r.goesOn(v, m) {
 		return true
 	}
 	return !r.scope.HasCustomer(r.customerOf(v, m, e))
+}
+
+// goesOn tells whether a job that lasts still covers a machine, and its author may run it there.
+func (r *reading) goesOn(v *seen, m *machine) bool {
+	author := r.world.members.Known[[32]byte(v.GetAuthor())]
+	return (v.GetScope() == nil || m.In(v.GetScope())) && r.world.members.MayRun(author, m.ID, v.GetUser())
 }
 
 // confine takes the customers that the reader may not be shown out of a job. It counts only the
