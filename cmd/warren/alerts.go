@@ -121,7 +121,8 @@ func (a *app) printAlerts(r *fleetv1.ListAlertsResponse, started map[string][]re
 			where = cmp.Or(where, count(uint64(n)+uint64(one.GetMoreMachines()), cmp.Or(onlyIf(one.GetCause() != "", "device"), "machine")))
 		}
 		rows = append(rows, []string{
-			one.GetId(), alertState(one), one.GetSeverity(), one.GetName(), dash(where), clock(millis(one.GetSince())), dash(alertSummary(one)),
+			one.GetId(), alertState(one), one.GetSeverity(), one.GetName(), dash(where), clock(millis(one.GetSince())),
+			dash(alertSummary(one) + prefixed("; silenced until ", clock(millis(one.GetSilencedUntil())))),
 		})
 	}
 	switch {
@@ -152,7 +153,7 @@ func alertState(one *fleetv1.Alert) string {
 	case state == "resolved":
 		return commas(state+" at "+clock(millis(one.GetResolvedAt())), one.GetResolvedReason())
 	case one.GetSilencedUntil() != 0:
-		return state + ", silenced by " + one.GetSilencedBy() + " until " + clock(millis(one.GetSilencedUntil()))
+		return state + ", silenced by " + one.GetSilencedBy()
 	case one.GetAcknowledgedBy() != "":
 		return state + ", acknowledged by " + one.GetAcknowledgedBy()
 	case one.GetStale():

@@ -12,7 +12,6 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/api/warren/fleet/v1/fleetv1connect"
-	"warren/fleet"
 	"warren/node/client"
 	"warren/node/fault"
 )
@@ -74,8 +73,9 @@ wins. With --device, say what holds there and why.`,
 				return err
 			}
 			rules := slices.DeleteFunc(r.GetRules(), func(one *fleetv1.RuleThreshold) bool {
-				alert, _ := fleet.SensorLimit(one.GetRule())
-				return len(args) > 0 && !strings.EqualFold(one.GetRule(), args[0]) && (alert == "" || !strings.EqualFold(alert, args[0]))
+				alert, _, _ := strings.Cut(one.GetRule(), ":")
+				ofAlert := len(args) > 0 && one.GetSensorLimit() && strings.EqualFold(alert, args[0])
+				return len(args) > 0 && !strings.EqualFold(one.GetRule(), args[0]) && !ofAlert
 			})
 			if len(args) > 0 && len(rules) == 0 {
 				return fault.New(fault.NotFound, "no alert rule is named %q", args[0]).Try("warren alerts thresholds")

@@ -10,7 +10,6 @@ import (
 	"github.com/spf13/cobra"
 
 	warrenv1 "warren/api/warren/v1"
-	"warren/mesh/identity"
 	"warren/node/client"
 	"warren/node/fault"
 )
@@ -27,7 +26,7 @@ type bulkApproval struct {
 func (b *bulkApproval) addTo(a *app, cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.BoolVar(&b.all, "all", false, "approve all waiting devices, without comparing their words")
-	f.StringVar(&b.customer, "customer", "", "with --all: only those of this customer")
+	f.StringVar(&b.customer, "customer", "", "with --all: only those of the customer with this code")
 	f.StringVar(&b.invite, "invite", "", "with --all: only those that came with this invite")
 	f.BoolVar(&b.dry, "dry-run", false, "with --all: list them, approve none")
 	_ = cmd.RegisterFlagCompletionFunc("customer", a.completeCustomer) // the flag exists
@@ -49,7 +48,7 @@ func (b *bulkApproval) checkArgs(cmd *cobra.Command, args []string) error {
 }
 
 func (b *bulkApproval) selects(p *warrenv1.PendingClaim) bool {
-	return (b.customer == "" || identity.SameCustomer(b.customer, p.GetCustomer())) && strings.HasPrefix(p.GetInvite(), strings.ToLower(b.invite))
+	return (b.customer == "" || strings.EqualFold(b.customer, p.GetCustomer())) && strings.HasPrefix(p.GetInvite(), strings.ToLower(b.invite))
 }
 
 type bulkMachineJSON struct {

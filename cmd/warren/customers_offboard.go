@@ -38,18 +38,19 @@ type endedItemJSON struct {
 
 func mutes(it *endedItem) bool { return it.GetKind() == "window" || it.GetKind() == "silence" }
 
-// mutedWords says what a window or a silence mutes, by whom and until when. It is empty for
-// other items.
-func mutedWords(it *endedItem) string {
-	if !mutes(it) {
-		return ""
+// sayMuted says what each window and silence among items mutes, by whom and until when.
+func (a *app) sayMuted(items []*endedItem) {
+	for _, it := range items {
+		if !mutes(it) {
+			continue
+		}
+		when := "until " + cmp.Or(clock(millis(it.GetUntil())), "it resolves")
+		if it.GetEvery() != "" {
+			length := span(time.Duration(it.GetDurationMs()) * time.Millisecond)
+			when = fmt.Sprintf("for %s on the schedule %s, without an end", length.String(), printable(it.GetEvery()))
+		}
+		a.say("The %s %q of %s mutes %s %s.", it.GetKind(), printable(it.GetName()), printable(it.GetAuthor()), cmp.Or(some(it.GetTargets(), 0), "alerts"), when)
 	}
-	when := "until " + cmp.Or(clock(millis(it.GetUntil())), "it resolves")
-	if it.GetEvery() != "" {
-		length := span(time.Duration(it.GetDurationMs()) * time.Millisecond)
-		when = fmt.Sprintf("for %s on the schedule %s, without an end", length.String(), it.GetEvery())
-	}
-	return fmt.Sprintf("mutes %s %s (set by %s)", cmp.Or(some(it.GetTargets(), 0), "alerts"), when, it.GetAuthor())
 }
 
 func endedItemsJSON(items []*endedItem) []endedItemJSON {
@@ -234,10 +235,8 @@ func (a *app) showEnding(plan *customerv1.Offboarding) error {
 	if slices.ContainsFunc(plan.GetItems(), func(it *endedItem) bool { return it.GetKind() == "secret" }) {
 		a.say("The export has no passwords. Hand the secrets over first: %s secrets --customer %s", a.self(), plan.GetCode())
 	}
-	for _, it := range slices.Concat(plan.GetItems(), plan.GetLeft()) {
-		if mutes(it) && !a.json {
-			a.say("The %s %q %s.", it.GetKind(), printable(it.GetName()), printable(mutedWords(it)))
-		}
+	if !a.json {
+		a.sayMuted(slices.Concat(plan.GetItems(), plan.GetLeft()))
 	}
 	for _, it := range plan.GetLeft() {
 		name := printable(it.GetName())

@@ -206,6 +206,10 @@ func newInvites(a *app) *cobra.Command {
 			slices.SortStableFunc(r.GetInvites(), openFirst)
 			heading := []string{"ID", "STATE", "ROLE", "INVITED BY", "USED", "EXPIRES", "TAGS"}
 			placed := slices.ContainsFunc(r.GetInvites(), func(i *warrenv1.InviteInfo) bool { return i.GetCustomer() != "" })
+			unapproved := slices.ContainsFunc(r.GetInvites(), func(i *warrenv1.InviteInfo) bool { return !i.GetApproval() })
+			if unapproved {
+				heading = slices.Insert(heading, len(heading)-1, "APPROVAL")
+			}
 			if placed {
 				heading = slices.Insert(heading, len(heading)-1, "CUSTOMER", "SITE")
 			}
@@ -220,9 +224,11 @@ func newInvites(a *app) *cobra.Command {
 				if i.GetLasting() {
 					used, end = fmt.Sprint(i.GetUsed()), "never"
 				}
-				role := withSupport(i.GetRole(), i.GetSupport()) + onlyIf(!i.GetApproval(), ", no approval")
 				row := []string{
-					i.GetId(), i.GetState(), role, i.GetInviter(), used, end, dash(strings.Join(i.GetTags(), ", ")),
+					i.GetId(), i.GetState(), withSupport(i.GetRole(), i.GetSupport()), i.GetInviter(), used, end, dash(strings.Join(i.GetTags(), ", ")),
+				}
+				if unapproved {
+					row = slices.Insert(row, len(row)-1, cmp.Or(onlyIf(i.GetApproval(), "needed"), "no approval"))
 				}
 				if placed {
 					row = slices.Insert(row, len(row)-1, dash(i.GetCustomer()), dash(i.GetSite()))

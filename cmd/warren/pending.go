@@ -130,9 +130,9 @@ is the name or ID of the machine, or the person's name, as in warren pending.
 With --for, the machine and its technician are let in for that long, counted
 from now. Then their sessions end by themselves. The end cannot be put off.
 
-After a silent install nobody has seen the words. --all lists the waiting devices
-by invite, and asks whether you expect them. It leaves out technicians, gateways,
-controllers and private machines, and any machine that comes after the list.`,
+After a silent install nobody has seen the words. --all lists the waiting
+devices by invite, and asks whether you expect them. It leaves out technicians,
+gateways, controllers, private machines, and any machine that comes later.`,
 		Example: "  warren approve 1a2b3c4d\n  warren approve web-1 --yes\n  warren approve printer-firm --for 4h\n  warren approve --all --customer acme",
 		Args:    bulk.checkArgs,
 		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {

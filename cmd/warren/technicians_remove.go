@@ -136,7 +136,7 @@ func (r *technicianRemoval) handOver(ctx context.Context, c *client.Local, who *
 		case it.GetNote() == "approval":
 			r.say("Took over %s. It waits for the approval of another admin.", what)
 		case it.GetKind() != "policy":
-			r.say("Took over %s%s.", what, printable(prefixed(", which ", mutedWords(it))))
+			r.say("Took over %s.", what)
 		}
 	}
 	if stopped > 0 {
@@ -177,7 +177,7 @@ func (a *app) sayStanding(name string, all *customerv1.Offboarding, unknown erro
 		"link":     "cannot be taken over; make a new one with warren invite",
 	}
 	rows := mapped(append(workIn(all), all.GetLeft()...), func(it *endedItem) []string {
-		detail := cmp.Or(mutedWords(it), it.GetDetail())
+		detail := it.GetDetail()
 		if it.GetUser() != "" {
 			detail += ", as " + it.GetUser() + " on " + some(it.GetTargets(), 0)
 		}
@@ -187,6 +187,7 @@ func (a *app) sayStanding(name string, all *customerv1.Offboarding, unknown erro
 		a.say("These stop without %s:", name)
 		a.sayEach(layOut(rows, 0))
 	}
+	a.sayMuted(workIn(all))
 }
 
 // sayWhatStops warns whoever revokes a technician in another way than by technicians remove.

@@ -37,7 +37,7 @@ func (f *File) Warnings(written ...string) []string {
 		watchesPresence = watchesPresence || r.Alert != "" && slices.Contains(r.Metrics, series.Up)
 	}
 	if !watchesPresence {
-		out = append(out, "no alert reads warren_up: this file replaces the default rules, so machines that are down will not be reported; warren alerts rules add keeps them")
+		out = append(out, "no alert reads warren_up: this file replaces the default rules, so machines that are down will not be reported")
 	}
 	return out
 }
