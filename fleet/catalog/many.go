@@ -219,7 +219,10 @@ func (s *deviceSet) observe(p Poll) {
 			values = append(values, latestValue{unique.Make(Text(l[1])), one.GetValue()})
 		}
 	}
-	if samples := samplesOf(p); len(samples)+len(values) > 0 || online && len(d.values) > 0 {
+	// A poller that has just started has no values either, so they end only once the sensor has
+	// spoken again without them.
+	ended := online && len(d.values) > 0 && at > summary.GetReadings().GetTime()+peerMargin.Milliseconds()
+	if samples := samplesOf(p); len(samples)+len(values) > 0 || ended {
 		summary.Readings, d.values = readingsOf(samples, at), values
 	}
 	s.publish(d)

@@ -70,10 +70,22 @@ func TestLatestValuesEndWithThoseOfASensorThatIsOnline(t *testing.T) {
 		c := first(t).withBroker("a")
 		c.report("web", 1, 0, sensor("a", "1"))
 		value := &agentlessv1.Series{Name: "warren_sensor_value", Labels: []string{"name", "t"}, Value: -18}
-		for _, values := range [][]*agentlessv1.Series{{value}, nil} {
-			time.Sleep(time.Second)
-			c.Observe(Poll{Time: time.Now(), Poll: &agentlessv1.Poll{Device: sensorID("a"), State: agentlessv1.PollState_POLL_STATE_ONLINE, Series: values}})
-			same(t, "values", len(c.describedSummary(sensorID("a")).GetReadings().GetValues()), len(values))
+		const between = 5 * time.Minute
+		for _, step := range []struct {
+			what   string
+			series []*agentlessv1.Series
+			quiet  time.Duration
+			want   int
+		}{
+			{"after a report", []*agentlessv1.Series{value}, 0, 1},
+			{"from a new poller that has not heard it yet", nil, between, 1},
+			{"after a report without it", nil, 0, 0},
+		} {
+			time.Sleep(between)
+			c.Observe(Poll{Time: time.Now(), Poll: &agentlessv1.Poll{
+				Device: sensorID("a"), State: agentlessv1.PollState_POLL_STATE_ONLINE, Series: step.series, QuietMs: new(uint64(step.quiet.Milliseconds())),
+			}})
+			same(t, "values "+step.what, len(c.describedSummary(sensorID("a")).GetReadings().GetValues()), step.want)
 		}
 	})
 }
