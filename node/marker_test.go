@@ -351,7 +351,7 @@ func TestNobodySeesAnotherCustomer(t *testing.T) {
 
 	before := p.counts()
 	agree(t, p.hq, anna, p.join(p.hq, "zebra-2", "--customer", marker, "--tag", "web", "--site", "Zebra Docks"), p.join(p.hq, "zebra-3", "--customer", marker, "--role", "technician"))
-	p.hq.prints("zebra-2", "job", "show", p.words.byName["job"][2])
+	p.hq.prints("zebra-2", "--json", "job", "show", p.words.byName["job"][2]) // the table names only five machines of a state
 	if after := p.counts(); after != before {
 		t.Errorf("anna counted %s, and once zebra has grown %s", before, after)
 	}
