@@ -97,6 +97,7 @@ func (js *Jobs) draftFor(ctx context.Context, spec *jobv1.Spec, direct bool, sel
 		return nil, err
 	}
 	d.Work = withoutNeedlessForce(d.Work, selection.polled)
+	d.Passwords = passwordsOf(d.Work, selection.polled, js.machine.Trust())
 	if d.admit(selection.devices, selection.polled); len(d.Polled) > 0 {
 		if err := job.CheckPolled(d.Manifest, d.Work); err != nil {
 			return nil, fault.Of(jobFault(err)).Try("--at, or leave out %s", d.Polled[0].GetName())

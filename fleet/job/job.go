@@ -67,18 +67,22 @@ type Draft struct {
 	// Customers has, for some targets, the code of the customer that they have to stay with.
 	Customers map[identity.NodeID]string
 	Secrets   map[string]string
+	Passwords Passwords
 }
 
 // Sign completes the draft and signs it.
 func (d Draft) Sign(key ed25519.PrivateKey) (*Job, error) {
 	m, work := proto.CloneOf(d.Manifest), proto.CloneOf(d.Work)
 	work.Secrets = slices.Sorted(maps.Keys(d.Secrets))
+	SetAuthor(m, key.Public().(ed25519.PublicKey))
+	err := d.Passwords.seal(work.GetAction(), sealPurpose(m))
+	if err != nil {
+		return nil, err
+	}
 	signed := &jobv1.SignedJob{}
-	var err error
 	if signed.Work, err = (proto.MarshalOptions{Deterministic: true}).Marshal(work); err != nil {
 		return nil, invalid("its text is not UTF-8")
 	}
-	SetAuthor(m, key.Public().(ed25519.PublicKey))
 	hash := sha256.Sum256(signed.GetWork())
 	m.WorkHash = hash[:]
 	if signed.Targets, err = d.leaves(sealPurpose(m)); err != nil {

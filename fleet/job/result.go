@@ -63,7 +63,7 @@ func Of(a *jobv1.Amount, targets int) int {
 func Flags(a *jobv1.Action) (words []string) {
 	for _, name := range slices.Sorted(maps.Keys(a.GetOptions())) {
 		switch value := a.GetOptions()[name]; {
-		case strings.Contains(name, "."): // a file and its hash, which would fill the line
+		case strings.Contains(name, "."): // a file and its hash, or sealed passwords, which would fill the line
 		case value == "true":
 			words = append(words, "--"+name)
 		default:

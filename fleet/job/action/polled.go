@@ -43,7 +43,13 @@ func checkSet(a *jobv1.Action) error {
 	if len(a.GetArgs()) == 0 || slices.ContainsFunc(a.GetArgs(), func(arg string) bool { return !strings.Contains(arg, "=") }) {
 		return errors.New("settings are given as KEY=VALUE, such as interval=60")
 	}
-	if err := checkShape(a); err != nil {
+	var sealed []string
+	for name := range a.GetOptions() {
+		if strings.HasPrefix(name, job.PasswordsOption) {
+			sealed = append(sealed, name)
+		}
+	}
+	if err := checkShape(a, sealed...); err != nil {
 		return err
 	}
 	return checkPairs(a.GetArgs())

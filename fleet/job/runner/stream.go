@@ -101,7 +101,12 @@ func (d *desk) give(ready []*order) {
 		}
 		group := groups[o.book]
 		if w := o.book.job.Work; group == nil {
-			group = &agentlessv1.OrderGroup{Action: job.PolledAction(w), Args: w.GetAction().GetArgs(), Options: w.GetAction().GetOptions()}
+			args, err := o.book.job.PolledArgs(d.runner.cfg.Key)
+			if err != nil {
+				d.conclude(o, outcome(denied, "warren sensors set, with the password", "%s", err), "", d.runner.now())
+				continue
+			}
+			group = &agentlessv1.OrderGroup{Action: job.PolledAction(w), Args: args, Options: w.GetAction().GetOptions()}
 			groups[o.book], d.out.Start = group, append(d.out.Start, group)
 			poke(d.toSend)
 		}

@@ -123,8 +123,9 @@ func (c *settings) send(ctx context.Context) (string, error) {
 			return "", err
 		}
 	}
-	if c.secret {
-		done += " A password is not kept as a desired setting, but this job has it as it was typed."
+	sealed := len(c.order.Options) > 0 // the only options of this action are sealed passwords
+	if c.secret && !sealed {
+		done += " The job was made before it was known that this is a password, so it has the password as it was typed."
 	}
 	return done, nil
 }

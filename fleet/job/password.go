@@ -1,0 +1,88 @@
+package job
+
+import (
+	"cmp"
+	"crypto/ed25519"
+	"encoding/base64"
+	"errors"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	jobv1 "warren/api/warren/job/v1"
+	"warren/mesh/identity"
+)
+
+// PasswordsOption and a poller's NodeID name an option of SensorSet. It has the passwords among
+// the settings, as Secrets that are sealed to that poller, in base64. Older pollers refuse it.
+const PasswordsOption = "passwords."
+
+// hiddenPassword stands in the arguments of SensorSet where a password was.
+const hiddenPassword = "[secret]"
+
+// Passwords says which settings of a SensorSet only pollers may read.
+type Passwords struct {
+	// Keys are those of the settings, in lower case.
+	Keys []string
+	// Pollers are node keys.
+	Pollers []ed25519.PublicKey
+}
+
+// seal moves the passwords from the arguments of a to its options.
+func (p Passwords) seal(a *jobv1.Action, purpose string) error {
+	passwords := map[string]string{}
+	for i, arg := range a.GetArgs() {
+		key, value, _ := strings.Cut(arg, "=")
+		if value != "" && slices.Contains(p.Keys, strings.ToLower(key)) {
+			passwords[key] = value
+			a.Args[i] = key + "=" + hiddenPassword
+		}
+	}
+	if len(passwords) == 0 {
+		return nil
+	}
+	if len(p.Pollers) == 0 {
+		return invalid("the sensor has no poller to which its password could be sealed")
+	}
+	encoded, err := proto.Marshal(&jobv1.Secrets{Values: passwords})
+	if err != nil {
+		return invalid("a password is not UTF-8")
+	}
+	a.Options = map[string]string{}
+	for _, poller := range p.Pollers {
+		sealed, err := identity.Seal(poller, purpose, encoded)
+		if err != nil {
+			return err
+		}
+		a.Options[PasswordsOption+identity.NodeIDOf(poller).String()] = base64.StdEncoding.EncodeToString(sealed)
+	}
+	return nil
+}
+
+// ErrPasswordSealed is for a job that another author has signed again, or that has reached
+// another poller.
+var ErrPasswordSealed = errors.New("the job has a password that this poller cannot unseal")
+
+// PolledArgs are the arguments of the job's action, with the passwords that are sealed to key.
+func (j Accepted) PolledArgs(key identity.NodeKey) ([]string, error) {
+	a := j.Work.GetAction()
+	if a.GetName() != SensorSet || len(a.GetOptions()) == 0 {
+		return a.GetArgs(), nil
+	}
+	sealed, err := base64.StdEncoding.DecodeString(a.GetOptions()[PasswordsOption+key.ID().String()])
+	if err != nil {
+		return nil, ErrPasswordSealed
+	}
+	encoded, err := key.Unseal(sealPurpose(j.Manifest), sealed)
+	passwords := &jobv1.Secrets{}
+	if err != nil || proto.Unmarshal(encoded, passwords) != nil {
+		return nil, ErrPasswordSealed
+	}
+	var args []string
+	for _, arg := range a.GetArgs() {
+		setting, value, _ := strings.Cut(arg, "=")
+		args = append(args, setting+"="+cmp.Or(passwords.GetValues()[setting], value))
+	}
+	return args, nil
+}
