@@ -49,6 +49,9 @@ systems are not entered. Files are deleted, not overwritten.`,
 		if err != nil {
 			return err
 		}
+		if r.GetDevice() != "" {
+			a.sayCustomersOf(ctx, c, r.GetDevice())
+		}
 		if a.sayFreshness(r.GetFreshness()); *dry {
 			defer a.say("Dry run: nothing was done.")
 			return a.printLost(r, true)

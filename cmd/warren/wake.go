@@ -65,6 +65,9 @@ For any other host that does not run warren, use warren gateway wake.`,
 		if err != nil {
 			return err
 		}
+		if req.GetDryRun() {
+			a.sayCustomersOf(ctx, c, req.GetSelector()...)
+		}
 		if wait || cmd.Flags().Changed("timeout") {
 			if err := a.awaitWoken(ctx, c, res.GetResults(), time.Duration(timeout)); err != nil {
 				return err
