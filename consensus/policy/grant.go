@@ -11,7 +11,7 @@ import (
 
 // Gives reports whether some grant lets a technician do more than see that
 // machines are there, now or later.
-func (p *Policy) Gives(log *trust.Log, t trust.Technician, now time.Time) bool {
+func (p *Policy) Gives(log trust.Records, t trust.Technician, now time.Time) bool {
 	who, clock := personOf(log, t), clockOf(log, now)
 	return slices.ContainsFunc(p.Grants, func(g Grant) bool {
 		inside := func(code string) bool { return g.Within.has(code) && p.inside(code, who) }

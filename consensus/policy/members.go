@@ -21,12 +21,12 @@ const Grace = 7 * 24 * time.Hour
 // Technicians, clients and final records end to the second, and a client also with its gateway.
 // until is when the answer changes by the passing of time alone; zero is never. Whoever keeps
 // the answers of a policy calls Policy.Members.
-func Members(log *trust.Log, now time.Time) (dir Directory, until time.Time) {
+func Members(log trust.Records, now time.Time) (dir Directory, until time.Time) {
 	return members(log, now, func(trust.Device) bool { return true })
 }
 
 // members lists of the machines in force those that are to be kept.
-func members(log *trust.Log, now time.Time, keep func(trust.Device) bool) (dir Directory, until time.Time) {
+func members(log trust.Records, now time.Time, keep func(trust.Device) bool) (dir Directory, until time.Time) {
 	next := func(t time.Time) {
 		if t.After(now) && (until.IsZero() || t.Before(until)) {
 			until = t

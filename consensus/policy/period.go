@@ -65,7 +65,7 @@ type Clock struct {
 	Signed time.Time
 }
 
-func clockOf(log *trust.Log, now time.Time) Clock {
+func clockOf(log trust.Records, now time.Time) Clock {
 	return Clock{Now: now, Signed: log.Signed()}
 }
 
@@ -78,13 +78,13 @@ func (c Clock) in(p Period) bool { return !c.Now.Before(p.From) && !c.Ended(p.Un
 
 // Members is the function Members for whoever keeps the answers of p: until is also when the
 // next grant begins or ends. p may be nil.
-func (p *Policy) Members(log *trust.Log, now time.Time) (dir Directory, until time.Time) {
+func (p *Policy) Members(log trust.Records, now time.Time) (dir Directory, until time.Time) {
 	dir, until = Members(log, now)
 	return dir, sooner(until, p.NextChange(log, now))
 }
 
 // NextChange is when the next grant begins or ends; zero is never. p may be nil.
-func (p *Policy) NextChange(log *trust.Log, now time.Time) (next time.Time) {
+func (p *Policy) NextChange(log trust.Records, now time.Time) (next time.Time) {
 	if !p.HasNewerWords() {
 		return next
 	}

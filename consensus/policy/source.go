@@ -60,7 +60,7 @@ func (l labelled) selectedBy(s Selector) bool {
 
 // OnSource gives the verbs that grants give a technician of log on a source at now. A nil p
 // gives none.
-func (p *Policy) OnSource(log *trust.Log, t trust.Technician, source Source, now time.Time) (verbs []Verb) {
+func (p *Policy) OnSource(log trust.Records, t trust.Technician, source Source, now time.Time) (verbs []Verb) {
 	for _, i := range p.GrantsOnSource(log, t, source, now) {
 		verbs = append(verbs, p.Grants[i].Verbs...)
 	}
@@ -68,7 +68,7 @@ func (p *Policy) OnSource(log *trust.Log, t trust.Technician, source Source, now
 }
 
 // GrantsOnSource are the places in p.Grants of those that OnSource follows from.
-func (p *Policy) GrantsOnSource(log *trust.Log, t trust.Technician, source Source, now time.Time) (out []int) {
+func (p *Policy) GrantsOnSource(log trust.Records, t trust.Technician, source Source, now time.Time) (out []int) {
 	if p == nil {
 		return nil
 	}
@@ -94,7 +94,7 @@ type person struct {
 	customer string
 }
 
-func personOf(log *trust.Log, t trust.Technician) person {
+func personOf(log trust.Records, t trust.Technician) person {
 	node, _ := log.Device(t.Node)
 	return person{t.Name, t.Admin, identity.CustomerCode(node.Customer)}
 }

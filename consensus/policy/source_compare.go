@@ -10,7 +10,7 @@ import (
 // CompareSources is Compare for the sources that there are, at one moment. A source has no
 // sessions, so only two rights can differ: "read", which any verb but ping gives, and run. Admins
 // have both without a grant.
-func CompareSources(before, after *Policy, log *trust.Log, sources []Source, now time.Time) (c Comparison) {
+func CompareSources(before, after *Policy, log trust.Records, sources []Source, now time.Time) (c Comparison) {
 	for _, t := range log.Technicians() {
 		if t.Admin || !InForce(t, now) {
 			continue

@@ -15,21 +15,6 @@ type Visibility interface {
 	Device(Device) bool
 }
 
-// Only is the log as somebody may be shown it. Other customers' machines, the technicians who
-// work from those, and their sites are missing from every look-up and list, as if they had never
-// been. Controllers are always there, but without what tells of a hidden customer.
-//
-// It costs nothing to make, and is for showing alone: it still has all statements, and nothing
-// may be verified against it or appended to it.
-func (l *Log) Only(v Visibility) *Log {
-	part := *l
-	part.whole, part.visible = l, v
-	return &part
-}
-
-// Hides tells that the log comes from Only.
-func (l *Log) Hides() bool { return l.whole != nil }
-
 // show gives a record of the whole log as it may be shown.
 func (l *Log) show(d Device) (_ Device, shown bool) {
 	switch {

@@ -22,7 +22,7 @@ func TestOnlyLeavesOtherCustomersOut(t *testing.T) {
 	}
 	l := add(t, branches(t), device(ben+100, "laptop"), ann)
 	l = amend(t, l, ann, member(box, of("globex"), named("router")), member(ben+100, of("globex")), member(hub, of("globex"), tagged("rack")), member(cam, of("acme")))
-	list := func(l *trust.Log) string {
+	list := func(l trust.Shown) string {
 		var out []string
 		for d := range l.Devices() {
 			out = append(out, fmt.Sprint(d.Name, "/", d.Customer, d.Tags))
@@ -46,15 +46,15 @@ func TestOnlyLeavesOtherCustomersOut(t *testing.T) {
 	}
 
 	part, router := l.Only(sees{customer: "acme"}), find(t, l, box)
-	for what, found := range map[string]func(*trust.Log) bool{
-		"name":        func(l *trust.Log) bool { _, ok := l.DeviceByName("router"); return ok },
-		"former name": func(l *trust.Log) bool { _, ok := l.FormerlyNamed("box"); return ok },
-		"all names":   func(l *trust.Log) bool { return l.Names()[router.ID] != nil },
-		"key":         func(l *trust.Log) bool { _, ok := l.DeviceByKey(router.Key); return ok },
-		"address":     func(l *trust.Log) bool { _, ok := l.DeviceByAddress(router.IPv4); return ok },
-		"site":        func(l *trust.Log) bool { _, ok := l.Site("bern"); return ok },
-		"gateways":    func(l *trust.Log) bool { return len(l.Gateways("bern")) > 0 },
-		"technician":  func(l *trust.Log) bool { _, ok := l.TechnicianByName("ben"); return ok },
+	for what, found := range map[string]func(trust.Records) bool{
+		"name":        func(l trust.Records) bool { _, ok := l.DeviceByName("router"); return ok },
+		"former name": func(l trust.Records) bool { _, ok := l.FormerlyNamed("box"); return ok },
+		"all names":   func(l trust.Records) bool { return l.Names()[router.ID] != nil },
+		"key":         func(l trust.Records) bool { _, ok := l.DeviceByKey(router.Key); return ok },
+		"address":     func(l trust.Records) bool { _, ok := l.DeviceByAddress(router.IPv4); return ok },
+		"site":        func(l trust.Records) bool { _, ok := l.Site("bern"); return ok },
+		"gateways":    func(l trust.Records) bool { return len(l.Gateways("bern")) > 0 },
+		"technician":  func(l trust.Records) bool { _, ok := l.TechnicianByName("ben"); return ok },
 	} {
 		if !found(l) || found(part) {
 			t.Errorf("by %s, the whole log finds it: %t, and the part: %t", what, found(l), found(part))

@@ -76,7 +76,7 @@ func (s clientService) SetExpiry(ctx context.Context, req *gatewayv1.SetClientEx
 	if err != nil {
 		return nil, err
 	}
-	return &gatewayv1.SetClientExpiryResponse{Client: clientOf(st.machine.Trust(), d, st.AskAbout(ctx, []trust.Device{d}))}, nil
+	return &gatewayv1.SetClientExpiryResponse{Client: clientOf(st.machine.Shown(), d, st.AskAbout(ctx, []trust.Device{d}))}, nil
 }
 
 func checkClientLifetime(seconds int64) error {
@@ -101,7 +101,7 @@ func clientChange(id identity.NodeID, c trust.Client) []*warrenv1.MemberChange {
 	}}
 }
 
-func clientOf(log *trust.Log, d trust.Device, reports presence.ClientReports) *gatewayv1.Client {
+func clientOf(log trust.Shown, d trust.Device, reports presence.ClientReports) *gatewayv1.Client {
 	gateway, _ := log.Device(d.Client.Gateway)
 	tunnel, answered := reports[d.ID]
 	out := &gatewayv1.Client{

@@ -27,7 +27,7 @@ const maxClientRoutes = 32
 func (c newClient) answer(now view.Now) (*gatewayv1.AddClientResponse, error) {
 	log := now.Log
 	d, _ := log.Device(c.id())
-	out := &gatewayv1.AddClientResponse{Client: clientOf(log, d, presence.ClientReports{d.ID: nil})}
+	out := &gatewayv1.AddClientResponse{Client: clientOf(log.Unfiltered(), d, presence.ClientReports{d.ID: nil})}
 	out.Endpoint, out.Warnings = c.endpoint()
 	profile := clients.Profile{
 		PrivateKey: c.key, Addresses: []netip.Addr{d.IPv4, log.Mesh().Address(d.ID)},

@@ -34,11 +34,7 @@ func (st *Sites) openClients() *clients.Server {
 // answerClient knows only the names that the client itself may be shown. Its gateway may serve
 // other customers too.
 func (st *Sites) answerClient(client identity.NodeID, query []byte) []byte {
-	log := st.machine.Trust()
-	if visible := st.machine.View.Visible(client, ""); !visible.All {
-		log = log.Only(visible)
-	}
-	return resolver.Answer(log, query)
+	return resolver.Answer(view.ShownTo(st.machine.Trust(), st.machine.View.Visible(client, "")), query)
 }
 
 func (st *Sites) clientsPart() host.Part {

@@ -101,7 +101,7 @@ func TestClientStates(t *testing.T) {
 		w.Clients = reports
 		w.Restart()
 		w.Host.Peers.LookFirst(t.Context())
-		if got := w.Host.Peers.Sight().State(phone) + " " + clientOf(w.Log(), phone, reports).GetState(); got != want {
+		if got := w.Host.Peers.Sight().State(phone) + " " + clientOf(w.Log().Unfiltered(), phone, reports).GetState(); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}

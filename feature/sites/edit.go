@@ -113,7 +113,7 @@ func (st *Sites) siteEffect(now view.Now, after *trust.Log, e *siteEdit) *gatewa
 	was, _ := now.Log.Site(e.site.Label)
 	is, _ := after.Site(label)
 	out := &gatewayv1.EditSiteResponse{
-		Site: st.siteRecord(after, label), Changed: len(e.members) > 0 || !reflect.DeepEqual(was, is),
+		Site: st.siteRecord(after.Unfiltered(), label), Changed: len(e.members) > 0 || !reflect.DeepEqual(was, is),
 		Behind: st.machine.View.WithoutSites(false),
 	}
 	if renamed != "" && !now.Policy.HasNewerWords() { // it knows no site by name

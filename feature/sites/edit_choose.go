@@ -146,7 +146,7 @@ func (e *siteEdit) chooseOnlyServed() error {
 }
 
 func (e *siteEdit) chooseNamedGateway() error {
-	d, err := directory.Find(e.log, e.req.GetGateway())
+	d, err := directory.Find(e.log.Unfiltered(), e.req.GetGateway())
 	switch {
 	case err != nil:
 		return err
@@ -181,9 +181,9 @@ func (e *siteEdit) chooseGateway(d trust.Device) error {
 // one name.
 func siteMeant(log *trust.Log, req *gatewayv1.EditSiteRequest) (string, error) {
 	if req.GetGateway() == "" {
-		return records.FindSite(log, req.GetSite())
+		return records.FindSite(log.Unfiltered(), req.GetSite())
 	}
-	d, _ := directory.Find(log, req.GetGateway()) // chooseNamedGateway refuses an unknown one
+	d, _ := directory.Find(log.Unfiltered(), req.GetGateway()) // chooseNamedGateway refuses an unknown one
 	if req.GetSite() != "" && trust.SiteLabel(identity.ShortSite(d.Site, d.Customer)) == trust.SiteLabel(req.GetSite()) {
 		return d.Site, nil
 	}

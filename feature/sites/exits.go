@@ -93,7 +93,7 @@ func (st *Sites) exitTrouble(name string) error {
 // exits judges them all by one view.
 type exits struct {
 	sites  *Sites
-	log    *trust.Log
+	log    trust.Shown
 	policy *policy.Compiled
 }
 

@@ -47,10 +47,10 @@ func (s siteService) List(ctx context.Context, req *gatewayv1.ListSitesRequest) 
 	if err != nil {
 		return nil, err
 	}
-	now := st.machine.View.Shown(st.machine.ID)
-	index := newSiteIndex(now.Log, now.Policy, st.machine.ID)
+	log := st.machine.Shown()
+	index := newSiteIndex(log, st.machine.View.Now().Policy, st.machine.ID)
 	labels := slices.Sorted(maps.Keys(index.names))
-	if word, err := records.FindSite(now.Log, req.GetSite()); err != nil {
+	if word, err := records.FindSite(log, req.GetSite()); err != nil {
 		return nil, err
 	} else if word != "" {
 		if labels = []string{trust.SiteLabel(word)}; index.names[labels[0]] == "" {
@@ -62,19 +62,19 @@ func (s siteService) List(ctx context.Context, req *gatewayv1.ListSitesRequest) 
 		out.Sites = append(out.Sites, index.site(label))
 	}
 	if !req.GetRecordsOnly() {
-		st.askGateways(ctx, now.Log, out.Sites)
+		st.askGateways(ctx, log, out.Sites)
 	}
 	return out, nil
 }
 
 // siteRecord is a site as log has it, without the states of its gateways.
-func (st *Sites) siteRecord(log *trust.Log, label string) *gatewayv1.Site {
+func (st *Sites) siteRecord(log trust.Shown, label string) *gatewayv1.Site {
 	return newSiteIndex(log, st.machine.View.Now().Policy, st.machine.ID).site(label)
 }
 
 // siteIndex holds what the descriptions of all sites share.
 type siteIndex struct {
-	log        *trust.Log
+	log        trust.Shown
 	sites      []trust.Site
 	lans       plan.LANs
 	policy     *policy.Compiled
@@ -84,7 +84,7 @@ type siteIndex struct {
 	members map[string]uint32
 }
 
-func newSiteIndex(log *trust.Log, p *policy.Policy, self identity.NodeID) siteIndex {
+func newSiteIndex(log trust.Shown, p *policy.Policy, self identity.NodeID) siteIndex {
 	dir, _ := policy.Members(log, time.Now())
 	x := siteIndex{log: log, sites: log.Sites(), policy: policy.Compile(p, dir), names: map[string]string{}, members: map[string]uint32{}}
 	x.lans = plan.NewLANs(x.sites)
@@ -157,7 +157,7 @@ func (x siteIndex) host(s trust.Site, h trust.Host) *gatewayv1.Host {
 }
 
 // askGateways fills in how the gateways of sites fare, and which serves each route.
-func (st *Sites) askGateways(ctx context.Context, log *trust.Log, sites []*gatewayv1.Site) {
+func (st *Sites) askGateways(ctx context.Context, log trust.Shown, sites []*gatewayv1.Site) {
 	seen, began := st.peers.Sight(), time.Now()
 	stated := make([][]map[string]gatewayv1.Reach, len(sites))
 	var g errgroup.Group

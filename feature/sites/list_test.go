@@ -40,7 +40,7 @@ func TestListSites(t *testing.T) {
 		t.Fatal(err)
 	}
 	want.Gateways[0].State, want.Routes[0].Granted, want.Hosts[0].Verbs = "unknown", true, []string{"shell"}
-	if diff := cmp.Diff(want, newSiteIndex(w.Log(), p, w.Self).site("paris-nord"), protocmp.Transform()); diff != "" {
+	if diff := cmp.Diff(want, newSiteIndex(w.Log().Unfiltered(), p, w.Self).site("paris-nord"), protocmp.Transform()); diff != "" {
 		t.Error(diff)
 	}
 	for word, found := range map[string]bool{"PARIS nord": true, "rome": true, "paris": false, " ": false} {

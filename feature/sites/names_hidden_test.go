@@ -36,7 +36,7 @@ func TestOtherCustomersLeaveTheHostsFile(t *testing.T) {
 	}
 	hosts := func() string { text, _ := os.ReadFile(path); return string(text) }
 	st := &Sites{machine: &machine}
-	st.names = resolver.NewPublisher(resolver.Config{Want: resolver.Hosts, Device: "none", Hosts: resolver.HostsFile{Path: path, Node: machine.ID}, Log: machine.Log}, w.Log())
+	st.names = resolver.NewPublisher(resolver.Config{Want: resolver.Hosts, Device: "none", Hosts: resolver.HostsFile{Path: path, Node: machine.ID}, Log: machine.Log}, w.Log().Unfiltered())
 	part, ended := st.namesPart(), make(chan error)
 	ctx, stop := context.WithCancel(t.Context())
 	go func() { ended <- part.Run(ctx) }()

@@ -49,7 +49,7 @@ func (s nameService) List(ctx context.Context, req *gatewayv1.ListNamesRequest) 
 }
 
 // findName takes an address, or a name with or without the domain.
-func findName(log *trust.Log, word string) (names.Record, bool) {
+func findName(log trust.Shown, word string) (names.Record, bool) {
 	if a, err := netip.ParseAddr(word); err == nil {
 		return names.Reverse(log, a.Unmap())
 	}

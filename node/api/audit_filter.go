@@ -20,7 +20,7 @@ import (
 // auditFilter narrows the audit log. It has to be shown every record, the newest first, since
 // it follows machines back to the customers that they had before.
 type auditFilter struct {
-	log              *trust.Log
+	log              trust.Shown
 	customer, person string
 	// machine is a member's ID, and host how the notes of sessions on an adopted host begin.
 	machine []byte

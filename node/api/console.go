@@ -58,7 +58,7 @@ func (s consoleService) Whoami(ctx context.Context, _ *warrenv1.WhoamiRequest) (
 		return out, nil
 	}
 	out.Node = m.Self.String()
-	if log := m.log(); log != nil {
+	if log := m.View.Now().Log; log != nil {
 		if d, ok := log.Device(m.Self); ok {
 			out.Name, out.Role = d.Name, d.Role()
 			if d.Ownership == warrenv1.Ownership_OWNERSHIP_BYOD {
@@ -91,7 +91,7 @@ func (l *Local) Admit(uid int) error {
 // stillTrusted refuses where the technician who joined from here was revoked.
 func (l *Local) stillTrusted() error {
 	m := l.Joined.Load()
-	if m == nil || m.log() == nil {
+	if m == nil || m.View.Now().Log == nil {
 		return nil
 	}
 	kept, err := l.Files.Technician()

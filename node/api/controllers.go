@@ -81,7 +81,7 @@ func (s controllersService) Add(ctx context.Context, req *warrenv1.AddController
 	if err != nil {
 		return nil, err
 	}
-	switch log := m.log(); {
+	switch log := m.View.Now().Log; {
 	case log.Revoked(warrenv1.RevocationKind_REVOCATION_KIND_CONTROLLER, d.ID[:]):
 		return nil, fault.New(fault.Denied, "%s was removed from the controllers for good", d.Name).Because("revoked").
 			Try("warren leave on %s, then join with a link from warren invite --role controller", d.Name)

@@ -208,17 +208,17 @@ func (s diagnosticsService) Names(context.Context, *warrenv1.NamesRequest) (*war
 		return nil, err
 	}
 	out := &warrenv1.NamesResponse{}
-	now := m.View.Shown(m.Self)
-	for d := range now.Log.Devices() {
+	log := m.log()
+	for d := range log.Devices() {
 		if d.Revoked {
 			continue
 		}
 		out.Devices = append(out.Devices, d.Name)
 		out.Tags = append(out.Tags, d.Tags...)
 	}
-	out.Technicians = technicianNames(now.Log)
-	if now.Policy != nil && !now.Log.Hides() { // groups are often named after customers
-		for _, g := range now.Policy.Groups {
+	out.Technicians = technicianNames(log)
+	if p := m.View.Now().Policy; p != nil && !log.Hides() { // groups are often named after customers
+		for _, g := range p.Groups {
 			out.Groups = append(out.Groups, g.Name)
 		}
 	}
@@ -227,7 +227,7 @@ func (s diagnosticsService) Names(context.Context, *warrenv1.NamesRequest) (*war
 	return out, nil
 }
 
-func technicianNames(log *trust.Log) []string {
+func technicianNames(log trust.Shown) []string {
 	var out []string
 	for _, t := range log.Technicians() {
 		if !t.Revoked {

@@ -314,7 +314,7 @@ func (s inviteService) Revoke(ctx context.Context, req *warrenv1.RevokeInviteReq
 		return nil, fault.New(fault.NotFound, "there is no invite %q", req.GetId()).Try("warren invites")
 	}
 	out := &warrenv1.RevokeInviteResponse{Id: hex.EncodeToString(found)}
-	if m.log().InviteRevoked(found) {
+	if m.View.Now().Log.InviteRevoked(found) {
 		return out, nil
 	}
 	stmt, err := trust.SignRevocation(m.log().Mesh(), warrenv1.RevocationKind_REVOCATION_KIND_INVITE, found, "revoked", time.Now(), key)

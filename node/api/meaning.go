@@ -166,7 +166,7 @@ func (n names) swapped(req *warrenv1.ExplainRequest) error {
 }
 
 // names finds what people call machines and each other.
-type names struct{ log *trust.Log }
+type names struct{ log trust.Shown }
 
 // source gives the selector that word means, and why nothing it names may do
 // anything any more.
@@ -247,11 +247,11 @@ func (s meaningService) History(context.Context, *warrenv1.HistoryRequest) (*war
 	if err != nil {
 		return nil, err
 	}
-	return &warrenv1.HistoryResponse{Revisions: history(m.log())}, nil
+	return &warrenv1.HistoryResponse{Revisions: history(m.View.Now().Log, m.log())}, nil
 }
 
-// history is every policy the log names, the newest first.
-func history(log *trust.Log) []*warrenv1.PolicyRevision {
+// history is every policy the log names, the newest first, with the authors who may be shown.
+func history(log *trust.Log, shown trust.Shown) []*warrenv1.PolicyRevision {
 	var out []*warrenv1.PolicyRevision
 	for s := range log.Stream(0) {
 		var e warrenv1.Entry
@@ -262,7 +262,7 @@ func history(log *trust.Log) []*warrenv1.PolicyRevision {
 			Revision: e.GetPolicy().GetRevision(), Time: e.GetTime(), Hash: hex.EncodeToString(e.GetPolicy().GetHash()),
 		}
 		for _, sig := range s.GetSignatures() {
-			if t, ok := log.Technician(sig.GetKey()); ok {
+			if t, ok := shown.Technician(sig.GetKey()); ok {
 				one.Authors = append(one.Authors, t.Name)
 			}
 		}

@@ -81,12 +81,13 @@ func (s NewsService) Absent(ctx context.Context, req *warrenv1.AbsentRequest) (*
 		return nil, err
 	}
 	log := s.view.Now().Log
+	visible := log.Unfiltered()
 	if !log.IsController(p.ID) {
 		t, ok := log.TechnicianOfNode(p.ID)
 		if !ok || t.Revoked {
 			return nil, fault.New(fault.Denied, "no technician works from node %s", p.ID.Short()).Because("no-technician")
 		}
-		log = log.Only(s.view.Visible(p.ID, t.Name))
+		visible = log.Only(s.view.Visible(p.ID, t.Name))
 	}
 	held := make(map[string]uint64, len(req.GetMachines()))
 	for _, m := range req.GetMachines() {
@@ -97,7 +98,7 @@ func (s NewsService) Absent(ctx context.Context, req *warrenv1.AbsentRequest) (*
 		if counter, asked := held[string(a.ID[:])]; !asked || a.Counter <= counter {
 			continue
 		}
-		if _, shown := log.Device(a.ID); shown {
+		if _, shown := visible.Device(a.ID); shown {
 			out.Metadata = append(out.Metadata, a.Metadata)
 		}
 	}

@@ -67,4 +67,4 @@ type Gossip interface {
 }
 
 // log is the trust log in force, without the customers that are hidden here. Admins have all of it.
-func (m *Member) log() *trust.Log { return m.View.Shown(m.Self).Log }
+func (m *Member) log() trust.Shown { return m.View.Shown(m.Self) }

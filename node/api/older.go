@@ -32,9 +32,10 @@ func (m *Member) older() []problem.Problem {
 		}}
 	}
 	hidden := func(name string) bool { _, shown := log.DeviceByName(name); return !shown }
-	if names := slices.DeleteFunc(m.View.Behind(), hidden); len(names) > 0 && log.Changed() > 0 {
+	whole := m.View.Now().Log
+	if names := slices.DeleteFunc(m.View.Behind(), hidden); len(names) > 0 && whole.Changed() > 0 {
 		routes := ""
-		if log.HasSiteChanges() {
+		if whole.HasSiteChanges() {
 			routes = ", nor any routes, hosts or WireGuard clients"
 		}
 		return []problem.Problem{{

@@ -47,7 +47,7 @@ func (s nodeService) Peers(ctx context.Context, _ *warrenv1.PeersRequest) (*warr
 }
 
 // peerNow is a peer but for its traffic.
-func (m *Member) peerNow(log *trust.Log, d trust.Device, p presence.Path, heard gossip.Member) *warrenv1.Peer {
+func (m *Member) peerNow(log trust.Shown, d trust.Device, p presence.Path, heard gossip.Member) *warrenv1.Peer {
 	online, since := presence.Online(p, heard)
 	if !p.Asked() && !online && since != 0 {
 		p.Reason, p.Said = "it is offline", fault.Said{Code: fault.PeerOffline}

@@ -119,7 +119,7 @@ func (m *Member) pendingOf(w waiting) *warrenv1.PendingClaim {
 	}
 	delete(out.Facts, invite.FactFormat) // it is for programs
 	if w.claim.Technician != nil {
-		out.Person = m.log().FreeTechnicianName(w.claim.Person())
+		out.Person = m.View.Now().Log.FreeTechnicianName(w.claim.Person())
 	}
 	warn := func(sentence string, code fault.Code) {
 		out.Warnings, out.Said = append(out.Warnings, sentence), append(out.Said, fault.Said{Code: code}.Wire())
@@ -145,7 +145,7 @@ func (m *Member) find(ctx context.Context, word string) (waiting, error) {
 	}
 	var found []waiting
 	for _, w := range list {
-		person := w.claim.Technician != nil && m.log().FreeTechnicianName(w.claim.Person()) == word
+		person := w.claim.Technician != nil && m.View.Now().Log.FreeTechnicianName(w.claim.Person()) == word
 		if w.claim.Name == word || person || w.claim.Node.HasPrefix(strings.ToLower(word)) {
 			found = append(found, w)
 		}
@@ -237,8 +237,8 @@ func (m *Member) approve(ctx context.Context, key ed25519.PrivateKey, w waiting,
 	}
 	const tries = 10
 	for range tries {
-		before := m.log()
-		if err := records.CheckNewGateway(before, w.claim.Name, w.invite); err != nil {
+		before := m.View.Now().Log
+		if err := records.CheckNewGateway(m.log(), w.claim.Name, w.invite); err != nil {
 			return nil, err
 		}
 		entries, err := enrol.AdmitFor(before, w.invite, w.claim, key, time.Now(), stay)

@@ -29,7 +29,7 @@ func (s policyService) Get(ctx context.Context, _ *warrenv1.GetPolicyRequest) (*
 	}
 	shown := m.shownPolicy(ctx)
 	out := &warrenv1.GetPolicyResponse{Policy: shown.text, Revision: shown.revision, Excerpt: shown.confined}
-	if all := history(shown.log); len(all) > 0 {
+	if all := history(m.View.Now().Log, shown.log); len(all) > 0 {
 		out.Author, out.Time = strings.Join(all[0].GetAuthors(), ", "), all[0].GetTime()
 	}
 	return out, nil

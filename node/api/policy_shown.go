@@ -8,11 +8,12 @@ import (
 	"warren/consensus/policy"
 	"warren/consensus/trust"
 	"warren/node/fault"
+	"warren/node/view"
 )
 
 // shownPolicy is the policy in force and the members, as the local caller may be shown them.
 type shownPolicy struct {
-	log      *trust.Log
+	log      trust.Shown
 	members  policy.Directory
 	revision uint64
 	// rules is nil where there is no policy, or err says why it cannot be read.
@@ -26,15 +27,13 @@ type shownPolicy struct {
 
 func (m *Member) shownPolicy(ctx context.Context) shownPolicy {
 	now, visible := m.View.Now(), m.Caller.Visible(ctx)
-	s := shownPolicy{log: now.Log, rules: now.Policy, err: now.PolicyErr, text: now.PolicyText, confined: !visible.All}
+	s := shownPolicy{log: view.ShownTo(now.Log, visible), rules: now.Policy, err: now.PolicyErr, text: now.PolicyText, confined: !visible.All}
 	s.sources = sync.OnceValue(func() []policy.Source { return m.sources(ctx, visible) })
 	_, s.revision = now.Log.Policy()
+	s.members, _ = policy.Members(s.log, time.Now())
 	if !s.confined {
-		s.members, _ = policy.Members(s.log, time.Now())
 		return s
 	}
-	s.log = now.Log.Only(visible)
-	s.members, _ = policy.Members(s.log, time.Now())
 	s.rules = now.Policy.Shown(visible, s.members, s.sources()...)
 	t, _ := m.Caller.Who(ctx) // whoever is no technician is shown what applies to the machine
 	s.text = s.rules.Excerpt(s.members, t.Name, m.Self)

@@ -132,7 +132,7 @@ func (m *Member) revocation(key ed25519.PrivateKey, kind warrenv1.RevocationKind
 	if err != nil {
 		return nil, fault.New(fault.Invalid, "%w", err)
 	}
-	if _, err := m.log().Revoke(stmt); err != nil {
+	if _, err := m.View.Now().Log.Revoke(stmt); err != nil {
 		if errors.Is(err, trust.ErrLastAdmin) {
 			return nil, fault.New(fault.Denied, "%w", err).Try("warren invite --role technician --admin first")
 		}

@@ -66,7 +66,7 @@ func (s *SharedReads) look(ctx context.Context, m *Member) *warrenv1.LedgerRespo
 const maxSystem = 64
 
 // learn takes the systems of members out of their claims.
-func (s *SharedReads) learn(ledger *warrenv1.LedgerResponse, log *trust.Log) {
+func (s *SharedReads) learn(ledger *warrenv1.LedgerResponse, log trust.Shown) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, c := range ledger.GetClaims() {

@@ -55,6 +55,7 @@ type watcher struct {
 	member  *Member
 	opener  host.Opener // nil where there are no sessions
 	now     view.Now
+	shown   trust.Shown
 	devices map[identity.NodeID]*warrenv1.Device // as the page knows them
 	peers   map[identity.NodeID]*warrenv1.Peer
 	session [sha256.Size]byte
@@ -203,11 +204,12 @@ func (w *watcher) work(ctx context.Context, send func(*warrenv1.WatchResponse) e
 
 // begin takes what the page will fetch first as known to it.
 func (w *watcher) begin() {
-	w.now = w.member.View.Shown(w.member.Self)
+	w.now = w.member.View.Now()
+	w.shown = w.member.log()
 	w.devices, w.peers = map[identity.NodeID]*warrenv1.Device{}, map[identity.NodeID]*warrenv1.Peer{}
 	seen := w.member.Peers.Sight()
-	for d := range w.now.Log.Devices() {
-		w.devices[d.ID] = w.member.deviceNow(w.now.Log, d, seen)
+	for d := range w.shown.Devices() {
+		w.devices[d.ID] = w.member.deviceNow(w.shown, d, seen)
 	}
 	w.session = w.sessions()
 	for _, t := range topics() {
@@ -217,7 +219,7 @@ func (w *watcher) begin() {
 
 // agree finds what is new in what all agree on.
 func (w *watcher) agree() {
-	before, now := w.now, w.member.View.Shown(w.member.Self)
+	before, now := w.now, w.member.View.Now()
 	w.now = now
 	if now.Revision != before.Revision {
 		w.changed["status"], w.changed["audit"] = true, true
@@ -228,9 +230,11 @@ func (w *watcher) agree() {
 	if string(now.PolicyText) != string(before.PolicyText) {
 		w.changed["policy"] = true
 	}
-	if now.Log == before.Log {
+	shown := w.member.log()
+	if shown == w.shown {
 		return
 	}
+	w.shown = shown
 	for _, t := range []string{"status", "controllers", "technicians", "invites"} {
 		w.changed[t] = true
 	}
@@ -255,9 +259,9 @@ func (w *watcher) hear() {
 func (w *watcher) compare() {
 	seen := w.member.Peers.Sight()
 	gone := maps.Clone(w.devices)
-	for d := range w.now.Log.Devices() {
+	for d := range w.shown.Devices() {
 		delete(gone, d.ID)
-		next := w.member.deviceNow(w.now.Log, d, seen)
+		next := w.member.deviceNow(w.shown, d, seen)
 		if before, known := w.devices[d.ID]; !known || !proto.Equal(before, next) {
 			w.row(d.ID, next)
 		}
@@ -275,14 +279,14 @@ func (w *watcher) compare() {
 func (w *watcher) refresh() {
 	w.picture, w.refreshed = w.member.Peers.Picture(), time.Now()
 	seen := w.member.Peers.Sight()
-	for d := range w.now.Log.Devices() {
+	for d := range w.shown.Devices() {
 		before := w.devices[d.ID]
 		if before.GetState() != seen.State(d) || before.GetAsleep() != seen.Asleep(d) || before.GetMayBeOff() != w.member.mayBeOff(d, seen.Heard(d.ID)) {
 			w.changed["status"] = true
 		} else if before.GetOs() == w.member.SharedReads.system(d.ID) && presence.SameWay(before.GetPath(), w.member.pathTo(d)) {
 			continue
 		}
-		w.row(d.ID, w.member.deviceNow(w.now.Log, d, seen))
+		w.row(d.ID, w.member.deviceNow(w.shown, d, seen))
 	}
 }
 
@@ -296,11 +300,11 @@ func (w *watcher) look(paths []presence.Path) {
 	heard := w.member.Peers.Heard()
 	first := len(w.peers) == 0
 	for _, p := range paths {
-		d, ok := w.now.Log.Device(p.ID)
+		d, ok := w.shown.Device(p.ID)
 		if !ok {
 			continue
 		}
-		next := w.member.peerNow(w.now.Log, d, p, heard[p.ID])
+		next := w.member.peerNow(w.shown, d, p, heard[p.ID])
 		before := w.peers[p.ID]
 		if before != nil && before.GetOnline() == next.GetOnline() && before.GetAsleep() == next.GetAsleep() && presence.SameWay(before.GetPath(), next.GetPath()) {
 			continue
@@ -375,7 +379,7 @@ func (w *watcher) take() *warrenv1.WatchResponse {
 }
 
 // deviceNow is a machine's record with what this node knows of it beyond that.
-func (m *Member) deviceNow(log *trust.Log, d trust.Device, seen presence.Sight) *warrenv1.Device {
+func (m *Member) deviceNow(log trust.Shown, d trust.Device, seen presence.Sight) *warrenv1.Device {
 	out := directory.Describe(log, d, seen)
 	out.MayBeOff = m.mayBeOff(d, seen.Heard(d.ID))
 	out.Server = out.Asleep && !out.MayBeOff

@@ -11,7 +11,7 @@ import (
 )
 
 // Describe is a machine as lists show it, as far as its record and this sight tell.
-func Describe(log *trust.Log, d trust.Device, seen presence.Sight) *warrenv1.Device {
+func Describe(log trust.Shown, d trust.Device, seen presence.Sight) *warrenv1.Device {
 	out := &warrenv1.Device{
 		Id: d.ID.String(), Name: d.Name, Role: d.Role(), Addresses: Addresses(log, d), Tags: d.Tags,
 		Site: d.Site, Customer: d.Customer, Ownership: "managed", Owner: d.Owner, Routes: RouteTexts(d),
@@ -37,7 +37,7 @@ func RouteTexts(d trust.Device) []string {
 }
 
 // Addresses are a machine's overlay addresses, IPv6 first.
-func Addresses(log *trust.Log, d trust.Device) []string {
+func Addresses(log trust.Records, d trust.Device) []string {
 	out := []string{log.Mesh().Address(d.ID).String()}
 	if d.IPv4.IsValid() {
 		out = append(out, d.IPv4.String())

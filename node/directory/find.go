@@ -37,7 +37,7 @@ type mirrors struct {
 }
 
 // log lacks the customers that are hidden here, so that no search, count or error tells of them.
-func (x *Devices) log() *trust.Log { return x.View.Shown(x.Caller.Self).Log }
+func (x *Devices) log() trust.Shown { return x.View.Shown(x.Caller.Self) }
 
 // Host gives the adopted host that word names, or nil.
 func (x *Devices) Host(word string) (*Host, error) { return FindHost(x.log(), word) }
@@ -57,7 +57,7 @@ func (x *Devices) Live(word string) (trust.Device, error) {
 // Find finds the one machine that word names: by name, NAME.MESH.internal,
 // overlay address, or NodeID prefix.
 // Live machines come before revoked ones of the same name.
-func Find(log *trust.Log, word string) (trust.Device, error) {
+func Find(log trust.Shown, word string) (trust.Device, error) {
 	word, _ = names.Short(log, strings.TrimSpace(word))
 	if d, ok := log.DeviceByName(word); ok {
 		return d, nil
@@ -112,7 +112,7 @@ func Find(log *trust.Log, word string) (trust.Device, error) {
 
 // withCode finds the one machine that is called name followed by its customer's code, as it is
 // where a hidden customer has taken name.
-func withCode(log *trust.Log, name string) (found trust.Device, ok bool) {
+func withCode(log trust.Shown, name string) (found trust.Device, ok bool) {
 	if !log.Hides() {
 		return found, false
 	}

@@ -44,7 +44,7 @@ func TestFindDevice(t *testing.T) {
 		"kiosk": kiosk.ID.String(), old.ID.String(): old.ID.String(),
 		"gone": "gone", // found, so that it can be said that it was revoked
 	} {
-		d, err := directory.Find(log, word)
+		d, err := directory.Find(log.Unfiltered(), word)
 		if err != nil || d.Name != want && d.ID.String() != want {
 			t.Errorf("%q: %s %s, %v; want %s", word, d.Name, d.ID, err, want)
 		}
@@ -60,18 +60,18 @@ func TestFindDevice(t *testing.T) {
 		gone.IPv4.String():    `warren: no device "` + gone.IPv4.String() + `" in this mesh; try: warren devices`,
 		cam.ID.String() + "0": `warren: no device "` + cam.ID.String() + `0" in this mesh; try: warren devices`,
 	} {
-		_, err := directory.Find(log, word)
+		_, err := directory.Find(log.Unfiltered(), word)
 		if got := fault.Format(err); got != want || fault.KindOf(err) != fault.NotFound {
 			t.Errorf("%q: %s (%s), want %s", word, got, fault.KindOf(err), want)
 		}
 	}
-	_, err := directory.Find(log, common)
+	_, err := directory.Find(log.Unfiltered(), common)
 	if got, want := fault.Format(err), `warren: "`+common+`" matches 2 devices; try: warren devices, then use more of the ID`; got != want || fault.KindOf(err) != fault.Conflict {
 		t.Errorf("%s: %s, want %s", common, got, want)
 	}
 	// Were one of them revoked, what is meant is still not plain.
 	w.RevokeNode(other)
-	if _, err := directory.Find(w.Log(), common); fault.KindOf(err) != fault.Conflict {
+	if _, err := directory.Find(w.Log().Unfiltered(), common); fault.KindOf(err) != fault.Conflict {
 		t.Errorf("one of two was revoked: %v", err)
 	}
 }

@@ -30,7 +30,7 @@ func (h *Host) ID() string {
 // FindHost gives the host that word names: as "printer" or "printer.paris", by its DNS
 // name, either of its addresses, or its ID. It gives nil if there is none, and an
 // error if there are several or the word names a site without that host.
-func FindHost(log *trust.Log, word string) (*Host, error) {
+func FindHost(log trust.Shown, word string) (*Host, error) {
 	word, _ = names.Short(log, strings.TrimSpace(word))
 	address, err := netip.ParseAddr(word)
 	if name, label, qualified := strings.Cut(word, "."); qualified && err != nil {
@@ -53,7 +53,7 @@ func FindHost(log *trust.Log, word string) (*Host, error) {
 	return found, nil
 }
 
-func inSite(log *trust.Log, name, label string) (*Host, error) {
+func inSite(log trust.Shown, name, label string) (*Host, error) {
 	label, member, _ := strings.Cut(label, "@")
 	site, ok := log.Site(label)
 	if id, err := identity.ParseNodeID(member); err == nil && !ok {
@@ -71,7 +71,7 @@ func inSite(log *trust.Log, name, label string) (*Host, error) {
 	return hostOf(log, site, h), nil
 }
 
-func hostOf(log *trust.Log, site trust.Site, h trust.Host) *Host {
+func hostOf(log trust.Shown, site trust.Site, h trust.Host) *Host {
 	return &Host{
 		Host:    session.Host{Name: h.Name, Site: site.Label, Address: h.Address, SSH: h.SSH, Web: h.Web, VNC: h.VNC, MAC: h.MAC},
 		Virtual: names.Virtual(site, h), Gateways: log.Gateways(site.Label),

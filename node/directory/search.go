@@ -133,7 +133,7 @@ func (f *Finder) Known() []search.Device {
 	return out
 }
 
-func searchRecord(log *trust.Log, d trust.Device, seen presence.Sight) *fleetv1.DeviceRecord {
+func searchRecord(log trust.Shown, d trust.Device, seen presence.Sight) *fleetv1.DeviceRecord {
 	return client.DeviceRecord(Describe(log, d, seen))
 }
 

@@ -93,7 +93,7 @@ func (w *Writer) Write(ctx context.Context) (*fleetv1.DocumentVersion, error) {
 			return v, w.refused(err)
 		}
 		// All customers share the names, and a hidden document has revisions that nobody tells.
-		if c := w.client; w.unread && pause >= unreadPause && c.View.Shown(c.Caller.Self).Log.Hides() {
+		if c := w.client; w.unread && pause >= unreadPause && c.View.Shown(c.Caller.Self).Hides() {
 			return nil, fault.New(fault.Conflict, "the name %q is not available", w.Draft.Name).Try("another name, such as one with your customer's code")
 		}
 		select {

@@ -78,7 +78,7 @@ type Machine struct {
 func (m *Machine) Trust() *trust.Log { return m.View.Now().Log }
 
 // Shown is Trust without the customers that are hidden here, for all that people get to see.
-func (m *Machine) Shown() *trust.Log { return m.View.Shown(m.ID).Log }
+func (m *Machine) Shown() trust.Shown { return m.View.Shown(m.ID) }
 
 // Name is what this machine is called in the mesh.
 func (m *Machine) Name() string {

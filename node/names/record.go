@@ -21,14 +21,16 @@ type Record struct {
 }
 
 // Domain is the mesh's domain. ICANN reserves .internal for private use.
-func Domain(log *trust.Log) string { return log.Name() + ".internal" }
+func Domain(log trust.Records) string { return log.Name() + ".internal" }
 
 // OfHost is the name of a host in the site with this label.
-func OfHost(log *trust.Log, site, host string) string { return host + "." + site + "." + Domain(log) }
+func OfHost(log trust.Records, site, host string) string {
+	return host + "." + site + "." + Domain(log)
+}
 
 // Short gives a name in lower case, without the final dot and the mesh's domain, and
 // tells whether it had that domain.
-func Short(log *trust.Log, name string) (short string, ours bool) {
+func Short(log trust.Records, name string) (short string, ours bool) {
 	return strings.CutSuffix(Canonical(name), "."+Domain(log))
 }
 
@@ -36,7 +38,7 @@ func Short(log *trust.Log, name string) (short string, ours bool) {
 func Canonical(name string) string { return strings.ToLower(strings.TrimSuffix(name, ".")) }
 
 // Lookup finds a full name, in any letter case and with or without the final dot.
-func Lookup(log *trust.Log, name string) (Record, bool) {
+func Lookup(log trust.Records, name string) (Record, bool) {
 	short, ours := Short(log, name)
 	if !ours {
 		return Record{}, false
@@ -55,7 +57,7 @@ func Lookup(log *trust.Log, name string) (Record, bool) {
 }
 
 // Reverse finds the record that has an address.
-func Reverse(log *trust.Log, a netip.Addr) (Record, bool) {
+func Reverse(log trust.Records, a netip.Addr) (Record, bool) {
 	if d, ok := log.DeviceByAddress(a); ok && !d.Revoked {
 		return deviceRecord(log, d), true
 	}
@@ -76,7 +78,7 @@ func Reverse(log *trust.Log, a netip.Addr) (Record, bool) {
 }
 
 // All yields the members by name, then the hosts of each site.
-func All(log *trust.Log) iter.Seq[Record] {
+func All(log trust.Records) iter.Seq[Record] {
 	return func(yield func(Record) bool) {
 		for d := range log.Devices() {
 			if !d.Revoked && !yield(deviceRecord(log, d)) {
@@ -93,7 +95,7 @@ func All(log *trust.Log) iter.Seq[Record] {
 	}
 }
 
-func deviceRecord(log *trust.Log, d trust.Device) Record {
+func deviceRecord(log trust.Records, d trust.Device) Record {
 	r := Record{Name: d.Name + "." + Domain(log), Kind: "device", Addresses: []netip.Addr{log.Mesh().Address(d.ID), d.IPv4}}
 	if d.Client != nil {
 		r.Kind = "client"
@@ -101,7 +103,7 @@ func deviceRecord(log *trust.Log, d trust.Device) Record {
 	return r
 }
 
-func hostRecord(log *trust.Log, site trust.Site, h trust.Host) Record {
+func hostRecord(log trust.Records, site trust.Site, h trust.Host) Record {
 	r := Record{Name: OfHost(log, site.Label, h.Name), Kind: "host"}
 	if a := Virtual(site, h); a.IsValid() {
 		r.Addresses = []netip.Addr{a}

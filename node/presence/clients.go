@@ -78,7 +78,7 @@ func (s Sight) clientState(d trust.Device) string {
 }
 
 // ClientsIn are the clients that are not revoked, by name.
-func ClientsIn(log *trust.Log) (out []trust.Device) {
+func ClientsIn(log trust.Records) (out []trust.Device) {
 	for d := range log.Devices() {
 		if d.Client != nil && !d.Revoked {
 			out = append(out, d)

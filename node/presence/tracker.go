@@ -89,7 +89,7 @@ func (t *Tracker) Look(ctx context.Context) []Path {
 	t.mu.Unlock()
 	now := t.cfg.Plan()
 	peers, silent := now.Mesh.Peers, now.Silent
-	if log := t.cfg.View.Shown(t.cfg.Self).Log; log.Hides() { // a relay meets the machines of all customers
+	if log := t.cfg.View.Shown(t.cfg.Self); log.Hides() { // a relay meets the machines of all customers
 		hidden := func(id identity.NodeID) bool { _, shown := log.Device(id); return !shown }
 		peers = slices.DeleteFunc(slices.Clone(peers), func(p mesh.Peer) bool { return hidden(p.ID) })
 		silent = slices.DeleteFunc(slices.Clone(silent), hidden)
@@ -192,7 +192,7 @@ func between(c mesh.Config, peer mesh.Peer) (words string, said fault.Said) {
 
 // relayName is what a relay is called here: one of a hidden customer has no name.
 func (t *Tracker) relayName(name string) string {
-	if log := t.cfg.View.Shown(t.cfg.Self).Log; name != "" && log.Hides() {
+	if log := t.cfg.View.Shown(t.cfg.Self); name != "" && log.Hides() {
 		if _, shown := log.DeviceByName(name); !shown {
 			return "a member"
 		}

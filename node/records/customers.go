@@ -54,7 +54,7 @@ func checkCustomers(before, after *trust.Log, changes []*warrenv1.MemberChange) 
 }
 
 // CheckNewGateway refuses to let a machine join as a gateway of another customer's site.
-func CheckNewGateway(log *trust.Log, name string, inv invite.Invite) error {
+func CheckNewGateway(log trust.Records, name string, inv invite.Invite) error {
 	if inv.Role != invite.RoleGateway {
 		return nil
 	}

@@ -16,7 +16,7 @@ import (
 )
 
 // Names says, for each name that a policy or a selector could mean, what has it.
-func Names(log *trust.Log) map[string]string {
+func Names(log trust.Records) map[string]string {
 	out := map[string]string{}
 	for d := range log.Devices() {
 		if d.Revoked {

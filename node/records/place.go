@@ -93,7 +93,7 @@ type Sites map[string]Site
 
 // SitesOf gives the sites that have members. A site belongs to the customer of its gateways, or
 // without any to that of the member that joined first. Those without a customer count last.
-func SitesOf(log *trust.Log) Sites {
+func SitesOf(log trust.Records) Sites {
 	rank := func(d trust.Device) []uint64 {
 		out := []uint64{1, 1, d.Sequence}
 		if d.IsGateway() {
@@ -176,7 +176,7 @@ func (sites Sites) place(word, code string) (Site, error) {
 }
 
 // FindSite is the name that records have for the site that word names: see Sites.Find.
-func FindSite(log *trust.Log, word string) (string, error) {
+func FindSite(log trust.Shown, word string) (string, error) {
 	if word == "" {
 		return "", nil
 	}

@@ -68,7 +68,7 @@ func clientsFollowing(log *trust.Log, changes []*warrenv1.MemberChange, boundari
 
 // CheckSpelling refuses a new name for a site whose label another name still has after
 // the change. A mesh that has two such names already can go on using both.
-func CheckSpelling(before, after *trust.Log, name string) error {
+func CheckSpelling(before, after trust.Records, name string) error {
 	if name == "" || slices.Contains(spellings(before, name), name) {
 		return nil
 	}
@@ -94,7 +94,7 @@ func checkSpellings(before, after *trust.Log, changes []*warrenv1.MemberChange) 
 	return nil
 }
 
-func spellings(log *trust.Log, name string) []string {
+func spellings(log trust.Records, name string) []string {
 	var out []string
 	if s, ok := log.Site(name); ok {
 		out = append(out, s.Name)
@@ -106,7 +106,7 @@ func spellings(log *trust.Log, name string) []string {
 }
 
 // MembersAt are the members of a site, gateways first.
-func MembersAt(log *trust.Log, label string) []trust.Device {
+func MembersAt(log trust.Records, label string) []trust.Device {
 	out := log.Gateways(label)
 	for d := range log.Devices() {
 		if !d.Revoked && !d.IsGateway() && d.Site != "" && trust.SiteLabel(d.Site) == label {

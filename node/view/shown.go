@@ -11,20 +11,20 @@ import (
 
 // shown is the last answer of Shown, and what it follows from.
 type shown struct {
-	mu          sync.Mutex
-	visible     policy.Visibility
-	whole, part *trust.Log
+	mu      sync.Mutex
+	visible policy.Visibility
+	whole   *trust.Log
+	part    trust.Shown
 }
 
-// Shown is Now with only those members, technicians and sites in its Log that the people on the
-// machine self may see: what its technician may, or else the machine. All local users whom a node
-// answers can read its state folder or are that technician, so it does not tell them apart. The
-// Log is the same pointer until something changes, and the whole one where nothing is hidden.
-// The policy is not filtered.
-func (c *Cache) Shown(self identity.NodeID) Now {
+// Shown has only those members, technicians and sites that the people on the machine self may see:
+// what its technician may, or else the machine. All local users whom a node answers can read its
+// state folder or are that technician, so it does not tell them apart. The results are equal until
+// something changes. Nothing can be looked up in them while Now has no Log.
+func (c *Cache) Shown(self identity.NodeID) trust.Shown {
 	now := c.Now()
 	if now.Log == nil || now.PolicyErr == nil && !now.Policy.HasBoundaries() || now.Log.IsController(self) {
-		return now
+		return now.Log.Unfiltered()
 	}
 	var technician string
 	if t, ok := now.Log.TechnicianOfNode(self); ok && !t.Revoked {
@@ -32,7 +32,7 @@ func (c *Cache) Shown(self identity.NodeID) Now {
 	}
 	visible := c.Visible(self, technician)
 	if visible.All {
-		return now
+		return now.Log.Unfiltered()
 	}
 	s := &c.shown
 	s.mu.Lock()
@@ -41,8 +41,15 @@ func (c *Cache) Shown(self identity.NodeID) Now {
 		own, _ := now.Log.Device(self)
 		s.visible, s.whole, s.part = visible, now.Log, now.Log.Only(withOwn{visible, own.Customer})
 	}
-	now.Log = s.part
-	return now
+	return s.part
+}
+
+// ShownTo is log without the customers that visible hides.
+func ShownTo(log *trust.Log, visible policy.Visibility) trust.Shown {
+	if visible.All {
+		return log.Unfiltered()
+	}
+	return log.Only(visible)
 }
 
 // withOwn also shows a machine's own customer, which the policy does not once the machine's

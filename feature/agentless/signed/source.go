@@ -56,7 +56,7 @@ func (s Source) Device() string { return fleet.DeviceID(s.GetId(), "") }
 
 // Pollers are the members that may poll a source: those that it names, or else the gateways
 // of its site. Revoked and private machines never do.
-func Pollers(s *agentlessv1.Source, log *trust.Log) []trust.Device {
+func Pollers(s *agentlessv1.Source, log trust.Records) []trust.Device {
 	var out []trust.Device
 	for _, text := range s.GetPollers() {
 		id, _ := identity.ParseNodeID(text) // no device has the zero ID

@@ -61,7 +61,7 @@ func (s *Sources) withOwnName(ctx context.Context, req *agentlessv1.SaveRequest)
 		return nil, err
 	}
 	for _, word := range in.GetPollers() {
-		d, _ := directory.Find(now.Log, word) // place refuses an unknown one
+		d, _ := directory.Find(now.Log.Unfiltered(), word) // place refuses an unknown one
 		code = cmp.Or(code, identity.CustomerCode(d.Customer))
 	}
 	if code == "" || !s.records.OthersHave(ctx, in.GetName(), code, false) {

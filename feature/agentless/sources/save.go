@@ -59,7 +59,7 @@ func (s *Sources) Save(ctx context.Context, req *agentlessv1.SaveRequest) (*agen
 	if !source.Many(draft) {
 		status.Devices = 1
 	}
-	describe(status, draft, s.view.Now().Log)
+	describe(status, draft, s.view.Shown(s.caller.Self))
 	return status, nil
 }
 
@@ -144,7 +144,7 @@ func checkWords(s *agentlessv1.Source) error {
 // finds. A new source without a customer belongs to that of its site's gateways.
 func place(s *agentlessv1.Source, pollers []string, isNew bool, log *trust.Log) error {
 	for _, word := range pollers {
-		d, err := directory.Find(log, word)
+		d, err := directory.Find(log.Unfiltered(), word)
 		switch {
 		case err != nil:
 			return err

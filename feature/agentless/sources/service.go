@@ -26,7 +26,7 @@ func (x service) List(ctx context.Context, req *agentlessv1.ListRequest) (*agent
 	if err != nil {
 		return nil, err
 	}
-	if log := s.view.Shown(s.caller.Self).Log; req.GetHost() != "" {
+	if log := s.view.Shown(s.caller.Self); req.GetHost() != "" {
 		h, err := directory.FindHost(log, req.GetHost())
 		if err == nil && h == nil {
 			err = fault.New(fault.NotFound, "there is no adopted host %.80q", req.GetHost()).Try("warren gateway hosts")

@@ -62,7 +62,7 @@ func (s *Sources) List(ctx context.Context, name string) ([]Listed, error) {
 	if err != nil && connect.CodeOf(err) != connect.CodeUnimplemented { // an older controller has none
 		return nil, err
 	}
-	log, shown := s.view.Now().Log, s.view.Shown(s.caller.Self).Log
+	log, shown := s.view.Now().Log, s.view.Shown(s.caller.Self)
 	members := records.Names(shown)
 	var out []Listed
 	for _, status := range res.GetSources() {
@@ -91,7 +91,7 @@ func (s *Sources) List(ctx context.Context, name string) ([]Listed, error) {
 }
 
 // describe fills in what follows from the source itself.
-func describe(status *agentlessv1.SourceStatus, source *agentlessv1.Source, log *trust.Log) {
+func describe(status *agentlessv1.SourceStatus, source *agentlessv1.Source, log trust.Shown) {
 	status.Document, status.Pollers, status.Source = nil, nil, proto.CloneOf(source)
 	if secret := status.GetSource().GetSecret(); secret != nil {
 		secret.Sealed = nil
@@ -103,7 +103,7 @@ func describe(status *agentlessv1.SourceStatus, source *agentlessv1.Source, log 
 
 // atHost keeps the sources that poll an adopted host's address, and that belong to its site or
 // have a poller there.
-func atHost(all []Listed, h *directory.Host, log *trust.Log) []Listed {
+func atHost(all []Listed, h *directory.Host, log trust.Shown) []Listed {
 	return slices.DeleteFunc(all, func(l Listed) bool {
 		inSite := trust.SiteLabel(l.Signed.GetSite()) == h.Site || slices.ContainsFunc(signed.Pollers(l.Signed.Source, log), func(d trust.Device) bool {
 			return trust.SiteLabel(d.Site) == h.Site

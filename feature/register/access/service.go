@@ -25,6 +25,7 @@ import (
 	"warren/node/fault"
 	"warren/node/host"
 	"warren/node/presence"
+	"warren/node/view"
 )
 
 // service implements AccessReportService.
@@ -43,7 +44,7 @@ type survey struct {
 	language report.Language
 	self     identity.NodeID
 	// log, members and rules are without the customers that are hidden from the caller.
-	log     *trust.Log
+	log     trust.Shown
 	members policy.Directory
 	rules   *policy.Policy
 	paths   map[identity.NodeID]presence.Path
@@ -87,10 +88,10 @@ func (v *survey) gather(ctx context.Context, r *store.Register) error {
 	if now.PolicyErr != nil {
 		return fault.New(fault.Unavailable, "this machine cannot read the policy").Try("warren doctor")
 	}
-	if v.log, v.rules = now.Log, now.Policy; !visible.All {
-		v.log = now.Log.Only(visible)
-	}
-	if v.members, _ = policy.Members(v.log, time.Now()); !visible.All {
+	v.log = view.ShownTo(now.Log, visible)
+	v.members, _ = policy.Members(v.log, time.Now())
+	v.rules = now.Policy
+	if !visible.All {
 		v.rules = now.Policy.Shown(visible, v.members)
 	}
 

@@ -22,7 +22,7 @@ const (
 
 // Answer answers one DNS message; nil means that it gets no answer. Questions outside
 // the mesh's domain and addresses are REFUSED. It is safe for concurrent use.
-func Answer(log *trust.Log, query []byte) []byte {
+func Answer(log trust.Shown, query []byte) []byte {
 	var p dns.Parser
 	h, err := p.Start(query)
 	if err != nil || h.Response {
@@ -77,7 +77,7 @@ func question(p *dns.Parser) (q dns.Question, edns *dns.ResourceHeader, err erro
 }
 
 // resolve puts the records for q into m.
-func resolve(log *trust.Log, q dns.Question, m *dns.Message) dns.RCode {
+func resolve(log trust.Shown, q dns.Question, m *dns.Message) dns.RCode {
 	add := func(t dns.Type, body dns.ResourceBody) {
 		if q.Type == t || q.Type == dns.TypeALL {
 			m.Answers = append(m.Answers, resource(q.Name, body))

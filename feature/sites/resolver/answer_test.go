@@ -126,7 +126,7 @@ func TestAnswer(t *testing.T) {
 		{"20.1.18.198.in-addr.arpa", dns.TypePTR, "Success printer.lyon.home.internal."},
 		{"20.1.168.192.in-addr.arpa", dns.TypePTR, "Refused"},
 	} {
-		if got := summary(t, Answer(log, must(query(c.name, c.kind).Pack()))); got != c.want {
+		if got := summary(t, Answer(log.Unfiltered(), must(query(c.name, c.kind).Pack()))); got != c.want {
 			t.Errorf("%s %v: %s, want %s", c.name, c.kind, got, c.want)
 		}
 	}
@@ -147,7 +147,7 @@ func TestUnusualQueries(t *testing.T) {
 	} {
 		m := query("printer.lyon.home.internal", dns.TypeA)
 		change(m)
-		if got := summary(t, Answer(log, must(m.Pack()))); got != want {
+		if got := summary(t, Answer(log.Unfiltered(), must(m.Pack()))); got != want {
 			t.Errorf("%s, want %s", got, want)
 		}
 	}
@@ -166,7 +166,7 @@ func TestReverseZones(t *testing.T) {
 }
 
 func serve(t testing.TB, log *trust.Log) string {
-	r := must(listen(netip.MustParseAddr("127.0.0.1"), func() *trust.Log { return log }))
+	r := must(listen(netip.MustParseAddr("127.0.0.1"), func() trust.Shown { return log.Unfiltered() }))
 	var running sync.WaitGroup
 	running.Go(func() { r.run(t.Context()) })
 	t.Cleanup(running.Wait)
@@ -206,8 +206,8 @@ func FuzzAnswer(f *testing.F) {
 		f.Add(must(query(name, dns.TypeALL).Pack()))
 	}
 	f.Fuzz(func(t *testing.T, q []byte) {
-		answer := Answer(log, q)
-		if summary(t, answer) != "silence" && (len(answer) > 512 || !slices.Equal(answer[:2], q[:2]) || Answer(log, answer) != nil) {
+		answer := Answer(log.Unfiltered(), q)
+		if summary(t, answer) != "silence" && (len(answer) > 512 || !slices.Equal(answer[:2], q[:2]) || Answer(log.Unfiltered(), answer) != nil) {
 			t.Errorf("answer %x", answer)
 		}
 	})

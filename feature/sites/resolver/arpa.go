@@ -17,7 +17,7 @@ const (
 )
 
 // prefixes are where the mesh takes its addresses from.
-func prefixes(log *trust.Log) []netip.Prefix {
+func prefixes(log trust.Shown) []netip.Prefix {
 	return append([]netip.Prefix{log.Mesh().Prefix(), log.IPv4Range()}, log.VirtualPools()...)
 }
 

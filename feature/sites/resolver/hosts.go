@@ -33,7 +33,7 @@ type HostsFile struct {
 }
 
 // write puts the mesh's names in the place of any block of its domain.
-func (h HostsFile) write(log *trust.Log) error {
+func (h HostsFile) write(log trust.Shown) error {
 	own := names.Domain(log)
 	block := fmt.Appendf(nil, "%s%s %s\n", beginMark, own, h.Node.Short())
 	for r := range names.All(log) {

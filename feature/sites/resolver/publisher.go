@@ -71,7 +71,7 @@ type link struct {
 // no timer.
 type Publisher struct {
 	cfg   Config
-	log   atomic.Pointer[trust.Log]
+	log   atomic.Pointer[trust.Shown]
 	state atomic.Pointer[State]
 	wake  chan struct{}
 	tried chan struct{} // closed once there is a state
@@ -83,15 +83,16 @@ type Publisher struct {
 }
 
 // NewPublisher starts nothing.
-func NewPublisher(cfg Config, log *trust.Log) *Publisher {
+func NewPublisher(cfg Config, log trust.Shown) *Publisher {
 	p := &Publisher{cfg: cfg, wake: make(chan struct{}, 1), tried: make(chan struct{})}
-	p.log.Store(log)
+	p.log.Store(&log)
 	return p
 }
 
 // Apply takes the current trust log. It does not block.
-func (p *Publisher) Apply(log *trust.Log) {
-	if s := p.state.Load(); p.log.Swap(log) != log || s != nil && time.Since(s.checked) >= recheck {
+func (p *Publisher) Apply(log trust.Shown) {
+	before := p.log.Swap(&log)
+	if s := p.state.Load(); *before != log || s != nil && time.Since(s.checked) >= recheck {
 		select {
 		case p.wake <- struct{}{}:
 		default:
@@ -165,7 +166,7 @@ func (p *Publisher) Run(ctx context.Context) error {
 
 // publish makes one attempt, and tells whether the first choice worked.
 func (p *Publisher) publish(ctx context.Context) bool {
-	log := p.log.Load()
+	log := p.shown()
 	self, _ := log.Device(p.cfg.Hosts.Node)
 	if self.Revoked {
 		p.clean()
@@ -193,15 +194,17 @@ func (p *Publisher) publish(ctx context.Context) bool {
 	return err == nil
 }
 
+func (p *Publisher) shown() trust.Shown { return *p.log.Load() }
+
 func (p *Publisher) clean() {
 	if err := p.cfg.Hosts.Remove(); err != nil {
 		p.cfg.Log.Warn("names were not removed from the hosts file", "err", err)
 	}
 }
 
-func (p *Publisher) splitDNS(ctx context.Context, log *trust.Log, self netip.Addr) (err error) {
+func (p *Publisher) splitDNS(ctx context.Context, log trust.Shown, self netip.Addr) (err error) {
 	if p.responder == nil {
-		if p.responder, err = listen(self, p.log.Load); err != nil {
+		if p.responder, err = listen(self, p.shown); err != nil {
 			return err
 		}
 		p.serving.Go(func() { p.responder.run(ctx) })

@@ -28,12 +28,12 @@ const (
 // would be in the way of a DNS server that listens on all addresses.
 type responder struct {
 	at  netip.AddrPort
-	log func() *trust.Log
+	log func() trust.Shown
 	udp *net.UDPConn
 	tcp net.Listener
 }
 
-func listen(a netip.Addr, log func() *trust.Log) (r *responder, err error) {
+func listen(a netip.Addr, log func() trust.Shown) (r *responder, err error) {
 	r = &responder{log: log}
 	for range portTries {
 		if r.tcp, err = net.ListenTCP("tcp", &net.TCPAddr{IP: a.AsSlice()}); err != nil {
