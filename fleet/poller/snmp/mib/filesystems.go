@@ -60,14 +60,18 @@ func (p *Poll) addFilesystems(ctx context.Context, all []storage) error {
 	if err != nil && p.mounts == nil {
 		return err
 	}
-	kept := p.realFilesystems(all)
-	if len(kept) == 0 {
+	if !slices.ContainsFunc(all, func(s storage) bool { return holdsFiles(s.kind) }) {
 		return err
 	}
-	unread := p.subtractReserves(ctx, kept)
+	disks, unread := p.readDisks(ctx)
 	if errors.Is(unread, client.ErrTimeout) { // a full disk would seem to have room again
 		return unread
 	}
+	kept := p.realFilesystems(all, disks)
+	if len(kept) == 0 {
+		return err
+	}
+	p.subtractReserves(kept, disks)
 	for _, f := range kept {
 		p.add(series.DiskSize, f.size, "mount", f.name)
 		p.add(series.DiskFree, f.free, "mount", f.name)
@@ -94,7 +98,7 @@ func (p *Poll) readMounts(ctx context.Context) error {
 }
 
 // realFilesystems gives those that can fill up, by their mount points.
-func (p *Poll) realFilesystems(all []storage) (kept []filesystem) {
+func (p *Poll) realFilesystems(all []storage, disks map[string]disk) (kept []filesystem) {
 	for _, s := range all {
 		m, description := p.mounts[s.index], s.name
 		// AIX describes a file system by its logical volume.
@@ -103,6 +107,11 @@ func (p *Poll) realFilesystems(all []storage) (kept []filesystem) {
 			s.name = cmp.Or(m.point, s.name)
 		}
 		s.name = series.LabelValue(cmp.Or(profile.Cut(mountIn, s.name), s.name, s.index))
+		// A count of blocks that has overflowed is less than half of the true one.
+		if d := disks[s.name]; d.size > 2*s.size {
+			s.size = d.size
+			s.used = d.used
+		}
 		small := s.size < 1<<30
 		switch {
 		case !holdsFiles(s.kind), s.size == 0, pseudoType.MatchString(description):
@@ -140,13 +149,12 @@ func (p *Poll) isAppliance() bool {
 // subtractReserves takes from the free space what only root can use, which HOST-RESOURCES-MIB
 // counts as free. Net-SNMP tells it for the file systems that its configuration names. For another
 // of the ext family, it is the default of mke2fs, 5 %, and that of the kernel, 2 % up to 16 MiB.
-func (p *Poll) subtractReserves(ctx context.Context, all []filesystem) error {
-	available, err := p.readAvailable(ctx)
+func (p *Poll) subtractReserves(all []filesystem, disks map[string]disk) {
 	estimated := false
 	for i := range all {
 		f := &all[i]
-		if told, ok := available[f.name]; ok {
-			f.free = min(f.free, told)
+		if d, ok := disks[f.name]; ok {
+			f.free = min(f.free, d.available)
 		} else if p.mounts[f.index].kind == hrFSLinuxExt2 && !p.isAppliance() {
 			f.free = max(0, f.free-0.05*f.size-min(0.02*f.size, 16<<20))
 			estimated = true
@@ -155,25 +163,46 @@ func (p *Poll) subtractReserves(ctx context.Context, all []filesystem) error {
 	if estimated {
 		p.reading.Found("The free space of ext file systems assumes that 5 %% are reserved for root. With includeAllDisks in snmpd.conf it is exact.")
 	}
-	return err
 }
 
-// readAvailable gives the bytes that an ordinary user can still write, by mount point.
-func (p *Poll) readAvailable(ctx context.Context) (map[string]float64, error) {
-	rows, err := p.client.Walk(ctx, columns(dskEntry, 2, 6, 7, 13, 14)...)
-	available := map[string]float64{}
+// disk is a row of dskTable, in bytes.
+type disk struct {
+	// available is what an ordinary user can still write.
+	available float64
+	// size and used are 0 unless the agent has their 64-bit columns.
+	size, used float64
+}
+
+// readDisks gives the rows of dskTable by mount point.
+func (p *Poll) readDisks(ctx context.Context) (map[string]disk, error) {
+	rows, err := p.client.Walk(ctx, columns(dskEntry, 2, 6, 7, 11, 12, 13, 14, 15, 16)...)
+	disks := map[string]disk{}
 	for _, row := range rows {
-		name := series.LabelValue(row.Cells[0].Text())
 		total, _ := row.Cells[1].Number()
 		kibibytes, known := row.Cells[2].Number()
-		low, _ := row.Cells[3].Count()
-		high, wide := row.Cells[4].Count()
+		available, wide := wideBytes(row.Cells[5], row.Cells[6])
+		var d disk
 		switch {
 		case known && total > 0 && total < 1<<31-1: // BSD counts below zero once root uses its reserve
-			available[name] = max(kibibytes, 0) * 1024
+			d.available = max(kibibytes, 0) * 1024
 		case wide && total != 0:
-			available[name] = (float64(high)*(1<<32) + float64(low)) * 1024
+			d.available = available
+		default:
+			continue
 		}
+		size, sized := wideBytes(row.Cells[3], row.Cells[4])
+		if used, ok := wideBytes(row.Cells[7], row.Cells[8]); ok && sized {
+			d.size = size
+			d.used = used
+		}
+		disks[series.LabelValue(row.Cells[0].Text())] = d
 	}
-	return available, err
+	return disks, err
+}
+
+// wideBytes joins the two halves of a 64-bit number of kibibytes.
+func wideBytes(low, high client.Value) (float64, bool) {
+	lower, _ := low.Count()
+	upper, known := high.Count()
+	return (float64(upper)*(1<<32) + float64(lower)) * 1024, known
 }
