@@ -3,6 +3,7 @@
 //
 //	system ──┬── chassis: Thermal and Power, or else their subsystems and Sensors
 //	         ├── Storage: drives, volumes, and controllers with their caches
+//	         ├── Memory and Processors, where the system does not sum up their health
 //	         └── LogServices, of the system or its manager: the event log
 //
 // The server is online if its system can be read. The other parts are read at the same

@@ -92,12 +92,15 @@ func (p *prober) Poll(ctx context.Context, r *kind.Reading) error {
 	thermal := &section{name: "sensors", off: off}
 	power := &section{name: "power", off: off}
 	storage := &section{name: "disks", off: off}
+	memory := &section{name: "memory", off: off}
+	processors := &section{name: "processors", off: off}
 	var entries []server.Entry
 	var unlogged error
 	var reading sync.WaitGroup
 	reading.Go(func() { v.readStorage(ctx, system, storage) })
 	reading.Go(func() { entries, unlogged = v.readLog(ctx, system) })
 	v.readChassis(ctx, system, thermal, power)
+	v.readMemoryAndProcessors(ctx, system, memory, processors)
 	reading.Wait()
 
 	state := server.State{Power: powerOf(system), Watts: power.watts, Parts: power.summaries(system), Hardware: &fleetv1.Hardware{
@@ -106,7 +109,7 @@ func (p *prober) Poll(ctx context.Context, r *kind.Reading) error {
 		Cores: uint32(amount(system, "ProcessorSummary.LogicalProcessorCount", 1)), MemoryBytes: amount(system, "MemorySummary.TotalSystemMemoryGiB", 1<<30),
 	}}
 	storage.parts = append(storage.parts, unexplained(storage.rollups, storage.parts)...)
-	for _, s := range []*section{power, thermal, storage} {
+	for _, s := range []*section{power, thermal, storage, memory, processors} {
 		if state.Parts = append(state.Parts, s.parts...); s.err != nil {
 			state.Partial = true
 			r.Unread(s.name, s.err)
