@@ -321,9 +321,12 @@ func (sh *shelly) readFirstGeneration(m client.Message) bool {
 		relays := info.Get("relays").Array()
 		for i, relay := range relays[:min(len(relays), maxSwitches)] {
 			n := strconv.Itoa(i)
-			reportFirstGeneration(s, "relay_"+n, onOff(relay.Get("ison").Bool()), live)
+			reportFirstGeneration(s, "relay_"+n, relayState(relay), live)
 			take("relay_"+n+"_power", info.Get("meters."+n+".power"))
 			take("relay_"+n+"_energy", info.Get("meters."+n+".total"))
+		}
+		if hot := info.Get(overtemperature); hot.Exists() && live {
+			readFirstGenerationProblem(s, overtemperature, valueOf(hot))
 		}
 		take("wifi_rssi", info.Get("wifi_sta.rssi"))
 		take("temperature", info.Get("temperature"))
@@ -346,6 +349,12 @@ func onOff(on bool) sensor.Value {
 }
 
 func reportFirstGeneration(s *sensor.Sensor, name string, v sensor.Value, live bool) {
+	if live {
+		readFirstGenerationProblem(s, name, v)
+	}
+	if isRelay(name) && v.Text == overpower {
+		v = onOff(false)
+	}
 	parts, unit := strings.Split(name, "_"), ""
 	if len(parts) == 2 && (parts[0] == "relay" || parts[0] == "light") && v.Kind == sensor.Boolean {
 		s.Declare(name, &sensor.Control{Kind: sensor.Boolean, On: "on", Off: "off"})

@@ -98,6 +98,7 @@ func (sh *shelly) readStatus(devices []*shellyDevice, component string, m client
 	return status.IsObject() && sh.with(d, live, func(s *sensor.Sensor) {
 		sh.readComponent(d, s, component, status, live)
 		if prefix := strings.ReplaceAll(component, ":", "_") + "_"; live {
+			readErrors(s, component, status, true)
 			s.EndReport(sensor.Whole, func(name string) bool { return strings.HasPrefix(name, prefix) })
 		}
 	})
@@ -139,10 +140,14 @@ func (sh *shelly) readFrame(prefix string, frame gjson.Result, live bool) bool {
 			if r.IsObject() {
 				sh.readComponent(d, s, component.Str, r, live)
 			}
+			if r.IsObject() && live {
+				readErrors(s, component.Str, r, whole)
+			}
 			return true
 		})
 		if whole && live {
 			s.EndReport(sensor.Whole, nil)
+			s.EndProblems(func(component string) bool { return !status.Get(gjson.Escape(component)).Exists() })
 		}
 	})
 }

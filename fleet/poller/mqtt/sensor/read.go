@@ -92,6 +92,7 @@ func (s *Sensor) measure(r *kind.Reading) {
 		}
 	}
 	s.measureBattery(r)
+	s.measureProblems(r)
 	for _, set := range s.settings {
 		if set.asked != 0 && set.name != source.AreaSetting && (set.drifted || set.desired == "" || s.Agrees(set.name, set.desired)) {
 			r.AddBool(series.SensorDrift, set.drifted, "setting", set.name)

@@ -40,6 +40,8 @@ type Sensor struct {
 	facts   [Address + 1]fact
 	values  []value
 	omitted *omissions
+	// problems are the errors that it reports itself.
+	problems []problem
 	// settings are sorted by name.
 	settings []*setting
 	// usual is what inventories say of the values, and usualAt when that was last worked out.

@@ -1,0 +1,51 @@
+package dialect
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/tidwall/gjson"
+
+	"warren/fleet/poller/mqtt/sensor"
+)
+
+// The words with which the first generation says why it has switched a relay off.
+const overpower, overtemperature = "overpower", "overtemperature"
+
+// readErrors takes the live status of a component. One that is not whole has errors only if they have changed.
+func readErrors(s *sensor.Sensor, component string, status gjson.Result, whole bool) {
+	list := status.Get("errors")
+	if !whole && !list.Exists() {
+		return
+	}
+	// An output or a phase to which nothing is connected is healthy.
+	words := slices.DeleteFunc(texts(list), func(word string) bool { return word == "" || word == "no_load" })
+	s.ReportProblems(component, words...)
+}
+
+// readFirstGenerationProblem takes a live value, which may tell of a problem or of its end.
+func readFirstGenerationProblem(s *sensor.Sensor, name string, v sensor.Value) {
+	switch {
+	case isRelay(name) && v.Kind == sensor.Text:
+		s.ReportProblems(name, v.Text)
+	case isRelay(name) && v.Kind == sensor.Boolean:
+		s.ReportProblems(name)
+	case name == overtemperature && v.Number != 0:
+		s.ReportProblems("the device", overtemperature)
+	case name == overtemperature:
+		s.ReportProblems("the device")
+	}
+}
+
+func isRelay(name string) bool {
+	id, is := strings.CutPrefix(name, "relay_")
+	return is && isSwitchID(id)
+}
+
+// relayState is what the topic of a relay says, for an element of the relays in a device's info.
+func relayState(relay gjson.Result) sensor.Value {
+	if relay.Get(overpower).Bool() {
+		return sensor.Value{Kind: sensor.Text, Text: overpower}
+	}
+	return onOff(relay.Get("ison").Bool())
+}

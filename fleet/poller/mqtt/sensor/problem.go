@@ -1,0 +1,56 @@
+package sensor
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"warren/fleet/poller/kind"
+)
+
+// maxProblems bounds those of one sensor.
+const maxProblems = 16
+
+// problem is an error that a sensor reports of one of its parts.
+type problem struct {
+	part, word string
+	reported   seconds
+}
+
+// ReportProblems replaces the errors of a part with those of a live message, which may have none.
+func (s *Sensor) ReportProblems(part string, words ...string) {
+	before := len(s.problems)
+	s.problems = slices.DeleteFunc(s.problems, func(p problem) bool { return p.part == part && !slices.Contains(words, p.word) })
+	changed := len(s.problems) != before
+	now := at(time.Now())
+	for _, word := range words {
+		i := slices.IndexFunc(s.problems, func(p problem) bool { return p.part == part && p.word == word })
+		if i >= 0 {
+			s.problems[i].reported = now
+		} else if len(s.problems) < maxProblems && validName(part) {
+			s.problems = append(s.problems, problem{strings.Clone(part), strings.Clone(word), now})
+			changed = true
+		}
+	}
+	if changed {
+		s.news(kind.Urgent)
+	}
+}
+
+// EndProblems ends the errors of the parts that a whole report shows to have none.
+func (s *Sensor) EndProblems(healthy func(part string) bool) {
+	before := len(s.problems)
+	s.problems = slices.DeleteFunc(s.problems, func(p problem) bool { return healthy(p.part) })
+	if len(s.problems) != before {
+		s.news(kind.Urgent)
+	}
+}
+
+// measureProblems leaves out those that are as old as a value that has expired.
+func (s *Sensor) measureProblems(r *kind.Reading) {
+	for _, p := range s.problems {
+		if at(time.Now()).since(p.reported) <= maxAge {
+			r.Problem(kind.Warning, p.part+" reports "+p.word)
+		}
+	}
+}
