@@ -362,6 +362,9 @@ func reportFirstGeneration(s *sensor.Sensor, name string, v sensor.Value, live b
 	if v.Number == 999 && (slices.Contains(parts, "temperature") || slices.Contains(parts, "humidity")) { // a probe that does not answer
 		v = sensor.Value{}
 	}
+	if strings.HasPrefix(name, "ext_temperature_") {
+		v = oneWireValue(s, name, v, false)
+	}
 	switch parts[len(parts)-1] {
 	case "power":
 		unit = "W"

@@ -201,10 +201,19 @@ func (sh *shelly) readComponent(d *shellyDevice, s *sensor.Sensor, component str
 	}
 	flatten(strings.ReplaceAll(component, ":", "_"), status, func(name string, v sensor.Value) {
 		last := name[strings.LastIndex(name, "_")+1:]
+		if last == "tc" && isAddOnThermometer(component) {
+			v = oneWireValue(s, name, v, false)
+		}
 		if v.Kind != sensor.Text && last != "id" && last != "tf" && !strings.Contains(name, "minute") && !strings.Contains(name, "timer") {
 			s.Report(name, v, live, sensor.Meaning{Unit: shellyUnit(last)})
 		}
 	})
+}
+
+// isAddOnThermometer goes by the ID, which begins at 100 for the components of an add-on.
+func isAddOnThermometer(component string) bool {
+	id, is := strings.CutPrefix(component, "temperature:")
+	return is && len(id) == 3
 }
 
 func isSwitchID(id string) bool { return len(id) == 1 && id[0] >= '0' && id[0] < '0'+maxSwitches }

@@ -262,6 +262,9 @@ func (d *tasmotaDevice) read(s *sensor.Sensor, last string, body gjson.Result, l
 			if v = toggle(v, d.on, d.off); v.Kind == sensor.Text {
 				v = sensor.Value{}
 			}
+			if strings.HasPrefix(name, "ds18") && strings.HasSuffix(name, "_temperature") {
+				v = oneWireValue(s, name, v, degrees == "°F")
+			}
 			s.Report(name, v, live, sensor.Meaning{Unit: tasmotaUnit(name, degrees)})
 		})
 		if live && !body.Get("ZbReceived").Exists() && !body.Get("ZbInfo").Exists() {
