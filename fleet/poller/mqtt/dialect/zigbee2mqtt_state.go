@@ -43,6 +43,7 @@ func (d *zigbeeDevice) compare(state gjson.Result, s *sensor.Sensor) (diff diffe
 		switch stem, _, _ := strings.Cut(name, "_"); {
 		case v == last, v.Kind == sensor.None, name == "elapsed", name == "update_available":
 		case v.Kind == sensor.Text && last.Kind == sensor.None: // a sensor keeps only a few texts
+		case v.Kind == sensor.Number && sensor.NamesSecret(name): // which it does not keep either
 		case name == "linkquality":
 			diff.received = diff.received || last.Kind != sensor.None
 		case stem == "state", stem == "brightness", stem == "color":

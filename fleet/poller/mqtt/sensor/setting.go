@@ -132,7 +132,7 @@ func (s *Sensor) Declare(name string, c *Control) {
 		return
 	}
 	set.control = c
-	if c.Secret {
+	if c.hides(name) {
 		s.conceal(set)
 	} else if set.secret {
 		set.secret = false
@@ -156,7 +156,7 @@ func (s *Sensor) conceal(set *setting) {
 	s.changed()
 }
 
-// Secret tells whether the sensor marks a setting as a password.
+// Secret tells whether a setting is a password, by the sensor's mark or by its name.
 func (s *Sensor) Secret(name string) bool {
 	set := s.setting(name)
 	return set != nil && set.secret
@@ -208,6 +208,9 @@ func (s *Sensor) Ask(name, desired string) error {
 		if set = s.addSetting(name, 2*maxSettings); set == nil {
 			return fmt.Errorf("%.60q cannot be the name of a setting, or the sensor has %d settings already", name, 2*maxSettings)
 		}
+	}
+	if set.control == nil && NamesSecret(name) && Parse(desired).Kind != Boolean {
+		s.conceal(set)
 	}
 	if set.secret {
 		desired = ""

@@ -164,6 +164,9 @@ type Meaning struct {
 func (s *Sensor) Report(name string, v Value, live bool, m Meaning) {
 	isSetting := s.ReportSetting(name, v, live)
 	kept := s.value(name)
+	if (v.Kind == Number || v.Kind == Text) && NamesSecret(name) {
+		return
+	}
 	if kept == nil && v.Kind != None {
 		kept = s.addValue(name, v.isSeries(), m.Battery != NoBattery)
 	}
