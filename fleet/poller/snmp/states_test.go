@@ -311,3 +311,13 @@ components: [{kind: fan, oid: 1.3.6.1.4.1.99999.2.0, map: {1: ok, 2: failed}}]
 		}
 	}
 }
+
+func TestEatonsSelfTestIsNoOutageWhileTheMainsIsThere(t *testing.T) {
+	for _, c := range []struct {
+		test, inputVolts int
+		want             float64
+	}{{4, 230, 0}, {4, 0, 1}, {2, 230, 1}} {
+		recording := fmt.Sprintf("e.534.1.4.5.0|2|5\ne.534.1.4.4.1.2.1|2|230\ne.534.1.8.2.0|2|%d\ne.534.1.3.4.1.2.1|2|%d", c.test, c.inputVolts)
+		expect(t, pollOnce(t, eaton, recording), map[string]float64{"on_battery": c.want})
+	}
+}

@@ -23,6 +23,9 @@ metrics:
   - {metric: warren_output_load_ratio, oid: 1.3.6.1.4.1.705.1.7.2.1.4, scale: 0.01}
   - {metric: warren_sensor_celsius, oid: 1.3.6.1.4.1.534.1.6.1.0, name: Ambient, match: &measured '^[1-9].*'} # 0 means no sensor
   - {metric: warren_sensor_celsius, oid: 1.3.6.1.4.1.705.1.5.7.0, name: Battery, match: *measured}
+  - {oid: 1.3.6.1.4.1.534.1.3.4.1.2, name: "Input {index} (V)"}
+  - {oid: 1.3.6.1.4.1.534.1.4.4.1.2, name: "Output {index} (V)"}
+  - {oid: 1.3.6.1.4.1.534.1.8.2.0, name: Self-test running, match: '^[1-7]$', map: {1: 0, 2: 0, 3: 0, 4: 1, 5: 0, 6: 0, 7: 0}}
 components:
   - kind: system
     oid: 1.3.6.1.4.1.534.1.8.2.0
