@@ -24,8 +24,8 @@ const (
 	maxOperations = 10
 )
 
-// deadlines gives those of some items that are overdue, due within some days, or unknown. Beyond
-// the most that it may name, it only counts.
+// deadlines lists the items that are overdue, due within days, or without a known date. It names
+// no more than most of them, and counts the rest.
 func deadlines(b *book.Book, items []due.Item, today, days value.Date, most int) (out []*fleetv1.Deadline) {
 	type group struct{ customer, kind string }
 	listed, rest := map[group]int{}, map[group]*fleetv1.Deadline{}

@@ -42,7 +42,7 @@ func (s service) Answer(ctx context.Context, req *registerv1.AnswerRequest) (*re
 			}
 		}
 		var claimed []string
-		if !req.GetAll() { // the evidence of one machine answers for no other unseen
+		if !req.GetAll() { // accept --all takes each machine's own evidence, which says nothing of its model
 			claimed = g.models.claim(r, values)
 		}
 		maps.DeleteFunc(values, func(key, text string) bool { return r.Get(key) == text && !slices.Contains(claimed, key) })

@@ -100,7 +100,7 @@ func (p readinessReport) named(name, customer string) string {
 	return name
 }
 
-// list joins the first names of so many.
+// list joins names, and says how many of total it leaves out.
 func (p readinessReport) list(names []string, total uint32) string {
 	text := strings.Join(names, ", ")
 	if more := int(total) - len(names); more > 0 {

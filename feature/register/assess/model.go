@@ -83,7 +83,7 @@ func (ms models) answer(r *book.Row, question string) string {
 	return ""
 }
 
-// claim makes r the source of those of its new answers that its model lacks, and gives them.
+// claim makes r answer for its model wherever the model has no answer yet, and returns those questions.
 func (ms models) claim(r *book.Row, answers map[string]string) (claimed []string) {
 	for _, question := range questionsOf(r) {
 		if ms[r] != nil && answers[question] != "" && ms.source(r, question) == nil {
@@ -94,7 +94,7 @@ func (ms models) claim(r *book.Row, answers map[string]string) (claimed []string
 	return claimed
 }
 
-// claims is the field forModel of r once it has new answers.
+// claims returns the value of the field forModel that r gets together with these answers.
 func (ms models) claims(r *book.Row, answers map[string]string) string {
 	return strings.Join(slices.DeleteFunc(questionsOf(r), func(question string) bool {
 		answer, given := answers[question]
@@ -120,7 +120,7 @@ func (ms models) followers(r *book.Row, answers map[string]string) (out []*book.
 // tally counts the questions of rows, and those of a model once.
 type tally struct {
 	models models
-	// asked has, for each model that was met, the open questions that one of its machines has got.
+	// asked has the open questions that were counted already, for each model that add has seen.
 	asked     map[*model][]string
 	open, all uint32
 }

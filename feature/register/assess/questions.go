@@ -48,7 +48,7 @@ func neededBy(g graph, operations []*book.Row) (needed []*book.Row, first map[*b
 					visited[r] = true
 					queue = append(queue, r)
 				}
-				// An operation that is carried on has its question among the operations.
+				// An operation is listed among the operations already, unless it is retired or lost.
 				if first[r] == nil && counts(key, r) && (!impact.IsOperation(r) || impact.Gone(r)) {
 					first[r] = operation
 					needed = append(needed, r)

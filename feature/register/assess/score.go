@@ -38,7 +38,8 @@ type scorer struct {
 	queue []*node
 }
 
-// nodeKey gives a row two nodes where it counts for one link and is passed for another.
+// nodeKey identifies a node. A row has two where one link makes it count for the score, and
+// another only leads through it.
 type nodeKey struct {
 	id      book.ID
 	counted bool

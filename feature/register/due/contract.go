@@ -223,7 +223,7 @@ func (t terms) open(day value.Date, notice value.Period) int {
 	return term
 }
 
-// LastDay is that of a term or a warranty with a first day and a length.
+// LastDay returns the last day of a term or a warranty that begins on start.
 func LastDay(start value.Date, length value.Period) value.Date {
 	return terms{start: start, first: length.Months}.end(0) + value.Date(length.Days)
 }

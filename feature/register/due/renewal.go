@@ -11,7 +11,8 @@ import (
 
 // renewalFields is what a contract's extra fields, such as "Auto renew", say about its renewal.
 type renewalFields struct {
-	// renews says that it renews or may do so, and never that it does not. At most one is set.
+	// renews is set if the contract renews or may do so. never is set if it does not renew.
+	// At most one of the two is set.
 	renews, never bool
 	// mentioned says that some field is about a renewal, so that a licence is not perpetual.
 	mentioned bool

@@ -141,8 +141,9 @@ type bill struct {
 	billed string
 }
 
-// convert turns the amount for some months into a bill for others, which are 0 if the line does
-// not name them. It never rounds, since the cost a year would then be wrong.
+// convert turns an amount that pays for months into the amount of one bill. every is the number of
+// months between two bills, or 0 if the line does not say. It never rounds, since the cost a year
+// would then be wrong.
 func (p *planner) convert(l *line, c *column, amount value.Money, months, every int) (bill, error) {
 	for _, n := range []int{every, months, 12} {
 		product, err := times(amount, int64(n))
@@ -172,7 +173,7 @@ func times(m value.Money, n int64) (value.Money, error) {
 }
 
 // dropMerged takes out the amounts and numbers of seats that several lines share in one merged
-// cell. The line may be the first of them, so next is the one after it, or nil.
+// cell. The first of those lines is not marked as merged, so it looks at next too, which may be nil.
 func (p *planner) dropMerged(l, next *line) {
 	for _, c := range p.columns {
 		if c.field.Type != book.Money && c.key != "seats" || c.rate.perSeat || l.values[c.key] == "" {

@@ -73,7 +73,7 @@ const postalHeadings = "city zip zipcode postcode postalcode stadt plz"
 
 func isOneWord(cell sheet.Cell) bool { return !strings.Contains(cell.Text, " ") }
 
-// guessOfContract is as guessOfComponent.
+// guessOfContract does for contracts what guessOfComponent does for components.
 func (p *planner) guessOfContract(c *column, m meaning, below []sheet.Line) (target string, rank int) {
 	switch word := bare(c.heading); {
 	case due.IsRenewalFlag(c.heading) && c.unit == "":

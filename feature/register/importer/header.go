@@ -15,7 +15,7 @@ type header struct {
 	first, last int
 }
 
-// headerAt gives the header that has the line at a place.
+// headerAt returns the header that includes lines[at], joined with the line below or above if they fit.
 func (p *planner) headerAt(lines []sheet.Line, at int) header {
 	for _, first := range []int{at, at - 1} {
 		if first < 0 || first+1 >= len(lines) {
@@ -38,7 +38,8 @@ func (p *planner) joinHeadings(upper, lower sheet.Line) (_ sheet.Line, ok bool) 
 		return sheet.Line{}, false
 	}
 	out := sheet.Line{Number: upper.Number, Width: max(upper.Width, lower.Width)}
-	// spans says that a heading has several below it, and gap that one which names the row has none.
+	// spans is set if an upper heading has several lower ones. gap is set if an upper heading that
+	// identifies the row, such as "Name", has none.
 	var merged, spans, gap bool
 	var joins, known int
 	var group string

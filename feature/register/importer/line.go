@@ -27,7 +27,7 @@ type line struct {
 	values map[string]string
 	// lostKey says that it had a serial number or tag, which a spreadsheet has damaged.
 	lostKey bool
-	// hasHolder says that it names one, who need not be in the register.
+	// hasHolder says that it names a holder, who need not be in the register.
 	hasHolder bool
 	// problems count only if it is imported.
 	problems []*registerv1.ImportRemark

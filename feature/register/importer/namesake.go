@@ -53,8 +53,8 @@ func firstDiffering(lines []*line, columns []*column) *column {
 	return nil
 }
 
-// divide gives the sets of lines that agree in some columns. An empty cell agrees with any
-// value, unless the lines differ anyway: then it is not clear with which.
+// divide groups lines by their cells in columns. Lines that differ only in empty cells stay
+// together. Once any two conflict, an empty cell counts as a value of its own.
 func divide(lines []*line, columns []*column) (sets [][]*line) {
 	if firstDiffering(lines, columns) == nil {
 		return [][]*line{lines}
@@ -110,7 +110,8 @@ func (p *planner) split(lines []*line) (groups []*group, apart bool) {
 	if p.column[asSeatHolder] != nil {
 		sets = divide(lines, p.columnsWhere(p.describesLicence))
 	}
-	telling, things := p.columnsWhere(p.tellsApart), 0
+	telling := p.columnsWhere(p.tellsApart)
+	things := 0
 	for _, set := range sets {
 		if g := p.mergeSeats(set); g != nil {
 			groups = append(groups, g)
@@ -296,7 +297,7 @@ func (p *planner) matchByTraits(c comparison, groups []*group, all []*book.Row) 
 	}
 }
 
-// best is the place of the most alike of some traits, and how many are as alike.
+// best is the best match so far: its index, its likeness, and how many matches are that good.
 type best struct{ at, likeness, count int }
 
 func (b *best) consider(at, likeness int) {

@@ -143,7 +143,7 @@ func hasUnknownRemark(heading string) bool {
 	})
 }
 
-// mapArgument is that of --map, quoted for a shell.
+// mapArgument returns HEADING=TARGET for --map, quoted for a shell.
 func mapArgument(heading, target string) string {
 	argument := heading + "=" + target
 	if strings.ContainsFunc(heading, func(r rune) bool { return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') }) {

@@ -21,7 +21,7 @@ type hardwarePlan struct {
 	asked  *registerv1.WhatIfRequest
 	answer *registerv1.WhatIfResponse
 	people staff
-	// who are all of whom the answer lists the first.
+	// who is the whole list of people, of which answer.Who has only the beginning.
 	who []*book.Row
 }
 

@@ -42,8 +42,8 @@ func (q request) tagMember(ctx context.Context, component *book.Row, out *regist
 	}
 }
 
-// signTag takes an admin. Since anybody who writes rows can call any device a laptop, it signs
-// only for a plain device, and only if the tag gives and takes no right.
+// signTag adds the tag, which only an admin can do. Since anybody who writes rows can call any
+// device a laptop, it signs only for a plain device, and only if the tag changes nobody's rights.
 func (q request) signTag(ctx context.Context, device *registerv1.Facts) (changed bool, _ error) {
 	edit := &warrenv1.RecordEdit{Devices: []string{device.GetDevice()}, AddTags: []string{laptopTag}}
 	preview, err := q.records.Preview(ctx, &warrenv1.PreviewRecordsRequest{Edit: edit})

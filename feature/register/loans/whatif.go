@@ -2,8 +2,6 @@ package loans
 
 import (
 	"context"
-	"maps"
-	"slices"
 	"time"
 
 	registerv1 "warren/api/warren/register/v1"
@@ -35,7 +33,10 @@ func (s service) WhatIf(ctx context.Context, req *registerv1.WhatIfRequest) (*re
 			Try(`--customer with a code, or with "-" for your own firm`).Because("several-customers")
 	}
 	if len(needs) <= 1 {
-		customer := append(slices.Collect(maps.Keys(needs)), q.scope.Customer)[0]
+		customer := q.scope.Customer
+		for only := range needs {
+			customer = only
+		}
 		if people.eligible(unlisted(customer, req)) == no {
 			out.Ineligible += out.GetUnlisted()
 			out.Unlisted = 0
@@ -70,7 +71,7 @@ type census struct {
 	ineligible, undecided uint32
 	// lacking has an entry for the customer of everybody who matches.
 	lacking map[string]uint32
-	// who may get a laptop, and are not known to hold one.
+	// who lists the people who may get a laptop, and are not known to hold one.
 	who []*book.Row
 }
 
@@ -106,7 +107,8 @@ func (q request) census(people staff, req *registerv1.WhatIfRequest) census {
 	return c
 }
 
-// parts divides those who stay at home, the worst first. For 0 people, all who match stay at home.
+// parts divides the people who stay at home by whether they have a laptop, and takes those who need
+// one first. If people is 0, all who match stay at home.
 func (c census) parts(people uint32) *registerv1.WhatIfResponse {
 	if people == 0 {
 		people = c.matching

@@ -39,11 +39,11 @@ type finding struct {
 	rows              []*book.Row
 	evidence, command string
 	figures           map[string]float64
-	// parts are all that it costs a year. recurring are those of them that could end, and oneOff
-	// are the whole purchases behind the others.
+	// parts are all its costs a year, and recurring are those of them that could be saved.
+	// oneOff has the other parts at their purchase price, not spread over years.
 	parts, recurring, oneOff []part
 	unpriced                 bool
-	// mixed says that recurring is too little, because currencies could not be compared.
+	// mixed says that more than recurring may be saved, because currencies could not be compared.
 	mixed bool
 	// rank orders a group, the highest first.
 	rank float64

@@ -125,11 +125,12 @@ func (v *survey) priced(f *finding, m *machine) *finding {
 
 // saved gives the parts of a finding's recurring costs that acting on it would end.
 func (g *group) saved(f *finding) (parts []part) {
+	if g.savesPercent == 0 {
+		return nil
+	}
 	for _, p := range f.recurring {
-		if g.savesPercent > 0 {
-			p.share = scaled(p.share, g.savesPercent, 100)
-			parts = append(parts, p)
-		}
+		p.share = scaled(p.share, g.savesPercent, 100)
+		parts = append(parts, p)
 	}
 	return parts
 }
@@ -145,7 +146,7 @@ type total struct {
 
 func newTotal() *total { return &total{ledger: newLedger()} }
 
-// add enters parts, and gives what was new of them.
+// add adds parts to the total, and returns the amounts that were not counted before.
 func (t *total) add(parts []part) (added value.Sum) {
 	for _, p := range parts {
 		if amount, isNew := t.ledger.enter(p); isNew {

@@ -95,8 +95,9 @@ func (v *survey) overlap(products map[string]*product) *finding {
 	return f
 }
 
-// withoutDearest gives the costs that end at the least, whichever one product is kept. Currencies
-// cannot be compared, so it leaves out the dearest in each, and mixed tells that there are several.
+// withoutDearest returns the costs of all products but the dearest, which is the least that keeping
+// one saves. Currencies cannot be compared, so it leaves out the dearest in each, and mixed tells
+// that there are several currencies.
 func withoutDearest(products [][]part) (rest []part, mixed bool) {
 	type offer struct {
 		product int
