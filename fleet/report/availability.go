@@ -9,6 +9,7 @@ import (
 	"time"
 
 	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet"
 )
 
 // uptime is what the controllers saw of one machine.
@@ -25,7 +26,7 @@ const (
 )
 
 func (src Source) availability(ctx context.Context, s subject) (*table, error) {
-	measured := slices.DeleteFunc(slices.Clone(s.machines), private)
+	measured := slices.DeleteFunc(slices.Clone(s.machines), workplace)
 	longest := s.longestMembership(measured)
 	shortened := len(measured) > 0 && longest < s.until.Sub(s.since)
 	if shortened {
@@ -34,9 +35,9 @@ func (src Source) availability(ctx context.Context, s subject) (*table, error) {
 	t := &table{
 		title: s.T("Availability report", "Verfügbarkeitsbericht"), period: s.period(),
 		note: s.T("Availability is the time up out of the time up or down. Unknown is time after joining for which the controllers "+
-			"have no record; it counts as neither. Maintenance counts as down. Private machines are not measured.",
+			"have no record; it counts as neither. Maintenance counts as down. Private machines, desks and laptops are not measured.",
 			"Die Verfügbarkeit ist der Anteil der Zeit online an der Zeit online oder ausgefallen. Unbekannt ist Zeit nach dem Beitritt ohne "+
-				"Aufzeichnung; sie zählt zu keinem von beiden. Wartung zählt als Ausfall. Private Geräte werden nicht gemessen."),
+				"Aufzeichnung; sie zählt zu keinem von beiden. Wartung zählt als Ausfall. Private Geräte, Arbeitsplätze und Laptops werden nicht gemessen."),
 		columns: []column{
 			{"availability_percent", s.T("Availability", "Verfügbarkeit"), true},
 			{"up_seconds", s.T("Up", "Online"), true},
@@ -60,6 +61,10 @@ func (src Source) availability(ctx context.Context, s subject) (*table, error) {
 		total.observed, total.up, total.outages, unknown = total.observed+u.observed/n, total.up+u.up/n, total.outages+u.outages, unknown+gap/n
 	}
 	t.summary = s.T("Nothing was recorded of %s in this period.", "Von %s wurde in diesem Zeitraum nichts aufgezeichnet.", s.Machines(len(s.machines), true))
+	if len(measured) == 0 {
+		t.summary = s.T("Only machines that people switch off are selected, and those are not measured.",
+			"Es sind nur Geräte ausgewählt, die regelmäßig ausgeschaltet und daher nicht gemessen werden.")
+	}
 	if total.observed > 0 {
 		t.summary = s.T("%s availability across %s, with %s.", "%s Verfügbarkeit auf %s, mit %s.",
 			s.Decimal(total.share().shown), s.Machines(len(measured), true), s.Count(int(total.outages), "outage", "Ausfall", "Ausfällen"))
@@ -75,6 +80,14 @@ func (src Source) availability(ctx context.Context, s subject) (*table, error) {
 		t.summary += s.T(" Warning: ", " Warnung: ") + strings.TrimSuffix(warning, ".") + "."
 	}
 	return t, nil
+}
+
+func workplace(hit *fleetv1.SearchHit) bool {
+	r := hit.GetRecord()
+	return fleet.IsWorkplace(&fleetv1.Machine{
+		Role: r.GetRole(), Tags: r.GetTags(), Private: private(hit),
+		Chassis: hit.GetSummary().GetInventory().GetHardware().GetChassis(),
+	})
 }
 
 // membership is how much of the period lies after a machine joined.

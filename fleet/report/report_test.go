@@ -139,6 +139,17 @@ func TestAvailabilityStartsWhenTheFirstMachineJoined(t *testing.T) {
 	contains(t, f.text(t, "availability", "html"), "2026-01-31 13:00 to 2026-03-02 13:00", "in this period.</p>")
 }
 
+func TestAvailabilityLeavesOutWhatPeopleSwitchOff(t *testing.T) {
+	f := &fakeFleet{}
+	f.add("tagged").Record.Tags = []string{"desk"}
+	f.add("portable").Summary.Inventory.Hardware = &fleetv1.Hardware{Chassis: "laptop"}
+	contains(t, f.text(t, "availability", "html"), "Only machines that people switch off are selected")
+	f.add("till")
+	if got := f.text(t, "availability", "csv"); strings.Count(got, "\n") != 2 || !strings.Contains(got, "till") {
+		t.Errorf("the report should have only the till:\n%s", got)
+	}
+}
+
 func TestDevicesTextStaysText(t *testing.T) {
 	f := &fakeFleet{}
 	inventory := f.add("web").Summary.Inventory
