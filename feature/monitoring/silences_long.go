@@ -104,7 +104,7 @@ func longWindowProblem(e *fleetv1.SilenceEntry, targets int) problem.Problem {
 		when = "until " + day
 	}
 	return problem.Problem{
-		Code: problem.LongWindow, Severity: problem.Warning, Since: time.UnixMilli(min(e.GetStart(), time.Now().UnixMilli())),
+		Code: problem.LongWindow, ID: e.GetId(), Severity: problem.Warning, Since: time.UnixMilli(min(e.GetStart(), time.Now().UnixMilli())),
 		Args:    []string{what, e.GetAuthor(), day, e.GetId()},
 		Summary: fmt.Sprintf("%s has muted alerts of %s %s", e.GetAuthor(), what, when),
 		Hint:    "warren alerts silences end " + e.GetId() + ", unless it is meant to last",

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/node/problem"
 )
 
 func TestWhichWindowsAreLong(t *testing.T) {
@@ -29,5 +30,13 @@ func TestWhichWindowsAreLong(t *testing.T) {
 		if got := (keptSilence{c.silence, &fleetv1.DocumentVersion{Time: now.UnixMilli()}}).isLong(now); got != c.long {
 			t.Errorf("%s is long: %v", name, got)
 		}
+	}
+}
+
+func TestEveryLongWindowIsAProblemOfItsOwn(t *testing.T) {
+	first := longWindowProblem(&fleetv1.SilenceEntry{Id: "a", Targets: []string{"pc"}}, 1)
+	second := longWindowProblem(&fleetv1.SilenceEntry{Id: "b", Targets: []string{"dc1"}}, 1)
+	if got := new(problem.List).Now("", first, second); len(got) != 2 {
+		t.Errorf("two long windows give %v", got)
 	}
 }

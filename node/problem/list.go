@@ -17,9 +17,10 @@ type List struct {
 type key struct {
 	code   Code
 	target string
+	id     string
 }
 
-func (p Problem) key() key { return key{p.Code, p.Target} }
+func (p Problem) key() key { return key{p.Code, p.Target, p.ID} }
 
 // Report says that p is so until Resolve is called for its code and target. Who
 // reports it again changes its words, not when it began.
@@ -48,7 +49,7 @@ func (l *List) Resolve(code Code, target string) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	delete(l.reported, key{code, target})
+	delete(l.reported, key{code: code, target: target})
 }
 
 // Now gives all there is, the worst first: what was reported, and found, which

@@ -30,6 +30,8 @@ type Problem struct {
 	// Target is the name of the machine it concerns, or Here; of the part of this
 	// machine, for PartFailed; empty for the mesh as a whole.
 	Target string
+	// ID tells apart problems that have the same code and target. Most have none.
+	ID string
 	// Since is when it began. Where the reporter leaves it zero it is when the
 	// problem was first reported.
 	Since time.Time
@@ -53,5 +55,5 @@ func (p Problem) String() string {
 // order puts the worst first, then what began first.
 func order(a, b Problem) int {
 	return cmp.Or(cmp.Compare(a.Severity.rank(), b.Severity.rank()), a.Since.Compare(b.Since),
-		strings.Compare(string(a.Code), string(b.Code)), strings.Compare(a.Target, b.Target))
+		strings.Compare(string(a.Code), string(b.Code)), strings.Compare(a.Target, b.Target), strings.Compare(a.ID, b.ID))
 }
