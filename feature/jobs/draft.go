@@ -87,7 +87,7 @@ func (js *Jobs) draftFor(ctx context.Context, spec *jobv1.Spec, direct bool, sel
 		return nil, err
 	}
 	d.Manifest.Scope = selection.scope
-	if !direct && js.machine.View.Now().Policy.HasBoundaries() {
+	if !direct {
 		d.Customers = selection.customers
 	}
 	if d.Manifest.Expires, err = jobExpiry(d.Manifest, spec.GetExpires(), time.Now()); err != nil {

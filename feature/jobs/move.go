@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	fleetv1 "warren/api/warren/fleet/v1"
 	jobv1 "warren/api/warren/job/v1"
 	"warren/consensus/trust"
 	"warren/fleet"
@@ -51,19 +52,32 @@ func namedCustomers(words []string, saved map[string]string, devices []trust.Dev
 
 // move is a machine before and after it gets another customer.
 type move struct {
-	name          string
+	name, role    string
 	before, after job.Machine
 }
 
 // stops tells whether the move ends a job on the machine. code is that of its Target.
-func (m move) stops(j *heldJob, code string) bool {
+func (m move) stops(ctx context.Context, j *heldJob, code string) bool {
 	work, scope := j.shown.GetWork(), j.GetScope()
 	runsOn := func(machine job.Machine) bool {
-		return job.Belongs(machine.Customer, code) && job.RunsFor(work, machine.Customer) && (scope == nil || machine.In(scope))
+		return job.Belongs(machine.Customer, code) && job.RunsFor(work, machine.Customer) &&
+			(scope == nil || machine.In(scope) && m.mayMatch(ctx, scope.GetFilter(), machine))
 	}
-	filter := scope.GetFilter()
-	filtered := readsPlace.MatchString(filter) && m.before.Customer != "" && strings.Contains(filter, identity.CustomerCode(m.before.Customer))
-	return runsOn(m.before) && (filtered || !runsOn(m.after))
+	return runsOn(m.before) && !runsOn(m.after)
+}
+
+// mayMatch tells whether a machine can match a filter, as far as its record decides that.
+func (m move) mayMatch(ctx context.Context, filter string, machine job.Machine) bool {
+	if !readsPlace.MatchString(filter) {
+		return true
+	}
+	query, err := search.Compile(filter)
+	if err != nil {
+		return true
+	}
+	record := &fleetv1.DeviceRecord{Id: machine.ID.String(), Name: m.name, Role: m.role, Tags: machine.Tags, Site: machine.Site, Customer: machine.Customer}
+	verdicts, err := query.Match(ctx, search.Device{Record: record})
+	return err != nil || verdicts[0] != search.No
 }
 
 // PreviewMove implements JobService.
@@ -98,7 +112,7 @@ func (s jobService) PreviewMove(ctx context.Context, req *jobv1.PreviewMoveReque
 		if err != nil {
 			return nil, err
 		}
-		if devices := stoppedOn(j, moves); len(devices) > 0 {
+		if devices := stoppedOn(ctx, j, moves); len(devices) > 0 {
 			out.Jobs = append(out.Jobs, &jobv1.StoppedJob{Job: j.shown.GetJob(), Devices: devices})
 		}
 	}
@@ -118,13 +132,13 @@ func (js *Jobs) movesOf(machines []*jobv1.MovedMachine) ([]move, error) {
 		if m.Site != nil {
 			after.Site = m.GetSite()
 		}
-		moves = append(moves, move{d.Name, before, after})
+		moves = append(moves, move{d.Name, d.Role(), before, after})
 	}
 	return moves, nil
 }
 
 // stoppedOn names the machines on which the moves end a job.
-func stoppedOn(j *heldJob, moves []move) (names []string) {
+func stoppedOn(ctx context.Context, j *heldJob, moves []move) (names []string) {
 	over := map[string]bool{}
 	for _, r := range j.shown.GetResults() {
 		over[r.GetNode()] = job.Over(r.GetState()) && !job.Lasting(j.Manifest)
@@ -136,7 +150,7 @@ func stoppedOn(j *heldJob, moves []move) (names []string) {
 		if j.whole != nil {
 			code = j.whole.Customers[id]
 		}
-		if targeted && !over[id.String()] && m.stops(j, code) {
+		if targeted && !over[id.String()] && m.stops(ctx, j, code) {
 			names = append(names, m.name)
 		}
 	}

@@ -19,6 +19,7 @@ import (
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/document"
 	"warren/consensus/trust"
+	"warren/fleet"
 	"warren/fleet/job"
 	"warren/fleet/job/dispatch"
 	"warren/mesh/identity"
@@ -46,7 +47,8 @@ func (s jobService) Create(ctx context.Context, spec *jobv1.Spec) (*jobv1.Job, e
 
 // checkTrigger refuses a rule that is not in force, which would never start the job.
 func (js *Jobs) checkTrigger(ctx context.Context, t *jobv1.Trigger) error {
-	if t == nil {
+	// Limits on the values of sensors hold whichever rule file is in force.
+	if t == nil || t.GetAlert() == fleet.SensorHigh || t.GetAlert() == fleet.SensorLow {
 		return nil
 	}
 	alerts := controller.Client(js.controllers, fleetv1connect.NewAlertServiceClient)
