@@ -29,8 +29,9 @@ func newRulesAdd(rules settingsFile) *cobra.Command {
 		Use:   "add FILE",
 		Short: "Add the rules of a file to those in force",
 		Long: `Add the rules of a Prometheus rule file to those in force. The default rules
-stay, and those of later versions arrive. A rule replaces one of the same name.
-To take a rule out again, edit what show prints and apply that.`,
+stay and those of later versions arrive, unless a file that you applied has
+replaced them. A rule replaces one of the same name. To take a rule out again,
+edit what show prints and apply that.`,
 		Example: "  warren alerts rules add mine.yaml",
 		Args:    exactArgs("FILE"),
 	}

@@ -176,6 +176,7 @@ func (a *app) changingThresholds(cmd *cobra.Command) *cobra.Command {
 				DryRun bool             `json:"dry_run"`
 			}{before.GetRule(), adjustmentsOf(before.GetAdjustments()...), adjustmentsOf(r.GetAfter()...), req.GetDryRun()})
 		}
+		a.sayCustomersOf(ctx, c, slices.DeleteFunc(req.GetSelector(), isGroupWord)...)
 		is := cmp.Or(onlyIf(req.GetDryRun(), "would be"), "is")
 		for _, one := range r.GetAfter() {
 			a.say("%s", printable(fmt.Sprintf("%s %s %s%s for %s.", before.GetRule(), is, onlyIf(one.Value != nil, "at "), client.Setting(one, before.GetUnit()), adjustedFor(one))))
@@ -196,6 +197,9 @@ func (a *app) changingThresholds(cmd *cobra.Command) *cobra.Command {
 	_ = cmd.RegisterFlagCompletionFunc("on", a.withAgentless(a.completeSelector, true)) // the flag is there
 	return cmd
 }
+
+// isGroupWord tells site:S and customer:C from the name of a device.
+func isGroupWord(word string) bool { return strings.Contains(word, ":") }
 
 func thresholdRules(ctx context.Context, c *client.Local) (names []string) {
 	r, _ := thresholdService(c).List(ctx, &fleetv1.ListThresholdsRequest{})

@@ -64,6 +64,23 @@ type approvedAllJSON struct {
 	Left     []bulkMachineJSON `json:"left"`
 }
 
+// checkKnown refuses a customer or an invite that nobody can be waiting for, such as a mistyped one.
+func (b *bulkApproval) checkKnown(ctx context.Context, c *client.Local) error {
+	r, err := c.Invites.List(ctx, &warrenv1.ListInvitesRequest{})
+	if err != nil {
+		return err
+	}
+	ofCustomer := func(i *warrenv1.InviteInfo) bool { return strings.EqualFold(b.customer, i.GetCustomer()) }
+	if b.customer != "" && !slices.ContainsFunc(r.GetInvites(), ofCustomer) {
+		return fault.New(fault.NotFound, "no invite is for the customer %.70q", b.customer).Try("warren invites")
+	}
+	named := func(i *warrenv1.InviteInfo) bool { return strings.HasPrefix(i.GetId(), strings.ToLower(b.invite)) }
+	if b.invite != "" && !slices.ContainsFunc(r.GetInvites(), named) {
+		return fault.New(fault.NotFound, "there is no invite %.70q", b.invite).Try("warren invites")
+	}
+	return nil
+}
+
 // approveAll lists the plain devices that wait, asks, and approves exactly those.
 func (a *app) approveAll(ctx context.Context, c *client.Local, b bulkApproval) error {
 	r, err := c.Invites.Pending(ctx, &warrenv1.PendingRequest{})
@@ -79,6 +96,11 @@ func (a *app) approveAll(ctx context.Context, c *client.Local, b bulkApproval) e
 			plain = append(plain, p)
 		default:
 			out.Left = append(out.Left, bulkMachineJSON{ID: p.GetId(), Name: p.GetName()})
+		}
+	}
+	if len(plain)+len(out.Left) == 0 {
+		if err := b.checkKnown(ctx, c); err != nil {
+			return err
 		}
 	}
 	a.sayByInvite(plain)

@@ -207,11 +207,11 @@ func newInvites(a *app) *cobra.Command {
 			heading := []string{"ID", "STATE", "ROLE", "INVITED BY", "USED", "EXPIRES", "TAGS"}
 			placed := slices.ContainsFunc(r.GetInvites(), func(i *warrenv1.InviteInfo) bool { return i.GetCustomer() != "" })
 			unapproved := slices.ContainsFunc(r.GetInvites(), func(i *warrenv1.InviteInfo) bool { return !i.GetApproval() })
-			if unapproved {
-				heading = slices.Insert(heading, len(heading)-1, "APPROVAL")
-			}
 			if placed {
 				heading = slices.Insert(heading, len(heading)-1, "CUSTOMER", "SITE")
+			}
+			if unapproved {
+				heading = append(heading, "APPROVAL")
 			}
 			for _, i := range r.GetInvites() {
 				out = append(out, inviteInfoJSON{
@@ -227,11 +227,11 @@ func newInvites(a *app) *cobra.Command {
 				row := []string{
 					i.GetId(), i.GetState(), withSupport(i.GetRole(), i.GetSupport()), i.GetInviter(), used, end, dash(strings.Join(i.GetTags(), ", ")),
 				}
-				if unapproved {
-					row = slices.Insert(row, len(row)-1, cmp.Or(onlyIf(i.GetApproval(), "needed"), "no approval"))
-				}
 				if placed {
 					row = slices.Insert(row, len(row)-1, dash(i.GetCustomer()), dash(i.GetSite()))
+				}
+				if unapproved {
+					row = append(row, cmp.Or(onlyIf(i.GetApproval(), "needed"), "no approval"))
 				}
 				rows = append(rows, row)
 			}

@@ -203,7 +203,7 @@ func (s inviteService) ApproveMany(ctx context.Context, req *warrenv1.ApproveMan
 		}
 		// An approval earlier in the list may have taken its name.
 		if shown := m.pendingOf(w); !shown.GetPlain() {
-			out.Failed[one.GetId()] = strings.Join(append(shown.GetWarnings(), "it needs an approval of its own"), ", so ")
+			out.Failed[one.GetId()] = strings.Join(append(shown.GetWarnings(), "it needs an approval of its own"), "; ")
 			continue
 		}
 		approved, err := m.approve(ctx, key, m.named(ctx, w), &warrenv1.ApproveRequest{Id: one.GetId(), Shown: one.GetShown()})
