@@ -53,7 +53,7 @@ func (g *Grant) level() Level {
 	return NoAccess
 }
 
-// Includes is the highest level of which a grant gives everything, to whomever and wherever.
+// Includes returns the highest level of which a grant gives all verbs and users, ignoring src and dst.
 func (g *Grant) Includes() Level {
 	for l := Full; l > NoAccess; l-- {
 		wanted := l.grant()

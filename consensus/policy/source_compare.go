@@ -32,7 +32,7 @@ func CompareSources(before, after *Policy, log trust.Records, sources []Source, 
 	return c
 }
 
-// sourceRights is what verbs come to on a source. Each list begins with the shorter ones.
+// sourceRights returns nil, [read] or [read run], so that a longer result means more rights.
 func sourceRights(verbs []Verb) []string {
 	switch {
 	case slices.Contains(verbs, Run):

@@ -193,7 +193,7 @@ func (l *lane) after(sequence uint64) (entries []*fleetv1.Entry, more bool, err 
 		if err != nil && !errors.Is(err, fs.ErrNotExist) && s.failedReads < maxFailedReads {
 			return nil, false, err
 		}
-		if err == nil && len(records) < s.count { // which the start has not looked for
+		if err == nil && len(records) < s.count { // the start has checked only the headers
 			l.log.Warn("damaged end of a file was dropped", "path", s.path)
 			s.count = len(records)
 		}

@@ -14,9 +14,8 @@ func (h *held) hasLeft(m *machine) bool {
 	return m.runsJobs && !job.Belongs(m.Customer, h.customers[m.ID])
 }
 
-// customerOf is the label of the customer whom a job on a machine is about: the one that it names,
-// or else the one at the time. That is the time of the run, if e is one, for a job that lasts or an
-// earlier version, and otherwise when the job was signed.
+// customerOf returns the customer that the job has named, or else the machine's customer at the
+// time. Lasting jobs and earlier versions go by the time of the run e, and others by the signature's.
 func (r *reading) customerOf(v *seen, m *machine, e *results.Entry) string {
 	if code := v.customers[m.ID]; code != "" {
 		return code

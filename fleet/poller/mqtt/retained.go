@@ -132,8 +132,12 @@ func (b *broker) fetchMarked(ctx context.Context, c *client.Client, filter, mark
 		return first >= 0 && slices.Contains(topics[first+1:], marker)
 	}
 	// Other brokers send retained messages beside their answers.
-	for before := -1; !twice() && len(topics) > before && retry.Pause(ctx, 250*time.Millisecond); topics = b.burstSoFar() {
-		before = len(topics)
+	for !twice() && retry.Pause(ctx, 250*time.Millisecond) {
+		before := len(topics)
+		topics = b.burstSoFar()
+		if len(topics) <= before {
+			break
+		}
 	}
 	return topics, twice(), c.Unsubscribe(ctx, marker)
 }

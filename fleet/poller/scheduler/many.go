@@ -149,7 +149,7 @@ func (h *hub) report(ctx context.Context) {
 				continue
 			}
 			r := cmp.Or(h.reported[key], &reported{})
-			if r.news >= kind.Gone { // and it is back
+			if r.news == kind.Gone || r.news == kind.Left { // and it is back
 				r.news, r.sent = kind.NoNews, sentInventory{}
 			}
 			r.news, h.reported[key], h.due[key] = max(r.news, news), r, r
@@ -187,7 +187,7 @@ func (h *hub) reportDue(ctx context.Context) {
 	for key, r := range h.due {
 		online, since := h.online.Load(), now.Sub(r.at)
 		switch {
-		case r.news >= kind.Gone:
+		case r.news == kind.Gone, r.news == kind.Left:
 			p := &agentlessv1.Poll{Device: fleet.DeviceID(h.device.source.GetId(), key)}
 			if r.news == kind.Left {
 				p = h.read(key, false)

@@ -34,7 +34,7 @@ type subject struct {
 	exists string
 	// gone is there when the thing was removed.
 	gone string
-	// whole is 1 while what the things of a polled device are parts of is degraded.
+	// whole names the metric that is 1 while the array of a polled device's disk is degraded.
 	whole string
 	// section is the part of the inventory that finds the things.
 	section string

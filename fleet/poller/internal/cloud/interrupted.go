@@ -40,8 +40,8 @@ func (a *Account) noteResize(key string, p progress) {
 	}
 }
 
-// excuseResize notes that an instance is as somebody wants it, whatever an earlier resize has left.
-func (a *Account) excuseResize(key string) {
+// clearInterrupted ends the alert of an interrupted resize after a power command has succeeded.
+func (a *Account) clearInterrupted(key string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if e := a.entries[key]; e != nil && e.resize == interrupted {

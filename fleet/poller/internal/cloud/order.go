@@ -93,7 +93,7 @@ func (a *Account) Carry(ctx context.Context, given kind.Order) (string, error) {
 	case On, Off, Shutdown, Reset:
 		said, err := o.power(ctx, o.Action)
 		if err == nil {
-			a.excuseResize(o.Key)
+			a.clearInterrupted(o.Key)
 		}
 		return said, err
 	case Resize:

@@ -37,7 +37,7 @@ type entity struct {
 	// mode is "latest", "all" or "any", and absent what follows from it.
 	mode   string
 	absent bool
-	// wasAbsent is absent as the sensor's values last followed it.
+	// wasAbsent is what absent was when availability was last applied to the sensor's values.
 	wasAbsent bool
 }
 
@@ -164,7 +164,7 @@ func batteryEntity(platform, unit string) sensor.Battery {
 	return sensor.NoBattery
 }
 
-// reveals tells whether other is a password that e reads, as e itself may be.
+// reveals tells whether other is a password, and e is other or reads the same value.
 func (e *entity) reveals(other *entity) bool {
 	if !other.password || e == other {
 		return other.password

@@ -25,7 +25,9 @@ const (
 const (
 	// A device is asked for its status every statusEvery, since it notifies only of changes. After
 	// a question without an answer it is asked every retryEvery, and is offline after retries of those.
-	statusEvery, retryEvery, retries = 3 * time.Minute, 30 * time.Second, 4
+	statusEvery = 3 * time.Minute
+	retryEvery  = 30 * time.Second
+	retries     = 4
 	// One that has never answered may not be able to, and is offline only after about a day.
 	retriesIfNeverAnswered = int(26 * time.Hour / statusEvery)
 )

@@ -122,7 +122,7 @@ func (z *zigbee) readState(d *zigbeeDevice, m client.Message) {
 	z.takeState(d, state, from, available && !m.Retained)
 }
 
-// takeState takes confirms as telling that the settings count even if the state is from the cache,
+// takeState records a state. If confirms is set, its settings count even if it is from the cache,
 // since the bridge confirms a command with the last_seen that it had before.
 func (z *zigbee) takeState(d *zigbeeDevice, state gjson.Result, from origin, confirms bool) {
 	if from == fromDevice {
