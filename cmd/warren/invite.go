@@ -211,7 +211,7 @@ func newInvites(a *app) *cobra.Command {
 				heading = slices.Insert(heading, len(heading)-1, "CUSTOMER", "SITE")
 			}
 			if unapproved {
-				heading = append(heading, "APPROVAL")
+				heading = slices.Insert(heading, len(heading)-1, "APPROVAL")
 			}
 			for _, i := range r.GetInvites() {
 				out = append(out, inviteInfoJSON{
@@ -231,7 +231,7 @@ func newInvites(a *app) *cobra.Command {
 					row = slices.Insert(row, len(row)-1, dash(i.GetCustomer()), dash(i.GetSite()))
 				}
 				if unapproved {
-					row = append(row, cmp.Or(onlyIf(i.GetApproval(), "needed"), "no approval"))
+					row = slices.Insert(row, len(row)-1, cmp.Or(onlyIf(i.GetApproval(), "needed"), "no approval"))
 				}
 				rows = append(rows, row)
 			}
