@@ -46,6 +46,8 @@ type termJSON struct {
 	Missing     []string   `json:"missing"`
 	YearlyCost  *moneyJSON `json:"yearly_cost"`
 	CostUnknown bool       `json:"cost_unknown"`
+	// RenewalUnknown says that Renews is false only because no field tells.
+	RenewalUnknown bool `json:"renewal_unknown,omitempty"`
 }
 
 func dueOf(it *registerv1.DueItem) dueJSON {
@@ -64,7 +66,7 @@ func termOf(it *registerv1.DueItem) *termJSON {
 	}
 	return &termJSON{
 		t.GetEnds(), t.GetRenews(), t.GetNotice(), t.GetNoticeEnds(), t.GetMissed(), t.GetCancelled(), t.GetEnded(), nonNil(t.GetMissing()),
-		moneyOf(t.GetYearly()), t.GetCostUnknown(),
+		moneyOf(t.GetYearly()), t.GetCostUnknown(), t.GetRenewalUnknown(),
 	}
 }
 
@@ -216,6 +218,8 @@ func contractTermWords(t *registerv1.ContractTerm) []string {
 	switch {
 	case t.GetCancelled():
 		notice = "cancelled"
+	case t.GetRenewalUnknown():
+		notice = "no renewal is recorded"
 	case !t.GetRenews():
 		notice = "does not renew"
 	case t.GetMissed() != "":

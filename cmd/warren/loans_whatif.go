@@ -117,6 +117,9 @@ first. With more, the others are taken to need one.`,
 }
 
 func (a *app) printWhatIf(r *registerv1.WhatIfResponse) error {
+	if r.GetMatching() == 0 {
+		a.say("Nobody in the register matches. To see its departments, roles and locations: %s register list people", a.self())
+	}
 	if r.GetPeople() < r.GetMatching() {
 		a.say("This is the worst case: of the %d people who match, those without a laptop stay at home first.", r.GetMatching())
 	}

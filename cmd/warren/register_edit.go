@@ -75,6 +75,8 @@ func (a *app) setRow(ctx context.Context, c *client.Local, req *registerv1.SetRo
 			Try("--revision %d to replace theirs", r.GetRow().GetRevision())
 	case a.json:
 		return a.printJSON(rowOf(r.GetRow()))
+	case r.GetAdded() && name == r.GetRow().GetId():
+		a.say("Added %s to the %s.", name, r.GetRow().GetTable())
 	case r.GetAdded():
 		a.say("Added %s to the %s as %s.", name, r.GetRow().GetTable(), r.GetRow().GetId())
 	case r.GetChange() == "":

@@ -17,9 +17,6 @@ import (
 	"warren/node/directory"
 )
 
-// allJobs is the most that controllers list.
-const allJobs = 20_000
-
 // readsPlace finds the fields by which an expression selects a customer or a site.
 var readsPlace = regexp.MustCompile(`\bdevice\s*\.\s*(customer|site)\b`)
 
@@ -95,7 +92,7 @@ func (s jobService) PreviewMove(ctx context.Context, req *jobv1.PreviewMoveReque
 	}
 	ctx, stop := context.WithTimeout(ctx, directory.RequiredWait)
 	defer stop()
-	stored, err := js.jobStore().List(ctx, &jobv1.ListJobsRequest{Limit: allJobs, ExtendedSchedules: true, ManyDevices: true})
+	stored, err := js.jobStore().List(ctx, &jobv1.ListJobsRequest{Limit: job.MaxListed, ExtendedSchedules: true, ManyDevices: true})
 	if err != nil {
 		return nil, js.jobsUnanswered(err)
 	}

@@ -18,6 +18,8 @@ const (
 	MaxWork    = 256 << 10
 	MaxSecrets = 8 << 10
 	MaxTargets = 20_000
+	// MaxListed is the most jobs that controllers list in one answer.
+	MaxListed  = 20_000
 	MaxRetries = 10
 	MaxTimeout = 7 * 24 * time.Hour
 	// MinCheckEvery is as often as a check can run.

@@ -22,6 +22,7 @@ import (
 	warrenv1 "warren/api/warren/v1"
 	"warren/api/warren/v1/warrenv1connect"
 	"warren/fleet"
+	"warren/fleet/job"
 	"warren/mesh/identity"
 	"warren/node/fault"
 	"warren/node/host"
@@ -163,7 +164,7 @@ func (e *export) runs(ctx context.Context) error {
 	var runs []*jobv1.Result
 	listed := map[string]bool{}
 	for _, id := range e.devices {
-		r, err := e.jobService().List(ctx, &jobv1.ListJobsRequest{Device: id, Customer: e.code, Limit: allJobs})
+		r, err := e.jobService().List(ctx, &jobv1.ListJobsRequest{Device: id, Customer: e.code, Limit: job.MaxListed})
 		if err != nil {
 			return err
 		}

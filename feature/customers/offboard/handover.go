@@ -20,14 +20,13 @@ import (
 	"warren/consensus/policy"
 	"warren/consensus/trust"
 	"warren/fleet"
+	"warren/fleet/job"
 	"warren/fleet/job/dispatch"
 	"warren/internal/retry"
 	"warren/node/fault"
 )
 
 const (
-	// allJobs is the most that controllers list.
-	allJobs = 20_000
 	// stopWait is how long a job of somebody who has just been revoked may take to stop.
 	stopWait = 10 * time.Second
 )
@@ -39,7 +38,7 @@ func (a *admin) jobService() jobv1connect.JobServiceClient {
 // standingJobs are those that controllers may still start, or would but for their author's
 // revocation.
 func (a *admin) standingJobs(ctx context.Context) ([]*jobv1.Job, error) {
-	r, err := a.jobService().List(ctx, &jobv1.ListJobsRequest{Limit: allJobs})
+	r, err := a.jobService().List(ctx, &jobv1.ListJobsRequest{Limit: job.MaxListed})
 	if strings.Contains(r.GetWarning(), "only the jobs that were run from this machine") {
 		return nil, fault.New(fault.Unavailable, "%s", r.GetWarning()).Try("warren status")
 	}

@@ -15,6 +15,8 @@ type Contract struct {
 	Ends value.Date
 	// Renews says that it goes on after Ends unless somebody gives notice.
 	Renews bool
+	// RenewalUnknown says that no field tells whether it renews. Renews is then false.
+	RenewalUnknown bool
 	// Notice is the next day by which notice can be given, and NoticeEnds the contract's last
 	// day if that is done.
 	Notice, NoticeEnds value.Date
@@ -57,6 +59,7 @@ func ContractOf(f book.Fields, today value.Date) Contract {
 	noticeKnown := text != "" && err == nil
 	// A notice period or an extra field suggests a renewal, even where nobody has said for how long.
 	c.Renews = !c.Cancelled && (renewal > 0 || !renewalKnown && (text != "" || extra.renews))
+	c.RenewalUnknown = !c.Cancelled && !c.Renews && !renewalKnown && !isPerpetual(f)
 
 	t, missing := termsOf(f, renewal, extra)
 	if c.Missing = missing; t.start == 0 {
@@ -167,8 +170,7 @@ func termsOf(f book.Fields, renewal int, extra renewalFields) (_ terms, missing 
 		}
 		return terms{start: extra.date + 1, renewal: renewal, overlap: 1}, nil
 	}
-	billed := f.Get("billed")
-	perpetual := f.Get("kind") == "licence" && (billed == "" || billed == "once") && f.Get("term_months") == "" && renewal == 0 && f.Get("notice") == ""
+	perpetual := renewal == 0 && isPerpetual(f)
 	switch {
 	case f.Get("expires") != "":
 		return terms{}, []string{"expires"}
@@ -184,6 +186,12 @@ func termsOf(f book.Fields, renewal int, extra renewalFields) (_ terms, missing 
 		return terms{}, missing
 	}
 	return terms{start: start, first: first, renewal: renewal}, nil
+}
+
+// isPerpetual tells whether a row is a licence without an end, a term, a notice period or a recurring bill.
+func isPerpetual(f book.Fields) bool {
+	billed := f.Get("billed")
+	return f.Get("kind") == "licence" && (billed == "" || billed == "once") && f.Get("expires") == "" && f.Get("term_months") == "" && f.Get("notice") == ""
 }
 
 // end is the last day of a term: the day before the start plus the months so far, or the last

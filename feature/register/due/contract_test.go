@@ -192,3 +192,22 @@ func TestAnExtraFieldThatSaysRenewalMakesTheDeadlineUnknown(t *testing.T) {
 		}
 	}
 }
+
+func TestARenewalIsUnknownUnlessAFieldTells(t *testing.T) {
+	for _, c := range []struct {
+		key, text string
+		unknown   bool
+	}{
+		{"name", "Fibre", true},
+		{"renews_months", "0", false},
+		{"renews_months", "12", false},
+		{"Auto renew", "no", false},
+		{"notice", "3 months", false},
+		{"cancelled", "2026-01-01", false},
+	} {
+		fields := book.Fields("").With(map[string]string{"expires": "2027-03-31", c.key: c.text})
+		if got := ContractOf(fields, fields.Date("expires")); got.RenewalUnknown != c.unknown {
+			t.Errorf("%s=%s gives %+v", c.key, c.text, got)
+		}
+	}
+}

@@ -82,7 +82,7 @@ func IsRenewalDate(key string) bool {
 // isNegated knows keys such as "Do not renew".
 func isNegated(key string) bool {
 	words := keyWords(key)
-	return consistsOf(key, flagWords+" "+negations) && !IsRenewalFlag(key) && !isOneOf(words[len(words)-1], negations)
+	return consistsOf(key, flagWords+" "+negations) && !IsRenewalFlag(key) && !value.OneOf(words[len(words)-1], negations)
 }
 
 func consistsOf(key, allowed string) bool {
@@ -91,7 +91,7 @@ func consistsOf(key, allowed string) bool {
 	if slices.Contains(words, "sich") {
 		allowed += " verlaengert"
 	}
-	return slices.ContainsFunc(words, mentionsRenewal) && !slices.ContainsFunc(words, func(word string) bool { return !isOneOf(word, allowed) })
+	return slices.ContainsFunc(words, mentionsRenewal) && !slices.ContainsFunc(words, func(word string) bool { return !value.OneOf(word, allowed) })
 }
 
 // keyWords leave out a remark such as "(yes/no)".
@@ -108,7 +108,7 @@ func SaysRenews(text string) (renews, known bool) {
 	}
 	words := lowerWords(text)
 	has := func(list string) bool {
-		return slices.ContainsFunc(words, func(word string) bool { return isOneOf(word, list) })
+		return slices.ContainsFunc(words, func(word string) bool { return value.OneOf(word, list) })
 	}
 	const (
 		yes = "yes ja tacit stillschweigend evergreen rolling auto automatic automatically automatisch autorenew autorenewal enabled aktiviert"
@@ -117,11 +117,11 @@ func SaysRenews(text string) (renews, known bool) {
 	switch {
 	case len(words) == 0:
 		return false, false
-	case isOneOf(words[0], "yes ja"):
+	case value.OneOf(words[0], "yes ja"):
 		return true, true
-	case has(no) && !slices.ContainsFunc(words, func(word string) bool { return !isOneOf(word, no+" "+flagWords+" verlaengert") }):
+	case has(no) && !slices.ContainsFunc(words, func(word string) bool { return !value.OneOf(word, no+" "+flagWords+" verlaengert") }):
 		return false, true
-	case has(yes) && !has(no), len(words) == 1 && isOneOf(words[0], "on an j renews"):
+	case has(yes) && !has(no), len(words) == 1 && value.OneOf(words[0], "on an j renews"):
 		return true, true
 	}
 	return false, false
@@ -131,14 +131,4 @@ func SaysRenews(text string) (renews, known bool) {
 func lowerWords(text string) []string {
 	text = strings.ReplaceAll(strings.ReplaceAll(strings.ToLower(text), "ä", "ae"), "ü", "ue")
 	return strings.FieldsFunc(text, func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) })
-}
-
-// isOneOf tells whether a word is in a list whose words are separated by single spaces.
-func isOneOf(word, list string) bool {
-	for listed := range strings.SplitSeq(list, " ") {
-		if listed == word {
-			return true
-		}
-	}
-	return false
 }

@@ -185,6 +185,7 @@ func (q request) message(it Item) *registerv1.DueItem {
 		m.Term = &registerv1.ContractTerm{
 			Ends: c.Ends.String(), Renews: c.Renews, Notice: c.Notice.String(), NoticeEnds: c.NoticeEnds.String(), Missed: c.Missed.String(),
 			Cancelled: c.Cancelled, Ended: c.Ended, Yearly: c.Yearly.String(), CostUnknown: c.CostUnknown, Missing: c.Missing,
+			RenewalUnknown: c.RenewalUnknown,
 		}
 	}
 	return m

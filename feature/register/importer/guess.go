@@ -43,19 +43,19 @@ func (p *planner) guess(c *column, heading string, below []sheet.Line) (target s
 // Its target is empty for the others.
 func (p *planner) guessOfComponent(c *column, m meaning, below []sheet.Line) (target string, rank int) {
 	switch word := bare(c.heading); {
-	case isIn(word, "type devicetype") && p.hasHeading("role devicerole") && !p.hasHeading("model"):
+	case value.OneOf(word, "type devicetype") && p.hasHeading("role devicerole") && !p.hasHeading("model"):
 		return "model", 50 // NetBox
-	case word == "type" && c.at > 0 && isIn(bare(p.columns[c.at-1].heading), "checkedout checkedoutto"):
+	case word == "type" && c.at > 0 && value.OneOf(bare(p.columns[c.at-1].heading), "checkedout checkedoutto"):
 		return asExtra, 0 // Snipe-IT says here whether a person or a place has it
-	case isIn(word, "title titel") && p.hasHeading("checkedout checkedoutto username employeeno manager city herausgegebenan benutzername vorgesetzter stadt"):
+	case value.OneOf(word, "title titel") && p.hasHeading("checkedout checkedoutto username employeeno manager city herausgegebenan benutzername vorgesetzter stadt"):
 		return asExtra, 0 // the holder's job title
-	case isIn(word, "title titel"):
+	case value.OneOf(word, "title titel"):
 		return "name", lastResort
 	case m.field == "address" && (p.hasHeading(postalHeadings) || !mostly(c, below, isOneWord)):
 		return asExtra, 0 // a street, where the field is a host or a URL
 	case word == "state" && p.hasHeading(postalHeadings) && (c.example == "" || !p.mostlyReadable(c, "state", below)):
 		return asExtra, 0
-	case word == "owner" && !p.mostlyReadable(c, "owner", below), isIn(word, "username benutzername login") && p.namesPeople(c, below):
+	case word == "owner" && !p.mostlyReadable(c, "owner", below), value.OneOf(word, "username benutzername login") && p.namesPeople(c, below):
 		return "holder", 50
 	case m.field == "warranty_ends" && m.doubtful && (c.unit != "" || !p.mostlyReadable(c, m.field, below)):
 		if mostly(c, below, isLength) {
@@ -78,11 +78,11 @@ func (p *planner) guessOfContract(c *column, m meaning, below []sheet.Line) (tar
 	switch word := bare(c.heading); {
 	case due.IsRenewalFlag(c.heading) && c.unit == "":
 		return p.guessRenewal(c, below), m.rank + 100
-	case isIn(word, "benutzer nutzer anwender") && c.example != "" && p.mostlyReadable(c, "seats", below):
+	case value.OneOf(word, "benutzer nutzer anwender") && c.example != "" && p.mostlyReadable(c, "seats", below):
 		return "seats", 50
 	case word == "total" && !p.hasHeading("avail available remaining") && slices.ContainsFunc(p.columns, func(c *column) bool { return c.rate.named }):
 		return asExtra, 0 // it may count seats or money
-	case isIn(word, "title titel"):
+	case value.OneOf(word, "title titel"):
 		return "name", lastResort
 	}
 	return "", 0
@@ -127,7 +127,7 @@ func (p *planner) findPersonColumn(below []sheet.Line) {
 	}
 	name := p.columns[at]
 	listsSeats := p.hasTarget("seats") && p.hasTarget(asSeatHolder) && !p.hasTarget("contact")
-	isPerson := listsSeats || isIn(bare(p.columns[other].heading), "itemname assetname") || p.namesPeople(name, below) || p.matchesAddress(name, below)
+	isPerson := listsSeats || value.OneOf(bare(p.columns[other].heading), "itemname assetname") || p.namesPeople(name, below) || p.matchesAddress(name, below)
 	switch {
 	case !isPerson:
 	case p.table.Name == book.Contracts:
@@ -162,7 +162,7 @@ func (p *planner) matchesAddress(c *column, below []sheet.Line) bool {
 
 // hasHeading tells whether the file has one of some headings, in their bare form.
 func (p *planner) hasHeading(list string) bool {
-	return slices.ContainsFunc(p.columns, func(c *column) bool { return isIn(bare(c.heading), list) })
+	return slices.ContainsFunc(p.columns, func(c *column) bool { return value.OneOf(bare(c.heading), list) })
 }
 
 func (p *planner) hasTarget(target string) bool {

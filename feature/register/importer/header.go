@@ -6,6 +6,7 @@ import (
 
 	"warren/feature/register/book"
 	"warren/feature/register/sheet"
+	"warren/feature/register/value"
 )
 
 // header is the line of headings, or two lines that are read as one.
@@ -96,7 +97,7 @@ func isLabel(c sheet.Cell) bool { return strings.HasSuffix(c.Text, ":") }
 func (p *planner) isSubject(group string) bool {
 	m, _ := p.vocabulary.of(group)
 	r := rateOf(group)
-	return isIn(m.field, "vendor holder customer contact manufacturer location contract "+asSeatHolder) || r.months != 0 || r.perSeat ||
+	return value.OneOf(m.field, "vendor holder customer contact manufacturer location contract "+asSeatHolder) || r.months != 0 || r.perSeat ||
 		hasAny(words(group), "warranty garantie gewaehrleistung support maintenance wartung lease leasing insurance versicherung renewal verlaengerung previous old")
 }
 

@@ -112,7 +112,7 @@ func (v vocabulary) of(heading string) (meaning, bool) {
 	m, ok := v.known[bare(heading)]
 	if !ok {
 		m, ok = v.known[strings.Join(slices.DeleteFunc(words(heading), isUnit), "")]
-		ok = ok && (isIn(m.field, "cost notice term_months renews_months "+asWarrantyLength) || m.field == "warranty_ends" && m.doubtful)
+		ok = ok && (value.OneOf(m.field, "cost notice term_months renews_months "+asWarrantyLength) || m.field == "warranty_ends" && m.doubtful)
 	}
 	if !ok || m.field == "cost" && (r.unknown || r.unusable) {
 		return meaning{}, false
@@ -184,11 +184,11 @@ func secrecy(table, heading string) (secret, certain bool) {
 // guessed from their fingerprint, and not passwords or PINs.
 func isLicenceKey(heading string) bool {
 	whole := bare(heading)
-	if isIn(whole, "key keys schluessel sn") || strings.Contains(whole, "seri") && !strings.Contains(whole, "pass") {
+	if value.OneOf(whole, "key keys schluessel sn") || strings.Contains(whole, "seri") && !strings.Contains(whole, "pass") {
 		return true
 	}
 	for _, suffix := range []string{"key", "keys", "code", "schluessel"} {
-		if kind, found := strings.CutSuffix(whole, suffix); found && isIn(kind, "licence lizenz product produkt activation aktivierungs software windows office cd registration installation") {
+		if kind, found := strings.CutSuffix(whole, suffix); found && value.OneOf(kind, "licence lizenz product produkt activation aktivierungs software windows office cd registration installation") {
 			return true
 		}
 	}

@@ -250,7 +250,7 @@ func (c *column) choice(text string) string {
 	}
 	before, after, _ := strings.Cut(text, "(")
 	choice, remark := c.choices[bare(before)], bare(after)
-	if choice == inStock || choice == "" && isIn(remark, "deployed archived") {
+	if choice == inStock || choice == "" && value.OneOf(remark, "deployed archived") {
 		return cmp.Or(c.choices[remark], choice)
 	}
 	return choice

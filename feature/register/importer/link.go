@@ -10,6 +10,7 @@ import (
 
 	"warren/feature/register/book"
 	"warren/feature/register/sheet"
+	"warren/feature/register/value"
 )
 
 // linkIndex has the rows that links may lead to: by "id", by "key" and by "name".
@@ -208,7 +209,7 @@ func (p *planner) readHolder(l *line, name string) {
 func meansNobody(text string) bool {
 	const nobody = "no not false assigned in it stock spare pool storage store storeroom room warehouse available free vacant dept department team " +
 		"nein nicht niemand falsch zugewiesen im auf edv frei lager reserve abteilung"
-	return !slices.ContainsFunc(words(text), func(word string) bool { return !isIn(word, nobody) && !isDigits(word) })
+	return !slices.ContainsFunc(words(text), func(word string) bool { return !value.OneOf(word, nobody) && !isDigits(word) })
 }
 
 // linkWithin resolves a group's links that may lead to other lines.

@@ -321,3 +321,52 @@ func TestAnOldSheetDoesNotUndoALoan(t *testing.T) {
 	w.load("loans", "Name,Status\nLoan,requested\n", "1 unchanged; 2 Status=requested")
 	w.exportsChangeNothing("components", "loans")
 }
+
+func TestAColumnThatMayNameTheHolderIsReported(t *testing.T) {
+	all := []reading{
+		{"one person among others", "Name,Desk\na,-\nb,Hall\nc,Anna Example\n", "3 new; notes unread", "holder", "\n\n"},
+		{"an address", "Name,Xyz\na,Anna <anna@example.com>\n", "1 new; notes unread", "holder", ""},
+		{"the last name first", "Name;Xyz\na;Example, Anna\n", "1 new; notes unread", "holder", ""},
+		{"nobody", "Name,Works with\nAnna,USB\nb,\n", "2 new", "holder", "\n"},
+	}
+	for _, heading := range []string{"With", "Recipient", "Responsible", "Bei", "Kollege"} {
+		all = append(all, reading{heading, "Name," + heading + "\na,Ute Li\n", "1 new; notes unread", "holder", ""})
+	}
+	checkReadings(t, "components", all)
+}
+
+func TestANoteOffersAFieldOnlyIfTheTableHasOne(t *testing.T) {
+	for _, c := range [][3]string{
+		{"people", "Status", "warren register remove people"},
+		{"contracts", "Status", "expires or cancelled"},
+		{"vendors", "Rabatt", "--map Rabatt=extra"},
+		{"components", "Condition", "--map Condition=FIELD"},
+	} {
+		v := newWorld(t).load(c[0], "Name,"+c[1]+"\na,Left\n", "1 new; notes unread")
+		if text := fmt.Sprint(v.GetNotes()); !strings.Contains(text, c[2]) {
+			t.Errorf("%s: no %q in %s", c[0], c[2], text)
+		}
+	}
+}
+
+func TestOnlyAnAmountThatIsTakenIsSaidToHaveAnotherSign(t *testing.T) {
+	checkReadings(t, "components", []reading{
+		{"no sign", "Name;Cost\na;151.97\nb;1234,56\nc;1.200\n", "3 new; 4 Cost=1.200", "cost", "EUR 151.97\nEUR 1234.56\n"},
+		{"a refused sign", "Name;Cost\na;5 kr\n", "1 new; 2 Cost=5 kr", "cost", ""},
+		{"a dollar", "Name;Cost\na;5 kr\nb;$5\n", "2 new; 2 Cost=5 kr; notes other-sign", "cost", "\nEUR 5.00"},
+	}, currency("EUR"))
+}
+
+func TestANoticePeriodMayNameTheEndOfTheTerm(t *testing.T) {
+	var all []reading
+	for _, text := range []string{
+		"3 Monate zum Laufzeitende", "3 Monate vor Ablauf", "drei Monate zum Ende der Vertragslaufzeit",
+		"3 months before end of term", "3 months' notice prior to the renewal date", "3 months to the end of the contract",
+	} {
+		all = append(all, reading{text, "Name,Notice\na," + text + "\n", "1 new", "notice", "3 months"})
+	}
+	for _, text := range []string{"3 Monate zum Quartalsende", "3 Monate zum Monatsende", "1 month to the end of the contract year", "3 months before the"} {
+		all = append(all, reading{text, "Name,Notice\na," + text + "\n", "1 new; 2 Notice=" + text, "notice", ""})
+	}
+	checkReadings(t, "contracts", all)
+}

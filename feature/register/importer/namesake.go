@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"warren/feature/register/book"
+	"warren/feature/register/value"
 )
 
 // fingerprint is the first 32 bits of the hash of a line's licence keys, or empty. That tells two
@@ -83,7 +84,7 @@ func (p *planner) tellsApart(c *column) bool {
 	case book.Contracts:
 		return true
 	case book.Components:
-		return c.target == asSecret || isIn(c.target, "bought vendor reference holder")
+		return c.target == asSecret || value.OneOf(c.target, "bought vendor reference holder")
 	}
 	return false
 }
@@ -91,9 +92,9 @@ func (p *planner) tellsApart(c *column) bool {
 // describesLicence tells whether a column is about a licence as a whole, and not about one seat.
 func (p *planner) describesLicence(c *column) bool {
 	if c.target == asExtra {
-		return c.role != "" && c.role != asSeatHolder || isIn(bare(c.heading), orderHeadings)
+		return c.role != "" && c.role != asSeatHolder || value.OneOf(bare(c.heading), orderHeadings)
 	}
-	return !isIn(c.target, "department note "+asNothing)
+	return !value.OneOf(c.target, "department note "+asNothing)
 }
 
 func (p *planner) columnsWhere(test func(*column) bool) []*column {
@@ -181,7 +182,7 @@ func (p *planner) traitKeys() []string {
 	case book.Contracts:
 		keys := []string{"fingerprint", "reference", "vendor", "start", "seats", "expires", "department"}
 		for _, c := range p.columns {
-			if c.target == asExtra && isIn(bare(c.heading), orderHeadings+" "+siteHeadings) {
+			if c.target == asExtra && value.OneOf(bare(c.heading), orderHeadings+" "+siteHeadings) {
 				keys = append(keys, c.key)
 			}
 		}

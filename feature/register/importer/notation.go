@@ -129,7 +129,12 @@ func (p *planner) settleCurrency(c *column, lines []sheet.Line) {
 			p.ask("currency", l.Number, cell.Amount(), "the file does not name the currency of amounts such as %.40q (line %d)", cell.Amount(), l.Number)
 			return
 		}
-		if _, err := (&column{notation: c.notation, currencies: []string{p.Currency}}).amount(cell); err != nil {
+		plain := column{notation: c.notation, currencies: []string{p.Currency}}
+		if _, err := plain.amount(cell); err == nil {
+			continue
+		}
+		plain.given = p.Currency
+		if _, err := plain.amount(cell); err == nil {
 			p.note("other-sign", c.heading, cell.Amount(), "amounts such as %.40q are taken as %s, which has another sign", cell.Amount(), p.Currency)
 			break
 		}

@@ -54,28 +54,28 @@ func rateOf(text string) (r rate) {
 	var weak bool
 	for i, word := range all {
 		before, after := wordAt(all, i-1), wordAt(all, i+1)
-		afterPer := isIn(before, perWords)
+		afterPer := value.OneOf(before, perWords)
 		months := monthsOf(word, before)
 		switch {
-		case months != 0 && isIn(before, "billed paid"):
+		case months != 0 && value.OneOf(before, "billed paid"):
 			billedMonths = months
 		case months != 0:
 			r.unusable = r.unusable || r.months != 0 && r.months != months
 			r.months = months
-		case isIn(word, "once onetime oneoff einmalig einmalige einmaliger einmal"):
+		case value.OneOf(word, "once onetime oneoff einmalig einmalige einmaliger einmal"):
 			r.once = true
-		case isIn(word, "unit each apiece seat stueck stk einzel"), afterPer && isIn(word, seatWords+" "+itemWords), isIn(word, seatWords) && isIn(after, perWords):
+		case value.OneOf(word, "unit each apiece seat stueck stk einzel"), afterPer && value.OneOf(word, seatWords+" "+itemWords), value.OneOf(word, seatWords) && value.OneOf(after, perWords):
 			r.perSeat = true
-		case isIn(word, costWords):
+		case value.OneOf(word, costWords):
 			r.named = true
-		case isIn(word, weakCostWords):
+		case value.OneOf(word, weakCostWords):
 			weak = true
-			r.total = r.total || isIn(word, "total gesamt summe")
-		case isIn(word, perWords), isIn(word, fillerWords), isIn(word, taxWords), isIn(word, "billed paid half semi"):
-		case isDigits(word) && (isIn(after, taxWords) || monthsOf(after, word) != 0 || isYear(word)):
+			r.total = r.total || value.OneOf(word, "total gesamt summe")
+		case value.OneOf(word, perWords), value.OneOf(word, fillerWords), value.OneOf(word, taxWords), value.OneOf(word, "billed paid half semi"):
+		case isDigits(word) && (value.OneOf(after, taxWords) || monthsOf(after, word) != 0 || isYear(word)):
 		default:
 			r.unknown = true
-			r.unusable = r.unusable || afterPer || isIn(word, scaleWords) || isIn(word, oddPeriodWords) || isTimeUnit(word)
+			r.unusable = r.unusable || afterPer || value.OneOf(word, scaleWords) || value.OneOf(word, oddPeriodWords) || isTimeUnit(word)
 		}
 	}
 	if r.months == 0 {
@@ -91,7 +91,7 @@ func rateWords(text string) (out []string) {
 	all := words(strings.ReplaceAll(text, "/", " per "))
 	for i := 0; i < len(all); i++ {
 		word := all[i]
-		if joined := word + wordAt(all, i+1); isIn(joined, "pa pm onetime oneoff") {
+		if joined := word + wordAt(all, i+1); value.OneOf(joined, "pa pm onetime oneoff") {
 			word = joined
 			i++
 		}
@@ -113,7 +113,7 @@ func splitCompound(word string) []string {
 	for prefix := range strings.FieldsSeq(prefixes) {
 		if rest, found := strings.CutPrefix(word, prefix); found && rest != "" {
 			parts := splitCompound(rest)
-			if isIn(parts[len(parts)-1], costWords+" wert rate summe") {
+			if value.OneOf(parts[len(parts)-1], costWords+" wert rate summe") {
 				return append([]string{prefix}, parts...)
 			}
 		}
@@ -125,16 +125,16 @@ func splitCompound(word string) []string {
 func monthsOf(word, before string) int {
 	var months int
 	switch {
-	case isIn(word, "month months monthly mo mth mthly monat monate monats monatl monatlich monatliche monatlicher mtl"), word == "m" && before == "per":
+	case value.OneOf(word, "month months monthly mo mth mthly monat monate monats monatl monatlich monatliche monatlicher mtl"), word == "m" && before == "per":
 		months = 1
-	case isIn(word, "quarter quarterly qtr quartal quartals vierteljaehrlich vierteljaehrliche"):
+	case value.OneOf(word, "quarter quarterly qtr quartal quartals vierteljaehrlich vierteljaehrliche"):
 		months = 3
-	case isIn(word, "halbjahr halbjahres halbjaehrlich halbjaehrliche semiannual semiannually"):
+	case value.OneOf(word, "halbjahr halbjahres halbjaehrlich halbjaehrliche semiannual semiannually"):
 		months = 6
-	case isIn(word, "year years yearly yr annual annually annum jahr jahre jahres jaehrl jaehrlich jaehrliche jaehrlicher"), isIn(word, "y a") && before == "per":
+	case value.OneOf(word, "year years yearly yr annual annually annum jahr jahre jahres jaehrl jaehrlich jaehrliche jaehrlicher"), value.OneOf(word, "y a") && before == "per":
 		months = 12
 	}
-	if months == 12 && isIn(before, "half semi") {
+	if months == 12 && value.OneOf(before, "half semi") {
 		return 6
 	}
 	if n, err := strconv.Atoi(before); err == nil && n > 0 && n <= 120 {
@@ -150,16 +150,6 @@ func wordAt(all []string, i int) string {
 		return ""
 	}
 	return all[i]
-}
-
-// isIn tells whether a word is in a list whose words are separated by white space.
-func isIn(word, list string) bool {
-	for listed := range strings.FieldsSeq(list) {
-		if listed == word {
-			return true
-		}
-	}
-	return false
 }
 
 // splitRate divides a cell such as "€12 per user" into its amount and the words after it.

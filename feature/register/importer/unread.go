@@ -17,16 +17,19 @@ the renewal: *renew, *verlaeng, evergreen, rolling, rollover, tacit
 the cost: *cost, *price, pricing, fee, fees, amount, spend, spending, *expens, budget, charge, charges, rate, rent, rental, value, total, subtotal, sum, discount, bill, billing, billed, invoiced, *payment, paid, quantity, qty, seats, currency, vat, tax, monthly, quarterly, yearly, annual, annually, mrr, arr, acv, tcv, capex, opex, *kosten, *preis, *gebuehr, *betrag, *beitrag, *miete, *entgelt, rabatt, wert, restwert, buchwert, zeitwert, vertragswert, *summe, gesamt, *zahlung, *abrechnung, menge, anzahl, stueckzahl, netto, brutto, mwst, *monatlich, *jaehrlich, *leasing
 the term: term, terms, duration, length, period, months, years, *expir, start, starts, end, ends, until, valid, validity, notice, *cancel, *terminat, commitment, anniversary, deadline, due, lease, *warrant, guarantee, eol, purchased, *laufzeit, *dauer, *ablauf, *beginn, ende, enddatum, vertragsende, bis, monate, jahre, *frist, *kuendig, *bindung, *gueltig, *faellig, *garantie, *gewaehrleistung
 the state: *status, state, condition, lifecycle, active, inactive, activated, retired, *dispos, *decommission, archived, deleted, lost, stolen, broken, returned, available, deployed, stock, spare, *zustand, aktiv, inaktiv, ausgemustert, entsorgt, verloren, defekt, verfuegbar, lager
-the holder: user, username, owner, holder, *assign, allocated, employee, staff, person, who, checked, checkout, issued, *borrow, loaned, lent, custodian, keeper, *nutzer, *anwender, *mitarbeiter, *besitzer, inhaber, ausgeliehen, verliehen, ausgegeben, zugewiesen, zugeordnet
+the holder: user, username, owner, holder, *assign, allocated, employee, staff, person, who, checked, checkout, issued, *borrow, loaned, lent, custodian, keeper, *nutzer, *anwender, *mitarbeiter, *besitzer, inhaber, ausgeliehen, verliehen, ausgegeben, zugewiesen, zugeordnet, recipient, responsible, colleague, empfaenger, *verantwortlich, zustaendig, kollege, kollegin
 `
 
 // topicOf is what a heading looks as if it bears on, or empty.
 func (p *planner) topicOf(heading string) string {
 	all := words(heading)
-	if whole := strings.Join(all, ""); isIn(whole, "costcentre costcenter kostenstelle") {
+	if whole := strings.Join(all, ""); value.OneOf(whole, "costcentre costcenter kostenstelle") {
 		return ""
 	}
-	hasHolder := slices.Contains([]string{book.Components, book.Contracts, book.Loans}, p.table.Name)
+	hasHolder := p.hasHolder()
+	if hasHolder && value.OneOf(strings.Join(all, ""), "with bei") {
+		return "the holder"
+	}
 	for topic, signs := range entries(topics) {
 		for _, sign := range signs {
 			part, anywhere := strings.CutPrefix(sign, "*")
@@ -37,6 +40,30 @@ func (p *planner) topicOf(heading string) string {
 		}
 	}
 	return ""
+}
+
+func (p *planner) hasHolder() bool {
+	return slices.Contains([]string{book.Components, book.Contracts, book.Loans}, p.table.Name)
+}
+
+// personIn gives the first cell of a column that names a person of the register, among the first lines.
+func (p *planner) personIn(c *column, rows []sheet.Line) (_ sheet.Cell, found bool) {
+	const linesTried = 200
+	person := book.Field{Type: book.Link, To: book.People}
+	for _, l := range rows[:min(len(rows), linesTried)] {
+		cell := l.Cell(c.at)
+		if isBlank(cell.Text) {
+			continue
+		}
+		customers := p.Homes[:min(len(p.Homes), 1)]
+		if code, known := p.customerOf(p.cell(l, asCustomer).Text); known {
+			customers = []string{code}
+		}
+		if slices.ContainsFunc(customers, func(customer string) bool { return len(p.find(customer, person, cell.Text)) > 0 }) {
+			return cell, true
+		}
+	}
+	return sheet.Cell{}, false
 }
 
 // topicOfField is what a field bears on, or empty for one about which a wrong guess does little harm.
@@ -93,7 +120,7 @@ func (p *planner) explainColumns(rows []sheet.Line) {
 		case c.role == "cost":
 			p.note("other-cost", c.heading, p.headingOf("cost"), "the column %q is an extra field, and counts as the cost only where %q is empty", c.heading, p.headingOf("cost"))
 		case c.target == asExtra:
-			p.explainExtra(c, rows[first].Cell(c.at))
+			p.explainExtra(c, rows[first:])
 		case topicOfField(c.target) != "" && c.target != "cost" && hasUnknownRemark(c.heading):
 			p.note("remark", c.heading, "", "the column %q is read as the field %s, without regard to its remark; --map %s keeps it as text",
 				c.heading, c.target, mapArgument(c.heading, asExtra))
@@ -105,7 +132,9 @@ func (p *planner) explainColumns(rows []sheet.Line) {
 	}
 }
 
-func (p *planner) explainExtra(c *column, example sheet.Cell) {
+// explainExtra takes the lines from the first in which the column has a value.
+func (p *planner) explainExtra(c *column, rows []sheet.Line) {
+	example := rows[0].Cell(c.at)
 	m, _ := p.vocabulary.of(c.heading)
 	topic := topicOfField(m.field)
 	if topic == "" {
@@ -117,10 +146,29 @@ func (p *planner) explainExtra(c *column, example sheet.Cell) {
 	if topic == "" && p.table.Name == book.Contracts && m.field == "name" && bare(p.headingOf("name")) == "name" { // which may be a person's
 		topic = "the name"
 	}
-	if topic != "" {
-		p.note("unread", c.heading, example.WithUnit(), "the column %q may bear on %s, but is only kept as text; --map %s reads it as a field",
-			c.heading, topic, mapArgument(c.heading, "FIELD"))
+	if topic == "" && p.hasHolder() {
+		if cell, found := p.personIn(c, rows); found {
+			topic = "the holder"
+			example = cell
+		}
 	}
+	if topic != "" {
+		p.note("unread", c.heading, example.WithUnit(), "the column %q may bear on %s, but is only kept as text; %s", c.heading, topic, p.adviceForUnread(c, topic))
+	}
+}
+
+// adviceForUnread offers to read a column as a field only if the table has one for its topic.
+func (p *planner) adviceForUnread(c *column, topic string) string {
+	hasField := topic == "the name" || slices.ContainsFunc(p.table.Fields, func(f book.Field) bool { return topicOfField(f.Key) == topic })
+	switch {
+	case hasField:
+		return "--map " + mapArgument(c.heading, "FIELD") + " reads it as a field"
+	case topic == "the state" && p.table.Name == book.People:
+		return "everybody in the register counts as staff, so take out those who have left with warren register remove people NAME"
+	case topic == "the state" && p.table.Name == book.Contracts:
+		return "a contract counts as running unless the field expires or cancelled ends it"
+	}
+	return "this table has no field for that, and --map " + mapArgument(c.heading, asExtra) + " keeps the column without this note"
 }
 
 func (p *planner) explainRenewalFlag(c *column, rows []sheet.Line) {
@@ -139,7 +187,7 @@ func (p *planner) explainRenewalFlag(c *column, rows []sheet.Line) {
 func hasUnknownRemark(heading string) bool {
 	i := strings.IndexAny(heading, "([")
 	return i > 0 && slices.ContainsFunc(words(heading[i:]), func(word string) bool {
-		return !isUnit(word) && strings.Trim(word, "dmytj") != "" && !isIn(word, "utc iso date datum email e mail name optional required")
+		return !isUnit(word) && strings.Trim(word, "dmytj") != "" && !value.OneOf(word, "utc iso date datum email e mail name optional required")
 	})
 }
 

@@ -98,6 +98,9 @@ func (p hardwarePlan) warnings() (out []string) {
 	if r.GetFreshness().GetStale() != "" {
 		out = append(out, p.T("The register is this machine's copy, which may be out of date.", "Das Register ist die Kopie auf diesem Gerät und kann veraltet sein."))
 	}
+	if r.GetMatching() == 0 && r.GetPeople() > 0 {
+		out = append(out, p.T("Nobody in the register matches, so all are taken to have no laptop.", "Niemand im Register passt zur Auswahl. Daher gelten alle als ohne Laptop."))
+	}
 	if n := r.GetUndecided(); n > 0 {
 		out = append(out, p.T("No rule decides on %s without a laptop. They are counted as needing one.", "Für %s ohne Laptop greift keine Regel. Hier wird Bedarf angenommen.", p.headcount(n)))
 	}

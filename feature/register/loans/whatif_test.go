@@ -140,3 +140,12 @@ func TestTheHardwarePlanIsAFileOfOneCustomer(t *testing.T) {
 		}
 	}
 }
+
+func TestThePlanSaysThatNobodyMatches(t *testing.T) {
+	f := newFirm(t)
+	f.person("", "Ann", "department", "Sales")
+	for department, want := range map[string]bool{"Slaes": true, "Sales": false} {
+		r := f.whatIf(&registerv1.WhatIfRequest{Department: department, People: 4, Format: "text"})
+		equal(t, strings.Contains(string(r.GetRendered().GetContent()), "Nobody in the register matches"), want)
+	}
+}

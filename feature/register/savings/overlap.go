@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"unicode"
 
 	"warren/feature/register/book"
 	"warren/feature/register/impact"
@@ -20,9 +21,26 @@ type product struct {
 
 func isProduct(r *book.Row) bool {
 	if r.Table == book.Contracts {
-		return impact.IsLicence(r)
+		return impact.IsLicence(r) || isSubscription(r)
 	}
 	return r.Table == book.Components && inUse(r) && slices.Contains([]string{"software", "network application", "service", "cdn", "identity provider"}, r.Kind())
+}
+
+// isSubscription tells whether a contract that is no licence pays for a program or an online
+// service. Contracts of other kinds, such as lines, leases and insurances, are often needed side by
+// side, and so are those for one site each.
+func isSubscription(r *book.Row) bool {
+	has := func(text, list string) bool {
+		words := strings.FieldsFunc(strings.ToLower(text), func(r rune) bool { return !unicode.IsLetter(r) })
+		return slices.ContainsFunc(words, func(word string) bool { return value.OneOf(word, list) })
+	}
+	for key := range r.Fields.All() {
+		if has(key, "site location branch address standort filiale adresse") {
+			return false
+		}
+	}
+	const programs = "software saas app apps video conferencing videoconferencing videokonferenz meetings chat messaging collaboration crm erp antivirus helpdesk"
+	return has(r.Get("category"), programs) && !has(r.Name()+" "+r.Get("category"), "lease leasing rental miete maintenance wartung support")
 }
 
 // overlaps finds the categories in which a customer has several products.
@@ -31,17 +49,23 @@ func (v *survey) overlaps() *group {
 		"Several licences, programs or services have the same category. The saving assumes that the one with the highest recurring cost is kept.",
 		"Mehrere Lizenzen, Programme oder Dienste haben dieselbe Kategorie. Die Ersparnis setzt voraus, dass das Produkt mit den höchsten laufenden Kosten bleibt.")}
 	categories := map[[2]string]map[string]*product{}
+	otherContracts := map[[2]string]int{}
 	for r := range v.In(v.scope, "") {
-		if !isProduct(r) || r.Table == book.Contracts && !v.holds(r) {
+		isContract := r.Table == book.Contracts
+		if isContract && !v.holds(r) || !isContract && !isProduct(r) {
 			continue
 		}
 		key, name := [2]string{r.Customer, book.Fold(r.Get("category"))}, r.Name()
+		if !isProduct(r) {
+			otherContracts[key]++
+			continue
+		}
 		if key[1] == "" {
 			g.notJudged++
 			continue
 		}
 		for _, l := range v.Linked(r, "contract") { // a program and its licence are one product
-			if impact.IsLicence(l) && book.Fold(l.Get("category")) == key[1] {
+			if isProduct(l) && book.Fold(l.Get("category")) == key[1] {
 				name = l.Name()
 			}
 		}
@@ -52,6 +76,11 @@ func (v *survey) overlaps() *group {
 		categories[key][book.Fold(name)], p.rows = p, append(p.rows, r)
 		if department := r.Get("department"); department != "" {
 			p.departments[book.Fold(department)] = department
+		}
+	}
+	for key, n := range otherContracts {
+		if n+len(categories[key]) > 1 {
+			g.notJudged += n
 		}
 	}
 	for _, products := range categories {

@@ -59,3 +59,35 @@ func TestAHeldLaptopCountsThoughItsStateIsInStock(t *testing.T) {
 	f.AddRow(book.Components, "", "kind", "laptop", "holder", ann, "state", "in stock")
 	same(t, f.report(&registerv1.SavingsRequest{}).GetGroups()[6].GetCount(), uint32(0))
 }
+
+func TestContractsWithoutSeatsOverlapOrAreNotJudged(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		category, name, site string
+		// want has the findings, the rows that are not judged, and the saving.
+		want string
+	}{
+		{"Video", "Meet", "", "1 0 [EUR 1800.00]"},
+		{"CRM software", "Sell", "", "1 0 [EUR 1800.00]"},
+		{"Video", "Camera lease", "", "0 3 []"},
+		{"Video", "Meet", "Site", "0 3 []"},
+		{"Internet", "Fibre", "Site", "0 3 []"},
+		{"Insurance", "Policy", "", "0 3 []"},
+		{"", "Meet", "", "0 3 []"},
+	} {
+		f := newFleet(t)
+		f.contract("", "Alone in its category", "category", "Cleaning")
+		f.contract("", "Ended", "category", c.category, "expires", daysAgo(9))
+		for i, cost := range []string{"EUR 1200.00", "EUR 3000.00", "EUR 600.00"} {
+			fields := []string{"category", c.category, "cost", cost, "billed", "yearly"}
+			if c.site != "" {
+				fields = append(fields, c.site, fmt.Sprint("Town ", i))
+			}
+			f.contract("", fmt.Sprint(c.name, " ", i), fields...)
+		}
+		g := f.report(&registerv1.SavingsRequest{}).GetGroups()[4]
+		if got := fmt.Sprint(g.GetCount(), g.GetNotJudged(), g.GetSaving()); got != c.want {
+			t.Errorf("%+v: got %s", c, got)
+		}
+	}
+}

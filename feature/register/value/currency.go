@@ -97,7 +97,7 @@ func CurrencyIn(heading string) (currency, rest string) {
 	words := strings.FieldsFunc(strings.NewReplacer("€", " € ", "£", " £ ").Replace(heading), apart)
 	for i, word := range words {
 		code := Currency(word)
-		if code == "" || word != code && strings.EqualFold(word, code) && !oneOf(code, "EUR USD GBP CHF") {
+		if code == "" || word != code && strings.EqualFold(word, code) && !OneOf(code, "EUR USD GBP CHF") {
 			continue
 		}
 		before := words[:i:i]

@@ -187,7 +187,7 @@ func dateParts(text string) (numbers []string, month int, ok bool) {
 		switch word := rest[:len(rest)-len(after)]; {
 		case month == 0 && monthOf(word) != 0:
 			month = monthOf(word)
-		case len(numbers) > 0 && oneOf(word, "st nd rd th of"):
+		case len(numbers) > 0 && OneOf(word, "st nd rd th of"):
 		case len(numbers) == 0 && len(word) >= 2 && strings.Contains(weekdays, " "+word):
 		default:
 			return nil, 0, false
@@ -211,9 +211,9 @@ func monthOf(word string) int {
 	return 0
 }
 
-// oneOf tells whether a word is among words that are separated by spaces.
-func oneOf(word, words string) bool {
-	for w := range strings.SplitSeq(words, " ") {
+// OneOf tells whether a word is among words that are separated by white space.
+func OneOf(word, words string) bool {
+	for w := range strings.FieldsSeq(words) {
 		if w == word {
 			return true
 		}

@@ -86,7 +86,7 @@ func (n Notation) Money(text string) (Money, error) {
 	switch {
 	case a.sign != "" && currency == "":
 		return Money{}, fmt.Errorf("several currencies have the sign %s; write a code, such as %s", a.sign, sharing(a.sign)[:3])
-	case a.sign != "" && !oneOf(currency, sharing(a.sign)):
+	case a.sign != "" && !OneOf(currency, sharing(a.sign)):
 		return Money{}, fmt.Errorf("%s is not the sign of %s; write a code, such as %s", a.sign, currency, sharing(a.sign)[:3])
 	case currency == "":
 		return Money{}, errors.New("it names no currency; write one, as in EUR 1299.00")
@@ -179,7 +179,7 @@ func CurrencyOf(cells iter.Seq2[int, string]) (string, Finding) {
 		return "", Finding{}
 	}
 	for i, sign := range signs {
-		if f.Verdict == Decided && (currency == "" || sign != "" && !oneOf(currency, sharing(sign))) {
+		if f.Verdict == Decided && (currency == "" || sign != "" && !OneOf(currency, sharing(sign))) {
 			return "", Finding{Undecided, bare[i : i+1]}
 		}
 	}

@@ -3,16 +3,27 @@ package value
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 )
 
 // Period is a number of calendar months or of days, never of both.
 type Period struct{ Months, Days int }
 
+// beforeTermEnds finds the words that say what a notice period means anyway.
+var beforeTermEnds = regexp.MustCompile(` (` +
+	`(before|prior to|to) (the )?(end of (the )?(current )?(term|contract)|(term|contract) end|expiry|expiration|renewal)( date)?|` +
+	`(zum|vor)( dem)? (laufzeitende|vertragsende|vertragsablauf|(ablauf|ende)( der (vertrags)?laufzeit| des vertrage?s)?)` +
+	`)\.?$`)
+
 // ParsePeriod reads a number of days, weeks, months, quarters or years, in English or German.
-// It refuses more than that, such as "3 months to the end of a quarter", which is another deadline.
+// "Before the end of the term" may follow. It refuses more than that, such as "3 months to the
+// end of a quarter", which is another deadline.
 func ParsePeriod(text string) (Period, error) {
 	text = strings.ToLower(strings.Join(strings.Fields(text), " "))
+	if strings.Count(text, " ") >= 2 {
+		text = beforeTermEnds.ReplaceAllString(text, "")
+	}
 	for _, tail := range [...]string{" notice", "'", "’"} {
 		text = strings.TrimSuffix(text, tail)
 	}
@@ -23,15 +34,15 @@ func ParsePeriod(text string) (Period, error) {
 	}
 	var one Period
 	switch unit = strings.Trim(unit, " -."); {
-	case oneOf(unit, "d day days day(s) t tag tage tagen tag(e)"):
+	case OneOf(unit, "d day days day(s) t tag tage tagen tag(e)"):
 		one.Days = 1
-	case oneOf(unit, "w wk wks week weeks week(s) wo woche wochen woche(n)"):
+	case OneOf(unit, "w wk wks week weeks week(s) wo woche wochen woche(n)"):
 		one.Days = 7
-	case oneOf(unit, "m mo mos mon mth mths month months month(s) monat monate monaten monat(e)"):
+	case OneOf(unit, "m mo mos mon mth mths month months month(s) monat monate monaten monat(e)"):
 		one.Months = 1
-	case oneOf(unit, "quarter quarters quartal quartale"):
+	case OneOf(unit, "quarter quarters quartal quartale"):
 		one.Months = 3
-	case oneOf(unit, "y yr yrs year years year(s) j jahr jahre jahren jahr(e)"):
+	case OneOf(unit, "y yr yrs year years year(s) j jahr jahre jahren jahr(e)"):
 		one.Months = 12
 	case unit == "" && n == 0:
 		return Period{}, nil
@@ -50,7 +61,7 @@ func numberWord(word string) int {
 		"a one ein eine einen", "two zwei", "three drei", "four vier", "five fünf", "six sechs",
 		"seven sieben", "eight acht", "nine neun", "ten zehn", "eleven elf", "twelve zwölf",
 	} {
-		if oneOf(word, words) {
+		if OneOf(word, words) {
 			return i + 1
 		}
 	}

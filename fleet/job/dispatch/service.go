@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	defaultLimit, maxLimit = 200, 20_000
+	defaultLimit, maxLimit = 200, job.MaxListed
 	// maxListed bounds the results of a list, and maxOutput the bytes of output and
 	// changes in one answer.
 	maxListed, maxOutput = 5000, 16 << 20

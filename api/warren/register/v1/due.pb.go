@@ -372,9 +372,11 @@ type ContractTerm struct {
 	Yearly      string `protobuf:"bytes,8,opt,name=yearly,proto3" json:"yearly,omitempty"`
 	CostUnknown bool   `protobuf:"varint,9,opt,name=cost_unknown,json=costUnknown,proto3" json:"cost_unknown,omitempty"`
 	// As in DueItem.
-	Missing       []string `protobuf:"bytes,10,rep,name=missing,proto3" json:"missing,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Missing []string `protobuf:"bytes,10,rep,name=missing,proto3" json:"missing,omitempty"`
+	// Nothing says whether the contract renews. renews is then false.
+	RenewalUnknown bool `protobuf:"varint,11,opt,name=renewal_unknown,json=renewalUnknown,proto3" json:"renewal_unknown,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ContractTerm) Reset() {
@@ -477,6 +479,13 @@ func (x *ContractTerm) GetMissing() []string {
 	return nil
 }
 
+func (x *ContractTerm) GetRenewalUnknown() bool {
+	if x != nil {
+		return x.RenewalUnknown
+	}
+	return false
+}
+
 var File_warren_register_v1_due_proto protoreflect.FileDescriptor
 
 const file_warren_register_v1_due_proto_rawDesc = "" +
@@ -517,7 +526,7 @@ const file_warren_register_v1_due_proto_rawDesc = "" +
 	"\x04name\x18\b \x01(\tR\x04name\x12\x14\n" +
 	"\x05party\x18\t \x01(\tR\x05party\x124\n" +
 	"\x04term\x18\n" +
-	" \x01(\v2 .warren.register.v1.ContractTermR\x04term\"\x94\x02\n" +
+	" \x01(\v2 .warren.register.v1.ContractTermR\x04term\"\xbd\x02\n" +
 	"\fContractTerm\x12\x12\n" +
 	"\x04ends\x18\x01 \x01(\tR\x04ends\x12\x16\n" +
 	"\x06renews\x18\x02 \x01(\bR\x06renews\x12\x16\n" +
@@ -530,7 +539,8 @@ const file_warren_register_v1_due_proto_rawDesc = "" +
 	"\x06yearly\x18\b \x01(\tR\x06yearly\x12!\n" +
 	"\fcost_unknown\x18\t \x01(\bR\vcostUnknown\x12\x18\n" +
 	"\amissing\x18\n" +
-	" \x03(\tR\amissing2\xf0\x01\n" +
+	" \x03(\tR\amissing\x12'\n" +
+	"\x0frenewal_unknown\x18\v \x01(\bR\x0erenewalUnknown2\xf0\x01\n" +
 	"\n" +
 	"DueService\x12G\n" +
 	"\x04List\x12\x1e.warren.register.v1.DueRequest\x1a\x1f.warren.register.v1.DueResponse\x12L\n" +

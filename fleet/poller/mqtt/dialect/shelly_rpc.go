@@ -99,7 +99,8 @@ func (sh *shelly) readStatus(devices []*shellyDevice, component string, m client
 	live := sh.hub.isLive(d.key, m)
 	return status.IsObject() && sh.with(d, live, func(s *sensor.Sensor) {
 		sh.readComponent(d, s, component, status, live)
-		if prefix := strings.ReplaceAll(component, ":", "_") + "_"; live {
+		if live {
+			prefix := strings.ReplaceAll(component, ":", "_") + "_"
 			readErrors(s, component, status, true)
 			s.EndReport(sensor.Whole, func(name string) bool { return strings.HasPrefix(name, prefix) })
 		}

@@ -175,11 +175,13 @@ func (z *zigbee) readAvailability(d *zigbeeDevice, payload string, live bool) {
 	if s := z.claim(d, false); s != nil {
 		d.applyAvailability(s, live)
 	}
-	if held := d.held; d.unavailable.IsZero() {
-		d.held = ""
-		if held != "" && time.Since(d.heldAt) <= holdFor {
-			z.takeState(d, parseJSON(held), fromDevice, true)
-		}
+	if !d.unavailable.IsZero() {
+		return
+	}
+	held := d.held
+	d.held = ""
+	if held != "" && time.Since(d.heldAt) <= holdFor {
+		z.takeState(d, parseJSON(held), fromDevice, true)
 	}
 }
 

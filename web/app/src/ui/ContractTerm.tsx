@@ -55,6 +55,9 @@ export function TermEnd({ term }: { term: Term }): ReactElement {
 export function NoticeBy({ term }: { term: Term }): ReactElement {
 	const w = useTermText().term;
 	const words = useWords();
+	if (term.renewalUnknown) {
+		return <span className="dim">{w.renewalUnknown}</span>;
+	}
 	if (!term.renews) {
 		return <span className="dim">{term.cancelled ? w.cancelled : w.noRenewal}</span>;
 	}

@@ -59,7 +59,7 @@ export const de: typeof en = {
 		position: (at, total) => `Frage ${at} von ${total}`,
 		neededBy: (name) => `gebraucht von ${name}`,
 		forModel: (n, model) => `Die Antwort gilt für alle ${n} Geräte des Modells ${model}, sofern eines keine eigene hat.`,
-		forModelUnlessCritical: (n, model) => `Dies wird einmal für die ${n} Geräte des Modells ${model} gefragt. Nein gilt für alle, Ja nur für dieses.`,
+		forModelUnlessCritical: (n, model) => `Dies wird einmal für die ${n} Geräte des Modells ${model} gefragt. Die Antwort „Nein“ gilt für alle, „Ja“ nur für dieses Gerät.`,
 		answers: { yes: "Ja", partly: "Teilweise", no: "Nein" },
 		accept: "Vorschlag annehmen",
 		skip: "Überspringen",

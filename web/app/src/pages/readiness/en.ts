@@ -59,7 +59,7 @@ export const en = {
 		position: (at: number, total: number) => `Question ${at} of ${total}`,
 		neededBy: (name: string) => `needed by ${name}`,
 		forModel: (n: number, model: string) => `The answer holds for all ${n} machines of the model ${model}, unless one has its own.`,
-		forModelUnlessCritical: (n: number, model: string) => `This is asked once for the ${n} machines of the model ${model}. No holds for all, and Yes only for this one.`,
+		forModelUnlessCritical: (n: number, model: string) => `This is asked once for the ${n} machines of the model ${model}. The answer “No” applies to all of them, and “Yes” to this machine only.`,
 		answers: { yes: "Yes", partly: "Partly", no: "No" },
 		accept: "Accept suggestion",
 		skip: "Skip",
