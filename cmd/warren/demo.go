@@ -189,6 +189,8 @@ func (a *app) tryThis(s demo.Status) {
 	}
 	a.say("  # see the example register: what is due, and what stops without the fibre line")
 	a.say("  %s due --within 90d; %s register show contracts 'Fibre line' --impact", exe, exe)
+	a.say("  # see how ready the firm is for remote work, and which laptops it would have to buy")
+	a.say("  %s report readiness; %s loans what-if --people 20", exe, exe)
 	a.say("  # back up the log of %s to a store on hq-2, and have the store prove that it restores", one)
 	a.say("  %s snapshots stores add nas --on hq-2 --dir %s", exe, quoted(filepath.Join(s.Dir, "store")))
 	a.say("  %s snapshots plans add log %s --store nas --path %s", exe, one, quoted(filepath.Join(s.Dir, one+".log")))
