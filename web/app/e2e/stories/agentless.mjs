@@ -307,7 +307,7 @@ async function lacking(s, page) {
 	s.warren("alerts", "rules", "apply", s.file(rules), "--yes");
 	await page.reload();
 	await s.go(page, "#/alerts");
-	await visible(page, /lacks newer default rules that would watch your devices: DeviceDown.*UplinkDown/);
+	await visible(page, /lacks newer default rules that would watch your devices: SourceDown, DeviceDown.*UplinkDown/);
 	await s.show(page, "alerts-lacking");
 }
 

@@ -24,6 +24,7 @@ export const loans = {
 		await s.show(page, "loans-rules");
 
 		await s.go(page, "#/loans/what-if");
+		await page.reload(); // The messages of the steps before would cover the list.
 		await page.getByLabel("Department", { exact: true }).fill("surge");
 		await page.getByLabel("People at home", { exact: true }).fill("40");
 		const { shortfall } = JSON.parse(s.warren("loans", "what-if", "--people", "40", "--department", "surge", "--json"));

@@ -173,7 +173,7 @@ async function links(s, page) {
 async function assess(s, page) {
 	await navigate(page, "Register", "Readiness");
 	const score = page.getByRole("listitem", { name: "Payroll" });
-	await score.getByText("not assessed").waitFor();
+	await score.getByText("not assessed", { exact: true }).waitFor();
 	await link(score, "Assess Payroll").click();
 	const total = 1 + 3 * 5;
 	for (let n = 1; n <= total; n++) {

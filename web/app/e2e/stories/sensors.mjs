@@ -117,7 +117,7 @@ async function settings(s, page, sensors) {
 	await s.go(page, "#/devices?class=sensor&source=plant&by=area");
 	await page.getByRole("link", { name: "attic" }).click();
 	await row(page, "t00002.plant").waitFor();
-	assert((await page.locator(".grid-row").count()) === 2, "a group leads to other sensors than its own");
+	await until("the group leads to its own sensors only", async () => (await page.locator(".grid-row").count()) === 2);
 }
 
 async function drift(s, page, sensors) {

@@ -28,7 +28,7 @@ export function Targets({ preview, waits, later, agentless }: { preview: Preview
 			</div>
 			{customers.length > 0 && (
 				<p>
-					<Name className="whole">{w.ofCustomers(customers.map(nameOf))}</Name>
+					<Name className="whole">{w.ofCustomers(customers.length, customers.map(nameOf).join(", "))}</Name>
 				</p>
 			)}
 			{offline.length > 0 && (

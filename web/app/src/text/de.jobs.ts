@@ -206,7 +206,7 @@ export const de: JobText = {
 	offlineWaits: "Dort läuft der Job später.",
 	deniedCount: (n) => `Auf ${onMachines(n)} nicht erlaubt:`,
 	deniedMore: (n) => `Auf ${n} weiteren aus anderen Gründen nicht erlaubt.`,
-	ofCustomers: (names) => `${names.length === 1 ? "Kunde" : "Kunden"}: ${names.join(", ")}`,
+	ofCustomers: (n, names) => `${n === 1 ? "Kunde" : "Kunden"}: ${names}`,
 	leftOut: (n) => `${machines(n)} ${are(n)} ausgelassen, weil dort ein Feld der Suche unbekannt ist.`,
 	needsApproval: "Ein Job für so viele Geräte startet erst, wenn ein zweiter Admin ihn genehmigt hat.",
 

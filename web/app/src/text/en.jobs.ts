@@ -204,7 +204,7 @@ export const en = {
 	offlineWaits: "The job runs there later.",
 	deniedCount: (n: number) => `Denied on ${machines(n)}:`,
 	deniedMore: (n: number) => `Denied on ${n} more for other reasons.`,
-	ofCustomers: (names: string[]) => `Customer${s(names.length)}: ${names.join(", ")}`,
+	ofCustomers: (n: number, names: string) => `Customer${s(n)}: ${names}`,
 	leftOut: (n: number) => `${machines(n)} ${are(n)} left out because a field of the search is unknown there.`,
 	needsApproval: "A job for this many machines starts only after a second admin has approved it.",
 

@@ -61,7 +61,7 @@ export const en = {
 		coverage: (have: number, should: number) => `Get a laptop by the rules: ${should}. Have one: ${have}.`,
 		undecided: (n: number) => `No rule decides on ${n} ${n === 1 ? "person" : "people"}.`,
 		laptop: "Laptop",
-		has: { no: "none", reserved: "reserved", unknown: "a machine of unknown kind" },
+		has: { no: "has none", reserved: "reserved", unknown: "a machine of unknown kind" },
 		people: "People at home",
 		everybody: "all",
 		nobody: "Nobody in the register matches",

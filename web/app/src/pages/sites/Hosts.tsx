@@ -48,7 +48,7 @@ export function Hosts({ site }: { site: Site }): ReactElement {
 						cell: (h) => (
 							<>
 								<a href={hostPage(hostName(site, h))}>
-									<strong className="site-address">{h.name}</strong>
+									<strong className="site-address name whole">{h.name}</strong>
 								</a>
 								{h.virtual !== "" && <div className="dim small site-address hide-s">{h.dnsName}</div>}
 							</>
