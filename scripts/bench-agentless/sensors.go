@@ -18,10 +18,7 @@ import (
 const (
 	// sensorsEvery gives 1,000 messages a second from 10,000 sensors.
 	sensorsEvery = 10 * time.Second
-	// largeFleet is how many sources read the same sensors for the searches.
-	largeFleet = 10
-	ofPlant    = `device.source == "plant"`
-	byFirmware = `device.class == "sensor" && device.firmware == "` + simulated.Firmware + `"`
+	ofPlant      = `device.source == "plant"`
 	// bystander is a member that polls nothing, and subscriber the bare client.
 	bystander, subscriber = "bystander", "mosquitto_sub"
 	plainPrefix           = "plain-"
@@ -31,16 +28,6 @@ const (
 func otherPages() [][]string {
 	return [][]string{
 		{"device", gateway}, {"devices", `device.role == "device"`}, {"alerts"}, {"job", "list"}, {"query", `warren_cpu_used_ratio{device="` + gateway + `"}`},
-	}
-}
-
-// searches are timed over the large fleet.
-func searches() [][]string {
-	return [][]string{
-		{"devices", byFirmware, "--count-by", "area"},
-		{"devices", `device.class == "sensor"`, "--count-by", "firmware"},
-		{"devices", `device.name == "s00042.plant"`},
-		{"devices", "s00042"},
 	}
 }
 
@@ -60,8 +47,8 @@ type sensorBench struct {
 	window time.Duration
 	costs  map[string]cost
 	// The times are medians, in the order of otherPages and searches.
-	pagesWithout, pagesWith, searched []time.Duration
-	found, set, updated               time.Duration
+	pagesWithout, pagesWith, searchedBusy, searchedAtRest []time.Duration
+	found, set, updated                                   time.Duration
 }
 
 func (s *sensorBench) measure(ctx context.Context) error {
@@ -71,7 +58,7 @@ func (s *sensorBench) measure(ctx context.Context) error {
 	return runSteps(ctx, []step{
 		{"starting two meshes, the broker and the sensors", s.start},
 		{"adding the source", func(ctx context.Context) (err error) {
-			s.found, err = s.addSources(ctx, "plant")
+			s.found, err = s.timeFirstSource(ctx)
 			retry.Pause(ctx, s.window) // in which new members also finish their first inventories
 			return err
 		}},
@@ -84,7 +71,16 @@ func (s *sensorBench) measure(ctx context.Context) error {
 			s.updated, err = s.timeJob(ctx, func(one *simulated.Sensor) int { return one.Updates }, "update", ofPlant, "--to", "2.0.0")
 			return err
 		}},
-		{"searching ten times as many", s.timeSearches},
+		{"adding ten times as many", s.enlargeFleet},
+		{"searching while they report", func(ctx context.Context) (err error) {
+			s.searchedBusy, err = s.timeSearches(ctx)
+			return err
+		}},
+		{"stopping the poller", s.stopPoller},
+		{"searching at rest", func(ctx context.Context) (err error) {
+			s.searchedAtRest, err = s.timeSearches(ctx)
+			return err
+		}},
 	})
 }
 
@@ -152,8 +148,8 @@ func (s *sensorBench) report(ctx context.Context, every time.Duration) {
 	go s.sensors.Run(ctx, every) // until the namespace ends at the latest
 }
 
-// observe measures the costs of all processes, and then the times of the other pages.
-func (s *sensorBench) observe(ctx context.Context) error {
+// processes gives the IDs of the subscriber, the nodes and their embedded programs, by name.
+func (s *sensorBench) processes() map[string]int {
 	pids := map[string]int{}
 	for name, pid := range s.pids {
 		pids[name] = pid
@@ -163,7 +159,12 @@ func (s *sensorBench) observe(ctx context.Context) error {
 			}
 		}
 	}
-	costs, err := watch(ctx, pids, s.window)
+	return pids
+}
+
+// observe measures the costs of all processes, and then the times of the other pages.
+func (s *sensorBench) observe(ctx context.Context) error {
+	costs, err := watch(ctx, s.processes(), s.window)
 	if err != nil {
 		return err
 	}
@@ -199,26 +200,25 @@ func medians(ctx context.Context, commands [][]string, meshes ...*benchmesh.Mesh
 	return out, nil
 }
 
-// addSources gives the time until all sensors of each are online.
-func (s *sensorBench) addSources(ctx context.Context, names ...string) (time.Duration, error) {
+func (s *sensorBench) addSource(ctx context.Context, name string) error {
+	args := []string{"sources", "add", "mqtt", name, s.broker.URL(), "--poller", fullPoller}
+	return s.mesh.Ask(ctx, nil, append(args, simulated.Flags()...)...)
+}
+
+// timeFirstSource adds a source, and gives the time until all its sensors are online.
+func (s *sensorBench) timeFirstSource(ctx context.Context) (time.Duration, error) {
 	began := time.Now()
-	for _, name := range names {
-		if err := s.mesh.Ask(ctx, nil, slices.Concat([]string{"sources", "add", "mqtt", name, s.broker.URL(), "--poller", fullPoller}, simulated.Flags())...); err != nil {
-			return 0, err
-		}
+	if err := s.addSource(ctx, "plant"); err != nil {
+		return 0, err
 	}
-	for _, name := range names {
-		if err := slowly(ctx, func() error {
-			var source struct{ States map[string]int }
-			if err := s.mesh.Ask(ctx, &source, "sources", "show", name); err != nil || source.States["online"] == s.count {
-				return err
-			}
-			return fmt.Errorf("the sensors of %s are %v", name, source.States)
-		}); err != nil {
-			return 0, err
+	err := slowly(ctx, func() error {
+		var source struct{ States map[string]int }
+		if err := s.mesh.Ask(ctx, &source, "sources", "show", "plant"); err != nil || source.States["online"] == s.count {
+			return err
 		}
-	}
-	return time.Since(began), nil
+		return fmt.Errorf("the sensors are %v", source.States)
+	})
+	return time.Since(began), err
 }
 
 // timeJob gives the time from the start of a command until each sensor has heard of it. It fails
@@ -252,38 +252,4 @@ func (s *sensorBench) timeJob(ctx context.Context, heard func(*simulated.Sensor)
 		return 0, fmt.Errorf("by the number of commands heard, the sensors are %v", got)
 	}
 	return took, nil
-}
-
-func (s *sensorBench) timeSearches(ctx context.Context) (err error) {
-	for i := range s.count {
-		s.sensors.With(simulated.Name(i), func(one *simulated.Sensor) { one.Firmware = []string{simulated.Firmware, simulated.Older}[i%4/3] })
-	}
-	s.plain.Stop()
-	s.report(ctx, time.Minute)
-	var names []string
-	for i := 1; i < largeFleet; i++ {
-		names = append(names, fmt.Sprint("plant-", i))
-	}
-	if _, err := s.addSources(ctx, names...); err != nil {
-		return err
-	}
-	retry.Pause(ctx, s.window/4)
-	if err := slowly(ctx, func() error {
-		var counts map[string]int
-		err, sum := s.mesh.Ask(ctx, &counts, "devices", byFirmware+` && device.source.startsWith("plant")`, "--count-by", "area"), 0
-		for _, n := range counts {
-			sum += n
-		}
-		if want := largeFleet * s.count * 3 / 4; err == nil && sum != want {
-			return fmt.Errorf("%d sensors are counted, and there are %d", sum, want)
-		}
-		return err
-	}); err != nil {
-		return err
-	}
-	times, err := medians(ctx, searches(), s.mesh)
-	if err == nil {
-		s.searched = times[0]
-	}
-	return err
 }

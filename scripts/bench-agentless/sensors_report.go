@@ -36,8 +36,10 @@ func (s *sensorBench) page() string {
 	if s.set > 0 {
 		p.target("from `sensors set` until the last sensor has the setting", "%.0f s", s.set.Seconds(), 60)
 	}
-	if s.searched != nil {
-		p.target(fmt.Sprintf("the slowest search or count over %d sensors", largeFleet*s.count), "%.0f ms", milliseconds(slices.Max(s.searched)), 100)
+	if s.searchedAtRest != nil {
+		search := fmt.Sprintf("the slowest search or count over %d sensors", largeFleet*s.count)
+		p.target(search+", while they report", "%.0f ms", milliseconds(slices.Max(s.searchedBusy)), 100)
+		p.target("the same with the controllers at rest", "%.0f ms", milliseconds(slices.Max(s.searchedAtRest)), 100)
 	}
 	slowest := -100.0
 	for i := range s.pagesWith {
@@ -64,9 +66,9 @@ func (s *sensorBench) page() string {
 	for i, args := range otherPages() {
 		p.line("| `%s` | %.1f ms | %.1f ms |", strings.Join(args, " "), milliseconds(s.pagesWithout[i]), milliseconds(s.pagesWith[i]))
 	}
-	p.line("\n| `warren`, over %d sensors | time |\n|---|--:|", largeFleet*s.count)
-	for i, took := range s.searched {
-		p.line("| `%s` | %.0f ms |", strings.Join(searches()[i], " "), milliseconds(took))
+	p.line("\n| `warren`, over %d sensors | while they report | at rest |\n|---|--:|--:|", largeFleet*s.count)
+	for i, took := range s.searchedAtRest {
+		p.line("| `%s` | %.0f ms | %.0f ms |", strings.Join(searches()[i], " "), milliseconds(s.searchedBusy[i]), milliseconds(took))
 	}
 	p.line(`
 ## Method
@@ -76,6 +78,6 @@ func (s *sensorBench) page() string {
 - Neither Debian nor conda-forge has a package of Telegraf, so the peer is a bare subscriber.
 - Costs are means over %.0f s. Memory is the resident size of the programs, and the anonymous memory of the node, whose other pages are those of the shared binary.
 - The time of a command is the median of 41 runs, each from the start of its process to the end. The console's pages ask the same services.
-- For the searches, %d sources read the same sensors, which then report once a minute. All three controllers store them, on the same two cores.`, s.window.Seconds(), largeFleet)
+- For the searches, %d sources read the same sensors, which then report once a minute. All three controllers store them, on the same two cores, so those times vary much from run to run. For the times at rest, the poller is stopped.`, s.window.Seconds(), largeFleet)
 	return p.String()
 }
