@@ -299,6 +299,7 @@ func (p *provider) counts() string {
 
 func TestNobodySeesAnotherCustomer(t *testing.T) {
 	waittest.Long(t)
+	t.Parallel()
 	restictest.Program(t)
 	p := newProvider(t)
 	anna := p.callers[0]
