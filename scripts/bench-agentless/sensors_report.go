@@ -78,6 +78,6 @@ func (s *sensorBench) page() string {
 - Neither Debian nor conda-forge has a package of Telegraf, so the peer is a bare subscriber.
 - Costs are means over %.0f s. Memory is the resident size of the programs, and the anonymous memory of the node, whose other pages are those of the shared binary.
 - The time of a command is the median of 41 runs, each from the start of its process to the end. The console's pages ask the same services.
-- For the searches, %d sources read the same sensors, which then report once a minute. All three controllers store them, on the same two cores, so those times vary much from run to run. For the times at rest, the poller is stopped.`, s.window.Seconds(), largeFleet)
+- For the searches, %d sources read the same sensors, which then report once a minute. All three controllers store them, on the same two cores. For the times at rest, the poller is stopped.`, s.window.Seconds(), largeFleet)
 	return p.String()
 }
