@@ -4,7 +4,7 @@ go 1.26.6
 
 require (
 	cel.dev/cel-go v0.33.2
-	connectrpc.com/connect v1.21.1
+	connectrpc.com/connect/v2 v2.0.2
 	filippo.io/age v1.3.2
 	filippo.io/edwards25519 v1.2.0
 	github.com/anishathalye/porcupine v1.3.1

@@ -5,4 +5,4 @@ plugins:
     opt: paths=source_relative
   - local: ../.bin/protoc-gen-connect-go
     out: .
-    opt: paths=source_relative,simple
+    opt: paths=source_relative

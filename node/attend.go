@@ -10,6 +10,7 @@ import (
 	warrenv1 "warren/api/warren/v1"
 	"warren/api/warren/v1/warrenv1connect"
 	"warren/internal/retry"
+	"warren/internal/rpc"
 	"warren/mesh"
 	"warren/mesh/gossip"
 	"warren/mesh/identity"
@@ -68,7 +69,7 @@ func (m *member) attendOnce(ctx context.Context, c warrenv1connect.ControllerSer
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	powered := m.powered.Watch()
-	stream, err := c.Attend(ctx, &warrenv1.AttendRequest{Metadata: m.gossip.pool.Metadata()})
+	stream, err := rpc.Open(c.Attend(ctx, &warrenv1.AttendRequest{Metadata: m.gossip.pool.Metadata()}))
 	if err != nil {
 		return
 	}

@@ -19,12 +19,13 @@ import (
 	"testing"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 	"github.com/coder/websocket"
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/api/warren/v1/warrenv1connect"
 	"warren/internal/porttest"
+	"warren/internal/rpc"
 	"warren/internal/waittest"
 )
 
@@ -227,7 +228,7 @@ func TestTerminalInThePage(t *testing.T) {
 	tab.typed("stty size\n")
 	tab.shows(`33 101\r\n`)
 
-	sessions := warrenv1connect.NewSessionServiceClient(p.client(), p.base)
+	sessions := warrenv1connect.NewSessionServiceClient(rpc.Client(p.client(), p.base))
 	list, err := sessions.List(t.Context(), &warrenv1.ListSessionsRequest{})
 	if err != nil || len(list.GetSessions()) != 1 {
 		t.Fatalf("%v, %v", list, err)
@@ -340,7 +341,7 @@ func TestWatch(t *testing.T) {
 	hq.up()
 	p := hq.browse()
 	began := time.Now()
-	watch, err := warrenv1connect.NewConsoleServiceClient(p.client(), p.base).Watch(t.Context(), &warrenv1.WatchRequest{})
+	watch, err := rpc.Open(warrenv1connect.NewConsoleServiceClient(rpc.Client(p.client(), p.base)).Watch(t.Context(), &warrenv1.WatchRequest{}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -422,12 +423,12 @@ func TestFirstMinute(t *testing.T) {
 	said := regexp.MustCompile(`open (http://localhost:\d+/#t=\S+)`)
 	until(t, patience, "the node tells an address", func() bool { return said.MatchString(proc.text()) })
 	p := enter(t, said.FindStringSubmatch(proc.text())[1])
-	console := warrenv1connect.NewConsoleServiceClient(p.client(), p.base)
+	console := warrenv1connect.NewConsoleServiceClient(rpc.Client(p.client(), p.base))
 	who, err := console.Whoami(t.Context(), &warrenv1.WhoamiRequest{})
 	if err != nil || who.GetFounded() || who.GetSuggested() == "" {
 		t.Fatalf("%v, %v", who, err)
 	}
-	found := warrenv1connect.NewFoundServiceClient(p.client(), p.base)
+	found := warrenv1connect.NewFoundServiceClient(rpc.Client(p.client(), p.base))
 	if _, err := found.Found(t.Context(), &warrenv1.FoundRequest{Mesh: "No Name"}); connect.CodeOf(err) != connect.CodeInvalidArgument {
 		t.Errorf("a bad name: %v", err)
 	}
@@ -439,7 +440,7 @@ func TestFirstMinute(t *testing.T) {
 	if _, err := found.Found(t.Context(), &warrenv1.FoundRequest{Mesh: "other"}); connect.CodeOf(err) != connect.CodeUnimplemented {
 		t.Errorf("founded twice: %v", err)
 	}
-	node := warrenv1connect.NewNodeServiceClient(p.client(), p.base)
+	node := warrenv1connect.NewNodeServiceClient(rpc.Client(p.client(), p.base))
 	until(t, patience, "the node is ready", func() bool {
 		s, err := node.Status(t.Context(), &warrenv1.StatusRequest{})
 		return err == nil && s.GetReady() && s.GetLeader() == "hq"
@@ -448,7 +449,7 @@ func TestFirstMinute(t *testing.T) {
 	if who, err = console.Whoami(t.Context(), &warrenv1.WhoamiRequest{}); err != nil || !who.GetFounded() || who.GetTechnician() != "owner" || !who.GetAdmin() {
 		t.Errorf("%v, %v", who, err)
 	}
-	invites := warrenv1connect.NewInviteServiceClient(p.client(), p.base)
+	invites := warrenv1connect.NewInviteServiceClient(rpc.Client(p.client(), p.base))
 	if inv, err := invites.Create(t.Context(), &warrenv1.CreateInviteRequest{Role: "device", Uses: 1, Expires: 3600}); err != nil || !strings.HasPrefix(inv.GetLink(), "warren://join#w1.") {
 		t.Errorf("the first invite: %v, %v", inv, err)
 	}
@@ -514,7 +515,7 @@ func TestWhoWorksHere(t *testing.T) {
 	kiosk.console()
 	kiosk.up()
 	p := kiosk.browse()
-	rights, err := warrenv1connect.NewMeaningServiceClient(p.client(), p.base).Rights(t.Context(), &warrenv1.RightsRequest{})
+	rights, err := warrenv1connect.NewMeaningServiceClient(rpc.Client(p.client(), p.base)).Rights(t.Context(), &warrenv1.RightsRequest{})
 	if err != nil || !slices.ContainsFunc(rights.GetRights(), func(r *warrenv1.Right) bool {
 		return r.GetTechnician() == "owner" && r.GetAdmin() && r.GetNode() == "hq" && slices.Contains(r.GetVerbs(), "shell") && len(r.GetUsers()) > 0
 	}) {
@@ -526,7 +527,7 @@ func TestWhoWorksHere(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = work.Process.Kill() }()
-	sessions := warrenv1connect.NewSessionServiceClient(p.client(), p.base)
+	sessions := warrenv1connect.NewSessionServiceClient(rpc.Client(p.client(), p.base))
 	var in *warrenv1.Session
 	until(t, patience, "the page shows who is there", func() bool {
 		list, err := sessions.List(t.Context(), &warrenv1.ListSessionsRequest{})
@@ -559,11 +560,11 @@ func TestOwnersPage(t *testing.T) {
 	mine.console()
 	mine.up()
 	p := mine.browse()
-	who, err := warrenv1connect.NewConsoleServiceClient(p.client(), p.base).Whoami(t.Context(), &warrenv1.WhoamiRequest{})
+	who, err := warrenv1connect.NewConsoleServiceClient(rpc.Client(p.client(), p.base)).Whoami(t.Context(), &warrenv1.WhoamiRequest{})
 	if err != nil || who.GetOwnership() != "owner" || who.GetTechnician() != "" {
 		t.Fatalf("%v, %v", who, err)
 	}
-	rights, err := warrenv1connect.NewMeaningServiceClient(p.client(), p.base).Rights(t.Context(), &warrenv1.RightsRequest{})
+	rights, err := warrenv1connect.NewMeaningServiceClient(rpc.Client(p.client(), p.base)).Rights(t.Context(), &warrenv1.RightsRequest{})
 	var verbs []string
 	for _, r := range rights.GetRights() {
 		verbs = append(verbs, r.GetVerbs()...)
@@ -575,7 +576,7 @@ func TestOwnersPage(t *testing.T) {
 		t.Errorf("%v, %v", rights, err)
 	}
 	// Out of the mesh, and nothing of it stays.
-	node := warrenv1connect.NewNodeServiceClient(p.client(), p.base)
+	node := warrenv1connect.NewNodeServiceClient(rpc.Client(p.client(), p.base))
 	if _, err := node.Down(t.Context(), &warrenv1.DownRequest{Leave: true}); err != nil {
 		t.Error(err)
 	}

@@ -15,11 +15,10 @@ import (
 	"testing"
 	"time"
 
-	"connectrpc.com/connect"
-
 	warrenv1 "warren/api/warren/v1"
 	"warren/api/warren/v1/warrenv1connect"
 	"warren/consensus/audit"
+	"warren/internal/rpc"
 	"warren/internal/waittest"
 	"warren/mesh/identity"
 	"warren/node/client"
@@ -125,7 +124,7 @@ func (o *daemon) takeOver(edit func(records [][]byte) [][]byte) {
 		}
 	}
 	mux := http.NewServeMux()
-	mux.Handle(warrenv1connect.NewWitnessServiceHandler(e, connect.WithInterceptors(fault.Interceptor())))
+	mux.Handle(rpc.Service(warrenv1connect.RegisterWitnessServiceHandler).Handler(e, fault.Conversion()))
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	wg.Go(func() { _ = l.Run(ctx, listeners...) })

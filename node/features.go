@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"warren/api/warren/v1/warrenv1connect"
+	"warren/internal/rpc"
 	"warren/mesh"
 	"warren/mesh/gossip"
 	"warren/node/api"
@@ -80,7 +81,7 @@ func (m *member) peerPort() host.Part {
 	mux, limited := http.NewServeMux(), http.NewServeMux()
 	service := api.NewNewsService(m.view, m.gossip.absent)
 	service.Facts, service.Visited = m.gossip.peersFacts, m.gossip.visited
-	path, news := warrenv1connect.NewNewsServiceHandler(service, host.PeerOptions(maxVisit)...)
+	path, news := rpc.Service(warrenv1connect.RegisterNewsServiceHandler).Handler(service, host.PeerOptions(maxVisit)...)
 	mux.Handle(path, news)
 	for _, f := range m.cfg.Features {
 		if f.Peer == nil {

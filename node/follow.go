@@ -12,6 +12,7 @@ import (
 	warrenv1 "warren/api/warren/v1"
 	"warren/api/warren/v1/warrenv1connect"
 	"warren/internal/retry"
+	"warren/internal/rpc"
 	"warren/internal/wake"
 	"warren/mesh/identity"
 	"warren/node/client"
@@ -252,7 +253,7 @@ func (f *follower) follow(ctx context.Context, controller proposer.Controller) e
 		hash := now.PolicyHash()
 		req.Entries, req.Head, req.Policy = now.Log.Len(), head[:], hash[:]
 	}
-	stream, err := c.Follow(ctx, req)
+	stream, err := rpc.Open(c.Follow(ctx, req))
 	if err != nil {
 		return err
 	}

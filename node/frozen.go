@@ -8,10 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"connectrpc.com/connect"
-
 	"warren/internal/disk"
 	"warren/internal/retry"
+	"warren/internal/rpc"
 	"warren/node/fault"
 	"warren/node/host"
 	"warren/node/problem"
@@ -73,7 +72,7 @@ func (p *memberPort) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	err := fault.New(fault.Unavailable, "no controller leads at the moment, and this one's folder cannot be written to").
 		Try("make it writable").Because("no-leader")
-	_ = connect.NewErrorWriter().Write(w, r, fault.Wire(err)) // who is gone reads nothing
+	rpc.WriteError(w, r, fault.Wire(err))
 }
 
 // awaitLog returns when the log is open, or ctx ends. Until then this controller

@@ -8,6 +8,7 @@ import (
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/fleet/outbox"
 	"warren/internal/disk"
+	"warren/internal/rpc"
 	"warren/mesh/identity"
 	"warren/node/controller"
 	"warren/node/host"
@@ -28,7 +29,7 @@ func (m *member) outboxPart() host.Part {
 	send := func(ctx context.Context, id identity.NodeID) {
 		to := &http.Client{Transport: m.host.Controllers.To(id)}
 		defer to.CloseIdleConnections()
-		_ = m.outbox.Send(ctx, fleetv1connect.NewDeliveryServiceClient(to, controller.URL)) // ends with ctx alone
+		_ = m.outbox.Send(ctx, fleetv1connect.NewDeliveryServiceClient(rpc.Client(to, controller.URL))) // ends with ctx alone
 	}
 	return host.Part{
 		Name: "outbox", Run: func(ctx context.Context) error { m.withEach(ctx, send, m.nearestControllers); return nil },

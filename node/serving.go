@@ -10,6 +10,7 @@ import (
 	"warren/consensus/state"
 	"warren/consensus/trust"
 	"warren/fleet"
+	"warren/internal/rpc"
 	"warren/mesh/gossip"
 	"warren/mesh/identity"
 	"warren/node/api"
@@ -140,7 +141,7 @@ func (s *serving) overloaded() []problem.Problem {
 }
 
 func (s *serving) routes() []controller.Route {
-	path, store := fleetv1connect.NewDocumentStoreServiceHandler(documents.Service{Keeper: s.documents, Roster: s.Roster}, controller.Options()...)
+	path, store := rpc.Service(fleetv1connect.RegisterDocumentStoreServiceHandler).Handler(documents.Service{Keeper: s.documents, Roster: s.Roster}, controller.Options()...)
 	routes := []controller.Route{{Path: path, Access: controller.People, Handler: store}}
 	for _, f := range s.member.cfg.Features {
 		if f.Controller != nil {

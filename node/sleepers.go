@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/internal/retry"

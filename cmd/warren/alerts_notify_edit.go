@@ -9,7 +9,6 @@ import (
 	"github.com/spf13/cobra"
 
 	fleetv1 "warren/api/warren/fleet/v1"
-	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/node/client"
 	"warren/node/fault"
 )
@@ -121,7 +120,7 @@ func newNotifyRemove(a *app) *cobra.Command {
 }
 
 func (a *app) editReceivers(ctx context.Context, c *client.Local, dry bool, what, verb string, edits ...*fleetv1.ReceiversItem) error {
-	r, err := client.Service(c, fleetv1connect.NewReceiverServiceClient).Edit(ctx, &fleetv1.EditReceiversRequest{Edits: edits, DryRun: dry})
+	r, err := c.Receivers.Edit(ctx, &fleetv1.EditReceiversRequest{Edits: edits, DryRun: dry})
 	if err != nil {
 		return inFile("the receivers file", err)
 	}

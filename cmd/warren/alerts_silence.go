@@ -110,7 +110,7 @@ until it is ended.`,
 			}
 			req.Selector, req.DurationMs, req.Reason, req.DryRun = args, terms.milliseconds(), terms.reason, dry
 			if every != "" || dry { // a node that lacks thresholds would set an ordinary window at once
-				if _, err := thresholdService(c).List(ctx, &fleetv1.ListThresholdsRequest{}); err != nil && fault.Of(err).Reason != "early" {
+				if _, err := c.Thresholds.List(ctx, &fleetv1.ListThresholdsRequest{}); err != nil && fault.Of(err).Reason != "early" {
 					return err
 				}
 			}

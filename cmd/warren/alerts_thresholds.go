@@ -11,7 +11,6 @@ import (
 	"github.com/spf13/cobra"
 
 	fleetv1 "warren/api/warren/fleet/v1"
-	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/node/client"
 	"warren/node/fault"
 )
@@ -44,10 +43,6 @@ func adjustmentsOf(list ...*fleetv1.Adjustment) []adjustmentJSON {
 
 func adjustedFor(one *fleetv1.Adjustment) string { return cmp.Or(one.GetTarget(), "everything") }
 
-func thresholdService(c *client.Local) fleetv1connect.ThresholdServiceClient {
-	return client.Service(c, fleetv1connect.NewThresholdServiceClient)
-}
-
 func newAlertsThresholds(a *app) *cobra.Command {
 	var device string
 	cmd := &cobra.Command{
@@ -68,7 +63,7 @@ wins. With --device, say what holds there and why.`,
 					return err
 				}
 			}
-			r, err := thresholdService(c).List(ctx, req)
+			r, err := c.Thresholds.List(ctx, req)
 			if err != nil {
 				return err
 			}
@@ -163,7 +158,7 @@ func (a *app) changingThresholds(cmd *cobra.Command) *cobra.Command {
 		if req.Rule, req.Value = args[0], strings.TrimSpace(cmp.Or(args[1:]...)); len(args) > 1 && req.GetValue() == "" {
 			return fault.New(fault.Invalid, "the value is empty").Try("a number, off or on")
 		}
-		r, err := thresholdService(c).Set(ctx, req)
+		r, err := c.Thresholds.Set(ctx, req)
 		if err != nil {
 			return err
 		}
@@ -202,7 +197,7 @@ func (a *app) changingThresholds(cmd *cobra.Command) *cobra.Command {
 func isGroupWord(word string) bool { return strings.Contains(word, ":") }
 
 func thresholdRules(ctx context.Context, c *client.Local) (names []string) {
-	r, _ := thresholdService(c).List(ctx, &fleetv1.ListThresholdsRequest{})
+	r, _ := c.Thresholds.List(ctx, &fleetv1.ListThresholdsRequest{})
 	for _, one := range r.GetRules() {
 		names = append(names, printable(one.GetRule()))
 	}

@@ -11,15 +11,10 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	registerv1 "warren/api/warren/register/v1"
-	"warren/api/warren/register/v1/registerv1connect"
 	"warren/feature/register/book"
 	"warren/node/client"
 	"warren/node/fault"
 )
-
-func assessService(c *client.Local) registerv1connect.AssessServiceClient {
-	return client.Service(c, registerv1connect.NewAssessServiceClient)
-}
 
 func newAssess(a *app) *cobra.Command {
 	cmd := &cobra.Command{
@@ -48,7 +43,7 @@ managed and reached remotely. Those with open questions are counted apart.`,
 }
 
 func (a *app) readiness(ctx context.Context, c *client.Local, customer string) (*registerv1.ReadinessResponse, error) {
-	r, err := assessService(c).Readiness(ctx, &registerv1.ReadinessRequest{Customer: validText(customer)})
+	r, err := c.Assess.Readiness(ctx, &registerv1.ReadinessRequest{Customer: validText(customer)})
 	a.sayFreshness(r.GetFreshness())
 	return r, err
 }
@@ -61,7 +56,7 @@ func newReportReadiness(a *app) *cobra.Command {
 remotely, what holds it back, what nobody has assessed, and the decisions.`,
 		Example: "  warren report readiness --out readiness.html\n  warren report readiness --customer acme --language de --out acme.html",
 	}, func(ctx context.Context, c *client.Local, req documentRequest) (*fleetv1.RenderedReport, func(reportJSON) any, error) {
-		r, err := assessService(c).Readiness(ctx, &registerv1.ReadinessRequest{Customer: req.customer, Format: req.format, Language: req.language})
+		r, err := c.Assess.Readiness(ctx, &registerv1.ReadinessRequest{Customer: req.customer, Format: req.format, Language: req.language})
 		a.sayFreshness(r.GetFreshness())
 		return r.GetRendered(), func(head reportJSON) any {
 			return struct {
@@ -281,7 +276,7 @@ code is 0 whenever the machine has tried, whatever the outcome.`,
 		if *from == "" {
 			return fault.New(fault.Invalid, "no machine is named to connect from").Try("--from DEVICE")
 		}
-		r, err := assessService(c).Probe(ctx, &registerv1.ProbeComponentRequest{Customer: validText(*customer), Row: validText(args[0]), Device: validText(*from)})
+		r, err := c.Assess.Probe(ctx, &registerv1.ProbeComponentRequest{Customer: validText(*customer), Row: validText(args[0]), Device: validText(*from)})
 		if err != nil {
 			return err
 		}

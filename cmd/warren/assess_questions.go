@@ -42,7 +42,7 @@ what it needs. Laptops and desktops of one model are listed once.
 	cmd.Flags().Uint32Var(&req.Offset, "offset", 0, "leave out that many components first")
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, args []string) error {
 		req.Customer, req.Row = validText(*customer), validText(strings.Join(args, ""))
-		r, err := assessService(c).Questions(ctx, req)
+		r, err := c.Assess.Questions(ctx, req)
 		if err != nil {
 			return err
 		}
@@ -195,7 +195,7 @@ answer keeps it. "register undo" takes the whole back.`,
 
 // answerQuestions says unchanged where there is nothing to write.
 func (a *app) answerQuestions(ctx context.Context, c *client.Local, req *registerv1.AnswerRequest, unchanged string) error {
-	r, err := assessService(c).Answer(ctx, req)
+	r, err := c.Assess.Answer(ctx, req)
 	if err != nil {
 		return err
 	}

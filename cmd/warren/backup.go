@@ -15,6 +15,7 @@ import (
 	"golang.org/x/term"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/internal/rpc"
 	"warren/node/enrol"
 	"warren/node/fault"
 	"warren/node/platform"
@@ -105,7 +106,7 @@ func (a *app) snapshot(cmd *cobra.Command) (part []byte, stale bool, err error) 
 		return nil, false, err
 	}
 	defer c.Close()
-	stream, err := c.Controllers.Snapshot(cmd.Context(), &warrenv1.SnapshotRequest{})
+	stream, err := rpc.Open(c.Controllers.Snapshot(cmd.Context(), &warrenv1.SnapshotRequest{}))
 	if err != nil {
 		return nil, false, err
 	}

@@ -6,7 +6,6 @@ import (
 	"github.com/spf13/cobra"
 
 	continuityv1 "warren/api/warren/continuity/v1"
-	"warren/api/warren/continuity/v1/continuityv1connect"
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/node/client"
 )
@@ -87,8 +86,7 @@ holds no password. As CSV it has only the gaps.`,
 func (a *app) continuityCommand(format string, cmd *cobra.Command) *cobra.Command {
 	site := cmd.Flags().String("site", "", "only this site, and what it needs")
 	a.documentCommand(cmd, func(ctx context.Context, c *client.Local, req documentRequest) (*fleetv1.RenderedReport, func(reportJSON) any, error) {
-		plan, err := client.Service(c, continuityv1connect.NewContinuityServiceClient).
-			Get(ctx, &continuityv1.ContinuityRequest{Customer: req.customer, Site: validText(*site), Format: req.format, Language: req.language})
+		plan, err := c.Continuity.Get(ctx, &continuityv1.ContinuityRequest{Customer: req.customer, Site: validText(*site), Format: req.format, Language: req.language})
 		return plan.GetReport(), func(report reportJSON) any { return continuityOf(plan, report) }, err
 	})
 	cmd.Args, cmd.Flag("format").Usage = noArgs, "text, html or csv (default: "+format+"; with --out, csv if it ends in .csv, else html)"

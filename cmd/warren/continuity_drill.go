@@ -22,7 +22,7 @@ restored. The continuity plan shows the last drill.`,
 	store := cmd.Flags().String("store", "", "the store to fetch it from")
 	a.completeFlagWith(cmd, "store", storeNames)
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, _ []string) error {
-		r, err := snapshotService(c).Drill(ctx, &snapshotv1.DrillRequest{Store: validText(*store)})
+		r, err := c.Snapshots.Drill(ctx, &snapshotv1.DrillRequest{Store: validText(*store)})
 		if err != nil {
 			return err
 		}

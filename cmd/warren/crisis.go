@@ -9,7 +9,6 @@ import (
 	"github.com/spf13/cobra"
 
 	crisisv1 "warren/api/warren/crisis/v1"
-	"warren/api/warren/crisis/v1/crisisv1connect"
 	"warren/node/client"
 	"warren/node/fault"
 )
@@ -29,7 +28,7 @@ times for a crisis. Backups, checks and remediations go on.`,
   warren crisis end`,
 		Args: noArgs,
 		RunE: a.asking(func(ctx context.Context, c *client.Local, _ []string) error {
-			r, err := client.Service(c, crisisv1connect.NewCrisisServiceClient).List(ctx, &crisisv1.ListCrisesRequest{})
+			r, err := c.Crises.List(ctx, &crisisv1.ListCrisesRequest{})
 			if err != nil {
 				return err
 			}
@@ -68,7 +67,7 @@ func (a *app) changingCrisis(cmd *cobra.Command, req *crisisv1.ChangeCrisisReque
 				return err
 			}
 		}
-		r, err := client.Service(c, crisisv1connect.NewCrisisServiceClient).Change(ctx, req)
+		r, err := c.Crises.Change(ctx, req)
 		for _, j := range r.GetEssential() {
 			if !req.GetEnd() && j.GetState() != "done" && j.GetDeadline() > r.GetUntil() {
 				a.say("warning: %s is due after the crisis ends, and its deadline is not shown from then on; crisis start --until extends the crisis", printable(j.GetTitle()))

@@ -9,7 +9,6 @@ import (
 	"github.com/spf13/cobra"
 
 	customerv1 "warren/api/warren/customer/v1"
-	"warren/api/warren/customer/v1/customerv1connect"
 	"warren/node/client"
 	"warren/node/fault"
 )
@@ -38,10 +37,6 @@ func (c customerJSON) row() []string {
 	return []string{c.Code, c.Name, fmt.Sprint(c.Machines), online, alerts}
 }
 
-func customerService(c *client.Local) customerv1connect.CustomerServiceClient {
-	return client.Service(c, customerv1connect.NewCustomerServiceClient)
-}
-
 func newCustomers(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "customers",
@@ -51,7 +46,7 @@ A customer is a boundary: nobody sees or reaches one without a grant on it.`,
 		Example: "  warren customers\n  warren customers add acme --name 'Acme Ltd'",
 		Args:    noArgs,
 		RunE: a.asking(func(ctx context.Context, c *client.Local, _ []string) error {
-			r, err := customerService(c).List(ctx, &customerv1.ListCustomersRequest{})
+			r, err := c.Customers.List(ctx, &customerv1.ListCustomersRequest{})
 			if err != nil {
 				return err
 			}
@@ -82,7 +77,7 @@ func (a *app) sayEach(sentences []string) {
 // completeCustomer completes the first argument, or the value of a flag, with a customer's code.
 func (a *app) completeCustomer(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
 	return askBriefly(cmd.Context(), a, func(ctx context.Context, c *client.Local) []string {
-		r, _ := customerService(c).List(ctx, &customerv1.ListCustomersRequest{})
+		r, _ := c.Customers.List(ctx, &customerv1.ListCustomersRequest{})
 		return mapped(r.GetCustomers(), (*customerv1.Customer).GetCode)
 	}), cobra.ShellCompDirectiveNoFileComp
 }
@@ -113,7 +108,7 @@ func newCustomersShow(a *app) *cobra.Command {
 }
 
 func (a *app) showCustomer(ctx context.Context, c *client.Local, args []string) error {
-	r, err := customerService(c).Get(ctx, &customerv1.GetCustomerRequest{Customer: validText(args[0])})
+	r, err := c.Customers.Get(ctx, &customerv1.GetCustomerRequest{Customer: validText(args[0])})
 	if err != nil {
 		return err
 	}
@@ -179,7 +174,7 @@ func newCustomersSet(a *app) *cobra.Command {
 		} else if cmp.Or(req.Name, req.Contact, req.Language, req.Timezone) == nil {
 			return fault.New(fault.Invalid, "there is nothing to change").Try("warren customers set --help")
 		}
-		if _, err := customerService(c).Set(ctx, req); err != nil {
+		if _, err := c.Customers.Set(ctx, req); err != nil {
 			return err
 		}
 		return a.showCustomer(ctx, c, args)

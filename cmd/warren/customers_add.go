@@ -55,7 +55,7 @@ Every machine has to run this version of warren by then.`,
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, args []string) error {
 		p.Name, p.Contact = validText(p.GetName()), validText(p.GetContact())
 		req := &customerv1.AddCustomerRequest{Code: validText(args[0]), Profile: p, DryRun: true}
-		r, err := customerService(c).Add(ctx, req)
+		r, err := c.Customers.Add(ctx, req)
 		if err != nil {
 			return err
 		}
@@ -68,7 +68,7 @@ Every machine has to run this version of warren by then.`,
 				}
 			}
 			req.DryRun, req.Shown = false, r.GetShown()
-			if _, err := customerService(c).Add(ctx, req); err != nil {
+			if _, err := c.Customers.Add(ctx, req); err != nil {
 				return err
 			}
 		}

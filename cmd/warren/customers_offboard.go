@@ -76,10 +76,6 @@ type offboardedJSON struct {
 	Left       []endedItemJSON `json:"left"`
 }
 
-func offboardingService(c *client.Local) customerv1connect.OffboardingServiceClient {
-	return client.Service(c, customerv1connect.NewOffboardingServiceClient)
-}
-
 func newCustomersOffboard(a *app) *cobra.Command {
 	var dry bool
 	var out string
@@ -97,7 +93,7 @@ finishes the rest, and keeps the first export.`,
 		Args:              exactArgs("CODE"),
 		ValidArgsFunction: a.completeCustomer,
 		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
-			plan, err := offboardingService(c).Preview(ctx, &customerv1.OffboardRequest{Customer: args[0]})
+			plan, err := c.Offboarding.Preview(ctx, &customerv1.OffboardRequest{Customer: args[0]})
 			if err != nil {
 				return err
 			}
@@ -117,7 +113,7 @@ finishes the rest, and keeps the first export.`,
 				if err := a.confirm("Offboard " + name + ", and end all this for good?"); err != nil {
 					return err
 				}
-				if result.Export, err = a.offboard(ctx, offboardingService(c), plan, out); err != nil {
+				if result.Export, err = a.offboard(ctx, c.Offboarding, plan, out); err != nil {
 					return err
 				}
 				result.Offboarded = true

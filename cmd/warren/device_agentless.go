@@ -11,7 +11,6 @@ import (
 	"github.com/spf13/cobra"
 
 	fleetv1 "warren/api/warren/fleet/v1"
-	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/node/client"
 	"warren/node/fault"
 )
@@ -122,7 +121,7 @@ func (d *description) readPower(ctx context.Context, c *client.Local) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	const names = "warren_(battery_.+|on_battery|power_watts)"
-	res, _ := client.Service(c, fleetv1connect.NewQueryServiceClient).Query(ctx, &fleetv1.QueryRequest{
+	res, _ := c.Query.Query(ctx, &fleetv1.QueryRequest{
 		Expressions: []string{fmt.Sprintf("{node=%q, __name__=~%q}", r.GetId(), names)},
 	})
 	values := map[string]float64{}

@@ -36,9 +36,9 @@ func componentOf(ctx context.Context, c *client.Local, d description) *component
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	var r *registerv1.GetRowResponse
-	found, err := registerService(c).List(ctx, &registerv1.ListRowsRequest{Table: book.Components, Where: map[string]string{"device": record.GetId()}})
+	found, err := c.Register.List(ctx, &registerv1.ListRowsRequest{Table: book.Components, Where: map[string]string{"device": record.GetId()}})
 	if rows := found.GetRows(); len(rows) > 0 {
-		r, err = registerService(c).Get(ctx, &registerv1.GetRowRequest{Name: &registerv1.RowName{Row: rows[0].GetId()}})
+		r, err = c.Register.Get(ctx, &registerv1.GetRowRequest{Name: &registerv1.RowName{Row: rows[0].GetId()}})
 	}
 	out := &componentJSON{Contracts: []string{}, NeededBy: []string{}}
 	if err != nil && (fault.KindOf(err) == fault.Unavailable || ctx.Err() != nil) {

@@ -10,7 +10,6 @@ import (
 	"github.com/spf13/cobra"
 
 	agentlessv1 "warren/api/warren/agentless/v1"
-	"warren/api/warren/agentless/v1/agentlessv1connect"
 	"warren/node/client"
 	"warren/node/fault"
 )
@@ -51,10 +50,6 @@ type adoptionJSON struct {
 	DryRun  bool   `json:"dry_run"`
 }
 
-func discoveryService(c *client.Local) agentlessv1connect.DiscoveryServiceClient {
-	return client.Service(c, agentlessv1connect.NewDiscoveryServiceClient)
-}
-
 func (a *app) optionalSecret(file string) ([]byte, error) {
 	if file == "" {
 		return nil, nil
@@ -91,7 +86,7 @@ The SNMP community is sent, unencrypted, to every host that is asked.`,
 		if !req.Last && !a.json {
 			a.say("Sweeping. A /24 takes a few seconds, and a /20 up to a minute.")
 		}
-		res, err := discoveryService(c).Discover(ctx, &req)
+		res, err := c.Discovery.Discover(ctx, &req)
 		if err != nil {
 			return err
 		}
@@ -161,7 +156,7 @@ func (a *app) scheduleSweeps(ctx context.Context, c *client.Local, req *agentles
 	} else if err != nil || every < time.Second || every > 24*time.Hour {
 		return fault.New(fault.Invalid, "--every needs a length of time of at most a day, or off").Try("--every 1h")
 	}
-	res, err := discoveryService(c).Schedule(ctx, &agentlessv1.ScheduleRequest{Site: req.GetSite(), EveryMs: uint32(every.Milliseconds()), Community: req.GetCommunity()})
+	res, err := c.Discovery.Schedule(ctx, &agentlessv1.ScheduleRequest{Site: req.GetSite(), EveryMs: uint32(every.Milliseconds()), Community: req.GetCommunity()})
 	if err != nil {
 		return err
 	}
@@ -196,7 +191,7 @@ those that need a login. What has not been swept yet is swept first. For admins.
 		Args: upTo(1 << 12),
 		ValidArgsFunction: func(cmd *cobra.Command, given []string, _ string) ([]string, cobra.ShellCompDirective) {
 			return askBriefly(cmd.Context(), a, func(ctx context.Context, c *client.Local) (out []string) {
-				res, _ := discoveryService(c).Discover(ctx, &agentlessv1.DiscoverRequest{Site: req.Site, Last: true})
+				res, _ := c.Discovery.Discover(ctx, &agentlessv1.DiscoverRequest{Site: req.Site, Last: true})
 				for _, h := range res.GetHosts() {
 					if address := h.GetHost().GetAddress(); h.GetMember() == "" && len(h.GetSources()) == 0 && !slices.Contains(given, address) {
 						out = append(out, address)
@@ -219,7 +214,7 @@ those that need a login. What has not been swept yet is swept first. For admins.
 				}
 			}
 		}
-		res, err := discoveryService(c).Adopt(ctx, &req)
+		res, err := c.Discovery.Adopt(ctx, &req)
 		if err != nil {
 			return err
 		}

@@ -11,16 +11,11 @@ import (
 	"github.com/spf13/cobra"
 
 	registerv1 "warren/api/warren/register/v1"
-	"warren/api/warren/register/v1/registerv1connect"
 	"warren/feature/register/book"
 	"warren/feature/register/due"
 	"warren/node/client"
 	"warren/node/fault"
 )
-
-func dueService(c *client.Local) registerv1connect.DueServiceClient {
-	return client.Service(c, registerv1connect.NewDueServiceClient)
-}
 
 type dueJSON struct {
 	Kind     string    `json:"kind,omitempty"`
@@ -92,18 +87,18 @@ A deadline that cannot be worked out is listed as unknown, with what it lacks.`,
 	a.completeFlag(cmd, "within", oneOf("7d", "30d", "90d", "365d"))
 	a.completeFlag(cmd, "on", oneOf())
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, _ []string) error {
-		ask, show := dueService(c).List, a.printDue
+		ask, show := c.Due.List, a.printDue
 		switch calendar := f.Changed("calendar"); {
 		case within < 0:
 			return fault.New(fault.Invalid, "--within must not be negative").Try("--within 30d")
 		case *contracts && (calendar || f.Changed("within")):
 			return fault.New(fault.Invalid, "--contracts lists all contracts, so it takes neither --calendar nor --within")
 		case *contracts:
-			ask, show = dueService(c).Contracts, a.printContracts
+			ask, show = c.Due.Contracts, a.printContracts
 		case calendar && *file == "":
 			return fault.New(fault.Invalid, "--calendar needs a file").Try("--calendar due.ics")
 		case calendar:
-			ask, show = dueService(c).Calendar, func(r *registerv1.DueResponse) error { return a.saveCalendar(r, *file) }
+			ask, show = c.Due.Calendar, func(r *registerv1.DueResponse) error { return a.saveCalendar(r, *file) }
 			if !f.Changed("within") {
 				within = span(730 * day)
 			}
@@ -236,7 +231,7 @@ func contractTerm(ctx context.Context, c *client.Local, row *registerv1.Row) (_ 
 	if row.GetTable() != book.Contracts {
 		return nil, nil, nil
 	}
-	r, err := dueService(c).Contracts(ctx, &registerv1.DueRequest{Row: row.GetId()})
+	r, err := c.Due.Contracts(ctx, &registerv1.DueRequest{Row: row.GetId()})
 	if err != nil {
 		return nil, nil, err
 	}

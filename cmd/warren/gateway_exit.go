@@ -7,7 +7,6 @@ import (
 	"github.com/spf13/cobra"
 
 	gatewayv1 "warren/api/warren/gateway/v1"
-	"warren/api/warren/gateway/v1/gatewayv1connect"
 	"warren/node/client"
 	"warren/node/fault"
 )
@@ -42,7 +41,7 @@ chooses for itself.`,
 }
 
 func (a *app) listExits(ctx context.Context, c *client.Local, _ []string) error {
-	r, err := client.Service(c, gatewayv1connect.NewRoutingServiceClient).ListExits(ctx, &gatewayv1.ListExitsRequest{})
+	r, err := c.Routing.ListExits(ctx, &gatewayv1.ListExitsRequest{})
 	exits := mapped(r.GetExits(), exitChoiceOf)
 	switch {
 	case err != nil:
@@ -146,7 +145,7 @@ func newExitOff(a *app) *cobra.Command {
 }
 
 func (a *app) useExit(ctx context.Context, c *client.Local, site string) error {
-	switch r, err := client.Service(c, gatewayv1connect.NewRoutingServiceClient).UseExit(ctx, &gatewayv1.UseExitRequest{Site: site}); {
+	switch r, err := c.Routing.UseExit(ctx, &gatewayv1.UseExitRequest{Site: site}); {
 	case err != nil:
 		return err
 	case a.json:

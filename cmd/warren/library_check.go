@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	jobv1 "warren/api/warren/job/v1"
+	"warren/internal/rpc"
 	"warren/node/client"
 	"warren/node/fault"
 )
@@ -182,7 +183,7 @@ func runOnce(ctx context.Context, c *client.Local, spec *jobv1.Spec) (id string,
 	if err := unlockFirst(ctx, c); err != nil {
 		return "", nil, err
 	}
-	stream, err := c.Runs.Run(ctx, &jobv1.RunRequest{Spec: spec})
+	stream, err := rpc.Open(c.Runs.Run(ctx, &jobv1.RunRequest{Spec: spec}))
 	if err != nil {
 		return "", nil, err
 	}

@@ -10,14 +10,9 @@ import (
 	"github.com/spf13/cobra"
 
 	registerv1 "warren/api/warren/register/v1"
-	"warren/api/warren/register/v1/registerv1connect"
 	"warren/feature/register/book"
 	"warren/node/client"
 )
-
-func loanService(c *client.Local) registerv1connect.LoanServiceClient {
-	return client.Service(c, registerv1connect.NewLoanServiceClient)
-}
 
 type loanJSON struct {
 	rowJSON
@@ -82,7 +77,7 @@ warren register shows their dates and history.`,
 	}
 	customer, all := a.registerCustomerFlag(cmd), cmd.Flags().Bool("all", false, "also those that are wiped, declined or lost")
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, _ []string) error {
-		r, err := loanService(c).List(ctx, &registerv1.LoansRequest{Customer: validText(*customer), All: *all})
+		r, err := c.Loans.List(ctx, &registerv1.LoansRequest{Customer: validText(*customer), All: *all})
 		if err != nil {
 			return err
 		}
@@ -119,7 +114,7 @@ func newLoansStock(a *app) *cobra.Command {
 	}
 	customer := a.registerCustomerFlag(cmd)
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, _ []string) error {
-		r, err := loanService(c).Stock(ctx, &registerv1.LoansRequest{Customer: validText(*customer)})
+		r, err := c.Loans.Stock(ctx, &registerv1.LoansRequest{Customer: validText(*customer)})
 		if err != nil {
 			return err
 		}
@@ -197,7 +192,7 @@ goes before that of your own firm, and one for a role before one for a departmen
 	}
 	customer := a.registerCustomerFlag(cmd)
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, _ []string) error {
-		r, err := loanService(c).Rules(ctx, &registerv1.LoansRequest{Customer: validText(*customer)})
+		r, err := c.Loans.Rules(ctx, &registerv1.LoansRequest{Customer: validText(*customer)})
 		if err != nil {
 			return err
 		}
@@ -234,7 +229,7 @@ func (a *app) completeRowOf(table string) cobra.CompletionFunc {
 // completeLoan completes to the people who have an open loan.
 func (a *app) completeLoan(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
 	return askBriefly(cmd.Context(), a, func(ctx context.Context, c *client.Local) []string {
-		r, _ := loanService(c).List(ctx, &registerv1.LoansRequest{})
+		r, _ := c.Loans.List(ctx, &registerv1.LoansRequest{})
 		return mapped(r.GetLoans(), func(l *registerv1.Loan) string {
 			return printable(cmp.Or(linkedName(l.GetRow(), "person"), l.GetRow().GetId()))
 		})
@@ -290,7 +285,7 @@ func (a *app) loanStep(use, short, long, example string, keys ...string) (*cobra
 		for key, text := range typed {
 			req.Values[key] = validText(*text)
 		}
-		r, err := loanService(c).Step(ctx, req)
+		r, err := c.Loans.Step(ctx, req)
 		if err != nil {
 			return err
 		}

@@ -45,7 +45,7 @@ systems are not entered. Files are deleted, not overwritten.`,
 			}
 		}
 		req.Name, req.Customer, req.WaitSeconds, req.DryRun = validText(args[0]), validText(*customer), wholeSeconds(wait), true
-		r, err := loanService(c).Lost(ctx, req)
+		r, err := c.Loans.Lost(ctx, req)
 		if err != nil {
 			return err
 		}
@@ -70,7 +70,7 @@ systems are not entered. Files are deleted, not overwritten.`,
 			return err
 		}
 		req.Device, req.DryRun = r.GetDevice(), false
-		if r, err = loanService(c).Lost(ctx, req); err != nil {
+		if r, err = c.Loans.Lost(ctx, req); err != nil {
 			return err
 		}
 		if err := a.printLost(r, false); err != nil {

@@ -71,7 +71,7 @@ func (a *app) whatIf(ctx context.Context, c *client.Local, cmd *cobra.Command, r
 	for _, text := range []*string{&req.Customer, &req.Department, &req.Role, &req.Location} {
 		*text = validText(*text)
 	}
-	r, err := loanService(c).WhatIf(ctx, req)
+	r, err := c.Loans.WhatIf(ctx, req)
 	if err != nil {
 		return nil, err
 	}

@@ -8,7 +8,6 @@ import (
 	"github.com/spf13/cobra"
 
 	gatewayv1 "warren/api/warren/gateway/v1"
-	"warren/api/warren/gateway/v1/gatewayv1connect"
 	"warren/node/client"
 	"warren/node/fault"
 )
@@ -39,7 +38,7 @@ or address. It also says how other programs on this machine resolve them.`,
 			if len(args) == 1 && args[0] == "" {
 				return fault.New(fault.Invalid, "NAME is empty").Try("warren names")
 			}
-			r, err := client.Service(c, gatewayv1connect.NewNameServiceClient).List(ctx, &gatewayv1.ListNamesRequest{Name: cmp.Or(args...)})
+			r, err := c.Names.List(ctx, &gatewayv1.ListNamesRequest{Name: cmp.Or(args...)})
 			if err != nil {
 				return err
 			}

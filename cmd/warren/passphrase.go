@@ -9,14 +9,9 @@ import (
 	"github.com/spf13/cobra"
 
 	warrenv1 "warren/api/warren/v1"
-	"warren/api/warren/v1/warrenv1connect"
 	"warren/node/client"
 	"warren/node/fault"
 )
-
-func keyService(c *client.Local) warrenv1connect.KeyServiceClient {
-	return client.Service(c, warrenv1connect.NewKeyServiceClient)
-}
 
 func newUnlock(a *app) *cobra.Command {
 	var file string
@@ -33,7 +28,7 @@ need the key ask for the passphrase by themselves.`,
 			if length.seconds() < 1 {
 				return fault.New(fault.Invalid, "--for needs at least one second").Try("--for 10h")
 			}
-			state, err := keyService(c).Get(ctx, &warrenv1.KeyRequest{})
+			state, err := c.Keys.Get(ctx, &warrenv1.KeyRequest{})
 			if err == nil && state.GetHasPassphrase() {
 				state, err = a.unlock(ctx, c, file, length)
 			}
@@ -59,7 +54,7 @@ lists, charts and alerts.`,
 		Example: "  warren lock",
 		Args:    noArgs,
 		RunE: a.asking(func(ctx context.Context, c *client.Local, _ []string) error {
-			state, err := keyService(c).Lock(ctx, &warrenv1.KeyRequest{})
+			state, err := c.Keys.Lock(ctx, &warrenv1.KeyRequest{})
 			if err != nil {
 				return err
 			}
@@ -86,7 +81,7 @@ Anybody else asks an admin to remove them, runs warren leave, and joins again.`,
 		Args: noArgs,
 		RunE: a.asking(func(ctx context.Context, c *client.Local, _ []string) error {
 			req := &warrenv1.KeyRequest{}
-			state, err := keyService(c).Get(ctx, req)
+			state, err := c.Keys.Get(ctx, req)
 			if err != nil {
 				return err
 			}
@@ -109,7 +104,7 @@ Anybody else asks an admin to remove them, runs warren leave, and joins again.`,
 					return err
 				}
 			}
-			if state, err = keyService(c).SetPassphrase(ctx, req); err != nil {
+			if state, err = c.Keys.SetPassphrase(ctx, req); err != nil {
 				return err
 			}
 			if state.GetUntold() {
@@ -168,7 +163,7 @@ func (a *app) unlock(ctx context.Context, c *client.Local, file string, length s
 		if err != nil {
 			return nil, err
 		}
-		state, err := keyService(c).Unlock(ctx, &warrenv1.KeyRequest{Passphrase: text, Seconds: length.seconds()})
+		state, err := c.Keys.Unlock(ctx, &warrenv1.KeyRequest{Passphrase: text, Seconds: length.seconds()})
 		if err == nil || file != "" || attempt == 3 || fault.Of(err).Said.Code != fault.WrongPassphrase {
 			return state, err
 		}
@@ -193,7 +188,7 @@ func unlockFirst(ctx context.Context, c *client.Local) error {
 	if c.Unlock == nil {
 		return nil
 	}
-	if state, _ := keyService(c).Get(ctx, &warrenv1.KeyRequest{}); !state.GetLocked() {
+	if state, _ := c.Keys.Get(ctx, &warrenv1.KeyRequest{}); !state.GetLocked() {
 		return nil
 	}
 	return c.Unlock(ctx)
@@ -207,7 +202,7 @@ const passphrasesWait = 3 * time.Second
 func (a *app) passphrases(ctx context.Context, c *client.Local) (of func(*warrenv1.Technician) string, shown bool) {
 	ctx, cancel := context.WithTimeout(ctx, passphrasesWait)
 	defer cancel()
-	r, err := keyService(c).List(ctx, &warrenv1.KeyRequest{})
+	r, err := c.Keys.List(ctx, &warrenv1.KeyRequest{})
 	shown = fault.KindOf(err) != fault.Denied
 	if shown && err != nil {
 		a.say("It is not known whose key has a passphrase: %s.", printable(fault.Of(err).Error()))

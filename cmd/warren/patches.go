@@ -9,7 +9,6 @@ import (
 	"github.com/spf13/cobra"
 
 	jobv1 "warren/api/warren/job/v1"
-	"warren/api/warren/job/v1/jobv1connect"
 	"warren/node/client"
 	"warren/node/fault"
 )
@@ -71,7 +70,7 @@ Without one, every machine that you have access to is shown.`,
 			if by != "machine" && by != "update" {
 				return fault.New(fault.Invalid, "updates cannot be listed by %q", by).Try("--by machine, or --by update")
 			}
-			r, err := client.Service(c, jobv1connect.NewPatchServiceClient).Pending(ctx, &jobv1.PendingPatchesRequest{Selector: args, Updates: by == "update"})
+			r, err := c.Patches.Pending(ctx, &jobv1.PendingPatchesRequest{Selector: args, Updates: by == "update"})
 			if err != nil {
 				return err
 			}

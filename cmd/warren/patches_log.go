@@ -8,7 +8,6 @@ import (
 	"github.com/spf13/cobra"
 
 	jobv1 "warren/api/warren/job/v1"
-	"warren/api/warren/job/v1/jobv1connect"
 	"warren/node/client"
 	"warren/node/fault"
 )
@@ -64,7 +63,7 @@ see "warren report changes".`,
 			if req.Since, err = sinceOf(since, time.Now()); err != nil {
 				return err
 			}
-			log, err := client.Service(c, jobv1connect.NewPatchServiceClient).Log(ctx, req)
+			log, err := c.Patches.Log(ctx, req)
 			if err != nil {
 				return err
 			}

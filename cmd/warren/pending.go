@@ -199,7 +199,7 @@ func checkStay(ctx context.Context, c *client.Local, cmd *cobra.Command, stay sp
 	if stay.seconds() < 1 {
 		return fault.New(fault.Invalid, "--for needs at least one second").Try("--for 4h")
 	}
-	_, err := keyService(c).Get(ctx, &warrenv1.KeyRequest{}) // it came with the same version
+	_, err := c.Keys.Get(ctx, &warrenv1.KeyRequest{}) // it came with the same version
 	return err
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/internal/rpc"
 	"warren/node/client"
 	"warren/node/fault"
 )
@@ -30,7 +31,7 @@ func newPing(a *app) *cobra.Command {
 			if count == 0 || count > 100 {
 				return fault.New(fault.Invalid, "--count %d is not between 1 and 100", count).Try("--count 5")
 			}
-			stream, err := c.Node.Ping(ctx, &warrenv1.PingRequest{Device: args[0], Count: count})
+			stream, err := rpc.Open(c.Node.Ping(ctx, &warrenv1.PingRequest{Device: args[0], Count: count}))
 			if err != nil {
 				return err
 			}

@@ -9,7 +9,6 @@ import (
 	"github.com/spf13/cobra"
 
 	fleetv1 "warren/api/warren/fleet/v1"
-	"warren/api/warren/fleet/v1/fleetv1connect"
 	jobv1 "warren/api/warren/job/v1"
 	"warren/node/client"
 )
@@ -52,7 +51,7 @@ warren_posture_score_ratio.`,
 		ValidArgsFunction: a.completeSelector,
 		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
 			a.warnOfQueries(args...)
-			res, err := client.Service(c, fleetv1connect.NewPostureServiceClient).Posture(ctx, &fleetv1.PostureRequest{Selector: mapped(args, validText)})
+			res, err := c.Posture.Posture(ctx, &fleetv1.PostureRequest{Selector: mapped(args, validText)})
 			switch all := res.GetDevices(); {
 			case err != nil:
 				return err

@@ -17,6 +17,7 @@ import (
 	warrenv1 "warren/api/warren/v1"
 	"warren/feature/sessions/sshconfig"
 	"warren/feature/sessions/sshproxy"
+	"warren/internal/rpc"
 	"warren/node/client"
 	"warren/node/fault"
 )
@@ -135,7 +136,7 @@ func (a *app) serveSSH(ctx context.Context, c *client.Local, device, keyFile, us
 }
 
 func reachable(ctx context.Context, c *client.Local, device string) error {
-	replies, err := c.Node.Ping(ctx, &warrenv1.PingRequest{Device: device, Count: 1})
+	replies, err := rpc.Open(c.Node.Ping(ctx, &warrenv1.PingRequest{Device: device, Count: 1}))
 	if err != nil {
 		return err
 	}

@@ -13,15 +13,11 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	registerv1 "warren/api/warren/register/v1"
-	"warren/api/warren/register/v1/registerv1connect"
 	"warren/feature/register/book"
+	"warren/internal/rpc"
 	"warren/node/client"
 	"warren/node/fault"
 )
-
-func registerService(c *client.Local) registerv1connect.RegisterServiceClient {
-	return client.Service(c, registerv1connect.NewRegisterServiceClient)
-}
 
 func newRegister(a *app) *cobra.Command {
 	cmd := &cobra.Command{
@@ -36,7 +32,7 @@ register can be read while the controllers are down.`,
 	}
 	customer := a.registerCustomerFlag(cmd)
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, _ []string) error {
-		r, err := registerService(c).Tables(ctx, &registerv1.TablesRequest{Customer: validText(*customer)})
+		r, err := c.Register.Tables(ctx, &registerv1.TablesRequest{Customer: validText(*customer)})
 		if err != nil {
 			return err
 		}
@@ -98,7 +94,7 @@ func (a *app) completeRow(cmd *cobra.Command, args []string, typed string) ([]st
 // rowNames gives the names in a table that may complete what was typed.
 func (a *app) rowNames(ctx context.Context, table, typed string) []string {
 	return askBriefly(ctx, a, func(ctx context.Context, c *client.Local) []string {
-		r, _ := registerService(c).List(ctx, &registerv1.ListRowsRequest{Table: validText(table), Search: validText(typed), Limit: 200})
+		r, _ := c.Register.List(ctx, &registerv1.ListRowsRequest{Table: validText(table), Search: validText(typed), Limit: 200})
 		return mapped(r.GetRows(), func(r *registerv1.Row) string { return printable(r.GetName()) })
 	})
 }
@@ -161,7 +157,7 @@ func newRegisterList(a *app) *cobra.Command {
 }
 
 func (a *app) listRows(ctx context.Context, c *client.Local, req *registerv1.ListRowsRequest) (all []*registerv1.Row, _ error) {
-	stream, err := registerService(c).ListAll(ctx, req)
+	stream, err := rpc.Open(c.Register.ListAll(ctx, req))
 	if err != nil {
 		return nil, err
 	}

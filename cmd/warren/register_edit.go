@@ -61,7 +61,7 @@ that is the same field, nothing is written and both values are shown.`,
 }
 
 func (a *app) setRow(ctx context.Context, c *client.Local, req *registerv1.SetRowRequest) error {
-	r, err := registerService(c).Set(ctx, req)
+	r, err := c.Register.Set(ctx, req)
 	if err != nil {
 		return err
 	}
@@ -109,7 +109,7 @@ device that names the person as its owner does so for good, in the trust log.`
 		var r *registerv1.RemoveRowResponse
 		name := rowName(args, *customer)
 		return a.removing(*dry, func(dry bool) (what string, err error) {
-			if r, err = registerService(c).Remove(ctx, &registerv1.RemoveRowRequest{Name: name, Erase: erase, DryRun: dry}); err != nil {
+			if r, err = c.Register.Remove(ctx, &registerv1.RemoveRowRequest{Name: name, Erase: erase, DryRun: dry}); err != nil {
 				return "", err
 			}
 			name.Row, what = r.GetRow().GetId(), printable(oneLine(r.GetRow().GetName()))
@@ -184,7 +184,7 @@ func newRegisterHistory(a *app) *cobra.Command {
 	}
 	customer := a.registerCustomerFlag(cmd)
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, args []string) error {
-		r, err := registerService(c).History(ctx, &registerv1.RowHistoryRequest{Name: rowName(args, *customer)})
+		r, err := c.Register.History(ctx, &registerv1.RowHistoryRequest{Name: rowName(args, *customer)})
 		if err != nil {
 			return err
 		}
@@ -221,7 +221,7 @@ changed since stays, and is named.`,
 		if _, isID := book.ParseID(req.GetName().GetTable()); isID && len(args) == 1 {
 			req.Name.Table, req.Name.Row = "", args[0]
 		}
-		r, err := registerService(c).Undo(ctx, req)
+		r, err := c.Register.Undo(ctx, req)
 		if err != nil {
 			return err
 		}
@@ -235,7 +235,7 @@ changed since stays, and is named.`,
 			if req.DryRun, did = false, "Undid"; req.GetName().GetRow() == "" {
 				req.Name.Row = undone.Change
 			}
-			if r, err = registerService(c).Undo(ctx, req); err != nil {
+			if r, err = c.Register.Undo(ctx, req); err != nil {
 				return err
 			}
 		}

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	registerv1 "warren/api/warren/register/v1"
-	"warren/api/warren/register/v1/registerv1connect"
 	"warren/feature/register/book"
+	"warren/internal/rpc"
 	"warren/node/client"
 	"warren/node/fault"
 )
@@ -114,7 +114,7 @@ func exportFormat(given, file string) (string, error) {
 
 // exportRows joins the pieces, so that a file is written whole or not at all.
 func exportRows(ctx context.Context, c *client.Local, req *registerv1.ExportRowsRequest) (*registerv1.ExportRowsResponse, error) {
-	stream, err := client.Service(c, registerv1connect.NewExportServiceClient).Export(ctx, req)
+	stream, err := rpc.Open(c.Export.Export(ctx, req))
 	if err != nil {
 		return nil, err
 	}

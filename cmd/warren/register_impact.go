@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	registerv1 "warren/api/warren/register/v1"
-	"warren/api/warren/register/v1/registerv1connect"
 	"warren/node/client"
 )
 
@@ -34,7 +33,7 @@ func (a *app) showImpact(ctx context.Context, c *client.Local, args []string, cu
 	if len(args) == 1 {
 		args = []string{"", args[0]}
 	}
-	r, err := client.Service(c, registerv1connect.NewImpactServiceClient).Get(ctx, &registerv1.GetImpactRequest{Name: rowName(args, customer)})
+	r, err := c.Impact.Get(ctx, &registerv1.GetImpactRequest{Name: rowName(args, customer)})
 	if err != nil {
 		return err
 	}

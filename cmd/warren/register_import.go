@@ -14,9 +14,9 @@ import (
 	"github.com/spf13/cobra"
 
 	registerv1 "warren/api/warren/register/v1"
-	"warren/api/warren/register/v1/registerv1connect"
 	"warren/feature/register/book"
 	"warren/feature/register/sheet"
+	"warren/internal/rpc"
 	"warren/node/client"
 	"warren/node/fault"
 )
@@ -153,7 +153,7 @@ const importPart = 3 << 20
 
 // sendImport gives the preview, and the ID of the change if there is one. Questions are its error.
 func (a *app) sendImport(ctx context.Context, c *client.Local, req *registerv1.ImportRequest, data []byte) (v *registerv1.ImportPreview, change string, err error) {
-	service := client.Service(c, registerv1connect.NewImportServiceClient)
+	service := c.Import
 	for req.File = (&registerv1.ImportPart{}); len(data) > importPart; data = data[importPart:] {
 		req.File.Data = data[:importPart]
 		if req.File, err = service.Upload(ctx, req.GetFile()); err != nil {
@@ -161,7 +161,7 @@ func (a *app) sendImport(ctx context.Context, c *client.Local, req *registerv1.I
 		}
 	}
 	req.File.Data = data
-	stream, err := service.Import(ctx, req)
+	stream, err := rpc.Open(service.Import(ctx, req))
 	if err != nil {
 		return nil, "", err
 	}

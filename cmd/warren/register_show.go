@@ -136,7 +136,7 @@ stops if it fails and what it needs; TABLE may then be left out.`,
 }
 
 func (a *app) showRow(ctx context.Context, c *client.Local, name *registerv1.RowName) error {
-	r, err := registerService(c).Get(ctx, &registerv1.GetRowRequest{Name: name})
+	r, err := c.Register.Get(ctx, &registerv1.GetRowRequest{Name: name})
 	if err != nil {
 		return err
 	}

@@ -8,7 +8,6 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	registerv1 "warren/api/warren/register/v1"
-	"warren/api/warren/register/v1/registerv1connect"
 	"warren/node/client"
 )
 
@@ -49,8 +48,7 @@ screen lock. Remote are laptops, private machines, WireGuard clients, machines
 on loan and those at no site. What is not known is listed apart.`,
 		Example: "  warren report access\n  warren report access --customer acme --out access.html",
 	}, func(ctx context.Context, c *client.Local, req documentRequest) (*fleetv1.RenderedReport, func(reportJSON) any, error) {
-		r, err := client.Service(c, registerv1connect.NewAccessReportServiceClient).
-			Render(ctx, &registerv1.AccessReportRequest{Customer: req.customer, Format: req.format, Language: req.language})
+		r, err := c.AccessReports.Render(ctx, &registerv1.AccessReportRequest{Customer: req.customer, Format: req.format, Language: req.language})
 		return r.GetReport(), func(report reportJSON) any {
 			return accessReportJSON{
 				reportJSON: report, Warnings: nonNil(r.GetWarnings()),

@@ -9,14 +9,9 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	registerv1 "warren/api/warren/register/v1"
-	"warren/api/warren/register/v1/registerv1connect"
 	"warren/feature/register/book"
 	"warren/node/client"
 )
-
-func savingsService(c *client.Local) registerv1connect.SavingsServiceClient {
-	return client.Service(c, registerv1connect.NewSavingsServiceClient)
-}
 
 type savingsJSON struct {
 	reportJSON
@@ -84,7 +79,7 @@ apart, as one-off costs. Without a controller, the report has what the register
 alone can say, and names what it could not check.`,
 		Example: "  warren report savings\n  warren report savings --customer acme --out acme.html",
 	}, func(ctx context.Context, c *client.Local, req documentRequest) (*fleetv1.RenderedReport, func(reportJSON) any, error) {
-		r, err := savingsService(c).Savings(ctx, &registerv1.SavingsRequest{Customer: req.customer, Language: req.language, Format: req.format})
+		r, err := c.Savings.Savings(ctx, &registerv1.SavingsRequest{Customer: req.customer, Language: req.language, Format: req.format})
 		a.sayFreshness(r.GetFreshness())
 		return r.GetRendered(), func(head reportJSON) any { return savingsOf(head, r) }, err
 	})
@@ -109,7 +104,7 @@ func seatsOfRow(ctx context.Context, c *client.Local, r *registerv1.Row) (*seats
 	if r.GetTable() != book.Contracts {
 		return nil, nil
 	}
-	s, err := savingsService(c).Seats(ctx, &registerv1.RowName{Row: r.GetId()})
+	s, err := c.Savings.Seats(ctx, &registerv1.RowName{Row: r.GetId()})
 	if !s.GetLicence() {
 		return nil, err
 	}

@@ -25,7 +25,7 @@ func namesGroup(word string) bool {
 // revokeGroup shows the members of a group, asks, and revokes those that it has shown.
 func (a *app) revokeGroup(ctx context.Context, c *client.Local, selector, reason string, dry bool) error {
 	req := &customerv1.RevokeGroupRequest{Selector: selector, Reason: reason, DryRun: true}
-	r, err := offboardingService(c).Revoke(ctx, req)
+	r, err := c.Offboarding.Revoke(ctx, req)
 	if err != nil {
 		return err
 	}
@@ -43,7 +43,7 @@ func (a *app) revokeGroup(ctx context.Context, c *client.Local, selector, reason
 			return err
 		}
 		req.DryRun, req.Shown = false, r.GetShown()
-		if r, err = offboardingService(c).Revoke(ctx, req); err != nil {
+		if r, err = c.Offboarding.Revoke(ctx, req); err != nil {
 			return err
 		}
 		a.say("Revoked %s.", what)

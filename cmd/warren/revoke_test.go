@@ -8,12 +8,11 @@ import (
 	"strings"
 	"testing"
 
-	"connectrpc.com/connect"
-
 	customerv1 "warren/api/warren/customer/v1"
 	"warren/api/warren/customer/v1/customerv1connect"
 	warrenv1 "warren/api/warren/v1"
 	"warren/api/warren/v1/warrenv1connect"
+	"warren/internal/rpc"
 	"warren/node/peertls"
 	"warren/node/platform"
 )
@@ -31,7 +30,13 @@ func (n fakeSlowNode) Revoke(_ context.Context, req *warrenv1.RevokeRequest) (*w
 	return &warrenv1.RevokeResponse{Kind: "technician", Name: "ben"}, nil
 }
 
-func (n fakeSlowNode) HandOver(ctx context.Context, _ *customerv1.HandOverRequest) (*customerv1.Offboarding, error) {
+// fakeSlowHandOver answers only after the revocation.
+type fakeSlowHandOver struct {
+	customerv1connect.UnimplementedOffboardingServiceHandler
+	revoked chan struct{}
+}
+
+func (n fakeSlowHandOver) HandOver(ctx context.Context, _ *customerv1.HandOverRequest) (*customerv1.Offboarding, error) {
 	select {
 	case <-n.revoked:
 		return &customerv1.Offboarding{Items: []*endedItem{{Kind: "job", Name: "nightly"}}}, nil
@@ -48,9 +53,8 @@ func TestADecidedRevocationDoesNotWaitForTheControllers(t *testing.T) {
 		t.Fatal(err)
 	}
 	node, mux := fakeSlowNode{revoked: make(chan struct{})}, http.NewServeMux()
-	mux.Handle(warrenv1connect.NewNodeServiceHandler(node))
-	handOver := customerv1connect.OffboardingServiceHandOverProcedure
-	mux.Handle(handOver, connect.NewUnaryHandlerSimple(handOver, node.HandOver))
+	mux.Handle(rpc.Service(warrenv1connect.RegisterNodeServiceHandler).Handler(node))
+	mux.Handle(rpc.Service(customerv1connect.RegisterOffboardingServiceHandler).Handler(fakeSlowHandOver{revoked: node.revoked}))
 	server := peertls.Server(mux, nil)
 	go func() { _ = server.Serve(l) }()
 	defer server.Close()

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	jobv1 "warren/api/warren/job/v1"
+	"warren/internal/rpc"
 	"warren/node/client"
 	"warren/node/fault"
 )
@@ -73,7 +74,7 @@ func (a *app) runNow(ctx context.Context, c *client.Local, spec *jobv1.Spec, p *
 	if err := unlockFirst(ctx, c); err != nil {
 		return err
 	}
-	stream, err := c.Runs.Run(ctx, &jobv1.RunRequest{Spec: spec})
+	stream, err := rpc.Open(c.Runs.Run(ctx, &jobv1.RunRequest{Spec: spec}))
 	if err != nil {
 		return err
 	}

@@ -11,14 +11,9 @@ import (
 	"github.com/spf13/cobra"
 
 	continuityv1 "warren/api/warren/continuity/v1"
-	"warren/api/warren/continuity/v1/continuityv1connect"
 	"warren/node/client"
 	"warren/node/fault"
 )
-
-func secretService(c *client.Local) continuityv1connect.SecretServiceClient {
-	return client.Service(c, continuityv1connect.NewSecretServiceClient)
-}
 
 type sealedSecretJSON struct {
 	Name      string   `json:"name"`
@@ -57,7 +52,7 @@ while somebody who has lost their access could read it.`,
 	customer, knownTo := a.registerCustomerFlag(cmd), cmd.Flags().String("known-to", "", "only those whose password this technician could read")
 	a.completeFlag(cmd, "known-to", technicians)
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, _ []string) error {
-		r, err := secretService(c).List(ctx, &continuityv1.ListSecretsRequest{Customer: validText(*customer), KnownTo: validText(*knownTo)})
+		r, err := c.Secrets.List(ctx, &continuityv1.ListSecretsRequest{Customer: validText(*customer), KnownTo: validText(*knownTo)})
 		if err != nil {
 			return err
 		}
@@ -79,7 +74,7 @@ while somebody who has lost their access could read it.`,
 	cmd.AddCommand(newSecretsAdd(a), newSecretsSet(a), newSecretsOpen(a), newSecretsShare(a), newSecretsRemove(a))
 	for _, sub := range cmd.Commands() {
 		sub.Args, sub.ValidArgsFunction = exactArgs("NAME"), a.completing(func(ctx context.Context, c *client.Local) []string {
-			r, _ := secretService(c).List(ctx, &continuityv1.ListSecretsRequest{})
+			r, _ := c.Secrets.List(ctx, &continuityv1.ListSecretsRequest{})
 			return mapped(r.GetSecrets(), (*continuityv1.Secret).GetName)
 		})
 	}
@@ -137,7 +132,7 @@ func (a *app) savingSecret(cmd *cobra.Command, customer *string) *cobra.Command 
 				return err
 			}
 		}
-		s, err := secretService(c).Save(ctx, req)
+		s, err := c.Secrets.Save(ctx, req)
 		if len(s.GetReaders()) == 1 {
 			a.say("warning: the secret is lost with the key of its only reader; name a second one: %s secrets set %s --reader %s,NAME", a.self(), s.GetName(), printable(s.GetReaders()[0]))
 		}
@@ -187,7 +182,7 @@ other holders have made for you with warren secrets share.`,
 	shares := cmd.Flags().StringArray("share", nil, "the line that another holder has made for you; repeatable")
 	return a.revealing(cmd, "password", func(ctx context.Context, c *client.Local, req *continuityv1.SecretRequest) (*continuityv1.SecretText, error) {
 		req.Shares = mapped(*shares, validText)
-		return secretService(c).Open(ctx, req)
+		return c.Secrets.Open(ctx, req)
 	})
 }
 
@@ -206,7 +201,7 @@ password is changed, and the audit log records that you made it.`,
 		if req.To = validText(*to); req.GetTo() == "" {
 			return nil, fault.New(fault.Invalid, "--to is missing: who is to open the secret?").Try("--to NAME")
 		}
-		return secretService(c).Share(ctx, req)
+		return c.Secrets.Share(ctx, req)
 	})
 }
 
@@ -241,7 +236,7 @@ func newSecretsRemove(a *app) *cobra.Command {
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, args []string) error {
 		var s *continuityv1.Secret
 		return a.removing(*dry, func(dry bool) (_ string, err error) {
-			s, err = secretService(c).Remove(ctx, &continuityv1.SecretRequest{Name: validText(args[0]), DryRun: dry})
+			s, err = c.Secrets.Remove(ctx, &continuityv1.SecretRequest{Name: validText(args[0]), DryRun: dry})
 			return "the secret " + s.GetName(), err
 		}, func() any {
 			return struct {
@@ -257,7 +252,7 @@ func newSecretsRemove(a *app) *cobra.Command {
 func (a *app) saySecretsKnownTo(ctx context.Context, c *client.Local, technician string) []string {
 	ctx, cancel := context.WithTimeout(ctx, standingWait)
 	defer cancel()
-	r, err := secretService(c).List(ctx, &continuityv1.ListSecretsRequest{KnownTo: validText(technician)})
+	r, err := c.Secrets.List(ctx, &continuityv1.ListSecretsRequest{KnownTo: validText(technician)})
 	name := printable(technician)
 	switch {
 	case err != nil:

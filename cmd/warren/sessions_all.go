@@ -8,14 +8,9 @@ import (
 	"github.com/spf13/cobra"
 
 	warrenv1 "warren/api/warren/v1"
-	"warren/api/warren/v1/warrenv1connect"
 	"warren/node/client"
 	"warren/node/fault"
 )
-
-func oversightService(c *client.Local) warrenv1connect.OversightServiceClient {
-	return client.Service(c, warrenv1connect.NewOversightServiceClient)
-}
 
 // overseenJSON is a session or, with Unknown, a machine whose sessions are not known.
 type overseenJSON struct {
@@ -25,7 +20,7 @@ type overseenJSON struct {
 
 // listEverywhere prints who is on which machine.
 func (a *app) listEverywhere(ctx context.Context, c *client.Local, req *warrenv1.OverseeRequest) error {
-	r, err := oversightService(c).List(ctx, req)
+	r, err := c.Oversight.List(ctx, req)
 	if err != nil {
 		return err
 	}
@@ -77,7 +72,7 @@ Only admins can end the sessions of others.`,
 		Example: "  warren sessions end 1a2b3c4d\n  warren sessions end 1a2b3c4d --machine web-1 --reason 'wrong server'",
 		Args:    exactArgs("ID"),
 		ValidArgsFunction: a.completing(func(ctx context.Context, c *client.Local) (ids []string) {
-			r, _ := oversightService(c).List(ctx, &warrenv1.OverseeRequest{})
+			r, _ := c.Oversight.List(ctx, &warrenv1.OverseeRequest{})
 			for _, s := range r.GetSessions() {
 				ids = append(ids, short(s.GetId())+"\t"+printable(s.GetTechnician()+" on "+s.GetDevice()))
 			}
@@ -93,7 +88,7 @@ Only admins can end the sessions of others.`,
 				}
 				return a.killSession(ctx, c, args[0])
 			}
-			r, err := oversightService(c).List(ctx, &warrenv1.OverseeRequest{Device: req.GetDevice()})
+			r, err := c.Oversight.List(ctx, &warrenv1.OverseeRequest{Device: req.GetDevice()})
 			if err != nil {
 				return err
 			}
@@ -107,7 +102,7 @@ Only admins can end the sessions of others.`,
 				return err
 			}
 			req.Device = r.GetServedBy()[req.GetId()]
-			if _, err := oversightService(c).End(ctx, req); err != nil {
+			if _, err := c.Oversight.End(ctx, req); err != nil {
 				return err
 			}
 			return a.printEnded(req.GetId())

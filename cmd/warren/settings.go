@@ -7,11 +7,11 @@ import (
 	"os"
 	"time"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/feature/monitoring/program"
+	"warren/internal/rpc"
 	"warren/node/client"
 	"warren/node/controller"
 	"warren/node/fault"
@@ -156,8 +156,8 @@ func withChecker(ctx context.Context, c *client.Local, work func(context.Context
 	}
 	ctx, stop := untilSignal(ctx)
 	defer stop()
-	return program.Alone(ctx, func(hc connect.HTTPClient) error {
-		return work(ctx, client.NewChecker(hc, controller.URL, client.Options()...))
+	return program.Alone(ctx, func(hc rpc.HTTPClient) error {
+		return work(ctx, client.NewChecker(rpc.Client(hc, controller.URL, client.Options()...)))
 	})
 }
 

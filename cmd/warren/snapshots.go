@@ -7,20 +7,15 @@ import (
 	"slices"
 	"time"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	snapshotv1 "warren/api/warren/snapshot/v1"
-	"warren/api/warren/snapshot/v1/snapshotv1connect"
+	"warren/internal/rpc"
 	"warren/node/client"
 	"warren/node/fault"
 )
 
-type progressStream = connect.ServerStreamForClient[snapshotv1.Progress]
-
-func snapshotService(c *client.Local) snapshotv1connect.SnapshotServiceClient {
-	return client.Service(c, snapshotv1connect.NewSnapshotServiceClient)
-}
+type progressStream = rpc.Stream[snapshotv1.Progress]
 
 // bytesWords is size for a count that a machine has given.
 func bytesWords(n int64) string { return size(uint64(max(0, n))) }
@@ -83,7 +78,7 @@ To begin, add a store and a plan. warren backup is for a controller's own state.
 	a.planFlag(cmd, &req.Plan)
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, args []string) error {
 		req.Selector = mapped(args, validText)
-		r, err := snapshotService(c).List(ctx, &req)
+		r, err := c.Snapshots.List(ctx, &req)
 		if err != nil {
 			return err
 		}
@@ -206,13 +201,13 @@ type snapshotResultJSON struct {
 
 // onEachPlan makes cmd do work on every plan of the selected machines. It exits as the failure with
 // the lowest exit code does.
-func (a *app) onEachPlan(cmd *cobra.Command, doing, done string, work func(snapshotv1connect.SnapshotServiceClient, context.Context, *snapshotv1.ListRequest) (*progressStream, error)) *cobra.Command {
+func (a *app) onEachPlan(cmd *cobra.Command, doing, done string, work func(context.Context, *client.Local, *snapshotv1.ListRequest) (*progressStream, error)) *cobra.Command {
 	var req snapshotv1.ListRequest
 	a.planFlag(cmd, &req.Plan)
 	cmd.Args, cmd.ValidArgsFunction = upTo(1<<20, "SELECTOR"), a.completeSelector
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, args []string) error {
 		req.Selector = mapped(args, validText)
-		results, err := a.followBackups(ctx, c, doing, func() (*progressStream, error) { return work(snapshotService(c), ctx, &req) }, func(p *snapshotv1.Progress) {
+		results, err := a.followBackups(ctx, c, doing, func() (*progressStream, error) { return work(ctx, c, &req) }, func(p *snapshotv1.Progress) {
 			if what := printable(p.GetDevice() + ", " + p.GetPlan()); p.GetState() == "ok" {
 				a.say("%s: %s %s with %s.", what, done, count(uint64(max(0, p.GetFiles())), "file"), bytesWords(p.GetBytes()))
 				if p.GetReason() != "" {
@@ -245,7 +240,9 @@ func newSnapshotsTake(a *app) *cobra.Command {
 		Long: `Run the plans of the selected machines now. It needs the right to run commands
 there. The exit code is 0 only if every backup is complete.`,
 		Example: "  warren snapshots take web-1\n  warren snapshots take tag:server --plan files",
-	}, "Backing up", "backed up", snapshotv1connect.SnapshotServiceClient.Take)
+	}, "Backing up", "backed up", func(ctx context.Context, c *client.Local, req *snapshotv1.ListRequest) (*progressStream, error) {
+		return rpc.Open(c.Snapshots.Take(ctx, req))
+	})
 }
 
 func newSnapshotsVerify(a *app) *cobra.Command {
@@ -257,5 +254,7 @@ the last backup to compare their hashes. If that passes, they remove the backups
 that the plan no longer keeps. Stores also do this by themselves, once a week
 unless the plan says otherwise.`,
 		Example: "  warren snapshots verify web-1",
-	}, "Verifying", "verified a backup of", snapshotv1connect.SnapshotServiceClient.Verify)
+	}, "Verifying", "verified a backup of", func(ctx context.Context, c *client.Local, req *snapshotv1.ListRequest) (*progressStream, error) {
+		return rpc.Open(c.Snapshots.Verify(ctx, req))
+	})
 }

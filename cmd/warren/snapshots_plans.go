@@ -12,13 +12,14 @@ import (
 	"github.com/spf13/pflag"
 
 	snapshotv1 "warren/api/warren/snapshot/v1"
+	"warren/internal/rpc"
 	"warren/internal/shellword"
 	"warren/node/client"
 	"warren/node/fault"
 )
 
 func planNames(ctx context.Context, c *client.Local) []string {
-	r, _ := snapshotService(c).List(ctx, &snapshotv1.ListRequest{Retired: true}) // nobody wants to read errors while typing
+	r, _ := c.Snapshots.List(ctx, &snapshotv1.ListRequest{Retired: true}) // nobody wants to read errors while typing
 	all, _ := backupSettings(ctx, c)
 	names := append(mapped(r.GetRows(), (*snapshotv1.Row).GetPlan), mapped(all.GetPlans(), (*snapshotv1.Plan).GetName)...)
 	slices.Sort(names)
@@ -147,7 +148,7 @@ Windows with cmd.exe. A dump's output is saved as the file /NAME.`,
 
 // warnOfEmptyPlans names the plans that cover no machine.
 func (a *app) warnOfEmptyPlans(ctx context.Context, c *client.Local, plans []*snapshotv1.Plan) {
-	list, err := snapshotService(c).List(ctx, &snapshotv1.ListRequest{})
+	list, err := c.Snapshots.List(ctx, &snapshotv1.ListRequest{})
 	if err != nil {
 		a.say("warning: it is not known which machines the plans cover: %s", printable(fault.Of(err).Message))
 		return
@@ -251,7 +252,7 @@ func (a *app) savingPlan(replace bool, cmd *cobra.Command) *cobra.Command {
 			return err
 		}
 		_, err = a.followBackups(ctx, c, "Uploading restic", func() (*progressStream, error) {
-			return snapshotService(c).SavePlan(ctx, &snapshotv1.SavePlanRequest{Plan: p, Replace: replace})
+			return rpc.Open(c.Snapshots.SavePlan(ctx, &snapshotv1.SavePlanRequest{Plan: p, Replace: replace}))
 		}, func(last *snapshotv1.Progress) {
 			if last.GetFiles() == 0 {
 				a.say("warning: plan %s is saved, but covers no machine yet; warren devices lists their tags", p.GetName())

@@ -12,6 +12,7 @@ import (
 
 	snapshotv1 "warren/api/warren/snapshot/v1"
 	"warren/feature/snapshots/restic"
+	"warren/internal/rpc"
 	"warren/node/client"
 	"warren/node/fault"
 	"warren/node/platform"
@@ -84,7 +85,7 @@ are at the top. It needs the right to read the machine's files.`,
 		if err != nil {
 			return err
 		}
-		r, err := snapshotService(c).Browse(ctx, w)
+		r, err := c.Snapshots.Browse(ctx, w)
 		switch {
 		case err != nil:
 			return err
@@ -156,7 +157,7 @@ the second. An admin needs neither the first machine nor a controller.`,
 				return err
 			}
 		}
-		results, err := a.followBackups(ctx, c, "Restoring", func() (*progressStream, error) { return snapshotService(c).Restore(ctx, &req) }, func(p *snapshotv1.Progress) {
+		results, err := a.followBackups(ctx, c, "Restoring", func() (*progressStream, error) { return rpc.Open(c.Snapshots.Restore(ctx, &req)) }, func(p *snapshotv1.Progress) {
 			a.sayRestored(p, printable(*to), req.GetDryRun())
 			if len(args) > 1 && path.Clean(req.GetDir()) != "/" {
 				a.say("Files keep their whole paths, as in %s.", printable(path.Join(req.GetDir(), restic.SnapshotPath(args[1]))))

@@ -17,7 +17,7 @@ import (
 )
 
 func backupSettings(ctx context.Context, c *client.Local) (*snapshotv1.SettingsResponse, error) {
-	return snapshotService(c).Settings(ctx, &snapshotv1.SettingsRequest{})
+	return c.Snapshots.Settings(ctx, &snapshotv1.SettingsRequest{})
 }
 
 func storeNames(ctx context.Context, c *client.Local) []string {
@@ -58,7 +58,7 @@ func (a *app) listStores(ctx context.Context, c *client.Local) error {
 	if err != nil {
 		return err
 	}
-	list, _ := snapshotService(c).List(ctx, &snapshotv1.ListRequest{}) // without it, the states are unknown
+	list, _ := c.Snapshots.List(ctx, &snapshotv1.ListRequest{}) // without it, the states are unknown
 	stores := mapped(settings.GetStores(), func(st *snapshotv1.Store) listedStoreJSON {
 		state := list.GetStores()[st.GetName()]
 		return listedStoreJSON{backupStoreOf(st, settings.GetDevices()), cmp.Or(state.GetState(), "unknown"), state.GetReason()}
@@ -161,7 +161,7 @@ func (a *app) savingStore(replace bool, cmd *cobra.Command) *cobra.Command {
 				return err
 			}
 		}
-		if st, err = snapshotService(c).SaveStore(ctx, &snapshotv1.SaveStoreRequest{Store: st, Replace: replace}); err != nil {
+		if st, err = c.Snapshots.SaveStore(ctx, &snapshotv1.SaveStoreRequest{Store: st, Replace: replace}); err != nil {
 			return err
 		}
 		all, _ := backupSettings(ctx, c) // only for the machine's name
@@ -229,7 +229,7 @@ func (a *app) removingSetting(what string, names func(context.Context, *client.L
 		req := request(validText(args[0]))
 		return a.removing(*dry, func(dry bool) (string, error) {
 			req.DryRun = dry
-			_, err := snapshotService(c).Remove(ctx, req)
+			_, err := c.Snapshots.Remove(ctx, req)
 			return what + " " + printable(args[0]), err
 		}, func() any { return map[string]any{"name": args[0], "dry_run": *dry} })
 	})

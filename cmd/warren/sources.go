@@ -13,7 +13,6 @@ import (
 	"github.com/spf13/cobra"
 
 	agentlessv1 "warren/api/warren/agentless/v1"
-	"warren/api/warren/agentless/v1/agentlessv1connect"
 	"warren/node/client"
 	"warren/node/fault"
 )
@@ -70,15 +69,11 @@ func statesOf(status *agentlessv1.SourceStatus) map[string]uint32 {
 // hasMany tells whether the sources of a kind are brokers or accounts with many devices.
 func hasMany(kind string) bool { return client.SourceKind(kind).GetMany() }
 
-func sourceService(c *client.Local) agentlessv1connect.SourceServiceClient {
-	return client.Service(c, agentlessv1connect.NewSourceServiceClient)
-}
-
 func findSource(ctx context.Context, c *client.Local, name string) (*agentlessv1.SourceStatus, error) {
 	if name == "" {
 		return nil, fault.New(fault.Invalid, "the name of the source is empty").Try("warren sources")
 	}
-	r, err := sourceService(c).List(ctx, &agentlessv1.ListRequest{Name: name})
+	r, err := c.Sources.List(ctx, &agentlessv1.ListRequest{Name: name})
 	if err != nil {
 		return nil, err
 	}
@@ -86,7 +81,7 @@ func findSource(ctx context.Context, c *client.Local, name string) (*agentlessv1
 }
 
 func sourceNames(ctx context.Context, c *client.Local) (names []string) {
-	r, _ := sourceService(c).List(ctx, &agentlessv1.ListRequest{})
+	r, _ := c.Sources.List(ctx, &agentlessv1.ListRequest{})
 	for _, s := range r.GetSources() {
 		names = append(names, s.GetSource().GetName())
 	}
@@ -105,7 +100,7 @@ policy names.`,
 		Example: "  warren sources\n  warren sources add snmp core-switch 10.1.0.2 --site Paris --secret-file community.txt",
 		Args:    noArgs,
 		RunE: a.asking(func(ctx context.Context, c *client.Local, _ []string) error {
-			r, err := sourceService(c).List(ctx, &agentlessv1.ListRequest{Host: host})
+			r, err := c.Sources.List(ctx, &agentlessv1.ListRequest{Host: host})
 			if err != nil {
 				return err
 			}
@@ -218,7 +213,7 @@ source of the same name starts without history; "warren sources set" keeps it.`,
 		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
 			var s sourceJSON
 			return a.removing(dry, func(dry bool) (string, error) {
-				status, err := sourceService(c).Remove(ctx, &agentlessv1.RemoveRequest{Name: args[0], DryRun: dry})
+				status, err := c.Sources.Remove(ctx, &agentlessv1.RemoveRequest{Name: args[0], DryRun: dry})
 				s = sourceOf(status)
 				what := fmt.Sprintf("the source %s (%s %s)", s.Name, s.Kind, printable(s.Target))
 				if hasMany(s.Kind) {

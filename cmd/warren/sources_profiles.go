@@ -27,7 +27,7 @@ func profileOf(l *agentlessv1.ListedProfile) profileJSON {
 }
 
 func listProfiles(ctx context.Context, c *client.Local) ([]profileJSON, error) {
-	r, err := sourceService(c).Profiles(ctx, &agentlessv1.ProfilesRequest{})
+	r, err := c.Sources.Profiles(ctx, &agentlessv1.ProfilesRequest{})
 	out := []profileJSON{}
 	for _, l := range r.GetProfiles() {
 		out = append(out, profileOf(l))
@@ -107,7 +107,7 @@ a built-in one. For admins.`,
 				return err
 			}
 			stem := strings.ToLower(strings.TrimSuffix(filepath.Base(args[0]), filepath.Ext(args[0])))
-			r, err := sourceService(c).SaveProfile(ctx, &agentlessv1.Profile{Name: cmp.Or(name, strings.NewReplacer("_", "-", " ", "-").Replace(stem)), Text: text})
+			r, err := c.Sources.SaveProfile(ctx, &agentlessv1.Profile{Name: cmp.Or(name, strings.NewReplacer("_", "-", " ", "-").Replace(stem)), Text: text})
 			if err != nil {
 				return err
 			}
@@ -133,7 +133,7 @@ func newProfilesRemove(a *app) *cobra.Command {
 		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
 			var removed *agentlessv1.ListedProfile
 			return a.removing(dry, func(dry bool) (what string, err error) {
-				removed, err = sourceService(c).RemoveProfile(ctx, &agentlessv1.RemoveRequest{Name: args[0], DryRun: dry})
+				removed, err = c.Sources.RemoveProfile(ctx, &agentlessv1.RemoveRequest{Name: args[0], DryRun: dry})
 				return "the profile " + args[0], err
 			}, func() any {
 				return struct {

@@ -53,7 +53,7 @@ func (a *app) trySource(ctx context.Context, c *client.Local, name string, req *
 	if a.interactive() && !a.json {
 		a.say("Polling %s ...", printable(name))
 	}
-	r, err := sourceService(c).Try(ctx, req)
+	r, err := c.Sources.Try(ctx, req)
 	if err != nil {
 		return err
 	}

@@ -59,7 +59,7 @@ It also lists the secrets that they could read, until each password is changed.`
 func standing(ctx context.Context, c *client.Local, name string) (*customerv1.Offboarding, error) {
 	ctx, cancel := context.WithTimeout(ctx, standingWait)
 	defer cancel()
-	return offboardingService(c).HandOver(ctx, &customerv1.HandOverRequest{Technician: name, DryRun: true})
+	return c.Offboarding.HandOver(ctx, &customerv1.HandOverRequest{Technician: name, DryRun: true})
 }
 
 // workIn are the items that can be taken over.
@@ -121,7 +121,7 @@ func (r *technicianRemoval) handOver(ctx context.Context, c *client.Local, who *
 	if r.takeOver {
 		req.Take = mapped(work, (*endedItem).GetId)
 	}
-	done, err := offboardingService(c).HandOver(ctx, req)
+	done, err := c.Offboarding.HandOver(ctx, req)
 	if err != nil {
 		return fault.Of(err).Try("warren technicians remove %s again; the key is revoked already", name)
 	}

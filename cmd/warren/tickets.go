@@ -10,14 +10,9 @@ import (
 	"github.com/spf13/cobra"
 
 	deskv1 "warren/api/warren/desk/v1"
-	"warren/api/warren/desk/v1/deskv1connect"
 	"warren/node/client"
 	"warren/node/fault"
 )
-
-func deskService(c *client.Local) deskv1connect.DeskServiceClient {
-	return client.Service(c, deskv1connect.NewDeskServiceClient)
-}
 
 func newTickets(a *app) *cobra.Command {
 	var req deskv1.ListTicketsRequest
@@ -33,7 +28,7 @@ A session or job appears in a ticket if its --reason has the ticket's id.`,
 		Args:    noArgs,
 		RunE: a.asking(func(ctx context.Context, c *client.Local, _ []string) error {
 			req.Customer, req.Assignee = validText(req.GetCustomer()), validText(req.GetAssignee())
-			list, err := deskService(c).List(ctx, &req)
+			list, err := c.Desk.List(ctx, &req)
 			if err != nil {
 				return ifDenied(err, "warren tickets mine for your own tickets")
 			}
@@ -65,7 +60,7 @@ func ifDenied(err error, instead string) error {
 }
 
 func ticketIDs(ctx context.Context, c *client.Local) []string {
-	list, _ := deskService(c).List(ctx, &deskv1.ListTicketsRequest{}) // there is nothing to complete then
+	list, _ := c.Desk.List(ctx, &deskv1.ListTicketsRequest{}) // there is nothing to complete then
 	return mapped(list.GetTickets(), (*deskv1.Ticket).GetId)
 }
 
@@ -77,7 +72,7 @@ func newTicketsShow(a *app) *cobra.Command {
 		Args:              exactArgs("ID"),
 		ValidArgsFunction: a.completing(ticketIDs),
 		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
-			t, err := deskService(c).Get(ctx, &deskv1.TicketRequest{Ticket: validText(args[0])})
+			t, err := c.Desk.Get(ctx, &deskv1.TicketRequest{Ticket: validText(args[0])})
 			if err != nil {
 				return err
 			}
@@ -105,7 +100,7 @@ An alert has one ticket, which is reopened if it was closed, and gives the title
 		Args:              upTo(2),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
-			t, err := deskService(c).Write(ctx, &deskv1.TicketEvent{
+			t, err := c.Desk.Write(ctx, &deskv1.TicketEvent{
 				Kind: "opened", Title: argument(args, 0), Text: argument(args, 1),
 				Device: validText(device), Customer: validText(customer), Alert: validText(alert), Mail: validText(mail),
 			})
@@ -138,7 +133,7 @@ func (a *app) ticketChange(kind, use, short, example string) *cobra.Command {
 			if kind == "assigned" {
 				e.Assignee, e.Text = e.GetText(), ""
 			}
-			t, err := deskService(c).Write(ctx, e)
+			t, err := c.Desk.Write(ctx, e)
 			if t.GetNoMailServer() && (kind == "answer" || kind == "closed") {
 				a.say("warning: nothing is mailed to %s, because the receivers file has no smtp section; an admin can add one", printable(t.GetOpening().GetMail()))
 			}

@@ -18,12 +18,8 @@ import (
 	"warren/node/peertls"
 )
 
-func requestService(c *client.Local) deskv1connect.RequestServiceClient {
-	return client.Service(c, deskv1connect.NewRequestServiceClient)
-}
-
 func ownTicketIDs(ctx context.Context, c *client.Local) []string {
-	list, _ := requestService(c).Mine(ctx, &deskv1.TicketRequest{}) // there is nothing to complete then
+	list, _ := c.Requests.Mine(ctx, &deskv1.TicketRequest{}) // there is nothing to complete then
 	return mapped(list.GetTickets(), (*deskv1.Ticket).GetId)
 }
 
@@ -43,9 +39,9 @@ the answers and reply. The page lasts until Ctrl-C, or an hour without use.`,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
 			if len(args) == 0 && mail == "" {
-				return a.serveTicketPage(ctx, requestService(c), noOpen)
+				return a.serveTicketPage(ctx, c.Requests, noOpen)
 			}
-			return a.printSent(requestService(c).Send(ctx, &deskv1.TicketEvent{Title: argument(args, 0), Text: argument(args, 1), Mail: validText(mail)}))
+			return a.printSent(c.Requests.Send(ctx, &deskv1.TicketEvent{Title: argument(args, 0), Text: argument(args, 1), Mail: validText(mail)}))
 		}),
 	}
 	cmd.Flags().StringVar(&mail, "mail", "", "get the answers at this `address` too")
@@ -100,7 +96,7 @@ func newTicketsMine(a *app) *cobra.Command {
 		Args:              upTo(1),
 		ValidArgsFunction: a.completing(ownTicketIDs),
 		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
-			list, err := requestService(c).Mine(ctx, &deskv1.TicketRequest{Ticket: argument(args, 0)})
+			list, err := c.Requests.Mine(ctx, &deskv1.TicketRequest{Ticket: argument(args, 0)})
 			if err != nil {
 				return err
 			}
@@ -133,9 +129,9 @@ func newTicketsReply(a *app) *cobra.Command {
 			if args[0] == "" {
 				return fault.New(fault.Invalid, "the ticket's id is empty").Try("warren tickets mine")
 			}
-			t, err := requestService(c).Send(ctx, &deskv1.TicketEvent{Ticket: argument(args, 0), Text: argument(args, 1)})
+			t, err := c.Requests.Send(ctx, &deskv1.TicketEvent{Ticket: argument(args, 0), Text: argument(args, 1)})
 			if err != nil && fault.KindOf(err) == fault.NotFound {
-				if other, unread := deskService(c).Get(ctx, &deskv1.TicketRequest{Ticket: argument(args, 0)}); unread == nil {
+				if other, unread := c.Desk.Get(ctx, &deskv1.TicketRequest{Ticket: argument(args, 0)}); unread == nil {
 					err = fault.New(fault.NotFound, "reply is for your own tickets on this machine, and %s is not one of them", other.GetId()).Try("warren tickets answer %s TEXT", other.GetId())
 				}
 			}

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/internal/rpc"
 	"warren/node/client"
 	"warren/node/fault"
 )
@@ -62,7 +63,7 @@ func (a *app) top(ctx context.Context, c *client.Local, device string, o topOpti
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // ends the stream
-	stream, err := c.Live.Watch(ctx, &fleetv1.LiveRequest{Device: device, Processes: o.limit})
+	stream, err := rpc.Open(c.Live.Watch(ctx, &fleetv1.LiveRequest{Device: device, Processes: o.limit}))
 	if err != nil {
 		return err
 	}

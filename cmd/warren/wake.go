@@ -12,7 +12,6 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	jobv1 "warren/api/warren/job/v1"
-	"warren/api/warren/job/v1/jobv1connect"
 	"warren/internal/retry"
 	"warren/node/client"
 	"warren/node/fault"
@@ -61,7 +60,7 @@ For any other host that does not run warren, use warren gateway wake.`,
 		}
 		a.warnOfQueries(args...)
 		req.Selector, req.Reason = mapped(args, validText), validText(req.Reason)
-		res, err := client.Service(c, jobv1connect.NewWakeServiceClient).Wake(ctx, &req)
+		res, err := c.Wake.Wake(ctx, &req)
 		if err != nil {
 			return err
 		}

@@ -17,6 +17,7 @@ import (
 	"warren/consensus/command"
 	"warren/consensus/document"
 	"warren/fleet/job"
+	"warren/internal/rpc"
 	"warren/node/directory"
 	"warren/node/documents"
 	"warren/node/fault"
@@ -41,7 +42,7 @@ func Feature(jobs Jobs) host.Feature {
 	return host.Feature{
 		Open: func(h host.Host) { c.documents = h.Documents },
 		Local: func(l host.Local) []host.Route {
-			return []host.Route{host.Service(crisisv1connect.NewCrisisServiceHandler(service{host.WhenJoined(l, c)}, l.Options...))}
+			return []host.Route{host.Service(rpc.Service(crisisv1connect.RegisterCrisisServiceHandler).Handler(service{host.WhenJoined(l, c)}, l.Options...))}
 		},
 		Offboarding: host.Offboarding{Stage: host.BeforePolicy, Left: c.left},
 	}

@@ -2,6 +2,7 @@ package customers
 
 import (
 	"warren/api/warren/customer/v1/customerv1connect"
+	"warren/internal/rpc"
 	"warren/node/caller"
 	"warren/node/controller"
 	"warren/node/directory"
@@ -32,7 +33,7 @@ func Feature() host.Feature {
 			*c = customers{h.Machine.View, h.Caller, h.Devices, h.Documents, h.Records, h.Controllers}
 		},
 		Local: func(l host.Local) []host.Route {
-			return []host.Route{host.Service(customerv1connect.NewCustomerServiceHandler(service{host.WhenJoined(l, c)}, l.Options...))}
+			return []host.Route{host.Service(rpc.Service(customerv1connect.RegisterCustomerServiceHandler).Handler(service{host.WhenJoined(l, c)}, l.Options...))}
 		},
 	}
 }

@@ -20,6 +20,7 @@ import (
 	"warren/consensus/state"
 	"warren/feature/desk/ticket"
 	"warren/fleet"
+	"warren/internal/rpc"
 	"warren/node/caller"
 	"warren/node/controller"
 	"warren/node/fault"
@@ -73,7 +74,7 @@ func newOffice(t testing.TB) *office {
 func (o *office) restart() {
 	o.desk = &desk{host: o.Host, asking: rate.NewLimiter(rate.Inf, 1)}
 	o.desk.requests.dir, o.desk.keeper = o.Home.Dir().Fleet("requests"), newKeeper(&o.desk.host, o)
-	_, handler := deskv1connect.NewTicketStoreServiceHandler(o.desk.keeper, controller.Options()...)
+	_, handler := rpc.Service(deskv1connect.RegisterTicketStoreServiceHandler).Handler(o.desk.keeper, controller.Options()...)
 	o.store = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		r.Header.Set(fleet.CallerHeader, o.Self.String())
 		handler.ServeHTTP(w, r)

@@ -13,6 +13,7 @@ import (
 	"warren/feature/desk/ticket"
 	"warren/fleet"
 	"warren/fleet/outbox"
+	"warren/internal/rpc"
 	"warren/node/controller"
 	"warren/node/fault"
 	"warren/node/host"
@@ -63,12 +64,12 @@ func Feature(register Register) host.Feature {
 		},
 		Local: func(l host.Local) []host.Route {
 			joined := host.WhenJoined(l, d)
-			requests := host.Service(deskv1connect.NewRequestServiceHandler(requestService{joined}, l.Options...))
+			requests := host.Service(rpc.Service(deskv1connect.RegisterRequestServiceHandler).Handler(requestService{joined}, l.Options...))
 			requests.Anybody = true
-			return []host.Route{requests, host.Service(deskv1connect.NewDeskServiceHandler(deskService{joined}, l.Options...))}
+			return []host.Route{requests, host.Service(rpc.Service(deskv1connect.RegisterDeskServiceHandler).Handler(deskService{joined}, l.Options...))}
 		},
 		Controller: func() []controller.Route {
-			path, handler := deskv1connect.NewTicketStoreServiceHandler(d.keeper, controller.Options()...)
+			path, handler := rpc.Service(deskv1connect.RegisterTicketStoreServiceHandler).Handler(d.keeper, controller.Options()...)
 			route := func(path string, access controller.Access) controller.Route {
 				return controller.Route{Path: path, Access: access, Handler: handler}
 			}

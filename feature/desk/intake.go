@@ -14,6 +14,7 @@ import (
 	warrenv1 "warren/api/warren/v1"
 	"warren/feature/desk/ticket"
 	"warren/fleet"
+	"warren/internal/rpc"
 	"warren/mesh/identity"
 	"warren/node/fault"
 )
@@ -191,7 +192,7 @@ func (k *keeper) Alert(ctx context.Context, e *deskv1.TicketEvent) (*deskv1.Tick
 		return nil, err
 	}
 	self := &k.host.Machine
-	if headerOf(ctx).Get(fleet.CallerHeader) != self.ID.String() {
+	if rpc.RequestHeader(ctx).Get(fleet.CallerHeader) != self.ID.String() {
 		return nil, fault.New(fault.Denied, "a controller signs only the alerts of its own notifier").Try("warren tickets open --alert ID")
 	}
 	e.Customer = identity.CustomerCode(e.GetCustomer())
@@ -214,7 +215,7 @@ func (k *keeper) Own(ctx context.Context, req *deskv1.TicketDigests) (*deskv1.Ti
 	if err != nil {
 		return nil, err
 	}
-	out, machine := &deskv1.TicketRecords{}, k.host.Controller.Roster().Machine(headerOf(ctx).Get(fleet.CallerHeader))
+	out, machine := &deskv1.TicketRecords{}, k.host.Controller.Roster().Machine(rpc.RequestHeader(ctx).Get(fleet.CallerHeader))
 	for id := range req.GetTickets() {
 		e := store.Summary(id).GetOpening()
 		if e.GetKind() != ticket.Requested || e.GetMachine() != machine.GetId() || !identity.SameCustomer(e.GetCustomer(), machine.GetCustomer()) {

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 	"google.golang.org/protobuf/proto"
 
 	customerv1 "warren/api/warren/customer/v1"
@@ -19,6 +19,7 @@ import (
 	"warren/fleet"
 	"warren/fleet/receivers"
 	"warren/internal/retry"
+	"warren/internal/rpc"
 	"warren/node/client"
 	"warren/node/controller"
 	"warren/node/fault"
@@ -68,7 +69,7 @@ func (k *keeper) notify(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	notifier := deskv1connect.NewTicketNoticeServiceClient(k.host.Controller.Unguarded(), controller.URL+"/peer/notify", client.Options()...)
+	notifier := deskv1connect.NewTicketNoticeServiceClient(rpc.Client(k.host.Controller.Unguarded(), controller.URL+"/peer/notify", client.Options()...))
 	tickets := map[string]*progress{}
 	for retry.PauseOrWake(ctx, notifyEvery, k.changed) {
 		recent, from := map[string]*progress{}, time.Now().Add(-maxLate).UnixMilli()

@@ -4,19 +4,18 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 
 	deskv1 "warren/api/warren/desk/v1"
 	"warren/feature/desk/ticket"
 	"warren/fleet"
+	"warren/internal/rpc"
 	"warren/mesh/identity"
 	"warren/node/fault"
 	"warren/node/host"
@@ -51,14 +50,6 @@ func newKeeper(h *host.Host, register Register) *keeper {
 	return k
 }
 
-// headerOf has what the controller has found out about the caller.
-func headerOf(ctx context.Context) http.Header {
-	if call, ok := connect.CallInfoForHandlerContext(ctx); ok {
-		return call.RequestHeader()
-	}
-	return http.Header{}
-}
-
 // reader is somebody who asks a controller about tickets.
 type reader struct {
 	fleet.Scope
@@ -67,7 +58,7 @@ type reader struct {
 
 func (k *keeper) readerOf(ctx context.Context) reader {
 	roster := k.host.Controller.Roster()
-	return reader{roster.Scope(headerOf(ctx)), roster}
+	return reader{roster.Scope(rpc.RequestHeader(ctx)), roster}
 }
 
 // sees tells whether the reader may read and write the ticket with that opening. A ticket about a

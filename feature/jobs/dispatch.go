@@ -20,6 +20,7 @@ import (
 	"warren/fleet/job/results"
 	"warren/fleet/update"
 	"warren/internal/disk"
+	"warren/internal/rpc"
 	"warren/mesh/identity"
 	"warren/node/controller"
 	"warren/node/host"
@@ -38,7 +39,7 @@ func (js *Jobs) openDispatch(c host.Controller) {
 		Changed: func() <-chan struct{} { return c.State().Watch() },
 		Members: (&jobMembers{view: js.machine.View}).now, Roster: withNewestDocuments(c), Results: js.results, Machines: machines{js}, Zone: time.Local, Log: js.machine.Log,
 		Match: func(ctx context.Context, filter string) (out []identity.NodeID, _ error) {
-			found, err := js.devices.SearchThrough(ctx, fleetv1connect.NewCatalogServiceClient(own(), controller.URL), &fleetv1.SearchRequest{Query: filter, RecordsOnly: true})
+			found, err := js.devices.SearchThrough(ctx, fleetv1connect.NewCatalogServiceClient(rpc.Client(own(), controller.URL)), &fleetv1.SearchRequest{Query: filter, RecordsOnly: true})
 			for _, hit := range found.GetHits() {
 				if id, err := identity.ParseNodeID(hit.GetRecord().GetId()); err == nil {
 					out = append(out, id)
@@ -47,19 +48,19 @@ func (js *Jobs) openDispatch(c host.Controller) {
 			return out, err
 		},
 		Devices: func(ctx context.Context, w *jobv1.Work, scope *jobv1.Scope) ([]*jobv1.Polled, error) {
-			return js.devicesIn(ctx, fleetv1connect.NewCatalogServiceClient(own(), controller.URL), w, scope)
+			return js.devicesIn(ctx, fleetv1connect.NewCatalogServiceClient(rpc.Client(own(), controller.URL)), w, scope)
 		},
 		Alerts: func(ctx context.Context) ([]*fleetv1.Alert, error) {
-			r, err := fleetv1connect.NewAlertServiceClient(own(), controller.URL).List(ctx, &fleetv1.ListAlertsRequest{Actionable: true})
+			r, err := fleetv1connect.NewAlertServiceClient(rpc.Client(own(), controller.URL)).List(ctx, &fleetv1.ListAlertsRequest{Actionable: true})
 			return r.GetAlerts(), err
 		},
 	})
 }
 
 func (js *Jobs) controllerRoutes() []controller.Route {
-	path, store := jobv1connect.NewJobStoreServiceHandler(dispatch.Service{Dispatcher: js.dispatcher}, controller.Options()...)
-	_, packages := jobv1connect.NewPackageServiceHandler(update.NewStore(js.machine.Files.Dir().Fleet("updates")), controller.BulkOptions()...)
-	relayPath, relayHandler := jobv1connect.NewRunnerServiceHandler(relay{jobs: js}, controller.Options()...)
+	path, store := rpc.Service(jobv1connect.RegisterJobStoreServiceHandler).Handler(dispatch.Service{Dispatcher: js.dispatcher}, controller.Options()...)
+	_, packages := rpc.Service(jobv1connect.RegisterPackageServiceHandler).Handler(update.NewStore(js.machine.Files.Dir().Fleet("updates")), controller.BulkOptions()...)
+	relayPath, relayHandler := rpc.Service(jobv1connect.RegisterRunnerServiceHandler).Handler(relay{jobs: js}, controller.Options()...)
 	return []controller.Route{
 		{Path: relayPath, Access: controller.People, Handler: relayHandler},
 		{Path: path, Access: controller.People, Handler: store},

@@ -14,6 +14,7 @@ import (
 	"warren/fleet/job/runner"
 	"warren/fleet/outbox"
 	"warren/fleet/update"
+	"warren/internal/rpc"
 	"warren/node/caller"
 	"warren/node/controller"
 	"warren/node/directory"
@@ -94,13 +95,13 @@ func (js *Jobs) parts() ([]host.Part, error) {
 func (js *Jobs) localRoutes(l host.Local) []host.Route {
 	joined := host.WhenJoined(l, js)
 	return []host.Route{
-		host.Service(jobv1connect.NewRunServiceHandler(runService{joined}, l.Options...)),
-		host.Service(jobv1connect.NewJobServiceHandler(jobService{joined}, l.Options...)),
-		host.Service(jobv1connect.NewPackageServiceHandler(packageService{joined}, l.Options...)),
-		host.Service(jobv1connect.NewReleaseServiceHandler(releaseService{joined}, l.Options...)),
-		host.Service(jobv1connect.NewScriptServiceHandler(scriptService{joined}, l.Options...)),
-		host.Service(jobv1connect.NewPatchServiceHandler(patchService{joined}, l.Options...)),
-		host.Service(jobv1connect.NewWakeServiceHandler(wakeService{joined}, l.Options...)),
+		host.Service(rpc.Service(jobv1connect.RegisterRunServiceHandler).Handler(runService{joined}, l.Options...)),
+		host.Service(rpc.Service(jobv1connect.RegisterJobServiceHandler).Handler(jobService{joined}, l.Options...)),
+		host.Service(rpc.Service(jobv1connect.RegisterPackageServiceHandler).Handler(packageService{joined}, l.Options...)),
+		host.Service(rpc.Service(jobv1connect.RegisterReleaseServiceHandler).Handler(releaseService{joined}, l.Options...)),
+		host.Service(rpc.Service(jobv1connect.RegisterScriptServiceHandler).Handler(scriptService{joined}, l.Options...)),
+		host.Service(rpc.Service(jobv1connect.RegisterPatchServiceHandler).Handler(patchService{joined}, l.Options...)),
+		host.Service(rpc.Service(jobv1connect.RegisterWakeServiceHandler).Handler(wakeService{joined}, l.Options...)),
 	}
 }
 

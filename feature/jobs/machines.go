@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"io"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
 	jobv1 "warren/api/warren/job/v1"
 	"warren/api/warren/job/v1/jobv1connect"
@@ -14,6 +14,7 @@ import (
 	"warren/feature/jobs/direct"
 	"warren/fleet/job"
 	"warren/fleet/job/dispatch"
+	"warren/internal/rpc"
 	"warren/mesh/identity"
 	"warren/node/fault"
 )
@@ -30,7 +31,7 @@ func (m machines) call(ctx context.Context, node identity.NodeID, do func(jobv1c
 	switch err = do(runner); {
 	case connect.CodeOf(err) == connect.CodeUnimplemented:
 		return dispatch.ErrOlder
-	case !connect.IsWireError(err):
+	case !rpc.IsRemote(err):
 		return err
 	case fault.KindOf(err) == fault.Denied, fault.KindOf(err) == fault.Invalid:
 		return &dispatch.RefusedError{Reason: fault.Of(err).Message, Hint: fault.Of(err).Hint}
@@ -41,7 +42,7 @@ func (m machines) call(ctx context.Context, node identity.NodeID, do func(jobv1c
 // Submit implements dispatch.Machines.
 func (m machines) Submit(ctx context.Context, node identity.NodeID, req *jobv1.SubmitRequest) (result *jobv1.Result, err error) {
 	err = m.call(ctx, node, func(c jobv1connect.RunnerServiceClient) error {
-		updates, err := c.Submit(ctx, req)
+		updates, err := rpc.Open(c.Submit(ctx, req))
 		if err != nil {
 			return err
 		}

@@ -16,6 +16,7 @@ import (
 	"warren/consensus/command"
 	"warren/fleet/job"
 	"warren/fleet/job/dispatch"
+	"warren/internal/rpc"
 	"warren/mesh/identity"
 	"warren/node/client"
 	"warren/node/controller"
@@ -44,7 +45,7 @@ func (js *Jobs) controllersWithout(ctx context.Context, wait time.Duration, has 
 	var asking sync.WaitGroup
 	for i, id := range controllers {
 		asking.Go(func() {
-			store := jobv1connect.NewJobStoreServiceClient(&http.Client{Transport: js.controllers.To(id)}, controller.URL, client.Options()...)
+			store := jobv1connect.NewJobStoreServiceClient(rpc.Client(&http.Client{Transport: js.controllers.To(id)}, controller.URL, client.Options()...))
 			answers[i], _ = store.List(ctx, &jobv1.ListJobsRequest{Limit: 1}) // any error counts as silence
 		})
 	}

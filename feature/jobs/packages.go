@@ -5,10 +5,11 @@ import (
 	"net/http"
 	"slices"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
 	jobv1 "warren/api/warren/job/v1"
 	"warren/api/warren/job/v1/jobv1connect"
+	"warren/internal/rpc"
 	"warren/mesh/identity"
 	"warren/node/client"
 	"warren/node/controller"
@@ -20,7 +21,7 @@ import (
 type packageService struct{ joined host.Joined[Jobs] }
 
 func (js *Jobs) packagesOn(id identity.NodeID) jobv1connect.PackageServiceClient {
-	return jobv1connect.NewPackageServiceClient(&http.Client{Transport: js.controllers.To(id)}, controller.URL, client.Options()...)
+	return jobv1connect.NewPackageServiceClient(rpc.Client(&http.Client{Transport: js.controllers.To(id)}, controller.URL, client.Options()...))
 }
 
 // Write implements PackageService.

@@ -4,13 +4,12 @@ import (
 	"context"
 	"net/http"
 
-	"connectrpc.com/connect"
-
 	jobv1 "warren/api/warren/job/v1"
 	"warren/api/warren/job/v1/jobv1connect"
 	"warren/feature/jobs/direct"
 	"warren/fleet"
 	"warren/fleet/job"
+	"warren/internal/rpc"
 	"warren/mesh/identity"
 	"warren/node/controller"
 	"warren/node/fault"
@@ -31,7 +30,7 @@ func (js *Jobs) connectPoller(ctx context.Context, poller identity.NodeID) (jobv
 }
 
 type relayed struct {
-	controllers connect.HTTPClient
+	controllers rpc.HTTPClient
 	poller      identity.NodeID
 }
 
@@ -46,27 +45,19 @@ type relay struct {
 	jobs *Jobs
 }
 
-func requestHeader(ctx context.Context, name string) string {
-	call, ok := connect.CallInfoForHandlerContext(ctx)
-	if !ok {
-		return ""
-	}
-	return call.RequestHeader().Get(name)
-}
-
 func (r relay) link(ctx context.Context) (*direct.Link, error) {
-	poller, _ := identity.ParseNodeID(requestHeader(ctx, pollerHeader)) // no device has the zero ID
+	poller, _ := identity.ParseNodeID(rpc.RequestHeader(ctx).Get(pollerHeader)) // no device has the zero ID
 	return r.jobs.linkRunner(ctx, poller, &direct.Links{})
 }
 
 // Submit implements RunnerService, for the author of a direct job on a device without an agent.
-func (r relay) Submit(ctx context.Context, req *jobv1.SubmitRequest, out *connect.ServerStream[jobv1.RunUpdate]) error {
+func (r relay) Submit(ctx context.Context, req *jobv1.SubmitRequest, out jobv1connect.RunnerServiceSubmitServerStream) error {
 	j, err := job.Reopen(req.GetAssignment())
 	if err != nil {
 		return jobFault(err)
 	}
 	author, _ := r.jobs.machine.Trust().Technician(j.GetAuthor())
-	if j.Polled == nil || !j.GetDirect() || author.Node.String() != requestHeader(ctx, fleet.CallerHeader) {
+	if j.Polled == nil || !j.GetDirect() || author.Node.String() != rpc.RequestHeader(ctx).Get(fleet.CallerHeader) {
 		return fault.New(fault.Denied, "a controller passes on only your own jobs for devices without an agent").Try("warren job create")
 	}
 	runner, err := r.link(ctx)
@@ -74,11 +65,11 @@ func (r relay) Submit(ctx context.Context, req *jobv1.SubmitRequest, out *connec
 		return err
 	}
 	defer runner.Close()
-	updates, err := runner.Submit(ctx, req)
+	updates, err := rpc.Open(runner.Submit(ctx, req))
 	for err == nil && updates.Receive() {
 		err = out.Send(updates.Msg())
 	}
-	if err == nil && connect.IsWireError(updates.Err()) { // else the stream just ends, and the author asks again
+	if err == nil && rpc.IsRemote(updates.Err()) { // else the stream just ends, and the author asks again
 		return updates.Err()
 	}
 	return nil

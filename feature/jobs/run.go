@@ -5,8 +5,6 @@ import (
 	"net"
 	"time"
 
-	"connectrpc.com/connect"
-
 	jobv1 "warren/api/warren/job/v1"
 	"warren/api/warren/job/v1/jobv1connect"
 	"warren/consensus/trust"
@@ -44,7 +42,7 @@ func (s runService) Preview(ctx context.Context, spec *jobv1.Spec) (*jobv1.Previ
 }
 
 // Run implements RunService.
-func (s runService) Run(ctx context.Context, req *jobv1.RunRequest, out *connect.ServerStream[jobv1.RunEvent]) error {
+func (s runService) Run(ctx context.Context, req *jobv1.RunRequest, out jobv1connect.RunServiceRunServerStream) error {
 	js, err := s.joined()
 	if err != nil {
 		return err

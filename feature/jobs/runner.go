@@ -12,6 +12,7 @@ import (
 	"warren/fleet"
 	"warren/fleet/job"
 	"warren/fleet/job/runner"
+	"warren/internal/rpc"
 	"warren/mesh/identity"
 	"warren/node/auditqueue"
 	"warren/node/host"
@@ -36,7 +37,7 @@ func (js *Jobs) openRunner(box fleet.Outbox) *runner.Runner {
 
 // runnerRoute serves this machine's runs.
 func (js *Jobs) runnerRoute() host.Route {
-	return host.Service(jobv1connect.NewRunnerServiceHandler(js.runner, host.PeerOptions(job.MaxSubmit)...))
+	return host.Service(rpc.Service(jobv1connect.RegisterRunnerServiceHandler).Handler(js.runner, host.PeerOptions(job.MaxSubmit)...))
 }
 
 // serveSelf lets this node reach its own runner through a pipe, as peers do on the peer port.

@@ -12,6 +12,7 @@ import (
 	"warren/api/warren/job/v1/jobv1connect"
 	"warren/consensus/command"
 	"warren/fleet/job"
+	"warren/internal/rpc"
 	"warren/mesh/identity"
 	"warren/node/client"
 	"warren/node/fault"
@@ -78,7 +79,7 @@ func (js *Jobs) reachable(ctx context.Context, ask ...identity.NodeID) bool {
 type callBackService struct{ jobs *Jobs }
 
 func (js *Jobs) callBackRoute() host.Route {
-	return host.Service(jobv1connect.NewProbationServiceHandler(callBackService{js}, host.PeerOptions(1<<10)...))
+	return host.Service(rpc.Service(jobv1connect.RegisterProbationServiceHandler).Handler(callBackService{js}, host.PeerOptions(1<<10)...))
 }
 
 // CallBack implements ProbationService.

@@ -11,6 +11,7 @@ import (
 	"warren/api/warren/v1/warrenv1connect"
 	"warren/consensus/document"
 	"warren/internal/retry"
+	"warren/internal/rpc"
 	"warren/node/caller"
 	"warren/node/documents"
 	"warren/node/host"
@@ -34,7 +35,7 @@ func Feature() host.Feature {
 			return []host.Part{{Name: "key protection", Run: k.run, Optional: true}}, nil
 		},
 		Local: func(l host.Local) []host.Route {
-			return []host.Route{host.Service(warrenv1connect.NewKeyServiceHandler(service{host.WhenJoined(l, k)}, l.Options...))}
+			return []host.Route{host.Service(rpc.Service(warrenv1connect.RegisterKeyServiceHandler).Handler(service{host.WhenJoined(l, k)}, l.Options...))}
 		},
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"warren/fleet/metrics"
 	"warren/fleet/outbox"
 	"warren/fleet/report"
+	"warren/internal/rpc"
 	"warren/node/caller"
 	"warren/node/controller"
 	"warren/node/directory"
@@ -167,13 +168,13 @@ func (m *monitor) localRoutes(l host.Local) []host.Route {
 		return m.controllers.Do(r)
 	})
 	routes := []host.Route{
-		host.Service(fleetv1connect.NewLiveServiceHandler(liveService{joined}, l.Options...)),
-		host.Service(fleetv1connect.NewReportServiceHandler(reportService{joined}, l.Options...)),
-		host.Service(fleetv1connect.NewPostureServiceHandler(postureService{joined}, l.Options...)),
-		host.Service(fleetv1connect.NewSharingServiceHandler(sharingService{joined}, l.Options...)),
-		host.Service(fleetv1connect.NewSilenceServiceHandler(silenceService{joined}, l.Options...)),
-		host.Service(fleetv1connect.NewThresholdServiceHandler(thresholdService{joined}, l.Options...)),
-		host.Service(fleetv1connect.NewReceiverServiceHandler(receiverService{joined}, l.Options...)),
+		host.Service(rpc.Service(fleetv1connect.RegisterLiveServiceHandler).Handler(liveService{joined}, l.Options...)),
+		host.Service(rpc.Service(fleetv1connect.RegisterReportServiceHandler).Handler(reportService{joined}, l.Options...)),
+		host.Service(rpc.Service(fleetv1connect.RegisterPostureServiceHandler).Handler(postureService{joined}, l.Options...)),
+		host.Service(rpc.Service(fleetv1connect.RegisterSharingServiceHandler).Handler(sharingService{joined}, l.Options...)),
+		host.Service(rpc.Service(fleetv1connect.RegisterSilenceServiceHandler).Handler(silenceService{joined}, l.Options...)),
+		host.Service(rpc.Service(fleetv1connect.RegisterThresholdServiceHandler).Handler(thresholdService{joined}, l.Options...)),
+		host.Service(rpc.Service(fleetv1connect.RegisterReceiverServiceHandler).Handler(receiverService{joined}, l.Options...)),
 		{Path: "GET /metrics", Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if err := l.Joined(); err != nil {
 				controller.Refuse(w, r, err)
@@ -190,5 +191,5 @@ func (m *monitor) localRoutes(l host.Local) []host.Route {
 
 func (m *monitor) peerRoutes() []host.Route {
 	live := newLiveSource(m.machine.View, m.machine.Plan)
-	return []host.Route{host.Service(fleetv1connect.NewLiveServiceHandler(live, host.PeerOptions(host.MaxPeerMessage)...))}
+	return []host.Route{host.Service(rpc.Service(fleetv1connect.RegisterLiveServiceHandler).Handler(live, host.PeerOptions(host.MaxPeerMessage)...))}
 }

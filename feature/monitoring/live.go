@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/time/rate"
 
@@ -14,6 +14,7 @@ import (
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/consensus/trust"
 	"warren/fleet/metrics"
+	"warren/internal/rpc"
 	"warren/node/fault"
 	"warren/node/host"
 	"warren/node/peertls"
@@ -32,7 +33,7 @@ const (
 type liveService struct{ joined host.Joined[monitor] }
 
 // Watch implements LiveService.
-func (s liveService) Watch(ctx context.Context, req *fleetv1.LiveRequest, out *connect.ServerStream[fleetv1.LiveFrame]) error {
+func (s liveService) Watch(ctx context.Context, req *fleetv1.LiveRequest, out fleetv1connect.LiveServiceWatchServerStream) error {
 	if n := req.GetProcesses(); n > metrics.MaxProcesses {
 		return fault.New(fault.Invalid, "a live view cannot list %d processes", n).Try("%d or fewer", metrics.MaxProcesses)
 	}
@@ -87,8 +88,8 @@ func relayLive(ctx context.Context, dial func(context.Context) (net.Conn, error)
 		cancel(fault.New(fault.Unavailable, "device %q does not answer", name).Try("warren ping %s", name).Says(fault.DeviceSilent, name))
 	})
 	defer silence.Stop()
-	device := fleetv1connect.NewLiveServiceClient(&http.Client{Transport: t}, "http://peer", connect.WithReadMaxBytes(maxLiveFrame))
-	frames, err := device.Watch(ctx, req)
+	device := fleetv1connect.NewLiveServiceClient(rpc.Client(&http.Client{Transport: t}, "http://peer", rpc.ReadLimit(maxLiveFrame)))
+	frames, err := rpc.Open(device.Watch(ctx, req))
 	if err != nil {
 		return liveEnded(ctx, name, err)
 	}
@@ -111,7 +112,7 @@ func liveEnded(ctx context.Context, name string, err error) error {
 	case connect.CodeOf(err) == connect.CodeUnimplemented:
 		return fault.New(fault.Unavailable, "device %q runs an older version of warren, which has no live view", name).
 			Try("upgrade warren on that machine").Says(fault.NotOffered, "top")
-	case connect.IsWireError(err):
+	case rpc.IsRemote(err):
 		return fault.FromWire(err)
 	}
 	return fault.New(fault.Unavailable, "the connection to %q was lost", name).Try("warren ping %s", name).Says(fault.ConnectionLost)

@@ -6,9 +6,8 @@ import (
 	"slices"
 	"sync"
 
-	"connectrpc.com/connect"
-
 	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/api/warren/fleet/v1/fleetv1connect"
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/policy"
 	"warren/consensus/trust"
@@ -43,7 +42,7 @@ func newLiveSource(v *view.Cache, p func() plan.Plan) *liveSource {
 }
 
 // Watch implements LiveService for peers.
-func (s *liveSource) Watch(ctx context.Context, req *fleetv1.LiveRequest, out *connect.ServerStream[fleetv1.LiveFrame]) error {
+func (s *liveSource) Watch(ctx context.Context, req *fleetv1.LiveRequest, out fleetv1connect.LiveServiceWatchServerStream) error {
 	p, err := caller.Peer(ctx)
 	if err != nil {
 		return err

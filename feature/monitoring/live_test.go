@@ -14,6 +14,7 @@ import (
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/trust"
+	"warren/internal/rpc"
 	"warren/mesh/identity"
 	"warren/node/fault"
 	"warren/node/host"
@@ -89,7 +90,7 @@ func TestLiveViewersAreBounded(t *testing.T) {
 func TestLiveViewSaysWhyItEnded(t *testing.T) {
 	w := hosttest.New(t)
 	s, viewer, req := watched(t, w, w.Device("web", "web"), "ping")
-	_, live := fleetv1connect.NewLiveServiceHandler(s, host.PeerOptions(host.MaxPeerMessage)...)
+	_, live := rpc.Service(fleetv1connect.RegisterLiveServiceHandler).Handler(s, host.PeerOptions(host.MaxPeerMessage)...)
 	for want, config := range map[fault.Code]*http.Server{
 		fault.NotOffered: peertls.Server(http.NewServeMux(), nil),
 		fault.NoGrant: peertls.Server(live, func(ctx context.Context, _ net.Conn) context.Context {

@@ -12,7 +12,6 @@ import (
 	"slices"
 	"time"
 
-	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 
 	customerv1 "warren/api/warren/customer/v1"
@@ -26,6 +25,7 @@ import (
 	"warren/fleet"
 	"warren/fleet/report"
 	"warren/internal/retry"
+	"warren/internal/rpc"
 	"warren/mesh/identity"
 	"warren/node/controller"
 	"warren/node/fault"
@@ -156,7 +156,7 @@ func (m *monitor) sendNotes(ctx context.Context, back time.Duration, wanted func
 			all = append(all, d.GetId())
 		}
 	}
-	catalog := fleetv1connect.NewCatalogServiceClient(unfiltered{m.controller.Unguarded()}, controller.URL)
+	catalog := fleetv1connect.NewCatalogServiceClient(rpc.Client(unfiltered{m.controller.Unguarded()}, controller.URL))
 	work := auditedWork(m.controller.State().Snapshot().Audit(), since)
 	backups := m.backups.Conditions(now)
 	for nodes := range slices.Chunk(all, notesBatch) {
@@ -206,7 +206,7 @@ func auditedWork(log audit.Log, since time.Time) map[string][]report.Work {
 }
 
 // unfiltered asks this controller as one who may read everything.
-type unfiltered struct{ next connect.HTTPClient }
+type unfiltered struct{ next rpc.HTTPClient }
 
 func (c unfiltered) Do(r *http.Request) (*http.Response, error) {
 	r = r.Clone(r.Context())

@@ -18,6 +18,7 @@ import (
 	"warren/fleet"
 	"warren/fleet/metrics"
 	"warren/fleet/outbox"
+	"warren/internal/rpc"
 	"warren/node/controller"
 	"warren/node/peertls"
 )
@@ -91,7 +92,7 @@ func TestReportsToThreeControllersTakeAQuarterOfAKilobyteASecond(t *testing.T) {
 		var to []fleetv1connect.DeliveryServiceClient
 		receivers := []*receiver{newReceiver(), newReceiver(), newReceiver()}
 		for _, r := range receivers {
-			_, handler := fleetv1connect.NewDeliveryServiceHandler(r, controller.BulkOptions()...)
+			_, handler := rpc.Service(fleetv1connect.RegisterDeliveryServiceHandler).Handler(r, controller.BulkOptions()...)
 			pipe, server := peertls.NewPipe(), peertls.Server(handler, nil)
 			way := peertls.Transport(func(ctx context.Context) (net.Conn, error) {
 				conn, err := pipe.Dial(ctx)
@@ -100,7 +101,7 @@ func TestReportsToThreeControllersTakeAQuarterOfAKilobyteASecond(t *testing.T) {
 			defer way.CloseIdleConnections()
 			server.HTTP2.SendPingTimeout, way.HTTP2.SendPingTimeout = 0, 0 // pings are the heartbeat's share
 			running.Go(func() { _ = peertls.Serve(ctx, server, pipe) })
-			to = append(to, fleetv1connect.NewDeliveryServiceClient(&http.Client{Transport: way}, controller.URL))
+			to = append(to, fleetv1connect.NewDeliveryServiceClient(rpc.Client(&http.Client{Transport: way}, controller.URL)))
 		}
 		box := runMachine(ctx, t, &running, to...)
 		put := func(lane fleet.Lane, size int) {

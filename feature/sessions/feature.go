@@ -10,6 +10,7 @@ import (
 	"warren/consensus/trust"
 	"warren/feature/sessions/forwards"
 	"warren/feature/sessions/hostshell"
+	"warren/internal/rpc"
 	"warren/mesh"
 	"warren/node/caller"
 	"warren/node/client"
@@ -106,11 +107,11 @@ func (ss *Sessions) parts() ([]host.Part, error) {
 func (ss *Sessions) localRoutes(l host.Local) []host.Route {
 	joined := host.WhenJoined(l, ss)
 	return []host.Route{
-		host.Service(warrenv1connect.NewSessionServiceHandler(sessionService{joined}, l.Options...)),
-		host.Service(warrenv1connect.NewForwardServiceHandler(forwardService{joined}, l.Options...)),
-		host.Service(warrenv1connect.NewTerminalServiceHandler(terminalService{joined}, l.Options...)),
-		host.Service(warrenv1connect.NewUserServiceHandler(userService{joined}, l.Options...)),
-		host.Service(warrenv1connect.NewOversightServiceHandler(oversight{joined}, l.Options...)),
+		host.Service(rpc.Service(warrenv1connect.RegisterSessionServiceHandler).Handler(sessionService{joined}, l.Options...)),
+		host.Service(rpc.Service(warrenv1connect.RegisterForwardServiceHandler).Handler(forwardService{joined}, l.Options...)),
+		host.Service(rpc.Service(warrenv1connect.RegisterTerminalServiceHandler).Handler(terminalService{joined}, l.Options...)),
+		host.Service(rpc.Service(warrenv1connect.RegisterUserServiceHandler).Handler(userService{joined}, l.Options...)),
+		host.Service(rpc.Service(warrenv1connect.RegisterOversightServiceHandler).Handler(oversight{joined}, l.Options...)),
 		rawRoute(l, client.StreamPath, ss.passStream),
 		rawRoute(l, client.AttachPath, ss.passConnection),
 	}
@@ -119,10 +120,10 @@ func (ss *Sessions) localRoutes(l host.Local) []host.Route {
 func (ss *Sessions) peerRoutes() []host.Route {
 	options, users := host.PeerOptions(host.MaxPeerMessage), newPeerUsers(func() session.Plan { return ss.machine.Plan().Session })
 	return []host.Route{
-		host.Service(warrenv1connect.NewPeerServiceHandler(peerService{ss.broker}, options...)),
+		host.Service(rpc.Service(warrenv1connect.RegisterPeerServiceHandler).Handler(peerService{ss.broker}, options...)),
 		{Path: "POST " + client.AttachPath, Handler: rawconn.Handler(peerService{ss.broker}.attach)},
-		host.Service(warrenv1connect.NewPeerTerminalServiceHandler(peerTerminals{ss.terminals}, options...)),
-		host.Service(warrenv1connect.NewPeerUserServiceHandler(users, options...)),
-		host.Service(warrenv1connect.NewOversightServiceHandler(peerOversight{ss: ss}, options...)),
+		host.Service(rpc.Service(warrenv1connect.RegisterPeerTerminalServiceHandler).Handler(peerTerminals{ss.terminals}, options...)),
+		host.Service(rpc.Service(warrenv1connect.RegisterPeerUserServiceHandler).Handler(users, options...)),
+		host.Service(rpc.Service(warrenv1connect.RegisterOversightServiceHandler).Handler(peerOversight{ss: ss}, options...)),
 	}
 }

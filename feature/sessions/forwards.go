@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"context"
 
-	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/api/warren/v1/warrenv1connect"
 	"warren/feature/sessions/forwards"
 	"warren/node/caller"
 	"warren/node/host"
@@ -62,7 +62,7 @@ func (ss *Sessions) withForwards(sessions []*warrenv1.Session) []*warrenv1.Sessi
 }
 
 // Run implements ForwardService.
-func (s forwardService) Run(ctx context.Context, req *warrenv1.ForwardList, events *connect.ServerStream[warrenv1.ForwardEvent]) error {
+func (s forwardService) Run(ctx context.Context, req *warrenv1.ForwardList, events warrenv1connect.ForwardServiceRunServerStream) error {
 	table, err := s.prepare(ctx, req.GetForwards()...)
 	if err != nil {
 		return err

@@ -9,13 +9,14 @@ import (
 	"sync"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 	"golang.org/x/sync/errgroup"
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/api/warren/v1/warrenv1connect"
 	"warren/consensus/policy"
 	"warren/consensus/trust"
+	"warren/internal/rpc"
 	"warren/mesh/identity"
 	"warren/node/client"
 	"warren/node/fault"
@@ -162,7 +163,7 @@ func (ss *Sessions) oversightOf(d trust.Device) (warrenv1connect.OversightServic
 		return peerOversight{ss, true}, func() {}
 	}
 	dial := func(ctx context.Context) (net.Conn, error) { return ss.peers.Dial(ctx, d) }
-	return client.PeerService(dial, warrenv1connect.NewOversightServiceClient, connect.WithReadMaxBytes(host.MaxPeerMessage))
+	return client.PeerService(dial, warrenv1connect.NewOversightServiceClient, rpc.ReadLimit(host.MaxPeerMessage))
 }
 
 // End implements OversightService.

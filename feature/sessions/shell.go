@@ -7,9 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"connectrpc.com/connect"
-
 	warrenv1 "warren/api/warren/v1"
+	"warren/api/warren/v1/warrenv1connect"
 	"warren/feature/sessions/hostshell"
 	"warren/feature/sessions/terminal"
 	"warren/node/directory"
@@ -21,7 +20,7 @@ import (
 type sessionService struct{ joined host.Joined[Sessions] }
 
 // Shell implements SessionService.
-func (s sessionService) Shell(ctx context.Context, stream *connect.BidiStream[warrenv1.ShellInput, warrenv1.ShellOutput]) error {
+func (s sessionService) Shell(ctx context.Context, stream warrenv1connect.SessionServiceShellServerStream) error {
 	ss, err := s.joined()
 	if err != nil {
 		return err

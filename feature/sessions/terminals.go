@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/trust"

@@ -8,7 +8,7 @@ import (
 	"time"
 	"unicode"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/policy"

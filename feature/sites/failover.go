@@ -6,7 +6,7 @@ import (
 	"net"
 	"net/netip"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
 	gatewayv1 "warren/api/warren/gateway/v1"
 	"warren/consensus/trust"

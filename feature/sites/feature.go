@@ -12,6 +12,7 @@ import (
 	"warren/gateway/reach"
 	"warren/gateway/subnet"
 	"warren/gateway/wake"
+	"warren/internal/rpc"
 	"warren/mesh"
 	"warren/node/caller"
 	"warren/node/client"
@@ -86,19 +87,19 @@ func (st *Sites) parts() ([]host.Part, error) {
 func (st *Sites) localRoutes(l host.Local) []host.Route {
 	joined := host.WhenJoined(l, st)
 	return []host.Route{
-		host.Service(gatewayv1connect.NewSiteServiceHandler(siteService{joined}, l.Options...)),
-		host.Service(gatewayv1connect.NewHostServiceHandler(hostService{joined}, l.Options...)),
-		host.Service(gatewayv1connect.NewClientServiceHandler(clientService{joined}, l.Options...)),
-		host.Service(gatewayv1connect.NewRoutingServiceHandler(routingService{joined}, l.Options...)),
-		host.Service(gatewayv1connect.NewNameServiceHandler(nameService{joined}, l.Options...)),
+		host.Service(rpc.Service(gatewayv1connect.RegisterSiteServiceHandler).Handler(siteService{joined}, l.Options...)),
+		host.Service(rpc.Service(gatewayv1connect.RegisterHostServiceHandler).Handler(hostService{joined}, l.Options...)),
+		host.Service(rpc.Service(gatewayv1connect.RegisterClientServiceHandler).Handler(clientService{joined}, l.Options...)),
+		host.Service(rpc.Service(gatewayv1connect.RegisterRoutingServiceHandler).Handler(routingService{joined}, l.Options...)),
+		host.Service(rpc.Service(gatewayv1connect.RegisterNameServiceHandler).Handler(nameService{joined}, l.Options...)),
 	}
 }
 
 func (st *Sites) peerRoutes() []host.Route {
 	options, state := host.PeerOptions(host.MaxPeerMessage), stateService{Key: st.machine.Key, View: st.machine.View, State: st.ownState}
 	return []host.Route{
-		host.Service(gatewayv1connect.NewPeerHostServiceHandler(st.hostProber(), options...)),
-		host.Service(gatewayv1connect.NewPeerClientServiceHandler(st.clientGateway(), options...)),
-		host.Service(gatewayv1connect.NewStateServiceHandler(state, options...)),
+		host.Service(rpc.Service(gatewayv1connect.RegisterPeerHostServiceHandler).Handler(st.hostProber(), options...)),
+		host.Service(rpc.Service(gatewayv1connect.RegisterPeerClientServiceHandler).Handler(st.clientGateway(), options...)),
+		host.Service(rpc.Service(gatewayv1connect.RegisterStateServiceHandler).Handler(state, options...)),
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"warren/feature/snapshots/status"
 	"warren/feature/snapshots/store"
 	"warren/fleet/update"
+	"warren/internal/rpc"
 	"warren/node/controller"
 	"warren/node/host"
 )
@@ -32,7 +33,7 @@ func (s *Snapshots) Feature() host.Feature {
 		Open: s.open, Parts: s.parts, Peer: s.peerRoutes, Wants: s.member.Wants,
 		Controller: func() []controller.Route { return s.status.Routes() },
 		Local: func(l host.Local) []host.Route {
-			return []host.Route{host.Service(snapshotv1connect.NewSnapshotServiceHandler(manage.Service{Joined: host.WhenJoined(l, &s.member)}, l.Options...))}
+			return []host.Route{host.Service(rpc.Service(snapshotv1connect.RegisterSnapshotServiceHandler).Handler(manage.Service{Joined: host.WhenJoined(l, &s.member)}, l.Options...))}
 		},
 		Offboarding: manage.Offboarding(&s.member),
 	}
@@ -66,11 +67,11 @@ func (s *Snapshots) parts() ([]host.Part, error) {
 
 func (s *Snapshots) peerRoutes() []host.Route {
 	options := host.PeerOptions(host.MaxPeerMessage)
-	path, stores := snapshotv1connect.NewStoreServiceHandler(s.stores, options...)
-	_, programs := jobv1connect.NewPackageServiceHandler(update.NewStore(s.member.Path(member.ProgramsFolder)), controller.BulkOptions()...)
+	path, stores := rpc.Service(snapshotv1connect.RegisterStoreServiceHandler).Handler(s.stores, options...)
+	_, programs := rpc.Service(jobv1connect.RegisterPackageServiceHandler).Handler(update.NewStore(s.member.Path(member.ProgramsFolder)), controller.BulkOptions()...)
 	copies := http.HandlerFunc(s.stores.ServeCopies)
 	return []host.Route{
-		host.Service(snapshotv1connect.NewAgentServiceHandler(s.agent, options...)),
+		host.Service(rpc.Service(snapshotv1connect.RegisterAgentServiceHandler).Handler(s.agent, options...)),
 		{Path: path, Handler: stores, Limited: true},
 		{Path: member.RepositoryPath, Handler: http.HandlerFunc(s.stores.ServeRepository), Limited: true},
 		{Path: jobv1connect.PackageServiceReadProcedure, Handler: programs, Limited: true},

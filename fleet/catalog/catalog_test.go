@@ -16,7 +16,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 	"github.com/google/go-cmp/cmp"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/testing/protocmp"
@@ -27,6 +27,7 @@ import (
 	"warren/fleet/search"
 	"warren/fleet/series"
 	"warren/internal/disk"
+	"warren/internal/rpc"
 )
 
 // fakeNetwork hands requests to the handler of their host, as coming from caller.
@@ -82,7 +83,7 @@ func (c controller) runFor(d time.Duration) {
 }
 
 func (c controller) as(reader string) fleetv1connect.CatalogServiceClient {
-	return fleetv1connect.NewCatalogServiceClient(&http.Client{Transport: fakeNetwork{c.hosts, reader}}, "http://"+c.name)
+	return fleetv1connect.NewCatalogServiceClient(rpc.Client(&http.Client{Transport: fakeNetwork{c.hosts, reader}}, "http://"+c.name))
 }
 
 func must[T any](v T, err error) T {
@@ -338,7 +339,7 @@ func TestCopiesAreDatedByTheOwnClock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := first(t)
 		a.send("web", fleet.Events, 1, admin(1, 25*time.Hour, "eve"))
-		_, slow := fleetv1connect.NewCatalogPeerServiceHandler(fakeSlowPeer{peerService{a.Catalog}})
+		_, slow := rpc.Service(fleetv1connect.RegisterCatalogPeerServiceHandler).Handler(fakeSlowPeer{peerService{a.Catalog}})
 		a.hosts["a"] = http.StripPrefix(peerPrefix, slow)
 		b := a.open("b", t.TempDir())
 		b.runFor(time.Second)

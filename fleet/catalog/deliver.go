@@ -5,10 +5,11 @@ import (
 	"slices"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet"
+	"warren/internal/rpc"
 )
 
 // maxAge is how far back an entry can be dated.
@@ -19,14 +20,14 @@ const maxAge = 366 * 24 * time.Hour
 func (c *Catalog) Deliver(_ context.Context, b *fleetv1.Batch) (*fleetv1.Receipt, error) {
 	m, listed := c.member(b.GetNode())
 	if m == nil || listed.GetPolled() != nil {
-		return nil, fleet.Refuse(connect.CodeUnavailable, "again in a moment", "this controller does not know the machine yet")
+		return nil, rpc.Refuse(connect.CodeUnavailable, "again in a moment", "this controller does not know the machine yet")
 	}
 	now, lane := time.Now().UnixMilli(), fleet.Lane(b.GetLane())
 	switch {
 	case lane != fleet.Samples && !slices.Contains(storedLanes(), lane):
-		return nil, fleet.Refuse(connect.CodeUnimplemented, "upgrade this controller", "there is no lane %.40q", lane)
+		return nil, rpc.Refuse(connect.CodeUnimplemented, "upgrade this controller", "there is no lane %.40q", lane)
 	case lane != fleet.Inventory && listed.GetPrivate():
-		return nil, fleet.Refuse(connect.CodePermissionDenied, "warren sharing", "a private machine sends no %s", lane)
+		return nil, rpc.Refuse(connect.CodePermissionDenied, "warren sharing", "a private machine sends no %s", lane)
 	case lane == fleet.Samples:
 		c.observe(m, now, latestReadings(b.GetEntries(), now), 0)
 		return &fleetv1.Receipt{}, nil
@@ -55,7 +56,7 @@ func (c *Catalog) Deliver(_ context.Context, b *fleetv1.Batch) (*fleetv1.Receipt
 		err = c.replaceInventory(m, listed, lane, mark, fresh[len(fresh)-1].GetBody())
 	}
 	if err != nil {
-		return nil, fleet.Refuse(connect.CodeUnavailable, "make room on the controller's disk", "the controller cannot store the %s: %w", lane, err)
+		return nil, rpc.Refuse(connect.CodeUnavailable, "make room on the controller's disk", "the controller cannot store the %s: %w", lane, err)
 	}
 	return &fleetv1.Receipt{Sequence: mark.GetSequence()}, nil
 }

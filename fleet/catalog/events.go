@@ -9,11 +9,12 @@ import (
 	"slices"
 	"strings"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 	"google.golang.org/protobuf/proto"
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet"
+	"warren/internal/rpc"
 )
 
 const (
@@ -112,10 +113,10 @@ func mentions(e *fleetv1.Event, words []string) bool {
 // Events implements CatalogService.
 func (s service) Events(ctx context.Context, req *fleetv1.EventsRequest) (*fleetv1.EventsResponse, error) {
 	if req.GetLimit() > maxEvents {
-		return nil, fleet.Refuse(connect.CodeInvalidArgument, "a lower limit", "at most %d events are given at once", maxEvents)
+		return nil, rpc.Refuse(connect.CodeInvalidArgument, "a lower limit", "at most %d events are given at once", maxEvents)
 	}
 	if len(req.GetText()) > maxText {
-		return nil, fleet.Refuse(connect.CodeInvalidArgument, "fewer words", "the text to look for may have at most %d bytes", maxText)
+		return nil, rpc.Refuse(connect.CodeInvalidArgument, "fewer words", "the text to look for may have at most %d bytes", maxText)
 	}
 	words := strings.Fields(strings.ToLower(req.GetText()))
 	limit, since := int(cmp.Or(req.GetLimit(), defaultEvents)), req.GetSince()

@@ -6,11 +6,12 @@ import (
 	"strings"
 	"unicode"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet"
 	"warren/fleet/search"
+	"warren/internal/rpc"
 )
 
 // MaxInstalled bounds the machines of one call of Installed, and its programs with a star.
@@ -20,7 +21,7 @@ const MaxInstalled = 1000
 func (s service) Installed(ctx context.Context, req *fleetv1.InstalledRequest) (*fleetv1.InstalledResponse, error) {
 	wanted := newPrograms(req.GetPrograms())
 	if len(req.GetNodes()) > MaxInstalled || len(wanted.starred) > MaxInstalled {
-		return nil, fleet.Refuse(connect.CodeInvalidArgument, "one customer at a time", "at most %d machines and %[1]d names with a * are compared at once", MaxInstalled)
+		return nil, rpc.Refuse(connect.CodeInvalidArgument, "one customer at a time", "at most %d machines and %[1]d names with a * are compared at once", MaxInstalled)
 	}
 	select {
 	case s.scans <- struct{}{}:

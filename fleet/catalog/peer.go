@@ -7,13 +7,13 @@ import (
 	"slices"
 	"time"
 
-	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/fleet"
 	"warren/fleet/changefeed"
+	"warren/internal/rpc"
 )
 
 const (
@@ -60,7 +60,7 @@ func (c *Catalog) fill(ctx context.Context, cursors map[string]*fleetv1.CatalogC
 		if id == roster.GetSelf() {
 			continue
 		}
-		p := &peer{Catalog: c, id: id, client: fleetv1connect.NewCatalogPeerServiceClient(c.peers, "http://"+id+peerPrefix, connect.WithReadMaxBytes(maxMessage))}
+		p := &peer{Catalog: c, id: id, client: fleetv1connect.NewCatalogPeerServiceClient(rpc.Client(c.peers, "http://"+id+peerPrefix, rpc.ReadLimit(maxMessage)))}
 		if cursor, err := p.copyAll(ctx, cursors[id]); err != nil {
 			c.log.Debug("could not copy from a controller", "peer", id, "err", err)
 		} else {

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
@@ -16,6 +16,7 @@ import (
 	"warren/fleet"
 	"warren/fleet/internal/wire"
 	"warren/fleet/series"
+	"warren/internal/rpc"
 )
 
 const (
@@ -120,13 +121,13 @@ func (c *Catalog) DeliverPolled(b *fleetv1.Batch, polls []Poll) (*fleetv1.Receip
 	lane := fleet.Lane(b.GetLane())
 	switch {
 	case poller == nil || fleet.SourceOf(b.GetNode()) != "":
-		return nil, fleet.Refuse(connect.CodeUnavailable, "again in a moment", "this controller does not know the machine yet")
+		return nil, rpc.Refuse(connect.CodeUnavailable, "again in a moment", "this controller does not know the machine yet")
 	case lane != fleet.PolledInventories && lane != fleet.PolledEvents:
-		return nil, fleet.Refuse(connect.CodeUnimplemented, "upgrade this controller", "there is no lane %.40q", lane)
+		return nil, rpc.Refuse(connect.CodeUnimplemented, "upgrade this controller", "there is no lane %.40q", lane)
 	}
 	sequence, err := c.storePolls(poller, b, polls)
 	if err != nil {
-		return nil, fleet.Refuse(connect.CodeUnavailable, "make room on the controller's disk", "the controller cannot store the %s: %w", lane, err)
+		return nil, rpc.Refuse(connect.CodeUnavailable, "make room on the controller's disk", "the controller cannot store the %s: %w", lane, err)
 	}
 	return &fleetv1.Receipt{Sequence: sequence}, nil
 }

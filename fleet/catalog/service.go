@@ -6,13 +6,14 @@ import (
 	"net/http"
 	"slices"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 	"google.golang.org/protobuf/proto"
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/fleet"
 	"warren/fleet/search"
+	"warren/internal/rpc"
 )
 
 const (
@@ -30,20 +31,16 @@ type service struct{ *Catalog }
 
 // Handler serves CatalogService, and other controllers below /peer/catalog.
 func (c *Catalog) Handler() http.Handler {
-	options := connect.WithHandlerOptions(connect.WithReadMaxBytes(maxMessage), connect.WithCompressMinBytes(32<<10))
+	options := rpc.Options(rpc.ReadLimit(maxMessage), rpc.CompressFrom(32<<10))
 	mux := http.NewServeMux()
-	mux.Handle(fleetv1connect.NewCatalogServiceHandler(service{c}, options))
-	path, peers := fleetv1connect.NewCatalogPeerServiceHandler(peerService{c}, options)
+	mux.Handle(rpc.Service(fleetv1connect.RegisterCatalogServiceHandler).Handler(service{c}, options))
+	path, peers := rpc.Service(fleetv1connect.RegisterCatalogPeerServiceHandler).Handler(peerService{c}, options)
 	mux.Handle(peerPrefix+path, http.StripPrefix(peerPrefix, peers))
 	return mux
 }
 
 func (s service) scope(ctx context.Context) fleet.Scope {
-	call, ok := connect.CallInfoForHandlerContext(ctx)
-	if !ok {
-		return fleet.Scope{}
-	}
-	return s.currentRoster().Scope(call.RequestHeader())
+	return s.currentRoster().Scope(rpc.RequestHeader(ctx))
 }
 
 // Summaries implements CatalogService.
@@ -67,7 +64,7 @@ func (s service) Summaries(ctx context.Context, req *fleetv1.SummariesRequest) (
 // Find implements CatalogService.
 func (s service) Find(ctx context.Context, req *fleetv1.FindRequest) (*fleetv1.FindResponse, error) {
 	if len(req.GetGroups())+len(req.GetTerms()) > maxTerms {
-		return nil, fleet.Refuse(connect.CodeInvalidArgument, "several requests", "a search may have at most %d groups and expressions", maxTerms)
+		return nil, rpc.Refuse(connect.CodeInvalidArgument, "several requests", "a search may have at most %d groups and expressions", maxTerms)
 	}
 	scope := s.scope(ctx)
 	out, err := s.many.Find(ctx, req, scope.HasSource)
@@ -116,7 +113,7 @@ func (c *Catalog) changed(wanted func(id string) bool, after *fleetv1.CatalogCur
 func (s service) Inventory(ctx context.Context, req *fleetv1.InventoryRequest) (*fleetv1.InventoryResponse, error) {
 	scope := s.scope(ctx)
 	if !scope.Has(req.GetNode()) {
-		return nil, fleet.Refuse(connect.CodePermissionDenied, "ask an admin for any right on it other than ping", "the policy does not let you read this machine's inventory")
+		return nil, rpc.Refuse(connect.CodePermissionDenied, "ask an admin for any right on it other than ping", "the policy does not let you read this machine's inventory")
 	}
 	depth := search.Packages
 	if req.GetWithoutPackages() {
@@ -152,7 +149,7 @@ func (c *Catalog) device(id string, depth search.Depth) (d search.Device, err er
 // Match implements CatalogService.
 func (s service) Match(ctx context.Context, req *fleetv1.MatchRequest) (*fleetv1.MatchResponse, error) {
 	if len(req.GetRecords()) > MaxMatch {
-		return nil, fleet.Refuse(connect.CodeInvalidArgument, "several requests", "at most %d machines are matched at once", MaxMatch)
+		return nil, rpc.Refuse(connect.CodeInvalidArgument, "several requests", "at most %d machines are matched at once", MaxMatch)
 	}
 	select {
 	case s.scans <- struct{}{}:

@@ -15,7 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet"
@@ -345,7 +345,7 @@ func TestBacksOffAndComesBack(t *testing.T) {
 					return nil
 				}
 				refused++
-				return connect.NewError(code, nil)
+				return connect.NewError(code, "")
 			}}
 			cut := m.connect(c)
 			m.put(all...)
@@ -367,7 +367,7 @@ func TestResultsCostAnIdleMachineLittle(t *testing.T) {
 					return nil
 				}
 				if calls.Add(1); older {
-					return connect.NewError(connect.CodeUnimplemented, nil)
+					return connect.NewError(connect.CodeUnimplemented, "")
 				}
 				return nil
 			}}

@@ -16,6 +16,7 @@ import (
 
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/fleet"
+	"warren/internal/rpc"
 )
 
 func TestKilledProcessLosesNothingThatItPut(t *testing.T) {
@@ -65,7 +66,7 @@ func TestIdleMachineSendsUnder2kBAMinute(t *testing.T) {
 	const minutes = 20
 	var h2 http.Protocols
 	h2.SetUnencryptedHTTP2(true)
-	_, handler := fleetv1connect.NewDeliveryServiceHandler(&fakeController{})
+	_, handler := rpc.Service(fleetv1connect.RegisterDeliveryServiceHandler).Handler(&fakeController{})
 	server := httptest.NewUnstartedServer(handler)
 	server.Config.Protocols = &h2
 	server.Start()
@@ -76,7 +77,7 @@ func TestIdleMachineSendsUnder2kBAMinute(t *testing.T) {
 		return meteredConn{c, &sent}, err
 	}}
 	defer transport.CloseIdleConnections()
-	client, o := fleetv1connect.NewDeliveryServiceClient(&http.Client{Transport: transport}, server.URL), Open(Config{Dir: t.TempDir(), Lanes: lanes()})
+	client, o := fleetv1connect.NewDeliveryServiceClient(rpc.Client(&http.Client{Transport: transport}, server.URL)), Open(Config{Dir: t.TempDir(), Lanes: lanes()})
 	for minute, body := range numbered(minutes, 250) {
 		must(t, o.Put(fleet.Samples, []byte(body)))
 		for _, l := range o.lanes {

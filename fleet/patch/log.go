@@ -10,15 +10,15 @@ import (
 	"sync"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 	"golang.org/x/sync/errgroup"
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	jobv1 "warren/api/warren/job/v1"
-	"warren/fleet"
 	"warren/fleet/job"
 	"warren/fleet/job/results"
 	"warren/fleet/report"
+	"warren/internal/rpc"
 )
 
 const (
@@ -151,7 +151,7 @@ func (b *logbook) add(answer *jobv1.GetJobResponse, history bool) error {
 		b.warn(fmt.Sprintf("earlier runs of job %.8s may be missing if they changed nothing", j.GetId()))
 	}
 	if b.changes > maxChanges {
-		return fleet.Refuse(connect.CodeInvalidArgument, "a shorter period, or one site or customer at a time", "there are more than 100,000 changes, which is the limit of one log")
+		return rpc.Refuse(connect.CodeInvalidArgument, "a shorter period, or one site or customer at a time", "there are more than 100,000 changes, which is the limit of one log")
 	}
 	return nil
 }

@@ -6,14 +6,14 @@ import (
 	"slices"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 	"golang.org/x/sync/errgroup"
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	jobv1 "warren/api/warren/job/v1"
-	"warren/fleet"
 	"warren/fleet/inventory"
 	"warren/fleet/posture"
+	"warren/internal/rpc"
 )
 
 // Overview tells which updates wait on the machines that a search has found. read
@@ -22,7 +22,7 @@ func Overview(ctx context.Context, found *fleetv1.SearchResponse, byUpdate bool,
 	read func(context.Context, *fleetv1.InventoryRequest) (*fleetv1.InventoryResponse, error),
 ) (*jobv1.PendingPatches, error) {
 	if reason := found.GetNoInventory(); reason != "" {
-		return nil, fleet.Refuse(connect.CodeUnavailable, "warren controllers; warren patches apply works without them", "only controllers know which updates are waiting: %s", reason)
+		return nil, rpc.Refuse(connect.CodeUnavailable, "warren controllers; warren patches apply works without them", "only controllers know which updates are waiting: %s", reason)
 	}
 	out := &jobv1.PendingPatches{Undecided: found.GetUndecided()}
 	var hits []*fleetv1.SearchHit

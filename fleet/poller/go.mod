@@ -8,7 +8,7 @@ godebug x509negativeserial=1
 replace warren => ../..
 
 require (
-	connectrpc.com/connect v1.21.1
+	connectrpc.com/connect/v2 v2.0.2
 	github.com/aws/smithy-go/aws-http-auth v1.2.2
 	github.com/bougou/go-ipmi v0.9.1
 	github.com/google/go-cmp v0.7.0

@@ -3,17 +3,17 @@ package main
 import (
 	"context"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
 	agentlessv1 "warren/api/warren/agentless/v1"
-	"warren/fleet"
 	"warren/fleet/poller/snmp"
+	"warren/internal/rpc"
 )
 
 func (s *service) CheckProfile(_ context.Context, p *agentlessv1.Profile) (*agentlessv1.Profile, error) {
 	summary, err := snmp.CheckProfile(p.GetText())
 	if err != nil {
-		return nil, fleet.Refuse(connect.CodeInvalidArgument, "warren sources profiles show synology", "the profile cannot be used: %w", err)
+		return nil, rpc.Refuse(connect.CodeInvalidArgument, "warren sources profiles show synology", "the profile cannot be used: %w", err)
 	}
 	return &agentlessv1.Profile{Name: p.GetName(), Text: p.GetText(), Summary: summary}, nil
 }

@@ -7,7 +7,6 @@ import (
 	"net"
 	"net/http"
 
-	"connectrpc.com/connect"
 	"golang.org/x/sync/errgroup"
 
 	agentlessv1 "warren/api/warren/agentless/v1"
@@ -17,6 +16,7 @@ import (
 	"warren/fleet/poller/scheduler"
 	"warren/fleet/poller/snmp"
 	"warren/internal/child"
+	"warren/internal/rpc"
 )
 
 // serve polls and answers the node until ctx ends.
@@ -24,10 +24,10 @@ func serve(ctx context.Context, listener net.Listener, _ string, node *http.Clie
 	queue := scheduler.NewQueue(log)
 	s := &service{kinds: kinds(), queue: queue}
 	s.polls = scheduler.New(s.kinds, queue, log)
-	s.polls.Recall = agentlessv1connect.NewRecallServiceClient(node, "http://node").Recall
+	s.polls.Recall = agentlessv1connect.NewRecallServiceClient(rpc.Client(node, "http://node")).Recall
 	s.messages = message.New(message.Config{Report: func(p *agentlessv1.Poll) { queue.Add(p, 0) }, Client: snmp.Credentials, Log: log})
 	mux := http.NewServeMux()
-	mux.Handle(agentlessv1connect.NewProgramServiceHandler(s, connect.WithCompressMinBytes(math.MaxInt)))
+	mux.Handle(rpc.Service(agentlessv1connect.RegisterProgramServiceHandler).Handler(s, rpc.CompressFrom(math.MaxInt)))
 
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return s.polls.Run(ctx) })
@@ -50,7 +50,7 @@ func (s *service) Apply(_ context.Context, work *agentlessv1.Work) (*agentlessv1
 	return &agentlessv1.ApplyResponse{}, nil
 }
 
-func (s *service) Reports(ctx context.Context, _ *agentlessv1.ReportsRequest, stream *connect.ServerStream[agentlessv1.Report]) error {
+func (s *service) Reports(ctx context.Context, _ *agentlessv1.ReportsRequest, stream agentlessv1connect.ProgramServiceReportsServerStream) error {
 	return s.queue.Stream(ctx, func(encoded []byte) error {
 		report := &agentlessv1.Report{}
 		report.ProtoReflect().SetUnknown(encoded) // which is sent as it is
@@ -69,6 +69,6 @@ func (s *service) Act(ctx context.Context, r *agentlessv1.ActRequest) (*agentles
 	return &agentlessv1.ActResponse{Done: done}, err
 }
 
-func (s *service) Carry(ctx context.Context, node *connect.BidiStream[agentlessv1.Orders, agentlessv1.Steps]) error {
+func (s *service) Carry(ctx context.Context, node agentlessv1connect.ProgramServiceCarryServerStream) error {
 	return s.polls.Carry(ctx, node.Receive, node.Send)
 }

@@ -15,6 +15,7 @@ import (
 	"warren/fleet"
 	"warren/fleet/poller/kind/kindtest"
 	"warren/internal/netnstest"
+	"warren/internal/rpc"
 	"warren/internal/waittest"
 )
 
@@ -31,7 +32,7 @@ func start(t *testing.T) agentlessv1connect.ProgramServiceClient {
 			t.Error(err)
 		}
 	})
-	return agentlessv1connect.NewProgramServiceClient(&http.Client{Transport: &http.Transport{}}, "http://"+listener.Addr().String())
+	return agentlessv1connect.NewProgramServiceClient(rpc.Client(&http.Client{Transport: &http.Transport{}}, "http://"+listener.Addr().String()))
 }
 
 func taskOf(kind, target string) *agentlessv1.Task {
@@ -44,7 +45,7 @@ func TestTheNodeGetsWhatIsPolled(t *testing.T) {
 	program := start(t)
 	ctx, cancel := context.WithCancel(waittest.Context(t))
 	defer cancel()
-	reports, err := program.Reports(ctx, &agentlessv1.ReportsRequest{})
+	reports, err := rpc.Open(program.Reports(ctx, &agentlessv1.ReportsRequest{}))
 	if err != nil || !reports.Receive() || len(reports.Msg().GetPolls()) > 0 {
 		t.Fatal("the first report is not empty: ", err)
 	}

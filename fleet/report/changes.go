@@ -6,10 +6,11 @@ import (
 	"slices"
 	"strings"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet"
+	"warren/internal/rpc"
 )
 
 const (
@@ -63,7 +64,7 @@ func (src Source) changes(ctx context.Context, s subject) (*table, error) {
 			}
 		}
 		if len(t.rows) > maxChanges {
-			return nil, fleet.Refuse(connect.CodeInvalidArgument, "a shorter period, or one site or customer at a time", "there are more than 100,000 changes, which is the limit of one report")
+			return nil, rpc.Refuse(connect.CodeInvalidArgument, "a shorter period, or one site or customer at a time", "there are more than 100,000 changes, which is the limit of one report")
 		}
 	}
 	t.summary = s.T("%s on %s.", "%s auf %s.", s.Count(len(t.rows), "change", "Änderung", "Änderungen"), s.Machines(changed, true))

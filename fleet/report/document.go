@@ -9,10 +9,10 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
 	fleetv1 "warren/api/warren/fleet/v1"
-	"warren/fleet"
+	"warren/internal/rpc"
 )
 
 // Document is a report of several tables, whose content a feature has worked out itself.
@@ -52,7 +52,7 @@ func (d Document) Render(format string, l Language, mesh string, now time.Time) 
 	case "csv":
 		out.ContentType, out.Content = "text/csv; charset=utf-8", CSV(append([][]string{d.Sheet.Heading}, d.Sheet.Rows...), d.Sheet.Numeric...)
 	default:
-		return nil, fleet.Refuse(connect.CodeInvalidArgument, "--format text, html or csv", "there is no format named %.20q", format)
+		return nil, rpc.Refuse(connect.CodeInvalidArgument, "--format text, html or csv", "there is no format named %.20q", format)
 	}
 	out.Filename = fmt.Sprintf("%s-%s.%s", d.Name, now.Format(time.DateOnly), format)
 	return out, nil

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
-	"warren/fleet"
+	"warren/internal/rpc"
 )
 
 // Language is "en" or "de". Anything else reads as English.
@@ -23,7 +23,7 @@ func ParseLanguage(code string) (Language, error) {
 	case "", "en", German:
 		return l, nil
 	}
-	return "", fleet.Refuse(connect.CodeInvalidArgument, "--language en, or --language de", "there are no reports in the language %.20q", code)
+	return "", rpc.Refuse(connect.CodeInvalidArgument, "--language en, or --language de", "there are no reports in the language %.20q", code)
 }
 
 // T formats the text in this language. Both are given, so that neither can be missing.

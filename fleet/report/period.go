@@ -3,9 +3,9 @@ package report
 import (
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
-	"warren/fleet"
+	"warren/internal/rpc"
 )
 
 // MonthLayout is how a month is typed.
@@ -15,7 +15,7 @@ const MonthLayout = "2006-01"
 // zone. It ends now at the latest. Without either it is the last whole month.
 func Month(month, until string, now time.Time) (from, to time.Time, err error) {
 	refuse := func(hint, format string, args ...any) (_, _ time.Time, err error) {
-		return from, to, fleet.Refuse(connect.CodeInvalidArgument, hint, format, args...)
+		return from, to, rpc.Refuse(connect.CodeInvalidArgument, hint, format, args...)
 	}
 	first := func(t time.Time) time.Time { return time.Date(t.Year(), t.Month(), 1, 0, 0, 0, 0, now.Location()) }
 	if from = first(now).AddDate(0, -1, 0); until != "" {

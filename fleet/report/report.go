@@ -8,11 +8,11 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/api/warren/fleet/v1/fleetv1connect"
-	"warren/fleet"
+	"warren/internal/rpc"
 )
 
 // Source is where reports get their facts, all with the rights of one reader.
@@ -51,17 +51,17 @@ func options(name, format, timezone, language string) (builder, *time.Location, 
 		"health": Source.health, "availability": Source.availability, "inventory": Source.inventory, "changes": Source.changes,
 	}[name]
 	if build == nil && name != Summary {
-		return nil, nil, fleet.Refuse(connect.CodeInvalidArgument, "health, availability, inventory, changes or summary", "there is no report named %q", name)
+		return nil, nil, rpc.Refuse(connect.CodeInvalidArgument, "health, availability, inventory, changes or summary", "there is no report named %q", name)
 	}
 	if _, err := ParseLanguage(language); err != nil {
 		return nil, nil, err
 	}
 	if format != "" && format != "html" && format != "csv" {
-		return nil, nil, fleet.Refuse(connect.CodeInvalidArgument, "--format html, or --format csv", "there is no format named %q", format)
+		return nil, nil, rpc.Refuse(connect.CodeInvalidArgument, "--format html, or --format csv", "there is no format named %q", format)
 	}
 	zone, err := time.LoadLocation(timezone)
 	if err != nil {
-		return nil, nil, fleet.Refuse(connect.CodeInvalidArgument, "a name such as Europe/Berlin or UTC", "unknown time zone %q", timezone)
+		return nil, nil, rpc.Refuse(connect.CodeInvalidArgument, "a name such as Europe/Berlin or UTC", "unknown time zone %q", timezone)
 	}
 	return build, zone, nil
 }
@@ -88,7 +88,7 @@ func periodOf(req *fleetv1.RenderReportRequest, until time.Time) (s subject, err
 	s.forCustomer = CustomerOf(req.GetSelector()) != ""
 	if req.GetMonth()+req.GetUntil() != "" {
 		if req.GetReport() == "health" || req.GetReport() == "inventory" {
-			return s, fleet.Refuse(connect.CodeInvalidArgument, "the report summary, or leave out --month and --until", "the report %s shows only how things are now", req.GetReport())
+			return s, rpc.Refuse(connect.CodeInvalidArgument, "the report summary, or leave out --month and --until", "the report %s shows only how things are now", req.GetReport())
 		}
 		if s.since, s.until, err = Month(req.GetMonth(), req.GetUntil(), until); err != nil {
 			return s, err
@@ -98,7 +98,7 @@ func periodOf(req *fleetv1.RenderReportRequest, until time.Time) (s subject, err
 		s.since = time.UnixMilli(req.GetSince()).In(until.Location())
 	}
 	if !s.since.Before(s.until) || until.Sub(s.since) > maxPeriod {
-		return s, fleet.Refuse(connect.CodeInvalidArgument, "--since 30d", "a report's period must start within the last 400 days")
+		return s, rpc.Refuse(connect.CodeInvalidArgument, "--since 30d", "a report's period must start within the last 400 days")
 	}
 	return s, nil
 }
@@ -110,7 +110,7 @@ func render(ctx context.Context, src Source, req *fleetv1.RenderReportRequest, u
 	case err != nil:
 		return nil, nil, err
 	case req.GetSince() != 0 && (build == nil || req.GetMonth() != ""):
-		return nil, nil, fleet.Refuse(connect.CodeInvalidArgument, "--month "+now.Format(MonthLayout)+" without --since", "this report covers a calendar month")
+		return nil, nil, rpc.Refuse(connect.CodeInvalidArgument, "--month "+now.Format(MonthLayout)+" without --since", "this report covers a calendar month")
 	case build == nil:
 		out, err := src.summary(ctx, req)
 		return out, nil, err
@@ -156,10 +156,10 @@ func (src Source) machines(ctx context.Context, selector []string) (hits []*flee
 		return nil, 0, err
 	}
 	if reason := found.GetNoInventory(); reason != "" {
-		return nil, 0, fleet.Refuse(connect.CodeUnavailable, "warren controllers", "a report needs a controller: %s", reason)
+		return nil, 0, rpc.Refuse(connect.CodeUnavailable, "warren controllers", "a report needs a controller: %s", reason)
 	}
 	if missing := found.GetNoAgentless(); missing != "" {
-		return nil, 0, fleet.Refuse(connect.CodeUnavailable, "warren controllers", "a report needs a controller: %s", strings.TrimSuffix(missing, "."))
+		return nil, 0, rpc.Refuse(connect.CodeUnavailable, "warren controllers", "a report needs a controller: %s", strings.TrimSuffix(missing, "."))
 	}
 	for _, hit := range found.GetHits() {
 		switch {
@@ -171,7 +171,7 @@ func (src Source) machines(ctx context.Context, selector []string) (hits []*flee
 		}
 	}
 	if len(hits) == 0 && withheld > 0 {
-		return nil, 0, fleet.Refuse(connect.CodePermissionDenied, "ask an admin for a grant", "you have no access to any of the selected machines")
+		return nil, 0, rpc.Refuse(connect.CodePermissionDenied, "ask an admin for a grant", "you have no access to any of the selected machines")
 	}
 	slices.SortFunc(hits, func(x, y *fleetv1.SearchHit) int {
 		a, b := x.GetRecord(), y.GetRecord()

@@ -4,10 +4,10 @@ import (
 	"slices"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
 	fleetv1 "warren/api/warren/fleet/v1"
-	"warren/fleet"
+	"warren/internal/rpc"
 )
 
 // Schedule says when a report is due.
@@ -26,15 +26,15 @@ func NewSchedule(s *fleetv1.ReportSchedule) (Schedule, error) {
 	at, err := time.Parse("15:04", s.GetAt())
 	switch {
 	case err != nil:
-		err = fleet.Refuse(connect.CodeInvalidArgument, "--at 07:00", "%q is not a time of day", s.GetAt())
+		err = rpc.Refuse(connect.CodeInvalidArgument, "--at 07:00", "%q is not a time of day", s.GetAt())
 	case s.GetTimezone() == "Local":
-		err = fleet.Refuse(connect.CodeInvalidArgument, "a name such as Europe/Berlin or UTC", "the time zone Local can differ between controllers")
+		err = rpc.Refuse(connect.CodeInvalidArgument, "a name such as Europe/Berlin or UTC", "the time zone Local can differ between controllers")
 	case !slices.Contains([]string{"day", "week", "month"}, s.GetEvery()):
-		err = fleet.Refuse(connect.CodeInvalidArgument, "--every day, week or month", "a report cannot be sent every %q", s.GetEvery())
+		err = rpc.Refuse(connect.CodeInvalidArgument, "--every day, week or month", "a report cannot be sent every %q", s.GetEvery())
 	case s.GetReport() == Summary && s.GetEvery() != "month":
-		err = fleet.Refuse(connect.CodeInvalidArgument, "--every month", "a summary covers a calendar month, so it cannot be sent every %s", s.GetEvery())
+		err = rpc.Refuse(connect.CodeInvalidArgument, "--every month", "a summary covers a calendar month, so it cannot be sent every %s", s.GetEvery())
 	case len(s.GetTo()) == 0:
-		err = fleet.Refuse(connect.CodeInvalidArgument, "--to RECEIVER, with a mail receiver from warren alerts notify show", "the report has no receiver")
+		err = rpc.Refuse(connect.CodeInvalidArgument, "--to RECEIVER, with a mail receiver from warren alerts notify show", "the report has no receiver")
 	}
 	return Schedule{every: s.GetEvery(), hour: at.Hour(), minute: at.Minute(), zone: zone}, err
 }

@@ -10,12 +10,13 @@ import (
 	"sync/atomic"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 	"google.golang.org/protobuf/proto"
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/fleet"
+	"warren/internal/rpc"
 )
 
 // SchedulerConfig is what a Scheduler needs of the controller that it runs on.
@@ -24,7 +25,7 @@ type SchedulerConfig struct {
 	Roster func() *fleet.Roster
 	// Controller reaches this controller's services at any host name, and leaves the
 	// headers that say who asks as they are.
-	Controller connect.HTTPClient
+	Controller rpc.HTTPClient
 	// Search selects machines with the rights that the client has.
 	Search func(context.Context, fleetv1connect.CatalogServiceClient, *fleetv1.SearchRequest) (*fleetv1.SearchResponse, error)
 }
@@ -132,7 +133,7 @@ func latestIssue(doc *fleetv1.Document, now time.Time) (issue, error) {
 func (s *Scheduler) send(ctx context.Context, roster *fleet.Roster, i issue) (sent bool, failure error) {
 	ctx, cancel := context.WithTimeout(ctx, issueTimeout)
 	defer cancel()
-	notifier := fleetv1connect.NewNotifyServiceClient(withHeader{s.cfg.Controller, fleet.UnfilteredHeader, "1"}, controllerURL)
+	notifier := fleetv1connect.NewNotifyServiceClient(rpc.Client(withHeader{s.cfg.Controller, fleet.UnfilteredHeader, "1"}, controllerURL))
 	var mail *fleetv1.MailReportRequest
 	sent = true
 	for _, receiver := range i.GetTo() {
@@ -158,7 +159,7 @@ func (s *Scheduler) compose(ctx context.Context, roster *fleet.Roster, i issue) 
 		return nil, fmt.Errorf("its author %s is no longer a technician, so another admin must schedule it again", i.GetAuthor())
 	}
 	author := withHeader{s.cfg.Controller, fleet.CallerHeader, roster.GetReaders()[at].GetNode()}
-	catalog := fleetv1connect.NewCatalogServiceClient(author, controllerURL)
+	catalog := fleetv1connect.NewCatalogServiceClient(rpc.Client(author, controllerURL))
 	req := &fleetv1.RenderReportRequest{
 		Report: i.GetReport(), Selector: i.GetSelector(), Format: i.GetFormat(), Language: i.GetLanguage(),
 		Since: i.since.UnixMilli(), Timezone: i.until.Location().String(),
@@ -168,9 +169,9 @@ func (s *Scheduler) compose(ctx context.Context, roster *fleet.Roster, i issue) 
 	}
 	report, _, err := render(ctx, Source{
 		Mesh: roster.GetMesh(), Catalog: catalog,
-		Query:     fleetv1connect.NewQueryServiceClient(author, controllerURL),
-		Alerts:    fleetv1connect.NewAlertServiceClient(author, controllerURL),
-		Summaries: fleetv1connect.NewSummaryServiceClient(author, controllerURL),
+		Query:     fleetv1connect.NewQueryServiceClient(rpc.Client(author, controllerURL)),
+		Alerts:    fleetv1connect.NewAlertServiceClient(rpc.Client(author, controllerURL)),
+		Summaries: fleetv1connect.NewSummaryServiceClient(rpc.Client(author, controllerURL)),
 		Search: func(ctx context.Context, req *fleetv1.SearchRequest) (*fleetv1.SearchResponse, error) {
 			return s.cfg.Search(ctx, catalog, req)
 		},
@@ -202,7 +203,7 @@ func (s *Scheduler) compose(ctx context.Context, roster *fleet.Roster, i issue) 
 
 // withHeader adds a header to every request.
 type withHeader struct {
-	next        connect.HTTPClient
+	next        rpc.HTTPClient
 	name, value string
 }
 

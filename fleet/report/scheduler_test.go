@@ -12,12 +12,13 @@ import (
 	"time"
 	_ "time/tzdata"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 	"google.golang.org/protobuf/proto"
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/fleet"
+	"warren/internal/rpc"
 )
 
 func TestNextDue(t *testing.T) {
@@ -55,13 +56,13 @@ type fakeController struct {
 func (c *fakeController) Do(r *http.Request) (*http.Response, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	_, handler := fleetv1connect.NewNotifyServiceHandler(c)
+	_, handler := rpc.Service(fleetv1connect.RegisterNotifyServiceHandler).Handler(c)
 	if r.Header.Get(fleet.UnfilteredHeader) == "" {
 		c.callers = append(c.callers, r.Header.Get(fleet.CallerHeader))
-		_, handler = fleetv1connect.NewCatalogServiceHandler(&c.fleet)
+		_, handler = rpc.Service(fleetv1connect.RegisterCatalogServiceHandler).Handler(&c.fleet)
 	}
 	if strings.Contains(r.URL.Path, fleetv1connect.SummaryServiceName) {
-		_, handler = fleetv1connect.NewSummaryServiceHandler(echoedSummary{})
+		_, handler = rpc.Service(fleetv1connect.RegisterSummaryServiceHandler).Handler(echoedSummary{})
 	}
 	w := httptest.NewRecorder()
 	handler.ServeHTTP(w, r)
@@ -73,7 +74,7 @@ func (c *fakeController) Mail(_ context.Context, req *fleetv1.MailReportRequest)
 	case req.GetDryRun():
 		return &fleetv1.MailReportResponse{Due: !c.follower}, nil
 	case c.down:
-		return nil, fleet.Refuse(connect.CodeUnavailable, "later", "the mail server is down")
+		return nil, rpc.Refuse(connect.CodeUnavailable, "later", "the mail server is down")
 	}
 	c.mails = append(c.mails, req)
 	return &fleetv1.MailReportResponse{Sent: true}, nil

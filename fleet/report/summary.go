@@ -7,10 +7,10 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
 	fleetv1 "warren/api/warren/fleet/v1"
-	"warren/fleet"
+	"warren/internal/rpc"
 	"warren/mesh/identity"
 )
 
@@ -32,7 +32,7 @@ func CustomerOf(selector []string) string {
 // Customers are passed on as such, since they may have had other machines in that month.
 func (src Source) summary(ctx context.Context, req *fleetv1.RenderReportRequest) (*fleetv1.RenderedReport, error) {
 	noMatch := func(word string) error {
-		return fleet.Refuse(connect.CodeNotFound, cmp.Or(src.nearMatch(ctx, word), "warren devices"), "%s%.200s", NoMatch, word)
+		return rpc.Refuse(connect.CodeNotFound, cmp.Or(src.nearMatch(ctx, word), "warren devices"), "%s%.200s", NoMatch, word)
 	}
 	ask := &fleetv1.RenderSummaryRequest{Request: req, LocalTimezone: localZone()}
 	var others []string

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
-	"warren/fleet"
+	"warren/internal/rpc"
 )
 
 func TestHintCorrectsUsualSlips(t *testing.T) {
@@ -23,7 +23,7 @@ func TestHintCorrectsUsualSlips(t *testing.T) {
 		_, err := Compile(text)
 		if refusal, ok := errors.AsType[*connect.Error](err); !ok {
 			t.Errorf("%s: %v", text, err)
-		} else if got := refusal.Meta().Get(fleet.HintHeader); got != want {
+		} else if got := rpc.Hint(refusal); got != want {
 			t.Errorf("%s: the hint is %s, want %s", text, got, want)
 		}
 	}

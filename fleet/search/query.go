@@ -8,11 +8,12 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 	"golang.org/x/sync/errgroup"
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet"
+	"warren/internal/rpc"
 	"warren/mesh/identity"
 )
 
@@ -248,5 +249,5 @@ func containsFold(text, word string) bool {
 }
 
 func invalid(hint, format string, args ...any) error {
-	return fleet.Refuse(connect.CodeInvalidArgument, hint, format, args...)
+	return rpc.Refuse(connect.CodeInvalidArgument, hint, format, args...)
 }

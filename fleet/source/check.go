@@ -12,10 +12,10 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
 	agentlessv1 "warren/api/warren/agentless/v1"
-	"warren/fleet"
+	"warren/internal/rpc"
 	"warren/mesh/identity"
 )
 
@@ -129,5 +129,5 @@ func checkValue(o *agentlessv1.Option, v string) error {
 }
 
 func invalid(hint, format string, args ...any) error {
-	return fleet.Refuse(connect.CodeInvalidArgument, hint, format, args...)
+	return rpc.Refuse(connect.CodeInvalidArgument, hint, format, args...)
 }

@@ -10,13 +10,14 @@ import (
 	"testing"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/fleet"
 	"warren/fleet/series"
 	"warren/internal/needtest"
+	"warren/internal/rpc"
 	"warren/internal/telemetrytest"
 	"warren/internal/waittest"
 )
@@ -89,7 +90,7 @@ func TestPrometheusAPI(t *testing.T) {
 func TestCharts(t *testing.T) {
 	p := startWithSamples(t)
 	p.Caller = "0b"
-	c := fleetv1connect.NewQueryServiceClient(p, p.URL)
+	c := fleetv1connect.NewQueryServiceClient(rpc.Client(p, p.URL))
 	res, err := c.Query(t.Context(), &fleetv1.QueryRequest{
 		Expressions: []string{"warren_load1", "min_over_time(warren_load1[$step])", "7"}, RangeMs: 2.5 * 3600_000, StepMs: 3600_000,
 	})
@@ -173,14 +174,14 @@ func TestAPrimaryStorageAnswersChartsAndThePrometheusAPI(t *testing.T) {
 	}
 	p := startWithSamples(t)
 	settings := &fleetv1.Document{Kind: fleet.StorageDocument, Body: fmt.Appendf(nil, "remote: {write: %s/api/v1/write, query: %[1]s, primary: true}", vm.URL)}
-	checked, err := fleetv1connect.NewQueryServiceClient(p, p.URL).CheckStorage(t.Context(), &fleetv1.CheckStorageRequest{Body: settings.GetBody()})
+	checked, err := fleetv1connect.NewQueryServiceClient(rpc.Client(p, p.URL)).CheckStorage(t.Context(), &fleetv1.CheckStorageRequest{Body: settings.GetBody()})
 	if err != nil || !strings.Contains(checked.GetRedacted(), "\n  primary: true\n") { // by which the node holds it back from older controllers
 		t.Errorf("the settings are shown as %v, %v", checked, err)
 	}
 	p.apply(settings)
 	p.Caller = "0b"
 	chart := func() string {
-		res, err := fleetv1connect.NewQueryServiceClient(p, p.URL).Query(t.Context(), &fleetv1.QueryRequest{
+		res, err := fleetv1connect.NewQueryServiceClient(rpc.Client(p, p.URL)).Query(t.Context(), &fleetv1.QueryRequest{
 			Expressions: []string{"sum(max_over_time(warren_load15[1h]))"}, RangeMs: 4 * 3600_000, StepMs: 3600_000, End: then.UnixMilli() + 1000,
 		})
 		must(t, err)

@@ -10,13 +10,14 @@ import (
 	"testing"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/fleet"
 	"warren/fleet/series"
 	"warren/internal/needtest"
+	"warren/internal/rpc"
 	"warren/internal/telemetrytest"
 	"warren/internal/waittest"
 )
@@ -54,7 +55,7 @@ func start(t *testing.T, dir string, wrapper ...string) program {
 
 // apply sends the roster, and gives the problems.
 func (p program) apply(documents ...*fleetv1.Document) string {
-	res, err := fleetv1connect.NewRosterServiceClient(p, p.URL).Apply(p.t.Context(), &fleetv1.Roster{
+	res, err := fleetv1connect.NewRosterServiceClient(rpc.Client(p, p.URL)).Apply(p.t.Context(), &fleetv1.Roster{
 		Self: "01", Leader: "01", Controllers: []string{"01"}, Documents: documents,
 		Machines: []*fleetv1.Machine{
 			{Id: "01", Name: "web", Site: "oslo", Presence: fleetv1.Presence_PRESENCE_ONLINE},
@@ -73,7 +74,7 @@ func (p program) deliver(node string, first, last, newest uint64, more ...fleet.
 		body := series.Encode(append(more, fleet.Sample{Name: series.Load1, Value: float64(i)}))
 		batch.Entries = append(batch.Entries, &fleetv1.Entry{Sequence: i, AgeMs: (newest - i) * 60_000, Body: body})
 	}
-	receipt, err := fleetv1connect.NewDeliveryServiceClient(p, p.URL).Deliver(p.t.Context(), batch)
+	receipt, err := fleetv1connect.NewDeliveryServiceClient(rpc.Client(p, p.URL)).Deliver(p.t.Context(), batch)
 	return receipt.GetSequence(), err
 }
 
@@ -150,7 +151,7 @@ func TestRetryAfterPausesAServiceOfShoutrrr(t *testing.T) {
 	p := start(t, dir)
 	p.apply(&fleetv1.Document{Kind: fleet.ReceiversDocument, Revision: 1, Body: []byte("receivers: [{name: desk, url: 'generic+" + busy.URL + "/in'}]")})
 	p.Caller = "0a"
-	_, err := fleetv1connect.NewNotifyServiceClient(p, p.URL).Test(t.Context(), &fleetv1.TestReceiversRequest{})
+	_, err := fleetv1connect.NewNotifyServiceClient(rpc.Client(p, p.URL)).Test(t.Context(), &fleetv1.TestReceiversRequest{})
 	must(t, err)
 	waittest.Until(t, "the journal holds the pause", func() bool {
 		journal, _ := os.ReadFile(dir + "/notify/notifications.jsonl")

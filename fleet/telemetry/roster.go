@@ -5,10 +5,11 @@ import (
 	"slices"
 	"sync"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet"
+	"warren/internal/rpc"
 )
 
 // rosterService gives each roster to all parts, in their order.
@@ -81,7 +82,7 @@ func (s *rosterService) ApplyChanges(_ context.Context, c *fleetv1.RosterChanges
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.roster == nil {
-		return nil, fleet.Refuse(connect.CodeFailedPrecondition, "sending a whole roster first", "there is no roster to change")
+		return nil, rpc.Refuse(connect.CodeFailedPrecondition, "sending a whole roster first", "there is no roster to change")
 	}
 	return s.apply(s.roster.Patch(c)), nil
 }

@@ -19,6 +19,7 @@ import (
 	"warren/fleet"
 	"warren/fleet/series"
 	"warren/internal/needtest"
+	"warren/internal/rpc"
 	"warren/internal/telemetrytest"
 	"warren/internal/waittest"
 )
@@ -121,7 +122,7 @@ func TestRulesAboutMetricsThatNobodyReportsGetANote(t *testing.T) {
 	p.Caller = "0a"
 	check := func(want ...string) {
 		t.Helper()
-		answer, err := fleetv1connect.NewAlertServiceClient(p, p.URL).CheckRules(t.Context(), &fleetv1.CheckRulesRequest{Content: []byte(`groups: [{name: a, rules: [
+		answer, err := fleetv1connect.NewAlertServiceClient(rpc.Client(p, p.URL)).CheckRules(t.Context(), &fleetv1.CheckRulesRequest{Content: []byte(`groups: [{name: a, rules: [
   {alert: Down, expr: up == 0 or warren_up == 0 or up},
   {record: free, expr: node_filesystem_avail_bytes},
   {alert: Full, expr: free < 1 unless ALERTS},
@@ -192,7 +193,7 @@ func TestAnExportersMachineIsItsInstance(t *testing.T) {
 	p.applyRules("groups: [{name: a, interval: 1s, rules: [{alert: Full, expr: node_filesystem_avail_bytes}]}]")
 	var alerts []*fleetv1.Alert
 	waittest.Until(t, "the alert is listed", func() bool {
-		list, err := fleetv1connect.NewAlertServiceClient(p, p.URL).List(t.Context(), &fleetv1.ListAlertsRequest{})
+		list, err := fleetv1connect.NewAlertServiceClient(rpc.Client(p, p.URL)).List(t.Context(), &fleetv1.ListAlertsRequest{})
 		must(t, err)
 		alerts = list.GetAlerts()
 		return len(alerts) > 0

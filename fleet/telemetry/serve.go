@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"sync/atomic"
 
-	"connectrpc.com/connect"
 	"golang.org/x/sync/errgroup"
 
 	fleetv1 "warren/api/warren/fleet/v1"
@@ -22,6 +21,7 @@ import (
 	"warren/fleet/telemetry/store"
 	"warren/fleet/telemetry/summary"
 	"warren/internal/child"
+	"warren/internal/rpc"
 )
 
 // part is what the store, the alert engine and the notifier have in common.
@@ -60,13 +60,13 @@ func serve(ctx context.Context, listener net.Listener, dir string, peers *http.C
 		alerts.ApplyRegister(d)
 	}
 
-	mux, small := http.NewServeMux(), connect.WithCompressMinBytes(16<<10)
-	mux.Handle(fleetv1connect.NewRosterServiceHandler(&rosterService{parts: parts, register: applyRegister}, small))
-	mux.Handle(fleetv1connect.NewDeliveryServiceHandler(alerts.Listen(series), small))
-	mux.Handle(fleetv1connect.NewAlertServiceHandler(alerts, small))
-	mux.Handle(fleetv1connect.NewSummaryServiceHandler(summary.Service{History: past, Register: digest.Load}, small))
+	mux, small := http.NewServeMux(), rpc.CompressFrom(16<<10)
+	mux.Handle(rpc.Service(fleetv1connect.RegisterRosterServiceHandler).Handler(&rosterService{parts: parts, register: applyRegister}, small))
+	mux.Handle(rpc.Service(fleetv1connect.RegisterDeliveryServiceHandler).Handler(alerts.Listen(series), small))
+	mux.Handle(rpc.Service(fleetv1connect.RegisterAlertServiceHandler).Handler(alerts, small))
+	mux.Handle(rpc.Service(fleetv1connect.RegisterSummaryServiceHandler).Handler(summary.Service{History: past, Register: digest.Load}, small))
 	past.Register(mux)
-	mux.Handle(fleetv1connect.NewThresholdServiceHandler(alerts.Thresholds(), small))
+	mux.Handle(rpc.Service(fleetv1connect.RegisterThresholdServiceHandler).Handler(alerts.Thresholds(), small))
 	alerts.Register(mux)
 	alerts.RegisterPrometheus(mux)
 	notifier.Register(mux)

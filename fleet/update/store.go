@@ -13,11 +13,11 @@ import (
 	"sync"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
 	jobv1 "warren/api/warren/job/v1"
-	"warren/fleet"
 	"warren/internal/disk"
+	"warren/internal/rpc"
 )
 
 const (
@@ -50,7 +50,7 @@ func freeSpace(dir string) int64 {
 // Write implements PackageService.
 func (s *Store) Write(_ context.Context, req *jobv1.WritePackageRequest) (*jobv1.WritePackageResponse, error) {
 	if !validSum(req.GetSha256()) || req.GetSize() <= 0 || req.GetSize() > maxPackage || req.GetOffset() > req.GetSize()-int64(len(req.GetData())) {
-		return nil, fleet.Refuse(connect.CodeInvalidArgument, "warren update", "a package needs a SHA-256, and a size of at most %d MiB that its parts keep to", maxPackage>>20)
+		return nil, rpc.Refuse(connect.CodeInvalidArgument, "warren update", "a package needs a SHA-256, and a size of at most %d MiB that its parts keep to", maxPackage>>20)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -65,7 +65,7 @@ func (s *Store) Write(_ context.Context, req *jobv1.WritePackageRequest) (*jobv1
 }
 
 func noRoom(size int64) error {
-	return fleet.Refuse(connect.CodeFailedPrecondition, "again after freeing space there", "the controller's disk is read-only, or has less than %d MiB free", (size+spare)>>20)
+	return rpc.Refuse(connect.CodeFailedPrecondition, "again after freeing space there", "the controller's disk is read-only, or has less than %d MiB free", (size+spare)>>20)
 }
 
 func (s *Store) write(req *jobv1.WritePackageRequest) (stored int64, err error) {
@@ -89,7 +89,7 @@ func (s *Store) write(req *jobv1.WritePackageRequest) (stored int64, err error) 
 	}
 	if sum, err := sumOf(part); err != nil || sum != req.GetSha256() {
 		_ = os.Remove(part)
-		return 0, cmp.Or(err, fleet.Refuse(connect.CodeInvalidArgument, "again; the file must not change meanwhile", "what was uploaded does not have the SHA-256 %.12s", req.GetSha256()))
+		return 0, cmp.Or(err, rpc.Refuse(connect.CodeInvalidArgument, "again; the file must not change meanwhile", "what was uploaded does not have the SHA-256 %.12s", req.GetSha256()))
 	}
 	if err := disk.SyncPath(part); err != nil {
 		return 0, err
@@ -128,11 +128,11 @@ func (s *Store) makeRoom(own string, size, stored int64) error {
 // Read implements PackageService.
 func (s *Store) Read(_ context.Context, req *jobv1.ReadPackageRequest) (*jobv1.ReadPackageResponse, error) {
 	if !validSum(req.GetSha256()) || req.GetOffset() < 0 {
-		return nil, fleet.Refuse(connect.CodeInvalidArgument, "warren update", "a package is read by its SHA-256, from an offset within it")
+		return nil, rpc.Refuse(connect.CodeInvalidArgument, "warren update", "a package is read by its SHA-256, from an offset within it")
 	}
 	f, err := os.Open(filepath.Join(s.dir, req.GetSha256()))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fleet.Refuse(connect.CodeNotFound, "warren update, which uploads it again", "no controller has the package %.12s", req.GetSha256())
+		return nil, rpc.Refuse(connect.CodeNotFound, "warren update, which uploads it again", "no controller has the package %.12s", req.GetSha256())
 	}
 	if err != nil {
 		return nil, err

@@ -14,7 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
 	jobv1 "warren/api/warren/job/v1"
 )
@@ -41,7 +41,7 @@ type line struct {
 	damages func(skip uint32) bool
 }
 
-var errDown = connect.NewError(connect.CodeUnavailable, errors.New("no controller answers"))
+var errDown = connect.NewError(connect.CodeUnavailable, "no controller answers")
 
 func (l *line) Write(ctx context.Context, req *jobv1.WritePackageRequest) (*jobv1.WritePackageResponse, error) {
 	if l.down != nil && l.down(req.GetOffset()) {

@@ -17,7 +17,7 @@ import (
 )
 
 // Server is a process that answers the Prometheus HTTP API. It is also a
-// connect.HTTPClient.
+// rpc.HTTPClient.
 type Server struct {
 	URL string
 	Cmd *exec.Cmd

@@ -13,6 +13,7 @@ import (
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/api/warren/v1/warrenv1connect"
+	"warren/internal/rpc"
 	"warren/node/caller"
 	"warren/node/fault"
 	"warren/node/host"
@@ -161,9 +162,9 @@ func methods(path string) (out []string) {
 func (l *Local) Beginning() (procedures []string, h http.Handler) {
 	mux := http.NewServeMux()
 	opts := l.options()
-	path, found := warrenv1connect.NewFoundServiceHandler(foundService{l}, opts...)
+	path, found := rpc.Service(warrenv1connect.RegisterFoundServiceHandler).Handler(foundService{l}, opts...)
 	mux.Handle(path, found)
-	mux.Handle(warrenv1connect.NewConsoleServiceHandler(consoleService{l}, opts...))
+	mux.Handle(rpc.Service(warrenv1connect.RegisterConsoleServiceHandler).Handler(consoleService{l}, opts...))
 	return append(methods(path), warrenv1connect.ConsoleServiceWhoamiProcedure), mux
 }
 

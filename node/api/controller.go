@@ -7,13 +7,12 @@ import (
 	"net/http"
 	"time"
 
-	"connectrpc.com/connect"
-
 	warrenv1 "warren/api/warren/v1"
 	"warren/api/warren/v1/warrenv1connect"
 	"warren/consensus/command"
 	"warren/consensus/rows"
 	"warren/consensus/trust"
+	"warren/internal/rpc"
 	"warren/mesh"
 	"warren/mesh/gossip"
 	"warren/mesh/identity"
@@ -31,9 +30,9 @@ func ControllerServer(s ClusterService, w WitnessService, features http.Handler)
 	mux := http.NewServeMux()
 	mux.Handle("/", features)
 	opts := host.PeerOptions(maxLocal)
-	mux.Handle(warrenv1connect.NewControllerServiceHandler(s.ControllerService, opts...))
-	mux.Handle(warrenv1connect.NewCouncilServiceHandler(s, opts...))
-	mux.Handle(warrenv1connect.NewWitnessServiceHandler(w, host.PeerOptions(maxNotes)...))
+	mux.Handle(rpc.Service(warrenv1connect.RegisterControllerServiceHandler).Handler(s.ControllerService, opts...))
+	mux.Handle(rpc.Service(warrenv1connect.RegisterCouncilServiceHandler).Handler(s, opts...))
+	mux.Handle(rpc.Service(warrenv1connect.RegisterWitnessServiceHandler).Handler(w, host.PeerOptions(maxNotes)...))
 	return peertls.Server(mux, peertls.PeerContext)
 }
 
@@ -41,7 +40,7 @@ func ControllerServer(s ClusterService, w WitnessService, features http.Handler)
 func EnrolServer(server warrenv1connect.EnrolServiceHandler) *http.Server {
 	const maxClaim = 256 << 10
 	mux := http.NewServeMux()
-	mux.Handle(warrenv1connect.NewEnrolServiceHandler(server, host.PeerOptions(maxClaim)...))
+	mux.Handle(rpc.Service(warrenv1connect.RegisterEnrolServiceHandler).Handler(server, host.PeerOptions(maxClaim)...))
 	return peertls.Server(mux, peertls.PeerContext)
 }
 
@@ -73,7 +72,7 @@ func (s ControllerService) caller(ctx context.Context) (peertls.Peer, error) {
 }
 
 // Follow implements ControllerService.
-func (s ControllerService) Follow(ctx context.Context, req *warrenv1.FollowRequest, stream *connect.ServerStream[warrenv1.View]) error {
+func (s ControllerService) Follow(ctx context.Context, req *warrenv1.FollowRequest, stream warrenv1connect.ControllerServiceFollowServerStream) error {
 	peer, err := s.caller(ctx)
 	if err != nil {
 		return s.lastWord(stream, err)
@@ -101,7 +100,7 @@ func replaced(ctx context.Context) error {
 }
 
 // Attend implements ControllerService.
-func (s ControllerService) Attend(ctx context.Context, req *warrenv1.AttendRequest, stream *connect.ServerStream[warrenv1.AttendResponse]) error {
+func (s ControllerService) Attend(ctx context.Context, req *warrenv1.AttendRequest, stream warrenv1connect.ControllerServiceAttendServerStream) error {
 	peer, err := s.caller(ctx)
 	if err != nil {
 		return err
@@ -120,7 +119,7 @@ func (s ControllerService) Attend(ctx context.Context, req *warrenv1.AttendReque
 }
 
 // lastWord lets a machine that was revoked see so, and nothing else.
-func (s ControllerService) lastWord(stream *connect.ServerStream[warrenv1.View], err error) error {
+func (s ControllerService) lastWord(stream warrenv1connect.ControllerServiceFollowServerStream, err error) error {
 	if fault.Of(err).Reason != "revoked" {
 		return err
 	}

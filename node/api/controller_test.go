@@ -21,6 +21,7 @@ import (
 	"warren/consensus/store"
 	"warren/consensus/store/storetest"
 	"warren/consensus/trust"
+	"warren/internal/rpc"
 	"warren/internal/waittest"
 	"warren/mesh"
 	"warren/mesh/identity"
@@ -258,7 +259,7 @@ func TestFollowTellsWhatIsNewAndARevokedMachineOnlyThat(t *testing.T) {
 	t.Parallel()
 	c := newController(t)
 	cam := c.Device("cam", "cam")
-	stream, err := c.as(c.Node("cam")).Follow(c.patient(), &warrenv1.FollowRequest{})
+	stream, err := rpc.Open(c.as(c.Node("cam")).Follow(c.patient(), &warrenv1.FollowRequest{}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -289,7 +290,7 @@ func TestFollowTellsWhatIsNewAndARevokedMachineOnlyThat(t *testing.T) {
 
 	// Who comes back later is told as well, and a stranger nothing.
 	for name, want := range map[string]int{"cam": 1, "stranger": 0} {
-		stream, err := c.as(c.Node(name)).Follow(c.patient(), &warrenv1.FollowRequest{})
+		stream, err := rpc.Open(c.as(c.Node(name)).Follow(c.patient(), &warrenv1.FollowRequest{}))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -315,7 +316,7 @@ func TestAControllerStatesItsOwnFormatOnly(t *testing.T) {
 	if _, err := c.View.Merge(&warrenv1.View{FromSequence: c.Log().Len(), Controller: other[:]}); err != nil {
 		t.Fatal(err)
 	}
-	stream, err := c.as(c.Node("cam")).Follow(c.patient(), &warrenv1.FollowRequest{})
+	stream, err := rpc.Open(c.as(c.Node("cam")).Follow(c.patient(), &warrenv1.FollowRequest{}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -335,7 +336,7 @@ func TestWhoMovesIsToldWithoutTheRevoked(t *testing.T) {
 	c.RevokeNode(c.Device("gone", "gone"))
 	c.Device("cam", "cam")
 	box := c.Device("box", "box")
-	stream, err := c.as(c.Node("cam")).Follow(c.patient(), &warrenv1.FollowRequest{})
+	stream, err := rpc.Open(c.as(c.Node("cam")).Follow(c.patient(), &warrenv1.FollowRequest{}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -384,7 +385,7 @@ func TestAMemberThatComesBackIsSentWhatItLacks(t *testing.T) {
 	}
 	state(endpoints("box", 1))
 	follow := func(digest []byte, own ...*warrenv1.Statement) (first int, next func() int) {
-		stream, err := c.as(c.Node("cam")).Follow(c.patient(), &warrenv1.FollowRequest{FactsDigest: digest, Facts: own})
+		stream, err := rpc.Open(c.as(c.Node("cam")).Follow(c.patient(), &warrenv1.FollowRequest{FactsDigest: digest, Facts: own}))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -6,9 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
-
 	warrenv1 "warren/api/warren/v1"
+	"warren/api/warren/v1/warrenv1connect"
 	"warren/consensus/trust"
 	"warren/mesh/identity"
 	"warren/node/caller"
@@ -161,7 +160,7 @@ func (s controllersService) Remove(ctx context.Context, req *warrenv1.RemoveCont
 const partSize = 1 << 20
 
 // Snapshot implements ControllersService.
-func (s controllersService) Snapshot(ctx context.Context, _ *warrenv1.SnapshotRequest, stream *connect.ServerStream[warrenv1.SnapshotPart]) error {
+func (s controllersService) Snapshot(ctx context.Context, _ *warrenv1.SnapshotRequest, stream warrenv1connect.ControllersServiceSnapshotServerStream) error {
 	m, err := s.joined()
 	if err != nil {
 		return err

@@ -6,6 +6,7 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/consensus/document"
 	"warren/consensus/policy"
+	"warren/internal/rpc"
 	"warren/node/client"
 	"warren/node/controller"
 	"warren/node/fault"
@@ -72,7 +73,7 @@ func (s documentService) Put(ctx context.Context, req *fleetv1.PutDocumentReques
 	if err != nil {
 		return nil, err
 	}
-	checked, err := client.NewChecker(m.Documents.Controllers, controller.URL, client.Options()...).Check(ctx, req.GetKind(), text)
+	checked, err := client.NewChecker(rpc.Client(m.Documents.Controllers, controller.URL, client.Options()...)).Check(ctx, req.GetKind(), text)
 	if err != nil {
 		return nil, m.Documents.Refused(err)
 	}

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
 	"golang.org/x/time/rate"
 
 	"warren/node/caller"
@@ -62,27 +61,7 @@ func (e *Errors) Tell(ctx context.Context, call string, known bool, err error) e
 	return f
 }
 
-// interceptor tells callers the errors of handlers.
-func (e *Errors) interceptor() connect.Interceptor { return telling{e} }
-
-type telling struct{ errors *Errors }
-
-// WrapUnary implements connect.Interceptor.
-func (t telling) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
-	return func(ctx context.Context, req connect.AnyRequest) (connect.AnyResponse, error) {
-		res, err := next(ctx, req)
-		return res, t.errors.Tell(ctx, req.Spec().Procedure, true, err)
-	}
-}
-
-// WrapStreamingClient implements connect.Interceptor.
-func (telling) WrapStreamingClient(next connect.StreamingClientFunc) connect.StreamingClientFunc {
-	return next
-}
-
-// WrapStreamingHandler implements connect.Interceptor.
-func (t telling) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.StreamingHandlerFunc {
-	return func(ctx context.Context, conn connect.StreamingHandlerConn) error {
-		return t.errors.Tell(ctx, conn.Spec().Procedure, true, next(ctx, conn))
-	}
+// tellCaller is an rpc.Interceptor that gives the errors of handlers their ids.
+func (e *Errors) tellCaller(ctx context.Context, procedure string, next func() error) error {
+	return e.Tell(ctx, procedure, true, next())
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/internal/rpc"
 	"warren/mesh/identity"
 	"warren/node/fault"
 )
@@ -18,7 +19,7 @@ func TestTheOldestOfTooManyFollowsEnds(t *testing.T) {
 	c.Device("box", "box")
 	follow := func(name string) (next func() error) {
 		t.Helper()
-		stream, err := c.as(c.Node(name)).Follow(c.patient(), &warrenv1.FollowRequest{})
+		stream, err := rpc.Open(c.as(c.Node(name)).Follow(c.patient(), &warrenv1.FollowRequest{}))
 		if err != nil {
 			t.Fatal(err)
 		}

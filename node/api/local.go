@@ -7,10 +7,9 @@ import (
 	"net/url"
 	"strings"
 
-	"connectrpc.com/connect"
-
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/api/warren/v1/warrenv1connect"
+	"warren/internal/rpc"
 	"warren/node/caller"
 	"warren/node/client"
 	"warren/node/directory"
@@ -26,10 +25,10 @@ const maxLocal = 4 << 20
 
 // options are those of every service of the local API. Nothing is compressed
 // on the way to a program of this machine.
-func (l *Local) options() []connect.HandlerOption {
-	return []connect.HandlerOption{
-		connect.WithInterceptors(fault.Interceptor(), l.Errors.interceptor()), connect.WithReadMaxBytes(maxLocal),
-		connect.WithCompression("gzip", nil, nil),
+func (l *Local) options() []rpc.Option {
+	return []rpc.Option{
+		fault.Conversion(), rpc.InterceptHandlers(l.Errors.tellCaller), rpc.ReadLimit(maxLocal),
+		rpc.Uncompressed(),
 	}
 }
 
@@ -37,17 +36,17 @@ func (l *Local) options() []connect.HandlerOption {
 func (l *Local) routes() []host.Route {
 	opts := l.options()
 	routes := []host.Route{
-		host.Service(warrenv1connect.NewNodeServiceHandler(nodeService{l}, opts...)),
-		host.Service(warrenv1connect.NewConsoleServiceHandler(consoleService{l}, opts...)),
-		host.Service(warrenv1connect.NewCareServiceHandler(diagnosticsService{l}, opts...)),
-		host.Service(warrenv1connect.NewInviteServiceHandler(inviteService{l.joined}, opts...)),
-		host.Service(warrenv1connect.NewPolicyServiceHandler(policyService{l.joined}, opts...)),
-		host.Service(warrenv1connect.NewMeaningServiceHandler(meaningService{l.joined}, opts...)),
-		host.Service(warrenv1connect.NewAuditServiceHandler(auditService{l.joined}, opts...)),
-		host.Service(warrenv1connect.NewControllersServiceHandler(controllersService{l.joined}, opts...)),
-		host.Service(fleetv1connect.NewDocumentServiceHandler(documentService{l.joined}, opts...)),
-		host.Service(warrenv1connect.NewRecordServiceHandler(records.Service{Joined: l.machines}, opts...)),
-		host.Service(fleetv1connect.NewSearchServiceHandler(directory.Service{Joined: l.devices}, opts...)),
+		host.Service(rpc.Service(warrenv1connect.RegisterNodeServiceHandler).Handler(nodeService{l}, opts...)),
+		host.Service(rpc.Service(warrenv1connect.RegisterConsoleServiceHandler).Handler(consoleService{l}, opts...)),
+		host.Service(rpc.Service(warrenv1connect.RegisterCareServiceHandler).Handler(diagnosticsService{l}, opts...)),
+		host.Service(rpc.Service(warrenv1connect.RegisterInviteServiceHandler).Handler(inviteService{l.joined}, opts...)),
+		host.Service(rpc.Service(warrenv1connect.RegisterPolicyServiceHandler).Handler(policyService{l.joined}, opts...)),
+		host.Service(rpc.Service(warrenv1connect.RegisterMeaningServiceHandler).Handler(meaningService{l.joined}, opts...)),
+		host.Service(rpc.Service(warrenv1connect.RegisterAuditServiceHandler).Handler(auditService{l.joined}, opts...)),
+		host.Service(rpc.Service(warrenv1connect.RegisterControllersServiceHandler).Handler(controllersService{l.joined}, opts...)),
+		host.Service(rpc.Service(fleetv1connect.RegisterDocumentServiceHandler).Handler(documentService{l.joined}, opts...)),
+		host.Service(rpc.Service(warrenv1connect.RegisterRecordServiceHandler).Handler(records.Service{Joined: l.machines}, opts...)),
+		host.Service(rpc.Service(fleetv1connect.RegisterSearchServiceHandler).Handler(directory.Service{Joined: l.devices}, opts...)),
 	}
 	local := host.Local{Options: opts, Joined: func() error { _, err := l.joined(); return err }, Guard: l.guard, Services: l.Services}
 	for _, f := range l.Features {
@@ -148,7 +147,7 @@ func (l *Local) known(next http.Handler) http.Handler {
 			next.ServeHTTP(w, r)
 			return
 		}
-		_ = connect.NewErrorWriter().Write(w, r, fault.Wire(l.Errors.Tell(r.Context(), r.URL.Path, false, err)))
+		rpc.WriteError(w, r, fault.Wire(l.Errors.Tell(r.Context(), r.URL.Path, false, err)))
 	})
 }
 

@@ -10,10 +10,11 @@ import (
 	"strings"
 	"testing"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/api/warren/v1/warrenv1connect"
+	"warren/internal/rpc"
 	"warren/node/caller"
 	"warren/node/client"
 	"warren/node/fault"
@@ -169,7 +170,7 @@ func TestLimits(t *testing.T) {
 	mux.Config.ConnContext = func(ctx context.Context, _ net.Conn) context.Context { return caller.As(ctx, 0) }
 	mux.Start()
 	defer mux.Close()
-	c := warrenv1connect.NewPolicyServiceClient(&http.Client{Transport: renamed{}}, mux.URL)
+	c := warrenv1connect.NewPolicyServiceClient(rpc.Client(&http.Client{Transport: renamed{}}, mux.URL))
 	_, err := c.Apply(t.Context(), &warrenv1.ApplyPolicyRequest{Policy: make([]byte, maxLocal+1)})
 	var e *connect.Error
 	if !errors.As(err, &e) || e.Code() != connect.CodeResourceExhausted {

@@ -6,9 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
-
 	warrenv1 "warren/api/warren/v1"
+	"warren/api/warren/v1/warrenv1connect"
 	"warren/consensus/trust"
 	"warren/internal/retry"
 	"warren/mesh"
@@ -59,7 +58,7 @@ func (m *Member) peerNow(log trust.Shown, d trust.Device, p presence.Path, heard
 }
 
 // Ping implements NodeService.
-func (s nodeService) Ping(ctx context.Context, req *warrenv1.PingRequest, stream *connect.ServerStream[warrenv1.PingResponse]) error {
+func (s nodeService) Ping(ctx context.Context, req *warrenv1.PingRequest, stream warrenv1connect.NodeServicePingServerStream) error {
 	m, err := s.local.joined()
 	if err != nil {
 		return err

@@ -7,11 +7,11 @@ import (
 	"slices"
 	"time"
 
-	"connectrpc.com/connect"
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/protobuf/proto"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/api/warren/v1/warrenv1connect"
 	"warren/consensus/trust"
 	"warren/internal/retry"
 	"warren/mesh/gossip"
@@ -75,7 +75,7 @@ type watcher struct {
 }
 
 // Watch implements ConsoleService.
-func (s consoleService) Watch(ctx context.Context, _ *warrenv1.WatchRequest, stream *connect.ServerStream[warrenv1.WatchResponse]) error {
+func (s consoleService) Watch(ctx context.Context, _ *warrenv1.WatchRequest, stream warrenv1connect.ConsoleServiceWatchServerStream) error {
 	m, err := s.local.joined()
 	if err != nil {
 		return err

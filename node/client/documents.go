@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"strings"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/api/warren/fleet/v1/fleetv1connect"
@@ -42,12 +42,12 @@ type Checker struct {
 	Query  fleetv1connect.QueryServiceClient
 }
 
-// NewChecker asks the program that hc reaches at base.
-func NewChecker(hc connect.HTTPClient, base string, opts ...connect.ClientOption) Checker {
+// NewChecker asks the program that c reaches.
+func NewChecker(c *connect.Client) Checker {
 	return Checker{
-		Alerts: fleetv1connect.NewAlertServiceClient(hc, base, opts...),
-		Notify: fleetv1connect.NewNotifyServiceClient(hc, base, opts...),
-		Query:  fleetv1connect.NewQueryServiceClient(hc, base, opts...),
+		Alerts: fleetv1connect.NewAlertServiceClient(c),
+		Notify: fleetv1connect.NewNotifyServiceClient(c),
+		Query:  fleetv1connect.NewQueryServiceClient(c),
 	}
 }
 

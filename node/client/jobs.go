@@ -6,12 +6,11 @@ import (
 	"slices"
 	"time"
 
-	"connectrpc.com/connect"
-
 	jobv1 "warren/api/warren/job/v1"
 	"warren/api/warren/job/v1/jobv1connect"
 	"warren/fleet/job"
 	"warren/fleet/probation"
+	"warren/internal/rpc"
 	"warren/node/fault"
 	"warren/node/peertls"
 )
@@ -68,8 +67,8 @@ func NewRunner(dial PeerDial) (jobv1connect.RunnerServiceClient, func()) {
 	t := peertls.Transport(dial)
 	t.HTTP2.MaxReceiveBufferPerStream = 256 << 10
 	t.HTTP2.SendPingTimeout, t.HTTP2.PingTimeout = 5*time.Second, 5*time.Second
-	opts := append(Uncompressed(), connect.WithReadMaxBytes(maxUpdate))
-	return jobv1connect.NewRunnerServiceClient(&http.Client{Transport: t}, "http://peer", opts...), t.CloseIdleConnections
+	opts := append(Uncompressed(), rpc.ReadLimit(maxUpdate))
+	return jobv1connect.NewRunnerServiceClient(rpc.Client(&http.Client{Transport: t}, "http://peer", opts...)), t.CloseIdleConnections
 }
 
 // Excerpt keeps the beginning and the end of a run's output.

@@ -6,9 +6,8 @@ import (
 	"net"
 	"net/http"
 
-	"connectrpc.com/connect"
-
 	"warren/api/warren/v1/warrenv1connect"
+	"warren/internal/rpc"
 	"warren/internal/webproxy"
 	"warren/mesh/identity"
 	"warren/node/fault"
@@ -31,8 +30,8 @@ type Controller struct {
 func NewController(via *webproxy.Proxy, key identity.NodeKey, id identity.NodeID, addresses []string) *Controller {
 	hc, t := over(via, key, id, peertls.Node, addresses)
 	return &Controller{
-		ControllerServiceClient: warrenv1connect.NewControllerServiceClient(hc, "http://controller", Options()...),
-		Council:                 warrenv1connect.NewCouncilServiceClient(hc, "http://controller", Options()...),
+		ControllerServiceClient: warrenv1connect.NewControllerServiceClient(rpc.Client(hc, "http://controller", Options()...)),
+		Council:                 warrenv1connect.NewCouncilServiceClient(rpc.Client(hc, "http://controller", Options()...)),
 		transport:               t,
 	}
 }
@@ -50,7 +49,7 @@ type Witness struct {
 func NewWitness(via *webproxy.Proxy, key identity.NodeKey, id identity.NodeID, addresses []string) *Witness {
 	hc, t := over(via, key, id, peertls.Node, addresses)
 	return &Witness{
-		WitnessServiceClient: warrenv1connect.NewWitnessServiceClient(hc, "http://controller", Options()...),
+		WitnessServiceClient: warrenv1connect.NewWitnessServiceClient(rpc.Client(hc, "http://controller", Options()...)),
 		transport:            t,
 	}
 }
@@ -68,7 +67,7 @@ type Enrol struct {
 func NewEnrol(via *webproxy.Proxy, key identity.NodeKey, id identity.NodeID, addresses []string) *Enrol {
 	hc, t := over(via, key, id, peertls.Enrol, addresses)
 	return &Enrol{
-		EnrolServiceClient: warrenv1connect.NewEnrolServiceClient(hc, "http://controller", Uncompressed()...),
+		EnrolServiceClient: warrenv1connect.NewEnrolServiceClient(rpc.Client(hc, "http://controller", Uncompressed()...)),
 		transport:          t,
 	}
 }
@@ -116,15 +115,15 @@ func Unanswered(last error) error {
 const maxMessage = 64 << 20
 
 // Options are those of every client of another machine.
-func Options() []connect.ClientOption {
-	return []connect.ClientOption{
-		connect.WithInterceptors(fault.Interceptor()),
-		connect.WithReadMaxBytes(maxMessage),
+func Options() []rpc.Option {
+	return []rpc.Option{
+		fault.Conversion(),
+		rpc.ReadLimit(maxMessage),
 	}
 }
 
 // Uncompressed are the Options for answers that a controller sends to thousands of machines.
 // Compressing the trust log for each of them would take most of its time.
-func Uncompressed() []connect.ClientOption {
-	return append(Options(), connect.WithAcceptCompression("gzip", nil, nil))
+func Uncompressed() []rpc.Option {
+	return append(Options(), rpc.Uncompressed())
 }

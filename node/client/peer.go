@@ -5,10 +5,11 @@ import (
 	"net"
 	"net/http"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
 	"warren/api/warren/gateway/v1/gatewayv1connect"
 	"warren/api/warren/v1/warrenv1connect"
+	"warren/internal/rpc"
 	"warren/mesh/identity"
 	"warren/node/peertls"
 )
@@ -17,9 +18,9 @@ import (
 type PeerDial = func(context.Context) (net.Conn, error)
 
 // PeerService returns a client of one peer service, and a function that closes it.
-func PeerService[C any](dial PeerDial, newClient func(connect.HTTPClient, string, ...connect.ClientOption) C, opts ...connect.ClientOption) (C, func()) {
+func PeerService[C any](dial PeerDial, newClient func(*connect.Client) C, opts ...rpc.Option) (C, func()) {
 	t := peertls.Transport(dial)
-	return newClient(&http.Client{Transport: t}, "http://peer", append(Options(), opts...)...), t.CloseIdleConnections
+	return newClient(rpc.Client(&http.Client{Transport: t}, "http://peer", append(Options(), opts...)...)), t.CloseIdleConnections
 }
 
 // NewPeer speaks to a member inside the overlay.
@@ -49,5 +50,5 @@ func NewPeerClients(dial PeerDial) (gatewayv1connect.PeerClientServiceClient, fu
 
 // NewGatewayState asks a gateway for its state.
 func NewGatewayState(dial PeerDial) (gatewayv1connect.StateServiceClient, func()) {
-	return PeerService(dial, gatewayv1connect.NewStateServiceClient, connect.WithReadMaxBytes(2*identity.MaxPayload))
+	return PeerService(dial, gatewayv1connect.NewStateServiceClient, rpc.ReadLimit(2*identity.MaxPayload))
 }

@@ -3,7 +3,7 @@ package client
 import (
 	"context"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/api/warren/fleet/v1/fleetv1connect"
@@ -37,8 +37,8 @@ type searchClient struct {
 	node warrenv1connect.NodeServiceClient
 }
 
-func newSearchClient(hc connect.HTTPClient, base string, opts connect.ClientOption) searchClient {
-	return searchClient{fleetv1connect.NewSearchServiceClient(hc, base, opts), warrenv1connect.NewNodeServiceClient(hc, base, opts)}
+func newSearchClient(c *connect.Client) searchClient {
+	return searchClient{fleetv1connect.NewSearchServiceClient(c), warrenv1connect.NewNodeServiceClient(c)}
 }
 
 func (c searchClient) Search(ctx context.Context, req *fleetv1.SearchRequest) (*fleetv1.SearchResponse, error) {

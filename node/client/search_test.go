@@ -5,11 +5,10 @@ import (
 	"net/http/httptest"
 	"testing"
 
-	"connectrpc.com/connect"
-
 	fleetv1 "warren/api/warren/fleet/v1"
 	warrenv1 "warren/api/warren/v1"
 	"warren/api/warren/v1/warrenv1connect"
+	"warren/internal/rpc"
 	"warren/node/fault"
 )
 
@@ -28,10 +27,10 @@ func (fakeOlderNode) Device(context.Context, *warrenv1.DeviceRequest) (*warrenv1
 
 func TestOlderNodeStillListsMachines(t *testing.T) {
 	t.Parallel()
-	_, handler := warrenv1connect.NewNodeServiceHandler(fakeOlderNode{})
+	_, handler := rpc.Service(warrenv1connect.RegisterNodeServiceHandler).Handler(fakeOlderNode{})
 	node := httptest.NewServer(handler)
 	defer node.Close()
-	c := newSearchClient(node.Client(), node.URL, connect.WithInterceptors(fault.Interceptor()))
+	c := newSearchClient(rpc.Client(node.Client(), node.URL, fault.Conversion()))
 	if r, err := c.Search(t.Context(), &fleetv1.SearchRequest{}); len(r.GetHits()) != 1 {
 		t.Errorf("list: %v, %v", r, err)
 	}

@@ -11,8 +11,9 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
+	"warren/internal/rpc"
 	"warren/node/fault"
 )
 
@@ -183,13 +184,9 @@ func (s *Server) refuseAs(w http.ResponseWriter, r *http.Request, code connect.C
 	wire := fault.Wire(s.cfg.Local.Errors.Tell(r.Context(), r.URL.Path, false, err))
 	var c *connect.Error
 	if code != 0 && errors.As(wire, &c) {
-		out := connect.NewError(code, errors.New(c.Message()))
-		for _, d := range c.Details() {
-			out.AddDetail(d)
-		}
-		wire = out
+		wire = rpc.WithCode(c, code)
 	}
-	_ = connect.NewErrorWriter().Write(w, r, wire) // who is gone reads nothing
+	rpc.WriteError(w, r, wire)
 }
 
 // bearer is who a request comes from.

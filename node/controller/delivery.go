@@ -3,11 +3,11 @@ package controller
 import (
 	"context"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
 	fleetv1 "warren/api/warren/fleet/v1"
-	"warren/fleet"
 	"warren/fleet/outbox"
+	"warren/internal/rpc"
 	"warren/node/fault"
 	"warren/node/peertls"
 )
@@ -41,7 +41,7 @@ func (d delivery) Deliver(ctx context.Context, batch *fleetv1.Batch) (*fleetv1.R
 	case private && !lane.Private:
 		return nil, fault.New(fault.Denied, "a private machine reports its inventory and nothing else")
 	case lane.Receive == nil:
-		return nil, fleet.Refuse(connect.CodeUnimplemented, "upgrade this controller", "there is no lane %.40q", batch.GetLane())
+		return nil, rpc.Refuse(connect.CodeUnimplemented, "upgrade this controller", "there is no lane %.40q", batch.GetLane())
 	case !private && peer.Address.IsValid():
 		if address := peer.Address.Addr().Unmap().String(); address != machine.GetAddress() {
 			c.moved.Store(peer.ID, address)

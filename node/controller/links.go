@@ -16,6 +16,7 @@ import (
 
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/api/warren/v1/warrenv1connect"
+	"warren/internal/rpc"
 	"warren/mesh/identity"
 	"warren/node/client"
 	"warren/node/fault"
@@ -117,7 +118,7 @@ func (l *Links) Reconnect() {
 
 // Member is the service of one controller for members, on the connection that all share.
 func (l *Links) Member(id identity.NodeID) warrenv1connect.ControllerServiceClient {
-	return warrenv1connect.NewControllerServiceClient(&http.Client{Transport: l.To(id)}, URL, client.Uncompressed()...)
+	return warrenv1connect.NewControllerServiceClient(rpc.Client(&http.Client{Transport: l.To(id)}, URL, client.Uncompressed()...))
 }
 
 // RoundTrip sends a request to the controller whose NodeID is its host.

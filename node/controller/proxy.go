@@ -12,9 +12,9 @@ import (
 	"slices"
 	"strings"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
-	"warren/fleet"
+	"warren/internal/rpc"
 	"warren/node/fault"
 )
 
@@ -46,7 +46,7 @@ func Proxy(send func(*http.Request) (*http.Response, error)) http.Handler {
 // screen passes on an answer's content alone. It may reach a browser as the console's
 // own, where no controller is to set cookies or send anybody elsewhere.
 func screen(res *http.Response) error {
-	if res.Header.Get(fleet.HintHeader) != "" {
+	if res.Header.Get(rpc.HintHeader) != "" {
 		return refusalIn(res)
 	}
 	maps.DeleteFunc(res.Header, func(name string, _ []string) bool {
@@ -55,7 +55,7 @@ func screen(res *http.Response) error {
 	return nil
 }
 
-// refusalIn reads an error that fleet.Refuse or Refuse made.
+// refusalIn reads an error that rpc.Refuse or Refuse made.
 func refusalIn(res *http.Response) error {
 	const longest = 1 << 20
 	said := struct {
@@ -65,7 +65,7 @@ func refusalIn(res *http.Response) error {
 	if err := json.NewDecoder(io.LimitReader(res.Body, longest)).Decode(&said); err != nil {
 		return errors.New(res.Status)
 	}
-	return fleet.Refuse(said.Code, res.Header.Get(fleet.HintHeader), "%s", said.Message+said.Error)
+	return rpc.Refuse(said.Code, res.Header.Get(rpc.HintHeader), "%s", said.Message+said.Error)
 }
 
 // Refuse answers with err in the form that the caller reads: Connect's, or that of
@@ -77,7 +77,7 @@ func Refuse(w http.ResponseWriter, r *http.Request, err error) {
 	}
 	// A Connect path ends with a service and a procedure, and may have a prefix such as /peer/notify.
 	if service := path.Base(path.Dir(r.URL.Path)); strings.HasPrefix(service, "warren.") {
-		_ = connect.NewErrorWriter().Write(w, r, fault.Wire(f))
+		rpc.WriteError(w, r, fault.Wire(f))
 		return
 	}
 	status, kind := http.StatusServiceUnavailable, "unavailable"

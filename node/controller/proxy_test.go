@@ -5,11 +5,11 @@ import (
 	"net/http/httptest"
 	"testing"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/api/warren/fleet/v1/fleetv1connect"
-	"warren/fleet"
+	"warren/internal/rpc"
 	"warren/node/fault"
 )
 
@@ -39,9 +39,9 @@ func TestControllersDoNotSteerBrowsers(t *testing.T) {
 
 func TestRefusalsKeepTheirHint(t *testing.T) {
 	proxy := Proxy(answeredBy(func(w http.ResponseWriter, r *http.Request) {
-		_ = connect.NewErrorWriter().Write(w, r, fleet.Refuse(connect.CodeNotFound, "another", "no such thing"))
+		rpc.WriteError(w, r, rpc.Refuse(connect.CodeNotFound, "another", "no such thing"))
 	}))
-	client := fleetv1connect.NewDeliveryServiceClient(&http.Client{Transport: answeredBy(proxy.ServeHTTP)}, URL)
+	client := fleetv1connect.NewDeliveryServiceClient(rpc.Client(&http.Client{Transport: answeredBy(proxy.ServeHTTP)}, URL))
 	_, err := client.Deliver(t.Context(), &fleetv1.Batch{})
 	if f := fault.Of(err); f == nil || f.Kind != fault.NotFound || f.Message != "no such thing" || f.Hint != "another" {
 		t.Errorf("%#v", f)

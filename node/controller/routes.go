@@ -4,10 +4,9 @@ import (
 	"net/http"
 	"slices"
 
-	"connectrpc.com/connect"
-
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/fleet"
+	"warren/internal/rpc"
 	"warren/node/fault"
 	"warren/node/peertls"
 )
@@ -58,7 +57,7 @@ func Granted(c Caller) (admitted, unfiltered bool) {
 
 func (c *Controller) route(guard func(Access, http.Handler) http.Handler) http.Handler {
 	mux := http.NewServeMux()
-	path, deliveries := fleetv1connect.NewDeliveryServiceHandler(delivery{c}, BulkOptions()...)
+	path, deliveries := rpc.Service(fleetv1connect.RegisterDeliveryServiceHandler).Handler(delivery{c}, BulkOptions()...)
 	for _, r := range append(c.cfg.Routes(), Route{path, Members, deliveries}) {
 		mux.Handle(r.Path, guard(r.Access, r.Handler))
 	}
@@ -66,13 +65,13 @@ func (c *Controller) route(guard func(Access, http.Handler) http.Handler) http.H
 }
 
 // Options are for a service of a controller that takes short questions.
-func Options() []connect.HandlerOption {
-	return []connect.HandlerOption{connect.WithInterceptors(fault.Interceptor()), connect.WithReadMaxBytes(64 << 10)}
+func Options() []rpc.Option {
+	return []rpc.Option{fault.Conversion(), rpc.ReadLimit(64 << 10)}
 }
 
 // BulkOptions are for a service that takes and gives large messages that are compressed already.
-func BulkOptions() []connect.HandlerOption {
-	return []connect.HandlerOption{connect.WithInterceptors(fault.Interceptor()), connect.WithReadMaxBytes(maxBatch), connect.WithCompressMinBytes(maxBatch)}
+func BulkOptions() []rpc.Option {
+	return []rpc.Option{fault.Conversion(), rpc.ReadLimit(maxBatch), rpc.CompressFrom(maxBatch)}
 }
 
 // ServeHTTP answers members on the node port.

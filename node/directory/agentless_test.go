@@ -10,6 +10,7 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/fleet"
+	"warren/internal/rpc"
 	"warren/node/caller"
 	"warren/node/directory"
 	"warren/node/fault"
@@ -46,7 +47,7 @@ func TestDevicesWithoutAnAgentAreInTheSameList(t *testing.T) {
 	t.Parallel()
 	w := hosttest.New(t)
 	w.MemberAt("till", "device", "paris")
-	_, w.Controller = fleetv1connect.NewCatalogServiceHandler(fakeCatalogue{})
+	_, w.Controller = rpc.Service(fleetv1connect.RegisterCatalogServiceHandler).Handler(fakeCatalogue{})
 	x, ctx := w.Host.Devices, caller.As(t.Context(), hosttest.Technician)
 	for _, c := range []struct {
 		req          *fleetv1.SearchRequest
@@ -77,7 +78,7 @@ func TestWithoutAControllerTheyAreNeverOnline(t *testing.T) {
 	if r, err := w.Host.Devices.SearchAll(ctx, req); len(r.GetHits()) > 0 || !strings.Contains(r.GetNoAgentless(), "are not listed") {
 		t.Errorf("before any has answered: %v, %v", r, err)
 	}
-	_, w.Controller = fleetv1connect.NewCatalogServiceHandler(fakeCatalogue{})
+	_, w.Controller = rpc.Service(fleetv1connect.RegisterCatalogServiceHandler).Handler(fakeCatalogue{})
 	w.Restart()
 	if r, err := w.Host.Devices.SearchAll(ctx, req); len(r.GetHits()) != 1 || !r.GetHits()[0].GetRecord().GetOnline() || r.GetNoAgentless() != "" {
 		t.Fatalf("while one answers: %v, %v", r, err)

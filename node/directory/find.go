@@ -5,10 +5,9 @@ import (
 	"strconv"
 	"strings"
 
-	"connectrpc.com/connect"
-
 	"warren/consensus/trust"
 	"warren/fleet/search"
+	"warren/internal/rpc"
 	"warren/mesh/identity"
 	"warren/node/caller"
 	"warren/node/documents"
@@ -25,7 +24,7 @@ type Devices struct {
 	Peers     *presence.Tracker
 	Documents *documents.Client
 	// Controllers has the catalogue.
-	Controllers connect.HTTPClient
+	Controllers rpc.HTTPClient
 
 	mirrors mirrors
 }

@@ -13,6 +13,7 @@ import (
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/fleet"
 	"warren/fleet/search"
+	"warren/internal/rpc"
 	"warren/node/caller"
 	"warren/node/directory"
 	"warren/node/fault"
@@ -63,7 +64,7 @@ func withSensors(t *testing.T, labels ...string) (*hosttest.World, *fakeBroker, 
 	w.WithDocuments(fleet.SearchDocument, "down")
 	mux := http.NewServeMux()
 	mux.Handle("/", w.Controller)
-	mux.Handle(fleetv1connect.NewCatalogServiceHandler(b))
+	mux.Handle(rpc.Service(fleetv1connect.RegisterCatalogServiceHandler).Handler(b))
 	w.Controller = mux
 	return w, b, caller.As(t.Context(), hosttest.Technician)
 }

@@ -5,7 +5,6 @@ import (
 	"log/slog"
 	"time"
 
-	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 
 	fleetv1 "warren/api/warren/fleet/v1"
@@ -13,6 +12,7 @@ import (
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/document"
 	"warren/consensus/trust"
+	"warren/internal/rpc"
 	"warren/node/caller"
 	"warren/node/client"
 	"warren/node/controller"
@@ -26,7 +26,7 @@ import (
 type Client struct {
 	Caller      caller.Keys
 	View        *view.Cache
-	Controllers connect.HTTPClient
+	Controllers rpc.HTTPClient
 	Proposer    proposer.Proposer
 	Log         *slog.Logger
 }

@@ -13,7 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 	"google.golang.org/protobuf/proto"
 
 	fleetv1 "warren/api/warren/fleet/v1"
@@ -23,6 +23,7 @@ import (
 	"warren/consensus/state"
 	"warren/consensus/state/statetest"
 	"warren/fleet"
+	"warren/internal/rpc"
 	"warren/node/documents"
 	"warren/node/fault"
 	"warren/node/problem"
@@ -170,8 +171,8 @@ func TestReadersSeeTheirScope(t *testing.T) {
 		Machines: []*fleetv1.Machine{{Id: "till", Site: "Bern"}, {Id: "vault", Tags: []string{"bank"}}},
 		Readers:  []*fleetv1.Reader{{Node: "hq", Name: "owner", Admin: true, All: true}, {Node: "laptop", Name: "ann", Machines: []string{"till"}}},
 	})
-	_, handler := fleetv1connect.NewDocumentStoreServiceHandler(
-		documents.Service{Keeper: documents.New(c.config(0)), Roster: func() *fleet.Roster { return roster }}, connect.WithInterceptors(fault.Interceptor()))
+	_, handler := rpc.Service(fleetv1connect.RegisterDocumentStoreServiceHandler).Handler(
+		documents.Service{Keeper: documents.New(c.config(0)), Roster: func() *fleet.Roster { return roster }}, fault.Conversion())
 	server := httptest.NewServer(handler)
 	defer server.Close()
 	for _, tc := range []struct{ caller, kind, want string }{
@@ -185,7 +186,7 @@ func TestReadersSeeTheirScope(t *testing.T) {
 	} {
 		ctx, call := connect.NewClientContext(t.Context())
 		call.RequestHeader().Set(fleet.CallerHeader, tc.caller)
-		r, err := fleetv1connect.NewDocumentStoreServiceClient(server.Client(), server.URL).Read(ctx, &fleetv1.ReadDocumentsRequest{Kind: tc.kind})
+		r, err := fleetv1connect.NewDocumentStoreServiceClient(rpc.Client(server.Client(), server.URL)).Read(ctx, &fleetv1.ReadDocumentsRequest{Kind: tc.kind})
 		got := ""
 		if err != nil {
 			got = fault.KindOf(err).String()

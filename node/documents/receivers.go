@@ -17,6 +17,7 @@ import (
 	"warren/consensus/document"
 	"warren/fleet"
 	"warren/fleet/receivers"
+	"warren/internal/rpc"
 	"warren/node/client"
 	"warren/node/controller"
 	"warren/node/fault"
@@ -132,7 +133,7 @@ func (c *Client) PutReceivers(ctx context.Context, text []byte, ifRevision *uint
 		return nil, fault.New(fault.Invalid, "receivers can have the keys desk and tickets once every controller has the help desk, but %s", fault.RunOlder(older)).
 			Because("early").Try("upgrade the controllers")
 	}
-	checked, err := client.NewChecker(c.Controllers, controller.URL, client.Options()...).Check(ctx, fleet.ReceiversDocument, text)
+	checked, err := client.NewChecker(rpc.Client(c.Controllers, controller.URL, client.Options()...)).Check(ctx, fleet.ReceiversDocument, text)
 	if err != nil {
 		return nil, c.Refused(err)
 	}

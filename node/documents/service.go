@@ -5,12 +5,12 @@ import (
 	"slices"
 	"time"
 
-	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/consensus/document"
 	"warren/fleet"
+	"warren/internal/rpc"
 	"warren/node/fault"
 )
 
@@ -25,11 +25,8 @@ type Service struct {
 
 // Read implements DocumentStoreService.
 func (s Service) Read(ctx context.Context, req *fleetv1.ReadDocumentsRequest) (*fleetv1.ReadDocumentsResponse, error) {
-	var scope fleet.Scope
 	roster := s.Roster()
-	if call, ok := connect.CallInfoForHandlerContext(ctx); ok {
-		scope = roster.Scope(call.RequestHeader())
-	}
+	scope := roster.Scope(rpc.RequestHeader(ctx))
 	own := req.GetKind() == document.KeyProtection && scope.Name != "" && req.GetName() == scope.Name // to write the next
 	if err := mayRead(scope, req.GetKind()); err != nil && !own {
 		return nil, err

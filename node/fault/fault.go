@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 )
 
 // Kind says what an error means to whoever asked. Its number is the exit code.

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 	"github.com/hashicorp/raft" //nolint:depguard // its errors, as they are
 	"github.com/pion/dtls/v3"   //nolint:depguard // its errors, as they are
 	"github.com/pion/ice/v4"    //nolint:depguard // its errors, as they are
@@ -69,7 +69,7 @@ func TestLibrariesAreNotQuoted(t *testing.T) {
 	}{
 		"deadline":          {context.DeadlineExceeded, fault.Unavailable},
 		"canceled":          {context.Canceled, fault.Unavailable},
-		"connect, deadline": {connect.NewError(connect.CodeDeadlineExceeded, context.DeadlineExceeded), fault.Unavailable},
+		"connect, deadline": {connect.NewError(connect.CodeDeadlineExceeded, "context deadline exceeded").WithCause(context.DeadlineExceeded), fault.Unavailable},
 		"net, refused":      {refused, fault.Unavailable},
 		"net, no socket":    {noSocket, fault.Unavailable},
 		"net, late":         {late, fault.Unavailable},

@@ -8,11 +8,12 @@ import (
 	"strings"
 	"unicode"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
+	"connectrpc.com/connect/v2/connectproto"
 	"google.golang.org/protobuf/proto"
 
 	warrenv1 "warren/api/warren/v1"
-	"warren/fleet"
+	"warren/internal/rpc"
 )
 
 // Wire gives err the form in which it crosses the API: a *connect.Error with
@@ -23,13 +24,12 @@ func Wire(err error) error {
 		return nil
 	}
 	f := Of(err)
-	out := connect.NewError(code(f.Kind), errors.New(valid(f.Error())))
-	detail, derr := connect.NewErrorDetail(f.detail())
+	out := connect.NewError(code(f.Kind), valid(f.Error()))
+	detail, derr := connectproto.NewErrorDetail(f.detail())
 	if derr != nil {
 		return errors.Join(out, derr)
 	}
-	out.AddDetail(detail)
-	return out
+	return out.WithDetail(detail)
 }
 
 func (e *Error) detail() *warrenv1.Fault {
@@ -87,7 +87,7 @@ func FromWire(err error) error {
 // broke tells whether c says that the connection ended under a call.
 func broke(c *connect.Error) bool {
 	var f *Error
-	if connect.IsWireError(c) || errors.As(c, &f) || errors.Is(c, context.Canceled) || errors.Is(c, context.DeadlineExceeded) {
+	if c.IsRemote() || errors.As(c, &f) || errors.Is(c, context.Canceled) || errors.Is(c, context.DeadlineExceeded) {
 		return false
 	}
 	var op *net.OpError
@@ -106,11 +106,11 @@ func (e *Error) readWire(c *connect.Error) {
 		e.Message = strings.Replace(e.Message, c.Error(), "the connection broke off", 1)
 		return
 	}
-	e.Kind, e.Hint = kind(c.Code()), c.Meta().Get(fleet.HintHeader)
+	e.Kind, e.Hint = kind(c.Code()), rpc.Hint(c)
 	// The code's word is for programs; the kind says the same.
 	e.Message = strings.Replace(e.Message, c.Error(), first(c.Message(), e.Kind.String()), 1)
 	for _, d := range c.Details() {
-		v, err := d.Value()
+		v, err := connectproto.UnmarshalErrorDetail(d)
 		if err != nil {
 			continue
 		}
@@ -157,32 +157,12 @@ func kind(c connect.Code) Kind {
 	return Internal
 }
 
-// Interceptor puts every error that a Connect handler returns through Wire and
-// every error a unary client gets through FromWire. A streaming client's
-// errors need no conversion: Of, Format and ExitCode read them as they are.
-func Interceptor() connect.Interceptor { return interceptor{} }
-
-type interceptor struct{}
-
-func (interceptor) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
-	return func(ctx context.Context, req connect.AnyRequest) (connect.AnyResponse, error) {
-		res, err := next(ctx, req)
-		if err == nil {
-			return res, nil
-		}
-		if req.Spec().IsClient {
-			return nil, FromWire(err)
-		}
-		return nil, Wire(err)
-	}
-}
-
-func (interceptor) WrapStreamingClient(next connect.StreamingClientFunc) connect.StreamingClientFunc {
-	return next
-}
-
-func (interceptor) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.StreamingHandlerFunc {
-	return func(ctx context.Context, conn connect.StreamingHandlerConn) error {
-		return Wire(next(ctx, conn))
-	}
+// Conversion puts every error that a handler returns through Wire, and every
+// error that a unary call gets through FromWire. A streaming client's errors
+// need no conversion: Of, Format and ExitCode read them as they are.
+func Conversion() rpc.Option {
+	return rpc.Options(
+		rpc.InterceptHandlers(func(_ context.Context, _ string, next func() error) error { return Wire(next()) }),
+		rpc.InterceptCalls(func(_ context.Context, _ string, next func() error) error { return FromWire(next()) }),
+	)
 }

@@ -8,11 +8,13 @@ import (
 	"net/http/httptest"
 	"testing"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
+	"connectrpc.com/connect/v2/connecthttp"
 	"github.com/google/go-cmp/cmp"
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/api/warren/v1/warrenv1connect"
+	"warren/internal/rpc"
 )
 
 type refusing struct {
@@ -24,7 +26,7 @@ func (r refusing) Status(context.Context, *warrenv1.StatusRequest) (*warrenv1.St
 	return nil, r.err
 }
 
-func (r refusing) Ping(context.Context, *warrenv1.PingRequest, *connect.ServerStream[warrenv1.PingResponse]) error {
+func (r refusing) Ping(context.Context, *warrenv1.PingRequest, warrenv1connect.NodeServicePingServerStream) error {
 	return r.err
 }
 
@@ -33,15 +35,16 @@ func (r refusing) Ping(context.Context, *warrenv1.PingRequest, *connect.ServerSt
 func overAPI(t *testing.T, err error) map[string]error {
 	t.Helper()
 	mux := http.NewServeMux()
-	mux.Handle(warrenv1connect.NewNodeServiceHandler(refusing{err: err}, connect.WithInterceptors(Interceptor())))
+	mux.Handle(rpc.Service(warrenv1connect.RegisterNodeServiceHandler).Handler(refusing{err: err}, Conversion()))
 	server := httptest.NewServer(mux)
 	t.Cleanup(server.Close)
 	out := map[string]error{}
-	for name, opt := range map[string]connect.ClientOption{"connect": connect.WithClientOptions(), "grpcweb": connect.WithGRPCWeb()} {
-		client := warrenv1connect.NewNodeServiceClient(server.Client(), server.URL, opt, connect.WithInterceptors(Interceptor()))
+	grpcWeb := connecthttp.NewTransport(server.Client(), server.URL, connecthttp.WithGRPCWeb())
+	for name, way := range map[string]*connect.Client{"connect": rpc.Client(server.Client(), server.URL, Conversion()), "grpcweb": connect.NewClient(grpcWeb)} {
+		client := warrenv1connect.NewNodeServiceClient(way)
 		_, err := client.Status(t.Context(), &warrenv1.StatusRequest{})
 		out[name+" unary"] = err
-		stream, err := client.Ping(t.Context(), &warrenv1.PingRequest{})
+		stream, err := rpc.Open(client.Ping(t.Context(), &warrenv1.PingRequest{}))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -72,7 +75,7 @@ func TestFaultsSurviveTheAPI(t *testing.T) {
 			New(Denied, "Zugriff für \xff verweigert").Try("frag die Chefin: …"),
 			seen{Denied, "Zugriff für \ufffd verweigert", "frag die Chefin: …", ""},
 		},
-		"unmapped": {connect.NewError(connect.CodeUnauthenticated, errors.New("who are you")), seen{Denied, "who are you", "", ""}},
+		"unmapped": {connect.NewError(connect.CodeUnauthenticated, "who are you"), seen{Denied, "who are you", "", ""}},
 	}
 	for k := Internal; k <= Unavailable; k++ {
 		tests[k.String()] = struct {
@@ -135,7 +138,7 @@ func TestAnErrorMayCrossTwice(t *testing.T) {
 
 func TestTransportErrorsAreUnavailable(t *testing.T) {
 	t.Parallel()
-	client := warrenv1connect.NewNodeServiceClient(http.DefaultClient, "http://127.0.0.1:1", connect.WithInterceptors(Interceptor()))
+	client := warrenv1connect.NewNodeServiceClient(rpc.Client(http.DefaultClient, "http://127.0.0.1:1", Conversion()))
 	_, err := client.Status(t.Context(), &warrenv1.StatusRequest{})
 	if KindOf(err) != Unavailable {
 		t.Errorf("nobody listens: %v (%v), want unavailable", err, KindOf(err))
@@ -157,7 +160,7 @@ func TestEveryCodeHasAKind(t *testing.T) {
 		connect.CodeUnauthenticated: Denied,
 	}
 	for c, k := range want {
-		err := connect.NewError(c, errors.New("x"))
+		err := connect.NewError(c, "x")
 		if got := KindOf(err); got != k {
 			t.Errorf("%v is %v, want %v", c, got, k)
 		}
@@ -204,7 +207,7 @@ func TestAConnectionThatBreaksOff(t *testing.T) {
 				}
 				server.Start()
 				defer server.Close()
-				node := warrenv1connect.NewNodeServiceClient(client, server.URL, connect.WithInterceptors(Interceptor()))
+				node := warrenv1connect.NewNodeServiceClient(rpc.Client(client, server.URL, Conversion()))
 				if name == "before a word" {
 					_, err := node.Status(t.Context(), &warrenv1.StatusRequest{})
 					want := "warren: the connection broke off before the answer came; try: check whether it took effect, then again if needed"
@@ -212,7 +215,7 @@ func TestAConnectionThatBreaksOff(t *testing.T) {
 						t.Errorf("unary: %q, exit %d", got, ExitCode(err))
 					}
 				}
-				stream, err := node.Ping(t.Context(), &warrenv1.PingRequest{})
+				stream, err := rpc.Open(node.Ping(t.Context(), &warrenv1.PingRequest{}))
 				if err == nil {
 					for stream.Receive() {
 						t.Error("a message came")

@@ -4,8 +4,7 @@ import (
 	"context"
 	"net/http"
 
-	"connectrpc.com/connect"
-
+	"warren/internal/rpc"
 	"warren/node/fault"
 )
 
@@ -23,7 +22,7 @@ type Route struct {
 	Limited bool
 }
 
-// Service is the route for what a generated New...Handler gives.
+// Service is the route for a path and a handler from package rpc.
 func Service(path string, h http.Handler) Route { return Route{Path: path, Handler: h} }
 
 // compressFrom is the size from which a message to another machine is
@@ -35,10 +34,10 @@ const MaxPeerMessage = 128 << 10
 
 // PeerOptions are for a service that answers other machines, with messages of at most
 // limit bytes.
-func PeerOptions(limit int) []connect.HandlerOption {
-	return []connect.HandlerOption{
-		connect.WithInterceptors(fault.Interceptor()), connect.WithReadMaxBytes(limit),
-		connect.WithCompressMinBytes(compressFrom),
+func PeerOptions(limit int) []rpc.Option {
+	return []rpc.Option{
+		fault.Conversion(), rpc.ReadLimit(limit),
+		rpc.CompressFrom(compressFrom),
 	}
 }
 
@@ -46,7 +45,7 @@ func PeerOptions(limit int) []connect.HandlerOption {
 // them, but for Route.Anybody; what more they may do is for the handler to decide, by package caller.
 type Local struct {
 	// Options are for every local service.
-	Options []connect.HandlerOption
+	Options []rpc.Option
 	// Joined is nil while the features run, and else says why they do not.
 	Joined func() error
 	// Guard calls serve if the node answers to the caller, and logs the error.

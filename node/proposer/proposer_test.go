@@ -15,7 +15,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 
 	warrenv1 "warren/api/warren/v1"
@@ -25,6 +24,7 @@ import (
 	"warren/consensus/store"
 	"warren/consensus/store/storetest"
 	"warren/internal/porttest"
+	"warren/internal/rpc"
 	"warren/internal/waittest"
 	"warren/mesh/identity"
 	"warren/node/fault"
@@ -132,7 +132,7 @@ func serve(t *testing.T, c *controller) *controller {
 	var wg sync.WaitGroup
 	wg.Go(func() { _ = l.Run(ctx, socket) })
 	mux := http.NewServeMux()
-	mux.Handle(warrenv1connect.NewControllerServiceHandler(c, connect.WithInterceptors(fault.Interceptor())))
+	mux.Handle(rpc.Service(warrenv1connect.RegisterControllerServiceHandler).Handler(c, fault.Conversion()))
 	wg.Go(func() {
 		_ = peertls.Serve(ctx, peertls.Server(mux, peertls.PeerContext), remembered{l.Protocol(peertls.Node), c})
 	})

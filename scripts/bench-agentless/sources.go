@@ -11,8 +11,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	agentlessv1 "warren/api/warren/agentless/v1"
-	"warren/api/warren/agentless/v1/agentlessv1connect"
-	"warren/node/client"
 	"warren/node/fault"
 )
 
@@ -71,7 +69,7 @@ func (b *bench) add(ctx context.Context, s *agentlessv1.Source, every time.Durat
 	}
 	return slowly(ctx, func() error {
 		// On a busy machine an attempt can succeed without saying so.
-		if _, err := client.Service(b.admin, agentlessv1connect.NewSourceServiceClient).Save(ctx, request); err != nil && fault.KindOf(err) != fault.Conflict {
+		if _, err := b.admin.Sources.Save(ctx, request); err != nil && fault.KindOf(err) != fault.Conflict {
 			return fmt.Errorf("add the source %s: %w", s.GetName(), err)
 		}
 		return nil

@@ -11,6 +11,7 @@ import (
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/fleet"
 	"warren/fleet/series"
+	"warren/internal/rpc"
 	"warren/internal/telemetrytest"
 	"warren/scripts/benchmesh"
 )
@@ -56,7 +57,7 @@ func withPrepared(ctx context.Context, name, program string, prepare func(dir st
 		return err
 	}
 	defer s.Kill()
-	s.deliveries = fleetv1connect.NewDeliveryServiceClient(s, s.URL)
+	s.deliveries = fleetv1connect.NewDeliveryServiceClient(rpc.Client(s, s.URL))
 	return use(ctx, s)
 }
 
@@ -80,7 +81,7 @@ func (s *subject) announce(ctx context.Context, devices int, presence fleetv1.Pr
 		m.Presence = presence
 		roster.Machines = append(roster.Machines, m)
 	}
-	_, err := fleetv1connect.NewRosterServiceClient(s, s.URL).Apply(ctx, roster)
+	_, err := fleetv1connect.NewRosterServiceClient(rpc.Client(s, s.URL)).Apply(ctx, roster)
 	return err
 }
 

@@ -12,13 +12,13 @@ import (
 	"path/filepath"
 	"time"
 
-	"connectrpc.com/connect"
 	"golang.org/x/sync/errgroup"
 
 	jobv1 "warren/api/warren/job/v1"
 	"warren/api/warren/job/v1/jobv1connect"
 	"warren/feature/jobs/direct"
 	"warren/fleet/job"
+	"warren/internal/rpc"
 	"warren/mesh/identity"
 	"warren/node/client"
 	"warren/node/peertls"
@@ -35,7 +35,7 @@ type simulatedDevice struct {
 	address string
 }
 
-func (d *simulatedDevice) Submit(ctx context.Context, req *jobv1.SubmitRequest, out *connect.ServerStream[jobv1.RunUpdate]) error {
+func (d *simulatedDevice) Submit(ctx context.Context, req *jobv1.SubmitRequest, out jobv1connect.RunnerServiceSubmitServerStream) error {
 	accepted, err := d.plan.Accept(req.GetAssignment())
 	if err != nil || !accepted.MayFollow(req.GetFollowProof(), d.plan.Self.ID) {
 		return fmt.Errorf("the job is refused: %w", err)
@@ -95,7 +95,7 @@ func onSimulatedDevices(ctx context.Context, r *run, out *report) error {
 			Authorise: func(ed25519.PublicKey, string) error { return nil },
 		}}
 		mux := http.NewServeMux()
-		mux.Handle(jobv1connect.NewRunnerServiceHandler(devices[id]))
+		mux.Handle(rpc.Service(jobv1connect.RegisterRunnerServiceHandler).Handler(devices[id]))
 		running.Go(func() error { return peertls.Serve(ctx, peertls.Server(mux, nil), listener) })
 		req.Targets = append(req.Targets, direct.Target{Node: id, Name: fmt.Sprint("device-", i)})
 	}

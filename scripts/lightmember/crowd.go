@@ -15,6 +15,7 @@ import (
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/invite"
 	"warren/internal/retry"
+	"warren/internal/rpc"
 	"warren/mesh/identity"
 	"warren/node/client"
 	"warren/node/enrol"
@@ -99,7 +100,7 @@ func (c *Crowd) CatchUp(link string, _ *struct{}) error {
 	defer server.Close()
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	stream, err := server.Follow(ctx, &warrenv1.FollowRequest{Mesh: parsed.Mesh[:], Format: view.Format})
+	stream, err := rpc.Open(server.Follow(ctx, &warrenv1.FollowRequest{Mesh: parsed.Mesh[:], Format: view.Format}))
 	if err != nil {
 		return err
 	}

@@ -15,6 +15,7 @@ import (
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/internal/retry"
+	"warren/internal/rpc"
 	"warren/mesh/identity"
 	"warren/node/controller"
 	"warren/node/peertls"
@@ -204,7 +205,7 @@ func (m *member) state(home identity.NodeID) error {
 }
 
 func (m *member) attend(ctx context.Context, id identity.NodeID) error {
-	stream, err := m.links.Member(id).Attend(ctx, &warrenv1.AttendRequest{})
+	stream, err := rpc.Open(m.links.Member(id).Attend(ctx, &warrenv1.AttendRequest{}))
 	if err != nil {
 		return err
 	}
@@ -231,7 +232,7 @@ func (m *member) follow(ctx context.Context, id identity.NodeID) error {
 			Entries: h.entries, Head: h.head[:], Changes: h.changes, LastChange: h.lastChange[:], Policy: h.policy[:],
 		}
 	})
-	stream, err := m.links.Member(id).Follow(ctx, req)
+	stream, err := rpc.Open(m.links.Member(id).Follow(ctx, req))
 	if err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"warren/api/warren/agentless/v1/agentlessv1connect"
 	"warren/feature/agentless/sources"
 	"warren/fleet"
+	"warren/internal/rpc"
 	"warren/node/caller"
 	"warren/node/controller"
 	"warren/node/directory"
@@ -47,13 +48,13 @@ func (d *Discovery) Feature() host.Feature {
 			d.machine, d.caller, d.devices, d.peers, d.controllers, d.outbox = h.Machine, h.Caller, h.Devices, h.Peers, h.Controllers, h.Outbox
 		},
 		Local: func(l host.Local) []host.Route {
-			return []host.Route{host.Service(agentlessv1connect.NewDiscoveryServiceHandler(service{host.WhenJoined(l, d)}, l.Options...))}
+			return []host.Route{host.Service(rpc.Service(agentlessv1connect.RegisterDiscoveryServiceHandler).Handler(service{host.WhenJoined(l, d)}, l.Options...))}
 		},
 		Peer: func() []host.Route {
-			return []host.Route{host.Service(agentlessv1connect.NewSweepServiceHandler(keeper{d}, host.PeerOptions(host.MaxPeerMessage)...))}
+			return []host.Route{host.Service(rpc.Service(agentlessv1connect.RegisterSweepServiceHandler).Handler(keeper{d}, host.PeerOptions(host.MaxPeerMessage)...))}
 		},
 		Controller: func() []controller.Route {
-			path, handler := agentlessv1connect.NewSweepServiceHandler(relay{d}, controller.Options()...)
+			path, handler := rpc.Service(agentlessv1connect.RegisterSweepServiceHandler).Handler(relay{d}, controller.Options()...)
 			return []controller.Route{{Path: path, Access: controller.Admins, Handler: handler}}
 		},
 	}

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 	"google.golang.org/protobuf/proto"
 
 	agentlessv1 "warren/api/warren/agentless/v1"

@@ -21,6 +21,7 @@ import (
 	"warren/feature/agentless/signed"
 	"warren/feature/agentless/sources"
 	"warren/fleet"
+	"warren/internal/rpc"
 	"warren/node/caller"
 	"warren/node/fault"
 	"warren/node/host/hosttest"
@@ -47,8 +48,8 @@ func newRig(t *testing.T) *rig {
 	r.world.MemberAt("gw", "gateway", "Paris")
 	r.route("Paris", "192.168.1.0/24", "198.18.0.0/24")
 	mux := http.NewServeMux()
-	mux.Handle(fleetv1connect.NewCatalogServiceHandler(r))
-	mux.Handle(agentlessv1connect.NewSweepServiceHandler(r))
+	mux.Handle(rpc.Service(fleetv1connect.RegisterCatalogServiceHandler).Handler(r))
+	mux.Handle(rpc.Service(agentlessv1connect.RegisterSweepServiceHandler).Handler(r))
 	r.world.Controller, r.world.Host.Outbox = mux, r
 	r.open()
 	r.lan = []*agentlessv1.Host{

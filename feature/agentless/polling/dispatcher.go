@@ -8,11 +8,11 @@ import (
 	"sync"
 	"time"
 
-	"connectrpc.com/connect"
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/protobuf/proto"
 
 	agentlessv1 "warren/api/warren/agentless/v1"
+	"warren/api/warren/agentless/v1/agentlessv1connect"
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/consensus/document"
 	"warren/consensus/trust"
@@ -155,7 +155,7 @@ func (d *dispatcher) cannotPoll(id identity.NodeID) string {
 }
 
 // Follow implements AssignmentService.
-func (d *dispatcher) Follow(ctx context.Context, req *agentlessv1.FollowRequest, stream *connect.ServerStream[agentlessv1.Assignment]) error {
+func (d *dispatcher) Follow(ctx context.Context, req *agentlessv1.FollowRequest, stream agentlessv1connect.AssignmentServiceFollowServerStream) error {
 	from, _ := peertls.PeerFrom(ctx)
 	d.count(from.ID, 1)
 	defer d.count(from.ID, -1)

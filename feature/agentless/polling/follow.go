@@ -8,6 +8,7 @@ import (
 	agentlessv1 "warren/api/warren/agentless/v1"
 	"warren/api/warren/agentless/v1/agentlessv1connect"
 	"warren/internal/retry"
+	"warren/internal/rpc"
 	"warren/mesh/identity"
 	"warren/node/controller"
 	"warren/node/fault"
@@ -55,7 +56,7 @@ func (p *Poller) fetch(ctx context.Context, id identity.NodeID, goOn func() bool
 		req.Held[key] = e.position()
 	}
 	way := &http.Client{Transport: p.controllers.To(id)}
-	stream, err := controller.Client(way, agentlessv1connect.NewAssignmentServiceClient).Follow(ctx, req)
+	stream, err := rpc.Open(controller.Client(way, agentlessv1connect.NewAssignmentServiceClient).Follow(ctx, req))
 	if err != nil {
 		return err
 	}

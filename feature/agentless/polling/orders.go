@@ -23,9 +23,9 @@ func (p *Poller) Carry(ctx context.Context, use func(job.Program) error) error {
 		if err != nil {
 			return nil, err
 		}
-		defer func() { _, _ = stream.CloseRequest(), stream.CloseResponse() }() // use has the error that counts
+		defer stream.Close() // use has the error that counts
 		// The transport does not look at ctx while it waits for the next message to send.
-		defer context.AfterFunc(ctx, func() { _ = stream.CloseRequest() })()
+		defer context.AfterFunc(ctx, func() { _ = stream.CloseSend() })()
 		return nil, use(stream)
 	})
 	return err

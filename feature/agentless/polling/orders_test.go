@@ -8,16 +8,15 @@ import (
 	"testing"
 	"time"
 
-	"connectrpc.com/connect"
-
 	agentlessv1 "warren/api/warren/agentless/v1"
+	"warren/api/warren/agentless/v1/agentlessv1connect"
 	"warren/fleet"
 	"warren/fleet/job"
 	"warren/node/fault"
 )
 
 // Carry answers each message with no steps.
-func (fakeProgram) Carry(_ context.Context, node *connect.BidiStream[agentlessv1.Orders, agentlessv1.Steps]) (err error) {
+func (fakeProgram) Carry(_ context.Context, node agentlessv1connect.ProgramServiceCarryServerStream) (err error) {
 	for err == nil {
 		if _, err = node.Receive(); err == nil {
 			err = node.Send(&agentlessv1.Steps{})

@@ -12,14 +12,13 @@ import (
 	"sync/atomic"
 	"time"
 
-	"connectrpc.com/connect"
-
 	agentlessv1 "warren/api/warren/agentless/v1"
 	"warren/api/warren/agentless/v1/agentlessv1connect"
 	"warren/consensus/trust"
 	"warren/feature/agentless/signed"
 	"warren/fleet"
 	"warren/internal/retry"
+	"warren/internal/rpc"
 	"warren/internal/wake"
 	"warren/mesh/identity"
 	"warren/node/controller"
@@ -94,7 +93,7 @@ func (p *Poller) open(h host.Host) {
 	p.leases = newLeases(m.ID)
 	p.reporter = &reporter{outbox: h.Outbox, log: p.log, queue: make(chan arrival, 16)}
 	asked := http.NewServeMux()
-	asked.Handle(agentlessv1connect.NewRecallServiceHandler(recallService{p}, connect.WithCompressMinBytes(math.MaxInt)))
+	asked.Handle(rpc.Service(agentlessv1connect.RegisterRecallServiceHandler).Handler(recallService{p}, rpc.CompressFrom(math.MaxInt)))
 	embeds := embedded.Program{Name: programName, Built: built, Dir: m.Files.Dir().Fleet(programName), Peers: asked, Log: p.log}
 	p.runner = &runner{start: embeds.Run, report: p.report, broke: p.wakeLoop, log: p.log}
 	if h.Controller != nil {
@@ -118,19 +117,19 @@ func (p *Poller) parts() ([]host.Part, error) {
 }
 
 func (p *Poller) peerRoutes() []host.Route {
-	leases := host.Service(agentlessv1connect.NewLeaseServiceHandler(leaseService{p}, host.PeerOptions(maxHeartbeat)...))
+	leases := host.Service(rpc.Service(agentlessv1connect.RegisterLeaseServiceHandler).Handler(leaseService{p}, host.PeerOptions(maxHeartbeat)...))
 	leases.Limited = true
 	return []host.Route{
 		leases,
-		host.Service(agentlessv1connect.NewNudgeServiceHandler(nudgeService{p}, host.PeerOptions(host.MaxPeerMessage)...)),
-		host.Service(agentlessv1connect.NewRelayServiceHandler(onceService{p}, host.PeerOptions(host.MaxPeerMessage)...)),
+		host.Service(rpc.Service(agentlessv1connect.RegisterNudgeServiceHandler).Handler(nudgeService{p}, host.PeerOptions(host.MaxPeerMessage)...)),
+		host.Service(rpc.Service(agentlessv1connect.RegisterRelayServiceHandler).Handler(onceService{p}, host.PeerOptions(host.MaxPeerMessage)...)),
 	}
 }
 
 func (p *Poller) controllerRoutes() []controller.Route {
-	followPath, follow := agentlessv1connect.NewAssignmentServiceHandler(p.dispatcher, controller.BulkOptions()...)
-	relayPath, relay := agentlessv1connect.NewRelayServiceHandler(relayService{p}, controller.Options()...)
-	_, profiles := agentlessv1connect.NewProgramServiceHandler(profileService{runner: p.runner}, controller.Options()...)
+	followPath, follow := rpc.Service(agentlessv1connect.RegisterAssignmentServiceHandler).Handler(p.dispatcher, controller.BulkOptions()...)
+	relayPath, relay := rpc.Service(agentlessv1connect.RegisterRelayServiceHandler).Handler(relayService{p}, controller.Options()...)
+	_, profiles := rpc.Service(agentlessv1connect.RegisterProgramServiceHandler).Handler(profileService{runner: p.runner}, controller.Options()...)
 	return []controller.Route{
 		{Path: followPath, Access: controller.Members, Handler: follow},
 		{Path: relayPath, Access: controller.People, Handler: relay},

@@ -14,6 +14,7 @@ import (
 	agentlessv1 "warren/api/warren/agentless/v1"
 	"warren/api/warren/agentless/v1/agentlessv1connect"
 	"warren/internal/retry"
+	"warren/internal/rpc"
 	"warren/internal/wake"
 	"warren/node/client"
 	"warren/node/fault"
@@ -138,7 +139,7 @@ func (r *runner) run(ctx context.Context) {
 
 // drive gives a running program its work and takes its reports, until it is not needed.
 func (r *runner) drive(ctx context.Context, way http.RoundTripper) error {
-	c := agentlessv1connect.NewProgramServiceClient(&http.Client{Transport: way}, "http://poller", client.Options()...)
+	c := agentlessv1connect.NewProgramServiceClient(rpc.Client(&http.Client{Transport: way}, "http://poller", client.Options()...))
 	running, stop := context.WithCancel(ctx)
 	defer stop()
 	g, running := errgroup.WithContext(running)
@@ -167,7 +168,7 @@ func (r *runner) drive(ctx context.Context, way http.RoundTripper) error {
 }
 
 func (r *runner) listen(ctx context.Context, c program, listening chan<- struct{}) error {
-	stream, err := c.Reports(ctx, &agentlessv1.ReportsRequest{})
+	stream, err := rpc.Open(c.Reports(ctx, &agentlessv1.ReportsRequest{}))
 	if err == nil {
 		defer stream.Close()
 		if stream.Receive() {

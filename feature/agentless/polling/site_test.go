@@ -15,7 +15,6 @@ import (
 	"testing/fstest"
 	"time"
 
-	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 
 	agentlessv1 "warren/api/warren/agentless/v1"
@@ -26,6 +25,7 @@ import (
 	"warren/consensus/trust"
 	"warren/fleet"
 	"warren/fleet/source"
+	"warren/internal/rpc"
 	"warren/mesh/identity"
 	"warren/node/controller"
 	"warren/node/host"
@@ -321,7 +321,7 @@ func (m *member) program(ctx context.Context, use func(context.Context, http.Rou
 	defer wait.Wait()
 	defer cancel()
 	socket := peertls.NewPipe()
-	_, handler := agentlessv1connect.NewProgramServiceHandler(fakeProgram{member: m, applied: make(chan *agentlessv1.Work)})
+	_, handler := rpc.Service(agentlessv1connect.RegisterProgramServiceHandler).Handler(fakeProgram{member: m, applied: make(chan *agentlessv1.Work)})
 	wait.Go(func() { _ = peertls.Serve(ctx, peertls.Server(handler, nil), socket) })
 	way := peertls.Transport(socket.Dial)
 	defer way.CloseIdleConnections()
@@ -355,7 +355,7 @@ func (fakeProgram) Act(_ context.Context, req *agentlessv1.ActRequest) (*agentle
 	return &agentlessv1.ActResponse{Done: req.GetAction() + " with " + string(req.GetTask().GetSecret())}, nil
 }
 
-func (f fakeProgram) Reports(ctx context.Context, _ *agentlessv1.ReportsRequest, stream *connect.ServerStream[agentlessv1.Report]) error {
+func (f fakeProgram) Reports(ctx context.Context, _ *agentlessv1.ReportsRequest, stream agentlessv1connect.ProgramServiceReportsServerStream) error {
 	var work *agentlessv1.Work
 	for due := map[string]time.Time{}; ; {
 		report, next, soonest := &agentlessv1.Report{}, map[string]time.Time{}, time.Time{}

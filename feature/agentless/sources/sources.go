@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 	"google.golang.org/protobuf/proto"
 
 	agentlessv1 "warren/api/warren/agentless/v1"
@@ -14,6 +14,7 @@ import (
 	"warren/consensus/document"
 	"warren/consensus/trust"
 	"warren/feature/agentless/signed"
+	"warren/internal/rpc"
 	"warren/node/caller"
 	"warren/node/controller"
 	"warren/node/directory"
@@ -41,7 +42,7 @@ func (s *Sources) Feature() host.Feature {
 			s.records = h.Records
 		},
 		Local: func(l host.Local) []host.Route {
-			return []host.Route{host.Service(agentlessv1connect.NewSourceServiceHandler(service{host.WhenJoined(l, s)}, l.Options...))}
+			return []host.Route{host.Service(rpc.Service(agentlessv1connect.RegisterSourceServiceHandler).Handler(service{host.WhenJoined(l, s)}, l.Options...))}
 		},
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"warren/api/warren/agentless/v1/agentlessv1connect"
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet"
+	"warren/internal/rpc"
 	"warren/mesh/identity"
 	"warren/node/controller"
 )
@@ -66,7 +67,7 @@ func (w *world) findLinks() {
 }
 
 func (w *world) mapFor(reader identity.NodeID) (out []string) {
-	m := must(agentlessv1connect.NewMapServiceClient(w.from(reader), controller.URL).Map(w.t.Context(), &agentlessv1.MapRequest{Site: "paris"}))
+	m := must(agentlessv1connect.NewMapServiceClient(rpc.Client(w.from(reader), controller.URL)).Map(w.t.Context(), &agentlessv1.MapRequest{Site: "paris"}))
 	names := map[string]string{}
 	for _, n := range m.GetNodes() {
 		names[n.GetId()], out = n.GetName(), append(out, fmt.Sprint(n.GetName(), " ", n.GetRole(), " ", n.GetClass()))

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
 	agentlessv1 "warren/api/warren/agentless/v1"
 	"warren/api/warren/agentless/v1/agentlessv1connect"
@@ -15,6 +15,7 @@ import (
 	"warren/consensus/document"
 	"warren/fleet"
 	"warren/fleet/series"
+	"warren/internal/rpc"
 	"warren/node/controller"
 )
 
@@ -64,7 +65,7 @@ func (w *world) has(want ...string) {
 }
 
 func (w *world) brokerStatus() *agentlessv1.SourceStatus {
-	res := must(agentlessv1connect.NewStatusServiceClient(w.from(w.Self), controller.URL).Statuses(w.t.Context(), &agentlessv1.StatusesRequest{Name: "iot"}))
+	res := must(agentlessv1connect.NewStatusServiceClient(rpc.Client(w.from(w.Self), controller.URL)).Statuses(w.t.Context(), &agentlessv1.StatusesRequest{Name: "iot"}))
 	w.same("many", res.GetMany(), true)
 	return res.GetSources()[0]
 }
@@ -220,7 +221,7 @@ func TestOnlyItsPollersRecallASource(t *testing.T) {
 		w.report("gw1", 0, quiet)
 		w.wait(time.Second)
 		recall := func(member, name string) (*agentlessv1.RecallResponse, error) {
-			return agentlessv1connect.NewRecallServiceClient(w.from(w.Node(member).ID()), controller.URL).Recall(t.Context(), &agentlessv1.RecallRequest{Source: sourceID(name)})
+			return agentlessv1connect.NewRecallServiceClient(rpc.Client(w.from(w.Node(member).ID()), controller.URL)).Recall(t.Context(), &agentlessv1.RecallRequest{Source: sourceID(name)})
 		}
 		w.same("devices", must(recall("gw1", "iot")).GetDevices(), []*agentlessv1.KnownDevice{
 			{Inventory: sensor("a", "Hall").GetInventory(), QuietMs: new(uint64(3_601_000)), KnownMs: 1000},

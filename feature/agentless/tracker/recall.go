@@ -3,10 +3,9 @@ package tracker
 import (
 	"context"
 
-	"connectrpc.com/connect"
-
 	agentlessv1 "warren/api/warren/agentless/v1"
 	"warren/fleet"
+	"warren/internal/rpc"
 	"warren/node/fault"
 )
 
@@ -14,10 +13,7 @@ type recallService struct{ *Tracker }
 
 // Recall implements RecallService.
 func (s recallService) Recall(ctx context.Context, req *agentlessv1.RecallRequest) (*agentlessv1.RecallResponse, error) {
-	var poller string
-	if call, ok := connect.CallInfoForHandlerContext(ctx); ok {
-		poller = call.RequestHeader().Get(fleet.CallerHeader)
-	}
+	poller := rpc.RequestHeader(ctx).Get(fleet.CallerHeader)
 	id, roster := fleet.DeviceID(req.GetSource(), ""), s.controller.Roster()
 	if !isPoller(roster, id, poller) {
 		roster = s.controller.Refresh()

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 	"google.golang.org/protobuf/proto"
 
 	agentlessv1 "warren/api/warren/agentless/v1"
@@ -14,6 +14,7 @@ import (
 	"warren/fleet/catalog"
 	"warren/fleet/source"
 	"warren/internal/retry"
+	"warren/internal/rpc"
 )
 
 const (
@@ -137,7 +138,7 @@ func (t *Tracker) admit(batch *fleetv1.Batch) (polls []catalog.Poll, err error) 
 		}
 		switch {
 		case wait && i == 0:
-			return nil, fleet.Refuse(connect.CodeUnavailable, "again in a moment", "this controller does not know yet that the machine polls that source")
+			return nil, rpc.Refuse(connect.CodeUnavailable, "again in a moment", "this controller does not know yet that the machine polls that source")
 		case wait, i > 0 && size > source.MaxReport:
 			batch.Entries = batch.Entries[:i]
 			return polls[:earlier], nil

@@ -10,6 +10,7 @@ import (
 	"warren/consensus/document"
 	"warren/feature/agentless/signed"
 	"warren/fleet"
+	"warren/internal/rpc"
 	"warren/mesh/identity"
 	"warren/node/controller"
 )
@@ -140,7 +141,7 @@ func TestSourcesAreReadByAdminsAndByGrant(t *testing.T) {
 		w.report("gw1", 0, p)
 		w.wait(time.Second)
 		seen := func(by identity.NodeID) (out []string) {
-			res, err := agentlessv1connect.NewStatusServiceClient(w.from(by), controller.URL).Statuses(w.t.Context(), &agentlessv1.StatusesRequest{})
+			res, err := agentlessv1connect.NewStatusServiceClient(rpc.Client(w.from(by), controller.URL)).Statuses(w.t.Context(), &agentlessv1.StatusesRequest{})
 			if err != nil {
 				return []string{"refused"}
 			}

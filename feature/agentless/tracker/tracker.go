@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"connectrpc.com/connect"
 	"golang.org/x/time/rate"
 
 	"warren/api/warren/agentless/v1/agentlessv1connect"
@@ -17,6 +16,7 @@ import (
 	"warren/fleet"
 	"warren/fleet/catalog"
 	"warren/fleet/outbox"
+	"warren/internal/rpc"
 	"warren/node/caller"
 	"warren/node/controller"
 	"warren/node/host"
@@ -112,23 +112,19 @@ func (t *Tracker) controllerRoutes() []controller.Route {
 	people := func(path string, h http.Handler) controller.Route {
 		return controller.Route{Path: path, Access: controller.People, Handler: h}
 	}
-	path, recall := agentlessv1connect.NewRecallServiceHandler(recallService{t}, controller.Options()...)
+	path, recall := rpc.Service(agentlessv1connect.RegisterRecallServiceHandler).Handler(recallService{t}, controller.Options()...)
 	return []controller.Route{
-		people(agentlessv1connect.NewStatusServiceHandler(statusService{t}, controller.Options()...)),
-		people(agentlessv1connect.NewMapServiceHandler(mapService{t}, controller.Options()...)),
+		people(rpc.Service(agentlessv1connect.RegisterStatusServiceHandler).Handler(statusService{t}, controller.Options()...)),
+		people(rpc.Service(agentlessv1connect.RegisterMapServiceHandler).Handler(mapService{t}, controller.Options()...)),
 		{Path: path, Access: controller.Members, Handler: recall},
 	}
 }
 
 func (t *Tracker) localRoutes(l host.Local) []host.Route {
-	return []host.Route{host.Service(agentlessv1connect.NewMapServiceHandler(localMapService{host.WhenJoined(l, t)}, l.Options...))}
+	return []host.Route{host.Service(rpc.Service(agentlessv1connect.RegisterMapServiceHandler).Handler(localMapService{host.WhenJoined(l, t)}, l.Options...))}
 }
 
 // scopeOf is what the sender of the request of ctx may read.
 func scopeOf(ctx context.Context, roster *fleet.Roster) fleet.Scope {
-	call, ok := connect.CallInfoForHandlerContext(ctx)
-	if !ok {
-		return fleet.Scope{}
-	}
-	return roster.Scope(call.RequestHeader())
+	return roster.Scope(rpc.RequestHeader(ctx))
 }

@@ -5,10 +5,11 @@ import (
 	"crypto/ed25519"
 	"sync"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
 	"warren/api/warren/customer/v1/customerv1connect"
 	"warren/consensus/trust"
+	"warren/internal/rpc"
 	"warren/node/caller"
 	"warren/node/documents"
 	"warren/node/host"
@@ -39,7 +40,7 @@ func Feature() host.Feature {
 		Local: func(l host.Local) []host.Route {
 			l.Services = sync.OnceValue(l.Services)
 			s := service{host.WhenJoined(l, k), l}
-			return []host.Route{host.Service(customerv1connect.NewOffboardingServiceHandler(s, l.Options...))}
+			return []host.Route{host.Service(rpc.Service(customerv1connect.RegisterOffboardingServiceHandler).Handler(s, l.Options...))}
 		},
 	}
 }
@@ -64,6 +65,6 @@ func (s service) admin(ctx context.Context) (*admin, error) {
 func (a *admin) log() *trust.Log { return a.view.Now().Log }
 
 // ask gives a client of a local service, which answers the caller of each context.
-func ask[C any](a *admin, newClient func(connect.HTTPClient, string, ...connect.ClientOption) C) C {
+func ask[C any](a *admin, newClient func(*connect.Client) C) C {
 	return host.Client(a.local, newClient)
 }

@@ -7,13 +7,14 @@ import (
 	"sync"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 	"google.golang.org/protobuf/proto"
 
 	jobv1 "warren/api/warren/job/v1"
 	"warren/api/warren/job/v1/jobv1connect"
 	"warren/fleet/job"
 	"warren/internal/retry"
+	"warren/internal/rpc"
 	"warren/node/client"
 	"warren/node/fault"
 )
@@ -90,7 +91,7 @@ func (d *delivery) result(ctx context.Context) *jobv1.Result {
 				d.job.set(ctx, d.machine, r)
 			}
 		case time.Since(lost) < d.patience(lost):
-		case connect.IsWireError(err):
+		case rpc.IsRemote(err):
 			return d.refused(err)
 		default:
 			return d.unknown(errors.New("the connection was lost and the machine has not come back, so the job may or may not have finished"))
@@ -192,7 +193,7 @@ func (d *delivery) follow(ctx context.Context, runner jobv1connect.RunnerService
 	if d.sent.IsZero() {
 		d.sent = time.Now()
 	}
-	updates, err := runner.Submit(call, req)
+	updates, err := rpc.Open(runner.Submit(call, req))
 	if err != nil {
 		return nil, d.broken(err)
 	}
@@ -221,7 +222,7 @@ func (d *delivery) follow(ctx context.Context, runner jobv1connect.RunnerService
 // broken is why a stream ended too early: what the machine said, else a lost
 // connection.
 func (d *delivery) broken(err error) error {
-	if connect.IsWireError(err) || connect.CodeOf(err) == connect.CodeUnimplemented {
+	if rpc.IsRemote(err) || connect.CodeOf(err) == connect.CodeUnimplemented {
 		return err
 	}
 	return client.Lost(d.machine.Name)

@@ -14,12 +14,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"connectrpc.com/connect"
-
 	jobv1 "warren/api/warren/job/v1"
 	"warren/api/warren/job/v1/jobv1connect"
 	"warren/feature/jobs/direct"
 	"warren/fleet/job"
+	"warren/internal/rpc"
 	"warren/mesh/identity"
 	"warren/node/client"
 	"warren/node/fault"
@@ -64,7 +63,7 @@ func (m *fakeMachine) crash() {
 	}
 }
 
-func (m *fakeMachine) Submit(ctx context.Context, req *jobv1.SubmitRequest, out *connect.ServerStream[jobv1.RunUpdate]) error {
+func (m *fakeMachine) Submit(ctx context.Context, req *jobv1.SubmitRequest, out jobv1connect.RunnerServiceSubmitServerStream) error {
 	if m.refusal != nil {
 		return fault.Wire(m.refusal)
 	}
@@ -150,7 +149,7 @@ func request(t *testing.T, rollout *jobv1.Rollout, machines ...*fakeMachine) dir
 		m.cancel = sync.OnceFunc(func() { close(m.cancelled) })
 		mux := http.NewServeMux()
 		if !m.older {
-			mux.Handle(jobv1connect.NewRunnerServiceHandler(m))
+			mux.Handle(rpc.Service(jobv1connect.RegisterRunnerServiceHandler).Handler(m))
 		}
 		server := peertls.Server(mux, nil)
 		go func() { _ = server.Serve(m.pipe) }()

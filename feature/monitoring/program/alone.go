@@ -6,10 +6,9 @@ import (
 	"net/http"
 	"os"
 
-	"connectrpc.com/connect"
-
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet"
+	"warren/internal/rpc"
 	"warren/node/controller"
 	"warren/node/embedded"
 	"warren/node/fault"
@@ -17,7 +16,7 @@ import (
 
 // Alone runs the telemetry program in no mesh, for as long as use takes, which
 // asks it as an admin. That is enough to check and test files.
-func Alone(ctx context.Context, use func(connect.HTTPClient) error) error {
+func Alone(ctx context.Context, use func(rpc.HTTPClient) error) error {
 	const self = "alone"
 	dir, err := os.MkdirTemp("", "warren-telemetry")
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/fleet"
+	"warren/internal/rpc"
 	"warren/node/controller"
 )
 
@@ -25,7 +26,7 @@ type recipient struct {
 }
 
 func recipientAt(way http.RoundTripper) *recipient {
-	return &recipient{RosterServiceClient: fleetv1connect.NewRosterServiceClient(&http.Client{Transport: way}, controller.URL)}
+	return &recipient{RosterServiceClient: fleetv1connect.NewRosterServiceClient(rpc.Client(&http.Client{Transport: way}, controller.URL))}
 }
 
 // tell sends what has changed of a roster and its devices without an agent, and a digest if it is new.

@@ -13,6 +13,7 @@ import (
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/fleet"
 	"warren/fleet/report"
+	"warren/internal/rpc"
 	"warren/node/controller"
 	"warren/node/embedded"
 	"warren/node/fault"
@@ -46,7 +47,7 @@ type Supervisor struct {
 func NewSupervisor(dir string, peers http.RoundTripper, backups func(now time.Time) []report.BackupAlert, log *slog.Logger) *Supervisor {
 	s := &Supervisor{backups: backups, wake: make(chan struct{}, 1), changed: make(chan struct{})}
 	s.program = embedded.Program{Name: name, Built: built, Dir: dir, Peers: controller.Proxy(peers.RoundTrip), Log: log}
-	s.samples = fleetv1connect.NewDeliveryServiceClient(s, controller.URL)
+	s.samples = fleetv1connect.NewDeliveryServiceClient(rpc.Client(s, controller.URL))
 	s.roster.Store(fleet.NewRoster(nil))
 	return s
 }

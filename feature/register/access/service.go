@@ -20,6 +20,7 @@ import (
 	"warren/fleet/posture"
 	"warren/fleet/report"
 	"warren/fleet/search"
+	"warren/internal/rpc"
 	"warren/mesh"
 	"warren/mesh/identity"
 	"warren/node/fault"
@@ -34,7 +35,7 @@ type service struct{ joined host.Joined[store.Register] }
 // Feature serves AccessReportService.
 func Feature(r *store.Register) host.Feature {
 	return host.Feature{Local: func(l host.Local) []host.Route {
-		return []host.Route{host.Service(registerv1connect.NewAccessReportServiceHandler(service{host.WhenJoined(l, r)}, l.Options...))}
+		return []host.Route{host.Service(rpc.Service(registerv1connect.RegisterAccessReportServiceHandler).Handler(service{host.WhenJoined(l, r)}, l.Options...))}
 	}}
 }
 

@@ -18,6 +18,7 @@ import (
 	"warren/consensus/trust"
 	"warren/feature/register/book"
 	"warren/feature/register/store/storetest"
+	"warren/internal/rpc"
 	"warren/mesh"
 	"warren/mesh/identity"
 	"warren/node/host/hosttest"
@@ -43,7 +44,7 @@ const testPolicy = `{"grants": [
 func newWorld(t *testing.T) *storetest.World {
 	t.Helper()
 	w, catalogue := storetest.New(t), &fakeCatalogue{}
-	w.Mux.Handle(fleetv1connect.NewCatalogServiceHandler(catalogue))
+	w.Mux.Handle(rpc.Service(fleetv1connect.RegisterCatalogServiceHandler).Handler(catalogue))
 	locks := &fleetv1.ScreenLockRules{Desktop: "GNOME", IdleSeconds: 300, Enforced: true}
 	add := func(name, customer, site string, inventory *fleetv1.Inventory) trust.Device {
 		d := w.Device(name, name, func(d *warrenv1.DeviceRecord) { d.Customer, d.Site = customer, site })

@@ -9,6 +9,7 @@ import (
 	"warren/feature/register/book"
 	"warren/feature/register/impact"
 	"warren/feature/register/store"
+	"warren/internal/rpc"
 	"warren/node/fault"
 	"warren/node/host"
 )
@@ -28,7 +29,7 @@ type jobs interface {
 func Feature(r *store.Register) host.Feature {
 	return host.Feature{Local: func(l host.Local) []host.Route {
 		s := service{host.WhenJoined(l, r), host.Client(l, jobv1connect.NewJobServiceClient)}
-		return []host.Route{host.Service(registerv1connect.NewAssessServiceHandler(s, l.Options...))}
+		return []host.Route{host.Service(rpc.Service(registerv1connect.RegisterAssessServiceHandler).Handler(s, l.Options...))}
 	}}
 }
 

@@ -13,6 +13,7 @@ import (
 	registerv1 "warren/api/warren/register/v1"
 	"warren/feature/register/store"
 	"warren/fleet/report"
+	"warren/internal/rpc"
 	"warren/node/directory"
 	"warren/node/fault"
 	"warren/node/host"
@@ -40,7 +41,7 @@ func Feature(r *store.Register) host.Feature {
 		Local: func(l host.Local) []host.Route {
 			l.Services = sync.OnceValue(l.Services)
 			local.CompareAndSwap(nil, &l)
-			return []host.Route{host.Service(continuityv1connect.NewContinuityServiceHandler(service{host.WhenJoined(l, k), l}, l.Options...))}
+			return []host.Route{host.Service(rpc.Service(continuityv1connect.RegisterContinuityServiceHandler).Handler(service{host.WhenJoined(l, k), l}, l.Options...))}
 		},
 	}
 }

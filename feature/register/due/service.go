@@ -11,6 +11,7 @@ import (
 	"warren/feature/register/book"
 	"warren/feature/register/store"
 	"warren/feature/register/value"
+	"warren/internal/rpc"
 	"warren/node/fault"
 	"warren/node/host"
 )
@@ -23,7 +24,7 @@ type service struct{ joined host.Joined[store.Register] }
 // Feature serves DueService.
 func Feature(r *store.Register) host.Feature {
 	return host.Feature{Local: func(l host.Local) []host.Route {
-		return []host.Route{host.Service(registerv1connect.NewDueServiceHandler(service{host.WhenJoined(l, r)}, l.Options...))}
+		return []host.Route{host.Service(rpc.Service(registerv1connect.RegisterDueServiceHandler).Handler(service{host.WhenJoined(l, r)}, l.Options...))}
 	}}
 }
 

@@ -5,9 +5,8 @@ import (
 	"context"
 	"slices"
 
-	"connectrpc.com/connect"
-
 	registerv1 "warren/api/warren/register/v1"
+	"warren/api/warren/register/v1/registerv1connect"
 	"warren/feature/register/book"
 )
 
@@ -22,7 +21,7 @@ func (s service) List(ctx context.Context, req *registerv1.ListRowsRequest) (*re
 	return q.page(window(found, req.GetOffset(), min(cmp.Or(req.GetLimit(), maxPage), maxPage)), len(found)), nil
 }
 
-func (s service) ListAll(ctx context.Context, req *registerv1.ListRowsRequest, stream *connect.ServerStream[registerv1.ListRowsResponse]) error {
+func (s service) ListAll(ctx context.Context, req *registerv1.ListRowsRequest, stream registerv1connect.RegisterServiceListAllServerStream) error {
 	q, found, err := s.list(ctx, req)
 	if err != nil {
 		return err

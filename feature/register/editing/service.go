@@ -8,6 +8,7 @@ import (
 	"warren/api/warren/register/v1/registerv1connect"
 	"warren/feature/register/book"
 	"warren/feature/register/store"
+	"warren/internal/rpc"
 	"warren/node/fault"
 	"warren/node/host"
 )
@@ -18,7 +19,7 @@ type service struct{ joined host.Joined[store.Register] }
 // Feature serves RegisterService.
 func Feature(r *store.Register) host.Feature {
 	return host.Feature{Local: func(l host.Local) []host.Route {
-		return []host.Route{host.Service(registerv1connect.NewRegisterServiceHandler(service{host.WhenJoined(l, r)}, l.Options...))}
+		return []host.Route{host.Service(rpc.Service(registerv1connect.RegisterRegisterServiceHandler).Handler(service{host.WhenJoined(l, r)}, l.Options...))}
 	}}
 }
 

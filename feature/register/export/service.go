@@ -4,12 +4,11 @@ import (
 	"context"
 	"slices"
 
-	"connectrpc.com/connect"
-
 	registerv1 "warren/api/warren/register/v1"
 	"warren/api/warren/register/v1/registerv1connect"
 	"warren/feature/register/book"
 	"warren/feature/register/store"
+	"warren/internal/rpc"
 	"warren/node/host"
 )
 
@@ -19,14 +18,14 @@ type service struct{ joined host.Joined[store.Register] }
 // Feature serves ExportService.
 func Feature(r *store.Register) host.Feature {
 	return host.Feature{Local: func(l host.Local) []host.Route {
-		return []host.Route{host.Service(registerv1connect.NewExportServiceHandler(service{host.WhenJoined(l, r)}, l.Options...))}
+		return []host.Route{host.Service(rpc.Service(registerv1connect.RegisterExportServiceHandler).Handler(service{host.WhenJoined(l, r)}, l.Options...))}
 	}}
 }
 
 // piece bounds the content of one message.
 const piece = 1 << 20
 
-func (s service) Export(ctx context.Context, req *registerv1.ExportRowsRequest, stream *connect.ServerStream[registerv1.ExportRowsResponse]) error {
+func (s service) Export(ctx context.Context, req *registerv1.ExportRowsRequest, stream registerv1connect.ExportServiceExportServerStream) error {
 	asked := req.GetRows()
 	table, err := book.TableOf(asked.GetTable())
 	if err != nil {

@@ -20,6 +20,7 @@ import (
 	"warren/feature/register/facts"
 	"warren/fleet"
 	"warren/fleet/search"
+	"warren/internal/rpc"
 	"warren/node/caller"
 	"warren/node/host/hosttest"
 	"warren/node/presence"
@@ -97,7 +98,7 @@ func newWorld(t *testing.T) *world {
 	w.WithDocuments(fleet.SearchDocument, "down")
 	mux := http.NewServeMux()
 	mux.Handle("/", w.Controller)
-	mux.Handle(fleetv1connect.NewCatalogServiceHandler(w.catalogue))
+	mux.Handle(rpc.Service(fleetv1connect.RegisterCatalogServiceHandler).Handler(w.catalogue))
 	w.Controller = mux
 	w.start()
 	t.Cleanup(func() { w.stop() })

@@ -9,6 +9,7 @@ import (
 	"warren/api/warren/register/v1/registerv1connect"
 	"warren/feature/register/book"
 	"warren/feature/register/store"
+	"warren/internal/rpc"
 	"warren/node/host"
 )
 
@@ -21,7 +22,7 @@ type service struct{ joined host.Joined[store.Register] }
 // Feature serves ImpactService.
 func Feature(r *store.Register) host.Feature {
 	return host.Feature{Local: func(l host.Local) []host.Route {
-		return []host.Route{host.Service(registerv1connect.NewImpactServiceHandler(service{host.WhenJoined(l, r)}, l.Options...))}
+		return []host.Route{host.Service(rpc.Service(registerv1connect.RegisterImpactServiceHandler).Handler(service{host.WhenJoined(l, r)}, l.Options...))}
 	}}
 }
 

@@ -8,8 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"connectrpc.com/connect"
-
 	registerv1 "warren/api/warren/register/v1"
 	"warren/api/warren/register/v1/registerv1connect"
 	"warren/feature/register/book"
@@ -17,6 +15,7 @@ import (
 	"warren/feature/register/store"
 	"warren/feature/register/value"
 	"warren/internal/retry"
+	"warren/internal/rpc"
 	"warren/mesh/identity"
 	"warren/node/fault"
 	"warren/node/host"
@@ -36,7 +35,7 @@ type service struct {
 // Feature serves ImportService.
 func Feature(r *store.Register) host.Feature {
 	return host.Feature{Local: func(l host.Local) []host.Route {
-		return []host.Route{host.Service(registerv1connect.NewImportServiceHandler(newService(host.WhenJoined(l, r)), l.Options...))}
+		return []host.Route{host.Service(rpc.Service(registerv1connect.RegisterImportServiceHandler).Handler(newService(host.WhenJoined(l, r)), l.Options...))}
 	}}
 }
 
@@ -98,7 +97,7 @@ func (s *service) take(part *registerv1.ImportPart) ([]byte, error) {
 	return append(before, part.GetData()...), nil
 }
 
-func (s *service) Import(ctx context.Context, req *registerv1.ImportRequest, stream *connect.ServerStream[registerv1.ImportResponse]) error {
+func (s *service) Import(ctx context.Context, req *registerv1.ImportRequest, stream registerv1connect.ImportServiceImportServerStream) error {
 	return s.run(ctx, req, stream.Send)
 }
 

@@ -17,6 +17,7 @@ import (
 	"warren/feature/register/book"
 	"warren/feature/register/editing"
 	"warren/feature/register/store/storetest"
+	"warren/internal/rpc"
 	"warren/node/host"
 	"warren/node/host/hosttest"
 )
@@ -159,7 +160,7 @@ func (h inProcess) Do(r *http.Request) (*http.Response, error) {
 func (w *world) undo() {
 	w.t.Helper()
 	route := editing.Feature(w.Register).Local(host.Local{Joined: func() error { return nil }})[0]
-	client := registerv1connect.NewRegisterServiceClient(inProcess{route.Handler}, "http://node")
+	client := registerv1connect.NewRegisterServiceClient(rpc.Client(inProcess{route.Handler}, "http://node"))
 	if r, err := client.Undo(w.Ctx, &registerv1.UndoRowsRequest{Name: &registerv1.RowName{Row: w.change}}); err != nil || len(r.GetKept()) > 0 {
 		w.t.Fatalf("undo: %v, %v", r, err)
 	}

@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"connectrpc.com/connect"
 	"github.com/google/go-cmp/cmp"
 	"google.golang.org/protobuf/proto"
 
@@ -20,6 +19,7 @@ import (
 	"warren/feature/register/book"
 	"warren/feature/register/store/storetest"
 	"warren/feature/register/value"
+	"warren/internal/rpc"
 	"warren/node/fault"
 	"warren/node/host"
 	"warren/node/host/hosttest"
@@ -64,7 +64,7 @@ func (f *fakeInvites) Revoke(_ context.Context, req *warrenv1.RevokeInviteReques
 func newFirm(t *testing.T, customers ...string) *firm {
 	f := &firm{World: storetest.New(t, customers...), t: t, api: http.NewServeMux(), invites: &fakeInvites{}}
 	f.service = service{hosttest.Joined(f.Register), clientsOf(host.Local{Services: func() http.Handler { return f.api }})}
-	f.api.Handle(warrenv1connect.NewInviteServiceHandler(f.invites, connect.WithInterceptors(fault.Interceptor())))
+	f.api.Handle(rpc.Service(warrenv1connect.RegisterInviteServiceHandler).Handler(f.invites, fault.Conversion()))
 	return f
 }
 

@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 
 	jobv1 "warren/api/warren/job/v1"
@@ -15,6 +14,7 @@ import (
 	"warren/api/warren/v1/warrenv1connect"
 	"warren/feature/register/book"
 	"warren/fleet/job/action"
+	"warren/internal/rpc"
 	"warren/node/fault"
 )
 
@@ -32,7 +32,7 @@ type fakeJobs struct {
 	answer func() (jobv1.JobState, *jobv1.Result)
 }
 
-func (m *fakeMesh) Run(_ context.Context, req *jobv1.RunRequest, out *connect.ServerStream[jobv1.RunEvent]) error {
+func (m *fakeMesh) Run(_ context.Context, req *jobv1.RunRequest, out jobv1connect.RunServiceRunServerStream) error {
 	m.calls = append(m.calls, "run lock="+req.GetSpec().GetWork().GetAction().GetOptions()["lock"])
 	return out.Send(&jobv1.RunEvent{Job: &jobv1.Job{Id: "1234"}})
 }
@@ -51,10 +51,10 @@ func (j *fakeJobs) Get(context.Context, *jobv1.GetJobRequest) (*jobv1.GetJobResp
 
 // lentOut is a firm whose laptop lt-1 has joined as the device of the request.
 func lentOut(t *testing.T) (*firm, *fakeMesh, *registerv1.LostRequest) {
-	f, m, options := newFirm(t), &fakeMesh{}, connect.WithInterceptors(fault.Interceptor())
-	f.api.Handle(jobv1connect.NewRunServiceHandler(m, options))
-	f.api.Handle(jobv1connect.NewJobServiceHandler(&m.fakeJobs, options))
-	f.api.Handle(warrenv1connect.NewNodeServiceHandler(m, options))
+	f, m, options := newFirm(t), &fakeMesh{}, fault.Conversion()
+	f.api.Handle(rpc.Service(jobv1connect.RegisterRunServiceHandler).Handler(m, options))
+	f.api.Handle(rpc.Service(jobv1connect.RegisterJobServiceHandler).Handler(&m.fakeJobs, options))
+	f.api.Handle(rpc.Service(warrenv1connect.RegisterNodeServiceHandler).Handler(m, options))
 	f.person("", "Zofia")
 	f.laptop("", "lt-1")
 	d := f.join("travel", "", f.steps("Zofia", "request", "approve", "ship"))

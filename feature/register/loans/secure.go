@@ -12,6 +12,7 @@ import (
 	registerv1 "warren/api/warren/register/v1"
 	"warren/fleet/job/action"
 	"warren/internal/retry"
+	"warren/internal/rpc"
 	"warren/node/client"
 	"warren/node/fault"
 )
@@ -69,7 +70,7 @@ func (l *loss) spec(folders []string, lock bool) *jobv1.Spec {
 // cancelled then.
 func (l *loss) run(ctx context.Context, spec *jobv1.Spec) *jobv1.Result {
 	// Starting does not wait for the machine, and must not be cut off half-way.
-	events, err := l.runs.Run(context.WithoutCancel(ctx), &jobv1.RunRequest{Spec: spec, Detach: true})
+	events, err := rpc.Open(l.runs.Run(context.WithoutCancel(ctx), &jobv1.RunRequest{Spec: spec, Detach: true}))
 	if err == nil {
 		defer events.Close()
 		if !events.Receive() {

@@ -13,6 +13,7 @@ import (
 	"warren/feature/register/book"
 	"warren/feature/register/store"
 	"warren/feature/register/value"
+	"warren/internal/rpc"
 	"warren/node/host"
 )
 
@@ -46,7 +47,7 @@ func clientsOf(l host.Local) clients {
 func Feature(r *store.Register) host.Feature {
 	return host.Feature{Local: func(l host.Local) []host.Route {
 		s := service{host.WhenJoined(l, r), clientsOf(l)}
-		return []host.Route{host.Service(registerv1connect.NewLoanServiceHandler(s, l.Options...))}
+		return []host.Route{host.Service(rpc.Service(registerv1connect.RegisterLoanServiceHandler).Handler(s, l.Options...))}
 	}}
 }
 

@@ -5,12 +5,11 @@ import (
 	"strings"
 	"testing"
 
-	"connectrpc.com/connect"
-
 	registerv1 "warren/api/warren/register/v1"
 	warrenv1 "warren/api/warren/v1"
 	"warren/api/warren/v1/warrenv1connect"
 	"warren/feature/register/book"
+	"warren/internal/rpc"
 	"warren/node/fault"
 )
 
@@ -63,7 +62,7 @@ func TestShippingTagsAMemberOnlyWhereThatIsHarmless(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFirm(t)
-			f.api.Handle(warrenv1connect.NewRecordServiceHandler(&c.records, connect.WithInterceptors(fault.Interceptor())))
+			f.api.Handle(rpc.Service(warrenv1connect.RegisterRecordServiceHandler).Handler(&c.records, fault.Conversion()))
 			f.Devices = []*registerv1.Facts{{Device: "id", Name: "travel", Role: c.role}}
 			f.AddRow(book.Components, "", "kind", "laptop", "state", inStock, "device", "id")
 			f.person("", "Ann")

@@ -20,6 +20,7 @@ import (
 	"warren/feature/register/value"
 	"warren/fleet/job"
 	"warren/fleet/series"
+	"warren/internal/rpc"
 	"warren/node/host/hosttest"
 )
 
@@ -46,9 +47,9 @@ func newFleet(t *testing.T) *fakeFleet {
 		World: storetest.New(t), t: t, ids: map[string]string{},
 		cpu: map[string][]float64{}, memory: map[string][]float64{}, programs: map[string][]string{}, ran: map[string][]string{},
 	}
-	f.Mux.Handle(fleetv1connect.NewCatalogServiceHandler(f))
-	f.Mux.Handle(fleetv1connect.NewQueryServiceHandler(f))
-	f.Mux.Handle(jobv1connect.NewJobStoreServiceHandler(f))
+	f.Mux.Handle(rpc.Service(fleetv1connect.RegisterCatalogServiceHandler).Handler(f))
+	f.Mux.Handle(rpc.Service(fleetv1connect.RegisterQueryServiceHandler).Handler(f))
+	f.Mux.Handle(rpc.Service(jobv1connect.RegisterJobStoreServiceHandler).Handler(f))
 	f.programs[f.Self.String()] = []string{"bash"}
 	return f
 }

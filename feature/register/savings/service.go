@@ -10,6 +10,7 @@ import (
 	"warren/feature/register/impact"
 	"warren/feature/register/store"
 	"warren/fleet/report"
+	"warren/internal/rpc"
 	"warren/node/host"
 )
 
@@ -19,7 +20,7 @@ type service struct{ joined host.Joined[store.Register] }
 // Feature serves SavingsService.
 func Feature(r *store.Register) host.Feature {
 	return host.Feature{Local: func(l host.Local) []host.Route {
-		return []host.Route{host.Service(registerv1connect.NewSavingsServiceHandler(service{host.WhenJoined(l, r)}, l.Options...))}
+		return []host.Route{host.Service(rpc.Service(registerv1connect.RegisterSavingsServiceHandler).Handler(service{host.WhenJoined(l, r)}, l.Options...))}
 	}}
 }
 

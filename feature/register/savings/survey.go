@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/feature/register/book"
@@ -136,7 +136,7 @@ func hostKey(customer, name string) [2]string {
 
 // ask puts a question to the controllers. Where that fails, it notes that what was not checked,
 // and gives the reason.
-func ask[C any](ctx context.Context, v *survey, what string, newClient func(connect.HTTPClient, string, ...connect.ClientOption) C, question func(context.Context, C) error) (why string) {
+func ask[C any](ctx context.Context, v *survey, what string, newClient func(*connect.Client) C, question func(context.Context, C) error) (why string) {
 	const patience = 30 * time.Second
 	err := v.blind
 	if err == nil {

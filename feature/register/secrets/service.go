@@ -17,6 +17,7 @@ import (
 	"warren/consensus/trust"
 	"warren/feature/register/book"
 	"warren/feature/register/store"
+	"warren/internal/rpc"
 	"warren/node/auditqueue"
 	"warren/node/fault"
 	"warren/node/host"
@@ -56,7 +57,7 @@ func Feature(r *store.Register) host.Feature {
 			})}, nil
 		},
 		Local: func(l host.Local) []host.Route {
-			return []host.Route{host.Service(continuityv1connect.NewSecretServiceHandler(service{host.WhenJoined(l, k)}, l.Options...))}
+			return []host.Route{host.Service(rpc.Service(continuityv1connect.RegisterSecretServiceHandler).Handler(service{host.WhenJoined(l, k)}, l.Options...))}
 		},
 		Offboarding: host.Offboarding{Stage: host.WithLibrary, Left: k.left},
 	}

@@ -19,6 +19,7 @@ import (
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/document"
 	"warren/feature/register/store/storetest"
+	"warren/internal/rpc"
 	"warren/internal/waittest"
 	"warren/node/auditqueue"
 	"warren/node/fault"
@@ -47,7 +48,7 @@ func newWorld(t *testing.T) *world {
 		node := w.Device(name, name).ID
 		w.Add(&warrenv1.TechnicianRecord{Name: name, Admin: name == "ben", Key: w.keys[name][ed25519.SeedSize:], Node: node[:], NotBefore: time.Now().Unix()})
 	}
-	w.Mux.Handle(fleetv1connect.NewDocumentStoreServiceHandler(w))
+	w.Mux.Handle(rpc.Service(fleetv1connect.RegisterDocumentStoreServiceHandler).Handler(w))
 	w.Order = func(m proto.Message) (_ uint64, err error) {
 		change, _ := m.(*warrenv1.DocumentChanged)
 		w.set, _, err = w.set.Put(change.GetDocument(), w.Log(), time.Now())

@@ -8,14 +8,13 @@ import (
 	"sync"
 	"time"
 
-	"connectrpc.com/connect"
-
 	registerv1 "warren/api/warren/register/v1"
 	"warren/api/warren/register/v1/registerv1connect"
 	"warren/consensus/command"
 	"warren/consensus/policy"
 	"warren/consensus/rows"
 	"warren/internal/disk"
+	"warren/internal/rpc"
 	"warren/node/controller"
 	"warren/node/directory"
 	"warren/node/fault"
@@ -180,7 +179,7 @@ func (c *localCopy) fromControllers(ctx context.Context, h held) (held, error) {
 // fetch asks the leader, since a follower learns of a write up to 100 ms later. After the leader
 // has failed to answer, or has sent what does not verify, it asks any controller for a minute.
 func (c *localCopy) fetch(ctx context.Context, after uint64, wait time.Duration) (*registerv1.FetchResponse, error) {
-	ask := func(way connect.HTTPClient, wait time.Duration) (*registerv1.FetchResponse, error) {
+	ask := func(way rpc.HTTPClient, wait time.Duration) (*registerv1.FetchResponse, error) {
 		ctx, cancel := context.WithTimeout(ctx, wait)
 		defer cancel()
 		return controller.Client(way, registerv1connect.NewCopyServiceClient).Fetch(ctx, &registerv1.FetchRequest{After: after})

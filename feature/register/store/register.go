@@ -16,6 +16,7 @@ import (
 	"warren/consensus/rows"
 	"warren/feature/register/book"
 	"warren/internal/retry"
+	"warren/internal/rpc"
 	"warren/node/controller"
 	"warren/node/fault"
 	"warren/node/host"
@@ -56,7 +57,7 @@ func (r *Register) Feature() host.Feature {
 			return []host.Part{{Name: "register", Run: r.follow, Problems: r.copy.problems, Optional: true}}, nil
 		},
 		Controller: func() []controller.Route {
-			path, handler := registerv1connect.NewCopyServiceHandler(copyService{&r.Host}, controller.Options()...)
+			path, handler := rpc.Service(registerv1connect.RegisterCopyServiceHandler).Handler(copyService{&r.Host}, controller.Options()...)
 			return []controller.Route{{Path: path, Access: controller.People, Handler: handler}}
 		},
 	}

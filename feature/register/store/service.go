@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"time"
 
-	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 
 	registerv1 "warren/api/warren/register/v1"
 	"warren/consensus/policy"
 	"warren/consensus/rows"
 	"warren/fleet"
+	"warren/internal/rpc"
 	"warren/mesh/identity"
 	"warren/node/host"
 )
@@ -24,11 +24,8 @@ type copyService struct{ host *host.Host }
 
 func (s copyService) Fetch(ctx context.Context, req *registerv1.FetchRequest) (*registerv1.FetchResponse, error) {
 	signed, current := replica(ctx, s.host)
-	var owners policy.Owners
-	if call, ok := connect.CallInfoForHandlerContext(ctx); ok {
-		node, _ := identity.ParseNodeID(call.RequestHeader().Get(fleet.CallerHeader))
-		owners, _ = holdings(s.host, node)
-	}
+	node, _ := identity.ParseNodeID(rpc.RequestHeader(ctx).Get(fleet.CallerHeader))
+	owners, _ := holdings(s.host, node)
 	answer := page(signed, owners, req.GetAfter())
 	answer.Current = current
 	return answer, nil

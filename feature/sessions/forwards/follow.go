@@ -7,6 +7,7 @@ import (
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/api/warren/v1/warrenv1connect"
+	"warren/internal/rpc"
 	"warren/node/client"
 )
 
@@ -27,7 +28,7 @@ type Follower struct {
 func (f Follower) Run(ctx context.Context, list []*warrenv1.Forward) error {
 	var started []*warrenv1.Forward
 	follow := func(ctx context.Context) error {
-		events, err := f.Node.Run(ctx, &warrenv1.ForwardList{Forwards: list})
+		events, err := rpc.Open(f.Node.Run(ctx, &warrenv1.ForwardList{Forwards: list}))
 		if err != nil {
 			return err
 		}

@@ -6,9 +6,8 @@ import (
 	"io"
 	"sync"
 
-	"connectrpc.com/connect"
-
 	warrenv1 "warren/api/warren/v1"
+	"warren/api/warren/v1/warrenv1connect"
 	"warren/node/client"
 	"warren/session/shell"
 )
@@ -16,7 +15,7 @@ import (
 // olderNode is a shell through SessionService.Shell, which is all that this
 // machine's node offers between an upgrade and its restart. It is never held.
 type olderNode struct {
-	stream  *connect.BidiStreamForClientSimple[warrenv1.ShellInput, warrenv1.ShellOutput]
+	stream  warrenv1connect.SessionServiceShellClientStream
 	out     shell.Output
 	sending sync.Mutex
 

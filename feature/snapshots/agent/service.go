@@ -6,9 +6,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"connectrpc.com/connect"
-
 	snapshotv1 "warren/api/warren/snapshot/v1"
+	"warren/api/warren/snapshot/v1/snapshotv1connect"
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/policy"
 	"warren/feature/snapshots/member"
@@ -51,7 +50,7 @@ func (a *Agent) permit(ctx context.Context, s *warrenv1.Statement, work snapshot
 }
 
 // Take implements AgentService.
-func (a *Agent) Take(ctx context.Context, req *warrenv1.Statement, stream *connect.ServerStream[snapshotv1.Progress]) (err error) {
+func (a *Agent) Take(ctx context.Context, req *warrenv1.Statement, stream snapshotv1connect.AgentServiceTakeServerStream) (err error) {
 	p, err := a.permit(ctx, req, snapshotv1.Work_WORK_TAKE, policy.Run, (*snapshotv1.Permit).GetNode)
 	if err != nil {
 		return err
@@ -71,7 +70,7 @@ func (a *Agent) Take(ctx context.Context, req *warrenv1.Statement, stream *conne
 }
 
 // Restore implements AgentService.
-func (a *Agent) Restore(ctx context.Context, req *warrenv1.Statement, stream *connect.ServerStream[snapshotv1.Progress]) (err error) {
+func (a *Agent) Restore(ctx context.Context, req *warrenv1.Statement, stream snapshotv1connect.AgentServiceRestoreServerStream) (err error) {
 	m := a.member
 	p, err := a.permit(ctx, req, snapshotv1.Work_WORK_RESTORE, policy.Files, (*snapshotv1.Permit).GetTarget)
 	if err != nil {

@@ -58,7 +58,7 @@ func pinned(ctx context.Context, file string) bool {
 
 // provideRestic gives every controller that answers the restics of this machine, and signs their
 // hashes. What another admin has signed for other systems stays.
-func (n node) provideRestic(ctx context.Context, stream *progressStream) error {
+func (n node) provideRestic(ctx context.Context, stream progressStream) error {
 	before, _ := n.Programs(n.Set().Programs) // none, or not to be trusted
 	next := &snapshotv1.Programs{BySystem: map[string]*snapshotv1.Program{}}
 	maps.Copy(next.GetBySystem(), before)
@@ -78,7 +78,7 @@ func (n node) provideRestic(ctx context.Context, stream *progressStream) error {
 	return n.write(ctx, document.BackupProgram, "", next)
 }
 
-func (n node) upload(ctx context.Context, file string, stream *progressStream) (*snapshotv1.Program, error) {
+func (n node) upload(ctx context.Context, file string, stream progressStream) (*snapshotv1.Program, error) {
 	f, err := os.Open(file)
 	if err != nil {
 		return nil, err

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 	"golang.org/x/sync/errgroup"
 
 	snapshotv1 "warren/api/warren/snapshot/v1"
@@ -19,6 +19,7 @@ import (
 	"warren/feature/snapshots/member"
 	"warren/feature/snapshots/signed"
 	"warren/feature/snapshots/status"
+	"warren/internal/rpc"
 	"warren/mesh"
 	"warren/mesh/identity"
 	"warren/node/client"
@@ -149,7 +150,7 @@ func (n node) reach(ctx context.Context, text string) (d trust.Device, err error
 
 // way leads to the member of a store: directly, or through a controller where the policy does not
 // let this machine meet it.
-func (n node) way(ctx context.Context, storeNode string) (_ connect.HTTPClient, base string, _ error) {
+func (n node) way(ctx context.Context, storeNode string) (_ rpc.HTTPClient, base string, _ error) {
 	met := slices.ContainsFunc(n.Host.Machine.Plan().Mesh.Peers, func(p mesh.Peer) bool { return p.ID.String() == storeNode })
 	if !met && storeNode != n.Host.Machine.ID.String() {
 		return n.Host.Controllers, controller.URL + member.RelayPath + storeNode, nil
@@ -160,7 +161,7 @@ func (n node) way(ctx context.Context, storeNode string) (_ connect.HTTPClient, 
 
 func (n node) store(ctx context.Context, storeNode string) (snapshotv1connect.StoreServiceClient, error) {
 	way, base, err := n.way(ctx, storeNode)
-	return snapshotv1connect.NewStoreServiceClient(way, base, client.Options()...), err
+	return snapshotv1connect.NewStoreServiceClient(rpc.Client(way, base, client.Options()...)), err
 }
 
 // older says plainly that a member has answered as those do that know no backups.

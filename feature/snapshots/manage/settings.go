@@ -11,6 +11,7 @@ import (
 
 	jobv1 "warren/api/warren/job/v1"
 	snapshotv1 "warren/api/warren/snapshot/v1"
+	"warren/api/warren/snapshot/v1/snapshotv1connect"
 	"warren/consensus/document"
 	"warren/consensus/trust"
 	"warren/feature/snapshots/member"
@@ -145,7 +146,7 @@ func (n node) placeStore(st, old *snapshotv1.Store, holder trust.Device) (err er
 }
 
 // SavePlan implements SnapshotService. Its last progress says in Files how many machines the plan selects.
-func (s Service) SavePlan(ctx context.Context, req *snapshotv1.SavePlanRequest, stream *progressStream) error {
+func (s Service) SavePlan(ctx context.Context, req *snapshotv1.SavePlanRequest, stream snapshotv1connect.SnapshotServiceSavePlanServerStream) error {
 	n, err := s.admin(ctx)
 	if err != nil {
 		return err

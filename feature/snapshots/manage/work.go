@@ -8,21 +8,25 @@ import (
 	"strings"
 	"sync"
 
-	"connectrpc.com/connect"
 	"golang.org/x/sync/errgroup"
 
 	snapshotv1 "warren/api/warren/snapshot/v1"
+	"warren/api/warren/snapshot/v1/snapshotv1connect"
 	"warren/feature/snapshots/member"
 	"warren/feature/snapshots/restic"
 	"warren/feature/snapshots/signed"
+	"warren/internal/rpc"
 	"warren/node/directory"
 	"warren/node/fault"
 )
 
-type progressStream = connect.ServerStream[snapshotv1.Progress]
+// progressStream is the stream of any procedure that reports progress.
+type progressStream interface {
+	Send(*snapshotv1.Progress) error
+}
 
 // eachRow does work on the selected rows, several at a time. A row's failure is its last progress.
-func (s Service) eachRow(ctx context.Context, req *snapshotv1.ListRequest, stream *progressStream, parallel int,
+func (s Service) eachRow(ctx context.Context, req *snapshotv1.ListRequest, stream progressStream, parallel int,
 	work func(n node, key ed25519.PrivateKey, r *snapshotv1.Row, send func(*snapshotv1.Progress)) error,
 ) error {
 	n, err := s.node()
@@ -72,7 +76,7 @@ func (s Service) eachRow(ctx context.Context, req *snapshotv1.ListRequest, strea
 }
 
 // forward passes a member's progress on, and fails if that ends without a state.
-func forward(from *connect.ServerStreamForClient[snapshotv1.Progress], err error, name string, send func(*snapshotv1.Progress)) error {
+func forward(from *rpc.Stream[snapshotv1.Progress], err error, name string, send func(*snapshotv1.Progress)) error {
 	if err != nil {
 		return older(err, name)
 	}
@@ -86,7 +90,7 @@ func forward(from *connect.ServerStreamForClient[snapshotv1.Progress], err error
 }
 
 // Take implements SnapshotService.
-func (s Service) Take(ctx context.Context, req *snapshotv1.ListRequest, stream *progressStream) error {
+func (s Service) Take(ctx context.Context, req *snapshotv1.ListRequest, stream snapshotv1connect.SnapshotServiceTakeServerStream) error {
 	return s.eachRow(ctx, req, stream, 32, func(n node, key ed25519.PrivateKey, r *snapshotv1.Row, send func(*snapshotv1.Progress)) error {
 		d, err := n.reach(ctx, r.GetNode())
 		if err != nil {
@@ -96,7 +100,7 @@ func (s Service) Take(ctx context.Context, req *snapshotv1.ListRequest, stream *
 		if err != nil {
 			return err
 		}
-		from, err := n.Agent(d.ID).Take(ctx, permit)
+		from, err := rpc.Open(n.Agent(d.ID).Take(ctx, permit))
 		return forward(from, err, d.Name, func(p *snapshotv1.Progress) {
 			// restic does not save again what the repository claims to have.
 			if p.GetState() == member.OK && r.GetDamaged() {
@@ -108,7 +112,7 @@ func (s Service) Take(ctx context.Context, req *snapshotv1.ListRequest, stream *
 }
 
 // Verify implements SnapshotService.
-func (s Service) Verify(ctx context.Context, req *snapshotv1.ListRequest, stream *progressStream) error {
+func (s Service) Verify(ctx context.Context, req *snapshotv1.ListRequest, stream snapshotv1connect.SnapshotServiceVerifyServerStream) error {
 	return s.eachRow(ctx, req, stream, 4, func(n node, key ed25519.PrivateKey, r *snapshotv1.Row, send func(*snapshotv1.Progress)) error {
 		store, err := n.store(ctx, r.GetStoreNode())
 		if err != nil {
@@ -210,7 +214,7 @@ func (s Service) Browse(ctx context.Context, req *snapshotv1.Wanted) (*snapshotv
 }
 
 // Restore implements SnapshotService.
-func (s Service) Restore(ctx context.Context, req *snapshotv1.RestoreRequest, stream *progressStream) error {
+func (s Service) Restore(ctx context.Context, req *snapshotv1.RestoreRequest, stream snapshotv1connect.SnapshotServiceRestoreServerStream) error {
 	n, err := s.node()
 	if err != nil {
 		return err
@@ -265,6 +269,6 @@ func (s Service) Restore(ctx context.Context, req *snapshotv1.RestoreRequest, st
 		send(&snapshotv1.Progress{State: member.OK})
 		return nil
 	}
-	from, err := n.Agent(target.ID).Restore(ctx, permit)
+	from, err := rpc.Open(n.Agent(target.ID).Restore(ctx, permit))
 	return forward(from, err, target.Name, send)
 }

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 	"google.golang.org/protobuf/proto"
 
 	jobv1 "warren/api/warren/job/v1"
@@ -22,6 +22,7 @@ import (
 	"warren/fleet/update"
 	"warren/internal/disk"
 	"warren/internal/retry"
+	"warren/internal/rpc"
 	"warren/mesh/identity"
 	"warren/node/client"
 	"warren/node/controller"
@@ -107,7 +108,7 @@ func (m *Member) sources(stores []identity.NodeID) *sources {
 		}
 	}
 	for _, id := range stores {
-		s.all = append(s.all, jobv1connect.NewPackageServiceClient(&http.Client{Transport: m.bulk}, URL(id), client.Options()...))
+		s.all = append(s.all, jobv1connect.NewPackageServiceClient(rpc.Client(&http.Client{Transport: m.bulk}, URL(id), client.Options()...)))
 	}
 	return s
 }
@@ -123,7 +124,7 @@ func (s *sources) Read(ctx context.Context, req *jobv1.ReadPackageRequest) (*job
 			s.all = append(s.all[1:], s.all[0])
 		}
 	}
-	return nil, connect.NewError(connect.CodeNotFound, errors.New("no source has it"))
+	return nil, connect.NewError(connect.CodeNotFound, "no source has it")
 }
 
 // prefetch gets restic as soon as this machine has a plan or a store, so that backups need no

@@ -15,6 +15,7 @@ import (
 	"warren/api/warren/snapshot/v1/snapshotv1connect"
 	"warren/feature/snapshots/restic"
 	"warren/internal/retry"
+	"warren/internal/rpc"
 	"warren/mesh/identity"
 	"warren/node/client"
 	"warren/node/fault"
@@ -84,12 +85,12 @@ func URL(id identity.NodeID) string { return "http://" + id.String() }
 
 // Agent is a client of a member.
 func (m *Member) Agent(id identity.NodeID) snapshotv1connect.AgentServiceClient {
-	return snapshotv1connect.NewAgentServiceClient(m, URL(id), client.Options()...)
+	return snapshotv1connect.NewAgentServiceClient(rpc.Client(m, URL(id), client.Options()...))
 }
 
 // Store is a client of a member's stores.
 func (m *Member) Store(id identity.NodeID) snapshotv1connect.StoreServiceClient {
-	return snapshotv1connect.NewStoreServiceClient(m, URL(id), client.Options()...)
+	return snapshotv1connect.NewStoreServiceClient(rpc.Client(m, URL(id), client.Options()...))
 }
 
 // Use calls work with the repository that a store has opened, without its Program. It keeps the token

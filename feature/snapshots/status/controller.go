@@ -13,7 +13,6 @@ import (
 	"sync"
 	"time"
 
-	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 
 	fleetv1 "warren/api/warren/fleet/v1"
@@ -23,7 +22,7 @@ import (
 	"warren/consensus/trust"
 	"warren/feature/snapshots/member"
 	"warren/feature/snapshots/signed"
-	"warren/fleet"
+	"warren/internal/rpc"
 	"warren/mesh/identity"
 	"warren/node/controller"
 	"warren/node/fault"
@@ -65,7 +64,7 @@ func New(m *member.Member) *Controller {
 
 // Routes are what it answers members.
 func (c *Controller) Routes() []controller.Route {
-	_, service := snapshotv1connect.NewStatusServiceHandler(c, controller.BulkOptions()...)
+	_, service := rpc.Service(snapshotv1connect.RegisterStatusServiceHandler).Handler(c, controller.BulkOptions()...)
 	return []controller.Route{
 		{Path: snapshotv1connect.StatusServiceSyncProcedure, Access: controller.Members, Handler: service},
 		{Path: snapshotv1connect.StatusServiceListProcedure, Access: controller.People, Handler: service},
@@ -161,10 +160,7 @@ func (c *Controller) offlineStores(set *signed.Set) map[identity.NodeID]bool {
 
 // List implements StatusService.
 func (c *Controller) List(ctx context.Context, _ *snapshotv1.ListRequest) (*snapshotv1.ListResponse, error) {
-	var scope fleet.Scope
-	if call, ok := connect.CallInfoForHandlerContext(ctx); ok {
-		scope = c.host.Roster().Scope(call.RequestHeader())
-	}
+	scope := c.host.Roster().Scope(rpc.RequestHeader(ctx))
 	out := c.All(time.Now())
 	if scope.Admin || scope.All && scope.Name == "" {
 		return out, nil
@@ -196,7 +192,7 @@ func (c *Controller) relay(w http.ResponseWriter, r *http.Request) {
 		},
 		Transport: controller.RoundTripper(c.member.Do),
 		ErrorHandler: func(w http.ResponseWriter, r *http.Request, err error) {
-			_ = connect.NewErrorWriter().Write(w, r, fault.Wire(fault.New(fault.Unavailable, "the store does not answer").Try("again when its machine is online")))
+			rpc.WriteError(w, r, fault.Wire(fault.New(fault.Unavailable, "the store does not answer").Try("again when its machine is online")))
 		},
 	}).ServeHTTP(w, r)
 }

@@ -20,6 +20,7 @@ import (
 	"warren/fleet/job"
 	"warren/fleet/job/dispatch"
 	"warren/fleet/job/results"
+	"warren/internal/rpc"
 	"warren/mesh/identity"
 )
 
@@ -56,8 +57,8 @@ func BenchmarkStandingJob(b *testing.B) {
 			Members: func() *dispatch.Members { return members }, Roster: func() *fleet.Roster { return roster }, Results: store, Zone: time.UTC, Log: log,
 			Devices: func(context.Context, *jobv1.Work, *jobv1.Scope) ([]*jobv1.Polled, error) { return all, nil },
 		})}
-		_, h := jobv1connect.NewJobStoreServiceHandler(s)
-		client := jobv1connect.NewJobStoreServiceClient(handler(func(*http.Request) http.Handler { return h }), "http://controller")
+		_, h := rpc.Service(jobv1connect.RegisterJobStoreServiceHandler).Handler(s)
+		client := jobv1connect.NewJobStoreServiceClient(rpc.Client(handler(func(*http.Request) http.Handler { return h }), "http://controller"))
 		b.Run(fmt.Sprint("get/", n), func(b *testing.B) {
 			for b.Loop() {
 				got, err := client.Get(b.Context(), &jobv1.GetJobRequest{Job: j.ID.String(), Limit: 100, ManyDevices: true})

@@ -29,6 +29,7 @@ import (
 	"warren/fleet/job"
 	"warren/fleet/job/dispatch"
 	"warren/fleet/job/results"
+	"warren/internal/rpc"
 	"warren/mesh/identity"
 )
 
@@ -326,16 +327,16 @@ func (m *mesh) approve(j *job.Job) {
 
 // ask is a technician's client of the last controller that is up.
 func (m *mesh) ask(who string) jobv1connect.JobStoreServiceClient {
-	return jobv1connect.NewJobStoreServiceClient(handler(func(r *http.Request) http.Handler {
+	return jobv1connect.NewJobStoreServiceClient(rpc.Client(handler(func(r *http.Request) http.Handler {
 		r.Header.Set(fleet.CallerHeader, who)
 		for _, c := range slices.Backward(m.controllers) {
 			if p := c.up.Load(); p != nil {
-				_, h := jobv1connect.NewJobStoreServiceHandler(dispatch.Service{Dispatcher: p.Dispatcher})
+				_, h := rpc.Service(jobv1connect.RegisterJobStoreServiceHandler).Handler(dispatch.Service{Dispatcher: p.Dispatcher})
 				return h
 			}
 		}
 		return nil
-	}), "http://controller")
+	}), "http://controller"))
 }
 
 func (m *mesh) get(j *job.Job) *jobv1.StoredJobs {

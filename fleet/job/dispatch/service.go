@@ -8,13 +8,14 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 	"google.golang.org/protobuf/proto"
 
 	jobv1 "warren/api/warren/job/v1"
 	"warren/fleet"
 	"warren/fleet/job"
 	"warren/fleet/job/results"
+	"warren/internal/rpc"
 	"warren/mesh/identity"
 )
 
@@ -45,9 +46,7 @@ type reading struct {
 func (s Service) reading(ctx context.Context, device string) (*reading, error) {
 	r := &reading{Dispatcher: s.Dispatcher, now: time.Now(), out: &jobv1.StoredJobs{ExtendedSchedules: true, ManyDevices: true}, room: maxOutput}
 	r.book, r.world = s.jobs(), s.machines()
-	if call, ok := connect.CallInfoForHandlerContext(ctx); ok {
-		r.scope = r.world.roster.Scope(call.RequestHeader())
-	}
+	r.scope = r.world.roster.Scope(rpc.RequestHeader(ctx))
 	if r.world.roster.GetLeader() == "" {
 		r.warn("no controller leads at the moment, so no job is handed out and the newest may be missing")
 	}
@@ -378,7 +377,7 @@ func (s Service) Get(ctx context.Context, req *jobv1.GetJobRequest) (*jobv1.Stor
 		return nil, err
 	}
 	if h := l.stored; h != nil && h.large() && !req.GetManyDevices() {
-		return nil, fleet.Refuse(connect.CodeUnavailable, "upgrade warren on this machine", "your version of warren cannot read the targets of job %s", h.ID.Short())
+		return nil, rpc.Refuse(connect.CodeUnavailable, "upgrade warren on this machine", "your version of warren cannot read the targets of job %s", h.ID.Short())
 	}
 	if h := l.stored; h != nil && r.mayReadWork(v) && !v.shared {
 		if err := proto.Unmarshal(h.doc.Job.Body, v.GetSigned()); err != nil {
@@ -428,7 +427,7 @@ func (r *reading) find(ctx context.Context, word string) (listed, *seen, error) 
 			case best == nil, i == 0 && Ended(best.GetProgress().GetState()) && !Ended(v.GetProgress().GetState()):
 				found, best = l, v
 			case i > 0 || !Ended(v.GetProgress().GetState()):
-				return l, nil, fleet.Refuse(connect.CodeInvalidArgument, "the job's id; warren job list shows them",
+				return l, nil, rpc.Refuse(connect.CodeInvalidArgument, "the job's id; warren job list shows them",
 					"%.70q stands for more than one job, such as %s and %s", word, best.ID.Short(), v.ID.Short())
 			}
 		}
@@ -436,5 +435,5 @@ func (r *reading) find(ctx context.Context, word string) (listed, *seen, error) 
 			return found, best, nil
 		}
 	}
-	return listed{}, nil, fleet.Refuse(connect.CodeNotFound, "warren job list", "there is no job %.70q", word)
+	return listed{}, nil, rpc.Refuse(connect.CodeNotFound, "warren job list", "there is no job %.70q", word)
 }

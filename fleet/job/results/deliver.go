@@ -7,13 +7,13 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 	"google.golang.org/protobuf/proto"
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	jobv1 "warren/api/warren/job/v1"
-	"warren/fleet"
 	"warren/fleet/job"
+	"warren/internal/rpc"
 	"warren/mesh/identity"
 )
 
@@ -92,7 +92,7 @@ func (s *Store) deliver(b *fleetv1.Batch, polled bool) (*fleetv1.Receipt, error)
 	}
 	if cursor.GetSequence() > had {
 		if err := s.put(all, cursor); err != nil {
-			return nil, fleet.Refuse(connect.CodeUnavailable, "make room on the controller's disk", "the controller cannot store the results: %w", err)
+			return nil, rpc.Refuse(connect.CodeUnavailable, "make room on the controller's disk", "the controller cannot store the results: %w", err)
 		}
 	}
 	return &fleetv1.Receipt{Sequence: cursor.GetSequence()}, nil

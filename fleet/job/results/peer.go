@@ -8,11 +8,10 @@ import (
 	"sync"
 	"time"
 
-	"connectrpc.com/connect"
-
 	jobv1 "warren/api/warren/job/v1"
 	"warren/api/warren/job/v1/jobv1connect"
 	"warren/internal/retry"
+	"warren/internal/rpc"
 	"warren/mesh/identity"
 )
 
@@ -31,7 +30,7 @@ const (
 
 // Handler answers other controllers, and must be kept from everybody else.
 func (s *Store) Handler() http.Handler {
-	_, h := jobv1connect.NewResultPeerServiceHandler(peerService{s}, connect.WithReadMaxBytes(1<<10))
+	_, h := rpc.Service(jobv1connect.RegisterResultPeerServiceHandler).Handler(peerService{s}, rpc.ReadLimit(1<<10))
 	return http.StripPrefix(PeerPath[:len(PeerPath)-1], h)
 }
 
@@ -109,7 +108,7 @@ func (s *Store) Run(ctx context.Context) error {
 }
 
 func (s *Store) follow(ctx context.Context, peer identity.NodeID) {
-	client := jobv1connect.NewResultPeerServiceClient(s.cfg.Peers, "http://"+peer.String()+PeerPath, connect.WithReadMaxBytes(4*pageBytes))
+	client := jobv1connect.NewResultPeerServiceClient(rpc.Client(s.cfg.Peers, "http://"+peer.String()+PeerPath, rpc.ReadLimit(4*pageBytes)))
 	for wait := time.Duration(0); retry.Pause(ctx, wait); {
 		wait = peerPause
 		if err := s.copyPage(ctx, client, peer); err != nil {

@@ -10,11 +10,10 @@ import (
 	"sync"
 	"time"
 
-	"connectrpc.com/connect"
-
 	jobv1 "warren/api/warren/job/v1"
 	"warren/fleet"
 	"warren/fleet/job"
+	"warren/internal/rpc"
 	"warren/mesh/identity"
 )
 
@@ -34,7 +33,7 @@ type Config struct {
 	File string
 	// Roster tells which controllers there are, and Peers reaches them by NodeID.
 	Roster func() *fleet.Roster
-	Peers  connect.HTTPClient
+	Peers  rpc.HTTPClient
 	// InForce gives a test for whether a version of a stored job may still be handed
 	// out. It must not call the Store.
 	InForce func() func(id job.ID, version uint32) bool

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
 	jobv1 "warren/api/warren/job/v1"
 	"warren/fleet/job"

@@ -8,12 +8,12 @@ import (
 	"slices"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 	"google.golang.org/protobuf/proto"
 
 	jobv1 "warren/api/warren/job/v1"
-	"warren/fleet"
 	"warren/fleet/job"
+	"warren/internal/rpc"
 	"warren/mesh/identity"
 )
 
@@ -25,7 +25,7 @@ func (r *Runner) SubmitMany(ctx context.Context, req *jobv1.SubmitManyRequest) (
 		return nil, err
 	}
 	if len(req.GetRuns()) > job.MaxRuns {
-		return nil, fleet.Refuse(connect.CodeInvalidArgument, "upgrade the controllers", "a call may hand over at most %d runs", job.MaxRuns)
+		return nil, rpc.Refuse(connect.CodeInvalidArgument, "upgrade the controllers", "a call may hand over at most %d runs", job.MaxRuns)
 	}
 	out := &jobv1.Results{Results: make([]*jobv1.Result, len(req.GetRuns()))}
 	var runs []*jobv1.PolledRun

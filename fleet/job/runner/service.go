@@ -6,12 +6,13 @@ import (
 	"context"
 	"slices"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 	"google.golang.org/protobuf/proto"
 
 	jobv1 "warren/api/warren/job/v1"
-	"warren/fleet"
+	"warren/api/warren/job/v1/jobv1connect"
 	"warren/fleet/job"
+	"warren/internal/rpc"
 	"warren/mesh/identity"
 )
 
@@ -21,7 +22,7 @@ const maxEarlyCancellations = 256
 
 // Submit implements RunnerService. Whatever concerns the run, a refusal too, is
 // answered as its result.
-func (r *Runner) Submit(ctx context.Context, req *jobv1.SubmitRequest, out *connect.ServerStream[jobv1.RunUpdate]) error {
+func (r *Runner) Submit(ctx context.Context, req *jobv1.SubmitRequest, out jobv1connect.RunnerServiceSubmitServerStream) error {
 	return r.submit(ctx, req, out.Send)
 }
 
@@ -73,7 +74,7 @@ func (r *Runner) wrongCaller(plan job.Plan, o offer, polled bool) *jobv1.Result 
 
 func (r *Runner) mayFollow(o offer, req *jobv1.SubmitRequest) error {
 	if len(req.GetFollowProof()) > 0 && (!o.GetDirect() || !o.MayFollow(req.GetFollowProof(), r.cfg.Key.ID())) {
-		return fleet.Refuse(connect.CodePermissionDenied, "warren job logs", "only the author of a job that runs now can follow its output")
+		return rpc.Refuse(connect.CodePermissionDenied, "warren job logs", "only the author of a job that runs now can follow its output")
 	}
 	return nil
 }
@@ -92,7 +93,7 @@ func (r *Runner) caller(ctx context.Context, plan job.Plan) (identity.NodeID, er
 	if ok && (r.cfg.IsController(from) || slices.ContainsFunc(plan.Technicians, func(t job.Technician) bool { return t.Node == from })) {
 		return from, nil
 	}
-	return from, fleet.Refuse(connect.CodePermissionDenied, "warren status on the machine, which may not have the latest records yet",
+	return from, rpc.Refuse(connect.CodePermissionDenied, "warren status on the machine, which may not have the latest records yet",
 		"jobs are accepted only from technicians and controllers")
 }
 
@@ -137,7 +138,7 @@ func (r *Runner) follow(ctx context.Context, e *entry, k key, req *jobv1.SubmitR
 	for {
 		res, output, changed := r.look(e, k, withOutput)
 		if res == nil {
-			return fleet.Refuse(connect.CodeUnavailable, "again in a moment", "the job was withdrawn from the machine")
+			return rpc.Refuse(connect.CodeUnavailable, "again in a moment", "the job was withdrawn from the machine")
 		}
 		// The end comes after all output, also where the run was faster than this.
 		state, last := res, job.Over(res.GetState()) || !req.GetFollow() && !withOutput
@@ -202,7 +203,7 @@ func (r *Runner) Cancel(ctx context.Context, req *jobv1.CancelRunsRequest) (*job
 	c := &jobv1.Cancellation{}
 	signers, err := identity.Open(req.GetCancellation(), identity.TypeJobCancellation, c)
 	if err != nil || !bytes.Equal(c.GetMesh(), plan.Mesh[:]) || len(c.GetId()) != len(job.ID{}) {
-		return nil, fleet.Refuse(connect.CodeInvalidArgument, "warren job cancel", "this is not a valid cancellation for this mesh")
+		return nil, rpc.Refuse(connect.CodeInvalidArgument, "warren job cancel", "this is not a valid cancellation for this mesh")
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -227,11 +228,11 @@ func (r *Runner) Cancel(ctx context.Context, req *jobv1.CancelRunsRequest) (*job
 		}
 		return &jobv1.CancelRunsResponse{}, nil
 	}
-	return nil, fleet.Refuse(connect.CodePermissionDenied, "ask one of them", "only its author or an admin can cancel a job")
+	return nil, rpc.Refuse(connect.CodePermissionDenied, "ask one of them", "only its author or an admin can cancel a job")
 }
 
 func (r *Runner) unavailable(err error) error {
-	return fleet.Refuse(connect.CodeUnavailable, "warren shell "+r.cfg.Name()+", to check its disk", "the machine cannot record it: %w", err)
+	return rpc.Refuse(connect.CodeUnavailable, "warren shell "+r.cfg.Name()+", to check its disk", "the machine cannot record it: %w", err)
 }
 
 func (r *Runner) cancel(e *entry, version uint32) error {
@@ -275,7 +276,7 @@ func (r *Runner) cancelEarly(c *jobv1.LedgerCancellation) error {
 // Withdraw implements RunnerService.
 func (r *Runner) Withdraw(ctx context.Context, req *jobv1.WithdrawRequest) (*jobv1.WithdrawResponse, error) {
 	if from, ok := r.cfg.Caller(ctx); !ok || !r.cfg.IsController(from) {
-		return nil, fleet.Refuse(connect.CodePermissionDenied, "warren job cancel", "only a controller can withdraw a job")
+		return nil, rpc.Refuse(connect.CodePermissionDenied, "warren job cancel", "only a controller can withdraw a job")
 	}
 	ids := map[job.ID]bool{}
 	for _, named := range append(req.GetMore(), req.GetId()) {

@@ -2,14 +2,13 @@ package scheduler
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
@@ -101,7 +100,7 @@ func (q *Queue) Stream(ctx context.Context, send func(encoded []byte) error) err
 	select {
 	case q.reader <- struct{}{}:
 	case <-ctx.Done():
-		return connect.NewError(connect.CodeAborted, errors.New("another caller takes the reports"))
+		return connect.NewError(connect.CodeAborted, "another caller takes the reports")
 	}
 	defer func() {
 		q.losses.Add(1)

@@ -2,15 +2,13 @@ package scheduler
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"log/slog"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
 	agentlessv1 "warren/api/warren/agentless/v1"
 	"warren/fleet/poller/kind"
@@ -104,11 +102,11 @@ func (s *Scheduler) Test(ctx context.Context, task *agentlessv1.Task) *agentless
 func (s *Scheduler) Act(ctx context.Context, task *agentlessv1.Task, action string) (string, error) {
 	d := s.open(task, nil)
 	if d.broken != nil {
-		return "", connect.NewError(connect.CodeFailedPrecondition, errors.New(d.text(d.broken.Error())))
+		return "", connect.NewError(connect.CodeFailedPrecondition, d.text(d.broken.Error()))
 	}
 	actor, ok := d.prober.(kind.Actor)
 	if !ok || !slices.Contains(d.kind.GetActions(), action) {
-		return "", connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("a %s source has no action %.20q", d.kind.GetName(), action))
+		return "", connect.Errorf(connect.CodeInvalidArgument, "a %s source has no action %.20q", d.kind.GetName(), action)
 	}
 	ctx, cancel := context.WithTimeout(ctx, actTimeout)
 	defer cancel()
@@ -118,7 +116,7 @@ func (s *Scheduler) Act(ctx context.Context, task *agentlessv1.Task, action stri
 		return err
 	})
 	if err != nil {
-		return "", connect.NewError(connect.CodeUnavailable, errors.New(d.text(err.Error())))
+		return "", connect.NewError(connect.CodeUnavailable, d.text(err.Error()))
 	}
 	return d.text(done), nil
 }

@@ -22,6 +22,7 @@ import (
 	"warren/fleet/series"
 	"warren/fleet/telemetry/query"
 	"warren/fleet/telemetry/store"
+	"warren/internal/rpc"
 )
 
 func must[T any](v T, err error) T {
@@ -231,6 +232,6 @@ func (c caller) Do(r *http.Request) (*http.Response, error) {
 }
 
 func (c *controller) as(name string) fleetv1connect.AlertServiceClient {
-	_, handler := fleetv1connect.NewAlertServiceHandler(c.engine)
-	return fleetv1connect.NewAlertServiceClient(caller{name, handler}, "http://controller")
+	_, handler := rpc.Service(fleetv1connect.RegisterAlertServiceHandler).Handler(c.engine)
+	return fleetv1connect.NewAlertServiceClient(rpc.Client(caller{name, handler}, "http://controller"))
 }

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 	"google.golang.org/protobuf/proto"
@@ -17,6 +17,7 @@ import (
 	"warren/fleet/series"
 	"warren/fleet/telemetry/alert/rule"
 	"warren/fleet/telemetry/alert/unittest"
+	"warren/internal/rpc"
 )
 
 const (
@@ -28,11 +29,7 @@ const (
 func (e *Engine) caller(ctx context.Context) (fleet.Scope, *mesh) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	call, ok := connect.CallInfoForHandlerContext(ctx)
-	if !ok {
-		return fleet.Scope{}, e.mesh
-	}
-	return e.mesh.Scope(call.RequestHeader()), e.mesh
+	return e.mesh.Scope(rpc.RequestHeader(ctx)), e.mesh
 }
 
 // List gives the alerts of the machines that the caller may read. A silence or an
@@ -147,7 +144,7 @@ func (e *Engine) GetRules(ctx context.Context, req *fleetv1.GetRulesRequest) (*f
 	}
 	set := e.inForce()
 	if set == nil {
-		return nil, fleet.Refuse(connect.CodeUnavailable, "again in a few seconds", "the controller has not loaded its rules yet")
+		return nil, rpc.Refuse(connect.CodeUnavailable, "again in a few seconds", "the controller has not loaded its rules yet")
 	}
 	e.mu.Lock()
 	d := set.document
@@ -164,7 +161,7 @@ const rulesHint = "warren alerts rules show, for a valid file to compare with"
 func (e *Engine) CheckRules(ctx context.Context, req *fleetv1.CheckRulesRequest) (*fleetv1.CheckRulesResponse, error) {
 	file, err := rule.Parse(req.GetContent())
 	if err != nil {
-		return nil, fleet.Refuse(connect.CodeInvalidArgument, rulesHint, "%w", err)
+		return nil, rpc.Refuse(connect.CodeInvalidArgument, rulesHint, "%w", err)
 	}
 	out := &fleetv1.CheckRulesResponse{Groups: uint32(len(file.Groups)), Warnings: file.Warnings(e.recentMetrics(ctx)...)}
 	out.Warnings = append(out.Warnings, lackingWarning(e.lacking(ctx, file))...)
@@ -202,11 +199,11 @@ func (e *Engine) recentMetrics(ctx context.Context) []string {
 func (e *Engine) TestRules(ctx context.Context, req *fleetv1.TestRulesRequest) (*fleetv1.TestRulesResponse, error) {
 	const hint = "a test file in promtool's format, as docs/alerts.md shows"
 	if scope, _ := e.caller(ctx); !scope.Admin {
-		return nil, fleet.Refuse(connect.CodePermissionDenied, "promtool test rules FILE, or ask an admin", "only an admin may run rule tests on a controller")
+		return nil, rpc.Refuse(connect.CodePermissionDenied, "promtool test rules FILE, or ask an admin", "only an admin may run rule tests on a controller")
 	}
 	tests, err := unittest.Parse(req.GetContent())
 	if err != nil {
-		return nil, fleet.Refuse(connect.CodeInvalidArgument, hint, "%w", err)
+		return nil, rpc.Refuse(connect.CodeInvalidArgument, hint, "%w", err)
 	}
 	groups, err := e.groupsToTest(tests, req.GetRuleFiles())
 	if err != nil {
@@ -222,9 +219,9 @@ func (e *Engine) TestRules(ctx context.Context, req *fleetv1.TestRulesRequest) (
 	defer cancel()
 	failures, err := tests.Run(ctx, groups)
 	if ctx.Err() != nil {
-		return nil, fleet.Refuse(connect.CodeInvalidArgument, "a longer evaluation_interval, or fewer tests in one file", "the tests did not finish in time")
+		return nil, rpc.Refuse(connect.CodeInvalidArgument, "a longer evaluation_interval, or fewer tests in one file", "the tests did not finish in time")
 	} else if err != nil {
-		return nil, fleet.Refuse(connect.CodeInvalidArgument, hint, "%w", err)
+		return nil, rpc.Refuse(connect.CodeInvalidArgument, hint, "%w", err)
 	}
 	return &fleetv1.TestRulesResponse{Checks: uint32(tests.Checks()), Failures: failures}, nil
 }
@@ -232,9 +229,9 @@ func (e *Engine) TestRules(ctx context.Context, req *fleetv1.TestRulesRequest) (
 func (e *Engine) groupsToTest(tests *unittest.File, files []*fleetv1.NamedRuleFile) ([]*rule.Group, error) {
 	switch {
 	case len(files) > maxRuleFiles:
-		return nil, fleet.Refuse(connect.CodeInvalidArgument, "a narrower pattern", "rule_files names more than %d files", maxRuleFiles)
+		return nil, rpc.Refuse(connect.CodeInvalidArgument, "a narrower pattern", "rule_files names more than %d files", maxRuleFiles)
 	case len(files) == 0 && len(tests.RuleFiles) > 0:
-		return nil, fleet.Refuse(connect.CodeInvalidArgument, "paths relative to the test file", "rule_files matches no file")
+		return nil, rpc.Refuse(connect.CodeInvalidArgument, "paths relative to the test file", "rule_files matches no file")
 	case len(files) == 0:
 		return e.inForce().Groups, nil
 	}
@@ -242,7 +239,7 @@ func (e *Engine) groupsToTest(tests *unittest.File, files []*fleetv1.NamedRuleFi
 	for _, named := range files {
 		file, err := rule.Parse(named.GetContent())
 		if err != nil {
-			return nil, fleet.Refuse(connect.CodeInvalidArgument, rulesHint, "%s: %w", named.GetName(), err)
+			return nil, rpc.Refuse(connect.CodeInvalidArgument, rulesHint, "%s: %w", named.GetName(), err)
 		}
 		groups = append(groups, file.Groups...)
 	}

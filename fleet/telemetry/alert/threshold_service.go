@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 	"google.golang.org/protobuf/proto"
 
 	fleetv1 "warren/api/warren/fleet/v1"
@@ -15,6 +15,7 @@ import (
 	"warren/fleet"
 	"warren/fleet/report"
 	"warren/fleet/telemetry/alert/rule"
+	"warren/internal/rpc"
 	"warren/mesh/identity"
 )
 
@@ -34,11 +35,11 @@ func (s thresholdService) List(ctx context.Context, req *fleetv1.ListThresholdsR
 	set, machine := s.engine.inForce(), m.Machine(req.GetNode())
 	switch {
 	case scope.Name == "" && !scope.All:
-		return nil, fleet.Refuse(connect.CodePermissionDenied, "again on a technician's machine", "only technicians may list the thresholds")
+		return nil, rpc.Refuse(connect.CodePermissionDenied, "again on a technician's machine", "only technicians may list the thresholds")
 	case set == nil:
-		return nil, fleet.Refuse(connect.CodeUnavailable, "again in a few seconds", "the controller has not loaded its rules yet")
+		return nil, rpc.Refuse(connect.CodeUnavailable, "again in a few seconds", "the controller has not loaded its rules yet")
 	case req.GetNode() != "" && (machine == nil || !scope.Has(req.GetNode())):
-		return nil, fleet.Refuse(connect.CodeNotFound, "warren devices", "that is no device whose alerts you may read")
+		return nil, rpc.Refuse(connect.CodeNotFound, "warren devices", "that is no device whose alerts you may read")
 	}
 	rules := map[string]*fleetv1.RuleThreshold{rule.Due: {Rule: rule.Due}, rule.DueUnknown: {Rule: rule.DueUnknown}}
 	for _, name := range report.BackupRules() {

@@ -15,6 +15,7 @@ import (
 	"warren/fleet"
 	"warren/fleet/series"
 	"warren/fleet/telemetry/alert/rule"
+	"warren/internal/rpc"
 )
 
 // adjustment reads "SCOPE=VALUE", where the value may be off or on.
@@ -161,9 +162,9 @@ func TestAConfinedTechnicianSeesOnlyTheirAdjustments(t *testing.T) {
 		c.roster.Readers[1].Confined, c.roster.Readers[1].Customers = true, []string{"acme"}
 		c.adjust("DiskFull", "=90", "customer:acme=80", "customer:marker=off", "site:marker/HQ=off", "site:marker/Empty=off", "device:"+idOf("db")+"=off")
 		c.pass(minute)
-		_, handler := fleetv1connect.NewThresholdServiceHandler(c.engine.Thresholds())
+		_, handler := rpc.Service(fleetv1connect.RegisterThresholdServiceHandler).Handler(c.engine.Thresholds())
 		for name, want := range map[string]int{"ann": 6, "bob": 2} {
-			client := fleetv1connect.NewThresholdServiceClient(caller{name, handler}, "http://controller")
+			client := fleetv1connect.NewThresholdServiceClient(rpc.Client(caller{name, handler}, "http://controller"))
 			list := must(client.List(t.Context(), &fleetv1.ListThresholdsRequest{Node: idOf("web")}))
 			disk := list.Rules[slices.IndexFunc(list.Rules, func(r *fleetv1.RuleThreshold) bool { return r.Rule == "DiskFull" })]
 			if len(disk.Adjustments) != want || disk.Holds.GetTarget() != "customer:acme" {

@@ -17,7 +17,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 	"github.com/emersion/go-sasl"
 	"github.com/emersion/go-smtp"
 

@@ -20,6 +20,7 @@ import (
 	"warren/fleet/telemetry/alert/rule"
 	"warren/internal/disk"
 	"warren/internal/retry"
+	"warren/internal/rpc"
 )
 
 // Config is what a Notifier needs.
@@ -103,7 +104,7 @@ func (n *Notifier) Apply(r *fleet.Roster) {
 	if n.settings != nil && docs[0].GetRevision() == n.revision {
 		return
 	}
-	s, result := parse(docs[0].GetBody(), vocabulary{secrets: secretsOf(r), desk: deskv1connect.NewTicketStoreServiceClient(n.client, "http://"+r.GetSelf())})
+	s, result := parse(docs[0].GetBody(), vocabulary{secrets: secretsOf(r), desk: deskv1connect.NewTicketStoreServiceClient(rpc.Client(n.client, "http://"+r.GetSelf()))})
 	n.settings, n.revision, n.unreadable = s, docs[0].GetRevision(), ""
 	if s == nil {
 		n.unreadable = result.GetErrors()[0].GetMessage()

@@ -11,11 +11,12 @@ import (
 	"strings"
 	"testing"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/fleet"
+	"warren/internal/rpc"
 )
 
 type request struct {
@@ -66,7 +67,7 @@ func (c *controller) as(t *testing.T, header, value string) fleetv1connect.Notif
 		c.mux.ServeHTTP(w, r)
 	}))
 	t.Cleanup(server.Close)
-	return fleetv1connect.NewNotifyServiceClient(server.Client(), server.URL)
+	return fleetv1connect.NewNotifyServiceClient(rpc.Client(server.Client(), server.URL))
 }
 
 func receiverAt(t *testing.T, host, destination string) *receiver {

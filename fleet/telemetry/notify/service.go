@@ -10,12 +10,13 @@ import (
 	"sync"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
 	"warren/api/warren/desk/v1/deskv1connect"
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/fleet"
+	"warren/internal/rpc"
 )
 
 // service answers NotifyService.
@@ -25,21 +26,17 @@ const maxRequest = 16 << 20
 
 // Register adds NotifyService, and what other controllers call, to mux.
 func (n *Notifier) Register(mux *http.ServeMux) {
-	mux.Handle(fleetv1connect.NewNotifyServiceHandler(service{n}, connect.WithReadMaxBytes(maxRequest)))
-	path, tickets := deskv1connect.NewTicketNoticeServiceHandler(ticketService{service{n}}, connect.WithReadMaxBytes(maxRequest))
+	mux.Handle(rpc.Service(fleetv1connect.RegisterNotifyServiceHandler).Handler(service{n}, rpc.ReadLimit(maxRequest)))
+	path, tickets := rpc.Service(deskv1connect.RegisterTicketNoticeServiceHandler).Handler(ticketService{service{n}}, rpc.ReadLimit(maxRequest))
 	mux.Handle(ticketsPrefix+path, http.StripPrefix(ticketsPrefix, tickets))
 	mux.HandleFunc(http.MethodPost+" "+exchangePath, n.serveExchange)
 }
 
 // scope is what the caller may read.
 func (s service) scope(ctx context.Context) fleet.Scope {
-	call, ok := connect.CallInfoForHandlerContext(ctx)
-	if !ok {
-		return fleet.Scope{}
-	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.roster.Scope(call.RequestHeader())
+	return s.roster.Scope(rpc.RequestHeader(ctx))
 }
 
 // find is the receiver of that name, or all for an empty name, with the file's revision.
@@ -48,11 +45,11 @@ func (s service) find(name string) ([]*receiver, uint64, error) {
 	defer s.mu.Unlock()
 	switch {
 	case s.settings == nil || len(s.settings.receivers) == 0:
-		return nil, 0, fleet.Refuse(connect.CodeNotFound, "warren alerts notify apply FILE", "there are no receivers yet")
+		return nil, 0, rpc.Refuse(connect.CodeNotFound, "warren alerts notify apply FILE", "there are no receivers yet")
 	case name == "":
 		return s.settings.receivers, s.revision, nil
 	case s.settings.receiver(name) == nil:
-		return nil, 0, fleet.Refuse(connect.CodeNotFound, "warren alerts notify show", "there is no receiver named %q", name)
+		return nil, 0, rpc.Refuse(connect.CodeNotFound, "warren alerts notify show", "there is no receiver named %q", name)
 	}
 	return []*receiver{s.settings.receiver(name)}, s.revision, nil
 }
@@ -73,7 +70,7 @@ func (s service) Check(ctx context.Context, req *fleetv1.CheckReceiversRequest) 
 func (s service) ListReceivers(ctx context.Context, _ *fleetv1.ListReceiversRequest) (*fleetv1.ReceiverList, error) {
 	scope := s.scope(ctx)
 	if scope.Name == "" && !scope.All {
-		return nil, fleet.Refuse(connect.CodePermissionDenied, "again on a technician's machine", "only technicians may list the receivers")
+		return nil, rpc.Refuse(connect.CodePermissionDenied, "again on a technician's machine", "only technicians may list the receivers")
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -100,7 +97,7 @@ func (r *receiver) isOnlyFor(reader fleet.Scope) bool {
 func (s service) Test(ctx context.Context, req *fleetv1.TestReceiversRequest) (*fleetv1.ReceiverList, error) {
 	scope := s.scope(ctx)
 	if !scope.Admin {
-		return nil, fleet.Refuse(connect.CodePermissionDenied, "ask an admin", "only admins may send test notifications")
+		return nil, rpc.Refuse(connect.CodePermissionDenied, "ask an admin", "only admins may send test notifications")
 	}
 	receivers, revision, err := s.find(req.GetReceiver())
 	if err != nil {
@@ -142,7 +139,7 @@ func (s service) Test(ctx context.Context, req *fleetv1.TestReceiversRequest) (*
 
 func (s service) Mail(ctx context.Context, req *fleetv1.MailReportRequest) (*fleetv1.MailReportResponse, error) {
 	if scope := s.scope(ctx); scope.Name != "" || !scope.All {
-		return nil, fleet.Refuse(connect.CodePermissionDenied, "warren report schedule --help", "only controllers send reports by mail")
+		return nil, rpc.Refuse(connect.CodePermissionDenied, "warren report schedule --help", "only controllers send reports by mail")
 	}
 	name, subject := req.GetReceiver(), "report/"+req.GetId()
 	if s.journal.get(name, subject).Sequence > 0 {
@@ -154,7 +151,7 @@ func (s service) Mail(ctx context.Context, req *fleetv1.MailReportRequest) (*fle
 	}
 	mailer, ok := receivers[0].sender.(*mailer)
 	if !ok || name == "" {
-		return nil, fleet.Refuse(connect.CodeInvalidArgument, "warren alerts notify show", "%q is not a mail receiver", name)
+		return nil, rpc.Refuse(connect.CodeInvalidArgument, "warren alerts notify show", "%q is not a mail receiver", name)
 	}
 	// Reports have a queue of their own, so that a large one holds up no alert.
 	queue := name + "/reports"
@@ -179,7 +176,7 @@ func (s service) Mail(ctx context.Context, req *fleetv1.MailReportRequest) (*fle
 	sent := s.recordReport(e, to, revision, err)
 	s.share(ctx)
 	if !sent {
-		return nil, fleet.Refuse(connect.CodeUnavailable, "warren alerts notify test", "mail to %q failed: %v", name, err)
+		return nil, rpc.Refuse(connect.CodeUnavailable, "warren alerts notify test", "mail to %q failed: %v", name, err)
 	}
 	return &fleetv1.MailReportResponse{Sent: true}, nil
 }

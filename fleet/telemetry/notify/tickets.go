@@ -10,11 +10,11 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
 	deskv1 "warren/api/warren/desk/v1"
-	"warren/fleet"
 	"warren/fleet/report"
+	"warren/internal/rpc"
 )
 
 const (
@@ -110,7 +110,7 @@ type ticketMessage struct {
 // Notify sends in order. A receiver that fails gets nothing later, and holds up nobody else.
 func (s ticketService) Notify(ctx context.Context, n *deskv1.TicketNotice) (*deskv1.TicketNoticeResponse, error) {
 	if scope := s.scope(ctx); scope.Name != "" || !scope.All || len(n.GetClosed()) != len(n.GetTicket().GetTimeline()) {
-		return nil, fleet.Refuse(connect.CodePermissionDenied, "warren tickets --help", "only a controller's help desk sends tickets")
+		return nil, rpc.Refuse(connect.CodePermissionDenied, "warren tickets --help", "only a controller's help desk sends tickets")
 	}
 	s.mu.Lock()
 	settings, revision := s.settings, s.revision
@@ -150,7 +150,7 @@ func (s ticketService) Notify(ctx context.Context, n *deskv1.TicketNotice) (*des
 		s.mu.Unlock()
 	}
 	if s.share(ctx); len(errs) > 0 {
-		return nil, fleet.Refuse(connect.CodeUnavailable, "warren alerts notify test", "%s", oneLine(errors.Join(errs...).Error(), 500))
+		return nil, rpc.Refuse(connect.CodeUnavailable, "warren alerts notify test", "%s", oneLine(errors.Join(errs...).Error(), 500))
 	}
 	return &deskv1.TicketNoticeResponse{Done: true}, nil
 }

@@ -13,12 +13,13 @@ import (
 	"testing"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
 	deskv1 "warren/api/warren/desk/v1"
 	"warren/api/warren/desk/v1/deskv1connect"
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet"
+	"warren/internal/rpc"
 )
 
 func (c *controller) tickets(t *testing.T, header string) deskv1connect.TicketNoticeServiceClient {
@@ -27,7 +28,7 @@ func (c *controller) tickets(t *testing.T, header string) deskv1connect.TicketNo
 		c.mux.ServeHTTP(w, r)
 	}))
 	t.Cleanup(server.Close)
-	return deskv1connect.NewTicketNoticeServiceClient(server.Client(), server.URL+ticketsPrefix)
+	return deskv1connect.NewTicketNoticeServiceClient(rpc.Client(server.Client(), server.URL+ticketsPrefix))
 }
 
 func TestATicketIsMailedAndPostedOnce(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 	"github.com/prometheus/prometheus/promql"
 	"github.com/prometheus/prometheus/promql/parser"
 
@@ -19,6 +19,7 @@ import (
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/fleet"
 	"warren/fleet/telemetry/store"
+	"warren/internal/rpc"
 )
 
 // The limits of a request.
@@ -55,7 +56,7 @@ type service struct {
 // Register adds QueryService, /api/v1/ and /federate to mux.
 func Register(mux *http.ServeMux, st *store.Store, engine *promql.Engine) {
 	s := &service{st, engine, make(chan struct{}, maxConcurrent)}
-	mux.Handle(fleetv1connect.NewQueryServiceHandler(s, connect.WithReadMaxBytes(1<<20), connect.WithCompressMinBytes(16<<10)))
+	mux.Handle(rpc.Service(fleetv1connect.RegisterQueryServiceHandler).Handler(s, rpc.ReadLimit(1<<20), rpc.CompressFrom(16<<10)))
 	s.registerAPI(mux)
 }
 
@@ -146,21 +147,20 @@ func checkSubqueries(statement parser.Statement, p period) (err error) {
 }
 
 func (s *service) Query(ctx context.Context, req *fleetv1.QueryRequest) (*fleetv1.QueryResponse, error) {
-	call, _ := connect.CallInfoForHandlerContext(ctx)
 	var out *fleetv1.QueryResponse
 	err := s.inTurn(ctx, func(ctx context.Context) (err error) {
-		out, err = s.chart(ctx, s.store.Scope(call.RequestHeader()), req)
+		out, err = s.chart(ctx, s.store.Scope(rpc.RequestHeader(ctx)), req)
 		return err
 	})
 	switch {
 	case err == nil:
 		return out, nil
 	case errors.As(err, new(invalidError)):
-		return nil, fleet.Refuse(connect.CodeInvalidArgument, "warren query --help", "%w", err)
+		return nil, rpc.Refuse(connect.CodeInvalidArgument, "warren query --help", "%w", err)
 	case timedOut(err):
-		return nil, fleet.Refuse(connect.CodeUnavailable, "fewer machines or a shorter range", "%w", err)
+		return nil, rpc.Refuse(connect.CodeUnavailable, "fewer machines or a shorter range", "%w", err)
 	}
-	return nil, fleet.Refuse(connect.CodeInvalidArgument, "fewer machines or a shorter range", "%w", err)
+	return nil, rpc.Refuse(connect.CodeInvalidArgument, "fewer machines or a shorter range", "%w", err)
 }
 
 func (s *service) chart(ctx context.Context, scope fleet.Scope, req *fleetv1.QueryRequest) (*fleetv1.QueryResponse, error) {
@@ -227,7 +227,7 @@ func asMatrix(v parser.Value, p period) (promql.Matrix, error) {
 func (*service) CheckStorage(_ context.Context, req *fleetv1.CheckStorageRequest) (*fleetv1.CheckStorageResponse, error) {
 	settings, err := store.ParseSettings(req.GetBody())
 	if err != nil {
-		return nil, fleet.Refuse(connect.CodeInvalidArgument, "correct the file; warren storage show prints the settings in force", "%w", err)
+		return nil, rpc.Refuse(connect.CodeInvalidArgument, "correct the file; warren storage show prints the settings in force", "%w", err)
 	}
 	summary, redacted, err := settings.Describe()
 	return &fleetv1.CheckStorageResponse{Summary: summary, Redacted: redacted}, err

@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/value"
 	"github.com/prometheus/prometheus/storage"
@@ -21,6 +21,7 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet"
 	"warren/fleet/series"
+	"warren/internal/rpc"
 )
 
 // What one machine may send.
@@ -92,10 +93,10 @@ func (s *Store) Deliver(ctx context.Context, batch *fleetv1.Batch) (*fleetv1.Rec
 	if batch.GetLane() == string(fleet.PolledSamples) {
 		sourceOf = s.poller
 	} else if batch.GetLane() != string(fleet.Samples) {
-		return nil, fleet.Refuse(connect.CodeInvalidArgument, "upgrade the controller", "lane %.40q holds no samples", batch.GetLane())
+		return nil, rpc.Refuse(connect.CodeInvalidArgument, "upgrade the controller", "lane %.40q holds no samples", batch.GetLane())
 	}
 	if !s.view.Load().has(batch.GetNode()) {
-		return nil, fleet.Refuse(connect.CodeUnavailable, "again in a moment", "the controller does not expect samples from this machine yet")
+		return nil, rpc.Refuse(connect.CodeUnavailable, "again in a moment", "the controller does not expect samples from this machine yet")
 	}
 	src := sourceOf(batch.GetNode())
 	src.mu.Lock()
@@ -103,9 +104,9 @@ func (s *Store) Deliver(ctx context.Context, batch *fleetv1.Batch) (*fleetv1.Rec
 	switch err := s.deliver(ctx, src, batch, now); {
 	case errors.Is(err, errFlood):
 		src.complaint.Store(&complaint{now, "sends too many samples and is being slowed down"})
-		return nil, fleet.Refuse(connect.CodeResourceExhausted, "again later", "%w", err)
+		return nil, rpc.Refuse(connect.CodeResourceExhausted, "again later", "%w", err)
 	case err != nil:
-		return nil, fleet.Refuse(connect.CodeUnavailable, "warren status, on the controller", "%w", err)
+		return nil, rpc.Refuse(connect.CodeUnavailable, "warren status, on the controller", "%w", err)
 	}
 	return &fleetv1.Receipt{Sequence: src.sequence}, nil
 }

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 	"github.com/prometheus/prometheus/model/labels"
 	"golang.org/x/time/rate"
 	"google.golang.org/protobuf/proto"

@@ -14,10 +14,10 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
 	fleetv1 "warren/api/warren/fleet/v1"
-	"warren/fleet"
+	"warren/internal/rpc"
 )
 
 // The bounds of a branding: the logo's bytes and pixels on a side, and the name's characters.
@@ -26,11 +26,11 @@ const maxLogo, maxSide, maxName = 200 << 10, 4096, 100
 // CheckBranding refuses a name or a logo that a summary cannot have.
 func (Service) CheckBranding(_ context.Context, b *fleetv1.Branding) (*fleetv1.Branding, error) {
 	if utf8.RuneCountInString(b.GetName()) > maxName || strings.ContainsFunc(b.GetName(), unicode.IsControl) {
-		return nil, fleet.Refuse(connect.CodeInvalidArgument, "a shorter name", "the name must be one line of at most %d characters", maxName)
+		return nil, rpc.Refuse(connect.CodeInvalidArgument, "a shorter name", "the name must be one line of at most %d characters", maxName)
 	}
 	kind, err := logoType(b.GetLogo())
 	if err != nil {
-		return nil, fleet.Refuse(connect.CodeInvalidArgument, "a PNG, JPEG or SVG file; 600 pixels are wide enough", "%w", err)
+		return nil, rpc.Refuse(connect.CodeInvalidArgument, "a PNG, JPEG or SVG file; 600 pixels are wide enough", "%w", err)
 	}
 	return &fleetv1.Branding{Name: b.GetName(), Logo: b.GetLogo(), LogoType: kind}, nil
 }

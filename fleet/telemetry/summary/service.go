@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 	"google.golang.org/protobuf/proto"
 
 	customerv1 "warren/api/warren/customer/v1"
@@ -17,6 +17,7 @@ import (
 	"warren/fleet"
 	"warren/fleet/report"
 	"warren/fleet/telemetry/history"
+	"warren/internal/rpc"
 	"warren/mesh/identity"
 )
 
@@ -39,10 +40,7 @@ type Service struct {
 // Render makes a summary of what the caller may read.
 func (s Service) Render(ctx context.Context, req *fleetv1.RenderSummaryRequest) (*fleetv1.RenderedReport, error) {
 	roster := s.History.Roster()
-	var scope fleet.Scope
-	if call, ok := connect.CallInfoForHandlerContext(ctx); ok {
-		scope = roster.Scope(call.RequestHeader())
-	}
+	scope := roster.Scope(rpc.RequestHeader(ctx))
 	sel := newSelection(roster, scope, req)
 	m, err := newMonth(roster, sel.only(), req, time.Now())
 	if err != nil {
@@ -52,7 +50,7 @@ func (s Service) Render(ctx context.Context, req *fleetv1.RenderSummaryRequest) 
 	defer cancel()
 	s.History.Fill(filling, m.from)
 	if err := m.read(ctx, s.History, sel); err != nil {
-		return nil, fleet.Refuse(connect.CodeUnavailable, "warren status on that controller", "a controller cannot read its history: %w", err)
+		return nil, rpc.Refuse(connect.CodeUnavailable, "warren status on that controller", "a controller cannot read its history: %w", err)
 	}
 	if err := sel.check(); err != nil {
 		return nil, err
@@ -92,7 +90,7 @@ func newMonth(roster *fleet.Roster, code string, ask *fleetv1.RenderSummaryReque
 	name := cmp.Or(req.GetTimezone(), profile.GetTimezone(), ask.GetLocalTimezone(), "Local")
 	zone, err := time.LoadLocation(name)
 	if err != nil {
-		return nil, fleet.Refuse(connect.CodeInvalidArgument, "--timezone Europe/Berlin", "unknown time zone %q", name)
+		return nil, rpc.Refuse(connect.CodeInvalidArgument, "--timezone Europe/Berlin", "unknown time zone %q", name)
 	}
 	m := &month{
 		Language: language, now: now.In(zone), code: code, customer: cmp.Or(profile.GetName(), code), target: cmp.Or(profile.GetAvailabilityTarget(), defaultTarget),
@@ -109,7 +107,7 @@ func newMonth(roster *fleet.Roster, code string, ask *fleetv1.RenderSummaryReque
 		m.from, m.to, err = report.Month(req.GetMonth(), req.GetUntil(), m.now)
 		return m, err
 	case req.GetFormat() != "csv" || req.GetUntil() != "":
-		return nil, fleet.Refuse(connect.CodeInvalidArgument, "--format csv without --until, or one month", "only the list of incidents can cover all months")
+		return nil, rpc.Refuse(connect.CodeInvalidArgument, "--format csv without --until, or one month", "only the list of incidents can cover all months")
 	}
 	m.from, m.to = time.Date(m.now.Year(), m.now.Month()-keptMonths, 1, 0, 0, 0, 0, zone), m.now
 	return m, nil
@@ -184,11 +182,11 @@ func (s *selection) wants(k history.Key) bool {
 func (s *selection) check() error {
 	for _, code := range slices.Sorted(maps.Keys(s.customers)) {
 		if !s.customers[code] {
-			return fleet.Refuse(connect.CodeNotFound, "warren customers", "%scustomer:%s", report.NoMatch, code)
+			return rpc.Refuse(connect.CodeNotFound, "warren customers", "%scustomer:%s", report.NoMatch, code)
 		}
 	}
 	if !s.readable && len(s.withheld) > 0 {
-		return fleet.Refuse(connect.CodePermissionDenied, "ask an admin for a grant", "you have no access to any of the selected machines")
+		return rpc.Refuse(connect.CodePermissionDenied, "ask an admin for a grant", "you have no access to any of the selected machines")
 	}
 	return nil
 }

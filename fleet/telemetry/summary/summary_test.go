@@ -19,6 +19,7 @@ import (
 	"warren/fleet"
 	"warren/fleet/report"
 	"warren/fleet/telemetry/history"
+	"warren/internal/rpc"
 )
 
 // at is a time in Berlin in November 2025, the month of these tests.
@@ -100,7 +101,7 @@ func (f *fakeMesh) fill(from, to time.Time) {
 }
 
 func (f *fakeMesh) Do(r *http.Request) (*http.Response, error) {
-	_, handler := fleetv1connect.NewSummaryServiceHandler(Service{f.history, func() *fleetv1.RegisterDigest { return f.register }})
+	_, handler := rpc.Service(fleetv1connect.RegisterSummaryServiceHandler).Handler(Service{f.history, func() *fleetv1.RegisterDigest { return f.register }})
 	w := httptest.NewRecorder()
 	r.Header.Set(fleet.CallerHeader, f.caller)
 	handler.ServeHTTP(w, r)
@@ -110,7 +111,7 @@ func (f *fakeMesh) Do(r *http.Request) (*http.Response, error) {
 func (f *fakeMesh) render(caller string, req *fleetv1.RenderSummaryRequest) string {
 	f.caller, req.LocalTimezone = caller, "Europe/Berlin"
 	f.history.Apply(fleet.NewRoster(proto.CloneOf(f.roster)))
-	out, err := fleetv1connect.NewSummaryServiceClient(f, "http://controller").Render(f.t.Context(), req)
+	out, err := fleetv1connect.NewSummaryServiceClient(rpc.Client(f, "http://controller")).Render(f.t.Context(), req)
 	if err != nil {
 		return err.Error()
 	}

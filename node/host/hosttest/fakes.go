@@ -17,6 +17,7 @@ import (
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/document"
 	"warren/consensus/state"
+	"warren/internal/rpc"
 	"warren/mesh"
 	"warren/mesh/identity"
 	"warren/node/controller"
@@ -132,7 +133,7 @@ type FakeDocuments struct {
 // WithDocuments lets FakeDocuments be the controllers, and answer with this document.
 func (w *World) WithDocuments(kind, name string) *FakeDocuments {
 	f := &FakeDocuments{kind: kind, name: name}
-	_, w.Controller = fleetv1connect.NewDocumentStoreServiceHandler(f)
+	_, w.Controller = rpc.Service(fleetv1connect.RegisterDocumentStoreServiceHandler).Handler(f)
 	w.Order = func(body proto.Message) (_ uint64, err error) {
 		change, _ := body.(*warrenv1.DocumentChanged)
 		if f.set, _, err = f.set.Put(change.GetDocument(), w.Log(), time.Now()); err != nil {

@@ -7,20 +7,11 @@
 package warrenv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// WitnessServiceName is the fully-qualified name of the WitnessService service.
@@ -29,28 +20,57 @@ const (
 	AuditServiceName = "warren.v1.AuditService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// WitnessServiceNoteProcedure is the fully-qualified name of the WitnessService's Note RPC.
+	// WitnessServiceNoteProcedure is the procedure name of the WitnessService's Note RPC.
 	WitnessServiceNoteProcedure = "/warren.v1.WitnessService/Note"
-	// WitnessServiceCheckpointProcedure is the fully-qualified name of the WitnessService's Checkpoint
-	// RPC.
+	// WitnessServiceCheckpointProcedure is the procedure name of the WitnessService's Checkpoint RPC.
 	WitnessServiceCheckpointProcedure = "/warren.v1.WitnessService/Checkpoint"
-	// WitnessServiceConsistencyProcedure is the fully-qualified name of the WitnessService's
-	// Consistency RPC.
+	// WitnessServiceConsistencyProcedure is the procedure name of the WitnessService's Consistency RPC.
 	WitnessServiceConsistencyProcedure = "/warren.v1.WitnessService/Consistency"
-	// WitnessServiceRecordsProcedure is the fully-qualified name of the WitnessService's Records RPC.
+	// WitnessServiceRecordsProcedure is the procedure name of the WitnessService's Records RPC.
 	WitnessServiceRecordsProcedure = "/warren.v1.WitnessService/Records"
-	// AuditServiceListProcedure is the fully-qualified name of the AuditService's List RPC.
+	// AuditServiceListProcedure is the procedure name of the AuditService's List RPC.
 	AuditServiceListProcedure = "/warren.v1.AuditService/List"
-	// AuditServiceVerifyProcedure is the fully-qualified name of the AuditService's Verify RPC.
+	// AuditServiceVerifyProcedure is the procedure name of the AuditService's Verify RPC.
 	AuditServiceVerifyProcedure = "/warren.v1.AuditService/Verify"
+)
+
+var (
+	witnessServiceNoteSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_audit_proto.Services().ByName("WitnessService").Methods().ByName("Note"),
+			Procedure:  WitnessServiceNoteProcedure,
+		}
+	})
+	witnessServiceCheckpointSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_audit_proto.Services().ByName("WitnessService").Methods().ByName("Checkpoint"),
+			Procedure:  WitnessServiceCheckpointProcedure,
+		}
+	})
+	witnessServiceConsistencySpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_audit_proto.Services().ByName("WitnessService").Methods().ByName("Consistency"),
+			Procedure:  WitnessServiceConsistencyProcedure,
+		}
+	})
+	witnessServiceRecordsSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_audit_proto.Services().ByName("WitnessService").Methods().ByName("Records"),
+			Procedure:  WitnessServiceRecordsProcedure,
+		}
+	})
 )
 
 // WitnessServiceClient is a client for the warren.v1.WitnessService service.
@@ -66,86 +86,10 @@ type WitnessServiceClient interface {
 	Records(context.Context, *v1.RecordsRequest) (*v1.RecordsResponse, error)
 }
 
-// NewWitnessServiceClient constructs a client for the warren.v1.WitnessService service. By default,
-// it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses, and
-// sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the connect.WithGRPC()
-// or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewWitnessServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) WitnessServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	witnessServiceMethods := v1.File_warren_v1_audit_proto.Services().ByName("WitnessService").Methods()
-	return &witnessServiceClient{
-		note: connect.NewClient[v1.NoteRequest, v1.NoteResponse](
-			httpClient,
-			baseURL+WitnessServiceNoteProcedure,
-			connect.WithSchema(witnessServiceMethods.ByName("Note")),
-			connect.WithClientOptions(opts...),
-		),
-		checkpoint: connect.NewClient[v1.CheckpointRequest, v1.CheckpointResponse](
-			httpClient,
-			baseURL+WitnessServiceCheckpointProcedure,
-			connect.WithSchema(witnessServiceMethods.ByName("Checkpoint")),
-			connect.WithClientOptions(opts...),
-		),
-		consistency: connect.NewClient[v1.ConsistencyRequest, v1.ConsistencyResponse](
-			httpClient,
-			baseURL+WitnessServiceConsistencyProcedure,
-			connect.WithSchema(witnessServiceMethods.ByName("Consistency")),
-			connect.WithClientOptions(opts...),
-		),
-		records: connect.NewClient[v1.RecordsRequest, v1.RecordsResponse](
-			httpClient,
-			baseURL+WitnessServiceRecordsProcedure,
-			connect.WithSchema(witnessServiceMethods.ByName("Records")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// witnessServiceClient implements WitnessServiceClient.
-type witnessServiceClient struct {
-	note        *connect.Client[v1.NoteRequest, v1.NoteResponse]
-	checkpoint  *connect.Client[v1.CheckpointRequest, v1.CheckpointResponse]
-	consistency *connect.Client[v1.ConsistencyRequest, v1.ConsistencyResponse]
-	records     *connect.Client[v1.RecordsRequest, v1.RecordsResponse]
-}
-
-// Note calls warren.v1.WitnessService.Note.
-func (c *witnessServiceClient) Note(ctx context.Context, req *v1.NoteRequest) (*v1.NoteResponse, error) {
-	response, err := c.note.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Checkpoint calls warren.v1.WitnessService.Checkpoint.
-func (c *witnessServiceClient) Checkpoint(ctx context.Context, req *v1.CheckpointRequest) (*v1.CheckpointResponse, error) {
-	response, err := c.checkpoint.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Consistency calls warren.v1.WitnessService.Consistency.
-func (c *witnessServiceClient) Consistency(ctx context.Context, req *v1.ConsistencyRequest) (*v1.ConsistencyResponse, error) {
-	response, err := c.consistency.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Records calls warren.v1.WitnessService.Records.
-func (c *witnessServiceClient) Records(ctx context.Context, req *v1.RecordsRequest) (*v1.RecordsResponse, error) {
-	response, err := c.records.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewWitnessServiceClient constructs a client for the warren.v1.WitnessService service. Multiple
+// service clients may share a single connect.Client.
+func NewWitnessServiceClient(client *connect.Client) WitnessServiceClient {
+	return &witnessServiceClient{client: client}
 }
 
 // WitnessServiceHandler is an implementation of the warren.v1.WitnessService service.
@@ -161,71 +105,139 @@ type WitnessServiceHandler interface {
 	Records(context.Context, *v1.RecordsRequest) (*v1.RecordsResponse, error)
 }
 
-// NewWitnessServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewWitnessServiceHandler(svc WitnessServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	witnessServiceMethods := v1.File_warren_v1_audit_proto.Services().ByName("WitnessService").Methods()
-	witnessServiceNoteHandler := connect.NewUnaryHandlerSimple(
-		WitnessServiceNoteProcedure,
-		svc.Note,
-		connect.WithSchema(witnessServiceMethods.ByName("Note")),
-		connect.WithHandlerOptions(opts...),
+// RegisterWitnessServiceHandler registers svc as the warren.v1.WitnessService implementation on
+// server.
+func RegisterWitnessServiceHandler(server *connect.Server, svc WitnessServiceHandler) {
+	adapter := witnessServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: witnessServiceNoteSpec(), Handler: adapter.note},
+		connect.Method{Spec: witnessServiceCheckpointSpec(), Handler: adapter.checkpoint},
+		connect.Method{Spec: witnessServiceConsistencySpec(), Handler: adapter.consistency},
+		connect.Method{Spec: witnessServiceRecordsSpec(), Handler: adapter.records},
 	)
-	witnessServiceCheckpointHandler := connect.NewUnaryHandlerSimple(
-		WitnessServiceCheckpointProcedure,
-		svc.Checkpoint,
-		connect.WithSchema(witnessServiceMethods.ByName("Checkpoint")),
-		connect.WithHandlerOptions(opts...),
-	)
-	witnessServiceConsistencyHandler := connect.NewUnaryHandlerSimple(
-		WitnessServiceConsistencyProcedure,
-		svc.Consistency,
-		connect.WithSchema(witnessServiceMethods.ByName("Consistency")),
-		connect.WithHandlerOptions(opts...),
-	)
-	witnessServiceRecordsHandler := connect.NewUnaryHandlerSimple(
-		WitnessServiceRecordsProcedure,
-		svc.Records,
-		connect.WithSchema(witnessServiceMethods.ByName("Records")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.v1.WitnessService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case WitnessServiceNoteProcedure:
-			witnessServiceNoteHandler.ServeHTTP(w, r)
-		case WitnessServiceCheckpointProcedure:
-			witnessServiceCheckpointHandler.ServeHTTP(w, r)
-		case WitnessServiceConsistencyProcedure:
-			witnessServiceConsistencyHandler.ServeHTTP(w, r)
-		case WitnessServiceRecordsProcedure:
-			witnessServiceRecordsHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedWitnessServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedWitnessServiceHandler struct{}
 
 func (UnimplementedWitnessServiceHandler) Note(context.Context, *v1.NoteRequest) (*v1.NoteResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.WitnessService.Note is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.WitnessService.Note is not implemented")
 }
 
 func (UnimplementedWitnessServiceHandler) Checkpoint(context.Context, *v1.CheckpointRequest) (*v1.CheckpointResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.WitnessService.Checkpoint is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.WitnessService.Checkpoint is not implemented")
 }
 
 func (UnimplementedWitnessServiceHandler) Consistency(context.Context, *v1.ConsistencyRequest) (*v1.ConsistencyResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.WitnessService.Consistency is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.WitnessService.Consistency is not implemented")
 }
 
 func (UnimplementedWitnessServiceHandler) Records(context.Context, *v1.RecordsRequest) (*v1.RecordsResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.WitnessService.Records is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.WitnessService.Records is not implemented")
 }
+
+type witnessServiceClient struct {
+	client *connect.Client
+}
+
+func (c *witnessServiceClient) Note(ctx context.Context, req *v1.NoteRequest) (*v1.NoteResponse, error) {
+	var res v1.NoteResponse
+	if err := c.client.CallUnary(ctx, witnessServiceNoteSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *witnessServiceClient) Checkpoint(ctx context.Context, req *v1.CheckpointRequest) (*v1.CheckpointResponse, error) {
+	var res v1.CheckpointResponse
+	if err := c.client.CallUnary(ctx, witnessServiceCheckpointSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *witnessServiceClient) Consistency(ctx context.Context, req *v1.ConsistencyRequest) (*v1.ConsistencyResponse, error) {
+	var res v1.ConsistencyResponse
+	if err := c.client.CallUnary(ctx, witnessServiceConsistencySpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *witnessServiceClient) Records(ctx context.Context, req *v1.RecordsRequest) (*v1.RecordsResponse, error) {
+	var res v1.RecordsResponse
+	if err := c.client.CallUnary(ctx, witnessServiceRecordsSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type witnessServiceHandler struct{ svc WitnessServiceHandler }
+
+func (h witnessServiceHandler) note(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.NoteRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Note(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h witnessServiceHandler) checkpoint(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.CheckpointRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Checkpoint(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h witnessServiceHandler) consistency(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ConsistencyRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Consistency(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h witnessServiceHandler) records(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.RecordsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Records(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+var (
+	auditServiceListSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_audit_proto.Services().ByName("AuditService").Methods().ByName("List"),
+			Procedure:  AuditServiceListProcedure,
+		}
+	})
+	auditServiceVerifySpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_audit_proto.Services().ByName("AuditService").Methods().ByName("Verify"),
+			Procedure:  AuditServiceVerifyProcedure,
+		}
+	})
+)
 
 // AuditServiceClient is a client for the warren.v1.AuditService service.
 type AuditServiceClient interface {
@@ -233,54 +245,10 @@ type AuditServiceClient interface {
 	Verify(context.Context, *v1.VerifyAuditRequest) (*v1.VerifyAuditResponse, error)
 }
 
-// NewAuditServiceClient constructs a client for the warren.v1.AuditService service. By default, it
-// uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses, and sends
-// uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the connect.WithGRPC() or
-// connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewAuditServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) AuditServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	auditServiceMethods := v1.File_warren_v1_audit_proto.Services().ByName("AuditService").Methods()
-	return &auditServiceClient{
-		list: connect.NewClient[v1.ListAuditRequest, v1.ListAuditResponse](
-			httpClient,
-			baseURL+AuditServiceListProcedure,
-			connect.WithSchema(auditServiceMethods.ByName("List")),
-			connect.WithClientOptions(opts...),
-		),
-		verify: connect.NewClient[v1.VerifyAuditRequest, v1.VerifyAuditResponse](
-			httpClient,
-			baseURL+AuditServiceVerifyProcedure,
-			connect.WithSchema(auditServiceMethods.ByName("Verify")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// auditServiceClient implements AuditServiceClient.
-type auditServiceClient struct {
-	list   *connect.Client[v1.ListAuditRequest, v1.ListAuditResponse]
-	verify *connect.Client[v1.VerifyAuditRequest, v1.VerifyAuditResponse]
-}
-
-// List calls warren.v1.AuditService.List.
-func (c *auditServiceClient) List(ctx context.Context, req *v1.ListAuditRequest) (*v1.ListAuditResponse, error) {
-	response, err := c.list.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Verify calls warren.v1.AuditService.Verify.
-func (c *auditServiceClient) Verify(ctx context.Context, req *v1.VerifyAuditRequest) (*v1.VerifyAuditResponse, error) {
-	response, err := c.verify.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewAuditServiceClient constructs a client for the warren.v1.AuditService service. Multiple
+// service clients may share a single connect.Client.
+func NewAuditServiceClient(client *connect.Client) AuditServiceClient {
+	return &auditServiceClient{client: client}
 }
 
 // AuditServiceHandler is an implementation of the warren.v1.AuditService service.
@@ -289,44 +257,68 @@ type AuditServiceHandler interface {
 	Verify(context.Context, *v1.VerifyAuditRequest) (*v1.VerifyAuditResponse, error)
 }
 
-// NewAuditServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewAuditServiceHandler(svc AuditServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	auditServiceMethods := v1.File_warren_v1_audit_proto.Services().ByName("AuditService").Methods()
-	auditServiceListHandler := connect.NewUnaryHandlerSimple(
-		AuditServiceListProcedure,
-		svc.List,
-		connect.WithSchema(auditServiceMethods.ByName("List")),
-		connect.WithHandlerOptions(opts...),
+// RegisterAuditServiceHandler registers svc as the warren.v1.AuditService implementation on server.
+func RegisterAuditServiceHandler(server *connect.Server, svc AuditServiceHandler) {
+	adapter := auditServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: auditServiceListSpec(), Handler: adapter.list},
+		connect.Method{Spec: auditServiceVerifySpec(), Handler: adapter.verify},
 	)
-	auditServiceVerifyHandler := connect.NewUnaryHandlerSimple(
-		AuditServiceVerifyProcedure,
-		svc.Verify,
-		connect.WithSchema(auditServiceMethods.ByName("Verify")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.v1.AuditService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case AuditServiceListProcedure:
-			auditServiceListHandler.ServeHTTP(w, r)
-		case AuditServiceVerifyProcedure:
-			auditServiceVerifyHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedAuditServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedAuditServiceHandler struct{}
 
 func (UnimplementedAuditServiceHandler) List(context.Context, *v1.ListAuditRequest) (*v1.ListAuditResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.AuditService.List is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.AuditService.List is not implemented")
 }
 
 func (UnimplementedAuditServiceHandler) Verify(context.Context, *v1.VerifyAuditRequest) (*v1.VerifyAuditResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.AuditService.Verify is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.AuditService.Verify is not implemented")
+}
+
+type auditServiceClient struct {
+	client *connect.Client
+}
+
+func (c *auditServiceClient) List(ctx context.Context, req *v1.ListAuditRequest) (*v1.ListAuditResponse, error) {
+	var res v1.ListAuditResponse
+	if err := c.client.CallUnary(ctx, auditServiceListSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *auditServiceClient) Verify(ctx context.Context, req *v1.VerifyAuditRequest) (*v1.VerifyAuditResponse, error) {
+	var res v1.VerifyAuditResponse
+	if err := c.client.CallUnary(ctx, auditServiceVerifySpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type auditServiceHandler struct{ svc AuditServiceHandler }
+
+func (h auditServiceHandler) list(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ListAuditRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.List(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h auditServiceHandler) verify(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.VerifyAuditRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Verify(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

@@ -7,40 +7,55 @@
 package warrenv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// CareServiceName is the fully-qualified name of the CareService service.
 	CareServiceName = "warren.v1.CareService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// CareServiceExamineProcedure is the fully-qualified name of the CareService's Examine RPC.
+	// CareServiceExamineProcedure is the procedure name of the CareService's Examine RPC.
 	CareServiceExamineProcedure = "/warren.v1.CareService/Examine"
-	// CareServiceEvidenceProcedure is the fully-qualified name of the CareService's Evidence RPC.
+	// CareServiceEvidenceProcedure is the procedure name of the CareService's Evidence RPC.
 	CareServiceEvidenceProcedure = "/warren.v1.CareService/Evidence"
-	// CareServiceNamesProcedure is the fully-qualified name of the CareService's Names RPC.
+	// CareServiceNamesProcedure is the procedure name of the CareService's Names RPC.
 	CareServiceNamesProcedure = "/warren.v1.CareService/Names"
+)
+
+var (
+	careServiceExamineSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_care_proto.Services().ByName("CareService").Methods().ByName("Examine"),
+			Procedure:  CareServiceExamineProcedure,
+		}
+	})
+	careServiceEvidenceSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_care_proto.Services().ByName("CareService").Methods().ByName("Evidence"),
+			Procedure:  CareServiceEvidenceProcedure,
+		}
+	})
+	careServiceNamesSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_care_proto.Services().ByName("CareService").Methods().ByName("Names"),
+			Procedure:  CareServiceNamesProcedure,
+		}
+	})
 )
 
 // CareServiceClient is a client for the warren.v1.CareService service.
@@ -53,70 +68,10 @@ type CareServiceClient interface {
 	Names(context.Context, *v1.NamesRequest) (*v1.NamesResponse, error)
 }
 
-// NewCareServiceClient constructs a client for the warren.v1.CareService service. By default, it
-// uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses, and sends
-// uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the connect.WithGRPC() or
-// connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewCareServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) CareServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	careServiceMethods := v1.File_warren_v1_care_proto.Services().ByName("CareService").Methods()
-	return &careServiceClient{
-		examine: connect.NewClient[v1.ExamineRequest, v1.ExamineResponse](
-			httpClient,
-			baseURL+CareServiceExamineProcedure,
-			connect.WithSchema(careServiceMethods.ByName("Examine")),
-			connect.WithClientOptions(opts...),
-		),
-		evidence: connect.NewClient[v1.EvidenceRequest, v1.EvidenceResponse](
-			httpClient,
-			baseURL+CareServiceEvidenceProcedure,
-			connect.WithSchema(careServiceMethods.ByName("Evidence")),
-			connect.WithClientOptions(opts...),
-		),
-		names: connect.NewClient[v1.NamesRequest, v1.NamesResponse](
-			httpClient,
-			baseURL+CareServiceNamesProcedure,
-			connect.WithSchema(careServiceMethods.ByName("Names")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// careServiceClient implements CareServiceClient.
-type careServiceClient struct {
-	examine  *connect.Client[v1.ExamineRequest, v1.ExamineResponse]
-	evidence *connect.Client[v1.EvidenceRequest, v1.EvidenceResponse]
-	names    *connect.Client[v1.NamesRequest, v1.NamesResponse]
-}
-
-// Examine calls warren.v1.CareService.Examine.
-func (c *careServiceClient) Examine(ctx context.Context, req *v1.ExamineRequest) (*v1.ExamineResponse, error) {
-	response, err := c.examine.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Evidence calls warren.v1.CareService.Evidence.
-func (c *careServiceClient) Evidence(ctx context.Context, req *v1.EvidenceRequest) (*v1.EvidenceResponse, error) {
-	response, err := c.evidence.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Names calls warren.v1.CareService.Names.
-func (c *careServiceClient) Names(ctx context.Context, req *v1.NamesRequest) (*v1.NamesResponse, error) {
-	response, err := c.names.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewCareServiceClient constructs a client for the warren.v1.CareService service. Multiple service
+// clients may share a single connect.Client.
+func NewCareServiceClient(client *connect.Client) CareServiceClient {
+	return &careServiceClient{client: client}
 }
 
 // CareServiceHandler is an implementation of the warren.v1.CareService service.
@@ -129,56 +84,93 @@ type CareServiceHandler interface {
 	Names(context.Context, *v1.NamesRequest) (*v1.NamesResponse, error)
 }
 
-// NewCareServiceHandler builds an HTTP handler from the service implementation. It returns the path
-// on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewCareServiceHandler(svc CareServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	careServiceMethods := v1.File_warren_v1_care_proto.Services().ByName("CareService").Methods()
-	careServiceExamineHandler := connect.NewUnaryHandlerSimple(
-		CareServiceExamineProcedure,
-		svc.Examine,
-		connect.WithSchema(careServiceMethods.ByName("Examine")),
-		connect.WithHandlerOptions(opts...),
+// RegisterCareServiceHandler registers svc as the warren.v1.CareService implementation on server.
+func RegisterCareServiceHandler(server *connect.Server, svc CareServiceHandler) {
+	adapter := careServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: careServiceExamineSpec(), Handler: adapter.examine},
+		connect.Method{Spec: careServiceEvidenceSpec(), Handler: adapter.evidence},
+		connect.Method{Spec: careServiceNamesSpec(), Handler: adapter.names},
 	)
-	careServiceEvidenceHandler := connect.NewUnaryHandlerSimple(
-		CareServiceEvidenceProcedure,
-		svc.Evidence,
-		connect.WithSchema(careServiceMethods.ByName("Evidence")),
-		connect.WithHandlerOptions(opts...),
-	)
-	careServiceNamesHandler := connect.NewUnaryHandlerSimple(
-		CareServiceNamesProcedure,
-		svc.Names,
-		connect.WithSchema(careServiceMethods.ByName("Names")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.v1.CareService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case CareServiceExamineProcedure:
-			careServiceExamineHandler.ServeHTTP(w, r)
-		case CareServiceEvidenceProcedure:
-			careServiceEvidenceHandler.ServeHTTP(w, r)
-		case CareServiceNamesProcedure:
-			careServiceNamesHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedCareServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedCareServiceHandler struct{}
 
 func (UnimplementedCareServiceHandler) Examine(context.Context, *v1.ExamineRequest) (*v1.ExamineResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.CareService.Examine is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.CareService.Examine is not implemented")
 }
 
 func (UnimplementedCareServiceHandler) Evidence(context.Context, *v1.EvidenceRequest) (*v1.EvidenceResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.CareService.Evidence is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.CareService.Evidence is not implemented")
 }
 
 func (UnimplementedCareServiceHandler) Names(context.Context, *v1.NamesRequest) (*v1.NamesResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.CareService.Names is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.CareService.Names is not implemented")
+}
+
+type careServiceClient struct {
+	client *connect.Client
+}
+
+func (c *careServiceClient) Examine(ctx context.Context, req *v1.ExamineRequest) (*v1.ExamineResponse, error) {
+	var res v1.ExamineResponse
+	if err := c.client.CallUnary(ctx, careServiceExamineSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *careServiceClient) Evidence(ctx context.Context, req *v1.EvidenceRequest) (*v1.EvidenceResponse, error) {
+	var res v1.EvidenceResponse
+	if err := c.client.CallUnary(ctx, careServiceEvidenceSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *careServiceClient) Names(ctx context.Context, req *v1.NamesRequest) (*v1.NamesResponse, error) {
+	var res v1.NamesResponse
+	if err := c.client.CallUnary(ctx, careServiceNamesSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type careServiceHandler struct{ svc CareServiceHandler }
+
+func (h careServiceHandler) examine(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ExamineRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Examine(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h careServiceHandler) evidence(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.EvidenceRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Evidence(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h careServiceHandler) names(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.NamesRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Names(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

@@ -6,20 +6,11 @@
 package warrenv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// ConsoleServiceName is the fully-qualified name of the ConsoleService service.
@@ -28,22 +19,46 @@ const (
 	FoundServiceName = "warren.v1.FoundService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// ConsoleServiceEnterProcedure is the fully-qualified name of the ConsoleService's Enter RPC.
+	// ConsoleServiceEnterProcedure is the procedure name of the ConsoleService's Enter RPC.
 	ConsoleServiceEnterProcedure = "/warren.v1.ConsoleService/Enter"
-	// ConsoleServiceWhoamiProcedure is the fully-qualified name of the ConsoleService's Whoami RPC.
+	// ConsoleServiceWhoamiProcedure is the procedure name of the ConsoleService's Whoami RPC.
 	ConsoleServiceWhoamiProcedure = "/warren.v1.ConsoleService/Whoami"
-	// ConsoleServiceWatchProcedure is the fully-qualified name of the ConsoleService's Watch RPC.
+	// ConsoleServiceWatchProcedure is the procedure name of the ConsoleService's Watch RPC.
 	ConsoleServiceWatchProcedure = "/warren.v1.ConsoleService/Watch"
-	// FoundServiceFoundProcedure is the fully-qualified name of the FoundService's Found RPC.
+	// FoundServiceFoundProcedure is the procedure name of the FoundService's Found RPC.
 	FoundServiceFoundProcedure = "/warren.v1.FoundService/Found"
+)
+
+var (
+	consoleServiceEnterSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_console_proto.Services().ByName("ConsoleService").Methods().ByName("Enter"),
+			Procedure:  ConsoleServiceEnterProcedure,
+		}
+	})
+	consoleServiceWhoamiSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_console_proto.Services().ByName("ConsoleService").Methods().ByName("Whoami"),
+			Procedure:  ConsoleServiceWhoamiProcedure,
+		}
+	})
+	consoleServiceWatchSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeServer,
+			Schema:     v1.File_warren_v1_console_proto.Services().ByName("ConsoleService").Methods().ByName("Watch"),
+			Procedure:  ConsoleServiceWatchProcedure,
+		}
+	})
 )
 
 // ConsoleServiceClient is a client for the warren.v1.ConsoleService service.
@@ -53,69 +68,33 @@ type ConsoleServiceClient interface {
 	Enter(context.Context, *v1.EnterRequest) (*v1.EnterResponse, error)
 	Whoami(context.Context, *v1.WhoamiRequest) (*v1.WhoamiResponse, error)
 	// Watch tells what has changed, as long as the page is open.
-	Watch(context.Context, *v1.WatchRequest) (*connect.ServerStreamForClient[v1.WatchResponse], error)
+	Watch(context.Context, *v1.WatchRequest) (ConsoleServiceWatchClientStream, error)
 }
 
-// NewConsoleServiceClient constructs a client for the warren.v1.ConsoleService service. By default,
-// it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses, and
-// sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the connect.WithGRPC()
-// or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewConsoleServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) ConsoleServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	consoleServiceMethods := v1.File_warren_v1_console_proto.Services().ByName("ConsoleService").Methods()
-	return &consoleServiceClient{
-		enter: connect.NewClient[v1.EnterRequest, v1.EnterResponse](
-			httpClient,
-			baseURL+ConsoleServiceEnterProcedure,
-			connect.WithSchema(consoleServiceMethods.ByName("Enter")),
-			connect.WithClientOptions(opts...),
-		),
-		whoami: connect.NewClient[v1.WhoamiRequest, v1.WhoamiResponse](
-			httpClient,
-			baseURL+ConsoleServiceWhoamiProcedure,
-			connect.WithSchema(consoleServiceMethods.ByName("Whoami")),
-			connect.WithClientOptions(opts...),
-		),
-		watch: connect.NewClient[v1.WatchRequest, v1.WatchResponse](
-			httpClient,
-			baseURL+ConsoleServiceWatchProcedure,
-			connect.WithSchema(consoleServiceMethods.ByName("Watch")),
-			connect.WithClientOptions(opts...),
-		),
+// NewConsoleServiceClient constructs a client for the warren.v1.ConsoleService service. Multiple
+// service clients may share a single connect.Client.
+func NewConsoleServiceClient(client *connect.Client) ConsoleServiceClient {
+	return &consoleServiceClient{client: client}
+}
+
+// ConsoleServiceWatchClientStream is the client stream for the ConsoleService's Watch RPC.
+type ConsoleServiceWatchClientStream struct {
+	stream connect.ClientStream
+}
+
+// Receive returns the next response message from the server.
+func (s ConsoleServiceWatchClientStream) Receive() (*v1.WatchResponse, error) {
+	var res v1.WatchResponse
+	if err := s.stream.Receive(&res); err != nil {
+		return nil, err
 	}
+	return &res, nil
 }
 
-// consoleServiceClient implements ConsoleServiceClient.
-type consoleServiceClient struct {
-	enter  *connect.Client[v1.EnterRequest, v1.EnterResponse]
-	whoami *connect.Client[v1.WhoamiRequest, v1.WhoamiResponse]
-	watch  *connect.Client[v1.WatchRequest, v1.WatchResponse]
-}
-
-// Enter calls warren.v1.ConsoleService.Enter.
-func (c *consoleServiceClient) Enter(ctx context.Context, req *v1.EnterRequest) (*v1.EnterResponse, error) {
-	response, err := c.enter.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Whoami calls warren.v1.ConsoleService.Whoami.
-func (c *consoleServiceClient) Whoami(ctx context.Context, req *v1.WhoamiRequest) (*v1.WhoamiResponse, error) {
-	response, err := c.whoami.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Watch calls warren.v1.ConsoleService.Watch.
-func (c *consoleServiceClient) Watch(ctx context.Context, req *v1.WatchRequest) (*connect.ServerStreamForClient[v1.WatchResponse], error) {
-	return c.watch.CallServerStream(ctx, connect.NewRequest(req))
+// Close releases the stream's resources. It is idempotent and is typically deferred to clean up a
+// stream abandoned before io.EOF.
+func (s ConsoleServiceWatchClientStream) Close() error {
+	return s.stream.Close()
 }
 
 // ConsoleServiceHandler is an implementation of the warren.v1.ConsoleService service.
@@ -125,100 +104,131 @@ type ConsoleServiceHandler interface {
 	Enter(context.Context, *v1.EnterRequest) (*v1.EnterResponse, error)
 	Whoami(context.Context, *v1.WhoamiRequest) (*v1.WhoamiResponse, error)
 	// Watch tells what has changed, as long as the page is open.
-	Watch(context.Context, *v1.WatchRequest, *connect.ServerStream[v1.WatchResponse]) error
+	Watch(context.Context, *v1.WatchRequest, ConsoleServiceWatchServerStream) error
 }
 
-// NewConsoleServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewConsoleServiceHandler(svc ConsoleServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	consoleServiceMethods := v1.File_warren_v1_console_proto.Services().ByName("ConsoleService").Methods()
-	consoleServiceEnterHandler := connect.NewUnaryHandlerSimple(
-		ConsoleServiceEnterProcedure,
-		svc.Enter,
-		connect.WithSchema(consoleServiceMethods.ByName("Enter")),
-		connect.WithHandlerOptions(opts...),
+// RegisterConsoleServiceHandler registers svc as the warren.v1.ConsoleService implementation on
+// server.
+func RegisterConsoleServiceHandler(server *connect.Server, svc ConsoleServiceHandler) {
+	adapter := consoleServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: consoleServiceEnterSpec(), Handler: adapter.enter},
+		connect.Method{Spec: consoleServiceWhoamiSpec(), Handler: adapter.whoami},
+		connect.Method{Spec: consoleServiceWatchSpec(), Handler: adapter.watch},
 	)
-	consoleServiceWhoamiHandler := connect.NewUnaryHandlerSimple(
-		ConsoleServiceWhoamiProcedure,
-		svc.Whoami,
-		connect.WithSchema(consoleServiceMethods.ByName("Whoami")),
-		connect.WithHandlerOptions(opts...),
-	)
-	consoleServiceWatchHandler := connect.NewServerStreamHandlerSimple(
-		ConsoleServiceWatchProcedure,
-		svc.Watch,
-		connect.WithSchema(consoleServiceMethods.ByName("Watch")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.v1.ConsoleService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case ConsoleServiceEnterProcedure:
-			consoleServiceEnterHandler.ServeHTTP(w, r)
-		case ConsoleServiceWhoamiProcedure:
-			consoleServiceWhoamiHandler.ServeHTTP(w, r)
-		case ConsoleServiceWatchProcedure:
-			consoleServiceWatchHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
+}
+
+// ConsoleServiceWatchServerStream is the server stream for the ConsoleService's Watch RPC.
+type ConsoleServiceWatchServerStream struct {
+	stream connect.ServerStream
+}
+
+// SendHeaders flushes the response headers without a message. The first Send does this implicitly.
+func (s ConsoleServiceWatchServerStream) SendHeaders() error {
+	return s.stream.SendHeaders()
+}
+
+// Send sends a response message to the client.
+func (s ConsoleServiceWatchServerStream) Send(res *v1.WatchResponse) error {
+	return s.stream.Send(res)
 }
 
 // UnimplementedConsoleServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedConsoleServiceHandler struct{}
 
 func (UnimplementedConsoleServiceHandler) Enter(context.Context, *v1.EnterRequest) (*v1.EnterResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.ConsoleService.Enter is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.ConsoleService.Enter is not implemented")
 }
 
 func (UnimplementedConsoleServiceHandler) Whoami(context.Context, *v1.WhoamiRequest) (*v1.WhoamiResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.ConsoleService.Whoami is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.ConsoleService.Whoami is not implemented")
 }
 
-func (UnimplementedConsoleServiceHandler) Watch(context.Context, *v1.WatchRequest, *connect.ServerStream[v1.WatchResponse]) error {
-	return connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.ConsoleService.Watch is not implemented"))
+func (UnimplementedConsoleServiceHandler) Watch(context.Context, *v1.WatchRequest, ConsoleServiceWatchServerStream) error {
+	return connect.NewError(connect.CodeUnimplemented, "warren.v1.ConsoleService.Watch is not implemented")
 }
+
+type consoleServiceClient struct {
+	client *connect.Client
+}
+
+func (c *consoleServiceClient) Enter(ctx context.Context, req *v1.EnterRequest) (*v1.EnterResponse, error) {
+	var res v1.EnterResponse
+	if err := c.client.CallUnary(ctx, consoleServiceEnterSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *consoleServiceClient) Whoami(ctx context.Context, req *v1.WhoamiRequest) (*v1.WhoamiResponse, error) {
+	var res v1.WhoamiResponse
+	if err := c.client.CallUnary(ctx, consoleServiceWhoamiSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *consoleServiceClient) Watch(ctx context.Context, req *v1.WatchRequest) (ConsoleServiceWatchClientStream, error) {
+	stream, err := c.client.CallServerStream(ctx, consoleServiceWatchSpec(), req)
+	if err != nil {
+		return ConsoleServiceWatchClientStream{}, err
+	}
+	return ConsoleServiceWatchClientStream{stream: stream}, nil
+}
+
+type consoleServiceHandler struct{ svc ConsoleServiceHandler }
+
+func (h consoleServiceHandler) enter(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.EnterRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Enter(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h consoleServiceHandler) whoami(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.WhoamiRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Whoami(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h consoleServiceHandler) watch(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.WatchRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	return h.svc.Watch(ctx, &req, ConsoleServiceWatchServerStream{stream: stream})
+}
+
+var (
+	foundServiceFoundSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_console_proto.Services().ByName("FoundService").Methods().ByName("Found"),
+			Procedure:  FoundServiceFoundProcedure,
+		}
+	})
+)
 
 // FoundServiceClient is a client for the warren.v1.FoundService service.
 type FoundServiceClient interface {
 	Found(context.Context, *v1.FoundRequest) (*v1.FoundResponse, error)
 }
 
-// NewFoundServiceClient constructs a client for the warren.v1.FoundService service. By default, it
-// uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses, and sends
-// uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the connect.WithGRPC() or
-// connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewFoundServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) FoundServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	foundServiceMethods := v1.File_warren_v1_console_proto.Services().ByName("FoundService").Methods()
-	return &foundServiceClient{
-		found: connect.NewClient[v1.FoundRequest, v1.FoundResponse](
-			httpClient,
-			baseURL+FoundServiceFoundProcedure,
-			connect.WithSchema(foundServiceMethods.ByName("Found")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// foundServiceClient implements FoundServiceClient.
-type foundServiceClient struct {
-	found *connect.Client[v1.FoundRequest, v1.FoundResponse]
-}
-
-// Found calls warren.v1.FoundService.Found.
-func (c *foundServiceClient) Found(ctx context.Context, req *v1.FoundRequest) (*v1.FoundResponse, error) {
-	response, err := c.found.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewFoundServiceClient constructs a client for the warren.v1.FoundService service. Multiple
+// service clients may share a single connect.Client.
+func NewFoundServiceClient(client *connect.Client) FoundServiceClient {
+	return &foundServiceClient{client: client}
 }
 
 // FoundServiceHandler is an implementation of the warren.v1.FoundService service.
@@ -226,32 +236,43 @@ type FoundServiceHandler interface {
 	Found(context.Context, *v1.FoundRequest) (*v1.FoundResponse, error)
 }
 
-// NewFoundServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewFoundServiceHandler(svc FoundServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	foundServiceMethods := v1.File_warren_v1_console_proto.Services().ByName("FoundService").Methods()
-	foundServiceFoundHandler := connect.NewUnaryHandlerSimple(
-		FoundServiceFoundProcedure,
-		svc.Found,
-		connect.WithSchema(foundServiceMethods.ByName("Found")),
-		connect.WithHandlerOptions(opts...),
+// RegisterFoundServiceHandler registers svc as the warren.v1.FoundService implementation on server.
+func RegisterFoundServiceHandler(server *connect.Server, svc FoundServiceHandler) {
+	adapter := foundServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: foundServiceFoundSpec(), Handler: adapter.found},
 	)
-	return "/warren.v1.FoundService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case FoundServiceFoundProcedure:
-			foundServiceFoundHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedFoundServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedFoundServiceHandler struct{}
 
 func (UnimplementedFoundServiceHandler) Found(context.Context, *v1.FoundRequest) (*v1.FoundResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.FoundService.Found is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.FoundService.Found is not implemented")
+}
+
+type foundServiceClient struct {
+	client *connect.Client
+}
+
+func (c *foundServiceClient) Found(ctx context.Context, req *v1.FoundRequest) (*v1.FoundResponse, error) {
+	var res v1.FoundResponse
+	if err := c.client.CallUnary(ctx, foundServiceFoundSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type foundServiceHandler struct{ svc FoundServiceHandler }
+
+func (h foundServiceHandler) found(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.FoundRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Found(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

@@ -6,20 +6,11 @@
 package warrenv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// EnrolServiceName is the fully-qualified name of the EnrolService service.
@@ -28,37 +19,56 @@ const (
 	ControllerServiceName = "warren.v1.ControllerService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// EnrolServiceGreetProcedure is the fully-qualified name of the EnrolService's Greet RPC.
+	// EnrolServiceGreetProcedure is the procedure name of the EnrolService's Greet RPC.
 	EnrolServiceGreetProcedure = "/warren.v1.EnrolService/Greet"
-	// EnrolServiceClaimProcedure is the fully-qualified name of the EnrolService's Claim RPC.
+	// EnrolServiceClaimProcedure is the procedure name of the EnrolService's Claim RPC.
 	EnrolServiceClaimProcedure = "/warren.v1.EnrolService/Claim"
-	// EnrolServiceAwaitProcedure is the fully-qualified name of the EnrolService's Await RPC.
+	// EnrolServiceAwaitProcedure is the procedure name of the EnrolService's Await RPC.
 	EnrolServiceAwaitProcedure = "/warren.v1.EnrolService/Await"
-	// ControllerServiceFollowProcedure is the fully-qualified name of the ControllerService's Follow
-	// RPC.
+	// ControllerServiceFollowProcedure is the procedure name of the ControllerService's Follow RPC.
 	ControllerServiceFollowProcedure = "/warren.v1.ControllerService/Follow"
-	// ControllerServiceAttendProcedure is the fully-qualified name of the ControllerService's Attend
-	// RPC.
+	// ControllerServiceAttendProcedure is the procedure name of the ControllerService's Attend RPC.
 	ControllerServiceAttendProcedure = "/warren.v1.ControllerService/Attend"
-	// ControllerServiceAnnounceProcedure is the fully-qualified name of the ControllerService's
-	// Announce RPC.
+	// ControllerServiceAnnounceProcedure is the procedure name of the ControllerService's Announce RPC.
 	ControllerServiceAnnounceProcedure = "/warren.v1.ControllerService/Announce"
-	// ControllerServiceProposeProcedure is the fully-qualified name of the ControllerService's Propose
-	// RPC.
+	// ControllerServiceProposeProcedure is the procedure name of the ControllerService's Propose RPC.
 	ControllerServiceProposeProcedure = "/warren.v1.ControllerService/Propose"
-	// ControllerServiceRenewProcedure is the fully-qualified name of the ControllerService's Renew RPC.
+	// ControllerServiceRenewProcedure is the procedure name of the ControllerService's Renew RPC.
 	ControllerServiceRenewProcedure = "/warren.v1.ControllerService/Renew"
-	// ControllerServiceLedgerProcedure is the fully-qualified name of the ControllerService's Ledger
-	// RPC.
+	// ControllerServiceLedgerProcedure is the procedure name of the ControllerService's Ledger RPC.
 	ControllerServiceLedgerProcedure = "/warren.v1.ControllerService/Ledger"
+)
+
+var (
+	enrolServiceGreetSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_controller_proto.Services().ByName("EnrolService").Methods().ByName("Greet"),
+			Procedure:  EnrolServiceGreetProcedure,
+		}
+	})
+	enrolServiceClaimSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_controller_proto.Services().ByName("EnrolService").Methods().ByName("Claim"),
+			Procedure:  EnrolServiceClaimProcedure,
+		}
+	})
+	enrolServiceAwaitSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_controller_proto.Services().ByName("EnrolService").Methods().ByName("Await"),
+			Procedure:  EnrolServiceAwaitProcedure,
+		}
+	})
 )
 
 // EnrolServiceClient is a client for the warren.v1.EnrolService service.
@@ -72,70 +82,10 @@ type EnrolServiceClient interface {
 	Await(context.Context, *v1.AwaitRequest) (*v1.AwaitResponse, error)
 }
 
-// NewEnrolServiceClient constructs a client for the warren.v1.EnrolService service. By default, it
-// uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses, and sends
-// uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the connect.WithGRPC() or
-// connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewEnrolServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) EnrolServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	enrolServiceMethods := v1.File_warren_v1_controller_proto.Services().ByName("EnrolService").Methods()
-	return &enrolServiceClient{
-		greet: connect.NewClient[v1.GreetRequest, v1.GreetResponse](
-			httpClient,
-			baseURL+EnrolServiceGreetProcedure,
-			connect.WithSchema(enrolServiceMethods.ByName("Greet")),
-			connect.WithClientOptions(opts...),
-		),
-		claim: connect.NewClient[v1.ClaimRequest, v1.ClaimResponse](
-			httpClient,
-			baseURL+EnrolServiceClaimProcedure,
-			connect.WithSchema(enrolServiceMethods.ByName("Claim")),
-			connect.WithClientOptions(opts...),
-		),
-		await: connect.NewClient[v1.AwaitRequest, v1.AwaitResponse](
-			httpClient,
-			baseURL+EnrolServiceAwaitProcedure,
-			connect.WithSchema(enrolServiceMethods.ByName("Await")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// enrolServiceClient implements EnrolServiceClient.
-type enrolServiceClient struct {
-	greet *connect.Client[v1.GreetRequest, v1.GreetResponse]
-	claim *connect.Client[v1.ClaimRequest, v1.ClaimResponse]
-	await *connect.Client[v1.AwaitRequest, v1.AwaitResponse]
-}
-
-// Greet calls warren.v1.EnrolService.Greet.
-func (c *enrolServiceClient) Greet(ctx context.Context, req *v1.GreetRequest) (*v1.GreetResponse, error) {
-	response, err := c.greet.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Claim calls warren.v1.EnrolService.Claim.
-func (c *enrolServiceClient) Claim(ctx context.Context, req *v1.ClaimRequest) (*v1.ClaimResponse, error) {
-	response, err := c.claim.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Await calls warren.v1.EnrolService.Await.
-func (c *enrolServiceClient) Await(ctx context.Context, req *v1.AwaitRequest) (*v1.AwaitResponse, error) {
-	response, err := c.await.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewEnrolServiceClient constructs a client for the warren.v1.EnrolService service. Multiple
+// service clients may share a single connect.Client.
+func NewEnrolServiceClient(client *connect.Client) EnrolServiceClient {
+	return &enrolServiceClient{client: client}
 }
 
 // EnrolServiceHandler is an implementation of the warren.v1.EnrolService service.
@@ -149,67 +99,149 @@ type EnrolServiceHandler interface {
 	Await(context.Context, *v1.AwaitRequest) (*v1.AwaitResponse, error)
 }
 
-// NewEnrolServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewEnrolServiceHandler(svc EnrolServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	enrolServiceMethods := v1.File_warren_v1_controller_proto.Services().ByName("EnrolService").Methods()
-	enrolServiceGreetHandler := connect.NewUnaryHandlerSimple(
-		EnrolServiceGreetProcedure,
-		svc.Greet,
-		connect.WithSchema(enrolServiceMethods.ByName("Greet")),
-		connect.WithHandlerOptions(opts...),
+// RegisterEnrolServiceHandler registers svc as the warren.v1.EnrolService implementation on server.
+func RegisterEnrolServiceHandler(server *connect.Server, svc EnrolServiceHandler) {
+	adapter := enrolServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: enrolServiceGreetSpec(), Handler: adapter.greet},
+		connect.Method{Spec: enrolServiceClaimSpec(), Handler: adapter.claim},
+		connect.Method{Spec: enrolServiceAwaitSpec(), Handler: adapter.await},
 	)
-	enrolServiceClaimHandler := connect.NewUnaryHandlerSimple(
-		EnrolServiceClaimProcedure,
-		svc.Claim,
-		connect.WithSchema(enrolServiceMethods.ByName("Claim")),
-		connect.WithHandlerOptions(opts...),
-	)
-	enrolServiceAwaitHandler := connect.NewUnaryHandlerSimple(
-		EnrolServiceAwaitProcedure,
-		svc.Await,
-		connect.WithSchema(enrolServiceMethods.ByName("Await")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.v1.EnrolService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case EnrolServiceGreetProcedure:
-			enrolServiceGreetHandler.ServeHTTP(w, r)
-		case EnrolServiceClaimProcedure:
-			enrolServiceClaimHandler.ServeHTTP(w, r)
-		case EnrolServiceAwaitProcedure:
-			enrolServiceAwaitHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedEnrolServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedEnrolServiceHandler struct{}
 
 func (UnimplementedEnrolServiceHandler) Greet(context.Context, *v1.GreetRequest) (*v1.GreetResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.EnrolService.Greet is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.EnrolService.Greet is not implemented")
 }
 
 func (UnimplementedEnrolServiceHandler) Claim(context.Context, *v1.ClaimRequest) (*v1.ClaimResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.EnrolService.Claim is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.EnrolService.Claim is not implemented")
 }
 
 func (UnimplementedEnrolServiceHandler) Await(context.Context, *v1.AwaitRequest) (*v1.AwaitResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.EnrolService.Await is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.EnrolService.Await is not implemented")
 }
+
+type enrolServiceClient struct {
+	client *connect.Client
+}
+
+func (c *enrolServiceClient) Greet(ctx context.Context, req *v1.GreetRequest) (*v1.GreetResponse, error) {
+	var res v1.GreetResponse
+	if err := c.client.CallUnary(ctx, enrolServiceGreetSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *enrolServiceClient) Claim(ctx context.Context, req *v1.ClaimRequest) (*v1.ClaimResponse, error) {
+	var res v1.ClaimResponse
+	if err := c.client.CallUnary(ctx, enrolServiceClaimSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *enrolServiceClient) Await(ctx context.Context, req *v1.AwaitRequest) (*v1.AwaitResponse, error) {
+	var res v1.AwaitResponse
+	if err := c.client.CallUnary(ctx, enrolServiceAwaitSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type enrolServiceHandler struct{ svc EnrolServiceHandler }
+
+func (h enrolServiceHandler) greet(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.GreetRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Greet(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h enrolServiceHandler) claim(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ClaimRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Claim(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h enrolServiceHandler) await(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.AwaitRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Await(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+var (
+	controllerServiceFollowSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeServer,
+			Schema:     v1.File_warren_v1_controller_proto.Services().ByName("ControllerService").Methods().ByName("Follow"),
+			Procedure:  ControllerServiceFollowProcedure,
+		}
+	})
+	controllerServiceAttendSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeServer,
+			Schema:     v1.File_warren_v1_controller_proto.Services().ByName("ControllerService").Methods().ByName("Attend"),
+			Procedure:  ControllerServiceAttendProcedure,
+		}
+	})
+	controllerServiceAnnounceSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_controller_proto.Services().ByName("ControllerService").Methods().ByName("Announce"),
+			Procedure:  ControllerServiceAnnounceProcedure,
+		}
+	})
+	controllerServiceProposeSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_controller_proto.Services().ByName("ControllerService").Methods().ByName("Propose"),
+			Procedure:  ControllerServiceProposeProcedure,
+		}
+	})
+	controllerServiceRenewSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_controller_proto.Services().ByName("ControllerService").Methods().ByName("Renew"),
+			Procedure:  ControllerServiceRenewProcedure,
+		}
+	})
+	controllerServiceLedgerSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_controller_proto.Services().ByName("ControllerService").Methods().ByName("Ledger"),
+			Procedure:  ControllerServiceLedgerProcedure,
+		}
+	})
+)
 
 // ControllerServiceClient is a client for the warren.v1.ControllerService service.
 type ControllerServiceClient interface {
 	// Follow sends what is newer than what the member has, then every change.
-	Follow(context.Context, *v1.FollowRequest) (*connect.ServerStreamForClient[v1.View], error)
+	Follow(context.Context, *v1.FollowRequest) (ControllerServiceFollowClientStream, error)
 	// Attend is a member's heartbeat: it keeps one such stream to every controller, and
 	// counts as online there while the stream lasts. The first answer comes at once.
-	Attend(context.Context, *v1.AttendRequest) (*connect.ServerStreamForClient[v1.AttendResponse], error)
+	Attend(context.Context, *v1.AttendRequest) (ControllerServiceAttendClientStream, error)
 	// Announce hands in the member's own key and endpoint statements.
 	Announce(context.Context, *v1.AnnounceRequest) (*v1.AnnounceResponse, error)
 	// Propose orders a command. What it says must be signed by those entitled.
@@ -220,119 +252,59 @@ type ControllerServiceClient interface {
 	Ledger(context.Context, *v1.LedgerRequest) (*v1.LedgerResponse, error)
 }
 
-// NewControllerServiceClient constructs a client for the warren.v1.ControllerService service. By
-// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
-// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewControllerServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) ControllerServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	controllerServiceMethods := v1.File_warren_v1_controller_proto.Services().ByName("ControllerService").Methods()
-	return &controllerServiceClient{
-		follow: connect.NewClient[v1.FollowRequest, v1.View](
-			httpClient,
-			baseURL+ControllerServiceFollowProcedure,
-			connect.WithSchema(controllerServiceMethods.ByName("Follow")),
-			connect.WithClientOptions(opts...),
-		),
-		attend: connect.NewClient[v1.AttendRequest, v1.AttendResponse](
-			httpClient,
-			baseURL+ControllerServiceAttendProcedure,
-			connect.WithSchema(controllerServiceMethods.ByName("Attend")),
-			connect.WithClientOptions(opts...),
-		),
-		announce: connect.NewClient[v1.AnnounceRequest, v1.AnnounceResponse](
-			httpClient,
-			baseURL+ControllerServiceAnnounceProcedure,
-			connect.WithSchema(controllerServiceMethods.ByName("Announce")),
-			connect.WithClientOptions(opts...),
-		),
-		propose: connect.NewClient[v1.ProposeRequest, v1.ProposeResponse](
-			httpClient,
-			baseURL+ControllerServiceProposeProcedure,
-			connect.WithSchema(controllerServiceMethods.ByName("Propose")),
-			connect.WithClientOptions(opts...),
-		),
-		renew: connect.NewClient[v1.RenewRequest, v1.RenewResponse](
-			httpClient,
-			baseURL+ControllerServiceRenewProcedure,
-			connect.WithSchema(controllerServiceMethods.ByName("Renew")),
-			connect.WithClientOptions(opts...),
-		),
-		ledger: connect.NewClient[v1.LedgerRequest, v1.LedgerResponse](
-			httpClient,
-			baseURL+ControllerServiceLedgerProcedure,
-			connect.WithSchema(controllerServiceMethods.ByName("Ledger")),
-			connect.WithClientOptions(opts...),
-		),
+// NewControllerServiceClient constructs a client for the warren.v1.ControllerService service.
+// Multiple service clients may share a single connect.Client.
+func NewControllerServiceClient(client *connect.Client) ControllerServiceClient {
+	return &controllerServiceClient{client: client}
+}
+
+// ControllerServiceFollowClientStream is the client stream for the ControllerService's Follow RPC.
+type ControllerServiceFollowClientStream struct {
+	stream connect.ClientStream
+}
+
+// Receive returns the next response message from the server.
+func (s ControllerServiceFollowClientStream) Receive() (*v1.View, error) {
+	var res v1.View
+	if err := s.stream.Receive(&res); err != nil {
+		return nil, err
 	}
+	return &res, nil
 }
 
-// controllerServiceClient implements ControllerServiceClient.
-type controllerServiceClient struct {
-	follow   *connect.Client[v1.FollowRequest, v1.View]
-	attend   *connect.Client[v1.AttendRequest, v1.AttendResponse]
-	announce *connect.Client[v1.AnnounceRequest, v1.AnnounceResponse]
-	propose  *connect.Client[v1.ProposeRequest, v1.ProposeResponse]
-	renew    *connect.Client[v1.RenewRequest, v1.RenewResponse]
-	ledger   *connect.Client[v1.LedgerRequest, v1.LedgerResponse]
+// Close releases the stream's resources. It is idempotent and is typically deferred to clean up a
+// stream abandoned before io.EOF.
+func (s ControllerServiceFollowClientStream) Close() error {
+	return s.stream.Close()
 }
 
-// Follow calls warren.v1.ControllerService.Follow.
-func (c *controllerServiceClient) Follow(ctx context.Context, req *v1.FollowRequest) (*connect.ServerStreamForClient[v1.View], error) {
-	return c.follow.CallServerStream(ctx, connect.NewRequest(req))
+// ControllerServiceAttendClientStream is the client stream for the ControllerService's Attend RPC.
+type ControllerServiceAttendClientStream struct {
+	stream connect.ClientStream
 }
 
-// Attend calls warren.v1.ControllerService.Attend.
-func (c *controllerServiceClient) Attend(ctx context.Context, req *v1.AttendRequest) (*connect.ServerStreamForClient[v1.AttendResponse], error) {
-	return c.attend.CallServerStream(ctx, connect.NewRequest(req))
-}
-
-// Announce calls warren.v1.ControllerService.Announce.
-func (c *controllerServiceClient) Announce(ctx context.Context, req *v1.AnnounceRequest) (*v1.AnnounceResponse, error) {
-	response, err := c.announce.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
+// Receive returns the next response message from the server.
+func (s ControllerServiceAttendClientStream) Receive() (*v1.AttendResponse, error) {
+	var res v1.AttendResponse
+	if err := s.stream.Receive(&res); err != nil {
+		return nil, err
 	}
-	return nil, err
+	return &res, nil
 }
 
-// Propose calls warren.v1.ControllerService.Propose.
-func (c *controllerServiceClient) Propose(ctx context.Context, req *v1.ProposeRequest) (*v1.ProposeResponse, error) {
-	response, err := c.propose.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Renew calls warren.v1.ControllerService.Renew.
-func (c *controllerServiceClient) Renew(ctx context.Context, req *v1.RenewRequest) (*v1.RenewResponse, error) {
-	response, err := c.renew.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Ledger calls warren.v1.ControllerService.Ledger.
-func (c *controllerServiceClient) Ledger(ctx context.Context, req *v1.LedgerRequest) (*v1.LedgerResponse, error) {
-	response, err := c.ledger.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// Close releases the stream's resources. It is idempotent and is typically deferred to clean up a
+// stream abandoned before io.EOF.
+func (s ControllerServiceAttendClientStream) Close() error {
+	return s.stream.Close()
 }
 
 // ControllerServiceHandler is an implementation of the warren.v1.ControllerService service.
 type ControllerServiceHandler interface {
 	// Follow sends what is newer than what the member has, then every change.
-	Follow(context.Context, *v1.FollowRequest, *connect.ServerStream[v1.View]) error
+	Follow(context.Context, *v1.FollowRequest, ControllerServiceFollowServerStream) error
 	// Attend is a member's heartbeat: it keeps one such stream to every controller, and
 	// counts as online there while the stream lasts. The first answer comes at once.
-	Attend(context.Context, *v1.AttendRequest, *connect.ServerStream[v1.AttendResponse]) error
+	Attend(context.Context, *v1.AttendRequest, ControllerServiceAttendServerStream) error
 	// Announce hands in the member's own key and endpoint statements.
 	Announce(context.Context, *v1.AnnounceRequest) (*v1.AnnounceResponse, error)
 	// Propose orders a command. What it says must be signed by those entitled.
@@ -343,92 +315,191 @@ type ControllerServiceHandler interface {
 	Ledger(context.Context, *v1.LedgerRequest) (*v1.LedgerResponse, error)
 }
 
-// NewControllerServiceHandler builds an HTTP handler from the service implementation. It returns
-// the path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewControllerServiceHandler(svc ControllerServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	controllerServiceMethods := v1.File_warren_v1_controller_proto.Services().ByName("ControllerService").Methods()
-	controllerServiceFollowHandler := connect.NewServerStreamHandlerSimple(
-		ControllerServiceFollowProcedure,
-		svc.Follow,
-		connect.WithSchema(controllerServiceMethods.ByName("Follow")),
-		connect.WithHandlerOptions(opts...),
+// RegisterControllerServiceHandler registers svc as the warren.v1.ControllerService implementation
+// on server.
+func RegisterControllerServiceHandler(server *connect.Server, svc ControllerServiceHandler) {
+	adapter := controllerServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: controllerServiceFollowSpec(), Handler: adapter.follow},
+		connect.Method{Spec: controllerServiceAttendSpec(), Handler: adapter.attend},
+		connect.Method{Spec: controllerServiceAnnounceSpec(), Handler: adapter.announce},
+		connect.Method{Spec: controllerServiceProposeSpec(), Handler: adapter.propose},
+		connect.Method{Spec: controllerServiceRenewSpec(), Handler: adapter.renew},
+		connect.Method{Spec: controllerServiceLedgerSpec(), Handler: adapter.ledger},
 	)
-	controllerServiceAttendHandler := connect.NewServerStreamHandlerSimple(
-		ControllerServiceAttendProcedure,
-		svc.Attend,
-		connect.WithSchema(controllerServiceMethods.ByName("Attend")),
-		connect.WithHandlerOptions(opts...),
-	)
-	controllerServiceAnnounceHandler := connect.NewUnaryHandlerSimple(
-		ControllerServiceAnnounceProcedure,
-		svc.Announce,
-		connect.WithSchema(controllerServiceMethods.ByName("Announce")),
-		connect.WithHandlerOptions(opts...),
-	)
-	controllerServiceProposeHandler := connect.NewUnaryHandlerSimple(
-		ControllerServiceProposeProcedure,
-		svc.Propose,
-		connect.WithSchema(controllerServiceMethods.ByName("Propose")),
-		connect.WithHandlerOptions(opts...),
-	)
-	controllerServiceRenewHandler := connect.NewUnaryHandlerSimple(
-		ControllerServiceRenewProcedure,
-		svc.Renew,
-		connect.WithSchema(controllerServiceMethods.ByName("Renew")),
-		connect.WithHandlerOptions(opts...),
-	)
-	controllerServiceLedgerHandler := connect.NewUnaryHandlerSimple(
-		ControllerServiceLedgerProcedure,
-		svc.Ledger,
-		connect.WithSchema(controllerServiceMethods.ByName("Ledger")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.v1.ControllerService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case ControllerServiceFollowProcedure:
-			controllerServiceFollowHandler.ServeHTTP(w, r)
-		case ControllerServiceAttendProcedure:
-			controllerServiceAttendHandler.ServeHTTP(w, r)
-		case ControllerServiceAnnounceProcedure:
-			controllerServiceAnnounceHandler.ServeHTTP(w, r)
-		case ControllerServiceProposeProcedure:
-			controllerServiceProposeHandler.ServeHTTP(w, r)
-		case ControllerServiceRenewProcedure:
-			controllerServiceRenewHandler.ServeHTTP(w, r)
-		case ControllerServiceLedgerProcedure:
-			controllerServiceLedgerHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
+}
+
+// ControllerServiceFollowServerStream is the server stream for the ControllerService's Follow RPC.
+type ControllerServiceFollowServerStream struct {
+	stream connect.ServerStream
+}
+
+// SendHeaders flushes the response headers without a message. The first Send does this implicitly.
+func (s ControllerServiceFollowServerStream) SendHeaders() error {
+	return s.stream.SendHeaders()
+}
+
+// Send sends a response message to the client.
+func (s ControllerServiceFollowServerStream) Send(res *v1.View) error {
+	return s.stream.Send(res)
+}
+
+// ControllerServiceAttendServerStream is the server stream for the ControllerService's Attend RPC.
+type ControllerServiceAttendServerStream struct {
+	stream connect.ServerStream
+}
+
+// SendHeaders flushes the response headers without a message. The first Send does this implicitly.
+func (s ControllerServiceAttendServerStream) SendHeaders() error {
+	return s.stream.SendHeaders()
+}
+
+// Send sends a response message to the client.
+func (s ControllerServiceAttendServerStream) Send(res *v1.AttendResponse) error {
+	return s.stream.Send(res)
 }
 
 // UnimplementedControllerServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedControllerServiceHandler struct{}
 
-func (UnimplementedControllerServiceHandler) Follow(context.Context, *v1.FollowRequest, *connect.ServerStream[v1.View]) error {
-	return connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.ControllerService.Follow is not implemented"))
+func (UnimplementedControllerServiceHandler) Follow(context.Context, *v1.FollowRequest, ControllerServiceFollowServerStream) error {
+	return connect.NewError(connect.CodeUnimplemented, "warren.v1.ControllerService.Follow is not implemented")
 }
 
-func (UnimplementedControllerServiceHandler) Attend(context.Context, *v1.AttendRequest, *connect.ServerStream[v1.AttendResponse]) error {
-	return connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.ControllerService.Attend is not implemented"))
+func (UnimplementedControllerServiceHandler) Attend(context.Context, *v1.AttendRequest, ControllerServiceAttendServerStream) error {
+	return connect.NewError(connect.CodeUnimplemented, "warren.v1.ControllerService.Attend is not implemented")
 }
 
 func (UnimplementedControllerServiceHandler) Announce(context.Context, *v1.AnnounceRequest) (*v1.AnnounceResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.ControllerService.Announce is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.ControllerService.Announce is not implemented")
 }
 
 func (UnimplementedControllerServiceHandler) Propose(context.Context, *v1.ProposeRequest) (*v1.ProposeResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.ControllerService.Propose is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.ControllerService.Propose is not implemented")
 }
 
 func (UnimplementedControllerServiceHandler) Renew(context.Context, *v1.RenewRequest) (*v1.RenewResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.ControllerService.Renew is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.ControllerService.Renew is not implemented")
 }
 
 func (UnimplementedControllerServiceHandler) Ledger(context.Context, *v1.LedgerRequest) (*v1.LedgerResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.ControllerService.Ledger is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.ControllerService.Ledger is not implemented")
+}
+
+type controllerServiceClient struct {
+	client *connect.Client
+}
+
+func (c *controllerServiceClient) Follow(ctx context.Context, req *v1.FollowRequest) (ControllerServiceFollowClientStream, error) {
+	stream, err := c.client.CallServerStream(ctx, controllerServiceFollowSpec(), req)
+	if err != nil {
+		return ControllerServiceFollowClientStream{}, err
+	}
+	return ControllerServiceFollowClientStream{stream: stream}, nil
+}
+
+func (c *controllerServiceClient) Attend(ctx context.Context, req *v1.AttendRequest) (ControllerServiceAttendClientStream, error) {
+	stream, err := c.client.CallServerStream(ctx, controllerServiceAttendSpec(), req)
+	if err != nil {
+		return ControllerServiceAttendClientStream{}, err
+	}
+	return ControllerServiceAttendClientStream{stream: stream}, nil
+}
+
+func (c *controllerServiceClient) Announce(ctx context.Context, req *v1.AnnounceRequest) (*v1.AnnounceResponse, error) {
+	var res v1.AnnounceResponse
+	if err := c.client.CallUnary(ctx, controllerServiceAnnounceSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *controllerServiceClient) Propose(ctx context.Context, req *v1.ProposeRequest) (*v1.ProposeResponse, error) {
+	var res v1.ProposeResponse
+	if err := c.client.CallUnary(ctx, controllerServiceProposeSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *controllerServiceClient) Renew(ctx context.Context, req *v1.RenewRequest) (*v1.RenewResponse, error) {
+	var res v1.RenewResponse
+	if err := c.client.CallUnary(ctx, controllerServiceRenewSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *controllerServiceClient) Ledger(ctx context.Context, req *v1.LedgerRequest) (*v1.LedgerResponse, error) {
+	var res v1.LedgerResponse
+	if err := c.client.CallUnary(ctx, controllerServiceLedgerSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type controllerServiceHandler struct{ svc ControllerServiceHandler }
+
+func (h controllerServiceHandler) follow(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.FollowRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	return h.svc.Follow(ctx, &req, ControllerServiceFollowServerStream{stream: stream})
+}
+
+func (h controllerServiceHandler) attend(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.AttendRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	return h.svc.Attend(ctx, &req, ControllerServiceAttendServerStream{stream: stream})
+}
+
+func (h controllerServiceHandler) announce(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.AnnounceRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Announce(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h controllerServiceHandler) propose(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ProposeRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Propose(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h controllerServiceHandler) renew(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.RenewRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Renew(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h controllerServiceHandler) ledger(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.LedgerRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Ledger(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

@@ -6,44 +6,65 @@
 package warrenv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// ControllersServiceName is the fully-qualified name of the ControllersService service.
 	ControllersServiceName = "warren.v1.ControllersService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// ControllersServiceListProcedure is the fully-qualified name of the ControllersService's List RPC.
+	// ControllersServiceListProcedure is the procedure name of the ControllersService's List RPC.
 	ControllersServiceListProcedure = "/warren.v1.ControllersService/List"
-	// ControllersServiceAddProcedure is the fully-qualified name of the ControllersService's Add RPC.
+	// ControllersServiceAddProcedure is the procedure name of the ControllersService's Add RPC.
 	ControllersServiceAddProcedure = "/warren.v1.ControllersService/Add"
-	// ControllersServiceRemoveProcedure is the fully-qualified name of the ControllersService's Remove
-	// RPC.
+	// ControllersServiceRemoveProcedure is the procedure name of the ControllersService's Remove RPC.
 	ControllersServiceRemoveProcedure = "/warren.v1.ControllersService/Remove"
-	// ControllersServiceSnapshotProcedure is the fully-qualified name of the ControllersService's
-	// Snapshot RPC.
+	// ControllersServiceSnapshotProcedure is the procedure name of the ControllersService's Snapshot
+	// RPC.
 	ControllersServiceSnapshotProcedure = "/warren.v1.ControllersService/Snapshot"
+)
+
+var (
+	controllersServiceListSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_controllers_proto.Services().ByName("ControllersService").Methods().ByName("List"),
+			Procedure:  ControllersServiceListProcedure,
+		}
+	})
+	controllersServiceAddSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_controllers_proto.Services().ByName("ControllersService").Methods().ByName("Add"),
+			Procedure:  ControllersServiceAddProcedure,
+		}
+	})
+	controllersServiceRemoveSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_controllers_proto.Services().ByName("ControllersService").Methods().ByName("Remove"),
+			Procedure:  ControllersServiceRemoveProcedure,
+		}
+	})
+	controllersServiceSnapshotSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeServer,
+			Schema:     v1.File_warren_v1_controllers_proto.Services().ByName("ControllersService").Methods().ByName("Snapshot"),
+			Procedure:  ControllersServiceSnapshotProcedure,
+		}
+	})
 )
 
 // ControllersServiceClient is a client for the warren.v1.ControllersService service.
@@ -54,85 +75,34 @@ type ControllersServiceClient interface {
 	// Remove takes a controller's vote and its right to order; the machine stays.
 	Remove(context.Context, *v1.RemoveControllerRequest) (*v1.RemoveControllerResponse, error)
 	// Snapshot sends what a backup is made of, in parts to be joined.
-	Snapshot(context.Context, *v1.SnapshotRequest) (*connect.ServerStreamForClient[v1.SnapshotPart], error)
+	Snapshot(context.Context, *v1.SnapshotRequest) (ControllersServiceSnapshotClientStream, error)
 }
 
-// NewControllersServiceClient constructs a client for the warren.v1.ControllersService service. By
-// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
-// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewControllersServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) ControllersServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	controllersServiceMethods := v1.File_warren_v1_controllers_proto.Services().ByName("ControllersService").Methods()
-	return &controllersServiceClient{
-		list: connect.NewClient[v1.ListControllersRequest, v1.ListControllersResponse](
-			httpClient,
-			baseURL+ControllersServiceListProcedure,
-			connect.WithSchema(controllersServiceMethods.ByName("List")),
-			connect.WithClientOptions(opts...),
-		),
-		add: connect.NewClient[v1.AddControllerRequest, v1.AddControllerResponse](
-			httpClient,
-			baseURL+ControllersServiceAddProcedure,
-			connect.WithSchema(controllersServiceMethods.ByName("Add")),
-			connect.WithClientOptions(opts...),
-		),
-		remove: connect.NewClient[v1.RemoveControllerRequest, v1.RemoveControllerResponse](
-			httpClient,
-			baseURL+ControllersServiceRemoveProcedure,
-			connect.WithSchema(controllersServiceMethods.ByName("Remove")),
-			connect.WithClientOptions(opts...),
-		),
-		snapshot: connect.NewClient[v1.SnapshotRequest, v1.SnapshotPart](
-			httpClient,
-			baseURL+ControllersServiceSnapshotProcedure,
-			connect.WithSchema(controllersServiceMethods.ByName("Snapshot")),
-			connect.WithClientOptions(opts...),
-		),
+// NewControllersServiceClient constructs a client for the warren.v1.ControllersService service.
+// Multiple service clients may share a single connect.Client.
+func NewControllersServiceClient(client *connect.Client) ControllersServiceClient {
+	return &controllersServiceClient{client: client}
+}
+
+// ControllersServiceSnapshotClientStream is the client stream for the ControllersService's Snapshot
+// RPC.
+type ControllersServiceSnapshotClientStream struct {
+	stream connect.ClientStream
+}
+
+// Receive returns the next response message from the server.
+func (s ControllersServiceSnapshotClientStream) Receive() (*v1.SnapshotPart, error) {
+	var res v1.SnapshotPart
+	if err := s.stream.Receive(&res); err != nil {
+		return nil, err
 	}
+	return &res, nil
 }
 
-// controllersServiceClient implements ControllersServiceClient.
-type controllersServiceClient struct {
-	list     *connect.Client[v1.ListControllersRequest, v1.ListControllersResponse]
-	add      *connect.Client[v1.AddControllerRequest, v1.AddControllerResponse]
-	remove   *connect.Client[v1.RemoveControllerRequest, v1.RemoveControllerResponse]
-	snapshot *connect.Client[v1.SnapshotRequest, v1.SnapshotPart]
-}
-
-// List calls warren.v1.ControllersService.List.
-func (c *controllersServiceClient) List(ctx context.Context, req *v1.ListControllersRequest) (*v1.ListControllersResponse, error) {
-	response, err := c.list.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Add calls warren.v1.ControllersService.Add.
-func (c *controllersServiceClient) Add(ctx context.Context, req *v1.AddControllerRequest) (*v1.AddControllerResponse, error) {
-	response, err := c.add.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Remove calls warren.v1.ControllersService.Remove.
-func (c *controllersServiceClient) Remove(ctx context.Context, req *v1.RemoveControllerRequest) (*v1.RemoveControllerResponse, error) {
-	response, err := c.remove.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Snapshot calls warren.v1.ControllersService.Snapshot.
-func (c *controllersServiceClient) Snapshot(ctx context.Context, req *v1.SnapshotRequest) (*connect.ServerStreamForClient[v1.SnapshotPart], error) {
-	return c.snapshot.CallServerStream(ctx, connect.NewRequest(req))
+// Close releases the stream's resources. It is idempotent and is typically deferred to clean up a
+// stream abandoned before io.EOF.
+func (s ControllersServiceSnapshotClientStream) Close() error {
+	return s.stream.Close()
 }
 
 // ControllersServiceHandler is an implementation of the warren.v1.ControllersService service.
@@ -143,71 +113,134 @@ type ControllersServiceHandler interface {
 	// Remove takes a controller's vote and its right to order; the machine stays.
 	Remove(context.Context, *v1.RemoveControllerRequest) (*v1.RemoveControllerResponse, error)
 	// Snapshot sends what a backup is made of, in parts to be joined.
-	Snapshot(context.Context, *v1.SnapshotRequest, *connect.ServerStream[v1.SnapshotPart]) error
+	Snapshot(context.Context, *v1.SnapshotRequest, ControllersServiceSnapshotServerStream) error
 }
 
-// NewControllersServiceHandler builds an HTTP handler from the service implementation. It returns
-// the path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewControllersServiceHandler(svc ControllersServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	controllersServiceMethods := v1.File_warren_v1_controllers_proto.Services().ByName("ControllersService").Methods()
-	controllersServiceListHandler := connect.NewUnaryHandlerSimple(
-		ControllersServiceListProcedure,
-		svc.List,
-		connect.WithSchema(controllersServiceMethods.ByName("List")),
-		connect.WithHandlerOptions(opts...),
+// RegisterControllersServiceHandler registers svc as the warren.v1.ControllersService
+// implementation on server.
+func RegisterControllersServiceHandler(server *connect.Server, svc ControllersServiceHandler) {
+	adapter := controllersServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: controllersServiceListSpec(), Handler: adapter.list},
+		connect.Method{Spec: controllersServiceAddSpec(), Handler: adapter.add},
+		connect.Method{Spec: controllersServiceRemoveSpec(), Handler: adapter.remove},
+		connect.Method{Spec: controllersServiceSnapshotSpec(), Handler: adapter.snapshot},
 	)
-	controllersServiceAddHandler := connect.NewUnaryHandlerSimple(
-		ControllersServiceAddProcedure,
-		svc.Add,
-		connect.WithSchema(controllersServiceMethods.ByName("Add")),
-		connect.WithHandlerOptions(opts...),
-	)
-	controllersServiceRemoveHandler := connect.NewUnaryHandlerSimple(
-		ControllersServiceRemoveProcedure,
-		svc.Remove,
-		connect.WithSchema(controllersServiceMethods.ByName("Remove")),
-		connect.WithHandlerOptions(opts...),
-	)
-	controllersServiceSnapshotHandler := connect.NewServerStreamHandlerSimple(
-		ControllersServiceSnapshotProcedure,
-		svc.Snapshot,
-		connect.WithSchema(controllersServiceMethods.ByName("Snapshot")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.v1.ControllersService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case ControllersServiceListProcedure:
-			controllersServiceListHandler.ServeHTTP(w, r)
-		case ControllersServiceAddProcedure:
-			controllersServiceAddHandler.ServeHTTP(w, r)
-		case ControllersServiceRemoveProcedure:
-			controllersServiceRemoveHandler.ServeHTTP(w, r)
-		case ControllersServiceSnapshotProcedure:
-			controllersServiceSnapshotHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
+}
+
+// ControllersServiceSnapshotServerStream is the server stream for the ControllersService's Snapshot
+// RPC.
+type ControllersServiceSnapshotServerStream struct {
+	stream connect.ServerStream
+}
+
+// SendHeaders flushes the response headers without a message. The first Send does this implicitly.
+func (s ControllersServiceSnapshotServerStream) SendHeaders() error {
+	return s.stream.SendHeaders()
+}
+
+// Send sends a response message to the client.
+func (s ControllersServiceSnapshotServerStream) Send(res *v1.SnapshotPart) error {
+	return s.stream.Send(res)
 }
 
 // UnimplementedControllersServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedControllersServiceHandler struct{}
 
 func (UnimplementedControllersServiceHandler) List(context.Context, *v1.ListControllersRequest) (*v1.ListControllersResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.ControllersService.List is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.ControllersService.List is not implemented")
 }
 
 func (UnimplementedControllersServiceHandler) Add(context.Context, *v1.AddControllerRequest) (*v1.AddControllerResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.ControllersService.Add is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.ControllersService.Add is not implemented")
 }
 
 func (UnimplementedControllersServiceHandler) Remove(context.Context, *v1.RemoveControllerRequest) (*v1.RemoveControllerResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.ControllersService.Remove is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.ControllersService.Remove is not implemented")
 }
 
-func (UnimplementedControllersServiceHandler) Snapshot(context.Context, *v1.SnapshotRequest, *connect.ServerStream[v1.SnapshotPart]) error {
-	return connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.ControllersService.Snapshot is not implemented"))
+func (UnimplementedControllersServiceHandler) Snapshot(context.Context, *v1.SnapshotRequest, ControllersServiceSnapshotServerStream) error {
+	return connect.NewError(connect.CodeUnimplemented, "warren.v1.ControllersService.Snapshot is not implemented")
+}
+
+type controllersServiceClient struct {
+	client *connect.Client
+}
+
+func (c *controllersServiceClient) List(ctx context.Context, req *v1.ListControllersRequest) (*v1.ListControllersResponse, error) {
+	var res v1.ListControllersResponse
+	if err := c.client.CallUnary(ctx, controllersServiceListSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *controllersServiceClient) Add(ctx context.Context, req *v1.AddControllerRequest) (*v1.AddControllerResponse, error) {
+	var res v1.AddControllerResponse
+	if err := c.client.CallUnary(ctx, controllersServiceAddSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *controllersServiceClient) Remove(ctx context.Context, req *v1.RemoveControllerRequest) (*v1.RemoveControllerResponse, error) {
+	var res v1.RemoveControllerResponse
+	if err := c.client.CallUnary(ctx, controllersServiceRemoveSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *controllersServiceClient) Snapshot(ctx context.Context, req *v1.SnapshotRequest) (ControllersServiceSnapshotClientStream, error) {
+	stream, err := c.client.CallServerStream(ctx, controllersServiceSnapshotSpec(), req)
+	if err != nil {
+		return ControllersServiceSnapshotClientStream{}, err
+	}
+	return ControllersServiceSnapshotClientStream{stream: stream}, nil
+}
+
+type controllersServiceHandler struct{ svc ControllersServiceHandler }
+
+func (h controllersServiceHandler) list(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ListControllersRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.List(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h controllersServiceHandler) add(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.AddControllerRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Add(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h controllersServiceHandler) remove(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.RemoveControllerRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Remove(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h controllersServiceHandler) snapshot(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.SnapshotRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	return h.svc.Snapshot(ctx, &req, ControllersServiceSnapshotServerStream{stream: stream})
 }

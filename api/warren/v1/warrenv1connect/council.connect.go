@@ -7,44 +7,73 @@
 package warrenv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// CouncilServiceName is the fully-qualified name of the CouncilService service.
 	CouncilServiceName = "warren.v1.CouncilService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// CouncilServiceStandingProcedure is the fully-qualified name of the CouncilService's Standing RPC.
+	// CouncilServiceStandingProcedure is the procedure name of the CouncilService's Standing RPC.
 	CouncilServiceStandingProcedure = "/warren.v1.CouncilService/Standing"
-	// CouncilServiceOrderProcedure is the fully-qualified name of the CouncilService's Order RPC.
+	// CouncilServiceOrderProcedure is the procedure name of the CouncilService's Order RPC.
 	CouncilServiceOrderProcedure = "/warren.v1.CouncilService/Order"
-	// CouncilServiceCurrentProcedure is the fully-qualified name of the CouncilService's Current RPC.
+	// CouncilServiceCurrentProcedure is the procedure name of the CouncilService's Current RPC.
 	CouncilServiceCurrentProcedure = "/warren.v1.CouncilService/Current"
-	// CouncilServiceSeatProcedure is the fully-qualified name of the CouncilService's Seat RPC.
+	// CouncilServiceSeatProcedure is the procedure name of the CouncilService's Seat RPC.
 	CouncilServiceSeatProcedure = "/warren.v1.CouncilService/Seat"
-	// CouncilServiceUnseatProcedure is the fully-qualified name of the CouncilService's Unseat RPC.
+	// CouncilServiceUnseatProcedure is the procedure name of the CouncilService's Unseat RPC.
 	CouncilServiceUnseatProcedure = "/warren.v1.CouncilService/Unseat"
+)
+
+var (
+	councilServiceStandingSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_council_proto.Services().ByName("CouncilService").Methods().ByName("Standing"),
+			Procedure:  CouncilServiceStandingProcedure,
+		}
+	})
+	councilServiceOrderSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_council_proto.Services().ByName("CouncilService").Methods().ByName("Order"),
+			Procedure:  CouncilServiceOrderProcedure,
+		}
+	})
+	councilServiceCurrentSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_council_proto.Services().ByName("CouncilService").Methods().ByName("Current"),
+			Procedure:  CouncilServiceCurrentProcedure,
+		}
+	})
+	councilServiceSeatSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_council_proto.Services().ByName("CouncilService").Methods().ByName("Seat"),
+			Procedure:  CouncilServiceSeatProcedure,
+		}
+	})
+	councilServiceUnseatSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_council_proto.Services().ByName("CouncilService").Methods().ByName("Unseat"),
+			Procedure:  CouncilServiceUnseatProcedure,
+		}
+	})
 )
 
 // CouncilServiceClient is a client for the warren.v1.CouncilService service.
@@ -62,102 +91,10 @@ type CouncilServiceClient interface {
 	Unseat(context.Context, *v1.UnseatRequest) (*v1.UnseatResponse, error)
 }
 
-// NewCouncilServiceClient constructs a client for the warren.v1.CouncilService service. By default,
-// it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses, and
-// sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the connect.WithGRPC()
-// or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewCouncilServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) CouncilServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	councilServiceMethods := v1.File_warren_v1_council_proto.Services().ByName("CouncilService").Methods()
-	return &councilServiceClient{
-		standing: connect.NewClient[v1.StandingRequest, v1.StandingResponse](
-			httpClient,
-			baseURL+CouncilServiceStandingProcedure,
-			connect.WithSchema(councilServiceMethods.ByName("Standing")),
-			connect.WithClientOptions(opts...),
-		),
-		order: connect.NewClient[v1.OrderRequest, v1.OrderResponse](
-			httpClient,
-			baseURL+CouncilServiceOrderProcedure,
-			connect.WithSchema(councilServiceMethods.ByName("Order")),
-			connect.WithClientOptions(opts...),
-		),
-		current: connect.NewClient[v1.CurrentRequest, v1.CurrentResponse](
-			httpClient,
-			baseURL+CouncilServiceCurrentProcedure,
-			connect.WithSchema(councilServiceMethods.ByName("Current")),
-			connect.WithClientOptions(opts...),
-		),
-		seat: connect.NewClient[v1.SeatRequest, v1.SeatResponse](
-			httpClient,
-			baseURL+CouncilServiceSeatProcedure,
-			connect.WithSchema(councilServiceMethods.ByName("Seat")),
-			connect.WithClientOptions(opts...),
-		),
-		unseat: connect.NewClient[v1.UnseatRequest, v1.UnseatResponse](
-			httpClient,
-			baseURL+CouncilServiceUnseatProcedure,
-			connect.WithSchema(councilServiceMethods.ByName("Unseat")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// councilServiceClient implements CouncilServiceClient.
-type councilServiceClient struct {
-	standing *connect.Client[v1.StandingRequest, v1.StandingResponse]
-	order    *connect.Client[v1.OrderRequest, v1.OrderResponse]
-	current  *connect.Client[v1.CurrentRequest, v1.CurrentResponse]
-	seat     *connect.Client[v1.SeatRequest, v1.SeatResponse]
-	unseat   *connect.Client[v1.UnseatRequest, v1.UnseatResponse]
-}
-
-// Standing calls warren.v1.CouncilService.Standing.
-func (c *councilServiceClient) Standing(ctx context.Context, req *v1.StandingRequest) (*v1.StandingResponse, error) {
-	response, err := c.standing.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Order calls warren.v1.CouncilService.Order.
-func (c *councilServiceClient) Order(ctx context.Context, req *v1.OrderRequest) (*v1.OrderResponse, error) {
-	response, err := c.order.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Current calls warren.v1.CouncilService.Current.
-func (c *councilServiceClient) Current(ctx context.Context, req *v1.CurrentRequest) (*v1.CurrentResponse, error) {
-	response, err := c.current.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Seat calls warren.v1.CouncilService.Seat.
-func (c *councilServiceClient) Seat(ctx context.Context, req *v1.SeatRequest) (*v1.SeatResponse, error) {
-	response, err := c.seat.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Unseat calls warren.v1.CouncilService.Unseat.
-func (c *councilServiceClient) Unseat(ctx context.Context, req *v1.UnseatRequest) (*v1.UnseatResponse, error) {
-	response, err := c.unseat.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewCouncilServiceClient constructs a client for the warren.v1.CouncilService service. Multiple
+// service clients may share a single connect.Client.
+func NewCouncilServiceClient(client *connect.Client) CouncilServiceClient {
+	return &councilServiceClient{client: client}
 }
 
 // CouncilServiceHandler is an implementation of the warren.v1.CouncilService service.
@@ -175,80 +112,144 @@ type CouncilServiceHandler interface {
 	Unseat(context.Context, *v1.UnseatRequest) (*v1.UnseatResponse, error)
 }
 
-// NewCouncilServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewCouncilServiceHandler(svc CouncilServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	councilServiceMethods := v1.File_warren_v1_council_proto.Services().ByName("CouncilService").Methods()
-	councilServiceStandingHandler := connect.NewUnaryHandlerSimple(
-		CouncilServiceStandingProcedure,
-		svc.Standing,
-		connect.WithSchema(councilServiceMethods.ByName("Standing")),
-		connect.WithHandlerOptions(opts...),
+// RegisterCouncilServiceHandler registers svc as the warren.v1.CouncilService implementation on
+// server.
+func RegisterCouncilServiceHandler(server *connect.Server, svc CouncilServiceHandler) {
+	adapter := councilServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: councilServiceStandingSpec(), Handler: adapter.standing},
+		connect.Method{Spec: councilServiceOrderSpec(), Handler: adapter.order},
+		connect.Method{Spec: councilServiceCurrentSpec(), Handler: adapter.current},
+		connect.Method{Spec: councilServiceSeatSpec(), Handler: adapter.seat},
+		connect.Method{Spec: councilServiceUnseatSpec(), Handler: adapter.unseat},
 	)
-	councilServiceOrderHandler := connect.NewUnaryHandlerSimple(
-		CouncilServiceOrderProcedure,
-		svc.Order,
-		connect.WithSchema(councilServiceMethods.ByName("Order")),
-		connect.WithHandlerOptions(opts...),
-	)
-	councilServiceCurrentHandler := connect.NewUnaryHandlerSimple(
-		CouncilServiceCurrentProcedure,
-		svc.Current,
-		connect.WithSchema(councilServiceMethods.ByName("Current")),
-		connect.WithHandlerOptions(opts...),
-	)
-	councilServiceSeatHandler := connect.NewUnaryHandlerSimple(
-		CouncilServiceSeatProcedure,
-		svc.Seat,
-		connect.WithSchema(councilServiceMethods.ByName("Seat")),
-		connect.WithHandlerOptions(opts...),
-	)
-	councilServiceUnseatHandler := connect.NewUnaryHandlerSimple(
-		CouncilServiceUnseatProcedure,
-		svc.Unseat,
-		connect.WithSchema(councilServiceMethods.ByName("Unseat")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.v1.CouncilService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case CouncilServiceStandingProcedure:
-			councilServiceStandingHandler.ServeHTTP(w, r)
-		case CouncilServiceOrderProcedure:
-			councilServiceOrderHandler.ServeHTTP(w, r)
-		case CouncilServiceCurrentProcedure:
-			councilServiceCurrentHandler.ServeHTTP(w, r)
-		case CouncilServiceSeatProcedure:
-			councilServiceSeatHandler.ServeHTTP(w, r)
-		case CouncilServiceUnseatProcedure:
-			councilServiceUnseatHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedCouncilServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedCouncilServiceHandler struct{}
 
 func (UnimplementedCouncilServiceHandler) Standing(context.Context, *v1.StandingRequest) (*v1.StandingResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.CouncilService.Standing is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.CouncilService.Standing is not implemented")
 }
 
 func (UnimplementedCouncilServiceHandler) Order(context.Context, *v1.OrderRequest) (*v1.OrderResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.CouncilService.Order is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.CouncilService.Order is not implemented")
 }
 
 func (UnimplementedCouncilServiceHandler) Current(context.Context, *v1.CurrentRequest) (*v1.CurrentResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.CouncilService.Current is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.CouncilService.Current is not implemented")
 }
 
 func (UnimplementedCouncilServiceHandler) Seat(context.Context, *v1.SeatRequest) (*v1.SeatResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.CouncilService.Seat is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.CouncilService.Seat is not implemented")
 }
 
 func (UnimplementedCouncilServiceHandler) Unseat(context.Context, *v1.UnseatRequest) (*v1.UnseatResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.CouncilService.Unseat is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.CouncilService.Unseat is not implemented")
+}
+
+type councilServiceClient struct {
+	client *connect.Client
+}
+
+func (c *councilServiceClient) Standing(ctx context.Context, req *v1.StandingRequest) (*v1.StandingResponse, error) {
+	var res v1.StandingResponse
+	if err := c.client.CallUnary(ctx, councilServiceStandingSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *councilServiceClient) Order(ctx context.Context, req *v1.OrderRequest) (*v1.OrderResponse, error) {
+	var res v1.OrderResponse
+	if err := c.client.CallUnary(ctx, councilServiceOrderSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *councilServiceClient) Current(ctx context.Context, req *v1.CurrentRequest) (*v1.CurrentResponse, error) {
+	var res v1.CurrentResponse
+	if err := c.client.CallUnary(ctx, councilServiceCurrentSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *councilServiceClient) Seat(ctx context.Context, req *v1.SeatRequest) (*v1.SeatResponse, error) {
+	var res v1.SeatResponse
+	if err := c.client.CallUnary(ctx, councilServiceSeatSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *councilServiceClient) Unseat(ctx context.Context, req *v1.UnseatRequest) (*v1.UnseatResponse, error) {
+	var res v1.UnseatResponse
+	if err := c.client.CallUnary(ctx, councilServiceUnseatSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type councilServiceHandler struct{ svc CouncilServiceHandler }
+
+func (h councilServiceHandler) standing(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.StandingRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Standing(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h councilServiceHandler) order(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.OrderRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Order(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h councilServiceHandler) current(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.CurrentRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Current(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h councilServiceHandler) seat(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.SeatRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Seat(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h councilServiceHandler) unseat(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.UnseatRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Unseat(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

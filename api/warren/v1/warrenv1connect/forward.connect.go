@@ -7,51 +7,80 @@
 package warrenv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// ForwardServiceName is the fully-qualified name of the ForwardService service.
 	ForwardServiceName = "warren.v1.ForwardService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// ForwardServiceRunProcedure is the fully-qualified name of the ForwardService's Run RPC.
+	// ForwardServiceRunProcedure is the procedure name of the ForwardService's Run RPC.
 	ForwardServiceRunProcedure = "/warren.v1.ForwardService/Run"
-	// ForwardServiceKeepProcedure is the fully-qualified name of the ForwardService's Keep RPC.
+	// ForwardServiceKeepProcedure is the procedure name of the ForwardService's Keep RPC.
 	ForwardServiceKeepProcedure = "/warren.v1.ForwardService/Keep"
-	// ForwardServiceOpenPageProcedure is the fully-qualified name of the ForwardService's OpenPage RPC.
+	// ForwardServiceOpenPageProcedure is the procedure name of the ForwardService's OpenPage RPC.
 	ForwardServiceOpenPageProcedure = "/warren.v1.ForwardService/OpenPage"
-	// ForwardServiceListProcedure is the fully-qualified name of the ForwardService's List RPC.
+	// ForwardServiceListProcedure is the procedure name of the ForwardService's List RPC.
 	ForwardServiceListProcedure = "/warren.v1.ForwardService/List"
-	// ForwardServiceEndProcedure is the fully-qualified name of the ForwardService's End RPC.
+	// ForwardServiceEndProcedure is the procedure name of the ForwardService's End RPC.
 	ForwardServiceEndProcedure = "/warren.v1.ForwardService/End"
+)
+
+var (
+	forwardServiceRunSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeServer,
+			Schema:     v1.File_warren_v1_forward_proto.Services().ByName("ForwardService").Methods().ByName("Run"),
+			Procedure:  ForwardServiceRunProcedure,
+		}
+	})
+	forwardServiceKeepSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_forward_proto.Services().ByName("ForwardService").Methods().ByName("Keep"),
+			Procedure:  ForwardServiceKeepProcedure,
+		}
+	})
+	forwardServiceOpenPageSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_forward_proto.Services().ByName("ForwardService").Methods().ByName("OpenPage"),
+			Procedure:  ForwardServiceOpenPageProcedure,
+		}
+	})
+	forwardServiceListSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_forward_proto.Services().ByName("ForwardService").Methods().ByName("List"),
+			Procedure:  ForwardServiceListProcedure,
+		}
+	})
+	forwardServiceEndSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_forward_proto.Services().ByName("ForwardService").Methods().ByName("End"),
+			Procedure:  ForwardServiceEndProcedure,
+		}
+	})
 )
 
 // ForwardServiceClient is a client for the warren.v1.ForwardService service.
 type ForwardServiceClient interface {
 	// Run starts all of the forwards or none. They end with the call, and the call
 	// ends with any of them. The first event has all, in the order of the request.
-	Run(context.Context, *v1.ForwardList) (*connect.ServerStreamForClient[v1.ForwardEvent], error)
+	Run(context.Context, *v1.ForwardList) (ForwardServiceRunClientStream, error)
 	// Keep starts all of the forwards or none, and again whenever the node starts.
 	Keep(context.Context, *v1.ForwardList) (*v1.ForwardList, error)
 	// OpenPage starts or reuses a forward from a free loopback port to a TCP port of
@@ -63,105 +92,37 @@ type ForwardServiceClient interface {
 	End(context.Context, *v1.EndForwardRequest) (*v1.Forward, error)
 }
 
-// NewForwardServiceClient constructs a client for the warren.v1.ForwardService service. By default,
-// it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses, and
-// sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the connect.WithGRPC()
-// or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewForwardServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) ForwardServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	forwardServiceMethods := v1.File_warren_v1_forward_proto.Services().ByName("ForwardService").Methods()
-	return &forwardServiceClient{
-		run: connect.NewClient[v1.ForwardList, v1.ForwardEvent](
-			httpClient,
-			baseURL+ForwardServiceRunProcedure,
-			connect.WithSchema(forwardServiceMethods.ByName("Run")),
-			connect.WithClientOptions(opts...),
-		),
-		keep: connect.NewClient[v1.ForwardList, v1.ForwardList](
-			httpClient,
-			baseURL+ForwardServiceKeepProcedure,
-			connect.WithSchema(forwardServiceMethods.ByName("Keep")),
-			connect.WithClientOptions(opts...),
-		),
-		openPage: connect.NewClient[v1.OpenPageRequest, v1.Forward](
-			httpClient,
-			baseURL+ForwardServiceOpenPageProcedure,
-			connect.WithSchema(forwardServiceMethods.ByName("OpenPage")),
-			connect.WithClientOptions(opts...),
-		),
-		list: connect.NewClient[v1.ListForwardsRequest, v1.ForwardList](
-			httpClient,
-			baseURL+ForwardServiceListProcedure,
-			connect.WithSchema(forwardServiceMethods.ByName("List")),
-			connect.WithClientOptions(opts...),
-		),
-		end: connect.NewClient[v1.EndForwardRequest, v1.Forward](
-			httpClient,
-			baseURL+ForwardServiceEndProcedure,
-			connect.WithSchema(forwardServiceMethods.ByName("End")),
-			connect.WithClientOptions(opts...),
-		),
+// NewForwardServiceClient constructs a client for the warren.v1.ForwardService service. Multiple
+// service clients may share a single connect.Client.
+func NewForwardServiceClient(client *connect.Client) ForwardServiceClient {
+	return &forwardServiceClient{client: client}
+}
+
+// ForwardServiceRunClientStream is the client stream for the ForwardService's Run RPC.
+type ForwardServiceRunClientStream struct {
+	stream connect.ClientStream
+}
+
+// Receive returns the next response message from the server.
+func (s ForwardServiceRunClientStream) Receive() (*v1.ForwardEvent, error) {
+	var res v1.ForwardEvent
+	if err := s.stream.Receive(&res); err != nil {
+		return nil, err
 	}
+	return &res, nil
 }
 
-// forwardServiceClient implements ForwardServiceClient.
-type forwardServiceClient struct {
-	run      *connect.Client[v1.ForwardList, v1.ForwardEvent]
-	keep     *connect.Client[v1.ForwardList, v1.ForwardList]
-	openPage *connect.Client[v1.OpenPageRequest, v1.Forward]
-	list     *connect.Client[v1.ListForwardsRequest, v1.ForwardList]
-	end      *connect.Client[v1.EndForwardRequest, v1.Forward]
-}
-
-// Run calls warren.v1.ForwardService.Run.
-func (c *forwardServiceClient) Run(ctx context.Context, req *v1.ForwardList) (*connect.ServerStreamForClient[v1.ForwardEvent], error) {
-	return c.run.CallServerStream(ctx, connect.NewRequest(req))
-}
-
-// Keep calls warren.v1.ForwardService.Keep.
-func (c *forwardServiceClient) Keep(ctx context.Context, req *v1.ForwardList) (*v1.ForwardList, error) {
-	response, err := c.keep.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// OpenPage calls warren.v1.ForwardService.OpenPage.
-func (c *forwardServiceClient) OpenPage(ctx context.Context, req *v1.OpenPageRequest) (*v1.Forward, error) {
-	response, err := c.openPage.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// List calls warren.v1.ForwardService.List.
-func (c *forwardServiceClient) List(ctx context.Context, req *v1.ListForwardsRequest) (*v1.ForwardList, error) {
-	response, err := c.list.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// End calls warren.v1.ForwardService.End.
-func (c *forwardServiceClient) End(ctx context.Context, req *v1.EndForwardRequest) (*v1.Forward, error) {
-	response, err := c.end.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// Close releases the stream's resources. It is idempotent and is typically deferred to clean up a
+// stream abandoned before io.EOF.
+func (s ForwardServiceRunClientStream) Close() error {
+	return s.stream.Close()
 }
 
 // ForwardServiceHandler is an implementation of the warren.v1.ForwardService service.
 type ForwardServiceHandler interface {
 	// Run starts all of the forwards or none. They end with the call, and the call
 	// ends with any of them. The first event has all, in the order of the request.
-	Run(context.Context, *v1.ForwardList, *connect.ServerStream[v1.ForwardEvent]) error
+	Run(context.Context, *v1.ForwardList, ForwardServiceRunServerStream) error
 	// Keep starts all of the forwards or none, and again whenever the node starts.
 	Keep(context.Context, *v1.ForwardList) (*v1.ForwardList, error)
 	// OpenPage starts or reuses a forward from a free loopback port to a TCP port of
@@ -173,80 +134,155 @@ type ForwardServiceHandler interface {
 	End(context.Context, *v1.EndForwardRequest) (*v1.Forward, error)
 }
 
-// NewForwardServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewForwardServiceHandler(svc ForwardServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	forwardServiceMethods := v1.File_warren_v1_forward_proto.Services().ByName("ForwardService").Methods()
-	forwardServiceRunHandler := connect.NewServerStreamHandlerSimple(
-		ForwardServiceRunProcedure,
-		svc.Run,
-		connect.WithSchema(forwardServiceMethods.ByName("Run")),
-		connect.WithHandlerOptions(opts...),
+// RegisterForwardServiceHandler registers svc as the warren.v1.ForwardService implementation on
+// server.
+func RegisterForwardServiceHandler(server *connect.Server, svc ForwardServiceHandler) {
+	adapter := forwardServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: forwardServiceRunSpec(), Handler: adapter.run},
+		connect.Method{Spec: forwardServiceKeepSpec(), Handler: adapter.keep},
+		connect.Method{Spec: forwardServiceOpenPageSpec(), Handler: adapter.openPage},
+		connect.Method{Spec: forwardServiceListSpec(), Handler: adapter.list},
+		connect.Method{Spec: forwardServiceEndSpec(), Handler: adapter.end},
 	)
-	forwardServiceKeepHandler := connect.NewUnaryHandlerSimple(
-		ForwardServiceKeepProcedure,
-		svc.Keep,
-		connect.WithSchema(forwardServiceMethods.ByName("Keep")),
-		connect.WithHandlerOptions(opts...),
-	)
-	forwardServiceOpenPageHandler := connect.NewUnaryHandlerSimple(
-		ForwardServiceOpenPageProcedure,
-		svc.OpenPage,
-		connect.WithSchema(forwardServiceMethods.ByName("OpenPage")),
-		connect.WithHandlerOptions(opts...),
-	)
-	forwardServiceListHandler := connect.NewUnaryHandlerSimple(
-		ForwardServiceListProcedure,
-		svc.List,
-		connect.WithSchema(forwardServiceMethods.ByName("List")),
-		connect.WithHandlerOptions(opts...),
-	)
-	forwardServiceEndHandler := connect.NewUnaryHandlerSimple(
-		ForwardServiceEndProcedure,
-		svc.End,
-		connect.WithSchema(forwardServiceMethods.ByName("End")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.v1.ForwardService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case ForwardServiceRunProcedure:
-			forwardServiceRunHandler.ServeHTTP(w, r)
-		case ForwardServiceKeepProcedure:
-			forwardServiceKeepHandler.ServeHTTP(w, r)
-		case ForwardServiceOpenPageProcedure:
-			forwardServiceOpenPageHandler.ServeHTTP(w, r)
-		case ForwardServiceListProcedure:
-			forwardServiceListHandler.ServeHTTP(w, r)
-		case ForwardServiceEndProcedure:
-			forwardServiceEndHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
+}
+
+// ForwardServiceRunServerStream is the server stream for the ForwardService's Run RPC.
+type ForwardServiceRunServerStream struct {
+	stream connect.ServerStream
+}
+
+// SendHeaders flushes the response headers without a message. The first Send does this implicitly.
+func (s ForwardServiceRunServerStream) SendHeaders() error {
+	return s.stream.SendHeaders()
+}
+
+// Send sends a response message to the client.
+func (s ForwardServiceRunServerStream) Send(res *v1.ForwardEvent) error {
+	return s.stream.Send(res)
 }
 
 // UnimplementedForwardServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedForwardServiceHandler struct{}
 
-func (UnimplementedForwardServiceHandler) Run(context.Context, *v1.ForwardList, *connect.ServerStream[v1.ForwardEvent]) error {
-	return connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.ForwardService.Run is not implemented"))
+func (UnimplementedForwardServiceHandler) Run(context.Context, *v1.ForwardList, ForwardServiceRunServerStream) error {
+	return connect.NewError(connect.CodeUnimplemented, "warren.v1.ForwardService.Run is not implemented")
 }
 
 func (UnimplementedForwardServiceHandler) Keep(context.Context, *v1.ForwardList) (*v1.ForwardList, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.ForwardService.Keep is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.ForwardService.Keep is not implemented")
 }
 
 func (UnimplementedForwardServiceHandler) OpenPage(context.Context, *v1.OpenPageRequest) (*v1.Forward, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.ForwardService.OpenPage is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.ForwardService.OpenPage is not implemented")
 }
 
 func (UnimplementedForwardServiceHandler) List(context.Context, *v1.ListForwardsRequest) (*v1.ForwardList, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.ForwardService.List is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.ForwardService.List is not implemented")
 }
 
 func (UnimplementedForwardServiceHandler) End(context.Context, *v1.EndForwardRequest) (*v1.Forward, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.ForwardService.End is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.ForwardService.End is not implemented")
+}
+
+type forwardServiceClient struct {
+	client *connect.Client
+}
+
+func (c *forwardServiceClient) Run(ctx context.Context, req *v1.ForwardList) (ForwardServiceRunClientStream, error) {
+	stream, err := c.client.CallServerStream(ctx, forwardServiceRunSpec(), req)
+	if err != nil {
+		return ForwardServiceRunClientStream{}, err
+	}
+	return ForwardServiceRunClientStream{stream: stream}, nil
+}
+
+func (c *forwardServiceClient) Keep(ctx context.Context, req *v1.ForwardList) (*v1.ForwardList, error) {
+	var res v1.ForwardList
+	if err := c.client.CallUnary(ctx, forwardServiceKeepSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *forwardServiceClient) OpenPage(ctx context.Context, req *v1.OpenPageRequest) (*v1.Forward, error) {
+	var res v1.Forward
+	if err := c.client.CallUnary(ctx, forwardServiceOpenPageSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *forwardServiceClient) List(ctx context.Context, req *v1.ListForwardsRequest) (*v1.ForwardList, error) {
+	var res v1.ForwardList
+	if err := c.client.CallUnary(ctx, forwardServiceListSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *forwardServiceClient) End(ctx context.Context, req *v1.EndForwardRequest) (*v1.Forward, error) {
+	var res v1.Forward
+	if err := c.client.CallUnary(ctx, forwardServiceEndSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type forwardServiceHandler struct{ svc ForwardServiceHandler }
+
+func (h forwardServiceHandler) run(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ForwardList
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	return h.svc.Run(ctx, &req, ForwardServiceRunServerStream{stream: stream})
+}
+
+func (h forwardServiceHandler) keep(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ForwardList
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Keep(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h forwardServiceHandler) openPage(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.OpenPageRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.OpenPage(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h forwardServiceHandler) list(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ListForwardsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.List(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h forwardServiceHandler) end(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.EndForwardRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.End(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

@@ -6,45 +6,73 @@
 package warrenv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// KeyServiceName is the fully-qualified name of the KeyService service.
 	KeyServiceName = "warren.v1.KeyService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// KeyServiceGetProcedure is the fully-qualified name of the KeyService's Get RPC.
+	// KeyServiceGetProcedure is the procedure name of the KeyService's Get RPC.
 	KeyServiceGetProcedure = "/warren.v1.KeyService/Get"
-	// KeyServiceUnlockProcedure is the fully-qualified name of the KeyService's Unlock RPC.
+	// KeyServiceUnlockProcedure is the procedure name of the KeyService's Unlock RPC.
 	KeyServiceUnlockProcedure = "/warren.v1.KeyService/Unlock"
-	// KeyServiceLockProcedure is the fully-qualified name of the KeyService's Lock RPC.
+	// KeyServiceLockProcedure is the procedure name of the KeyService's Lock RPC.
 	KeyServiceLockProcedure = "/warren.v1.KeyService/Lock"
-	// KeyServiceSetPassphraseProcedure is the fully-qualified name of the KeyService's SetPassphrase
-	// RPC.
+	// KeyServiceSetPassphraseProcedure is the procedure name of the KeyService's SetPassphrase RPC.
 	KeyServiceSetPassphraseProcedure = "/warren.v1.KeyService/SetPassphrase"
-	// KeyServiceListProcedure is the fully-qualified name of the KeyService's List RPC.
+	// KeyServiceListProcedure is the procedure name of the KeyService's List RPC.
 	KeyServiceListProcedure = "/warren.v1.KeyService/List"
+)
+
+var (
+	keyServiceGetSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_key_proto.Services().ByName("KeyService").Methods().ByName("Get"),
+			Procedure:  KeyServiceGetProcedure,
+		}
+	})
+	keyServiceUnlockSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_key_proto.Services().ByName("KeyService").Methods().ByName("Unlock"),
+			Procedure:  KeyServiceUnlockProcedure,
+		}
+	})
+	keyServiceLockSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_key_proto.Services().ByName("KeyService").Methods().ByName("Lock"),
+			Procedure:  KeyServiceLockProcedure,
+		}
+	})
+	keyServiceSetPassphraseSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_key_proto.Services().ByName("KeyService").Methods().ByName("SetPassphrase"),
+			Procedure:  KeyServiceSetPassphraseProcedure,
+		}
+	})
+	keyServiceListSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_key_proto.Services().ByName("KeyService").Methods().ByName("List"),
+			Procedure:  KeyServiceListProcedure,
+		}
+	})
 )
 
 // KeyServiceClient is a client for the warren.v1.KeyService service.
@@ -59,102 +87,10 @@ type KeyServiceClient interface {
 	List(context.Context, *v1.KeyRequest) (*v1.ProtectedKeys, error)
 }
 
-// NewKeyServiceClient constructs a client for the warren.v1.KeyService service. By default, it uses
-// the Connect protocol with the binary Protobuf Codec, asks for gzipped responses, and sends
-// uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the connect.WithGRPC() or
-// connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewKeyServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) KeyServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	keyServiceMethods := v1.File_warren_v1_key_proto.Services().ByName("KeyService").Methods()
-	return &keyServiceClient{
-		get: connect.NewClient[v1.KeyRequest, v1.KeyState](
-			httpClient,
-			baseURL+KeyServiceGetProcedure,
-			connect.WithSchema(keyServiceMethods.ByName("Get")),
-			connect.WithClientOptions(opts...),
-		),
-		unlock: connect.NewClient[v1.KeyRequest, v1.KeyState](
-			httpClient,
-			baseURL+KeyServiceUnlockProcedure,
-			connect.WithSchema(keyServiceMethods.ByName("Unlock")),
-			connect.WithClientOptions(opts...),
-		),
-		lock: connect.NewClient[v1.KeyRequest, v1.KeyState](
-			httpClient,
-			baseURL+KeyServiceLockProcedure,
-			connect.WithSchema(keyServiceMethods.ByName("Lock")),
-			connect.WithClientOptions(opts...),
-		),
-		setPassphrase: connect.NewClient[v1.KeyRequest, v1.KeyState](
-			httpClient,
-			baseURL+KeyServiceSetPassphraseProcedure,
-			connect.WithSchema(keyServiceMethods.ByName("SetPassphrase")),
-			connect.WithClientOptions(opts...),
-		),
-		list: connect.NewClient[v1.KeyRequest, v1.ProtectedKeys](
-			httpClient,
-			baseURL+KeyServiceListProcedure,
-			connect.WithSchema(keyServiceMethods.ByName("List")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// keyServiceClient implements KeyServiceClient.
-type keyServiceClient struct {
-	get           *connect.Client[v1.KeyRequest, v1.KeyState]
-	unlock        *connect.Client[v1.KeyRequest, v1.KeyState]
-	lock          *connect.Client[v1.KeyRequest, v1.KeyState]
-	setPassphrase *connect.Client[v1.KeyRequest, v1.KeyState]
-	list          *connect.Client[v1.KeyRequest, v1.ProtectedKeys]
-}
-
-// Get calls warren.v1.KeyService.Get.
-func (c *keyServiceClient) Get(ctx context.Context, req *v1.KeyRequest) (*v1.KeyState, error) {
-	response, err := c.get.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Unlock calls warren.v1.KeyService.Unlock.
-func (c *keyServiceClient) Unlock(ctx context.Context, req *v1.KeyRequest) (*v1.KeyState, error) {
-	response, err := c.unlock.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Lock calls warren.v1.KeyService.Lock.
-func (c *keyServiceClient) Lock(ctx context.Context, req *v1.KeyRequest) (*v1.KeyState, error) {
-	response, err := c.lock.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// SetPassphrase calls warren.v1.KeyService.SetPassphrase.
-func (c *keyServiceClient) SetPassphrase(ctx context.Context, req *v1.KeyRequest) (*v1.KeyState, error) {
-	response, err := c.setPassphrase.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// List calls warren.v1.KeyService.List.
-func (c *keyServiceClient) List(ctx context.Context, req *v1.KeyRequest) (*v1.ProtectedKeys, error) {
-	response, err := c.list.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewKeyServiceClient constructs a client for the warren.v1.KeyService service. Multiple service
+// clients may share a single connect.Client.
+func NewKeyServiceClient(client *connect.Client) KeyServiceClient {
+	return &keyServiceClient{client: client}
 }
 
 // KeyServiceHandler is an implementation of the warren.v1.KeyService service.
@@ -169,80 +105,143 @@ type KeyServiceHandler interface {
 	List(context.Context, *v1.KeyRequest) (*v1.ProtectedKeys, error)
 }
 
-// NewKeyServiceHandler builds an HTTP handler from the service implementation. It returns the path
-// on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewKeyServiceHandler(svc KeyServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	keyServiceMethods := v1.File_warren_v1_key_proto.Services().ByName("KeyService").Methods()
-	keyServiceGetHandler := connect.NewUnaryHandlerSimple(
-		KeyServiceGetProcedure,
-		svc.Get,
-		connect.WithSchema(keyServiceMethods.ByName("Get")),
-		connect.WithHandlerOptions(opts...),
+// RegisterKeyServiceHandler registers svc as the warren.v1.KeyService implementation on server.
+func RegisterKeyServiceHandler(server *connect.Server, svc KeyServiceHandler) {
+	adapter := keyServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: keyServiceGetSpec(), Handler: adapter.get},
+		connect.Method{Spec: keyServiceUnlockSpec(), Handler: adapter.unlock},
+		connect.Method{Spec: keyServiceLockSpec(), Handler: adapter.lock},
+		connect.Method{Spec: keyServiceSetPassphraseSpec(), Handler: adapter.setPassphrase},
+		connect.Method{Spec: keyServiceListSpec(), Handler: adapter.list},
 	)
-	keyServiceUnlockHandler := connect.NewUnaryHandlerSimple(
-		KeyServiceUnlockProcedure,
-		svc.Unlock,
-		connect.WithSchema(keyServiceMethods.ByName("Unlock")),
-		connect.WithHandlerOptions(opts...),
-	)
-	keyServiceLockHandler := connect.NewUnaryHandlerSimple(
-		KeyServiceLockProcedure,
-		svc.Lock,
-		connect.WithSchema(keyServiceMethods.ByName("Lock")),
-		connect.WithHandlerOptions(opts...),
-	)
-	keyServiceSetPassphraseHandler := connect.NewUnaryHandlerSimple(
-		KeyServiceSetPassphraseProcedure,
-		svc.SetPassphrase,
-		connect.WithSchema(keyServiceMethods.ByName("SetPassphrase")),
-		connect.WithHandlerOptions(opts...),
-	)
-	keyServiceListHandler := connect.NewUnaryHandlerSimple(
-		KeyServiceListProcedure,
-		svc.List,
-		connect.WithSchema(keyServiceMethods.ByName("List")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.v1.KeyService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case KeyServiceGetProcedure:
-			keyServiceGetHandler.ServeHTTP(w, r)
-		case KeyServiceUnlockProcedure:
-			keyServiceUnlockHandler.ServeHTTP(w, r)
-		case KeyServiceLockProcedure:
-			keyServiceLockHandler.ServeHTTP(w, r)
-		case KeyServiceSetPassphraseProcedure:
-			keyServiceSetPassphraseHandler.ServeHTTP(w, r)
-		case KeyServiceListProcedure:
-			keyServiceListHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedKeyServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedKeyServiceHandler struct{}
 
 func (UnimplementedKeyServiceHandler) Get(context.Context, *v1.KeyRequest) (*v1.KeyState, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.KeyService.Get is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.KeyService.Get is not implemented")
 }
 
 func (UnimplementedKeyServiceHandler) Unlock(context.Context, *v1.KeyRequest) (*v1.KeyState, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.KeyService.Unlock is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.KeyService.Unlock is not implemented")
 }
 
 func (UnimplementedKeyServiceHandler) Lock(context.Context, *v1.KeyRequest) (*v1.KeyState, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.KeyService.Lock is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.KeyService.Lock is not implemented")
 }
 
 func (UnimplementedKeyServiceHandler) SetPassphrase(context.Context, *v1.KeyRequest) (*v1.KeyState, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.KeyService.SetPassphrase is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.KeyService.SetPassphrase is not implemented")
 }
 
 func (UnimplementedKeyServiceHandler) List(context.Context, *v1.KeyRequest) (*v1.ProtectedKeys, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.KeyService.List is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.KeyService.List is not implemented")
+}
+
+type keyServiceClient struct {
+	client *connect.Client
+}
+
+func (c *keyServiceClient) Get(ctx context.Context, req *v1.KeyRequest) (*v1.KeyState, error) {
+	var res v1.KeyState
+	if err := c.client.CallUnary(ctx, keyServiceGetSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *keyServiceClient) Unlock(ctx context.Context, req *v1.KeyRequest) (*v1.KeyState, error) {
+	var res v1.KeyState
+	if err := c.client.CallUnary(ctx, keyServiceUnlockSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *keyServiceClient) Lock(ctx context.Context, req *v1.KeyRequest) (*v1.KeyState, error) {
+	var res v1.KeyState
+	if err := c.client.CallUnary(ctx, keyServiceLockSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *keyServiceClient) SetPassphrase(ctx context.Context, req *v1.KeyRequest) (*v1.KeyState, error) {
+	var res v1.KeyState
+	if err := c.client.CallUnary(ctx, keyServiceSetPassphraseSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *keyServiceClient) List(ctx context.Context, req *v1.KeyRequest) (*v1.ProtectedKeys, error) {
+	var res v1.ProtectedKeys
+	if err := c.client.CallUnary(ctx, keyServiceListSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type keyServiceHandler struct{ svc KeyServiceHandler }
+
+func (h keyServiceHandler) get(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.KeyRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Get(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h keyServiceHandler) unlock(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.KeyRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Unlock(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h keyServiceHandler) lock(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.KeyRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Lock(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h keyServiceHandler) setPassphrase(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.KeyRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.SetPassphrase(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h keyServiceHandler) list(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.KeyRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.List(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

@@ -6,20 +6,11 @@
 package warrenv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// NodeServiceName is the fully-qualified name of the NodeService service.
@@ -32,57 +23,115 @@ const (
 	SessionServiceName = "warren.v1.SessionService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// NodeServiceStatusProcedure is the fully-qualified name of the NodeService's Status RPC.
+	// NodeServiceStatusProcedure is the procedure name of the NodeService's Status RPC.
 	NodeServiceStatusProcedure = "/warren.v1.NodeService/Status"
-	// NodeServiceDownProcedure is the fully-qualified name of the NodeService's Down RPC.
+	// NodeServiceDownProcedure is the procedure name of the NodeService's Down RPC.
 	NodeServiceDownProcedure = "/warren.v1.NodeService/Down"
-	// NodeServicePeersProcedure is the fully-qualified name of the NodeService's Peers RPC.
+	// NodeServicePeersProcedure is the procedure name of the NodeService's Peers RPC.
 	NodeServicePeersProcedure = "/warren.v1.NodeService/Peers"
-	// NodeServicePingProcedure is the fully-qualified name of the NodeService's Ping RPC.
+	// NodeServicePingProcedure is the procedure name of the NodeService's Ping RPC.
 	NodeServicePingProcedure = "/warren.v1.NodeService/Ping"
-	// NodeServiceDevicesProcedure is the fully-qualified name of the NodeService's Devices RPC.
+	// NodeServiceDevicesProcedure is the procedure name of the NodeService's Devices RPC.
 	NodeServiceDevicesProcedure = "/warren.v1.NodeService/Devices"
-	// NodeServiceDeviceProcedure is the fully-qualified name of the NodeService's Device RPC.
+	// NodeServiceDeviceProcedure is the procedure name of the NodeService's Device RPC.
 	NodeServiceDeviceProcedure = "/warren.v1.NodeService/Device"
-	// NodeServiceRevokeProcedure is the fully-qualified name of the NodeService's Revoke RPC.
+	// NodeServiceRevokeProcedure is the procedure name of the NodeService's Revoke RPC.
 	NodeServiceRevokeProcedure = "/warren.v1.NodeService/Revoke"
-	// NodeServiceTechniciansProcedure is the fully-qualified name of the NodeService's Technicians RPC.
+	// NodeServiceTechniciansProcedure is the procedure name of the NodeService's Technicians RPC.
 	NodeServiceTechniciansProcedure = "/warren.v1.NodeService/Technicians"
-	// InviteServiceCreateProcedure is the fully-qualified name of the InviteService's Create RPC.
+	// InviteServiceCreateProcedure is the procedure name of the InviteService's Create RPC.
 	InviteServiceCreateProcedure = "/warren.v1.InviteService/Create"
-	// InviteServiceListProcedure is the fully-qualified name of the InviteService's List RPC.
+	// InviteServiceListProcedure is the procedure name of the InviteService's List RPC.
 	InviteServiceListProcedure = "/warren.v1.InviteService/List"
-	// InviteServiceRevokeProcedure is the fully-qualified name of the InviteService's Revoke RPC.
+	// InviteServiceRevokeProcedure is the procedure name of the InviteService's Revoke RPC.
 	InviteServiceRevokeProcedure = "/warren.v1.InviteService/Revoke"
-	// InviteServicePendingProcedure is the fully-qualified name of the InviteService's Pending RPC.
+	// InviteServicePendingProcedure is the procedure name of the InviteService's Pending RPC.
 	InviteServicePendingProcedure = "/warren.v1.InviteService/Pending"
-	// InviteServiceApproveProcedure is the fully-qualified name of the InviteService's Approve RPC.
+	// InviteServiceApproveProcedure is the procedure name of the InviteService's Approve RPC.
 	InviteServiceApproveProcedure = "/warren.v1.InviteService/Approve"
-	// InviteServiceApproveManyProcedure is the fully-qualified name of the InviteService's ApproveMany
-	// RPC.
+	// InviteServiceApproveManyProcedure is the procedure name of the InviteService's ApproveMany RPC.
 	InviteServiceApproveManyProcedure = "/warren.v1.InviteService/ApproveMany"
-	// InviteServiceRejectProcedure is the fully-qualified name of the InviteService's Reject RPC.
+	// InviteServiceRejectProcedure is the procedure name of the InviteService's Reject RPC.
 	InviteServiceRejectProcedure = "/warren.v1.InviteService/Reject"
-	// PolicyServiceGetProcedure is the fully-qualified name of the PolicyService's Get RPC.
+	// PolicyServiceGetProcedure is the procedure name of the PolicyService's Get RPC.
 	PolicyServiceGetProcedure = "/warren.v1.PolicyService/Get"
-	// PolicyServiceApplyProcedure is the fully-qualified name of the PolicyService's Apply RPC.
+	// PolicyServiceApplyProcedure is the procedure name of the PolicyService's Apply RPC.
 	PolicyServiceApplyProcedure = "/warren.v1.PolicyService/Apply"
-	// PolicyServiceGrantProcedure is the fully-qualified name of the PolicyService's Grant RPC.
+	// PolicyServiceGrantProcedure is the procedure name of the PolicyService's Grant RPC.
 	PolicyServiceGrantProcedure = "/warren.v1.PolicyService/Grant"
-	// SessionServiceShellProcedure is the fully-qualified name of the SessionService's Shell RPC.
+	// SessionServiceShellProcedure is the procedure name of the SessionService's Shell RPC.
 	SessionServiceShellProcedure = "/warren.v1.SessionService/Shell"
-	// SessionServiceListProcedure is the fully-qualified name of the SessionService's List RPC.
+	// SessionServiceListProcedure is the procedure name of the SessionService's List RPC.
 	SessionServiceListProcedure = "/warren.v1.SessionService/List"
-	// SessionServiceEndProcedure is the fully-qualified name of the SessionService's End RPC.
+	// SessionServiceEndProcedure is the procedure name of the SessionService's End RPC.
 	SessionServiceEndProcedure = "/warren.v1.SessionService/End"
+)
+
+var (
+	nodeServiceStatusSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_local_proto.Services().ByName("NodeService").Methods().ByName("Status"),
+			Procedure:  NodeServiceStatusProcedure,
+		}
+	})
+	nodeServiceDownSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_local_proto.Services().ByName("NodeService").Methods().ByName("Down"),
+			Procedure:  NodeServiceDownProcedure,
+		}
+	})
+	nodeServicePeersSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_local_proto.Services().ByName("NodeService").Methods().ByName("Peers"),
+			Procedure:  NodeServicePeersProcedure,
+		}
+	})
+	nodeServicePingSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeServer,
+			Schema:     v1.File_warren_v1_local_proto.Services().ByName("NodeService").Methods().ByName("Ping"),
+			Procedure:  NodeServicePingProcedure,
+		}
+	})
+	nodeServiceDevicesSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_local_proto.Services().ByName("NodeService").Methods().ByName("Devices"),
+			Procedure:  NodeServiceDevicesProcedure,
+		}
+	})
+	nodeServiceDeviceSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_local_proto.Services().ByName("NodeService").Methods().ByName("Device"),
+			Procedure:  NodeServiceDeviceProcedure,
+		}
+	})
+	nodeServiceRevokeSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_local_proto.Services().ByName("NodeService").Methods().ByName("Revoke"),
+			Procedure:  NodeServiceRevokeProcedure,
+		}
+	})
+	nodeServiceTechniciansSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_local_proto.Services().ByName("NodeService").Methods().ByName("Technicians"),
+			Procedure:  NodeServiceTechniciansProcedure,
+		}
+	})
 )
 
 // NodeServiceClient is a client for the warren.v1.NodeService service.
@@ -91,153 +140,37 @@ type NodeServiceClient interface {
 	Down(context.Context, *v1.DownRequest) (*v1.DownResponse, error)
 	Peers(context.Context, *v1.PeersRequest) (*v1.PeersResponse, error)
 	// Ping answers once a pong, then ends.
-	Ping(context.Context, *v1.PingRequest) (*connect.ServerStreamForClient[v1.PingResponse], error)
+	Ping(context.Context, *v1.PingRequest) (NodeServicePingClientStream, error)
 	Devices(context.Context, *v1.DevicesRequest) (*v1.DevicesResponse, error)
 	Device(context.Context, *v1.DeviceRequest) (*v1.DeviceResponse, error)
 	Revoke(context.Context, *v1.RevokeRequest) (*v1.RevokeResponse, error)
 	Technicians(context.Context, *v1.TechniciansRequest) (*v1.TechniciansResponse, error)
 }
 
-// NewNodeServiceClient constructs a client for the warren.v1.NodeService service. By default, it
-// uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses, and sends
-// uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the connect.WithGRPC() or
-// connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewNodeServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) NodeServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	nodeServiceMethods := v1.File_warren_v1_local_proto.Services().ByName("NodeService").Methods()
-	return &nodeServiceClient{
-		status: connect.NewClient[v1.StatusRequest, v1.StatusResponse](
-			httpClient,
-			baseURL+NodeServiceStatusProcedure,
-			connect.WithSchema(nodeServiceMethods.ByName("Status")),
-			connect.WithClientOptions(opts...),
-		),
-		down: connect.NewClient[v1.DownRequest, v1.DownResponse](
-			httpClient,
-			baseURL+NodeServiceDownProcedure,
-			connect.WithSchema(nodeServiceMethods.ByName("Down")),
-			connect.WithClientOptions(opts...),
-		),
-		peers: connect.NewClient[v1.PeersRequest, v1.PeersResponse](
-			httpClient,
-			baseURL+NodeServicePeersProcedure,
-			connect.WithSchema(nodeServiceMethods.ByName("Peers")),
-			connect.WithClientOptions(opts...),
-		),
-		ping: connect.NewClient[v1.PingRequest, v1.PingResponse](
-			httpClient,
-			baseURL+NodeServicePingProcedure,
-			connect.WithSchema(nodeServiceMethods.ByName("Ping")),
-			connect.WithClientOptions(opts...),
-		),
-		devices: connect.NewClient[v1.DevicesRequest, v1.DevicesResponse](
-			httpClient,
-			baseURL+NodeServiceDevicesProcedure,
-			connect.WithSchema(nodeServiceMethods.ByName("Devices")),
-			connect.WithClientOptions(opts...),
-		),
-		device: connect.NewClient[v1.DeviceRequest, v1.DeviceResponse](
-			httpClient,
-			baseURL+NodeServiceDeviceProcedure,
-			connect.WithSchema(nodeServiceMethods.ByName("Device")),
-			connect.WithClientOptions(opts...),
-		),
-		revoke: connect.NewClient[v1.RevokeRequest, v1.RevokeResponse](
-			httpClient,
-			baseURL+NodeServiceRevokeProcedure,
-			connect.WithSchema(nodeServiceMethods.ByName("Revoke")),
-			connect.WithClientOptions(opts...),
-		),
-		technicians: connect.NewClient[v1.TechniciansRequest, v1.TechniciansResponse](
-			httpClient,
-			baseURL+NodeServiceTechniciansProcedure,
-			connect.WithSchema(nodeServiceMethods.ByName("Technicians")),
-			connect.WithClientOptions(opts...),
-		),
+// NewNodeServiceClient constructs a client for the warren.v1.NodeService service. Multiple service
+// clients may share a single connect.Client.
+func NewNodeServiceClient(client *connect.Client) NodeServiceClient {
+	return &nodeServiceClient{client: client}
+}
+
+// NodeServicePingClientStream is the client stream for the NodeService's Ping RPC.
+type NodeServicePingClientStream struct {
+	stream connect.ClientStream
+}
+
+// Receive returns the next response message from the server.
+func (s NodeServicePingClientStream) Receive() (*v1.PingResponse, error) {
+	var res v1.PingResponse
+	if err := s.stream.Receive(&res); err != nil {
+		return nil, err
 	}
+	return &res, nil
 }
 
-// nodeServiceClient implements NodeServiceClient.
-type nodeServiceClient struct {
-	status      *connect.Client[v1.StatusRequest, v1.StatusResponse]
-	down        *connect.Client[v1.DownRequest, v1.DownResponse]
-	peers       *connect.Client[v1.PeersRequest, v1.PeersResponse]
-	ping        *connect.Client[v1.PingRequest, v1.PingResponse]
-	devices     *connect.Client[v1.DevicesRequest, v1.DevicesResponse]
-	device      *connect.Client[v1.DeviceRequest, v1.DeviceResponse]
-	revoke      *connect.Client[v1.RevokeRequest, v1.RevokeResponse]
-	technicians *connect.Client[v1.TechniciansRequest, v1.TechniciansResponse]
-}
-
-// Status calls warren.v1.NodeService.Status.
-func (c *nodeServiceClient) Status(ctx context.Context, req *v1.StatusRequest) (*v1.StatusResponse, error) {
-	response, err := c.status.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Down calls warren.v1.NodeService.Down.
-func (c *nodeServiceClient) Down(ctx context.Context, req *v1.DownRequest) (*v1.DownResponse, error) {
-	response, err := c.down.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Peers calls warren.v1.NodeService.Peers.
-func (c *nodeServiceClient) Peers(ctx context.Context, req *v1.PeersRequest) (*v1.PeersResponse, error) {
-	response, err := c.peers.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Ping calls warren.v1.NodeService.Ping.
-func (c *nodeServiceClient) Ping(ctx context.Context, req *v1.PingRequest) (*connect.ServerStreamForClient[v1.PingResponse], error) {
-	return c.ping.CallServerStream(ctx, connect.NewRequest(req))
-}
-
-// Devices calls warren.v1.NodeService.Devices.
-func (c *nodeServiceClient) Devices(ctx context.Context, req *v1.DevicesRequest) (*v1.DevicesResponse, error) {
-	response, err := c.devices.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Device calls warren.v1.NodeService.Device.
-func (c *nodeServiceClient) Device(ctx context.Context, req *v1.DeviceRequest) (*v1.DeviceResponse, error) {
-	response, err := c.device.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Revoke calls warren.v1.NodeService.Revoke.
-func (c *nodeServiceClient) Revoke(ctx context.Context, req *v1.RevokeRequest) (*v1.RevokeResponse, error) {
-	response, err := c.revoke.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Technicians calls warren.v1.NodeService.Technicians.
-func (c *nodeServiceClient) Technicians(ctx context.Context, req *v1.TechniciansRequest) (*v1.TechniciansResponse, error) {
-	response, err := c.technicians.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// Close releases the stream's resources. It is idempotent and is typically deferred to clean up a
+// stream abandoned before io.EOF.
+func (s NodeServicePingClientStream) Close() error {
+	return s.stream.Close()
 }
 
 // NodeServiceHandler is an implementation of the warren.v1.NodeService service.
@@ -246,126 +179,291 @@ type NodeServiceHandler interface {
 	Down(context.Context, *v1.DownRequest) (*v1.DownResponse, error)
 	Peers(context.Context, *v1.PeersRequest) (*v1.PeersResponse, error)
 	// Ping answers once a pong, then ends.
-	Ping(context.Context, *v1.PingRequest, *connect.ServerStream[v1.PingResponse]) error
+	Ping(context.Context, *v1.PingRequest, NodeServicePingServerStream) error
 	Devices(context.Context, *v1.DevicesRequest) (*v1.DevicesResponse, error)
 	Device(context.Context, *v1.DeviceRequest) (*v1.DeviceResponse, error)
 	Revoke(context.Context, *v1.RevokeRequest) (*v1.RevokeResponse, error)
 	Technicians(context.Context, *v1.TechniciansRequest) (*v1.TechniciansResponse, error)
 }
 
-// NewNodeServiceHandler builds an HTTP handler from the service implementation. It returns the path
-// on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewNodeServiceHandler(svc NodeServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	nodeServiceMethods := v1.File_warren_v1_local_proto.Services().ByName("NodeService").Methods()
-	nodeServiceStatusHandler := connect.NewUnaryHandlerSimple(
-		NodeServiceStatusProcedure,
-		svc.Status,
-		connect.WithSchema(nodeServiceMethods.ByName("Status")),
-		connect.WithHandlerOptions(opts...),
+// RegisterNodeServiceHandler registers svc as the warren.v1.NodeService implementation on server.
+func RegisterNodeServiceHandler(server *connect.Server, svc NodeServiceHandler) {
+	adapter := nodeServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: nodeServiceStatusSpec(), Handler: adapter.status},
+		connect.Method{Spec: nodeServiceDownSpec(), Handler: adapter.down},
+		connect.Method{Spec: nodeServicePeersSpec(), Handler: adapter.peers},
+		connect.Method{Spec: nodeServicePingSpec(), Handler: adapter.ping},
+		connect.Method{Spec: nodeServiceDevicesSpec(), Handler: adapter.devices},
+		connect.Method{Spec: nodeServiceDeviceSpec(), Handler: adapter.device},
+		connect.Method{Spec: nodeServiceRevokeSpec(), Handler: adapter.revoke},
+		connect.Method{Spec: nodeServiceTechniciansSpec(), Handler: adapter.technicians},
 	)
-	nodeServiceDownHandler := connect.NewUnaryHandlerSimple(
-		NodeServiceDownProcedure,
-		svc.Down,
-		connect.WithSchema(nodeServiceMethods.ByName("Down")),
-		connect.WithHandlerOptions(opts...),
-	)
-	nodeServicePeersHandler := connect.NewUnaryHandlerSimple(
-		NodeServicePeersProcedure,
-		svc.Peers,
-		connect.WithSchema(nodeServiceMethods.ByName("Peers")),
-		connect.WithHandlerOptions(opts...),
-	)
-	nodeServicePingHandler := connect.NewServerStreamHandlerSimple(
-		NodeServicePingProcedure,
-		svc.Ping,
-		connect.WithSchema(nodeServiceMethods.ByName("Ping")),
-		connect.WithHandlerOptions(opts...),
-	)
-	nodeServiceDevicesHandler := connect.NewUnaryHandlerSimple(
-		NodeServiceDevicesProcedure,
-		svc.Devices,
-		connect.WithSchema(nodeServiceMethods.ByName("Devices")),
-		connect.WithHandlerOptions(opts...),
-	)
-	nodeServiceDeviceHandler := connect.NewUnaryHandlerSimple(
-		NodeServiceDeviceProcedure,
-		svc.Device,
-		connect.WithSchema(nodeServiceMethods.ByName("Device")),
-		connect.WithHandlerOptions(opts...),
-	)
-	nodeServiceRevokeHandler := connect.NewUnaryHandlerSimple(
-		NodeServiceRevokeProcedure,
-		svc.Revoke,
-		connect.WithSchema(nodeServiceMethods.ByName("Revoke")),
-		connect.WithHandlerOptions(opts...),
-	)
-	nodeServiceTechniciansHandler := connect.NewUnaryHandlerSimple(
-		NodeServiceTechniciansProcedure,
-		svc.Technicians,
-		connect.WithSchema(nodeServiceMethods.ByName("Technicians")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.v1.NodeService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case NodeServiceStatusProcedure:
-			nodeServiceStatusHandler.ServeHTTP(w, r)
-		case NodeServiceDownProcedure:
-			nodeServiceDownHandler.ServeHTTP(w, r)
-		case NodeServicePeersProcedure:
-			nodeServicePeersHandler.ServeHTTP(w, r)
-		case NodeServicePingProcedure:
-			nodeServicePingHandler.ServeHTTP(w, r)
-		case NodeServiceDevicesProcedure:
-			nodeServiceDevicesHandler.ServeHTTP(w, r)
-		case NodeServiceDeviceProcedure:
-			nodeServiceDeviceHandler.ServeHTTP(w, r)
-		case NodeServiceRevokeProcedure:
-			nodeServiceRevokeHandler.ServeHTTP(w, r)
-		case NodeServiceTechniciansProcedure:
-			nodeServiceTechniciansHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
+}
+
+// NodeServicePingServerStream is the server stream for the NodeService's Ping RPC.
+type NodeServicePingServerStream struct {
+	stream connect.ServerStream
+}
+
+// SendHeaders flushes the response headers without a message. The first Send does this implicitly.
+func (s NodeServicePingServerStream) SendHeaders() error {
+	return s.stream.SendHeaders()
+}
+
+// Send sends a response message to the client.
+func (s NodeServicePingServerStream) Send(res *v1.PingResponse) error {
+	return s.stream.Send(res)
 }
 
 // UnimplementedNodeServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedNodeServiceHandler struct{}
 
 func (UnimplementedNodeServiceHandler) Status(context.Context, *v1.StatusRequest) (*v1.StatusResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.NodeService.Status is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.NodeService.Status is not implemented")
 }
 
 func (UnimplementedNodeServiceHandler) Down(context.Context, *v1.DownRequest) (*v1.DownResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.NodeService.Down is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.NodeService.Down is not implemented")
 }
 
 func (UnimplementedNodeServiceHandler) Peers(context.Context, *v1.PeersRequest) (*v1.PeersResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.NodeService.Peers is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.NodeService.Peers is not implemented")
 }
 
-func (UnimplementedNodeServiceHandler) Ping(context.Context, *v1.PingRequest, *connect.ServerStream[v1.PingResponse]) error {
-	return connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.NodeService.Ping is not implemented"))
+func (UnimplementedNodeServiceHandler) Ping(context.Context, *v1.PingRequest, NodeServicePingServerStream) error {
+	return connect.NewError(connect.CodeUnimplemented, "warren.v1.NodeService.Ping is not implemented")
 }
 
 func (UnimplementedNodeServiceHandler) Devices(context.Context, *v1.DevicesRequest) (*v1.DevicesResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.NodeService.Devices is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.NodeService.Devices is not implemented")
 }
 
 func (UnimplementedNodeServiceHandler) Device(context.Context, *v1.DeviceRequest) (*v1.DeviceResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.NodeService.Device is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.NodeService.Device is not implemented")
 }
 
 func (UnimplementedNodeServiceHandler) Revoke(context.Context, *v1.RevokeRequest) (*v1.RevokeResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.NodeService.Revoke is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.NodeService.Revoke is not implemented")
 }
 
 func (UnimplementedNodeServiceHandler) Technicians(context.Context, *v1.TechniciansRequest) (*v1.TechniciansResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.NodeService.Technicians is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.NodeService.Technicians is not implemented")
 }
+
+type nodeServiceClient struct {
+	client *connect.Client
+}
+
+func (c *nodeServiceClient) Status(ctx context.Context, req *v1.StatusRequest) (*v1.StatusResponse, error) {
+	var res v1.StatusResponse
+	if err := c.client.CallUnary(ctx, nodeServiceStatusSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *nodeServiceClient) Down(ctx context.Context, req *v1.DownRequest) (*v1.DownResponse, error) {
+	var res v1.DownResponse
+	if err := c.client.CallUnary(ctx, nodeServiceDownSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *nodeServiceClient) Peers(ctx context.Context, req *v1.PeersRequest) (*v1.PeersResponse, error) {
+	var res v1.PeersResponse
+	if err := c.client.CallUnary(ctx, nodeServicePeersSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *nodeServiceClient) Ping(ctx context.Context, req *v1.PingRequest) (NodeServicePingClientStream, error) {
+	stream, err := c.client.CallServerStream(ctx, nodeServicePingSpec(), req)
+	if err != nil {
+		return NodeServicePingClientStream{}, err
+	}
+	return NodeServicePingClientStream{stream: stream}, nil
+}
+
+func (c *nodeServiceClient) Devices(ctx context.Context, req *v1.DevicesRequest) (*v1.DevicesResponse, error) {
+	var res v1.DevicesResponse
+	if err := c.client.CallUnary(ctx, nodeServiceDevicesSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *nodeServiceClient) Device(ctx context.Context, req *v1.DeviceRequest) (*v1.DeviceResponse, error) {
+	var res v1.DeviceResponse
+	if err := c.client.CallUnary(ctx, nodeServiceDeviceSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *nodeServiceClient) Revoke(ctx context.Context, req *v1.RevokeRequest) (*v1.RevokeResponse, error) {
+	var res v1.RevokeResponse
+	if err := c.client.CallUnary(ctx, nodeServiceRevokeSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *nodeServiceClient) Technicians(ctx context.Context, req *v1.TechniciansRequest) (*v1.TechniciansResponse, error) {
+	var res v1.TechniciansResponse
+	if err := c.client.CallUnary(ctx, nodeServiceTechniciansSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type nodeServiceHandler struct{ svc NodeServiceHandler }
+
+func (h nodeServiceHandler) status(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.StatusRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Status(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h nodeServiceHandler) down(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.DownRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Down(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h nodeServiceHandler) peers(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.PeersRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Peers(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h nodeServiceHandler) ping(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.PingRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	return h.svc.Ping(ctx, &req, NodeServicePingServerStream{stream: stream})
+}
+
+func (h nodeServiceHandler) devices(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.DevicesRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Devices(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h nodeServiceHandler) device(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.DeviceRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Device(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h nodeServiceHandler) revoke(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.RevokeRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Revoke(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h nodeServiceHandler) technicians(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.TechniciansRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Technicians(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+var (
+	inviteServiceCreateSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_local_proto.Services().ByName("InviteService").Methods().ByName("Create"),
+			Procedure:  InviteServiceCreateProcedure,
+		}
+	})
+	inviteServiceListSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_local_proto.Services().ByName("InviteService").Methods().ByName("List"),
+			Procedure:  InviteServiceListProcedure,
+		}
+	})
+	inviteServiceRevokeSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_local_proto.Services().ByName("InviteService").Methods().ByName("Revoke"),
+			Procedure:  InviteServiceRevokeProcedure,
+		}
+	})
+	inviteServicePendingSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_local_proto.Services().ByName("InviteService").Methods().ByName("Pending"),
+			Procedure:  InviteServicePendingProcedure,
+		}
+	})
+	inviteServiceApproveSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_local_proto.Services().ByName("InviteService").Methods().ByName("Approve"),
+			Procedure:  InviteServiceApproveProcedure,
+		}
+	})
+	inviteServiceApproveManySpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_local_proto.Services().ByName("InviteService").Methods().ByName("ApproveMany"),
+			Procedure:  InviteServiceApproveManyProcedure,
+		}
+	})
+	inviteServiceRejectSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_local_proto.Services().ByName("InviteService").Methods().ByName("Reject"),
+			Procedure:  InviteServiceRejectProcedure,
+		}
+	})
+)
 
 // InviteServiceClient is a client for the warren.v1.InviteService service.
 type InviteServiceClient interface {
@@ -379,134 +477,10 @@ type InviteServiceClient interface {
 	Reject(context.Context, *v1.RejectRequest) (*v1.RejectResponse, error)
 }
 
-// NewInviteServiceClient constructs a client for the warren.v1.InviteService service. By default,
-// it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses, and
-// sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the connect.WithGRPC()
-// or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewInviteServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) InviteServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	inviteServiceMethods := v1.File_warren_v1_local_proto.Services().ByName("InviteService").Methods()
-	return &inviteServiceClient{
-		create: connect.NewClient[v1.CreateInviteRequest, v1.CreateInviteResponse](
-			httpClient,
-			baseURL+InviteServiceCreateProcedure,
-			connect.WithSchema(inviteServiceMethods.ByName("Create")),
-			connect.WithClientOptions(opts...),
-		),
-		list: connect.NewClient[v1.ListInvitesRequest, v1.ListInvitesResponse](
-			httpClient,
-			baseURL+InviteServiceListProcedure,
-			connect.WithSchema(inviteServiceMethods.ByName("List")),
-			connect.WithClientOptions(opts...),
-		),
-		revoke: connect.NewClient[v1.RevokeInviteRequest, v1.RevokeInviteResponse](
-			httpClient,
-			baseURL+InviteServiceRevokeProcedure,
-			connect.WithSchema(inviteServiceMethods.ByName("Revoke")),
-			connect.WithClientOptions(opts...),
-		),
-		pending: connect.NewClient[v1.PendingRequest, v1.PendingResponse](
-			httpClient,
-			baseURL+InviteServicePendingProcedure,
-			connect.WithSchema(inviteServiceMethods.ByName("Pending")),
-			connect.WithClientOptions(opts...),
-		),
-		approve: connect.NewClient[v1.ApproveRequest, v1.ApproveResponse](
-			httpClient,
-			baseURL+InviteServiceApproveProcedure,
-			connect.WithSchema(inviteServiceMethods.ByName("Approve")),
-			connect.WithClientOptions(opts...),
-		),
-		approveMany: connect.NewClient[v1.ApproveManyRequest, v1.ApproveManyResponse](
-			httpClient,
-			baseURL+InviteServiceApproveManyProcedure,
-			connect.WithSchema(inviteServiceMethods.ByName("ApproveMany")),
-			connect.WithClientOptions(opts...),
-		),
-		reject: connect.NewClient[v1.RejectRequest, v1.RejectResponse](
-			httpClient,
-			baseURL+InviteServiceRejectProcedure,
-			connect.WithSchema(inviteServiceMethods.ByName("Reject")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// inviteServiceClient implements InviteServiceClient.
-type inviteServiceClient struct {
-	create      *connect.Client[v1.CreateInviteRequest, v1.CreateInviteResponse]
-	list        *connect.Client[v1.ListInvitesRequest, v1.ListInvitesResponse]
-	revoke      *connect.Client[v1.RevokeInviteRequest, v1.RevokeInviteResponse]
-	pending     *connect.Client[v1.PendingRequest, v1.PendingResponse]
-	approve     *connect.Client[v1.ApproveRequest, v1.ApproveResponse]
-	approveMany *connect.Client[v1.ApproveManyRequest, v1.ApproveManyResponse]
-	reject      *connect.Client[v1.RejectRequest, v1.RejectResponse]
-}
-
-// Create calls warren.v1.InviteService.Create.
-func (c *inviteServiceClient) Create(ctx context.Context, req *v1.CreateInviteRequest) (*v1.CreateInviteResponse, error) {
-	response, err := c.create.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// List calls warren.v1.InviteService.List.
-func (c *inviteServiceClient) List(ctx context.Context, req *v1.ListInvitesRequest) (*v1.ListInvitesResponse, error) {
-	response, err := c.list.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Revoke calls warren.v1.InviteService.Revoke.
-func (c *inviteServiceClient) Revoke(ctx context.Context, req *v1.RevokeInviteRequest) (*v1.RevokeInviteResponse, error) {
-	response, err := c.revoke.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Pending calls warren.v1.InviteService.Pending.
-func (c *inviteServiceClient) Pending(ctx context.Context, req *v1.PendingRequest) (*v1.PendingResponse, error) {
-	response, err := c.pending.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Approve calls warren.v1.InviteService.Approve.
-func (c *inviteServiceClient) Approve(ctx context.Context, req *v1.ApproveRequest) (*v1.ApproveResponse, error) {
-	response, err := c.approve.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// ApproveMany calls warren.v1.InviteService.ApproveMany.
-func (c *inviteServiceClient) ApproveMany(ctx context.Context, req *v1.ApproveManyRequest) (*v1.ApproveManyResponse, error) {
-	response, err := c.approveMany.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Reject calls warren.v1.InviteService.Reject.
-func (c *inviteServiceClient) Reject(ctx context.Context, req *v1.RejectRequest) (*v1.RejectResponse, error) {
-	response, err := c.reject.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewInviteServiceClient constructs a client for the warren.v1.InviteService service. Multiple
+// service clients may share a single connect.Client.
+func NewInviteServiceClient(client *connect.Client) InviteServiceClient {
+	return &inviteServiceClient{client: client}
 }
 
 // InviteServiceHandler is an implementation of the warren.v1.InviteService service.
@@ -521,107 +495,221 @@ type InviteServiceHandler interface {
 	Reject(context.Context, *v1.RejectRequest) (*v1.RejectResponse, error)
 }
 
-// NewInviteServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewInviteServiceHandler(svc InviteServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	inviteServiceMethods := v1.File_warren_v1_local_proto.Services().ByName("InviteService").Methods()
-	inviteServiceCreateHandler := connect.NewUnaryHandlerSimple(
-		InviteServiceCreateProcedure,
-		svc.Create,
-		connect.WithSchema(inviteServiceMethods.ByName("Create")),
-		connect.WithHandlerOptions(opts...),
+// RegisterInviteServiceHandler registers svc as the warren.v1.InviteService implementation on
+// server.
+func RegisterInviteServiceHandler(server *connect.Server, svc InviteServiceHandler) {
+	adapter := inviteServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: inviteServiceCreateSpec(), Handler: adapter.create},
+		connect.Method{Spec: inviteServiceListSpec(), Handler: adapter.list},
+		connect.Method{Spec: inviteServiceRevokeSpec(), Handler: adapter.revoke},
+		connect.Method{Spec: inviteServicePendingSpec(), Handler: adapter.pending},
+		connect.Method{Spec: inviteServiceApproveSpec(), Handler: adapter.approve},
+		connect.Method{Spec: inviteServiceApproveManySpec(), Handler: adapter.approveMany},
+		connect.Method{Spec: inviteServiceRejectSpec(), Handler: adapter.reject},
 	)
-	inviteServiceListHandler := connect.NewUnaryHandlerSimple(
-		InviteServiceListProcedure,
-		svc.List,
-		connect.WithSchema(inviteServiceMethods.ByName("List")),
-		connect.WithHandlerOptions(opts...),
-	)
-	inviteServiceRevokeHandler := connect.NewUnaryHandlerSimple(
-		InviteServiceRevokeProcedure,
-		svc.Revoke,
-		connect.WithSchema(inviteServiceMethods.ByName("Revoke")),
-		connect.WithHandlerOptions(opts...),
-	)
-	inviteServicePendingHandler := connect.NewUnaryHandlerSimple(
-		InviteServicePendingProcedure,
-		svc.Pending,
-		connect.WithSchema(inviteServiceMethods.ByName("Pending")),
-		connect.WithHandlerOptions(opts...),
-	)
-	inviteServiceApproveHandler := connect.NewUnaryHandlerSimple(
-		InviteServiceApproveProcedure,
-		svc.Approve,
-		connect.WithSchema(inviteServiceMethods.ByName("Approve")),
-		connect.WithHandlerOptions(opts...),
-	)
-	inviteServiceApproveManyHandler := connect.NewUnaryHandlerSimple(
-		InviteServiceApproveManyProcedure,
-		svc.ApproveMany,
-		connect.WithSchema(inviteServiceMethods.ByName("ApproveMany")),
-		connect.WithHandlerOptions(opts...),
-	)
-	inviteServiceRejectHandler := connect.NewUnaryHandlerSimple(
-		InviteServiceRejectProcedure,
-		svc.Reject,
-		connect.WithSchema(inviteServiceMethods.ByName("Reject")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.v1.InviteService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case InviteServiceCreateProcedure:
-			inviteServiceCreateHandler.ServeHTTP(w, r)
-		case InviteServiceListProcedure:
-			inviteServiceListHandler.ServeHTTP(w, r)
-		case InviteServiceRevokeProcedure:
-			inviteServiceRevokeHandler.ServeHTTP(w, r)
-		case InviteServicePendingProcedure:
-			inviteServicePendingHandler.ServeHTTP(w, r)
-		case InviteServiceApproveProcedure:
-			inviteServiceApproveHandler.ServeHTTP(w, r)
-		case InviteServiceApproveManyProcedure:
-			inviteServiceApproveManyHandler.ServeHTTP(w, r)
-		case InviteServiceRejectProcedure:
-			inviteServiceRejectHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedInviteServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedInviteServiceHandler struct{}
 
 func (UnimplementedInviteServiceHandler) Create(context.Context, *v1.CreateInviteRequest) (*v1.CreateInviteResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.InviteService.Create is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.InviteService.Create is not implemented")
 }
 
 func (UnimplementedInviteServiceHandler) List(context.Context, *v1.ListInvitesRequest) (*v1.ListInvitesResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.InviteService.List is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.InviteService.List is not implemented")
 }
 
 func (UnimplementedInviteServiceHandler) Revoke(context.Context, *v1.RevokeInviteRequest) (*v1.RevokeInviteResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.InviteService.Revoke is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.InviteService.Revoke is not implemented")
 }
 
 func (UnimplementedInviteServiceHandler) Pending(context.Context, *v1.PendingRequest) (*v1.PendingResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.InviteService.Pending is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.InviteService.Pending is not implemented")
 }
 
 func (UnimplementedInviteServiceHandler) Approve(context.Context, *v1.ApproveRequest) (*v1.ApproveResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.InviteService.Approve is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.InviteService.Approve is not implemented")
 }
 
 func (UnimplementedInviteServiceHandler) ApproveMany(context.Context, *v1.ApproveManyRequest) (*v1.ApproveManyResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.InviteService.ApproveMany is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.InviteService.ApproveMany is not implemented")
 }
 
 func (UnimplementedInviteServiceHandler) Reject(context.Context, *v1.RejectRequest) (*v1.RejectResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.InviteService.Reject is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.InviteService.Reject is not implemented")
 }
+
+type inviteServiceClient struct {
+	client *connect.Client
+}
+
+func (c *inviteServiceClient) Create(ctx context.Context, req *v1.CreateInviteRequest) (*v1.CreateInviteResponse, error) {
+	var res v1.CreateInviteResponse
+	if err := c.client.CallUnary(ctx, inviteServiceCreateSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *inviteServiceClient) List(ctx context.Context, req *v1.ListInvitesRequest) (*v1.ListInvitesResponse, error) {
+	var res v1.ListInvitesResponse
+	if err := c.client.CallUnary(ctx, inviteServiceListSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *inviteServiceClient) Revoke(ctx context.Context, req *v1.RevokeInviteRequest) (*v1.RevokeInviteResponse, error) {
+	var res v1.RevokeInviteResponse
+	if err := c.client.CallUnary(ctx, inviteServiceRevokeSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *inviteServiceClient) Pending(ctx context.Context, req *v1.PendingRequest) (*v1.PendingResponse, error) {
+	var res v1.PendingResponse
+	if err := c.client.CallUnary(ctx, inviteServicePendingSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *inviteServiceClient) Approve(ctx context.Context, req *v1.ApproveRequest) (*v1.ApproveResponse, error) {
+	var res v1.ApproveResponse
+	if err := c.client.CallUnary(ctx, inviteServiceApproveSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *inviteServiceClient) ApproveMany(ctx context.Context, req *v1.ApproveManyRequest) (*v1.ApproveManyResponse, error) {
+	var res v1.ApproveManyResponse
+	if err := c.client.CallUnary(ctx, inviteServiceApproveManySpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *inviteServiceClient) Reject(ctx context.Context, req *v1.RejectRequest) (*v1.RejectResponse, error) {
+	var res v1.RejectResponse
+	if err := c.client.CallUnary(ctx, inviteServiceRejectSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type inviteServiceHandler struct{ svc InviteServiceHandler }
+
+func (h inviteServiceHandler) create(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.CreateInviteRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Create(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h inviteServiceHandler) list(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ListInvitesRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.List(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h inviteServiceHandler) revoke(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.RevokeInviteRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Revoke(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h inviteServiceHandler) pending(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.PendingRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Pending(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h inviteServiceHandler) approve(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ApproveRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Approve(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h inviteServiceHandler) approveMany(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ApproveManyRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.ApproveMany(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h inviteServiceHandler) reject(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.RejectRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Reject(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+var (
+	policyServiceGetSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_local_proto.Services().ByName("PolicyService").Methods().ByName("Get"),
+			Procedure:  PolicyServiceGetProcedure,
+		}
+	})
+	policyServiceApplySpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_local_proto.Services().ByName("PolicyService").Methods().ByName("Apply"),
+			Procedure:  PolicyServiceApplyProcedure,
+		}
+	})
+	policyServiceGrantSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_local_proto.Services().ByName("PolicyService").Methods().ByName("Grant"),
+			Procedure:  PolicyServiceGrantProcedure,
+		}
+	})
+)
 
 // PolicyServiceClient is a client for the warren.v1.PolicyService service.
 type PolicyServiceClient interface {
@@ -632,70 +720,10 @@ type PolicyServiceClient interface {
 	Grant(context.Context, *v1.GrantRequest) (*v1.GrantResponse, error)
 }
 
-// NewPolicyServiceClient constructs a client for the warren.v1.PolicyService service. By default,
-// it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses, and
-// sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the connect.WithGRPC()
-// or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewPolicyServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) PolicyServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	policyServiceMethods := v1.File_warren_v1_local_proto.Services().ByName("PolicyService").Methods()
-	return &policyServiceClient{
-		get: connect.NewClient[v1.GetPolicyRequest, v1.GetPolicyResponse](
-			httpClient,
-			baseURL+PolicyServiceGetProcedure,
-			connect.WithSchema(policyServiceMethods.ByName("Get")),
-			connect.WithClientOptions(opts...),
-		),
-		apply: connect.NewClient[v1.ApplyPolicyRequest, v1.ApplyPolicyResponse](
-			httpClient,
-			baseURL+PolicyServiceApplyProcedure,
-			connect.WithSchema(policyServiceMethods.ByName("Apply")),
-			connect.WithClientOptions(opts...),
-		),
-		grant: connect.NewClient[v1.GrantRequest, v1.GrantResponse](
-			httpClient,
-			baseURL+PolicyServiceGrantProcedure,
-			connect.WithSchema(policyServiceMethods.ByName("Grant")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// policyServiceClient implements PolicyServiceClient.
-type policyServiceClient struct {
-	get   *connect.Client[v1.GetPolicyRequest, v1.GetPolicyResponse]
-	apply *connect.Client[v1.ApplyPolicyRequest, v1.ApplyPolicyResponse]
-	grant *connect.Client[v1.GrantRequest, v1.GrantResponse]
-}
-
-// Get calls warren.v1.PolicyService.Get.
-func (c *policyServiceClient) Get(ctx context.Context, req *v1.GetPolicyRequest) (*v1.GetPolicyResponse, error) {
-	response, err := c.get.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Apply calls warren.v1.PolicyService.Apply.
-func (c *policyServiceClient) Apply(ctx context.Context, req *v1.ApplyPolicyRequest) (*v1.ApplyPolicyResponse, error) {
-	response, err := c.apply.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Grant calls warren.v1.PolicyService.Grant.
-func (c *policyServiceClient) Grant(ctx context.Context, req *v1.GrantRequest) (*v1.GrantResponse, error) {
-	response, err := c.grant.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewPolicyServiceClient constructs a client for the warren.v1.PolicyService service. Multiple
+// service clients may share a single connect.Client.
+func NewPolicyServiceClient(client *connect.Client) PolicyServiceClient {
+	return &policyServiceClient{client: client}
 }
 
 // PolicyServiceHandler is an implementation of the warren.v1.PolicyService service.
@@ -707,194 +735,290 @@ type PolicyServiceHandler interface {
 	Grant(context.Context, *v1.GrantRequest) (*v1.GrantResponse, error)
 }
 
-// NewPolicyServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewPolicyServiceHandler(svc PolicyServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	policyServiceMethods := v1.File_warren_v1_local_proto.Services().ByName("PolicyService").Methods()
-	policyServiceGetHandler := connect.NewUnaryHandlerSimple(
-		PolicyServiceGetProcedure,
-		svc.Get,
-		connect.WithSchema(policyServiceMethods.ByName("Get")),
-		connect.WithHandlerOptions(opts...),
+// RegisterPolicyServiceHandler registers svc as the warren.v1.PolicyService implementation on
+// server.
+func RegisterPolicyServiceHandler(server *connect.Server, svc PolicyServiceHandler) {
+	adapter := policyServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: policyServiceGetSpec(), Handler: adapter.get},
+		connect.Method{Spec: policyServiceApplySpec(), Handler: adapter.apply},
+		connect.Method{Spec: policyServiceGrantSpec(), Handler: adapter.grant},
 	)
-	policyServiceApplyHandler := connect.NewUnaryHandlerSimple(
-		PolicyServiceApplyProcedure,
-		svc.Apply,
-		connect.WithSchema(policyServiceMethods.ByName("Apply")),
-		connect.WithHandlerOptions(opts...),
-	)
-	policyServiceGrantHandler := connect.NewUnaryHandlerSimple(
-		PolicyServiceGrantProcedure,
-		svc.Grant,
-		connect.WithSchema(policyServiceMethods.ByName("Grant")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.v1.PolicyService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case PolicyServiceGetProcedure:
-			policyServiceGetHandler.ServeHTTP(w, r)
-		case PolicyServiceApplyProcedure:
-			policyServiceApplyHandler.ServeHTTP(w, r)
-		case PolicyServiceGrantProcedure:
-			policyServiceGrantHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedPolicyServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedPolicyServiceHandler struct{}
 
 func (UnimplementedPolicyServiceHandler) Get(context.Context, *v1.GetPolicyRequest) (*v1.GetPolicyResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.PolicyService.Get is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.PolicyService.Get is not implemented")
 }
 
 func (UnimplementedPolicyServiceHandler) Apply(context.Context, *v1.ApplyPolicyRequest) (*v1.ApplyPolicyResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.PolicyService.Apply is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.PolicyService.Apply is not implemented")
 }
 
 func (UnimplementedPolicyServiceHandler) Grant(context.Context, *v1.GrantRequest) (*v1.GrantResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.PolicyService.Grant is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.PolicyService.Grant is not implemented")
 }
+
+type policyServiceClient struct {
+	client *connect.Client
+}
+
+func (c *policyServiceClient) Get(ctx context.Context, req *v1.GetPolicyRequest) (*v1.GetPolicyResponse, error) {
+	var res v1.GetPolicyResponse
+	if err := c.client.CallUnary(ctx, policyServiceGetSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *policyServiceClient) Apply(ctx context.Context, req *v1.ApplyPolicyRequest) (*v1.ApplyPolicyResponse, error) {
+	var res v1.ApplyPolicyResponse
+	if err := c.client.CallUnary(ctx, policyServiceApplySpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *policyServiceClient) Grant(ctx context.Context, req *v1.GrantRequest) (*v1.GrantResponse, error) {
+	var res v1.GrantResponse
+	if err := c.client.CallUnary(ctx, policyServiceGrantSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type policyServiceHandler struct{ svc PolicyServiceHandler }
+
+func (h policyServiceHandler) get(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.GetPolicyRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Get(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h policyServiceHandler) apply(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ApplyPolicyRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Apply(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h policyServiceHandler) grant(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.GrantRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Grant(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+var (
+	sessionServiceShellSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeBidi,
+			Schema:     v1.File_warren_v1_local_proto.Services().ByName("SessionService").Methods().ByName("Shell"),
+			Procedure:  SessionServiceShellProcedure,
+		}
+	})
+	sessionServiceListSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_local_proto.Services().ByName("SessionService").Methods().ByName("List"),
+			Procedure:  SessionServiceListProcedure,
+		}
+	})
+	sessionServiceEndSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_local_proto.Services().ByName("SessionService").Methods().ByName("End"),
+			Procedure:  SessionServiceEndProcedure,
+		}
+	})
+)
 
 // SessionServiceClient is a client for the warren.v1.SessionService service.
 type SessionServiceClient interface {
 	// Shell carries a terminal or a command between a local program and a
 	// device. The first request opens, later ones feed.
-	Shell(context.Context) (*connect.BidiStreamForClientSimple[v1.ShellInput, v1.ShellOutput], error)
+	Shell(context.Context) (SessionServiceShellClientStream, error)
 	// List gives the live sessions that this node opened or serves.
 	List(context.Context, *v1.ListSessionsRequest) (*v1.ListSessionsResponse, error)
 	// End ends one of them.
 	End(context.Context, *v1.EndSessionRequest) (*v1.EndSessionResponse, error)
 }
 
-// NewSessionServiceClient constructs a client for the warren.v1.SessionService service. By default,
-// it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses, and
-// sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the connect.WithGRPC()
-// or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewSessionServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) SessionServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	sessionServiceMethods := v1.File_warren_v1_local_proto.Services().ByName("SessionService").Methods()
-	return &sessionServiceClient{
-		shell: connect.NewClient[v1.ShellInput, v1.ShellOutput](
-			httpClient,
-			baseURL+SessionServiceShellProcedure,
-			connect.WithSchema(sessionServiceMethods.ByName("Shell")),
-			connect.WithClientOptions(opts...),
-		),
-		list: connect.NewClient[v1.ListSessionsRequest, v1.ListSessionsResponse](
-			httpClient,
-			baseURL+SessionServiceListProcedure,
-			connect.WithSchema(sessionServiceMethods.ByName("List")),
-			connect.WithClientOptions(opts...),
-		),
-		end: connect.NewClient[v1.EndSessionRequest, v1.EndSessionResponse](
-			httpClient,
-			baseURL+SessionServiceEndProcedure,
-			connect.WithSchema(sessionServiceMethods.ByName("End")),
-			connect.WithClientOptions(opts...),
-		),
+// NewSessionServiceClient constructs a client for the warren.v1.SessionService service. Multiple
+// service clients may share a single connect.Client.
+func NewSessionServiceClient(client *connect.Client) SessionServiceClient {
+	return &sessionServiceClient{client: client}
+}
+
+// SessionServiceShellClientStream is the client stream for the SessionService's Shell RPC.
+type SessionServiceShellClientStream struct {
+	stream connect.ClientStream
+}
+
+// SendHeaders opens the stream and flushes the request headers without a message. The first Send or
+// Receive does this implicitly.
+func (s SessionServiceShellClientStream) SendHeaders() error {
+	return s.stream.SendHeaders()
+}
+
+// Send sends a request message to the server.
+func (s SessionServiceShellClientStream) Send(req *v1.ShellInput) error {
+	return s.stream.Send(req)
+}
+
+// CloseSend closes the request side of the stream.
+func (s SessionServiceShellClientStream) CloseSend() error {
+	return s.stream.CloseSend()
+}
+
+// Receive returns the next response message from the server.
+func (s SessionServiceShellClientStream) Receive() (*v1.ShellOutput, error) {
+	var res v1.ShellOutput
+	if err := s.stream.Receive(&res); err != nil {
+		return nil, err
 	}
+	return &res, nil
 }
 
-// sessionServiceClient implements SessionServiceClient.
-type sessionServiceClient struct {
-	shell *connect.Client[v1.ShellInput, v1.ShellOutput]
-	list  *connect.Client[v1.ListSessionsRequest, v1.ListSessionsResponse]
-	end   *connect.Client[v1.EndSessionRequest, v1.EndSessionResponse]
-}
-
-// Shell calls warren.v1.SessionService.Shell.
-func (c *sessionServiceClient) Shell(ctx context.Context) (*connect.BidiStreamForClientSimple[v1.ShellInput, v1.ShellOutput], error) {
-	return c.shell.CallBidiStreamSimple(ctx)
-}
-
-// List calls warren.v1.SessionService.List.
-func (c *sessionServiceClient) List(ctx context.Context, req *v1.ListSessionsRequest) (*v1.ListSessionsResponse, error) {
-	response, err := c.list.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// End calls warren.v1.SessionService.End.
-func (c *sessionServiceClient) End(ctx context.Context, req *v1.EndSessionRequest) (*v1.EndSessionResponse, error) {
-	response, err := c.end.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// Close releases the stream's resources. It is idempotent and is typically deferred to clean up a
+// stream abandoned before io.EOF.
+func (s SessionServiceShellClientStream) Close() error {
+	return s.stream.Close()
 }
 
 // SessionServiceHandler is an implementation of the warren.v1.SessionService service.
 type SessionServiceHandler interface {
 	// Shell carries a terminal or a command between a local program and a
 	// device. The first request opens, later ones feed.
-	Shell(context.Context, *connect.BidiStream[v1.ShellInput, v1.ShellOutput]) error
+	Shell(context.Context, SessionServiceShellServerStream) error
 	// List gives the live sessions that this node opened or serves.
 	List(context.Context, *v1.ListSessionsRequest) (*v1.ListSessionsResponse, error)
 	// End ends one of them.
 	End(context.Context, *v1.EndSessionRequest) (*v1.EndSessionResponse, error)
 }
 
-// NewSessionServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewSessionServiceHandler(svc SessionServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	sessionServiceMethods := v1.File_warren_v1_local_proto.Services().ByName("SessionService").Methods()
-	sessionServiceShellHandler := connect.NewBidiStreamHandler(
-		SessionServiceShellProcedure,
-		svc.Shell,
-		connect.WithSchema(sessionServiceMethods.ByName("Shell")),
-		connect.WithHandlerOptions(opts...),
+// RegisterSessionServiceHandler registers svc as the warren.v1.SessionService implementation on
+// server.
+func RegisterSessionServiceHandler(server *connect.Server, svc SessionServiceHandler) {
+	adapter := sessionServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: sessionServiceShellSpec(), Handler: adapter.shell},
+		connect.Method{Spec: sessionServiceListSpec(), Handler: adapter.list},
+		connect.Method{Spec: sessionServiceEndSpec(), Handler: adapter.end},
 	)
-	sessionServiceListHandler := connect.NewUnaryHandlerSimple(
-		SessionServiceListProcedure,
-		svc.List,
-		connect.WithSchema(sessionServiceMethods.ByName("List")),
-		connect.WithHandlerOptions(opts...),
-	)
-	sessionServiceEndHandler := connect.NewUnaryHandlerSimple(
-		SessionServiceEndProcedure,
-		svc.End,
-		connect.WithSchema(sessionServiceMethods.ByName("End")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.v1.SessionService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case SessionServiceShellProcedure:
-			sessionServiceShellHandler.ServeHTTP(w, r)
-		case SessionServiceListProcedure:
-			sessionServiceListHandler.ServeHTTP(w, r)
-		case SessionServiceEndProcedure:
-			sessionServiceEndHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
+}
+
+// SessionServiceShellServerStream is the server stream for the SessionService's Shell RPC.
+type SessionServiceShellServerStream struct {
+	stream connect.ServerStream
+}
+
+// Receive returns the next request message from the client.
+func (s SessionServiceShellServerStream) Receive() (*v1.ShellInput, error) {
+	var req v1.ShellInput
+	if err := s.stream.Receive(&req); err != nil {
+		return nil, err
+	}
+	return &req, nil
+}
+
+// SendHeaders flushes the response headers without a message. The first Send does this implicitly.
+func (s SessionServiceShellServerStream) SendHeaders() error {
+	return s.stream.SendHeaders()
+}
+
+// Send sends a response message to the client.
+func (s SessionServiceShellServerStream) Send(res *v1.ShellOutput) error {
+	return s.stream.Send(res)
 }
 
 // UnimplementedSessionServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedSessionServiceHandler struct{}
 
-func (UnimplementedSessionServiceHandler) Shell(context.Context, *connect.BidiStream[v1.ShellInput, v1.ShellOutput]) error {
-	return connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.SessionService.Shell is not implemented"))
+func (UnimplementedSessionServiceHandler) Shell(context.Context, SessionServiceShellServerStream) error {
+	return connect.NewError(connect.CodeUnimplemented, "warren.v1.SessionService.Shell is not implemented")
 }
 
 func (UnimplementedSessionServiceHandler) List(context.Context, *v1.ListSessionsRequest) (*v1.ListSessionsResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.SessionService.List is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.SessionService.List is not implemented")
 }
 
 func (UnimplementedSessionServiceHandler) End(context.Context, *v1.EndSessionRequest) (*v1.EndSessionResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.SessionService.End is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.SessionService.End is not implemented")
+}
+
+type sessionServiceClient struct {
+	client *connect.Client
+}
+
+func (c *sessionServiceClient) Shell(ctx context.Context) (SessionServiceShellClientStream, error) {
+	stream, err := c.client.CallClientStream(ctx, sessionServiceShellSpec())
+	if err != nil {
+		return SessionServiceShellClientStream{}, err
+	}
+	return SessionServiceShellClientStream{stream: stream}, nil
+}
+
+func (c *sessionServiceClient) List(ctx context.Context, req *v1.ListSessionsRequest) (*v1.ListSessionsResponse, error) {
+	var res v1.ListSessionsResponse
+	if err := c.client.CallUnary(ctx, sessionServiceListSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *sessionServiceClient) End(ctx context.Context, req *v1.EndSessionRequest) (*v1.EndSessionResponse, error) {
+	var res v1.EndSessionResponse
+	if err := c.client.CallUnary(ctx, sessionServiceEndSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type sessionServiceHandler struct{ svc SessionServiceHandler }
+
+func (h sessionServiceHandler) shell(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	return h.svc.Shell(ctx, SessionServiceShellServerStream{stream: stream})
+}
+
+func (h sessionServiceHandler) list(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ListSessionsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.List(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h sessionServiceHandler) end(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.EndSessionRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.End(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

@@ -7,46 +7,82 @@
 package warrenv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// MeaningServiceName is the fully-qualified name of the MeaningService service.
 	MeaningServiceName = "warren.v1.MeaningService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// MeaningServiceExplainProcedure is the fully-qualified name of the MeaningService's Explain RPC.
+	// MeaningServiceExplainProcedure is the procedure name of the MeaningService's Explain RPC.
 	MeaningServiceExplainProcedure = "/warren.v1.MeaningService/Explain"
-	// MeaningServiceCompareProcedure is the fully-qualified name of the MeaningService's Compare RPC.
+	// MeaningServiceCompareProcedure is the procedure name of the MeaningService's Compare RPC.
 	MeaningServiceCompareProcedure = "/warren.v1.MeaningService/Compare"
-	// MeaningServiceHistoryProcedure is the fully-qualified name of the MeaningService's History RPC.
+	// MeaningServiceHistoryProcedure is the procedure name of the MeaningService's History RPC.
 	MeaningServiceHistoryProcedure = "/warren.v1.MeaningService/History"
-	// MeaningServiceRightsProcedure is the fully-qualified name of the MeaningService's Rights RPC.
+	// MeaningServiceRightsProcedure is the procedure name of the MeaningService's Rights RPC.
 	MeaningServiceRightsProcedure = "/warren.v1.MeaningService/Rights"
-	// MeaningServiceMineProcedure is the fully-qualified name of the MeaningService's Mine RPC.
+	// MeaningServiceMineProcedure is the procedure name of the MeaningService's Mine RPC.
 	MeaningServiceMineProcedure = "/warren.v1.MeaningService/Mine"
-	// MeaningServiceMatrixProcedure is the fully-qualified name of the MeaningService's Matrix RPC.
+	// MeaningServiceMatrixProcedure is the procedure name of the MeaningService's Matrix RPC.
 	MeaningServiceMatrixProcedure = "/warren.v1.MeaningService/Matrix"
+)
+
+var (
+	meaningServiceExplainSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_meaning_proto.Services().ByName("MeaningService").Methods().ByName("Explain"),
+			Procedure:  MeaningServiceExplainProcedure,
+		}
+	})
+	meaningServiceCompareSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_meaning_proto.Services().ByName("MeaningService").Methods().ByName("Compare"),
+			Procedure:  MeaningServiceCompareProcedure,
+		}
+	})
+	meaningServiceHistorySpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_meaning_proto.Services().ByName("MeaningService").Methods().ByName("History"),
+			Procedure:  MeaningServiceHistoryProcedure,
+		}
+	})
+	meaningServiceRightsSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_meaning_proto.Services().ByName("MeaningService").Methods().ByName("Rights"),
+			Procedure:  MeaningServiceRightsProcedure,
+		}
+	})
+	meaningServiceMineSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_meaning_proto.Services().ByName("MeaningService").Methods().ByName("Mine"),
+			Procedure:  MeaningServiceMineProcedure,
+		}
+	})
+	meaningServiceMatrixSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_meaning_proto.Services().ByName("MeaningService").Methods().ByName("Matrix"),
+			Procedure:  MeaningServiceMatrixProcedure,
+		}
+	})
 )
 
 // MeaningServiceClient is a client for the warren.v1.MeaningService service.
@@ -64,118 +100,10 @@ type MeaningServiceClient interface {
 	Matrix(context.Context, *v1.MatrixRequest) (*v1.MatrixResponse, error)
 }
 
-// NewMeaningServiceClient constructs a client for the warren.v1.MeaningService service. By default,
-// it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses, and
-// sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the connect.WithGRPC()
-// or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewMeaningServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) MeaningServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	meaningServiceMethods := v1.File_warren_v1_meaning_proto.Services().ByName("MeaningService").Methods()
-	return &meaningServiceClient{
-		explain: connect.NewClient[v1.ExplainRequest, v1.ExplainResponse](
-			httpClient,
-			baseURL+MeaningServiceExplainProcedure,
-			connect.WithSchema(meaningServiceMethods.ByName("Explain")),
-			connect.WithClientOptions(opts...),
-		),
-		compare: connect.NewClient[v1.CompareRequest, v1.CompareResponse](
-			httpClient,
-			baseURL+MeaningServiceCompareProcedure,
-			connect.WithSchema(meaningServiceMethods.ByName("Compare")),
-			connect.WithClientOptions(opts...),
-		),
-		history: connect.NewClient[v1.HistoryRequest, v1.HistoryResponse](
-			httpClient,
-			baseURL+MeaningServiceHistoryProcedure,
-			connect.WithSchema(meaningServiceMethods.ByName("History")),
-			connect.WithClientOptions(opts...),
-		),
-		rights: connect.NewClient[v1.RightsRequest, v1.RightsResponse](
-			httpClient,
-			baseURL+MeaningServiceRightsProcedure,
-			connect.WithSchema(meaningServiceMethods.ByName("Rights")),
-			connect.WithClientOptions(opts...),
-		),
-		mine: connect.NewClient[v1.MineRequest, v1.MineResponse](
-			httpClient,
-			baseURL+MeaningServiceMineProcedure,
-			connect.WithSchema(meaningServiceMethods.ByName("Mine")),
-			connect.WithClientOptions(opts...),
-		),
-		matrix: connect.NewClient[v1.MatrixRequest, v1.MatrixResponse](
-			httpClient,
-			baseURL+MeaningServiceMatrixProcedure,
-			connect.WithSchema(meaningServiceMethods.ByName("Matrix")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// meaningServiceClient implements MeaningServiceClient.
-type meaningServiceClient struct {
-	explain *connect.Client[v1.ExplainRequest, v1.ExplainResponse]
-	compare *connect.Client[v1.CompareRequest, v1.CompareResponse]
-	history *connect.Client[v1.HistoryRequest, v1.HistoryResponse]
-	rights  *connect.Client[v1.RightsRequest, v1.RightsResponse]
-	mine    *connect.Client[v1.MineRequest, v1.MineResponse]
-	matrix  *connect.Client[v1.MatrixRequest, v1.MatrixResponse]
-}
-
-// Explain calls warren.v1.MeaningService.Explain.
-func (c *meaningServiceClient) Explain(ctx context.Context, req *v1.ExplainRequest) (*v1.ExplainResponse, error) {
-	response, err := c.explain.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Compare calls warren.v1.MeaningService.Compare.
-func (c *meaningServiceClient) Compare(ctx context.Context, req *v1.CompareRequest) (*v1.CompareResponse, error) {
-	response, err := c.compare.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// History calls warren.v1.MeaningService.History.
-func (c *meaningServiceClient) History(ctx context.Context, req *v1.HistoryRequest) (*v1.HistoryResponse, error) {
-	response, err := c.history.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Rights calls warren.v1.MeaningService.Rights.
-func (c *meaningServiceClient) Rights(ctx context.Context, req *v1.RightsRequest) (*v1.RightsResponse, error) {
-	response, err := c.rights.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Mine calls warren.v1.MeaningService.Mine.
-func (c *meaningServiceClient) Mine(ctx context.Context, req *v1.MineRequest) (*v1.MineResponse, error) {
-	response, err := c.mine.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Matrix calls warren.v1.MeaningService.Matrix.
-func (c *meaningServiceClient) Matrix(ctx context.Context, req *v1.MatrixRequest) (*v1.MatrixResponse, error) {
-	response, err := c.matrix.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewMeaningServiceClient constructs a client for the warren.v1.MeaningService service. Multiple
+// service clients may share a single connect.Client.
+func NewMeaningServiceClient(client *connect.Client) MeaningServiceClient {
+	return &meaningServiceClient{client: client}
 }
 
 // MeaningServiceHandler is an implementation of the warren.v1.MeaningService service.
@@ -193,92 +121,169 @@ type MeaningServiceHandler interface {
 	Matrix(context.Context, *v1.MatrixRequest) (*v1.MatrixResponse, error)
 }
 
-// NewMeaningServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewMeaningServiceHandler(svc MeaningServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	meaningServiceMethods := v1.File_warren_v1_meaning_proto.Services().ByName("MeaningService").Methods()
-	meaningServiceExplainHandler := connect.NewUnaryHandlerSimple(
-		MeaningServiceExplainProcedure,
-		svc.Explain,
-		connect.WithSchema(meaningServiceMethods.ByName("Explain")),
-		connect.WithHandlerOptions(opts...),
+// RegisterMeaningServiceHandler registers svc as the warren.v1.MeaningService implementation on
+// server.
+func RegisterMeaningServiceHandler(server *connect.Server, svc MeaningServiceHandler) {
+	adapter := meaningServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: meaningServiceExplainSpec(), Handler: adapter.explain},
+		connect.Method{Spec: meaningServiceCompareSpec(), Handler: adapter.compare},
+		connect.Method{Spec: meaningServiceHistorySpec(), Handler: adapter.history},
+		connect.Method{Spec: meaningServiceRightsSpec(), Handler: adapter.rights},
+		connect.Method{Spec: meaningServiceMineSpec(), Handler: adapter.mine},
+		connect.Method{Spec: meaningServiceMatrixSpec(), Handler: adapter.matrix},
 	)
-	meaningServiceCompareHandler := connect.NewUnaryHandlerSimple(
-		MeaningServiceCompareProcedure,
-		svc.Compare,
-		connect.WithSchema(meaningServiceMethods.ByName("Compare")),
-		connect.WithHandlerOptions(opts...),
-	)
-	meaningServiceHistoryHandler := connect.NewUnaryHandlerSimple(
-		MeaningServiceHistoryProcedure,
-		svc.History,
-		connect.WithSchema(meaningServiceMethods.ByName("History")),
-		connect.WithHandlerOptions(opts...),
-	)
-	meaningServiceRightsHandler := connect.NewUnaryHandlerSimple(
-		MeaningServiceRightsProcedure,
-		svc.Rights,
-		connect.WithSchema(meaningServiceMethods.ByName("Rights")),
-		connect.WithHandlerOptions(opts...),
-	)
-	meaningServiceMineHandler := connect.NewUnaryHandlerSimple(
-		MeaningServiceMineProcedure,
-		svc.Mine,
-		connect.WithSchema(meaningServiceMethods.ByName("Mine")),
-		connect.WithHandlerOptions(opts...),
-	)
-	meaningServiceMatrixHandler := connect.NewUnaryHandlerSimple(
-		MeaningServiceMatrixProcedure,
-		svc.Matrix,
-		connect.WithSchema(meaningServiceMethods.ByName("Matrix")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.v1.MeaningService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case MeaningServiceExplainProcedure:
-			meaningServiceExplainHandler.ServeHTTP(w, r)
-		case MeaningServiceCompareProcedure:
-			meaningServiceCompareHandler.ServeHTTP(w, r)
-		case MeaningServiceHistoryProcedure:
-			meaningServiceHistoryHandler.ServeHTTP(w, r)
-		case MeaningServiceRightsProcedure:
-			meaningServiceRightsHandler.ServeHTTP(w, r)
-		case MeaningServiceMineProcedure:
-			meaningServiceMineHandler.ServeHTTP(w, r)
-		case MeaningServiceMatrixProcedure:
-			meaningServiceMatrixHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedMeaningServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedMeaningServiceHandler struct{}
 
 func (UnimplementedMeaningServiceHandler) Explain(context.Context, *v1.ExplainRequest) (*v1.ExplainResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.MeaningService.Explain is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.MeaningService.Explain is not implemented")
 }
 
 func (UnimplementedMeaningServiceHandler) Compare(context.Context, *v1.CompareRequest) (*v1.CompareResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.MeaningService.Compare is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.MeaningService.Compare is not implemented")
 }
 
 func (UnimplementedMeaningServiceHandler) History(context.Context, *v1.HistoryRequest) (*v1.HistoryResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.MeaningService.History is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.MeaningService.History is not implemented")
 }
 
 func (UnimplementedMeaningServiceHandler) Rights(context.Context, *v1.RightsRequest) (*v1.RightsResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.MeaningService.Rights is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.MeaningService.Rights is not implemented")
 }
 
 func (UnimplementedMeaningServiceHandler) Mine(context.Context, *v1.MineRequest) (*v1.MineResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.MeaningService.Mine is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.MeaningService.Mine is not implemented")
 }
 
 func (UnimplementedMeaningServiceHandler) Matrix(context.Context, *v1.MatrixRequest) (*v1.MatrixResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.MeaningService.Matrix is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.MeaningService.Matrix is not implemented")
+}
+
+type meaningServiceClient struct {
+	client *connect.Client
+}
+
+func (c *meaningServiceClient) Explain(ctx context.Context, req *v1.ExplainRequest) (*v1.ExplainResponse, error) {
+	var res v1.ExplainResponse
+	if err := c.client.CallUnary(ctx, meaningServiceExplainSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *meaningServiceClient) Compare(ctx context.Context, req *v1.CompareRequest) (*v1.CompareResponse, error) {
+	var res v1.CompareResponse
+	if err := c.client.CallUnary(ctx, meaningServiceCompareSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *meaningServiceClient) History(ctx context.Context, req *v1.HistoryRequest) (*v1.HistoryResponse, error) {
+	var res v1.HistoryResponse
+	if err := c.client.CallUnary(ctx, meaningServiceHistorySpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *meaningServiceClient) Rights(ctx context.Context, req *v1.RightsRequest) (*v1.RightsResponse, error) {
+	var res v1.RightsResponse
+	if err := c.client.CallUnary(ctx, meaningServiceRightsSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *meaningServiceClient) Mine(ctx context.Context, req *v1.MineRequest) (*v1.MineResponse, error) {
+	var res v1.MineResponse
+	if err := c.client.CallUnary(ctx, meaningServiceMineSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *meaningServiceClient) Matrix(ctx context.Context, req *v1.MatrixRequest) (*v1.MatrixResponse, error) {
+	var res v1.MatrixResponse
+	if err := c.client.CallUnary(ctx, meaningServiceMatrixSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type meaningServiceHandler struct{ svc MeaningServiceHandler }
+
+func (h meaningServiceHandler) explain(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ExplainRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Explain(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h meaningServiceHandler) compare(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.CompareRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Compare(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h meaningServiceHandler) history(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.HistoryRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.History(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h meaningServiceHandler) rights(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.RightsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Rights(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h meaningServiceHandler) mine(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.MineRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Mine(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h meaningServiceHandler) matrix(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.MatrixRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Matrix(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

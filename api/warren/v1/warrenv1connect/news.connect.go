@@ -6,40 +6,55 @@
 package warrenv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// NewsServiceName is the fully-qualified name of the NewsService service.
 	NewsServiceName = "warren.v1.NewsService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// NewsServiceNewerProcedure is the fully-qualified name of the NewsService's Newer RPC.
+	// NewsServiceNewerProcedure is the procedure name of the NewsService's Newer RPC.
 	NewsServiceNewerProcedure = "/warren.v1.NewsService/Newer"
-	// NewsServiceAbsentProcedure is the fully-qualified name of the NewsService's Absent RPC.
+	// NewsServiceAbsentProcedure is the procedure name of the NewsService's Absent RPC.
 	NewsServiceAbsentProcedure = "/warren.v1.NewsService/Absent"
-	// NewsServiceVisitProcedure is the fully-qualified name of the NewsService's Visit RPC.
+	// NewsServiceVisitProcedure is the procedure name of the NewsService's Visit RPC.
 	NewsServiceVisitProcedure = "/warren.v1.NewsService/Visit"
+)
+
+var (
+	newsServiceNewerSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_news_proto.Services().ByName("NewsService").Methods().ByName("Newer"),
+			Procedure:  NewsServiceNewerProcedure,
+		}
+	})
+	newsServiceAbsentSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_news_proto.Services().ByName("NewsService").Methods().ByName("Absent"),
+			Procedure:  NewsServiceAbsentProcedure,
+		}
+	})
+	newsServiceVisitSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_news_proto.Services().ByName("NewsService").Methods().ByName("Visit"),
+			Procedure:  NewsServiceVisitProcedure,
+		}
+	})
 )
 
 // NewsServiceClient is a client for the warren.v1.NewsService service.
@@ -54,70 +69,10 @@ type NewsServiceClient interface {
 	Visit(context.Context, *v1.VisitRequest) (*v1.VisitResponse, error)
 }
 
-// NewNewsServiceClient constructs a client for the warren.v1.NewsService service. By default, it
-// uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses, and sends
-// uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the connect.WithGRPC() or
-// connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewNewsServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) NewsServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	newsServiceMethods := v1.File_warren_v1_news_proto.Services().ByName("NewsService").Methods()
-	return &newsServiceClient{
-		newer: connect.NewClient[v1.NewerRequest, v1.View](
-			httpClient,
-			baseURL+NewsServiceNewerProcedure,
-			connect.WithSchema(newsServiceMethods.ByName("Newer")),
-			connect.WithClientOptions(opts...),
-		),
-		absent: connect.NewClient[v1.AbsentRequest, v1.AbsentResponse](
-			httpClient,
-			baseURL+NewsServiceAbsentProcedure,
-			connect.WithSchema(newsServiceMethods.ByName("Absent")),
-			connect.WithClientOptions(opts...),
-		),
-		visit: connect.NewClient[v1.VisitRequest, v1.VisitResponse](
-			httpClient,
-			baseURL+NewsServiceVisitProcedure,
-			connect.WithSchema(newsServiceMethods.ByName("Visit")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// newsServiceClient implements NewsServiceClient.
-type newsServiceClient struct {
-	newer  *connect.Client[v1.NewerRequest, v1.View]
-	absent *connect.Client[v1.AbsentRequest, v1.AbsentResponse]
-	visit  *connect.Client[v1.VisitRequest, v1.VisitResponse]
-}
-
-// Newer calls warren.v1.NewsService.Newer.
-func (c *newsServiceClient) Newer(ctx context.Context, req *v1.NewerRequest) (*v1.View, error) {
-	response, err := c.newer.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Absent calls warren.v1.NewsService.Absent.
-func (c *newsServiceClient) Absent(ctx context.Context, req *v1.AbsentRequest) (*v1.AbsentResponse, error) {
-	response, err := c.absent.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Visit calls warren.v1.NewsService.Visit.
-func (c *newsServiceClient) Visit(ctx context.Context, req *v1.VisitRequest) (*v1.VisitResponse, error) {
-	response, err := c.visit.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewNewsServiceClient constructs a client for the warren.v1.NewsService service. Multiple service
+// clients may share a single connect.Client.
+func NewNewsServiceClient(client *connect.Client) NewsServiceClient {
+	return &newsServiceClient{client: client}
 }
 
 // NewsServiceHandler is an implementation of the warren.v1.NewsService service.
@@ -132,56 +87,93 @@ type NewsServiceHandler interface {
 	Visit(context.Context, *v1.VisitRequest) (*v1.VisitResponse, error)
 }
 
-// NewNewsServiceHandler builds an HTTP handler from the service implementation. It returns the path
-// on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewNewsServiceHandler(svc NewsServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	newsServiceMethods := v1.File_warren_v1_news_proto.Services().ByName("NewsService").Methods()
-	newsServiceNewerHandler := connect.NewUnaryHandlerSimple(
-		NewsServiceNewerProcedure,
-		svc.Newer,
-		connect.WithSchema(newsServiceMethods.ByName("Newer")),
-		connect.WithHandlerOptions(opts...),
+// RegisterNewsServiceHandler registers svc as the warren.v1.NewsService implementation on server.
+func RegisterNewsServiceHandler(server *connect.Server, svc NewsServiceHandler) {
+	adapter := newsServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: newsServiceNewerSpec(), Handler: adapter.newer},
+		connect.Method{Spec: newsServiceAbsentSpec(), Handler: adapter.absent},
+		connect.Method{Spec: newsServiceVisitSpec(), Handler: adapter.visit},
 	)
-	newsServiceAbsentHandler := connect.NewUnaryHandlerSimple(
-		NewsServiceAbsentProcedure,
-		svc.Absent,
-		connect.WithSchema(newsServiceMethods.ByName("Absent")),
-		connect.WithHandlerOptions(opts...),
-	)
-	newsServiceVisitHandler := connect.NewUnaryHandlerSimple(
-		NewsServiceVisitProcedure,
-		svc.Visit,
-		connect.WithSchema(newsServiceMethods.ByName("Visit")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.v1.NewsService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case NewsServiceNewerProcedure:
-			newsServiceNewerHandler.ServeHTTP(w, r)
-		case NewsServiceAbsentProcedure:
-			newsServiceAbsentHandler.ServeHTTP(w, r)
-		case NewsServiceVisitProcedure:
-			newsServiceVisitHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedNewsServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedNewsServiceHandler struct{}
 
 func (UnimplementedNewsServiceHandler) Newer(context.Context, *v1.NewerRequest) (*v1.View, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.NewsService.Newer is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.NewsService.Newer is not implemented")
 }
 
 func (UnimplementedNewsServiceHandler) Absent(context.Context, *v1.AbsentRequest) (*v1.AbsentResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.NewsService.Absent is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.NewsService.Absent is not implemented")
 }
 
 func (UnimplementedNewsServiceHandler) Visit(context.Context, *v1.VisitRequest) (*v1.VisitResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.NewsService.Visit is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.NewsService.Visit is not implemented")
+}
+
+type newsServiceClient struct {
+	client *connect.Client
+}
+
+func (c *newsServiceClient) Newer(ctx context.Context, req *v1.NewerRequest) (*v1.View, error) {
+	var res v1.View
+	if err := c.client.CallUnary(ctx, newsServiceNewerSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *newsServiceClient) Absent(ctx context.Context, req *v1.AbsentRequest) (*v1.AbsentResponse, error) {
+	var res v1.AbsentResponse
+	if err := c.client.CallUnary(ctx, newsServiceAbsentSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *newsServiceClient) Visit(ctx context.Context, req *v1.VisitRequest) (*v1.VisitResponse, error) {
+	var res v1.VisitResponse
+	if err := c.client.CallUnary(ctx, newsServiceVisitSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type newsServiceHandler struct{ svc NewsServiceHandler }
+
+func (h newsServiceHandler) newer(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.NewerRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Newer(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h newsServiceHandler) absent(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.AbsentRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Absent(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h newsServiceHandler) visit(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.VisitRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Visit(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

@@ -6,38 +6,46 @@
 package warrenv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// OversightServiceName is the fully-qualified name of the OversightService service.
 	OversightServiceName = "warren.v1.OversightService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// OversightServiceListProcedure is the fully-qualified name of the OversightService's List RPC.
+	// OversightServiceListProcedure is the procedure name of the OversightService's List RPC.
 	OversightServiceListProcedure = "/warren.v1.OversightService/List"
-	// OversightServiceEndProcedure is the fully-qualified name of the OversightService's End RPC.
+	// OversightServiceEndProcedure is the procedure name of the OversightService's End RPC.
 	OversightServiceEndProcedure = "/warren.v1.OversightService/End"
+)
+
+var (
+	oversightServiceListSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_oversight_proto.Services().ByName("OversightService").Methods().ByName("List"),
+			Procedure:  OversightServiceListProcedure,
+		}
+	})
+	oversightServiceEndSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_oversight_proto.Services().ByName("OversightService").Methods().ByName("End"),
+			Procedure:  OversightServiceEndProcedure,
+		}
+	})
 )
 
 // OversightServiceClient is a client for the warren.v1.OversightService service.
@@ -48,54 +56,10 @@ type OversightServiceClient interface {
 	End(context.Context, *v1.EndAnySessionRequest) (*v1.EndSessionResponse, error)
 }
 
-// NewOversightServiceClient constructs a client for the warren.v1.OversightService service. By
-// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
-// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewOversightServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) OversightServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	oversightServiceMethods := v1.File_warren_v1_oversight_proto.Services().ByName("OversightService").Methods()
-	return &oversightServiceClient{
-		list: connect.NewClient[v1.OverseeRequest, v1.OverseeResponse](
-			httpClient,
-			baseURL+OversightServiceListProcedure,
-			connect.WithSchema(oversightServiceMethods.ByName("List")),
-			connect.WithClientOptions(opts...),
-		),
-		end: connect.NewClient[v1.EndAnySessionRequest, v1.EndSessionResponse](
-			httpClient,
-			baseURL+OversightServiceEndProcedure,
-			connect.WithSchema(oversightServiceMethods.ByName("End")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// oversightServiceClient implements OversightServiceClient.
-type oversightServiceClient struct {
-	list *connect.Client[v1.OverseeRequest, v1.OverseeResponse]
-	end  *connect.Client[v1.EndAnySessionRequest, v1.EndSessionResponse]
-}
-
-// List calls warren.v1.OversightService.List.
-func (c *oversightServiceClient) List(ctx context.Context, req *v1.OverseeRequest) (*v1.OverseeResponse, error) {
-	response, err := c.list.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// End calls warren.v1.OversightService.End.
-func (c *oversightServiceClient) End(ctx context.Context, req *v1.EndAnySessionRequest) (*v1.EndSessionResponse, error) {
-	response, err := c.end.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewOversightServiceClient constructs a client for the warren.v1.OversightService service.
+// Multiple service clients may share a single connect.Client.
+func NewOversightServiceClient(client *connect.Client) OversightServiceClient {
+	return &oversightServiceClient{client: client}
 }
 
 // OversightServiceHandler is an implementation of the warren.v1.OversightService service.
@@ -106,44 +70,69 @@ type OversightServiceHandler interface {
 	End(context.Context, *v1.EndAnySessionRequest) (*v1.EndSessionResponse, error)
 }
 
-// NewOversightServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewOversightServiceHandler(svc OversightServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	oversightServiceMethods := v1.File_warren_v1_oversight_proto.Services().ByName("OversightService").Methods()
-	oversightServiceListHandler := connect.NewUnaryHandlerSimple(
-		OversightServiceListProcedure,
-		svc.List,
-		connect.WithSchema(oversightServiceMethods.ByName("List")),
-		connect.WithHandlerOptions(opts...),
+// RegisterOversightServiceHandler registers svc as the warren.v1.OversightService implementation on
+// server.
+func RegisterOversightServiceHandler(server *connect.Server, svc OversightServiceHandler) {
+	adapter := oversightServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: oversightServiceListSpec(), Handler: adapter.list},
+		connect.Method{Spec: oversightServiceEndSpec(), Handler: adapter.end},
 	)
-	oversightServiceEndHandler := connect.NewUnaryHandlerSimple(
-		OversightServiceEndProcedure,
-		svc.End,
-		connect.WithSchema(oversightServiceMethods.ByName("End")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.v1.OversightService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case OversightServiceListProcedure:
-			oversightServiceListHandler.ServeHTTP(w, r)
-		case OversightServiceEndProcedure:
-			oversightServiceEndHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedOversightServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedOversightServiceHandler struct{}
 
 func (UnimplementedOversightServiceHandler) List(context.Context, *v1.OverseeRequest) (*v1.OverseeResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.OversightService.List is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.OversightService.List is not implemented")
 }
 
 func (UnimplementedOversightServiceHandler) End(context.Context, *v1.EndAnySessionRequest) (*v1.EndSessionResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.OversightService.End is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.OversightService.End is not implemented")
+}
+
+type oversightServiceClient struct {
+	client *connect.Client
+}
+
+func (c *oversightServiceClient) List(ctx context.Context, req *v1.OverseeRequest) (*v1.OverseeResponse, error) {
+	var res v1.OverseeResponse
+	if err := c.client.CallUnary(ctx, oversightServiceListSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *oversightServiceClient) End(ctx context.Context, req *v1.EndAnySessionRequest) (*v1.EndSessionResponse, error) {
+	var res v1.EndSessionResponse
+	if err := c.client.CallUnary(ctx, oversightServiceEndSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type oversightServiceHandler struct{ svc OversightServiceHandler }
+
+func (h oversightServiceHandler) list(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.OverseeRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.List(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h oversightServiceHandler) end(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.EndAnySessionRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.End(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

@@ -6,38 +6,46 @@
 package warrenv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// PeerServiceName is the fully-qualified name of the PeerService service.
 	PeerServiceName = "warren.v1.PeerService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// PeerServiceHelloProcedure is the fully-qualified name of the PeerService's Hello RPC.
+	// PeerServiceHelloProcedure is the procedure name of the PeerService's Hello RPC.
 	PeerServiceHelloProcedure = "/warren.v1.PeerService/Hello"
-	// PeerServiceOpenProcedure is the fully-qualified name of the PeerService's Open RPC.
+	// PeerServiceOpenProcedure is the procedure name of the PeerService's Open RPC.
 	PeerServiceOpenProcedure = "/warren.v1.PeerService/Open"
+)
+
+var (
+	peerServiceHelloSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_peer_proto.Services().ByName("PeerService").Methods().ByName("Hello"),
+			Procedure:  PeerServiceHelloProcedure,
+		}
+	})
+	peerServiceOpenSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_peer_proto.Services().ByName("PeerService").Methods().ByName("Open"),
+			Procedure:  PeerServiceOpenProcedure,
+		}
+	})
 )
 
 // PeerServiceClient is a client for the warren.v1.PeerService service.
@@ -48,54 +56,10 @@ type PeerServiceClient interface {
 	Open(context.Context, *v1.OpenRequest) (*v1.OpenResponse, error)
 }
 
-// NewPeerServiceClient constructs a client for the warren.v1.PeerService service. By default, it
-// uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses, and sends
-// uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the connect.WithGRPC() or
-// connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewPeerServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) PeerServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	peerServiceMethods := v1.File_warren_v1_peer_proto.Services().ByName("PeerService").Methods()
-	return &peerServiceClient{
-		hello: connect.NewClient[v1.HelloRequest, v1.HelloResponse](
-			httpClient,
-			baseURL+PeerServiceHelloProcedure,
-			connect.WithSchema(peerServiceMethods.ByName("Hello")),
-			connect.WithClientOptions(opts...),
-		),
-		open: connect.NewClient[v1.OpenRequest, v1.OpenResponse](
-			httpClient,
-			baseURL+PeerServiceOpenProcedure,
-			connect.WithSchema(peerServiceMethods.ByName("Open")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// peerServiceClient implements PeerServiceClient.
-type peerServiceClient struct {
-	hello *connect.Client[v1.HelloRequest, v1.HelloResponse]
-	open  *connect.Client[v1.OpenRequest, v1.OpenResponse]
-}
-
-// Hello calls warren.v1.PeerService.Hello.
-func (c *peerServiceClient) Hello(ctx context.Context, req *v1.HelloRequest) (*v1.HelloResponse, error) {
-	response, err := c.hello.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Open calls warren.v1.PeerService.Open.
-func (c *peerServiceClient) Open(ctx context.Context, req *v1.OpenRequest) (*v1.OpenResponse, error) {
-	response, err := c.open.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewPeerServiceClient constructs a client for the warren.v1.PeerService service. Multiple service
+// clients may share a single connect.Client.
+func NewPeerServiceClient(client *connect.Client) PeerServiceClient {
+	return &peerServiceClient{client: client}
 }
 
 // PeerServiceHandler is an implementation of the warren.v1.PeerService service.
@@ -106,44 +70,68 @@ type PeerServiceHandler interface {
 	Open(context.Context, *v1.OpenRequest) (*v1.OpenResponse, error)
 }
 
-// NewPeerServiceHandler builds an HTTP handler from the service implementation. It returns the path
-// on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewPeerServiceHandler(svc PeerServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	peerServiceMethods := v1.File_warren_v1_peer_proto.Services().ByName("PeerService").Methods()
-	peerServiceHelloHandler := connect.NewUnaryHandlerSimple(
-		PeerServiceHelloProcedure,
-		svc.Hello,
-		connect.WithSchema(peerServiceMethods.ByName("Hello")),
-		connect.WithHandlerOptions(opts...),
+// RegisterPeerServiceHandler registers svc as the warren.v1.PeerService implementation on server.
+func RegisterPeerServiceHandler(server *connect.Server, svc PeerServiceHandler) {
+	adapter := peerServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: peerServiceHelloSpec(), Handler: adapter.hello},
+		connect.Method{Spec: peerServiceOpenSpec(), Handler: adapter.open},
 	)
-	peerServiceOpenHandler := connect.NewUnaryHandlerSimple(
-		PeerServiceOpenProcedure,
-		svc.Open,
-		connect.WithSchema(peerServiceMethods.ByName("Open")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.v1.PeerService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case PeerServiceHelloProcedure:
-			peerServiceHelloHandler.ServeHTTP(w, r)
-		case PeerServiceOpenProcedure:
-			peerServiceOpenHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedPeerServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedPeerServiceHandler struct{}
 
 func (UnimplementedPeerServiceHandler) Hello(context.Context, *v1.HelloRequest) (*v1.HelloResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.PeerService.Hello is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.PeerService.Hello is not implemented")
 }
 
 func (UnimplementedPeerServiceHandler) Open(context.Context, *v1.OpenRequest) (*v1.OpenResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.PeerService.Open is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.PeerService.Open is not implemented")
+}
+
+type peerServiceClient struct {
+	client *connect.Client
+}
+
+func (c *peerServiceClient) Hello(ctx context.Context, req *v1.HelloRequest) (*v1.HelloResponse, error) {
+	var res v1.HelloResponse
+	if err := c.client.CallUnary(ctx, peerServiceHelloSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *peerServiceClient) Open(ctx context.Context, req *v1.OpenRequest) (*v1.OpenResponse, error) {
+	var res v1.OpenResponse
+	if err := c.client.CallUnary(ctx, peerServiceOpenSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type peerServiceHandler struct{ svc PeerServiceHandler }
+
+func (h peerServiceHandler) hello(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.HelloRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Hello(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h peerServiceHandler) open(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.OpenRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Open(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

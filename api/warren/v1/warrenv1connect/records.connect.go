@@ -7,38 +7,46 @@
 package warrenv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// RecordServiceName is the fully-qualified name of the RecordService service.
 	RecordServiceName = "warren.v1.RecordService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// RecordServicePreviewProcedure is the fully-qualified name of the RecordService's Preview RPC.
+	// RecordServicePreviewProcedure is the procedure name of the RecordService's Preview RPC.
 	RecordServicePreviewProcedure = "/warren.v1.RecordService/Preview"
-	// RecordServiceChangeProcedure is the fully-qualified name of the RecordService's Change RPC.
+	// RecordServiceChangeProcedure is the procedure name of the RecordService's Change RPC.
 	RecordServiceChangeProcedure = "/warren.v1.RecordService/Change"
+)
+
+var (
+	recordServicePreviewSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_records_proto.Services().ByName("RecordService").Methods().ByName("Preview"),
+			Procedure:  RecordServicePreviewProcedure,
+		}
+	})
+	recordServiceChangeSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_records_proto.Services().ByName("RecordService").Methods().ByName("Change"),
+			Procedure:  RecordServiceChangeProcedure,
+		}
+	})
 )
 
 // RecordServiceClient is a client for the warren.v1.RecordService service.
@@ -51,54 +59,10 @@ type RecordServiceClient interface {
 	Change(context.Context, *v1.ChangeRecordsRequest) (*v1.ChangeRecordsResponse, error)
 }
 
-// NewRecordServiceClient constructs a client for the warren.v1.RecordService service. By default,
-// it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses, and
-// sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the connect.WithGRPC()
-// or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewRecordServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) RecordServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	recordServiceMethods := v1.File_warren_v1_records_proto.Services().ByName("RecordService").Methods()
-	return &recordServiceClient{
-		preview: connect.NewClient[v1.PreviewRecordsRequest, v1.PreviewRecordsResponse](
-			httpClient,
-			baseURL+RecordServicePreviewProcedure,
-			connect.WithSchema(recordServiceMethods.ByName("Preview")),
-			connect.WithClientOptions(opts...),
-		),
-		change: connect.NewClient[v1.ChangeRecordsRequest, v1.ChangeRecordsResponse](
-			httpClient,
-			baseURL+RecordServiceChangeProcedure,
-			connect.WithSchema(recordServiceMethods.ByName("Change")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// recordServiceClient implements RecordServiceClient.
-type recordServiceClient struct {
-	preview *connect.Client[v1.PreviewRecordsRequest, v1.PreviewRecordsResponse]
-	change  *connect.Client[v1.ChangeRecordsRequest, v1.ChangeRecordsResponse]
-}
-
-// Preview calls warren.v1.RecordService.Preview.
-func (c *recordServiceClient) Preview(ctx context.Context, req *v1.PreviewRecordsRequest) (*v1.PreviewRecordsResponse, error) {
-	response, err := c.preview.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Change calls warren.v1.RecordService.Change.
-func (c *recordServiceClient) Change(ctx context.Context, req *v1.ChangeRecordsRequest) (*v1.ChangeRecordsResponse, error) {
-	response, err := c.change.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewRecordServiceClient constructs a client for the warren.v1.RecordService service. Multiple
+// service clients may share a single connect.Client.
+func NewRecordServiceClient(client *connect.Client) RecordServiceClient {
+	return &recordServiceClient{client: client}
 }
 
 // RecordServiceHandler is an implementation of the warren.v1.RecordService service.
@@ -111,44 +75,69 @@ type RecordServiceHandler interface {
 	Change(context.Context, *v1.ChangeRecordsRequest) (*v1.ChangeRecordsResponse, error)
 }
 
-// NewRecordServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewRecordServiceHandler(svc RecordServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	recordServiceMethods := v1.File_warren_v1_records_proto.Services().ByName("RecordService").Methods()
-	recordServicePreviewHandler := connect.NewUnaryHandlerSimple(
-		RecordServicePreviewProcedure,
-		svc.Preview,
-		connect.WithSchema(recordServiceMethods.ByName("Preview")),
-		connect.WithHandlerOptions(opts...),
+// RegisterRecordServiceHandler registers svc as the warren.v1.RecordService implementation on
+// server.
+func RegisterRecordServiceHandler(server *connect.Server, svc RecordServiceHandler) {
+	adapter := recordServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: recordServicePreviewSpec(), Handler: adapter.preview},
+		connect.Method{Spec: recordServiceChangeSpec(), Handler: adapter.change},
 	)
-	recordServiceChangeHandler := connect.NewUnaryHandlerSimple(
-		RecordServiceChangeProcedure,
-		svc.Change,
-		connect.WithSchema(recordServiceMethods.ByName("Change")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.v1.RecordService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case RecordServicePreviewProcedure:
-			recordServicePreviewHandler.ServeHTTP(w, r)
-		case RecordServiceChangeProcedure:
-			recordServiceChangeHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedRecordServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedRecordServiceHandler struct{}
 
 func (UnimplementedRecordServiceHandler) Preview(context.Context, *v1.PreviewRecordsRequest) (*v1.PreviewRecordsResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.RecordService.Preview is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.RecordService.Preview is not implemented")
 }
 
 func (UnimplementedRecordServiceHandler) Change(context.Context, *v1.ChangeRecordsRequest) (*v1.ChangeRecordsResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.RecordService.Change is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.RecordService.Change is not implemented")
+}
+
+type recordServiceClient struct {
+	client *connect.Client
+}
+
+func (c *recordServiceClient) Preview(ctx context.Context, req *v1.PreviewRecordsRequest) (*v1.PreviewRecordsResponse, error) {
+	var res v1.PreviewRecordsResponse
+	if err := c.client.CallUnary(ctx, recordServicePreviewSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *recordServiceClient) Change(ctx context.Context, req *v1.ChangeRecordsRequest) (*v1.ChangeRecordsResponse, error) {
+	var res v1.ChangeRecordsResponse
+	if err := c.client.CallUnary(ctx, recordServiceChangeSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type recordServiceHandler struct{ svc RecordServiceHandler }
+
+func (h recordServiceHandler) preview(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.PreviewRecordsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Preview(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h recordServiceHandler) change(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ChangeRecordsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Change(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

@@ -6,20 +6,11 @@
 package warrenv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// TerminalServiceName is the fully-qualified name of the TerminalService service.
@@ -28,21 +19,37 @@ const (
 	PeerTerminalServiceName = "warren.v1.PeerTerminalService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// TerminalServiceListProcedure is the fully-qualified name of the TerminalService's List RPC.
+	// TerminalServiceListProcedure is the procedure name of the TerminalService's List RPC.
 	TerminalServiceListProcedure = "/warren.v1.TerminalService/List"
-	// TerminalServiceEndProcedure is the fully-qualified name of the TerminalService's End RPC.
+	// TerminalServiceEndProcedure is the procedure name of the TerminalService's End RPC.
 	TerminalServiceEndProcedure = "/warren.v1.TerminalService/End"
-	// PeerTerminalServiceListProcedure is the fully-qualified name of the PeerTerminalService's List
-	// RPC.
+	// PeerTerminalServiceListProcedure is the procedure name of the PeerTerminalService's List RPC.
 	PeerTerminalServiceListProcedure = "/warren.v1.PeerTerminalService/List"
+)
+
+var (
+	terminalServiceListSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_terminal_proto.Services().ByName("TerminalService").Methods().ByName("List"),
+			Procedure:  TerminalServiceListProcedure,
+		}
+	})
+	terminalServiceEndSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_terminal_proto.Services().ByName("TerminalService").Methods().ByName("End"),
+			Procedure:  TerminalServiceEndProcedure,
+		}
+	})
 )
 
 // TerminalServiceClient is a client for the warren.v1.TerminalService service.
@@ -53,54 +60,10 @@ type TerminalServiceClient interface {
 	End(context.Context, *v1.EndTerminalRequest) (*v1.EndTerminalResponse, error)
 }
 
-// NewTerminalServiceClient constructs a client for the warren.v1.TerminalService service. By
-// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
-// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewTerminalServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) TerminalServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	terminalServiceMethods := v1.File_warren_v1_terminal_proto.Services().ByName("TerminalService").Methods()
-	return &terminalServiceClient{
-		list: connect.NewClient[v1.ListTerminalsRequest, v1.ListTerminalsResponse](
-			httpClient,
-			baseURL+TerminalServiceListProcedure,
-			connect.WithSchema(terminalServiceMethods.ByName("List")),
-			connect.WithClientOptions(opts...),
-		),
-		end: connect.NewClient[v1.EndTerminalRequest, v1.EndTerminalResponse](
-			httpClient,
-			baseURL+TerminalServiceEndProcedure,
-			connect.WithSchema(terminalServiceMethods.ByName("End")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// terminalServiceClient implements TerminalServiceClient.
-type terminalServiceClient struct {
-	list *connect.Client[v1.ListTerminalsRequest, v1.ListTerminalsResponse]
-	end  *connect.Client[v1.EndTerminalRequest, v1.EndTerminalResponse]
-}
-
-// List calls warren.v1.TerminalService.List.
-func (c *terminalServiceClient) List(ctx context.Context, req *v1.ListTerminalsRequest) (*v1.ListTerminalsResponse, error) {
-	response, err := c.list.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// End calls warren.v1.TerminalService.End.
-func (c *terminalServiceClient) End(ctx context.Context, req *v1.EndTerminalRequest) (*v1.EndTerminalResponse, error) {
-	response, err := c.end.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewTerminalServiceClient constructs a client for the warren.v1.TerminalService service. Multiple
+// service clients may share a single connect.Client.
+func NewTerminalServiceClient(client *connect.Client) TerminalServiceClient {
+	return &terminalServiceClient{client: client}
 }
 
 // TerminalServiceHandler is an implementation of the warren.v1.TerminalService service.
@@ -111,47 +74,82 @@ type TerminalServiceHandler interface {
 	End(context.Context, *v1.EndTerminalRequest) (*v1.EndTerminalResponse, error)
 }
 
-// NewTerminalServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewTerminalServiceHandler(svc TerminalServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	terminalServiceMethods := v1.File_warren_v1_terminal_proto.Services().ByName("TerminalService").Methods()
-	terminalServiceListHandler := connect.NewUnaryHandlerSimple(
-		TerminalServiceListProcedure,
-		svc.List,
-		connect.WithSchema(terminalServiceMethods.ByName("List")),
-		connect.WithHandlerOptions(opts...),
+// RegisterTerminalServiceHandler registers svc as the warren.v1.TerminalService implementation on
+// server.
+func RegisterTerminalServiceHandler(server *connect.Server, svc TerminalServiceHandler) {
+	adapter := terminalServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: terminalServiceListSpec(), Handler: adapter.list},
+		connect.Method{Spec: terminalServiceEndSpec(), Handler: adapter.end},
 	)
-	terminalServiceEndHandler := connect.NewUnaryHandlerSimple(
-		TerminalServiceEndProcedure,
-		svc.End,
-		connect.WithSchema(terminalServiceMethods.ByName("End")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.v1.TerminalService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case TerminalServiceListProcedure:
-			terminalServiceListHandler.ServeHTTP(w, r)
-		case TerminalServiceEndProcedure:
-			terminalServiceEndHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedTerminalServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedTerminalServiceHandler struct{}
 
 func (UnimplementedTerminalServiceHandler) List(context.Context, *v1.ListTerminalsRequest) (*v1.ListTerminalsResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.TerminalService.List is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.TerminalService.List is not implemented")
 }
 
 func (UnimplementedTerminalServiceHandler) End(context.Context, *v1.EndTerminalRequest) (*v1.EndTerminalResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.TerminalService.End is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.TerminalService.End is not implemented")
 }
+
+type terminalServiceClient struct {
+	client *connect.Client
+}
+
+func (c *terminalServiceClient) List(ctx context.Context, req *v1.ListTerminalsRequest) (*v1.ListTerminalsResponse, error) {
+	var res v1.ListTerminalsResponse
+	if err := c.client.CallUnary(ctx, terminalServiceListSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *terminalServiceClient) End(ctx context.Context, req *v1.EndTerminalRequest) (*v1.EndTerminalResponse, error) {
+	var res v1.EndTerminalResponse
+	if err := c.client.CallUnary(ctx, terminalServiceEndSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type terminalServiceHandler struct{ svc TerminalServiceHandler }
+
+func (h terminalServiceHandler) list(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ListTerminalsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.List(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h terminalServiceHandler) end(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.EndTerminalRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.End(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+var (
+	peerTerminalServiceListSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_terminal_proto.Services().ByName("PeerTerminalService").Methods().ByName("List"),
+			Procedure:  PeerTerminalServiceListProcedure,
+		}
+	})
+)
 
 // PeerTerminalServiceClient is a client for the warren.v1.PeerTerminalService service.
 type PeerTerminalServiceClient interface {
@@ -160,37 +158,9 @@ type PeerTerminalServiceClient interface {
 }
 
 // NewPeerTerminalServiceClient constructs a client for the warren.v1.PeerTerminalService service.
-// By default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped
-// responses, and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewPeerTerminalServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) PeerTerminalServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	peerTerminalServiceMethods := v1.File_warren_v1_terminal_proto.Services().ByName("PeerTerminalService").Methods()
-	return &peerTerminalServiceClient{
-		list: connect.NewClient[v1.ListTerminalsRequest, v1.ListTerminalsResponse](
-			httpClient,
-			baseURL+PeerTerminalServiceListProcedure,
-			connect.WithSchema(peerTerminalServiceMethods.ByName("List")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// peerTerminalServiceClient implements PeerTerminalServiceClient.
-type peerTerminalServiceClient struct {
-	list *connect.Client[v1.ListTerminalsRequest, v1.ListTerminalsResponse]
-}
-
-// List calls warren.v1.PeerTerminalService.List.
-func (c *peerTerminalServiceClient) List(ctx context.Context, req *v1.ListTerminalsRequest) (*v1.ListTerminalsResponse, error) {
-	response, err := c.list.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// Multiple service clients may share a single connect.Client.
+func NewPeerTerminalServiceClient(client *connect.Client) PeerTerminalServiceClient {
+	return &peerTerminalServiceClient{client: client}
 }
 
 // PeerTerminalServiceHandler is an implementation of the warren.v1.PeerTerminalService service.
@@ -199,32 +169,44 @@ type PeerTerminalServiceHandler interface {
 	List(context.Context, *v1.ListTerminalsRequest) (*v1.ListTerminalsResponse, error)
 }
 
-// NewPeerTerminalServiceHandler builds an HTTP handler from the service implementation. It returns
-// the path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewPeerTerminalServiceHandler(svc PeerTerminalServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	peerTerminalServiceMethods := v1.File_warren_v1_terminal_proto.Services().ByName("PeerTerminalService").Methods()
-	peerTerminalServiceListHandler := connect.NewUnaryHandlerSimple(
-		PeerTerminalServiceListProcedure,
-		svc.List,
-		connect.WithSchema(peerTerminalServiceMethods.ByName("List")),
-		connect.WithHandlerOptions(opts...),
+// RegisterPeerTerminalServiceHandler registers svc as the warren.v1.PeerTerminalService
+// implementation on server.
+func RegisterPeerTerminalServiceHandler(server *connect.Server, svc PeerTerminalServiceHandler) {
+	adapter := peerTerminalServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: peerTerminalServiceListSpec(), Handler: adapter.list},
 	)
-	return "/warren.v1.PeerTerminalService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case PeerTerminalServiceListProcedure:
-			peerTerminalServiceListHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedPeerTerminalServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedPeerTerminalServiceHandler struct{}
 
 func (UnimplementedPeerTerminalServiceHandler) List(context.Context, *v1.ListTerminalsRequest) (*v1.ListTerminalsResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.PeerTerminalService.List is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.PeerTerminalService.List is not implemented")
+}
+
+type peerTerminalServiceClient struct {
+	client *connect.Client
+}
+
+func (c *peerTerminalServiceClient) List(ctx context.Context, req *v1.ListTerminalsRequest) (*v1.ListTerminalsResponse, error) {
+	var res v1.ListTerminalsResponse
+	if err := c.client.CallUnary(ctx, peerTerminalServiceListSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type peerTerminalServiceHandler struct{ svc PeerTerminalServiceHandler }
+
+func (h peerTerminalServiceHandler) list(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ListTerminalsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.List(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

@@ -6,20 +6,11 @@
 package warrenv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// UserServiceName is the fully-qualified name of the UserService service.
@@ -28,18 +19,28 @@ const (
 	PeerUserServiceName = "warren.v1.PeerUserService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// UserServiceListProcedure is the fully-qualified name of the UserService's List RPC.
+	// UserServiceListProcedure is the procedure name of the UserService's List RPC.
 	UserServiceListProcedure = "/warren.v1.UserService/List"
-	// PeerUserServiceListProcedure is the fully-qualified name of the PeerUserService's List RPC.
+	// PeerUserServiceListProcedure is the procedure name of the PeerUserService's List RPC.
 	PeerUserServiceListProcedure = "/warren.v1.PeerUserService/List"
+)
+
+var (
+	userServiceListSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_users_proto.Services().ByName("UserService").Methods().ByName("List"),
+			Procedure:  UserServiceListProcedure,
+		}
+	})
 )
 
 // UserServiceClient is a client for the warren.v1.UserService service.
@@ -48,38 +49,10 @@ type UserServiceClient interface {
 	List(context.Context, *v1.ListUsersRequest) (*v1.ListUsersResponse, error)
 }
 
-// NewUserServiceClient constructs a client for the warren.v1.UserService service. By default, it
-// uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses, and sends
-// uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the connect.WithGRPC() or
-// connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewUserServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) UserServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	userServiceMethods := v1.File_warren_v1_users_proto.Services().ByName("UserService").Methods()
-	return &userServiceClient{
-		list: connect.NewClient[v1.ListUsersRequest, v1.ListUsersResponse](
-			httpClient,
-			baseURL+UserServiceListProcedure,
-			connect.WithSchema(userServiceMethods.ByName("List")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// userServiceClient implements UserServiceClient.
-type userServiceClient struct {
-	list *connect.Client[v1.ListUsersRequest, v1.ListUsersResponse]
-}
-
-// List calls warren.v1.UserService.List.
-func (c *userServiceClient) List(ctx context.Context, req *v1.ListUsersRequest) (*v1.ListUsersResponse, error) {
-	response, err := c.list.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewUserServiceClient constructs a client for the warren.v1.UserService service. Multiple service
+// clients may share a single connect.Client.
+func NewUserServiceClient(client *connect.Client) UserServiceClient {
+	return &userServiceClient{client: client}
 }
 
 // UserServiceHandler is an implementation of the warren.v1.UserService service.
@@ -88,35 +61,56 @@ type UserServiceHandler interface {
 	List(context.Context, *v1.ListUsersRequest) (*v1.ListUsersResponse, error)
 }
 
-// NewUserServiceHandler builds an HTTP handler from the service implementation. It returns the path
-// on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewUserServiceHandler(svc UserServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	userServiceMethods := v1.File_warren_v1_users_proto.Services().ByName("UserService").Methods()
-	userServiceListHandler := connect.NewUnaryHandlerSimple(
-		UserServiceListProcedure,
-		svc.List,
-		connect.WithSchema(userServiceMethods.ByName("List")),
-		connect.WithHandlerOptions(opts...),
+// RegisterUserServiceHandler registers svc as the warren.v1.UserService implementation on server.
+func RegisterUserServiceHandler(server *connect.Server, svc UserServiceHandler) {
+	adapter := userServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: userServiceListSpec(), Handler: adapter.list},
 	)
-	return "/warren.v1.UserService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case UserServiceListProcedure:
-			userServiceListHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedUserServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedUserServiceHandler struct{}
 
 func (UnimplementedUserServiceHandler) List(context.Context, *v1.ListUsersRequest) (*v1.ListUsersResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.UserService.List is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.UserService.List is not implemented")
 }
+
+type userServiceClient struct {
+	client *connect.Client
+}
+
+func (c *userServiceClient) List(ctx context.Context, req *v1.ListUsersRequest) (*v1.ListUsersResponse, error) {
+	var res v1.ListUsersResponse
+	if err := c.client.CallUnary(ctx, userServiceListSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type userServiceHandler struct{ svc UserServiceHandler }
+
+func (h userServiceHandler) list(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ListUsersRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.List(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+var (
+	peerUserServiceListSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_users_proto.Services().ByName("PeerUserService").Methods().ByName("List"),
+			Procedure:  PeerUserServiceListProcedure,
+		}
+	})
+)
 
 // PeerUserServiceClient is a client for the warren.v1.PeerUserService service.
 type PeerUserServiceClient interface {
@@ -124,38 +118,10 @@ type PeerUserServiceClient interface {
 	List(context.Context, *v1.ListUsersRequest) (*v1.ListUsersResponse, error)
 }
 
-// NewPeerUserServiceClient constructs a client for the warren.v1.PeerUserService service. By
-// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
-// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewPeerUserServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) PeerUserServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	peerUserServiceMethods := v1.File_warren_v1_users_proto.Services().ByName("PeerUserService").Methods()
-	return &peerUserServiceClient{
-		list: connect.NewClient[v1.ListUsersRequest, v1.ListUsersResponse](
-			httpClient,
-			baseURL+PeerUserServiceListProcedure,
-			connect.WithSchema(peerUserServiceMethods.ByName("List")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// peerUserServiceClient implements PeerUserServiceClient.
-type peerUserServiceClient struct {
-	list *connect.Client[v1.ListUsersRequest, v1.ListUsersResponse]
-}
-
-// List calls warren.v1.PeerUserService.List.
-func (c *peerUserServiceClient) List(ctx context.Context, req *v1.ListUsersRequest) (*v1.ListUsersResponse, error) {
-	response, err := c.list.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewPeerUserServiceClient constructs a client for the warren.v1.PeerUserService service. Multiple
+// service clients may share a single connect.Client.
+func NewPeerUserServiceClient(client *connect.Client) PeerUserServiceClient {
+	return &peerUserServiceClient{client: client}
 }
 
 // PeerUserServiceHandler is an implementation of the warren.v1.PeerUserService service.
@@ -164,32 +130,44 @@ type PeerUserServiceHandler interface {
 	List(context.Context, *v1.ListUsersRequest) (*v1.ListUsersResponse, error)
 }
 
-// NewPeerUserServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewPeerUserServiceHandler(svc PeerUserServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	peerUserServiceMethods := v1.File_warren_v1_users_proto.Services().ByName("PeerUserService").Methods()
-	peerUserServiceListHandler := connect.NewUnaryHandlerSimple(
-		PeerUserServiceListProcedure,
-		svc.List,
-		connect.WithSchema(peerUserServiceMethods.ByName("List")),
-		connect.WithHandlerOptions(opts...),
+// RegisterPeerUserServiceHandler registers svc as the warren.v1.PeerUserService implementation on
+// server.
+func RegisterPeerUserServiceHandler(server *connect.Server, svc PeerUserServiceHandler) {
+	adapter := peerUserServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: peerUserServiceListSpec(), Handler: adapter.list},
 	)
-	return "/warren.v1.PeerUserService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case PeerUserServiceListProcedure:
-			peerUserServiceListHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedPeerUserServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedPeerUserServiceHandler struct{}
 
 func (UnimplementedPeerUserServiceHandler) List(context.Context, *v1.ListUsersRequest) (*v1.ListUsersResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.v1.PeerUserService.List is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.PeerUserService.List is not implemented")
+}
+
+type peerUserServiceClient struct {
+	client *connect.Client
+}
+
+func (c *peerUserServiceClient) List(ctx context.Context, req *v1.ListUsersRequest) (*v1.ListUsersResponse, error) {
+	var res v1.ListUsersResponse
+	if err := c.client.CallUnary(ctx, peerUserServiceListSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type peerUserServiceHandler struct{ svc PeerUserServiceHandler }
+
+func (h peerUserServiceHandler) list(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ListUsersRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.List(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

@@ -19,6 +19,7 @@ import (
 	"warren/consensus/state"
 	"warren/feature/register/book"
 	"warren/feature/register/store"
+	"warren/internal/rpc"
 	"warren/node/caller"
 	"warren/node/host/hosttest"
 )
@@ -48,7 +49,7 @@ func New(t testing.TB, customers ...string) *World {
 	for _, code := range customers {
 		w.Device(code+"-pc", code+"-pc", func(d *warrenv1.DeviceRecord) { d.Customer = code })
 	}
-	path, service := registerv1connect.NewCopyServiceHandler(w)
+	path, service := rpc.Service(registerv1connect.RegisterCopyServiceHandler).Handler(w)
 	w.Mux.Handle(path, service)
 	w.Controller, w.Order = w.Mux, w.Take
 	w.Reopen()

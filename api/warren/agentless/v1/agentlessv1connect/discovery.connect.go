@@ -6,42 +6,55 @@
 package agentlessv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/agentless/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// DiscoveryServiceName is the fully-qualified name of the DiscoveryService service.
 	DiscoveryServiceName = "warren.agentless.v1.DiscoveryService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// DiscoveryServiceDiscoverProcedure is the fully-qualified name of the DiscoveryService's Discover
-	// RPC.
+	// DiscoveryServiceDiscoverProcedure is the procedure name of the DiscoveryService's Discover RPC.
 	DiscoveryServiceDiscoverProcedure = "/warren.agentless.v1.DiscoveryService/Discover"
-	// DiscoveryServiceAdoptProcedure is the fully-qualified name of the DiscoveryService's Adopt RPC.
+	// DiscoveryServiceAdoptProcedure is the procedure name of the DiscoveryService's Adopt RPC.
 	DiscoveryServiceAdoptProcedure = "/warren.agentless.v1.DiscoveryService/Adopt"
-	// DiscoveryServiceScheduleProcedure is the fully-qualified name of the DiscoveryService's Schedule
-	// RPC.
+	// DiscoveryServiceScheduleProcedure is the procedure name of the DiscoveryService's Schedule RPC.
 	DiscoveryServiceScheduleProcedure = "/warren.agentless.v1.DiscoveryService/Schedule"
+)
+
+var (
+	discoveryServiceDiscoverSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_agentless_v1_discovery_proto.Services().ByName("DiscoveryService").Methods().ByName("Discover"),
+			Procedure:  DiscoveryServiceDiscoverProcedure,
+		}
+	})
+	discoveryServiceAdoptSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_agentless_v1_discovery_proto.Services().ByName("DiscoveryService").Methods().ByName("Adopt"),
+			Procedure:  DiscoveryServiceAdoptProcedure,
+		}
+	})
+	discoveryServiceScheduleSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_agentless_v1_discovery_proto.Services().ByName("DiscoveryService").Methods().ByName("Schedule"),
+			Procedure:  DiscoveryServiceScheduleProcedure,
+		}
+	})
 )
 
 // DiscoveryServiceClient is a client for the warren.agentless.v1.DiscoveryService service.
@@ -54,69 +67,9 @@ type DiscoveryServiceClient interface {
 }
 
 // NewDiscoveryServiceClient constructs a client for the warren.agentless.v1.DiscoveryService
-// service. By default, it uses the Connect protocol with the binary Protobuf Codec, asks for
-// gzipped responses, and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply
-// the connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewDiscoveryServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) DiscoveryServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	discoveryServiceMethods := v1.File_warren_agentless_v1_discovery_proto.Services().ByName("DiscoveryService").Methods()
-	return &discoveryServiceClient{
-		discover: connect.NewClient[v1.DiscoverRequest, v1.DiscoverResponse](
-			httpClient,
-			baseURL+DiscoveryServiceDiscoverProcedure,
-			connect.WithSchema(discoveryServiceMethods.ByName("Discover")),
-			connect.WithClientOptions(opts...),
-		),
-		adopt: connect.NewClient[v1.AdoptRequest, v1.AdoptResponse](
-			httpClient,
-			baseURL+DiscoveryServiceAdoptProcedure,
-			connect.WithSchema(discoveryServiceMethods.ByName("Adopt")),
-			connect.WithClientOptions(opts...),
-		),
-		schedule: connect.NewClient[v1.ScheduleRequest, v1.ScheduleResponse](
-			httpClient,
-			baseURL+DiscoveryServiceScheduleProcedure,
-			connect.WithSchema(discoveryServiceMethods.ByName("Schedule")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// discoveryServiceClient implements DiscoveryServiceClient.
-type discoveryServiceClient struct {
-	discover *connect.Client[v1.DiscoverRequest, v1.DiscoverResponse]
-	adopt    *connect.Client[v1.AdoptRequest, v1.AdoptResponse]
-	schedule *connect.Client[v1.ScheduleRequest, v1.ScheduleResponse]
-}
-
-// Discover calls warren.agentless.v1.DiscoveryService.Discover.
-func (c *discoveryServiceClient) Discover(ctx context.Context, req *v1.DiscoverRequest) (*v1.DiscoverResponse, error) {
-	response, err := c.discover.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Adopt calls warren.agentless.v1.DiscoveryService.Adopt.
-func (c *discoveryServiceClient) Adopt(ctx context.Context, req *v1.AdoptRequest) (*v1.AdoptResponse, error) {
-	response, err := c.adopt.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Schedule calls warren.agentless.v1.DiscoveryService.Schedule.
-func (c *discoveryServiceClient) Schedule(ctx context.Context, req *v1.ScheduleRequest) (*v1.ScheduleResponse, error) {
-	response, err := c.schedule.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// service. Multiple service clients may share a single connect.Client.
+func NewDiscoveryServiceClient(client *connect.Client) DiscoveryServiceClient {
+	return &discoveryServiceClient{client: client}
 }
 
 // DiscoveryServiceHandler is an implementation of the warren.agentless.v1.DiscoveryService service.
@@ -128,56 +81,94 @@ type DiscoveryServiceHandler interface {
 	Schedule(context.Context, *v1.ScheduleRequest) (*v1.ScheduleResponse, error)
 }
 
-// NewDiscoveryServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewDiscoveryServiceHandler(svc DiscoveryServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	discoveryServiceMethods := v1.File_warren_agentless_v1_discovery_proto.Services().ByName("DiscoveryService").Methods()
-	discoveryServiceDiscoverHandler := connect.NewUnaryHandlerSimple(
-		DiscoveryServiceDiscoverProcedure,
-		svc.Discover,
-		connect.WithSchema(discoveryServiceMethods.ByName("Discover")),
-		connect.WithHandlerOptions(opts...),
+// RegisterDiscoveryServiceHandler registers svc as the warren.agentless.v1.DiscoveryService
+// implementation on server.
+func RegisterDiscoveryServiceHandler(server *connect.Server, svc DiscoveryServiceHandler) {
+	adapter := discoveryServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: discoveryServiceDiscoverSpec(), Handler: adapter.discover},
+		connect.Method{Spec: discoveryServiceAdoptSpec(), Handler: adapter.adopt},
+		connect.Method{Spec: discoveryServiceScheduleSpec(), Handler: adapter.schedule},
 	)
-	discoveryServiceAdoptHandler := connect.NewUnaryHandlerSimple(
-		DiscoveryServiceAdoptProcedure,
-		svc.Adopt,
-		connect.WithSchema(discoveryServiceMethods.ByName("Adopt")),
-		connect.WithHandlerOptions(opts...),
-	)
-	discoveryServiceScheduleHandler := connect.NewUnaryHandlerSimple(
-		DiscoveryServiceScheduleProcedure,
-		svc.Schedule,
-		connect.WithSchema(discoveryServiceMethods.ByName("Schedule")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.agentless.v1.DiscoveryService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case DiscoveryServiceDiscoverProcedure:
-			discoveryServiceDiscoverHandler.ServeHTTP(w, r)
-		case DiscoveryServiceAdoptProcedure:
-			discoveryServiceAdoptHandler.ServeHTTP(w, r)
-		case DiscoveryServiceScheduleProcedure:
-			discoveryServiceScheduleHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedDiscoveryServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedDiscoveryServiceHandler struct{}
 
 func (UnimplementedDiscoveryServiceHandler) Discover(context.Context, *v1.DiscoverRequest) (*v1.DiscoverResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.agentless.v1.DiscoveryService.Discover is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.agentless.v1.DiscoveryService.Discover is not implemented")
 }
 
 func (UnimplementedDiscoveryServiceHandler) Adopt(context.Context, *v1.AdoptRequest) (*v1.AdoptResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.agentless.v1.DiscoveryService.Adopt is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.agentless.v1.DiscoveryService.Adopt is not implemented")
 }
 
 func (UnimplementedDiscoveryServiceHandler) Schedule(context.Context, *v1.ScheduleRequest) (*v1.ScheduleResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.agentless.v1.DiscoveryService.Schedule is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.agentless.v1.DiscoveryService.Schedule is not implemented")
+}
+
+type discoveryServiceClient struct {
+	client *connect.Client
+}
+
+func (c *discoveryServiceClient) Discover(ctx context.Context, req *v1.DiscoverRequest) (*v1.DiscoverResponse, error) {
+	var res v1.DiscoverResponse
+	if err := c.client.CallUnary(ctx, discoveryServiceDiscoverSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *discoveryServiceClient) Adopt(ctx context.Context, req *v1.AdoptRequest) (*v1.AdoptResponse, error) {
+	var res v1.AdoptResponse
+	if err := c.client.CallUnary(ctx, discoveryServiceAdoptSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *discoveryServiceClient) Schedule(ctx context.Context, req *v1.ScheduleRequest) (*v1.ScheduleResponse, error) {
+	var res v1.ScheduleResponse
+	if err := c.client.CallUnary(ctx, discoveryServiceScheduleSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type discoveryServiceHandler struct{ svc DiscoveryServiceHandler }
+
+func (h discoveryServiceHandler) discover(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.DiscoverRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Discover(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h discoveryServiceHandler) adopt(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.AdoptRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Adopt(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h discoveryServiceHandler) schedule(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ScheduleRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Schedule(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

@@ -6,36 +6,37 @@
 package agentlessv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/agentless/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// MapServiceName is the fully-qualified name of the MapService service.
 	MapServiceName = "warren.agentless.v1.MapService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// MapServiceMapProcedure is the fully-qualified name of the MapService's Map RPC.
+	// MapServiceMapProcedure is the procedure name of the MapService's Map RPC.
 	MapServiceMapProcedure = "/warren.agentless.v1.MapService/Map"
+)
+
+var (
+	mapServiceMapSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_agentless_v1_map_proto.Services().ByName("MapService").Methods().ByName("Map"),
+			Procedure:  MapServiceMapProcedure,
+		}
+	})
 )
 
 // MapServiceClient is a client for the warren.agentless.v1.MapService service.
@@ -43,38 +44,10 @@ type MapServiceClient interface {
 	Map(context.Context, *v1.MapRequest) (*v1.SiteMap, error)
 }
 
-// NewMapServiceClient constructs a client for the warren.agentless.v1.MapService service. By
-// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
-// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewMapServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) MapServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	mapServiceMethods := v1.File_warren_agentless_v1_map_proto.Services().ByName("MapService").Methods()
-	return &mapServiceClient{
-		_map: connect.NewClient[v1.MapRequest, v1.SiteMap](
-			httpClient,
-			baseURL+MapServiceMapProcedure,
-			connect.WithSchema(mapServiceMethods.ByName("Map")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// mapServiceClient implements MapServiceClient.
-type mapServiceClient struct {
-	_map *connect.Client[v1.MapRequest, v1.SiteMap]
-}
-
-// Map calls warren.agentless.v1.MapService.Map.
-func (c *mapServiceClient) Map(ctx context.Context, req *v1.MapRequest) (*v1.SiteMap, error) {
-	response, err := c._map.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewMapServiceClient constructs a client for the warren.agentless.v1.MapService service. Multiple
+// service clients may share a single connect.Client.
+func NewMapServiceClient(client *connect.Client) MapServiceClient {
+	return &mapServiceClient{client: client}
 }
 
 // MapServiceHandler is an implementation of the warren.agentless.v1.MapService service.
@@ -82,32 +55,44 @@ type MapServiceHandler interface {
 	Map(context.Context, *v1.MapRequest) (*v1.SiteMap, error)
 }
 
-// NewMapServiceHandler builds an HTTP handler from the service implementation. It returns the path
-// on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewMapServiceHandler(svc MapServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	mapServiceMethods := v1.File_warren_agentless_v1_map_proto.Services().ByName("MapService").Methods()
-	mapServiceMapHandler := connect.NewUnaryHandlerSimple(
-		MapServiceMapProcedure,
-		svc.Map,
-		connect.WithSchema(mapServiceMethods.ByName("Map")),
-		connect.WithHandlerOptions(opts...),
+// RegisterMapServiceHandler registers svc as the warren.agentless.v1.MapService implementation on
+// server.
+func RegisterMapServiceHandler(server *connect.Server, svc MapServiceHandler) {
+	adapter := mapServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: mapServiceMapSpec(), Handler: adapter._map},
 	)
-	return "/warren.agentless.v1.MapService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case MapServiceMapProcedure:
-			mapServiceMapHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedMapServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedMapServiceHandler struct{}
 
 func (UnimplementedMapServiceHandler) Map(context.Context, *v1.MapRequest) (*v1.SiteMap, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.agentless.v1.MapService.Map is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.agentless.v1.MapService.Map is not implemented")
+}
+
+type mapServiceClient struct {
+	client *connect.Client
+}
+
+func (c *mapServiceClient) Map(ctx context.Context, req *v1.MapRequest) (*v1.SiteMap, error) {
+	var res v1.SiteMap
+	if err := c.client.CallUnary(ctx, mapServiceMapSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type mapServiceHandler struct{ svc MapServiceHandler }
+
+func (h mapServiceHandler) _map(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.MapRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Map(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

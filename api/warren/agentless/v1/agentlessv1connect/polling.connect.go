@@ -6,20 +6,11 @@
 package agentlessv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/agentless/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// AssignmentServiceName is the fully-qualified name of the AssignmentService service.
@@ -30,97 +21,135 @@ const (
 	LeaseServiceName = "warren.agentless.v1.LeaseService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// AssignmentServiceFollowProcedure is the fully-qualified name of the AssignmentService's Follow
-	// RPC.
+	// AssignmentServiceFollowProcedure is the procedure name of the AssignmentService's Follow RPC.
 	AssignmentServiceFollowProcedure = "/warren.agentless.v1.AssignmentService/Follow"
-	// NudgeServiceNudgeProcedure is the fully-qualified name of the NudgeService's Nudge RPC.
+	// NudgeServiceNudgeProcedure is the procedure name of the NudgeService's Nudge RPC.
 	NudgeServiceNudgeProcedure = "/warren.agentless.v1.NudgeService/Nudge"
-	// LeaseServiceExchangeProcedure is the fully-qualified name of the LeaseService's Exchange RPC.
+	// LeaseServiceExchangeProcedure is the procedure name of the LeaseService's Exchange RPC.
 	LeaseServiceExchangeProcedure = "/warren.agentless.v1.LeaseService/Exchange"
-	// LeaseServiceSecretsProcedure is the fully-qualified name of the LeaseService's Secrets RPC.
+	// LeaseServiceSecretsProcedure is the procedure name of the LeaseService's Secrets RPC.
 	LeaseServiceSecretsProcedure = "/warren.agentless.v1.LeaseService/Secrets"
+)
+
+var (
+	assignmentServiceFollowSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeServer,
+			Schema:     v1.File_warren_agentless_v1_polling_proto.Services().ByName("AssignmentService").Methods().ByName("Follow"),
+			Procedure:  AssignmentServiceFollowProcedure,
+		}
+	})
 )
 
 // AssignmentServiceClient is a client for the warren.agentless.v1.AssignmentService service.
 type AssignmentServiceClient interface {
 	// Follow sends what the caller lacks, and then every change.
-	Follow(context.Context, *v1.FollowRequest) (*connect.ServerStreamForClient[v1.Assignment], error)
+	Follow(context.Context, *v1.FollowRequest) (AssignmentServiceFollowClientStream, error)
 }
 
 // NewAssignmentServiceClient constructs a client for the warren.agentless.v1.AssignmentService
-// service. By default, it uses the Connect protocol with the binary Protobuf Codec, asks for
-// gzipped responses, and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply
-// the connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewAssignmentServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) AssignmentServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	assignmentServiceMethods := v1.File_warren_agentless_v1_polling_proto.Services().ByName("AssignmentService").Methods()
-	return &assignmentServiceClient{
-		follow: connect.NewClient[v1.FollowRequest, v1.Assignment](
-			httpClient,
-			baseURL+AssignmentServiceFollowProcedure,
-			connect.WithSchema(assignmentServiceMethods.ByName("Follow")),
-			connect.WithClientOptions(opts...),
-		),
+// service. Multiple service clients may share a single connect.Client.
+func NewAssignmentServiceClient(client *connect.Client) AssignmentServiceClient {
+	return &assignmentServiceClient{client: client}
+}
+
+// AssignmentServiceFollowClientStream is the client stream for the AssignmentService's Follow RPC.
+type AssignmentServiceFollowClientStream struct {
+	stream connect.ClientStream
+}
+
+// Receive returns the next response message from the server.
+func (s AssignmentServiceFollowClientStream) Receive() (*v1.Assignment, error) {
+	var res v1.Assignment
+	if err := s.stream.Receive(&res); err != nil {
+		return nil, err
 	}
+	return &res, nil
 }
 
-// assignmentServiceClient implements AssignmentServiceClient.
-type assignmentServiceClient struct {
-	follow *connect.Client[v1.FollowRequest, v1.Assignment]
-}
-
-// Follow calls warren.agentless.v1.AssignmentService.Follow.
-func (c *assignmentServiceClient) Follow(ctx context.Context, req *v1.FollowRequest) (*connect.ServerStreamForClient[v1.Assignment], error) {
-	return c.follow.CallServerStream(ctx, connect.NewRequest(req))
+// Close releases the stream's resources. It is idempotent and is typically deferred to clean up a
+// stream abandoned before io.EOF.
+func (s AssignmentServiceFollowClientStream) Close() error {
+	return s.stream.Close()
 }
 
 // AssignmentServiceHandler is an implementation of the warren.agentless.v1.AssignmentService
 // service.
 type AssignmentServiceHandler interface {
 	// Follow sends what the caller lacks, and then every change.
-	Follow(context.Context, *v1.FollowRequest, *connect.ServerStream[v1.Assignment]) error
+	Follow(context.Context, *v1.FollowRequest, AssignmentServiceFollowServerStream) error
 }
 
-// NewAssignmentServiceHandler builds an HTTP handler from the service implementation. It returns
-// the path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewAssignmentServiceHandler(svc AssignmentServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	assignmentServiceMethods := v1.File_warren_agentless_v1_polling_proto.Services().ByName("AssignmentService").Methods()
-	assignmentServiceFollowHandler := connect.NewServerStreamHandlerSimple(
-		AssignmentServiceFollowProcedure,
-		svc.Follow,
-		connect.WithSchema(assignmentServiceMethods.ByName("Follow")),
-		connect.WithHandlerOptions(opts...),
+// RegisterAssignmentServiceHandler registers svc as the warren.agentless.v1.AssignmentService
+// implementation on server.
+func RegisterAssignmentServiceHandler(server *connect.Server, svc AssignmentServiceHandler) {
+	adapter := assignmentServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: assignmentServiceFollowSpec(), Handler: adapter.follow},
 	)
-	return "/warren.agentless.v1.AssignmentService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case AssignmentServiceFollowProcedure:
-			assignmentServiceFollowHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
+}
+
+// AssignmentServiceFollowServerStream is the server stream for the AssignmentService's Follow RPC.
+type AssignmentServiceFollowServerStream struct {
+	stream connect.ServerStream
+}
+
+// SendHeaders flushes the response headers without a message. The first Send does this implicitly.
+func (s AssignmentServiceFollowServerStream) SendHeaders() error {
+	return s.stream.SendHeaders()
+}
+
+// Send sends a response message to the client.
+func (s AssignmentServiceFollowServerStream) Send(res *v1.Assignment) error {
+	return s.stream.Send(res)
 }
 
 // UnimplementedAssignmentServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedAssignmentServiceHandler struct{}
 
-func (UnimplementedAssignmentServiceHandler) Follow(context.Context, *v1.FollowRequest, *connect.ServerStream[v1.Assignment]) error {
-	return connect.NewError(connect.CodeUnimplemented, errors.New("warren.agentless.v1.AssignmentService.Follow is not implemented"))
+func (UnimplementedAssignmentServiceHandler) Follow(context.Context, *v1.FollowRequest, AssignmentServiceFollowServerStream) error {
+	return connect.NewError(connect.CodeUnimplemented, "warren.agentless.v1.AssignmentService.Follow is not implemented")
 }
+
+type assignmentServiceClient struct {
+	client *connect.Client
+}
+
+func (c *assignmentServiceClient) Follow(ctx context.Context, req *v1.FollowRequest) (AssignmentServiceFollowClientStream, error) {
+	stream, err := c.client.CallServerStream(ctx, assignmentServiceFollowSpec(), req)
+	if err != nil {
+		return AssignmentServiceFollowClientStream{}, err
+	}
+	return AssignmentServiceFollowClientStream{stream: stream}, nil
+}
+
+type assignmentServiceHandler struct{ svc AssignmentServiceHandler }
+
+func (h assignmentServiceHandler) follow(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.FollowRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	return h.svc.Follow(ctx, &req, AssignmentServiceFollowServerStream{stream: stream})
+}
+
+var (
+	nudgeServiceNudgeSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_agentless_v1_polling_proto.Services().ByName("NudgeService").Methods().ByName("Nudge"),
+			Procedure:  NudgeServiceNudgeProcedure,
+		}
+	})
+)
 
 // NudgeServiceClient is a client for the warren.agentless.v1.NudgeService service.
 type NudgeServiceClient interface {
@@ -128,38 +157,10 @@ type NudgeServiceClient interface {
 	Nudge(context.Context, *v1.NudgeRequest) (*v1.NudgeResponse, error)
 }
 
-// NewNudgeServiceClient constructs a client for the warren.agentless.v1.NudgeService service. By
-// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
-// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewNudgeServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) NudgeServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	nudgeServiceMethods := v1.File_warren_agentless_v1_polling_proto.Services().ByName("NudgeService").Methods()
-	return &nudgeServiceClient{
-		nudge: connect.NewClient[v1.NudgeRequest, v1.NudgeResponse](
-			httpClient,
-			baseURL+NudgeServiceNudgeProcedure,
-			connect.WithSchema(nudgeServiceMethods.ByName("Nudge")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// nudgeServiceClient implements NudgeServiceClient.
-type nudgeServiceClient struct {
-	nudge *connect.Client[v1.NudgeRequest, v1.NudgeResponse]
-}
-
-// Nudge calls warren.agentless.v1.NudgeService.Nudge.
-func (c *nudgeServiceClient) Nudge(ctx context.Context, req *v1.NudgeRequest) (*v1.NudgeResponse, error) {
-	response, err := c.nudge.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewNudgeServiceClient constructs a client for the warren.agentless.v1.NudgeService service.
+// Multiple service clients may share a single connect.Client.
+func NewNudgeServiceClient(client *connect.Client) NudgeServiceClient {
+	return &nudgeServiceClient{client: client}
 }
 
 // NudgeServiceHandler is an implementation of the warren.agentless.v1.NudgeService service.
@@ -168,35 +169,64 @@ type NudgeServiceHandler interface {
 	Nudge(context.Context, *v1.NudgeRequest) (*v1.NudgeResponse, error)
 }
 
-// NewNudgeServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewNudgeServiceHandler(svc NudgeServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	nudgeServiceMethods := v1.File_warren_agentless_v1_polling_proto.Services().ByName("NudgeService").Methods()
-	nudgeServiceNudgeHandler := connect.NewUnaryHandlerSimple(
-		NudgeServiceNudgeProcedure,
-		svc.Nudge,
-		connect.WithSchema(nudgeServiceMethods.ByName("Nudge")),
-		connect.WithHandlerOptions(opts...),
+// RegisterNudgeServiceHandler registers svc as the warren.agentless.v1.NudgeService implementation
+// on server.
+func RegisterNudgeServiceHandler(server *connect.Server, svc NudgeServiceHandler) {
+	adapter := nudgeServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: nudgeServiceNudgeSpec(), Handler: adapter.nudge},
 	)
-	return "/warren.agentless.v1.NudgeService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case NudgeServiceNudgeProcedure:
-			nudgeServiceNudgeHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedNudgeServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedNudgeServiceHandler struct{}
 
 func (UnimplementedNudgeServiceHandler) Nudge(context.Context, *v1.NudgeRequest) (*v1.NudgeResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.agentless.v1.NudgeService.Nudge is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.agentless.v1.NudgeService.Nudge is not implemented")
 }
+
+type nudgeServiceClient struct {
+	client *connect.Client
+}
+
+func (c *nudgeServiceClient) Nudge(ctx context.Context, req *v1.NudgeRequest) (*v1.NudgeResponse, error) {
+	var res v1.NudgeResponse
+	if err := c.client.CallUnary(ctx, nudgeServiceNudgeSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type nudgeServiceHandler struct{ svc NudgeServiceHandler }
+
+func (h nudgeServiceHandler) nudge(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.NudgeRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Nudge(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+var (
+	leaseServiceExchangeSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_agentless_v1_polling_proto.Services().ByName("LeaseService").Methods().ByName("Exchange"),
+			Procedure:  LeaseServiceExchangeProcedure,
+		}
+	})
+	leaseServiceSecretsSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_agentless_v1_polling_proto.Services().ByName("LeaseService").Methods().ByName("Secrets"),
+			Procedure:  LeaseServiceSecretsProcedure,
+		}
+	})
+)
 
 // LeaseServiceClient is a client for the warren.agentless.v1.LeaseService service.
 type LeaseServiceClient interface {
@@ -205,54 +235,10 @@ type LeaseServiceClient interface {
 	Secrets(context.Context, *v1.SecretsRequest) (*v1.SecretsResponse, error)
 }
 
-// NewLeaseServiceClient constructs a client for the warren.agentless.v1.LeaseService service. By
-// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
-// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewLeaseServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) LeaseServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	leaseServiceMethods := v1.File_warren_agentless_v1_polling_proto.Services().ByName("LeaseService").Methods()
-	return &leaseServiceClient{
-		exchange: connect.NewClient[v1.Heartbeat, v1.Heartbeat](
-			httpClient,
-			baseURL+LeaseServiceExchangeProcedure,
-			connect.WithSchema(leaseServiceMethods.ByName("Exchange")),
-			connect.WithClientOptions(opts...),
-		),
-		secrets: connect.NewClient[v1.SecretsRequest, v1.SecretsResponse](
-			httpClient,
-			baseURL+LeaseServiceSecretsProcedure,
-			connect.WithSchema(leaseServiceMethods.ByName("Secrets")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// leaseServiceClient implements LeaseServiceClient.
-type leaseServiceClient struct {
-	exchange *connect.Client[v1.Heartbeat, v1.Heartbeat]
-	secrets  *connect.Client[v1.SecretsRequest, v1.SecretsResponse]
-}
-
-// Exchange calls warren.agentless.v1.LeaseService.Exchange.
-func (c *leaseServiceClient) Exchange(ctx context.Context, req *v1.Heartbeat) (*v1.Heartbeat, error) {
-	response, err := c.exchange.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Secrets calls warren.agentless.v1.LeaseService.Secrets.
-func (c *leaseServiceClient) Secrets(ctx context.Context, req *v1.SecretsRequest) (*v1.SecretsResponse, error) {
-	response, err := c.secrets.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewLeaseServiceClient constructs a client for the warren.agentless.v1.LeaseService service.
+// Multiple service clients may share a single connect.Client.
+func NewLeaseServiceClient(client *connect.Client) LeaseServiceClient {
+	return &leaseServiceClient{client: client}
 }
 
 // LeaseServiceHandler is an implementation of the warren.agentless.v1.LeaseService service.
@@ -262,44 +248,69 @@ type LeaseServiceHandler interface {
 	Secrets(context.Context, *v1.SecretsRequest) (*v1.SecretsResponse, error)
 }
 
-// NewLeaseServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewLeaseServiceHandler(svc LeaseServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	leaseServiceMethods := v1.File_warren_agentless_v1_polling_proto.Services().ByName("LeaseService").Methods()
-	leaseServiceExchangeHandler := connect.NewUnaryHandlerSimple(
-		LeaseServiceExchangeProcedure,
-		svc.Exchange,
-		connect.WithSchema(leaseServiceMethods.ByName("Exchange")),
-		connect.WithHandlerOptions(opts...),
+// RegisterLeaseServiceHandler registers svc as the warren.agentless.v1.LeaseService implementation
+// on server.
+func RegisterLeaseServiceHandler(server *connect.Server, svc LeaseServiceHandler) {
+	adapter := leaseServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: leaseServiceExchangeSpec(), Handler: adapter.exchange},
+		connect.Method{Spec: leaseServiceSecretsSpec(), Handler: adapter.secrets},
 	)
-	leaseServiceSecretsHandler := connect.NewUnaryHandlerSimple(
-		LeaseServiceSecretsProcedure,
-		svc.Secrets,
-		connect.WithSchema(leaseServiceMethods.ByName("Secrets")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.agentless.v1.LeaseService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case LeaseServiceExchangeProcedure:
-			leaseServiceExchangeHandler.ServeHTTP(w, r)
-		case LeaseServiceSecretsProcedure:
-			leaseServiceSecretsHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedLeaseServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedLeaseServiceHandler struct{}
 
 func (UnimplementedLeaseServiceHandler) Exchange(context.Context, *v1.Heartbeat) (*v1.Heartbeat, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.agentless.v1.LeaseService.Exchange is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.agentless.v1.LeaseService.Exchange is not implemented")
 }
 
 func (UnimplementedLeaseServiceHandler) Secrets(context.Context, *v1.SecretsRequest) (*v1.SecretsResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.agentless.v1.LeaseService.Secrets is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.agentless.v1.LeaseService.Secrets is not implemented")
+}
+
+type leaseServiceClient struct {
+	client *connect.Client
+}
+
+func (c *leaseServiceClient) Exchange(ctx context.Context, req *v1.Heartbeat) (*v1.Heartbeat, error) {
+	var res v1.Heartbeat
+	if err := c.client.CallUnary(ctx, leaseServiceExchangeSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *leaseServiceClient) Secrets(ctx context.Context, req *v1.SecretsRequest) (*v1.SecretsResponse, error) {
+	var res v1.SecretsResponse
+	if err := c.client.CallUnary(ctx, leaseServiceSecretsSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type leaseServiceHandler struct{ svc LeaseServiceHandler }
+
+func (h leaseServiceHandler) exchange(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.Heartbeat
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Exchange(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h leaseServiceHandler) secrets(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.SecretsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Secrets(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

@@ -6,50 +6,93 @@
 package agentlessv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/agentless/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// ProgramServiceName is the fully-qualified name of the ProgramService service.
 	ProgramServiceName = "warren.agentless.v1.ProgramService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// ProgramServiceApplyProcedure is the fully-qualified name of the ProgramService's Apply RPC.
+	// ProgramServiceApplyProcedure is the procedure name of the ProgramService's Apply RPC.
 	ProgramServiceApplyProcedure = "/warren.agentless.v1.ProgramService/Apply"
-	// ProgramServiceReportsProcedure is the fully-qualified name of the ProgramService's Reports RPC.
+	// ProgramServiceReportsProcedure is the procedure name of the ProgramService's Reports RPC.
 	ProgramServiceReportsProcedure = "/warren.agentless.v1.ProgramService/Reports"
-	// ProgramServiceTestProcedure is the fully-qualified name of the ProgramService's Test RPC.
+	// ProgramServiceTestProcedure is the procedure name of the ProgramService's Test RPC.
 	ProgramServiceTestProcedure = "/warren.agentless.v1.ProgramService/Test"
-	// ProgramServiceActProcedure is the fully-qualified name of the ProgramService's Act RPC.
+	// ProgramServiceActProcedure is the procedure name of the ProgramService's Act RPC.
 	ProgramServiceActProcedure = "/warren.agentless.v1.ProgramService/Act"
-	// ProgramServiceCarryProcedure is the fully-qualified name of the ProgramService's Carry RPC.
+	// ProgramServiceCarryProcedure is the procedure name of the ProgramService's Carry RPC.
 	ProgramServiceCarryProcedure = "/warren.agentless.v1.ProgramService/Carry"
-	// ProgramServiceCheckProfileProcedure is the fully-qualified name of the ProgramService's
-	// CheckProfile RPC.
+	// ProgramServiceCheckProfileProcedure is the procedure name of the ProgramService's CheckProfile
+	// RPC.
 	ProgramServiceCheckProfileProcedure = "/warren.agentless.v1.ProgramService/CheckProfile"
-	// ProgramServiceBuiltInProfilesProcedure is the fully-qualified name of the ProgramService's
+	// ProgramServiceBuiltInProfilesProcedure is the procedure name of the ProgramService's
 	// BuiltInProfiles RPC.
 	ProgramServiceBuiltInProfilesProcedure = "/warren.agentless.v1.ProgramService/BuiltInProfiles"
+)
+
+var (
+	programServiceApplySpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_agentless_v1_program_proto.Services().ByName("ProgramService").Methods().ByName("Apply"),
+			Procedure:  ProgramServiceApplyProcedure,
+		}
+	})
+	programServiceReportsSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeServer,
+			Schema:     v1.File_warren_agentless_v1_program_proto.Services().ByName("ProgramService").Methods().ByName("Reports"),
+			Procedure:  ProgramServiceReportsProcedure,
+		}
+	})
+	programServiceTestSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_agentless_v1_program_proto.Services().ByName("ProgramService").Methods().ByName("Test"),
+			Procedure:  ProgramServiceTestProcedure,
+		}
+	})
+	programServiceActSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_agentless_v1_program_proto.Services().ByName("ProgramService").Methods().ByName("Act"),
+			Procedure:  ProgramServiceActProcedure,
+		}
+	})
+	programServiceCarrySpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeBidi,
+			Schema:     v1.File_warren_agentless_v1_program_proto.Services().ByName("ProgramService").Methods().ByName("Carry"),
+			Procedure:  ProgramServiceCarryProcedure,
+		}
+	})
+	programServiceCheckProfileSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_agentless_v1_program_proto.Services().ByName("ProgramService").Methods().ByName("CheckProfile"),
+			Procedure:  ProgramServiceCheckProfileProcedure,
+		}
+	})
+	programServiceBuiltInProfilesSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_agentless_v1_program_proto.Services().ByName("ProgramService").Methods().ByName("BuiltInProfiles"),
+			Procedure:  ProgramServiceBuiltInProfilesProcedure,
+		}
+	})
 )
 
 // ProgramServiceClient is a client for the warren.agentless.v1.ProgramService service.
@@ -58,139 +101,79 @@ type ProgramServiceClient interface {
 	// has changed, is polled at once.
 	Apply(context.Context, *v1.Work) (*v1.ApplyResponse, error)
 	// Reports streams what is found, to one caller at a time. Its first message is empty.
-	Reports(context.Context, *v1.ReportsRequest) (*connect.ServerStreamForClient[v1.Report], error)
+	Reports(context.Context, *v1.ReportsRequest) (ProgramServiceReportsClientStream, error)
 	// Test polls once, and reports nothing.
 	Test(context.Context, *v1.TestRequest) (*v1.Poll, error)
 	// Act carries out an action on a source that is one device.
 	Act(context.Context, *v1.ActRequest) (*v1.ActResponse, error)
 	// Carry carries out orders for devices whose source has many. They end with the stream.
 	// The program sends its next Steps only when the node has noted the last.
-	Carry(context.Context) (*connect.BidiStreamForClientSimple[v1.Orders, v1.Steps], error)
+	Carry(context.Context) (ProgramServiceCarryClientStream, error)
 	// CheckProfile refuses an SNMP profile that cannot be used.
 	CheckProfile(context.Context, *v1.Profile) (*v1.Profile, error)
 	BuiltInProfiles(context.Context, *v1.BuiltInProfilesRequest) (*v1.BuiltInProfilesResponse, error)
 }
 
 // NewProgramServiceClient constructs a client for the warren.agentless.v1.ProgramService service.
-// By default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped
-// responses, and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewProgramServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) ProgramServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	programServiceMethods := v1.File_warren_agentless_v1_program_proto.Services().ByName("ProgramService").Methods()
-	return &programServiceClient{
-		apply: connect.NewClient[v1.Work, v1.ApplyResponse](
-			httpClient,
-			baseURL+ProgramServiceApplyProcedure,
-			connect.WithSchema(programServiceMethods.ByName("Apply")),
-			connect.WithClientOptions(opts...),
-		),
-		reports: connect.NewClient[v1.ReportsRequest, v1.Report](
-			httpClient,
-			baseURL+ProgramServiceReportsProcedure,
-			connect.WithSchema(programServiceMethods.ByName("Reports")),
-			connect.WithClientOptions(opts...),
-		),
-		test: connect.NewClient[v1.TestRequest, v1.Poll](
-			httpClient,
-			baseURL+ProgramServiceTestProcedure,
-			connect.WithSchema(programServiceMethods.ByName("Test")),
-			connect.WithClientOptions(opts...),
-		),
-		act: connect.NewClient[v1.ActRequest, v1.ActResponse](
-			httpClient,
-			baseURL+ProgramServiceActProcedure,
-			connect.WithSchema(programServiceMethods.ByName("Act")),
-			connect.WithClientOptions(opts...),
-		),
-		carry: connect.NewClient[v1.Orders, v1.Steps](
-			httpClient,
-			baseURL+ProgramServiceCarryProcedure,
-			connect.WithSchema(programServiceMethods.ByName("Carry")),
-			connect.WithClientOptions(opts...),
-		),
-		checkProfile: connect.NewClient[v1.Profile, v1.Profile](
-			httpClient,
-			baseURL+ProgramServiceCheckProfileProcedure,
-			connect.WithSchema(programServiceMethods.ByName("CheckProfile")),
-			connect.WithClientOptions(opts...),
-		),
-		builtInProfiles: connect.NewClient[v1.BuiltInProfilesRequest, v1.BuiltInProfilesResponse](
-			httpClient,
-			baseURL+ProgramServiceBuiltInProfilesProcedure,
-			connect.WithSchema(programServiceMethods.ByName("BuiltInProfiles")),
-			connect.WithClientOptions(opts...),
-		),
+// Multiple service clients may share a single connect.Client.
+func NewProgramServiceClient(client *connect.Client) ProgramServiceClient {
+	return &programServiceClient{client: client}
+}
+
+// ProgramServiceReportsClientStream is the client stream for the ProgramService's Reports RPC.
+type ProgramServiceReportsClientStream struct {
+	stream connect.ClientStream
+}
+
+// Receive returns the next response message from the server.
+func (s ProgramServiceReportsClientStream) Receive() (*v1.Report, error) {
+	var res v1.Report
+	if err := s.stream.Receive(&res); err != nil {
+		return nil, err
 	}
+	return &res, nil
 }
 
-// programServiceClient implements ProgramServiceClient.
-type programServiceClient struct {
-	apply           *connect.Client[v1.Work, v1.ApplyResponse]
-	reports         *connect.Client[v1.ReportsRequest, v1.Report]
-	test            *connect.Client[v1.TestRequest, v1.Poll]
-	act             *connect.Client[v1.ActRequest, v1.ActResponse]
-	carry           *connect.Client[v1.Orders, v1.Steps]
-	checkProfile    *connect.Client[v1.Profile, v1.Profile]
-	builtInProfiles *connect.Client[v1.BuiltInProfilesRequest, v1.BuiltInProfilesResponse]
+// Close releases the stream's resources. It is idempotent and is typically deferred to clean up a
+// stream abandoned before io.EOF.
+func (s ProgramServiceReportsClientStream) Close() error {
+	return s.stream.Close()
 }
 
-// Apply calls warren.agentless.v1.ProgramService.Apply.
-func (c *programServiceClient) Apply(ctx context.Context, req *v1.Work) (*v1.ApplyResponse, error) {
-	response, err := c.apply.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
+// ProgramServiceCarryClientStream is the client stream for the ProgramService's Carry RPC.
+type ProgramServiceCarryClientStream struct {
+	stream connect.ClientStream
+}
+
+// SendHeaders opens the stream and flushes the request headers without a message. The first Send or
+// Receive does this implicitly.
+func (s ProgramServiceCarryClientStream) SendHeaders() error {
+	return s.stream.SendHeaders()
+}
+
+// Send sends a request message to the server.
+func (s ProgramServiceCarryClientStream) Send(req *v1.Orders) error {
+	return s.stream.Send(req)
+}
+
+// CloseSend closes the request side of the stream.
+func (s ProgramServiceCarryClientStream) CloseSend() error {
+	return s.stream.CloseSend()
+}
+
+// Receive returns the next response message from the server.
+func (s ProgramServiceCarryClientStream) Receive() (*v1.Steps, error) {
+	var res v1.Steps
+	if err := s.stream.Receive(&res); err != nil {
+		return nil, err
 	}
-	return nil, err
+	return &res, nil
 }
 
-// Reports calls warren.agentless.v1.ProgramService.Reports.
-func (c *programServiceClient) Reports(ctx context.Context, req *v1.ReportsRequest) (*connect.ServerStreamForClient[v1.Report], error) {
-	return c.reports.CallServerStream(ctx, connect.NewRequest(req))
-}
-
-// Test calls warren.agentless.v1.ProgramService.Test.
-func (c *programServiceClient) Test(ctx context.Context, req *v1.TestRequest) (*v1.Poll, error) {
-	response, err := c.test.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Act calls warren.agentless.v1.ProgramService.Act.
-func (c *programServiceClient) Act(ctx context.Context, req *v1.ActRequest) (*v1.ActResponse, error) {
-	response, err := c.act.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Carry calls warren.agentless.v1.ProgramService.Carry.
-func (c *programServiceClient) Carry(ctx context.Context) (*connect.BidiStreamForClientSimple[v1.Orders, v1.Steps], error) {
-	return c.carry.CallBidiStreamSimple(ctx)
-}
-
-// CheckProfile calls warren.agentless.v1.ProgramService.CheckProfile.
-func (c *programServiceClient) CheckProfile(ctx context.Context, req *v1.Profile) (*v1.Profile, error) {
-	response, err := c.checkProfile.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// BuiltInProfiles calls warren.agentless.v1.ProgramService.BuiltInProfiles.
-func (c *programServiceClient) BuiltInProfiles(ctx context.Context, req *v1.BuiltInProfilesRequest) (*v1.BuiltInProfilesResponse, error) {
-	response, err := c.builtInProfiles.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// Close releases the stream's resources. It is idempotent and is typically deferred to clean up a
+// stream abandoned before io.EOF.
+func (s ProgramServiceCarryClientStream) Close() error {
+	return s.stream.Close()
 }
 
 // ProgramServiceHandler is an implementation of the warren.agentless.v1.ProgramService service.
@@ -199,117 +182,234 @@ type ProgramServiceHandler interface {
 	// has changed, is polled at once.
 	Apply(context.Context, *v1.Work) (*v1.ApplyResponse, error)
 	// Reports streams what is found, to one caller at a time. Its first message is empty.
-	Reports(context.Context, *v1.ReportsRequest, *connect.ServerStream[v1.Report]) error
+	Reports(context.Context, *v1.ReportsRequest, ProgramServiceReportsServerStream) error
 	// Test polls once, and reports nothing.
 	Test(context.Context, *v1.TestRequest) (*v1.Poll, error)
 	// Act carries out an action on a source that is one device.
 	Act(context.Context, *v1.ActRequest) (*v1.ActResponse, error)
 	// Carry carries out orders for devices whose source has many. They end with the stream.
 	// The program sends its next Steps only when the node has noted the last.
-	Carry(context.Context, *connect.BidiStream[v1.Orders, v1.Steps]) error
+	Carry(context.Context, ProgramServiceCarryServerStream) error
 	// CheckProfile refuses an SNMP profile that cannot be used.
 	CheckProfile(context.Context, *v1.Profile) (*v1.Profile, error)
 	BuiltInProfiles(context.Context, *v1.BuiltInProfilesRequest) (*v1.BuiltInProfilesResponse, error)
 }
 
-// NewProgramServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewProgramServiceHandler(svc ProgramServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	programServiceMethods := v1.File_warren_agentless_v1_program_proto.Services().ByName("ProgramService").Methods()
-	programServiceApplyHandler := connect.NewUnaryHandlerSimple(
-		ProgramServiceApplyProcedure,
-		svc.Apply,
-		connect.WithSchema(programServiceMethods.ByName("Apply")),
-		connect.WithHandlerOptions(opts...),
+// RegisterProgramServiceHandler registers svc as the warren.agentless.v1.ProgramService
+// implementation on server.
+func RegisterProgramServiceHandler(server *connect.Server, svc ProgramServiceHandler) {
+	adapter := programServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: programServiceApplySpec(), Handler: adapter.apply},
+		connect.Method{Spec: programServiceReportsSpec(), Handler: adapter.reports},
+		connect.Method{Spec: programServiceTestSpec(), Handler: adapter.test},
+		connect.Method{Spec: programServiceActSpec(), Handler: adapter.act},
+		connect.Method{Spec: programServiceCarrySpec(), Handler: adapter.carry},
+		connect.Method{Spec: programServiceCheckProfileSpec(), Handler: adapter.checkProfile},
+		connect.Method{Spec: programServiceBuiltInProfilesSpec(), Handler: adapter.builtInProfiles},
 	)
-	programServiceReportsHandler := connect.NewServerStreamHandlerSimple(
-		ProgramServiceReportsProcedure,
-		svc.Reports,
-		connect.WithSchema(programServiceMethods.ByName("Reports")),
-		connect.WithHandlerOptions(opts...),
-	)
-	programServiceTestHandler := connect.NewUnaryHandlerSimple(
-		ProgramServiceTestProcedure,
-		svc.Test,
-		connect.WithSchema(programServiceMethods.ByName("Test")),
-		connect.WithHandlerOptions(opts...),
-	)
-	programServiceActHandler := connect.NewUnaryHandlerSimple(
-		ProgramServiceActProcedure,
-		svc.Act,
-		connect.WithSchema(programServiceMethods.ByName("Act")),
-		connect.WithHandlerOptions(opts...),
-	)
-	programServiceCarryHandler := connect.NewBidiStreamHandler(
-		ProgramServiceCarryProcedure,
-		svc.Carry,
-		connect.WithSchema(programServiceMethods.ByName("Carry")),
-		connect.WithHandlerOptions(opts...),
-	)
-	programServiceCheckProfileHandler := connect.NewUnaryHandlerSimple(
-		ProgramServiceCheckProfileProcedure,
-		svc.CheckProfile,
-		connect.WithSchema(programServiceMethods.ByName("CheckProfile")),
-		connect.WithHandlerOptions(opts...),
-	)
-	programServiceBuiltInProfilesHandler := connect.NewUnaryHandlerSimple(
-		ProgramServiceBuiltInProfilesProcedure,
-		svc.BuiltInProfiles,
-		connect.WithSchema(programServiceMethods.ByName("BuiltInProfiles")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.agentless.v1.ProgramService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case ProgramServiceApplyProcedure:
-			programServiceApplyHandler.ServeHTTP(w, r)
-		case ProgramServiceReportsProcedure:
-			programServiceReportsHandler.ServeHTTP(w, r)
-		case ProgramServiceTestProcedure:
-			programServiceTestHandler.ServeHTTP(w, r)
-		case ProgramServiceActProcedure:
-			programServiceActHandler.ServeHTTP(w, r)
-		case ProgramServiceCarryProcedure:
-			programServiceCarryHandler.ServeHTTP(w, r)
-		case ProgramServiceCheckProfileProcedure:
-			programServiceCheckProfileHandler.ServeHTTP(w, r)
-		case ProgramServiceBuiltInProfilesProcedure:
-			programServiceBuiltInProfilesHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
+}
+
+// ProgramServiceReportsServerStream is the server stream for the ProgramService's Reports RPC.
+type ProgramServiceReportsServerStream struct {
+	stream connect.ServerStream
+}
+
+// SendHeaders flushes the response headers without a message. The first Send does this implicitly.
+func (s ProgramServiceReportsServerStream) SendHeaders() error {
+	return s.stream.SendHeaders()
+}
+
+// Send sends a response message to the client.
+func (s ProgramServiceReportsServerStream) Send(res *v1.Report) error {
+	return s.stream.Send(res)
+}
+
+// ProgramServiceCarryServerStream is the server stream for the ProgramService's Carry RPC.
+type ProgramServiceCarryServerStream struct {
+	stream connect.ServerStream
+}
+
+// Receive returns the next request message from the client.
+func (s ProgramServiceCarryServerStream) Receive() (*v1.Orders, error) {
+	var req v1.Orders
+	if err := s.stream.Receive(&req); err != nil {
+		return nil, err
+	}
+	return &req, nil
+}
+
+// SendHeaders flushes the response headers without a message. The first Send does this implicitly.
+func (s ProgramServiceCarryServerStream) SendHeaders() error {
+	return s.stream.SendHeaders()
+}
+
+// Send sends a response message to the client.
+func (s ProgramServiceCarryServerStream) Send(res *v1.Steps) error {
+	return s.stream.Send(res)
 }
 
 // UnimplementedProgramServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedProgramServiceHandler struct{}
 
 func (UnimplementedProgramServiceHandler) Apply(context.Context, *v1.Work) (*v1.ApplyResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.agentless.v1.ProgramService.Apply is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.agentless.v1.ProgramService.Apply is not implemented")
 }
 
-func (UnimplementedProgramServiceHandler) Reports(context.Context, *v1.ReportsRequest, *connect.ServerStream[v1.Report]) error {
-	return connect.NewError(connect.CodeUnimplemented, errors.New("warren.agentless.v1.ProgramService.Reports is not implemented"))
+func (UnimplementedProgramServiceHandler) Reports(context.Context, *v1.ReportsRequest, ProgramServiceReportsServerStream) error {
+	return connect.NewError(connect.CodeUnimplemented, "warren.agentless.v1.ProgramService.Reports is not implemented")
 }
 
 func (UnimplementedProgramServiceHandler) Test(context.Context, *v1.TestRequest) (*v1.Poll, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.agentless.v1.ProgramService.Test is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.agentless.v1.ProgramService.Test is not implemented")
 }
 
 func (UnimplementedProgramServiceHandler) Act(context.Context, *v1.ActRequest) (*v1.ActResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.agentless.v1.ProgramService.Act is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.agentless.v1.ProgramService.Act is not implemented")
 }
 
-func (UnimplementedProgramServiceHandler) Carry(context.Context, *connect.BidiStream[v1.Orders, v1.Steps]) error {
-	return connect.NewError(connect.CodeUnimplemented, errors.New("warren.agentless.v1.ProgramService.Carry is not implemented"))
+func (UnimplementedProgramServiceHandler) Carry(context.Context, ProgramServiceCarryServerStream) error {
+	return connect.NewError(connect.CodeUnimplemented, "warren.agentless.v1.ProgramService.Carry is not implemented")
 }
 
 func (UnimplementedProgramServiceHandler) CheckProfile(context.Context, *v1.Profile) (*v1.Profile, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.agentless.v1.ProgramService.CheckProfile is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.agentless.v1.ProgramService.CheckProfile is not implemented")
 }
 
 func (UnimplementedProgramServiceHandler) BuiltInProfiles(context.Context, *v1.BuiltInProfilesRequest) (*v1.BuiltInProfilesResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.agentless.v1.ProgramService.BuiltInProfiles is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.agentless.v1.ProgramService.BuiltInProfiles is not implemented")
+}
+
+type programServiceClient struct {
+	client *connect.Client
+}
+
+func (c *programServiceClient) Apply(ctx context.Context, req *v1.Work) (*v1.ApplyResponse, error) {
+	var res v1.ApplyResponse
+	if err := c.client.CallUnary(ctx, programServiceApplySpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *programServiceClient) Reports(ctx context.Context, req *v1.ReportsRequest) (ProgramServiceReportsClientStream, error) {
+	stream, err := c.client.CallServerStream(ctx, programServiceReportsSpec(), req)
+	if err != nil {
+		return ProgramServiceReportsClientStream{}, err
+	}
+	return ProgramServiceReportsClientStream{stream: stream}, nil
+}
+
+func (c *programServiceClient) Test(ctx context.Context, req *v1.TestRequest) (*v1.Poll, error) {
+	var res v1.Poll
+	if err := c.client.CallUnary(ctx, programServiceTestSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *programServiceClient) Act(ctx context.Context, req *v1.ActRequest) (*v1.ActResponse, error) {
+	var res v1.ActResponse
+	if err := c.client.CallUnary(ctx, programServiceActSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *programServiceClient) Carry(ctx context.Context) (ProgramServiceCarryClientStream, error) {
+	stream, err := c.client.CallClientStream(ctx, programServiceCarrySpec())
+	if err != nil {
+		return ProgramServiceCarryClientStream{}, err
+	}
+	return ProgramServiceCarryClientStream{stream: stream}, nil
+}
+
+func (c *programServiceClient) CheckProfile(ctx context.Context, req *v1.Profile) (*v1.Profile, error) {
+	var res v1.Profile
+	if err := c.client.CallUnary(ctx, programServiceCheckProfileSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *programServiceClient) BuiltInProfiles(ctx context.Context, req *v1.BuiltInProfilesRequest) (*v1.BuiltInProfilesResponse, error) {
+	var res v1.BuiltInProfilesResponse
+	if err := c.client.CallUnary(ctx, programServiceBuiltInProfilesSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type programServiceHandler struct{ svc ProgramServiceHandler }
+
+func (h programServiceHandler) apply(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.Work
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Apply(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h programServiceHandler) reports(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ReportsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	return h.svc.Reports(ctx, &req, ProgramServiceReportsServerStream{stream: stream})
+}
+
+func (h programServiceHandler) test(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.TestRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Test(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h programServiceHandler) act(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ActRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Act(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h programServiceHandler) carry(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	return h.svc.Carry(ctx, ProgramServiceCarryServerStream{stream: stream})
+}
+
+func (h programServiceHandler) checkProfile(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.Profile
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.CheckProfile(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h programServiceHandler) builtInProfiles(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.BuiltInProfilesRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.BuiltInProfiles(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

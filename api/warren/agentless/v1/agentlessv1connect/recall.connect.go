@@ -6,36 +6,37 @@
 package agentlessv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/agentless/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// RecallServiceName is the fully-qualified name of the RecallService service.
 	RecallServiceName = "warren.agentless.v1.RecallService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// RecallServiceRecallProcedure is the fully-qualified name of the RecallService's Recall RPC.
+	// RecallServiceRecallProcedure is the procedure name of the RecallService's Recall RPC.
 	RecallServiceRecallProcedure = "/warren.agentless.v1.RecallService/Recall"
+)
+
+var (
+	recallServiceRecallSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_agentless_v1_recall_proto.Services().ByName("RecallService").Methods().ByName("Recall"),
+			Procedure:  RecallServiceRecallProcedure,
+		}
+	})
 )
 
 // RecallServiceClient is a client for the warren.agentless.v1.RecallService service.
@@ -44,38 +45,10 @@ type RecallServiceClient interface {
 	Recall(context.Context, *v1.RecallRequest) (*v1.RecallResponse, error)
 }
 
-// NewRecallServiceClient constructs a client for the warren.agentless.v1.RecallService service. By
-// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
-// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewRecallServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) RecallServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	recallServiceMethods := v1.File_warren_agentless_v1_recall_proto.Services().ByName("RecallService").Methods()
-	return &recallServiceClient{
-		recall: connect.NewClient[v1.RecallRequest, v1.RecallResponse](
-			httpClient,
-			baseURL+RecallServiceRecallProcedure,
-			connect.WithSchema(recallServiceMethods.ByName("Recall")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// recallServiceClient implements RecallServiceClient.
-type recallServiceClient struct {
-	recall *connect.Client[v1.RecallRequest, v1.RecallResponse]
-}
-
-// Recall calls warren.agentless.v1.RecallService.Recall.
-func (c *recallServiceClient) Recall(ctx context.Context, req *v1.RecallRequest) (*v1.RecallResponse, error) {
-	response, err := c.recall.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewRecallServiceClient constructs a client for the warren.agentless.v1.RecallService service.
+// Multiple service clients may share a single connect.Client.
+func NewRecallServiceClient(client *connect.Client) RecallServiceClient {
+	return &recallServiceClient{client: client}
 }
 
 // RecallServiceHandler is an implementation of the warren.agentless.v1.RecallService service.
@@ -84,32 +57,44 @@ type RecallServiceHandler interface {
 	Recall(context.Context, *v1.RecallRequest) (*v1.RecallResponse, error)
 }
 
-// NewRecallServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewRecallServiceHandler(svc RecallServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	recallServiceMethods := v1.File_warren_agentless_v1_recall_proto.Services().ByName("RecallService").Methods()
-	recallServiceRecallHandler := connect.NewUnaryHandlerSimple(
-		RecallServiceRecallProcedure,
-		svc.Recall,
-		connect.WithSchema(recallServiceMethods.ByName("Recall")),
-		connect.WithHandlerOptions(opts...),
+// RegisterRecallServiceHandler registers svc as the warren.agentless.v1.RecallService
+// implementation on server.
+func RegisterRecallServiceHandler(server *connect.Server, svc RecallServiceHandler) {
+	adapter := recallServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: recallServiceRecallSpec(), Handler: adapter.recall},
 	)
-	return "/warren.agentless.v1.RecallService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case RecallServiceRecallProcedure:
-			recallServiceRecallHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedRecallServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedRecallServiceHandler struct{}
 
 func (UnimplementedRecallServiceHandler) Recall(context.Context, *v1.RecallRequest) (*v1.RecallResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.agentless.v1.RecallService.Recall is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.agentless.v1.RecallService.Recall is not implemented")
+}
+
+type recallServiceClient struct {
+	client *connect.Client
+}
+
+func (c *recallServiceClient) Recall(ctx context.Context, req *v1.RecallRequest) (*v1.RecallResponse, error) {
+	var res v1.RecallResponse
+	if err := c.client.CallUnary(ctx, recallServiceRecallSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type recallServiceHandler struct{ svc RecallServiceHandler }
+
+func (h recallServiceHandler) recall(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.RecallRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Recall(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

@@ -6,36 +6,37 @@
 package agentlessv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/agentless/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// RelayServiceName is the fully-qualified name of the RelayService service.
 	RelayServiceName = "warren.agentless.v1.RelayService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// RelayServicePollOnceProcedure is the fully-qualified name of the RelayService's PollOnce RPC.
+	// RelayServicePollOnceProcedure is the procedure name of the RelayService's PollOnce RPC.
 	RelayServicePollOnceProcedure = "/warren.agentless.v1.RelayService/PollOnce"
+)
+
+var (
+	relayServicePollOnceSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_agentless_v1_relay_proto.Services().ByName("RelayService").Methods().ByName("PollOnce"),
+			Procedure:  RelayServicePollOnceProcedure,
+		}
+	})
 )
 
 // RelayServiceClient is a client for the warren.agentless.v1.RelayService service.
@@ -43,38 +44,10 @@ type RelayServiceClient interface {
 	PollOnce(context.Context, *v1.PollOnceRequest) (*v1.Poll, error)
 }
 
-// NewRelayServiceClient constructs a client for the warren.agentless.v1.RelayService service. By
-// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
-// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewRelayServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) RelayServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	relayServiceMethods := v1.File_warren_agentless_v1_relay_proto.Services().ByName("RelayService").Methods()
-	return &relayServiceClient{
-		pollOnce: connect.NewClient[v1.PollOnceRequest, v1.Poll](
-			httpClient,
-			baseURL+RelayServicePollOnceProcedure,
-			connect.WithSchema(relayServiceMethods.ByName("PollOnce")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// relayServiceClient implements RelayServiceClient.
-type relayServiceClient struct {
-	pollOnce *connect.Client[v1.PollOnceRequest, v1.Poll]
-}
-
-// PollOnce calls warren.agentless.v1.RelayService.PollOnce.
-func (c *relayServiceClient) PollOnce(ctx context.Context, req *v1.PollOnceRequest) (*v1.Poll, error) {
-	response, err := c.pollOnce.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewRelayServiceClient constructs a client for the warren.agentless.v1.RelayService service.
+// Multiple service clients may share a single connect.Client.
+func NewRelayServiceClient(client *connect.Client) RelayServiceClient {
+	return &relayServiceClient{client: client}
 }
 
 // RelayServiceHandler is an implementation of the warren.agentless.v1.RelayService service.
@@ -82,32 +55,44 @@ type RelayServiceHandler interface {
 	PollOnce(context.Context, *v1.PollOnceRequest) (*v1.Poll, error)
 }
 
-// NewRelayServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewRelayServiceHandler(svc RelayServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	relayServiceMethods := v1.File_warren_agentless_v1_relay_proto.Services().ByName("RelayService").Methods()
-	relayServicePollOnceHandler := connect.NewUnaryHandlerSimple(
-		RelayServicePollOnceProcedure,
-		svc.PollOnce,
-		connect.WithSchema(relayServiceMethods.ByName("PollOnce")),
-		connect.WithHandlerOptions(opts...),
+// RegisterRelayServiceHandler registers svc as the warren.agentless.v1.RelayService implementation
+// on server.
+func RegisterRelayServiceHandler(server *connect.Server, svc RelayServiceHandler) {
+	adapter := relayServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: relayServicePollOnceSpec(), Handler: adapter.pollOnce},
 	)
-	return "/warren.agentless.v1.RelayService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case RelayServicePollOnceProcedure:
-			relayServicePollOnceHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedRelayServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedRelayServiceHandler struct{}
 
 func (UnimplementedRelayServiceHandler) PollOnce(context.Context, *v1.PollOnceRequest) (*v1.Poll, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.agentless.v1.RelayService.PollOnce is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.agentless.v1.RelayService.PollOnce is not implemented")
+}
+
+type relayServiceClient struct {
+	client *connect.Client
+}
+
+func (c *relayServiceClient) PollOnce(ctx context.Context, req *v1.PollOnceRequest) (*v1.Poll, error) {
+	var res v1.Poll
+	if err := c.client.CallUnary(ctx, relayServicePollOnceSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type relayServiceHandler struct{ svc RelayServiceHandler }
+
+func (h relayServiceHandler) pollOnce(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.PollOnceRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.PollOnce(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

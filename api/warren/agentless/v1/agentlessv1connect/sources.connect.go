@@ -6,52 +6,101 @@
 package agentlessv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/agentless/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// SourceServiceName is the fully-qualified name of the SourceService service.
 	SourceServiceName = "warren.agentless.v1.SourceService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// SourceServiceKindsProcedure is the fully-qualified name of the SourceService's Kinds RPC.
+	// SourceServiceKindsProcedure is the procedure name of the SourceService's Kinds RPC.
 	SourceServiceKindsProcedure = "/warren.agentless.v1.SourceService/Kinds"
-	// SourceServiceListProcedure is the fully-qualified name of the SourceService's List RPC.
+	// SourceServiceListProcedure is the procedure name of the SourceService's List RPC.
 	SourceServiceListProcedure = "/warren.agentless.v1.SourceService/List"
-	// SourceServiceSaveProcedure is the fully-qualified name of the SourceService's Save RPC.
+	// SourceServiceSaveProcedure is the procedure name of the SourceService's Save RPC.
 	SourceServiceSaveProcedure = "/warren.agentless.v1.SourceService/Save"
-	// SourceServiceRemoveProcedure is the fully-qualified name of the SourceService's Remove RPC.
+	// SourceServiceRemoveProcedure is the procedure name of the SourceService's Remove RPC.
 	SourceServiceRemoveProcedure = "/warren.agentless.v1.SourceService/Remove"
-	// SourceServiceTryProcedure is the fully-qualified name of the SourceService's Try RPC.
+	// SourceServiceTryProcedure is the procedure name of the SourceService's Try RPC.
 	SourceServiceTryProcedure = "/warren.agentless.v1.SourceService/Try"
-	// SourceServiceProfilesProcedure is the fully-qualified name of the SourceService's Profiles RPC.
+	// SourceServiceProfilesProcedure is the procedure name of the SourceService's Profiles RPC.
 	SourceServiceProfilesProcedure = "/warren.agentless.v1.SourceService/Profiles"
-	// SourceServiceSaveProfileProcedure is the fully-qualified name of the SourceService's SaveProfile
-	// RPC.
+	// SourceServiceSaveProfileProcedure is the procedure name of the SourceService's SaveProfile RPC.
 	SourceServiceSaveProfileProcedure = "/warren.agentless.v1.SourceService/SaveProfile"
-	// SourceServiceRemoveProfileProcedure is the fully-qualified name of the SourceService's
-	// RemoveProfile RPC.
+	// SourceServiceRemoveProfileProcedure is the procedure name of the SourceService's RemoveProfile
+	// RPC.
 	SourceServiceRemoveProfileProcedure = "/warren.agentless.v1.SourceService/RemoveProfile"
+)
+
+var (
+	sourceServiceKindsSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_agentless_v1_sources_proto.Services().ByName("SourceService").Methods().ByName("Kinds"),
+			Procedure:  SourceServiceKindsProcedure,
+		}
+	})
+	sourceServiceListSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_agentless_v1_sources_proto.Services().ByName("SourceService").Methods().ByName("List"),
+			Procedure:  SourceServiceListProcedure,
+		}
+	})
+	sourceServiceSaveSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_agentless_v1_sources_proto.Services().ByName("SourceService").Methods().ByName("Save"),
+			Procedure:  SourceServiceSaveProcedure,
+		}
+	})
+	sourceServiceRemoveSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_agentless_v1_sources_proto.Services().ByName("SourceService").Methods().ByName("Remove"),
+			Procedure:  SourceServiceRemoveProcedure,
+		}
+	})
+	sourceServiceTrySpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_agentless_v1_sources_proto.Services().ByName("SourceService").Methods().ByName("Try"),
+			Procedure:  SourceServiceTryProcedure,
+		}
+	})
+	sourceServiceProfilesSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_agentless_v1_sources_proto.Services().ByName("SourceService").Methods().ByName("Profiles"),
+			Procedure:  SourceServiceProfilesProcedure,
+		}
+	})
+	sourceServiceSaveProfileSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_agentless_v1_sources_proto.Services().ByName("SourceService").Methods().ByName("SaveProfile"),
+			Procedure:  SourceServiceSaveProfileProcedure,
+		}
+	})
+	sourceServiceRemoveProfileSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_agentless_v1_sources_proto.Services().ByName("SourceService").Methods().ByName("RemoveProfile"),
+			Procedure:  SourceServiceRemoveProfileProcedure,
+		}
+	})
 )
 
 // SourceServiceClient is a client for the warren.agentless.v1.SourceService service.
@@ -70,150 +119,10 @@ type SourceServiceClient interface {
 	RemoveProfile(context.Context, *v1.RemoveRequest) (*v1.ListedProfile, error)
 }
 
-// NewSourceServiceClient constructs a client for the warren.agentless.v1.SourceService service. By
-// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
-// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewSourceServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) SourceServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	sourceServiceMethods := v1.File_warren_agentless_v1_sources_proto.Services().ByName("SourceService").Methods()
-	return &sourceServiceClient{
-		kinds: connect.NewClient[v1.KindsRequest, v1.KindsResponse](
-			httpClient,
-			baseURL+SourceServiceKindsProcedure,
-			connect.WithSchema(sourceServiceMethods.ByName("Kinds")),
-			connect.WithClientOptions(opts...),
-		),
-		list: connect.NewClient[v1.ListRequest, v1.ListResponse](
-			httpClient,
-			baseURL+SourceServiceListProcedure,
-			connect.WithSchema(sourceServiceMethods.ByName("List")),
-			connect.WithClientOptions(opts...),
-		),
-		save: connect.NewClient[v1.SaveRequest, v1.SourceStatus](
-			httpClient,
-			baseURL+SourceServiceSaveProcedure,
-			connect.WithSchema(sourceServiceMethods.ByName("Save")),
-			connect.WithClientOptions(opts...),
-		),
-		remove: connect.NewClient[v1.RemoveRequest, v1.SourceStatus](
-			httpClient,
-			baseURL+SourceServiceRemoveProcedure,
-			connect.WithSchema(sourceServiceMethods.ByName("Remove")),
-			connect.WithClientOptions(opts...),
-		),
-		try: connect.NewClient[v1.TryRequest, v1.TryResponse](
-			httpClient,
-			baseURL+SourceServiceTryProcedure,
-			connect.WithSchema(sourceServiceMethods.ByName("Try")),
-			connect.WithClientOptions(opts...),
-		),
-		profiles: connect.NewClient[v1.ProfilesRequest, v1.ProfilesResponse](
-			httpClient,
-			baseURL+SourceServiceProfilesProcedure,
-			connect.WithSchema(sourceServiceMethods.ByName("Profiles")),
-			connect.WithClientOptions(opts...),
-		),
-		saveProfile: connect.NewClient[v1.Profile, v1.ListedProfile](
-			httpClient,
-			baseURL+SourceServiceSaveProfileProcedure,
-			connect.WithSchema(sourceServiceMethods.ByName("SaveProfile")),
-			connect.WithClientOptions(opts...),
-		),
-		removeProfile: connect.NewClient[v1.RemoveRequest, v1.ListedProfile](
-			httpClient,
-			baseURL+SourceServiceRemoveProfileProcedure,
-			connect.WithSchema(sourceServiceMethods.ByName("RemoveProfile")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// sourceServiceClient implements SourceServiceClient.
-type sourceServiceClient struct {
-	kinds         *connect.Client[v1.KindsRequest, v1.KindsResponse]
-	list          *connect.Client[v1.ListRequest, v1.ListResponse]
-	save          *connect.Client[v1.SaveRequest, v1.SourceStatus]
-	remove        *connect.Client[v1.RemoveRequest, v1.SourceStatus]
-	try           *connect.Client[v1.TryRequest, v1.TryResponse]
-	profiles      *connect.Client[v1.ProfilesRequest, v1.ProfilesResponse]
-	saveProfile   *connect.Client[v1.Profile, v1.ListedProfile]
-	removeProfile *connect.Client[v1.RemoveRequest, v1.ListedProfile]
-}
-
-// Kinds calls warren.agentless.v1.SourceService.Kinds.
-func (c *sourceServiceClient) Kinds(ctx context.Context, req *v1.KindsRequest) (*v1.KindsResponse, error) {
-	response, err := c.kinds.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// List calls warren.agentless.v1.SourceService.List.
-func (c *sourceServiceClient) List(ctx context.Context, req *v1.ListRequest) (*v1.ListResponse, error) {
-	response, err := c.list.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Save calls warren.agentless.v1.SourceService.Save.
-func (c *sourceServiceClient) Save(ctx context.Context, req *v1.SaveRequest) (*v1.SourceStatus, error) {
-	response, err := c.save.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Remove calls warren.agentless.v1.SourceService.Remove.
-func (c *sourceServiceClient) Remove(ctx context.Context, req *v1.RemoveRequest) (*v1.SourceStatus, error) {
-	response, err := c.remove.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Try calls warren.agentless.v1.SourceService.Try.
-func (c *sourceServiceClient) Try(ctx context.Context, req *v1.TryRequest) (*v1.TryResponse, error) {
-	response, err := c.try.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Profiles calls warren.agentless.v1.SourceService.Profiles.
-func (c *sourceServiceClient) Profiles(ctx context.Context, req *v1.ProfilesRequest) (*v1.ProfilesResponse, error) {
-	response, err := c.profiles.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// SaveProfile calls warren.agentless.v1.SourceService.SaveProfile.
-func (c *sourceServiceClient) SaveProfile(ctx context.Context, req *v1.Profile) (*v1.ListedProfile, error) {
-	response, err := c.saveProfile.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// RemoveProfile calls warren.agentless.v1.SourceService.RemoveProfile.
-func (c *sourceServiceClient) RemoveProfile(ctx context.Context, req *v1.RemoveRequest) (*v1.ListedProfile, error) {
-	response, err := c.removeProfile.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewSourceServiceClient constructs a client for the warren.agentless.v1.SourceService service.
+// Multiple service clients may share a single connect.Client.
+func NewSourceServiceClient(client *connect.Client) SourceServiceClient {
+	return &sourceServiceClient{client: client}
 }
 
 // SourceServiceHandler is an implementation of the warren.agentless.v1.SourceService service.
@@ -232,116 +141,219 @@ type SourceServiceHandler interface {
 	RemoveProfile(context.Context, *v1.RemoveRequest) (*v1.ListedProfile, error)
 }
 
-// NewSourceServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewSourceServiceHandler(svc SourceServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	sourceServiceMethods := v1.File_warren_agentless_v1_sources_proto.Services().ByName("SourceService").Methods()
-	sourceServiceKindsHandler := connect.NewUnaryHandlerSimple(
-		SourceServiceKindsProcedure,
-		svc.Kinds,
-		connect.WithSchema(sourceServiceMethods.ByName("Kinds")),
-		connect.WithHandlerOptions(opts...),
+// RegisterSourceServiceHandler registers svc as the warren.agentless.v1.SourceService
+// implementation on server.
+func RegisterSourceServiceHandler(server *connect.Server, svc SourceServiceHandler) {
+	adapter := sourceServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: sourceServiceKindsSpec(), Handler: adapter.kinds},
+		connect.Method{Spec: sourceServiceListSpec(), Handler: adapter.list},
+		connect.Method{Spec: sourceServiceSaveSpec(), Handler: adapter.save},
+		connect.Method{Spec: sourceServiceRemoveSpec(), Handler: adapter.remove},
+		connect.Method{Spec: sourceServiceTrySpec(), Handler: adapter.try},
+		connect.Method{Spec: sourceServiceProfilesSpec(), Handler: adapter.profiles},
+		connect.Method{Spec: sourceServiceSaveProfileSpec(), Handler: adapter.saveProfile},
+		connect.Method{Spec: sourceServiceRemoveProfileSpec(), Handler: adapter.removeProfile},
 	)
-	sourceServiceListHandler := connect.NewUnaryHandlerSimple(
-		SourceServiceListProcedure,
-		svc.List,
-		connect.WithSchema(sourceServiceMethods.ByName("List")),
-		connect.WithHandlerOptions(opts...),
-	)
-	sourceServiceSaveHandler := connect.NewUnaryHandlerSimple(
-		SourceServiceSaveProcedure,
-		svc.Save,
-		connect.WithSchema(sourceServiceMethods.ByName("Save")),
-		connect.WithHandlerOptions(opts...),
-	)
-	sourceServiceRemoveHandler := connect.NewUnaryHandlerSimple(
-		SourceServiceRemoveProcedure,
-		svc.Remove,
-		connect.WithSchema(sourceServiceMethods.ByName("Remove")),
-		connect.WithHandlerOptions(opts...),
-	)
-	sourceServiceTryHandler := connect.NewUnaryHandlerSimple(
-		SourceServiceTryProcedure,
-		svc.Try,
-		connect.WithSchema(sourceServiceMethods.ByName("Try")),
-		connect.WithHandlerOptions(opts...),
-	)
-	sourceServiceProfilesHandler := connect.NewUnaryHandlerSimple(
-		SourceServiceProfilesProcedure,
-		svc.Profiles,
-		connect.WithSchema(sourceServiceMethods.ByName("Profiles")),
-		connect.WithHandlerOptions(opts...),
-	)
-	sourceServiceSaveProfileHandler := connect.NewUnaryHandlerSimple(
-		SourceServiceSaveProfileProcedure,
-		svc.SaveProfile,
-		connect.WithSchema(sourceServiceMethods.ByName("SaveProfile")),
-		connect.WithHandlerOptions(opts...),
-	)
-	sourceServiceRemoveProfileHandler := connect.NewUnaryHandlerSimple(
-		SourceServiceRemoveProfileProcedure,
-		svc.RemoveProfile,
-		connect.WithSchema(sourceServiceMethods.ByName("RemoveProfile")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.agentless.v1.SourceService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case SourceServiceKindsProcedure:
-			sourceServiceKindsHandler.ServeHTTP(w, r)
-		case SourceServiceListProcedure:
-			sourceServiceListHandler.ServeHTTP(w, r)
-		case SourceServiceSaveProcedure:
-			sourceServiceSaveHandler.ServeHTTP(w, r)
-		case SourceServiceRemoveProcedure:
-			sourceServiceRemoveHandler.ServeHTTP(w, r)
-		case SourceServiceTryProcedure:
-			sourceServiceTryHandler.ServeHTTP(w, r)
-		case SourceServiceProfilesProcedure:
-			sourceServiceProfilesHandler.ServeHTTP(w, r)
-		case SourceServiceSaveProfileProcedure:
-			sourceServiceSaveProfileHandler.ServeHTTP(w, r)
-		case SourceServiceRemoveProfileProcedure:
-			sourceServiceRemoveProfileHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedSourceServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedSourceServiceHandler struct{}
 
 func (UnimplementedSourceServiceHandler) Kinds(context.Context, *v1.KindsRequest) (*v1.KindsResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.agentless.v1.SourceService.Kinds is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.agentless.v1.SourceService.Kinds is not implemented")
 }
 
 func (UnimplementedSourceServiceHandler) List(context.Context, *v1.ListRequest) (*v1.ListResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.agentless.v1.SourceService.List is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.agentless.v1.SourceService.List is not implemented")
 }
 
 func (UnimplementedSourceServiceHandler) Save(context.Context, *v1.SaveRequest) (*v1.SourceStatus, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.agentless.v1.SourceService.Save is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.agentless.v1.SourceService.Save is not implemented")
 }
 
 func (UnimplementedSourceServiceHandler) Remove(context.Context, *v1.RemoveRequest) (*v1.SourceStatus, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.agentless.v1.SourceService.Remove is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.agentless.v1.SourceService.Remove is not implemented")
 }
 
 func (UnimplementedSourceServiceHandler) Try(context.Context, *v1.TryRequest) (*v1.TryResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.agentless.v1.SourceService.Try is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.agentless.v1.SourceService.Try is not implemented")
 }
 
 func (UnimplementedSourceServiceHandler) Profiles(context.Context, *v1.ProfilesRequest) (*v1.ProfilesResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.agentless.v1.SourceService.Profiles is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.agentless.v1.SourceService.Profiles is not implemented")
 }
 
 func (UnimplementedSourceServiceHandler) SaveProfile(context.Context, *v1.Profile) (*v1.ListedProfile, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.agentless.v1.SourceService.SaveProfile is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.agentless.v1.SourceService.SaveProfile is not implemented")
 }
 
 func (UnimplementedSourceServiceHandler) RemoveProfile(context.Context, *v1.RemoveRequest) (*v1.ListedProfile, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.agentless.v1.SourceService.RemoveProfile is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.agentless.v1.SourceService.RemoveProfile is not implemented")
+}
+
+type sourceServiceClient struct {
+	client *connect.Client
+}
+
+func (c *sourceServiceClient) Kinds(ctx context.Context, req *v1.KindsRequest) (*v1.KindsResponse, error) {
+	var res v1.KindsResponse
+	if err := c.client.CallUnary(ctx, sourceServiceKindsSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *sourceServiceClient) List(ctx context.Context, req *v1.ListRequest) (*v1.ListResponse, error) {
+	var res v1.ListResponse
+	if err := c.client.CallUnary(ctx, sourceServiceListSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *sourceServiceClient) Save(ctx context.Context, req *v1.SaveRequest) (*v1.SourceStatus, error) {
+	var res v1.SourceStatus
+	if err := c.client.CallUnary(ctx, sourceServiceSaveSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *sourceServiceClient) Remove(ctx context.Context, req *v1.RemoveRequest) (*v1.SourceStatus, error) {
+	var res v1.SourceStatus
+	if err := c.client.CallUnary(ctx, sourceServiceRemoveSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *sourceServiceClient) Try(ctx context.Context, req *v1.TryRequest) (*v1.TryResponse, error) {
+	var res v1.TryResponse
+	if err := c.client.CallUnary(ctx, sourceServiceTrySpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *sourceServiceClient) Profiles(ctx context.Context, req *v1.ProfilesRequest) (*v1.ProfilesResponse, error) {
+	var res v1.ProfilesResponse
+	if err := c.client.CallUnary(ctx, sourceServiceProfilesSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *sourceServiceClient) SaveProfile(ctx context.Context, req *v1.Profile) (*v1.ListedProfile, error) {
+	var res v1.ListedProfile
+	if err := c.client.CallUnary(ctx, sourceServiceSaveProfileSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *sourceServiceClient) RemoveProfile(ctx context.Context, req *v1.RemoveRequest) (*v1.ListedProfile, error) {
+	var res v1.ListedProfile
+	if err := c.client.CallUnary(ctx, sourceServiceRemoveProfileSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type sourceServiceHandler struct{ svc SourceServiceHandler }
+
+func (h sourceServiceHandler) kinds(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.KindsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Kinds(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h sourceServiceHandler) list(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ListRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.List(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h sourceServiceHandler) save(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.SaveRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Save(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h sourceServiceHandler) remove(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.RemoveRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Remove(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h sourceServiceHandler) try(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.TryRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Try(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h sourceServiceHandler) profiles(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ProfilesRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Profiles(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h sourceServiceHandler) saveProfile(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.Profile
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.SaveProfile(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h sourceServiceHandler) removeProfile(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.RemoveRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.RemoveProfile(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

@@ -6,36 +6,37 @@
 package agentlessv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/agentless/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// StatusServiceName is the fully-qualified name of the StatusService service.
 	StatusServiceName = "warren.agentless.v1.StatusService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// StatusServiceStatusesProcedure is the fully-qualified name of the StatusService's Statuses RPC.
+	// StatusServiceStatusesProcedure is the procedure name of the StatusService's Statuses RPC.
 	StatusServiceStatusesProcedure = "/warren.agentless.v1.StatusService/Statuses"
+)
+
+var (
+	statusServiceStatusesSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_agentless_v1_status_proto.Services().ByName("StatusService").Methods().ByName("Statuses"),
+			Procedure:  StatusServiceStatusesProcedure,
+		}
+	})
 )
 
 // StatusServiceClient is a client for the warren.agentless.v1.StatusService service.
@@ -43,38 +44,10 @@ type StatusServiceClient interface {
 	Statuses(context.Context, *v1.StatusesRequest) (*v1.StatusesResponse, error)
 }
 
-// NewStatusServiceClient constructs a client for the warren.agentless.v1.StatusService service. By
-// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
-// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewStatusServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) StatusServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	statusServiceMethods := v1.File_warren_agentless_v1_status_proto.Services().ByName("StatusService").Methods()
-	return &statusServiceClient{
-		statuses: connect.NewClient[v1.StatusesRequest, v1.StatusesResponse](
-			httpClient,
-			baseURL+StatusServiceStatusesProcedure,
-			connect.WithSchema(statusServiceMethods.ByName("Statuses")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// statusServiceClient implements StatusServiceClient.
-type statusServiceClient struct {
-	statuses *connect.Client[v1.StatusesRequest, v1.StatusesResponse]
-}
-
-// Statuses calls warren.agentless.v1.StatusService.Statuses.
-func (c *statusServiceClient) Statuses(ctx context.Context, req *v1.StatusesRequest) (*v1.StatusesResponse, error) {
-	response, err := c.statuses.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewStatusServiceClient constructs a client for the warren.agentless.v1.StatusService service.
+// Multiple service clients may share a single connect.Client.
+func NewStatusServiceClient(client *connect.Client) StatusServiceClient {
+	return &statusServiceClient{client: client}
 }
 
 // StatusServiceHandler is an implementation of the warren.agentless.v1.StatusService service.
@@ -82,32 +55,44 @@ type StatusServiceHandler interface {
 	Statuses(context.Context, *v1.StatusesRequest) (*v1.StatusesResponse, error)
 }
 
-// NewStatusServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewStatusServiceHandler(svc StatusServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	statusServiceMethods := v1.File_warren_agentless_v1_status_proto.Services().ByName("StatusService").Methods()
-	statusServiceStatusesHandler := connect.NewUnaryHandlerSimple(
-		StatusServiceStatusesProcedure,
-		svc.Statuses,
-		connect.WithSchema(statusServiceMethods.ByName("Statuses")),
-		connect.WithHandlerOptions(opts...),
+// RegisterStatusServiceHandler registers svc as the warren.agentless.v1.StatusService
+// implementation on server.
+func RegisterStatusServiceHandler(server *connect.Server, svc StatusServiceHandler) {
+	adapter := statusServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: statusServiceStatusesSpec(), Handler: adapter.statuses},
 	)
-	return "/warren.agentless.v1.StatusService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case StatusServiceStatusesProcedure:
-			statusServiceStatusesHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedStatusServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedStatusServiceHandler struct{}
 
 func (UnimplementedStatusServiceHandler) Statuses(context.Context, *v1.StatusesRequest) (*v1.StatusesResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.agentless.v1.StatusService.Statuses is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.agentless.v1.StatusService.Statuses is not implemented")
+}
+
+type statusServiceClient struct {
+	client *connect.Client
+}
+
+func (c *statusServiceClient) Statuses(ctx context.Context, req *v1.StatusesRequest) (*v1.StatusesResponse, error) {
+	var res v1.StatusesResponse
+	if err := c.client.CallUnary(ctx, statusServiceStatusesSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type statusServiceHandler struct{ svc StatusServiceHandler }
+
+func (h statusServiceHandler) statuses(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.StatusesRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Statuses(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

@@ -6,36 +6,37 @@
 package agentlessv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/agentless/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// SweepServiceName is the fully-qualified name of the SweepService service.
 	SweepServiceName = "warren.agentless.v1.SweepService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// SweepServiceKeptProcedure is the fully-qualified name of the SweepService's Kept RPC.
+	// SweepServiceKeptProcedure is the procedure name of the SweepService's Kept RPC.
 	SweepServiceKeptProcedure = "/warren.agentless.v1.SweepService/Kept"
+)
+
+var (
+	sweepServiceKeptSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_agentless_v1_sweep_proto.Services().ByName("SweepService").Methods().ByName("Kept"),
+			Procedure:  SweepServiceKeptProcedure,
+		}
+	})
 )
 
 // SweepServiceClient is a client for the warren.agentless.v1.SweepService service.
@@ -43,38 +44,10 @@ type SweepServiceClient interface {
 	Kept(context.Context, *v1.KeptRequest) (*v1.KeptSweep, error)
 }
 
-// NewSweepServiceClient constructs a client for the warren.agentless.v1.SweepService service. By
-// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
-// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewSweepServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) SweepServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	sweepServiceMethods := v1.File_warren_agentless_v1_sweep_proto.Services().ByName("SweepService").Methods()
-	return &sweepServiceClient{
-		kept: connect.NewClient[v1.KeptRequest, v1.KeptSweep](
-			httpClient,
-			baseURL+SweepServiceKeptProcedure,
-			connect.WithSchema(sweepServiceMethods.ByName("Kept")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// sweepServiceClient implements SweepServiceClient.
-type sweepServiceClient struct {
-	kept *connect.Client[v1.KeptRequest, v1.KeptSweep]
-}
-
-// Kept calls warren.agentless.v1.SweepService.Kept.
-func (c *sweepServiceClient) Kept(ctx context.Context, req *v1.KeptRequest) (*v1.KeptSweep, error) {
-	response, err := c.kept.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewSweepServiceClient constructs a client for the warren.agentless.v1.SweepService service.
+// Multiple service clients may share a single connect.Client.
+func NewSweepServiceClient(client *connect.Client) SweepServiceClient {
+	return &sweepServiceClient{client: client}
 }
 
 // SweepServiceHandler is an implementation of the warren.agentless.v1.SweepService service.
@@ -82,32 +55,44 @@ type SweepServiceHandler interface {
 	Kept(context.Context, *v1.KeptRequest) (*v1.KeptSweep, error)
 }
 
-// NewSweepServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewSweepServiceHandler(svc SweepServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	sweepServiceMethods := v1.File_warren_agentless_v1_sweep_proto.Services().ByName("SweepService").Methods()
-	sweepServiceKeptHandler := connect.NewUnaryHandlerSimple(
-		SweepServiceKeptProcedure,
-		svc.Kept,
-		connect.WithSchema(sweepServiceMethods.ByName("Kept")),
-		connect.WithHandlerOptions(opts...),
+// RegisterSweepServiceHandler registers svc as the warren.agentless.v1.SweepService implementation
+// on server.
+func RegisterSweepServiceHandler(server *connect.Server, svc SweepServiceHandler) {
+	adapter := sweepServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: sweepServiceKeptSpec(), Handler: adapter.kept},
 	)
-	return "/warren.agentless.v1.SweepService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case SweepServiceKeptProcedure:
-			sweepServiceKeptHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedSweepServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedSweepServiceHandler struct{}
 
 func (UnimplementedSweepServiceHandler) Kept(context.Context, *v1.KeptRequest) (*v1.KeptSweep, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.agentless.v1.SweepService.Kept is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.agentless.v1.SweepService.Kept is not implemented")
+}
+
+type sweepServiceClient struct {
+	client *connect.Client
+}
+
+func (c *sweepServiceClient) Kept(ctx context.Context, req *v1.KeptRequest) (*v1.KeptSweep, error) {
+	var res v1.KeptSweep
+	if err := c.client.CallUnary(ctx, sweepServiceKeptSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type sweepServiceHandler struct{ svc SweepServiceHandler }
+
+func (h sweepServiceHandler) kept(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.KeptRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Kept(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

@@ -5,36 +5,37 @@
 package continuityv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/continuity/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// ContinuityServiceName is the fully-qualified name of the ContinuityService service.
 	ContinuityServiceName = "warren.continuity.v1.ContinuityService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// ContinuityServiceGetProcedure is the fully-qualified name of the ContinuityService's Get RPC.
+	// ContinuityServiceGetProcedure is the procedure name of the ContinuityService's Get RPC.
 	ContinuityServiceGetProcedure = "/warren.continuity.v1.ContinuityService/Get"
+)
+
+var (
+	continuityServiceGetSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_continuity_v1_continuity_proto.Services().ByName("ContinuityService").Methods().ByName("Get"),
+			Procedure:  ContinuityServiceGetProcedure,
+		}
+	})
 )
 
 // ContinuityServiceClient is a client for the warren.continuity.v1.ContinuityService service.
@@ -43,37 +44,9 @@ type ContinuityServiceClient interface {
 }
 
 // NewContinuityServiceClient constructs a client for the warren.continuity.v1.ContinuityService
-// service. By default, it uses the Connect protocol with the binary Protobuf Codec, asks for
-// gzipped responses, and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply
-// the connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewContinuityServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) ContinuityServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	continuityServiceMethods := v1.File_warren_continuity_v1_continuity_proto.Services().ByName("ContinuityService").Methods()
-	return &continuityServiceClient{
-		get: connect.NewClient[v1.ContinuityRequest, v1.ContinuityPlan](
-			httpClient,
-			baseURL+ContinuityServiceGetProcedure,
-			connect.WithSchema(continuityServiceMethods.ByName("Get")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// continuityServiceClient implements ContinuityServiceClient.
-type continuityServiceClient struct {
-	get *connect.Client[v1.ContinuityRequest, v1.ContinuityPlan]
-}
-
-// Get calls warren.continuity.v1.ContinuityService.Get.
-func (c *continuityServiceClient) Get(ctx context.Context, req *v1.ContinuityRequest) (*v1.ContinuityPlan, error) {
-	response, err := c.get.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// service. Multiple service clients may share a single connect.Client.
+func NewContinuityServiceClient(client *connect.Client) ContinuityServiceClient {
+	return &continuityServiceClient{client: client}
 }
 
 // ContinuityServiceHandler is an implementation of the warren.continuity.v1.ContinuityService
@@ -82,32 +55,44 @@ type ContinuityServiceHandler interface {
 	Get(context.Context, *v1.ContinuityRequest) (*v1.ContinuityPlan, error)
 }
 
-// NewContinuityServiceHandler builds an HTTP handler from the service implementation. It returns
-// the path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewContinuityServiceHandler(svc ContinuityServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	continuityServiceMethods := v1.File_warren_continuity_v1_continuity_proto.Services().ByName("ContinuityService").Methods()
-	continuityServiceGetHandler := connect.NewUnaryHandlerSimple(
-		ContinuityServiceGetProcedure,
-		svc.Get,
-		connect.WithSchema(continuityServiceMethods.ByName("Get")),
-		connect.WithHandlerOptions(opts...),
+// RegisterContinuityServiceHandler registers svc as the warren.continuity.v1.ContinuityService
+// implementation on server.
+func RegisterContinuityServiceHandler(server *connect.Server, svc ContinuityServiceHandler) {
+	adapter := continuityServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: continuityServiceGetSpec(), Handler: adapter.get},
 	)
-	return "/warren.continuity.v1.ContinuityService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case ContinuityServiceGetProcedure:
-			continuityServiceGetHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedContinuityServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedContinuityServiceHandler struct{}
 
 func (UnimplementedContinuityServiceHandler) Get(context.Context, *v1.ContinuityRequest) (*v1.ContinuityPlan, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.continuity.v1.ContinuityService.Get is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.continuity.v1.ContinuityService.Get is not implemented")
+}
+
+type continuityServiceClient struct {
+	client *connect.Client
+}
+
+func (c *continuityServiceClient) Get(ctx context.Context, req *v1.ContinuityRequest) (*v1.ContinuityPlan, error) {
+	var res v1.ContinuityPlan
+	if err := c.client.CallUnary(ctx, continuityServiceGetSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type continuityServiceHandler struct{ svc ContinuityServiceHandler }
+
+func (h continuityServiceHandler) get(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ContinuityRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Get(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

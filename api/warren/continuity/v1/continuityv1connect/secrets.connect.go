@@ -5,44 +5,73 @@
 package continuityv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/continuity/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// SecretServiceName is the fully-qualified name of the SecretService service.
 	SecretServiceName = "warren.continuity.v1.SecretService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// SecretServiceListProcedure is the fully-qualified name of the SecretService's List RPC.
+	// SecretServiceListProcedure is the procedure name of the SecretService's List RPC.
 	SecretServiceListProcedure = "/warren.continuity.v1.SecretService/List"
-	// SecretServiceSaveProcedure is the fully-qualified name of the SecretService's Save RPC.
+	// SecretServiceSaveProcedure is the procedure name of the SecretService's Save RPC.
 	SecretServiceSaveProcedure = "/warren.continuity.v1.SecretService/Save"
-	// SecretServiceRemoveProcedure is the fully-qualified name of the SecretService's Remove RPC.
+	// SecretServiceRemoveProcedure is the procedure name of the SecretService's Remove RPC.
 	SecretServiceRemoveProcedure = "/warren.continuity.v1.SecretService/Remove"
-	// SecretServiceOpenProcedure is the fully-qualified name of the SecretService's Open RPC.
+	// SecretServiceOpenProcedure is the procedure name of the SecretService's Open RPC.
 	SecretServiceOpenProcedure = "/warren.continuity.v1.SecretService/Open"
-	// SecretServiceShareProcedure is the fully-qualified name of the SecretService's Share RPC.
+	// SecretServiceShareProcedure is the procedure name of the SecretService's Share RPC.
 	SecretServiceShareProcedure = "/warren.continuity.v1.SecretService/Share"
+)
+
+var (
+	secretServiceListSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_continuity_v1_secrets_proto.Services().ByName("SecretService").Methods().ByName("List"),
+			Procedure:  SecretServiceListProcedure,
+		}
+	})
+	secretServiceSaveSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_continuity_v1_secrets_proto.Services().ByName("SecretService").Methods().ByName("Save"),
+			Procedure:  SecretServiceSaveProcedure,
+		}
+	})
+	secretServiceRemoveSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_continuity_v1_secrets_proto.Services().ByName("SecretService").Methods().ByName("Remove"),
+			Procedure:  SecretServiceRemoveProcedure,
+		}
+	})
+	secretServiceOpenSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_continuity_v1_secrets_proto.Services().ByName("SecretService").Methods().ByName("Open"),
+			Procedure:  SecretServiceOpenProcedure,
+		}
+	})
+	secretServiceShareSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_continuity_v1_secrets_proto.Services().ByName("SecretService").Methods().ByName("Share"),
+			Procedure:  SecretServiceShareProcedure,
+		}
+	})
 )
 
 // SecretServiceClient is a client for the warren.continuity.v1.SecretService service.
@@ -56,102 +85,10 @@ type SecretServiceClient interface {
 	Share(context.Context, *v1.SecretRequest) (*v1.SecretText, error)
 }
 
-// NewSecretServiceClient constructs a client for the warren.continuity.v1.SecretService service. By
-// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
-// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewSecretServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) SecretServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	secretServiceMethods := v1.File_warren_continuity_v1_secrets_proto.Services().ByName("SecretService").Methods()
-	return &secretServiceClient{
-		list: connect.NewClient[v1.ListSecretsRequest, v1.ListSecretsResponse](
-			httpClient,
-			baseURL+SecretServiceListProcedure,
-			connect.WithSchema(secretServiceMethods.ByName("List")),
-			connect.WithClientOptions(opts...),
-		),
-		save: connect.NewClient[v1.SaveSecretRequest, v1.Secret](
-			httpClient,
-			baseURL+SecretServiceSaveProcedure,
-			connect.WithSchema(secretServiceMethods.ByName("Save")),
-			connect.WithClientOptions(opts...),
-		),
-		remove: connect.NewClient[v1.SecretRequest, v1.Secret](
-			httpClient,
-			baseURL+SecretServiceRemoveProcedure,
-			connect.WithSchema(secretServiceMethods.ByName("Remove")),
-			connect.WithClientOptions(opts...),
-		),
-		open: connect.NewClient[v1.SecretRequest, v1.SecretText](
-			httpClient,
-			baseURL+SecretServiceOpenProcedure,
-			connect.WithSchema(secretServiceMethods.ByName("Open")),
-			connect.WithClientOptions(opts...),
-		),
-		share: connect.NewClient[v1.SecretRequest, v1.SecretText](
-			httpClient,
-			baseURL+SecretServiceShareProcedure,
-			connect.WithSchema(secretServiceMethods.ByName("Share")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// secretServiceClient implements SecretServiceClient.
-type secretServiceClient struct {
-	list   *connect.Client[v1.ListSecretsRequest, v1.ListSecretsResponse]
-	save   *connect.Client[v1.SaveSecretRequest, v1.Secret]
-	remove *connect.Client[v1.SecretRequest, v1.Secret]
-	open   *connect.Client[v1.SecretRequest, v1.SecretText]
-	share  *connect.Client[v1.SecretRequest, v1.SecretText]
-}
-
-// List calls warren.continuity.v1.SecretService.List.
-func (c *secretServiceClient) List(ctx context.Context, req *v1.ListSecretsRequest) (*v1.ListSecretsResponse, error) {
-	response, err := c.list.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Save calls warren.continuity.v1.SecretService.Save.
-func (c *secretServiceClient) Save(ctx context.Context, req *v1.SaveSecretRequest) (*v1.Secret, error) {
-	response, err := c.save.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Remove calls warren.continuity.v1.SecretService.Remove.
-func (c *secretServiceClient) Remove(ctx context.Context, req *v1.SecretRequest) (*v1.Secret, error) {
-	response, err := c.remove.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Open calls warren.continuity.v1.SecretService.Open.
-func (c *secretServiceClient) Open(ctx context.Context, req *v1.SecretRequest) (*v1.SecretText, error) {
-	response, err := c.open.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Share calls warren.continuity.v1.SecretService.Share.
-func (c *secretServiceClient) Share(ctx context.Context, req *v1.SecretRequest) (*v1.SecretText, error) {
-	response, err := c.share.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewSecretServiceClient constructs a client for the warren.continuity.v1.SecretService service.
+// Multiple service clients may share a single connect.Client.
+func NewSecretServiceClient(client *connect.Client) SecretServiceClient {
+	return &secretServiceClient{client: client}
 }
 
 // SecretServiceHandler is an implementation of the warren.continuity.v1.SecretService service.
@@ -165,80 +102,144 @@ type SecretServiceHandler interface {
 	Share(context.Context, *v1.SecretRequest) (*v1.SecretText, error)
 }
 
-// NewSecretServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewSecretServiceHandler(svc SecretServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	secretServiceMethods := v1.File_warren_continuity_v1_secrets_proto.Services().ByName("SecretService").Methods()
-	secretServiceListHandler := connect.NewUnaryHandlerSimple(
-		SecretServiceListProcedure,
-		svc.List,
-		connect.WithSchema(secretServiceMethods.ByName("List")),
-		connect.WithHandlerOptions(opts...),
+// RegisterSecretServiceHandler registers svc as the warren.continuity.v1.SecretService
+// implementation on server.
+func RegisterSecretServiceHandler(server *connect.Server, svc SecretServiceHandler) {
+	adapter := secretServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: secretServiceListSpec(), Handler: adapter.list},
+		connect.Method{Spec: secretServiceSaveSpec(), Handler: adapter.save},
+		connect.Method{Spec: secretServiceRemoveSpec(), Handler: adapter.remove},
+		connect.Method{Spec: secretServiceOpenSpec(), Handler: adapter.open},
+		connect.Method{Spec: secretServiceShareSpec(), Handler: adapter.share},
 	)
-	secretServiceSaveHandler := connect.NewUnaryHandlerSimple(
-		SecretServiceSaveProcedure,
-		svc.Save,
-		connect.WithSchema(secretServiceMethods.ByName("Save")),
-		connect.WithHandlerOptions(opts...),
-	)
-	secretServiceRemoveHandler := connect.NewUnaryHandlerSimple(
-		SecretServiceRemoveProcedure,
-		svc.Remove,
-		connect.WithSchema(secretServiceMethods.ByName("Remove")),
-		connect.WithHandlerOptions(opts...),
-	)
-	secretServiceOpenHandler := connect.NewUnaryHandlerSimple(
-		SecretServiceOpenProcedure,
-		svc.Open,
-		connect.WithSchema(secretServiceMethods.ByName("Open")),
-		connect.WithHandlerOptions(opts...),
-	)
-	secretServiceShareHandler := connect.NewUnaryHandlerSimple(
-		SecretServiceShareProcedure,
-		svc.Share,
-		connect.WithSchema(secretServiceMethods.ByName("Share")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.continuity.v1.SecretService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case SecretServiceListProcedure:
-			secretServiceListHandler.ServeHTTP(w, r)
-		case SecretServiceSaveProcedure:
-			secretServiceSaveHandler.ServeHTTP(w, r)
-		case SecretServiceRemoveProcedure:
-			secretServiceRemoveHandler.ServeHTTP(w, r)
-		case SecretServiceOpenProcedure:
-			secretServiceOpenHandler.ServeHTTP(w, r)
-		case SecretServiceShareProcedure:
-			secretServiceShareHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedSecretServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedSecretServiceHandler struct{}
 
 func (UnimplementedSecretServiceHandler) List(context.Context, *v1.ListSecretsRequest) (*v1.ListSecretsResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.continuity.v1.SecretService.List is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.continuity.v1.SecretService.List is not implemented")
 }
 
 func (UnimplementedSecretServiceHandler) Save(context.Context, *v1.SaveSecretRequest) (*v1.Secret, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.continuity.v1.SecretService.Save is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.continuity.v1.SecretService.Save is not implemented")
 }
 
 func (UnimplementedSecretServiceHandler) Remove(context.Context, *v1.SecretRequest) (*v1.Secret, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.continuity.v1.SecretService.Remove is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.continuity.v1.SecretService.Remove is not implemented")
 }
 
 func (UnimplementedSecretServiceHandler) Open(context.Context, *v1.SecretRequest) (*v1.SecretText, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.continuity.v1.SecretService.Open is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.continuity.v1.SecretService.Open is not implemented")
 }
 
 func (UnimplementedSecretServiceHandler) Share(context.Context, *v1.SecretRequest) (*v1.SecretText, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.continuity.v1.SecretService.Share is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.continuity.v1.SecretService.Share is not implemented")
+}
+
+type secretServiceClient struct {
+	client *connect.Client
+}
+
+func (c *secretServiceClient) List(ctx context.Context, req *v1.ListSecretsRequest) (*v1.ListSecretsResponse, error) {
+	var res v1.ListSecretsResponse
+	if err := c.client.CallUnary(ctx, secretServiceListSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *secretServiceClient) Save(ctx context.Context, req *v1.SaveSecretRequest) (*v1.Secret, error) {
+	var res v1.Secret
+	if err := c.client.CallUnary(ctx, secretServiceSaveSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *secretServiceClient) Remove(ctx context.Context, req *v1.SecretRequest) (*v1.Secret, error) {
+	var res v1.Secret
+	if err := c.client.CallUnary(ctx, secretServiceRemoveSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *secretServiceClient) Open(ctx context.Context, req *v1.SecretRequest) (*v1.SecretText, error) {
+	var res v1.SecretText
+	if err := c.client.CallUnary(ctx, secretServiceOpenSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *secretServiceClient) Share(ctx context.Context, req *v1.SecretRequest) (*v1.SecretText, error) {
+	var res v1.SecretText
+	if err := c.client.CallUnary(ctx, secretServiceShareSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type secretServiceHandler struct{ svc SecretServiceHandler }
+
+func (h secretServiceHandler) list(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ListSecretsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.List(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h secretServiceHandler) save(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.SaveSecretRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Save(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h secretServiceHandler) remove(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.SecretRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Remove(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h secretServiceHandler) open(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.SecretRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Open(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h secretServiceHandler) share(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.SecretRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Share(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

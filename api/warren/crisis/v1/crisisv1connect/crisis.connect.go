@@ -6,38 +6,46 @@
 package crisisv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/crisis/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// CrisisServiceName is the fully-qualified name of the CrisisService service.
 	CrisisServiceName = "warren.crisis.v1.CrisisService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// CrisisServiceListProcedure is the fully-qualified name of the CrisisService's List RPC.
+	// CrisisServiceListProcedure is the procedure name of the CrisisService's List RPC.
 	CrisisServiceListProcedure = "/warren.crisis.v1.CrisisService/List"
-	// CrisisServiceChangeProcedure is the fully-qualified name of the CrisisService's Change RPC.
+	// CrisisServiceChangeProcedure is the procedure name of the CrisisService's Change RPC.
 	CrisisServiceChangeProcedure = "/warren.crisis.v1.CrisisService/Change"
+)
+
+var (
+	crisisServiceListSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_crisis_v1_crisis_proto.Services().ByName("CrisisService").Methods().ByName("List"),
+			Procedure:  CrisisServiceListProcedure,
+		}
+	})
+	crisisServiceChangeSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_crisis_v1_crisis_proto.Services().ByName("CrisisService").Methods().ByName("Change"),
+			Procedure:  CrisisServiceChangeProcedure,
+		}
+	})
 )
 
 // CrisisServiceClient is a client for the warren.crisis.v1.CrisisService service.
@@ -48,54 +56,10 @@ type CrisisServiceClient interface {
 	Change(context.Context, *v1.ChangeCrisisRequest) (*v1.Crisis, error)
 }
 
-// NewCrisisServiceClient constructs a client for the warren.crisis.v1.CrisisService service. By
-// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
-// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewCrisisServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) CrisisServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	crisisServiceMethods := v1.File_warren_crisis_v1_crisis_proto.Services().ByName("CrisisService").Methods()
-	return &crisisServiceClient{
-		list: connect.NewClient[v1.ListCrisesRequest, v1.Crises](
-			httpClient,
-			baseURL+CrisisServiceListProcedure,
-			connect.WithSchema(crisisServiceMethods.ByName("List")),
-			connect.WithClientOptions(opts...),
-		),
-		change: connect.NewClient[v1.ChangeCrisisRequest, v1.Crisis](
-			httpClient,
-			baseURL+CrisisServiceChangeProcedure,
-			connect.WithSchema(crisisServiceMethods.ByName("Change")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// crisisServiceClient implements CrisisServiceClient.
-type crisisServiceClient struct {
-	list   *connect.Client[v1.ListCrisesRequest, v1.Crises]
-	change *connect.Client[v1.ChangeCrisisRequest, v1.Crisis]
-}
-
-// List calls warren.crisis.v1.CrisisService.List.
-func (c *crisisServiceClient) List(ctx context.Context, req *v1.ListCrisesRequest) (*v1.Crises, error) {
-	response, err := c.list.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Change calls warren.crisis.v1.CrisisService.Change.
-func (c *crisisServiceClient) Change(ctx context.Context, req *v1.ChangeCrisisRequest) (*v1.Crisis, error) {
-	response, err := c.change.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewCrisisServiceClient constructs a client for the warren.crisis.v1.CrisisService service.
+// Multiple service clients may share a single connect.Client.
+func NewCrisisServiceClient(client *connect.Client) CrisisServiceClient {
+	return &crisisServiceClient{client: client}
 }
 
 // CrisisServiceHandler is an implementation of the warren.crisis.v1.CrisisService service.
@@ -106,44 +70,69 @@ type CrisisServiceHandler interface {
 	Change(context.Context, *v1.ChangeCrisisRequest) (*v1.Crisis, error)
 }
 
-// NewCrisisServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewCrisisServiceHandler(svc CrisisServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	crisisServiceMethods := v1.File_warren_crisis_v1_crisis_proto.Services().ByName("CrisisService").Methods()
-	crisisServiceListHandler := connect.NewUnaryHandlerSimple(
-		CrisisServiceListProcedure,
-		svc.List,
-		connect.WithSchema(crisisServiceMethods.ByName("List")),
-		connect.WithHandlerOptions(opts...),
+// RegisterCrisisServiceHandler registers svc as the warren.crisis.v1.CrisisService implementation
+// on server.
+func RegisterCrisisServiceHandler(server *connect.Server, svc CrisisServiceHandler) {
+	adapter := crisisServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: crisisServiceListSpec(), Handler: adapter.list},
+		connect.Method{Spec: crisisServiceChangeSpec(), Handler: adapter.change},
 	)
-	crisisServiceChangeHandler := connect.NewUnaryHandlerSimple(
-		CrisisServiceChangeProcedure,
-		svc.Change,
-		connect.WithSchema(crisisServiceMethods.ByName("Change")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.crisis.v1.CrisisService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case CrisisServiceListProcedure:
-			crisisServiceListHandler.ServeHTTP(w, r)
-		case CrisisServiceChangeProcedure:
-			crisisServiceChangeHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedCrisisServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedCrisisServiceHandler struct{}
 
 func (UnimplementedCrisisServiceHandler) List(context.Context, *v1.ListCrisesRequest) (*v1.Crises, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.crisis.v1.CrisisService.List is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.crisis.v1.CrisisService.List is not implemented")
 }
 
 func (UnimplementedCrisisServiceHandler) Change(context.Context, *v1.ChangeCrisisRequest) (*v1.Crisis, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.crisis.v1.CrisisService.Change is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.crisis.v1.CrisisService.Change is not implemented")
+}
+
+type crisisServiceClient struct {
+	client *connect.Client
+}
+
+func (c *crisisServiceClient) List(ctx context.Context, req *v1.ListCrisesRequest) (*v1.Crises, error) {
+	var res v1.Crises
+	if err := c.client.CallUnary(ctx, crisisServiceListSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *crisisServiceClient) Change(ctx context.Context, req *v1.ChangeCrisisRequest) (*v1.Crisis, error) {
+	var res v1.Crisis
+	if err := c.client.CallUnary(ctx, crisisServiceChangeSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type crisisServiceHandler struct{ svc CrisisServiceHandler }
+
+func (h crisisServiceHandler) list(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ListCrisesRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.List(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h crisisServiceHandler) change(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ChangeCrisisRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Change(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

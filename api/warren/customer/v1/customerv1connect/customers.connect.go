@@ -6,42 +6,64 @@
 package customerv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/customer/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// CustomerServiceName is the fully-qualified name of the CustomerService service.
 	CustomerServiceName = "warren.customer.v1.CustomerService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// CustomerServiceListProcedure is the fully-qualified name of the CustomerService's List RPC.
+	// CustomerServiceListProcedure is the procedure name of the CustomerService's List RPC.
 	CustomerServiceListProcedure = "/warren.customer.v1.CustomerService/List"
-	// CustomerServiceGetProcedure is the fully-qualified name of the CustomerService's Get RPC.
+	// CustomerServiceGetProcedure is the procedure name of the CustomerService's Get RPC.
 	CustomerServiceGetProcedure = "/warren.customer.v1.CustomerService/Get"
-	// CustomerServiceAddProcedure is the fully-qualified name of the CustomerService's Add RPC.
+	// CustomerServiceAddProcedure is the procedure name of the CustomerService's Add RPC.
 	CustomerServiceAddProcedure = "/warren.customer.v1.CustomerService/Add"
-	// CustomerServiceSetProcedure is the fully-qualified name of the CustomerService's Set RPC.
+	// CustomerServiceSetProcedure is the procedure name of the CustomerService's Set RPC.
 	CustomerServiceSetProcedure = "/warren.customer.v1.CustomerService/Set"
+)
+
+var (
+	customerServiceListSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_customer_v1_customers_proto.Services().ByName("CustomerService").Methods().ByName("List"),
+			Procedure:  CustomerServiceListProcedure,
+		}
+	})
+	customerServiceGetSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_customer_v1_customers_proto.Services().ByName("CustomerService").Methods().ByName("Get"),
+			Procedure:  CustomerServiceGetProcedure,
+		}
+	})
+	customerServiceAddSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_customer_v1_customers_proto.Services().ByName("CustomerService").Methods().ByName("Add"),
+			Procedure:  CustomerServiceAddProcedure,
+		}
+	})
+	customerServiceSetSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_customer_v1_customers_proto.Services().ByName("CustomerService").Methods().ByName("Set"),
+			Procedure:  CustomerServiceSetProcedure,
+		}
+	})
 )
 
 // CustomerServiceClient is a client for the warren.customer.v1.CustomerService service.
@@ -56,85 +78,9 @@ type CustomerServiceClient interface {
 }
 
 // NewCustomerServiceClient constructs a client for the warren.customer.v1.CustomerService service.
-// By default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped
-// responses, and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewCustomerServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) CustomerServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	customerServiceMethods := v1.File_warren_customer_v1_customers_proto.Services().ByName("CustomerService").Methods()
-	return &customerServiceClient{
-		list: connect.NewClient[v1.ListCustomersRequest, v1.ListCustomersResponse](
-			httpClient,
-			baseURL+CustomerServiceListProcedure,
-			connect.WithSchema(customerServiceMethods.ByName("List")),
-			connect.WithClientOptions(opts...),
-		),
-		get: connect.NewClient[v1.GetCustomerRequest, v1.GetCustomerResponse](
-			httpClient,
-			baseURL+CustomerServiceGetProcedure,
-			connect.WithSchema(customerServiceMethods.ByName("Get")),
-			connect.WithClientOptions(opts...),
-		),
-		add: connect.NewClient[v1.AddCustomerRequest, v1.AddCustomerResponse](
-			httpClient,
-			baseURL+CustomerServiceAddProcedure,
-			connect.WithSchema(customerServiceMethods.ByName("Add")),
-			connect.WithClientOptions(opts...),
-		),
-		set: connect.NewClient[v1.SetCustomerRequest, v1.Profile](
-			httpClient,
-			baseURL+CustomerServiceSetProcedure,
-			connect.WithSchema(customerServiceMethods.ByName("Set")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// customerServiceClient implements CustomerServiceClient.
-type customerServiceClient struct {
-	list *connect.Client[v1.ListCustomersRequest, v1.ListCustomersResponse]
-	get  *connect.Client[v1.GetCustomerRequest, v1.GetCustomerResponse]
-	add  *connect.Client[v1.AddCustomerRequest, v1.AddCustomerResponse]
-	set  *connect.Client[v1.SetCustomerRequest, v1.Profile]
-}
-
-// List calls warren.customer.v1.CustomerService.List.
-func (c *customerServiceClient) List(ctx context.Context, req *v1.ListCustomersRequest) (*v1.ListCustomersResponse, error) {
-	response, err := c.list.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Get calls warren.customer.v1.CustomerService.Get.
-func (c *customerServiceClient) Get(ctx context.Context, req *v1.GetCustomerRequest) (*v1.GetCustomerResponse, error) {
-	response, err := c.get.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Add calls warren.customer.v1.CustomerService.Add.
-func (c *customerServiceClient) Add(ctx context.Context, req *v1.AddCustomerRequest) (*v1.AddCustomerResponse, error) {
-	response, err := c.add.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Set calls warren.customer.v1.CustomerService.Set.
-func (c *customerServiceClient) Set(ctx context.Context, req *v1.SetCustomerRequest) (*v1.Profile, error) {
-	response, err := c.set.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// Multiple service clients may share a single connect.Client.
+func NewCustomerServiceClient(client *connect.Client) CustomerServiceClient {
+	return &customerServiceClient{client: client}
 }
 
 // CustomerServiceHandler is an implementation of the warren.customer.v1.CustomerService service.
@@ -148,68 +94,119 @@ type CustomerServiceHandler interface {
 	Set(context.Context, *v1.SetCustomerRequest) (*v1.Profile, error)
 }
 
-// NewCustomerServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewCustomerServiceHandler(svc CustomerServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	customerServiceMethods := v1.File_warren_customer_v1_customers_proto.Services().ByName("CustomerService").Methods()
-	customerServiceListHandler := connect.NewUnaryHandlerSimple(
-		CustomerServiceListProcedure,
-		svc.List,
-		connect.WithSchema(customerServiceMethods.ByName("List")),
-		connect.WithHandlerOptions(opts...),
+// RegisterCustomerServiceHandler registers svc as the warren.customer.v1.CustomerService
+// implementation on server.
+func RegisterCustomerServiceHandler(server *connect.Server, svc CustomerServiceHandler) {
+	adapter := customerServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: customerServiceListSpec(), Handler: adapter.list},
+		connect.Method{Spec: customerServiceGetSpec(), Handler: adapter.get},
+		connect.Method{Spec: customerServiceAddSpec(), Handler: adapter.add},
+		connect.Method{Spec: customerServiceSetSpec(), Handler: adapter.set},
 	)
-	customerServiceGetHandler := connect.NewUnaryHandlerSimple(
-		CustomerServiceGetProcedure,
-		svc.Get,
-		connect.WithSchema(customerServiceMethods.ByName("Get")),
-		connect.WithHandlerOptions(opts...),
-	)
-	customerServiceAddHandler := connect.NewUnaryHandlerSimple(
-		CustomerServiceAddProcedure,
-		svc.Add,
-		connect.WithSchema(customerServiceMethods.ByName("Add")),
-		connect.WithHandlerOptions(opts...),
-	)
-	customerServiceSetHandler := connect.NewUnaryHandlerSimple(
-		CustomerServiceSetProcedure,
-		svc.Set,
-		connect.WithSchema(customerServiceMethods.ByName("Set")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.customer.v1.CustomerService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case CustomerServiceListProcedure:
-			customerServiceListHandler.ServeHTTP(w, r)
-		case CustomerServiceGetProcedure:
-			customerServiceGetHandler.ServeHTTP(w, r)
-		case CustomerServiceAddProcedure:
-			customerServiceAddHandler.ServeHTTP(w, r)
-		case CustomerServiceSetProcedure:
-			customerServiceSetHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedCustomerServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedCustomerServiceHandler struct{}
 
 func (UnimplementedCustomerServiceHandler) List(context.Context, *v1.ListCustomersRequest) (*v1.ListCustomersResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.customer.v1.CustomerService.List is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.customer.v1.CustomerService.List is not implemented")
 }
 
 func (UnimplementedCustomerServiceHandler) Get(context.Context, *v1.GetCustomerRequest) (*v1.GetCustomerResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.customer.v1.CustomerService.Get is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.customer.v1.CustomerService.Get is not implemented")
 }
 
 func (UnimplementedCustomerServiceHandler) Add(context.Context, *v1.AddCustomerRequest) (*v1.AddCustomerResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.customer.v1.CustomerService.Add is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.customer.v1.CustomerService.Add is not implemented")
 }
 
 func (UnimplementedCustomerServiceHandler) Set(context.Context, *v1.SetCustomerRequest) (*v1.Profile, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.customer.v1.CustomerService.Set is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.customer.v1.CustomerService.Set is not implemented")
+}
+
+type customerServiceClient struct {
+	client *connect.Client
+}
+
+func (c *customerServiceClient) List(ctx context.Context, req *v1.ListCustomersRequest) (*v1.ListCustomersResponse, error) {
+	var res v1.ListCustomersResponse
+	if err := c.client.CallUnary(ctx, customerServiceListSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *customerServiceClient) Get(ctx context.Context, req *v1.GetCustomerRequest) (*v1.GetCustomerResponse, error) {
+	var res v1.GetCustomerResponse
+	if err := c.client.CallUnary(ctx, customerServiceGetSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *customerServiceClient) Add(ctx context.Context, req *v1.AddCustomerRequest) (*v1.AddCustomerResponse, error) {
+	var res v1.AddCustomerResponse
+	if err := c.client.CallUnary(ctx, customerServiceAddSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *customerServiceClient) Set(ctx context.Context, req *v1.SetCustomerRequest) (*v1.Profile, error) {
+	var res v1.Profile
+	if err := c.client.CallUnary(ctx, customerServiceSetSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type customerServiceHandler struct{ svc CustomerServiceHandler }
+
+func (h customerServiceHandler) list(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ListCustomersRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.List(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h customerServiceHandler) get(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.GetCustomerRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Get(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h customerServiceHandler) add(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.AddCustomerRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Add(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h customerServiceHandler) set(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.SetCustomerRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Set(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

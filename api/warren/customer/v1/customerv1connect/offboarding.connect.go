@@ -6,48 +6,74 @@
 package customerv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/customer/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// OffboardingServiceName is the fully-qualified name of the OffboardingService service.
 	OffboardingServiceName = "warren.customer.v1.OffboardingService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// OffboardingServicePreviewProcedure is the fully-qualified name of the OffboardingService's
-	// Preview RPC.
+	// OffboardingServicePreviewProcedure is the procedure name of the OffboardingService's Preview RPC.
 	OffboardingServicePreviewProcedure = "/warren.customer.v1.OffboardingService/Preview"
-	// OffboardingServiceExportProcedure is the fully-qualified name of the OffboardingService's Export
-	// RPC.
+	// OffboardingServiceExportProcedure is the procedure name of the OffboardingService's Export RPC.
 	OffboardingServiceExportProcedure = "/warren.customer.v1.OffboardingService/Export"
-	// OffboardingServiceEndProcedure is the fully-qualified name of the OffboardingService's End RPC.
+	// OffboardingServiceEndProcedure is the procedure name of the OffboardingService's End RPC.
 	OffboardingServiceEndProcedure = "/warren.customer.v1.OffboardingService/End"
-	// OffboardingServiceRevokeProcedure is the fully-qualified name of the OffboardingService's Revoke
-	// RPC.
+	// OffboardingServiceRevokeProcedure is the procedure name of the OffboardingService's Revoke RPC.
 	OffboardingServiceRevokeProcedure = "/warren.customer.v1.OffboardingService/Revoke"
-	// OffboardingServiceHandOverProcedure is the fully-qualified name of the OffboardingService's
-	// HandOver RPC.
+	// OffboardingServiceHandOverProcedure is the procedure name of the OffboardingService's HandOver
+	// RPC.
 	OffboardingServiceHandOverProcedure = "/warren.customer.v1.OffboardingService/HandOver"
+)
+
+var (
+	offboardingServicePreviewSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_customer_v1_offboarding_proto.Services().ByName("OffboardingService").Methods().ByName("Preview"),
+			Procedure:  OffboardingServicePreviewProcedure,
+		}
+	})
+	offboardingServiceExportSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_customer_v1_offboarding_proto.Services().ByName("OffboardingService").Methods().ByName("Export"),
+			Procedure:  OffboardingServiceExportProcedure,
+		}
+	})
+	offboardingServiceEndSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_customer_v1_offboarding_proto.Services().ByName("OffboardingService").Methods().ByName("End"),
+			Procedure:  OffboardingServiceEndProcedure,
+		}
+	})
+	offboardingServiceRevokeSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_customer_v1_offboarding_proto.Services().ByName("OffboardingService").Methods().ByName("Revoke"),
+			Procedure:  OffboardingServiceRevokeProcedure,
+		}
+	})
+	offboardingServiceHandOverSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_customer_v1_offboarding_proto.Services().ByName("OffboardingService").Methods().ByName("HandOver"),
+			Procedure:  OffboardingServiceHandOverProcedure,
+		}
+	})
 )
 
 // OffboardingServiceClient is a client for the warren.customer.v1.OffboardingService service.
@@ -67,101 +93,9 @@ type OffboardingServiceClient interface {
 }
 
 // NewOffboardingServiceClient constructs a client for the warren.customer.v1.OffboardingService
-// service. By default, it uses the Connect protocol with the binary Protobuf Codec, asks for
-// gzipped responses, and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply
-// the connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewOffboardingServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) OffboardingServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	offboardingServiceMethods := v1.File_warren_customer_v1_offboarding_proto.Services().ByName("OffboardingService").Methods()
-	return &offboardingServiceClient{
-		preview: connect.NewClient[v1.OffboardRequest, v1.Offboarding](
-			httpClient,
-			baseURL+OffboardingServicePreviewProcedure,
-			connect.WithSchema(offboardingServiceMethods.ByName("Preview")),
-			connect.WithClientOptions(opts...),
-		),
-		export: connect.NewClient[v1.OffboardRequest, v1.CustomerExport](
-			httpClient,
-			baseURL+OffboardingServiceExportProcedure,
-			connect.WithSchema(offboardingServiceMethods.ByName("Export")),
-			connect.WithClientOptions(opts...),
-		),
-		end: connect.NewClient[v1.OffboardRequest, v1.Offboarding](
-			httpClient,
-			baseURL+OffboardingServiceEndProcedure,
-			connect.WithSchema(offboardingServiceMethods.ByName("End")),
-			connect.WithClientOptions(opts...),
-		),
-		revoke: connect.NewClient[v1.RevokeGroupRequest, v1.Offboarding](
-			httpClient,
-			baseURL+OffboardingServiceRevokeProcedure,
-			connect.WithSchema(offboardingServiceMethods.ByName("Revoke")),
-			connect.WithClientOptions(opts...),
-		),
-		handOver: connect.NewClient[v1.HandOverRequest, v1.Offboarding](
-			httpClient,
-			baseURL+OffboardingServiceHandOverProcedure,
-			connect.WithSchema(offboardingServiceMethods.ByName("HandOver")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// offboardingServiceClient implements OffboardingServiceClient.
-type offboardingServiceClient struct {
-	preview  *connect.Client[v1.OffboardRequest, v1.Offboarding]
-	export   *connect.Client[v1.OffboardRequest, v1.CustomerExport]
-	end      *connect.Client[v1.OffboardRequest, v1.Offboarding]
-	revoke   *connect.Client[v1.RevokeGroupRequest, v1.Offboarding]
-	handOver *connect.Client[v1.HandOverRequest, v1.Offboarding]
-}
-
-// Preview calls warren.customer.v1.OffboardingService.Preview.
-func (c *offboardingServiceClient) Preview(ctx context.Context, req *v1.OffboardRequest) (*v1.Offboarding, error) {
-	response, err := c.preview.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Export calls warren.customer.v1.OffboardingService.Export.
-func (c *offboardingServiceClient) Export(ctx context.Context, req *v1.OffboardRequest) (*v1.CustomerExport, error) {
-	response, err := c.export.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// End calls warren.customer.v1.OffboardingService.End.
-func (c *offboardingServiceClient) End(ctx context.Context, req *v1.OffboardRequest) (*v1.Offboarding, error) {
-	response, err := c.end.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Revoke calls warren.customer.v1.OffboardingService.Revoke.
-func (c *offboardingServiceClient) Revoke(ctx context.Context, req *v1.RevokeGroupRequest) (*v1.Offboarding, error) {
-	response, err := c.revoke.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// HandOver calls warren.customer.v1.OffboardingService.HandOver.
-func (c *offboardingServiceClient) HandOver(ctx context.Context, req *v1.HandOverRequest) (*v1.Offboarding, error) {
-	response, err := c.handOver.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// service. Multiple service clients may share a single connect.Client.
+func NewOffboardingServiceClient(client *connect.Client) OffboardingServiceClient {
+	return &offboardingServiceClient{client: client}
 }
 
 // OffboardingServiceHandler is an implementation of the warren.customer.v1.OffboardingService
@@ -181,80 +115,144 @@ type OffboardingServiceHandler interface {
 	HandOver(context.Context, *v1.HandOverRequest) (*v1.Offboarding, error)
 }
 
-// NewOffboardingServiceHandler builds an HTTP handler from the service implementation. It returns
-// the path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewOffboardingServiceHandler(svc OffboardingServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	offboardingServiceMethods := v1.File_warren_customer_v1_offboarding_proto.Services().ByName("OffboardingService").Methods()
-	offboardingServicePreviewHandler := connect.NewUnaryHandlerSimple(
-		OffboardingServicePreviewProcedure,
-		svc.Preview,
-		connect.WithSchema(offboardingServiceMethods.ByName("Preview")),
-		connect.WithHandlerOptions(opts...),
+// RegisterOffboardingServiceHandler registers svc as the warren.customer.v1.OffboardingService
+// implementation on server.
+func RegisterOffboardingServiceHandler(server *connect.Server, svc OffboardingServiceHandler) {
+	adapter := offboardingServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: offboardingServicePreviewSpec(), Handler: adapter.preview},
+		connect.Method{Spec: offboardingServiceExportSpec(), Handler: adapter.export},
+		connect.Method{Spec: offboardingServiceEndSpec(), Handler: adapter.end},
+		connect.Method{Spec: offboardingServiceRevokeSpec(), Handler: adapter.revoke},
+		connect.Method{Spec: offboardingServiceHandOverSpec(), Handler: adapter.handOver},
 	)
-	offboardingServiceExportHandler := connect.NewUnaryHandlerSimple(
-		OffboardingServiceExportProcedure,
-		svc.Export,
-		connect.WithSchema(offboardingServiceMethods.ByName("Export")),
-		connect.WithHandlerOptions(opts...),
-	)
-	offboardingServiceEndHandler := connect.NewUnaryHandlerSimple(
-		OffboardingServiceEndProcedure,
-		svc.End,
-		connect.WithSchema(offboardingServiceMethods.ByName("End")),
-		connect.WithHandlerOptions(opts...),
-	)
-	offboardingServiceRevokeHandler := connect.NewUnaryHandlerSimple(
-		OffboardingServiceRevokeProcedure,
-		svc.Revoke,
-		connect.WithSchema(offboardingServiceMethods.ByName("Revoke")),
-		connect.WithHandlerOptions(opts...),
-	)
-	offboardingServiceHandOverHandler := connect.NewUnaryHandlerSimple(
-		OffboardingServiceHandOverProcedure,
-		svc.HandOver,
-		connect.WithSchema(offboardingServiceMethods.ByName("HandOver")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.customer.v1.OffboardingService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case OffboardingServicePreviewProcedure:
-			offboardingServicePreviewHandler.ServeHTTP(w, r)
-		case OffboardingServiceExportProcedure:
-			offboardingServiceExportHandler.ServeHTTP(w, r)
-		case OffboardingServiceEndProcedure:
-			offboardingServiceEndHandler.ServeHTTP(w, r)
-		case OffboardingServiceRevokeProcedure:
-			offboardingServiceRevokeHandler.ServeHTTP(w, r)
-		case OffboardingServiceHandOverProcedure:
-			offboardingServiceHandOverHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedOffboardingServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedOffboardingServiceHandler struct{}
 
 func (UnimplementedOffboardingServiceHandler) Preview(context.Context, *v1.OffboardRequest) (*v1.Offboarding, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.customer.v1.OffboardingService.Preview is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.customer.v1.OffboardingService.Preview is not implemented")
 }
 
 func (UnimplementedOffboardingServiceHandler) Export(context.Context, *v1.OffboardRequest) (*v1.CustomerExport, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.customer.v1.OffboardingService.Export is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.customer.v1.OffboardingService.Export is not implemented")
 }
 
 func (UnimplementedOffboardingServiceHandler) End(context.Context, *v1.OffboardRequest) (*v1.Offboarding, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.customer.v1.OffboardingService.End is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.customer.v1.OffboardingService.End is not implemented")
 }
 
 func (UnimplementedOffboardingServiceHandler) Revoke(context.Context, *v1.RevokeGroupRequest) (*v1.Offboarding, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.customer.v1.OffboardingService.Revoke is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.customer.v1.OffboardingService.Revoke is not implemented")
 }
 
 func (UnimplementedOffboardingServiceHandler) HandOver(context.Context, *v1.HandOverRequest) (*v1.Offboarding, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.customer.v1.OffboardingService.HandOver is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.customer.v1.OffboardingService.HandOver is not implemented")
+}
+
+type offboardingServiceClient struct {
+	client *connect.Client
+}
+
+func (c *offboardingServiceClient) Preview(ctx context.Context, req *v1.OffboardRequest) (*v1.Offboarding, error) {
+	var res v1.Offboarding
+	if err := c.client.CallUnary(ctx, offboardingServicePreviewSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *offboardingServiceClient) Export(ctx context.Context, req *v1.OffboardRequest) (*v1.CustomerExport, error) {
+	var res v1.CustomerExport
+	if err := c.client.CallUnary(ctx, offboardingServiceExportSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *offboardingServiceClient) End(ctx context.Context, req *v1.OffboardRequest) (*v1.Offboarding, error) {
+	var res v1.Offboarding
+	if err := c.client.CallUnary(ctx, offboardingServiceEndSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *offboardingServiceClient) Revoke(ctx context.Context, req *v1.RevokeGroupRequest) (*v1.Offboarding, error) {
+	var res v1.Offboarding
+	if err := c.client.CallUnary(ctx, offboardingServiceRevokeSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *offboardingServiceClient) HandOver(ctx context.Context, req *v1.HandOverRequest) (*v1.Offboarding, error) {
+	var res v1.Offboarding
+	if err := c.client.CallUnary(ctx, offboardingServiceHandOverSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type offboardingServiceHandler struct{ svc OffboardingServiceHandler }
+
+func (h offboardingServiceHandler) preview(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.OffboardRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Preview(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h offboardingServiceHandler) export(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.OffboardRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Export(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h offboardingServiceHandler) end(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.OffboardRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.End(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h offboardingServiceHandler) revoke(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.RevokeGroupRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Revoke(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h offboardingServiceHandler) handOver(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.HandOverRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.HandOver(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

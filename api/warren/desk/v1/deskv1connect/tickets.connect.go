@@ -6,21 +6,12 @@
 package deskv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/desk/v1"
 	v11 "warren/api/warren/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// DeskServiceName is the fully-qualified name of the DeskService service.
@@ -33,48 +24,66 @@ const (
 	TicketNoticeServiceName = "warren.desk.v1.TicketNoticeService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// DeskServiceListProcedure is the fully-qualified name of the DeskService's List RPC.
+	// DeskServiceListProcedure is the procedure name of the DeskService's List RPC.
 	DeskServiceListProcedure = "/warren.desk.v1.DeskService/List"
-	// DeskServiceGetProcedure is the fully-qualified name of the DeskService's Get RPC.
+	// DeskServiceGetProcedure is the procedure name of the DeskService's Get RPC.
 	DeskServiceGetProcedure = "/warren.desk.v1.DeskService/Get"
-	// DeskServiceWriteProcedure is the fully-qualified name of the DeskService's Write RPC.
+	// DeskServiceWriteProcedure is the procedure name of the DeskService's Write RPC.
 	DeskServiceWriteProcedure = "/warren.desk.v1.DeskService/Write"
-	// RequestServiceMineProcedure is the fully-qualified name of the RequestService's Mine RPC.
+	// RequestServiceMineProcedure is the procedure name of the RequestService's Mine RPC.
 	RequestServiceMineProcedure = "/warren.desk.v1.RequestService/Mine"
-	// RequestServiceSendProcedure is the fully-qualified name of the RequestService's Send RPC.
+	// RequestServiceSendProcedure is the procedure name of the RequestService's Send RPC.
 	RequestServiceSendProcedure = "/warren.desk.v1.RequestService/Send"
-	// TicketStoreServiceQueueProcedure is the fully-qualified name of the TicketStoreService's Queue
-	// RPC.
+	// TicketStoreServiceQueueProcedure is the procedure name of the TicketStoreService's Queue RPC.
 	TicketStoreServiceQueueProcedure = "/warren.desk.v1.TicketStoreService/Queue"
-	// TicketStoreServiceReadProcedure is the fully-qualified name of the TicketStoreService's Read RPC.
+	// TicketStoreServiceReadProcedure is the procedure name of the TicketStoreService's Read RPC.
 	TicketStoreServiceReadProcedure = "/warren.desk.v1.TicketStoreService/Read"
-	// TicketStoreServiceAddProcedure is the fully-qualified name of the TicketStoreService's Add RPC.
+	// TicketStoreServiceAddProcedure is the procedure name of the TicketStoreService's Add RPC.
 	TicketStoreServiceAddProcedure = "/warren.desk.v1.TicketStoreService/Add"
-	// TicketStoreServiceExportProcedure is the fully-qualified name of the TicketStoreService's Export
-	// RPC.
+	// TicketStoreServiceExportProcedure is the procedure name of the TicketStoreService's Export RPC.
 	TicketStoreServiceExportProcedure = "/warren.desk.v1.TicketStoreService/Export"
-	// TicketStoreServiceOwnProcedure is the fully-qualified name of the TicketStoreService's Own RPC.
+	// TicketStoreServiceOwnProcedure is the procedure name of the TicketStoreService's Own RPC.
 	TicketStoreServiceOwnProcedure = "/warren.desk.v1.TicketStoreService/Own"
-	// TicketStoreServiceIndexProcedure is the fully-qualified name of the TicketStoreService's Index
-	// RPC.
+	// TicketStoreServiceIndexProcedure is the procedure name of the TicketStoreService's Index RPC.
 	TicketStoreServiceIndexProcedure = "/warren.desk.v1.TicketStoreService/Index"
-	// TicketStoreServiceFetchProcedure is the fully-qualified name of the TicketStoreService's Fetch
-	// RPC.
+	// TicketStoreServiceFetchProcedure is the procedure name of the TicketStoreService's Fetch RPC.
 	TicketStoreServiceFetchProcedure = "/warren.desk.v1.TicketStoreService/Fetch"
-	// TicketStoreServiceAlertProcedure is the fully-qualified name of the TicketStoreService's Alert
-	// RPC.
+	// TicketStoreServiceAlertProcedure is the procedure name of the TicketStoreService's Alert RPC.
 	TicketStoreServiceAlertProcedure = "/warren.desk.v1.TicketStoreService/Alert"
-	// TicketNoticeServiceNotifyProcedure is the fully-qualified name of the TicketNoticeService's
-	// Notify RPC.
+	// TicketNoticeServiceNotifyProcedure is the procedure name of the TicketNoticeService's Notify RPC.
 	TicketNoticeServiceNotifyProcedure = "/warren.desk.v1.TicketNoticeService/Notify"
+)
+
+var (
+	deskServiceListSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_desk_v1_tickets_proto.Services().ByName("DeskService").Methods().ByName("List"),
+			Procedure:  DeskServiceListProcedure,
+		}
+	})
+	deskServiceGetSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_desk_v1_tickets_proto.Services().ByName("DeskService").Methods().ByName("Get"),
+			Procedure:  DeskServiceGetProcedure,
+		}
+	})
+	deskServiceWriteSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_desk_v1_tickets_proto.Services().ByName("DeskService").Methods().ByName("Write"),
+			Procedure:  DeskServiceWriteProcedure,
+		}
+	})
 )
 
 // DeskServiceClient is a client for the warren.desk.v1.DeskService service.
@@ -87,70 +96,10 @@ type DeskServiceClient interface {
 	Write(context.Context, *v1.TicketEvent) (*v1.Ticket, error)
 }
 
-// NewDeskServiceClient constructs a client for the warren.desk.v1.DeskService service. By default,
-// it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses, and
-// sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the connect.WithGRPC()
-// or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewDeskServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) DeskServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	deskServiceMethods := v1.File_warren_desk_v1_tickets_proto.Services().ByName("DeskService").Methods()
-	return &deskServiceClient{
-		list: connect.NewClient[v1.ListTicketsRequest, v1.TicketList](
-			httpClient,
-			baseURL+DeskServiceListProcedure,
-			connect.WithSchema(deskServiceMethods.ByName("List")),
-			connect.WithClientOptions(opts...),
-		),
-		get: connect.NewClient[v1.TicketRequest, v1.Ticket](
-			httpClient,
-			baseURL+DeskServiceGetProcedure,
-			connect.WithSchema(deskServiceMethods.ByName("Get")),
-			connect.WithClientOptions(opts...),
-		),
-		write: connect.NewClient[v1.TicketEvent, v1.Ticket](
-			httpClient,
-			baseURL+DeskServiceWriteProcedure,
-			connect.WithSchema(deskServiceMethods.ByName("Write")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// deskServiceClient implements DeskServiceClient.
-type deskServiceClient struct {
-	list  *connect.Client[v1.ListTicketsRequest, v1.TicketList]
-	get   *connect.Client[v1.TicketRequest, v1.Ticket]
-	write *connect.Client[v1.TicketEvent, v1.Ticket]
-}
-
-// List calls warren.desk.v1.DeskService.List.
-func (c *deskServiceClient) List(ctx context.Context, req *v1.ListTicketsRequest) (*v1.TicketList, error) {
-	response, err := c.list.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Get calls warren.desk.v1.DeskService.Get.
-func (c *deskServiceClient) Get(ctx context.Context, req *v1.TicketRequest) (*v1.Ticket, error) {
-	response, err := c.get.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Write calls warren.desk.v1.DeskService.Write.
-func (c *deskServiceClient) Write(ctx context.Context, req *v1.TicketEvent) (*v1.Ticket, error) {
-	response, err := c.write.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewDeskServiceClient constructs a client for the warren.desk.v1.DeskService service. Multiple
+// service clients may share a single connect.Client.
+func NewDeskServiceClient(client *connect.Client) DeskServiceClient {
+	return &deskServiceClient{client: client}
 }
 
 // DeskServiceHandler is an implementation of the warren.desk.v1.DeskService service.
@@ -163,59 +112,114 @@ type DeskServiceHandler interface {
 	Write(context.Context, *v1.TicketEvent) (*v1.Ticket, error)
 }
 
-// NewDeskServiceHandler builds an HTTP handler from the service implementation. It returns the path
-// on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewDeskServiceHandler(svc DeskServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	deskServiceMethods := v1.File_warren_desk_v1_tickets_proto.Services().ByName("DeskService").Methods()
-	deskServiceListHandler := connect.NewUnaryHandlerSimple(
-		DeskServiceListProcedure,
-		svc.List,
-		connect.WithSchema(deskServiceMethods.ByName("List")),
-		connect.WithHandlerOptions(opts...),
+// RegisterDeskServiceHandler registers svc as the warren.desk.v1.DeskService implementation on
+// server.
+func RegisterDeskServiceHandler(server *connect.Server, svc DeskServiceHandler) {
+	adapter := deskServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: deskServiceListSpec(), Handler: adapter.list},
+		connect.Method{Spec: deskServiceGetSpec(), Handler: adapter.get},
+		connect.Method{Spec: deskServiceWriteSpec(), Handler: adapter.write},
 	)
-	deskServiceGetHandler := connect.NewUnaryHandlerSimple(
-		DeskServiceGetProcedure,
-		svc.Get,
-		connect.WithSchema(deskServiceMethods.ByName("Get")),
-		connect.WithHandlerOptions(opts...),
-	)
-	deskServiceWriteHandler := connect.NewUnaryHandlerSimple(
-		DeskServiceWriteProcedure,
-		svc.Write,
-		connect.WithSchema(deskServiceMethods.ByName("Write")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.desk.v1.DeskService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case DeskServiceListProcedure:
-			deskServiceListHandler.ServeHTTP(w, r)
-		case DeskServiceGetProcedure:
-			deskServiceGetHandler.ServeHTTP(w, r)
-		case DeskServiceWriteProcedure:
-			deskServiceWriteHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedDeskServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedDeskServiceHandler struct{}
 
 func (UnimplementedDeskServiceHandler) List(context.Context, *v1.ListTicketsRequest) (*v1.TicketList, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.desk.v1.DeskService.List is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.desk.v1.DeskService.List is not implemented")
 }
 
 func (UnimplementedDeskServiceHandler) Get(context.Context, *v1.TicketRequest) (*v1.Ticket, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.desk.v1.DeskService.Get is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.desk.v1.DeskService.Get is not implemented")
 }
 
 func (UnimplementedDeskServiceHandler) Write(context.Context, *v1.TicketEvent) (*v1.Ticket, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.desk.v1.DeskService.Write is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.desk.v1.DeskService.Write is not implemented")
 }
+
+type deskServiceClient struct {
+	client *connect.Client
+}
+
+func (c *deskServiceClient) List(ctx context.Context, req *v1.ListTicketsRequest) (*v1.TicketList, error) {
+	var res v1.TicketList
+	if err := c.client.CallUnary(ctx, deskServiceListSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *deskServiceClient) Get(ctx context.Context, req *v1.TicketRequest) (*v1.Ticket, error) {
+	var res v1.Ticket
+	if err := c.client.CallUnary(ctx, deskServiceGetSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *deskServiceClient) Write(ctx context.Context, req *v1.TicketEvent) (*v1.Ticket, error) {
+	var res v1.Ticket
+	if err := c.client.CallUnary(ctx, deskServiceWriteSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type deskServiceHandler struct{ svc DeskServiceHandler }
+
+func (h deskServiceHandler) list(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ListTicketsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.List(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h deskServiceHandler) get(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.TicketRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Get(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h deskServiceHandler) write(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.TicketEvent
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Write(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+var (
+	requestServiceMineSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_desk_v1_tickets_proto.Services().ByName("RequestService").Methods().ByName("Mine"),
+			Procedure:  RequestServiceMineProcedure,
+		}
+	})
+	requestServiceSendSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_desk_v1_tickets_proto.Services().ByName("RequestService").Methods().ByName("Send"),
+			Procedure:  RequestServiceSendProcedure,
+		}
+	})
+)
 
 // RequestServiceClient is a client for the warren.desk.v1.RequestService service.
 type RequestServiceClient interface {
@@ -225,54 +229,10 @@ type RequestServiceClient interface {
 	Send(context.Context, *v1.TicketEvent) (*v1.Ticket, error)
 }
 
-// NewRequestServiceClient constructs a client for the warren.desk.v1.RequestService service. By
-// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
-// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewRequestServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) RequestServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	requestServiceMethods := v1.File_warren_desk_v1_tickets_proto.Services().ByName("RequestService").Methods()
-	return &requestServiceClient{
-		mine: connect.NewClient[v1.TicketRequest, v1.TicketList](
-			httpClient,
-			baseURL+RequestServiceMineProcedure,
-			connect.WithSchema(requestServiceMethods.ByName("Mine")),
-			connect.WithClientOptions(opts...),
-		),
-		send: connect.NewClient[v1.TicketEvent, v1.Ticket](
-			httpClient,
-			baseURL+RequestServiceSendProcedure,
-			connect.WithSchema(requestServiceMethods.ByName("Send")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// requestServiceClient implements RequestServiceClient.
-type requestServiceClient struct {
-	mine *connect.Client[v1.TicketRequest, v1.TicketList]
-	send *connect.Client[v1.TicketEvent, v1.Ticket]
-}
-
-// Mine calls warren.desk.v1.RequestService.Mine.
-func (c *requestServiceClient) Mine(ctx context.Context, req *v1.TicketRequest) (*v1.TicketList, error) {
-	response, err := c.mine.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Send calls warren.desk.v1.RequestService.Send.
-func (c *requestServiceClient) Send(ctx context.Context, req *v1.TicketEvent) (*v1.Ticket, error) {
-	response, err := c.send.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewRequestServiceClient constructs a client for the warren.desk.v1.RequestService service.
+// Multiple service clients may share a single connect.Client.
+func NewRequestServiceClient(client *connect.Client) RequestServiceClient {
+	return &requestServiceClient{client: client}
 }
 
 // RequestServiceHandler is an implementation of the warren.desk.v1.RequestService service.
@@ -283,47 +243,131 @@ type RequestServiceHandler interface {
 	Send(context.Context, *v1.TicketEvent) (*v1.Ticket, error)
 }
 
-// NewRequestServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewRequestServiceHandler(svc RequestServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	requestServiceMethods := v1.File_warren_desk_v1_tickets_proto.Services().ByName("RequestService").Methods()
-	requestServiceMineHandler := connect.NewUnaryHandlerSimple(
-		RequestServiceMineProcedure,
-		svc.Mine,
-		connect.WithSchema(requestServiceMethods.ByName("Mine")),
-		connect.WithHandlerOptions(opts...),
+// RegisterRequestServiceHandler registers svc as the warren.desk.v1.RequestService implementation
+// on server.
+func RegisterRequestServiceHandler(server *connect.Server, svc RequestServiceHandler) {
+	adapter := requestServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: requestServiceMineSpec(), Handler: adapter.mine},
+		connect.Method{Spec: requestServiceSendSpec(), Handler: adapter.send},
 	)
-	requestServiceSendHandler := connect.NewUnaryHandlerSimple(
-		RequestServiceSendProcedure,
-		svc.Send,
-		connect.WithSchema(requestServiceMethods.ByName("Send")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.desk.v1.RequestService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case RequestServiceMineProcedure:
-			requestServiceMineHandler.ServeHTTP(w, r)
-		case RequestServiceSendProcedure:
-			requestServiceSendHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedRequestServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedRequestServiceHandler struct{}
 
 func (UnimplementedRequestServiceHandler) Mine(context.Context, *v1.TicketRequest) (*v1.TicketList, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.desk.v1.RequestService.Mine is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.desk.v1.RequestService.Mine is not implemented")
 }
 
 func (UnimplementedRequestServiceHandler) Send(context.Context, *v1.TicketEvent) (*v1.Ticket, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.desk.v1.RequestService.Send is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.desk.v1.RequestService.Send is not implemented")
 }
+
+type requestServiceClient struct {
+	client *connect.Client
+}
+
+func (c *requestServiceClient) Mine(ctx context.Context, req *v1.TicketRequest) (*v1.TicketList, error) {
+	var res v1.TicketList
+	if err := c.client.CallUnary(ctx, requestServiceMineSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *requestServiceClient) Send(ctx context.Context, req *v1.TicketEvent) (*v1.Ticket, error) {
+	var res v1.Ticket
+	if err := c.client.CallUnary(ctx, requestServiceSendSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type requestServiceHandler struct{ svc RequestServiceHandler }
+
+func (h requestServiceHandler) mine(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.TicketRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Mine(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h requestServiceHandler) send(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.TicketEvent
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Send(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+var (
+	ticketStoreServiceQueueSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_desk_v1_tickets_proto.Services().ByName("TicketStoreService").Methods().ByName("Queue"),
+			Procedure:  TicketStoreServiceQueueProcedure,
+		}
+	})
+	ticketStoreServiceReadSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_desk_v1_tickets_proto.Services().ByName("TicketStoreService").Methods().ByName("Read"),
+			Procedure:  TicketStoreServiceReadProcedure,
+		}
+	})
+	ticketStoreServiceAddSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_desk_v1_tickets_proto.Services().ByName("TicketStoreService").Methods().ByName("Add"),
+			Procedure:  TicketStoreServiceAddProcedure,
+		}
+	})
+	ticketStoreServiceExportSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_desk_v1_tickets_proto.Services().ByName("TicketStoreService").Methods().ByName("Export"),
+			Procedure:  TicketStoreServiceExportProcedure,
+		}
+	})
+	ticketStoreServiceOwnSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_desk_v1_tickets_proto.Services().ByName("TicketStoreService").Methods().ByName("Own"),
+			Procedure:  TicketStoreServiceOwnProcedure,
+		}
+	})
+	ticketStoreServiceIndexSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_desk_v1_tickets_proto.Services().ByName("TicketStoreService").Methods().ByName("Index"),
+			Procedure:  TicketStoreServiceIndexProcedure,
+		}
+	})
+	ticketStoreServiceFetchSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_desk_v1_tickets_proto.Services().ByName("TicketStoreService").Methods().ByName("Fetch"),
+			Procedure:  TicketStoreServiceFetchProcedure,
+		}
+	})
+	ticketStoreServiceAlertSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_desk_v1_tickets_proto.Services().ByName("TicketStoreService").Methods().ByName("Alert"),
+			Procedure:  TicketStoreServiceAlertProcedure,
+		}
+	})
+)
 
 // TicketStoreServiceClient is a client for the warren.desk.v1.TicketStoreService service.
 type TicketStoreServiceClient interface {
@@ -344,149 +388,9 @@ type TicketStoreServiceClient interface {
 }
 
 // NewTicketStoreServiceClient constructs a client for the warren.desk.v1.TicketStoreService
-// service. By default, it uses the Connect protocol with the binary Protobuf Codec, asks for
-// gzipped responses, and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply
-// the connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewTicketStoreServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) TicketStoreServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	ticketStoreServiceMethods := v1.File_warren_desk_v1_tickets_proto.Services().ByName("TicketStoreService").Methods()
-	return &ticketStoreServiceClient{
-		queue: connect.NewClient[v1.ListTicketsRequest, v1.TicketList](
-			httpClient,
-			baseURL+TicketStoreServiceQueueProcedure,
-			connect.WithSchema(ticketStoreServiceMethods.ByName("Queue")),
-			connect.WithClientOptions(opts...),
-		),
-		read: connect.NewClient[v1.TicketRequest, v1.StoredTicket](
-			httpClient,
-			baseURL+TicketStoreServiceReadProcedure,
-			connect.WithSchema(ticketStoreServiceMethods.ByName("Read")),
-			connect.WithClientOptions(opts...),
-		),
-		add: connect.NewClient[v11.Statement, v1.StoredTicket](
-			httpClient,
-			baseURL+TicketStoreServiceAddProcedure,
-			connect.WithSchema(ticketStoreServiceMethods.ByName("Add")),
-			connect.WithClientOptions(opts...),
-		),
-		export: connect.NewClient[v1.ExportTicketsRequest, v1.ExportedTickets](
-			httpClient,
-			baseURL+TicketStoreServiceExportProcedure,
-			connect.WithSchema(ticketStoreServiceMethods.ByName("Export")),
-			connect.WithClientOptions(opts...),
-		),
-		own: connect.NewClient[v1.TicketDigests, v1.TicketRecords](
-			httpClient,
-			baseURL+TicketStoreServiceOwnProcedure,
-			connect.WithSchema(ticketStoreServiceMethods.ByName("Own")),
-			connect.WithClientOptions(opts...),
-		),
-		index: connect.NewClient[v1.TicketIndexRequest, v1.TicketIndex](
-			httpClient,
-			baseURL+TicketStoreServiceIndexProcedure,
-			connect.WithSchema(ticketStoreServiceMethods.ByName("Index")),
-			connect.WithClientOptions(opts...),
-		),
-		fetch: connect.NewClient[v1.TicketDigests, v1.TicketRecords](
-			httpClient,
-			baseURL+TicketStoreServiceFetchProcedure,
-			connect.WithSchema(ticketStoreServiceMethods.ByName("Fetch")),
-			connect.WithClientOptions(opts...),
-		),
-		alert: connect.NewClient[v1.TicketEvent, v1.TicketRecords](
-			httpClient,
-			baseURL+TicketStoreServiceAlertProcedure,
-			connect.WithSchema(ticketStoreServiceMethods.ByName("Alert")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// ticketStoreServiceClient implements TicketStoreServiceClient.
-type ticketStoreServiceClient struct {
-	queue  *connect.Client[v1.ListTicketsRequest, v1.TicketList]
-	read   *connect.Client[v1.TicketRequest, v1.StoredTicket]
-	add    *connect.Client[v11.Statement, v1.StoredTicket]
-	export *connect.Client[v1.ExportTicketsRequest, v1.ExportedTickets]
-	own    *connect.Client[v1.TicketDigests, v1.TicketRecords]
-	index  *connect.Client[v1.TicketIndexRequest, v1.TicketIndex]
-	fetch  *connect.Client[v1.TicketDigests, v1.TicketRecords]
-	alert  *connect.Client[v1.TicketEvent, v1.TicketRecords]
-}
-
-// Queue calls warren.desk.v1.TicketStoreService.Queue.
-func (c *ticketStoreServiceClient) Queue(ctx context.Context, req *v1.ListTicketsRequest) (*v1.TicketList, error) {
-	response, err := c.queue.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Read calls warren.desk.v1.TicketStoreService.Read.
-func (c *ticketStoreServiceClient) Read(ctx context.Context, req *v1.TicketRequest) (*v1.StoredTicket, error) {
-	response, err := c.read.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Add calls warren.desk.v1.TicketStoreService.Add.
-func (c *ticketStoreServiceClient) Add(ctx context.Context, req *v11.Statement) (*v1.StoredTicket, error) {
-	response, err := c.add.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Export calls warren.desk.v1.TicketStoreService.Export.
-func (c *ticketStoreServiceClient) Export(ctx context.Context, req *v1.ExportTicketsRequest) (*v1.ExportedTickets, error) {
-	response, err := c.export.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Own calls warren.desk.v1.TicketStoreService.Own.
-func (c *ticketStoreServiceClient) Own(ctx context.Context, req *v1.TicketDigests) (*v1.TicketRecords, error) {
-	response, err := c.own.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Index calls warren.desk.v1.TicketStoreService.Index.
-func (c *ticketStoreServiceClient) Index(ctx context.Context, req *v1.TicketIndexRequest) (*v1.TicketIndex, error) {
-	response, err := c.index.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Fetch calls warren.desk.v1.TicketStoreService.Fetch.
-func (c *ticketStoreServiceClient) Fetch(ctx context.Context, req *v1.TicketDigests) (*v1.TicketRecords, error) {
-	response, err := c.fetch.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Alert calls warren.desk.v1.TicketStoreService.Alert.
-func (c *ticketStoreServiceClient) Alert(ctx context.Context, req *v1.TicketEvent) (*v1.TicketRecords, error) {
-	response, err := c.alert.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// service. Multiple service clients may share a single connect.Client.
+func NewTicketStoreServiceClient(client *connect.Client) TicketStoreServiceClient {
+	return &ticketStoreServiceClient{client: client}
 }
 
 // TicketStoreServiceHandler is an implementation of the warren.desk.v1.TicketStoreService service.
@@ -507,119 +411,232 @@ type TicketStoreServiceHandler interface {
 	Alert(context.Context, *v1.TicketEvent) (*v1.TicketRecords, error)
 }
 
-// NewTicketStoreServiceHandler builds an HTTP handler from the service implementation. It returns
-// the path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewTicketStoreServiceHandler(svc TicketStoreServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	ticketStoreServiceMethods := v1.File_warren_desk_v1_tickets_proto.Services().ByName("TicketStoreService").Methods()
-	ticketStoreServiceQueueHandler := connect.NewUnaryHandlerSimple(
-		TicketStoreServiceQueueProcedure,
-		svc.Queue,
-		connect.WithSchema(ticketStoreServiceMethods.ByName("Queue")),
-		connect.WithHandlerOptions(opts...),
+// RegisterTicketStoreServiceHandler registers svc as the warren.desk.v1.TicketStoreService
+// implementation on server.
+func RegisterTicketStoreServiceHandler(server *connect.Server, svc TicketStoreServiceHandler) {
+	adapter := ticketStoreServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: ticketStoreServiceQueueSpec(), Handler: adapter.queue},
+		connect.Method{Spec: ticketStoreServiceReadSpec(), Handler: adapter.read},
+		connect.Method{Spec: ticketStoreServiceAddSpec(), Handler: adapter.add},
+		connect.Method{Spec: ticketStoreServiceExportSpec(), Handler: adapter.export},
+		connect.Method{Spec: ticketStoreServiceOwnSpec(), Handler: adapter.own},
+		connect.Method{Spec: ticketStoreServiceIndexSpec(), Handler: adapter.index},
+		connect.Method{Spec: ticketStoreServiceFetchSpec(), Handler: adapter.fetch},
+		connect.Method{Spec: ticketStoreServiceAlertSpec(), Handler: adapter.alert},
 	)
-	ticketStoreServiceReadHandler := connect.NewUnaryHandlerSimple(
-		TicketStoreServiceReadProcedure,
-		svc.Read,
-		connect.WithSchema(ticketStoreServiceMethods.ByName("Read")),
-		connect.WithHandlerOptions(opts...),
-	)
-	ticketStoreServiceAddHandler := connect.NewUnaryHandlerSimple(
-		TicketStoreServiceAddProcedure,
-		svc.Add,
-		connect.WithSchema(ticketStoreServiceMethods.ByName("Add")),
-		connect.WithHandlerOptions(opts...),
-	)
-	ticketStoreServiceExportHandler := connect.NewUnaryHandlerSimple(
-		TicketStoreServiceExportProcedure,
-		svc.Export,
-		connect.WithSchema(ticketStoreServiceMethods.ByName("Export")),
-		connect.WithHandlerOptions(opts...),
-	)
-	ticketStoreServiceOwnHandler := connect.NewUnaryHandlerSimple(
-		TicketStoreServiceOwnProcedure,
-		svc.Own,
-		connect.WithSchema(ticketStoreServiceMethods.ByName("Own")),
-		connect.WithHandlerOptions(opts...),
-	)
-	ticketStoreServiceIndexHandler := connect.NewUnaryHandlerSimple(
-		TicketStoreServiceIndexProcedure,
-		svc.Index,
-		connect.WithSchema(ticketStoreServiceMethods.ByName("Index")),
-		connect.WithHandlerOptions(opts...),
-	)
-	ticketStoreServiceFetchHandler := connect.NewUnaryHandlerSimple(
-		TicketStoreServiceFetchProcedure,
-		svc.Fetch,
-		connect.WithSchema(ticketStoreServiceMethods.ByName("Fetch")),
-		connect.WithHandlerOptions(opts...),
-	)
-	ticketStoreServiceAlertHandler := connect.NewUnaryHandlerSimple(
-		TicketStoreServiceAlertProcedure,
-		svc.Alert,
-		connect.WithSchema(ticketStoreServiceMethods.ByName("Alert")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.desk.v1.TicketStoreService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case TicketStoreServiceQueueProcedure:
-			ticketStoreServiceQueueHandler.ServeHTTP(w, r)
-		case TicketStoreServiceReadProcedure:
-			ticketStoreServiceReadHandler.ServeHTTP(w, r)
-		case TicketStoreServiceAddProcedure:
-			ticketStoreServiceAddHandler.ServeHTTP(w, r)
-		case TicketStoreServiceExportProcedure:
-			ticketStoreServiceExportHandler.ServeHTTP(w, r)
-		case TicketStoreServiceOwnProcedure:
-			ticketStoreServiceOwnHandler.ServeHTTP(w, r)
-		case TicketStoreServiceIndexProcedure:
-			ticketStoreServiceIndexHandler.ServeHTTP(w, r)
-		case TicketStoreServiceFetchProcedure:
-			ticketStoreServiceFetchHandler.ServeHTTP(w, r)
-		case TicketStoreServiceAlertProcedure:
-			ticketStoreServiceAlertHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedTicketStoreServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedTicketStoreServiceHandler struct{}
 
 func (UnimplementedTicketStoreServiceHandler) Queue(context.Context, *v1.ListTicketsRequest) (*v1.TicketList, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.desk.v1.TicketStoreService.Queue is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.desk.v1.TicketStoreService.Queue is not implemented")
 }
 
 func (UnimplementedTicketStoreServiceHandler) Read(context.Context, *v1.TicketRequest) (*v1.StoredTicket, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.desk.v1.TicketStoreService.Read is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.desk.v1.TicketStoreService.Read is not implemented")
 }
 
 func (UnimplementedTicketStoreServiceHandler) Add(context.Context, *v11.Statement) (*v1.StoredTicket, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.desk.v1.TicketStoreService.Add is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.desk.v1.TicketStoreService.Add is not implemented")
 }
 
 func (UnimplementedTicketStoreServiceHandler) Export(context.Context, *v1.ExportTicketsRequest) (*v1.ExportedTickets, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.desk.v1.TicketStoreService.Export is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.desk.v1.TicketStoreService.Export is not implemented")
 }
 
 func (UnimplementedTicketStoreServiceHandler) Own(context.Context, *v1.TicketDigests) (*v1.TicketRecords, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.desk.v1.TicketStoreService.Own is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.desk.v1.TicketStoreService.Own is not implemented")
 }
 
 func (UnimplementedTicketStoreServiceHandler) Index(context.Context, *v1.TicketIndexRequest) (*v1.TicketIndex, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.desk.v1.TicketStoreService.Index is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.desk.v1.TicketStoreService.Index is not implemented")
 }
 
 func (UnimplementedTicketStoreServiceHandler) Fetch(context.Context, *v1.TicketDigests) (*v1.TicketRecords, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.desk.v1.TicketStoreService.Fetch is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.desk.v1.TicketStoreService.Fetch is not implemented")
 }
 
 func (UnimplementedTicketStoreServiceHandler) Alert(context.Context, *v1.TicketEvent) (*v1.TicketRecords, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.desk.v1.TicketStoreService.Alert is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.desk.v1.TicketStoreService.Alert is not implemented")
 }
+
+type ticketStoreServiceClient struct {
+	client *connect.Client
+}
+
+func (c *ticketStoreServiceClient) Queue(ctx context.Context, req *v1.ListTicketsRequest) (*v1.TicketList, error) {
+	var res v1.TicketList
+	if err := c.client.CallUnary(ctx, ticketStoreServiceQueueSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *ticketStoreServiceClient) Read(ctx context.Context, req *v1.TicketRequest) (*v1.StoredTicket, error) {
+	var res v1.StoredTicket
+	if err := c.client.CallUnary(ctx, ticketStoreServiceReadSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *ticketStoreServiceClient) Add(ctx context.Context, req *v11.Statement) (*v1.StoredTicket, error) {
+	var res v1.StoredTicket
+	if err := c.client.CallUnary(ctx, ticketStoreServiceAddSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *ticketStoreServiceClient) Export(ctx context.Context, req *v1.ExportTicketsRequest) (*v1.ExportedTickets, error) {
+	var res v1.ExportedTickets
+	if err := c.client.CallUnary(ctx, ticketStoreServiceExportSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *ticketStoreServiceClient) Own(ctx context.Context, req *v1.TicketDigests) (*v1.TicketRecords, error) {
+	var res v1.TicketRecords
+	if err := c.client.CallUnary(ctx, ticketStoreServiceOwnSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *ticketStoreServiceClient) Index(ctx context.Context, req *v1.TicketIndexRequest) (*v1.TicketIndex, error) {
+	var res v1.TicketIndex
+	if err := c.client.CallUnary(ctx, ticketStoreServiceIndexSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *ticketStoreServiceClient) Fetch(ctx context.Context, req *v1.TicketDigests) (*v1.TicketRecords, error) {
+	var res v1.TicketRecords
+	if err := c.client.CallUnary(ctx, ticketStoreServiceFetchSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *ticketStoreServiceClient) Alert(ctx context.Context, req *v1.TicketEvent) (*v1.TicketRecords, error) {
+	var res v1.TicketRecords
+	if err := c.client.CallUnary(ctx, ticketStoreServiceAlertSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type ticketStoreServiceHandler struct{ svc TicketStoreServiceHandler }
+
+func (h ticketStoreServiceHandler) queue(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ListTicketsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Queue(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h ticketStoreServiceHandler) read(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.TicketRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Read(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h ticketStoreServiceHandler) add(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v11.Statement
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Add(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h ticketStoreServiceHandler) export(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ExportTicketsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Export(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h ticketStoreServiceHandler) own(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.TicketDigests
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Own(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h ticketStoreServiceHandler) index(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.TicketIndexRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Index(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h ticketStoreServiceHandler) fetch(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.TicketDigests
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Fetch(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h ticketStoreServiceHandler) alert(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.TicketEvent
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Alert(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+var (
+	ticketNoticeServiceNotifySpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_desk_v1_tickets_proto.Services().ByName("TicketNoticeService").Methods().ByName("Notify"),
+			Procedure:  TicketNoticeServiceNotifyProcedure,
+		}
+	})
+)
 
 // TicketNoticeServiceClient is a client for the warren.desk.v1.TicketNoticeService service.
 type TicketNoticeServiceClient interface {
@@ -628,37 +645,9 @@ type TicketNoticeServiceClient interface {
 }
 
 // NewTicketNoticeServiceClient constructs a client for the warren.desk.v1.TicketNoticeService
-// service. By default, it uses the Connect protocol with the binary Protobuf Codec, asks for
-// gzipped responses, and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply
-// the connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewTicketNoticeServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) TicketNoticeServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	ticketNoticeServiceMethods := v1.File_warren_desk_v1_tickets_proto.Services().ByName("TicketNoticeService").Methods()
-	return &ticketNoticeServiceClient{
-		notify: connect.NewClient[v1.TicketNotice, v1.TicketNoticeResponse](
-			httpClient,
-			baseURL+TicketNoticeServiceNotifyProcedure,
-			connect.WithSchema(ticketNoticeServiceMethods.ByName("Notify")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// ticketNoticeServiceClient implements TicketNoticeServiceClient.
-type ticketNoticeServiceClient struct {
-	notify *connect.Client[v1.TicketNotice, v1.TicketNoticeResponse]
-}
-
-// Notify calls warren.desk.v1.TicketNoticeService.Notify.
-func (c *ticketNoticeServiceClient) Notify(ctx context.Context, req *v1.TicketNotice) (*v1.TicketNoticeResponse, error) {
-	response, err := c.notify.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// service. Multiple service clients may share a single connect.Client.
+func NewTicketNoticeServiceClient(client *connect.Client) TicketNoticeServiceClient {
+	return &ticketNoticeServiceClient{client: client}
 }
 
 // TicketNoticeServiceHandler is an implementation of the warren.desk.v1.TicketNoticeService
@@ -668,32 +657,44 @@ type TicketNoticeServiceHandler interface {
 	Notify(context.Context, *v1.TicketNotice) (*v1.TicketNoticeResponse, error)
 }
 
-// NewTicketNoticeServiceHandler builds an HTTP handler from the service implementation. It returns
-// the path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewTicketNoticeServiceHandler(svc TicketNoticeServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	ticketNoticeServiceMethods := v1.File_warren_desk_v1_tickets_proto.Services().ByName("TicketNoticeService").Methods()
-	ticketNoticeServiceNotifyHandler := connect.NewUnaryHandlerSimple(
-		TicketNoticeServiceNotifyProcedure,
-		svc.Notify,
-		connect.WithSchema(ticketNoticeServiceMethods.ByName("Notify")),
-		connect.WithHandlerOptions(opts...),
+// RegisterTicketNoticeServiceHandler registers svc as the warren.desk.v1.TicketNoticeService
+// implementation on server.
+func RegisterTicketNoticeServiceHandler(server *connect.Server, svc TicketNoticeServiceHandler) {
+	adapter := ticketNoticeServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: ticketNoticeServiceNotifySpec(), Handler: adapter.notify},
 	)
-	return "/warren.desk.v1.TicketNoticeService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case TicketNoticeServiceNotifyProcedure:
-			ticketNoticeServiceNotifyHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedTicketNoticeServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedTicketNoticeServiceHandler struct{}
 
 func (UnimplementedTicketNoticeServiceHandler) Notify(context.Context, *v1.TicketNotice) (*v1.TicketNoticeResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.desk.v1.TicketNoticeService.Notify is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.desk.v1.TicketNoticeService.Notify is not implemented")
+}
+
+type ticketNoticeServiceClient struct {
+	client *connect.Client
+}
+
+func (c *ticketNoticeServiceClient) Notify(ctx context.Context, req *v1.TicketNotice) (*v1.TicketNoticeResponse, error) {
+	var res v1.TicketNoticeResponse
+	if err := c.client.CallUnary(ctx, ticketNoticeServiceNotifySpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type ticketNoticeServiceHandler struct{ svc TicketNoticeServiceHandler }
+
+func (h ticketNoticeServiceHandler) notify(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.TicketNotice
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Notify(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

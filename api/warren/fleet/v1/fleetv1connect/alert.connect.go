@@ -6,42 +6,64 @@
 package fleetv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/fleet/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// AlertServiceName is the fully-qualified name of the AlertService service.
 	AlertServiceName = "warren.fleet.v1.AlertService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// AlertServiceListProcedure is the fully-qualified name of the AlertService's List RPC.
+	// AlertServiceListProcedure is the procedure name of the AlertService's List RPC.
 	AlertServiceListProcedure = "/warren.fleet.v1.AlertService/List"
-	// AlertServiceGetRulesProcedure is the fully-qualified name of the AlertService's GetRules RPC.
+	// AlertServiceGetRulesProcedure is the procedure name of the AlertService's GetRules RPC.
 	AlertServiceGetRulesProcedure = "/warren.fleet.v1.AlertService/GetRules"
-	// AlertServiceCheckRulesProcedure is the fully-qualified name of the AlertService's CheckRules RPC.
+	// AlertServiceCheckRulesProcedure is the procedure name of the AlertService's CheckRules RPC.
 	AlertServiceCheckRulesProcedure = "/warren.fleet.v1.AlertService/CheckRules"
-	// AlertServiceTestRulesProcedure is the fully-qualified name of the AlertService's TestRules RPC.
+	// AlertServiceTestRulesProcedure is the procedure name of the AlertService's TestRules RPC.
 	AlertServiceTestRulesProcedure = "/warren.fleet.v1.AlertService/TestRules"
+)
+
+var (
+	alertServiceListSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_alert_proto.Services().ByName("AlertService").Methods().ByName("List"),
+			Procedure:  AlertServiceListProcedure,
+		}
+	})
+	alertServiceGetRulesSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_alert_proto.Services().ByName("AlertService").Methods().ByName("GetRules"),
+			Procedure:  AlertServiceGetRulesProcedure,
+		}
+	})
+	alertServiceCheckRulesSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_alert_proto.Services().ByName("AlertService").Methods().ByName("CheckRules"),
+			Procedure:  AlertServiceCheckRulesProcedure,
+		}
+	})
+	alertServiceTestRulesSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_alert_proto.Services().ByName("AlertService").Methods().ByName("TestRules"),
+			Procedure:  AlertServiceTestRulesProcedure,
+		}
+	})
 )
 
 // AlertServiceClient is a client for the warren.fleet.v1.AlertService service.
@@ -58,86 +80,10 @@ type AlertServiceClient interface {
 	TestRules(context.Context, *v1.TestRulesRequest) (*v1.TestRulesResponse, error)
 }
 
-// NewAlertServiceClient constructs a client for the warren.fleet.v1.AlertService service. By
-// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
-// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewAlertServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) AlertServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	alertServiceMethods := v1.File_warren_fleet_v1_alert_proto.Services().ByName("AlertService").Methods()
-	return &alertServiceClient{
-		list: connect.NewClient[v1.ListAlertsRequest, v1.ListAlertsResponse](
-			httpClient,
-			baseURL+AlertServiceListProcedure,
-			connect.WithSchema(alertServiceMethods.ByName("List")),
-			connect.WithClientOptions(opts...),
-		),
-		getRules: connect.NewClient[v1.GetRulesRequest, v1.GetRulesResponse](
-			httpClient,
-			baseURL+AlertServiceGetRulesProcedure,
-			connect.WithSchema(alertServiceMethods.ByName("GetRules")),
-			connect.WithClientOptions(opts...),
-		),
-		checkRules: connect.NewClient[v1.CheckRulesRequest, v1.CheckRulesResponse](
-			httpClient,
-			baseURL+AlertServiceCheckRulesProcedure,
-			connect.WithSchema(alertServiceMethods.ByName("CheckRules")),
-			connect.WithClientOptions(opts...),
-		),
-		testRules: connect.NewClient[v1.TestRulesRequest, v1.TestRulesResponse](
-			httpClient,
-			baseURL+AlertServiceTestRulesProcedure,
-			connect.WithSchema(alertServiceMethods.ByName("TestRules")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// alertServiceClient implements AlertServiceClient.
-type alertServiceClient struct {
-	list       *connect.Client[v1.ListAlertsRequest, v1.ListAlertsResponse]
-	getRules   *connect.Client[v1.GetRulesRequest, v1.GetRulesResponse]
-	checkRules *connect.Client[v1.CheckRulesRequest, v1.CheckRulesResponse]
-	testRules  *connect.Client[v1.TestRulesRequest, v1.TestRulesResponse]
-}
-
-// List calls warren.fleet.v1.AlertService.List.
-func (c *alertServiceClient) List(ctx context.Context, req *v1.ListAlertsRequest) (*v1.ListAlertsResponse, error) {
-	response, err := c.list.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// GetRules calls warren.fleet.v1.AlertService.GetRules.
-func (c *alertServiceClient) GetRules(ctx context.Context, req *v1.GetRulesRequest) (*v1.GetRulesResponse, error) {
-	response, err := c.getRules.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// CheckRules calls warren.fleet.v1.AlertService.CheckRules.
-func (c *alertServiceClient) CheckRules(ctx context.Context, req *v1.CheckRulesRequest) (*v1.CheckRulesResponse, error) {
-	response, err := c.checkRules.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// TestRules calls warren.fleet.v1.AlertService.TestRules.
-func (c *alertServiceClient) TestRules(ctx context.Context, req *v1.TestRulesRequest) (*v1.TestRulesResponse, error) {
-	response, err := c.testRules.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewAlertServiceClient constructs a client for the warren.fleet.v1.AlertService service. Multiple
+// service clients may share a single connect.Client.
+func NewAlertServiceClient(client *connect.Client) AlertServiceClient {
+	return &alertServiceClient{client: client}
 }
 
 // AlertServiceHandler is an implementation of the warren.fleet.v1.AlertService service.
@@ -154,68 +100,119 @@ type AlertServiceHandler interface {
 	TestRules(context.Context, *v1.TestRulesRequest) (*v1.TestRulesResponse, error)
 }
 
-// NewAlertServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewAlertServiceHandler(svc AlertServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	alertServiceMethods := v1.File_warren_fleet_v1_alert_proto.Services().ByName("AlertService").Methods()
-	alertServiceListHandler := connect.NewUnaryHandlerSimple(
-		AlertServiceListProcedure,
-		svc.List,
-		connect.WithSchema(alertServiceMethods.ByName("List")),
-		connect.WithHandlerOptions(opts...),
+// RegisterAlertServiceHandler registers svc as the warren.fleet.v1.AlertService implementation on
+// server.
+func RegisterAlertServiceHandler(server *connect.Server, svc AlertServiceHandler) {
+	adapter := alertServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: alertServiceListSpec(), Handler: adapter.list},
+		connect.Method{Spec: alertServiceGetRulesSpec(), Handler: adapter.getRules},
+		connect.Method{Spec: alertServiceCheckRulesSpec(), Handler: adapter.checkRules},
+		connect.Method{Spec: alertServiceTestRulesSpec(), Handler: adapter.testRules},
 	)
-	alertServiceGetRulesHandler := connect.NewUnaryHandlerSimple(
-		AlertServiceGetRulesProcedure,
-		svc.GetRules,
-		connect.WithSchema(alertServiceMethods.ByName("GetRules")),
-		connect.WithHandlerOptions(opts...),
-	)
-	alertServiceCheckRulesHandler := connect.NewUnaryHandlerSimple(
-		AlertServiceCheckRulesProcedure,
-		svc.CheckRules,
-		connect.WithSchema(alertServiceMethods.ByName("CheckRules")),
-		connect.WithHandlerOptions(opts...),
-	)
-	alertServiceTestRulesHandler := connect.NewUnaryHandlerSimple(
-		AlertServiceTestRulesProcedure,
-		svc.TestRules,
-		connect.WithSchema(alertServiceMethods.ByName("TestRules")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.fleet.v1.AlertService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case AlertServiceListProcedure:
-			alertServiceListHandler.ServeHTTP(w, r)
-		case AlertServiceGetRulesProcedure:
-			alertServiceGetRulesHandler.ServeHTTP(w, r)
-		case AlertServiceCheckRulesProcedure:
-			alertServiceCheckRulesHandler.ServeHTTP(w, r)
-		case AlertServiceTestRulesProcedure:
-			alertServiceTestRulesHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedAlertServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedAlertServiceHandler struct{}
 
 func (UnimplementedAlertServiceHandler) List(context.Context, *v1.ListAlertsRequest) (*v1.ListAlertsResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.AlertService.List is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.AlertService.List is not implemented")
 }
 
 func (UnimplementedAlertServiceHandler) GetRules(context.Context, *v1.GetRulesRequest) (*v1.GetRulesResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.AlertService.GetRules is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.AlertService.GetRules is not implemented")
 }
 
 func (UnimplementedAlertServiceHandler) CheckRules(context.Context, *v1.CheckRulesRequest) (*v1.CheckRulesResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.AlertService.CheckRules is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.AlertService.CheckRules is not implemented")
 }
 
 func (UnimplementedAlertServiceHandler) TestRules(context.Context, *v1.TestRulesRequest) (*v1.TestRulesResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.AlertService.TestRules is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.AlertService.TestRules is not implemented")
+}
+
+type alertServiceClient struct {
+	client *connect.Client
+}
+
+func (c *alertServiceClient) List(ctx context.Context, req *v1.ListAlertsRequest) (*v1.ListAlertsResponse, error) {
+	var res v1.ListAlertsResponse
+	if err := c.client.CallUnary(ctx, alertServiceListSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *alertServiceClient) GetRules(ctx context.Context, req *v1.GetRulesRequest) (*v1.GetRulesResponse, error) {
+	var res v1.GetRulesResponse
+	if err := c.client.CallUnary(ctx, alertServiceGetRulesSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *alertServiceClient) CheckRules(ctx context.Context, req *v1.CheckRulesRequest) (*v1.CheckRulesResponse, error) {
+	var res v1.CheckRulesResponse
+	if err := c.client.CallUnary(ctx, alertServiceCheckRulesSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *alertServiceClient) TestRules(ctx context.Context, req *v1.TestRulesRequest) (*v1.TestRulesResponse, error) {
+	var res v1.TestRulesResponse
+	if err := c.client.CallUnary(ctx, alertServiceTestRulesSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type alertServiceHandler struct{ svc AlertServiceHandler }
+
+func (h alertServiceHandler) list(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ListAlertsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.List(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h alertServiceHandler) getRules(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.GetRulesRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.GetRules(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h alertServiceHandler) checkRules(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.CheckRulesRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.CheckRules(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h alertServiceHandler) testRules(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.TestRulesRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.TestRules(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

@@ -7,20 +7,11 @@
 package fleetv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/fleet/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// SearchServiceName is the fully-qualified name of the SearchService service.
@@ -29,46 +20,93 @@ const (
 	CatalogServiceName = "warren.fleet.v1.CatalogService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// SearchServiceSearchProcedure is the fully-qualified name of the SearchService's Search RPC.
+	// SearchServiceSearchProcedure is the procedure name of the SearchService's Search RPC.
 	SearchServiceSearchProcedure = "/warren.fleet.v1.SearchService/Search"
-	// SearchServiceFieldsProcedure is the fully-qualified name of the SearchService's Fields RPC.
+	// SearchServiceFieldsProcedure is the procedure name of the SearchService's Fields RPC.
 	SearchServiceFieldsProcedure = "/warren.fleet.v1.SearchService/Fields"
-	// SearchServiceDescribeProcedure is the fully-qualified name of the SearchService's Describe RPC.
+	// SearchServiceDescribeProcedure is the procedure name of the SearchService's Describe RPC.
 	SearchServiceDescribeProcedure = "/warren.fleet.v1.SearchService/Describe"
-	// SearchServiceEventsProcedure is the fully-qualified name of the SearchService's Events RPC.
+	// SearchServiceEventsProcedure is the procedure name of the SearchService's Events RPC.
 	SearchServiceEventsProcedure = "/warren.fleet.v1.SearchService/Events"
-	// SearchServiceSavedSearchesProcedure is the fully-qualified name of the SearchService's
-	// SavedSearches RPC.
+	// SearchServiceSavedSearchesProcedure is the procedure name of the SearchService's SavedSearches
+	// RPC.
 	SearchServiceSavedSearchesProcedure = "/warren.fleet.v1.SearchService/SavedSearches"
-	// SearchServiceSaveSearchProcedure is the fully-qualified name of the SearchService's SaveSearch
-	// RPC.
+	// SearchServiceSaveSearchProcedure is the procedure name of the SearchService's SaveSearch RPC.
 	SearchServiceSaveSearchProcedure = "/warren.fleet.v1.SearchService/SaveSearch"
-	// SearchServiceRemoveSearchProcedure is the fully-qualified name of the SearchService's
-	// RemoveSearch RPC.
+	// SearchServiceRemoveSearchProcedure is the procedure name of the SearchService's RemoveSearch RPC.
 	SearchServiceRemoveSearchProcedure = "/warren.fleet.v1.SearchService/RemoveSearch"
-	// CatalogServiceSummariesProcedure is the fully-qualified name of the CatalogService's Summaries
-	// RPC.
+	// CatalogServiceSummariesProcedure is the procedure name of the CatalogService's Summaries RPC.
 	CatalogServiceSummariesProcedure = "/warren.fleet.v1.CatalogService/Summaries"
-	// CatalogServiceInventoryProcedure is the fully-qualified name of the CatalogService's Inventory
-	// RPC.
+	// CatalogServiceInventoryProcedure is the procedure name of the CatalogService's Inventory RPC.
 	CatalogServiceInventoryProcedure = "/warren.fleet.v1.CatalogService/Inventory"
-	// CatalogServiceEventsProcedure is the fully-qualified name of the CatalogService's Events RPC.
+	// CatalogServiceEventsProcedure is the procedure name of the CatalogService's Events RPC.
 	CatalogServiceEventsProcedure = "/warren.fleet.v1.CatalogService/Events"
-	// CatalogServiceMatchProcedure is the fully-qualified name of the CatalogService's Match RPC.
+	// CatalogServiceMatchProcedure is the procedure name of the CatalogService's Match RPC.
 	CatalogServiceMatchProcedure = "/warren.fleet.v1.CatalogService/Match"
-	// CatalogServiceFindProcedure is the fully-qualified name of the CatalogService's Find RPC.
+	// CatalogServiceFindProcedure is the procedure name of the CatalogService's Find RPC.
 	CatalogServiceFindProcedure = "/warren.fleet.v1.CatalogService/Find"
-	// CatalogServiceInstalledProcedure is the fully-qualified name of the CatalogService's Installed
-	// RPC.
+	// CatalogServiceInstalledProcedure is the procedure name of the CatalogService's Installed RPC.
 	CatalogServiceInstalledProcedure = "/warren.fleet.v1.CatalogService/Installed"
+)
+
+var (
+	searchServiceSearchSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_catalog_proto.Services().ByName("SearchService").Methods().ByName("Search"),
+			Procedure:  SearchServiceSearchProcedure,
+		}
+	})
+	searchServiceFieldsSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_catalog_proto.Services().ByName("SearchService").Methods().ByName("Fields"),
+			Procedure:  SearchServiceFieldsProcedure,
+		}
+	})
+	searchServiceDescribeSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_catalog_proto.Services().ByName("SearchService").Methods().ByName("Describe"),
+			Procedure:  SearchServiceDescribeProcedure,
+		}
+	})
+	searchServiceEventsSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_catalog_proto.Services().ByName("SearchService").Methods().ByName("Events"),
+			Procedure:  SearchServiceEventsProcedure,
+		}
+	})
+	searchServiceSavedSearchesSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_catalog_proto.Services().ByName("SearchService").Methods().ByName("SavedSearches"),
+			Procedure:  SearchServiceSavedSearchesProcedure,
+		}
+	})
+	searchServiceSaveSearchSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_catalog_proto.Services().ByName("SearchService").Methods().ByName("SaveSearch"),
+			Procedure:  SearchServiceSaveSearchProcedure,
+		}
+	})
+	searchServiceRemoveSearchSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_catalog_proto.Services().ByName("SearchService").Methods().ByName("RemoveSearch"),
+			Procedure:  SearchServiceRemoveSearchProcedure,
+		}
+	})
 )
 
 // SearchServiceClient is a client for the warren.fleet.v1.SearchService service.
@@ -86,134 +124,10 @@ type SearchServiceClient interface {
 	RemoveSearch(context.Context, *v1.RemoveSearchRequest) (*v1.SavedSearch, error)
 }
 
-// NewSearchServiceClient constructs a client for the warren.fleet.v1.SearchService service. By
-// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
-// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewSearchServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) SearchServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	searchServiceMethods := v1.File_warren_fleet_v1_catalog_proto.Services().ByName("SearchService").Methods()
-	return &searchServiceClient{
-		search: connect.NewClient[v1.SearchRequest, v1.SearchResponse](
-			httpClient,
-			baseURL+SearchServiceSearchProcedure,
-			connect.WithSchema(searchServiceMethods.ByName("Search")),
-			connect.WithClientOptions(opts...),
-		),
-		fields: connect.NewClient[v1.SearchFieldsRequest, v1.SearchFieldsResponse](
-			httpClient,
-			baseURL+SearchServiceFieldsProcedure,
-			connect.WithSchema(searchServiceMethods.ByName("Fields")),
-			connect.WithClientOptions(opts...),
-		),
-		describe: connect.NewClient[v1.DescribeRequest, v1.DescribeResponse](
-			httpClient,
-			baseURL+SearchServiceDescribeProcedure,
-			connect.WithSchema(searchServiceMethods.ByName("Describe")),
-			connect.WithClientOptions(opts...),
-		),
-		events: connect.NewClient[v1.EventsRequest, v1.EventsResponse](
-			httpClient,
-			baseURL+SearchServiceEventsProcedure,
-			connect.WithSchema(searchServiceMethods.ByName("Events")),
-			connect.WithClientOptions(opts...),
-		),
-		savedSearches: connect.NewClient[v1.SavedSearchesRequest, v1.SavedSearchesResponse](
-			httpClient,
-			baseURL+SearchServiceSavedSearchesProcedure,
-			connect.WithSchema(searchServiceMethods.ByName("SavedSearches")),
-			connect.WithClientOptions(opts...),
-		),
-		saveSearch: connect.NewClient[v1.SaveSearchRequest, v1.SavedSearch](
-			httpClient,
-			baseURL+SearchServiceSaveSearchProcedure,
-			connect.WithSchema(searchServiceMethods.ByName("SaveSearch")),
-			connect.WithClientOptions(opts...),
-		),
-		removeSearch: connect.NewClient[v1.RemoveSearchRequest, v1.SavedSearch](
-			httpClient,
-			baseURL+SearchServiceRemoveSearchProcedure,
-			connect.WithSchema(searchServiceMethods.ByName("RemoveSearch")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// searchServiceClient implements SearchServiceClient.
-type searchServiceClient struct {
-	search        *connect.Client[v1.SearchRequest, v1.SearchResponse]
-	fields        *connect.Client[v1.SearchFieldsRequest, v1.SearchFieldsResponse]
-	describe      *connect.Client[v1.DescribeRequest, v1.DescribeResponse]
-	events        *connect.Client[v1.EventsRequest, v1.EventsResponse]
-	savedSearches *connect.Client[v1.SavedSearchesRequest, v1.SavedSearchesResponse]
-	saveSearch    *connect.Client[v1.SaveSearchRequest, v1.SavedSearch]
-	removeSearch  *connect.Client[v1.RemoveSearchRequest, v1.SavedSearch]
-}
-
-// Search calls warren.fleet.v1.SearchService.Search.
-func (c *searchServiceClient) Search(ctx context.Context, req *v1.SearchRequest) (*v1.SearchResponse, error) {
-	response, err := c.search.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Fields calls warren.fleet.v1.SearchService.Fields.
-func (c *searchServiceClient) Fields(ctx context.Context, req *v1.SearchFieldsRequest) (*v1.SearchFieldsResponse, error) {
-	response, err := c.fields.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Describe calls warren.fleet.v1.SearchService.Describe.
-func (c *searchServiceClient) Describe(ctx context.Context, req *v1.DescribeRequest) (*v1.DescribeResponse, error) {
-	response, err := c.describe.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Events calls warren.fleet.v1.SearchService.Events.
-func (c *searchServiceClient) Events(ctx context.Context, req *v1.EventsRequest) (*v1.EventsResponse, error) {
-	response, err := c.events.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// SavedSearches calls warren.fleet.v1.SearchService.SavedSearches.
-func (c *searchServiceClient) SavedSearches(ctx context.Context, req *v1.SavedSearchesRequest) (*v1.SavedSearchesResponse, error) {
-	response, err := c.savedSearches.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// SaveSearch calls warren.fleet.v1.SearchService.SaveSearch.
-func (c *searchServiceClient) SaveSearch(ctx context.Context, req *v1.SaveSearchRequest) (*v1.SavedSearch, error) {
-	response, err := c.saveSearch.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// RemoveSearch calls warren.fleet.v1.SearchService.RemoveSearch.
-func (c *searchServiceClient) RemoveSearch(ctx context.Context, req *v1.RemoveSearchRequest) (*v1.SavedSearch, error) {
-	response, err := c.removeSearch.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewSearchServiceClient constructs a client for the warren.fleet.v1.SearchService service.
+// Multiple service clients may share a single connect.Client.
+func NewSearchServiceClient(client *connect.Client) SearchServiceClient {
+	return &searchServiceClient{client: client}
 }
 
 // SearchServiceHandler is an implementation of the warren.fleet.v1.SearchService service.
@@ -231,107 +145,242 @@ type SearchServiceHandler interface {
 	RemoveSearch(context.Context, *v1.RemoveSearchRequest) (*v1.SavedSearch, error)
 }
 
-// NewSearchServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewSearchServiceHandler(svc SearchServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	searchServiceMethods := v1.File_warren_fleet_v1_catalog_proto.Services().ByName("SearchService").Methods()
-	searchServiceSearchHandler := connect.NewUnaryHandlerSimple(
-		SearchServiceSearchProcedure,
-		svc.Search,
-		connect.WithSchema(searchServiceMethods.ByName("Search")),
-		connect.WithHandlerOptions(opts...),
+// RegisterSearchServiceHandler registers svc as the warren.fleet.v1.SearchService implementation on
+// server.
+func RegisterSearchServiceHandler(server *connect.Server, svc SearchServiceHandler) {
+	adapter := searchServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: searchServiceSearchSpec(), Handler: adapter.search},
+		connect.Method{Spec: searchServiceFieldsSpec(), Handler: adapter.fields},
+		connect.Method{Spec: searchServiceDescribeSpec(), Handler: adapter.describe},
+		connect.Method{Spec: searchServiceEventsSpec(), Handler: adapter.events},
+		connect.Method{Spec: searchServiceSavedSearchesSpec(), Handler: adapter.savedSearches},
+		connect.Method{Spec: searchServiceSaveSearchSpec(), Handler: adapter.saveSearch},
+		connect.Method{Spec: searchServiceRemoveSearchSpec(), Handler: adapter.removeSearch},
 	)
-	searchServiceFieldsHandler := connect.NewUnaryHandlerSimple(
-		SearchServiceFieldsProcedure,
-		svc.Fields,
-		connect.WithSchema(searchServiceMethods.ByName("Fields")),
-		connect.WithHandlerOptions(opts...),
-	)
-	searchServiceDescribeHandler := connect.NewUnaryHandlerSimple(
-		SearchServiceDescribeProcedure,
-		svc.Describe,
-		connect.WithSchema(searchServiceMethods.ByName("Describe")),
-		connect.WithHandlerOptions(opts...),
-	)
-	searchServiceEventsHandler := connect.NewUnaryHandlerSimple(
-		SearchServiceEventsProcedure,
-		svc.Events,
-		connect.WithSchema(searchServiceMethods.ByName("Events")),
-		connect.WithHandlerOptions(opts...),
-	)
-	searchServiceSavedSearchesHandler := connect.NewUnaryHandlerSimple(
-		SearchServiceSavedSearchesProcedure,
-		svc.SavedSearches,
-		connect.WithSchema(searchServiceMethods.ByName("SavedSearches")),
-		connect.WithHandlerOptions(opts...),
-	)
-	searchServiceSaveSearchHandler := connect.NewUnaryHandlerSimple(
-		SearchServiceSaveSearchProcedure,
-		svc.SaveSearch,
-		connect.WithSchema(searchServiceMethods.ByName("SaveSearch")),
-		connect.WithHandlerOptions(opts...),
-	)
-	searchServiceRemoveSearchHandler := connect.NewUnaryHandlerSimple(
-		SearchServiceRemoveSearchProcedure,
-		svc.RemoveSearch,
-		connect.WithSchema(searchServiceMethods.ByName("RemoveSearch")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.fleet.v1.SearchService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case SearchServiceSearchProcedure:
-			searchServiceSearchHandler.ServeHTTP(w, r)
-		case SearchServiceFieldsProcedure:
-			searchServiceFieldsHandler.ServeHTTP(w, r)
-		case SearchServiceDescribeProcedure:
-			searchServiceDescribeHandler.ServeHTTP(w, r)
-		case SearchServiceEventsProcedure:
-			searchServiceEventsHandler.ServeHTTP(w, r)
-		case SearchServiceSavedSearchesProcedure:
-			searchServiceSavedSearchesHandler.ServeHTTP(w, r)
-		case SearchServiceSaveSearchProcedure:
-			searchServiceSaveSearchHandler.ServeHTTP(w, r)
-		case SearchServiceRemoveSearchProcedure:
-			searchServiceRemoveSearchHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedSearchServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedSearchServiceHandler struct{}
 
 func (UnimplementedSearchServiceHandler) Search(context.Context, *v1.SearchRequest) (*v1.SearchResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.SearchService.Search is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.SearchService.Search is not implemented")
 }
 
 func (UnimplementedSearchServiceHandler) Fields(context.Context, *v1.SearchFieldsRequest) (*v1.SearchFieldsResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.SearchService.Fields is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.SearchService.Fields is not implemented")
 }
 
 func (UnimplementedSearchServiceHandler) Describe(context.Context, *v1.DescribeRequest) (*v1.DescribeResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.SearchService.Describe is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.SearchService.Describe is not implemented")
 }
 
 func (UnimplementedSearchServiceHandler) Events(context.Context, *v1.EventsRequest) (*v1.EventsResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.SearchService.Events is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.SearchService.Events is not implemented")
 }
 
 func (UnimplementedSearchServiceHandler) SavedSearches(context.Context, *v1.SavedSearchesRequest) (*v1.SavedSearchesResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.SearchService.SavedSearches is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.SearchService.SavedSearches is not implemented")
 }
 
 func (UnimplementedSearchServiceHandler) SaveSearch(context.Context, *v1.SaveSearchRequest) (*v1.SavedSearch, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.SearchService.SaveSearch is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.SearchService.SaveSearch is not implemented")
 }
 
 func (UnimplementedSearchServiceHandler) RemoveSearch(context.Context, *v1.RemoveSearchRequest) (*v1.SavedSearch, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.SearchService.RemoveSearch is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.SearchService.RemoveSearch is not implemented")
 }
+
+type searchServiceClient struct {
+	client *connect.Client
+}
+
+func (c *searchServiceClient) Search(ctx context.Context, req *v1.SearchRequest) (*v1.SearchResponse, error) {
+	var res v1.SearchResponse
+	if err := c.client.CallUnary(ctx, searchServiceSearchSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *searchServiceClient) Fields(ctx context.Context, req *v1.SearchFieldsRequest) (*v1.SearchFieldsResponse, error) {
+	var res v1.SearchFieldsResponse
+	if err := c.client.CallUnary(ctx, searchServiceFieldsSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *searchServiceClient) Describe(ctx context.Context, req *v1.DescribeRequest) (*v1.DescribeResponse, error) {
+	var res v1.DescribeResponse
+	if err := c.client.CallUnary(ctx, searchServiceDescribeSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *searchServiceClient) Events(ctx context.Context, req *v1.EventsRequest) (*v1.EventsResponse, error) {
+	var res v1.EventsResponse
+	if err := c.client.CallUnary(ctx, searchServiceEventsSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *searchServiceClient) SavedSearches(ctx context.Context, req *v1.SavedSearchesRequest) (*v1.SavedSearchesResponse, error) {
+	var res v1.SavedSearchesResponse
+	if err := c.client.CallUnary(ctx, searchServiceSavedSearchesSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *searchServiceClient) SaveSearch(ctx context.Context, req *v1.SaveSearchRequest) (*v1.SavedSearch, error) {
+	var res v1.SavedSearch
+	if err := c.client.CallUnary(ctx, searchServiceSaveSearchSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *searchServiceClient) RemoveSearch(ctx context.Context, req *v1.RemoveSearchRequest) (*v1.SavedSearch, error) {
+	var res v1.SavedSearch
+	if err := c.client.CallUnary(ctx, searchServiceRemoveSearchSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type searchServiceHandler struct{ svc SearchServiceHandler }
+
+func (h searchServiceHandler) search(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.SearchRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Search(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h searchServiceHandler) fields(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.SearchFieldsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Fields(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h searchServiceHandler) describe(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.DescribeRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Describe(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h searchServiceHandler) events(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.EventsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Events(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h searchServiceHandler) savedSearches(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.SavedSearchesRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.SavedSearches(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h searchServiceHandler) saveSearch(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.SaveSearchRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.SaveSearch(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h searchServiceHandler) removeSearch(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.RemoveSearchRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.RemoveSearch(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+var (
+	catalogServiceSummariesSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_catalog_proto.Services().ByName("CatalogService").Methods().ByName("Summaries"),
+			Procedure:  CatalogServiceSummariesProcedure,
+		}
+	})
+	catalogServiceInventorySpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_catalog_proto.Services().ByName("CatalogService").Methods().ByName("Inventory"),
+			Procedure:  CatalogServiceInventoryProcedure,
+		}
+	})
+	catalogServiceEventsSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_catalog_proto.Services().ByName("CatalogService").Methods().ByName("Events"),
+			Procedure:  CatalogServiceEventsProcedure,
+		}
+	})
+	catalogServiceMatchSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_catalog_proto.Services().ByName("CatalogService").Methods().ByName("Match"),
+			Procedure:  CatalogServiceMatchProcedure,
+		}
+	})
+	catalogServiceFindSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_catalog_proto.Services().ByName("CatalogService").Methods().ByName("Find"),
+			Procedure:  CatalogServiceFindProcedure,
+		}
+	})
+	catalogServiceInstalledSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_catalog_proto.Services().ByName("CatalogService").Methods().ByName("Installed"),
+			Procedure:  CatalogServiceInstalledProcedure,
+		}
+	})
+)
 
 // CatalogServiceClient is a client for the warren.fleet.v1.CatalogService service.
 type CatalogServiceClient interface {
@@ -347,118 +396,10 @@ type CatalogServiceClient interface {
 	Installed(context.Context, *v1.InstalledRequest) (*v1.InstalledResponse, error)
 }
 
-// NewCatalogServiceClient constructs a client for the warren.fleet.v1.CatalogService service. By
-// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
-// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewCatalogServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) CatalogServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	catalogServiceMethods := v1.File_warren_fleet_v1_catalog_proto.Services().ByName("CatalogService").Methods()
-	return &catalogServiceClient{
-		summaries: connect.NewClient[v1.SummariesRequest, v1.SummariesResponse](
-			httpClient,
-			baseURL+CatalogServiceSummariesProcedure,
-			connect.WithSchema(catalogServiceMethods.ByName("Summaries")),
-			connect.WithClientOptions(opts...),
-		),
-		inventory: connect.NewClient[v1.InventoryRequest, v1.InventoryResponse](
-			httpClient,
-			baseURL+CatalogServiceInventoryProcedure,
-			connect.WithSchema(catalogServiceMethods.ByName("Inventory")),
-			connect.WithClientOptions(opts...),
-		),
-		events: connect.NewClient[v1.EventsRequest, v1.EventsResponse](
-			httpClient,
-			baseURL+CatalogServiceEventsProcedure,
-			connect.WithSchema(catalogServiceMethods.ByName("Events")),
-			connect.WithClientOptions(opts...),
-		),
-		match: connect.NewClient[v1.MatchRequest, v1.MatchResponse](
-			httpClient,
-			baseURL+CatalogServiceMatchProcedure,
-			connect.WithSchema(catalogServiceMethods.ByName("Match")),
-			connect.WithClientOptions(opts...),
-		),
-		find: connect.NewClient[v1.FindRequest, v1.FindResponse](
-			httpClient,
-			baseURL+CatalogServiceFindProcedure,
-			connect.WithSchema(catalogServiceMethods.ByName("Find")),
-			connect.WithClientOptions(opts...),
-		),
-		installed: connect.NewClient[v1.InstalledRequest, v1.InstalledResponse](
-			httpClient,
-			baseURL+CatalogServiceInstalledProcedure,
-			connect.WithSchema(catalogServiceMethods.ByName("Installed")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// catalogServiceClient implements CatalogServiceClient.
-type catalogServiceClient struct {
-	summaries *connect.Client[v1.SummariesRequest, v1.SummariesResponse]
-	inventory *connect.Client[v1.InventoryRequest, v1.InventoryResponse]
-	events    *connect.Client[v1.EventsRequest, v1.EventsResponse]
-	match     *connect.Client[v1.MatchRequest, v1.MatchResponse]
-	find      *connect.Client[v1.FindRequest, v1.FindResponse]
-	installed *connect.Client[v1.InstalledRequest, v1.InstalledResponse]
-}
-
-// Summaries calls warren.fleet.v1.CatalogService.Summaries.
-func (c *catalogServiceClient) Summaries(ctx context.Context, req *v1.SummariesRequest) (*v1.SummariesResponse, error) {
-	response, err := c.summaries.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Inventory calls warren.fleet.v1.CatalogService.Inventory.
-func (c *catalogServiceClient) Inventory(ctx context.Context, req *v1.InventoryRequest) (*v1.InventoryResponse, error) {
-	response, err := c.inventory.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Events calls warren.fleet.v1.CatalogService.Events.
-func (c *catalogServiceClient) Events(ctx context.Context, req *v1.EventsRequest) (*v1.EventsResponse, error) {
-	response, err := c.events.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Match calls warren.fleet.v1.CatalogService.Match.
-func (c *catalogServiceClient) Match(ctx context.Context, req *v1.MatchRequest) (*v1.MatchResponse, error) {
-	response, err := c.match.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Find calls warren.fleet.v1.CatalogService.Find.
-func (c *catalogServiceClient) Find(ctx context.Context, req *v1.FindRequest) (*v1.FindResponse, error) {
-	response, err := c.find.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Installed calls warren.fleet.v1.CatalogService.Installed.
-func (c *catalogServiceClient) Installed(ctx context.Context, req *v1.InstalledRequest) (*v1.InstalledResponse, error) {
-	response, err := c.installed.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewCatalogServiceClient constructs a client for the warren.fleet.v1.CatalogService service.
+// Multiple service clients may share a single connect.Client.
+func NewCatalogServiceClient(client *connect.Client) CatalogServiceClient {
+	return &catalogServiceClient{client: client}
 }
 
 // CatalogServiceHandler is an implementation of the warren.fleet.v1.CatalogService service.
@@ -475,92 +416,169 @@ type CatalogServiceHandler interface {
 	Installed(context.Context, *v1.InstalledRequest) (*v1.InstalledResponse, error)
 }
 
-// NewCatalogServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewCatalogServiceHandler(svc CatalogServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	catalogServiceMethods := v1.File_warren_fleet_v1_catalog_proto.Services().ByName("CatalogService").Methods()
-	catalogServiceSummariesHandler := connect.NewUnaryHandlerSimple(
-		CatalogServiceSummariesProcedure,
-		svc.Summaries,
-		connect.WithSchema(catalogServiceMethods.ByName("Summaries")),
-		connect.WithHandlerOptions(opts...),
+// RegisterCatalogServiceHandler registers svc as the warren.fleet.v1.CatalogService implementation
+// on server.
+func RegisterCatalogServiceHandler(server *connect.Server, svc CatalogServiceHandler) {
+	adapter := catalogServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: catalogServiceSummariesSpec(), Handler: adapter.summaries},
+		connect.Method{Spec: catalogServiceInventorySpec(), Handler: adapter.inventory},
+		connect.Method{Spec: catalogServiceEventsSpec(), Handler: adapter.events},
+		connect.Method{Spec: catalogServiceMatchSpec(), Handler: adapter.match},
+		connect.Method{Spec: catalogServiceFindSpec(), Handler: adapter.find},
+		connect.Method{Spec: catalogServiceInstalledSpec(), Handler: adapter.installed},
 	)
-	catalogServiceInventoryHandler := connect.NewUnaryHandlerSimple(
-		CatalogServiceInventoryProcedure,
-		svc.Inventory,
-		connect.WithSchema(catalogServiceMethods.ByName("Inventory")),
-		connect.WithHandlerOptions(opts...),
-	)
-	catalogServiceEventsHandler := connect.NewUnaryHandlerSimple(
-		CatalogServiceEventsProcedure,
-		svc.Events,
-		connect.WithSchema(catalogServiceMethods.ByName("Events")),
-		connect.WithHandlerOptions(opts...),
-	)
-	catalogServiceMatchHandler := connect.NewUnaryHandlerSimple(
-		CatalogServiceMatchProcedure,
-		svc.Match,
-		connect.WithSchema(catalogServiceMethods.ByName("Match")),
-		connect.WithHandlerOptions(opts...),
-	)
-	catalogServiceFindHandler := connect.NewUnaryHandlerSimple(
-		CatalogServiceFindProcedure,
-		svc.Find,
-		connect.WithSchema(catalogServiceMethods.ByName("Find")),
-		connect.WithHandlerOptions(opts...),
-	)
-	catalogServiceInstalledHandler := connect.NewUnaryHandlerSimple(
-		CatalogServiceInstalledProcedure,
-		svc.Installed,
-		connect.WithSchema(catalogServiceMethods.ByName("Installed")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.fleet.v1.CatalogService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case CatalogServiceSummariesProcedure:
-			catalogServiceSummariesHandler.ServeHTTP(w, r)
-		case CatalogServiceInventoryProcedure:
-			catalogServiceInventoryHandler.ServeHTTP(w, r)
-		case CatalogServiceEventsProcedure:
-			catalogServiceEventsHandler.ServeHTTP(w, r)
-		case CatalogServiceMatchProcedure:
-			catalogServiceMatchHandler.ServeHTTP(w, r)
-		case CatalogServiceFindProcedure:
-			catalogServiceFindHandler.ServeHTTP(w, r)
-		case CatalogServiceInstalledProcedure:
-			catalogServiceInstalledHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedCatalogServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedCatalogServiceHandler struct{}
 
 func (UnimplementedCatalogServiceHandler) Summaries(context.Context, *v1.SummariesRequest) (*v1.SummariesResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.CatalogService.Summaries is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.CatalogService.Summaries is not implemented")
 }
 
 func (UnimplementedCatalogServiceHandler) Inventory(context.Context, *v1.InventoryRequest) (*v1.InventoryResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.CatalogService.Inventory is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.CatalogService.Inventory is not implemented")
 }
 
 func (UnimplementedCatalogServiceHandler) Events(context.Context, *v1.EventsRequest) (*v1.EventsResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.CatalogService.Events is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.CatalogService.Events is not implemented")
 }
 
 func (UnimplementedCatalogServiceHandler) Match(context.Context, *v1.MatchRequest) (*v1.MatchResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.CatalogService.Match is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.CatalogService.Match is not implemented")
 }
 
 func (UnimplementedCatalogServiceHandler) Find(context.Context, *v1.FindRequest) (*v1.FindResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.CatalogService.Find is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.CatalogService.Find is not implemented")
 }
 
 func (UnimplementedCatalogServiceHandler) Installed(context.Context, *v1.InstalledRequest) (*v1.InstalledResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.CatalogService.Installed is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.CatalogService.Installed is not implemented")
+}
+
+type catalogServiceClient struct {
+	client *connect.Client
+}
+
+func (c *catalogServiceClient) Summaries(ctx context.Context, req *v1.SummariesRequest) (*v1.SummariesResponse, error) {
+	var res v1.SummariesResponse
+	if err := c.client.CallUnary(ctx, catalogServiceSummariesSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *catalogServiceClient) Inventory(ctx context.Context, req *v1.InventoryRequest) (*v1.InventoryResponse, error) {
+	var res v1.InventoryResponse
+	if err := c.client.CallUnary(ctx, catalogServiceInventorySpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *catalogServiceClient) Events(ctx context.Context, req *v1.EventsRequest) (*v1.EventsResponse, error) {
+	var res v1.EventsResponse
+	if err := c.client.CallUnary(ctx, catalogServiceEventsSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *catalogServiceClient) Match(ctx context.Context, req *v1.MatchRequest) (*v1.MatchResponse, error) {
+	var res v1.MatchResponse
+	if err := c.client.CallUnary(ctx, catalogServiceMatchSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *catalogServiceClient) Find(ctx context.Context, req *v1.FindRequest) (*v1.FindResponse, error) {
+	var res v1.FindResponse
+	if err := c.client.CallUnary(ctx, catalogServiceFindSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *catalogServiceClient) Installed(ctx context.Context, req *v1.InstalledRequest) (*v1.InstalledResponse, error) {
+	var res v1.InstalledResponse
+	if err := c.client.CallUnary(ctx, catalogServiceInstalledSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type catalogServiceHandler struct{ svc CatalogServiceHandler }
+
+func (h catalogServiceHandler) summaries(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.SummariesRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Summaries(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h catalogServiceHandler) inventory(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.InventoryRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Inventory(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h catalogServiceHandler) events(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.EventsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Events(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h catalogServiceHandler) match(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.MatchRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Match(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h catalogServiceHandler) find(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.FindRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Find(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h catalogServiceHandler) installed(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.InstalledRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Installed(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

@@ -6,42 +6,55 @@
 package fleetv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/fleet/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// CatalogPeerServiceName is the fully-qualified name of the CatalogPeerService service.
 	CatalogPeerServiceName = "warren.fleet.v1.CatalogPeerService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// CatalogPeerServiceIndexProcedure is the fully-qualified name of the CatalogPeerService's Index
-	// RPC.
+	// CatalogPeerServiceIndexProcedure is the procedure name of the CatalogPeerService's Index RPC.
 	CatalogPeerServiceIndexProcedure = "/warren.fleet.v1.CatalogPeerService/Index"
-	// CatalogPeerServiceLaneProcedure is the fully-qualified name of the CatalogPeerService's Lane RPC.
+	// CatalogPeerServiceLaneProcedure is the procedure name of the CatalogPeerService's Lane RPC.
 	CatalogPeerServiceLaneProcedure = "/warren.fleet.v1.CatalogPeerService/Lane"
-	// CatalogPeerServiceDevicesProcedure is the fully-qualified name of the CatalogPeerService's
-	// Devices RPC.
+	// CatalogPeerServiceDevicesProcedure is the procedure name of the CatalogPeerService's Devices RPC.
 	CatalogPeerServiceDevicesProcedure = "/warren.fleet.v1.CatalogPeerService/Devices"
+)
+
+var (
+	catalogPeerServiceIndexSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_catalog_store_proto.Services().ByName("CatalogPeerService").Methods().ByName("Index"),
+			Procedure:  CatalogPeerServiceIndexProcedure,
+		}
+	})
+	catalogPeerServiceLaneSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_catalog_store_proto.Services().ByName("CatalogPeerService").Methods().ByName("Lane"),
+			Procedure:  CatalogPeerServiceLaneProcedure,
+		}
+	})
+	catalogPeerServiceDevicesSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_catalog_store_proto.Services().ByName("CatalogPeerService").Methods().ByName("Devices"),
+			Procedure:  CatalogPeerServiceDevicesProcedure,
+		}
+	})
 )
 
 // CatalogPeerServiceClient is a client for the warren.fleet.v1.CatalogPeerService service.
@@ -55,69 +68,9 @@ type CatalogPeerServiceClient interface {
 }
 
 // NewCatalogPeerServiceClient constructs a client for the warren.fleet.v1.CatalogPeerService
-// service. By default, it uses the Connect protocol with the binary Protobuf Codec, asks for
-// gzipped responses, and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply
-// the connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewCatalogPeerServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) CatalogPeerServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	catalogPeerServiceMethods := v1.File_warren_fleet_v1_catalog_store_proto.Services().ByName("CatalogPeerService").Methods()
-	return &catalogPeerServiceClient{
-		index: connect.NewClient[v1.CatalogIndexRequest, v1.CatalogIndex](
-			httpClient,
-			baseURL+CatalogPeerServiceIndexProcedure,
-			connect.WithSchema(catalogPeerServiceMethods.ByName("Index")),
-			connect.WithClientOptions(opts...),
-		),
-		lane: connect.NewClient[v1.CatalogLaneRequest, v1.CatalogLane](
-			httpClient,
-			baseURL+CatalogPeerServiceLaneProcedure,
-			connect.WithSchema(catalogPeerServiceMethods.ByName("Lane")),
-			connect.WithClientOptions(opts...),
-		),
-		devices: connect.NewClient[v1.CatalogDevicesRequest, v1.CatalogDevices](
-			httpClient,
-			baseURL+CatalogPeerServiceDevicesProcedure,
-			connect.WithSchema(catalogPeerServiceMethods.ByName("Devices")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// catalogPeerServiceClient implements CatalogPeerServiceClient.
-type catalogPeerServiceClient struct {
-	index   *connect.Client[v1.CatalogIndexRequest, v1.CatalogIndex]
-	lane    *connect.Client[v1.CatalogLaneRequest, v1.CatalogLane]
-	devices *connect.Client[v1.CatalogDevicesRequest, v1.CatalogDevices]
-}
-
-// Index calls warren.fleet.v1.CatalogPeerService.Index.
-func (c *catalogPeerServiceClient) Index(ctx context.Context, req *v1.CatalogIndexRequest) (*v1.CatalogIndex, error) {
-	response, err := c.index.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Lane calls warren.fleet.v1.CatalogPeerService.Lane.
-func (c *catalogPeerServiceClient) Lane(ctx context.Context, req *v1.CatalogLaneRequest) (*v1.CatalogLane, error) {
-	response, err := c.lane.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Devices calls warren.fleet.v1.CatalogPeerService.Devices.
-func (c *catalogPeerServiceClient) Devices(ctx context.Context, req *v1.CatalogDevicesRequest) (*v1.CatalogDevices, error) {
-	response, err := c.devices.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// service. Multiple service clients may share a single connect.Client.
+func NewCatalogPeerServiceClient(client *connect.Client) CatalogPeerServiceClient {
+	return &catalogPeerServiceClient{client: client}
 }
 
 // CatalogPeerServiceHandler is an implementation of the warren.fleet.v1.CatalogPeerService service.
@@ -130,56 +83,94 @@ type CatalogPeerServiceHandler interface {
 	Devices(context.Context, *v1.CatalogDevicesRequest) (*v1.CatalogDevices, error)
 }
 
-// NewCatalogPeerServiceHandler builds an HTTP handler from the service implementation. It returns
-// the path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewCatalogPeerServiceHandler(svc CatalogPeerServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	catalogPeerServiceMethods := v1.File_warren_fleet_v1_catalog_store_proto.Services().ByName("CatalogPeerService").Methods()
-	catalogPeerServiceIndexHandler := connect.NewUnaryHandlerSimple(
-		CatalogPeerServiceIndexProcedure,
-		svc.Index,
-		connect.WithSchema(catalogPeerServiceMethods.ByName("Index")),
-		connect.WithHandlerOptions(opts...),
+// RegisterCatalogPeerServiceHandler registers svc as the warren.fleet.v1.CatalogPeerService
+// implementation on server.
+func RegisterCatalogPeerServiceHandler(server *connect.Server, svc CatalogPeerServiceHandler) {
+	adapter := catalogPeerServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: catalogPeerServiceIndexSpec(), Handler: adapter.index},
+		connect.Method{Spec: catalogPeerServiceLaneSpec(), Handler: adapter.lane},
+		connect.Method{Spec: catalogPeerServiceDevicesSpec(), Handler: adapter.devices},
 	)
-	catalogPeerServiceLaneHandler := connect.NewUnaryHandlerSimple(
-		CatalogPeerServiceLaneProcedure,
-		svc.Lane,
-		connect.WithSchema(catalogPeerServiceMethods.ByName("Lane")),
-		connect.WithHandlerOptions(opts...),
-	)
-	catalogPeerServiceDevicesHandler := connect.NewUnaryHandlerSimple(
-		CatalogPeerServiceDevicesProcedure,
-		svc.Devices,
-		connect.WithSchema(catalogPeerServiceMethods.ByName("Devices")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.fleet.v1.CatalogPeerService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case CatalogPeerServiceIndexProcedure:
-			catalogPeerServiceIndexHandler.ServeHTTP(w, r)
-		case CatalogPeerServiceLaneProcedure:
-			catalogPeerServiceLaneHandler.ServeHTTP(w, r)
-		case CatalogPeerServiceDevicesProcedure:
-			catalogPeerServiceDevicesHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedCatalogPeerServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedCatalogPeerServiceHandler struct{}
 
 func (UnimplementedCatalogPeerServiceHandler) Index(context.Context, *v1.CatalogIndexRequest) (*v1.CatalogIndex, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.CatalogPeerService.Index is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.CatalogPeerService.Index is not implemented")
 }
 
 func (UnimplementedCatalogPeerServiceHandler) Lane(context.Context, *v1.CatalogLaneRequest) (*v1.CatalogLane, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.CatalogPeerService.Lane is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.CatalogPeerService.Lane is not implemented")
 }
 
 func (UnimplementedCatalogPeerServiceHandler) Devices(context.Context, *v1.CatalogDevicesRequest) (*v1.CatalogDevices, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.CatalogPeerService.Devices is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.CatalogPeerService.Devices is not implemented")
+}
+
+type catalogPeerServiceClient struct {
+	client *connect.Client
+}
+
+func (c *catalogPeerServiceClient) Index(ctx context.Context, req *v1.CatalogIndexRequest) (*v1.CatalogIndex, error) {
+	var res v1.CatalogIndex
+	if err := c.client.CallUnary(ctx, catalogPeerServiceIndexSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *catalogPeerServiceClient) Lane(ctx context.Context, req *v1.CatalogLaneRequest) (*v1.CatalogLane, error) {
+	var res v1.CatalogLane
+	if err := c.client.CallUnary(ctx, catalogPeerServiceLaneSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *catalogPeerServiceClient) Devices(ctx context.Context, req *v1.CatalogDevicesRequest) (*v1.CatalogDevices, error) {
+	var res v1.CatalogDevices
+	if err := c.client.CallUnary(ctx, catalogPeerServiceDevicesSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type catalogPeerServiceHandler struct{ svc CatalogPeerServiceHandler }
+
+func (h catalogPeerServiceHandler) index(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.CatalogIndexRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Index(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h catalogPeerServiceHandler) lane(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.CatalogLaneRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Lane(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h catalogPeerServiceHandler) devices(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.CatalogDevicesRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Devices(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

@@ -6,36 +6,37 @@
 package fleetv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/fleet/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// DeliveryServiceName is the fully-qualified name of the DeliveryService service.
 	DeliveryServiceName = "warren.fleet.v1.DeliveryService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// DeliveryServiceDeliverProcedure is the fully-qualified name of the DeliveryService's Deliver RPC.
+	// DeliveryServiceDeliverProcedure is the procedure name of the DeliveryService's Deliver RPC.
 	DeliveryServiceDeliverProcedure = "/warren.fleet.v1.DeliveryService/Deliver"
+)
+
+var (
+	deliveryServiceDeliverSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_delivery_proto.Services().ByName("DeliveryService").Methods().ByName("Deliver"),
+			Procedure:  DeliveryServiceDeliverProcedure,
+		}
+	})
 )
 
 // DeliveryServiceClient is a client for the warren.fleet.v1.DeliveryService service.
@@ -45,38 +46,10 @@ type DeliveryServiceClient interface {
 	Deliver(context.Context, *v1.Batch) (*v1.Receipt, error)
 }
 
-// NewDeliveryServiceClient constructs a client for the warren.fleet.v1.DeliveryService service. By
-// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
-// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewDeliveryServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) DeliveryServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	deliveryServiceMethods := v1.File_warren_fleet_v1_delivery_proto.Services().ByName("DeliveryService").Methods()
-	return &deliveryServiceClient{
-		deliver: connect.NewClient[v1.Batch, v1.Receipt](
-			httpClient,
-			baseURL+DeliveryServiceDeliverProcedure,
-			connect.WithSchema(deliveryServiceMethods.ByName("Deliver")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// deliveryServiceClient implements DeliveryServiceClient.
-type deliveryServiceClient struct {
-	deliver *connect.Client[v1.Batch, v1.Receipt]
-}
-
-// Deliver calls warren.fleet.v1.DeliveryService.Deliver.
-func (c *deliveryServiceClient) Deliver(ctx context.Context, req *v1.Batch) (*v1.Receipt, error) {
-	response, err := c.deliver.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewDeliveryServiceClient constructs a client for the warren.fleet.v1.DeliveryService service.
+// Multiple service clients may share a single connect.Client.
+func NewDeliveryServiceClient(client *connect.Client) DeliveryServiceClient {
+	return &deliveryServiceClient{client: client}
 }
 
 // DeliveryServiceHandler is an implementation of the warren.fleet.v1.DeliveryService service.
@@ -86,32 +59,44 @@ type DeliveryServiceHandler interface {
 	Deliver(context.Context, *v1.Batch) (*v1.Receipt, error)
 }
 
-// NewDeliveryServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewDeliveryServiceHandler(svc DeliveryServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	deliveryServiceMethods := v1.File_warren_fleet_v1_delivery_proto.Services().ByName("DeliveryService").Methods()
-	deliveryServiceDeliverHandler := connect.NewUnaryHandlerSimple(
-		DeliveryServiceDeliverProcedure,
-		svc.Deliver,
-		connect.WithSchema(deliveryServiceMethods.ByName("Deliver")),
-		connect.WithHandlerOptions(opts...),
+// RegisterDeliveryServiceHandler registers svc as the warren.fleet.v1.DeliveryService
+// implementation on server.
+func RegisterDeliveryServiceHandler(server *connect.Server, svc DeliveryServiceHandler) {
+	adapter := deliveryServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: deliveryServiceDeliverSpec(), Handler: adapter.deliver},
 	)
-	return "/warren.fleet.v1.DeliveryService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case DeliveryServiceDeliverProcedure:
-			deliveryServiceDeliverHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedDeliveryServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedDeliveryServiceHandler struct{}
 
 func (UnimplementedDeliveryServiceHandler) Deliver(context.Context, *v1.Batch) (*v1.Receipt, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.DeliveryService.Deliver is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.DeliveryService.Deliver is not implemented")
+}
+
+type deliveryServiceClient struct {
+	client *connect.Client
+}
+
+func (c *deliveryServiceClient) Deliver(ctx context.Context, req *v1.Batch) (*v1.Receipt, error) {
+	var res v1.Receipt
+	if err := c.client.CallUnary(ctx, deliveryServiceDeliverSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type deliveryServiceHandler struct{ svc DeliveryServiceHandler }
+
+func (h deliveryServiceHandler) deliver(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.Batch
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Deliver(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

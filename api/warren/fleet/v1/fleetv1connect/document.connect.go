@@ -7,20 +7,11 @@
 package fleetv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/fleet/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// DocumentServiceName is the fully-qualified name of the DocumentService service.
@@ -31,42 +22,76 @@ const (
 	DocumentStoreServiceName = "warren.fleet.v1.DocumentStoreService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// DocumentServiceListProcedure is the fully-qualified name of the DocumentService's List RPC.
+	// DocumentServiceListProcedure is the procedure name of the DocumentService's List RPC.
 	DocumentServiceListProcedure = "/warren.fleet.v1.DocumentService/List"
-	// DocumentServiceGetProcedure is the fully-qualified name of the DocumentService's Get RPC.
+	// DocumentServiceGetProcedure is the procedure name of the DocumentService's Get RPC.
 	DocumentServiceGetProcedure = "/warren.fleet.v1.DocumentService/Get"
-	// DocumentServiceHistoryProcedure is the fully-qualified name of the DocumentService's History RPC.
+	// DocumentServiceHistoryProcedure is the procedure name of the DocumentService's History RPC.
 	DocumentServiceHistoryProcedure = "/warren.fleet.v1.DocumentService/History"
-	// DocumentServicePutProcedure is the fully-qualified name of the DocumentService's Put RPC.
+	// DocumentServicePutProcedure is the procedure name of the DocumentService's Put RPC.
 	DocumentServicePutProcedure = "/warren.fleet.v1.DocumentService/Put"
-	// DocumentServiceDeleteProcedure is the fully-qualified name of the DocumentService's Delete RPC.
+	// DocumentServiceDeleteProcedure is the procedure name of the DocumentService's Delete RPC.
 	DocumentServiceDeleteProcedure = "/warren.fleet.v1.DocumentService/Delete"
-	// SilenceServiceAcknowledgeProcedure is the fully-qualified name of the SilenceService's
-	// Acknowledge RPC.
+	// SilenceServiceAcknowledgeProcedure is the procedure name of the SilenceService's Acknowledge RPC.
 	SilenceServiceAcknowledgeProcedure = "/warren.fleet.v1.SilenceService/Acknowledge"
-	// SilenceServiceSilenceProcedure is the fully-qualified name of the SilenceService's Silence RPC.
+	// SilenceServiceSilenceProcedure is the procedure name of the SilenceService's Silence RPC.
 	SilenceServiceSilenceProcedure = "/warren.fleet.v1.SilenceService/Silence"
-	// SilenceServiceMaintenanceProcedure is the fully-qualified name of the SilenceService's
-	// Maintenance RPC.
+	// SilenceServiceMaintenanceProcedure is the procedure name of the SilenceService's Maintenance RPC.
 	SilenceServiceMaintenanceProcedure = "/warren.fleet.v1.SilenceService/Maintenance"
-	// SilenceServiceListProcedure is the fully-qualified name of the SilenceService's List RPC.
+	// SilenceServiceListProcedure is the procedure name of the SilenceService's List RPC.
 	SilenceServiceListProcedure = "/warren.fleet.v1.SilenceService/List"
-	// SilenceServiceEndProcedure is the fully-qualified name of the SilenceService's End RPC.
+	// SilenceServiceEndProcedure is the procedure name of the SilenceService's End RPC.
 	SilenceServiceEndProcedure = "/warren.fleet.v1.SilenceService/End"
-	// DocumentStoreServiceReadProcedure is the fully-qualified name of the DocumentStoreService's Read
-	// RPC.
+	// DocumentStoreServiceReadProcedure is the procedure name of the DocumentStoreService's Read RPC.
 	DocumentStoreServiceReadProcedure = "/warren.fleet.v1.DocumentStoreService/Read"
-	// DocumentStoreServiceAwaitProcedure is the fully-qualified name of the DocumentStoreService's
-	// Await RPC.
+	// DocumentStoreServiceAwaitProcedure is the procedure name of the DocumentStoreService's Await RPC.
 	DocumentStoreServiceAwaitProcedure = "/warren.fleet.v1.DocumentStoreService/Await"
+)
+
+var (
+	documentServiceListSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_document_proto.Services().ByName("DocumentService").Methods().ByName("List"),
+			Procedure:  DocumentServiceListProcedure,
+		}
+	})
+	documentServiceGetSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_document_proto.Services().ByName("DocumentService").Methods().ByName("Get"),
+			Procedure:  DocumentServiceGetProcedure,
+		}
+	})
+	documentServiceHistorySpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_document_proto.Services().ByName("DocumentService").Methods().ByName("History"),
+			Procedure:  DocumentServiceHistoryProcedure,
+		}
+	})
+	documentServicePutSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_document_proto.Services().ByName("DocumentService").Methods().ByName("Put"),
+			Procedure:  DocumentServicePutProcedure,
+		}
+	})
+	documentServiceDeleteSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_document_proto.Services().ByName("DocumentService").Methods().ByName("Delete"),
+			Procedure:  DocumentServiceDeleteProcedure,
+		}
+	})
 )
 
 // DocumentServiceClient is a client for the warren.fleet.v1.DocumentService service.
@@ -84,102 +109,10 @@ type DocumentServiceClient interface {
 	Delete(context.Context, *v1.DeleteDocumentRequest) (*v1.DocumentVersion, error)
 }
 
-// NewDocumentServiceClient constructs a client for the warren.fleet.v1.DocumentService service. By
-// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
-// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewDocumentServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) DocumentServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	documentServiceMethods := v1.File_warren_fleet_v1_document_proto.Services().ByName("DocumentService").Methods()
-	return &documentServiceClient{
-		list: connect.NewClient[v1.ListDocumentsRequest, v1.ListDocumentsResponse](
-			httpClient,
-			baseURL+DocumentServiceListProcedure,
-			connect.WithSchema(documentServiceMethods.ByName("List")),
-			connect.WithClientOptions(opts...),
-		),
-		get: connect.NewClient[v1.GetDocumentRequest, v1.DocumentVersion](
-			httpClient,
-			baseURL+DocumentServiceGetProcedure,
-			connect.WithSchema(documentServiceMethods.ByName("Get")),
-			connect.WithClientOptions(opts...),
-		),
-		history: connect.NewClient[v1.DocumentHistoryRequest, v1.ListDocumentsResponse](
-			httpClient,
-			baseURL+DocumentServiceHistoryProcedure,
-			connect.WithSchema(documentServiceMethods.ByName("History")),
-			connect.WithClientOptions(opts...),
-		),
-		put: connect.NewClient[v1.PutDocumentRequest, v1.PutDocumentResponse](
-			httpClient,
-			baseURL+DocumentServicePutProcedure,
-			connect.WithSchema(documentServiceMethods.ByName("Put")),
-			connect.WithClientOptions(opts...),
-		),
-		delete: connect.NewClient[v1.DeleteDocumentRequest, v1.DocumentVersion](
-			httpClient,
-			baseURL+DocumentServiceDeleteProcedure,
-			connect.WithSchema(documentServiceMethods.ByName("Delete")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// documentServiceClient implements DocumentServiceClient.
-type documentServiceClient struct {
-	list    *connect.Client[v1.ListDocumentsRequest, v1.ListDocumentsResponse]
-	get     *connect.Client[v1.GetDocumentRequest, v1.DocumentVersion]
-	history *connect.Client[v1.DocumentHistoryRequest, v1.ListDocumentsResponse]
-	put     *connect.Client[v1.PutDocumentRequest, v1.PutDocumentResponse]
-	delete  *connect.Client[v1.DeleteDocumentRequest, v1.DocumentVersion]
-}
-
-// List calls warren.fleet.v1.DocumentService.List.
-func (c *documentServiceClient) List(ctx context.Context, req *v1.ListDocumentsRequest) (*v1.ListDocumentsResponse, error) {
-	response, err := c.list.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Get calls warren.fleet.v1.DocumentService.Get.
-func (c *documentServiceClient) Get(ctx context.Context, req *v1.GetDocumentRequest) (*v1.DocumentVersion, error) {
-	response, err := c.get.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// History calls warren.fleet.v1.DocumentService.History.
-func (c *documentServiceClient) History(ctx context.Context, req *v1.DocumentHistoryRequest) (*v1.ListDocumentsResponse, error) {
-	response, err := c.history.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Put calls warren.fleet.v1.DocumentService.Put.
-func (c *documentServiceClient) Put(ctx context.Context, req *v1.PutDocumentRequest) (*v1.PutDocumentResponse, error) {
-	response, err := c.put.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Delete calls warren.fleet.v1.DocumentService.Delete.
-func (c *documentServiceClient) Delete(ctx context.Context, req *v1.DeleteDocumentRequest) (*v1.DocumentVersion, error) {
-	response, err := c.delete.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewDocumentServiceClient constructs a client for the warren.fleet.v1.DocumentService service.
+// Multiple service clients may share a single connect.Client.
+func NewDocumentServiceClient(client *connect.Client) DocumentServiceClient {
+	return &documentServiceClient{client: client}
 }
 
 // DocumentServiceHandler is an implementation of the warren.fleet.v1.DocumentService service.
@@ -197,83 +130,185 @@ type DocumentServiceHandler interface {
 	Delete(context.Context, *v1.DeleteDocumentRequest) (*v1.DocumentVersion, error)
 }
 
-// NewDocumentServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewDocumentServiceHandler(svc DocumentServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	documentServiceMethods := v1.File_warren_fleet_v1_document_proto.Services().ByName("DocumentService").Methods()
-	documentServiceListHandler := connect.NewUnaryHandlerSimple(
-		DocumentServiceListProcedure,
-		svc.List,
-		connect.WithSchema(documentServiceMethods.ByName("List")),
-		connect.WithHandlerOptions(opts...),
+// RegisterDocumentServiceHandler registers svc as the warren.fleet.v1.DocumentService
+// implementation on server.
+func RegisterDocumentServiceHandler(server *connect.Server, svc DocumentServiceHandler) {
+	adapter := documentServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: documentServiceListSpec(), Handler: adapter.list},
+		connect.Method{Spec: documentServiceGetSpec(), Handler: adapter.get},
+		connect.Method{Spec: documentServiceHistorySpec(), Handler: adapter.history},
+		connect.Method{Spec: documentServicePutSpec(), Handler: adapter.put},
+		connect.Method{Spec: documentServiceDeleteSpec(), Handler: adapter.delete},
 	)
-	documentServiceGetHandler := connect.NewUnaryHandlerSimple(
-		DocumentServiceGetProcedure,
-		svc.Get,
-		connect.WithSchema(documentServiceMethods.ByName("Get")),
-		connect.WithHandlerOptions(opts...),
-	)
-	documentServiceHistoryHandler := connect.NewUnaryHandlerSimple(
-		DocumentServiceHistoryProcedure,
-		svc.History,
-		connect.WithSchema(documentServiceMethods.ByName("History")),
-		connect.WithHandlerOptions(opts...),
-	)
-	documentServicePutHandler := connect.NewUnaryHandlerSimple(
-		DocumentServicePutProcedure,
-		svc.Put,
-		connect.WithSchema(documentServiceMethods.ByName("Put")),
-		connect.WithHandlerOptions(opts...),
-	)
-	documentServiceDeleteHandler := connect.NewUnaryHandlerSimple(
-		DocumentServiceDeleteProcedure,
-		svc.Delete,
-		connect.WithSchema(documentServiceMethods.ByName("Delete")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.fleet.v1.DocumentService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case DocumentServiceListProcedure:
-			documentServiceListHandler.ServeHTTP(w, r)
-		case DocumentServiceGetProcedure:
-			documentServiceGetHandler.ServeHTTP(w, r)
-		case DocumentServiceHistoryProcedure:
-			documentServiceHistoryHandler.ServeHTTP(w, r)
-		case DocumentServicePutProcedure:
-			documentServicePutHandler.ServeHTTP(w, r)
-		case DocumentServiceDeleteProcedure:
-			documentServiceDeleteHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedDocumentServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedDocumentServiceHandler struct{}
 
 func (UnimplementedDocumentServiceHandler) List(context.Context, *v1.ListDocumentsRequest) (*v1.ListDocumentsResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.DocumentService.List is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.DocumentService.List is not implemented")
 }
 
 func (UnimplementedDocumentServiceHandler) Get(context.Context, *v1.GetDocumentRequest) (*v1.DocumentVersion, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.DocumentService.Get is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.DocumentService.Get is not implemented")
 }
 
 func (UnimplementedDocumentServiceHandler) History(context.Context, *v1.DocumentHistoryRequest) (*v1.ListDocumentsResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.DocumentService.History is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.DocumentService.History is not implemented")
 }
 
 func (UnimplementedDocumentServiceHandler) Put(context.Context, *v1.PutDocumentRequest) (*v1.PutDocumentResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.DocumentService.Put is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.DocumentService.Put is not implemented")
 }
 
 func (UnimplementedDocumentServiceHandler) Delete(context.Context, *v1.DeleteDocumentRequest) (*v1.DocumentVersion, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.DocumentService.Delete is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.DocumentService.Delete is not implemented")
 }
+
+type documentServiceClient struct {
+	client *connect.Client
+}
+
+func (c *documentServiceClient) List(ctx context.Context, req *v1.ListDocumentsRequest) (*v1.ListDocumentsResponse, error) {
+	var res v1.ListDocumentsResponse
+	if err := c.client.CallUnary(ctx, documentServiceListSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *documentServiceClient) Get(ctx context.Context, req *v1.GetDocumentRequest) (*v1.DocumentVersion, error) {
+	var res v1.DocumentVersion
+	if err := c.client.CallUnary(ctx, documentServiceGetSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *documentServiceClient) History(ctx context.Context, req *v1.DocumentHistoryRequest) (*v1.ListDocumentsResponse, error) {
+	var res v1.ListDocumentsResponse
+	if err := c.client.CallUnary(ctx, documentServiceHistorySpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *documentServiceClient) Put(ctx context.Context, req *v1.PutDocumentRequest) (*v1.PutDocumentResponse, error) {
+	var res v1.PutDocumentResponse
+	if err := c.client.CallUnary(ctx, documentServicePutSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *documentServiceClient) Delete(ctx context.Context, req *v1.DeleteDocumentRequest) (*v1.DocumentVersion, error) {
+	var res v1.DocumentVersion
+	if err := c.client.CallUnary(ctx, documentServiceDeleteSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type documentServiceHandler struct{ svc DocumentServiceHandler }
+
+func (h documentServiceHandler) list(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ListDocumentsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.List(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h documentServiceHandler) get(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.GetDocumentRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Get(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h documentServiceHandler) history(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.DocumentHistoryRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.History(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h documentServiceHandler) put(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.PutDocumentRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Put(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h documentServiceHandler) delete(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.DeleteDocumentRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Delete(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+var (
+	silenceServiceAcknowledgeSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_document_proto.Services().ByName("SilenceService").Methods().ByName("Acknowledge"),
+			Procedure:  SilenceServiceAcknowledgeProcedure,
+		}
+	})
+	silenceServiceSilenceSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_document_proto.Services().ByName("SilenceService").Methods().ByName("Silence"),
+			Procedure:  SilenceServiceSilenceProcedure,
+		}
+	})
+	silenceServiceMaintenanceSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_document_proto.Services().ByName("SilenceService").Methods().ByName("Maintenance"),
+			Procedure:  SilenceServiceMaintenanceProcedure,
+		}
+	})
+	silenceServiceListSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_document_proto.Services().ByName("SilenceService").Methods().ByName("List"),
+			Procedure:  SilenceServiceListProcedure,
+		}
+	})
+	silenceServiceEndSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_document_proto.Services().ByName("SilenceService").Methods().ByName("End"),
+			Procedure:  SilenceServiceEndProcedure,
+		}
+	})
+)
 
 // SilenceServiceClient is a client for the warren.fleet.v1.SilenceService service.
 type SilenceServiceClient interface {
@@ -290,102 +325,10 @@ type SilenceServiceClient interface {
 	End(context.Context, *v1.EndSilenceRequest) (*v1.SilenceEntry, error)
 }
 
-// NewSilenceServiceClient constructs a client for the warren.fleet.v1.SilenceService service. By
-// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
-// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewSilenceServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) SilenceServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	silenceServiceMethods := v1.File_warren_fleet_v1_document_proto.Services().ByName("SilenceService").Methods()
-	return &silenceServiceClient{
-		acknowledge: connect.NewClient[v1.SilenceAlertRequest, v1.SilenceEntry](
-			httpClient,
-			baseURL+SilenceServiceAcknowledgeProcedure,
-			connect.WithSchema(silenceServiceMethods.ByName("Acknowledge")),
-			connect.WithClientOptions(opts...),
-		),
-		silence: connect.NewClient[v1.SilenceAlertRequest, v1.SilenceEntry](
-			httpClient,
-			baseURL+SilenceServiceSilenceProcedure,
-			connect.WithSchema(silenceServiceMethods.ByName("Silence")),
-			connect.WithClientOptions(opts...),
-		),
-		maintenance: connect.NewClient[v1.MaintenanceRequest, v1.SilenceEntry](
-			httpClient,
-			baseURL+SilenceServiceMaintenanceProcedure,
-			connect.WithSchema(silenceServiceMethods.ByName("Maintenance")),
-			connect.WithClientOptions(opts...),
-		),
-		list: connect.NewClient[v1.ListSilencesRequest, v1.ListSilencesResponse](
-			httpClient,
-			baseURL+SilenceServiceListProcedure,
-			connect.WithSchema(silenceServiceMethods.ByName("List")),
-			connect.WithClientOptions(opts...),
-		),
-		end: connect.NewClient[v1.EndSilenceRequest, v1.SilenceEntry](
-			httpClient,
-			baseURL+SilenceServiceEndProcedure,
-			connect.WithSchema(silenceServiceMethods.ByName("End")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// silenceServiceClient implements SilenceServiceClient.
-type silenceServiceClient struct {
-	acknowledge *connect.Client[v1.SilenceAlertRequest, v1.SilenceEntry]
-	silence     *connect.Client[v1.SilenceAlertRequest, v1.SilenceEntry]
-	maintenance *connect.Client[v1.MaintenanceRequest, v1.SilenceEntry]
-	list        *connect.Client[v1.ListSilencesRequest, v1.ListSilencesResponse]
-	end         *connect.Client[v1.EndSilenceRequest, v1.SilenceEntry]
-}
-
-// Acknowledge calls warren.fleet.v1.SilenceService.Acknowledge.
-func (c *silenceServiceClient) Acknowledge(ctx context.Context, req *v1.SilenceAlertRequest) (*v1.SilenceEntry, error) {
-	response, err := c.acknowledge.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Silence calls warren.fleet.v1.SilenceService.Silence.
-func (c *silenceServiceClient) Silence(ctx context.Context, req *v1.SilenceAlertRequest) (*v1.SilenceEntry, error) {
-	response, err := c.silence.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Maintenance calls warren.fleet.v1.SilenceService.Maintenance.
-func (c *silenceServiceClient) Maintenance(ctx context.Context, req *v1.MaintenanceRequest) (*v1.SilenceEntry, error) {
-	response, err := c.maintenance.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// List calls warren.fleet.v1.SilenceService.List.
-func (c *silenceServiceClient) List(ctx context.Context, req *v1.ListSilencesRequest) (*v1.ListSilencesResponse, error) {
-	response, err := c.list.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// End calls warren.fleet.v1.SilenceService.End.
-func (c *silenceServiceClient) End(ctx context.Context, req *v1.EndSilenceRequest) (*v1.SilenceEntry, error) {
-	response, err := c.end.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewSilenceServiceClient constructs a client for the warren.fleet.v1.SilenceService service.
+// Multiple service clients may share a single connect.Client.
+func NewSilenceServiceClient(client *connect.Client) SilenceServiceClient {
+	return &silenceServiceClient{client: client}
 }
 
 // SilenceServiceHandler is an implementation of the warren.fleet.v1.SilenceService service.
@@ -403,83 +346,164 @@ type SilenceServiceHandler interface {
 	End(context.Context, *v1.EndSilenceRequest) (*v1.SilenceEntry, error)
 }
 
-// NewSilenceServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewSilenceServiceHandler(svc SilenceServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	silenceServiceMethods := v1.File_warren_fleet_v1_document_proto.Services().ByName("SilenceService").Methods()
-	silenceServiceAcknowledgeHandler := connect.NewUnaryHandlerSimple(
-		SilenceServiceAcknowledgeProcedure,
-		svc.Acknowledge,
-		connect.WithSchema(silenceServiceMethods.ByName("Acknowledge")),
-		connect.WithHandlerOptions(opts...),
+// RegisterSilenceServiceHandler registers svc as the warren.fleet.v1.SilenceService implementation
+// on server.
+func RegisterSilenceServiceHandler(server *connect.Server, svc SilenceServiceHandler) {
+	adapter := silenceServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: silenceServiceAcknowledgeSpec(), Handler: adapter.acknowledge},
+		connect.Method{Spec: silenceServiceSilenceSpec(), Handler: adapter.silence},
+		connect.Method{Spec: silenceServiceMaintenanceSpec(), Handler: adapter.maintenance},
+		connect.Method{Spec: silenceServiceListSpec(), Handler: adapter.list},
+		connect.Method{Spec: silenceServiceEndSpec(), Handler: adapter.end},
 	)
-	silenceServiceSilenceHandler := connect.NewUnaryHandlerSimple(
-		SilenceServiceSilenceProcedure,
-		svc.Silence,
-		connect.WithSchema(silenceServiceMethods.ByName("Silence")),
-		connect.WithHandlerOptions(opts...),
-	)
-	silenceServiceMaintenanceHandler := connect.NewUnaryHandlerSimple(
-		SilenceServiceMaintenanceProcedure,
-		svc.Maintenance,
-		connect.WithSchema(silenceServiceMethods.ByName("Maintenance")),
-		connect.WithHandlerOptions(opts...),
-	)
-	silenceServiceListHandler := connect.NewUnaryHandlerSimple(
-		SilenceServiceListProcedure,
-		svc.List,
-		connect.WithSchema(silenceServiceMethods.ByName("List")),
-		connect.WithHandlerOptions(opts...),
-	)
-	silenceServiceEndHandler := connect.NewUnaryHandlerSimple(
-		SilenceServiceEndProcedure,
-		svc.End,
-		connect.WithSchema(silenceServiceMethods.ByName("End")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.fleet.v1.SilenceService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case SilenceServiceAcknowledgeProcedure:
-			silenceServiceAcknowledgeHandler.ServeHTTP(w, r)
-		case SilenceServiceSilenceProcedure:
-			silenceServiceSilenceHandler.ServeHTTP(w, r)
-		case SilenceServiceMaintenanceProcedure:
-			silenceServiceMaintenanceHandler.ServeHTTP(w, r)
-		case SilenceServiceListProcedure:
-			silenceServiceListHandler.ServeHTTP(w, r)
-		case SilenceServiceEndProcedure:
-			silenceServiceEndHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedSilenceServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedSilenceServiceHandler struct{}
 
 func (UnimplementedSilenceServiceHandler) Acknowledge(context.Context, *v1.SilenceAlertRequest) (*v1.SilenceEntry, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.SilenceService.Acknowledge is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.SilenceService.Acknowledge is not implemented")
 }
 
 func (UnimplementedSilenceServiceHandler) Silence(context.Context, *v1.SilenceAlertRequest) (*v1.SilenceEntry, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.SilenceService.Silence is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.SilenceService.Silence is not implemented")
 }
 
 func (UnimplementedSilenceServiceHandler) Maintenance(context.Context, *v1.MaintenanceRequest) (*v1.SilenceEntry, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.SilenceService.Maintenance is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.SilenceService.Maintenance is not implemented")
 }
 
 func (UnimplementedSilenceServiceHandler) List(context.Context, *v1.ListSilencesRequest) (*v1.ListSilencesResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.SilenceService.List is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.SilenceService.List is not implemented")
 }
 
 func (UnimplementedSilenceServiceHandler) End(context.Context, *v1.EndSilenceRequest) (*v1.SilenceEntry, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.SilenceService.End is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.SilenceService.End is not implemented")
 }
+
+type silenceServiceClient struct {
+	client *connect.Client
+}
+
+func (c *silenceServiceClient) Acknowledge(ctx context.Context, req *v1.SilenceAlertRequest) (*v1.SilenceEntry, error) {
+	var res v1.SilenceEntry
+	if err := c.client.CallUnary(ctx, silenceServiceAcknowledgeSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *silenceServiceClient) Silence(ctx context.Context, req *v1.SilenceAlertRequest) (*v1.SilenceEntry, error) {
+	var res v1.SilenceEntry
+	if err := c.client.CallUnary(ctx, silenceServiceSilenceSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *silenceServiceClient) Maintenance(ctx context.Context, req *v1.MaintenanceRequest) (*v1.SilenceEntry, error) {
+	var res v1.SilenceEntry
+	if err := c.client.CallUnary(ctx, silenceServiceMaintenanceSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *silenceServiceClient) List(ctx context.Context, req *v1.ListSilencesRequest) (*v1.ListSilencesResponse, error) {
+	var res v1.ListSilencesResponse
+	if err := c.client.CallUnary(ctx, silenceServiceListSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *silenceServiceClient) End(ctx context.Context, req *v1.EndSilenceRequest) (*v1.SilenceEntry, error) {
+	var res v1.SilenceEntry
+	if err := c.client.CallUnary(ctx, silenceServiceEndSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type silenceServiceHandler struct{ svc SilenceServiceHandler }
+
+func (h silenceServiceHandler) acknowledge(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.SilenceAlertRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Acknowledge(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h silenceServiceHandler) silence(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.SilenceAlertRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Silence(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h silenceServiceHandler) maintenance(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.MaintenanceRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Maintenance(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h silenceServiceHandler) list(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ListSilencesRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.List(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h silenceServiceHandler) end(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.EndSilenceRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.End(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+var (
+	documentStoreServiceReadSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_document_proto.Services().ByName("DocumentStoreService").Methods().ByName("Read"),
+			Procedure:  DocumentStoreServiceReadProcedure,
+		}
+	})
+	documentStoreServiceAwaitSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_document_proto.Services().ByName("DocumentStoreService").Methods().ByName("Await"),
+			Procedure:  DocumentStoreServiceAwaitProcedure,
+		}
+	})
+)
 
 // DocumentStoreServiceClient is a client for the warren.fleet.v1.DocumentStoreService service.
 type DocumentStoreServiceClient interface {
@@ -489,53 +513,9 @@ type DocumentStoreServiceClient interface {
 }
 
 // NewDocumentStoreServiceClient constructs a client for the warren.fleet.v1.DocumentStoreService
-// service. By default, it uses the Connect protocol with the binary Protobuf Codec, asks for
-// gzipped responses, and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply
-// the connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewDocumentStoreServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) DocumentStoreServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	documentStoreServiceMethods := v1.File_warren_fleet_v1_document_proto.Services().ByName("DocumentStoreService").Methods()
-	return &documentStoreServiceClient{
-		read: connect.NewClient[v1.ReadDocumentsRequest, v1.ReadDocumentsResponse](
-			httpClient,
-			baseURL+DocumentStoreServiceReadProcedure,
-			connect.WithSchema(documentStoreServiceMethods.ByName("Read")),
-			connect.WithClientOptions(opts...),
-		),
-		await: connect.NewClient[v1.AwaitDocumentsRequest, v1.AwaitDocumentsResponse](
-			httpClient,
-			baseURL+DocumentStoreServiceAwaitProcedure,
-			connect.WithSchema(documentStoreServiceMethods.ByName("Await")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// documentStoreServiceClient implements DocumentStoreServiceClient.
-type documentStoreServiceClient struct {
-	read  *connect.Client[v1.ReadDocumentsRequest, v1.ReadDocumentsResponse]
-	await *connect.Client[v1.AwaitDocumentsRequest, v1.AwaitDocumentsResponse]
-}
-
-// Read calls warren.fleet.v1.DocumentStoreService.Read.
-func (c *documentStoreServiceClient) Read(ctx context.Context, req *v1.ReadDocumentsRequest) (*v1.ReadDocumentsResponse, error) {
-	response, err := c.read.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Await calls warren.fleet.v1.DocumentStoreService.Await.
-func (c *documentStoreServiceClient) Await(ctx context.Context, req *v1.AwaitDocumentsRequest) (*v1.AwaitDocumentsResponse, error) {
-	response, err := c.await.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// service. Multiple service clients may share a single connect.Client.
+func NewDocumentStoreServiceClient(client *connect.Client) DocumentStoreServiceClient {
+	return &documentStoreServiceClient{client: client}
 }
 
 // DocumentStoreServiceHandler is an implementation of the warren.fleet.v1.DocumentStoreService
@@ -546,44 +526,69 @@ type DocumentStoreServiceHandler interface {
 	Await(context.Context, *v1.AwaitDocumentsRequest) (*v1.AwaitDocumentsResponse, error)
 }
 
-// NewDocumentStoreServiceHandler builds an HTTP handler from the service implementation. It returns
-// the path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewDocumentStoreServiceHandler(svc DocumentStoreServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	documentStoreServiceMethods := v1.File_warren_fleet_v1_document_proto.Services().ByName("DocumentStoreService").Methods()
-	documentStoreServiceReadHandler := connect.NewUnaryHandlerSimple(
-		DocumentStoreServiceReadProcedure,
-		svc.Read,
-		connect.WithSchema(documentStoreServiceMethods.ByName("Read")),
-		connect.WithHandlerOptions(opts...),
+// RegisterDocumentStoreServiceHandler registers svc as the warren.fleet.v1.DocumentStoreService
+// implementation on server.
+func RegisterDocumentStoreServiceHandler(server *connect.Server, svc DocumentStoreServiceHandler) {
+	adapter := documentStoreServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: documentStoreServiceReadSpec(), Handler: adapter.read},
+		connect.Method{Spec: documentStoreServiceAwaitSpec(), Handler: adapter.await},
 	)
-	documentStoreServiceAwaitHandler := connect.NewUnaryHandlerSimple(
-		DocumentStoreServiceAwaitProcedure,
-		svc.Await,
-		connect.WithSchema(documentStoreServiceMethods.ByName("Await")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.fleet.v1.DocumentStoreService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case DocumentStoreServiceReadProcedure:
-			documentStoreServiceReadHandler.ServeHTTP(w, r)
-		case DocumentStoreServiceAwaitProcedure:
-			documentStoreServiceAwaitHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedDocumentStoreServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedDocumentStoreServiceHandler struct{}
 
 func (UnimplementedDocumentStoreServiceHandler) Read(context.Context, *v1.ReadDocumentsRequest) (*v1.ReadDocumentsResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.DocumentStoreService.Read is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.DocumentStoreService.Read is not implemented")
 }
 
 func (UnimplementedDocumentStoreServiceHandler) Await(context.Context, *v1.AwaitDocumentsRequest) (*v1.AwaitDocumentsResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.DocumentStoreService.Await is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.DocumentStoreService.Await is not implemented")
+}
+
+type documentStoreServiceClient struct {
+	client *connect.Client
+}
+
+func (c *documentStoreServiceClient) Read(ctx context.Context, req *v1.ReadDocumentsRequest) (*v1.ReadDocumentsResponse, error) {
+	var res v1.ReadDocumentsResponse
+	if err := c.client.CallUnary(ctx, documentStoreServiceReadSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *documentStoreServiceClient) Await(ctx context.Context, req *v1.AwaitDocumentsRequest) (*v1.AwaitDocumentsResponse, error) {
+	var res v1.AwaitDocumentsResponse
+	if err := c.client.CallUnary(ctx, documentStoreServiceAwaitSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type documentStoreServiceHandler struct{ svc DocumentStoreServiceHandler }
+
+func (h documentStoreServiceHandler) read(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ReadDocumentsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Read(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h documentStoreServiceHandler) await(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.AwaitDocumentsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Await(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

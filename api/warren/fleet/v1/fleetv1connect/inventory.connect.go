@@ -7,40 +7,46 @@
 package fleetv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/fleet/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// SharingServiceName is the fully-qualified name of the SharingService service.
 	SharingServiceName = "warren.fleet.v1.SharingService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// SharingServiceGetSharingProcedure is the fully-qualified name of the SharingService's GetSharing
-	// RPC.
+	// SharingServiceGetSharingProcedure is the procedure name of the SharingService's GetSharing RPC.
 	SharingServiceGetSharingProcedure = "/warren.fleet.v1.SharingService/GetSharing"
-	// SharingServiceSetSharingProcedure is the fully-qualified name of the SharingService's SetSharing
-	// RPC.
+	// SharingServiceSetSharingProcedure is the procedure name of the SharingService's SetSharing RPC.
 	SharingServiceSetSharingProcedure = "/warren.fleet.v1.SharingService/SetSharing"
+)
+
+var (
+	sharingServiceGetSharingSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_inventory_proto.Services().ByName("SharingService").Methods().ByName("GetSharing"),
+			Procedure:  SharingServiceGetSharingProcedure,
+		}
+	})
+	sharingServiceSetSharingSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_inventory_proto.Services().ByName("SharingService").Methods().ByName("SetSharing"),
+			Procedure:  SharingServiceSetSharingProcedure,
+		}
+	})
 )
 
 // SharingServiceClient is a client for the warren.fleet.v1.SharingService service.
@@ -50,54 +56,10 @@ type SharingServiceClient interface {
 	SetSharing(context.Context, *v1.SetSharingRequest) (*v1.SharingStatus, error)
 }
 
-// NewSharingServiceClient constructs a client for the warren.fleet.v1.SharingService service. By
-// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
-// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewSharingServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) SharingServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	sharingServiceMethods := v1.File_warren_fleet_v1_inventory_proto.Services().ByName("SharingService").Methods()
-	return &sharingServiceClient{
-		getSharing: connect.NewClient[v1.GetSharingRequest, v1.SharingStatus](
-			httpClient,
-			baseURL+SharingServiceGetSharingProcedure,
-			connect.WithSchema(sharingServiceMethods.ByName("GetSharing")),
-			connect.WithClientOptions(opts...),
-		),
-		setSharing: connect.NewClient[v1.SetSharingRequest, v1.SharingStatus](
-			httpClient,
-			baseURL+SharingServiceSetSharingProcedure,
-			connect.WithSchema(sharingServiceMethods.ByName("SetSharing")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// sharingServiceClient implements SharingServiceClient.
-type sharingServiceClient struct {
-	getSharing *connect.Client[v1.GetSharingRequest, v1.SharingStatus]
-	setSharing *connect.Client[v1.SetSharingRequest, v1.SharingStatus]
-}
-
-// GetSharing calls warren.fleet.v1.SharingService.GetSharing.
-func (c *sharingServiceClient) GetSharing(ctx context.Context, req *v1.GetSharingRequest) (*v1.SharingStatus, error) {
-	response, err := c.getSharing.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// SetSharing calls warren.fleet.v1.SharingService.SetSharing.
-func (c *sharingServiceClient) SetSharing(ctx context.Context, req *v1.SetSharingRequest) (*v1.SharingStatus, error) {
-	response, err := c.setSharing.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewSharingServiceClient constructs a client for the warren.fleet.v1.SharingService service.
+// Multiple service clients may share a single connect.Client.
+func NewSharingServiceClient(client *connect.Client) SharingServiceClient {
+	return &sharingServiceClient{client: client}
 }
 
 // SharingServiceHandler is an implementation of the warren.fleet.v1.SharingService service.
@@ -107,44 +69,69 @@ type SharingServiceHandler interface {
 	SetSharing(context.Context, *v1.SetSharingRequest) (*v1.SharingStatus, error)
 }
 
-// NewSharingServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewSharingServiceHandler(svc SharingServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	sharingServiceMethods := v1.File_warren_fleet_v1_inventory_proto.Services().ByName("SharingService").Methods()
-	sharingServiceGetSharingHandler := connect.NewUnaryHandlerSimple(
-		SharingServiceGetSharingProcedure,
-		svc.GetSharing,
-		connect.WithSchema(sharingServiceMethods.ByName("GetSharing")),
-		connect.WithHandlerOptions(opts...),
+// RegisterSharingServiceHandler registers svc as the warren.fleet.v1.SharingService implementation
+// on server.
+func RegisterSharingServiceHandler(server *connect.Server, svc SharingServiceHandler) {
+	adapter := sharingServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: sharingServiceGetSharingSpec(), Handler: adapter.getSharing},
+		connect.Method{Spec: sharingServiceSetSharingSpec(), Handler: adapter.setSharing},
 	)
-	sharingServiceSetSharingHandler := connect.NewUnaryHandlerSimple(
-		SharingServiceSetSharingProcedure,
-		svc.SetSharing,
-		connect.WithSchema(sharingServiceMethods.ByName("SetSharing")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.fleet.v1.SharingService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case SharingServiceGetSharingProcedure:
-			sharingServiceGetSharingHandler.ServeHTTP(w, r)
-		case SharingServiceSetSharingProcedure:
-			sharingServiceSetSharingHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedSharingServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedSharingServiceHandler struct{}
 
 func (UnimplementedSharingServiceHandler) GetSharing(context.Context, *v1.GetSharingRequest) (*v1.SharingStatus, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.SharingService.GetSharing is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.SharingService.GetSharing is not implemented")
 }
 
 func (UnimplementedSharingServiceHandler) SetSharing(context.Context, *v1.SetSharingRequest) (*v1.SharingStatus, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.SharingService.SetSharing is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.SharingService.SetSharing is not implemented")
+}
+
+type sharingServiceClient struct {
+	client *connect.Client
+}
+
+func (c *sharingServiceClient) GetSharing(ctx context.Context, req *v1.GetSharingRequest) (*v1.SharingStatus, error) {
+	var res v1.SharingStatus
+	if err := c.client.CallUnary(ctx, sharingServiceGetSharingSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *sharingServiceClient) SetSharing(ctx context.Context, req *v1.SetSharingRequest) (*v1.SharingStatus, error) {
+	var res v1.SharingStatus
+	if err := c.client.CallUnary(ctx, sharingServiceSetSharingSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type sharingServiceHandler struct{ svc SharingServiceHandler }
+
+func (h sharingServiceHandler) getSharing(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.GetSharingRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.GetSharing(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h sharingServiceHandler) setSharing(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.SetSharingRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.SetSharing(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

@@ -6,106 +6,126 @@
 package fleetv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/fleet/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// LiveServiceName is the fully-qualified name of the LiveService service.
 	LiveServiceName = "warren.fleet.v1.LiveService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// LiveServiceWatchProcedure is the fully-qualified name of the LiveService's Watch RPC.
+	// LiveServiceWatchProcedure is the procedure name of the LiveService's Watch RPC.
 	LiveServiceWatchProcedure = "/warren.fleet.v1.LiveService/Watch"
+)
+
+var (
+	liveServiceWatchSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeServer,
+			Schema:     v1.File_warren_fleet_v1_live_proto.Services().ByName("LiveService").Methods().ByName("Watch"),
+			Procedure:  LiveServiceWatchProcedure,
+		}
+	})
 )
 
 // LiveServiceClient is a client for the warren.fleet.v1.LiveService service.
 type LiveServiceClient interface {
 	// Watch sends a frame a second, until the caller leaves or loses the right.
-	Watch(context.Context, *v1.LiveRequest) (*connect.ServerStreamForClient[v1.LiveFrame], error)
+	Watch(context.Context, *v1.LiveRequest) (LiveServiceWatchClientStream, error)
 }
 
-// NewLiveServiceClient constructs a client for the warren.fleet.v1.LiveService service. By default,
-// it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses, and
-// sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the connect.WithGRPC()
-// or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewLiveServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) LiveServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	liveServiceMethods := v1.File_warren_fleet_v1_live_proto.Services().ByName("LiveService").Methods()
-	return &liveServiceClient{
-		watch: connect.NewClient[v1.LiveRequest, v1.LiveFrame](
-			httpClient,
-			baseURL+LiveServiceWatchProcedure,
-			connect.WithSchema(liveServiceMethods.ByName("Watch")),
-			connect.WithClientOptions(opts...),
-		),
+// NewLiveServiceClient constructs a client for the warren.fleet.v1.LiveService service. Multiple
+// service clients may share a single connect.Client.
+func NewLiveServiceClient(client *connect.Client) LiveServiceClient {
+	return &liveServiceClient{client: client}
+}
+
+// LiveServiceWatchClientStream is the client stream for the LiveService's Watch RPC.
+type LiveServiceWatchClientStream struct {
+	stream connect.ClientStream
+}
+
+// Receive returns the next response message from the server.
+func (s LiveServiceWatchClientStream) Receive() (*v1.LiveFrame, error) {
+	var res v1.LiveFrame
+	if err := s.stream.Receive(&res); err != nil {
+		return nil, err
 	}
+	return &res, nil
 }
 
-// liveServiceClient implements LiveServiceClient.
-type liveServiceClient struct {
-	watch *connect.Client[v1.LiveRequest, v1.LiveFrame]
-}
-
-// Watch calls warren.fleet.v1.LiveService.Watch.
-func (c *liveServiceClient) Watch(ctx context.Context, req *v1.LiveRequest) (*connect.ServerStreamForClient[v1.LiveFrame], error) {
-	return c.watch.CallServerStream(ctx, connect.NewRequest(req))
+// Close releases the stream's resources. It is idempotent and is typically deferred to clean up a
+// stream abandoned before io.EOF.
+func (s LiveServiceWatchClientStream) Close() error {
+	return s.stream.Close()
 }
 
 // LiveServiceHandler is an implementation of the warren.fleet.v1.LiveService service.
 type LiveServiceHandler interface {
 	// Watch sends a frame a second, until the caller leaves or loses the right.
-	Watch(context.Context, *v1.LiveRequest, *connect.ServerStream[v1.LiveFrame]) error
+	Watch(context.Context, *v1.LiveRequest, LiveServiceWatchServerStream) error
 }
 
-// NewLiveServiceHandler builds an HTTP handler from the service implementation. It returns the path
-// on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewLiveServiceHandler(svc LiveServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	liveServiceMethods := v1.File_warren_fleet_v1_live_proto.Services().ByName("LiveService").Methods()
-	liveServiceWatchHandler := connect.NewServerStreamHandlerSimple(
-		LiveServiceWatchProcedure,
-		svc.Watch,
-		connect.WithSchema(liveServiceMethods.ByName("Watch")),
-		connect.WithHandlerOptions(opts...),
+// RegisterLiveServiceHandler registers svc as the warren.fleet.v1.LiveService implementation on
+// server.
+func RegisterLiveServiceHandler(server *connect.Server, svc LiveServiceHandler) {
+	adapter := liveServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: liveServiceWatchSpec(), Handler: adapter.watch},
 	)
-	return "/warren.fleet.v1.LiveService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case LiveServiceWatchProcedure:
-			liveServiceWatchHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
+}
+
+// LiveServiceWatchServerStream is the server stream for the LiveService's Watch RPC.
+type LiveServiceWatchServerStream struct {
+	stream connect.ServerStream
+}
+
+// SendHeaders flushes the response headers without a message. The first Send does this implicitly.
+func (s LiveServiceWatchServerStream) SendHeaders() error {
+	return s.stream.SendHeaders()
+}
+
+// Send sends a response message to the client.
+func (s LiveServiceWatchServerStream) Send(res *v1.LiveFrame) error {
+	return s.stream.Send(res)
 }
 
 // UnimplementedLiveServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedLiveServiceHandler struct{}
 
-func (UnimplementedLiveServiceHandler) Watch(context.Context, *v1.LiveRequest, *connect.ServerStream[v1.LiveFrame]) error {
-	return connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.LiveService.Watch is not implemented"))
+func (UnimplementedLiveServiceHandler) Watch(context.Context, *v1.LiveRequest, LiveServiceWatchServerStream) error {
+	return connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.LiveService.Watch is not implemented")
+}
+
+type liveServiceClient struct {
+	client *connect.Client
+}
+
+func (c *liveServiceClient) Watch(ctx context.Context, req *v1.LiveRequest) (LiveServiceWatchClientStream, error) {
+	stream, err := c.client.CallServerStream(ctx, liveServiceWatchSpec(), req)
+	if err != nil {
+		return LiveServiceWatchClientStream{}, err
+	}
+	return LiveServiceWatchClientStream{stream: stream}, nil
+}
+
+type liveServiceHandler struct{ svc LiveServiceHandler }
+
+func (h liveServiceHandler) watch(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.LiveRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	return h.svc.Watch(ctx, &req, LiveServiceWatchServerStream{stream: stream})
 }

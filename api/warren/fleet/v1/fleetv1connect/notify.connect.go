@@ -6,43 +6,65 @@
 package fleetv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/fleet/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// NotifyServiceName is the fully-qualified name of the NotifyService service.
 	NotifyServiceName = "warren.fleet.v1.NotifyService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// NotifyServiceCheckProcedure is the fully-qualified name of the NotifyService's Check RPC.
+	// NotifyServiceCheckProcedure is the procedure name of the NotifyService's Check RPC.
 	NotifyServiceCheckProcedure = "/warren.fleet.v1.NotifyService/Check"
-	// NotifyServiceTestProcedure is the fully-qualified name of the NotifyService's Test RPC.
+	// NotifyServiceTestProcedure is the procedure name of the NotifyService's Test RPC.
 	NotifyServiceTestProcedure = "/warren.fleet.v1.NotifyService/Test"
-	// NotifyServiceListReceiversProcedure is the fully-qualified name of the NotifyService's
-	// ListReceivers RPC.
+	// NotifyServiceListReceiversProcedure is the procedure name of the NotifyService's ListReceivers
+	// RPC.
 	NotifyServiceListReceiversProcedure = "/warren.fleet.v1.NotifyService/ListReceivers"
-	// NotifyServiceMailProcedure is the fully-qualified name of the NotifyService's Mail RPC.
+	// NotifyServiceMailProcedure is the procedure name of the NotifyService's Mail RPC.
 	NotifyServiceMailProcedure = "/warren.fleet.v1.NotifyService/Mail"
+)
+
+var (
+	notifyServiceCheckSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_notify_proto.Services().ByName("NotifyService").Methods().ByName("Check"),
+			Procedure:  NotifyServiceCheckProcedure,
+		}
+	})
+	notifyServiceTestSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_notify_proto.Services().ByName("NotifyService").Methods().ByName("Test"),
+			Procedure:  NotifyServiceTestProcedure,
+		}
+	})
+	notifyServiceListReceiversSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_notify_proto.Services().ByName("NotifyService").Methods().ByName("ListReceivers"),
+			Procedure:  NotifyServiceListReceiversProcedure,
+		}
+	})
+	notifyServiceMailSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_notify_proto.Services().ByName("NotifyService").Methods().ByName("Mail"),
+			Procedure:  NotifyServiceMailProcedure,
+		}
+	})
 )
 
 // NotifyServiceClient is a client for the warren.fleet.v1.NotifyService service.
@@ -61,86 +83,10 @@ type NotifyServiceClient interface {
 	Mail(context.Context, *v1.MailReportRequest) (*v1.MailReportResponse, error)
 }
 
-// NewNotifyServiceClient constructs a client for the warren.fleet.v1.NotifyService service. By
-// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
-// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewNotifyServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) NotifyServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	notifyServiceMethods := v1.File_warren_fleet_v1_notify_proto.Services().ByName("NotifyService").Methods()
-	return &notifyServiceClient{
-		check: connect.NewClient[v1.CheckReceiversRequest, v1.CheckReceiversResponse](
-			httpClient,
-			baseURL+NotifyServiceCheckProcedure,
-			connect.WithSchema(notifyServiceMethods.ByName("Check")),
-			connect.WithClientOptions(opts...),
-		),
-		test: connect.NewClient[v1.TestReceiversRequest, v1.ReceiverList](
-			httpClient,
-			baseURL+NotifyServiceTestProcedure,
-			connect.WithSchema(notifyServiceMethods.ByName("Test")),
-			connect.WithClientOptions(opts...),
-		),
-		listReceivers: connect.NewClient[v1.ListReceiversRequest, v1.ReceiverList](
-			httpClient,
-			baseURL+NotifyServiceListReceiversProcedure,
-			connect.WithSchema(notifyServiceMethods.ByName("ListReceivers")),
-			connect.WithClientOptions(opts...),
-		),
-		mail: connect.NewClient[v1.MailReportRequest, v1.MailReportResponse](
-			httpClient,
-			baseURL+NotifyServiceMailProcedure,
-			connect.WithSchema(notifyServiceMethods.ByName("Mail")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// notifyServiceClient implements NotifyServiceClient.
-type notifyServiceClient struct {
-	check         *connect.Client[v1.CheckReceiversRequest, v1.CheckReceiversResponse]
-	test          *connect.Client[v1.TestReceiversRequest, v1.ReceiverList]
-	listReceivers *connect.Client[v1.ListReceiversRequest, v1.ReceiverList]
-	mail          *connect.Client[v1.MailReportRequest, v1.MailReportResponse]
-}
-
-// Check calls warren.fleet.v1.NotifyService.Check.
-func (c *notifyServiceClient) Check(ctx context.Context, req *v1.CheckReceiversRequest) (*v1.CheckReceiversResponse, error) {
-	response, err := c.check.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Test calls warren.fleet.v1.NotifyService.Test.
-func (c *notifyServiceClient) Test(ctx context.Context, req *v1.TestReceiversRequest) (*v1.ReceiverList, error) {
-	response, err := c.test.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// ListReceivers calls warren.fleet.v1.NotifyService.ListReceivers.
-func (c *notifyServiceClient) ListReceivers(ctx context.Context, req *v1.ListReceiversRequest) (*v1.ReceiverList, error) {
-	response, err := c.listReceivers.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Mail calls warren.fleet.v1.NotifyService.Mail.
-func (c *notifyServiceClient) Mail(ctx context.Context, req *v1.MailReportRequest) (*v1.MailReportResponse, error) {
-	response, err := c.mail.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewNotifyServiceClient constructs a client for the warren.fleet.v1.NotifyService service.
+// Multiple service clients may share a single connect.Client.
+func NewNotifyServiceClient(client *connect.Client) NotifyServiceClient {
+	return &notifyServiceClient{client: client}
 }
 
 // NotifyServiceHandler is an implementation of the warren.fleet.v1.NotifyService service.
@@ -159,68 +105,119 @@ type NotifyServiceHandler interface {
 	Mail(context.Context, *v1.MailReportRequest) (*v1.MailReportResponse, error)
 }
 
-// NewNotifyServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewNotifyServiceHandler(svc NotifyServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	notifyServiceMethods := v1.File_warren_fleet_v1_notify_proto.Services().ByName("NotifyService").Methods()
-	notifyServiceCheckHandler := connect.NewUnaryHandlerSimple(
-		NotifyServiceCheckProcedure,
-		svc.Check,
-		connect.WithSchema(notifyServiceMethods.ByName("Check")),
-		connect.WithHandlerOptions(opts...),
+// RegisterNotifyServiceHandler registers svc as the warren.fleet.v1.NotifyService implementation on
+// server.
+func RegisterNotifyServiceHandler(server *connect.Server, svc NotifyServiceHandler) {
+	adapter := notifyServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: notifyServiceCheckSpec(), Handler: adapter.check},
+		connect.Method{Spec: notifyServiceTestSpec(), Handler: adapter.test},
+		connect.Method{Spec: notifyServiceListReceiversSpec(), Handler: adapter.listReceivers},
+		connect.Method{Spec: notifyServiceMailSpec(), Handler: adapter.mail},
 	)
-	notifyServiceTestHandler := connect.NewUnaryHandlerSimple(
-		NotifyServiceTestProcedure,
-		svc.Test,
-		connect.WithSchema(notifyServiceMethods.ByName("Test")),
-		connect.WithHandlerOptions(opts...),
-	)
-	notifyServiceListReceiversHandler := connect.NewUnaryHandlerSimple(
-		NotifyServiceListReceiversProcedure,
-		svc.ListReceivers,
-		connect.WithSchema(notifyServiceMethods.ByName("ListReceivers")),
-		connect.WithHandlerOptions(opts...),
-	)
-	notifyServiceMailHandler := connect.NewUnaryHandlerSimple(
-		NotifyServiceMailProcedure,
-		svc.Mail,
-		connect.WithSchema(notifyServiceMethods.ByName("Mail")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.fleet.v1.NotifyService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case NotifyServiceCheckProcedure:
-			notifyServiceCheckHandler.ServeHTTP(w, r)
-		case NotifyServiceTestProcedure:
-			notifyServiceTestHandler.ServeHTTP(w, r)
-		case NotifyServiceListReceiversProcedure:
-			notifyServiceListReceiversHandler.ServeHTTP(w, r)
-		case NotifyServiceMailProcedure:
-			notifyServiceMailHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedNotifyServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedNotifyServiceHandler struct{}
 
 func (UnimplementedNotifyServiceHandler) Check(context.Context, *v1.CheckReceiversRequest) (*v1.CheckReceiversResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.NotifyService.Check is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.NotifyService.Check is not implemented")
 }
 
 func (UnimplementedNotifyServiceHandler) Test(context.Context, *v1.TestReceiversRequest) (*v1.ReceiverList, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.NotifyService.Test is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.NotifyService.Test is not implemented")
 }
 
 func (UnimplementedNotifyServiceHandler) ListReceivers(context.Context, *v1.ListReceiversRequest) (*v1.ReceiverList, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.NotifyService.ListReceivers is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.NotifyService.ListReceivers is not implemented")
 }
 
 func (UnimplementedNotifyServiceHandler) Mail(context.Context, *v1.MailReportRequest) (*v1.MailReportResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.NotifyService.Mail is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.NotifyService.Mail is not implemented")
+}
+
+type notifyServiceClient struct {
+	client *connect.Client
+}
+
+func (c *notifyServiceClient) Check(ctx context.Context, req *v1.CheckReceiversRequest) (*v1.CheckReceiversResponse, error) {
+	var res v1.CheckReceiversResponse
+	if err := c.client.CallUnary(ctx, notifyServiceCheckSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *notifyServiceClient) Test(ctx context.Context, req *v1.TestReceiversRequest) (*v1.ReceiverList, error) {
+	var res v1.ReceiverList
+	if err := c.client.CallUnary(ctx, notifyServiceTestSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *notifyServiceClient) ListReceivers(ctx context.Context, req *v1.ListReceiversRequest) (*v1.ReceiverList, error) {
+	var res v1.ReceiverList
+	if err := c.client.CallUnary(ctx, notifyServiceListReceiversSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *notifyServiceClient) Mail(ctx context.Context, req *v1.MailReportRequest) (*v1.MailReportResponse, error) {
+	var res v1.MailReportResponse
+	if err := c.client.CallUnary(ctx, notifyServiceMailSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type notifyServiceHandler struct{ svc NotifyServiceHandler }
+
+func (h notifyServiceHandler) check(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.CheckReceiversRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Check(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h notifyServiceHandler) test(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.TestReceiversRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Test(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h notifyServiceHandler) listReceivers(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ListReceiversRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.ListReceivers(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h notifyServiceHandler) mail(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.MailReportRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Mail(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

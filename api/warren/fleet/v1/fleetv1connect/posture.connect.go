@@ -6,36 +6,37 @@
 package fleetv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/fleet/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// PostureServiceName is the fully-qualified name of the PostureService service.
 	PostureServiceName = "warren.fleet.v1.PostureService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// PostureServicePostureProcedure is the fully-qualified name of the PostureService's Posture RPC.
+	// PostureServicePostureProcedure is the procedure name of the PostureService's Posture RPC.
 	PostureServicePostureProcedure = "/warren.fleet.v1.PostureService/Posture"
+)
+
+var (
+	postureServicePostureSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_posture_proto.Services().ByName("PostureService").Methods().ByName("Posture"),
+			Procedure:  PostureServicePostureProcedure,
+		}
+	})
 )
 
 // PostureServiceClient is a client for the warren.fleet.v1.PostureService service.
@@ -43,38 +44,10 @@ type PostureServiceClient interface {
 	Posture(context.Context, *v1.PostureRequest) (*v1.PostureResponse, error)
 }
 
-// NewPostureServiceClient constructs a client for the warren.fleet.v1.PostureService service. By
-// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
-// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewPostureServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) PostureServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	postureServiceMethods := v1.File_warren_fleet_v1_posture_proto.Services().ByName("PostureService").Methods()
-	return &postureServiceClient{
-		posture: connect.NewClient[v1.PostureRequest, v1.PostureResponse](
-			httpClient,
-			baseURL+PostureServicePostureProcedure,
-			connect.WithSchema(postureServiceMethods.ByName("Posture")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// postureServiceClient implements PostureServiceClient.
-type postureServiceClient struct {
-	posture *connect.Client[v1.PostureRequest, v1.PostureResponse]
-}
-
-// Posture calls warren.fleet.v1.PostureService.Posture.
-func (c *postureServiceClient) Posture(ctx context.Context, req *v1.PostureRequest) (*v1.PostureResponse, error) {
-	response, err := c.posture.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewPostureServiceClient constructs a client for the warren.fleet.v1.PostureService service.
+// Multiple service clients may share a single connect.Client.
+func NewPostureServiceClient(client *connect.Client) PostureServiceClient {
+	return &postureServiceClient{client: client}
 }
 
 // PostureServiceHandler is an implementation of the warren.fleet.v1.PostureService service.
@@ -82,32 +55,44 @@ type PostureServiceHandler interface {
 	Posture(context.Context, *v1.PostureRequest) (*v1.PostureResponse, error)
 }
 
-// NewPostureServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewPostureServiceHandler(svc PostureServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	postureServiceMethods := v1.File_warren_fleet_v1_posture_proto.Services().ByName("PostureService").Methods()
-	postureServicePostureHandler := connect.NewUnaryHandlerSimple(
-		PostureServicePostureProcedure,
-		svc.Posture,
-		connect.WithSchema(postureServiceMethods.ByName("Posture")),
-		connect.WithHandlerOptions(opts...),
+// RegisterPostureServiceHandler registers svc as the warren.fleet.v1.PostureService implementation
+// on server.
+func RegisterPostureServiceHandler(server *connect.Server, svc PostureServiceHandler) {
+	adapter := postureServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: postureServicePostureSpec(), Handler: adapter.posture},
 	)
-	return "/warren.fleet.v1.PostureService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case PostureServicePostureProcedure:
-			postureServicePostureHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedPostureServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedPostureServiceHandler struct{}
 
 func (UnimplementedPostureServiceHandler) Posture(context.Context, *v1.PostureRequest) (*v1.PostureResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.PostureService.Posture is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.PostureService.Posture is not implemented")
+}
+
+type postureServiceClient struct {
+	client *connect.Client
+}
+
+func (c *postureServiceClient) Posture(ctx context.Context, req *v1.PostureRequest) (*v1.PostureResponse, error) {
+	var res v1.PostureResponse
+	if err := c.client.CallUnary(ctx, postureServicePostureSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type postureServiceHandler struct{ svc PostureServiceHandler }
+
+func (h postureServiceHandler) posture(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.PostureRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Posture(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

@@ -6,39 +6,46 @@
 package fleetv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/fleet/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// QueryServiceName is the fully-qualified name of the QueryService service.
 	QueryServiceName = "warren.fleet.v1.QueryService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// QueryServiceQueryProcedure is the fully-qualified name of the QueryService's Query RPC.
+	// QueryServiceQueryProcedure is the procedure name of the QueryService's Query RPC.
 	QueryServiceQueryProcedure = "/warren.fleet.v1.QueryService/Query"
-	// QueryServiceCheckStorageProcedure is the fully-qualified name of the QueryService's CheckStorage
-	// RPC.
+	// QueryServiceCheckStorageProcedure is the procedure name of the QueryService's CheckStorage RPC.
 	QueryServiceCheckStorageProcedure = "/warren.fleet.v1.QueryService/CheckStorage"
+)
+
+var (
+	queryServiceQuerySpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_query_proto.Services().ByName("QueryService").Methods().ByName("Query"),
+			Procedure:  QueryServiceQueryProcedure,
+		}
+	})
+	queryServiceCheckStorageSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_query_proto.Services().ByName("QueryService").Methods().ByName("CheckStorage"),
+			Procedure:  QueryServiceCheckStorageProcedure,
+		}
+	})
 )
 
 // QueryServiceClient is a client for the warren.fleet.v1.QueryService service.
@@ -50,54 +57,10 @@ type QueryServiceClient interface {
 	CheckStorage(context.Context, *v1.CheckStorageRequest) (*v1.CheckStorageResponse, error)
 }
 
-// NewQueryServiceClient constructs a client for the warren.fleet.v1.QueryService service. By
-// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
-// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewQueryServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) QueryServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	queryServiceMethods := v1.File_warren_fleet_v1_query_proto.Services().ByName("QueryService").Methods()
-	return &queryServiceClient{
-		query: connect.NewClient[v1.QueryRequest, v1.QueryResponse](
-			httpClient,
-			baseURL+QueryServiceQueryProcedure,
-			connect.WithSchema(queryServiceMethods.ByName("Query")),
-			connect.WithClientOptions(opts...),
-		),
-		checkStorage: connect.NewClient[v1.CheckStorageRequest, v1.CheckStorageResponse](
-			httpClient,
-			baseURL+QueryServiceCheckStorageProcedure,
-			connect.WithSchema(queryServiceMethods.ByName("CheckStorage")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// queryServiceClient implements QueryServiceClient.
-type queryServiceClient struct {
-	query        *connect.Client[v1.QueryRequest, v1.QueryResponse]
-	checkStorage *connect.Client[v1.CheckStorageRequest, v1.CheckStorageResponse]
-}
-
-// Query calls warren.fleet.v1.QueryService.Query.
-func (c *queryServiceClient) Query(ctx context.Context, req *v1.QueryRequest) (*v1.QueryResponse, error) {
-	response, err := c.query.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// CheckStorage calls warren.fleet.v1.QueryService.CheckStorage.
-func (c *queryServiceClient) CheckStorage(ctx context.Context, req *v1.CheckStorageRequest) (*v1.CheckStorageResponse, error) {
-	response, err := c.checkStorage.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewQueryServiceClient constructs a client for the warren.fleet.v1.QueryService service. Multiple
+// service clients may share a single connect.Client.
+func NewQueryServiceClient(client *connect.Client) QueryServiceClient {
+	return &queryServiceClient{client: client}
 }
 
 // QueryServiceHandler is an implementation of the warren.fleet.v1.QueryService service.
@@ -109,44 +72,69 @@ type QueryServiceHandler interface {
 	CheckStorage(context.Context, *v1.CheckStorageRequest) (*v1.CheckStorageResponse, error)
 }
 
-// NewQueryServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewQueryServiceHandler(svc QueryServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	queryServiceMethods := v1.File_warren_fleet_v1_query_proto.Services().ByName("QueryService").Methods()
-	queryServiceQueryHandler := connect.NewUnaryHandlerSimple(
-		QueryServiceQueryProcedure,
-		svc.Query,
-		connect.WithSchema(queryServiceMethods.ByName("Query")),
-		connect.WithHandlerOptions(opts...),
+// RegisterQueryServiceHandler registers svc as the warren.fleet.v1.QueryService implementation on
+// server.
+func RegisterQueryServiceHandler(server *connect.Server, svc QueryServiceHandler) {
+	adapter := queryServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: queryServiceQuerySpec(), Handler: adapter.query},
+		connect.Method{Spec: queryServiceCheckStorageSpec(), Handler: adapter.checkStorage},
 	)
-	queryServiceCheckStorageHandler := connect.NewUnaryHandlerSimple(
-		QueryServiceCheckStorageProcedure,
-		svc.CheckStorage,
-		connect.WithSchema(queryServiceMethods.ByName("CheckStorage")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.fleet.v1.QueryService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case QueryServiceQueryProcedure:
-			queryServiceQueryHandler.ServeHTTP(w, r)
-		case QueryServiceCheckStorageProcedure:
-			queryServiceCheckStorageHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedQueryServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedQueryServiceHandler struct{}
 
 func (UnimplementedQueryServiceHandler) Query(context.Context, *v1.QueryRequest) (*v1.QueryResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.QueryService.Query is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.QueryService.Query is not implemented")
 }
 
 func (UnimplementedQueryServiceHandler) CheckStorage(context.Context, *v1.CheckStorageRequest) (*v1.CheckStorageResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.QueryService.CheckStorage is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.QueryService.CheckStorage is not implemented")
+}
+
+type queryServiceClient struct {
+	client *connect.Client
+}
+
+func (c *queryServiceClient) Query(ctx context.Context, req *v1.QueryRequest) (*v1.QueryResponse, error) {
+	var res v1.QueryResponse
+	if err := c.client.CallUnary(ctx, queryServiceQuerySpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *queryServiceClient) CheckStorage(ctx context.Context, req *v1.CheckStorageRequest) (*v1.CheckStorageResponse, error) {
+	var res v1.CheckStorageResponse
+	if err := c.client.CallUnary(ctx, queryServiceCheckStorageSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type queryServiceHandler struct{ svc QueryServiceHandler }
+
+func (h queryServiceHandler) query(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.QueryRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Query(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h queryServiceHandler) checkStorage(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.CheckStorageRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.CheckStorage(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

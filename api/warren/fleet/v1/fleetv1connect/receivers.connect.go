@@ -6,36 +6,37 @@
 package fleetv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/fleet/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// ReceiverServiceName is the fully-qualified name of the ReceiverService service.
 	ReceiverServiceName = "warren.fleet.v1.ReceiverService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// ReceiverServiceEditProcedure is the fully-qualified name of the ReceiverService's Edit RPC.
+	// ReceiverServiceEditProcedure is the procedure name of the ReceiverService's Edit RPC.
 	ReceiverServiceEditProcedure = "/warren.fleet.v1.ReceiverService/Edit"
+)
+
+var (
+	receiverServiceEditSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_receivers_proto.Services().ByName("ReceiverService").Methods().ByName("Edit"),
+			Procedure:  ReceiverServiceEditProcedure,
+		}
+	})
 )
 
 // ReceiverServiceClient is a client for the warren.fleet.v1.ReceiverService service.
@@ -45,38 +46,10 @@ type ReceiverServiceClient interface {
 	Edit(context.Context, *v1.EditReceiversRequest) (*v1.ReceiversFile, error)
 }
 
-// NewReceiverServiceClient constructs a client for the warren.fleet.v1.ReceiverService service. By
-// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
-// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewReceiverServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) ReceiverServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	receiverServiceMethods := v1.File_warren_fleet_v1_receivers_proto.Services().ByName("ReceiverService").Methods()
-	return &receiverServiceClient{
-		edit: connect.NewClient[v1.EditReceiversRequest, v1.ReceiversFile](
-			httpClient,
-			baseURL+ReceiverServiceEditProcedure,
-			connect.WithSchema(receiverServiceMethods.ByName("Edit")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// receiverServiceClient implements ReceiverServiceClient.
-type receiverServiceClient struct {
-	edit *connect.Client[v1.EditReceiversRequest, v1.ReceiversFile]
-}
-
-// Edit calls warren.fleet.v1.ReceiverService.Edit.
-func (c *receiverServiceClient) Edit(ctx context.Context, req *v1.EditReceiversRequest) (*v1.ReceiversFile, error) {
-	response, err := c.edit.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewReceiverServiceClient constructs a client for the warren.fleet.v1.ReceiverService service.
+// Multiple service clients may share a single connect.Client.
+func NewReceiverServiceClient(client *connect.Client) ReceiverServiceClient {
+	return &receiverServiceClient{client: client}
 }
 
 // ReceiverServiceHandler is an implementation of the warren.fleet.v1.ReceiverService service.
@@ -86,32 +59,44 @@ type ReceiverServiceHandler interface {
 	Edit(context.Context, *v1.EditReceiversRequest) (*v1.ReceiversFile, error)
 }
 
-// NewReceiverServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewReceiverServiceHandler(svc ReceiverServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	receiverServiceMethods := v1.File_warren_fleet_v1_receivers_proto.Services().ByName("ReceiverService").Methods()
-	receiverServiceEditHandler := connect.NewUnaryHandlerSimple(
-		ReceiverServiceEditProcedure,
-		svc.Edit,
-		connect.WithSchema(receiverServiceMethods.ByName("Edit")),
-		connect.WithHandlerOptions(opts...),
+// RegisterReceiverServiceHandler registers svc as the warren.fleet.v1.ReceiverService
+// implementation on server.
+func RegisterReceiverServiceHandler(server *connect.Server, svc ReceiverServiceHandler) {
+	adapter := receiverServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: receiverServiceEditSpec(), Handler: adapter.edit},
 	)
-	return "/warren.fleet.v1.ReceiverService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case ReceiverServiceEditProcedure:
-			receiverServiceEditHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedReceiverServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedReceiverServiceHandler struct{}
 
 func (UnimplementedReceiverServiceHandler) Edit(context.Context, *v1.EditReceiversRequest) (*v1.ReceiversFile, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.ReceiverService.Edit is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.ReceiverService.Edit is not implemented")
+}
+
+type receiverServiceClient struct {
+	client *connect.Client
+}
+
+func (c *receiverServiceClient) Edit(ctx context.Context, req *v1.EditReceiversRequest) (*v1.ReceiversFile, error) {
+	var res v1.ReceiversFile
+	if err := c.client.CallUnary(ctx, receiverServiceEditSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type receiverServiceHandler struct{ svc ReceiverServiceHandler }
+
+func (h receiverServiceHandler) edit(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.EditReceiversRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Edit(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

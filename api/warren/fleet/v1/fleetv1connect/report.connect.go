@@ -6,20 +6,11 @@
 package fleetv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/fleet/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// ReportServiceName is the fully-qualified name of the ReportService service.
@@ -28,36 +19,78 @@ const (
 	SummaryServiceName = "warren.fleet.v1.SummaryService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// ReportServiceRenderProcedure is the fully-qualified name of the ReportService's Render RPC.
+	// ReportServiceRenderProcedure is the procedure name of the ReportService's Render RPC.
 	ReportServiceRenderProcedure = "/warren.fleet.v1.ReportService/Render"
-	// ReportServiceListSchedulesProcedure is the fully-qualified name of the ReportService's
-	// ListSchedules RPC.
+	// ReportServiceListSchedulesProcedure is the procedure name of the ReportService's ListSchedules
+	// RPC.
 	ReportServiceListSchedulesProcedure = "/warren.fleet.v1.ReportService/ListSchedules"
-	// ReportServicePutScheduleProcedure is the fully-qualified name of the ReportService's PutSchedule
-	// RPC.
+	// ReportServicePutScheduleProcedure is the procedure name of the ReportService's PutSchedule RPC.
 	ReportServicePutScheduleProcedure = "/warren.fleet.v1.ReportService/PutSchedule"
-	// ReportServiceDeleteScheduleProcedure is the fully-qualified name of the ReportService's
-	// DeleteSchedule RPC.
+	// ReportServiceDeleteScheduleProcedure is the procedure name of the ReportService's DeleteSchedule
+	// RPC.
 	ReportServiceDeleteScheduleProcedure = "/warren.fleet.v1.ReportService/DeleteSchedule"
-	// ReportServiceGetBrandingProcedure is the fully-qualified name of the ReportService's GetBranding
-	// RPC.
+	// ReportServiceGetBrandingProcedure is the procedure name of the ReportService's GetBranding RPC.
 	ReportServiceGetBrandingProcedure = "/warren.fleet.v1.ReportService/GetBranding"
-	// ReportServicePutBrandingProcedure is the fully-qualified name of the ReportService's PutBranding
-	// RPC.
+	// ReportServicePutBrandingProcedure is the procedure name of the ReportService's PutBranding RPC.
 	ReportServicePutBrandingProcedure = "/warren.fleet.v1.ReportService/PutBranding"
-	// SummaryServiceRenderProcedure is the fully-qualified name of the SummaryService's Render RPC.
+	// SummaryServiceRenderProcedure is the procedure name of the SummaryService's Render RPC.
 	SummaryServiceRenderProcedure = "/warren.fleet.v1.SummaryService/Render"
-	// SummaryServiceCheckBrandingProcedure is the fully-qualified name of the SummaryService's
-	// CheckBranding RPC.
+	// SummaryServiceCheckBrandingProcedure is the procedure name of the SummaryService's CheckBranding
+	// RPC.
 	SummaryServiceCheckBrandingProcedure = "/warren.fleet.v1.SummaryService/CheckBranding"
+)
+
+var (
+	reportServiceRenderSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_report_proto.Services().ByName("ReportService").Methods().ByName("Render"),
+			Procedure:  ReportServiceRenderProcedure,
+		}
+	})
+	reportServiceListSchedulesSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_report_proto.Services().ByName("ReportService").Methods().ByName("ListSchedules"),
+			Procedure:  ReportServiceListSchedulesProcedure,
+		}
+	})
+	reportServicePutScheduleSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_report_proto.Services().ByName("ReportService").Methods().ByName("PutSchedule"),
+			Procedure:  ReportServicePutScheduleProcedure,
+		}
+	})
+	reportServiceDeleteScheduleSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_report_proto.Services().ByName("ReportService").Methods().ByName("DeleteSchedule"),
+			Procedure:  ReportServiceDeleteScheduleProcedure,
+		}
+	})
+	reportServiceGetBrandingSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_report_proto.Services().ByName("ReportService").Methods().ByName("GetBranding"),
+			Procedure:  ReportServiceGetBrandingProcedure,
+		}
+	})
+	reportServicePutBrandingSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_report_proto.Services().ByName("ReportService").Methods().ByName("PutBranding"),
+			Procedure:  ReportServicePutBrandingProcedure,
+		}
+	})
 )
 
 // ReportServiceClient is a client for the warren.fleet.v1.ReportService service.
@@ -74,118 +107,10 @@ type ReportServiceClient interface {
 	PutBranding(context.Context, *v1.Branding) (*v1.Branding, error)
 }
 
-// NewReportServiceClient constructs a client for the warren.fleet.v1.ReportService service. By
-// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
-// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewReportServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) ReportServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	reportServiceMethods := v1.File_warren_fleet_v1_report_proto.Services().ByName("ReportService").Methods()
-	return &reportServiceClient{
-		render: connect.NewClient[v1.RenderReportRequest, v1.RenderedReport](
-			httpClient,
-			baseURL+ReportServiceRenderProcedure,
-			connect.WithSchema(reportServiceMethods.ByName("Render")),
-			connect.WithClientOptions(opts...),
-		),
-		listSchedules: connect.NewClient[v1.ListReportSchedulesRequest, v1.ReportSchedules](
-			httpClient,
-			baseURL+ReportServiceListSchedulesProcedure,
-			connect.WithSchema(reportServiceMethods.ByName("ListSchedules")),
-			connect.WithClientOptions(opts...),
-		),
-		putSchedule: connect.NewClient[v1.ReportSchedule, v1.ReportSchedule](
-			httpClient,
-			baseURL+ReportServicePutScheduleProcedure,
-			connect.WithSchema(reportServiceMethods.ByName("PutSchedule")),
-			connect.WithClientOptions(opts...),
-		),
-		deleteSchedule: connect.NewClient[v1.DeleteReportScheduleRequest, v1.ReportSchedule](
-			httpClient,
-			baseURL+ReportServiceDeleteScheduleProcedure,
-			connect.WithSchema(reportServiceMethods.ByName("DeleteSchedule")),
-			connect.WithClientOptions(opts...),
-		),
-		getBranding: connect.NewClient[v1.GetBrandingRequest, v1.Branding](
-			httpClient,
-			baseURL+ReportServiceGetBrandingProcedure,
-			connect.WithSchema(reportServiceMethods.ByName("GetBranding")),
-			connect.WithClientOptions(opts...),
-		),
-		putBranding: connect.NewClient[v1.Branding, v1.Branding](
-			httpClient,
-			baseURL+ReportServicePutBrandingProcedure,
-			connect.WithSchema(reportServiceMethods.ByName("PutBranding")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// reportServiceClient implements ReportServiceClient.
-type reportServiceClient struct {
-	render         *connect.Client[v1.RenderReportRequest, v1.RenderedReport]
-	listSchedules  *connect.Client[v1.ListReportSchedulesRequest, v1.ReportSchedules]
-	putSchedule    *connect.Client[v1.ReportSchedule, v1.ReportSchedule]
-	deleteSchedule *connect.Client[v1.DeleteReportScheduleRequest, v1.ReportSchedule]
-	getBranding    *connect.Client[v1.GetBrandingRequest, v1.Branding]
-	putBranding    *connect.Client[v1.Branding, v1.Branding]
-}
-
-// Render calls warren.fleet.v1.ReportService.Render.
-func (c *reportServiceClient) Render(ctx context.Context, req *v1.RenderReportRequest) (*v1.RenderedReport, error) {
-	response, err := c.render.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// ListSchedules calls warren.fleet.v1.ReportService.ListSchedules.
-func (c *reportServiceClient) ListSchedules(ctx context.Context, req *v1.ListReportSchedulesRequest) (*v1.ReportSchedules, error) {
-	response, err := c.listSchedules.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// PutSchedule calls warren.fleet.v1.ReportService.PutSchedule.
-func (c *reportServiceClient) PutSchedule(ctx context.Context, req *v1.ReportSchedule) (*v1.ReportSchedule, error) {
-	response, err := c.putSchedule.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// DeleteSchedule calls warren.fleet.v1.ReportService.DeleteSchedule.
-func (c *reportServiceClient) DeleteSchedule(ctx context.Context, req *v1.DeleteReportScheduleRequest) (*v1.ReportSchedule, error) {
-	response, err := c.deleteSchedule.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// GetBranding calls warren.fleet.v1.ReportService.GetBranding.
-func (c *reportServiceClient) GetBranding(ctx context.Context, req *v1.GetBrandingRequest) (*v1.Branding, error) {
-	response, err := c.getBranding.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// PutBranding calls warren.fleet.v1.ReportService.PutBranding.
-func (c *reportServiceClient) PutBranding(ctx context.Context, req *v1.Branding) (*v1.Branding, error) {
-	response, err := c.putBranding.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewReportServiceClient constructs a client for the warren.fleet.v1.ReportService service.
+// Multiple service clients may share a single connect.Client.
+func NewReportServiceClient(client *connect.Client) ReportServiceClient {
+	return &reportServiceClient{client: client}
 }
 
 // ReportServiceHandler is an implementation of the warren.fleet.v1.ReportService service.
@@ -202,95 +127,189 @@ type ReportServiceHandler interface {
 	PutBranding(context.Context, *v1.Branding) (*v1.Branding, error)
 }
 
-// NewReportServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewReportServiceHandler(svc ReportServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	reportServiceMethods := v1.File_warren_fleet_v1_report_proto.Services().ByName("ReportService").Methods()
-	reportServiceRenderHandler := connect.NewUnaryHandlerSimple(
-		ReportServiceRenderProcedure,
-		svc.Render,
-		connect.WithSchema(reportServiceMethods.ByName("Render")),
-		connect.WithHandlerOptions(opts...),
+// RegisterReportServiceHandler registers svc as the warren.fleet.v1.ReportService implementation on
+// server.
+func RegisterReportServiceHandler(server *connect.Server, svc ReportServiceHandler) {
+	adapter := reportServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: reportServiceRenderSpec(), Handler: adapter.render},
+		connect.Method{Spec: reportServiceListSchedulesSpec(), Handler: adapter.listSchedules},
+		connect.Method{Spec: reportServicePutScheduleSpec(), Handler: adapter.putSchedule},
+		connect.Method{Spec: reportServiceDeleteScheduleSpec(), Handler: adapter.deleteSchedule},
+		connect.Method{Spec: reportServiceGetBrandingSpec(), Handler: adapter.getBranding},
+		connect.Method{Spec: reportServicePutBrandingSpec(), Handler: adapter.putBranding},
 	)
-	reportServiceListSchedulesHandler := connect.NewUnaryHandlerSimple(
-		ReportServiceListSchedulesProcedure,
-		svc.ListSchedules,
-		connect.WithSchema(reportServiceMethods.ByName("ListSchedules")),
-		connect.WithHandlerOptions(opts...),
-	)
-	reportServicePutScheduleHandler := connect.NewUnaryHandlerSimple(
-		ReportServicePutScheduleProcedure,
-		svc.PutSchedule,
-		connect.WithSchema(reportServiceMethods.ByName("PutSchedule")),
-		connect.WithHandlerOptions(opts...),
-	)
-	reportServiceDeleteScheduleHandler := connect.NewUnaryHandlerSimple(
-		ReportServiceDeleteScheduleProcedure,
-		svc.DeleteSchedule,
-		connect.WithSchema(reportServiceMethods.ByName("DeleteSchedule")),
-		connect.WithHandlerOptions(opts...),
-	)
-	reportServiceGetBrandingHandler := connect.NewUnaryHandlerSimple(
-		ReportServiceGetBrandingProcedure,
-		svc.GetBranding,
-		connect.WithSchema(reportServiceMethods.ByName("GetBranding")),
-		connect.WithHandlerOptions(opts...),
-	)
-	reportServicePutBrandingHandler := connect.NewUnaryHandlerSimple(
-		ReportServicePutBrandingProcedure,
-		svc.PutBranding,
-		connect.WithSchema(reportServiceMethods.ByName("PutBranding")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.fleet.v1.ReportService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case ReportServiceRenderProcedure:
-			reportServiceRenderHandler.ServeHTTP(w, r)
-		case ReportServiceListSchedulesProcedure:
-			reportServiceListSchedulesHandler.ServeHTTP(w, r)
-		case ReportServicePutScheduleProcedure:
-			reportServicePutScheduleHandler.ServeHTTP(w, r)
-		case ReportServiceDeleteScheduleProcedure:
-			reportServiceDeleteScheduleHandler.ServeHTTP(w, r)
-		case ReportServiceGetBrandingProcedure:
-			reportServiceGetBrandingHandler.ServeHTTP(w, r)
-		case ReportServicePutBrandingProcedure:
-			reportServicePutBrandingHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedReportServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedReportServiceHandler struct{}
 
 func (UnimplementedReportServiceHandler) Render(context.Context, *v1.RenderReportRequest) (*v1.RenderedReport, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.ReportService.Render is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.ReportService.Render is not implemented")
 }
 
 func (UnimplementedReportServiceHandler) ListSchedules(context.Context, *v1.ListReportSchedulesRequest) (*v1.ReportSchedules, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.ReportService.ListSchedules is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.ReportService.ListSchedules is not implemented")
 }
 
 func (UnimplementedReportServiceHandler) PutSchedule(context.Context, *v1.ReportSchedule) (*v1.ReportSchedule, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.ReportService.PutSchedule is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.ReportService.PutSchedule is not implemented")
 }
 
 func (UnimplementedReportServiceHandler) DeleteSchedule(context.Context, *v1.DeleteReportScheduleRequest) (*v1.ReportSchedule, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.ReportService.DeleteSchedule is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.ReportService.DeleteSchedule is not implemented")
 }
 
 func (UnimplementedReportServiceHandler) GetBranding(context.Context, *v1.GetBrandingRequest) (*v1.Branding, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.ReportService.GetBranding is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.ReportService.GetBranding is not implemented")
 }
 
 func (UnimplementedReportServiceHandler) PutBranding(context.Context, *v1.Branding) (*v1.Branding, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.ReportService.PutBranding is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.ReportService.PutBranding is not implemented")
 }
+
+type reportServiceClient struct {
+	client *connect.Client
+}
+
+func (c *reportServiceClient) Render(ctx context.Context, req *v1.RenderReportRequest) (*v1.RenderedReport, error) {
+	var res v1.RenderedReport
+	if err := c.client.CallUnary(ctx, reportServiceRenderSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *reportServiceClient) ListSchedules(ctx context.Context, req *v1.ListReportSchedulesRequest) (*v1.ReportSchedules, error) {
+	var res v1.ReportSchedules
+	if err := c.client.CallUnary(ctx, reportServiceListSchedulesSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *reportServiceClient) PutSchedule(ctx context.Context, req *v1.ReportSchedule) (*v1.ReportSchedule, error) {
+	var res v1.ReportSchedule
+	if err := c.client.CallUnary(ctx, reportServicePutScheduleSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *reportServiceClient) DeleteSchedule(ctx context.Context, req *v1.DeleteReportScheduleRequest) (*v1.ReportSchedule, error) {
+	var res v1.ReportSchedule
+	if err := c.client.CallUnary(ctx, reportServiceDeleteScheduleSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *reportServiceClient) GetBranding(ctx context.Context, req *v1.GetBrandingRequest) (*v1.Branding, error) {
+	var res v1.Branding
+	if err := c.client.CallUnary(ctx, reportServiceGetBrandingSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *reportServiceClient) PutBranding(ctx context.Context, req *v1.Branding) (*v1.Branding, error) {
+	var res v1.Branding
+	if err := c.client.CallUnary(ctx, reportServicePutBrandingSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type reportServiceHandler struct{ svc ReportServiceHandler }
+
+func (h reportServiceHandler) render(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.RenderReportRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Render(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h reportServiceHandler) listSchedules(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ListReportSchedulesRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.ListSchedules(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h reportServiceHandler) putSchedule(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ReportSchedule
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.PutSchedule(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h reportServiceHandler) deleteSchedule(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.DeleteReportScheduleRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.DeleteSchedule(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h reportServiceHandler) getBranding(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.GetBrandingRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.GetBranding(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h reportServiceHandler) putBranding(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.Branding
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.PutBranding(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+var (
+	summaryServiceRenderSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_report_proto.Services().ByName("SummaryService").Methods().ByName("Render"),
+			Procedure:  SummaryServiceRenderProcedure,
+		}
+	})
+	summaryServiceCheckBrandingSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_report_proto.Services().ByName("SummaryService").Methods().ByName("CheckBranding"),
+			Procedure:  SummaryServiceCheckBrandingProcedure,
+		}
+	})
+)
 
 // SummaryServiceClient is a client for the warren.fleet.v1.SummaryService service.
 type SummaryServiceClient interface {
@@ -300,54 +319,10 @@ type SummaryServiceClient interface {
 	CheckBranding(context.Context, *v1.Branding) (*v1.Branding, error)
 }
 
-// NewSummaryServiceClient constructs a client for the warren.fleet.v1.SummaryService service. By
-// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
-// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewSummaryServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) SummaryServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	summaryServiceMethods := v1.File_warren_fleet_v1_report_proto.Services().ByName("SummaryService").Methods()
-	return &summaryServiceClient{
-		render: connect.NewClient[v1.RenderSummaryRequest, v1.RenderedReport](
-			httpClient,
-			baseURL+SummaryServiceRenderProcedure,
-			connect.WithSchema(summaryServiceMethods.ByName("Render")),
-			connect.WithClientOptions(opts...),
-		),
-		checkBranding: connect.NewClient[v1.Branding, v1.Branding](
-			httpClient,
-			baseURL+SummaryServiceCheckBrandingProcedure,
-			connect.WithSchema(summaryServiceMethods.ByName("CheckBranding")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// summaryServiceClient implements SummaryServiceClient.
-type summaryServiceClient struct {
-	render        *connect.Client[v1.RenderSummaryRequest, v1.RenderedReport]
-	checkBranding *connect.Client[v1.Branding, v1.Branding]
-}
-
-// Render calls warren.fleet.v1.SummaryService.Render.
-func (c *summaryServiceClient) Render(ctx context.Context, req *v1.RenderSummaryRequest) (*v1.RenderedReport, error) {
-	response, err := c.render.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// CheckBranding calls warren.fleet.v1.SummaryService.CheckBranding.
-func (c *summaryServiceClient) CheckBranding(ctx context.Context, req *v1.Branding) (*v1.Branding, error) {
-	response, err := c.checkBranding.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewSummaryServiceClient constructs a client for the warren.fleet.v1.SummaryService service.
+// Multiple service clients may share a single connect.Client.
+func NewSummaryServiceClient(client *connect.Client) SummaryServiceClient {
+	return &summaryServiceClient{client: client}
 }
 
 // SummaryServiceHandler is an implementation of the warren.fleet.v1.SummaryService service.
@@ -358,44 +333,69 @@ type SummaryServiceHandler interface {
 	CheckBranding(context.Context, *v1.Branding) (*v1.Branding, error)
 }
 
-// NewSummaryServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewSummaryServiceHandler(svc SummaryServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	summaryServiceMethods := v1.File_warren_fleet_v1_report_proto.Services().ByName("SummaryService").Methods()
-	summaryServiceRenderHandler := connect.NewUnaryHandlerSimple(
-		SummaryServiceRenderProcedure,
-		svc.Render,
-		connect.WithSchema(summaryServiceMethods.ByName("Render")),
-		connect.WithHandlerOptions(opts...),
+// RegisterSummaryServiceHandler registers svc as the warren.fleet.v1.SummaryService implementation
+// on server.
+func RegisterSummaryServiceHandler(server *connect.Server, svc SummaryServiceHandler) {
+	adapter := summaryServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: summaryServiceRenderSpec(), Handler: adapter.render},
+		connect.Method{Spec: summaryServiceCheckBrandingSpec(), Handler: adapter.checkBranding},
 	)
-	summaryServiceCheckBrandingHandler := connect.NewUnaryHandlerSimple(
-		SummaryServiceCheckBrandingProcedure,
-		svc.CheckBranding,
-		connect.WithSchema(summaryServiceMethods.ByName("CheckBranding")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.fleet.v1.SummaryService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case SummaryServiceRenderProcedure:
-			summaryServiceRenderHandler.ServeHTTP(w, r)
-		case SummaryServiceCheckBrandingProcedure:
-			summaryServiceCheckBrandingHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedSummaryServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedSummaryServiceHandler struct{}
 
 func (UnimplementedSummaryServiceHandler) Render(context.Context, *v1.RenderSummaryRequest) (*v1.RenderedReport, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.SummaryService.Render is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.SummaryService.Render is not implemented")
 }
 
 func (UnimplementedSummaryServiceHandler) CheckBranding(context.Context, *v1.Branding) (*v1.Branding, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.SummaryService.CheckBranding is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.SummaryService.CheckBranding is not implemented")
+}
+
+type summaryServiceClient struct {
+	client *connect.Client
+}
+
+func (c *summaryServiceClient) Render(ctx context.Context, req *v1.RenderSummaryRequest) (*v1.RenderedReport, error) {
+	var res v1.RenderedReport
+	if err := c.client.CallUnary(ctx, summaryServiceRenderSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *summaryServiceClient) CheckBranding(ctx context.Context, req *v1.Branding) (*v1.Branding, error) {
+	var res v1.Branding
+	if err := c.client.CallUnary(ctx, summaryServiceCheckBrandingSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type summaryServiceHandler struct{ svc SummaryServiceHandler }
+
+func (h summaryServiceHandler) render(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.RenderSummaryRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Render(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h summaryServiceHandler) checkBranding(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.Branding
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.CheckBranding(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

@@ -6,47 +6,75 @@
 package fleetv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/fleet/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// RosterServiceName is the fully-qualified name of the RosterService service.
 	RosterServiceName = "warren.fleet.v1.RosterService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// RosterServiceApplyProcedure is the fully-qualified name of the RosterService's Apply RPC.
+	// RosterServiceApplyProcedure is the procedure name of the RosterService's Apply RPC.
 	RosterServiceApplyProcedure = "/warren.fleet.v1.RosterService/Apply"
-	// RosterServiceApplyChangesProcedure is the fully-qualified name of the RosterService's
-	// ApplyChanges RPC.
+	// RosterServiceApplyChangesProcedure is the procedure name of the RosterService's ApplyChanges RPC.
 	RosterServiceApplyChangesProcedure = "/warren.fleet.v1.RosterService/ApplyChanges"
-	// RosterServiceApplyAgentlessProcedure is the fully-qualified name of the RosterService's
-	// ApplyAgentless RPC.
+	// RosterServiceApplyAgentlessProcedure is the procedure name of the RosterService's ApplyAgentless
+	// RPC.
 	RosterServiceApplyAgentlessProcedure = "/warren.fleet.v1.RosterService/ApplyAgentless"
-	// RosterServiceApplyManyProcedure is the fully-qualified name of the RosterService's ApplyMany RPC.
+	// RosterServiceApplyManyProcedure is the procedure name of the RosterService's ApplyMany RPC.
 	RosterServiceApplyManyProcedure = "/warren.fleet.v1.RosterService/ApplyMany"
-	// RosterServiceApplyRegisterProcedure is the fully-qualified name of the RosterService's
-	// ApplyRegister RPC.
+	// RosterServiceApplyRegisterProcedure is the procedure name of the RosterService's ApplyRegister
+	// RPC.
 	RosterServiceApplyRegisterProcedure = "/warren.fleet.v1.RosterService/ApplyRegister"
+)
+
+var (
+	rosterServiceApplySpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_roster_proto.Services().ByName("RosterService").Methods().ByName("Apply"),
+			Procedure:  RosterServiceApplyProcedure,
+		}
+	})
+	rosterServiceApplyChangesSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_roster_proto.Services().ByName("RosterService").Methods().ByName("ApplyChanges"),
+			Procedure:  RosterServiceApplyChangesProcedure,
+		}
+	})
+	rosterServiceApplyAgentlessSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_roster_proto.Services().ByName("RosterService").Methods().ByName("ApplyAgentless"),
+			Procedure:  RosterServiceApplyAgentlessProcedure,
+		}
+	})
+	rosterServiceApplyManySpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_roster_proto.Services().ByName("RosterService").Methods().ByName("ApplyMany"),
+			Procedure:  RosterServiceApplyManyProcedure,
+		}
+	})
+	rosterServiceApplyRegisterSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_roster_proto.Services().ByName("RosterService").Methods().ByName("ApplyRegister"),
+			Procedure:  RosterServiceApplyRegisterProcedure,
+		}
+	})
 )
 
 // RosterServiceClient is a client for the warren.fleet.v1.RosterService service.
@@ -63,102 +91,10 @@ type RosterServiceClient interface {
 	ApplyRegister(context.Context, *v1.RegisterDigest) (*v1.ApplyRosterResponse, error)
 }
 
-// NewRosterServiceClient constructs a client for the warren.fleet.v1.RosterService service. By
-// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
-// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewRosterServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) RosterServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	rosterServiceMethods := v1.File_warren_fleet_v1_roster_proto.Services().ByName("RosterService").Methods()
-	return &rosterServiceClient{
-		apply: connect.NewClient[v1.Roster, v1.ApplyRosterResponse](
-			httpClient,
-			baseURL+RosterServiceApplyProcedure,
-			connect.WithSchema(rosterServiceMethods.ByName("Apply")),
-			connect.WithClientOptions(opts...),
-		),
-		applyChanges: connect.NewClient[v1.RosterChanges, v1.ApplyRosterResponse](
-			httpClient,
-			baseURL+RosterServiceApplyChangesProcedure,
-			connect.WithSchema(rosterServiceMethods.ByName("ApplyChanges")),
-			connect.WithClientOptions(opts...),
-		),
-		applyAgentless: connect.NewClient[v1.AgentlessDevices, v1.ApplyRosterResponse](
-			httpClient,
-			baseURL+RosterServiceApplyAgentlessProcedure,
-			connect.WithSchema(rosterServiceMethods.ByName("ApplyAgentless")),
-			connect.WithClientOptions(opts...),
-		),
-		applyMany: connect.NewClient[v1.AgentlessChanges, v1.ApplyRosterResponse](
-			httpClient,
-			baseURL+RosterServiceApplyManyProcedure,
-			connect.WithSchema(rosterServiceMethods.ByName("ApplyMany")),
-			connect.WithClientOptions(opts...),
-		),
-		applyRegister: connect.NewClient[v1.RegisterDigest, v1.ApplyRosterResponse](
-			httpClient,
-			baseURL+RosterServiceApplyRegisterProcedure,
-			connect.WithSchema(rosterServiceMethods.ByName("ApplyRegister")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// rosterServiceClient implements RosterServiceClient.
-type rosterServiceClient struct {
-	apply          *connect.Client[v1.Roster, v1.ApplyRosterResponse]
-	applyChanges   *connect.Client[v1.RosterChanges, v1.ApplyRosterResponse]
-	applyAgentless *connect.Client[v1.AgentlessDevices, v1.ApplyRosterResponse]
-	applyMany      *connect.Client[v1.AgentlessChanges, v1.ApplyRosterResponse]
-	applyRegister  *connect.Client[v1.RegisterDigest, v1.ApplyRosterResponse]
-}
-
-// Apply calls warren.fleet.v1.RosterService.Apply.
-func (c *rosterServiceClient) Apply(ctx context.Context, req *v1.Roster) (*v1.ApplyRosterResponse, error) {
-	response, err := c.apply.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// ApplyChanges calls warren.fleet.v1.RosterService.ApplyChanges.
-func (c *rosterServiceClient) ApplyChanges(ctx context.Context, req *v1.RosterChanges) (*v1.ApplyRosterResponse, error) {
-	response, err := c.applyChanges.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// ApplyAgentless calls warren.fleet.v1.RosterService.ApplyAgentless.
-func (c *rosterServiceClient) ApplyAgentless(ctx context.Context, req *v1.AgentlessDevices) (*v1.ApplyRosterResponse, error) {
-	response, err := c.applyAgentless.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// ApplyMany calls warren.fleet.v1.RosterService.ApplyMany.
-func (c *rosterServiceClient) ApplyMany(ctx context.Context, req *v1.AgentlessChanges) (*v1.ApplyRosterResponse, error) {
-	response, err := c.applyMany.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// ApplyRegister calls warren.fleet.v1.RosterService.ApplyRegister.
-func (c *rosterServiceClient) ApplyRegister(ctx context.Context, req *v1.RegisterDigest) (*v1.ApplyRosterResponse, error) {
-	response, err := c.applyRegister.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewRosterServiceClient constructs a client for the warren.fleet.v1.RosterService service.
+// Multiple service clients may share a single connect.Client.
+func NewRosterServiceClient(client *connect.Client) RosterServiceClient {
+	return &rosterServiceClient{client: client}
 }
 
 // RosterServiceHandler is an implementation of the warren.fleet.v1.RosterService service.
@@ -175,80 +111,144 @@ type RosterServiceHandler interface {
 	ApplyRegister(context.Context, *v1.RegisterDigest) (*v1.ApplyRosterResponse, error)
 }
 
-// NewRosterServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewRosterServiceHandler(svc RosterServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	rosterServiceMethods := v1.File_warren_fleet_v1_roster_proto.Services().ByName("RosterService").Methods()
-	rosterServiceApplyHandler := connect.NewUnaryHandlerSimple(
-		RosterServiceApplyProcedure,
-		svc.Apply,
-		connect.WithSchema(rosterServiceMethods.ByName("Apply")),
-		connect.WithHandlerOptions(opts...),
+// RegisterRosterServiceHandler registers svc as the warren.fleet.v1.RosterService implementation on
+// server.
+func RegisterRosterServiceHandler(server *connect.Server, svc RosterServiceHandler) {
+	adapter := rosterServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: rosterServiceApplySpec(), Handler: adapter.apply},
+		connect.Method{Spec: rosterServiceApplyChangesSpec(), Handler: adapter.applyChanges},
+		connect.Method{Spec: rosterServiceApplyAgentlessSpec(), Handler: adapter.applyAgentless},
+		connect.Method{Spec: rosterServiceApplyManySpec(), Handler: adapter.applyMany},
+		connect.Method{Spec: rosterServiceApplyRegisterSpec(), Handler: adapter.applyRegister},
 	)
-	rosterServiceApplyChangesHandler := connect.NewUnaryHandlerSimple(
-		RosterServiceApplyChangesProcedure,
-		svc.ApplyChanges,
-		connect.WithSchema(rosterServiceMethods.ByName("ApplyChanges")),
-		connect.WithHandlerOptions(opts...),
-	)
-	rosterServiceApplyAgentlessHandler := connect.NewUnaryHandlerSimple(
-		RosterServiceApplyAgentlessProcedure,
-		svc.ApplyAgentless,
-		connect.WithSchema(rosterServiceMethods.ByName("ApplyAgentless")),
-		connect.WithHandlerOptions(opts...),
-	)
-	rosterServiceApplyManyHandler := connect.NewUnaryHandlerSimple(
-		RosterServiceApplyManyProcedure,
-		svc.ApplyMany,
-		connect.WithSchema(rosterServiceMethods.ByName("ApplyMany")),
-		connect.WithHandlerOptions(opts...),
-	)
-	rosterServiceApplyRegisterHandler := connect.NewUnaryHandlerSimple(
-		RosterServiceApplyRegisterProcedure,
-		svc.ApplyRegister,
-		connect.WithSchema(rosterServiceMethods.ByName("ApplyRegister")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.fleet.v1.RosterService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case RosterServiceApplyProcedure:
-			rosterServiceApplyHandler.ServeHTTP(w, r)
-		case RosterServiceApplyChangesProcedure:
-			rosterServiceApplyChangesHandler.ServeHTTP(w, r)
-		case RosterServiceApplyAgentlessProcedure:
-			rosterServiceApplyAgentlessHandler.ServeHTTP(w, r)
-		case RosterServiceApplyManyProcedure:
-			rosterServiceApplyManyHandler.ServeHTTP(w, r)
-		case RosterServiceApplyRegisterProcedure:
-			rosterServiceApplyRegisterHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedRosterServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedRosterServiceHandler struct{}
 
 func (UnimplementedRosterServiceHandler) Apply(context.Context, *v1.Roster) (*v1.ApplyRosterResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.RosterService.Apply is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.RosterService.Apply is not implemented")
 }
 
 func (UnimplementedRosterServiceHandler) ApplyChanges(context.Context, *v1.RosterChanges) (*v1.ApplyRosterResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.RosterService.ApplyChanges is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.RosterService.ApplyChanges is not implemented")
 }
 
 func (UnimplementedRosterServiceHandler) ApplyAgentless(context.Context, *v1.AgentlessDevices) (*v1.ApplyRosterResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.RosterService.ApplyAgentless is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.RosterService.ApplyAgentless is not implemented")
 }
 
 func (UnimplementedRosterServiceHandler) ApplyMany(context.Context, *v1.AgentlessChanges) (*v1.ApplyRosterResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.RosterService.ApplyMany is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.RosterService.ApplyMany is not implemented")
 }
 
 func (UnimplementedRosterServiceHandler) ApplyRegister(context.Context, *v1.RegisterDigest) (*v1.ApplyRosterResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.RosterService.ApplyRegister is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.RosterService.ApplyRegister is not implemented")
+}
+
+type rosterServiceClient struct {
+	client *connect.Client
+}
+
+func (c *rosterServiceClient) Apply(ctx context.Context, req *v1.Roster) (*v1.ApplyRosterResponse, error) {
+	var res v1.ApplyRosterResponse
+	if err := c.client.CallUnary(ctx, rosterServiceApplySpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *rosterServiceClient) ApplyChanges(ctx context.Context, req *v1.RosterChanges) (*v1.ApplyRosterResponse, error) {
+	var res v1.ApplyRosterResponse
+	if err := c.client.CallUnary(ctx, rosterServiceApplyChangesSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *rosterServiceClient) ApplyAgentless(ctx context.Context, req *v1.AgentlessDevices) (*v1.ApplyRosterResponse, error) {
+	var res v1.ApplyRosterResponse
+	if err := c.client.CallUnary(ctx, rosterServiceApplyAgentlessSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *rosterServiceClient) ApplyMany(ctx context.Context, req *v1.AgentlessChanges) (*v1.ApplyRosterResponse, error) {
+	var res v1.ApplyRosterResponse
+	if err := c.client.CallUnary(ctx, rosterServiceApplyManySpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *rosterServiceClient) ApplyRegister(ctx context.Context, req *v1.RegisterDigest) (*v1.ApplyRosterResponse, error) {
+	var res v1.ApplyRosterResponse
+	if err := c.client.CallUnary(ctx, rosterServiceApplyRegisterSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type rosterServiceHandler struct{ svc RosterServiceHandler }
+
+func (h rosterServiceHandler) apply(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.Roster
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Apply(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h rosterServiceHandler) applyChanges(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.RosterChanges
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.ApplyChanges(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h rosterServiceHandler) applyAgentless(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.AgentlessDevices
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.ApplyAgentless(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h rosterServiceHandler) applyMany(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.AgentlessChanges
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.ApplyMany(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h rosterServiceHandler) applyRegister(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.RegisterDigest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.ApplyRegister(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

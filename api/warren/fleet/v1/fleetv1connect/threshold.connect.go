@@ -6,38 +6,46 @@
 package fleetv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/fleet/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// ThresholdServiceName is the fully-qualified name of the ThresholdService service.
 	ThresholdServiceName = "warren.fleet.v1.ThresholdService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// ThresholdServiceListProcedure is the fully-qualified name of the ThresholdService's List RPC.
+	// ThresholdServiceListProcedure is the procedure name of the ThresholdService's List RPC.
 	ThresholdServiceListProcedure = "/warren.fleet.v1.ThresholdService/List"
-	// ThresholdServiceSetProcedure is the fully-qualified name of the ThresholdService's Set RPC.
+	// ThresholdServiceSetProcedure is the procedure name of the ThresholdService's Set RPC.
 	ThresholdServiceSetProcedure = "/warren.fleet.v1.ThresholdService/Set"
+)
+
+var (
+	thresholdServiceListSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_threshold_proto.Services().ByName("ThresholdService").Methods().ByName("List"),
+			Procedure:  ThresholdServiceListProcedure,
+		}
+	})
+	thresholdServiceSetSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_threshold_proto.Services().ByName("ThresholdService").Methods().ByName("Set"),
+			Procedure:  ThresholdServiceSetProcedure,
+		}
+	})
 )
 
 // ThresholdServiceClient is a client for the warren.fleet.v1.ThresholdService service.
@@ -49,53 +57,9 @@ type ThresholdServiceClient interface {
 }
 
 // NewThresholdServiceClient constructs a client for the warren.fleet.v1.ThresholdService service.
-// By default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped
-// responses, and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewThresholdServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) ThresholdServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	thresholdServiceMethods := v1.File_warren_fleet_v1_threshold_proto.Services().ByName("ThresholdService").Methods()
-	return &thresholdServiceClient{
-		list: connect.NewClient[v1.ListThresholdsRequest, v1.ListThresholdsResponse](
-			httpClient,
-			baseURL+ThresholdServiceListProcedure,
-			connect.WithSchema(thresholdServiceMethods.ByName("List")),
-			connect.WithClientOptions(opts...),
-		),
-		set: connect.NewClient[v1.SetThresholdRequest, v1.SetThresholdResponse](
-			httpClient,
-			baseURL+ThresholdServiceSetProcedure,
-			connect.WithSchema(thresholdServiceMethods.ByName("Set")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// thresholdServiceClient implements ThresholdServiceClient.
-type thresholdServiceClient struct {
-	list *connect.Client[v1.ListThresholdsRequest, v1.ListThresholdsResponse]
-	set  *connect.Client[v1.SetThresholdRequest, v1.SetThresholdResponse]
-}
-
-// List calls warren.fleet.v1.ThresholdService.List.
-func (c *thresholdServiceClient) List(ctx context.Context, req *v1.ListThresholdsRequest) (*v1.ListThresholdsResponse, error) {
-	response, err := c.list.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Set calls warren.fleet.v1.ThresholdService.Set.
-func (c *thresholdServiceClient) Set(ctx context.Context, req *v1.SetThresholdRequest) (*v1.SetThresholdResponse, error) {
-	response, err := c.set.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// Multiple service clients may share a single connect.Client.
+func NewThresholdServiceClient(client *connect.Client) ThresholdServiceClient {
+	return &thresholdServiceClient{client: client}
 }
 
 // ThresholdServiceHandler is an implementation of the warren.fleet.v1.ThresholdService service.
@@ -106,44 +70,69 @@ type ThresholdServiceHandler interface {
 	Set(context.Context, *v1.SetThresholdRequest) (*v1.SetThresholdResponse, error)
 }
 
-// NewThresholdServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewThresholdServiceHandler(svc ThresholdServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	thresholdServiceMethods := v1.File_warren_fleet_v1_threshold_proto.Services().ByName("ThresholdService").Methods()
-	thresholdServiceListHandler := connect.NewUnaryHandlerSimple(
-		ThresholdServiceListProcedure,
-		svc.List,
-		connect.WithSchema(thresholdServiceMethods.ByName("List")),
-		connect.WithHandlerOptions(opts...),
+// RegisterThresholdServiceHandler registers svc as the warren.fleet.v1.ThresholdService
+// implementation on server.
+func RegisterThresholdServiceHandler(server *connect.Server, svc ThresholdServiceHandler) {
+	adapter := thresholdServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: thresholdServiceListSpec(), Handler: adapter.list},
+		connect.Method{Spec: thresholdServiceSetSpec(), Handler: adapter.set},
 	)
-	thresholdServiceSetHandler := connect.NewUnaryHandlerSimple(
-		ThresholdServiceSetProcedure,
-		svc.Set,
-		connect.WithSchema(thresholdServiceMethods.ByName("Set")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.fleet.v1.ThresholdService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case ThresholdServiceListProcedure:
-			thresholdServiceListHandler.ServeHTTP(w, r)
-		case ThresholdServiceSetProcedure:
-			thresholdServiceSetHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedThresholdServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedThresholdServiceHandler struct{}
 
 func (UnimplementedThresholdServiceHandler) List(context.Context, *v1.ListThresholdsRequest) (*v1.ListThresholdsResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.ThresholdService.List is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.ThresholdService.List is not implemented")
 }
 
 func (UnimplementedThresholdServiceHandler) Set(context.Context, *v1.SetThresholdRequest) (*v1.SetThresholdResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.fleet.v1.ThresholdService.Set is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.ThresholdService.Set is not implemented")
+}
+
+type thresholdServiceClient struct {
+	client *connect.Client
+}
+
+func (c *thresholdServiceClient) List(ctx context.Context, req *v1.ListThresholdsRequest) (*v1.ListThresholdsResponse, error) {
+	var res v1.ListThresholdsResponse
+	if err := c.client.CallUnary(ctx, thresholdServiceListSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *thresholdServiceClient) Set(ctx context.Context, req *v1.SetThresholdRequest) (*v1.SetThresholdResponse, error) {
+	var res v1.SetThresholdResponse
+	if err := c.client.CallUnary(ctx, thresholdServiceSetSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type thresholdServiceHandler struct{ svc ThresholdServiceHandler }
+
+func (h thresholdServiceHandler) list(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ListThresholdsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.List(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h thresholdServiceHandler) set(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.SetThresholdRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Set(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

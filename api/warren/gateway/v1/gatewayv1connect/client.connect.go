@@ -6,20 +6,11 @@
 package gatewayv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/gateway/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// ClientServiceName is the fully-qualified name of the ClientService service.
@@ -28,26 +19,48 @@ const (
 	PeerClientServiceName = "warren.gateway.v1.PeerClientService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// ClientServiceAddProcedure is the fully-qualified name of the ClientService's Add RPC.
+	// ClientServiceAddProcedure is the procedure name of the ClientService's Add RPC.
 	ClientServiceAddProcedure = "/warren.gateway.v1.ClientService/Add"
-	// ClientServiceListProcedure is the fully-qualified name of the ClientService's List RPC.
+	// ClientServiceListProcedure is the procedure name of the ClientService's List RPC.
 	ClientServiceListProcedure = "/warren.gateway.v1.ClientService/List"
-	// ClientServiceSetExpiryProcedure is the fully-qualified name of the ClientService's SetExpiry RPC.
+	// ClientServiceSetExpiryProcedure is the procedure name of the ClientService's SetExpiry RPC.
 	ClientServiceSetExpiryProcedure = "/warren.gateway.v1.ClientService/SetExpiry"
-	// PeerClientServicePrepareProcedure is the fully-qualified name of the PeerClientService's Prepare
-	// RPC.
+	// PeerClientServicePrepareProcedure is the procedure name of the PeerClientService's Prepare RPC.
 	PeerClientServicePrepareProcedure = "/warren.gateway.v1.PeerClientService/Prepare"
-	// PeerClientServiceTunnelsProcedure is the fully-qualified name of the PeerClientService's Tunnels
-	// RPC.
+	// PeerClientServiceTunnelsProcedure is the procedure name of the PeerClientService's Tunnels RPC.
 	PeerClientServiceTunnelsProcedure = "/warren.gateway.v1.PeerClientService/Tunnels"
+)
+
+var (
+	clientServiceAddSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_gateway_v1_client_proto.Services().ByName("ClientService").Methods().ByName("Add"),
+			Procedure:  ClientServiceAddProcedure,
+		}
+	})
+	clientServiceListSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_gateway_v1_client_proto.Services().ByName("ClientService").Methods().ByName("List"),
+			Procedure:  ClientServiceListProcedure,
+		}
+	})
+	clientServiceSetExpirySpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_gateway_v1_client_proto.Services().ByName("ClientService").Methods().ByName("SetExpiry"),
+			Procedure:  ClientServiceSetExpiryProcedure,
+		}
+	})
 )
 
 // ClientServiceClient is a client for the warren.gateway.v1.ClientService service.
@@ -59,70 +72,10 @@ type ClientServiceClient interface {
 	SetExpiry(context.Context, *v1.SetClientExpiryRequest) (*v1.SetClientExpiryResponse, error)
 }
 
-// NewClientServiceClient constructs a client for the warren.gateway.v1.ClientService service. By
-// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
-// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewClientServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) ClientServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	clientServiceMethods := v1.File_warren_gateway_v1_client_proto.Services().ByName("ClientService").Methods()
-	return &clientServiceClient{
-		add: connect.NewClient[v1.AddClientRequest, v1.AddClientResponse](
-			httpClient,
-			baseURL+ClientServiceAddProcedure,
-			connect.WithSchema(clientServiceMethods.ByName("Add")),
-			connect.WithClientOptions(opts...),
-		),
-		list: connect.NewClient[v1.ListClientsRequest, v1.ListClientsResponse](
-			httpClient,
-			baseURL+ClientServiceListProcedure,
-			connect.WithSchema(clientServiceMethods.ByName("List")),
-			connect.WithClientOptions(opts...),
-		),
-		setExpiry: connect.NewClient[v1.SetClientExpiryRequest, v1.SetClientExpiryResponse](
-			httpClient,
-			baseURL+ClientServiceSetExpiryProcedure,
-			connect.WithSchema(clientServiceMethods.ByName("SetExpiry")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// clientServiceClient implements ClientServiceClient.
-type clientServiceClient struct {
-	add       *connect.Client[v1.AddClientRequest, v1.AddClientResponse]
-	list      *connect.Client[v1.ListClientsRequest, v1.ListClientsResponse]
-	setExpiry *connect.Client[v1.SetClientExpiryRequest, v1.SetClientExpiryResponse]
-}
-
-// Add calls warren.gateway.v1.ClientService.Add.
-func (c *clientServiceClient) Add(ctx context.Context, req *v1.AddClientRequest) (*v1.AddClientResponse, error) {
-	response, err := c.add.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// List calls warren.gateway.v1.ClientService.List.
-func (c *clientServiceClient) List(ctx context.Context, req *v1.ListClientsRequest) (*v1.ListClientsResponse, error) {
-	response, err := c.list.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// SetExpiry calls warren.gateway.v1.ClientService.SetExpiry.
-func (c *clientServiceClient) SetExpiry(ctx context.Context, req *v1.SetClientExpiryRequest) (*v1.SetClientExpiryResponse, error) {
-	response, err := c.setExpiry.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewClientServiceClient constructs a client for the warren.gateway.v1.ClientService service.
+// Multiple service clients may share a single connect.Client.
+func NewClientServiceClient(client *connect.Client) ClientServiceClient {
+	return &clientServiceClient{client: client}
 }
 
 // ClientServiceHandler is an implementation of the warren.gateway.v1.ClientService service.
@@ -134,59 +87,114 @@ type ClientServiceHandler interface {
 	SetExpiry(context.Context, *v1.SetClientExpiryRequest) (*v1.SetClientExpiryResponse, error)
 }
 
-// NewClientServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewClientServiceHandler(svc ClientServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	clientServiceMethods := v1.File_warren_gateway_v1_client_proto.Services().ByName("ClientService").Methods()
-	clientServiceAddHandler := connect.NewUnaryHandlerSimple(
-		ClientServiceAddProcedure,
-		svc.Add,
-		connect.WithSchema(clientServiceMethods.ByName("Add")),
-		connect.WithHandlerOptions(opts...),
+// RegisterClientServiceHandler registers svc as the warren.gateway.v1.ClientService implementation
+// on server.
+func RegisterClientServiceHandler(server *connect.Server, svc ClientServiceHandler) {
+	adapter := clientServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: clientServiceAddSpec(), Handler: adapter.add},
+		connect.Method{Spec: clientServiceListSpec(), Handler: adapter.list},
+		connect.Method{Spec: clientServiceSetExpirySpec(), Handler: adapter.setExpiry},
 	)
-	clientServiceListHandler := connect.NewUnaryHandlerSimple(
-		ClientServiceListProcedure,
-		svc.List,
-		connect.WithSchema(clientServiceMethods.ByName("List")),
-		connect.WithHandlerOptions(opts...),
-	)
-	clientServiceSetExpiryHandler := connect.NewUnaryHandlerSimple(
-		ClientServiceSetExpiryProcedure,
-		svc.SetExpiry,
-		connect.WithSchema(clientServiceMethods.ByName("SetExpiry")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.gateway.v1.ClientService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case ClientServiceAddProcedure:
-			clientServiceAddHandler.ServeHTTP(w, r)
-		case ClientServiceListProcedure:
-			clientServiceListHandler.ServeHTTP(w, r)
-		case ClientServiceSetExpiryProcedure:
-			clientServiceSetExpiryHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedClientServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedClientServiceHandler struct{}
 
 func (UnimplementedClientServiceHandler) Add(context.Context, *v1.AddClientRequest) (*v1.AddClientResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.gateway.v1.ClientService.Add is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.gateway.v1.ClientService.Add is not implemented")
 }
 
 func (UnimplementedClientServiceHandler) List(context.Context, *v1.ListClientsRequest) (*v1.ListClientsResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.gateway.v1.ClientService.List is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.gateway.v1.ClientService.List is not implemented")
 }
 
 func (UnimplementedClientServiceHandler) SetExpiry(context.Context, *v1.SetClientExpiryRequest) (*v1.SetClientExpiryResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.gateway.v1.ClientService.SetExpiry is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.gateway.v1.ClientService.SetExpiry is not implemented")
 }
+
+type clientServiceClient struct {
+	client *connect.Client
+}
+
+func (c *clientServiceClient) Add(ctx context.Context, req *v1.AddClientRequest) (*v1.AddClientResponse, error) {
+	var res v1.AddClientResponse
+	if err := c.client.CallUnary(ctx, clientServiceAddSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *clientServiceClient) List(ctx context.Context, req *v1.ListClientsRequest) (*v1.ListClientsResponse, error) {
+	var res v1.ListClientsResponse
+	if err := c.client.CallUnary(ctx, clientServiceListSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *clientServiceClient) SetExpiry(ctx context.Context, req *v1.SetClientExpiryRequest) (*v1.SetClientExpiryResponse, error) {
+	var res v1.SetClientExpiryResponse
+	if err := c.client.CallUnary(ctx, clientServiceSetExpirySpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type clientServiceHandler struct{ svc ClientServiceHandler }
+
+func (h clientServiceHandler) add(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.AddClientRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Add(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h clientServiceHandler) list(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ListClientsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.List(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h clientServiceHandler) setExpiry(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.SetClientExpiryRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.SetExpiry(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+var (
+	peerClientServicePrepareSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_gateway_v1_client_proto.Services().ByName("PeerClientService").Methods().ByName("Prepare"),
+			Procedure:  PeerClientServicePrepareProcedure,
+		}
+	})
+	peerClientServiceTunnelsSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_gateway_v1_client_proto.Services().ByName("PeerClientService").Methods().ByName("Tunnels"),
+			Procedure:  PeerClientServiceTunnelsProcedure,
+		}
+	})
+)
 
 // PeerClientServiceClient is a client for the warren.gateway.v1.PeerClientService service.
 type PeerClientServiceClient interface {
@@ -198,53 +206,9 @@ type PeerClientServiceClient interface {
 }
 
 // NewPeerClientServiceClient constructs a client for the warren.gateway.v1.PeerClientService
-// service. By default, it uses the Connect protocol with the binary Protobuf Codec, asks for
-// gzipped responses, and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply
-// the connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewPeerClientServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) PeerClientServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	peerClientServiceMethods := v1.File_warren_gateway_v1_client_proto.Services().ByName("PeerClientService").Methods()
-	return &peerClientServiceClient{
-		prepare: connect.NewClient[v1.PrepareClientRequest, v1.PrepareClientResponse](
-			httpClient,
-			baseURL+PeerClientServicePrepareProcedure,
-			connect.WithSchema(peerClientServiceMethods.ByName("Prepare")),
-			connect.WithClientOptions(opts...),
-		),
-		tunnels: connect.NewClient[v1.ClientTunnelsRequest, v1.ClientTunnelsResponse](
-			httpClient,
-			baseURL+PeerClientServiceTunnelsProcedure,
-			connect.WithSchema(peerClientServiceMethods.ByName("Tunnels")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// peerClientServiceClient implements PeerClientServiceClient.
-type peerClientServiceClient struct {
-	prepare *connect.Client[v1.PrepareClientRequest, v1.PrepareClientResponse]
-	tunnels *connect.Client[v1.ClientTunnelsRequest, v1.ClientTunnelsResponse]
-}
-
-// Prepare calls warren.gateway.v1.PeerClientService.Prepare.
-func (c *peerClientServiceClient) Prepare(ctx context.Context, req *v1.PrepareClientRequest) (*v1.PrepareClientResponse, error) {
-	response, err := c.prepare.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Tunnels calls warren.gateway.v1.PeerClientService.Tunnels.
-func (c *peerClientServiceClient) Tunnels(ctx context.Context, req *v1.ClientTunnelsRequest) (*v1.ClientTunnelsResponse, error) {
-	response, err := c.tunnels.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// service. Multiple service clients may share a single connect.Client.
+func NewPeerClientServiceClient(client *connect.Client) PeerClientServiceClient {
+	return &peerClientServiceClient{client: client}
 }
 
 // PeerClientServiceHandler is an implementation of the warren.gateway.v1.PeerClientService service.
@@ -256,44 +220,69 @@ type PeerClientServiceHandler interface {
 	Tunnels(context.Context, *v1.ClientTunnelsRequest) (*v1.ClientTunnelsResponse, error)
 }
 
-// NewPeerClientServiceHandler builds an HTTP handler from the service implementation. It returns
-// the path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewPeerClientServiceHandler(svc PeerClientServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	peerClientServiceMethods := v1.File_warren_gateway_v1_client_proto.Services().ByName("PeerClientService").Methods()
-	peerClientServicePrepareHandler := connect.NewUnaryHandlerSimple(
-		PeerClientServicePrepareProcedure,
-		svc.Prepare,
-		connect.WithSchema(peerClientServiceMethods.ByName("Prepare")),
-		connect.WithHandlerOptions(opts...),
+// RegisterPeerClientServiceHandler registers svc as the warren.gateway.v1.PeerClientService
+// implementation on server.
+func RegisterPeerClientServiceHandler(server *connect.Server, svc PeerClientServiceHandler) {
+	adapter := peerClientServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: peerClientServicePrepareSpec(), Handler: adapter.prepare},
+		connect.Method{Spec: peerClientServiceTunnelsSpec(), Handler: adapter.tunnels},
 	)
-	peerClientServiceTunnelsHandler := connect.NewUnaryHandlerSimple(
-		PeerClientServiceTunnelsProcedure,
-		svc.Tunnels,
-		connect.WithSchema(peerClientServiceMethods.ByName("Tunnels")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.gateway.v1.PeerClientService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case PeerClientServicePrepareProcedure:
-			peerClientServicePrepareHandler.ServeHTTP(w, r)
-		case PeerClientServiceTunnelsProcedure:
-			peerClientServiceTunnelsHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedPeerClientServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedPeerClientServiceHandler struct{}
 
 func (UnimplementedPeerClientServiceHandler) Prepare(context.Context, *v1.PrepareClientRequest) (*v1.PrepareClientResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.gateway.v1.PeerClientService.Prepare is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.gateway.v1.PeerClientService.Prepare is not implemented")
 }
 
 func (UnimplementedPeerClientServiceHandler) Tunnels(context.Context, *v1.ClientTunnelsRequest) (*v1.ClientTunnelsResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.gateway.v1.PeerClientService.Tunnels is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.gateway.v1.PeerClientService.Tunnels is not implemented")
+}
+
+type peerClientServiceClient struct {
+	client *connect.Client
+}
+
+func (c *peerClientServiceClient) Prepare(ctx context.Context, req *v1.PrepareClientRequest) (*v1.PrepareClientResponse, error) {
+	var res v1.PrepareClientResponse
+	if err := c.client.CallUnary(ctx, peerClientServicePrepareSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *peerClientServiceClient) Tunnels(ctx context.Context, req *v1.ClientTunnelsRequest) (*v1.ClientTunnelsResponse, error) {
+	var res v1.ClientTunnelsResponse
+	if err := c.client.CallUnary(ctx, peerClientServiceTunnelsSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type peerClientServiceHandler struct{ svc PeerClientServiceHandler }
+
+func (h peerClientServiceHandler) prepare(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.PrepareClientRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Prepare(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h peerClientServiceHandler) tunnels(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ClientTunnelsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Tunnels(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

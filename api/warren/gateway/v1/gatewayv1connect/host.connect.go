@@ -6,20 +6,11 @@
 package gatewayv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/gateway/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// HostServiceName is the fully-qualified name of the HostService service.
@@ -28,24 +19,55 @@ const (
 	PeerHostServiceName = "warren.gateway.v1.PeerHostService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// HostServiceFindProcedure is the fully-qualified name of the HostService's Find RPC.
+	// HostServiceFindProcedure is the procedure name of the HostService's Find RPC.
 	HostServiceFindProcedure = "/warren.gateway.v1.HostService/Find"
-	// HostServiceNamesProcedure is the fully-qualified name of the HostService's Names RPC.
+	// HostServiceNamesProcedure is the procedure name of the HostService's Names RPC.
 	HostServiceNamesProcedure = "/warren.gateway.v1.HostService/Names"
-	// HostServiceWakeProcedure is the fully-qualified name of the HostService's Wake RPC.
+	// HostServiceWakeProcedure is the procedure name of the HostService's Wake RPC.
 	HostServiceWakeProcedure = "/warren.gateway.v1.HostService/Wake"
-	// HostServiceForgetKeyProcedure is the fully-qualified name of the HostService's ForgetKey RPC.
+	// HostServiceForgetKeyProcedure is the procedure name of the HostService's ForgetKey RPC.
 	HostServiceForgetKeyProcedure = "/warren.gateway.v1.HostService/ForgetKey"
-	// PeerHostServiceProbeProcedure is the fully-qualified name of the PeerHostService's Probe RPC.
+	// PeerHostServiceProbeProcedure is the procedure name of the PeerHostService's Probe RPC.
 	PeerHostServiceProbeProcedure = "/warren.gateway.v1.PeerHostService/Probe"
+)
+
+var (
+	hostServiceFindSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_gateway_v1_host_proto.Services().ByName("HostService").Methods().ByName("Find"),
+			Procedure:  HostServiceFindProcedure,
+		}
+	})
+	hostServiceNamesSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_gateway_v1_host_proto.Services().ByName("HostService").Methods().ByName("Names"),
+			Procedure:  HostServiceNamesProcedure,
+		}
+	})
+	hostServiceWakeSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_gateway_v1_host_proto.Services().ByName("HostService").Methods().ByName("Wake"),
+			Procedure:  HostServiceWakeProcedure,
+		}
+	})
+	hostServiceForgetKeySpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_gateway_v1_host_proto.Services().ByName("HostService").Methods().ByName("ForgetKey"),
+			Procedure:  HostServiceForgetKeyProcedure,
+		}
+	})
 )
 
 // HostServiceClient is a client for the warren.gateway.v1.HostService service.
@@ -61,86 +83,10 @@ type HostServiceClient interface {
 	ForgetKey(context.Context, *v1.ForgetHostKeyRequest) (*v1.ForgetHostKeyResponse, error)
 }
 
-// NewHostServiceClient constructs a client for the warren.gateway.v1.HostService service. By
-// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
-// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewHostServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) HostServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	hostServiceMethods := v1.File_warren_gateway_v1_host_proto.Services().ByName("HostService").Methods()
-	return &hostServiceClient{
-		find: connect.NewClient[v1.FindHostRequest, v1.FindHostResponse](
-			httpClient,
-			baseURL+HostServiceFindProcedure,
-			connect.WithSchema(hostServiceMethods.ByName("Find")),
-			connect.WithClientOptions(opts...),
-		),
-		names: connect.NewClient[v1.HostNamesRequest, v1.HostNamesResponse](
-			httpClient,
-			baseURL+HostServiceNamesProcedure,
-			connect.WithSchema(hostServiceMethods.ByName("Names")),
-			connect.WithClientOptions(opts...),
-		),
-		wake: connect.NewClient[v1.WakeRequest, v1.WakeResponse](
-			httpClient,
-			baseURL+HostServiceWakeProcedure,
-			connect.WithSchema(hostServiceMethods.ByName("Wake")),
-			connect.WithClientOptions(opts...),
-		),
-		forgetKey: connect.NewClient[v1.ForgetHostKeyRequest, v1.ForgetHostKeyResponse](
-			httpClient,
-			baseURL+HostServiceForgetKeyProcedure,
-			connect.WithSchema(hostServiceMethods.ByName("ForgetKey")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// hostServiceClient implements HostServiceClient.
-type hostServiceClient struct {
-	find      *connect.Client[v1.FindHostRequest, v1.FindHostResponse]
-	names     *connect.Client[v1.HostNamesRequest, v1.HostNamesResponse]
-	wake      *connect.Client[v1.WakeRequest, v1.WakeResponse]
-	forgetKey *connect.Client[v1.ForgetHostKeyRequest, v1.ForgetHostKeyResponse]
-}
-
-// Find calls warren.gateway.v1.HostService.Find.
-func (c *hostServiceClient) Find(ctx context.Context, req *v1.FindHostRequest) (*v1.FindHostResponse, error) {
-	response, err := c.find.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Names calls warren.gateway.v1.HostService.Names.
-func (c *hostServiceClient) Names(ctx context.Context, req *v1.HostNamesRequest) (*v1.HostNamesResponse, error) {
-	response, err := c.names.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Wake calls warren.gateway.v1.HostService.Wake.
-func (c *hostServiceClient) Wake(ctx context.Context, req *v1.WakeRequest) (*v1.WakeResponse, error) {
-	response, err := c.wake.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// ForgetKey calls warren.gateway.v1.HostService.ForgetKey.
-func (c *hostServiceClient) ForgetKey(ctx context.Context, req *v1.ForgetHostKeyRequest) (*v1.ForgetHostKeyResponse, error) {
-	response, err := c.forgetKey.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewHostServiceClient constructs a client for the warren.gateway.v1.HostService service. Multiple
+// service clients may share a single connect.Client.
+func NewHostServiceClient(client *connect.Client) HostServiceClient {
+	return &hostServiceClient{client: client}
 }
 
 // HostServiceHandler is an implementation of the warren.gateway.v1.HostService service.
@@ -156,71 +102,132 @@ type HostServiceHandler interface {
 	ForgetKey(context.Context, *v1.ForgetHostKeyRequest) (*v1.ForgetHostKeyResponse, error)
 }
 
-// NewHostServiceHandler builds an HTTP handler from the service implementation. It returns the path
-// on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewHostServiceHandler(svc HostServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	hostServiceMethods := v1.File_warren_gateway_v1_host_proto.Services().ByName("HostService").Methods()
-	hostServiceFindHandler := connect.NewUnaryHandlerSimple(
-		HostServiceFindProcedure,
-		svc.Find,
-		connect.WithSchema(hostServiceMethods.ByName("Find")),
-		connect.WithHandlerOptions(opts...),
+// RegisterHostServiceHandler registers svc as the warren.gateway.v1.HostService implementation on
+// server.
+func RegisterHostServiceHandler(server *connect.Server, svc HostServiceHandler) {
+	adapter := hostServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: hostServiceFindSpec(), Handler: adapter.find},
+		connect.Method{Spec: hostServiceNamesSpec(), Handler: adapter.names},
+		connect.Method{Spec: hostServiceWakeSpec(), Handler: adapter.wake},
+		connect.Method{Spec: hostServiceForgetKeySpec(), Handler: adapter.forgetKey},
 	)
-	hostServiceNamesHandler := connect.NewUnaryHandlerSimple(
-		HostServiceNamesProcedure,
-		svc.Names,
-		connect.WithSchema(hostServiceMethods.ByName("Names")),
-		connect.WithHandlerOptions(opts...),
-	)
-	hostServiceWakeHandler := connect.NewUnaryHandlerSimple(
-		HostServiceWakeProcedure,
-		svc.Wake,
-		connect.WithSchema(hostServiceMethods.ByName("Wake")),
-		connect.WithHandlerOptions(opts...),
-	)
-	hostServiceForgetKeyHandler := connect.NewUnaryHandlerSimple(
-		HostServiceForgetKeyProcedure,
-		svc.ForgetKey,
-		connect.WithSchema(hostServiceMethods.ByName("ForgetKey")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.gateway.v1.HostService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case HostServiceFindProcedure:
-			hostServiceFindHandler.ServeHTTP(w, r)
-		case HostServiceNamesProcedure:
-			hostServiceNamesHandler.ServeHTTP(w, r)
-		case HostServiceWakeProcedure:
-			hostServiceWakeHandler.ServeHTTP(w, r)
-		case HostServiceForgetKeyProcedure:
-			hostServiceForgetKeyHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedHostServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedHostServiceHandler struct{}
 
 func (UnimplementedHostServiceHandler) Find(context.Context, *v1.FindHostRequest) (*v1.FindHostResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.gateway.v1.HostService.Find is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.gateway.v1.HostService.Find is not implemented")
 }
 
 func (UnimplementedHostServiceHandler) Names(context.Context, *v1.HostNamesRequest) (*v1.HostNamesResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.gateway.v1.HostService.Names is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.gateway.v1.HostService.Names is not implemented")
 }
 
 func (UnimplementedHostServiceHandler) Wake(context.Context, *v1.WakeRequest) (*v1.WakeResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.gateway.v1.HostService.Wake is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.gateway.v1.HostService.Wake is not implemented")
 }
 
 func (UnimplementedHostServiceHandler) ForgetKey(context.Context, *v1.ForgetHostKeyRequest) (*v1.ForgetHostKeyResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.gateway.v1.HostService.ForgetKey is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.gateway.v1.HostService.ForgetKey is not implemented")
 }
+
+type hostServiceClient struct {
+	client *connect.Client
+}
+
+func (c *hostServiceClient) Find(ctx context.Context, req *v1.FindHostRequest) (*v1.FindHostResponse, error) {
+	var res v1.FindHostResponse
+	if err := c.client.CallUnary(ctx, hostServiceFindSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *hostServiceClient) Names(ctx context.Context, req *v1.HostNamesRequest) (*v1.HostNamesResponse, error) {
+	var res v1.HostNamesResponse
+	if err := c.client.CallUnary(ctx, hostServiceNamesSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *hostServiceClient) Wake(ctx context.Context, req *v1.WakeRequest) (*v1.WakeResponse, error) {
+	var res v1.WakeResponse
+	if err := c.client.CallUnary(ctx, hostServiceWakeSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *hostServiceClient) ForgetKey(ctx context.Context, req *v1.ForgetHostKeyRequest) (*v1.ForgetHostKeyResponse, error) {
+	var res v1.ForgetHostKeyResponse
+	if err := c.client.CallUnary(ctx, hostServiceForgetKeySpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type hostServiceHandler struct{ svc HostServiceHandler }
+
+func (h hostServiceHandler) find(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.FindHostRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Find(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h hostServiceHandler) names(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.HostNamesRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Names(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h hostServiceHandler) wake(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.WakeRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Wake(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h hostServiceHandler) forgetKey(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ForgetHostKeyRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.ForgetKey(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+var (
+	peerHostServiceProbeSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_gateway_v1_host_proto.Services().ByName("PeerHostService").Methods().ByName("Probe"),
+			Procedure:  PeerHostServiceProbeProcedure,
+		}
+	})
+)
 
 // PeerHostServiceClient is a client for the warren.gateway.v1.PeerHostService service.
 type PeerHostServiceClient interface {
@@ -229,37 +236,9 @@ type PeerHostServiceClient interface {
 }
 
 // NewPeerHostServiceClient constructs a client for the warren.gateway.v1.PeerHostService service.
-// By default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped
-// responses, and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewPeerHostServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) PeerHostServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	peerHostServiceMethods := v1.File_warren_gateway_v1_host_proto.Services().ByName("PeerHostService").Methods()
-	return &peerHostServiceClient{
-		probe: connect.NewClient[v1.ProbeHostRequest, v1.ProbeHostResponse](
-			httpClient,
-			baseURL+PeerHostServiceProbeProcedure,
-			connect.WithSchema(peerHostServiceMethods.ByName("Probe")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// peerHostServiceClient implements PeerHostServiceClient.
-type peerHostServiceClient struct {
-	probe *connect.Client[v1.ProbeHostRequest, v1.ProbeHostResponse]
-}
-
-// Probe calls warren.gateway.v1.PeerHostService.Probe.
-func (c *peerHostServiceClient) Probe(ctx context.Context, req *v1.ProbeHostRequest) (*v1.ProbeHostResponse, error) {
-	response, err := c.probe.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// Multiple service clients may share a single connect.Client.
+func NewPeerHostServiceClient(client *connect.Client) PeerHostServiceClient {
+	return &peerHostServiceClient{client: client}
 }
 
 // PeerHostServiceHandler is an implementation of the warren.gateway.v1.PeerHostService service.
@@ -268,32 +247,44 @@ type PeerHostServiceHandler interface {
 	Probe(context.Context, *v1.ProbeHostRequest) (*v1.ProbeHostResponse, error)
 }
 
-// NewPeerHostServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewPeerHostServiceHandler(svc PeerHostServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	peerHostServiceMethods := v1.File_warren_gateway_v1_host_proto.Services().ByName("PeerHostService").Methods()
-	peerHostServiceProbeHandler := connect.NewUnaryHandlerSimple(
-		PeerHostServiceProbeProcedure,
-		svc.Probe,
-		connect.WithSchema(peerHostServiceMethods.ByName("Probe")),
-		connect.WithHandlerOptions(opts...),
+// RegisterPeerHostServiceHandler registers svc as the warren.gateway.v1.PeerHostService
+// implementation on server.
+func RegisterPeerHostServiceHandler(server *connect.Server, svc PeerHostServiceHandler) {
+	adapter := peerHostServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: peerHostServiceProbeSpec(), Handler: adapter.probe},
 	)
-	return "/warren.gateway.v1.PeerHostService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case PeerHostServiceProbeProcedure:
-			peerHostServiceProbeHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedPeerHostServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedPeerHostServiceHandler struct{}
 
 func (UnimplementedPeerHostServiceHandler) Probe(context.Context, *v1.ProbeHostRequest) (*v1.ProbeHostResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.gateway.v1.PeerHostService.Probe is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.gateway.v1.PeerHostService.Probe is not implemented")
+}
+
+type peerHostServiceClient struct {
+	client *connect.Client
+}
+
+func (c *peerHostServiceClient) Probe(ctx context.Context, req *v1.ProbeHostRequest) (*v1.ProbeHostResponse, error) {
+	var res v1.ProbeHostResponse
+	if err := c.client.CallUnary(ctx, peerHostServiceProbeSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type peerHostServiceHandler struct{ svc PeerHostServiceHandler }
+
+func (h peerHostServiceHandler) probe(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ProbeHostRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Probe(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

@@ -6,36 +6,37 @@
 package gatewayv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/gateway/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// NameServiceName is the fully-qualified name of the NameService service.
 	NameServiceName = "warren.gateway.v1.NameService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// NameServiceListProcedure is the fully-qualified name of the NameService's List RPC.
+	// NameServiceListProcedure is the procedure name of the NameService's List RPC.
 	NameServiceListProcedure = "/warren.gateway.v1.NameService/List"
+)
+
+var (
+	nameServiceListSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_gateway_v1_name_proto.Services().ByName("NameService").Methods().ByName("List"),
+			Procedure:  NameServiceListProcedure,
+		}
+	})
 )
 
 // NameServiceClient is a client for the warren.gateway.v1.NameService service.
@@ -43,38 +44,10 @@ type NameServiceClient interface {
 	List(context.Context, *v1.ListNamesRequest) (*v1.ListNamesResponse, error)
 }
 
-// NewNameServiceClient constructs a client for the warren.gateway.v1.NameService service. By
-// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
-// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewNameServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) NameServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	nameServiceMethods := v1.File_warren_gateway_v1_name_proto.Services().ByName("NameService").Methods()
-	return &nameServiceClient{
-		list: connect.NewClient[v1.ListNamesRequest, v1.ListNamesResponse](
-			httpClient,
-			baseURL+NameServiceListProcedure,
-			connect.WithSchema(nameServiceMethods.ByName("List")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// nameServiceClient implements NameServiceClient.
-type nameServiceClient struct {
-	list *connect.Client[v1.ListNamesRequest, v1.ListNamesResponse]
-}
-
-// List calls warren.gateway.v1.NameService.List.
-func (c *nameServiceClient) List(ctx context.Context, req *v1.ListNamesRequest) (*v1.ListNamesResponse, error) {
-	response, err := c.list.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewNameServiceClient constructs a client for the warren.gateway.v1.NameService service. Multiple
+// service clients may share a single connect.Client.
+func NewNameServiceClient(client *connect.Client) NameServiceClient {
+	return &nameServiceClient{client: client}
 }
 
 // NameServiceHandler is an implementation of the warren.gateway.v1.NameService service.
@@ -82,32 +55,44 @@ type NameServiceHandler interface {
 	List(context.Context, *v1.ListNamesRequest) (*v1.ListNamesResponse, error)
 }
 
-// NewNameServiceHandler builds an HTTP handler from the service implementation. It returns the path
-// on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewNameServiceHandler(svc NameServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	nameServiceMethods := v1.File_warren_gateway_v1_name_proto.Services().ByName("NameService").Methods()
-	nameServiceListHandler := connect.NewUnaryHandlerSimple(
-		NameServiceListProcedure,
-		svc.List,
-		connect.WithSchema(nameServiceMethods.ByName("List")),
-		connect.WithHandlerOptions(opts...),
+// RegisterNameServiceHandler registers svc as the warren.gateway.v1.NameService implementation on
+// server.
+func RegisterNameServiceHandler(server *connect.Server, svc NameServiceHandler) {
+	adapter := nameServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: nameServiceListSpec(), Handler: adapter.list},
 	)
-	return "/warren.gateway.v1.NameService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case NameServiceListProcedure:
-			nameServiceListHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedNameServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedNameServiceHandler struct{}
 
 func (UnimplementedNameServiceHandler) List(context.Context, *v1.ListNamesRequest) (*v1.ListNamesResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.gateway.v1.NameService.List is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.gateway.v1.NameService.List is not implemented")
+}
+
+type nameServiceClient struct {
+	client *connect.Client
+}
+
+func (c *nameServiceClient) List(ctx context.Context, req *v1.ListNamesRequest) (*v1.ListNamesResponse, error) {
+	var res v1.ListNamesResponse
+	if err := c.client.CallUnary(ctx, nameServiceListSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type nameServiceHandler struct{ svc NameServiceHandler }
+
+func (h nameServiceHandler) list(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ListNamesRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.List(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

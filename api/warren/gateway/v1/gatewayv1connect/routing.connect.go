@@ -6,39 +6,46 @@
 package gatewayv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/gateway/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// RoutingServiceName is the fully-qualified name of the RoutingService service.
 	RoutingServiceName = "warren.gateway.v1.RoutingService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// RoutingServiceListExitsProcedure is the fully-qualified name of the RoutingService's ListExits
-	// RPC.
+	// RoutingServiceListExitsProcedure is the procedure name of the RoutingService's ListExits RPC.
 	RoutingServiceListExitsProcedure = "/warren.gateway.v1.RoutingService/ListExits"
-	// RoutingServiceUseExitProcedure is the fully-qualified name of the RoutingService's UseExit RPC.
+	// RoutingServiceUseExitProcedure is the procedure name of the RoutingService's UseExit RPC.
 	RoutingServiceUseExitProcedure = "/warren.gateway.v1.RoutingService/UseExit"
+)
+
+var (
+	routingServiceListExitsSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_gateway_v1_routing_proto.Services().ByName("RoutingService").Methods().ByName("ListExits"),
+			Procedure:  RoutingServiceListExitsProcedure,
+		}
+	})
+	routingServiceUseExitSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_gateway_v1_routing_proto.Services().ByName("RoutingService").Methods().ByName("UseExit"),
+			Procedure:  RoutingServiceUseExitProcedure,
+		}
+	})
 )
 
 // RoutingServiceClient is a client for the warren.gateway.v1.RoutingService service.
@@ -48,54 +55,10 @@ type RoutingServiceClient interface {
 	UseExit(context.Context, *v1.UseExitRequest) (*v1.UseExitResponse, error)
 }
 
-// NewRoutingServiceClient constructs a client for the warren.gateway.v1.RoutingService service. By
-// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
-// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewRoutingServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) RoutingServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	routingServiceMethods := v1.File_warren_gateway_v1_routing_proto.Services().ByName("RoutingService").Methods()
-	return &routingServiceClient{
-		listExits: connect.NewClient[v1.ListExitsRequest, v1.ListExitsResponse](
-			httpClient,
-			baseURL+RoutingServiceListExitsProcedure,
-			connect.WithSchema(routingServiceMethods.ByName("ListExits")),
-			connect.WithClientOptions(opts...),
-		),
-		useExit: connect.NewClient[v1.UseExitRequest, v1.UseExitResponse](
-			httpClient,
-			baseURL+RoutingServiceUseExitProcedure,
-			connect.WithSchema(routingServiceMethods.ByName("UseExit")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// routingServiceClient implements RoutingServiceClient.
-type routingServiceClient struct {
-	listExits *connect.Client[v1.ListExitsRequest, v1.ListExitsResponse]
-	useExit   *connect.Client[v1.UseExitRequest, v1.UseExitResponse]
-}
-
-// ListExits calls warren.gateway.v1.RoutingService.ListExits.
-func (c *routingServiceClient) ListExits(ctx context.Context, req *v1.ListExitsRequest) (*v1.ListExitsResponse, error) {
-	response, err := c.listExits.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// UseExit calls warren.gateway.v1.RoutingService.UseExit.
-func (c *routingServiceClient) UseExit(ctx context.Context, req *v1.UseExitRequest) (*v1.UseExitResponse, error) {
-	response, err := c.useExit.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewRoutingServiceClient constructs a client for the warren.gateway.v1.RoutingService service.
+// Multiple service clients may share a single connect.Client.
+func NewRoutingServiceClient(client *connect.Client) RoutingServiceClient {
+	return &routingServiceClient{client: client}
 }
 
 // RoutingServiceHandler is an implementation of the warren.gateway.v1.RoutingService service.
@@ -105,44 +68,69 @@ type RoutingServiceHandler interface {
 	UseExit(context.Context, *v1.UseExitRequest) (*v1.UseExitResponse, error)
 }
 
-// NewRoutingServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewRoutingServiceHandler(svc RoutingServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	routingServiceMethods := v1.File_warren_gateway_v1_routing_proto.Services().ByName("RoutingService").Methods()
-	routingServiceListExitsHandler := connect.NewUnaryHandlerSimple(
-		RoutingServiceListExitsProcedure,
-		svc.ListExits,
-		connect.WithSchema(routingServiceMethods.ByName("ListExits")),
-		connect.WithHandlerOptions(opts...),
+// RegisterRoutingServiceHandler registers svc as the warren.gateway.v1.RoutingService
+// implementation on server.
+func RegisterRoutingServiceHandler(server *connect.Server, svc RoutingServiceHandler) {
+	adapter := routingServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: routingServiceListExitsSpec(), Handler: adapter.listExits},
+		connect.Method{Spec: routingServiceUseExitSpec(), Handler: adapter.useExit},
 	)
-	routingServiceUseExitHandler := connect.NewUnaryHandlerSimple(
-		RoutingServiceUseExitProcedure,
-		svc.UseExit,
-		connect.WithSchema(routingServiceMethods.ByName("UseExit")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.gateway.v1.RoutingService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case RoutingServiceListExitsProcedure:
-			routingServiceListExitsHandler.ServeHTTP(w, r)
-		case RoutingServiceUseExitProcedure:
-			routingServiceUseExitHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedRoutingServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedRoutingServiceHandler struct{}
 
 func (UnimplementedRoutingServiceHandler) ListExits(context.Context, *v1.ListExitsRequest) (*v1.ListExitsResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.gateway.v1.RoutingService.ListExits is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.gateway.v1.RoutingService.ListExits is not implemented")
 }
 
 func (UnimplementedRoutingServiceHandler) UseExit(context.Context, *v1.UseExitRequest) (*v1.UseExitResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.gateway.v1.RoutingService.UseExit is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.gateway.v1.RoutingService.UseExit is not implemented")
+}
+
+type routingServiceClient struct {
+	client *connect.Client
+}
+
+func (c *routingServiceClient) ListExits(ctx context.Context, req *v1.ListExitsRequest) (*v1.ListExitsResponse, error) {
+	var res v1.ListExitsResponse
+	if err := c.client.CallUnary(ctx, routingServiceListExitsSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *routingServiceClient) UseExit(ctx context.Context, req *v1.UseExitRequest) (*v1.UseExitResponse, error) {
+	var res v1.UseExitResponse
+	if err := c.client.CallUnary(ctx, routingServiceUseExitSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type routingServiceHandler struct{ svc RoutingServiceHandler }
+
+func (h routingServiceHandler) listExits(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ListExitsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.ListExits(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h routingServiceHandler) useExit(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.UseExitRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.UseExit(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

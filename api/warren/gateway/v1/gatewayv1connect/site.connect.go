@@ -6,38 +6,46 @@
 package gatewayv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/gateway/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// SiteServiceName is the fully-qualified name of the SiteService service.
 	SiteServiceName = "warren.gateway.v1.SiteService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// SiteServiceListProcedure is the fully-qualified name of the SiteService's List RPC.
+	// SiteServiceListProcedure is the procedure name of the SiteService's List RPC.
 	SiteServiceListProcedure = "/warren.gateway.v1.SiteService/List"
-	// SiteServiceEditProcedure is the fully-qualified name of the SiteService's Edit RPC.
+	// SiteServiceEditProcedure is the procedure name of the SiteService's Edit RPC.
 	SiteServiceEditProcedure = "/warren.gateway.v1.SiteService/Edit"
+)
+
+var (
+	siteServiceListSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_gateway_v1_site_proto.Services().ByName("SiteService").Methods().ByName("List"),
+			Procedure:  SiteServiceListProcedure,
+		}
+	})
+	siteServiceEditSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_gateway_v1_site_proto.Services().ByName("SiteService").Methods().ByName("Edit"),
+			Procedure:  SiteServiceEditProcedure,
+		}
+	})
 )
 
 // SiteServiceClient is a client for the warren.gateway.v1.SiteService service.
@@ -50,54 +58,10 @@ type SiteServiceClient interface {
 	Edit(context.Context, *v1.EditSiteRequest) (*v1.EditSiteResponse, error)
 }
 
-// NewSiteServiceClient constructs a client for the warren.gateway.v1.SiteService service. By
-// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
-// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewSiteServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) SiteServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	siteServiceMethods := v1.File_warren_gateway_v1_site_proto.Services().ByName("SiteService").Methods()
-	return &siteServiceClient{
-		list: connect.NewClient[v1.ListSitesRequest, v1.ListSitesResponse](
-			httpClient,
-			baseURL+SiteServiceListProcedure,
-			connect.WithSchema(siteServiceMethods.ByName("List")),
-			connect.WithClientOptions(opts...),
-		),
-		edit: connect.NewClient[v1.EditSiteRequest, v1.EditSiteResponse](
-			httpClient,
-			baseURL+SiteServiceEditProcedure,
-			connect.WithSchema(siteServiceMethods.ByName("Edit")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// siteServiceClient implements SiteServiceClient.
-type siteServiceClient struct {
-	list *connect.Client[v1.ListSitesRequest, v1.ListSitesResponse]
-	edit *connect.Client[v1.EditSiteRequest, v1.EditSiteResponse]
-}
-
-// List calls warren.gateway.v1.SiteService.List.
-func (c *siteServiceClient) List(ctx context.Context, req *v1.ListSitesRequest) (*v1.ListSitesResponse, error) {
-	response, err := c.list.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Edit calls warren.gateway.v1.SiteService.Edit.
-func (c *siteServiceClient) Edit(ctx context.Context, req *v1.EditSiteRequest) (*v1.EditSiteResponse, error) {
-	response, err := c.edit.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewSiteServiceClient constructs a client for the warren.gateway.v1.SiteService service. Multiple
+// service clients may share a single connect.Client.
+func NewSiteServiceClient(client *connect.Client) SiteServiceClient {
+	return &siteServiceClient{client: client}
 }
 
 // SiteServiceHandler is an implementation of the warren.gateway.v1.SiteService service.
@@ -110,44 +74,69 @@ type SiteServiceHandler interface {
 	Edit(context.Context, *v1.EditSiteRequest) (*v1.EditSiteResponse, error)
 }
 
-// NewSiteServiceHandler builds an HTTP handler from the service implementation. It returns the path
-// on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewSiteServiceHandler(svc SiteServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	siteServiceMethods := v1.File_warren_gateway_v1_site_proto.Services().ByName("SiteService").Methods()
-	siteServiceListHandler := connect.NewUnaryHandlerSimple(
-		SiteServiceListProcedure,
-		svc.List,
-		connect.WithSchema(siteServiceMethods.ByName("List")),
-		connect.WithHandlerOptions(opts...),
+// RegisterSiteServiceHandler registers svc as the warren.gateway.v1.SiteService implementation on
+// server.
+func RegisterSiteServiceHandler(server *connect.Server, svc SiteServiceHandler) {
+	adapter := siteServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: siteServiceListSpec(), Handler: adapter.list},
+		connect.Method{Spec: siteServiceEditSpec(), Handler: adapter.edit},
 	)
-	siteServiceEditHandler := connect.NewUnaryHandlerSimple(
-		SiteServiceEditProcedure,
-		svc.Edit,
-		connect.WithSchema(siteServiceMethods.ByName("Edit")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.gateway.v1.SiteService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case SiteServiceListProcedure:
-			siteServiceListHandler.ServeHTTP(w, r)
-		case SiteServiceEditProcedure:
-			siteServiceEditHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedSiteServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedSiteServiceHandler struct{}
 
 func (UnimplementedSiteServiceHandler) List(context.Context, *v1.ListSitesRequest) (*v1.ListSitesResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.gateway.v1.SiteService.List is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.gateway.v1.SiteService.List is not implemented")
 }
 
 func (UnimplementedSiteServiceHandler) Edit(context.Context, *v1.EditSiteRequest) (*v1.EditSiteResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.gateway.v1.SiteService.Edit is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.gateway.v1.SiteService.Edit is not implemented")
+}
+
+type siteServiceClient struct {
+	client *connect.Client
+}
+
+func (c *siteServiceClient) List(ctx context.Context, req *v1.ListSitesRequest) (*v1.ListSitesResponse, error) {
+	var res v1.ListSitesResponse
+	if err := c.client.CallUnary(ctx, siteServiceListSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *siteServiceClient) Edit(ctx context.Context, req *v1.EditSiteRequest) (*v1.EditSiteResponse, error) {
+	var res v1.EditSiteResponse
+	if err := c.client.CallUnary(ctx, siteServiceEditSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type siteServiceHandler struct{ svc SiteServiceHandler }
+
+func (h siteServiceHandler) list(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ListSitesRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.List(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h siteServiceHandler) edit(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.EditSiteRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Edit(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

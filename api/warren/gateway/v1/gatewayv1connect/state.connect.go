@@ -6,37 +6,38 @@
 package gatewayv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/gateway/v1"
 	v11 "warren/api/warren/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// StateServiceName is the fully-qualified name of the StateService service.
 	StateServiceName = "warren.gateway.v1.StateService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// StateServiceGetProcedure is the fully-qualified name of the StateService's Get RPC.
+	// StateServiceGetProcedure is the procedure name of the StateService's Get RPC.
 	StateServiceGetProcedure = "/warren.gateway.v1.StateService/Get"
+)
+
+var (
+	stateServiceGetSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_gateway_v1_state_proto.Services().ByName("StateService").Methods().ByName("Get"),
+			Procedure:  StateServiceGetProcedure,
+		}
+	})
 )
 
 // StateServiceClient is a client for the warren.gateway.v1.StateService service.
@@ -45,38 +46,10 @@ type StateServiceClient interface {
 	Get(context.Context, *v1.GetStateRequest) (*v11.Statement, error)
 }
 
-// NewStateServiceClient constructs a client for the warren.gateway.v1.StateService service. By
-// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
-// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewStateServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) StateServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	stateServiceMethods := v1.File_warren_gateway_v1_state_proto.Services().ByName("StateService").Methods()
-	return &stateServiceClient{
-		get: connect.NewClient[v1.GetStateRequest, v11.Statement](
-			httpClient,
-			baseURL+StateServiceGetProcedure,
-			connect.WithSchema(stateServiceMethods.ByName("Get")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// stateServiceClient implements StateServiceClient.
-type stateServiceClient struct {
-	get *connect.Client[v1.GetStateRequest, v11.Statement]
-}
-
-// Get calls warren.gateway.v1.StateService.Get.
-func (c *stateServiceClient) Get(ctx context.Context, req *v1.GetStateRequest) (*v11.Statement, error) {
-	response, err := c.get.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewStateServiceClient constructs a client for the warren.gateway.v1.StateService service.
+// Multiple service clients may share a single connect.Client.
+func NewStateServiceClient(client *connect.Client) StateServiceClient {
+	return &stateServiceClient{client: client}
 }
 
 // StateServiceHandler is an implementation of the warren.gateway.v1.StateService service.
@@ -85,32 +58,44 @@ type StateServiceHandler interface {
 	Get(context.Context, *v1.GetStateRequest) (*v11.Statement, error)
 }
 
-// NewStateServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewStateServiceHandler(svc StateServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	stateServiceMethods := v1.File_warren_gateway_v1_state_proto.Services().ByName("StateService").Methods()
-	stateServiceGetHandler := connect.NewUnaryHandlerSimple(
-		StateServiceGetProcedure,
-		svc.Get,
-		connect.WithSchema(stateServiceMethods.ByName("Get")),
-		connect.WithHandlerOptions(opts...),
+// RegisterStateServiceHandler registers svc as the warren.gateway.v1.StateService implementation on
+// server.
+func RegisterStateServiceHandler(server *connect.Server, svc StateServiceHandler) {
+	adapter := stateServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: stateServiceGetSpec(), Handler: adapter.get},
 	)
-	return "/warren.gateway.v1.StateService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case StateServiceGetProcedure:
-			stateServiceGetHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedStateServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedStateServiceHandler struct{}
 
 func (UnimplementedStateServiceHandler) Get(context.Context, *v1.GetStateRequest) (*v11.Statement, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.gateway.v1.StateService.Get is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.gateway.v1.StateService.Get is not implemented")
+}
+
+type stateServiceClient struct {
+	client *connect.Client
+}
+
+func (c *stateServiceClient) Get(ctx context.Context, req *v1.GetStateRequest) (*v11.Statement, error) {
+	var res v11.Statement
+	if err := c.client.CallUnary(ctx, stateServiceGetSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type stateServiceHandler struct{ svc StateServiceHandler }
+
+func (h stateServiceHandler) get(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.GetStateRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Get(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

@@ -7,20 +7,11 @@
 package jobv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/job/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// RunnerServiceName is the fully-qualified name of the RunnerService service.
@@ -29,28 +20,64 @@ const (
 	ProbationServiceName = "warren.job.v1.ProbationService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// RunnerServiceSubmitProcedure is the fully-qualified name of the RunnerService's Submit RPC.
+	// RunnerServiceSubmitProcedure is the procedure name of the RunnerService's Submit RPC.
 	RunnerServiceSubmitProcedure = "/warren.job.v1.RunnerService/Submit"
-	// RunnerServiceSubmitManyProcedure is the fully-qualified name of the RunnerService's SubmitMany
-	// RPC.
+	// RunnerServiceSubmitManyProcedure is the procedure name of the RunnerService's SubmitMany RPC.
 	RunnerServiceSubmitManyProcedure = "/warren.job.v1.RunnerService/SubmitMany"
-	// RunnerServiceCancelProcedure is the fully-qualified name of the RunnerService's Cancel RPC.
+	// RunnerServiceCancelProcedure is the procedure name of the RunnerService's Cancel RPC.
 	RunnerServiceCancelProcedure = "/warren.job.v1.RunnerService/Cancel"
-	// RunnerServiceWithdrawProcedure is the fully-qualified name of the RunnerService's Withdraw RPC.
+	// RunnerServiceWithdrawProcedure is the procedure name of the RunnerService's Withdraw RPC.
 	RunnerServiceWithdrawProcedure = "/warren.job.v1.RunnerService/Withdraw"
-	// RunnerServiceDescribeProcedure is the fully-qualified name of the RunnerService's Describe RPC.
+	// RunnerServiceDescribeProcedure is the procedure name of the RunnerService's Describe RPC.
 	RunnerServiceDescribeProcedure = "/warren.job.v1.RunnerService/Describe"
-	// ProbationServiceCallBackProcedure is the fully-qualified name of the ProbationService's CallBack
-	// RPC.
+	// ProbationServiceCallBackProcedure is the procedure name of the ProbationService's CallBack RPC.
 	ProbationServiceCallBackProcedure = "/warren.job.v1.ProbationService/CallBack"
+)
+
+var (
+	runnerServiceSubmitSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeServer,
+			Schema:     v1.File_warren_job_v1_device_proto.Services().ByName("RunnerService").Methods().ByName("Submit"),
+			Procedure:  RunnerServiceSubmitProcedure,
+		}
+	})
+	runnerServiceSubmitManySpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_job_v1_device_proto.Services().ByName("RunnerService").Methods().ByName("SubmitMany"),
+			Procedure:  RunnerServiceSubmitManyProcedure,
+		}
+	})
+	runnerServiceCancelSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_job_v1_device_proto.Services().ByName("RunnerService").Methods().ByName("Cancel"),
+			Procedure:  RunnerServiceCancelProcedure,
+		}
+	})
+	runnerServiceWithdrawSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_job_v1_device_proto.Services().ByName("RunnerService").Methods().ByName("Withdraw"),
+			Procedure:  RunnerServiceWithdrawProcedure,
+		}
+	})
+	runnerServiceDescribeSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_job_v1_device_proto.Services().ByName("RunnerService").Methods().ByName("Describe"),
+			Procedure:  RunnerServiceDescribeProcedure,
+		}
+	})
 )
 
 // RunnerServiceClient is a client for the warren.job.v1.RunnerService service.
@@ -58,7 +85,7 @@ type RunnerServiceClient interface {
 	// Submit hands over one run. Repeating it starts nothing again. The first update
 	// has the run's state; with follow, the stream goes on until the run is over.
 	// Leaving the stream does not end the run.
-	Submit(context.Context, *v1.SubmitRequest) (*connect.ServerStreamForClient[v1.RunUpdate], error)
+	Submit(context.Context, *v1.SubmitRequest) (RunnerServiceSubmitClientStream, error)
 	// SubmitMany hands a poller runs of one job for devices without an agent. The answer
 	// has the state of each, in their order. Older machines lack the call.
 	SubmitMany(context.Context, *v1.SubmitManyRequest) (*v1.Results, error)
@@ -71,98 +98,30 @@ type RunnerServiceClient interface {
 	Describe(context.Context, *v1.DescribeRunnerRequest) (*v1.DescribeRunnerResponse, error)
 }
 
-// NewRunnerServiceClient constructs a client for the warren.job.v1.RunnerService service. By
-// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
-// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewRunnerServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) RunnerServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	runnerServiceMethods := v1.File_warren_job_v1_device_proto.Services().ByName("RunnerService").Methods()
-	return &runnerServiceClient{
-		submit: connect.NewClient[v1.SubmitRequest, v1.RunUpdate](
-			httpClient,
-			baseURL+RunnerServiceSubmitProcedure,
-			connect.WithSchema(runnerServiceMethods.ByName("Submit")),
-			connect.WithClientOptions(opts...),
-		),
-		submitMany: connect.NewClient[v1.SubmitManyRequest, v1.Results](
-			httpClient,
-			baseURL+RunnerServiceSubmitManyProcedure,
-			connect.WithSchema(runnerServiceMethods.ByName("SubmitMany")),
-			connect.WithClientOptions(opts...),
-		),
-		cancel: connect.NewClient[v1.CancelRunsRequest, v1.CancelRunsResponse](
-			httpClient,
-			baseURL+RunnerServiceCancelProcedure,
-			connect.WithSchema(runnerServiceMethods.ByName("Cancel")),
-			connect.WithClientOptions(opts...),
-		),
-		withdraw: connect.NewClient[v1.WithdrawRequest, v1.WithdrawResponse](
-			httpClient,
-			baseURL+RunnerServiceWithdrawProcedure,
-			connect.WithSchema(runnerServiceMethods.ByName("Withdraw")),
-			connect.WithClientOptions(opts...),
-		),
-		describe: connect.NewClient[v1.DescribeRunnerRequest, v1.DescribeRunnerResponse](
-			httpClient,
-			baseURL+RunnerServiceDescribeProcedure,
-			connect.WithSchema(runnerServiceMethods.ByName("Describe")),
-			connect.WithClientOptions(opts...),
-		),
+// NewRunnerServiceClient constructs a client for the warren.job.v1.RunnerService service. Multiple
+// service clients may share a single connect.Client.
+func NewRunnerServiceClient(client *connect.Client) RunnerServiceClient {
+	return &runnerServiceClient{client: client}
+}
+
+// RunnerServiceSubmitClientStream is the client stream for the RunnerService's Submit RPC.
+type RunnerServiceSubmitClientStream struct {
+	stream connect.ClientStream
+}
+
+// Receive returns the next response message from the server.
+func (s RunnerServiceSubmitClientStream) Receive() (*v1.RunUpdate, error) {
+	var res v1.RunUpdate
+	if err := s.stream.Receive(&res); err != nil {
+		return nil, err
 	}
+	return &res, nil
 }
 
-// runnerServiceClient implements RunnerServiceClient.
-type runnerServiceClient struct {
-	submit     *connect.Client[v1.SubmitRequest, v1.RunUpdate]
-	submitMany *connect.Client[v1.SubmitManyRequest, v1.Results]
-	cancel     *connect.Client[v1.CancelRunsRequest, v1.CancelRunsResponse]
-	withdraw   *connect.Client[v1.WithdrawRequest, v1.WithdrawResponse]
-	describe   *connect.Client[v1.DescribeRunnerRequest, v1.DescribeRunnerResponse]
-}
-
-// Submit calls warren.job.v1.RunnerService.Submit.
-func (c *runnerServiceClient) Submit(ctx context.Context, req *v1.SubmitRequest) (*connect.ServerStreamForClient[v1.RunUpdate], error) {
-	return c.submit.CallServerStream(ctx, connect.NewRequest(req))
-}
-
-// SubmitMany calls warren.job.v1.RunnerService.SubmitMany.
-func (c *runnerServiceClient) SubmitMany(ctx context.Context, req *v1.SubmitManyRequest) (*v1.Results, error) {
-	response, err := c.submitMany.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Cancel calls warren.job.v1.RunnerService.Cancel.
-func (c *runnerServiceClient) Cancel(ctx context.Context, req *v1.CancelRunsRequest) (*v1.CancelRunsResponse, error) {
-	response, err := c.cancel.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Withdraw calls warren.job.v1.RunnerService.Withdraw.
-func (c *runnerServiceClient) Withdraw(ctx context.Context, req *v1.WithdrawRequest) (*v1.WithdrawResponse, error) {
-	response, err := c.withdraw.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Describe calls warren.job.v1.RunnerService.Describe.
-func (c *runnerServiceClient) Describe(ctx context.Context, req *v1.DescribeRunnerRequest) (*v1.DescribeRunnerResponse, error) {
-	response, err := c.describe.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// Close releases the stream's resources. It is idempotent and is typically deferred to clean up a
+// stream abandoned before io.EOF.
+func (s RunnerServiceSubmitClientStream) Close() error {
+	return s.stream.Close()
 }
 
 // RunnerServiceHandler is an implementation of the warren.job.v1.RunnerService service.
@@ -170,7 +129,7 @@ type RunnerServiceHandler interface {
 	// Submit hands over one run. Repeating it starts nothing again. The first update
 	// has the run's state; with follow, the stream goes on until the run is over.
 	// Leaving the stream does not end the run.
-	Submit(context.Context, *v1.SubmitRequest, *connect.ServerStream[v1.RunUpdate]) error
+	Submit(context.Context, *v1.SubmitRequest, RunnerServiceSubmitServerStream) error
 	// SubmitMany hands a poller runs of one job for devices without an agent. The answer
 	// has the state of each, in their order. Older machines lack the call.
 	SubmitMany(context.Context, *v1.SubmitManyRequest) (*v1.Results, error)
@@ -183,83 +142,168 @@ type RunnerServiceHandler interface {
 	Describe(context.Context, *v1.DescribeRunnerRequest) (*v1.DescribeRunnerResponse, error)
 }
 
-// NewRunnerServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewRunnerServiceHandler(svc RunnerServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	runnerServiceMethods := v1.File_warren_job_v1_device_proto.Services().ByName("RunnerService").Methods()
-	runnerServiceSubmitHandler := connect.NewServerStreamHandlerSimple(
-		RunnerServiceSubmitProcedure,
-		svc.Submit,
-		connect.WithSchema(runnerServiceMethods.ByName("Submit")),
-		connect.WithHandlerOptions(opts...),
+// RegisterRunnerServiceHandler registers svc as the warren.job.v1.RunnerService implementation on
+// server.
+func RegisterRunnerServiceHandler(server *connect.Server, svc RunnerServiceHandler) {
+	adapter := runnerServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: runnerServiceSubmitSpec(), Handler: adapter.submit},
+		connect.Method{Spec: runnerServiceSubmitManySpec(), Handler: adapter.submitMany},
+		connect.Method{Spec: runnerServiceCancelSpec(), Handler: adapter.cancel},
+		connect.Method{Spec: runnerServiceWithdrawSpec(), Handler: adapter.withdraw},
+		connect.Method{Spec: runnerServiceDescribeSpec(), Handler: adapter.describe},
 	)
-	runnerServiceSubmitManyHandler := connect.NewUnaryHandlerSimple(
-		RunnerServiceSubmitManyProcedure,
-		svc.SubmitMany,
-		connect.WithSchema(runnerServiceMethods.ByName("SubmitMany")),
-		connect.WithHandlerOptions(opts...),
-	)
-	runnerServiceCancelHandler := connect.NewUnaryHandlerSimple(
-		RunnerServiceCancelProcedure,
-		svc.Cancel,
-		connect.WithSchema(runnerServiceMethods.ByName("Cancel")),
-		connect.WithHandlerOptions(opts...),
-	)
-	runnerServiceWithdrawHandler := connect.NewUnaryHandlerSimple(
-		RunnerServiceWithdrawProcedure,
-		svc.Withdraw,
-		connect.WithSchema(runnerServiceMethods.ByName("Withdraw")),
-		connect.WithHandlerOptions(opts...),
-	)
-	runnerServiceDescribeHandler := connect.NewUnaryHandlerSimple(
-		RunnerServiceDescribeProcedure,
-		svc.Describe,
-		connect.WithSchema(runnerServiceMethods.ByName("Describe")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.job.v1.RunnerService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case RunnerServiceSubmitProcedure:
-			runnerServiceSubmitHandler.ServeHTTP(w, r)
-		case RunnerServiceSubmitManyProcedure:
-			runnerServiceSubmitManyHandler.ServeHTTP(w, r)
-		case RunnerServiceCancelProcedure:
-			runnerServiceCancelHandler.ServeHTTP(w, r)
-		case RunnerServiceWithdrawProcedure:
-			runnerServiceWithdrawHandler.ServeHTTP(w, r)
-		case RunnerServiceDescribeProcedure:
-			runnerServiceDescribeHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
+}
+
+// RunnerServiceSubmitServerStream is the server stream for the RunnerService's Submit RPC.
+type RunnerServiceSubmitServerStream struct {
+	stream connect.ServerStream
+}
+
+// SendHeaders flushes the response headers without a message. The first Send does this implicitly.
+func (s RunnerServiceSubmitServerStream) SendHeaders() error {
+	return s.stream.SendHeaders()
+}
+
+// Send sends a response message to the client.
+func (s RunnerServiceSubmitServerStream) Send(res *v1.RunUpdate) error {
+	return s.stream.Send(res)
 }
 
 // UnimplementedRunnerServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedRunnerServiceHandler struct{}
 
-func (UnimplementedRunnerServiceHandler) Submit(context.Context, *v1.SubmitRequest, *connect.ServerStream[v1.RunUpdate]) error {
-	return connect.NewError(connect.CodeUnimplemented, errors.New("warren.job.v1.RunnerService.Submit is not implemented"))
+func (UnimplementedRunnerServiceHandler) Submit(context.Context, *v1.SubmitRequest, RunnerServiceSubmitServerStream) error {
+	return connect.NewError(connect.CodeUnimplemented, "warren.job.v1.RunnerService.Submit is not implemented")
 }
 
 func (UnimplementedRunnerServiceHandler) SubmitMany(context.Context, *v1.SubmitManyRequest) (*v1.Results, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.job.v1.RunnerService.SubmitMany is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.job.v1.RunnerService.SubmitMany is not implemented")
 }
 
 func (UnimplementedRunnerServiceHandler) Cancel(context.Context, *v1.CancelRunsRequest) (*v1.CancelRunsResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.job.v1.RunnerService.Cancel is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.job.v1.RunnerService.Cancel is not implemented")
 }
 
 func (UnimplementedRunnerServiceHandler) Withdraw(context.Context, *v1.WithdrawRequest) (*v1.WithdrawResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.job.v1.RunnerService.Withdraw is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.job.v1.RunnerService.Withdraw is not implemented")
 }
 
 func (UnimplementedRunnerServiceHandler) Describe(context.Context, *v1.DescribeRunnerRequest) (*v1.DescribeRunnerResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.job.v1.RunnerService.Describe is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.job.v1.RunnerService.Describe is not implemented")
 }
+
+type runnerServiceClient struct {
+	client *connect.Client
+}
+
+func (c *runnerServiceClient) Submit(ctx context.Context, req *v1.SubmitRequest) (RunnerServiceSubmitClientStream, error) {
+	stream, err := c.client.CallServerStream(ctx, runnerServiceSubmitSpec(), req)
+	if err != nil {
+		return RunnerServiceSubmitClientStream{}, err
+	}
+	return RunnerServiceSubmitClientStream{stream: stream}, nil
+}
+
+func (c *runnerServiceClient) SubmitMany(ctx context.Context, req *v1.SubmitManyRequest) (*v1.Results, error) {
+	var res v1.Results
+	if err := c.client.CallUnary(ctx, runnerServiceSubmitManySpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *runnerServiceClient) Cancel(ctx context.Context, req *v1.CancelRunsRequest) (*v1.CancelRunsResponse, error) {
+	var res v1.CancelRunsResponse
+	if err := c.client.CallUnary(ctx, runnerServiceCancelSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *runnerServiceClient) Withdraw(ctx context.Context, req *v1.WithdrawRequest) (*v1.WithdrawResponse, error) {
+	var res v1.WithdrawResponse
+	if err := c.client.CallUnary(ctx, runnerServiceWithdrawSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *runnerServiceClient) Describe(ctx context.Context, req *v1.DescribeRunnerRequest) (*v1.DescribeRunnerResponse, error) {
+	var res v1.DescribeRunnerResponse
+	if err := c.client.CallUnary(ctx, runnerServiceDescribeSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type runnerServiceHandler struct{ svc RunnerServiceHandler }
+
+func (h runnerServiceHandler) submit(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.SubmitRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	return h.svc.Submit(ctx, &req, RunnerServiceSubmitServerStream{stream: stream})
+}
+
+func (h runnerServiceHandler) submitMany(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.SubmitManyRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.SubmitMany(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h runnerServiceHandler) cancel(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.CancelRunsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Cancel(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h runnerServiceHandler) withdraw(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.WithdrawRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Withdraw(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h runnerServiceHandler) describe(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.DescribeRunnerRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Describe(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+var (
+	probationServiceCallBackSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_job_v1_device_proto.Services().ByName("ProbationService").Methods().ByName("CallBack"),
+			Procedure:  ProbationServiceCallBackProcedure,
+		}
+	})
+)
 
 // ProbationServiceClient is a client for the warren.job.v1.ProbationService service.
 type ProbationServiceClient interface {
@@ -267,38 +311,10 @@ type ProbationServiceClient interface {
 	CallBack(context.Context, *v1.CallBackRequest) (*v1.CallBackResponse, error)
 }
 
-// NewProbationServiceClient constructs a client for the warren.job.v1.ProbationService service. By
-// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
-// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewProbationServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) ProbationServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	probationServiceMethods := v1.File_warren_job_v1_device_proto.Services().ByName("ProbationService").Methods()
-	return &probationServiceClient{
-		callBack: connect.NewClient[v1.CallBackRequest, v1.CallBackResponse](
-			httpClient,
-			baseURL+ProbationServiceCallBackProcedure,
-			connect.WithSchema(probationServiceMethods.ByName("CallBack")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// probationServiceClient implements ProbationServiceClient.
-type probationServiceClient struct {
-	callBack *connect.Client[v1.CallBackRequest, v1.CallBackResponse]
-}
-
-// CallBack calls warren.job.v1.ProbationService.CallBack.
-func (c *probationServiceClient) CallBack(ctx context.Context, req *v1.CallBackRequest) (*v1.CallBackResponse, error) {
-	response, err := c.callBack.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewProbationServiceClient constructs a client for the warren.job.v1.ProbationService service.
+// Multiple service clients may share a single connect.Client.
+func NewProbationServiceClient(client *connect.Client) ProbationServiceClient {
+	return &probationServiceClient{client: client}
 }
 
 // ProbationServiceHandler is an implementation of the warren.job.v1.ProbationService service.
@@ -307,32 +323,44 @@ type ProbationServiceHandler interface {
 	CallBack(context.Context, *v1.CallBackRequest) (*v1.CallBackResponse, error)
 }
 
-// NewProbationServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewProbationServiceHandler(svc ProbationServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	probationServiceMethods := v1.File_warren_job_v1_device_proto.Services().ByName("ProbationService").Methods()
-	probationServiceCallBackHandler := connect.NewUnaryHandlerSimple(
-		ProbationServiceCallBackProcedure,
-		svc.CallBack,
-		connect.WithSchema(probationServiceMethods.ByName("CallBack")),
-		connect.WithHandlerOptions(opts...),
+// RegisterProbationServiceHandler registers svc as the warren.job.v1.ProbationService
+// implementation on server.
+func RegisterProbationServiceHandler(server *connect.Server, svc ProbationServiceHandler) {
+	adapter := probationServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: probationServiceCallBackSpec(), Handler: adapter.callBack},
 	)
-	return "/warren.job.v1.ProbationService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case ProbationServiceCallBackProcedure:
-			probationServiceCallBackHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedProbationServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedProbationServiceHandler struct{}
 
 func (UnimplementedProbationServiceHandler) CallBack(context.Context, *v1.CallBackRequest) (*v1.CallBackResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.job.v1.ProbationService.CallBack is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.job.v1.ProbationService.CallBack is not implemented")
+}
+
+type probationServiceClient struct {
+	client *connect.Client
+}
+
+func (c *probationServiceClient) CallBack(ctx context.Context, req *v1.CallBackRequest) (*v1.CallBackResponse, error) {
+	var res v1.CallBackResponse
+	if err := c.client.CallUnary(ctx, probationServiceCallBackSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type probationServiceHandler struct{ svc ProbationServiceHandler }
+
+func (h probationServiceHandler) callBack(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.CallBackRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.CallBack(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

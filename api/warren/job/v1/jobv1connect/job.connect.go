@@ -6,20 +6,11 @@
 package jobv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/job/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// RunServiceName is the fully-qualified name of the RunService service.
@@ -28,32 +19,49 @@ const (
 	JobServiceName = "warren.job.v1.JobService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// RunServicePreviewProcedure is the fully-qualified name of the RunService's Preview RPC.
+	// RunServicePreviewProcedure is the procedure name of the RunService's Preview RPC.
 	RunServicePreviewProcedure = "/warren.job.v1.RunService/Preview"
-	// RunServiceRunProcedure is the fully-qualified name of the RunService's Run RPC.
+	// RunServiceRunProcedure is the procedure name of the RunService's Run RPC.
 	RunServiceRunProcedure = "/warren.job.v1.RunService/Run"
-	// JobServiceCreateProcedure is the fully-qualified name of the JobService's Create RPC.
+	// JobServiceCreateProcedure is the procedure name of the JobService's Create RPC.
 	JobServiceCreateProcedure = "/warren.job.v1.JobService/Create"
-	// JobServiceListProcedure is the fully-qualified name of the JobService's List RPC.
+	// JobServiceListProcedure is the procedure name of the JobService's List RPC.
 	JobServiceListProcedure = "/warren.job.v1.JobService/List"
-	// JobServiceGetProcedure is the fully-qualified name of the JobService's Get RPC.
+	// JobServiceGetProcedure is the procedure name of the JobService's Get RPC.
 	JobServiceGetProcedure = "/warren.job.v1.JobService/Get"
-	// JobServiceCancelProcedure is the fully-qualified name of the JobService's Cancel RPC.
+	// JobServiceCancelProcedure is the procedure name of the JobService's Cancel RPC.
 	JobServiceCancelProcedure = "/warren.job.v1.JobService/Cancel"
-	// JobServiceApproveProcedure is the fully-qualified name of the JobService's Approve RPC.
+	// JobServiceApproveProcedure is the procedure name of the JobService's Approve RPC.
 	JobServiceApproveProcedure = "/warren.job.v1.JobService/Approve"
-	// JobServiceAgainProcedure is the fully-qualified name of the JobService's Again RPC.
+	// JobServiceAgainProcedure is the procedure name of the JobService's Again RPC.
 	JobServiceAgainProcedure = "/warren.job.v1.JobService/Again"
-	// JobServicePreviewMoveProcedure is the fully-qualified name of the JobService's PreviewMove RPC.
+	// JobServicePreviewMoveProcedure is the procedure name of the JobService's PreviewMove RPC.
 	JobServicePreviewMoveProcedure = "/warren.job.v1.JobService/PreviewMove"
+)
+
+var (
+	runServicePreviewSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_job_v1_job_proto.Services().ByName("RunService").Methods().ByName("Preview"),
+			Procedure:  RunServicePreviewProcedure,
+		}
+	})
+	runServiceRunSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeServer,
+			Schema:     v1.File_warren_job_v1_job_proto.Services().ByName("RunService").Methods().ByName("Run"),
+			Procedure:  RunServiceRunProcedure,
+		}
+	})
 )
 
 // RunServiceClient is a client for the warren.job.v1.RunService service.
@@ -61,53 +69,33 @@ type RunServiceClient interface {
 	// Preview says where a job would run, and starts nothing.
 	Preview(context.Context, *v1.Spec) (*v1.PreviewResponse, error)
 	// Run signs a direct job and hands it to the machines that are online.
-	Run(context.Context, *v1.RunRequest) (*connect.ServerStreamForClient[v1.RunEvent], error)
+	Run(context.Context, *v1.RunRequest) (RunServiceRunClientStream, error)
 }
 
-// NewRunServiceClient constructs a client for the warren.job.v1.RunService service. By default, it
-// uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses, and sends
-// uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the connect.WithGRPC() or
-// connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewRunServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) RunServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	runServiceMethods := v1.File_warren_job_v1_job_proto.Services().ByName("RunService").Methods()
-	return &runServiceClient{
-		preview: connect.NewClient[v1.Spec, v1.PreviewResponse](
-			httpClient,
-			baseURL+RunServicePreviewProcedure,
-			connect.WithSchema(runServiceMethods.ByName("Preview")),
-			connect.WithClientOptions(opts...),
-		),
-		run: connect.NewClient[v1.RunRequest, v1.RunEvent](
-			httpClient,
-			baseURL+RunServiceRunProcedure,
-			connect.WithSchema(runServiceMethods.ByName("Run")),
-			connect.WithClientOptions(opts...),
-		),
+// NewRunServiceClient constructs a client for the warren.job.v1.RunService service. Multiple
+// service clients may share a single connect.Client.
+func NewRunServiceClient(client *connect.Client) RunServiceClient {
+	return &runServiceClient{client: client}
+}
+
+// RunServiceRunClientStream is the client stream for the RunService's Run RPC.
+type RunServiceRunClientStream struct {
+	stream connect.ClientStream
+}
+
+// Receive returns the next response message from the server.
+func (s RunServiceRunClientStream) Receive() (*v1.RunEvent, error) {
+	var res v1.RunEvent
+	if err := s.stream.Receive(&res); err != nil {
+		return nil, err
 	}
+	return &res, nil
 }
 
-// runServiceClient implements RunServiceClient.
-type runServiceClient struct {
-	preview *connect.Client[v1.Spec, v1.PreviewResponse]
-	run     *connect.Client[v1.RunRequest, v1.RunEvent]
-}
-
-// Preview calls warren.job.v1.RunService.Preview.
-func (c *runServiceClient) Preview(ctx context.Context, req *v1.Spec) (*v1.PreviewResponse, error) {
-	response, err := c.preview.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Run calls warren.job.v1.RunService.Run.
-func (c *runServiceClient) Run(ctx context.Context, req *v1.RunRequest) (*connect.ServerStreamForClient[v1.RunEvent], error) {
-	return c.run.CallServerStream(ctx, connect.NewRequest(req))
+// Close releases the stream's resources. It is idempotent and is typically deferred to clean up a
+// stream abandoned before io.EOF.
+func (s RunServiceRunClientStream) Close() error {
+	return s.stream.Close()
 }
 
 // RunServiceHandler is an implementation of the warren.job.v1.RunService service.
@@ -115,50 +103,137 @@ type RunServiceHandler interface {
 	// Preview says where a job would run, and starts nothing.
 	Preview(context.Context, *v1.Spec) (*v1.PreviewResponse, error)
 	// Run signs a direct job and hands it to the machines that are online.
-	Run(context.Context, *v1.RunRequest, *connect.ServerStream[v1.RunEvent]) error
+	Run(context.Context, *v1.RunRequest, RunServiceRunServerStream) error
 }
 
-// NewRunServiceHandler builds an HTTP handler from the service implementation. It returns the path
-// on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewRunServiceHandler(svc RunServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	runServiceMethods := v1.File_warren_job_v1_job_proto.Services().ByName("RunService").Methods()
-	runServicePreviewHandler := connect.NewUnaryHandlerSimple(
-		RunServicePreviewProcedure,
-		svc.Preview,
-		connect.WithSchema(runServiceMethods.ByName("Preview")),
-		connect.WithHandlerOptions(opts...),
+// RegisterRunServiceHandler registers svc as the warren.job.v1.RunService implementation on server.
+func RegisterRunServiceHandler(server *connect.Server, svc RunServiceHandler) {
+	adapter := runServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: runServicePreviewSpec(), Handler: adapter.preview},
+		connect.Method{Spec: runServiceRunSpec(), Handler: adapter.run},
 	)
-	runServiceRunHandler := connect.NewServerStreamHandlerSimple(
-		RunServiceRunProcedure,
-		svc.Run,
-		connect.WithSchema(runServiceMethods.ByName("Run")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.job.v1.RunService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case RunServicePreviewProcedure:
-			runServicePreviewHandler.ServeHTTP(w, r)
-		case RunServiceRunProcedure:
-			runServiceRunHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
+}
+
+// RunServiceRunServerStream is the server stream for the RunService's Run RPC.
+type RunServiceRunServerStream struct {
+	stream connect.ServerStream
+}
+
+// SendHeaders flushes the response headers without a message. The first Send does this implicitly.
+func (s RunServiceRunServerStream) SendHeaders() error {
+	return s.stream.SendHeaders()
+}
+
+// Send sends a response message to the client.
+func (s RunServiceRunServerStream) Send(res *v1.RunEvent) error {
+	return s.stream.Send(res)
 }
 
 // UnimplementedRunServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedRunServiceHandler struct{}
 
 func (UnimplementedRunServiceHandler) Preview(context.Context, *v1.Spec) (*v1.PreviewResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.job.v1.RunService.Preview is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.job.v1.RunService.Preview is not implemented")
 }
 
-func (UnimplementedRunServiceHandler) Run(context.Context, *v1.RunRequest, *connect.ServerStream[v1.RunEvent]) error {
-	return connect.NewError(connect.CodeUnimplemented, errors.New("warren.job.v1.RunService.Run is not implemented"))
+func (UnimplementedRunServiceHandler) Run(context.Context, *v1.RunRequest, RunServiceRunServerStream) error {
+	return connect.NewError(connect.CodeUnimplemented, "warren.job.v1.RunService.Run is not implemented")
 }
+
+type runServiceClient struct {
+	client *connect.Client
+}
+
+func (c *runServiceClient) Preview(ctx context.Context, req *v1.Spec) (*v1.PreviewResponse, error) {
+	var res v1.PreviewResponse
+	if err := c.client.CallUnary(ctx, runServicePreviewSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *runServiceClient) Run(ctx context.Context, req *v1.RunRequest) (RunServiceRunClientStream, error) {
+	stream, err := c.client.CallServerStream(ctx, runServiceRunSpec(), req)
+	if err != nil {
+		return RunServiceRunClientStream{}, err
+	}
+	return RunServiceRunClientStream{stream: stream}, nil
+}
+
+type runServiceHandler struct{ svc RunServiceHandler }
+
+func (h runServiceHandler) preview(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.Spec
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Preview(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h runServiceHandler) run(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.RunRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	return h.svc.Run(ctx, &req, RunServiceRunServerStream{stream: stream})
+}
+
+var (
+	jobServiceCreateSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_job_v1_job_proto.Services().ByName("JobService").Methods().ByName("Create"),
+			Procedure:  JobServiceCreateProcedure,
+		}
+	})
+	jobServiceListSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_job_v1_job_proto.Services().ByName("JobService").Methods().ByName("List"),
+			Procedure:  JobServiceListProcedure,
+		}
+	})
+	jobServiceGetSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_job_v1_job_proto.Services().ByName("JobService").Methods().ByName("Get"),
+			Procedure:  JobServiceGetProcedure,
+		}
+	})
+	jobServiceCancelSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_job_v1_job_proto.Services().ByName("JobService").Methods().ByName("Cancel"),
+			Procedure:  JobServiceCancelProcedure,
+		}
+	})
+	jobServiceApproveSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_job_v1_job_proto.Services().ByName("JobService").Methods().ByName("Approve"),
+			Procedure:  JobServiceApproveProcedure,
+		}
+	})
+	jobServiceAgainSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_job_v1_job_proto.Services().ByName("JobService").Methods().ByName("Again"),
+			Procedure:  JobServiceAgainProcedure,
+		}
+	})
+	jobServicePreviewMoveSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_job_v1_job_proto.Services().ByName("JobService").Methods().ByName("PreviewMove"),
+			Procedure:  JobServicePreviewMoveProcedure,
+		}
+	})
+)
 
 // JobServiceClient is a client for the warren.job.v1.JobService service.
 type JobServiceClient interface {
@@ -176,134 +251,10 @@ type JobServiceClient interface {
 	PreviewMove(context.Context, *v1.PreviewMoveRequest) (*v1.PreviewMoveResponse, error)
 }
 
-// NewJobServiceClient constructs a client for the warren.job.v1.JobService service. By default, it
-// uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses, and sends
-// uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the connect.WithGRPC() or
-// connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewJobServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) JobServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	jobServiceMethods := v1.File_warren_job_v1_job_proto.Services().ByName("JobService").Methods()
-	return &jobServiceClient{
-		create: connect.NewClient[v1.Spec, v1.Job](
-			httpClient,
-			baseURL+JobServiceCreateProcedure,
-			connect.WithSchema(jobServiceMethods.ByName("Create")),
-			connect.WithClientOptions(opts...),
-		),
-		list: connect.NewClient[v1.ListJobsRequest, v1.ListJobsResponse](
-			httpClient,
-			baseURL+JobServiceListProcedure,
-			connect.WithSchema(jobServiceMethods.ByName("List")),
-			connect.WithClientOptions(opts...),
-		),
-		get: connect.NewClient[v1.GetJobRequest, v1.GetJobResponse](
-			httpClient,
-			baseURL+JobServiceGetProcedure,
-			connect.WithSchema(jobServiceMethods.ByName("Get")),
-			connect.WithClientOptions(opts...),
-		),
-		cancel: connect.NewClient[v1.JobRequest, v1.Job](
-			httpClient,
-			baseURL+JobServiceCancelProcedure,
-			connect.WithSchema(jobServiceMethods.ByName("Cancel")),
-			connect.WithClientOptions(opts...),
-		),
-		approve: connect.NewClient[v1.JobRequest, v1.Job](
-			httpClient,
-			baseURL+JobServiceApproveProcedure,
-			connect.WithSchema(jobServiceMethods.ByName("Approve")),
-			connect.WithClientOptions(opts...),
-		),
-		again: connect.NewClient[v1.AgainRequest, v1.Job](
-			httpClient,
-			baseURL+JobServiceAgainProcedure,
-			connect.WithSchema(jobServiceMethods.ByName("Again")),
-			connect.WithClientOptions(opts...),
-		),
-		previewMove: connect.NewClient[v1.PreviewMoveRequest, v1.PreviewMoveResponse](
-			httpClient,
-			baseURL+JobServicePreviewMoveProcedure,
-			connect.WithSchema(jobServiceMethods.ByName("PreviewMove")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// jobServiceClient implements JobServiceClient.
-type jobServiceClient struct {
-	create      *connect.Client[v1.Spec, v1.Job]
-	list        *connect.Client[v1.ListJobsRequest, v1.ListJobsResponse]
-	get         *connect.Client[v1.GetJobRequest, v1.GetJobResponse]
-	cancel      *connect.Client[v1.JobRequest, v1.Job]
-	approve     *connect.Client[v1.JobRequest, v1.Job]
-	again       *connect.Client[v1.AgainRequest, v1.Job]
-	previewMove *connect.Client[v1.PreviewMoveRequest, v1.PreviewMoveResponse]
-}
-
-// Create calls warren.job.v1.JobService.Create.
-func (c *jobServiceClient) Create(ctx context.Context, req *v1.Spec) (*v1.Job, error) {
-	response, err := c.create.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// List calls warren.job.v1.JobService.List.
-func (c *jobServiceClient) List(ctx context.Context, req *v1.ListJobsRequest) (*v1.ListJobsResponse, error) {
-	response, err := c.list.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Get calls warren.job.v1.JobService.Get.
-func (c *jobServiceClient) Get(ctx context.Context, req *v1.GetJobRequest) (*v1.GetJobResponse, error) {
-	response, err := c.get.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Cancel calls warren.job.v1.JobService.Cancel.
-func (c *jobServiceClient) Cancel(ctx context.Context, req *v1.JobRequest) (*v1.Job, error) {
-	response, err := c.cancel.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Approve calls warren.job.v1.JobService.Approve.
-func (c *jobServiceClient) Approve(ctx context.Context, req *v1.JobRequest) (*v1.Job, error) {
-	response, err := c.approve.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Again calls warren.job.v1.JobService.Again.
-func (c *jobServiceClient) Again(ctx context.Context, req *v1.AgainRequest) (*v1.Job, error) {
-	response, err := c.again.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// PreviewMove calls warren.job.v1.JobService.PreviewMove.
-func (c *jobServiceClient) PreviewMove(ctx context.Context, req *v1.PreviewMoveRequest) (*v1.PreviewMoveResponse, error) {
-	response, err := c.previewMove.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewJobServiceClient constructs a client for the warren.job.v1.JobService service. Multiple
+// service clients may share a single connect.Client.
+func NewJobServiceClient(client *connect.Client) JobServiceClient {
+	return &jobServiceClient{client: client}
 }
 
 // JobServiceHandler is an implementation of the warren.job.v1.JobService service.
@@ -322,104 +273,193 @@ type JobServiceHandler interface {
 	PreviewMove(context.Context, *v1.PreviewMoveRequest) (*v1.PreviewMoveResponse, error)
 }
 
-// NewJobServiceHandler builds an HTTP handler from the service implementation. It returns the path
-// on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewJobServiceHandler(svc JobServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	jobServiceMethods := v1.File_warren_job_v1_job_proto.Services().ByName("JobService").Methods()
-	jobServiceCreateHandler := connect.NewUnaryHandlerSimple(
-		JobServiceCreateProcedure,
-		svc.Create,
-		connect.WithSchema(jobServiceMethods.ByName("Create")),
-		connect.WithHandlerOptions(opts...),
+// RegisterJobServiceHandler registers svc as the warren.job.v1.JobService implementation on server.
+func RegisterJobServiceHandler(server *connect.Server, svc JobServiceHandler) {
+	adapter := jobServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: jobServiceCreateSpec(), Handler: adapter.create},
+		connect.Method{Spec: jobServiceListSpec(), Handler: adapter.list},
+		connect.Method{Spec: jobServiceGetSpec(), Handler: adapter.get},
+		connect.Method{Spec: jobServiceCancelSpec(), Handler: adapter.cancel},
+		connect.Method{Spec: jobServiceApproveSpec(), Handler: adapter.approve},
+		connect.Method{Spec: jobServiceAgainSpec(), Handler: adapter.again},
+		connect.Method{Spec: jobServicePreviewMoveSpec(), Handler: adapter.previewMove},
 	)
-	jobServiceListHandler := connect.NewUnaryHandlerSimple(
-		JobServiceListProcedure,
-		svc.List,
-		connect.WithSchema(jobServiceMethods.ByName("List")),
-		connect.WithHandlerOptions(opts...),
-	)
-	jobServiceGetHandler := connect.NewUnaryHandlerSimple(
-		JobServiceGetProcedure,
-		svc.Get,
-		connect.WithSchema(jobServiceMethods.ByName("Get")),
-		connect.WithHandlerOptions(opts...),
-	)
-	jobServiceCancelHandler := connect.NewUnaryHandlerSimple(
-		JobServiceCancelProcedure,
-		svc.Cancel,
-		connect.WithSchema(jobServiceMethods.ByName("Cancel")),
-		connect.WithHandlerOptions(opts...),
-	)
-	jobServiceApproveHandler := connect.NewUnaryHandlerSimple(
-		JobServiceApproveProcedure,
-		svc.Approve,
-		connect.WithSchema(jobServiceMethods.ByName("Approve")),
-		connect.WithHandlerOptions(opts...),
-	)
-	jobServiceAgainHandler := connect.NewUnaryHandlerSimple(
-		JobServiceAgainProcedure,
-		svc.Again,
-		connect.WithSchema(jobServiceMethods.ByName("Again")),
-		connect.WithHandlerOptions(opts...),
-	)
-	jobServicePreviewMoveHandler := connect.NewUnaryHandlerSimple(
-		JobServicePreviewMoveProcedure,
-		svc.PreviewMove,
-		connect.WithSchema(jobServiceMethods.ByName("PreviewMove")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.job.v1.JobService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case JobServiceCreateProcedure:
-			jobServiceCreateHandler.ServeHTTP(w, r)
-		case JobServiceListProcedure:
-			jobServiceListHandler.ServeHTTP(w, r)
-		case JobServiceGetProcedure:
-			jobServiceGetHandler.ServeHTTP(w, r)
-		case JobServiceCancelProcedure:
-			jobServiceCancelHandler.ServeHTTP(w, r)
-		case JobServiceApproveProcedure:
-			jobServiceApproveHandler.ServeHTTP(w, r)
-		case JobServiceAgainProcedure:
-			jobServiceAgainHandler.ServeHTTP(w, r)
-		case JobServicePreviewMoveProcedure:
-			jobServicePreviewMoveHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedJobServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedJobServiceHandler struct{}
 
 func (UnimplementedJobServiceHandler) Create(context.Context, *v1.Spec) (*v1.Job, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.job.v1.JobService.Create is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.job.v1.JobService.Create is not implemented")
 }
 
 func (UnimplementedJobServiceHandler) List(context.Context, *v1.ListJobsRequest) (*v1.ListJobsResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.job.v1.JobService.List is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.job.v1.JobService.List is not implemented")
 }
 
 func (UnimplementedJobServiceHandler) Get(context.Context, *v1.GetJobRequest) (*v1.GetJobResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.job.v1.JobService.Get is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.job.v1.JobService.Get is not implemented")
 }
 
 func (UnimplementedJobServiceHandler) Cancel(context.Context, *v1.JobRequest) (*v1.Job, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.job.v1.JobService.Cancel is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.job.v1.JobService.Cancel is not implemented")
 }
 
 func (UnimplementedJobServiceHandler) Approve(context.Context, *v1.JobRequest) (*v1.Job, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.job.v1.JobService.Approve is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.job.v1.JobService.Approve is not implemented")
 }
 
 func (UnimplementedJobServiceHandler) Again(context.Context, *v1.AgainRequest) (*v1.Job, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.job.v1.JobService.Again is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.job.v1.JobService.Again is not implemented")
 }
 
 func (UnimplementedJobServiceHandler) PreviewMove(context.Context, *v1.PreviewMoveRequest) (*v1.PreviewMoveResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.job.v1.JobService.PreviewMove is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.job.v1.JobService.PreviewMove is not implemented")
+}
+
+type jobServiceClient struct {
+	client *connect.Client
+}
+
+func (c *jobServiceClient) Create(ctx context.Context, req *v1.Spec) (*v1.Job, error) {
+	var res v1.Job
+	if err := c.client.CallUnary(ctx, jobServiceCreateSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *jobServiceClient) List(ctx context.Context, req *v1.ListJobsRequest) (*v1.ListJobsResponse, error) {
+	var res v1.ListJobsResponse
+	if err := c.client.CallUnary(ctx, jobServiceListSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *jobServiceClient) Get(ctx context.Context, req *v1.GetJobRequest) (*v1.GetJobResponse, error) {
+	var res v1.GetJobResponse
+	if err := c.client.CallUnary(ctx, jobServiceGetSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *jobServiceClient) Cancel(ctx context.Context, req *v1.JobRequest) (*v1.Job, error) {
+	var res v1.Job
+	if err := c.client.CallUnary(ctx, jobServiceCancelSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *jobServiceClient) Approve(ctx context.Context, req *v1.JobRequest) (*v1.Job, error) {
+	var res v1.Job
+	if err := c.client.CallUnary(ctx, jobServiceApproveSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *jobServiceClient) Again(ctx context.Context, req *v1.AgainRequest) (*v1.Job, error) {
+	var res v1.Job
+	if err := c.client.CallUnary(ctx, jobServiceAgainSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *jobServiceClient) PreviewMove(ctx context.Context, req *v1.PreviewMoveRequest) (*v1.PreviewMoveResponse, error) {
+	var res v1.PreviewMoveResponse
+	if err := c.client.CallUnary(ctx, jobServicePreviewMoveSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type jobServiceHandler struct{ svc JobServiceHandler }
+
+func (h jobServiceHandler) create(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.Spec
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Create(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h jobServiceHandler) list(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ListJobsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.List(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h jobServiceHandler) get(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.GetJobRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Get(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h jobServiceHandler) cancel(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.JobRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Cancel(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h jobServiceHandler) approve(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.JobRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Approve(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h jobServiceHandler) again(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.AgainRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Again(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h jobServiceHandler) previewMove(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.PreviewMoveRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.PreviewMove(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

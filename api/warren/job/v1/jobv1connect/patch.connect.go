@@ -7,38 +7,46 @@
 package jobv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/job/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// PatchServiceName is the fully-qualified name of the PatchService service.
 	PatchServiceName = "warren.job.v1.PatchService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// PatchServicePendingProcedure is the fully-qualified name of the PatchService's Pending RPC.
+	// PatchServicePendingProcedure is the procedure name of the PatchService's Pending RPC.
 	PatchServicePendingProcedure = "/warren.job.v1.PatchService/Pending"
-	// PatchServiceLogProcedure is the fully-qualified name of the PatchService's Log RPC.
+	// PatchServiceLogProcedure is the procedure name of the PatchService's Log RPC.
 	PatchServiceLogProcedure = "/warren.job.v1.PatchService/Log"
+)
+
+var (
+	patchServicePendingSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_job_v1_patch_proto.Services().ByName("PatchService").Methods().ByName("Pending"),
+			Procedure:  PatchServicePendingProcedure,
+		}
+	})
+	patchServiceLogSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_job_v1_patch_proto.Services().ByName("PatchService").Methods().ByName("Log"),
+			Procedure:  PatchServiceLogProcedure,
+		}
+	})
 )
 
 // PatchServiceClient is a client for the warren.job.v1.PatchService service.
@@ -49,54 +57,10 @@ type PatchServiceClient interface {
 	Log(context.Context, *v1.PatchLogRequest) (*v1.PatchLog, error)
 }
 
-// NewPatchServiceClient constructs a client for the warren.job.v1.PatchService service. By default,
-// it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses, and
-// sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the connect.WithGRPC()
-// or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewPatchServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) PatchServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	patchServiceMethods := v1.File_warren_job_v1_patch_proto.Services().ByName("PatchService").Methods()
-	return &patchServiceClient{
-		pending: connect.NewClient[v1.PendingPatchesRequest, v1.PendingPatches](
-			httpClient,
-			baseURL+PatchServicePendingProcedure,
-			connect.WithSchema(patchServiceMethods.ByName("Pending")),
-			connect.WithClientOptions(opts...),
-		),
-		log: connect.NewClient[v1.PatchLogRequest, v1.PatchLog](
-			httpClient,
-			baseURL+PatchServiceLogProcedure,
-			connect.WithSchema(patchServiceMethods.ByName("Log")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// patchServiceClient implements PatchServiceClient.
-type patchServiceClient struct {
-	pending *connect.Client[v1.PendingPatchesRequest, v1.PendingPatches]
-	log     *connect.Client[v1.PatchLogRequest, v1.PatchLog]
-}
-
-// Pending calls warren.job.v1.PatchService.Pending.
-func (c *patchServiceClient) Pending(ctx context.Context, req *v1.PendingPatchesRequest) (*v1.PendingPatches, error) {
-	response, err := c.pending.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Log calls warren.job.v1.PatchService.Log.
-func (c *patchServiceClient) Log(ctx context.Context, req *v1.PatchLogRequest) (*v1.PatchLog, error) {
-	response, err := c.log.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewPatchServiceClient constructs a client for the warren.job.v1.PatchService service. Multiple
+// service clients may share a single connect.Client.
+func NewPatchServiceClient(client *connect.Client) PatchServiceClient {
+	return &patchServiceClient{client: client}
 }
 
 // PatchServiceHandler is an implementation of the warren.job.v1.PatchService service.
@@ -107,44 +71,69 @@ type PatchServiceHandler interface {
 	Log(context.Context, *v1.PatchLogRequest) (*v1.PatchLog, error)
 }
 
-// NewPatchServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewPatchServiceHandler(svc PatchServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	patchServiceMethods := v1.File_warren_job_v1_patch_proto.Services().ByName("PatchService").Methods()
-	patchServicePendingHandler := connect.NewUnaryHandlerSimple(
-		PatchServicePendingProcedure,
-		svc.Pending,
-		connect.WithSchema(patchServiceMethods.ByName("Pending")),
-		connect.WithHandlerOptions(opts...),
+// RegisterPatchServiceHandler registers svc as the warren.job.v1.PatchService implementation on
+// server.
+func RegisterPatchServiceHandler(server *connect.Server, svc PatchServiceHandler) {
+	adapter := patchServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: patchServicePendingSpec(), Handler: adapter.pending},
+		connect.Method{Spec: patchServiceLogSpec(), Handler: adapter.log},
 	)
-	patchServiceLogHandler := connect.NewUnaryHandlerSimple(
-		PatchServiceLogProcedure,
-		svc.Log,
-		connect.WithSchema(patchServiceMethods.ByName("Log")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.job.v1.PatchService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case PatchServicePendingProcedure:
-			patchServicePendingHandler.ServeHTTP(w, r)
-		case PatchServiceLogProcedure:
-			patchServiceLogHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedPatchServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedPatchServiceHandler struct{}
 
 func (UnimplementedPatchServiceHandler) Pending(context.Context, *v1.PendingPatchesRequest) (*v1.PendingPatches, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.job.v1.PatchService.Pending is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.job.v1.PatchService.Pending is not implemented")
 }
 
 func (UnimplementedPatchServiceHandler) Log(context.Context, *v1.PatchLogRequest) (*v1.PatchLog, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.job.v1.PatchService.Log is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.job.v1.PatchService.Log is not implemented")
+}
+
+type patchServiceClient struct {
+	client *connect.Client
+}
+
+func (c *patchServiceClient) Pending(ctx context.Context, req *v1.PendingPatchesRequest) (*v1.PendingPatches, error) {
+	var res v1.PendingPatches
+	if err := c.client.CallUnary(ctx, patchServicePendingSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *patchServiceClient) Log(ctx context.Context, req *v1.PatchLogRequest) (*v1.PatchLog, error) {
+	var res v1.PatchLog
+	if err := c.client.CallUnary(ctx, patchServiceLogSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type patchServiceHandler struct{ svc PatchServiceHandler }
+
+func (h patchServiceHandler) pending(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.PendingPatchesRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Pending(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h patchServiceHandler) log(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.PatchLogRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Log(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

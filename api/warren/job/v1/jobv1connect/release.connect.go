@@ -6,36 +6,37 @@
 package jobv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/job/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// ReleaseServiceName is the fully-qualified name of the ReleaseService service.
 	ReleaseServiceName = "warren.job.v1.ReleaseService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// ReleaseServiceDescribeProcedure is the fully-qualified name of the ReleaseService's Describe RPC.
+	// ReleaseServiceDescribeProcedure is the procedure name of the ReleaseService's Describe RPC.
 	ReleaseServiceDescribeProcedure = "/warren.job.v1.ReleaseService/Describe"
+)
+
+var (
+	releaseServiceDescribeSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_job_v1_release_proto.Services().ByName("ReleaseService").Methods().ByName("Describe"),
+			Procedure:  ReleaseServiceDescribeProcedure,
+		}
+	})
 )
 
 // ReleaseServiceClient is a client for the warren.job.v1.ReleaseService service.
@@ -45,38 +46,10 @@ type ReleaseServiceClient interface {
 	Describe(context.Context, *v1.DescribeReleaseRequest) (*v1.Action, error)
 }
 
-// NewReleaseServiceClient constructs a client for the warren.job.v1.ReleaseService service. By
-// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
-// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewReleaseServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) ReleaseServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	releaseServiceMethods := v1.File_warren_job_v1_release_proto.Services().ByName("ReleaseService").Methods()
-	return &releaseServiceClient{
-		describe: connect.NewClient[v1.DescribeReleaseRequest, v1.Action](
-			httpClient,
-			baseURL+ReleaseServiceDescribeProcedure,
-			connect.WithSchema(releaseServiceMethods.ByName("Describe")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// releaseServiceClient implements ReleaseServiceClient.
-type releaseServiceClient struct {
-	describe *connect.Client[v1.DescribeReleaseRequest, v1.Action]
-}
-
-// Describe calls warren.job.v1.ReleaseService.Describe.
-func (c *releaseServiceClient) Describe(ctx context.Context, req *v1.DescribeReleaseRequest) (*v1.Action, error) {
-	response, err := c.describe.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewReleaseServiceClient constructs a client for the warren.job.v1.ReleaseService service.
+// Multiple service clients may share a single connect.Client.
+func NewReleaseServiceClient(client *connect.Client) ReleaseServiceClient {
+	return &releaseServiceClient{client: client}
 }
 
 // ReleaseServiceHandler is an implementation of the warren.job.v1.ReleaseService service.
@@ -86,32 +59,44 @@ type ReleaseServiceHandler interface {
 	Describe(context.Context, *v1.DescribeReleaseRequest) (*v1.Action, error)
 }
 
-// NewReleaseServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewReleaseServiceHandler(svc ReleaseServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	releaseServiceMethods := v1.File_warren_job_v1_release_proto.Services().ByName("ReleaseService").Methods()
-	releaseServiceDescribeHandler := connect.NewUnaryHandlerSimple(
-		ReleaseServiceDescribeProcedure,
-		svc.Describe,
-		connect.WithSchema(releaseServiceMethods.ByName("Describe")),
-		connect.WithHandlerOptions(opts...),
+// RegisterReleaseServiceHandler registers svc as the warren.job.v1.ReleaseService implementation on
+// server.
+func RegisterReleaseServiceHandler(server *connect.Server, svc ReleaseServiceHandler) {
+	adapter := releaseServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: releaseServiceDescribeSpec(), Handler: adapter.describe},
 	)
-	return "/warren.job.v1.ReleaseService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case ReleaseServiceDescribeProcedure:
-			releaseServiceDescribeHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedReleaseServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedReleaseServiceHandler struct{}
 
 func (UnimplementedReleaseServiceHandler) Describe(context.Context, *v1.DescribeReleaseRequest) (*v1.Action, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.job.v1.ReleaseService.Describe is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.job.v1.ReleaseService.Describe is not implemented")
+}
+
+type releaseServiceClient struct {
+	client *connect.Client
+}
+
+func (c *releaseServiceClient) Describe(ctx context.Context, req *v1.DescribeReleaseRequest) (*v1.Action, error) {
+	var res v1.Action
+	if err := c.client.CallUnary(ctx, releaseServiceDescribeSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type releaseServiceHandler struct{ svc ReleaseServiceHandler }
+
+func (h releaseServiceHandler) describe(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.DescribeReleaseRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Describe(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

@@ -6,46 +6,82 @@
 package jobv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/job/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// ScriptServiceName is the fully-qualified name of the ScriptService service.
 	ScriptServiceName = "warren.job.v1.ScriptService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// ScriptServiceListProcedure is the fully-qualified name of the ScriptService's List RPC.
+	// ScriptServiceListProcedure is the procedure name of the ScriptService's List RPC.
 	ScriptServiceListProcedure = "/warren.job.v1.ScriptService/List"
-	// ScriptServiceGetProcedure is the fully-qualified name of the ScriptService's Get RPC.
+	// ScriptServiceGetProcedure is the procedure name of the ScriptService's Get RPC.
 	ScriptServiceGetProcedure = "/warren.job.v1.ScriptService/Get"
-	// ScriptServiceHistoryProcedure is the fully-qualified name of the ScriptService's History RPC.
+	// ScriptServiceHistoryProcedure is the procedure name of the ScriptService's History RPC.
 	ScriptServiceHistoryProcedure = "/warren.job.v1.ScriptService/History"
-	// ScriptServicePutProcedure is the fully-qualified name of the ScriptService's Put RPC.
+	// ScriptServicePutProcedure is the procedure name of the ScriptService's Put RPC.
 	ScriptServicePutProcedure = "/warren.job.v1.ScriptService/Put"
-	// ScriptServiceRemoveProcedure is the fully-qualified name of the ScriptService's Remove RPC.
+	// ScriptServiceRemoveProcedure is the procedure name of the ScriptService's Remove RPC.
 	ScriptServiceRemoveProcedure = "/warren.job.v1.ScriptService/Remove"
-	// ScriptServicePrepareProcedure is the fully-qualified name of the ScriptService's Prepare RPC.
+	// ScriptServicePrepareProcedure is the procedure name of the ScriptService's Prepare RPC.
 	ScriptServicePrepareProcedure = "/warren.job.v1.ScriptService/Prepare"
+)
+
+var (
+	scriptServiceListSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_job_v1_script_proto.Services().ByName("ScriptService").Methods().ByName("List"),
+			Procedure:  ScriptServiceListProcedure,
+		}
+	})
+	scriptServiceGetSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_job_v1_script_proto.Services().ByName("ScriptService").Methods().ByName("Get"),
+			Procedure:  ScriptServiceGetProcedure,
+		}
+	})
+	scriptServiceHistorySpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_job_v1_script_proto.Services().ByName("ScriptService").Methods().ByName("History"),
+			Procedure:  ScriptServiceHistoryProcedure,
+		}
+	})
+	scriptServicePutSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_job_v1_script_proto.Services().ByName("ScriptService").Methods().ByName("Put"),
+			Procedure:  ScriptServicePutProcedure,
+		}
+	})
+	scriptServiceRemoveSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_job_v1_script_proto.Services().ByName("ScriptService").Methods().ByName("Remove"),
+			Procedure:  ScriptServiceRemoveProcedure,
+		}
+	})
+	scriptServicePrepareSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_job_v1_script_proto.Services().ByName("ScriptService").Methods().ByName("Prepare"),
+			Procedure:  ScriptServicePrepareProcedure,
+		}
+	})
 )
 
 // ScriptServiceClient is a client for the warren.job.v1.ScriptService service.
@@ -61,118 +97,10 @@ type ScriptServiceClient interface {
 	Prepare(context.Context, *v1.PrepareScriptRequest) (*v1.PreparedScript, error)
 }
 
-// NewScriptServiceClient constructs a client for the warren.job.v1.ScriptService service. By
-// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
-// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewScriptServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) ScriptServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	scriptServiceMethods := v1.File_warren_job_v1_script_proto.Services().ByName("ScriptService").Methods()
-	return &scriptServiceClient{
-		list: connect.NewClient[v1.ListScriptsRequest, v1.ListScriptsResponse](
-			httpClient,
-			baseURL+ScriptServiceListProcedure,
-			connect.WithSchema(scriptServiceMethods.ByName("List")),
-			connect.WithClientOptions(opts...),
-		),
-		get: connect.NewClient[v1.ScriptRequest, v1.LibraryScript](
-			httpClient,
-			baseURL+ScriptServiceGetProcedure,
-			connect.WithSchema(scriptServiceMethods.ByName("Get")),
-			connect.WithClientOptions(opts...),
-		),
-		history: connect.NewClient[v1.ScriptRequest, v1.ListScriptsResponse](
-			httpClient,
-			baseURL+ScriptServiceHistoryProcedure,
-			connect.WithSchema(scriptServiceMethods.ByName("History")),
-			connect.WithClientOptions(opts...),
-		),
-		put: connect.NewClient[v1.PutScriptRequest, v1.PutScriptResponse](
-			httpClient,
-			baseURL+ScriptServicePutProcedure,
-			connect.WithSchema(scriptServiceMethods.ByName("Put")),
-			connect.WithClientOptions(opts...),
-		),
-		remove: connect.NewClient[v1.RemoveScriptRequest, v1.LibraryScript](
-			httpClient,
-			baseURL+ScriptServiceRemoveProcedure,
-			connect.WithSchema(scriptServiceMethods.ByName("Remove")),
-			connect.WithClientOptions(opts...),
-		),
-		prepare: connect.NewClient[v1.PrepareScriptRequest, v1.PreparedScript](
-			httpClient,
-			baseURL+ScriptServicePrepareProcedure,
-			connect.WithSchema(scriptServiceMethods.ByName("Prepare")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// scriptServiceClient implements ScriptServiceClient.
-type scriptServiceClient struct {
-	list    *connect.Client[v1.ListScriptsRequest, v1.ListScriptsResponse]
-	get     *connect.Client[v1.ScriptRequest, v1.LibraryScript]
-	history *connect.Client[v1.ScriptRequest, v1.ListScriptsResponse]
-	put     *connect.Client[v1.PutScriptRequest, v1.PutScriptResponse]
-	remove  *connect.Client[v1.RemoveScriptRequest, v1.LibraryScript]
-	prepare *connect.Client[v1.PrepareScriptRequest, v1.PreparedScript]
-}
-
-// List calls warren.job.v1.ScriptService.List.
-func (c *scriptServiceClient) List(ctx context.Context, req *v1.ListScriptsRequest) (*v1.ListScriptsResponse, error) {
-	response, err := c.list.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Get calls warren.job.v1.ScriptService.Get.
-func (c *scriptServiceClient) Get(ctx context.Context, req *v1.ScriptRequest) (*v1.LibraryScript, error) {
-	response, err := c.get.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// History calls warren.job.v1.ScriptService.History.
-func (c *scriptServiceClient) History(ctx context.Context, req *v1.ScriptRequest) (*v1.ListScriptsResponse, error) {
-	response, err := c.history.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Put calls warren.job.v1.ScriptService.Put.
-func (c *scriptServiceClient) Put(ctx context.Context, req *v1.PutScriptRequest) (*v1.PutScriptResponse, error) {
-	response, err := c.put.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Remove calls warren.job.v1.ScriptService.Remove.
-func (c *scriptServiceClient) Remove(ctx context.Context, req *v1.RemoveScriptRequest) (*v1.LibraryScript, error) {
-	response, err := c.remove.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Prepare calls warren.job.v1.ScriptService.Prepare.
-func (c *scriptServiceClient) Prepare(ctx context.Context, req *v1.PrepareScriptRequest) (*v1.PreparedScript, error) {
-	response, err := c.prepare.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewScriptServiceClient constructs a client for the warren.job.v1.ScriptService service. Multiple
+// service clients may share a single connect.Client.
+func NewScriptServiceClient(client *connect.Client) ScriptServiceClient {
+	return &scriptServiceClient{client: client}
 }
 
 // ScriptServiceHandler is an implementation of the warren.job.v1.ScriptService service.
@@ -188,92 +116,169 @@ type ScriptServiceHandler interface {
 	Prepare(context.Context, *v1.PrepareScriptRequest) (*v1.PreparedScript, error)
 }
 
-// NewScriptServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewScriptServiceHandler(svc ScriptServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	scriptServiceMethods := v1.File_warren_job_v1_script_proto.Services().ByName("ScriptService").Methods()
-	scriptServiceListHandler := connect.NewUnaryHandlerSimple(
-		ScriptServiceListProcedure,
-		svc.List,
-		connect.WithSchema(scriptServiceMethods.ByName("List")),
-		connect.WithHandlerOptions(opts...),
+// RegisterScriptServiceHandler registers svc as the warren.job.v1.ScriptService implementation on
+// server.
+func RegisterScriptServiceHandler(server *connect.Server, svc ScriptServiceHandler) {
+	adapter := scriptServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: scriptServiceListSpec(), Handler: adapter.list},
+		connect.Method{Spec: scriptServiceGetSpec(), Handler: adapter.get},
+		connect.Method{Spec: scriptServiceHistorySpec(), Handler: adapter.history},
+		connect.Method{Spec: scriptServicePutSpec(), Handler: adapter.put},
+		connect.Method{Spec: scriptServiceRemoveSpec(), Handler: adapter.remove},
+		connect.Method{Spec: scriptServicePrepareSpec(), Handler: adapter.prepare},
 	)
-	scriptServiceGetHandler := connect.NewUnaryHandlerSimple(
-		ScriptServiceGetProcedure,
-		svc.Get,
-		connect.WithSchema(scriptServiceMethods.ByName("Get")),
-		connect.WithHandlerOptions(opts...),
-	)
-	scriptServiceHistoryHandler := connect.NewUnaryHandlerSimple(
-		ScriptServiceHistoryProcedure,
-		svc.History,
-		connect.WithSchema(scriptServiceMethods.ByName("History")),
-		connect.WithHandlerOptions(opts...),
-	)
-	scriptServicePutHandler := connect.NewUnaryHandlerSimple(
-		ScriptServicePutProcedure,
-		svc.Put,
-		connect.WithSchema(scriptServiceMethods.ByName("Put")),
-		connect.WithHandlerOptions(opts...),
-	)
-	scriptServiceRemoveHandler := connect.NewUnaryHandlerSimple(
-		ScriptServiceRemoveProcedure,
-		svc.Remove,
-		connect.WithSchema(scriptServiceMethods.ByName("Remove")),
-		connect.WithHandlerOptions(opts...),
-	)
-	scriptServicePrepareHandler := connect.NewUnaryHandlerSimple(
-		ScriptServicePrepareProcedure,
-		svc.Prepare,
-		connect.WithSchema(scriptServiceMethods.ByName("Prepare")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.job.v1.ScriptService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case ScriptServiceListProcedure:
-			scriptServiceListHandler.ServeHTTP(w, r)
-		case ScriptServiceGetProcedure:
-			scriptServiceGetHandler.ServeHTTP(w, r)
-		case ScriptServiceHistoryProcedure:
-			scriptServiceHistoryHandler.ServeHTTP(w, r)
-		case ScriptServicePutProcedure:
-			scriptServicePutHandler.ServeHTTP(w, r)
-		case ScriptServiceRemoveProcedure:
-			scriptServiceRemoveHandler.ServeHTTP(w, r)
-		case ScriptServicePrepareProcedure:
-			scriptServicePrepareHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedScriptServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedScriptServiceHandler struct{}
 
 func (UnimplementedScriptServiceHandler) List(context.Context, *v1.ListScriptsRequest) (*v1.ListScriptsResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.job.v1.ScriptService.List is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.job.v1.ScriptService.List is not implemented")
 }
 
 func (UnimplementedScriptServiceHandler) Get(context.Context, *v1.ScriptRequest) (*v1.LibraryScript, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.job.v1.ScriptService.Get is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.job.v1.ScriptService.Get is not implemented")
 }
 
 func (UnimplementedScriptServiceHandler) History(context.Context, *v1.ScriptRequest) (*v1.ListScriptsResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.job.v1.ScriptService.History is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.job.v1.ScriptService.History is not implemented")
 }
 
 func (UnimplementedScriptServiceHandler) Put(context.Context, *v1.PutScriptRequest) (*v1.PutScriptResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.job.v1.ScriptService.Put is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.job.v1.ScriptService.Put is not implemented")
 }
 
 func (UnimplementedScriptServiceHandler) Remove(context.Context, *v1.RemoveScriptRequest) (*v1.LibraryScript, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.job.v1.ScriptService.Remove is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.job.v1.ScriptService.Remove is not implemented")
 }
 
 func (UnimplementedScriptServiceHandler) Prepare(context.Context, *v1.PrepareScriptRequest) (*v1.PreparedScript, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.job.v1.ScriptService.Prepare is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.job.v1.ScriptService.Prepare is not implemented")
+}
+
+type scriptServiceClient struct {
+	client *connect.Client
+}
+
+func (c *scriptServiceClient) List(ctx context.Context, req *v1.ListScriptsRequest) (*v1.ListScriptsResponse, error) {
+	var res v1.ListScriptsResponse
+	if err := c.client.CallUnary(ctx, scriptServiceListSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *scriptServiceClient) Get(ctx context.Context, req *v1.ScriptRequest) (*v1.LibraryScript, error) {
+	var res v1.LibraryScript
+	if err := c.client.CallUnary(ctx, scriptServiceGetSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *scriptServiceClient) History(ctx context.Context, req *v1.ScriptRequest) (*v1.ListScriptsResponse, error) {
+	var res v1.ListScriptsResponse
+	if err := c.client.CallUnary(ctx, scriptServiceHistorySpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *scriptServiceClient) Put(ctx context.Context, req *v1.PutScriptRequest) (*v1.PutScriptResponse, error) {
+	var res v1.PutScriptResponse
+	if err := c.client.CallUnary(ctx, scriptServicePutSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *scriptServiceClient) Remove(ctx context.Context, req *v1.RemoveScriptRequest) (*v1.LibraryScript, error) {
+	var res v1.LibraryScript
+	if err := c.client.CallUnary(ctx, scriptServiceRemoveSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *scriptServiceClient) Prepare(ctx context.Context, req *v1.PrepareScriptRequest) (*v1.PreparedScript, error) {
+	var res v1.PreparedScript
+	if err := c.client.CallUnary(ctx, scriptServicePrepareSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type scriptServiceHandler struct{ svc ScriptServiceHandler }
+
+func (h scriptServiceHandler) list(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ListScriptsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.List(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h scriptServiceHandler) get(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ScriptRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Get(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h scriptServiceHandler) history(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ScriptRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.History(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h scriptServiceHandler) put(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.PutScriptRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Put(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h scriptServiceHandler) remove(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.RemoveScriptRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Remove(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h scriptServiceHandler) prepare(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.PrepareScriptRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Prepare(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

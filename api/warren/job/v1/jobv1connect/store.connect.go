@@ -7,20 +7,11 @@
 package jobv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/job/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// JobStoreServiceName is the fully-qualified name of the JobStoreService service.
@@ -29,21 +20,37 @@ const (
 	ResultPeerServiceName = "warren.job.v1.ResultPeerService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// JobStoreServiceListProcedure is the fully-qualified name of the JobStoreService's List RPC.
+	// JobStoreServiceListProcedure is the procedure name of the JobStoreService's List RPC.
 	JobStoreServiceListProcedure = "/warren.job.v1.JobStoreService/List"
-	// JobStoreServiceGetProcedure is the fully-qualified name of the JobStoreService's Get RPC.
+	// JobStoreServiceGetProcedure is the procedure name of the JobStoreService's Get RPC.
 	JobStoreServiceGetProcedure = "/warren.job.v1.JobStoreService/Get"
-	// ResultPeerServiceChangesProcedure is the fully-qualified name of the ResultPeerService's Changes
-	// RPC.
+	// ResultPeerServiceChangesProcedure is the procedure name of the ResultPeerService's Changes RPC.
 	ResultPeerServiceChangesProcedure = "/warren.job.v1.ResultPeerService/Changes"
+)
+
+var (
+	jobStoreServiceListSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_job_v1_store_proto.Services().ByName("JobStoreService").Methods().ByName("List"),
+			Procedure:  JobStoreServiceListProcedure,
+		}
+	})
+	jobStoreServiceGetSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_job_v1_store_proto.Services().ByName("JobStoreService").Methods().ByName("Get"),
+			Procedure:  JobStoreServiceGetProcedure,
+		}
+	})
 )
 
 // JobStoreServiceClient is a client for the warren.job.v1.JobStoreService service.
@@ -53,54 +60,10 @@ type JobStoreServiceClient interface {
 	Get(context.Context, *v1.GetJobRequest) (*v1.StoredJobs, error)
 }
 
-// NewJobStoreServiceClient constructs a client for the warren.job.v1.JobStoreService service. By
-// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
-// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewJobStoreServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) JobStoreServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	jobStoreServiceMethods := v1.File_warren_job_v1_store_proto.Services().ByName("JobStoreService").Methods()
-	return &jobStoreServiceClient{
-		list: connect.NewClient[v1.ListJobsRequest, v1.StoredJobs](
-			httpClient,
-			baseURL+JobStoreServiceListProcedure,
-			connect.WithSchema(jobStoreServiceMethods.ByName("List")),
-			connect.WithClientOptions(opts...),
-		),
-		get: connect.NewClient[v1.GetJobRequest, v1.StoredJobs](
-			httpClient,
-			baseURL+JobStoreServiceGetProcedure,
-			connect.WithSchema(jobStoreServiceMethods.ByName("Get")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// jobStoreServiceClient implements JobStoreServiceClient.
-type jobStoreServiceClient struct {
-	list *connect.Client[v1.ListJobsRequest, v1.StoredJobs]
-	get  *connect.Client[v1.GetJobRequest, v1.StoredJobs]
-}
-
-// List calls warren.job.v1.JobStoreService.List.
-func (c *jobStoreServiceClient) List(ctx context.Context, req *v1.ListJobsRequest) (*v1.StoredJobs, error) {
-	response, err := c.list.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Get calls warren.job.v1.JobStoreService.Get.
-func (c *jobStoreServiceClient) Get(ctx context.Context, req *v1.GetJobRequest) (*v1.StoredJobs, error) {
-	response, err := c.get.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewJobStoreServiceClient constructs a client for the warren.job.v1.JobStoreService service.
+// Multiple service clients may share a single connect.Client.
+func NewJobStoreServiceClient(client *connect.Client) JobStoreServiceClient {
+	return &jobStoreServiceClient{client: client}
 }
 
 // JobStoreServiceHandler is an implementation of the warren.job.v1.JobStoreService service.
@@ -110,47 +73,82 @@ type JobStoreServiceHandler interface {
 	Get(context.Context, *v1.GetJobRequest) (*v1.StoredJobs, error)
 }
 
-// NewJobStoreServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewJobStoreServiceHandler(svc JobStoreServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	jobStoreServiceMethods := v1.File_warren_job_v1_store_proto.Services().ByName("JobStoreService").Methods()
-	jobStoreServiceListHandler := connect.NewUnaryHandlerSimple(
-		JobStoreServiceListProcedure,
-		svc.List,
-		connect.WithSchema(jobStoreServiceMethods.ByName("List")),
-		connect.WithHandlerOptions(opts...),
+// RegisterJobStoreServiceHandler registers svc as the warren.job.v1.JobStoreService implementation
+// on server.
+func RegisterJobStoreServiceHandler(server *connect.Server, svc JobStoreServiceHandler) {
+	adapter := jobStoreServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: jobStoreServiceListSpec(), Handler: adapter.list},
+		connect.Method{Spec: jobStoreServiceGetSpec(), Handler: adapter.get},
 	)
-	jobStoreServiceGetHandler := connect.NewUnaryHandlerSimple(
-		JobStoreServiceGetProcedure,
-		svc.Get,
-		connect.WithSchema(jobStoreServiceMethods.ByName("Get")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.job.v1.JobStoreService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case JobStoreServiceListProcedure:
-			jobStoreServiceListHandler.ServeHTTP(w, r)
-		case JobStoreServiceGetProcedure:
-			jobStoreServiceGetHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedJobStoreServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedJobStoreServiceHandler struct{}
 
 func (UnimplementedJobStoreServiceHandler) List(context.Context, *v1.ListJobsRequest) (*v1.StoredJobs, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.job.v1.JobStoreService.List is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.job.v1.JobStoreService.List is not implemented")
 }
 
 func (UnimplementedJobStoreServiceHandler) Get(context.Context, *v1.GetJobRequest) (*v1.StoredJobs, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.job.v1.JobStoreService.Get is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.job.v1.JobStoreService.Get is not implemented")
 }
+
+type jobStoreServiceClient struct {
+	client *connect.Client
+}
+
+func (c *jobStoreServiceClient) List(ctx context.Context, req *v1.ListJobsRequest) (*v1.StoredJobs, error) {
+	var res v1.StoredJobs
+	if err := c.client.CallUnary(ctx, jobStoreServiceListSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *jobStoreServiceClient) Get(ctx context.Context, req *v1.GetJobRequest) (*v1.StoredJobs, error) {
+	var res v1.StoredJobs
+	if err := c.client.CallUnary(ctx, jobStoreServiceGetSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type jobStoreServiceHandler struct{ svc JobStoreServiceHandler }
+
+func (h jobStoreServiceHandler) list(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ListJobsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.List(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h jobStoreServiceHandler) get(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.GetJobRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Get(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+var (
+	resultPeerServiceChangesSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_job_v1_store_proto.Services().ByName("ResultPeerService").Methods().ByName("Changes"),
+			Procedure:  ResultPeerServiceChangesProcedure,
+		}
+	})
+)
 
 // ResultPeerServiceClient is a client for the warren.job.v1.ResultPeerService service.
 type ResultPeerServiceClient interface {
@@ -160,37 +158,9 @@ type ResultPeerServiceClient interface {
 }
 
 // NewResultPeerServiceClient constructs a client for the warren.job.v1.ResultPeerService service.
-// By default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped
-// responses, and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewResultPeerServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) ResultPeerServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	resultPeerServiceMethods := v1.File_warren_job_v1_store_proto.Services().ByName("ResultPeerService").Methods()
-	return &resultPeerServiceClient{
-		changes: connect.NewClient[v1.ResultChangesRequest, v1.ResultChanges](
-			httpClient,
-			baseURL+ResultPeerServiceChangesProcedure,
-			connect.WithSchema(resultPeerServiceMethods.ByName("Changes")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// resultPeerServiceClient implements ResultPeerServiceClient.
-type resultPeerServiceClient struct {
-	changes *connect.Client[v1.ResultChangesRequest, v1.ResultChanges]
-}
-
-// Changes calls warren.job.v1.ResultPeerService.Changes.
-func (c *resultPeerServiceClient) Changes(ctx context.Context, req *v1.ResultChangesRequest) (*v1.ResultChanges, error) {
-	response, err := c.changes.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// Multiple service clients may share a single connect.Client.
+func NewResultPeerServiceClient(client *connect.Client) ResultPeerServiceClient {
+	return &resultPeerServiceClient{client: client}
 }
 
 // ResultPeerServiceHandler is an implementation of the warren.job.v1.ResultPeerService service.
@@ -200,32 +170,44 @@ type ResultPeerServiceHandler interface {
 	Changes(context.Context, *v1.ResultChangesRequest) (*v1.ResultChanges, error)
 }
 
-// NewResultPeerServiceHandler builds an HTTP handler from the service implementation. It returns
-// the path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewResultPeerServiceHandler(svc ResultPeerServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	resultPeerServiceMethods := v1.File_warren_job_v1_store_proto.Services().ByName("ResultPeerService").Methods()
-	resultPeerServiceChangesHandler := connect.NewUnaryHandlerSimple(
-		ResultPeerServiceChangesProcedure,
-		svc.Changes,
-		connect.WithSchema(resultPeerServiceMethods.ByName("Changes")),
-		connect.WithHandlerOptions(opts...),
+// RegisterResultPeerServiceHandler registers svc as the warren.job.v1.ResultPeerService
+// implementation on server.
+func RegisterResultPeerServiceHandler(server *connect.Server, svc ResultPeerServiceHandler) {
+	adapter := resultPeerServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: resultPeerServiceChangesSpec(), Handler: adapter.changes},
 	)
-	return "/warren.job.v1.ResultPeerService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case ResultPeerServiceChangesProcedure:
-			resultPeerServiceChangesHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedResultPeerServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedResultPeerServiceHandler struct{}
 
 func (UnimplementedResultPeerServiceHandler) Changes(context.Context, *v1.ResultChangesRequest) (*v1.ResultChanges, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.job.v1.ResultPeerService.Changes is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.job.v1.ResultPeerService.Changes is not implemented")
+}
+
+type resultPeerServiceClient struct {
+	client *connect.Client
+}
+
+func (c *resultPeerServiceClient) Changes(ctx context.Context, req *v1.ResultChangesRequest) (*v1.ResultChanges, error) {
+	var res v1.ResultChanges
+	if err := c.client.CallUnary(ctx, resultPeerServiceChangesSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type resultPeerServiceHandler struct{ svc ResultPeerServiceHandler }
+
+func (h resultPeerServiceHandler) changes(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ResultChangesRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Changes(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

@@ -6,38 +6,46 @@
 package jobv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/job/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// PackageServiceName is the fully-qualified name of the PackageService service.
 	PackageServiceName = "warren.job.v1.PackageService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// PackageServiceWriteProcedure is the fully-qualified name of the PackageService's Write RPC.
+	// PackageServiceWriteProcedure is the procedure name of the PackageService's Write RPC.
 	PackageServiceWriteProcedure = "/warren.job.v1.PackageService/Write"
-	// PackageServiceReadProcedure is the fully-qualified name of the PackageService's Read RPC.
+	// PackageServiceReadProcedure is the procedure name of the PackageService's Read RPC.
 	PackageServiceReadProcedure = "/warren.job.v1.PackageService/Read"
+)
+
+var (
+	packageServiceWriteSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_job_v1_update_proto.Services().ByName("PackageService").Methods().ByName("Write"),
+			Procedure:  PackageServiceWriteProcedure,
+		}
+	})
+	packageServiceReadSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_job_v1_update_proto.Services().ByName("PackageService").Methods().ByName("Read"),
+			Procedure:  PackageServiceReadProcedure,
+		}
+	})
 )
 
 // PackageServiceClient is a client for the warren.job.v1.PackageService service.
@@ -49,54 +57,10 @@ type PackageServiceClient interface {
 	Read(context.Context, *v1.ReadPackageRequest) (*v1.ReadPackageResponse, error)
 }
 
-// NewPackageServiceClient constructs a client for the warren.job.v1.PackageService service. By
-// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
-// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewPackageServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) PackageServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	packageServiceMethods := v1.File_warren_job_v1_update_proto.Services().ByName("PackageService").Methods()
-	return &packageServiceClient{
-		write: connect.NewClient[v1.WritePackageRequest, v1.WritePackageResponse](
-			httpClient,
-			baseURL+PackageServiceWriteProcedure,
-			connect.WithSchema(packageServiceMethods.ByName("Write")),
-			connect.WithClientOptions(opts...),
-		),
-		read: connect.NewClient[v1.ReadPackageRequest, v1.ReadPackageResponse](
-			httpClient,
-			baseURL+PackageServiceReadProcedure,
-			connect.WithSchema(packageServiceMethods.ByName("Read")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// packageServiceClient implements PackageServiceClient.
-type packageServiceClient struct {
-	write *connect.Client[v1.WritePackageRequest, v1.WritePackageResponse]
-	read  *connect.Client[v1.ReadPackageRequest, v1.ReadPackageResponse]
-}
-
-// Write calls warren.job.v1.PackageService.Write.
-func (c *packageServiceClient) Write(ctx context.Context, req *v1.WritePackageRequest) (*v1.WritePackageResponse, error) {
-	response, err := c.write.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Read calls warren.job.v1.PackageService.Read.
-func (c *packageServiceClient) Read(ctx context.Context, req *v1.ReadPackageRequest) (*v1.ReadPackageResponse, error) {
-	response, err := c.read.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewPackageServiceClient constructs a client for the warren.job.v1.PackageService service.
+// Multiple service clients may share a single connect.Client.
+func NewPackageServiceClient(client *connect.Client) PackageServiceClient {
+	return &packageServiceClient{client: client}
 }
 
 // PackageServiceHandler is an implementation of the warren.job.v1.PackageService service.
@@ -108,44 +72,69 @@ type PackageServiceHandler interface {
 	Read(context.Context, *v1.ReadPackageRequest) (*v1.ReadPackageResponse, error)
 }
 
-// NewPackageServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewPackageServiceHandler(svc PackageServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	packageServiceMethods := v1.File_warren_job_v1_update_proto.Services().ByName("PackageService").Methods()
-	packageServiceWriteHandler := connect.NewUnaryHandlerSimple(
-		PackageServiceWriteProcedure,
-		svc.Write,
-		connect.WithSchema(packageServiceMethods.ByName("Write")),
-		connect.WithHandlerOptions(opts...),
+// RegisterPackageServiceHandler registers svc as the warren.job.v1.PackageService implementation on
+// server.
+func RegisterPackageServiceHandler(server *connect.Server, svc PackageServiceHandler) {
+	adapter := packageServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: packageServiceWriteSpec(), Handler: adapter.write},
+		connect.Method{Spec: packageServiceReadSpec(), Handler: adapter.read},
 	)
-	packageServiceReadHandler := connect.NewUnaryHandlerSimple(
-		PackageServiceReadProcedure,
-		svc.Read,
-		connect.WithSchema(packageServiceMethods.ByName("Read")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.job.v1.PackageService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case PackageServiceWriteProcedure:
-			packageServiceWriteHandler.ServeHTTP(w, r)
-		case PackageServiceReadProcedure:
-			packageServiceReadHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedPackageServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedPackageServiceHandler struct{}
 
 func (UnimplementedPackageServiceHandler) Write(context.Context, *v1.WritePackageRequest) (*v1.WritePackageResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.job.v1.PackageService.Write is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.job.v1.PackageService.Write is not implemented")
 }
 
 func (UnimplementedPackageServiceHandler) Read(context.Context, *v1.ReadPackageRequest) (*v1.ReadPackageResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.job.v1.PackageService.Read is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.job.v1.PackageService.Read is not implemented")
+}
+
+type packageServiceClient struct {
+	client *connect.Client
+}
+
+func (c *packageServiceClient) Write(ctx context.Context, req *v1.WritePackageRequest) (*v1.WritePackageResponse, error) {
+	var res v1.WritePackageResponse
+	if err := c.client.CallUnary(ctx, packageServiceWriteSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *packageServiceClient) Read(ctx context.Context, req *v1.ReadPackageRequest) (*v1.ReadPackageResponse, error) {
+	var res v1.ReadPackageResponse
+	if err := c.client.CallUnary(ctx, packageServiceReadSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type packageServiceHandler struct{ svc PackageServiceHandler }
+
+func (h packageServiceHandler) write(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.WritePackageRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Write(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h packageServiceHandler) read(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ReadPackageRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Read(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

@@ -6,36 +6,37 @@
 package jobv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/job/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// WakeServiceName is the fully-qualified name of the WakeService service.
 	WakeServiceName = "warren.job.v1.WakeService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// WakeServiceWakeProcedure is the fully-qualified name of the WakeService's Wake RPC.
+	// WakeServiceWakeProcedure is the procedure name of the WakeService's Wake RPC.
 	WakeServiceWakeProcedure = "/warren.job.v1.WakeService/Wake"
+)
+
+var (
+	wakeServiceWakeSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_job_v1_wake_proto.Services().ByName("WakeService").Methods().ByName("Wake"),
+			Procedure:  WakeServiceWakeProcedure,
+		}
+	})
 )
 
 // WakeServiceClient is a client for the warren.job.v1.WakeService service.
@@ -45,38 +46,10 @@ type WakeServiceClient interface {
 	Wake(context.Context, *v1.WakeRequest) (*v1.WakeResponse, error)
 }
 
-// NewWakeServiceClient constructs a client for the warren.job.v1.WakeService service. By default,
-// it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses, and
-// sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the connect.WithGRPC()
-// or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewWakeServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) WakeServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	wakeServiceMethods := v1.File_warren_job_v1_wake_proto.Services().ByName("WakeService").Methods()
-	return &wakeServiceClient{
-		wake: connect.NewClient[v1.WakeRequest, v1.WakeResponse](
-			httpClient,
-			baseURL+WakeServiceWakeProcedure,
-			connect.WithSchema(wakeServiceMethods.ByName("Wake")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// wakeServiceClient implements WakeServiceClient.
-type wakeServiceClient struct {
-	wake *connect.Client[v1.WakeRequest, v1.WakeResponse]
-}
-
-// Wake calls warren.job.v1.WakeService.Wake.
-func (c *wakeServiceClient) Wake(ctx context.Context, req *v1.WakeRequest) (*v1.WakeResponse, error) {
-	response, err := c.wake.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewWakeServiceClient constructs a client for the warren.job.v1.WakeService service. Multiple
+// service clients may share a single connect.Client.
+func NewWakeServiceClient(client *connect.Client) WakeServiceClient {
+	return &wakeServiceClient{client: client}
 }
 
 // WakeServiceHandler is an implementation of the warren.job.v1.WakeService service.
@@ -86,32 +59,44 @@ type WakeServiceHandler interface {
 	Wake(context.Context, *v1.WakeRequest) (*v1.WakeResponse, error)
 }
 
-// NewWakeServiceHandler builds an HTTP handler from the service implementation. It returns the path
-// on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewWakeServiceHandler(svc WakeServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	wakeServiceMethods := v1.File_warren_job_v1_wake_proto.Services().ByName("WakeService").Methods()
-	wakeServiceWakeHandler := connect.NewUnaryHandlerSimple(
-		WakeServiceWakeProcedure,
-		svc.Wake,
-		connect.WithSchema(wakeServiceMethods.ByName("Wake")),
-		connect.WithHandlerOptions(opts...),
+// RegisterWakeServiceHandler registers svc as the warren.job.v1.WakeService implementation on
+// server.
+func RegisterWakeServiceHandler(server *connect.Server, svc WakeServiceHandler) {
+	adapter := wakeServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: wakeServiceWakeSpec(), Handler: adapter.wake},
 	)
-	return "/warren.job.v1.WakeService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case WakeServiceWakeProcedure:
-			wakeServiceWakeHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedWakeServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedWakeServiceHandler struct{}
 
 func (UnimplementedWakeServiceHandler) Wake(context.Context, *v1.WakeRequest) (*v1.WakeResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.job.v1.WakeService.Wake is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.job.v1.WakeService.Wake is not implemented")
+}
+
+type wakeServiceClient struct {
+	client *connect.Client
+}
+
+func (c *wakeServiceClient) Wake(ctx context.Context, req *v1.WakeRequest) (*v1.WakeResponse, error) {
+	var res v1.WakeResponse
+	if err := c.client.CallUnary(ctx, wakeServiceWakeSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type wakeServiceHandler struct{ svc WakeServiceHandler }
+
+func (h wakeServiceHandler) wake(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.WakeRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Wake(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

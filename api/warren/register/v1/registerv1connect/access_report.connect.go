@@ -5,37 +5,37 @@
 package registerv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/register/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// AccessReportServiceName is the fully-qualified name of the AccessReportService service.
 	AccessReportServiceName = "warren.register.v1.AccessReportService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// AccessReportServiceRenderProcedure is the fully-qualified name of the AccessReportService's
-	// Render RPC.
+	// AccessReportServiceRenderProcedure is the procedure name of the AccessReportService's Render RPC.
 	AccessReportServiceRenderProcedure = "/warren.register.v1.AccessReportService/Render"
+)
+
+var (
+	accessReportServiceRenderSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_register_v1_access_report_proto.Services().ByName("AccessReportService").Methods().ByName("Render"),
+			Procedure:  AccessReportServiceRenderProcedure,
+		}
+	})
 )
 
 // AccessReportServiceClient is a client for the warren.register.v1.AccessReportService service.
@@ -44,37 +44,9 @@ type AccessReportServiceClient interface {
 }
 
 // NewAccessReportServiceClient constructs a client for the warren.register.v1.AccessReportService
-// service. By default, it uses the Connect protocol with the binary Protobuf Codec, asks for
-// gzipped responses, and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply
-// the connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewAccessReportServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) AccessReportServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	accessReportServiceMethods := v1.File_warren_register_v1_access_report_proto.Services().ByName("AccessReportService").Methods()
-	return &accessReportServiceClient{
-		render: connect.NewClient[v1.AccessReportRequest, v1.AccessReportResponse](
-			httpClient,
-			baseURL+AccessReportServiceRenderProcedure,
-			connect.WithSchema(accessReportServiceMethods.ByName("Render")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// accessReportServiceClient implements AccessReportServiceClient.
-type accessReportServiceClient struct {
-	render *connect.Client[v1.AccessReportRequest, v1.AccessReportResponse]
-}
-
-// Render calls warren.register.v1.AccessReportService.Render.
-func (c *accessReportServiceClient) Render(ctx context.Context, req *v1.AccessReportRequest) (*v1.AccessReportResponse, error) {
-	response, err := c.render.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// service. Multiple service clients may share a single connect.Client.
+func NewAccessReportServiceClient(client *connect.Client) AccessReportServiceClient {
+	return &accessReportServiceClient{client: client}
 }
 
 // AccessReportServiceHandler is an implementation of the warren.register.v1.AccessReportService
@@ -83,32 +55,44 @@ type AccessReportServiceHandler interface {
 	Render(context.Context, *v1.AccessReportRequest) (*v1.AccessReportResponse, error)
 }
 
-// NewAccessReportServiceHandler builds an HTTP handler from the service implementation. It returns
-// the path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewAccessReportServiceHandler(svc AccessReportServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	accessReportServiceMethods := v1.File_warren_register_v1_access_report_proto.Services().ByName("AccessReportService").Methods()
-	accessReportServiceRenderHandler := connect.NewUnaryHandlerSimple(
-		AccessReportServiceRenderProcedure,
-		svc.Render,
-		connect.WithSchema(accessReportServiceMethods.ByName("Render")),
-		connect.WithHandlerOptions(opts...),
+// RegisterAccessReportServiceHandler registers svc as the warren.register.v1.AccessReportService
+// implementation on server.
+func RegisterAccessReportServiceHandler(server *connect.Server, svc AccessReportServiceHandler) {
+	adapter := accessReportServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: accessReportServiceRenderSpec(), Handler: adapter.render},
 	)
-	return "/warren.register.v1.AccessReportService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case AccessReportServiceRenderProcedure:
-			accessReportServiceRenderHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedAccessReportServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedAccessReportServiceHandler struct{}
 
 func (UnimplementedAccessReportServiceHandler) Render(context.Context, *v1.AccessReportRequest) (*v1.AccessReportResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.register.v1.AccessReportService.Render is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.register.v1.AccessReportService.Render is not implemented")
+}
+
+type accessReportServiceClient struct {
+	client *connect.Client
+}
+
+func (c *accessReportServiceClient) Render(ctx context.Context, req *v1.AccessReportRequest) (*v1.AccessReportResponse, error) {
+	var res v1.AccessReportResponse
+	if err := c.client.CallUnary(ctx, accessReportServiceRenderSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type accessReportServiceHandler struct{ svc AccessReportServiceHandler }
+
+func (h accessReportServiceHandler) render(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.AccessReportRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Render(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

@@ -6,42 +6,64 @@
 package registerv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/register/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// AssessServiceName is the fully-qualified name of the AssessService service.
 	AssessServiceName = "warren.register.v1.AssessService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// AssessServiceReadinessProcedure is the fully-qualified name of the AssessService's Readiness RPC.
+	// AssessServiceReadinessProcedure is the procedure name of the AssessService's Readiness RPC.
 	AssessServiceReadinessProcedure = "/warren.register.v1.AssessService/Readiness"
-	// AssessServiceQuestionsProcedure is the fully-qualified name of the AssessService's Questions RPC.
+	// AssessServiceQuestionsProcedure is the procedure name of the AssessService's Questions RPC.
 	AssessServiceQuestionsProcedure = "/warren.register.v1.AssessService/Questions"
-	// AssessServiceAnswerProcedure is the fully-qualified name of the AssessService's Answer RPC.
+	// AssessServiceAnswerProcedure is the procedure name of the AssessService's Answer RPC.
 	AssessServiceAnswerProcedure = "/warren.register.v1.AssessService/Answer"
-	// AssessServiceProbeProcedure is the fully-qualified name of the AssessService's Probe RPC.
+	// AssessServiceProbeProcedure is the procedure name of the AssessService's Probe RPC.
 	AssessServiceProbeProcedure = "/warren.register.v1.AssessService/Probe"
+)
+
+var (
+	assessServiceReadinessSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_register_v1_assess_proto.Services().ByName("AssessService").Methods().ByName("Readiness"),
+			Procedure:  AssessServiceReadinessProcedure,
+		}
+	})
+	assessServiceQuestionsSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_register_v1_assess_proto.Services().ByName("AssessService").Methods().ByName("Questions"),
+			Procedure:  AssessServiceQuestionsProcedure,
+		}
+	})
+	assessServiceAnswerSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_register_v1_assess_proto.Services().ByName("AssessService").Methods().ByName("Answer"),
+			Procedure:  AssessServiceAnswerProcedure,
+		}
+	})
+	assessServiceProbeSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_register_v1_assess_proto.Services().ByName("AssessService").Methods().ByName("Probe"),
+			Procedure:  AssessServiceProbeProcedure,
+		}
+	})
 )
 
 // AssessServiceClient is a client for the warren.register.v1.AssessService service.
@@ -56,86 +78,10 @@ type AssessServiceClient interface {
 	Probe(context.Context, *v1.ProbeComponentRequest) (*v1.ProbeComponentResponse, error)
 }
 
-// NewAssessServiceClient constructs a client for the warren.register.v1.AssessService service. By
-// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
-// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewAssessServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) AssessServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	assessServiceMethods := v1.File_warren_register_v1_assess_proto.Services().ByName("AssessService").Methods()
-	return &assessServiceClient{
-		readiness: connect.NewClient[v1.ReadinessRequest, v1.ReadinessResponse](
-			httpClient,
-			baseURL+AssessServiceReadinessProcedure,
-			connect.WithSchema(assessServiceMethods.ByName("Readiness")),
-			connect.WithClientOptions(opts...),
-		),
-		questions: connect.NewClient[v1.QuestionsRequest, v1.QuestionsResponse](
-			httpClient,
-			baseURL+AssessServiceQuestionsProcedure,
-			connect.WithSchema(assessServiceMethods.ByName("Questions")),
-			connect.WithClientOptions(opts...),
-		),
-		answer: connect.NewClient[v1.AnswerRequest, v1.AnswerResponse](
-			httpClient,
-			baseURL+AssessServiceAnswerProcedure,
-			connect.WithSchema(assessServiceMethods.ByName("Answer")),
-			connect.WithClientOptions(opts...),
-		),
-		probe: connect.NewClient[v1.ProbeComponentRequest, v1.ProbeComponentResponse](
-			httpClient,
-			baseURL+AssessServiceProbeProcedure,
-			connect.WithSchema(assessServiceMethods.ByName("Probe")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// assessServiceClient implements AssessServiceClient.
-type assessServiceClient struct {
-	readiness *connect.Client[v1.ReadinessRequest, v1.ReadinessResponse]
-	questions *connect.Client[v1.QuestionsRequest, v1.QuestionsResponse]
-	answer    *connect.Client[v1.AnswerRequest, v1.AnswerResponse]
-	probe     *connect.Client[v1.ProbeComponentRequest, v1.ProbeComponentResponse]
-}
-
-// Readiness calls warren.register.v1.AssessService.Readiness.
-func (c *assessServiceClient) Readiness(ctx context.Context, req *v1.ReadinessRequest) (*v1.ReadinessResponse, error) {
-	response, err := c.readiness.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Questions calls warren.register.v1.AssessService.Questions.
-func (c *assessServiceClient) Questions(ctx context.Context, req *v1.QuestionsRequest) (*v1.QuestionsResponse, error) {
-	response, err := c.questions.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Answer calls warren.register.v1.AssessService.Answer.
-func (c *assessServiceClient) Answer(ctx context.Context, req *v1.AnswerRequest) (*v1.AnswerResponse, error) {
-	response, err := c.answer.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Probe calls warren.register.v1.AssessService.Probe.
-func (c *assessServiceClient) Probe(ctx context.Context, req *v1.ProbeComponentRequest) (*v1.ProbeComponentResponse, error) {
-	response, err := c.probe.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewAssessServiceClient constructs a client for the warren.register.v1.AssessService service.
+// Multiple service clients may share a single connect.Client.
+func NewAssessServiceClient(client *connect.Client) AssessServiceClient {
+	return &assessServiceClient{client: client}
 }
 
 // AssessServiceHandler is an implementation of the warren.register.v1.AssessService service.
@@ -150,68 +96,119 @@ type AssessServiceHandler interface {
 	Probe(context.Context, *v1.ProbeComponentRequest) (*v1.ProbeComponentResponse, error)
 }
 
-// NewAssessServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewAssessServiceHandler(svc AssessServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	assessServiceMethods := v1.File_warren_register_v1_assess_proto.Services().ByName("AssessService").Methods()
-	assessServiceReadinessHandler := connect.NewUnaryHandlerSimple(
-		AssessServiceReadinessProcedure,
-		svc.Readiness,
-		connect.WithSchema(assessServiceMethods.ByName("Readiness")),
-		connect.WithHandlerOptions(opts...),
+// RegisterAssessServiceHandler registers svc as the warren.register.v1.AssessService implementation
+// on server.
+func RegisterAssessServiceHandler(server *connect.Server, svc AssessServiceHandler) {
+	adapter := assessServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: assessServiceReadinessSpec(), Handler: adapter.readiness},
+		connect.Method{Spec: assessServiceQuestionsSpec(), Handler: adapter.questions},
+		connect.Method{Spec: assessServiceAnswerSpec(), Handler: adapter.answer},
+		connect.Method{Spec: assessServiceProbeSpec(), Handler: adapter.probe},
 	)
-	assessServiceQuestionsHandler := connect.NewUnaryHandlerSimple(
-		AssessServiceQuestionsProcedure,
-		svc.Questions,
-		connect.WithSchema(assessServiceMethods.ByName("Questions")),
-		connect.WithHandlerOptions(opts...),
-	)
-	assessServiceAnswerHandler := connect.NewUnaryHandlerSimple(
-		AssessServiceAnswerProcedure,
-		svc.Answer,
-		connect.WithSchema(assessServiceMethods.ByName("Answer")),
-		connect.WithHandlerOptions(opts...),
-	)
-	assessServiceProbeHandler := connect.NewUnaryHandlerSimple(
-		AssessServiceProbeProcedure,
-		svc.Probe,
-		connect.WithSchema(assessServiceMethods.ByName("Probe")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.register.v1.AssessService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case AssessServiceReadinessProcedure:
-			assessServiceReadinessHandler.ServeHTTP(w, r)
-		case AssessServiceQuestionsProcedure:
-			assessServiceQuestionsHandler.ServeHTTP(w, r)
-		case AssessServiceAnswerProcedure:
-			assessServiceAnswerHandler.ServeHTTP(w, r)
-		case AssessServiceProbeProcedure:
-			assessServiceProbeHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedAssessServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedAssessServiceHandler struct{}
 
 func (UnimplementedAssessServiceHandler) Readiness(context.Context, *v1.ReadinessRequest) (*v1.ReadinessResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.register.v1.AssessService.Readiness is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.register.v1.AssessService.Readiness is not implemented")
 }
 
 func (UnimplementedAssessServiceHandler) Questions(context.Context, *v1.QuestionsRequest) (*v1.QuestionsResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.register.v1.AssessService.Questions is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.register.v1.AssessService.Questions is not implemented")
 }
 
 func (UnimplementedAssessServiceHandler) Answer(context.Context, *v1.AnswerRequest) (*v1.AnswerResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.register.v1.AssessService.Answer is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.register.v1.AssessService.Answer is not implemented")
 }
 
 func (UnimplementedAssessServiceHandler) Probe(context.Context, *v1.ProbeComponentRequest) (*v1.ProbeComponentResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.register.v1.AssessService.Probe is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.register.v1.AssessService.Probe is not implemented")
+}
+
+type assessServiceClient struct {
+	client *connect.Client
+}
+
+func (c *assessServiceClient) Readiness(ctx context.Context, req *v1.ReadinessRequest) (*v1.ReadinessResponse, error) {
+	var res v1.ReadinessResponse
+	if err := c.client.CallUnary(ctx, assessServiceReadinessSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *assessServiceClient) Questions(ctx context.Context, req *v1.QuestionsRequest) (*v1.QuestionsResponse, error) {
+	var res v1.QuestionsResponse
+	if err := c.client.CallUnary(ctx, assessServiceQuestionsSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *assessServiceClient) Answer(ctx context.Context, req *v1.AnswerRequest) (*v1.AnswerResponse, error) {
+	var res v1.AnswerResponse
+	if err := c.client.CallUnary(ctx, assessServiceAnswerSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *assessServiceClient) Probe(ctx context.Context, req *v1.ProbeComponentRequest) (*v1.ProbeComponentResponse, error) {
+	var res v1.ProbeComponentResponse
+	if err := c.client.CallUnary(ctx, assessServiceProbeSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type assessServiceHandler struct{ svc AssessServiceHandler }
+
+func (h assessServiceHandler) readiness(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ReadinessRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Readiness(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h assessServiceHandler) questions(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.QuestionsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Questions(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h assessServiceHandler) answer(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.AnswerRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Answer(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h assessServiceHandler) probe(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ProbeComponentRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Probe(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

@@ -6,36 +6,37 @@
 package registerv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/register/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// CopyServiceName is the fully-qualified name of the CopyService service.
 	CopyServiceName = "warren.register.v1.CopyService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// CopyServiceFetchProcedure is the fully-qualified name of the CopyService's Fetch RPC.
+	// CopyServiceFetchProcedure is the procedure name of the CopyService's Fetch RPC.
 	CopyServiceFetchProcedure = "/warren.register.v1.CopyService/Fetch"
+)
+
+var (
+	copyServiceFetchSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_register_v1_copy_proto.Services().ByName("CopyService").Methods().ByName("Fetch"),
+			Procedure:  CopyServiceFetchProcedure,
+		}
+	})
 )
 
 // CopyServiceClient is a client for the warren.register.v1.CopyService service.
@@ -43,38 +44,10 @@ type CopyServiceClient interface {
 	Fetch(context.Context, *v1.FetchRequest) (*v1.FetchResponse, error)
 }
 
-// NewCopyServiceClient constructs a client for the warren.register.v1.CopyService service. By
-// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
-// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewCopyServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) CopyServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	copyServiceMethods := v1.File_warren_register_v1_copy_proto.Services().ByName("CopyService").Methods()
-	return &copyServiceClient{
-		fetch: connect.NewClient[v1.FetchRequest, v1.FetchResponse](
-			httpClient,
-			baseURL+CopyServiceFetchProcedure,
-			connect.WithSchema(copyServiceMethods.ByName("Fetch")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// copyServiceClient implements CopyServiceClient.
-type copyServiceClient struct {
-	fetch *connect.Client[v1.FetchRequest, v1.FetchResponse]
-}
-
-// Fetch calls warren.register.v1.CopyService.Fetch.
-func (c *copyServiceClient) Fetch(ctx context.Context, req *v1.FetchRequest) (*v1.FetchResponse, error) {
-	response, err := c.fetch.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewCopyServiceClient constructs a client for the warren.register.v1.CopyService service. Multiple
+// service clients may share a single connect.Client.
+func NewCopyServiceClient(client *connect.Client) CopyServiceClient {
+	return &copyServiceClient{client: client}
 }
 
 // CopyServiceHandler is an implementation of the warren.register.v1.CopyService service.
@@ -82,32 +55,44 @@ type CopyServiceHandler interface {
 	Fetch(context.Context, *v1.FetchRequest) (*v1.FetchResponse, error)
 }
 
-// NewCopyServiceHandler builds an HTTP handler from the service implementation. It returns the path
-// on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewCopyServiceHandler(svc CopyServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	copyServiceMethods := v1.File_warren_register_v1_copy_proto.Services().ByName("CopyService").Methods()
-	copyServiceFetchHandler := connect.NewUnaryHandlerSimple(
-		CopyServiceFetchProcedure,
-		svc.Fetch,
-		connect.WithSchema(copyServiceMethods.ByName("Fetch")),
-		connect.WithHandlerOptions(opts...),
+// RegisterCopyServiceHandler registers svc as the warren.register.v1.CopyService implementation on
+// server.
+func RegisterCopyServiceHandler(server *connect.Server, svc CopyServiceHandler) {
+	adapter := copyServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: copyServiceFetchSpec(), Handler: adapter.fetch},
 	)
-	return "/warren.register.v1.CopyService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case CopyServiceFetchProcedure:
-			copyServiceFetchHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedCopyServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedCopyServiceHandler struct{}
 
 func (UnimplementedCopyServiceHandler) Fetch(context.Context, *v1.FetchRequest) (*v1.FetchResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.register.v1.CopyService.Fetch is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.register.v1.CopyService.Fetch is not implemented")
+}
+
+type copyServiceClient struct {
+	client *connect.Client
+}
+
+func (c *copyServiceClient) Fetch(ctx context.Context, req *v1.FetchRequest) (*v1.FetchResponse, error) {
+	var res v1.FetchResponse
+	if err := c.client.CallUnary(ctx, copyServiceFetchSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type copyServiceHandler struct{ svc CopyServiceHandler }
+
+func (h copyServiceHandler) fetch(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.FetchRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Fetch(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

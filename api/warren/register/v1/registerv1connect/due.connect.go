@@ -6,40 +6,55 @@
 package registerv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/register/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// DueServiceName is the fully-qualified name of the DueService service.
 	DueServiceName = "warren.register.v1.DueService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// DueServiceListProcedure is the fully-qualified name of the DueService's List RPC.
+	// DueServiceListProcedure is the procedure name of the DueService's List RPC.
 	DueServiceListProcedure = "/warren.register.v1.DueService/List"
-	// DueServiceContractsProcedure is the fully-qualified name of the DueService's Contracts RPC.
+	// DueServiceContractsProcedure is the procedure name of the DueService's Contracts RPC.
 	DueServiceContractsProcedure = "/warren.register.v1.DueService/Contracts"
-	// DueServiceCalendarProcedure is the fully-qualified name of the DueService's Calendar RPC.
+	// DueServiceCalendarProcedure is the procedure name of the DueService's Calendar RPC.
 	DueServiceCalendarProcedure = "/warren.register.v1.DueService/Calendar"
+)
+
+var (
+	dueServiceListSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_register_v1_due_proto.Services().ByName("DueService").Methods().ByName("List"),
+			Procedure:  DueServiceListProcedure,
+		}
+	})
+	dueServiceContractsSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_register_v1_due_proto.Services().ByName("DueService").Methods().ByName("Contracts"),
+			Procedure:  DueServiceContractsProcedure,
+		}
+	})
+	dueServiceCalendarSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_register_v1_due_proto.Services().ByName("DueService").Methods().ByName("Calendar"),
+			Procedure:  DueServiceCalendarProcedure,
+		}
+	})
 )
 
 // DueServiceClient is a client for the warren.register.v1.DueService service.
@@ -53,70 +68,10 @@ type DueServiceClient interface {
 	Calendar(context.Context, *v1.DueRequest) (*v1.DueResponse, error)
 }
 
-// NewDueServiceClient constructs a client for the warren.register.v1.DueService service. By
-// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
-// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewDueServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) DueServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	dueServiceMethods := v1.File_warren_register_v1_due_proto.Services().ByName("DueService").Methods()
-	return &dueServiceClient{
-		list: connect.NewClient[v1.DueRequest, v1.DueResponse](
-			httpClient,
-			baseURL+DueServiceListProcedure,
-			connect.WithSchema(dueServiceMethods.ByName("List")),
-			connect.WithClientOptions(opts...),
-		),
-		contracts: connect.NewClient[v1.DueRequest, v1.DueResponse](
-			httpClient,
-			baseURL+DueServiceContractsProcedure,
-			connect.WithSchema(dueServiceMethods.ByName("Contracts")),
-			connect.WithClientOptions(opts...),
-		),
-		calendar: connect.NewClient[v1.DueRequest, v1.DueResponse](
-			httpClient,
-			baseURL+DueServiceCalendarProcedure,
-			connect.WithSchema(dueServiceMethods.ByName("Calendar")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// dueServiceClient implements DueServiceClient.
-type dueServiceClient struct {
-	list      *connect.Client[v1.DueRequest, v1.DueResponse]
-	contracts *connect.Client[v1.DueRequest, v1.DueResponse]
-	calendar  *connect.Client[v1.DueRequest, v1.DueResponse]
-}
-
-// List calls warren.register.v1.DueService.List.
-func (c *dueServiceClient) List(ctx context.Context, req *v1.DueRequest) (*v1.DueResponse, error) {
-	response, err := c.list.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Contracts calls warren.register.v1.DueService.Contracts.
-func (c *dueServiceClient) Contracts(ctx context.Context, req *v1.DueRequest) (*v1.DueResponse, error) {
-	response, err := c.contracts.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Calendar calls warren.register.v1.DueService.Calendar.
-func (c *dueServiceClient) Calendar(ctx context.Context, req *v1.DueRequest) (*v1.DueResponse, error) {
-	response, err := c.calendar.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewDueServiceClient constructs a client for the warren.register.v1.DueService service. Multiple
+// service clients may share a single connect.Client.
+func NewDueServiceClient(client *connect.Client) DueServiceClient {
+	return &dueServiceClient{client: client}
 }
 
 // DueServiceHandler is an implementation of the warren.register.v1.DueService service.
@@ -130,56 +85,94 @@ type DueServiceHandler interface {
 	Calendar(context.Context, *v1.DueRequest) (*v1.DueResponse, error)
 }
 
-// NewDueServiceHandler builds an HTTP handler from the service implementation. It returns the path
-// on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewDueServiceHandler(svc DueServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	dueServiceMethods := v1.File_warren_register_v1_due_proto.Services().ByName("DueService").Methods()
-	dueServiceListHandler := connect.NewUnaryHandlerSimple(
-		DueServiceListProcedure,
-		svc.List,
-		connect.WithSchema(dueServiceMethods.ByName("List")),
-		connect.WithHandlerOptions(opts...),
+// RegisterDueServiceHandler registers svc as the warren.register.v1.DueService implementation on
+// server.
+func RegisterDueServiceHandler(server *connect.Server, svc DueServiceHandler) {
+	adapter := dueServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: dueServiceListSpec(), Handler: adapter.list},
+		connect.Method{Spec: dueServiceContractsSpec(), Handler: adapter.contracts},
+		connect.Method{Spec: dueServiceCalendarSpec(), Handler: adapter.calendar},
 	)
-	dueServiceContractsHandler := connect.NewUnaryHandlerSimple(
-		DueServiceContractsProcedure,
-		svc.Contracts,
-		connect.WithSchema(dueServiceMethods.ByName("Contracts")),
-		connect.WithHandlerOptions(opts...),
-	)
-	dueServiceCalendarHandler := connect.NewUnaryHandlerSimple(
-		DueServiceCalendarProcedure,
-		svc.Calendar,
-		connect.WithSchema(dueServiceMethods.ByName("Calendar")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.register.v1.DueService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case DueServiceListProcedure:
-			dueServiceListHandler.ServeHTTP(w, r)
-		case DueServiceContractsProcedure:
-			dueServiceContractsHandler.ServeHTTP(w, r)
-		case DueServiceCalendarProcedure:
-			dueServiceCalendarHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedDueServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedDueServiceHandler struct{}
 
 func (UnimplementedDueServiceHandler) List(context.Context, *v1.DueRequest) (*v1.DueResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.register.v1.DueService.List is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.register.v1.DueService.List is not implemented")
 }
 
 func (UnimplementedDueServiceHandler) Contracts(context.Context, *v1.DueRequest) (*v1.DueResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.register.v1.DueService.Contracts is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.register.v1.DueService.Contracts is not implemented")
 }
 
 func (UnimplementedDueServiceHandler) Calendar(context.Context, *v1.DueRequest) (*v1.DueResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.register.v1.DueService.Calendar is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.register.v1.DueService.Calendar is not implemented")
+}
+
+type dueServiceClient struct {
+	client *connect.Client
+}
+
+func (c *dueServiceClient) List(ctx context.Context, req *v1.DueRequest) (*v1.DueResponse, error) {
+	var res v1.DueResponse
+	if err := c.client.CallUnary(ctx, dueServiceListSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *dueServiceClient) Contracts(ctx context.Context, req *v1.DueRequest) (*v1.DueResponse, error) {
+	var res v1.DueResponse
+	if err := c.client.CallUnary(ctx, dueServiceContractsSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *dueServiceClient) Calendar(ctx context.Context, req *v1.DueRequest) (*v1.DueResponse, error) {
+	var res v1.DueResponse
+	if err := c.client.CallUnary(ctx, dueServiceCalendarSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type dueServiceHandler struct{ svc DueServiceHandler }
+
+func (h dueServiceHandler) list(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.DueRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.List(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h dueServiceHandler) contracts(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.DueRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Contracts(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h dueServiceHandler) calendar(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.DueRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Calendar(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

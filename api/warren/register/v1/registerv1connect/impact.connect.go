@@ -6,36 +6,37 @@
 package registerv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/register/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// ImpactServiceName is the fully-qualified name of the ImpactService service.
 	ImpactServiceName = "warren.register.v1.ImpactService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// ImpactServiceGetProcedure is the fully-qualified name of the ImpactService's Get RPC.
+	// ImpactServiceGetProcedure is the procedure name of the ImpactService's Get RPC.
 	ImpactServiceGetProcedure = "/warren.register.v1.ImpactService/Get"
+)
+
+var (
+	impactServiceGetSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_register_v1_impact_proto.Services().ByName("ImpactService").Methods().ByName("Get"),
+			Procedure:  ImpactServiceGetProcedure,
+		}
+	})
 )
 
 // ImpactServiceClient is a client for the warren.register.v1.ImpactService service.
@@ -44,38 +45,10 @@ type ImpactServiceClient interface {
 	Get(context.Context, *v1.GetImpactRequest) (*v1.GetImpactResponse, error)
 }
 
-// NewImpactServiceClient constructs a client for the warren.register.v1.ImpactService service. By
-// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
-// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewImpactServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) ImpactServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	impactServiceMethods := v1.File_warren_register_v1_impact_proto.Services().ByName("ImpactService").Methods()
-	return &impactServiceClient{
-		get: connect.NewClient[v1.GetImpactRequest, v1.GetImpactResponse](
-			httpClient,
-			baseURL+ImpactServiceGetProcedure,
-			connect.WithSchema(impactServiceMethods.ByName("Get")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// impactServiceClient implements ImpactServiceClient.
-type impactServiceClient struct {
-	get *connect.Client[v1.GetImpactRequest, v1.GetImpactResponse]
-}
-
-// Get calls warren.register.v1.ImpactService.Get.
-func (c *impactServiceClient) Get(ctx context.Context, req *v1.GetImpactRequest) (*v1.GetImpactResponse, error) {
-	response, err := c.get.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewImpactServiceClient constructs a client for the warren.register.v1.ImpactService service.
+// Multiple service clients may share a single connect.Client.
+func NewImpactServiceClient(client *connect.Client) ImpactServiceClient {
+	return &impactServiceClient{client: client}
 }
 
 // ImpactServiceHandler is an implementation of the warren.register.v1.ImpactService service.
@@ -84,32 +57,44 @@ type ImpactServiceHandler interface {
 	Get(context.Context, *v1.GetImpactRequest) (*v1.GetImpactResponse, error)
 }
 
-// NewImpactServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewImpactServiceHandler(svc ImpactServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	impactServiceMethods := v1.File_warren_register_v1_impact_proto.Services().ByName("ImpactService").Methods()
-	impactServiceGetHandler := connect.NewUnaryHandlerSimple(
-		ImpactServiceGetProcedure,
-		svc.Get,
-		connect.WithSchema(impactServiceMethods.ByName("Get")),
-		connect.WithHandlerOptions(opts...),
+// RegisterImpactServiceHandler registers svc as the warren.register.v1.ImpactService implementation
+// on server.
+func RegisterImpactServiceHandler(server *connect.Server, svc ImpactServiceHandler) {
+	adapter := impactServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: impactServiceGetSpec(), Handler: adapter.get},
 	)
-	return "/warren.register.v1.ImpactService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case ImpactServiceGetProcedure:
-			impactServiceGetHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedImpactServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedImpactServiceHandler struct{}
 
 func (UnimplementedImpactServiceHandler) Get(context.Context, *v1.GetImpactRequest) (*v1.GetImpactResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.register.v1.ImpactService.Get is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.register.v1.ImpactService.Get is not implemented")
+}
+
+type impactServiceClient struct {
+	client *connect.Client
+}
+
+func (c *impactServiceClient) Get(ctx context.Context, req *v1.GetImpactRequest) (*v1.GetImpactResponse, error) {
+	var res v1.GetImpactResponse
+	if err := c.client.CallUnary(ctx, impactServiceGetSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type impactServiceHandler struct{ svc ImpactServiceHandler }
+
+func (h impactServiceHandler) get(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.GetImpactRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Get(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

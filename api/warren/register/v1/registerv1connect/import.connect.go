@@ -6,38 +6,46 @@
 package registerv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/register/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// ImportServiceName is the fully-qualified name of the ImportService service.
 	ImportServiceName = "warren.register.v1.ImportService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// ImportServiceUploadProcedure is the fully-qualified name of the ImportService's Upload RPC.
+	// ImportServiceUploadProcedure is the procedure name of the ImportService's Upload RPC.
 	ImportServiceUploadProcedure = "/warren.register.v1.ImportService/Upload"
-	// ImportServiceImportProcedure is the fully-qualified name of the ImportService's Import RPC.
+	// ImportServiceImportProcedure is the procedure name of the ImportService's Import RPC.
 	ImportServiceImportProcedure = "/warren.register.v1.ImportService/Import"
+)
+
+var (
+	importServiceUploadSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_register_v1_import_proto.Services().ByName("ImportService").Methods().ByName("Upload"),
+			Procedure:  ImportServiceUploadProcedure,
+		}
+	})
+	importServiceImportSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeServer,
+			Schema:     v1.File_warren_register_v1_import_proto.Services().ByName("ImportService").Methods().ByName("Import"),
+			Procedure:  ImportServiceImportProcedure,
+		}
+	})
 )
 
 // ImportServiceClient is a client for the warren.register.v1.ImportService service.
@@ -46,53 +54,33 @@ type ImportServiceClient interface {
 	// memory, until Import takes them or for a minute.
 	Upload(context.Context, *v1.ImportPart) (*v1.ImportPart, error)
 	// Import sends its preview, then its progress, and last the change.
-	Import(context.Context, *v1.ImportRequest) (*connect.ServerStreamForClient[v1.ImportResponse], error)
+	Import(context.Context, *v1.ImportRequest) (ImportServiceImportClientStream, error)
 }
 
-// NewImportServiceClient constructs a client for the warren.register.v1.ImportService service. By
-// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
-// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewImportServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) ImportServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	importServiceMethods := v1.File_warren_register_v1_import_proto.Services().ByName("ImportService").Methods()
-	return &importServiceClient{
-		upload: connect.NewClient[v1.ImportPart, v1.ImportPart](
-			httpClient,
-			baseURL+ImportServiceUploadProcedure,
-			connect.WithSchema(importServiceMethods.ByName("Upload")),
-			connect.WithClientOptions(opts...),
-		),
-		_import: connect.NewClient[v1.ImportRequest, v1.ImportResponse](
-			httpClient,
-			baseURL+ImportServiceImportProcedure,
-			connect.WithSchema(importServiceMethods.ByName("Import")),
-			connect.WithClientOptions(opts...),
-		),
+// NewImportServiceClient constructs a client for the warren.register.v1.ImportService service.
+// Multiple service clients may share a single connect.Client.
+func NewImportServiceClient(client *connect.Client) ImportServiceClient {
+	return &importServiceClient{client: client}
+}
+
+// ImportServiceImportClientStream is the client stream for the ImportService's Import RPC.
+type ImportServiceImportClientStream struct {
+	stream connect.ClientStream
+}
+
+// Receive returns the next response message from the server.
+func (s ImportServiceImportClientStream) Receive() (*v1.ImportResponse, error) {
+	var res v1.ImportResponse
+	if err := s.stream.Receive(&res); err != nil {
+		return nil, err
 	}
+	return &res, nil
 }
 
-// importServiceClient implements ImportServiceClient.
-type importServiceClient struct {
-	upload  *connect.Client[v1.ImportPart, v1.ImportPart]
-	_import *connect.Client[v1.ImportRequest, v1.ImportResponse]
-}
-
-// Upload calls warren.register.v1.ImportService.Upload.
-func (c *importServiceClient) Upload(ctx context.Context, req *v1.ImportPart) (*v1.ImportPart, error) {
-	response, err := c.upload.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Import calls warren.register.v1.ImportService.Import.
-func (c *importServiceClient) Import(ctx context.Context, req *v1.ImportRequest) (*connect.ServerStreamForClient[v1.ImportResponse], error) {
-	return c._import.CallServerStream(ctx, connect.NewRequest(req))
+// Close releases the stream's resources. It is idempotent and is typically deferred to clean up a
+// stream abandoned before io.EOF.
+func (s ImportServiceImportClientStream) Close() error {
+	return s.stream.Close()
 }
 
 // ImportServiceHandler is an implementation of the warren.register.v1.ImportService service.
@@ -101,47 +89,83 @@ type ImportServiceHandler interface {
 	// memory, until Import takes them or for a minute.
 	Upload(context.Context, *v1.ImportPart) (*v1.ImportPart, error)
 	// Import sends its preview, then its progress, and last the change.
-	Import(context.Context, *v1.ImportRequest, *connect.ServerStream[v1.ImportResponse]) error
+	Import(context.Context, *v1.ImportRequest, ImportServiceImportServerStream) error
 }
 
-// NewImportServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewImportServiceHandler(svc ImportServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	importServiceMethods := v1.File_warren_register_v1_import_proto.Services().ByName("ImportService").Methods()
-	importServiceUploadHandler := connect.NewUnaryHandlerSimple(
-		ImportServiceUploadProcedure,
-		svc.Upload,
-		connect.WithSchema(importServiceMethods.ByName("Upload")),
-		connect.WithHandlerOptions(opts...),
+// RegisterImportServiceHandler registers svc as the warren.register.v1.ImportService implementation
+// on server.
+func RegisterImportServiceHandler(server *connect.Server, svc ImportServiceHandler) {
+	adapter := importServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: importServiceUploadSpec(), Handler: adapter.upload},
+		connect.Method{Spec: importServiceImportSpec(), Handler: adapter._import},
 	)
-	importServiceImportHandler := connect.NewServerStreamHandlerSimple(
-		ImportServiceImportProcedure,
-		svc.Import,
-		connect.WithSchema(importServiceMethods.ByName("Import")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.register.v1.ImportService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case ImportServiceUploadProcedure:
-			importServiceUploadHandler.ServeHTTP(w, r)
-		case ImportServiceImportProcedure:
-			importServiceImportHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
+}
+
+// ImportServiceImportServerStream is the server stream for the ImportService's Import RPC.
+type ImportServiceImportServerStream struct {
+	stream connect.ServerStream
+}
+
+// SendHeaders flushes the response headers without a message. The first Send does this implicitly.
+func (s ImportServiceImportServerStream) SendHeaders() error {
+	return s.stream.SendHeaders()
+}
+
+// Send sends a response message to the client.
+func (s ImportServiceImportServerStream) Send(res *v1.ImportResponse) error {
+	return s.stream.Send(res)
 }
 
 // UnimplementedImportServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedImportServiceHandler struct{}
 
 func (UnimplementedImportServiceHandler) Upload(context.Context, *v1.ImportPart) (*v1.ImportPart, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.register.v1.ImportService.Upload is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.register.v1.ImportService.Upload is not implemented")
 }
 
-func (UnimplementedImportServiceHandler) Import(context.Context, *v1.ImportRequest, *connect.ServerStream[v1.ImportResponse]) error {
-	return connect.NewError(connect.CodeUnimplemented, errors.New("warren.register.v1.ImportService.Import is not implemented"))
+func (UnimplementedImportServiceHandler) Import(context.Context, *v1.ImportRequest, ImportServiceImportServerStream) error {
+	return connect.NewError(connect.CodeUnimplemented, "warren.register.v1.ImportService.Import is not implemented")
+}
+
+type importServiceClient struct {
+	client *connect.Client
+}
+
+func (c *importServiceClient) Upload(ctx context.Context, req *v1.ImportPart) (*v1.ImportPart, error) {
+	var res v1.ImportPart
+	if err := c.client.CallUnary(ctx, importServiceUploadSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *importServiceClient) Import(ctx context.Context, req *v1.ImportRequest) (ImportServiceImportClientStream, error) {
+	stream, err := c.client.CallServerStream(ctx, importServiceImportSpec(), req)
+	if err != nil {
+		return ImportServiceImportClientStream{}, err
+	}
+	return ImportServiceImportClientStream{stream: stream}, nil
+}
+
+type importServiceHandler struct{ svc ImportServiceHandler }
+
+func (h importServiceHandler) upload(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ImportPart
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Upload(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h importServiceHandler) _import(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ImportRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	return h.svc.Import(ctx, &req, ImportServiceImportServerStream{stream: stream})
 }

@@ -6,46 +6,82 @@
 package registerv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/register/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// LoanServiceName is the fully-qualified name of the LoanService service.
 	LoanServiceName = "warren.register.v1.LoanService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// LoanServiceListProcedure is the fully-qualified name of the LoanService's List RPC.
+	// LoanServiceListProcedure is the procedure name of the LoanService's List RPC.
 	LoanServiceListProcedure = "/warren.register.v1.LoanService/List"
-	// LoanServiceStockProcedure is the fully-qualified name of the LoanService's Stock RPC.
+	// LoanServiceStockProcedure is the procedure name of the LoanService's Stock RPC.
 	LoanServiceStockProcedure = "/warren.register.v1.LoanService/Stock"
-	// LoanServiceRulesProcedure is the fully-qualified name of the LoanService's Rules RPC.
+	// LoanServiceRulesProcedure is the procedure name of the LoanService's Rules RPC.
 	LoanServiceRulesProcedure = "/warren.register.v1.LoanService/Rules"
-	// LoanServiceWhatIfProcedure is the fully-qualified name of the LoanService's WhatIf RPC.
+	// LoanServiceWhatIfProcedure is the procedure name of the LoanService's WhatIf RPC.
 	LoanServiceWhatIfProcedure = "/warren.register.v1.LoanService/WhatIf"
-	// LoanServiceStepProcedure is the fully-qualified name of the LoanService's Step RPC.
+	// LoanServiceStepProcedure is the procedure name of the LoanService's Step RPC.
 	LoanServiceStepProcedure = "/warren.register.v1.LoanService/Step"
-	// LoanServiceLostProcedure is the fully-qualified name of the LoanService's Lost RPC.
+	// LoanServiceLostProcedure is the procedure name of the LoanService's Lost RPC.
 	LoanServiceLostProcedure = "/warren.register.v1.LoanService/Lost"
+)
+
+var (
+	loanServiceListSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_register_v1_loans_proto.Services().ByName("LoanService").Methods().ByName("List"),
+			Procedure:  LoanServiceListProcedure,
+		}
+	})
+	loanServiceStockSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_register_v1_loans_proto.Services().ByName("LoanService").Methods().ByName("Stock"),
+			Procedure:  LoanServiceStockProcedure,
+		}
+	})
+	loanServiceRulesSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_register_v1_loans_proto.Services().ByName("LoanService").Methods().ByName("Rules"),
+			Procedure:  LoanServiceRulesProcedure,
+		}
+	})
+	loanServiceWhatIfSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_register_v1_loans_proto.Services().ByName("LoanService").Methods().ByName("WhatIf"),
+			Procedure:  LoanServiceWhatIfProcedure,
+		}
+	})
+	loanServiceStepSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_register_v1_loans_proto.Services().ByName("LoanService").Methods().ByName("Step"),
+			Procedure:  LoanServiceStepProcedure,
+		}
+	})
+	loanServiceLostSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_register_v1_loans_proto.Services().ByName("LoanService").Methods().ByName("Lost"),
+			Procedure:  LoanServiceLostProcedure,
+		}
+	})
 )
 
 // LoanServiceClient is a client for the warren.register.v1.LoanService service.
@@ -63,118 +99,10 @@ type LoanServiceClient interface {
 	Lost(context.Context, *v1.LostRequest) (*v1.LostResponse, error)
 }
 
-// NewLoanServiceClient constructs a client for the warren.register.v1.LoanService service. By
-// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
-// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewLoanServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) LoanServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	loanServiceMethods := v1.File_warren_register_v1_loans_proto.Services().ByName("LoanService").Methods()
-	return &loanServiceClient{
-		list: connect.NewClient[v1.LoansRequest, v1.LoanList](
-			httpClient,
-			baseURL+LoanServiceListProcedure,
-			connect.WithSchema(loanServiceMethods.ByName("List")),
-			connect.WithClientOptions(opts...),
-		),
-		stock: connect.NewClient[v1.LoansRequest, v1.LoanStock](
-			httpClient,
-			baseURL+LoanServiceStockProcedure,
-			connect.WithSchema(loanServiceMethods.ByName("Stock")),
-			connect.WithClientOptions(opts...),
-		),
-		rules: connect.NewClient[v1.LoansRequest, v1.LaptopRules](
-			httpClient,
-			baseURL+LoanServiceRulesProcedure,
-			connect.WithSchema(loanServiceMethods.ByName("Rules")),
-			connect.WithClientOptions(opts...),
-		),
-		whatIf: connect.NewClient[v1.WhatIfRequest, v1.WhatIfResponse](
-			httpClient,
-			baseURL+LoanServiceWhatIfProcedure,
-			connect.WithSchema(loanServiceMethods.ByName("WhatIf")),
-			connect.WithClientOptions(opts...),
-		),
-		step: connect.NewClient[v1.LoanStepRequest, v1.LoanStepResponse](
-			httpClient,
-			baseURL+LoanServiceStepProcedure,
-			connect.WithSchema(loanServiceMethods.ByName("Step")),
-			connect.WithClientOptions(opts...),
-		),
-		lost: connect.NewClient[v1.LostRequest, v1.LostResponse](
-			httpClient,
-			baseURL+LoanServiceLostProcedure,
-			connect.WithSchema(loanServiceMethods.ByName("Lost")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// loanServiceClient implements LoanServiceClient.
-type loanServiceClient struct {
-	list   *connect.Client[v1.LoansRequest, v1.LoanList]
-	stock  *connect.Client[v1.LoansRequest, v1.LoanStock]
-	rules  *connect.Client[v1.LoansRequest, v1.LaptopRules]
-	whatIf *connect.Client[v1.WhatIfRequest, v1.WhatIfResponse]
-	step   *connect.Client[v1.LoanStepRequest, v1.LoanStepResponse]
-	lost   *connect.Client[v1.LostRequest, v1.LostResponse]
-}
-
-// List calls warren.register.v1.LoanService.List.
-func (c *loanServiceClient) List(ctx context.Context, req *v1.LoansRequest) (*v1.LoanList, error) {
-	response, err := c.list.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Stock calls warren.register.v1.LoanService.Stock.
-func (c *loanServiceClient) Stock(ctx context.Context, req *v1.LoansRequest) (*v1.LoanStock, error) {
-	response, err := c.stock.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Rules calls warren.register.v1.LoanService.Rules.
-func (c *loanServiceClient) Rules(ctx context.Context, req *v1.LoansRequest) (*v1.LaptopRules, error) {
-	response, err := c.rules.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// WhatIf calls warren.register.v1.LoanService.WhatIf.
-func (c *loanServiceClient) WhatIf(ctx context.Context, req *v1.WhatIfRequest) (*v1.WhatIfResponse, error) {
-	response, err := c.whatIf.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Step calls warren.register.v1.LoanService.Step.
-func (c *loanServiceClient) Step(ctx context.Context, req *v1.LoanStepRequest) (*v1.LoanStepResponse, error) {
-	response, err := c.step.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Lost calls warren.register.v1.LoanService.Lost.
-func (c *loanServiceClient) Lost(ctx context.Context, req *v1.LostRequest) (*v1.LostResponse, error) {
-	response, err := c.lost.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewLoanServiceClient constructs a client for the warren.register.v1.LoanService service. Multiple
+// service clients may share a single connect.Client.
+func NewLoanServiceClient(client *connect.Client) LoanServiceClient {
+	return &loanServiceClient{client: client}
 }
 
 // LoanServiceHandler is an implementation of the warren.register.v1.LoanService service.
@@ -192,92 +120,169 @@ type LoanServiceHandler interface {
 	Lost(context.Context, *v1.LostRequest) (*v1.LostResponse, error)
 }
 
-// NewLoanServiceHandler builds an HTTP handler from the service implementation. It returns the path
-// on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewLoanServiceHandler(svc LoanServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	loanServiceMethods := v1.File_warren_register_v1_loans_proto.Services().ByName("LoanService").Methods()
-	loanServiceListHandler := connect.NewUnaryHandlerSimple(
-		LoanServiceListProcedure,
-		svc.List,
-		connect.WithSchema(loanServiceMethods.ByName("List")),
-		connect.WithHandlerOptions(opts...),
+// RegisterLoanServiceHandler registers svc as the warren.register.v1.LoanService implementation on
+// server.
+func RegisterLoanServiceHandler(server *connect.Server, svc LoanServiceHandler) {
+	adapter := loanServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: loanServiceListSpec(), Handler: adapter.list},
+		connect.Method{Spec: loanServiceStockSpec(), Handler: adapter.stock},
+		connect.Method{Spec: loanServiceRulesSpec(), Handler: adapter.rules},
+		connect.Method{Spec: loanServiceWhatIfSpec(), Handler: adapter.whatIf},
+		connect.Method{Spec: loanServiceStepSpec(), Handler: adapter.step},
+		connect.Method{Spec: loanServiceLostSpec(), Handler: adapter.lost},
 	)
-	loanServiceStockHandler := connect.NewUnaryHandlerSimple(
-		LoanServiceStockProcedure,
-		svc.Stock,
-		connect.WithSchema(loanServiceMethods.ByName("Stock")),
-		connect.WithHandlerOptions(opts...),
-	)
-	loanServiceRulesHandler := connect.NewUnaryHandlerSimple(
-		LoanServiceRulesProcedure,
-		svc.Rules,
-		connect.WithSchema(loanServiceMethods.ByName("Rules")),
-		connect.WithHandlerOptions(opts...),
-	)
-	loanServiceWhatIfHandler := connect.NewUnaryHandlerSimple(
-		LoanServiceWhatIfProcedure,
-		svc.WhatIf,
-		connect.WithSchema(loanServiceMethods.ByName("WhatIf")),
-		connect.WithHandlerOptions(opts...),
-	)
-	loanServiceStepHandler := connect.NewUnaryHandlerSimple(
-		LoanServiceStepProcedure,
-		svc.Step,
-		connect.WithSchema(loanServiceMethods.ByName("Step")),
-		connect.WithHandlerOptions(opts...),
-	)
-	loanServiceLostHandler := connect.NewUnaryHandlerSimple(
-		LoanServiceLostProcedure,
-		svc.Lost,
-		connect.WithSchema(loanServiceMethods.ByName("Lost")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.register.v1.LoanService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case LoanServiceListProcedure:
-			loanServiceListHandler.ServeHTTP(w, r)
-		case LoanServiceStockProcedure:
-			loanServiceStockHandler.ServeHTTP(w, r)
-		case LoanServiceRulesProcedure:
-			loanServiceRulesHandler.ServeHTTP(w, r)
-		case LoanServiceWhatIfProcedure:
-			loanServiceWhatIfHandler.ServeHTTP(w, r)
-		case LoanServiceStepProcedure:
-			loanServiceStepHandler.ServeHTTP(w, r)
-		case LoanServiceLostProcedure:
-			loanServiceLostHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedLoanServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedLoanServiceHandler struct{}
 
 func (UnimplementedLoanServiceHandler) List(context.Context, *v1.LoansRequest) (*v1.LoanList, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.register.v1.LoanService.List is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.register.v1.LoanService.List is not implemented")
 }
 
 func (UnimplementedLoanServiceHandler) Stock(context.Context, *v1.LoansRequest) (*v1.LoanStock, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.register.v1.LoanService.Stock is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.register.v1.LoanService.Stock is not implemented")
 }
 
 func (UnimplementedLoanServiceHandler) Rules(context.Context, *v1.LoansRequest) (*v1.LaptopRules, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.register.v1.LoanService.Rules is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.register.v1.LoanService.Rules is not implemented")
 }
 
 func (UnimplementedLoanServiceHandler) WhatIf(context.Context, *v1.WhatIfRequest) (*v1.WhatIfResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.register.v1.LoanService.WhatIf is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.register.v1.LoanService.WhatIf is not implemented")
 }
 
 func (UnimplementedLoanServiceHandler) Step(context.Context, *v1.LoanStepRequest) (*v1.LoanStepResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.register.v1.LoanService.Step is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.register.v1.LoanService.Step is not implemented")
 }
 
 func (UnimplementedLoanServiceHandler) Lost(context.Context, *v1.LostRequest) (*v1.LostResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.register.v1.LoanService.Lost is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.register.v1.LoanService.Lost is not implemented")
+}
+
+type loanServiceClient struct {
+	client *connect.Client
+}
+
+func (c *loanServiceClient) List(ctx context.Context, req *v1.LoansRequest) (*v1.LoanList, error) {
+	var res v1.LoanList
+	if err := c.client.CallUnary(ctx, loanServiceListSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *loanServiceClient) Stock(ctx context.Context, req *v1.LoansRequest) (*v1.LoanStock, error) {
+	var res v1.LoanStock
+	if err := c.client.CallUnary(ctx, loanServiceStockSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *loanServiceClient) Rules(ctx context.Context, req *v1.LoansRequest) (*v1.LaptopRules, error) {
+	var res v1.LaptopRules
+	if err := c.client.CallUnary(ctx, loanServiceRulesSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *loanServiceClient) WhatIf(ctx context.Context, req *v1.WhatIfRequest) (*v1.WhatIfResponse, error) {
+	var res v1.WhatIfResponse
+	if err := c.client.CallUnary(ctx, loanServiceWhatIfSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *loanServiceClient) Step(ctx context.Context, req *v1.LoanStepRequest) (*v1.LoanStepResponse, error) {
+	var res v1.LoanStepResponse
+	if err := c.client.CallUnary(ctx, loanServiceStepSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *loanServiceClient) Lost(ctx context.Context, req *v1.LostRequest) (*v1.LostResponse, error) {
+	var res v1.LostResponse
+	if err := c.client.CallUnary(ctx, loanServiceLostSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type loanServiceHandler struct{ svc LoanServiceHandler }
+
+func (h loanServiceHandler) list(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.LoansRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.List(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h loanServiceHandler) stock(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.LoansRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Stock(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h loanServiceHandler) rules(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.LoansRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Rules(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h loanServiceHandler) whatIf(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.WhatIfRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.WhatIf(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h loanServiceHandler) step(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.LoanStepRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Step(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h loanServiceHandler) lost(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.LostRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Lost(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

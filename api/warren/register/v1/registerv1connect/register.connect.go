@@ -9,50 +9,100 @@
 package registerv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/register/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// RegisterServiceName is the fully-qualified name of the RegisterService service.
 	RegisterServiceName = "warren.register.v1.RegisterService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// RegisterServiceTablesProcedure is the fully-qualified name of the RegisterService's Tables RPC.
+	// RegisterServiceTablesProcedure is the procedure name of the RegisterService's Tables RPC.
 	RegisterServiceTablesProcedure = "/warren.register.v1.RegisterService/Tables"
-	// RegisterServiceListProcedure is the fully-qualified name of the RegisterService's List RPC.
+	// RegisterServiceListProcedure is the procedure name of the RegisterService's List RPC.
 	RegisterServiceListProcedure = "/warren.register.v1.RegisterService/List"
-	// RegisterServiceListAllProcedure is the fully-qualified name of the RegisterService's ListAll RPC.
+	// RegisterServiceListAllProcedure is the procedure name of the RegisterService's ListAll RPC.
 	RegisterServiceListAllProcedure = "/warren.register.v1.RegisterService/ListAll"
-	// RegisterServiceGetProcedure is the fully-qualified name of the RegisterService's Get RPC.
+	// RegisterServiceGetProcedure is the procedure name of the RegisterService's Get RPC.
 	RegisterServiceGetProcedure = "/warren.register.v1.RegisterService/Get"
-	// RegisterServiceSetProcedure is the fully-qualified name of the RegisterService's Set RPC.
+	// RegisterServiceSetProcedure is the procedure name of the RegisterService's Set RPC.
 	RegisterServiceSetProcedure = "/warren.register.v1.RegisterService/Set"
-	// RegisterServiceRemoveProcedure is the fully-qualified name of the RegisterService's Remove RPC.
+	// RegisterServiceRemoveProcedure is the procedure name of the RegisterService's Remove RPC.
 	RegisterServiceRemoveProcedure = "/warren.register.v1.RegisterService/Remove"
-	// RegisterServiceHistoryProcedure is the fully-qualified name of the RegisterService's History RPC.
+	// RegisterServiceHistoryProcedure is the procedure name of the RegisterService's History RPC.
 	RegisterServiceHistoryProcedure = "/warren.register.v1.RegisterService/History"
-	// RegisterServiceUndoProcedure is the fully-qualified name of the RegisterService's Undo RPC.
+	// RegisterServiceUndoProcedure is the procedure name of the RegisterService's Undo RPC.
 	RegisterServiceUndoProcedure = "/warren.register.v1.RegisterService/Undo"
+)
+
+var (
+	registerServiceTablesSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_register_v1_register_proto.Services().ByName("RegisterService").Methods().ByName("Tables"),
+			Procedure:  RegisterServiceTablesProcedure,
+		}
+	})
+	registerServiceListSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_register_v1_register_proto.Services().ByName("RegisterService").Methods().ByName("List"),
+			Procedure:  RegisterServiceListProcedure,
+		}
+	})
+	registerServiceListAllSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeServer,
+			Schema:     v1.File_warren_register_v1_register_proto.Services().ByName("RegisterService").Methods().ByName("ListAll"),
+			Procedure:  RegisterServiceListAllProcedure,
+		}
+	})
+	registerServiceGetSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_register_v1_register_proto.Services().ByName("RegisterService").Methods().ByName("Get"),
+			Procedure:  RegisterServiceGetProcedure,
+		}
+	})
+	registerServiceSetSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_register_v1_register_proto.Services().ByName("RegisterService").Methods().ByName("Set"),
+			Procedure:  RegisterServiceSetProcedure,
+		}
+	})
+	registerServiceRemoveSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_register_v1_register_proto.Services().ByName("RegisterService").Methods().ByName("Remove"),
+			Procedure:  RegisterServiceRemoveProcedure,
+		}
+	})
+	registerServiceHistorySpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_register_v1_register_proto.Services().ByName("RegisterService").Methods().ByName("History"),
+			Procedure:  RegisterServiceHistoryProcedure,
+		}
+	})
+	registerServiceUndoSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_register_v1_register_proto.Services().ByName("RegisterService").Methods().ByName("Undo"),
+			Procedure:  RegisterServiceUndoProcedure,
+		}
+	})
 )
 
 // RegisterServiceClient is a client for the warren.register.v1.RegisterService service.
@@ -62,7 +112,7 @@ type RegisterServiceClient interface {
 	// List gives one page of rows.
 	List(context.Context, *v1.ListRowsRequest) (*v1.ListRowsResponse, error)
 	// ListAll gives all pages.
-	ListAll(context.Context, *v1.ListRowsRequest) (*connect.ServerStreamForClient[v1.ListRowsResponse], error)
+	ListAll(context.Context, *v1.ListRowsRequest) (RegisterServiceListAllClientStream, error)
 	Get(context.Context, *v1.GetRowRequest) (*v1.GetRowResponse, error)
 	// Set adds a row or changes its fields.
 	Set(context.Context, *v1.SetRowRequest) (*v1.SetRowResponse, error)
@@ -75,145 +125,29 @@ type RegisterServiceClient interface {
 }
 
 // NewRegisterServiceClient constructs a client for the warren.register.v1.RegisterService service.
-// By default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped
-// responses, and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewRegisterServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) RegisterServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	registerServiceMethods := v1.File_warren_register_v1_register_proto.Services().ByName("RegisterService").Methods()
-	return &registerServiceClient{
-		tables: connect.NewClient[v1.TablesRequest, v1.TablesResponse](
-			httpClient,
-			baseURL+RegisterServiceTablesProcedure,
-			connect.WithSchema(registerServiceMethods.ByName("Tables")),
-			connect.WithClientOptions(opts...),
-		),
-		list: connect.NewClient[v1.ListRowsRequest, v1.ListRowsResponse](
-			httpClient,
-			baseURL+RegisterServiceListProcedure,
-			connect.WithSchema(registerServiceMethods.ByName("List")),
-			connect.WithClientOptions(opts...),
-		),
-		listAll: connect.NewClient[v1.ListRowsRequest, v1.ListRowsResponse](
-			httpClient,
-			baseURL+RegisterServiceListAllProcedure,
-			connect.WithSchema(registerServiceMethods.ByName("ListAll")),
-			connect.WithClientOptions(opts...),
-		),
-		get: connect.NewClient[v1.GetRowRequest, v1.GetRowResponse](
-			httpClient,
-			baseURL+RegisterServiceGetProcedure,
-			connect.WithSchema(registerServiceMethods.ByName("Get")),
-			connect.WithClientOptions(opts...),
-		),
-		set: connect.NewClient[v1.SetRowRequest, v1.SetRowResponse](
-			httpClient,
-			baseURL+RegisterServiceSetProcedure,
-			connect.WithSchema(registerServiceMethods.ByName("Set")),
-			connect.WithClientOptions(opts...),
-		),
-		remove: connect.NewClient[v1.RemoveRowRequest, v1.RemoveRowResponse](
-			httpClient,
-			baseURL+RegisterServiceRemoveProcedure,
-			connect.WithSchema(registerServiceMethods.ByName("Remove")),
-			connect.WithClientOptions(opts...),
-		),
-		history: connect.NewClient[v1.RowHistoryRequest, v1.RowHistoryResponse](
-			httpClient,
-			baseURL+RegisterServiceHistoryProcedure,
-			connect.WithSchema(registerServiceMethods.ByName("History")),
-			connect.WithClientOptions(opts...),
-		),
-		undo: connect.NewClient[v1.UndoRowsRequest, v1.UndoRowsResponse](
-			httpClient,
-			baseURL+RegisterServiceUndoProcedure,
-			connect.WithSchema(registerServiceMethods.ByName("Undo")),
-			connect.WithClientOptions(opts...),
-		),
+// Multiple service clients may share a single connect.Client.
+func NewRegisterServiceClient(client *connect.Client) RegisterServiceClient {
+	return &registerServiceClient{client: client}
+}
+
+// RegisterServiceListAllClientStream is the client stream for the RegisterService's ListAll RPC.
+type RegisterServiceListAllClientStream struct {
+	stream connect.ClientStream
+}
+
+// Receive returns the next response message from the server.
+func (s RegisterServiceListAllClientStream) Receive() (*v1.ListRowsResponse, error) {
+	var res v1.ListRowsResponse
+	if err := s.stream.Receive(&res); err != nil {
+		return nil, err
 	}
+	return &res, nil
 }
 
-// registerServiceClient implements RegisterServiceClient.
-type registerServiceClient struct {
-	tables  *connect.Client[v1.TablesRequest, v1.TablesResponse]
-	list    *connect.Client[v1.ListRowsRequest, v1.ListRowsResponse]
-	listAll *connect.Client[v1.ListRowsRequest, v1.ListRowsResponse]
-	get     *connect.Client[v1.GetRowRequest, v1.GetRowResponse]
-	set     *connect.Client[v1.SetRowRequest, v1.SetRowResponse]
-	remove  *connect.Client[v1.RemoveRowRequest, v1.RemoveRowResponse]
-	history *connect.Client[v1.RowHistoryRequest, v1.RowHistoryResponse]
-	undo    *connect.Client[v1.UndoRowsRequest, v1.UndoRowsResponse]
-}
-
-// Tables calls warren.register.v1.RegisterService.Tables.
-func (c *registerServiceClient) Tables(ctx context.Context, req *v1.TablesRequest) (*v1.TablesResponse, error) {
-	response, err := c.tables.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// List calls warren.register.v1.RegisterService.List.
-func (c *registerServiceClient) List(ctx context.Context, req *v1.ListRowsRequest) (*v1.ListRowsResponse, error) {
-	response, err := c.list.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// ListAll calls warren.register.v1.RegisterService.ListAll.
-func (c *registerServiceClient) ListAll(ctx context.Context, req *v1.ListRowsRequest) (*connect.ServerStreamForClient[v1.ListRowsResponse], error) {
-	return c.listAll.CallServerStream(ctx, connect.NewRequest(req))
-}
-
-// Get calls warren.register.v1.RegisterService.Get.
-func (c *registerServiceClient) Get(ctx context.Context, req *v1.GetRowRequest) (*v1.GetRowResponse, error) {
-	response, err := c.get.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Set calls warren.register.v1.RegisterService.Set.
-func (c *registerServiceClient) Set(ctx context.Context, req *v1.SetRowRequest) (*v1.SetRowResponse, error) {
-	response, err := c.set.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Remove calls warren.register.v1.RegisterService.Remove.
-func (c *registerServiceClient) Remove(ctx context.Context, req *v1.RemoveRowRequest) (*v1.RemoveRowResponse, error) {
-	response, err := c.remove.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// History calls warren.register.v1.RegisterService.History.
-func (c *registerServiceClient) History(ctx context.Context, req *v1.RowHistoryRequest) (*v1.RowHistoryResponse, error) {
-	response, err := c.history.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Undo calls warren.register.v1.RegisterService.Undo.
-func (c *registerServiceClient) Undo(ctx context.Context, req *v1.UndoRowsRequest) (*v1.UndoRowsResponse, error) {
-	response, err := c.undo.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// Close releases the stream's resources. It is idempotent and is typically deferred to clean up a
+// stream abandoned before io.EOF.
+func (s RegisterServiceListAllClientStream) Close() error {
+	return s.stream.Close()
 }
 
 // RegisterServiceHandler is an implementation of the warren.register.v1.RegisterService service.
@@ -223,7 +157,7 @@ type RegisterServiceHandler interface {
 	// List gives one page of rows.
 	List(context.Context, *v1.ListRowsRequest) (*v1.ListRowsResponse, error)
 	// ListAll gives all pages.
-	ListAll(context.Context, *v1.ListRowsRequest, *connect.ServerStream[v1.ListRowsResponse]) error
+	ListAll(context.Context, *v1.ListRowsRequest, RegisterServiceListAllServerStream) error
 	Get(context.Context, *v1.GetRowRequest) (*v1.GetRowResponse, error)
 	// Set adds a row or changes its fields.
 	Set(context.Context, *v1.SetRowRequest) (*v1.SetRowResponse, error)
@@ -235,116 +169,230 @@ type RegisterServiceHandler interface {
 	Undo(context.Context, *v1.UndoRowsRequest) (*v1.UndoRowsResponse, error)
 }
 
-// NewRegisterServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewRegisterServiceHandler(svc RegisterServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	registerServiceMethods := v1.File_warren_register_v1_register_proto.Services().ByName("RegisterService").Methods()
-	registerServiceTablesHandler := connect.NewUnaryHandlerSimple(
-		RegisterServiceTablesProcedure,
-		svc.Tables,
-		connect.WithSchema(registerServiceMethods.ByName("Tables")),
-		connect.WithHandlerOptions(opts...),
+// RegisterRegisterServiceHandler registers svc as the warren.register.v1.RegisterService
+// implementation on server.
+func RegisterRegisterServiceHandler(server *connect.Server, svc RegisterServiceHandler) {
+	adapter := registerServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: registerServiceTablesSpec(), Handler: adapter.tables},
+		connect.Method{Spec: registerServiceListSpec(), Handler: adapter.list},
+		connect.Method{Spec: registerServiceListAllSpec(), Handler: adapter.listAll},
+		connect.Method{Spec: registerServiceGetSpec(), Handler: adapter.get},
+		connect.Method{Spec: registerServiceSetSpec(), Handler: adapter.set},
+		connect.Method{Spec: registerServiceRemoveSpec(), Handler: adapter.remove},
+		connect.Method{Spec: registerServiceHistorySpec(), Handler: adapter.history},
+		connect.Method{Spec: registerServiceUndoSpec(), Handler: adapter.undo},
 	)
-	registerServiceListHandler := connect.NewUnaryHandlerSimple(
-		RegisterServiceListProcedure,
-		svc.List,
-		connect.WithSchema(registerServiceMethods.ByName("List")),
-		connect.WithHandlerOptions(opts...),
-	)
-	registerServiceListAllHandler := connect.NewServerStreamHandlerSimple(
-		RegisterServiceListAllProcedure,
-		svc.ListAll,
-		connect.WithSchema(registerServiceMethods.ByName("ListAll")),
-		connect.WithHandlerOptions(opts...),
-	)
-	registerServiceGetHandler := connect.NewUnaryHandlerSimple(
-		RegisterServiceGetProcedure,
-		svc.Get,
-		connect.WithSchema(registerServiceMethods.ByName("Get")),
-		connect.WithHandlerOptions(opts...),
-	)
-	registerServiceSetHandler := connect.NewUnaryHandlerSimple(
-		RegisterServiceSetProcedure,
-		svc.Set,
-		connect.WithSchema(registerServiceMethods.ByName("Set")),
-		connect.WithHandlerOptions(opts...),
-	)
-	registerServiceRemoveHandler := connect.NewUnaryHandlerSimple(
-		RegisterServiceRemoveProcedure,
-		svc.Remove,
-		connect.WithSchema(registerServiceMethods.ByName("Remove")),
-		connect.WithHandlerOptions(opts...),
-	)
-	registerServiceHistoryHandler := connect.NewUnaryHandlerSimple(
-		RegisterServiceHistoryProcedure,
-		svc.History,
-		connect.WithSchema(registerServiceMethods.ByName("History")),
-		connect.WithHandlerOptions(opts...),
-	)
-	registerServiceUndoHandler := connect.NewUnaryHandlerSimple(
-		RegisterServiceUndoProcedure,
-		svc.Undo,
-		connect.WithSchema(registerServiceMethods.ByName("Undo")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.register.v1.RegisterService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case RegisterServiceTablesProcedure:
-			registerServiceTablesHandler.ServeHTTP(w, r)
-		case RegisterServiceListProcedure:
-			registerServiceListHandler.ServeHTTP(w, r)
-		case RegisterServiceListAllProcedure:
-			registerServiceListAllHandler.ServeHTTP(w, r)
-		case RegisterServiceGetProcedure:
-			registerServiceGetHandler.ServeHTTP(w, r)
-		case RegisterServiceSetProcedure:
-			registerServiceSetHandler.ServeHTTP(w, r)
-		case RegisterServiceRemoveProcedure:
-			registerServiceRemoveHandler.ServeHTTP(w, r)
-		case RegisterServiceHistoryProcedure:
-			registerServiceHistoryHandler.ServeHTTP(w, r)
-		case RegisterServiceUndoProcedure:
-			registerServiceUndoHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
+}
+
+// RegisterServiceListAllServerStream is the server stream for the RegisterService's ListAll RPC.
+type RegisterServiceListAllServerStream struct {
+	stream connect.ServerStream
+}
+
+// SendHeaders flushes the response headers without a message. The first Send does this implicitly.
+func (s RegisterServiceListAllServerStream) SendHeaders() error {
+	return s.stream.SendHeaders()
+}
+
+// Send sends a response message to the client.
+func (s RegisterServiceListAllServerStream) Send(res *v1.ListRowsResponse) error {
+	return s.stream.Send(res)
 }
 
 // UnimplementedRegisterServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedRegisterServiceHandler struct{}
 
 func (UnimplementedRegisterServiceHandler) Tables(context.Context, *v1.TablesRequest) (*v1.TablesResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.register.v1.RegisterService.Tables is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.register.v1.RegisterService.Tables is not implemented")
 }
 
 func (UnimplementedRegisterServiceHandler) List(context.Context, *v1.ListRowsRequest) (*v1.ListRowsResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.register.v1.RegisterService.List is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.register.v1.RegisterService.List is not implemented")
 }
 
-func (UnimplementedRegisterServiceHandler) ListAll(context.Context, *v1.ListRowsRequest, *connect.ServerStream[v1.ListRowsResponse]) error {
-	return connect.NewError(connect.CodeUnimplemented, errors.New("warren.register.v1.RegisterService.ListAll is not implemented"))
+func (UnimplementedRegisterServiceHandler) ListAll(context.Context, *v1.ListRowsRequest, RegisterServiceListAllServerStream) error {
+	return connect.NewError(connect.CodeUnimplemented, "warren.register.v1.RegisterService.ListAll is not implemented")
 }
 
 func (UnimplementedRegisterServiceHandler) Get(context.Context, *v1.GetRowRequest) (*v1.GetRowResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.register.v1.RegisterService.Get is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.register.v1.RegisterService.Get is not implemented")
 }
 
 func (UnimplementedRegisterServiceHandler) Set(context.Context, *v1.SetRowRequest) (*v1.SetRowResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.register.v1.RegisterService.Set is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.register.v1.RegisterService.Set is not implemented")
 }
 
 func (UnimplementedRegisterServiceHandler) Remove(context.Context, *v1.RemoveRowRequest) (*v1.RemoveRowResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.register.v1.RegisterService.Remove is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.register.v1.RegisterService.Remove is not implemented")
 }
 
 func (UnimplementedRegisterServiceHandler) History(context.Context, *v1.RowHistoryRequest) (*v1.RowHistoryResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.register.v1.RegisterService.History is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.register.v1.RegisterService.History is not implemented")
 }
 
 func (UnimplementedRegisterServiceHandler) Undo(context.Context, *v1.UndoRowsRequest) (*v1.UndoRowsResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.register.v1.RegisterService.Undo is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.register.v1.RegisterService.Undo is not implemented")
+}
+
+type registerServiceClient struct {
+	client *connect.Client
+}
+
+func (c *registerServiceClient) Tables(ctx context.Context, req *v1.TablesRequest) (*v1.TablesResponse, error) {
+	var res v1.TablesResponse
+	if err := c.client.CallUnary(ctx, registerServiceTablesSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *registerServiceClient) List(ctx context.Context, req *v1.ListRowsRequest) (*v1.ListRowsResponse, error) {
+	var res v1.ListRowsResponse
+	if err := c.client.CallUnary(ctx, registerServiceListSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *registerServiceClient) ListAll(ctx context.Context, req *v1.ListRowsRequest) (RegisterServiceListAllClientStream, error) {
+	stream, err := c.client.CallServerStream(ctx, registerServiceListAllSpec(), req)
+	if err != nil {
+		return RegisterServiceListAllClientStream{}, err
+	}
+	return RegisterServiceListAllClientStream{stream: stream}, nil
+}
+
+func (c *registerServiceClient) Get(ctx context.Context, req *v1.GetRowRequest) (*v1.GetRowResponse, error) {
+	var res v1.GetRowResponse
+	if err := c.client.CallUnary(ctx, registerServiceGetSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *registerServiceClient) Set(ctx context.Context, req *v1.SetRowRequest) (*v1.SetRowResponse, error) {
+	var res v1.SetRowResponse
+	if err := c.client.CallUnary(ctx, registerServiceSetSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *registerServiceClient) Remove(ctx context.Context, req *v1.RemoveRowRequest) (*v1.RemoveRowResponse, error) {
+	var res v1.RemoveRowResponse
+	if err := c.client.CallUnary(ctx, registerServiceRemoveSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *registerServiceClient) History(ctx context.Context, req *v1.RowHistoryRequest) (*v1.RowHistoryResponse, error) {
+	var res v1.RowHistoryResponse
+	if err := c.client.CallUnary(ctx, registerServiceHistorySpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *registerServiceClient) Undo(ctx context.Context, req *v1.UndoRowsRequest) (*v1.UndoRowsResponse, error) {
+	var res v1.UndoRowsResponse
+	if err := c.client.CallUnary(ctx, registerServiceUndoSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type registerServiceHandler struct{ svc RegisterServiceHandler }
+
+func (h registerServiceHandler) tables(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.TablesRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Tables(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h registerServiceHandler) list(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ListRowsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.List(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h registerServiceHandler) listAll(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ListRowsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	return h.svc.ListAll(ctx, &req, RegisterServiceListAllServerStream{stream: stream})
+}
+
+func (h registerServiceHandler) get(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.GetRowRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Get(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h registerServiceHandler) set(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.SetRowRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Set(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h registerServiceHandler) remove(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.RemoveRowRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Remove(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h registerServiceHandler) history(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.RowHistoryRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.History(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h registerServiceHandler) undo(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.UndoRowsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Undo(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

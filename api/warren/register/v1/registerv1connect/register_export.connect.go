@@ -6,106 +6,126 @@
 package registerv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/register/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// ExportServiceName is the fully-qualified name of the ExportService service.
 	ExportServiceName = "warren.register.v1.ExportService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// ExportServiceExportProcedure is the fully-qualified name of the ExportService's Export RPC.
+	// ExportServiceExportProcedure is the procedure name of the ExportService's Export RPC.
 	ExportServiceExportProcedure = "/warren.register.v1.ExportService/Export"
+)
+
+var (
+	exportServiceExportSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeServer,
+			Schema:     v1.File_warren_register_v1_register_export_proto.Services().ByName("ExportService").Methods().ByName("Export"),
+			Procedure:  ExportServiceExportProcedure,
+		}
+	})
 )
 
 // ExportServiceClient is a client for the warren.register.v1.ExportService service.
 type ExportServiceClient interface {
 	// Export gives the file in pieces.
-	Export(context.Context, *v1.ExportRowsRequest) (*connect.ServerStreamForClient[v1.ExportRowsResponse], error)
+	Export(context.Context, *v1.ExportRowsRequest) (ExportServiceExportClientStream, error)
 }
 
-// NewExportServiceClient constructs a client for the warren.register.v1.ExportService service. By
-// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
-// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewExportServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) ExportServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	exportServiceMethods := v1.File_warren_register_v1_register_export_proto.Services().ByName("ExportService").Methods()
-	return &exportServiceClient{
-		export: connect.NewClient[v1.ExportRowsRequest, v1.ExportRowsResponse](
-			httpClient,
-			baseURL+ExportServiceExportProcedure,
-			connect.WithSchema(exportServiceMethods.ByName("Export")),
-			connect.WithClientOptions(opts...),
-		),
+// NewExportServiceClient constructs a client for the warren.register.v1.ExportService service.
+// Multiple service clients may share a single connect.Client.
+func NewExportServiceClient(client *connect.Client) ExportServiceClient {
+	return &exportServiceClient{client: client}
+}
+
+// ExportServiceExportClientStream is the client stream for the ExportService's Export RPC.
+type ExportServiceExportClientStream struct {
+	stream connect.ClientStream
+}
+
+// Receive returns the next response message from the server.
+func (s ExportServiceExportClientStream) Receive() (*v1.ExportRowsResponse, error) {
+	var res v1.ExportRowsResponse
+	if err := s.stream.Receive(&res); err != nil {
+		return nil, err
 	}
+	return &res, nil
 }
 
-// exportServiceClient implements ExportServiceClient.
-type exportServiceClient struct {
-	export *connect.Client[v1.ExportRowsRequest, v1.ExportRowsResponse]
-}
-
-// Export calls warren.register.v1.ExportService.Export.
-func (c *exportServiceClient) Export(ctx context.Context, req *v1.ExportRowsRequest) (*connect.ServerStreamForClient[v1.ExportRowsResponse], error) {
-	return c.export.CallServerStream(ctx, connect.NewRequest(req))
+// Close releases the stream's resources. It is idempotent and is typically deferred to clean up a
+// stream abandoned before io.EOF.
+func (s ExportServiceExportClientStream) Close() error {
+	return s.stream.Close()
 }
 
 // ExportServiceHandler is an implementation of the warren.register.v1.ExportService service.
 type ExportServiceHandler interface {
 	// Export gives the file in pieces.
-	Export(context.Context, *v1.ExportRowsRequest, *connect.ServerStream[v1.ExportRowsResponse]) error
+	Export(context.Context, *v1.ExportRowsRequest, ExportServiceExportServerStream) error
 }
 
-// NewExportServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewExportServiceHandler(svc ExportServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	exportServiceMethods := v1.File_warren_register_v1_register_export_proto.Services().ByName("ExportService").Methods()
-	exportServiceExportHandler := connect.NewServerStreamHandlerSimple(
-		ExportServiceExportProcedure,
-		svc.Export,
-		connect.WithSchema(exportServiceMethods.ByName("Export")),
-		connect.WithHandlerOptions(opts...),
+// RegisterExportServiceHandler registers svc as the warren.register.v1.ExportService implementation
+// on server.
+func RegisterExportServiceHandler(server *connect.Server, svc ExportServiceHandler) {
+	adapter := exportServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: exportServiceExportSpec(), Handler: adapter.export},
 	)
-	return "/warren.register.v1.ExportService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case ExportServiceExportProcedure:
-			exportServiceExportHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
+}
+
+// ExportServiceExportServerStream is the server stream for the ExportService's Export RPC.
+type ExportServiceExportServerStream struct {
+	stream connect.ServerStream
+}
+
+// SendHeaders flushes the response headers without a message. The first Send does this implicitly.
+func (s ExportServiceExportServerStream) SendHeaders() error {
+	return s.stream.SendHeaders()
+}
+
+// Send sends a response message to the client.
+func (s ExportServiceExportServerStream) Send(res *v1.ExportRowsResponse) error {
+	return s.stream.Send(res)
 }
 
 // UnimplementedExportServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedExportServiceHandler struct{}
 
-func (UnimplementedExportServiceHandler) Export(context.Context, *v1.ExportRowsRequest, *connect.ServerStream[v1.ExportRowsResponse]) error {
-	return connect.NewError(connect.CodeUnimplemented, errors.New("warren.register.v1.ExportService.Export is not implemented"))
+func (UnimplementedExportServiceHandler) Export(context.Context, *v1.ExportRowsRequest, ExportServiceExportServerStream) error {
+	return connect.NewError(connect.CodeUnimplemented, "warren.register.v1.ExportService.Export is not implemented")
+}
+
+type exportServiceClient struct {
+	client *connect.Client
+}
+
+func (c *exportServiceClient) Export(ctx context.Context, req *v1.ExportRowsRequest) (ExportServiceExportClientStream, error) {
+	stream, err := c.client.CallServerStream(ctx, exportServiceExportSpec(), req)
+	if err != nil {
+		return ExportServiceExportClientStream{}, err
+	}
+	return ExportServiceExportClientStream{stream: stream}, nil
+}
+
+type exportServiceHandler struct{ svc ExportServiceHandler }
+
+func (h exportServiceHandler) export(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ExportRowsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	return h.svc.Export(ctx, &req, ExportServiceExportServerStream{stream: stream})
 }

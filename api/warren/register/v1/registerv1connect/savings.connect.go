@@ -6,38 +6,46 @@
 package registerv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/register/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// SavingsServiceName is the fully-qualified name of the SavingsService service.
 	SavingsServiceName = "warren.register.v1.SavingsService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// SavingsServiceSavingsProcedure is the fully-qualified name of the SavingsService's Savings RPC.
+	// SavingsServiceSavingsProcedure is the procedure name of the SavingsService's Savings RPC.
 	SavingsServiceSavingsProcedure = "/warren.register.v1.SavingsService/Savings"
-	// SavingsServiceSeatsProcedure is the fully-qualified name of the SavingsService's Seats RPC.
+	// SavingsServiceSeatsProcedure is the procedure name of the SavingsService's Seats RPC.
 	SavingsServiceSeatsProcedure = "/warren.register.v1.SavingsService/Seats"
+)
+
+var (
+	savingsServiceSavingsSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_register_v1_savings_proto.Services().ByName("SavingsService").Methods().ByName("Savings"),
+			Procedure:  SavingsServiceSavingsProcedure,
+		}
+	})
+	savingsServiceSeatsSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_register_v1_savings_proto.Services().ByName("SavingsService").Methods().ByName("Seats"),
+			Procedure:  SavingsServiceSeatsProcedure,
+		}
+	})
 )
 
 // SavingsServiceClient is a client for the warren.register.v1.SavingsService service.
@@ -47,54 +55,10 @@ type SavingsServiceClient interface {
 	Seats(context.Context, *v1.RowName) (*v1.LicenceSeats, error)
 }
 
-// NewSavingsServiceClient constructs a client for the warren.register.v1.SavingsService service. By
-// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
-// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewSavingsServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) SavingsServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	savingsServiceMethods := v1.File_warren_register_v1_savings_proto.Services().ByName("SavingsService").Methods()
-	return &savingsServiceClient{
-		savings: connect.NewClient[v1.SavingsRequest, v1.SavingsResponse](
-			httpClient,
-			baseURL+SavingsServiceSavingsProcedure,
-			connect.WithSchema(savingsServiceMethods.ByName("Savings")),
-			connect.WithClientOptions(opts...),
-		),
-		seats: connect.NewClient[v1.RowName, v1.LicenceSeats](
-			httpClient,
-			baseURL+SavingsServiceSeatsProcedure,
-			connect.WithSchema(savingsServiceMethods.ByName("Seats")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// savingsServiceClient implements SavingsServiceClient.
-type savingsServiceClient struct {
-	savings *connect.Client[v1.SavingsRequest, v1.SavingsResponse]
-	seats   *connect.Client[v1.RowName, v1.LicenceSeats]
-}
-
-// Savings calls warren.register.v1.SavingsService.Savings.
-func (c *savingsServiceClient) Savings(ctx context.Context, req *v1.SavingsRequest) (*v1.SavingsResponse, error) {
-	response, err := c.savings.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Seats calls warren.register.v1.SavingsService.Seats.
-func (c *savingsServiceClient) Seats(ctx context.Context, req *v1.RowName) (*v1.LicenceSeats, error) {
-	response, err := c.seats.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewSavingsServiceClient constructs a client for the warren.register.v1.SavingsService service.
+// Multiple service clients may share a single connect.Client.
+func NewSavingsServiceClient(client *connect.Client) SavingsServiceClient {
+	return &savingsServiceClient{client: client}
 }
 
 // SavingsServiceHandler is an implementation of the warren.register.v1.SavingsService service.
@@ -104,44 +68,69 @@ type SavingsServiceHandler interface {
 	Seats(context.Context, *v1.RowName) (*v1.LicenceSeats, error)
 }
 
-// NewSavingsServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewSavingsServiceHandler(svc SavingsServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	savingsServiceMethods := v1.File_warren_register_v1_savings_proto.Services().ByName("SavingsService").Methods()
-	savingsServiceSavingsHandler := connect.NewUnaryHandlerSimple(
-		SavingsServiceSavingsProcedure,
-		svc.Savings,
-		connect.WithSchema(savingsServiceMethods.ByName("Savings")),
-		connect.WithHandlerOptions(opts...),
+// RegisterSavingsServiceHandler registers svc as the warren.register.v1.SavingsService
+// implementation on server.
+func RegisterSavingsServiceHandler(server *connect.Server, svc SavingsServiceHandler) {
+	adapter := savingsServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: savingsServiceSavingsSpec(), Handler: adapter.savings},
+		connect.Method{Spec: savingsServiceSeatsSpec(), Handler: adapter.seats},
 	)
-	savingsServiceSeatsHandler := connect.NewUnaryHandlerSimple(
-		SavingsServiceSeatsProcedure,
-		svc.Seats,
-		connect.WithSchema(savingsServiceMethods.ByName("Seats")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.register.v1.SavingsService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case SavingsServiceSavingsProcedure:
-			savingsServiceSavingsHandler.ServeHTTP(w, r)
-		case SavingsServiceSeatsProcedure:
-			savingsServiceSeatsHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedSavingsServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedSavingsServiceHandler struct{}
 
 func (UnimplementedSavingsServiceHandler) Savings(context.Context, *v1.SavingsRequest) (*v1.SavingsResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.register.v1.SavingsService.Savings is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.register.v1.SavingsService.Savings is not implemented")
 }
 
 func (UnimplementedSavingsServiceHandler) Seats(context.Context, *v1.RowName) (*v1.LicenceSeats, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.register.v1.SavingsService.Seats is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.register.v1.SavingsService.Seats is not implemented")
+}
+
+type savingsServiceClient struct {
+	client *connect.Client
+}
+
+func (c *savingsServiceClient) Savings(ctx context.Context, req *v1.SavingsRequest) (*v1.SavingsResponse, error) {
+	var res v1.SavingsResponse
+	if err := c.client.CallUnary(ctx, savingsServiceSavingsSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *savingsServiceClient) Seats(ctx context.Context, req *v1.RowName) (*v1.LicenceSeats, error) {
+	var res v1.LicenceSeats
+	if err := c.client.CallUnary(ctx, savingsServiceSeatsSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type savingsServiceHandler struct{ svc SavingsServiceHandler }
+
+func (h savingsServiceHandler) savings(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.SavingsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Savings(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h savingsServiceHandler) seats(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.RowName
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Seats(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

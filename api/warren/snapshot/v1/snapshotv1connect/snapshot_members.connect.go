@@ -6,21 +6,12 @@
 package snapshotv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/snapshot/v1"
 	v11 "warren/api/warren/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// StatusServiceName is the fully-qualified name of the StatusService service.
@@ -31,40 +22,57 @@ const (
 	StoreServiceName = "warren.snapshot.v1.StoreService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// StatusServiceSyncProcedure is the fully-qualified name of the StatusService's Sync RPC.
+	// StatusServiceSyncProcedure is the procedure name of the StatusService's Sync RPC.
 	StatusServiceSyncProcedure = "/warren.snapshot.v1.StatusService/Sync"
-	// StatusServiceListProcedure is the fully-qualified name of the StatusService's List RPC.
+	// StatusServiceListProcedure is the procedure name of the StatusService's List RPC.
 	StatusServiceListProcedure = "/warren.snapshot.v1.StatusService/List"
-	// AgentServiceNudgeProcedure is the fully-qualified name of the AgentService's Nudge RPC.
+	// AgentServiceNudgeProcedure is the procedure name of the AgentService's Nudge RPC.
 	AgentServiceNudgeProcedure = "/warren.snapshot.v1.AgentService/Nudge"
-	// AgentServiceStatusProcedure is the fully-qualified name of the AgentService's Status RPC.
+	// AgentServiceStatusProcedure is the procedure name of the AgentService's Status RPC.
 	AgentServiceStatusProcedure = "/warren.snapshot.v1.AgentService/Status"
-	// AgentServiceTakeProcedure is the fully-qualified name of the AgentService's Take RPC.
+	// AgentServiceTakeProcedure is the procedure name of the AgentService's Take RPC.
 	AgentServiceTakeProcedure = "/warren.snapshot.v1.AgentService/Take"
-	// AgentServiceRestoreProcedure is the fully-qualified name of the AgentService's Restore RPC.
+	// AgentServiceRestoreProcedure is the procedure name of the AgentService's Restore RPC.
 	AgentServiceRestoreProcedure = "/warren.snapshot.v1.AgentService/Restore"
-	// StoreServiceBeginProcedure is the fully-qualified name of the StoreService's Begin RPC.
+	// StoreServiceBeginProcedure is the procedure name of the StoreService's Begin RPC.
 	StoreServiceBeginProcedure = "/warren.snapshot.v1.StoreService/Begin"
-	// StoreServiceFinishProcedure is the fully-qualified name of the StoreService's Finish RPC.
+	// StoreServiceFinishProcedure is the procedure name of the StoreService's Finish RPC.
 	StoreServiceFinishProcedure = "/warren.snapshot.v1.StoreService/Finish"
-	// StoreServiceReadProcedure is the fully-qualified name of the StoreService's Read RPC.
+	// StoreServiceReadProcedure is the procedure name of the StoreService's Read RPC.
 	StoreServiceReadProcedure = "/warren.snapshot.v1.StoreService/Read"
-	// StoreServicePrepareProcedure is the fully-qualified name of the StoreService's Prepare RPC.
+	// StoreServicePrepareProcedure is the procedure name of the StoreService's Prepare RPC.
 	StoreServicePrepareProcedure = "/warren.snapshot.v1.StoreService/Prepare"
-	// StoreServiceVerifyProcedure is the fully-qualified name of the StoreService's Verify RPC.
+	// StoreServiceVerifyProcedure is the procedure name of the StoreService's Verify RPC.
 	StoreServiceVerifyProcedure = "/warren.snapshot.v1.StoreService/Verify"
-	// StoreServiceBrowseProcedure is the fully-qualified name of the StoreService's Browse RPC.
+	// StoreServiceBrowseProcedure is the procedure name of the StoreService's Browse RPC.
 	StoreServiceBrowseProcedure = "/warren.snapshot.v1.StoreService/Browse"
-	// StoreServiceAdmitProcedure is the fully-qualified name of the StoreService's Admit RPC.
+	// StoreServiceAdmitProcedure is the procedure name of the StoreService's Admit RPC.
 	StoreServiceAdmitProcedure = "/warren.snapshot.v1.StoreService/Admit"
+)
+
+var (
+	statusServiceSyncSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_snapshot_v1_snapshot_members_proto.Services().ByName("StatusService").Methods().ByName("Sync"),
+			Procedure:  StatusServiceSyncProcedure,
+		}
+	})
+	statusServiceListSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_snapshot_v1_snapshot_members_proto.Services().ByName("StatusService").Methods().ByName("List"),
+			Procedure:  StatusServiceListProcedure,
+		}
+	})
 )
 
 // StatusServiceClient is a client for the warren.snapshot.v1.StatusService service.
@@ -75,54 +83,10 @@ type StatusServiceClient interface {
 	List(context.Context, *v1.ListRequest) (*v1.ListResponse, error)
 }
 
-// NewStatusServiceClient constructs a client for the warren.snapshot.v1.StatusService service. By
-// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
-// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewStatusServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) StatusServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	statusServiceMethods := v1.File_warren_snapshot_v1_snapshot_members_proto.Services().ByName("StatusService").Methods()
-	return &statusServiceClient{
-		sync: connect.NewClient[v1.Report, v1.Assignment](
-			httpClient,
-			baseURL+StatusServiceSyncProcedure,
-			connect.WithSchema(statusServiceMethods.ByName("Sync")),
-			connect.WithClientOptions(opts...),
-		),
-		list: connect.NewClient[v1.ListRequest, v1.ListResponse](
-			httpClient,
-			baseURL+StatusServiceListProcedure,
-			connect.WithSchema(statusServiceMethods.ByName("List")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// statusServiceClient implements StatusServiceClient.
-type statusServiceClient struct {
-	sync *connect.Client[v1.Report, v1.Assignment]
-	list *connect.Client[v1.ListRequest, v1.ListResponse]
-}
-
-// Sync calls warren.snapshot.v1.StatusService.Sync.
-func (c *statusServiceClient) Sync(ctx context.Context, req *v1.Report) (*v1.Assignment, error) {
-	response, err := c.sync.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// List calls warren.snapshot.v1.StatusService.List.
-func (c *statusServiceClient) List(ctx context.Context, req *v1.ListRequest) (*v1.ListResponse, error) {
-	response, err := c.list.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewStatusServiceClient constructs a client for the warren.snapshot.v1.StatusService service.
+// Multiple service clients may share a single connect.Client.
+func NewStatusServiceClient(client *connect.Client) StatusServiceClient {
+	return &statusServiceClient{client: client}
 }
 
 // StatusServiceHandler is an implementation of the warren.snapshot.v1.StatusService service.
@@ -133,47 +97,103 @@ type StatusServiceHandler interface {
 	List(context.Context, *v1.ListRequest) (*v1.ListResponse, error)
 }
 
-// NewStatusServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewStatusServiceHandler(svc StatusServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	statusServiceMethods := v1.File_warren_snapshot_v1_snapshot_members_proto.Services().ByName("StatusService").Methods()
-	statusServiceSyncHandler := connect.NewUnaryHandlerSimple(
-		StatusServiceSyncProcedure,
-		svc.Sync,
-		connect.WithSchema(statusServiceMethods.ByName("Sync")),
-		connect.WithHandlerOptions(opts...),
+// RegisterStatusServiceHandler registers svc as the warren.snapshot.v1.StatusService implementation
+// on server.
+func RegisterStatusServiceHandler(server *connect.Server, svc StatusServiceHandler) {
+	adapter := statusServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: statusServiceSyncSpec(), Handler: adapter.sync},
+		connect.Method{Spec: statusServiceListSpec(), Handler: adapter.list},
 	)
-	statusServiceListHandler := connect.NewUnaryHandlerSimple(
-		StatusServiceListProcedure,
-		svc.List,
-		connect.WithSchema(statusServiceMethods.ByName("List")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.snapshot.v1.StatusService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case StatusServiceSyncProcedure:
-			statusServiceSyncHandler.ServeHTTP(w, r)
-		case StatusServiceListProcedure:
-			statusServiceListHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedStatusServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedStatusServiceHandler struct{}
 
 func (UnimplementedStatusServiceHandler) Sync(context.Context, *v1.Report) (*v1.Assignment, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.snapshot.v1.StatusService.Sync is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.snapshot.v1.StatusService.Sync is not implemented")
 }
 
 func (UnimplementedStatusServiceHandler) List(context.Context, *v1.ListRequest) (*v1.ListResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.snapshot.v1.StatusService.List is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.snapshot.v1.StatusService.List is not implemented")
 }
+
+type statusServiceClient struct {
+	client *connect.Client
+}
+
+func (c *statusServiceClient) Sync(ctx context.Context, req *v1.Report) (*v1.Assignment, error) {
+	var res v1.Assignment
+	if err := c.client.CallUnary(ctx, statusServiceSyncSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *statusServiceClient) List(ctx context.Context, req *v1.ListRequest) (*v1.ListResponse, error) {
+	var res v1.ListResponse
+	if err := c.client.CallUnary(ctx, statusServiceListSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type statusServiceHandler struct{ svc StatusServiceHandler }
+
+func (h statusServiceHandler) sync(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.Report
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Sync(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h statusServiceHandler) list(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ListRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.List(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+var (
+	agentServiceNudgeSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_snapshot_v1_snapshot_members_proto.Services().ByName("AgentService").Methods().ByName("Nudge"),
+			Procedure:  AgentServiceNudgeProcedure,
+		}
+	})
+	agentServiceStatusSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_snapshot_v1_snapshot_members_proto.Services().ByName("AgentService").Methods().ByName("Status"),
+			Procedure:  AgentServiceStatusProcedure,
+		}
+	})
+	agentServiceTakeSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeServer,
+			Schema:     v1.File_warren_snapshot_v1_snapshot_members_proto.Services().ByName("AgentService").Methods().ByName("Take"),
+			Procedure:  AgentServiceTakeProcedure,
+		}
+	})
+	agentServiceRestoreSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeServer,
+			Schema:     v1.File_warren_snapshot_v1_snapshot_members_proto.Services().ByName("AgentService").Methods().ByName("Restore"),
+			Procedure:  AgentServiceRestoreProcedure,
+		}
+	})
+)
 
 // AgentServiceClient is a client for the warren.snapshot.v1.AgentService service.
 type AgentServiceClient interface {
@@ -181,82 +201,54 @@ type AgentServiceClient interface {
 	Nudge(context.Context, *v1.Nothing) (*v1.Nothing, error)
 	// Status answers the machines of admins.
 	Status(context.Context, *v1.Nothing) (*v1.Report, error)
-	Take(context.Context, *v11.Statement) (*connect.ServerStreamForClient[v1.Progress], error)
-	Restore(context.Context, *v11.Statement) (*connect.ServerStreamForClient[v1.Progress], error)
+	Take(context.Context, *v11.Statement) (AgentServiceTakeClientStream, error)
+	Restore(context.Context, *v11.Statement) (AgentServiceRestoreClientStream, error)
 }
 
-// NewAgentServiceClient constructs a client for the warren.snapshot.v1.AgentService service. By
-// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
-// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewAgentServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) AgentServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	agentServiceMethods := v1.File_warren_snapshot_v1_snapshot_members_proto.Services().ByName("AgentService").Methods()
-	return &agentServiceClient{
-		nudge: connect.NewClient[v1.Nothing, v1.Nothing](
-			httpClient,
-			baseURL+AgentServiceNudgeProcedure,
-			connect.WithSchema(agentServiceMethods.ByName("Nudge")),
-			connect.WithClientOptions(opts...),
-		),
-		status: connect.NewClient[v1.Nothing, v1.Report](
-			httpClient,
-			baseURL+AgentServiceStatusProcedure,
-			connect.WithSchema(agentServiceMethods.ByName("Status")),
-			connect.WithClientOptions(opts...),
-		),
-		take: connect.NewClient[v11.Statement, v1.Progress](
-			httpClient,
-			baseURL+AgentServiceTakeProcedure,
-			connect.WithSchema(agentServiceMethods.ByName("Take")),
-			connect.WithClientOptions(opts...),
-		),
-		restore: connect.NewClient[v11.Statement, v1.Progress](
-			httpClient,
-			baseURL+AgentServiceRestoreProcedure,
-			connect.WithSchema(agentServiceMethods.ByName("Restore")),
-			connect.WithClientOptions(opts...),
-		),
+// NewAgentServiceClient constructs a client for the warren.snapshot.v1.AgentService service.
+// Multiple service clients may share a single connect.Client.
+func NewAgentServiceClient(client *connect.Client) AgentServiceClient {
+	return &agentServiceClient{client: client}
+}
+
+// AgentServiceTakeClientStream is the client stream for the AgentService's Take RPC.
+type AgentServiceTakeClientStream struct {
+	stream connect.ClientStream
+}
+
+// Receive returns the next response message from the server.
+func (s AgentServiceTakeClientStream) Receive() (*v1.Progress, error) {
+	var res v1.Progress
+	if err := s.stream.Receive(&res); err != nil {
+		return nil, err
 	}
+	return &res, nil
 }
 
-// agentServiceClient implements AgentServiceClient.
-type agentServiceClient struct {
-	nudge   *connect.Client[v1.Nothing, v1.Nothing]
-	status  *connect.Client[v1.Nothing, v1.Report]
-	take    *connect.Client[v11.Statement, v1.Progress]
-	restore *connect.Client[v11.Statement, v1.Progress]
+// Close releases the stream's resources. It is idempotent and is typically deferred to clean up a
+// stream abandoned before io.EOF.
+func (s AgentServiceTakeClientStream) Close() error {
+	return s.stream.Close()
 }
 
-// Nudge calls warren.snapshot.v1.AgentService.Nudge.
-func (c *agentServiceClient) Nudge(ctx context.Context, req *v1.Nothing) (*v1.Nothing, error) {
-	response, err := c.nudge.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
+// AgentServiceRestoreClientStream is the client stream for the AgentService's Restore RPC.
+type AgentServiceRestoreClientStream struct {
+	stream connect.ClientStream
+}
+
+// Receive returns the next response message from the server.
+func (s AgentServiceRestoreClientStream) Receive() (*v1.Progress, error) {
+	var res v1.Progress
+	if err := s.stream.Receive(&res); err != nil {
+		return nil, err
 	}
-	return nil, err
+	return &res, nil
 }
 
-// Status calls warren.snapshot.v1.AgentService.Status.
-func (c *agentServiceClient) Status(ctx context.Context, req *v1.Nothing) (*v1.Report, error) {
-	response, err := c.status.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Take calls warren.snapshot.v1.AgentService.Take.
-func (c *agentServiceClient) Take(ctx context.Context, req *v11.Statement) (*connect.ServerStreamForClient[v1.Progress], error) {
-	return c.take.CallServerStream(ctx, connect.NewRequest(req))
-}
-
-// Restore calls warren.snapshot.v1.AgentService.Restore.
-func (c *agentServiceClient) Restore(ctx context.Context, req *v11.Statement) (*connect.ServerStreamForClient[v1.Progress], error) {
-	return c.restore.CallServerStream(ctx, connect.NewRequest(req))
+// Close releases the stream's resources. It is idempotent and is typically deferred to clean up a
+// stream abandoned before io.EOF.
+func (s AgentServiceRestoreClientStream) Close() error {
+	return s.stream.Close()
 }
 
 // AgentServiceHandler is an implementation of the warren.snapshot.v1.AgentService service.
@@ -265,75 +257,200 @@ type AgentServiceHandler interface {
 	Nudge(context.Context, *v1.Nothing) (*v1.Nothing, error)
 	// Status answers the machines of admins.
 	Status(context.Context, *v1.Nothing) (*v1.Report, error)
-	Take(context.Context, *v11.Statement, *connect.ServerStream[v1.Progress]) error
-	Restore(context.Context, *v11.Statement, *connect.ServerStream[v1.Progress]) error
+	Take(context.Context, *v11.Statement, AgentServiceTakeServerStream) error
+	Restore(context.Context, *v11.Statement, AgentServiceRestoreServerStream) error
 }
 
-// NewAgentServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewAgentServiceHandler(svc AgentServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	agentServiceMethods := v1.File_warren_snapshot_v1_snapshot_members_proto.Services().ByName("AgentService").Methods()
-	agentServiceNudgeHandler := connect.NewUnaryHandlerSimple(
-		AgentServiceNudgeProcedure,
-		svc.Nudge,
-		connect.WithSchema(agentServiceMethods.ByName("Nudge")),
-		connect.WithHandlerOptions(opts...),
+// RegisterAgentServiceHandler registers svc as the warren.snapshot.v1.AgentService implementation
+// on server.
+func RegisterAgentServiceHandler(server *connect.Server, svc AgentServiceHandler) {
+	adapter := agentServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: agentServiceNudgeSpec(), Handler: adapter.nudge},
+		connect.Method{Spec: agentServiceStatusSpec(), Handler: adapter.status},
+		connect.Method{Spec: agentServiceTakeSpec(), Handler: adapter.take},
+		connect.Method{Spec: agentServiceRestoreSpec(), Handler: adapter.restore},
 	)
-	agentServiceStatusHandler := connect.NewUnaryHandlerSimple(
-		AgentServiceStatusProcedure,
-		svc.Status,
-		connect.WithSchema(agentServiceMethods.ByName("Status")),
-		connect.WithHandlerOptions(opts...),
-	)
-	agentServiceTakeHandler := connect.NewServerStreamHandlerSimple(
-		AgentServiceTakeProcedure,
-		svc.Take,
-		connect.WithSchema(agentServiceMethods.ByName("Take")),
-		connect.WithHandlerOptions(opts...),
-	)
-	agentServiceRestoreHandler := connect.NewServerStreamHandlerSimple(
-		AgentServiceRestoreProcedure,
-		svc.Restore,
-		connect.WithSchema(agentServiceMethods.ByName("Restore")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.snapshot.v1.AgentService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case AgentServiceNudgeProcedure:
-			agentServiceNudgeHandler.ServeHTTP(w, r)
-		case AgentServiceStatusProcedure:
-			agentServiceStatusHandler.ServeHTTP(w, r)
-		case AgentServiceTakeProcedure:
-			agentServiceTakeHandler.ServeHTTP(w, r)
-		case AgentServiceRestoreProcedure:
-			agentServiceRestoreHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
+}
+
+// AgentServiceTakeServerStream is the server stream for the AgentService's Take RPC.
+type AgentServiceTakeServerStream struct {
+	stream connect.ServerStream
+}
+
+// SendHeaders flushes the response headers without a message. The first Send does this implicitly.
+func (s AgentServiceTakeServerStream) SendHeaders() error {
+	return s.stream.SendHeaders()
+}
+
+// Send sends a response message to the client.
+func (s AgentServiceTakeServerStream) Send(res *v1.Progress) error {
+	return s.stream.Send(res)
+}
+
+// AgentServiceRestoreServerStream is the server stream for the AgentService's Restore RPC.
+type AgentServiceRestoreServerStream struct {
+	stream connect.ServerStream
+}
+
+// SendHeaders flushes the response headers without a message. The first Send does this implicitly.
+func (s AgentServiceRestoreServerStream) SendHeaders() error {
+	return s.stream.SendHeaders()
+}
+
+// Send sends a response message to the client.
+func (s AgentServiceRestoreServerStream) Send(res *v1.Progress) error {
+	return s.stream.Send(res)
 }
 
 // UnimplementedAgentServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedAgentServiceHandler struct{}
 
 func (UnimplementedAgentServiceHandler) Nudge(context.Context, *v1.Nothing) (*v1.Nothing, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.snapshot.v1.AgentService.Nudge is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.snapshot.v1.AgentService.Nudge is not implemented")
 }
 
 func (UnimplementedAgentServiceHandler) Status(context.Context, *v1.Nothing) (*v1.Report, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.snapshot.v1.AgentService.Status is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.snapshot.v1.AgentService.Status is not implemented")
 }
 
-func (UnimplementedAgentServiceHandler) Take(context.Context, *v11.Statement, *connect.ServerStream[v1.Progress]) error {
-	return connect.NewError(connect.CodeUnimplemented, errors.New("warren.snapshot.v1.AgentService.Take is not implemented"))
+func (UnimplementedAgentServiceHandler) Take(context.Context, *v11.Statement, AgentServiceTakeServerStream) error {
+	return connect.NewError(connect.CodeUnimplemented, "warren.snapshot.v1.AgentService.Take is not implemented")
 }
 
-func (UnimplementedAgentServiceHandler) Restore(context.Context, *v11.Statement, *connect.ServerStream[v1.Progress]) error {
-	return connect.NewError(connect.CodeUnimplemented, errors.New("warren.snapshot.v1.AgentService.Restore is not implemented"))
+func (UnimplementedAgentServiceHandler) Restore(context.Context, *v11.Statement, AgentServiceRestoreServerStream) error {
+	return connect.NewError(connect.CodeUnimplemented, "warren.snapshot.v1.AgentService.Restore is not implemented")
 }
+
+type agentServiceClient struct {
+	client *connect.Client
+}
+
+func (c *agentServiceClient) Nudge(ctx context.Context, req *v1.Nothing) (*v1.Nothing, error) {
+	var res v1.Nothing
+	if err := c.client.CallUnary(ctx, agentServiceNudgeSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *agentServiceClient) Status(ctx context.Context, req *v1.Nothing) (*v1.Report, error) {
+	var res v1.Report
+	if err := c.client.CallUnary(ctx, agentServiceStatusSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *agentServiceClient) Take(ctx context.Context, req *v11.Statement) (AgentServiceTakeClientStream, error) {
+	stream, err := c.client.CallServerStream(ctx, agentServiceTakeSpec(), req)
+	if err != nil {
+		return AgentServiceTakeClientStream{}, err
+	}
+	return AgentServiceTakeClientStream{stream: stream}, nil
+}
+
+func (c *agentServiceClient) Restore(ctx context.Context, req *v11.Statement) (AgentServiceRestoreClientStream, error) {
+	stream, err := c.client.CallServerStream(ctx, agentServiceRestoreSpec(), req)
+	if err != nil {
+		return AgentServiceRestoreClientStream{}, err
+	}
+	return AgentServiceRestoreClientStream{stream: stream}, nil
+}
+
+type agentServiceHandler struct{ svc AgentServiceHandler }
+
+func (h agentServiceHandler) nudge(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.Nothing
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Nudge(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h agentServiceHandler) status(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.Nothing
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Status(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h agentServiceHandler) take(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v11.Statement
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	return h.svc.Take(ctx, &req, AgentServiceTakeServerStream{stream: stream})
+}
+
+func (h agentServiceHandler) restore(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v11.Statement
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	return h.svc.Restore(ctx, &req, AgentServiceRestoreServerStream{stream: stream})
+}
+
+var (
+	storeServiceBeginSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_snapshot_v1_snapshot_members_proto.Services().ByName("StoreService").Methods().ByName("Begin"),
+			Procedure:  StoreServiceBeginProcedure,
+		}
+	})
+	storeServiceFinishSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_snapshot_v1_snapshot_members_proto.Services().ByName("StoreService").Methods().ByName("Finish"),
+			Procedure:  StoreServiceFinishProcedure,
+		}
+	})
+	storeServiceReadSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_snapshot_v1_snapshot_members_proto.Services().ByName("StoreService").Methods().ByName("Read"),
+			Procedure:  StoreServiceReadProcedure,
+		}
+	})
+	storeServicePrepareSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_snapshot_v1_snapshot_members_proto.Services().ByName("StoreService").Methods().ByName("Prepare"),
+			Procedure:  StoreServicePrepareProcedure,
+		}
+	})
+	storeServiceVerifySpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_snapshot_v1_snapshot_members_proto.Services().ByName("StoreService").Methods().ByName("Verify"),
+			Procedure:  StoreServiceVerifyProcedure,
+		}
+	})
+	storeServiceBrowseSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_snapshot_v1_snapshot_members_proto.Services().ByName("StoreService").Methods().ByName("Browse"),
+			Procedure:  StoreServiceBrowseProcedure,
+		}
+	})
+	storeServiceAdmitSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_snapshot_v1_snapshot_members_proto.Services().ByName("StoreService").Methods().ByName("Admit"),
+			Procedure:  StoreServiceAdmitProcedure,
+		}
+	})
+)
 
 // StoreServiceClient is a client for the warren.snapshot.v1.StoreService service.
 type StoreServiceClient interface {
@@ -350,134 +467,10 @@ type StoreServiceClient interface {
 	Admit(context.Context, *v11.Statement) (*v1.Backup, error)
 }
 
-// NewStoreServiceClient constructs a client for the warren.snapshot.v1.StoreService service. By
-// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
-// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewStoreServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) StoreServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	storeServiceMethods := v1.File_warren_snapshot_v1_snapshot_members_proto.Services().ByName("StoreService").Methods()
-	return &storeServiceClient{
-		begin: connect.NewClient[v1.BeginRequest, v1.Access](
-			httpClient,
-			baseURL+StoreServiceBeginProcedure,
-			connect.WithSchema(storeServiceMethods.ByName("Begin")),
-			connect.WithClientOptions(opts...),
-		),
-		finish: connect.NewClient[v1.FinishRequest, v1.Nothing](
-			httpClient,
-			baseURL+StoreServiceFinishProcedure,
-			connect.WithSchema(storeServiceMethods.ByName("Finish")),
-			connect.WithClientOptions(opts...),
-		),
-		read: connect.NewClient[v11.Statement, v1.Access](
-			httpClient,
-			baseURL+StoreServiceReadProcedure,
-			connect.WithSchema(storeServiceMethods.ByName("Read")),
-			connect.WithClientOptions(opts...),
-		),
-		prepare: connect.NewClient[v11.Statement, v1.Nothing](
-			httpClient,
-			baseURL+StoreServicePrepareProcedure,
-			connect.WithSchema(storeServiceMethods.ByName("Prepare")),
-			connect.WithClientOptions(opts...),
-		),
-		verify: connect.NewClient[v11.Statement, v1.Progress](
-			httpClient,
-			baseURL+StoreServiceVerifyProcedure,
-			connect.WithSchema(storeServiceMethods.ByName("Verify")),
-			connect.WithClientOptions(opts...),
-		),
-		browse: connect.NewClient[v11.Statement, v1.Folder](
-			httpClient,
-			baseURL+StoreServiceBrowseProcedure,
-			connect.WithSchema(storeServiceMethods.ByName("Browse")),
-			connect.WithClientOptions(opts...),
-		),
-		admit: connect.NewClient[v11.Statement, v1.Backup](
-			httpClient,
-			baseURL+StoreServiceAdmitProcedure,
-			connect.WithSchema(storeServiceMethods.ByName("Admit")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// storeServiceClient implements StoreServiceClient.
-type storeServiceClient struct {
-	begin   *connect.Client[v1.BeginRequest, v1.Access]
-	finish  *connect.Client[v1.FinishRequest, v1.Nothing]
-	read    *connect.Client[v11.Statement, v1.Access]
-	prepare *connect.Client[v11.Statement, v1.Nothing]
-	verify  *connect.Client[v11.Statement, v1.Progress]
-	browse  *connect.Client[v11.Statement, v1.Folder]
-	admit   *connect.Client[v11.Statement, v1.Backup]
-}
-
-// Begin calls warren.snapshot.v1.StoreService.Begin.
-func (c *storeServiceClient) Begin(ctx context.Context, req *v1.BeginRequest) (*v1.Access, error) {
-	response, err := c.begin.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Finish calls warren.snapshot.v1.StoreService.Finish.
-func (c *storeServiceClient) Finish(ctx context.Context, req *v1.FinishRequest) (*v1.Nothing, error) {
-	response, err := c.finish.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Read calls warren.snapshot.v1.StoreService.Read.
-func (c *storeServiceClient) Read(ctx context.Context, req *v11.Statement) (*v1.Access, error) {
-	response, err := c.read.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Prepare calls warren.snapshot.v1.StoreService.Prepare.
-func (c *storeServiceClient) Prepare(ctx context.Context, req *v11.Statement) (*v1.Nothing, error) {
-	response, err := c.prepare.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Verify calls warren.snapshot.v1.StoreService.Verify.
-func (c *storeServiceClient) Verify(ctx context.Context, req *v11.Statement) (*v1.Progress, error) {
-	response, err := c.verify.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Browse calls warren.snapshot.v1.StoreService.Browse.
-func (c *storeServiceClient) Browse(ctx context.Context, req *v11.Statement) (*v1.Folder, error) {
-	response, err := c.browse.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Admit calls warren.snapshot.v1.StoreService.Admit.
-func (c *storeServiceClient) Admit(ctx context.Context, req *v11.Statement) (*v1.Backup, error) {
-	response, err := c.admit.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewStoreServiceClient constructs a client for the warren.snapshot.v1.StoreService service.
+// Multiple service clients may share a single connect.Client.
+func NewStoreServiceClient(client *connect.Client) StoreServiceClient {
+	return &storeServiceClient{client: client}
 }
 
 // StoreServiceHandler is an implementation of the warren.snapshot.v1.StoreService service.
@@ -495,104 +488,194 @@ type StoreServiceHandler interface {
 	Admit(context.Context, *v11.Statement) (*v1.Backup, error)
 }
 
-// NewStoreServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewStoreServiceHandler(svc StoreServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	storeServiceMethods := v1.File_warren_snapshot_v1_snapshot_members_proto.Services().ByName("StoreService").Methods()
-	storeServiceBeginHandler := connect.NewUnaryHandlerSimple(
-		StoreServiceBeginProcedure,
-		svc.Begin,
-		connect.WithSchema(storeServiceMethods.ByName("Begin")),
-		connect.WithHandlerOptions(opts...),
+// RegisterStoreServiceHandler registers svc as the warren.snapshot.v1.StoreService implementation
+// on server.
+func RegisterStoreServiceHandler(server *connect.Server, svc StoreServiceHandler) {
+	adapter := storeServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: storeServiceBeginSpec(), Handler: adapter.begin},
+		connect.Method{Spec: storeServiceFinishSpec(), Handler: adapter.finish},
+		connect.Method{Spec: storeServiceReadSpec(), Handler: adapter.read},
+		connect.Method{Spec: storeServicePrepareSpec(), Handler: adapter.prepare},
+		connect.Method{Spec: storeServiceVerifySpec(), Handler: adapter.verify},
+		connect.Method{Spec: storeServiceBrowseSpec(), Handler: adapter.browse},
+		connect.Method{Spec: storeServiceAdmitSpec(), Handler: adapter.admit},
 	)
-	storeServiceFinishHandler := connect.NewUnaryHandlerSimple(
-		StoreServiceFinishProcedure,
-		svc.Finish,
-		connect.WithSchema(storeServiceMethods.ByName("Finish")),
-		connect.WithHandlerOptions(opts...),
-	)
-	storeServiceReadHandler := connect.NewUnaryHandlerSimple(
-		StoreServiceReadProcedure,
-		svc.Read,
-		connect.WithSchema(storeServiceMethods.ByName("Read")),
-		connect.WithHandlerOptions(opts...),
-	)
-	storeServicePrepareHandler := connect.NewUnaryHandlerSimple(
-		StoreServicePrepareProcedure,
-		svc.Prepare,
-		connect.WithSchema(storeServiceMethods.ByName("Prepare")),
-		connect.WithHandlerOptions(opts...),
-	)
-	storeServiceVerifyHandler := connect.NewUnaryHandlerSimple(
-		StoreServiceVerifyProcedure,
-		svc.Verify,
-		connect.WithSchema(storeServiceMethods.ByName("Verify")),
-		connect.WithHandlerOptions(opts...),
-	)
-	storeServiceBrowseHandler := connect.NewUnaryHandlerSimple(
-		StoreServiceBrowseProcedure,
-		svc.Browse,
-		connect.WithSchema(storeServiceMethods.ByName("Browse")),
-		connect.WithHandlerOptions(opts...),
-	)
-	storeServiceAdmitHandler := connect.NewUnaryHandlerSimple(
-		StoreServiceAdmitProcedure,
-		svc.Admit,
-		connect.WithSchema(storeServiceMethods.ByName("Admit")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.snapshot.v1.StoreService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case StoreServiceBeginProcedure:
-			storeServiceBeginHandler.ServeHTTP(w, r)
-		case StoreServiceFinishProcedure:
-			storeServiceFinishHandler.ServeHTTP(w, r)
-		case StoreServiceReadProcedure:
-			storeServiceReadHandler.ServeHTTP(w, r)
-		case StoreServicePrepareProcedure:
-			storeServicePrepareHandler.ServeHTTP(w, r)
-		case StoreServiceVerifyProcedure:
-			storeServiceVerifyHandler.ServeHTTP(w, r)
-		case StoreServiceBrowseProcedure:
-			storeServiceBrowseHandler.ServeHTTP(w, r)
-		case StoreServiceAdmitProcedure:
-			storeServiceAdmitHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedStoreServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedStoreServiceHandler struct{}
 
 func (UnimplementedStoreServiceHandler) Begin(context.Context, *v1.BeginRequest) (*v1.Access, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.snapshot.v1.StoreService.Begin is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.snapshot.v1.StoreService.Begin is not implemented")
 }
 
 func (UnimplementedStoreServiceHandler) Finish(context.Context, *v1.FinishRequest) (*v1.Nothing, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.snapshot.v1.StoreService.Finish is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.snapshot.v1.StoreService.Finish is not implemented")
 }
 
 func (UnimplementedStoreServiceHandler) Read(context.Context, *v11.Statement) (*v1.Access, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.snapshot.v1.StoreService.Read is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.snapshot.v1.StoreService.Read is not implemented")
 }
 
 func (UnimplementedStoreServiceHandler) Prepare(context.Context, *v11.Statement) (*v1.Nothing, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.snapshot.v1.StoreService.Prepare is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.snapshot.v1.StoreService.Prepare is not implemented")
 }
 
 func (UnimplementedStoreServiceHandler) Verify(context.Context, *v11.Statement) (*v1.Progress, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.snapshot.v1.StoreService.Verify is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.snapshot.v1.StoreService.Verify is not implemented")
 }
 
 func (UnimplementedStoreServiceHandler) Browse(context.Context, *v11.Statement) (*v1.Folder, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.snapshot.v1.StoreService.Browse is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.snapshot.v1.StoreService.Browse is not implemented")
 }
 
 func (UnimplementedStoreServiceHandler) Admit(context.Context, *v11.Statement) (*v1.Backup, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.snapshot.v1.StoreService.Admit is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.snapshot.v1.StoreService.Admit is not implemented")
+}
+
+type storeServiceClient struct {
+	client *connect.Client
+}
+
+func (c *storeServiceClient) Begin(ctx context.Context, req *v1.BeginRequest) (*v1.Access, error) {
+	var res v1.Access
+	if err := c.client.CallUnary(ctx, storeServiceBeginSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *storeServiceClient) Finish(ctx context.Context, req *v1.FinishRequest) (*v1.Nothing, error) {
+	var res v1.Nothing
+	if err := c.client.CallUnary(ctx, storeServiceFinishSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *storeServiceClient) Read(ctx context.Context, req *v11.Statement) (*v1.Access, error) {
+	var res v1.Access
+	if err := c.client.CallUnary(ctx, storeServiceReadSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *storeServiceClient) Prepare(ctx context.Context, req *v11.Statement) (*v1.Nothing, error) {
+	var res v1.Nothing
+	if err := c.client.CallUnary(ctx, storeServicePrepareSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *storeServiceClient) Verify(ctx context.Context, req *v11.Statement) (*v1.Progress, error) {
+	var res v1.Progress
+	if err := c.client.CallUnary(ctx, storeServiceVerifySpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *storeServiceClient) Browse(ctx context.Context, req *v11.Statement) (*v1.Folder, error) {
+	var res v1.Folder
+	if err := c.client.CallUnary(ctx, storeServiceBrowseSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *storeServiceClient) Admit(ctx context.Context, req *v11.Statement) (*v1.Backup, error) {
+	var res v1.Backup
+	if err := c.client.CallUnary(ctx, storeServiceAdmitSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type storeServiceHandler struct{ svc StoreServiceHandler }
+
+func (h storeServiceHandler) begin(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.BeginRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Begin(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h storeServiceHandler) finish(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.FinishRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Finish(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h storeServiceHandler) read(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v11.Statement
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Read(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h storeServiceHandler) prepare(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v11.Statement
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Prepare(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h storeServiceHandler) verify(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v11.Statement
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Verify(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h storeServiceHandler) browse(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v11.Statement
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Browse(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h storeServiceHandler) admit(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v11.Statement
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Admit(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

@@ -6,73 +6,134 @@
 package snapshotv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 	v1 "warren/api/warren/snapshot/v1"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// SnapshotServiceName is the fully-qualified name of the SnapshotService service.
 	SnapshotServiceName = "warren.snapshot.v1.SnapshotService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// SnapshotServiceListProcedure is the fully-qualified name of the SnapshotService's List RPC.
+	// SnapshotServiceListProcedure is the procedure name of the SnapshotService's List RPC.
 	SnapshotServiceListProcedure = "/warren.snapshot.v1.SnapshotService/List"
-	// SnapshotServiceTakeProcedure is the fully-qualified name of the SnapshotService's Take RPC.
+	// SnapshotServiceTakeProcedure is the procedure name of the SnapshotService's Take RPC.
 	SnapshotServiceTakeProcedure = "/warren.snapshot.v1.SnapshotService/Take"
-	// SnapshotServiceVerifyProcedure is the fully-qualified name of the SnapshotService's Verify RPC.
+	// SnapshotServiceVerifyProcedure is the procedure name of the SnapshotService's Verify RPC.
 	SnapshotServiceVerifyProcedure = "/warren.snapshot.v1.SnapshotService/Verify"
-	// SnapshotServiceBrowseProcedure is the fully-qualified name of the SnapshotService's Browse RPC.
+	// SnapshotServiceBrowseProcedure is the procedure name of the SnapshotService's Browse RPC.
 	SnapshotServiceBrowseProcedure = "/warren.snapshot.v1.SnapshotService/Browse"
-	// SnapshotServiceRestoreProcedure is the fully-qualified name of the SnapshotService's Restore RPC.
+	// SnapshotServiceRestoreProcedure is the procedure name of the SnapshotService's Restore RPC.
 	SnapshotServiceRestoreProcedure = "/warren.snapshot.v1.SnapshotService/Restore"
-	// SnapshotServiceSettingsProcedure is the fully-qualified name of the SnapshotService's Settings
-	// RPC.
+	// SnapshotServiceSettingsProcedure is the procedure name of the SnapshotService's Settings RPC.
 	SnapshotServiceSettingsProcedure = "/warren.snapshot.v1.SnapshotService/Settings"
-	// SnapshotServiceSaveStoreProcedure is the fully-qualified name of the SnapshotService's SaveStore
-	// RPC.
+	// SnapshotServiceSaveStoreProcedure is the procedure name of the SnapshotService's SaveStore RPC.
 	SnapshotServiceSaveStoreProcedure = "/warren.snapshot.v1.SnapshotService/SaveStore"
-	// SnapshotServiceSavePlanProcedure is the fully-qualified name of the SnapshotService's SavePlan
-	// RPC.
+	// SnapshotServiceSavePlanProcedure is the procedure name of the SnapshotService's SavePlan RPC.
 	SnapshotServiceSavePlanProcedure = "/warren.snapshot.v1.SnapshotService/SavePlan"
-	// SnapshotServiceRemoveProcedure is the fully-qualified name of the SnapshotService's Remove RPC.
+	// SnapshotServiceRemoveProcedure is the procedure name of the SnapshotService's Remove RPC.
 	SnapshotServiceRemoveProcedure = "/warren.snapshot.v1.SnapshotService/Remove"
-	// SnapshotServiceDrillProcedure is the fully-qualified name of the SnapshotService's Drill RPC.
+	// SnapshotServiceDrillProcedure is the procedure name of the SnapshotService's Drill RPC.
 	SnapshotServiceDrillProcedure = "/warren.snapshot.v1.SnapshotService/Drill"
+)
+
+var (
+	snapshotServiceListSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_snapshot_v1_snapshots_proto.Services().ByName("SnapshotService").Methods().ByName("List"),
+			Procedure:  SnapshotServiceListProcedure,
+		}
+	})
+	snapshotServiceTakeSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeServer,
+			Schema:     v1.File_warren_snapshot_v1_snapshots_proto.Services().ByName("SnapshotService").Methods().ByName("Take"),
+			Procedure:  SnapshotServiceTakeProcedure,
+		}
+	})
+	snapshotServiceVerifySpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeServer,
+			Schema:     v1.File_warren_snapshot_v1_snapshots_proto.Services().ByName("SnapshotService").Methods().ByName("Verify"),
+			Procedure:  SnapshotServiceVerifyProcedure,
+		}
+	})
+	snapshotServiceBrowseSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_snapshot_v1_snapshots_proto.Services().ByName("SnapshotService").Methods().ByName("Browse"),
+			Procedure:  SnapshotServiceBrowseProcedure,
+		}
+	})
+	snapshotServiceRestoreSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeServer,
+			Schema:     v1.File_warren_snapshot_v1_snapshots_proto.Services().ByName("SnapshotService").Methods().ByName("Restore"),
+			Procedure:  SnapshotServiceRestoreProcedure,
+		}
+	})
+	snapshotServiceSettingsSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_snapshot_v1_snapshots_proto.Services().ByName("SnapshotService").Methods().ByName("Settings"),
+			Procedure:  SnapshotServiceSettingsProcedure,
+		}
+	})
+	snapshotServiceSaveStoreSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_snapshot_v1_snapshots_proto.Services().ByName("SnapshotService").Methods().ByName("SaveStore"),
+			Procedure:  SnapshotServiceSaveStoreProcedure,
+		}
+	})
+	snapshotServiceSavePlanSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeServer,
+			Schema:     v1.File_warren_snapshot_v1_snapshots_proto.Services().ByName("SnapshotService").Methods().ByName("SavePlan"),
+			Procedure:  SnapshotServiceSavePlanProcedure,
+		}
+	})
+	snapshotServiceRemoveSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_snapshot_v1_snapshots_proto.Services().ByName("SnapshotService").Methods().ByName("Remove"),
+			Procedure:  SnapshotServiceRemoveProcedure,
+		}
+	})
+	snapshotServiceDrillSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_snapshot_v1_snapshots_proto.Services().ByName("SnapshotService").Methods().ByName("Drill"),
+			Procedure:  SnapshotServiceDrillProcedure,
+		}
+	})
 )
 
 // SnapshotServiceClient is a client for the warren.snapshot.v1.SnapshotService service.
 type SnapshotServiceClient interface {
 	List(context.Context, *v1.ListRequest) (*v1.ListResponse, error)
 	// Take backs machines up now, and Verify has their stores check and restore samples.
-	Take(context.Context, *v1.ListRequest) (*connect.ServerStreamForClient[v1.Progress], error)
-	Verify(context.Context, *v1.ListRequest) (*connect.ServerStreamForClient[v1.Progress], error)
+	Take(context.Context, *v1.ListRequest) (SnapshotServiceTakeClientStream, error)
+	Verify(context.Context, *v1.ListRequest) (SnapshotServiceVerifyClientStream, error)
 	// Browse lists one folder of a backup.
 	Browse(context.Context, *v1.Wanted) (*v1.Folder, error)
-	Restore(context.Context, *v1.RestoreRequest) (*connect.ServerStreamForClient[v1.Progress], error)
+	Restore(context.Context, *v1.RestoreRequest) (SnapshotServiceRestoreClientStream, error)
 	// The following are for admins.
 	Settings(context.Context, *v1.SettingsRequest) (*v1.SettingsResponse, error)
 	SaveStore(context.Context, *v1.SaveStoreRequest) (*v1.Store, error)
 	// SavePlan uploads restic first, unless the controllers have it.
-	SavePlan(context.Context, *v1.SavePlanRequest) (*connect.ServerStreamForClient[v1.Progress], error)
+	SavePlan(context.Context, *v1.SavePlanRequest) (SnapshotServiceSavePlanClientStream, error)
 	Remove(context.Context, *v1.RemoveRequest) (*v1.RemoveResponse, error)
 	// Drill fetches the newest backup of the controllers from a store, opens it with the
 	// caller's key, and records that.
@@ -80,321 +141,418 @@ type SnapshotServiceClient interface {
 }
 
 // NewSnapshotServiceClient constructs a client for the warren.snapshot.v1.SnapshotService service.
-// By default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped
-// responses, and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewSnapshotServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) SnapshotServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	snapshotServiceMethods := v1.File_warren_snapshot_v1_snapshots_proto.Services().ByName("SnapshotService").Methods()
-	return &snapshotServiceClient{
-		list: connect.NewClient[v1.ListRequest, v1.ListResponse](
-			httpClient,
-			baseURL+SnapshotServiceListProcedure,
-			connect.WithSchema(snapshotServiceMethods.ByName("List")),
-			connect.WithClientOptions(opts...),
-		),
-		take: connect.NewClient[v1.ListRequest, v1.Progress](
-			httpClient,
-			baseURL+SnapshotServiceTakeProcedure,
-			connect.WithSchema(snapshotServiceMethods.ByName("Take")),
-			connect.WithClientOptions(opts...),
-		),
-		verify: connect.NewClient[v1.ListRequest, v1.Progress](
-			httpClient,
-			baseURL+SnapshotServiceVerifyProcedure,
-			connect.WithSchema(snapshotServiceMethods.ByName("Verify")),
-			connect.WithClientOptions(opts...),
-		),
-		browse: connect.NewClient[v1.Wanted, v1.Folder](
-			httpClient,
-			baseURL+SnapshotServiceBrowseProcedure,
-			connect.WithSchema(snapshotServiceMethods.ByName("Browse")),
-			connect.WithClientOptions(opts...),
-		),
-		restore: connect.NewClient[v1.RestoreRequest, v1.Progress](
-			httpClient,
-			baseURL+SnapshotServiceRestoreProcedure,
-			connect.WithSchema(snapshotServiceMethods.ByName("Restore")),
-			connect.WithClientOptions(opts...),
-		),
-		settings: connect.NewClient[v1.SettingsRequest, v1.SettingsResponse](
-			httpClient,
-			baseURL+SnapshotServiceSettingsProcedure,
-			connect.WithSchema(snapshotServiceMethods.ByName("Settings")),
-			connect.WithClientOptions(opts...),
-		),
-		saveStore: connect.NewClient[v1.SaveStoreRequest, v1.Store](
-			httpClient,
-			baseURL+SnapshotServiceSaveStoreProcedure,
-			connect.WithSchema(snapshotServiceMethods.ByName("SaveStore")),
-			connect.WithClientOptions(opts...),
-		),
-		savePlan: connect.NewClient[v1.SavePlanRequest, v1.Progress](
-			httpClient,
-			baseURL+SnapshotServiceSavePlanProcedure,
-			connect.WithSchema(snapshotServiceMethods.ByName("SavePlan")),
-			connect.WithClientOptions(opts...),
-		),
-		remove: connect.NewClient[v1.RemoveRequest, v1.RemoveResponse](
-			httpClient,
-			baseURL+SnapshotServiceRemoveProcedure,
-			connect.WithSchema(snapshotServiceMethods.ByName("Remove")),
-			connect.WithClientOptions(opts...),
-		),
-		drill: connect.NewClient[v1.DrillRequest, v1.DrillRecord](
-			httpClient,
-			baseURL+SnapshotServiceDrillProcedure,
-			connect.WithSchema(snapshotServiceMethods.ByName("Drill")),
-			connect.WithClientOptions(opts...),
-		),
+// Multiple service clients may share a single connect.Client.
+func NewSnapshotServiceClient(client *connect.Client) SnapshotServiceClient {
+	return &snapshotServiceClient{client: client}
+}
+
+// SnapshotServiceTakeClientStream is the client stream for the SnapshotService's Take RPC.
+type SnapshotServiceTakeClientStream struct {
+	stream connect.ClientStream
+}
+
+// Receive returns the next response message from the server.
+func (s SnapshotServiceTakeClientStream) Receive() (*v1.Progress, error) {
+	var res v1.Progress
+	if err := s.stream.Receive(&res); err != nil {
+		return nil, err
 	}
+	return &res, nil
 }
 
-// snapshotServiceClient implements SnapshotServiceClient.
-type snapshotServiceClient struct {
-	list      *connect.Client[v1.ListRequest, v1.ListResponse]
-	take      *connect.Client[v1.ListRequest, v1.Progress]
-	verify    *connect.Client[v1.ListRequest, v1.Progress]
-	browse    *connect.Client[v1.Wanted, v1.Folder]
-	restore   *connect.Client[v1.RestoreRequest, v1.Progress]
-	settings  *connect.Client[v1.SettingsRequest, v1.SettingsResponse]
-	saveStore *connect.Client[v1.SaveStoreRequest, v1.Store]
-	savePlan  *connect.Client[v1.SavePlanRequest, v1.Progress]
-	remove    *connect.Client[v1.RemoveRequest, v1.RemoveResponse]
-	drill     *connect.Client[v1.DrillRequest, v1.DrillRecord]
+// Close releases the stream's resources. It is idempotent and is typically deferred to clean up a
+// stream abandoned before io.EOF.
+func (s SnapshotServiceTakeClientStream) Close() error {
+	return s.stream.Close()
 }
 
-// List calls warren.snapshot.v1.SnapshotService.List.
-func (c *snapshotServiceClient) List(ctx context.Context, req *v1.ListRequest) (*v1.ListResponse, error) {
-	response, err := c.list.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
+// SnapshotServiceVerifyClientStream is the client stream for the SnapshotService's Verify RPC.
+type SnapshotServiceVerifyClientStream struct {
+	stream connect.ClientStream
+}
+
+// Receive returns the next response message from the server.
+func (s SnapshotServiceVerifyClientStream) Receive() (*v1.Progress, error) {
+	var res v1.Progress
+	if err := s.stream.Receive(&res); err != nil {
+		return nil, err
 	}
-	return nil, err
+	return &res, nil
 }
 
-// Take calls warren.snapshot.v1.SnapshotService.Take.
-func (c *snapshotServiceClient) Take(ctx context.Context, req *v1.ListRequest) (*connect.ServerStreamForClient[v1.Progress], error) {
-	return c.take.CallServerStream(ctx, connect.NewRequest(req))
+// Close releases the stream's resources. It is idempotent and is typically deferred to clean up a
+// stream abandoned before io.EOF.
+func (s SnapshotServiceVerifyClientStream) Close() error {
+	return s.stream.Close()
 }
 
-// Verify calls warren.snapshot.v1.SnapshotService.Verify.
-func (c *snapshotServiceClient) Verify(ctx context.Context, req *v1.ListRequest) (*connect.ServerStreamForClient[v1.Progress], error) {
-	return c.verify.CallServerStream(ctx, connect.NewRequest(req))
+// SnapshotServiceRestoreClientStream is the client stream for the SnapshotService's Restore RPC.
+type SnapshotServiceRestoreClientStream struct {
+	stream connect.ClientStream
 }
 
-// Browse calls warren.snapshot.v1.SnapshotService.Browse.
-func (c *snapshotServiceClient) Browse(ctx context.Context, req *v1.Wanted) (*v1.Folder, error) {
-	response, err := c.browse.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
+// Receive returns the next response message from the server.
+func (s SnapshotServiceRestoreClientStream) Receive() (*v1.Progress, error) {
+	var res v1.Progress
+	if err := s.stream.Receive(&res); err != nil {
+		return nil, err
 	}
-	return nil, err
+	return &res, nil
 }
 
-// Restore calls warren.snapshot.v1.SnapshotService.Restore.
-func (c *snapshotServiceClient) Restore(ctx context.Context, req *v1.RestoreRequest) (*connect.ServerStreamForClient[v1.Progress], error) {
-	return c.restore.CallServerStream(ctx, connect.NewRequest(req))
+// Close releases the stream's resources. It is idempotent and is typically deferred to clean up a
+// stream abandoned before io.EOF.
+func (s SnapshotServiceRestoreClientStream) Close() error {
+	return s.stream.Close()
 }
 
-// Settings calls warren.snapshot.v1.SnapshotService.Settings.
-func (c *snapshotServiceClient) Settings(ctx context.Context, req *v1.SettingsRequest) (*v1.SettingsResponse, error) {
-	response, err := c.settings.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
+// SnapshotServiceSavePlanClientStream is the client stream for the SnapshotService's SavePlan RPC.
+type SnapshotServiceSavePlanClientStream struct {
+	stream connect.ClientStream
+}
+
+// Receive returns the next response message from the server.
+func (s SnapshotServiceSavePlanClientStream) Receive() (*v1.Progress, error) {
+	var res v1.Progress
+	if err := s.stream.Receive(&res); err != nil {
+		return nil, err
 	}
-	return nil, err
+	return &res, nil
 }
 
-// SaveStore calls warren.snapshot.v1.SnapshotService.SaveStore.
-func (c *snapshotServiceClient) SaveStore(ctx context.Context, req *v1.SaveStoreRequest) (*v1.Store, error) {
-	response, err := c.saveStore.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// SavePlan calls warren.snapshot.v1.SnapshotService.SavePlan.
-func (c *snapshotServiceClient) SavePlan(ctx context.Context, req *v1.SavePlanRequest) (*connect.ServerStreamForClient[v1.Progress], error) {
-	return c.savePlan.CallServerStream(ctx, connect.NewRequest(req))
-}
-
-// Remove calls warren.snapshot.v1.SnapshotService.Remove.
-func (c *snapshotServiceClient) Remove(ctx context.Context, req *v1.RemoveRequest) (*v1.RemoveResponse, error) {
-	response, err := c.remove.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Drill calls warren.snapshot.v1.SnapshotService.Drill.
-func (c *snapshotServiceClient) Drill(ctx context.Context, req *v1.DrillRequest) (*v1.DrillRecord, error) {
-	response, err := c.drill.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// Close releases the stream's resources. It is idempotent and is typically deferred to clean up a
+// stream abandoned before io.EOF.
+func (s SnapshotServiceSavePlanClientStream) Close() error {
+	return s.stream.Close()
 }
 
 // SnapshotServiceHandler is an implementation of the warren.snapshot.v1.SnapshotService service.
 type SnapshotServiceHandler interface {
 	List(context.Context, *v1.ListRequest) (*v1.ListResponse, error)
 	// Take backs machines up now, and Verify has their stores check and restore samples.
-	Take(context.Context, *v1.ListRequest, *connect.ServerStream[v1.Progress]) error
-	Verify(context.Context, *v1.ListRequest, *connect.ServerStream[v1.Progress]) error
+	Take(context.Context, *v1.ListRequest, SnapshotServiceTakeServerStream) error
+	Verify(context.Context, *v1.ListRequest, SnapshotServiceVerifyServerStream) error
 	// Browse lists one folder of a backup.
 	Browse(context.Context, *v1.Wanted) (*v1.Folder, error)
-	Restore(context.Context, *v1.RestoreRequest, *connect.ServerStream[v1.Progress]) error
+	Restore(context.Context, *v1.RestoreRequest, SnapshotServiceRestoreServerStream) error
 	// The following are for admins.
 	Settings(context.Context, *v1.SettingsRequest) (*v1.SettingsResponse, error)
 	SaveStore(context.Context, *v1.SaveStoreRequest) (*v1.Store, error)
 	// SavePlan uploads restic first, unless the controllers have it.
-	SavePlan(context.Context, *v1.SavePlanRequest, *connect.ServerStream[v1.Progress]) error
+	SavePlan(context.Context, *v1.SavePlanRequest, SnapshotServiceSavePlanServerStream) error
 	Remove(context.Context, *v1.RemoveRequest) (*v1.RemoveResponse, error)
 	// Drill fetches the newest backup of the controllers from a store, opens it with the
 	// caller's key, and records that.
 	Drill(context.Context, *v1.DrillRequest) (*v1.DrillRecord, error)
 }
 
-// NewSnapshotServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewSnapshotServiceHandler(svc SnapshotServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	snapshotServiceMethods := v1.File_warren_snapshot_v1_snapshots_proto.Services().ByName("SnapshotService").Methods()
-	snapshotServiceListHandler := connect.NewUnaryHandlerSimple(
-		SnapshotServiceListProcedure,
-		svc.List,
-		connect.WithSchema(snapshotServiceMethods.ByName("List")),
-		connect.WithHandlerOptions(opts...),
+// RegisterSnapshotServiceHandler registers svc as the warren.snapshot.v1.SnapshotService
+// implementation on server.
+func RegisterSnapshotServiceHandler(server *connect.Server, svc SnapshotServiceHandler) {
+	adapter := snapshotServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: snapshotServiceListSpec(), Handler: adapter.list},
+		connect.Method{Spec: snapshotServiceTakeSpec(), Handler: adapter.take},
+		connect.Method{Spec: snapshotServiceVerifySpec(), Handler: adapter.verify},
+		connect.Method{Spec: snapshotServiceBrowseSpec(), Handler: adapter.browse},
+		connect.Method{Spec: snapshotServiceRestoreSpec(), Handler: adapter.restore},
+		connect.Method{Spec: snapshotServiceSettingsSpec(), Handler: adapter.settings},
+		connect.Method{Spec: snapshotServiceSaveStoreSpec(), Handler: adapter.saveStore},
+		connect.Method{Spec: snapshotServiceSavePlanSpec(), Handler: adapter.savePlan},
+		connect.Method{Spec: snapshotServiceRemoveSpec(), Handler: adapter.remove},
+		connect.Method{Spec: snapshotServiceDrillSpec(), Handler: adapter.drill},
 	)
-	snapshotServiceTakeHandler := connect.NewServerStreamHandlerSimple(
-		SnapshotServiceTakeProcedure,
-		svc.Take,
-		connect.WithSchema(snapshotServiceMethods.ByName("Take")),
-		connect.WithHandlerOptions(opts...),
-	)
-	snapshotServiceVerifyHandler := connect.NewServerStreamHandlerSimple(
-		SnapshotServiceVerifyProcedure,
-		svc.Verify,
-		connect.WithSchema(snapshotServiceMethods.ByName("Verify")),
-		connect.WithHandlerOptions(opts...),
-	)
-	snapshotServiceBrowseHandler := connect.NewUnaryHandlerSimple(
-		SnapshotServiceBrowseProcedure,
-		svc.Browse,
-		connect.WithSchema(snapshotServiceMethods.ByName("Browse")),
-		connect.WithHandlerOptions(opts...),
-	)
-	snapshotServiceRestoreHandler := connect.NewServerStreamHandlerSimple(
-		SnapshotServiceRestoreProcedure,
-		svc.Restore,
-		connect.WithSchema(snapshotServiceMethods.ByName("Restore")),
-		connect.WithHandlerOptions(opts...),
-	)
-	snapshotServiceSettingsHandler := connect.NewUnaryHandlerSimple(
-		SnapshotServiceSettingsProcedure,
-		svc.Settings,
-		connect.WithSchema(snapshotServiceMethods.ByName("Settings")),
-		connect.WithHandlerOptions(opts...),
-	)
-	snapshotServiceSaveStoreHandler := connect.NewUnaryHandlerSimple(
-		SnapshotServiceSaveStoreProcedure,
-		svc.SaveStore,
-		connect.WithSchema(snapshotServiceMethods.ByName("SaveStore")),
-		connect.WithHandlerOptions(opts...),
-	)
-	snapshotServiceSavePlanHandler := connect.NewServerStreamHandlerSimple(
-		SnapshotServiceSavePlanProcedure,
-		svc.SavePlan,
-		connect.WithSchema(snapshotServiceMethods.ByName("SavePlan")),
-		connect.WithHandlerOptions(opts...),
-	)
-	snapshotServiceRemoveHandler := connect.NewUnaryHandlerSimple(
-		SnapshotServiceRemoveProcedure,
-		svc.Remove,
-		connect.WithSchema(snapshotServiceMethods.ByName("Remove")),
-		connect.WithHandlerOptions(opts...),
-	)
-	snapshotServiceDrillHandler := connect.NewUnaryHandlerSimple(
-		SnapshotServiceDrillProcedure,
-		svc.Drill,
-		connect.WithSchema(snapshotServiceMethods.ByName("Drill")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/warren.snapshot.v1.SnapshotService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case SnapshotServiceListProcedure:
-			snapshotServiceListHandler.ServeHTTP(w, r)
-		case SnapshotServiceTakeProcedure:
-			snapshotServiceTakeHandler.ServeHTTP(w, r)
-		case SnapshotServiceVerifyProcedure:
-			snapshotServiceVerifyHandler.ServeHTTP(w, r)
-		case SnapshotServiceBrowseProcedure:
-			snapshotServiceBrowseHandler.ServeHTTP(w, r)
-		case SnapshotServiceRestoreProcedure:
-			snapshotServiceRestoreHandler.ServeHTTP(w, r)
-		case SnapshotServiceSettingsProcedure:
-			snapshotServiceSettingsHandler.ServeHTTP(w, r)
-		case SnapshotServiceSaveStoreProcedure:
-			snapshotServiceSaveStoreHandler.ServeHTTP(w, r)
-		case SnapshotServiceSavePlanProcedure:
-			snapshotServiceSavePlanHandler.ServeHTTP(w, r)
-		case SnapshotServiceRemoveProcedure:
-			snapshotServiceRemoveHandler.ServeHTTP(w, r)
-		case SnapshotServiceDrillProcedure:
-			snapshotServiceDrillHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
+}
+
+// SnapshotServiceTakeServerStream is the server stream for the SnapshotService's Take RPC.
+type SnapshotServiceTakeServerStream struct {
+	stream connect.ServerStream
+}
+
+// SendHeaders flushes the response headers without a message. The first Send does this implicitly.
+func (s SnapshotServiceTakeServerStream) SendHeaders() error {
+	return s.stream.SendHeaders()
+}
+
+// Send sends a response message to the client.
+func (s SnapshotServiceTakeServerStream) Send(res *v1.Progress) error {
+	return s.stream.Send(res)
+}
+
+// SnapshotServiceVerifyServerStream is the server stream for the SnapshotService's Verify RPC.
+type SnapshotServiceVerifyServerStream struct {
+	stream connect.ServerStream
+}
+
+// SendHeaders flushes the response headers without a message. The first Send does this implicitly.
+func (s SnapshotServiceVerifyServerStream) SendHeaders() error {
+	return s.stream.SendHeaders()
+}
+
+// Send sends a response message to the client.
+func (s SnapshotServiceVerifyServerStream) Send(res *v1.Progress) error {
+	return s.stream.Send(res)
+}
+
+// SnapshotServiceRestoreServerStream is the server stream for the SnapshotService's Restore RPC.
+type SnapshotServiceRestoreServerStream struct {
+	stream connect.ServerStream
+}
+
+// SendHeaders flushes the response headers without a message. The first Send does this implicitly.
+func (s SnapshotServiceRestoreServerStream) SendHeaders() error {
+	return s.stream.SendHeaders()
+}
+
+// Send sends a response message to the client.
+func (s SnapshotServiceRestoreServerStream) Send(res *v1.Progress) error {
+	return s.stream.Send(res)
+}
+
+// SnapshotServiceSavePlanServerStream is the server stream for the SnapshotService's SavePlan RPC.
+type SnapshotServiceSavePlanServerStream struct {
+	stream connect.ServerStream
+}
+
+// SendHeaders flushes the response headers without a message. The first Send does this implicitly.
+func (s SnapshotServiceSavePlanServerStream) SendHeaders() error {
+	return s.stream.SendHeaders()
+}
+
+// Send sends a response message to the client.
+func (s SnapshotServiceSavePlanServerStream) Send(res *v1.Progress) error {
+	return s.stream.Send(res)
 }
 
 // UnimplementedSnapshotServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedSnapshotServiceHandler struct{}
 
 func (UnimplementedSnapshotServiceHandler) List(context.Context, *v1.ListRequest) (*v1.ListResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.snapshot.v1.SnapshotService.List is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.snapshot.v1.SnapshotService.List is not implemented")
 }
 
-func (UnimplementedSnapshotServiceHandler) Take(context.Context, *v1.ListRequest, *connect.ServerStream[v1.Progress]) error {
-	return connect.NewError(connect.CodeUnimplemented, errors.New("warren.snapshot.v1.SnapshotService.Take is not implemented"))
+func (UnimplementedSnapshotServiceHandler) Take(context.Context, *v1.ListRequest, SnapshotServiceTakeServerStream) error {
+	return connect.NewError(connect.CodeUnimplemented, "warren.snapshot.v1.SnapshotService.Take is not implemented")
 }
 
-func (UnimplementedSnapshotServiceHandler) Verify(context.Context, *v1.ListRequest, *connect.ServerStream[v1.Progress]) error {
-	return connect.NewError(connect.CodeUnimplemented, errors.New("warren.snapshot.v1.SnapshotService.Verify is not implemented"))
+func (UnimplementedSnapshotServiceHandler) Verify(context.Context, *v1.ListRequest, SnapshotServiceVerifyServerStream) error {
+	return connect.NewError(connect.CodeUnimplemented, "warren.snapshot.v1.SnapshotService.Verify is not implemented")
 }
 
 func (UnimplementedSnapshotServiceHandler) Browse(context.Context, *v1.Wanted) (*v1.Folder, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.snapshot.v1.SnapshotService.Browse is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.snapshot.v1.SnapshotService.Browse is not implemented")
 }
 
-func (UnimplementedSnapshotServiceHandler) Restore(context.Context, *v1.RestoreRequest, *connect.ServerStream[v1.Progress]) error {
-	return connect.NewError(connect.CodeUnimplemented, errors.New("warren.snapshot.v1.SnapshotService.Restore is not implemented"))
+func (UnimplementedSnapshotServiceHandler) Restore(context.Context, *v1.RestoreRequest, SnapshotServiceRestoreServerStream) error {
+	return connect.NewError(connect.CodeUnimplemented, "warren.snapshot.v1.SnapshotService.Restore is not implemented")
 }
 
 func (UnimplementedSnapshotServiceHandler) Settings(context.Context, *v1.SettingsRequest) (*v1.SettingsResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.snapshot.v1.SnapshotService.Settings is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.snapshot.v1.SnapshotService.Settings is not implemented")
 }
 
 func (UnimplementedSnapshotServiceHandler) SaveStore(context.Context, *v1.SaveStoreRequest) (*v1.Store, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.snapshot.v1.SnapshotService.SaveStore is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.snapshot.v1.SnapshotService.SaveStore is not implemented")
 }
 
-func (UnimplementedSnapshotServiceHandler) SavePlan(context.Context, *v1.SavePlanRequest, *connect.ServerStream[v1.Progress]) error {
-	return connect.NewError(connect.CodeUnimplemented, errors.New("warren.snapshot.v1.SnapshotService.SavePlan is not implemented"))
+func (UnimplementedSnapshotServiceHandler) SavePlan(context.Context, *v1.SavePlanRequest, SnapshotServiceSavePlanServerStream) error {
+	return connect.NewError(connect.CodeUnimplemented, "warren.snapshot.v1.SnapshotService.SavePlan is not implemented")
 }
 
 func (UnimplementedSnapshotServiceHandler) Remove(context.Context, *v1.RemoveRequest) (*v1.RemoveResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.snapshot.v1.SnapshotService.Remove is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.snapshot.v1.SnapshotService.Remove is not implemented")
 }
 
 func (UnimplementedSnapshotServiceHandler) Drill(context.Context, *v1.DrillRequest) (*v1.DrillRecord, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("warren.snapshot.v1.SnapshotService.Drill is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.snapshot.v1.SnapshotService.Drill is not implemented")
+}
+
+type snapshotServiceClient struct {
+	client *connect.Client
+}
+
+func (c *snapshotServiceClient) List(ctx context.Context, req *v1.ListRequest) (*v1.ListResponse, error) {
+	var res v1.ListResponse
+	if err := c.client.CallUnary(ctx, snapshotServiceListSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *snapshotServiceClient) Take(ctx context.Context, req *v1.ListRequest) (SnapshotServiceTakeClientStream, error) {
+	stream, err := c.client.CallServerStream(ctx, snapshotServiceTakeSpec(), req)
+	if err != nil {
+		return SnapshotServiceTakeClientStream{}, err
+	}
+	return SnapshotServiceTakeClientStream{stream: stream}, nil
+}
+
+func (c *snapshotServiceClient) Verify(ctx context.Context, req *v1.ListRequest) (SnapshotServiceVerifyClientStream, error) {
+	stream, err := c.client.CallServerStream(ctx, snapshotServiceVerifySpec(), req)
+	if err != nil {
+		return SnapshotServiceVerifyClientStream{}, err
+	}
+	return SnapshotServiceVerifyClientStream{stream: stream}, nil
+}
+
+func (c *snapshotServiceClient) Browse(ctx context.Context, req *v1.Wanted) (*v1.Folder, error) {
+	var res v1.Folder
+	if err := c.client.CallUnary(ctx, snapshotServiceBrowseSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *snapshotServiceClient) Restore(ctx context.Context, req *v1.RestoreRequest) (SnapshotServiceRestoreClientStream, error) {
+	stream, err := c.client.CallServerStream(ctx, snapshotServiceRestoreSpec(), req)
+	if err != nil {
+		return SnapshotServiceRestoreClientStream{}, err
+	}
+	return SnapshotServiceRestoreClientStream{stream: stream}, nil
+}
+
+func (c *snapshotServiceClient) Settings(ctx context.Context, req *v1.SettingsRequest) (*v1.SettingsResponse, error) {
+	var res v1.SettingsResponse
+	if err := c.client.CallUnary(ctx, snapshotServiceSettingsSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *snapshotServiceClient) SaveStore(ctx context.Context, req *v1.SaveStoreRequest) (*v1.Store, error) {
+	var res v1.Store
+	if err := c.client.CallUnary(ctx, snapshotServiceSaveStoreSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *snapshotServiceClient) SavePlan(ctx context.Context, req *v1.SavePlanRequest) (SnapshotServiceSavePlanClientStream, error) {
+	stream, err := c.client.CallServerStream(ctx, snapshotServiceSavePlanSpec(), req)
+	if err != nil {
+		return SnapshotServiceSavePlanClientStream{}, err
+	}
+	return SnapshotServiceSavePlanClientStream{stream: stream}, nil
+}
+
+func (c *snapshotServiceClient) Remove(ctx context.Context, req *v1.RemoveRequest) (*v1.RemoveResponse, error) {
+	var res v1.RemoveResponse
+	if err := c.client.CallUnary(ctx, snapshotServiceRemoveSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *snapshotServiceClient) Drill(ctx context.Context, req *v1.DrillRequest) (*v1.DrillRecord, error) {
+	var res v1.DrillRecord
+	if err := c.client.CallUnary(ctx, snapshotServiceDrillSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type snapshotServiceHandler struct{ svc SnapshotServiceHandler }
+
+func (h snapshotServiceHandler) list(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ListRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.List(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h snapshotServiceHandler) take(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ListRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	return h.svc.Take(ctx, &req, SnapshotServiceTakeServerStream{stream: stream})
+}
+
+func (h snapshotServiceHandler) verify(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ListRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	return h.svc.Verify(ctx, &req, SnapshotServiceVerifyServerStream{stream: stream})
+}
+
+func (h snapshotServiceHandler) browse(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.Wanted
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Browse(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h snapshotServiceHandler) restore(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.RestoreRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	return h.svc.Restore(ctx, &req, SnapshotServiceRestoreServerStream{stream: stream})
+}
+
+func (h snapshotServiceHandler) settings(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.SettingsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Settings(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h snapshotServiceHandler) saveStore(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.SaveStoreRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.SaveStore(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h snapshotServiceHandler) savePlan(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.SavePlanRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	return h.svc.SavePlan(ctx, &req, SnapshotServiceSavePlanServerStream{stream: stream})
+}
+
+func (h snapshotServiceHandler) remove(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.RemoveRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Remove(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h snapshotServiceHandler) drill(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.DrillRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Drill(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }
