@@ -312,6 +312,12 @@ linters:
               desc: only session/broker makes WebRTC connections
             - pkg: github.com/pion/dtls
               desc: only session/broker makes WebRTC connections
+        connect:
+          list-mode: lax
+          files: ["${config-path}/**", "!${config-path}/internal/rpc/**", "!$test"]
+          deny:
+            - pkg: connectrpc.com/connect/v2/connecthttp
+              desc: its defaults drop the messages and hints of errors; use internal/rpc
         raft:
           list-mode: lax
           files:

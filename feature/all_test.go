@@ -13,8 +13,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"warren/api/warren/agentless/v1/agentlessv1connect"
 	"warren/api/warren/fleet/v1/fleetv1connect"
-	"warren/api/warren/gateway/v1/gatewayv1connect"
 	"warren/api/warren/job/v1/jobv1connect"
 	"warren/api/warren/v1/warrenv1connect"
 	"warren/feature"
@@ -72,18 +72,30 @@ func TestEveryCallIsAnsweredBeforeTheMachineIsAMember(t *testing.T) {
 		r.Header.Set("Content-Type", "application/json")
 		answer := httptest.NewRecorder()
 		services.ServeHTTP(answer, r)
-		answers[path] = answer.Body.String()
+		if answer.Code != http.StatusUnsupportedMediaType { // which is a stream's answer to this request
+			answers[path] = answer.Body.String()
+		}
 	}
-	for path, want := range map[string]string{
-		"/api/v1/query":                             "waiting for approval",
-		jobv1connect.JobServiceListProcedure:        "waiting for approval",
-		gatewayv1connect.SiteServiceListProcedure:   "waiting for approval",
-		warrenv1connect.SessionServiceListProcedure: "waiting for approval",
-		fleetv1connect.SilenceServiceListProcedure:  "waiting for approval",
-		jobv1connect.ScriptServiceListProcedure:     "only the starter scripts are listed",
-	} {
-		if !strings.Contains(answers[path], want) {
-			t.Errorf("%s answers %.200s, want %q", path, answers[path], want)
+	withoutMesh := map[string]string{
+		agentlessv1connect.SourceServiceKindsProcedure: "snmp",
+		fleetv1connect.SearchServiceFieldsProcedure:    `"path":"name"`,
+		warrenv1connect.ConsoleServiceWhoamiProcedure:  `"mesh":"firm"`,
+		jobv1connect.ScriptServiceListProcedure:        "only the starter scripts are listed",
+		jobv1connect.ScriptServiceGetProcedure:         "there is no script",
+		jobv1connect.ScriptServiceHistoryProcedure:     "there is no script",
+		warrenv1connect.NodeServiceStatusProcedure:     "six words",
+		warrenv1connect.NodeServiceDownProcedure:       "{}",
+	}
+	if len(answers) < 100 {
+		t.Errorf("only %d calls were answered", len(answers))
+	}
+	for path, answer := range answers {
+		want, works := withoutMesh[path]
+		if !works {
+			want = "waiting for approval"
+		}
+		if !strings.Contains(answer, want) {
+			t.Errorf("%s answers %.200s, want %q", path, answer, want)
 		}
 	}
 }

@@ -27,7 +27,7 @@ import (
 
 	"warren/feature"
 	"warren/node/client"
-	"warren/node/host"
+	"warren/node/host/hosttest"
 )
 
 // unswept are the only procedures that are not called.
@@ -65,7 +65,7 @@ func plainPaths() (paths []string) {
 		if f.Local == nil {
 			continue
 		}
-		for _, r := range f.Local(host.Local{}) {
+		for _, r := range f.Local(hosttest.Local()) {
 			switch path := r.Path[strings.Index(r.Path, "/"):]; {
 			case path == "/api/v1/":
 				for _, name := range []string{"query", "series", "labels", "label/device/values", "label/customer/values", "label/site/values", "label/tags/values"} {

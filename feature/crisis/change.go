@@ -23,10 +23,7 @@ const maxReason, maxEssential, maxDays = 256, 50, 90
 
 // Change implements CrisisService.
 func (s service) Change(ctx context.Context, req *crisisv1.ChangeCrisisRequest) (*crisisv1.Crisis, error) {
-	c, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
+	c := s.crises
 	draft, whose := draftFor(req.GetCustomer())
 	w, err := c.documents.NewWriter(ctx, draft)
 	if err != nil {

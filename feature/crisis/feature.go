@@ -42,20 +42,17 @@ func Feature(jobs Jobs) host.Feature {
 	return host.Feature{
 		Open: func(h host.Host) { c.documents = h.Documents },
 		Local: func(l host.Local) []host.Route {
-			return []host.Route{host.Service(rpc.Service(crisisv1connect.RegisterCrisisServiceHandler).Handler(service{host.WhenJoined(l, c)}, l.Options...))}
+			return []host.Route{host.Service(rpc.Service(crisisv1connect.RegisterCrisisServiceHandler).Handler(service{c}, l.Options()))}
 		},
 		Offboarding: host.Offboarding{Stage: host.BeforePolicy, Left: c.left},
 	}
 }
 
-type service struct{ joined host.Joined[crises] }
+type service struct{ crises *crises }
 
 // List implements CrisisService.
 func (s service) List(ctx context.Context, _ *crisisv1.ListCrisesRequest) (*crisisv1.Crises, error) {
-	c, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
+	c := s.crises
 	if err := c.documents.Caller.Reader(ctx); err != nil {
 		return nil, err
 	}

@@ -22,10 +22,7 @@ import (
 
 // Add implements CustomerService.
 func (s service) Add(ctx context.Context, req *customerv1.AddCustomerRequest) (*customerv1.AddCustomerResponse, error) {
-	c, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
+	c := s.customers
 	_, key, err := c.caller.Admin(ctx)
 	if err != nil {
 		return nil, err

@@ -23,7 +23,7 @@ type customers struct {
 }
 
 // service implements CustomerService.
-type service struct{ joined host.Joined[customers] }
+type service struct{ customers *customers }
 
 // Feature serves CustomerService.
 func Feature() host.Feature {
@@ -33,7 +33,7 @@ func Feature() host.Feature {
 			*c = customers{h.Machine.View, h.Caller, h.Devices, h.Documents, h.Records, h.Controllers}
 		},
 		Local: func(l host.Local) []host.Route {
-			return []host.Route{host.Service(rpc.Service(customerv1connect.RegisterCustomerServiceHandler).Handler(service{host.WhenJoined(l, c)}, l.Options...))}
+			return []host.Route{host.Service(rpc.Service(customerv1connect.RegisterCustomerServiceHandler).Handler(service{c}, l.Options()))}
 		},
 	}
 }

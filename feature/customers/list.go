@@ -21,11 +21,7 @@ import (
 
 // List implements CustomerService.
 func (s service) List(ctx context.Context, _ *customerv1.ListCustomersRequest) (*customerv1.ListCustomersResponse, error) {
-	c, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
-	return c.list(ctx), nil
+	return s.customers.list(ctx), nil
 }
 
 func (c *customers) list(ctx context.Context) *customerv1.ListCustomersResponse {
@@ -141,10 +137,7 @@ func (c *customers) firing(ctx context.Context) (map[string]uint32, error) {
 
 // Get implements CustomerService.
 func (s service) Get(ctx context.Context, req *customerv1.GetCustomerRequest) (*customerv1.GetCustomerResponse, error) {
-	c, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
+	c := s.customers
 	code, err := c.records.Customer(ctx, req.GetCustomer())
 	if err != nil {
 		return nil, err

@@ -19,10 +19,7 @@ const maxName, maxContact = 200, 1000
 
 // Set implements CustomerService.
 func (s service) Set(ctx context.Context, req *customerv1.SetCustomerRequest) (*customerv1.Profile, error) {
-	c, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
+	c := s.customers
 	if _, err := c.caller.WhoAdmin(ctx); err != nil {
 		return nil, err
 	}

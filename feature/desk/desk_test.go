@@ -90,9 +90,9 @@ func (o *office) machine(name, customer string) string {
 
 func as(uid int) context.Context { return caller.As(context.Background(), uid) }
 
-func (o *office) requests() requestService { return requestService{hosttest.Joined(o.desk)} }
+func (o *office) requests() requestService { return requestService{o.desk} }
 
-func (o *office) technician() deskService { return deskService{hosttest.Joined(o.desk)} }
+func (o *office) technician() deskService { return deskService{o.desk} }
 
 func must[T any](v T, err error) T {
 	if err != nil {

@@ -63,10 +63,9 @@ func Feature(register Register) host.Feature {
 			}, nil
 		},
 		Local: func(l host.Local) []host.Route {
-			joined := host.WhenJoined(l, d)
-			requests := host.Service(rpc.Service(deskv1connect.RegisterRequestServiceHandler).Handler(requestService{joined}, l.Options...))
+			requests := host.Service(rpc.Service(deskv1connect.RegisterRequestServiceHandler).Handler(requestService{d}, l.Options()))
 			requests.Anybody = true
-			return []host.Route{requests, host.Service(rpc.Service(deskv1connect.RegisterDeskServiceHandler).Handler(deskService{joined}, l.Options...))}
+			return []host.Route{requests, host.Service(rpc.Service(deskv1connect.RegisterDeskServiceHandler).Handler(deskService{d}, l.Options()))}
 		},
 		Controller: func() []controller.Route {
 			path, handler := rpc.Service(deskv1connect.RegisterTicketStoreServiceHandler).Handler(d.keeper, controller.Options()...)

@@ -14,7 +14,6 @@ import (
 	"warren/mesh/identity"
 	"warren/node/caller"
 	"warren/node/fault"
-	"warren/node/host"
 	"warren/node/platform"
 )
 
@@ -33,7 +32,7 @@ const (
 )
 
 // requestService implements RequestService.
-type requestService struct{ joined host.Joined[desk] }
+type requestService struct{ desk *desk }
 
 // requester is the local user who calls.
 type requester struct {
@@ -44,10 +43,7 @@ type requester struct {
 }
 
 func (s requestService) requester(ctx context.Context) (*requester, error) {
-	d, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
+	d := s.desk
 	uid := caller.UID(ctx)
 	if uid < 0 {
 		return nil, fault.New(fault.Denied, "this system does not tell the node which user calls").Try("ask a technician to open the ticket")

@@ -16,18 +16,13 @@ import (
 	"warren/node/controller"
 	"warren/node/directory"
 	"warren/node/fault"
-	"warren/node/host"
 )
 
 // deskService implements DeskService.
-type deskService struct{ joined host.Joined[desk] }
+type deskService struct{ desk *desk }
 
 func (s deskService) reader(ctx context.Context) (*desk, error) {
-	d, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
-	return d, d.host.Caller.Reader(ctx)
+	return s.desk, s.desk.host.Caller.Reader(ctx)
 }
 
 // List implements DeskService.
@@ -77,10 +72,7 @@ func (d *desk) checked(stored *deskv1.StoredTicket, err error) (*deskv1.Ticket, 
 
 // Write implements DeskService.
 func (s deskService) Write(ctx context.Context, req *deskv1.TicketEvent) (*deskv1.Ticket, error) {
-	d, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
+	d := s.desk
 	person, key, err := d.host.Caller.Person(ctx)
 	if err != nil {
 		return nil, err

@@ -93,15 +93,15 @@ func (js *Jobs) parts() ([]host.Part, error) {
 }
 
 func (js *Jobs) localRoutes(l host.Local) []host.Route {
-	joined := host.WhenJoined(l, js)
+	starters := l.Options(jobv1connect.ScriptServiceListProcedure, jobv1connect.ScriptServiceGetProcedure, jobv1connect.ScriptServiceHistoryProcedure)
 	return []host.Route{
-		host.Service(rpc.Service(jobv1connect.RegisterRunServiceHandler).Handler(runService{joined}, l.Options...)),
-		host.Service(rpc.Service(jobv1connect.RegisterJobServiceHandler).Handler(jobService{joined}, l.Options...)),
-		host.Service(rpc.Service(jobv1connect.RegisterPackageServiceHandler).Handler(packageService{joined}, l.Options...)),
-		host.Service(rpc.Service(jobv1connect.RegisterReleaseServiceHandler).Handler(releaseService{joined}, l.Options...)),
-		host.Service(rpc.Service(jobv1connect.RegisterScriptServiceHandler).Handler(scriptService{joined}, l.Options...)),
-		host.Service(rpc.Service(jobv1connect.RegisterPatchServiceHandler).Handler(patchService{joined}, l.Options...)),
-		host.Service(rpc.Service(jobv1connect.RegisterWakeServiceHandler).Handler(wakeService{joined}, l.Options...)),
+		host.Service(rpc.Service(jobv1connect.RegisterRunServiceHandler).Handler(runService{js}, l.Options())),
+		host.Service(rpc.Service(jobv1connect.RegisterJobServiceHandler).Handler(jobService{js}, l.Options())),
+		host.Service(rpc.Service(jobv1connect.RegisterPackageServiceHandler).Handler(packageService{js}, l.Options())),
+		host.Service(rpc.Service(jobv1connect.RegisterReleaseServiceHandler).Handler(releaseService{js}, l.Options())),
+		host.Service(rpc.Service(jobv1connect.RegisterScriptServiceHandler).Handler(scriptService{js, l.Joined}, starters)),
+		host.Service(rpc.Service(jobv1connect.RegisterPatchServiceHandler).Handler(patchService{js}, l.Options())),
+		host.Service(rpc.Service(jobv1connect.RegisterWakeServiceHandler).Handler(wakeService{js}, l.Options())),
 	}
 }
 

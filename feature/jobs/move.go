@@ -79,10 +79,7 @@ func (m move) mayMatch(ctx context.Context, filter string, machine job.Machine) 
 
 // PreviewMove implements JobService.
 func (s jobService) PreviewMove(ctx context.Context, req *jobv1.PreviewMoveRequest) (*jobv1.PreviewMoveResponse, error) {
-	js, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
+	js := s.jobs
 	if err := js.caller.Reader(ctx); err != nil {
 		return nil, err
 	}

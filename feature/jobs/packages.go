@@ -14,11 +14,10 @@ import (
 	"warren/node/client"
 	"warren/node/controller"
 	"warren/node/fault"
-	"warren/node/host"
 )
 
 // packageService passes warren's own packages on to the controllers, and from them.
-type packageService struct{ joined host.Joined[Jobs] }
+type packageService struct{ jobs *Jobs }
 
 func (js *Jobs) packagesOn(id identity.NodeID) jobv1connect.PackageServiceClient {
 	return jobv1connect.NewPackageServiceClient(rpc.Client(&http.Client{Transport: js.controllers.To(id)}, controller.URL, client.Options()...))
@@ -26,18 +25,14 @@ func (js *Jobs) packagesOn(id identity.NodeID) jobv1connect.PackageServiceClient
 
 // Write implements PackageService.
 func (s packageService) Write(ctx context.Context, req *jobv1.WritePackageRequest) (*jobv1.WritePackageResponse, error) {
-	js, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
-	if _, err := js.caller.WhoAdmin(ctx); err != nil {
+	if _, err := s.jobs.caller.WhoAdmin(ctx); err != nil {
 		return nil, err
 	}
 	id, err := identity.ParseNodeID(req.GetController())
-	if err != nil || !slices.Contains(js.controllers.Controllers(), id) {
+	if err != nil || !slices.Contains(s.jobs.controllers.Controllers(), id) {
 		return nil, fault.New(fault.NotFound, "%.40q is not a controller", req.GetController()).Try("warren controllers")
 	}
-	r, err := js.packagesOn(id).Write(ctx, req)
+	r, err := s.jobs.packagesOn(id).Write(ctx, req)
 	if connect.CodeOf(err) == connect.CodeUnimplemented {
 		return nil, fault.New(fault.Conflict, "it runs a version of warren that keeps no packages").Try("again after upgrading it by hand")
 	}
@@ -46,14 +41,10 @@ func (s packageService) Write(ctx context.Context, req *jobv1.WritePackageReques
 
 // Read implements PackageService. A package is not found only if all controllers say so.
 func (s packageService) Read(ctx context.Context, req *jobv1.ReadPackageRequest) (*jobv1.ReadPackageResponse, error) {
-	js, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
 	var missing, silent error
-	all := js.controllers.Controllers()
+	all := s.jobs.controllers.Controllers()
 	for i := range all {
-		r, err := js.packagesOn(all[(i+int(req.GetSkip()&0xff))%len(all)]).Read(ctx, req)
+		r, err := s.jobs.packagesOn(all[(i+int(req.GetSkip()&0xff))%len(all)]).Read(ctx, req)
 		switch kind := fault.KindOf(err); {
 		case err == nil, kind == fault.Invalid:
 			return r, err

@@ -10,23 +10,18 @@ import (
 	"warren/fleet/patch"
 	"warren/node/client"
 	"warren/node/controller"
-	"warren/node/host"
 )
 
 // patchService tells which updates wait, and what jobs have installed.
-type patchService struct{ joined host.Joined[Jobs] }
+type patchService struct{ jobs *Jobs }
 
 // Pending implements PatchService.
 func (s patchService) Pending(ctx context.Context, req *jobv1.PendingPatchesRequest) (*jobv1.PendingPatches, error) {
-	js, err := s.joined()
+	catalog, err := controller.ClientFor(ctx, s.jobs.caller, s.jobs.controllers, fleetv1connect.NewCatalogServiceClient)
 	if err != nil {
 		return nil, err
 	}
-	catalog, err := controller.ClientFor(ctx, js.caller, js.controllers, fleetv1connect.NewCatalogServiceClient)
-	if err != nil {
-		return nil, err
-	}
-	found, err := js.devices.Search(ctx, &fleetv1.SearchRequest{Selector: req.GetSelector()})
+	found, err := s.jobs.devices.Search(ctx, &fleetv1.SearchRequest{Selector: req.GetSelector()})
 	if err != nil {
 		return nil, err
 	}
@@ -35,11 +30,7 @@ func (s patchService) Pending(ctx context.Context, req *jobv1.PendingPatchesRequ
 
 // Log implements PatchService. Without a selector it has revoked machines too.
 func (s patchService) Log(ctx context.Context, req *jobv1.PatchLogRequest) (*jobv1.PatchLog, error) {
-	js, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
-	found, err := js.devices.Search(ctx, &fleetv1.SearchRequest{Selector: req.GetSelector(), RecordsOnly: true})
+	found, err := s.jobs.devices.Search(ctx, &fleetv1.SearchRequest{Selector: req.GetSelector(), RecordsOnly: true})
 	if err != nil {
 		return nil, err
 	}

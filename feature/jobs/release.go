@@ -6,22 +6,17 @@ import (
 	jobv1 "warren/api/warren/job/v1"
 	"warren/fleet/update"
 	"warren/node/fault"
-	"warren/node/host"
 )
 
 // maxRelease bounds the packages of one version.
 const maxRelease = 32
 
-type releaseService struct{ joined host.Joined[Jobs] }
+type releaseService struct{ jobs *Jobs }
 
 // Describe implements ReleaseService.
 func (s releaseService) Describe(ctx context.Context, req *jobv1.DescribeReleaseRequest) (*jobv1.Action, error) {
 	const hint = "the deb, rpm, tar.gz and zip files of one version"
-	js, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
-	if _, err := js.caller.WhoAdmin(ctx); err != nil {
+	if _, err := s.jobs.caller.WhoAdmin(ctx); err != nil {
 		return nil, err
 	}
 	if n := len(req.GetPackages()); n == 0 || n > maxRelease {

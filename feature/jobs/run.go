@@ -13,7 +13,6 @@ import (
 	"warren/mesh/identity"
 	"warren/node/client"
 	"warren/node/fault"
-	"warren/node/host"
 )
 
 // settling is how long after its start a node, or after its admission a machine, may
@@ -21,15 +20,11 @@ import (
 const settling = time.Minute
 
 // runService runs jobs straight from this node.
-type runService struct{ joined host.Joined[Jobs] }
+type runService struct{ jobs *Jobs }
 
 // Preview implements RunService.
 func (s runService) Preview(ctx context.Context, spec *jobv1.Spec) (*jobv1.PreviewResponse, error) {
-	js, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
-	d, err := js.draftJob(ctx, spec, false)
+	d, err := s.jobs.draftJob(ctx, spec, false)
 	if err != nil {
 		return nil, err
 	}
@@ -43,16 +38,12 @@ func (s runService) Preview(ctx context.Context, spec *jobv1.Spec) (*jobv1.Previ
 
 // Run implements RunService.
 func (s runService) Run(ctx context.Context, req *jobv1.RunRequest, out jobv1connect.RunServiceRunServerStream) error {
-	js, err := s.joined()
-	if err != nil {
-		return err
-	}
-	d, err := js.draftJob(ctx, req.GetSpec(), true)
+	d, err := s.jobs.draftJob(ctx, req.GetSpec(), true)
 	if err != nil {
 		return err
 	}
 	events := make(chan *jobv1.RunEvent, 16)
-	j, err := js.startDirect(ctx, d, events)
+	j, err := s.jobs.startDirect(ctx, d, events)
 	if err != nil {
 		return err
 	}

@@ -19,11 +19,14 @@ import (
 	"warren/node/directory"
 	"warren/node/documents"
 	"warren/node/fault"
-	"warren/node/host"
 )
 
 // scriptService is the library: starter scripts, and documents of the kind "script".
-type scriptService struct{ joined host.Joined[Jobs] }
+type scriptService struct {
+	jobs *Jobs
+	// checkJoined is for reading, since the starter scripts need no mesh.
+	checkJoined func() error
+}
 
 // libraryScript reads a verified version. Controllers do not look into bodies, so one
 // that cannot be read is a script with a problem, and no error.
@@ -55,8 +58,7 @@ func withoutText(s *jobv1.LibraryScript) *jobv1.LibraryScript {
 
 // stored reads all scripts, or the history of one.
 func (s scriptService) stored(ctx context.Context, name *string) (documents.Stored, error) {
-	js, err := s.joined()
-	if err != nil {
+	if err := s.checkJoined(); err != nil {
 		return documents.Stored{}, err
 	}
 	wait := directory.RequiredWait
@@ -65,7 +67,7 @@ func (s scriptService) stored(ctx context.Context, name *string) (documents.Stor
 	}
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
-	stored, err := js.documents.Read(ctx, fleet.ScriptDocument, name)
+	stored, err := s.jobs.documents.Read(ctx, fleet.ScriptDocument, name)
 	switch {
 	case err == nil:
 	case ctx.Err() != nil:
@@ -158,11 +160,7 @@ func (s scriptService) History(ctx context.Context, req *jobv1.ScriptRequest) (*
 
 // Prepare implements ScriptService.
 func (s scriptService) Prepare(ctx context.Context, req *jobv1.PrepareScriptRequest) (*jobv1.PreparedScript, error) {
-	js, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
-	caller, err := js.caller.Who(ctx)
+	caller, err := s.jobs.caller.Who(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -187,7 +185,7 @@ func (s scriptService) Prepare(ctx context.Context, req *jobv1.PrepareScriptRequ
 	if err != nil {
 		return nil, fault.New(fault.Invalid, "%w", err).Try("warren script show %s", script.Label(v))
 	}
-	byAdmin := slices.ContainsFunc(js.machine.Trust().Technicians(), func(t trust.Technician) bool { return t.Name == v.GetAuthor() && t.Admin && !t.Revoked })
+	byAdmin := slices.ContainsFunc(s.jobs.machine.Trust().Technicians(), func(t trust.Technician) bool { return t.Name == v.GetAuthor() && t.Admin && !t.Revoked })
 	return &jobv1.PreparedScript{
 		Script: withoutText(v), Work: work, Changes: script.ChangesMachine(work), Foreign: !v.GetStarter() && v.GetAuthor() != caller.Name && !byAdmin,
 	}, nil
@@ -205,11 +203,7 @@ func (s scriptService) Put(ctx context.Context, req *jobv1.PutScriptRequest) (*j
 	case script.Starter(next.GetName()) != nil:
 		return nil, fault.New(fault.Conflict, "%s is a starter script, which is built in", next.GetName()).Try("another name for your copy")
 	}
-	js, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
-	w, err := js.documents.NewWriter(ctx, document.Draft{Kind: fleet.ScriptDocument, Name: next.GetName()})
+	w, err := s.jobs.documents.NewWriter(ctx, document.Draft{Kind: fleet.ScriptDocument, Name: next.GetName()})
 	if err != nil {
 		return nil, err
 	}
@@ -218,7 +212,7 @@ func (s scriptService) Put(ctx context.Context, req *jobv1.PutScriptRequest) (*j
 		return nil, err
 	}
 	out, old := &jobv1.PutScriptResponse{Script: next, Outcome: client.ScriptAdded}, stored.InForce()
-	if next.Customer, err = js.documents.CustomerFor(ctx, req.Customer, old); err != nil {
+	if next.Customer, err = s.jobs.documents.CustomerFor(ctx, req.Customer, old); err != nil {
 		return nil, err
 	}
 	if w.Draft.Customer = next.GetCustomer(); old != nil {
@@ -282,11 +276,7 @@ func (s scriptService) Remove(ctx context.Context, req *jobv1.RemoveScriptReques
 	if v.GetStarter() {
 		return nil, fault.New(fault.Conflict, "%s is a starter script, which is built in and cannot be removed", v.GetName()).Try("warren script list")
 	}
-	js, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
-	w, err := js.documents.NewWriter(ctx, document.Draft{Kind: fleet.ScriptDocument, Name: v.GetName(), Deleted: true})
+	w, err := s.jobs.documents.NewWriter(ctx, document.Draft{Kind: fleet.ScriptDocument, Name: v.GetName(), Deleted: true})
 	if err != nil {
 		return nil, err
 	}

@@ -12,7 +12,7 @@ import (
 func TestScriptsDoNotTrustTheController(t *testing.T) {
 	t.Parallel()
 	w, ctx := hosttest.New(t), caller.As(t.Context(), 0)
-	f, library := w.WithDocuments("script", "tidy"), scriptService{hosttest.Joined(jobsOf(w))}
+	f, library := w.WithDocuments("script", "tidy"), scriptService{jobsOf(w), func() error { return nil }}
 	for _, text := range []string{"echo first", "echo second"} {
 		if _, err := library.Put(ctx, &jobv1.PutScriptRequest{File: "tidy.sh", Text: []byte(text)}); err != nil {
 			t.Fatal(err)
@@ -40,7 +40,7 @@ func TestAScriptThatCannotBeReadIsShownAndNotRun(t *testing.T) {
 	t.Parallel()
 	w, ctx := hosttest.New(t), caller.As(t.Context(), 0)
 	w.WithDocuments("script", "odd")
-	library, ref := scriptService{hosttest.Joined(jobsOf(w))}, &jobv1.ScriptRequest{Name: "odd"}
+	library, ref := scriptService{jobsOf(w), func() error { return nil }}, &jobv1.ScriptRequest{Name: "odd"}
 	for _, body := range []string{"\xff", "\x12\x04\x1b[2J", "\x12\x01\xff", "\x12\x04true\x78\x01"} {
 		if _, err := w.Host.Documents.Put(ctx, "script", "odd", []byte(body)); err != nil {
 			t.Fatal(err)

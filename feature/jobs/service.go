@@ -20,7 +20,6 @@ import (
 	"warren/node/controller"
 	"warren/node/directory"
 	"warren/node/fault"
-	"warren/node/host"
 )
 
 // defaultJobs is how many jobs a list has.
@@ -30,7 +29,7 @@ const defaultJobs = 200
 const hiddenWork = "(hidden)"
 
 // jobService answers for the jobs that controllers know, and this node's direct ones.
-type jobService struct{ joined host.Joined[Jobs] }
+type jobService struct{ jobs *Jobs }
 
 func (js *Jobs) jobStore() jobv1connect.JobStoreServiceClient {
 	return controller.Client(js.controllers, jobv1connect.NewJobStoreServiceClient)
@@ -60,13 +59,11 @@ func (js *Jobs) nodeOf(ctx context.Context, device string) (string, error) {
 
 // List implements JobService.
 func (s jobService) List(ctx context.Context, req *jobv1.ListJobsRequest) (*jobv1.ListJobsResponse, error) {
-	js, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
+	js := s.jobs
 	if err := js.caller.Reader(ctx); err != nil {
 		return nil, err
 	}
+	var err error
 	if req.Device, err = js.nodeOf(ctx, req.GetDevice()); err != nil {
 		return nil, err
 	}
@@ -156,13 +153,11 @@ func (js *Jobs) ownJob(word string) (*direct.Job, error) {
 
 // Get implements JobService.
 func (s jobService) Get(ctx context.Context, req *jobv1.GetJobRequest) (*jobv1.GetJobResponse, error) {
-	js, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
+	js := s.jobs
 	if err := js.caller.Reader(ctx); err != nil {
 		return nil, err
 	}
+	var err error
 	if req.Device, err = js.nodeOf(ctx, req.GetDevice()); err != nil {
 		return nil, err
 	}

@@ -31,18 +31,14 @@ import (
 
 // Create implements JobService.
 func (s jobService) Create(ctx context.Context, spec *jobv1.Spec) (*jobv1.Job, error) {
-	js, err := s.joined()
+	d, err := s.jobs.draftJob(ctx, spec, false)
 	if err != nil {
 		return nil, err
 	}
-	d, err := js.draftJob(ctx, spec, false)
-	if err != nil {
+	if err := s.jobs.checkTrigger(ctx, spec.GetTerms().GetTrigger()); err != nil {
 		return nil, err
 	}
-	if err := js.checkTrigger(ctx, spec.GetTerms().GetTrigger()); err != nil {
-		return nil, err
-	}
-	return js.storeJob(ctx, d)
+	return s.jobs.storeJob(ctx, d)
 }
 
 // checkTrigger refuses a rule that is not in force, which would never start the job.
@@ -148,10 +144,7 @@ func (js *Jobs) attach(ctx context.Context, d document.Draft, body proto.Message
 
 // Cancel implements JobService.
 func (s jobService) Cancel(ctx context.Context, req *jobv1.JobRequest) (*jobv1.Job, error) {
-	js, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
+	js := s.jobs
 	person, key, err := js.caller.Person(ctx)
 	if err != nil {
 		return nil, err
@@ -224,10 +217,7 @@ func (js *Jobs) cancelOnMachines(ctx context.Context, results []*jobv1.Result, c
 
 // Approve implements JobService.
 func (s jobService) Approve(ctx context.Context, req *jobv1.JobRequest) (*jobv1.Job, error) {
-	js, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
+	js := s.jobs
 	admin, key, err := js.caller.Admin(ctx)
 	if err != nil {
 		return nil, err
@@ -253,11 +243,9 @@ func (s jobService) Approve(ctx context.Context, req *jobv1.JobRequest) (*jobv1.
 
 // Again implements JobService.
 func (s jobService) Again(ctx context.Context, req *jobv1.AgainRequest) (*jobv1.Job, error) {
-	js, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
+	js := s.jobs
 	d := &jobDraft{jobs: js}
+	var err error
 	if d.author, d.key, err = js.caller.Person(ctx); err != nil {
 		return nil, err
 	}

@@ -21,7 +21,6 @@ import (
 	"warren/fleet/search"
 	"warren/node/directory"
 	"warren/node/fault"
-	"warren/node/host"
 )
 
 const (
@@ -34,7 +33,7 @@ const (
 )
 
 // wakeService wakes members through their neighbours.
-type wakeService struct{ joined host.Joined[Jobs] }
+type wakeService struct{ jobs *Jobs }
 
 // sleeper is a machine to wake, with the neighbours that are yet to be asked.
 type sleeper struct {
@@ -47,16 +46,12 @@ func (s wakeService) Wake(ctx context.Context, req *jobv1.WakeRequest) (*jobv1.W
 	if len(req.GetSelector()) == 0 {
 		return nil, fault.New(fault.Invalid, "the selector is empty").Try("a device, tag:T, or true for all machines")
 	}
-	js, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
-	sleepers, polled, err := js.sleepers(ctx, req)
+	sleepers, polled, err := s.jobs.sleepers(ctx, req)
 	if err != nil {
 		return nil, err
 	}
 	out := &jobv1.WakeResponse{}
-	if out.Results, err = js.switchOn(ctx, polled, req, len(sleepers) == 0); err != nil {
+	if out.Results, err = s.jobs.switchOn(ctx, polled, req, len(sleepers) == 0); err != nil {
 		return nil, err
 	}
 	for attempt := 0; attempt < wakeAttempts && !req.GetDryRun(); attempt++ {
@@ -70,7 +65,7 @@ func (s wakeService) Wake(ctx context.Context, req *jobv1.WakeRequest) (*jobv1.W
 		jobs.SetLimit(16)
 		for _, all := range byNeighbour {
 			for batch := range slices.Chunk(all, wakeBatch) {
-				jobs.Go(func() error { return js.sendWake(ctx, batch, req.GetReason()) })
+				jobs.Go(func() error { return s.jobs.sendWake(ctx, batch, req.GetReason()) })
 			}
 		}
 		if err := jobs.Wait(); err != nil {

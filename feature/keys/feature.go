@@ -35,7 +35,7 @@ func Feature() host.Feature {
 			return []host.Part{{Name: "key protection", Run: k.run, Optional: true}}, nil
 		},
 		Local: func(l host.Local) []host.Route {
-			return []host.Route{host.Service(rpc.Service(warrenv1connect.RegisterKeyServiceHandler).Handler(service{host.WhenJoined(l, k)}, l.Options...))}
+			return []host.Route{host.Service(rpc.Service(warrenv1connect.RegisterKeyServiceHandler).Handler(service{k}, l.Options()))}
 		},
 	}
 }

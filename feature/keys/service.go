@@ -13,7 +13,6 @@ import (
 	"warren/consensus/document"
 	"warren/node/directory"
 	"warren/node/fault"
-	"warren/node/host"
 	"warren/node/passphrase"
 	"warren/node/statedir"
 )
@@ -26,15 +25,11 @@ const (
 	minPassphrase = 8
 )
 
-type service struct{ joined host.Joined[keys] }
+type service struct{ keys *keys }
 
 // Get implements KeyService.
 func (s service) Get(ctx context.Context, _ *warrenv1.KeyRequest) (*warrenv1.KeyState, error) {
-	k, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
-	return k.state(ctx)
+	return s.keys.state(ctx)
 }
 
 func (k *keys) state(ctx context.Context) (*warrenv1.KeyState, error) {
@@ -56,10 +51,7 @@ func noPassphrase(name string) error {
 
 // Unlock implements KeyService.
 func (s service) Unlock(ctx context.Context, req *warrenv1.KeyRequest) (*warrenv1.KeyState, error) {
-	k, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
+	k := s.keys
 	t, kept, err := k.caller.Kept(ctx)
 	switch {
 	case err != nil:
@@ -94,27 +86,20 @@ func (k *keys) open(ctx context.Context, kept statedir.Technician, req *warrenv1
 
 // Lock implements KeyService.
 func (s service) Lock(ctx context.Context, _ *warrenv1.KeyRequest) (*warrenv1.KeyState, error) {
-	k, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
-	t, kept, err := k.caller.Kept(ctx)
+	t, kept, err := s.keys.caller.Kept(ctx)
 	if err != nil {
 		return nil, err
 	}
 	if kept.Sealed == nil {
 		return nil, noPassphrase(t.Name)
 	}
-	k.caller.Unlocked.Lock()
-	return k.state(ctx)
+	s.keys.caller.Unlocked.Lock()
+	return s.keys.state(ctx)
 }
 
 // SetPassphrase implements KeyService. The key is unlocked afterwards.
 func (s service) SetPassphrase(ctx context.Context, req *warrenv1.KeyRequest) (*warrenv1.KeyState, error) {
-	k, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
+	k := s.keys
 	if err := k.set(ctx, req); err != nil {
 		return nil, err
 	}
@@ -163,10 +148,7 @@ func (k *keys) set(ctx context.Context, req *warrenv1.KeyRequest) error {
 
 // List implements KeyService.
 func (s service) List(ctx context.Context, _ *warrenv1.KeyRequest) (*warrenv1.ProtectedKeys, error) {
-	k, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
+	k := s.keys
 	if _, err := k.caller.WhoAdmin(ctx); err != nil {
 		return nil, err
 	}

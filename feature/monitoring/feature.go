@@ -157,7 +157,6 @@ func (m *monitor) parts() ([]host.Part, error) {
 }
 
 func (m *monitor) localRoutes(l host.Local) []host.Route {
-	joined := host.WhenJoined(l, m)
 	passOn := controller.Proxy(func(r *http.Request) (*http.Response, error) {
 		if err := l.Joined(); err != nil {
 			return nil, err
@@ -168,13 +167,13 @@ func (m *monitor) localRoutes(l host.Local) []host.Route {
 		return m.controllers.Do(r)
 	})
 	routes := []host.Route{
-		host.Service(rpc.Service(fleetv1connect.RegisterLiveServiceHandler).Handler(liveService{joined}, l.Options...)),
-		host.Service(rpc.Service(fleetv1connect.RegisterReportServiceHandler).Handler(reportService{joined}, l.Options...)),
-		host.Service(rpc.Service(fleetv1connect.RegisterPostureServiceHandler).Handler(postureService{joined}, l.Options...)),
-		host.Service(rpc.Service(fleetv1connect.RegisterSharingServiceHandler).Handler(sharingService{joined}, l.Options...)),
-		host.Service(rpc.Service(fleetv1connect.RegisterSilenceServiceHandler).Handler(silenceService{joined}, l.Options...)),
-		host.Service(rpc.Service(fleetv1connect.RegisterThresholdServiceHandler).Handler(thresholdService{joined}, l.Options...)),
-		host.Service(rpc.Service(fleetv1connect.RegisterReceiverServiceHandler).Handler(receiverService{joined}, l.Options...)),
+		host.Service(rpc.Service(fleetv1connect.RegisterLiveServiceHandler).Handler(liveService{m}, l.Options())),
+		host.Service(rpc.Service(fleetv1connect.RegisterReportServiceHandler).Handler(reportService{m}, l.Options())),
+		host.Service(rpc.Service(fleetv1connect.RegisterPostureServiceHandler).Handler(postureService{m}, l.Options())),
+		host.Service(rpc.Service(fleetv1connect.RegisterSharingServiceHandler).Handler(sharingService{m}, l.Options())),
+		host.Service(rpc.Service(fleetv1connect.RegisterSilenceServiceHandler).Handler(silenceService{m}, l.Options())),
+		host.Service(rpc.Service(fleetv1connect.RegisterThresholdServiceHandler).Handler(thresholdService{m}, l.Options())),
+		host.Service(rpc.Service(fleetv1connect.RegisterReceiverServiceHandler).Handler(receiverService{m}, l.Options())),
 		{Path: "GET /metrics", Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if err := l.Joined(); err != nil {
 				controller.Refuse(w, r, err)

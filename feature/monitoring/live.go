@@ -16,7 +16,6 @@ import (
 	"warren/fleet/metrics"
 	"warren/internal/rpc"
 	"warren/node/fault"
-	"warren/node/host"
 	"warren/node/peertls"
 )
 
@@ -30,17 +29,14 @@ const (
 )
 
 // liveService brings a device's live view to pages and verbs.
-type liveService struct{ joined host.Joined[monitor] }
+type liveService struct{ monitor *monitor }
 
 // Watch implements LiveService.
 func (s liveService) Watch(ctx context.Context, req *fleetv1.LiveRequest, out fleetv1connect.LiveServiceWatchServerStream) error {
 	if n := req.GetProcesses(); n > metrics.MaxProcesses {
 		return fault.New(fault.Invalid, "a live view cannot list %d processes", n).Try("%d or fewer", metrics.MaxProcesses)
 	}
-	m, err := s.joined()
-	if err != nil {
-		return err
-	}
+	m := s.monitor
 	_, key, err := m.caller.Person(ctx)
 	if err != nil {
 		return err

@@ -9,19 +9,14 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet/posture"
-	"warren/node/host"
 )
 
 // postureService judges machines by the summaries that controllers have of them.
-type postureService struct{ joined host.Joined[monitor] }
+type postureService struct{ monitor *monitor }
 
 // Posture implements PostureService.
 func (s postureService) Posture(ctx context.Context, req *fleetv1.PostureRequest) (*fleetv1.PostureResponse, error) {
-	m, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
-	f := m.devices.Finder(ctx)
+	f := s.monitor.devices.Finder(ctx)
 	_, devices, err := f.Summarised(ctx, req.GetSelector(), "posture is judged by the machines' inventories")
 	if err != nil {
 		return nil, err

@@ -16,16 +16,12 @@ import (
 	"warren/fleet/report"
 	"warren/node/controller"
 	"warren/node/fault"
-	"warren/node/host"
 )
 
-type reportService struct{ joined host.Joined[monitor] }
+type reportService struct{ monitor *monitor }
 
 func (s reportService) Render(ctx context.Context, req *fleetv1.RenderReportRequest) (*fleetv1.RenderedReport, error) {
-	m, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
+	m := s.monitor
 	if err := m.caller.Reader(ctx); err != nil {
 		return nil, err
 	}
@@ -45,11 +41,7 @@ func (s reportService) Render(ctx context.Context, req *fleetv1.RenderReportRequ
 }
 
 func (s reportService) ListSchedules(ctx context.Context, _ *fleetv1.ListReportSchedulesRequest) (*fleetv1.ReportSchedules, error) {
-	m, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
-	docs, err := m.documents.List(ctx, fleet.ReportDocument)
+	docs, err := s.monitor.documents.List(ctx, fleet.ReportDocument)
 	if err != nil {
 		return nil, err
 	}
@@ -65,16 +57,14 @@ func (s reportService) PutSchedule(ctx context.Context, req *fleetv1.ReportSched
 	if _, err := report.NewSchedule(req); err != nil {
 		return nil, err
 	}
-	m, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
+	m := s.monitor
 	if req.GetReport() == report.Summary || report.Language(strings.ToLower(req.GetLanguage())) == report.German {
 		if err := m.upgraded("summaries and German reports can be scheduled"); err != nil {
 			return nil, err
 		}
 	}
 	if req.GetReport() == report.Summary {
+		var err error
 		if req.Timezone, err = m.summaryZone(ctx, s, req); err != nil {
 			return nil, err
 		}
@@ -108,13 +98,9 @@ func (s reportService) PutSchedule(ctx context.Context, req *fleetv1.ReportSched
 }
 
 func (s reportService) DeleteSchedule(ctx context.Context, req *fleetv1.DeleteReportScheduleRequest) (*fleetv1.ReportSchedule, error) {
-	m, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
-	doc, err := m.documents.Get(ctx, fleet.ReportDocument, req.GetName())
+	doc, err := s.monitor.documents.Get(ctx, fleet.ReportDocument, req.GetName())
 	if err == nil && !req.GetDryRun() {
-		_, err = m.documents.Delete(ctx, fleet.ReportDocument, req.GetName())
+		_, err = s.monitor.documents.Delete(ctx, fleet.ReportDocument, req.GetName())
 	}
 	switch {
 	case err == nil:

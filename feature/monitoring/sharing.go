@@ -6,12 +6,11 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/node/fault"
-	"warren/node/host"
 	"warren/node/statedir"
 )
 
 // sharingService lets the owner of a private machine see and decide what it reports.
-type sharingService struct{ joined host.Joined[monitor] }
+type sharingService struct{ monitor *monitor }
 
 // sharingOf is the answer of the owner of a private machine.
 func sharingOf(files statedir.Files) fleetv1.Sharing {
@@ -25,21 +24,14 @@ func sharingOf(files statedir.Files) fleetv1.Sharing {
 }
 
 func (s sharingService) GetSharing(ctx context.Context, _ *fleetv1.GetSharingRequest) (*fleetv1.SharingStatus, error) {
-	m, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
-	if !m.inventory.Private() {
+	if !s.monitor.inventory.Private() {
 		return &fleetv1.SharingStatus{}, nil
 	}
-	return m.sharingStatus(ctx), nil
+	return s.monitor.sharingStatus(ctx), nil
 }
 
 func (s sharingService) SetSharing(ctx context.Context, req *fleetv1.SetSharingRequest) (*fleetv1.SharingStatus, error) {
-	m, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
+	m := s.monitor
 	if !m.inventory.Private() {
 		return nil, fault.New(fault.Conflict, "this machine is managed, so it always reports its inventory").
 			Try("warren leave, then join with a link from warren invite --owner-device")

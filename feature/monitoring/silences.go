@@ -22,7 +22,6 @@ import (
 	"warren/node/client"
 	"warren/node/controller"
 	"warren/node/fault"
-	"warren/node/host"
 )
 
 const (
@@ -36,7 +35,7 @@ const (
 	maxSilenced = 3000
 )
 
-type silenceService struct{ joined host.Joined[monitor] }
+type silenceService struct{ monitor *monitor }
 
 // keptSilence is a silence with the document that holds it.
 type keptSilence struct {
@@ -78,21 +77,15 @@ func (m *monitor) findAlert(ctx context.Context, prefix string) (*fleetv1.Alert,
 	return client.OneAlert(found, prefix)
 }
 
-// silencer gives the feature and the calling technician, if the terms of a silence are acceptable.
-func (s silenceService) silencer(ctx context.Context, durationMs int64, reason string) (*monitor, trust.Technician, error) {
-	m, err := s.joined()
+// silencer gives the calling technician, if the terms of a silence are acceptable.
+func (s silenceService) silencer(ctx context.Context, durationMs int64, reason string) (trust.Technician, error) {
 	switch {
-	case err != nil:
 	case durationMs < 0 || durationMs > maxSilence.Milliseconds():
-		err = fault.New(fault.Invalid, "the duration must be positive and at most a year").Try("2h, or 7d")
+		return trust.Technician{}, fault.New(fault.Invalid, "the duration must be positive and at most a year").Try("2h, or 7d")
 	case !identity.ValidText(reason, maxSilenceReason):
-		err = fault.New(fault.Invalid, "the reason must be one line of at most %d bytes", maxSilenceReason).Try("a shorter one")
+		return trust.Technician{}, fault.New(fault.Invalid, "the reason must be one line of at most %d bytes", maxSilenceReason).Try("a shorter one")
 	}
-	if err != nil {
-		return nil, trust.Technician{}, err
-	}
-	t, err := m.caller.Who(ctx)
-	return m, t, err
+	return s.monitor.caller.Who(ctx)
 }
 
 // Acknowledge implements SilenceService.
@@ -107,7 +100,8 @@ func (s silenceService) Silence(ctx context.Context, req *fleetv1.SilenceAlertRe
 
 // silenceAlert replaces the technician's own entry of that kind for the alert, if any.
 func (s silenceService) silenceAlert(ctx context.Context, kind fleetv1.SilenceKind, req *fleetv1.SilenceAlertRequest, durationMs int64) (*fleetv1.SilenceEntry, error) {
-	m, author, err := s.silencer(ctx, durationMs, req.GetReason())
+	m := s.monitor
+	author, err := s.silencer(ctx, durationMs, req.GetReason())
 	if err != nil {
 		return nil, err
 	}
@@ -170,7 +164,8 @@ func (m *monitor) keep(ctx context.Context, id string, silence *fleetv1.Silence,
 
 // Maintenance implements SilenceService.
 func (s silenceService) Maintenance(ctx context.Context, req *fleetv1.MaintenanceRequest) (*fleetv1.SilenceEntry, error) {
-	m, author, err := s.silencer(ctx, req.GetDurationMs(), req.GetReason())
+	m := s.monitor
+	author, err := s.silencer(ctx, req.GetDurationMs(), req.GetReason())
 	if err != nil {
 		return nil, err
 	}
@@ -267,11 +262,7 @@ func (m *monitor) cover(ctx context.Context, author trust.Technician, window *fl
 
 // List implements SilenceService. It gives only what has an effect.
 func (s silenceService) List(ctx context.Context, _ *fleetv1.ListSilencesRequest) (*fleetv1.ListSilencesResponse, error) {
-	m, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
-	return m.listSilences(ctx, keptSilence.inEffect)
+	return s.monitor.listSilences(ctx, keptSilence.inEffect)
 }
 
 // listSilences passes each entry through shown, which may narrow it or leave it out.
@@ -315,11 +306,7 @@ func (m *monitor) listSilences(ctx context.Context, shown func(keptSilence, *fle
 // End implements SilenceService. It also ends an entry that has no effect at present,
 // since that would come back with its author's access.
 func (s silenceService) End(ctx context.Context, req *fleetv1.EndSilenceRequest) (*fleetv1.SilenceEntry, error) {
-	m, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
-	all, err := m.listSilences(ctx, func(k keptSilence, _ *fleet.Roster) (keptSilence, bool) { return k, true })
+	all, err := s.monitor.listSilences(ctx, func(k keptSilence, _ *fleet.Roster) (keptSilence, bool) { return k, true })
 	if err != nil {
 		return nil, err
 	}
@@ -333,7 +320,7 @@ func (s silenceService) End(ctx context.Context, req *fleetv1.EndSilenceRequest)
 	case len(found) > 1:
 		return nil, fault.New(fault.Invalid, "%d entries match %q", len(found), req.GetId()).Try("an id from warren alerts silences")
 	}
-	v, err := m.documents.Delete(ctx, fleet.SilenceDocument, found[0].GetId())
+	v, err := s.monitor.documents.Delete(ctx, fleet.SilenceDocument, found[0].GetId())
 	if err != nil {
 		return nil, err
 	}

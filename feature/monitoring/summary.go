@@ -75,19 +75,12 @@ func (m *monitor) readDocument(ctx context.Context, kind, name string, body prot
 }
 
 func (s reportService) GetBranding(ctx context.Context, _ *fleetv1.GetBrandingRequest) (*fleetv1.Branding, error) {
-	m, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
 	out := &fleetv1.Branding{}
-	return out, m.readDocument(ctx, document.Provider, "", out)
+	return out, s.monitor.readDocument(ctx, document.Provider, "", out)
 }
 
 func (s reportService) PutBranding(ctx context.Context, req *fleetv1.Branding) (*fleetv1.Branding, error) {
-	m, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
+	m := s.monitor
 	if _, err := m.caller.WhoAdmin(ctx); err != nil {
 		return nil, err
 	}

@@ -15,33 +15,24 @@ import (
 	"warren/mesh/identity"
 	"warren/node/controller"
 	"warren/node/fault"
-	"warren/node/host"
 )
 
-type receiverService struct{ joined host.Joined[monitor] }
+type receiverService struct{ monitor *monitor }
 
 // Edit implements ReceiverService.
 func (s receiverService) Edit(ctx context.Context, req *fleetv1.EditReceiversRequest) (*fleetv1.ReceiversFile, error) {
-	m, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
-	return m.documents.EditReceivers(ctx, req)
+	return s.monitor.documents.EditReceivers(ctx, req)
 }
 
-type thresholdService struct{ joined host.Joined[monitor] }
+type thresholdService struct{ monitor *monitor }
 
 // List implements ThresholdService.
 func (s thresholdService) List(ctx context.Context, req *fleetv1.ListThresholdsRequest) (*fleetv1.ListThresholdsResponse, error) {
-	m, err := s.joined()
+	c, err := controller.ClientFor(ctx, s.monitor.caller, s.monitor.controllers, fleetv1connect.NewThresholdServiceClient)
 	if err != nil {
 		return nil, err
 	}
-	c, err := controller.ClientFor(ctx, m.caller, m.controllers, fleetv1connect.NewThresholdServiceClient)
-	if err != nil {
-		return nil, err
-	}
-	if err := m.upgraded("thresholds can be listed and set"); err != nil {
+	if err := s.monitor.upgraded("thresholds can be listed and set"); err != nil {
 		return nil, err
 	}
 	return c.List(ctx, req)
@@ -57,10 +48,7 @@ func (s Storage) FollowRename(ctx context.Context, label, name string) error {
 
 // Set implements ThresholdService.
 func (s thresholdService) Set(ctx context.Context, req *fleetv1.SetThresholdRequest) (*fleetv1.SetThresholdResponse, error) {
-	m, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
+	m := s.monitor
 	if _, err := m.caller.WhoAdmin(ctx); err != nil {
 		return nil, err
 	}

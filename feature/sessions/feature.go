@@ -105,13 +105,12 @@ func (ss *Sessions) parts() ([]host.Part, error) {
 }
 
 func (ss *Sessions) localRoutes(l host.Local) []host.Route {
-	joined := host.WhenJoined(l, ss)
 	return []host.Route{
-		host.Service(rpc.Service(warrenv1connect.RegisterSessionServiceHandler).Handler(sessionService{joined}, l.Options...)),
-		host.Service(rpc.Service(warrenv1connect.RegisterForwardServiceHandler).Handler(forwardService{joined}, l.Options...)),
-		host.Service(rpc.Service(warrenv1connect.RegisterTerminalServiceHandler).Handler(terminalService{joined}, l.Options...)),
-		host.Service(rpc.Service(warrenv1connect.RegisterUserServiceHandler).Handler(userService{joined}, l.Options...)),
-		host.Service(rpc.Service(warrenv1connect.RegisterOversightServiceHandler).Handler(oversight{joined}, l.Options...)),
+		host.Service(rpc.Service(warrenv1connect.RegisterSessionServiceHandler).Handler(sessionService{ss}, l.Options())),
+		host.Service(rpc.Service(warrenv1connect.RegisterForwardServiceHandler).Handler(forwardService{ss}, l.Options())),
+		host.Service(rpc.Service(warrenv1connect.RegisterTerminalServiceHandler).Handler(terminalService{ss}, l.Options())),
+		host.Service(rpc.Service(warrenv1connect.RegisterUserServiceHandler).Handler(userService{ss}, l.Options())),
+		host.Service(rpc.Service(warrenv1connect.RegisterOversightServiceHandler).Handler(oversight{ss}, l.Options())),
 		rawRoute(l, client.StreamPath, ss.passStream),
 		rawRoute(l, client.AttachPath, ss.passConnection),
 	}

@@ -10,28 +10,24 @@ import (
 	"warren/api/warren/v1/warrenv1connect"
 	"warren/feature/sessions/forwards"
 	"warren/node/caller"
-	"warren/node/host"
 	"warren/session/forward"
 )
 
 // forwardService starts, lists and ends the forwards of this node.
-type forwardService struct{ joined host.Joined[Sessions] }
+type forwardService struct{ sessions *Sessions }
 
 // prepare checks that the caller is the technician, and looks up the devices.
 func (s forwardService) prepare(ctx context.Context, list ...*warrenv1.Forward) (*forwards.Table, error) {
-	ss, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
-	if _, err := ss.caller.Who(ctx); err != nil {
+	if _, err := s.sessions.caller.Who(ctx); err != nil {
 		return nil, err
 	}
 	for _, f := range list {
-		if f.Device, f.DeviceId, err = ss.nameAndID(cmp.Or(f.GetDeviceId(), f.GetDevice())); err != nil {
+		var err error
+		if f.Device, f.DeviceId, err = s.sessions.nameAndID(cmp.Or(f.GetDeviceId(), f.GetDevice())); err != nil {
 			return nil, err
 		}
 	}
-	return ss.forwards, nil
+	return s.sessions.forwards, nil
 }
 
 // nameAndID are those of the device or adopted host that word names.
@@ -95,13 +91,9 @@ func (s forwardService) OpenPage(ctx context.Context, req *warrenv1.OpenPageRequ
 
 // List implements ForwardService.
 func (s forwardService) List(context.Context, *warrenv1.ListForwardsRequest) (*warrenv1.ForwardList, error) {
-	ss, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
-	list := ss.forwards.List()
+	list := s.sessions.forwards.List()
 	for _, f := range list {
-		if name, _, err := ss.nameAndID(f.GetDeviceId()); err == nil {
+		if name, _, err := s.sessions.nameAndID(f.GetDeviceId()); err == nil {
 			f.Device = name // it may have been renamed
 		}
 	}
@@ -110,9 +102,5 @@ func (s forwardService) List(context.Context, *warrenv1.ListForwardsRequest) (*w
 
 // End implements ForwardService. As with sessions, it takes no technician.
 func (s forwardService) End(_ context.Context, req *warrenv1.EndForwardRequest) (*warrenv1.Forward, error) {
-	ss, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
-	return ss.forwards.End(req.GetId())
+	return s.sessions.forwards.End(req.GetId())
 }

@@ -151,11 +151,7 @@ func (ss *Sessions) look(ctx context.Context, d trust.Device) (*warrenv1.Path, b
 
 // List implements SessionService.
 func (s sessionService) List(ctx context.Context, _ *warrenv1.ListSessionsRequest) (*warrenv1.ListSessionsResponse, error) {
-	ss, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
-	return &warrenv1.ListSessionsResponse{Sessions: client.WithDetached(ss.Live(), ss.heldHere(ctx), "in")}, nil
+	return &warrenv1.ListSessionsResponse{Sessions: client.WithDetached(s.sessions.Live(), s.sessions.heldHere(ctx), "in")}, nil
 }
 
 // Live lists the sessions that this node opened and those it serves, the oldest first.
@@ -179,10 +175,7 @@ func (ss *Sessions) Live() []*warrenv1.Session {
 // End implements SessionService. Whom the node answers to at all may end what
 // happens on this machine.
 func (s sessionService) End(ctx context.Context, req *warrenv1.EndSessionRequest) (*warrenv1.EndSessionResponse, error) {
-	ss, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
+	ss := s.sessions
 	id, err := session.ParseID(req.GetId())
 	if err != nil {
 		return nil, fault.New(fault.Invalid, "%.40q is not the ID of a session", req.GetId()).Try("warren sessions")

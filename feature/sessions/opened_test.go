@@ -22,7 +22,7 @@ func TestEndReportsASurvivingTerminal(t *testing.T) {
 	t.Cleanup(running.Wait)
 	running.Go(func() { _ = ss.forwards.Run(t.Context()) })
 	ss.opened = &openedSessions{live: map[session.ID]*opened{id: own}}
-	service, req := sessionService{hosttest.Joined(ss)}, &warrenv1.EndSessionRequest{Id: id.String()}
+	service, req := sessionService{ss}, &warrenv1.EndSessionRequest{Id: id.String()}
 	if _, err := service.End(caller.As(t.Context(), 0), req); err != nil {
 		t.Errorf("a command: %v", err)
 	}

@@ -35,19 +35,15 @@ const (
 
 // oversight asks machines who is on them. Each answers for itself, so it works without
 // controllers, and no technician's machine can hide a session.
-type oversight struct{ joined host.Joined[Sessions] }
+type oversight struct{ sessions *Sessions }
 
 // List implements OversightService.
 func (s oversight) List(ctx context.Context, req *warrenv1.OverseeRequest) (*warrenv1.OverseeResponse, error) {
-	ss, err := s.joined()
+	machines, err := s.sessions.overseen(ctx, req)
 	if err != nil {
 		return nil, err
 	}
-	machines, err := ss.overseen(ctx, req)
-	if err != nil {
-		return nil, err
-	}
-	seen := ss.peers.Sight()
+	seen := s.sessions.peers.Sight()
 	return gather(ctx, machines, func(ctx context.Context, d trust.Device) ([]*warrenv1.Session, string) {
 		switch seen.State(d) {
 		case presence.StateNoAccess:
@@ -55,7 +51,7 @@ func (s oversight) List(ctx context.Context, req *warrenv1.OverseeRequest) (*war
 		case presence.StateOffline:
 			return nil, "offline"
 		}
-		return ss.sessionsOn(ctx, d)
+		return s.sessions.sessionsOn(ctx, d)
 	}), nil
 }
 
@@ -168,10 +164,7 @@ func (ss *Sessions) oversightOf(d trust.Device) (warrenv1connect.OversightServic
 
 // End implements OversightService.
 func (s oversight) End(ctx context.Context, req *warrenv1.EndAnySessionRequest) (*warrenv1.EndSessionResponse, error) {
-	ss, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
+	ss := s.sessions
 	_, key, err := ss.caller.Admin(ctx)
 	if err != nil {
 		return nil, err

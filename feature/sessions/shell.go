@@ -17,15 +17,11 @@ import (
 	"warren/session/shell"
 )
 
-type sessionService struct{ joined host.Joined[Sessions] }
+type sessionService struct{ sessions *Sessions }
 
 // Shell implements SessionService.
 func (s sessionService) Shell(ctx context.Context, stream warrenv1connect.SessionServiceShellServerStream) error {
-	ss, err := s.joined()
-	if err != nil {
-		return err
-	}
-	return ss.Shell(ctx, stream)
+	return s.sessions.Shell(ctx, stream)
 }
 
 // Shell is the technician's end of a session, for the local caller of ctx: it

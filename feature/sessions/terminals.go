@@ -19,7 +19,6 @@ import (
 	"warren/node/caller"
 	"warren/node/client"
 	"warren/node/fault"
-	"warren/node/host"
 	"warren/session"
 	"warren/session/shell"
 )
@@ -31,15 +30,11 @@ const (
 	silentHost = 7 * 24 * time.Hour
 )
 
-type terminalService struct{ joined host.Joined[Sessions] }
+type terminalService struct{ sessions *Sessions }
 
 // List implements TerminalService.
 func (s terminalService) List(ctx context.Context, req *warrenv1.ListTerminalsRequest) (*warrenv1.ListTerminalsResponse, error) {
-	ss, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
-	return ss.listTerminals(ctx, req)
+	return s.sessions.listTerminals(ctx, req)
 }
 
 func (ss *Sessions) listTerminals(ctx context.Context, req *warrenv1.ListTerminalsRequest) (*warrenv1.ListTerminalsResponse, error) {
@@ -67,11 +62,7 @@ func (ss *Sessions) listTerminals(ctx context.Context, req *warrenv1.ListTermina
 
 // End implements TerminalService.
 func (s terminalService) End(ctx context.Context, req *warrenv1.EndTerminalRequest) (*warrenv1.EndTerminalResponse, error) {
-	ss, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
-	return ss.endTerminal(ctx, req)
+	return s.sessions.endTerminal(ctx, req)
 }
 
 func (ss *Sessions) endTerminal(ctx context.Context, req *warrenv1.EndTerminalRequest) (*warrenv1.EndTerminalResponse, error) {

@@ -18,7 +18,6 @@ import (
 	"warren/node/client"
 	"warren/node/directory"
 	"warren/node/fault"
-	"warren/node/host"
 	"warren/node/platform"
 	"warren/session"
 	"warren/session/account"
@@ -104,15 +103,11 @@ func isUserName(name string) bool {
 	return name != "" && len(name) <= maxUserName && !strings.ContainsFunc(name, func(r rune) bool { return !unicode.IsPrint(r) })
 }
 
-type userService struct{ joined host.Joined[Sessions] }
+type userService struct{ sessions *Sessions }
 
 // List implements UserService.
 func (s userService) List(ctx context.Context, req *warrenv1.ListUsersRequest) (*warrenv1.ListUsersResponse, error) {
-	ss, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
-	return ss.users(ctx, req.GetDevice(), req.GetVerb())
+	return s.sessions.users(ctx, req.GetDevice(), req.GetVerb())
 }
 
 func (ss *Sessions) users(ctx context.Context, device, verb string) (*warrenv1.ListUsersResponse, error) {

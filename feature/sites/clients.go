@@ -10,22 +10,17 @@ import (
 	"warren/mesh/identity"
 	"warren/node/directory"
 	"warren/node/fault"
-	"warren/node/host"
 	"warren/node/presence"
 	"warren/node/records"
 	"warren/node/view"
 )
 
 // clientService manages stock WireGuard clients.
-type clientService struct{ joined host.Joined[Sites] }
+type clientService struct{ sites *Sites }
 
 // List implements ClientService.
 func (s clientService) List(ctx context.Context, req *gatewayv1.ListClientsRequest) (*gatewayv1.ListClientsResponse, error) {
-	st, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
-	log := st.machine.Shown()
+	log := s.sites.machine.Shown()
 	site, err := records.FindSite(log, req.GetSite())
 	if err != nil {
 		return nil, err
@@ -38,7 +33,7 @@ func (s clientService) List(ctx context.Context, req *gatewayv1.ListClientsReque
 	}
 	out, reports := &gatewayv1.ListClientsResponse{}, presence.ClientReports{}
 	if !req.GetRecordsOnly() {
-		reports = st.AskAbout(ctx, listed)
+		reports = s.sites.AskAbout(ctx, listed)
 	}
 	for _, d := range listed {
 		out.Clients = append(out.Clients, clientOf(log, d, reports))
@@ -48,10 +43,7 @@ func (s clientService) List(ctx context.Context, req *gatewayv1.ListClientsReque
 
 // SetExpiry implements ClientService.
 func (s clientService) SetExpiry(ctx context.Context, req *gatewayv1.SetClientExpiryRequest) (*gatewayv1.SetClientExpiryResponse, error) {
-	st, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
+	st := s.sites
 	_, key, err := st.caller.Admin(ctx)
 	if err != nil {
 		return nil, err

@@ -35,10 +35,7 @@ type newClient struct {
 
 // Add implements ClientService.
 func (s clientService) Add(ctx context.Context, req *gatewayv1.AddClientRequest) (*gatewayv1.AddClientResponse, error) {
-	st, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
+	st := s.sites
 	_, admin, err := st.caller.Admin(ctx)
 	if err != nil {
 		return nil, err

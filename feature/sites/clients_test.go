@@ -81,7 +81,7 @@ func TestOlderVersionsHoldClientsBack(t *testing.T) {
 	for _, old := range []identity.NodeID{c.gateway.ID, w.Self} {
 		w.View.Heard(old, 5, time.Now())
 		d, _ := w.Log().Device(old)
-		_, err := clientService{joinedAt(w)}.Add(caller.As(t.Context(), 0), &gatewayv1.AddClientRequest{Name: "tablet"})
+		_, err := clientService{sitesOf(w)}.Add(caller.As(t.Context(), 0), &gatewayv1.AddClientRequest{Name: "tablet"})
 		if err == nil || fault.Of(err).Hint != "upgrade "+d.Name {
 			t.Errorf("with an old %s: %v", d.Name, err)
 		}

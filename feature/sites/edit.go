@@ -18,10 +18,7 @@ import (
 
 // Edit implements SiteService.
 func (s siteService) Edit(ctx context.Context, req *gatewayv1.EditSiteRequest) (*gatewayv1.EditSiteResponse, error) {
-	st, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
+	st := s.sites
 	_, key, err := st.caller.Admin(ctx)
 	if err != nil {
 		return nil, err

@@ -14,7 +14,6 @@ import (
 	"warren/consensus/trust"
 	"warren/node/caller"
 	"warren/node/fault"
-	"warren/node/host"
 	"warren/node/host/hosttest"
 	"warren/node/records"
 )
@@ -29,15 +28,15 @@ type world struct {
 
 func newWorld(t *testing.T) *world { return &world{hosttest.New(t), t} }
 
-func joinedAt(w *world) host.Joined[Sites] {
+func sitesOf(w *world) *Sites {
 	h := w.Host
-	return hosttest.Joined(&Sites{machine: &h.Machine, caller: h.Caller, devices: h.Devices, peers: h.Peers, records: h.Records})
+	return &Sites{machine: &h.Machine, caller: h.Caller, devices: h.Devices, peers: h.Peers, records: h.Records}
 }
 
 // editing is a world whose changes take effect.
 func editing(t *testing.T) (*world, records.Service, *hosttest.FakeLeader) {
 	w := newWorld(t)
-	return w, records.Service{Joined: w.Machines}, w.WithLeader()
+	return w, records.Service{Machines: w.Machines}, w.WithLeader()
 }
 
 // trySiteEdit takes a request in protobuf's text format.
@@ -47,7 +46,7 @@ func (w *world) trySiteEdit(uid int, text string) (*gatewayv1.EditSiteResponse, 
 	if err := prototext.Unmarshal([]byte(text), &req); err != nil {
 		w.t.Fatal(err)
 	}
-	return siteService{joinedAt(w)}.Edit(caller.As(w.t.Context(), uid), &req)
+	return siteService{sitesOf(w)}.Edit(caller.As(w.t.Context(), uid), &req)
 }
 
 func (w *world) mustEditSite(text string) *gatewayv1.Site {

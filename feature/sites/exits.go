@@ -13,34 +13,26 @@ import (
 	"warren/consensus/trust"
 	"warren/mesh"
 	"warren/node/fault"
-	"warren/node/host"
 	"warren/node/records"
 )
 
-type routingService struct{ joined host.Joined[Sites] }
+type routingService struct{ sites *Sites }
 
 func (s routingService) ListExits(context.Context, *gatewayv1.ListExitsRequest) (*gatewayv1.ListExitsResponse, error) {
-	st, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
-	x, out := st.exits(), &gatewayv1.ListExitsResponse{}
+	x, out := s.sites.exits(), &gatewayv1.ListExitsResponse{}
 	for _, site := range x.log.Sites() {
 		if site.Exit != nil {
 			out.Exits = append(out.Exits, x.describe(site))
 		}
 	}
-	if name := st.exit.Chosen(); name != "" && !slices.ContainsFunc(out.Exits, (*gatewayv1.ExitChoice).GetUsed) {
+	if name := s.sites.exit.Chosen(); name != "" && !slices.ContainsFunc(out.Exits, (*gatewayv1.ExitChoice).GetUsed) {
 		out.Exits = append(out.Exits, &gatewayv1.ExitChoice{Name: name, Used: true, Refusal: exitGone})
 	}
 	return out, nil
 }
 
 func (s routingService) UseExit(ctx context.Context, req *gatewayv1.UseExitRequest) (*gatewayv1.UseExitResponse, error) {
-	st, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
+	st := s.sites
 	before := st.exit.Chosen()
 	if req.GetSite() == "" {
 		return &gatewayv1.UseExitResponse{Changed: before != ""}, st.exit.Choose(ctx, "")

@@ -85,13 +85,12 @@ func (st *Sites) parts() ([]host.Part, error) {
 }
 
 func (st *Sites) localRoutes(l host.Local) []host.Route {
-	joined := host.WhenJoined(l, st)
 	return []host.Route{
-		host.Service(rpc.Service(gatewayv1connect.RegisterSiteServiceHandler).Handler(siteService{joined}, l.Options...)),
-		host.Service(rpc.Service(gatewayv1connect.RegisterHostServiceHandler).Handler(hostService{joined}, l.Options...)),
-		host.Service(rpc.Service(gatewayv1connect.RegisterClientServiceHandler).Handler(clientService{joined}, l.Options...)),
-		host.Service(rpc.Service(gatewayv1connect.RegisterRoutingServiceHandler).Handler(routingService{joined}, l.Options...)),
-		host.Service(rpc.Service(gatewayv1connect.RegisterNameServiceHandler).Handler(nameService{joined}, l.Options...)),
+		host.Service(rpc.Service(gatewayv1connect.RegisterSiteServiceHandler).Handler(siteService{st}, l.Options())),
+		host.Service(rpc.Service(gatewayv1connect.RegisterHostServiceHandler).Handler(hostService{st}, l.Options())),
+		host.Service(rpc.Service(gatewayv1connect.RegisterClientServiceHandler).Handler(clientService{st}, l.Options())),
+		host.Service(rpc.Service(gatewayv1connect.RegisterRoutingServiceHandler).Handler(routingService{st}, l.Options())),
+		host.Service(rpc.Service(gatewayv1connect.RegisterNameServiceHandler).Handler(nameService{st}, l.Options())),
 	}
 }
 

@@ -12,35 +12,26 @@ import (
 	"warren/node/client"
 	"warren/node/directory"
 	"warren/node/fault"
-	"warren/node/host"
 	"warren/node/names"
 	"warren/session"
 )
 
 // hostService finds and wakes adopted hosts.
-type hostService struct{ joined host.Joined[Sites] }
+type hostService struct{ sites *Sites }
 
 // Find implements HostService.
 func (s hostService) Find(_ context.Context, req *gatewayv1.FindHostRequest) (*gatewayv1.FindHostResponse, error) {
-	st, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
-	h, err := st.devices.Host(req.GetHost())
+	h, err := s.sites.devices.Host(req.GetHost())
 	if h == nil {
 		return &gatewayv1.FindHostResponse{}, err
 	}
-	return &gatewayv1.FindHostResponse{Host: h.String(), DnsName: names.OfHost(st.machine.Trust(), h.Site, h.Name), WebPort: uint32(h.Web)}, nil
+	return &gatewayv1.FindHostResponse{Host: h.String(), DnsName: names.OfHost(s.sites.machine.Trust(), h.Site, h.Name), WebPort: uint32(h.Web)}, nil
 }
 
 // Names implements HostService.
 func (s hostService) Names(context.Context, *gatewayv1.HostNamesRequest) (*gatewayv1.HostNamesResponse, error) {
-	st, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
 	out := &gatewayv1.HostNamesResponse{}
-	for _, site := range st.machine.Shown().Sites() {
+	for _, site := range s.sites.machine.Shown().Sites() {
 		for _, h := range site.Hosts {
 			out.Hosts = append(out.Hosts, h.Name+"."+site.Label)
 		}
@@ -50,16 +41,12 @@ func (s hostService) Names(context.Context, *gatewayv1.HostNamesRequest) (*gatew
 
 // prepare checks that the caller is the technician, and looks up the host.
 func (s hostService) prepare(ctx context.Context, word string) (*Sites, *directory.Host, error) {
-	st, err := s.joined()
-	if err != nil {
-		return nil, nil, err
-	}
-	h, err := st.devices.Host(word)
+	h, err := s.sites.devices.Host(word)
 	if h == nil {
 		return nil, nil, cmp.Or(err, client.NoHost(word))
 	}
-	_, err = st.caller.Who(ctx)
-	return st, h, err
+	_, err = s.sites.caller.Who(ctx)
+	return s.sites, h, err
 }
 
 // ForgetKey implements HostService.

@@ -17,7 +17,6 @@ import (
 	"warren/gateway/reach"
 	"warren/mesh/identity"
 	"warren/node/fault"
-	"warren/node/host"
 	"warren/node/names"
 	"warren/node/plan"
 	"warren/node/presence"
@@ -38,15 +37,12 @@ const (
 	sitesWait   = 4 * time.Second
 )
 
-type siteService struct{ joined host.Joined[Sites] }
+type siteService struct{ sites *Sites }
 
 // List implements SiteService. Every member holds the records; it asks only the
 // gateways that the policy lets it meet.
 func (s siteService) List(ctx context.Context, req *gatewayv1.ListSitesRequest) (*gatewayv1.ListSitesResponse, error) {
-	st, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
+	st := s.sites
 	log := st.machine.Shown()
 	index := newSiteIndex(log, st.machine.View.Now().Policy, st.machine.ID)
 	labels := slices.Sorted(maps.Keys(index.names))

@@ -19,7 +19,7 @@ import (
 func TestListSites(t *testing.T) {
 	w := newWorld(t)
 	w.WithBranches()
-	all, err := siteService{joinedAt(w)}.List(t.Context(), &gatewayv1.ListSitesRequest{})
+	all, err := siteService{sitesOf(w)}.List(t.Context(), &gatewayv1.ListSitesRequest{})
 	if err != nil || len(all.GetSites()) != 3 {
 		t.Fatal(all, err)
 	}
@@ -44,7 +44,7 @@ func TestListSites(t *testing.T) {
 		t.Error(diff)
 	}
 	for word, found := range map[string]bool{"PARIS nord": true, "rome": true, "paris": false, " ": false} {
-		got, err := siteService{joinedAt(w)}.List(t.Context(), &gatewayv1.ListSitesRequest{Site: word})
+		got, err := siteService{sitesOf(w)}.List(t.Context(), &gatewayv1.ListSitesRequest{Site: word})
 		if found && len(got.GetSites()) != 1 || !found && fault.KindOf(err) != fault.NotFound {
 			t.Errorf("%q: %v, %v", word, got, err)
 		}

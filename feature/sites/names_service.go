@@ -8,24 +8,19 @@ import (
 	gatewayv1 "warren/api/warren/gateway/v1"
 	"warren/consensus/trust"
 	"warren/node/fault"
-	"warren/node/host"
 	"warren/node/names"
 )
 
 // nameService lists the mesh's DNS names.
-type nameService struct{ joined host.Joined[Sites] }
+type nameService struct{ sites *Sites }
 
 // List implements gatewayv1connect.NameServiceHandler.
 func (s nameService) List(ctx context.Context, req *gatewayv1.ListNamesRequest) (*gatewayv1.ListNamesResponse, error) {
-	st, err := s.joined()
+	state, err := s.sites.names.State(ctx)
 	if err != nil {
 		return nil, err
 	}
-	state, err := st.names.State(ctx)
-	if err != nil {
-		return nil, err
-	}
-	log := st.machine.Shown()
+	log := s.sites.machine.Shown()
 	out := &gatewayv1.ListNamesResponse{Domain: names.Domain(log), Resolver: string(state.Resolver)}
 	if state.Server.IsValid() {
 		out.Server = state.Server.String()

@@ -33,7 +33,7 @@ func (s *Snapshots) Feature() host.Feature {
 		Open: s.open, Parts: s.parts, Peer: s.peerRoutes, Wants: s.member.Wants,
 		Controller: func() []controller.Route { return s.status.Routes() },
 		Local: func(l host.Local) []host.Route {
-			return []host.Route{host.Service(rpc.Service(snapshotv1connect.RegisterSnapshotServiceHandler).Handler(manage.Service{Joined: host.WhenJoined(l, &s.member)}, l.Options...))}
+			return []host.Route{host.Service(rpc.Service(snapshotv1connect.RegisterSnapshotServiceHandler).Handler(manage.Service{Member: &s.member}, l.Options()))}
 		},
 		Offboarding: manage.Offboarding(&s.member),
 	}

@@ -28,7 +28,9 @@ type transport struct {
 func (t transport) NewClientStream(ctx context.Context, spec connect.Spec) (connect.ClientStream, error) {
 	if spec.StreamType == connect.StreamTypeUnary {
 		return &unaryCall{call: func(request, response any) error {
-			return intercept(ctx, t.interceptors, spec.Procedure, func() error { return t.callOnce(ctx, spec, request, response) })
+			return intercept(ctx, t.interceptors, spec.Procedure, func(ctx context.Context) error {
+				return t.callOnce(ctx, spec, request, response)
+			})
 		}}, nil
 	}
 	stream, err := t.open(ctx, spec)

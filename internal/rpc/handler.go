@@ -58,7 +58,7 @@ func (s settings) serve(next connect.ServerFunc) connect.ServerFunc {
 		if spec.StreamType == connect.StreamTypeUnary {
 			stream = request
 		}
-		err := intercept(ctx, s.handlers, spec.Procedure, func() error {
+		err := intercept(ctx, s.handlers, spec.Procedure, func(ctx context.Context) error {
 			err := next(ctx, spec, stream)
 			if request.unreadable != nil {
 				return nil

@@ -45,7 +45,7 @@ func httpOption(option connecthttp.Option) Option {
 
 // Interceptor runs around one call of a procedure, which next carries out. It may refuse
 // without calling next, or replace the error. The first one given is the outermost.
-type Interceptor func(ctx context.Context, procedure string, next func() error) error
+type Interceptor func(ctx context.Context, procedure string, next func(context.Context) error) error
 
 // InterceptHandlers runs i around each call that a handler answers, also around streams.
 // A unary request that cannot be read is refused with the library's error, which i does not see.
@@ -59,10 +59,10 @@ func InterceptCalls(i Interceptor) Option {
 }
 
 // intercept runs call inside the interceptors.
-func intercept(ctx context.Context, interceptors []Interceptor, procedure string, call func() error) error {
+func intercept(ctx context.Context, interceptors []Interceptor, procedure string, call func(context.Context) error) error {
 	for _, around := range slices.Backward(interceptors) {
 		next := call
-		call = func() error { return around(ctx, procedure, next) }
+		call = func(ctx context.Context) error { return around(ctx, procedure, next) }
 	}
-	return call()
+	return call(ctx)
 }

@@ -101,8 +101,8 @@ func TestMessagesHaveNoLimitUnlessOneIsGiven(t *testing.T) {
 }
 
 func TestARequestOverTheLimitKeepsItsCode(t *testing.T) {
-	replace := rpc.InterceptHandlers(func(_ context.Context, _ string, next func() error) error {
-		if next() != nil {
+	replace := rpc.InterceptHandlers(func(ctx context.Context, _ string, next func(context.Context) error) error {
+		if next(ctx) != nil {
 			return errors.New("replaced")
 		}
 		return nil
@@ -161,11 +161,11 @@ func TestAnInterceptorRepeatsACall(t *testing.T) {
 	answers <- rpc.Refuse(connect.CodePermissionDenied, "unlock", "locked")
 	answers <- errors.New("something else")
 	server := serve(t, func(context.Context, string) (string, error) { return "", <-answers })
-	again := rpc.InterceptCalls(func(_ context.Context, _ string, next func() error) error {
-		if err := next(); rpc.Hint(err) != "unlock" {
+	again := rpc.InterceptCalls(func(ctx context.Context, _ string, next func(context.Context) error) error {
+		if err := next(ctx); rpc.Hint(err) != "unlock" {
 			return err
 		}
-		return next()
+		return next(ctx)
 	})
 	_, err := ask(t.Context(), server, "", again)
 	if err == nil || err.Error() != "unknown: something else" || rpc.Hint(err) != "" {
@@ -175,8 +175,8 @@ func TestAnInterceptorRepeatsACall(t *testing.T) {
 
 func TestTheFirstInterceptorIsTheOutermost(t *testing.T) {
 	wrap := func(word string) rpc.Option {
-		return rpc.InterceptHandlers(func(_ context.Context, procedure string, next func() error) error {
-			return errors.New(word + " " + procedure + " " + next().Error())
+		return rpc.InterceptHandlers(func(ctx context.Context, procedure string, next func(context.Context) error) error {
+			return errors.New(word + " " + procedure + " " + next(ctx).Error())
 		})
 	}
 	_, err := ask(t.Context(), serve(t, failWith(errors.New("failed")), wrap("outer"), wrap("inner")), "")

@@ -12,7 +12,6 @@ import (
 	"warren/mesh/identity"
 	"warren/node/client"
 	"warren/node/fault"
-	"warren/node/host"
 )
 
 // Audit is this machine's part in the audit log.
@@ -35,7 +34,7 @@ type Way struct {
 // askFor bounds one question to one controller.
 const askFor = 10 * time.Second
 
-type auditService struct{ joined host.Joined[Member] }
+type auditService struct{}
 
 // anyway asks one controller after the other until one answers. A refusal is
 // an answer; a connection that is cut, by one that just lost its right say, is
@@ -57,10 +56,7 @@ func (a Audit) anyway(ctx context.Context, ask func(ctx context.Context, w Way) 
 
 // List implements AuditService.
 func (s auditService) List(ctx context.Context, req *warrenv1.ListAuditRequest) (*warrenv1.ListAuditResponse, error) {
-	m, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
+	m := memberOf(ctx)
 	if _, err := m.Caller.WhoAdmin(ctx); err != nil {
 		return nil, err
 	}
@@ -168,17 +164,14 @@ func fetch(ctx context.Context, w Way, ask *warrenv1.RecordsRequest, mesh identi
 // Verify implements AuditService: it compares a controller's whole log with
 // what this machine holds, and with what the other controllers vouch for.
 func (s auditService) Verify(ctx context.Context, _ *warrenv1.VerifyAuditRequest) (*warrenv1.VerifyAuditResponse, error) {
-	m, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
+	m := memberOf(ctx)
 	if _, err := m.Caller.WhoAdmin(ctx); err != nil {
 		return nil, err
 	}
 	now := m.View.Now()
 	held := audit.Held{Mesh: now.Log.Mesh(), Log: now.Log, Revision: now.Revision, Name: m.Devices.NameOf}
 	var out *warrenv1.VerifyAuditResponse
-	err = m.Audit.anyway(ctx, func(ctx context.Context, w Way) error {
+	err := m.Audit.anyway(ctx, func(ctx context.Context, w Way) error {
 		c, err := fetch(ctx, w, &warrenv1.RecordsRequest{Leaves: true}, held.Mesh)
 		if err != nil {
 			return err

@@ -44,7 +44,6 @@ func TestNarrowedAuditReadsBackUntilTheLimit(t *testing.T) {
 	}
 	m := w.member()
 	m.Audit.Ways = func() []Way { return []Way{{Node: p.key.ID(), WitnessServiceClient: p, Close: func() {}}} }
-	service := auditService{func() (*Member, error) { return m, nil }}
 	for what, test := range map[string]struct {
 		ask   *warrenv1.ListAuditRequest
 		want  []uint64
@@ -58,7 +57,7 @@ func TestNarrowedAuditReadsBackUntilTheLimit(t *testing.T) {
 		"nothing of a person": {&warrenv1.ListAuditRequest{Person: "owner"}, nil, 3},
 	} {
 		p.asked = 0
-		out, err := service.List(caller.As(t.Context(), 0), test.ask)
+		out, err := auditService{}.List(withMember(caller.As(t.Context(), 0), m), test.ask)
 		var got []uint64
 		for _, r := range out.GetRecords() {
 			got = append(got, r.GetSequence())

@@ -161,10 +161,10 @@ func methods(path string) (out []string) {
 // Beginning answers pages while this machine is in no mesh: it founds one.
 func (l *Local) Beginning() (procedures []string, h http.Handler) {
 	mux := http.NewServeMux()
-	opts := l.options()
-	path, found := rpc.Service(warrenv1connect.RegisterFoundServiceHandler).Handler(foundService{l}, opts...)
+	opts := l.optionsWithoutMesh()
+	path, found := rpc.Service(warrenv1connect.RegisterFoundServiceHandler).Handler(foundService{l}, opts)
 	mux.Handle(path, found)
-	mux.Handle(rpc.Service(warrenv1connect.RegisterConsoleServiceHandler).Handler(consoleService{l}, opts...))
+	mux.Handle(rpc.Service(warrenv1connect.RegisterConsoleServiceHandler).Handler(consoleService{l}, opts))
 	return append(methods(path), warrenv1connect.ConsoleServiceWhoamiProcedure), mux
 }
 

@@ -12,13 +12,12 @@ import (
 	"warren/mesh/identity"
 	"warren/node/caller"
 	"warren/node/fault"
-	"warren/node/host"
 	"warren/node/platform"
 	"warren/node/proposer"
 	"warren/node/records"
 )
 
-type controllersService struct{ joined host.Joined[Member] }
+type controllersService struct{}
 
 // listControllers lists the controllers as this machine knows them: who it follows
 // answers, and who answered in the overlay when it was asked last is up. Where
@@ -48,10 +47,7 @@ func (m *Member) listControllers(ctx context.Context) []*warrenv1.ListedControll
 
 // List implements ControllersService.
 func (s controllersService) List(ctx context.Context, _ *warrenv1.ListControllersRequest) (*warrenv1.ListControllersResponse, error) {
-	m, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
+	m := memberOf(ctx)
 	m.Peers.Look(ctx)
 	return &warrenv1.ListControllersResponse{Controllers: m.listControllers(ctx)}, nil
 }
@@ -69,10 +65,7 @@ func (m *Member) listed(ctx context.Context, id identity.NodeID) *warrenv1.Liste
 // Add implements ControllersService. The admin who approved the machine as a
 // controller has signed its right to order; nothing new is signed.
 func (s controllersService) Add(ctx context.Context, req *warrenv1.AddControllerRequest) (*warrenv1.AddControllerResponse, error) {
-	m, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
+	m := memberOf(ctx)
 	if _, _, err := m.Caller.Admin(ctx); err != nil { // a change, so not with a locked key
 		return nil, err
 	}
@@ -120,10 +113,7 @@ func (m *Member) await(ctx context.Context, shown func() bool) {
 
 // Remove implements ControllersService.
 func (s controllersService) Remove(ctx context.Context, req *warrenv1.RemoveControllerRequest) (*warrenv1.RemoveControllerResponse, error) {
-	m, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
+	m := memberOf(ctx)
 	_, key, err := m.Caller.Admin(ctx)
 	if err != nil {
 		return nil, err
@@ -161,14 +151,10 @@ const partSize = 1 << 20
 
 // Snapshot implements ControllersService.
 func (s controllersService) Snapshot(ctx context.Context, _ *warrenv1.SnapshotRequest, stream warrenv1connect.ControllersServiceSnapshotServerStream) error {
-	m, err := s.joined()
-	if err != nil {
-		return err
-	}
 	if uid := caller.UID(ctx); uid != 0 && uid != platform.OwnUID() { // it holds the whole audit log
 		return fault.New(fault.Denied, "only root and the user this node runs as can make a backup").Try("again as one of them")
 	}
-	part, stale, err := m.Backup(ctx)
+	part, stale, err := memberOf(ctx).Backup(ctx)
 	if err != nil {
 		return err
 	}

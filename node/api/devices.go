@@ -9,10 +9,7 @@ import (
 
 // Devices implements NodeService.
 func (s nodeService) Devices(ctx context.Context, req *warrenv1.DevicesRequest) (*warrenv1.DevicesResponse, error) {
-	m, err := s.local.joined()
-	if err != nil {
-		return nil, err
-	}
+	m := memberOf(ctx)
 	f := m.Devices.Finder(ctx)
 	matching, err := f.Filter(ctx, req.GetFilter(), f.All(ctx))
 	if err != nil {
@@ -31,10 +28,7 @@ func (s nodeService) Devices(ctx context.Context, req *warrenv1.DevicesRequest) 
 
 // Device implements NodeService.
 func (s nodeService) Device(ctx context.Context, req *warrenv1.DeviceRequest) (*warrenv1.DeviceResponse, error) {
-	m, err := s.local.joined()
-	if err != nil {
-		return nil, err
-	}
+	m := memberOf(ctx)
 	d, err := directory.Find(m.log(), req.GetDevice())
 	if err != nil {
 		return nil, err

@@ -10,27 +10,19 @@ import (
 	"warren/node/client"
 	"warren/node/controller"
 	"warren/node/fault"
-	"warren/node/host"
 )
 
-type documentService struct{ joined host.Joined[Member] }
+type documentService struct{}
 
 // List implements DocumentService.
 func (s documentService) List(ctx context.Context, req *fleetv1.ListDocumentsRequest) (*fleetv1.ListDocumentsResponse, error) {
-	m, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
-	list, err := m.Documents.List(ctx, req.GetKind())
+	list, err := memberOf(ctx).Documents.List(ctx, req.GetKind())
 	return &fleetv1.ListDocumentsResponse{Documents: list}, err
 }
 
 // Get implements DocumentService.
 func (s documentService) Get(ctx context.Context, req *fleetv1.GetDocumentRequest) (*fleetv1.DocumentVersion, error) {
-	m, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
+	m := memberOf(ctx)
 	if req.GetRevision() == 0 && req.GetKind() == client.Receivers {
 		return m.Documents.Receivers(ctx)
 	} else if req.GetRevision() == 0 {
@@ -50,20 +42,13 @@ func (s documentService) Get(ctx context.Context, req *fleetv1.GetDocumentReques
 
 // History implements DocumentService.
 func (s documentService) History(ctx context.Context, req *fleetv1.DocumentHistoryRequest) (*fleetv1.ListDocumentsResponse, error) {
-	m, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
-	stored, err := m.Documents.Read(ctx, req.GetKind(), &req.Name)
+	stored, err := memberOf(ctx).Documents.Read(ctx, req.GetKind(), &req.Name)
 	return &fleetv1.ListDocumentsResponse{Documents: stored.Versions}, err
 }
 
 // Put implements DocumentService.
 func (s documentService) Put(ctx context.Context, req *fleetv1.PutDocumentRequest) (*fleetv1.PutDocumentResponse, error) {
-	m, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
+	m := memberOf(ctx)
 	text := policy.Text(req.GetBody())
 	if req.GetKind() == client.Receivers {
 		file, err := m.Documents.PutReceivers(ctx, text, req.IfRevision, req.GetDryRun())
@@ -92,10 +77,7 @@ func (s documentService) Put(ctx context.Context, req *fleetv1.PutDocumentReques
 
 // Delete implements DocumentService.
 func (s documentService) Delete(ctx context.Context, req *fleetv1.DeleteDocumentRequest) (*fleetv1.DocumentVersion, error) {
-	m, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
+	m := memberOf(ctx)
 	switch req.GetKind() {
 	case client.Receivers:
 		return m.Documents.DeleteReceivers(ctx)

@@ -62,6 +62,6 @@ func (e *Errors) Tell(ctx context.Context, call string, known bool, err error) e
 }
 
 // tellCaller is an rpc.Interceptor that gives the errors of handlers their ids.
-func (e *Errors) tellCaller(ctx context.Context, procedure string, next func() error) error {
-	return e.Tell(ctx, procedure, true, next())
+func (e *Errors) tellCaller(ctx context.Context, procedure string, next func(context.Context) error) error {
+	return e.Tell(ctx, procedure, true, next(ctx))
 }

@@ -15,10 +15,7 @@ import (
 
 // Grant implements PolicyService.
 func (s policyService) Grant(ctx context.Context, req *warrenv1.GrantRequest) (*warrenv1.GrantResponse, error) {
-	m, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
+	m := memberOf(ctx)
 	shown := m.shownPolicy(ctx)
 	if err := shown.hasTechnician(req.GetTechnician()); err != nil {
 		return nil, err

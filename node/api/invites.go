@@ -16,18 +16,14 @@ import (
 	"warren/mesh/identity"
 	"warren/node/directory"
 	"warren/node/fault"
-	"warren/node/host"
 	"warren/node/records"
 )
 
-type inviteService struct{ joined host.Joined[Member] }
+type inviteService struct{}
 
 // Create implements InviteService.
 func (s inviteService) Create(ctx context.Context, req *warrenv1.CreateInviteRequest) (*warrenv1.CreateInviteResponse, error) {
-	m, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
+	m := memberOf(ctx)
 	t, key, err := m.Caller.Person(ctx)
 	if err != nil {
 		return nil, err
@@ -229,10 +225,7 @@ func inTurn[T any](lists [][]T) (out []T) {
 
 // List implements InviteService.
 func (s inviteService) List(ctx context.Context, _ *warrenv1.ListInvitesRequest) (*warrenv1.ListInvitesResponse, error) {
-	m, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
+	m := memberOf(ctx)
 	if _, err := m.Caller.Who(ctx); err != nil {
 		return nil, err
 	}
@@ -286,10 +279,7 @@ func (m *Member) inviteInfo(inv invite.Invite, used uint32) *warrenv1.InviteInfo
 
 // Revoke implements InviteService.
 func (s inviteService) Revoke(ctx context.Context, req *warrenv1.RevokeInviteRequest) (*warrenv1.RevokeInviteResponse, error) {
-	m, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
+	m := memberOf(ctx)
 	_, key, err := m.Caller.Admin(ctx)
 	if err != nil {
 		return nil, err

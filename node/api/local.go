@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
 	"warren/api/warren/fleet/v1/fleetv1connect"
@@ -23,32 +24,58 @@ import (
 // maxLocal bounds one message of a local program.
 const maxLocal = 4 << 20
 
-// options are those of every service of the local API. Nothing is compressed
-// on the way to a program of this machine.
-func (l *Local) options() []rpc.Option {
-	return []rpc.Option{
-		fault.Conversion(), rpc.InterceptHandlers(l.Errors.tellCaller), rpc.ReadLimit(maxLocal),
-		rpc.Uncompressed(),
+// optionsWithoutMesh are those of a local service that also works before the machine is a member.
+// Nothing is compressed on the way to a program of this machine.
+func (l *Local) optionsWithoutMesh() rpc.Option {
+	return rpc.Options(fault.Conversion(), rpc.InterceptHandlers(l.Errors.tellCaller), rpc.ReadLimit(maxLocal), rpc.Uncompressed())
+}
+
+// options implements host.Local's Options. Handlers of the other procedures may call memberOf.
+func (l *Local) options(withoutMesh ...string) rpc.Option {
+	requireMember := func(ctx context.Context, procedure string, next func(context.Context) error) error {
+		if slices.Contains(withoutMesh, procedure) {
+			return next(ctx)
+		}
+		m, err := l.joined()
+		if err != nil {
+			return err
+		}
+		return next(withMember(ctx, m))
 	}
+	return rpc.Options(l.optionsWithoutMesh(), rpc.InterceptHandlers(requireMember))
+}
+
+type memberKey struct{}
+
+// withMember keeps m for the whole of a request, during which the node may stop.
+func withMember(ctx context.Context, m *Member) context.Context {
+	return context.WithValue(ctx, memberKey{}, m)
+}
+
+// memberOf returns the member for which a request was let in.
+func memberOf(ctx context.Context) *Member {
+	m, _ := ctx.Value(memberKey{}).(*Member)
+	return m
 }
 
 // routes are those of the kernel and of all features.
 func (l *Local) routes() []host.Route {
-	opts := l.options()
+	node := l.options(warrenv1connect.NodeServiceStatusProcedure, warrenv1connect.NodeServiceDownProcedure)
+	search := l.options(fleetv1connect.SearchServiceFieldsProcedure)
 	routes := []host.Route{
-		host.Service(rpc.Service(warrenv1connect.RegisterNodeServiceHandler).Handler(nodeService{l}, opts...)),
-		host.Service(rpc.Service(warrenv1connect.RegisterConsoleServiceHandler).Handler(consoleService{l}, opts...)),
-		host.Service(rpc.Service(warrenv1connect.RegisterCareServiceHandler).Handler(diagnosticsService{l}, opts...)),
-		host.Service(rpc.Service(warrenv1connect.RegisterInviteServiceHandler).Handler(inviteService{l.joined}, opts...)),
-		host.Service(rpc.Service(warrenv1connect.RegisterPolicyServiceHandler).Handler(policyService{l.joined}, opts...)),
-		host.Service(rpc.Service(warrenv1connect.RegisterMeaningServiceHandler).Handler(meaningService{l.joined}, opts...)),
-		host.Service(rpc.Service(warrenv1connect.RegisterAuditServiceHandler).Handler(auditService{l.joined}, opts...)),
-		host.Service(rpc.Service(warrenv1connect.RegisterControllersServiceHandler).Handler(controllersService{l.joined}, opts...)),
-		host.Service(rpc.Service(fleetv1connect.RegisterDocumentServiceHandler).Handler(documentService{l.joined}, opts...)),
-		host.Service(rpc.Service(warrenv1connect.RegisterRecordServiceHandler).Handler(records.Service{Joined: l.machines}, opts...)),
-		host.Service(rpc.Service(fleetv1connect.RegisterSearchServiceHandler).Handler(directory.Service{Joined: l.devices}, opts...)),
+		host.Service(rpc.Service(warrenv1connect.RegisterNodeServiceHandler).Handler(nodeService{l}, node)),
+		host.Service(rpc.Service(warrenv1connect.RegisterConsoleServiceHandler).Handler(consoleService{l}, l.optionsWithoutMesh())),
+		host.Service(rpc.Service(warrenv1connect.RegisterCareServiceHandler).Handler(diagnosticsService{l}, l.optionsWithoutMesh())),
+		host.Service(rpc.Service(warrenv1connect.RegisterInviteServiceHandler).Handler(inviteService{}, l.options())),
+		host.Service(rpc.Service(warrenv1connect.RegisterPolicyServiceHandler).Handler(policyService{}, l.options())),
+		host.Service(rpc.Service(warrenv1connect.RegisterMeaningServiceHandler).Handler(meaningService{}, l.options())),
+		host.Service(rpc.Service(warrenv1connect.RegisterAuditServiceHandler).Handler(auditService{}, l.options())),
+		host.Service(rpc.Service(warrenv1connect.RegisterControllersServiceHandler).Handler(controllersService{}, l.options())),
+		host.Service(rpc.Service(fleetv1connect.RegisterDocumentServiceHandler).Handler(documentService{}, l.options())),
+		host.Service(rpc.Service(warrenv1connect.RegisterRecordServiceHandler).Handler(records.Service{Machines: machinesOf}, l.options())),
+		host.Service(rpc.Service(fleetv1connect.RegisterSearchServiceHandler).Handler(directory.Service{Devices: devicesOf}, search)),
 	}
-	local := host.Local{Options: opts, Joined: func() error { _, err := l.joined(); return err }, Guard: l.guard, Services: l.Services}
+	local := host.Local{Options: l.options, Joined: func() error { _, err := l.joined(); return err }, Guard: l.guard, Services: l.Services}
 	for _, f := range l.Features {
 		if f.Local != nil {
 			routes = append(routes, f.Local(local)...)
@@ -57,20 +84,11 @@ func (l *Local) routes() []host.Route {
 	return routes
 }
 
-func (l *Local) devices() (*directory.Devices, error) {
-	m, err := l.joined()
-	if err != nil {
-		return nil, err
-	}
-	return m.Devices, nil
-}
+func devicesOf(ctx context.Context) *directory.Devices { return memberOf(ctx).Devices }
 
-func (l *Local) machines() (*records.Machines, error) {
-	m, err := l.joined()
-	if err != nil {
-		return nil, err
-	}
-	return &records.Machines{Editor: m.Records, Caller: m.Caller, Devices: m.Devices, MayBe: m.mayBe}, nil
+func machinesOf(ctx context.Context) *records.Machines {
+	m := memberOf(ctx)
+	return &records.Machines{Editor: m.Records, Caller: m.Caller, Devices: m.Devices, MayBe: m.mayBe}
 }
 
 // Services answers the local API for the caller of the request's context (see

@@ -12,16 +12,14 @@ import (
 
 // Matrix implements MeaningService.
 func (s meaningService) Matrix(ctx context.Context, req *warrenv1.MatrixRequest) (*warrenv1.MatrixResponse, error) {
-	m, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
+	m := memberOf(ctx)
 	shown := m.shownPolicy(ctx)
 	if shown.rules == nil {
 		return nil, fault.New(fault.Unavailable, "%s", noPolicy(shown.err)).Try("warren doctor")
 	}
 	out := &warrenv1.MatrixResponse{Revision: shown.revision}
 	if len(req.GetChanges()) > 0 {
+		var err error
 		out.Policy, err = m.withCells(ctx, shown, req.GetChanges())
 		return out, err
 	}

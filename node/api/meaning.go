@@ -18,21 +18,17 @@ import (
 	"warren/consensus/trust"
 	"warren/node/directory"
 	"warren/node/fault"
-	"warren/node/host"
 	dns "warren/node/names"
 	"warren/node/records"
 )
 
 // meaningService answers questions about policies, from what this machine
 // holds.
-type meaningService struct{ joined host.Joined[Member] }
+type meaningService struct{}
 
 // Explain implements MeaningService.
 func (s meaningService) Explain(ctx context.Context, req *warrenv1.ExplainRequest) (*warrenv1.ExplainResponse, error) {
-	m, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
+	m := memberOf(ctx)
 	shown := m.shownPolicy(ctx)
 	if shown.rules == nil {
 		return &warrenv1.ExplainResponse{Reasons: []string{noPolicy(shown.err)}}, nil
@@ -215,11 +211,7 @@ func (n names) target(word string) (selector string, gone []string) {
 
 // Compare implements MeaningService.
 func (s meaningService) Compare(ctx context.Context, req *warrenv1.CompareRequest) (*warrenv1.CompareResponse, error) {
-	m, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
-	shown := m.shownPolicy(ctx)
+	shown := memberOf(ctx).shownPolicy(ctx)
 	text, p, _, err := shown.read(req.GetPolicy())
 	if err != nil {
 		return nil, err
@@ -242,11 +234,8 @@ func (s meaningService) Compare(ctx context.Context, req *warrenv1.CompareReques
 }
 
 // History implements MeaningService.
-func (s meaningService) History(context.Context, *warrenv1.HistoryRequest) (*warrenv1.HistoryResponse, error) {
-	m, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
+func (s meaningService) History(ctx context.Context, _ *warrenv1.HistoryRequest) (*warrenv1.HistoryResponse, error) {
+	m := memberOf(ctx)
 	return &warrenv1.HistoryResponse{Revisions: history(m.View.Now().Log, m.log())}, nil
 }
 

@@ -21,10 +21,7 @@ import (
 
 // Peers implements NodeService.
 func (s nodeService) Peers(ctx context.Context, _ *warrenv1.PeersRequest) (*warrenv1.PeersResponse, error) {
-	m, err := s.local.joined()
-	if err != nil {
-		return nil, err
-	}
+	m := memberOf(ctx)
 	counts := map[identity.NodeID]engine.PeerStatus{}
 	paths, heard := m.Peers.Look(ctx), m.Peers.Heard()
 	for _, p := range m.Engine.Peers() {
@@ -59,10 +56,7 @@ func (m *Member) peerNow(log trust.Shown, d trust.Device, p presence.Path, heard
 
 // Ping implements NodeService.
 func (s nodeService) Ping(ctx context.Context, req *warrenv1.PingRequest, stream warrenv1connect.NodeServicePingServerStream) error {
-	m, err := s.local.joined()
-	if err != nil {
-		return err
-	}
+	m := memberOf(ctx)
 	ctx, cancel := context.WithTimeout(ctx, presence.PingLimit)
 	defer cancel()
 	gateways := s.local.Features.Gateways()

@@ -89,10 +89,7 @@ func openAny(stmt *warrenv1.Statement, invites map[invite.ID]invite.Invite) (inv
 
 // Pending implements InviteService.
 func (s inviteService) Pending(ctx context.Context, _ *warrenv1.PendingRequest) (*warrenv1.PendingResponse, error) {
-	m, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
+	m := memberOf(ctx)
 	if _, err := m.Caller.Who(ctx); err != nil {
 		return nil, err
 	}
@@ -161,10 +158,7 @@ func (m *Member) find(ctx context.Context, word string) (waiting, error) {
 
 // Approve implements InviteService.
 func (s inviteService) Approve(ctx context.Context, req *warrenv1.ApproveRequest) (*warrenv1.ApproveResponse, error) {
-	m, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
+	m := memberOf(ctx)
 	_, key, err := m.Caller.Admin(ctx)
 	if err != nil {
 		return nil, err
@@ -178,10 +172,7 @@ func (s inviteService) Approve(ctx context.Context, req *warrenv1.ApproveRequest
 
 // ApproveMany implements InviteService.
 func (s inviteService) ApproveMany(ctx context.Context, req *warrenv1.ApproveManyRequest) (*warrenv1.ApproveManyResponse, error) {
-	m, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
+	m := memberOf(ctx)
 	_, key, err := m.Caller.Admin(ctx)
 	if err != nil {
 		return nil, err
@@ -280,10 +271,7 @@ func (m *Member) approve(ctx context.Context, key ed25519.PrivateKey, w waiting,
 
 // Reject implements InviteService.
 func (s inviteService) Reject(ctx context.Context, req *warrenv1.RejectRequest) (*warrenv1.RejectResponse, error) {
-	m, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
+	m := memberOf(ctx)
 	_, key, err := m.Caller.Admin(ctx)
 	if err != nil {
 		return nil, err

@@ -47,7 +47,7 @@ func TestApprovalOffersWhatIsMissing(t *testing.T) {
 		Claims:  []*warrenv1.StoredClaim{{Claim: claim, State: warrenv1.ClaimState_CLAIM_STATE_PENDING, From: "192.0.2.1:7"}},
 	}
 
-	s, ctx := inviteService{w.local.joined}, caller.As(t.Context(), 4711)
+	s, ctx := inviteService{}, w.admit(caller.As(t.Context(), 4711))
 	list, err := s.Pending(ctx, &warrenv1.PendingRequest{})
 	if err != nil || len(list.GetPending()) != 1 {
 		t.Fatalf("%v waits, %v", list, err)

@@ -16,17 +16,13 @@ import (
 	"warren/mesh/identity"
 	"warren/node/directory"
 	"warren/node/fault"
-	"warren/node/host"
 )
 
-type policyService struct{ joined host.Joined[Member] }
+type policyService struct{}
 
 // Get implements PolicyService.
 func (s policyService) Get(ctx context.Context, _ *warrenv1.GetPolicyRequest) (*warrenv1.GetPolicyResponse, error) {
-	m, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
+	m := memberOf(ctx)
 	shown := m.shownPolicy(ctx)
 	out := &warrenv1.GetPolicyResponse{Policy: shown.text, Revision: shown.revision, Excerpt: shown.confined}
 	if all := history(m.View.Now().Log, shown.log); len(all) > 0 {
@@ -50,10 +46,7 @@ func (m *Member) sources(ctx context.Context, visible policy.Visibility) (out []
 
 // Apply implements PolicyService.
 func (s policyService) Apply(ctx context.Context, req *warrenv1.ApplyPolicyRequest) (*warrenv1.ApplyPolicyResponse, error) {
-	m, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
+	m := memberOf(ctx)
 	shown := m.shownPolicy(ctx)
 	text, p, kept, err := shown.read(req.GetPolicy())
 	if err != nil {

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"crypto/sha256"
 	"strings"
 	"testing"
@@ -177,5 +178,6 @@ func TestAWindowsMachineBecomesNeitherGatewayNorController(t *testing.T) {
 // editing is a world whose changes take effect.
 func editing(t *testing.T) (*world, records.Service, *hosttest.FakeLeader) {
 	w := newWorld(t)
-	return w, records.Service{Joined: w.local.machines}, w.WithLeader()
+	machines := func(ctx context.Context) *records.Machines { return machinesOf(w.admit(ctx)) }
+	return w, records.Service{Machines: machines}, w.WithLeader()
 }

@@ -63,10 +63,7 @@ func (m *Member) target(word string, technicianOnly bool) (target, error) {
 
 // Revoke implements NodeService.
 func (s nodeService) Revoke(ctx context.Context, req *warrenv1.RevokeRequest) (*warrenv1.RevokeResponse, error) {
-	m, err := s.local.joined()
-	if err != nil {
-		return nil, err
-	}
+	m := memberOf(ctx)
 	_, key, err := m.Caller.Admin(ctx)
 	if err != nil {
 		return nil, err

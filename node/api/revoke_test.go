@@ -34,10 +34,10 @@ func TestRevokeOutcome(t *testing.T) {
 			w.Refuse(tt.answer)
 			ctx := caller.As(t.Context(), 4711)
 			dry := &warrenv1.RevokeRequest{Target: "cam", Reason: "stolen", DryRun: true}
-			if r, err := (nodeService{w.local}).Revoke(ctx, dry); err != nil || r.GetOutcome() != "" || len(w.said) != 0 {
+			if r, err := (nodeService{w.local}).Revoke(w.admit(ctx), dry); err != nil || r.GetOutcome() != "" || len(w.said) != 0 {
 				t.Fatalf("dry run: %v, %v, %d said", r, err, len(w.said))
 			}
-			r, err := nodeService{w.local}.Revoke(ctx, &warrenv1.RevokeRequest{Target: "cam", Reason: "stolen"})
+			r, err := nodeService{w.local}.Revoke(w.admit(ctx), &warrenv1.RevokeRequest{Target: "cam", Reason: "stolen"})
 			if r.GetOutcome() != tt.outcome || (err != nil) != (tt.outcome == "") || err != nil && fault.KindOf(err) != tt.kind {
 				t.Errorf("got %v, %v", r, err)
 			}
@@ -66,7 +66,7 @@ func TestRevokeAController(t *testing.T) {
 			w := newWorld(t)
 			w.Refuse(tt.answer)
 			hub := w.Log().Controllers()[0]
-			r, err := nodeService{w.local}.Revoke(caller.As(t.Context(), 4711), &warrenv1.RevokeRequest{Target: hub.String(), Reason: "stolen"})
+			r, err := nodeService{w.local}.Revoke(w.admit(caller.As(t.Context(), 4711)), &warrenv1.RevokeRequest{Target: hub.String(), Reason: "stolen"})
 			if (err == nil) != tt.holds {
 				t.Errorf("got %v, %v", r, err)
 			}
@@ -97,7 +97,7 @@ func TestALaptopAndItsTechnicianAreOneCommand(t *testing.T) {
 				taken = append(taken, 1+len(revoked.GetMore()))
 				return 0, nil
 			}
-			r, err := nodeService{w.local}.Revoke(caller.As(t.Context(), 4711), &warrenv1.RevokeRequest{Target: "laptop", Reason: "stolen"})
+			r, err := nodeService{w.local}.Revoke(w.admit(caller.As(t.Context(), 4711)), &warrenv1.RevokeRequest{Target: "laptop", Reason: "stolen"})
 			if err != nil || r.GetOutcome() != "entered" || !slices.Equal(taken, tt.want) {
 				t.Errorf("got %v, %v; the commands carried %v revocations, want %v", r, err, taken, tt.want)
 			}

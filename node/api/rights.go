@@ -25,10 +25,7 @@ func asked(g session.Grant) []string {
 
 // Mine implements MeaningService.
 func (s meaningService) Mine(ctx context.Context, _ *warrenv1.MineRequest) (*warrenv1.MineResponse, error) {
-	m, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
+	m := memberOf(ctx)
 	t, err := m.Caller.Who(ctx)
 	if err != nil {
 		return nil, err
@@ -37,11 +34,8 @@ func (s meaningService) Mine(ctx context.Context, _ *warrenv1.MineRequest) (*war
 }
 
 // Rights implements MeaningService: what the broker of this machine goes by.
-func (s meaningService) Rights(context.Context, *warrenv1.RightsRequest) (*warrenv1.RightsResponse, error) {
-	m, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
+func (s meaningService) Rights(ctx context.Context, _ *warrenv1.RightsRequest) (*warrenv1.RightsResponse, error) {
+	m := memberOf(ctx)
 	log, now := m.log(), m.Plan().Session
 	out := &warrenv1.RightsResponse{}
 	for _, g := range now.Grants {

@@ -32,9 +32,9 @@ func TestOlderAdminIsToldToUpgrade(t *testing.T) {
 func TestExplainFindsHostsAndAddresses(t *testing.T) {
 	w := newWorld(t)
 	w.WithBranches()
-	s := meaningService{w.local.joined}
+	s := meaningService{}
 	explain := func(dst string) (*warrenv1.ExplainResponse, error) {
-		return s.Explain(t.Context(), &warrenv1.ExplainRequest{Src: "owner", Dst: dst, Verb: "tcp:80"})
+		return s.Explain(w.admit(t.Context()), &warrenv1.ExplainRequest{Src: "owner", Dst: dst, Verb: "tcp:80"})
 	}
 	for dst, name := range map[string]string{"Printer.Paris-Nord.firm.internal": "printer", "198.18.0.9": "printer", "198.18.1.9": "lyon-lan"} {
 		if got, err := explain(dst); !strings.Contains(got.GetMissing(), `"dst": ["`+name+`"]`) {
@@ -53,7 +53,7 @@ func TestAnInviteDoesNotLeadIntoAnotherCustomersSite(t *testing.T) {
 	w := newWorld(t)
 	w.Device("paris-1", "paris-1", func(r *warrenv1.DeviceRecord) { r.Roles, r.Site, r.Customer = []string{"gateway"}, "Paris", "acme" })
 	req := &warrenv1.CreateInviteRequest{Role: "gateway", Site: "Paris", Customer: "globex", Uses: 1, Expires: 60}
-	if _, err := (inviteService{w.local.joined}).Create(caller.As(t.Context(), 0), req); fault.KindOf(err) != fault.Conflict || fault.Of(err).Reason != "other-customer" {
+	if _, err := (inviteService{}).Create(w.admit(caller.As(t.Context(), 0)), req); fault.KindOf(err) != fault.Conflict || fault.Of(err).Reason != "other-customer" {
 		t.Errorf("an invite: %v", err)
 	}
 }

@@ -9,12 +9,8 @@ import (
 )
 
 // Technicians implements NodeService.
-func (s nodeService) Technicians(context.Context, *warrenv1.TechniciansRequest) (*warrenv1.TechniciansResponse, error) {
-	m, err := s.local.joined()
-	if err != nil {
-		return nil, err
-	}
-	log := m.log()
+func (s nodeService) Technicians(ctx context.Context, _ *warrenv1.TechniciansRequest) (*warrenv1.TechniciansResponse, error) {
+	log := memberOf(ctx).log()
 	out := &warrenv1.TechniciansResponse{}
 	for _, t := range log.Technicians() {
 		node := t.Node.Short()

@@ -43,3 +43,8 @@ func (w *world) member() *Member {
 
 // Say is the world's gossip: what is said is kept.
 func (w *world) Say(s *warrenv1.Statement) { w.said = append(w.said, s) }
+
+// admit gives ctx what the local API adds before it calls a handler.
+func (w *world) admit(ctx context.Context) context.Context {
+	return withMember(ctx, w.local.Joined.Load())
+}

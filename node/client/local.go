@@ -109,7 +109,9 @@ func NewLocal(d platform.Dir) *Local {
 	plain := with(rpc.Options())
 	audit := with(rpc.ReadLimit(maxMessage))
 	// A new service uses recent, because a node lacks it until it is restarted after an upgrade.
-	recent := with(rpc.InterceptCalls(func(_ context.Context, _ string, next func() error) error { return ExplainOlder(next()) }))
+	recent := with(rpc.InterceptCalls(func(ctx context.Context, _ string, next func(context.Context) error) error {
+		return ExplainOlder(next(ctx))
+	}))
 	*l = Local{
 		Audit:       warrenv1connect.NewAuditServiceClient(audit),
 		Care:        warrenv1connect.NewCareServiceClient(plain),

@@ -12,8 +12,8 @@ const Locked = "locked"
 
 // unlocking is an rpc.Interceptor. It repeats a call that has met a locked key, once l.Unlock
 // has unlocked it. A call with a short deadline only adds to what a command says, and asks nobody.
-func (l *Local) unlocking(ctx context.Context, _ string, next func() error) error {
-	err := next()
+func (l *Local) unlocking(ctx context.Context, _ string, next func(context.Context) error) error {
+	err := next(ctx)
 	deadline, hurried := ctx.Deadline()
 	if err == nil || l.Unlock == nil || fault.Of(err).Reason != Locked || hurried && time.Until(deadline) < time.Minute {
 		return err
@@ -21,5 +21,5 @@ func (l *Local) unlocking(ctx context.Context, _ string, next func() error) erro
 	if err := l.Unlock(ctx); err != nil {
 		return err
 	}
-	return next()
+	return next(ctx)
 }

@@ -87,7 +87,7 @@ func TestWithoutAControllerTheyAreNeverOnline(t *testing.T) {
 	if r, err := w.Host.Devices.SearchAll(ctx, req); listed(r, err) != "laser" || !strings.Contains(r.GetNoAgentless(), "last known") {
 		t.Errorf("afterwards: %v, %v", r, err)
 	}
-	service := directory.Service{Joined: func() (*directory.Devices, error) { return w.Host.Devices, nil }}
+	service := directory.Service{Devices: func(context.Context) *directory.Devices { return w.Host.Devices }}
 	if r, err := service.Describe(ctx, &fleetv1.DescribeRequest{Device: "laser"}); r.GetHit().GetRecord().GetState() != "unknown" || r.GetHit().GetRecord().GetOnline() {
 		t.Errorf("its description: %v, %v", r, err)
 	}

@@ -98,7 +98,7 @@ func TestSensorsAreInTheSameList(t *testing.T) {
 	if c := r.GetCounts(); len(c) != 2 || c[0].GetValue() != "" || c[0].GetCount() != 4 || c[1].GetCount() != 2 || r.GetTotal() != 6 {
 		t.Errorf("by area: %v, %v", r, err)
 	}
-	service := directory.Service{Joined: func() (*directory.Devices, error) { return x, nil }}
+	service := directory.Service{Devices: func(context.Context) *directory.Devices { return x }}
 	if _, err := service.SaveSearch(ctx, &fleetv1.SaveSearchRequest{Name: "down", Query: `device.area == "cellar"`}); err != nil {
 		t.Fatal(err)
 	}
@@ -168,7 +168,7 @@ func TestAVirtualMachineIsDescribedWithItsMember(t *testing.T) {
 	vm := brokerRecord("i-1", "web.broker")
 	vm.Agentless.Member = w.Device("web", "web").ID.String()
 	b.index.Put(&fleetv1.DeviceSummary{Node: vm.GetId(), Record: vm})
-	service := directory.Service{Joined: func() (*directory.Devices, error) { return w.Host.Devices, nil }}
+	service := directory.Service{Devices: func(context.Context) *directory.Devices { return w.Host.Devices }}
 	if r, err := service.Describe(ctx, &fleetv1.DescribeRequest{Device: "web.broker"}); r.GetLinked().GetName() != "web" {
 		t.Error(r, err)
 	}

@@ -14,15 +14,14 @@ import (
 )
 
 // Service finds and describes machines.
-type Service struct{ Joined func() (*Devices, error) }
+type Service struct {
+	// Devices is called with the context of each request, except for Fields.
+	Devices func(context.Context) *Devices
+}
 
 // Search implements SearchService.
 func (s Service) Search(ctx context.Context, req *fleetv1.SearchRequest) (*fleetv1.SearchResponse, error) {
-	x, err := s.Joined()
-	if err != nil {
-		return nil, err
-	}
-	return x.SearchAll(ctx, req)
+	return s.Devices(ctx).SearchAll(ctx, req)
 }
 
 // Fields implements SearchService.
@@ -32,10 +31,7 @@ func (Service) Fields(context.Context, *fleetv1.SearchFieldsRequest) (*fleetv1.S
 
 // Describe implements SearchService.
 func (s Service) Describe(ctx context.Context, req *fleetv1.DescribeRequest) (*fleetv1.DescribeResponse, error) {
-	x, err := s.Joined()
-	if err != nil {
-		return nil, err
-	}
+	x := s.Devices(ctx)
 	f := x.Finder(ctx)
 	record, err := f.record(ctx, req.GetDevice())
 	if err != nil {
@@ -71,11 +67,7 @@ func (s Service) Describe(ctx context.Context, req *fleetv1.DescribeRequest) (*f
 
 // Events implements SearchService.
 func (s Service) Events(ctx context.Context, req *fleetv1.EventsRequest) (out *fleetv1.EventsResponse, _ error) {
-	x, err := s.Joined()
-	if err != nil {
-		return nil, err
-	}
-	f := x.Finder(ctx)
+	f := s.Devices(ctx).Finder(ctx)
 	f.ask(ctx, true, func(ctx context.Context) (err error) {
 		out, err = f.catalog.Events(ctx, req)
 		return err
@@ -85,11 +77,7 @@ func (s Service) Events(ctx context.Context, req *fleetv1.EventsRequest) (out *f
 
 // SavedSearches implements SearchService.
 func (s Service) SavedSearches(ctx context.Context, _ *fleetv1.SavedSearchesRequest) (*fleetv1.SavedSearchesResponse, error) {
-	x, err := s.Joined()
-	if err != nil {
-		return nil, err
-	}
-	versions, err := x.Documents.List(ctx, fleet.SearchDocument)
+	versions, err := s.Devices(ctx).Documents.List(ctx, fleet.SearchDocument)
 	out := &fleetv1.SavedSearchesResponse{}
 	for _, v := range versions {
 		out.Searches = append(out.Searches, savedSearch(v))
@@ -100,10 +88,7 @@ func (s Service) SavedSearches(ctx context.Context, _ *fleetv1.SavedSearchesRequ
 // SaveSearch implements SearchService. It runs the query first, since a mistyped
 // field shows only then.
 func (s Service) SaveSearch(ctx context.Context, req *fleetv1.SaveSearchRequest) (*fleetv1.SavedSearch, error) {
-	x, err := s.Joined()
-	if err != nil {
-		return nil, err
-	}
+	x := s.Devices(ctx)
 	f := x.Finder(ctx)
 	name, query := req.GetName(), strings.TrimSpace(req.GetQuery())
 	switch _, noDevice := f.devices.Live(name); {
@@ -143,10 +128,7 @@ func (s Service) SaveSearch(ctx context.Context, req *fleetv1.SaveSearchRequest)
 
 // RemoveSearch implements SearchService.
 func (s Service) RemoveSearch(ctx context.Context, req *fleetv1.RemoveSearchRequest) (*fleetv1.SavedSearch, error) {
-	x, err := s.Joined()
-	if err != nil {
-		return nil, err
-	}
+	x := s.Devices(ctx)
 	v, err := x.Documents.Get(ctx, fleet.SearchDocument, req.GetName())
 	switch {
 	case fault.KindOf(err) == fault.NotFound:

@@ -162,7 +162,11 @@ func kind(c connect.Code) Kind {
 // need no conversion: Of, Format and ExitCode read them as they are.
 func Conversion() rpc.Option {
 	return rpc.Options(
-		rpc.InterceptHandlers(func(_ context.Context, _ string, next func() error) error { return Wire(next()) }),
-		rpc.InterceptCalls(func(_ context.Context, _ string, next func() error) error { return FromWire(next()) }),
+		rpc.InterceptHandlers(func(ctx context.Context, _ string, next func(context.Context) error) error {
+			return Wire(next(ctx))
+		}),
+		rpc.InterceptCalls(func(ctx context.Context, _ string, next func(context.Context) error) error {
+			return FromWire(next(ctx))
+		}),
 	)
 }

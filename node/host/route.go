@@ -44,8 +44,9 @@ func PeerOptions(limit int) []rpc.Option {
 // Local is what local routes are made with. Only users whom the node answers to reach
 // them, but for Route.Anybody; what more they may do is for the handler to decide, by package caller.
 type Local struct {
-	// Options are for every local service.
-	Options []rpc.Option
+	// Options gives the options of a local service. While Joined has an error, they refuse every
+	// call with it, except those of the procedures that work without a mesh.
+	Options func(withoutMesh ...string) rpc.Option
 	// Joined is nil while the features run, and else says why they do not.
 	Joined func() error
 	// Guard calls serve if the node answers to the caller, and logs the error.
@@ -53,17 +54,4 @@ type Local struct {
 	// Services makes the whole local API, for a feature that does what a person could do
 	// command by command. It must not be called while the routes are made.
 	Services func() http.Handler
-}
-
-// Joined gives a feature to its local handlers once the machine is a member.
-type Joined[T any] func() (*T, error)
-
-// WhenJoined holds feature back until then.
-func WhenJoined[T any](l Local, feature *T) Joined[T] {
-	return func() (*T, error) {
-		if err := l.Joined(); err != nil {
-			return nil, err
-		}
-		return feature, nil
-	}
 }

@@ -22,7 +22,10 @@ import (
 const maxEdited = 1000
 
 // Service changes members' records.
-type Service struct{ Joined func() (*Machines, error) }
+type Service struct {
+	// Machines is called with the context of each request.
+	Machines func(context.Context) *Machines
+}
 
 // Machines is what editing the records of machines takes.
 type Machines struct {
@@ -35,10 +38,7 @@ type Machines struct {
 
 // Preview implements RecordService.
 func (s Service) Preview(ctx context.Context, req *warrenv1.PreviewRecordsRequest) (*warrenv1.PreviewRecordsResponse, error) {
-	m, err := s.Joined()
-	if err != nil {
-		return nil, err
-	}
+	m := s.Machines(ctx)
 	if !m.Caller.Visible(ctx).All { // the effect is on the whole mesh
 		if _, err := m.Caller.WhoAdmin(ctx); err != nil {
 			return nil, err
@@ -61,10 +61,7 @@ func (s Service) Preview(ctx context.Context, req *warrenv1.PreviewRecordsReques
 // Change implements RecordService. Where others sign at the same moment it
 // signs anew on top of theirs, as long as the edit does what was shown.
 func (s Service) Change(ctx context.Context, req *warrenv1.ChangeRecordsRequest) (*warrenv1.ChangeRecordsResponse, error) {
-	m, err := s.Joined()
-	if err != nil {
-		return nil, err
-	}
+	m := s.Machines(ctx)
 	_, key, err := m.Caller.Admin(ctx)
 	if err != nil {
 		return nil, err

@@ -48,7 +48,7 @@ func (d *Discovery) Feature() host.Feature {
 			d.machine, d.caller, d.devices, d.peers, d.controllers, d.outbox = h.Machine, h.Caller, h.Devices, h.Peers, h.Controllers, h.Outbox
 		},
 		Local: func(l host.Local) []host.Route {
-			return []host.Route{host.Service(rpc.Service(agentlessv1connect.RegisterDiscoveryServiceHandler).Handler(service{host.WhenJoined(l, d)}, l.Options...))}
+			return []host.Route{host.Service(rpc.Service(agentlessv1connect.RegisterDiscoveryServiceHandler).Handler(service{d}, l.Options()))}
 		},
 		Peer: func() []host.Route {
 			return []host.Route{host.Service(rpc.Service(agentlessv1connect.RegisterSweepServiceHandler).Handler(keeper{d}, host.PeerOptions(host.MaxPeerMessage)...))}
@@ -61,16 +61,12 @@ func (d *Discovery) Feature() host.Feature {
 }
 
 // service implements DiscoveryService.
-type service struct{ joined host.Joined[Discovery] }
+type service struct{ discovery *Discovery }
 
 // survey begins the answer to an admin.
 func (s service) survey(ctx context.Context, site string) (*survey, error) {
-	d, err := s.joined()
-	if err != nil {
+	if _, err := s.discovery.caller.WhoAdmin(ctx); err != nil {
 		return nil, err
 	}
-	if _, err := d.caller.WhoAdmin(ctx); err != nil {
-		return nil, err
-	}
-	return d.survey(ctx, site)
+	return s.discovery.survey(ctx, site)
 }

@@ -72,7 +72,7 @@ func (r *rig) route(site, prefix, virtual string) {
 	r.world.Change(nil, &warrenv1.SiteChange{Site: site, Routes: []*warrenv1.RouteRecord{{Prefix: prefix, Virtual: virtual}}})
 }
 
-func (r *rig) service() service { return service{hosttest.Joined(r.Discovery)} }
+func (r *rig) service() service { return service{r.Discovery} }
 
 func (r *rig) Put(lane fleet.Lane, entry []byte) error {
 	var e fleetv1.Event

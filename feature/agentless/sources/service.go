@@ -7,26 +7,21 @@ import (
 	"warren/fleet/source"
 	"warren/node/directory"
 	"warren/node/fault"
-	"warren/node/host"
 )
 
 // service implements SourceService.
-type service struct{ joined host.Joined[Sources] }
+type service struct{ sources *Sources }
 
 func (service) Kinds(context.Context, *agentlessv1.KindsRequest) (*agentlessv1.KindsResponse, error) {
 	return &agentlessv1.KindsResponse{Kinds: source.Kinds()}, nil
 }
 
 func (x service) List(ctx context.Context, req *agentlessv1.ListRequest) (*agentlessv1.ListResponse, error) {
-	s, err := x.joined()
+	all, err := x.sources.List(ctx, req.GetName())
 	if err != nil {
 		return nil, err
 	}
-	all, err := s.List(ctx, req.GetName())
-	if err != nil {
-		return nil, err
-	}
-	if log := s.view.Shown(s.caller.Self); req.GetHost() != "" {
+	if log := x.sources.view.Shown(x.sources.caller.Self); req.GetHost() != "" {
 		h, err := directory.FindHost(log, req.GetHost())
 		if err == nil && h == nil {
 			err = fault.New(fault.NotFound, "there is no adopted host %.80q", req.GetHost()).Try("warren gateway hosts")
@@ -44,53 +39,29 @@ func (x service) List(ctx context.Context, req *agentlessv1.ListRequest) (*agent
 }
 
 func (x service) Save(ctx context.Context, req *agentlessv1.SaveRequest) (*agentlessv1.SourceStatus, error) {
-	s, err := x.joined()
-	if err != nil {
-		return nil, err
-	}
-	return s.Save(ctx, req)
+	return x.sources.Save(ctx, req)
 }
 
 func (x service) Remove(ctx context.Context, req *agentlessv1.RemoveRequest) (*agentlessv1.SourceStatus, error) {
-	s, err := x.joined()
-	if err != nil {
-		return nil, err
-	}
-	return s.Remove(ctx, req.GetName(), req.GetDryRun())
+	return x.sources.Remove(ctx, req.GetName(), req.GetDryRun())
 }
 
 func (x service) Try(ctx context.Context, req *agentlessv1.TryRequest) (*agentlessv1.TryResponse, error) {
-	s, err := x.joined()
-	if err != nil {
-		return nil, err
-	}
 	if req.GetDraft() != nil {
-		return s.tryDraft(ctx, req.GetDraft())
+		return x.sources.tryDraft(ctx, req.GetDraft())
 	}
-	return s.PollStored(ctx, req.GetName())
+	return x.sources.PollStored(ctx, req.GetName())
 }
 
 func (x service) Profiles(ctx context.Context, _ *agentlessv1.ProfilesRequest) (*agentlessv1.ProfilesResponse, error) {
-	s, err := x.joined()
-	if err != nil {
-		return nil, err
-	}
-	all, err := s.profiles(ctx)
+	all, err := x.sources.profiles(ctx)
 	return &agentlessv1.ProfilesResponse{Profiles: all}, err
 }
 
 func (x service) SaveProfile(ctx context.Context, p *agentlessv1.Profile) (*agentlessv1.ListedProfile, error) {
-	s, err := x.joined()
-	if err != nil {
-		return nil, err
-	}
-	return s.saveProfile(ctx, p)
+	return x.sources.saveProfile(ctx, p)
 }
 
 func (x service) RemoveProfile(ctx context.Context, req *agentlessv1.RemoveRequest) (*agentlessv1.ListedProfile, error) {
-	s, err := x.joined()
-	if err != nil {
-		return nil, err
-	}
-	return s.removeProfile(ctx, req.GetName(), req.GetDryRun())
+	return x.sources.removeProfile(ctx, req.GetName(), req.GetDryRun())
 }

@@ -42,7 +42,7 @@ func (s *Sources) Feature() host.Feature {
 			s.records = h.Records
 		},
 		Local: func(l host.Local) []host.Route {
-			return []host.Route{host.Service(rpc.Service(agentlessv1connect.RegisterSourceServiceHandler).Handler(service{host.WhenJoined(l, s)}, l.Options...))}
+			return []host.Route{host.Service(rpc.Service(agentlessv1connect.RegisterSourceServiceHandler).Handler(service{s}, l.Options(agentlessv1connect.SourceServiceKindsProcedure)))}
 		},
 	}
 }

@@ -11,7 +11,6 @@ import (
 	"warren/consensus/trust"
 	"warren/fleet/catalog"
 	"warren/node/controller"
-	"warren/node/host"
 )
 
 type mapService struct{ *Tracker }
@@ -53,15 +52,11 @@ func nodeOf(m *fleetv1.Machine) *agentlessv1.MapNode {
 	return &agentlessv1.MapNode{Id: m.GetId(), Name: m.GetName(), Role: m.GetRole(), Class: m.GetPolled().GetRecord().GetClass(), State: catalog.State(m.GetPresence())}
 }
 
-type localMapService struct{ joined host.Joined[Tracker] }
+type localMapService struct{ tracker *Tracker }
 
 // Map implements MapService by asking a controller.
 func (s localMapService) Map(ctx context.Context, req *agentlessv1.MapRequest) (*agentlessv1.SiteMap, error) {
-	t, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
-	c, err := controller.ClientFor(ctx, t.caller, t.controllers, agentlessv1connect.NewMapServiceClient)
+	c, err := controller.ClientFor(ctx, s.tracker.caller, s.tracker.controllers, agentlessv1connect.NewMapServiceClient)
 	if err != nil {
 		return nil, err
 	}

@@ -121,7 +121,7 @@ func (t *Tracker) controllerRoutes() []controller.Route {
 }
 
 func (t *Tracker) localRoutes(l host.Local) []host.Route {
-	return []host.Route{host.Service(rpc.Service(agentlessv1connect.RegisterMapServiceHandler).Handler(localMapService{host.WhenJoined(l, t)}, l.Options...))}
+	return []host.Route{host.Service(rpc.Service(agentlessv1connect.RegisterMapServiceHandler).Handler(localMapService{t}, l.Options()))}
 }
 
 // scopeOf is what the sender of the request of ctx may read.

@@ -28,7 +28,7 @@ type kernel struct {
 
 // service implements OffboardingService.
 type service struct {
-	joined host.Joined[kernel]
+	kernel *kernel
 	local  host.Local
 }
 
@@ -39,8 +39,8 @@ func Feature() host.Feature {
 		Open: func(h host.Host) { *k = kernel{h.Machine.View, h.Caller, h.Documents, h.Records, h.Features} },
 		Local: func(l host.Local) []host.Route {
 			l.Services = sync.OnceValue(l.Services)
-			s := service{host.WhenJoined(l, k), l}
-			return []host.Route{host.Service(rpc.Service(customerv1connect.RegisterOffboardingServiceHandler).Handler(s, l.Options...))}
+			s := service{k, l}
+			return []host.Route{host.Service(rpc.Service(customerv1connect.RegisterOffboardingServiceHandler).Handler(s, l.Options()))}
 		},
 	}
 }
@@ -54,12 +54,8 @@ type admin struct {
 }
 
 func (s service) admin(ctx context.Context) (*admin, error) {
-	k, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
-	person, key, err := k.caller.Admin(ctx)
-	return &admin{k, s.local, person, key}, err
+	person, key, err := s.kernel.caller.Admin(ctx)
+	return &admin{s.kernel, s.local, person, key}, err
 }
 
 func (a *admin) log() *trust.Log { return a.view.Now().Log }

@@ -30,12 +30,12 @@ import (
 )
 
 // service implements AccessReportService.
-type service struct{ joined host.Joined[store.Register] }
+type service struct{ register *store.Register }
 
 // Feature serves AccessReportService.
 func Feature(r *store.Register) host.Feature {
 	return host.Feature{Local: func(l host.Local) []host.Route {
-		return []host.Route{host.Service(rpc.Service(registerv1connect.RegisterAccessReportServiceHandler).Handler(service{host.WhenJoined(l, r)}, l.Options...))}
+		return []host.Route{host.Service(rpc.Service(registerv1connect.RegisterAccessReportServiceHandler).Handler(service{r}, l.Options()))}
 	}}
 }
 
@@ -56,14 +56,12 @@ type survey struct {
 }
 
 func (s service) Render(ctx context.Context, req *registerv1.AccessReportRequest) (*registerv1.AccessReportResponse, error) {
-	r, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
+	r := s.register
 	if _, err := r.Host.Caller.Who(ctx); err != nil {
 		return nil, err
 	}
 	v := &survey{self: r.Host.Machine.ID}
+	var err error
 	if v.language, err = report.ParseLanguage(req.GetLanguage()); err != nil {
 		return nil, err
 	}

@@ -21,7 +21,6 @@ import (
 	"warren/internal/rpc"
 	"warren/mesh"
 	"warren/mesh/identity"
-	"warren/node/host/hosttest"
 	"warren/node/presence"
 )
 
@@ -71,7 +70,7 @@ func newWorld(t *testing.T) *storetest.World {
 
 func render(t *testing.T, w *storetest.World, req *registerv1.AccessReportRequest) *registerv1.AccessReportResponse {
 	t.Helper()
-	r, err := service{hosttest.Joined(w.Register)}.Render(w.Ctx, req)
+	r, err := service{w.Register}.Render(w.Ctx, req)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -16,8 +16,8 @@ import (
 
 // service implements AssessService.
 type service struct {
-	joined host.Joined[store.Register]
-	jobs   jobs
+	register *store.Register
+	jobs     jobs
 }
 
 // jobs is the part of JobService that evidence needs. It answers the caller of each context.
@@ -28,8 +28,8 @@ type jobs interface {
 // Feature serves AssessService.
 func Feature(r *store.Register) host.Feature {
 	return host.Feature{Local: func(l host.Local) []host.Route {
-		s := service{host.WhenJoined(l, r), host.Client(l, jobv1connect.NewJobServiceClient)}
-		return []host.Route{host.Service(rpc.Service(registerv1connect.RegisterAssessServiceHandler).Handler(s, l.Options...))}
+		s := service{r, host.Client(l, jobv1connect.NewJobServiceClient)}
+		return []host.Route{host.Service(rpc.Service(registerv1connect.RegisterAssessServiceHandler).Handler(s, l.Options()))}
 	}}
 }
 
@@ -40,13 +40,11 @@ type graph struct {
 }
 
 func (s service) open(ctx context.Context, customer string) (r *store.Register, g graph, err error) {
-	if r, err = s.joined(); err == nil {
-		g.Book, g.Scope, err = r.OpenFor(ctx, customer)
-	}
+	g.Book, g.Scope, err = s.register.OpenFor(ctx, customer)
 	if err == nil {
 		g.models = modelsOf(g.Book)
 	}
-	return r, g, err
+	return s.register, g, err
 }
 
 // find finds a row by a word. A customer's operations may need the provider's rows, so those are

@@ -8,7 +8,6 @@ import (
 	jobv1 "warren/api/warren/job/v1"
 	registerv1 "warren/api/warren/register/v1"
 	"warren/feature/register/book"
-	"warren/feature/register/store"
 	"warren/feature/register/store/storetest"
 	"warren/node/fault"
 )
@@ -36,7 +35,7 @@ type world struct {
 
 func newWorld(t testing.TB, customers ...string) *world {
 	w := &world{World: storetest.New(t, customers...), t: t, jobs: fakeJobs{}}
-	w.service = service{func() (*store.Register, error) { return w.Register, nil }, w.jobs}
+	w.service = service{w.Register, w.jobs}
 	return w
 }
 

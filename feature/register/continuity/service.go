@@ -24,7 +24,7 @@ const crisesEvery, keepEvery = time.Minute, 5 * time.Minute
 
 // service implements ContinuityService.
 type service struct {
-	joined host.Joined[keeper]
+	keeper *keeper
 	local  host.Local
 }
 
@@ -41,7 +41,7 @@ func Feature(r *store.Register) host.Feature {
 		Local: func(l host.Local) []host.Route {
 			l.Services = sync.OnceValue(l.Services)
 			local.CompareAndSwap(nil, &l)
-			return []host.Route{host.Service(rpc.Service(continuityv1connect.RegisterContinuityServiceHandler).Handler(service{host.WhenJoined(l, k), l}, l.Options...))}
+			return []host.Route{host.Service(rpc.Service(continuityv1connect.RegisterContinuityServiceHandler).Handler(service{k, l}, l.Options()))}
 		},
 	}
 }
@@ -51,10 +51,7 @@ func (s service) Get(ctx context.Context, req *continuityv1.ContinuityRequest) (
 	if err != nil {
 		return nil, err
 	}
-	k, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
+	k := s.keeper
 	person, err := k.Host.Caller.Who(ctx)
 	if err == nil {
 		_, err = k.Rights(ctx)

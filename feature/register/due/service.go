@@ -19,12 +19,12 @@ import (
 const maxItems, maxDays = 10_000, 3660
 
 // service implements DueService.
-type service struct{ joined host.Joined[store.Register] }
+type service struct{ register *store.Register }
 
 // Feature serves DueService.
 func Feature(r *store.Register) host.Feature {
 	return host.Feature{Local: func(l host.Local) []host.Route {
-		return []host.Route{host.Service(rpc.Service(registerv1connect.RegisterDueServiceHandler).Handler(service{host.WhenJoined(l, r)}, l.Options...))}
+		return []host.Route{host.Service(rpc.Service(registerv1connect.RegisterDueServiceHandler).Handler(service{r}, l.Options()))}
 	}}
 }
 
@@ -47,10 +47,7 @@ func (s service) open(ctx context.Context, req *registerv1.DueRequest) (q reques
 		return q, fault.New(fault.Invalid, "what is due can be listed for ten years at most").Try("--within 365d")
 	}
 	q.until, q.limit = q.today+value.Date(req.GetWithinDays()), int(min(cmp.Or(req.GetLimit(), maxItems), maxItems))
-	r, err := s.joined()
-	if err == nil {
-		q.Book, q.scope, err = r.OpenFor(ctx, req.GetCustomer())
-	}
+	q.Book, q.scope, err = s.register.OpenFor(ctx, req.GetCustomer())
 	if err == nil {
 		q.out = &registerv1.DueResponse{Today: q.today.String(), Freshness: q.Freshness}
 	}

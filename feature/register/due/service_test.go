@@ -13,7 +13,6 @@ import (
 
 	registerv1 "warren/api/warren/register/v1"
 	"warren/feature/register/book"
-	"warren/feature/register/store"
 	"warren/feature/register/store/storetest"
 	"warren/internal/needtest"
 	"warren/node/fault"
@@ -27,7 +26,7 @@ type world struct {
 
 func newWorld(t *testing.T) world {
 	w := storetest.New(t, "acme")
-	return world{w, service{func() (*store.Register, error) { return w.Register, nil }}, t}
+	return world{w, service{w.Register}, t}
 }
 
 func (w world) add(table, text string) *book.Row {

@@ -7,7 +7,6 @@ import (
 	registerv1 "warren/api/warren/register/v1"
 	"warren/feature/register/book"
 	"warren/feature/register/store/storetest"
-	"warren/node/host/hosttest"
 )
 
 func BenchmarkAmong50000(b *testing.B) {
@@ -21,7 +20,7 @@ func BenchmarkAmong50000(b *testing.B) {
 		}))
 	}
 	w.Write(edits...)
-	s := service{hosttest.Joined(w.Register)}
+	s := service{w.Register}
 	b.Run("edit", func(b *testing.B) {
 		for i := 0; b.Loop(); i++ {
 			name := &registerv1.RowName{Table: book.Components, Row: "T004321"}

@@ -10,12 +10,11 @@ import (
 	"warren/feature/register/book"
 	"warren/feature/register/store/storetest"
 	"warren/node/fault"
-	"warren/node/host/hosttest"
 )
 
 func newService(t *testing.T) (*storetest.World, service) {
 	w := storetest.New(t)
-	return w, service{hosttest.Joined(w.Register)}
+	return w, service{w.Register}
 }
 
 func TestUndoKeepsWhatOthersHaveBuiltOn(t *testing.T) {

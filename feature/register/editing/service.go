@@ -14,12 +14,12 @@ import (
 )
 
 // service implements RegisterService.
-type service struct{ joined host.Joined[store.Register] }
+type service struct{ register *store.Register }
 
 // Feature serves RegisterService.
 func Feature(r *store.Register) host.Feature {
 	return host.Feature{Local: func(l host.Local) []host.Route {
-		return []host.Route{host.Service(rpc.Service(registerv1connect.RegisterRegisterServiceHandler).Handler(service{host.WhenJoined(l, r)}, l.Options...))}
+		return []host.Route{host.Service(rpc.Service(registerv1connect.RegisterRegisterServiceHandler).Handler(service{r}, l.Options()))}
 	}}
 }
 
@@ -38,9 +38,8 @@ func (s service) open(ctx context.Context, table, customer string) (q request, e
 			return q, err
 		}
 	}
-	if q.register, err = s.joined(); err == nil {
-		q.Book, q.scope, err = q.register.OpenFor(ctx, customer)
-	}
+	q.register = s.register
+	q.Book, q.scope, err = s.register.OpenFor(ctx, customer)
 	return q, err
 }
 

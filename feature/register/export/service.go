@@ -13,12 +13,12 @@ import (
 )
 
 // service implements ExportService.
-type service struct{ joined host.Joined[store.Register] }
+type service struct{ register *store.Register }
 
 // Feature serves ExportService.
 func Feature(r *store.Register) host.Feature {
 	return host.Feature{Local: func(l host.Local) []host.Route {
-		return []host.Route{host.Service(rpc.Service(registerv1connect.RegisterExportServiceHandler).Handler(service{host.WhenJoined(l, r)}, l.Options...))}
+		return []host.Route{host.Service(rpc.Service(registerv1connect.RegisterExportServiceHandler).Handler(service{r}, l.Options()))}
 	}}
 }
 
@@ -31,11 +31,7 @@ func (s service) Export(ctx context.Context, req *registerv1.ExportRowsRequest, 
 	if err != nil {
 		return err
 	}
-	register, err := s.joined()
-	if err != nil {
-		return err
-	}
-	b, scope, err := register.OpenFor(ctx, asked.GetCustomer())
+	b, scope, err := s.register.OpenFor(ctx, asked.GetCustomer())
 	if err != nil {
 		return err
 	}

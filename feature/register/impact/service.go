@@ -17,12 +17,12 @@ import (
 const maxRows, maxCycles, maxInCycle = 1000, 10, 20
 
 // service implements ImpactService.
-type service struct{ joined host.Joined[store.Register] }
+type service struct{ register *store.Register }
 
 // Feature serves ImpactService.
 func Feature(r *store.Register) host.Feature {
 	return host.Feature{Local: func(l host.Local) []host.Route {
-		return []host.Route{host.Service(rpc.Service(registerv1connect.RegisterImpactServiceHandler).Handler(service{host.WhenJoined(l, r)}, l.Options...))}
+		return []host.Route{host.Service(rpc.Service(registerv1connect.RegisterImpactServiceHandler).Handler(service{r}, l.Options()))}
 	}}
 }
 
@@ -33,11 +33,7 @@ func (s service) Get(ctx context.Context, req *registerv1.GetImpactRequest) (_ *
 			return nil, err
 		}
 	}
-	r, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
-	b, scope, err := r.OpenFor(ctx, req.GetName().GetCustomer())
+	b, scope, err := s.register.OpenFor(ctx, req.GetName().GetCustomer())
 	if err != nil {
 		return nil, err
 	}

@@ -9,13 +9,12 @@ import (
 
 	registerv1 "warren/api/warren/register/v1"
 	"warren/feature/register/book"
-	"warren/feature/register/store"
 	"warren/feature/register/store/storetest"
 	"warren/node/fault"
 )
 
 func get(w *storetest.World, row, customer string, limit uint32) (*registerv1.GetImpactResponse, error) {
-	s := service{func() (*store.Register, error) { return w.Register, nil }}
+	s := service{w.Register}
 	return s.Get(w.Ctx, &registerv1.GetImpactRequest{Name: &registerv1.RowName{Row: row, Customer: customer}, Limit: limit})
 }
 

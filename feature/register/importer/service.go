@@ -24,7 +24,7 @@ import (
 
 // service implements ImportService.
 type service struct {
-	joined host.Joined[store.Register]
+	register *store.Register
 	// turn is held by the import that runs. Two at once would both add the rows that are missing.
 	turn chan struct{}
 
@@ -35,12 +35,12 @@ type service struct {
 // Feature serves ImportService.
 func Feature(r *store.Register) host.Feature {
 	return host.Feature{Local: func(l host.Local) []host.Route {
-		return []host.Route{host.Service(rpc.Service(registerv1connect.RegisterImportServiceHandler).Handler(newService(host.WhenJoined(l, r)), l.Options...))}
+		return []host.Route{host.Service(rpc.Service(registerv1connect.RegisterImportServiceHandler).Handler(newService(r), l.Options()))}
 	}}
 }
 
-func newService(joined host.Joined[store.Register]) *service {
-	return &service{joined: joined, turn: make(chan struct{}, 1), uploads: map[string][]byte{}}
+func newService(register *store.Register) *service {
+	return &service{register: register, turn: make(chan struct{}, 1), uploads: map[string][]byte{}}
 }
 
 // The bounds of the files that wait for their Import.
@@ -48,15 +48,11 @@ const maxUploads, uploadLife = 4, time.Minute
 
 // writer is the register, for a caller who may write some of it.
 func (s *service) writer(ctx context.Context) (*store.Register, error) {
-	r, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
-	rights, err := r.Rights(ctx)
+	rights, err := s.register.Rights(ctx)
 	if err == nil && rights.Write.None() {
 		err = store.MayWrite(rights, "")
 	}
-	return r, err
+	return s.register, err
 }
 
 func (s *service) Upload(ctx context.Context, part *registerv1.ImportPart) (*registerv1.ImportPart, error) {

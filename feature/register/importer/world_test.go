@@ -18,7 +18,6 @@ import (
 	"warren/feature/register/editing"
 	"warren/feature/register/store/storetest"
 	"warren/internal/rpc"
-	"warren/node/host"
 	"warren/node/host/hosttest"
 )
 
@@ -35,7 +34,7 @@ type world struct {
 
 func newWorld(t *testing.T) *world {
 	w := &world{World: storetest.New(t, "firm-a", "firm-b"), t: t}
-	w.service = newService(hosttest.Joined(w.Register))
+	w.service = newService(w.Register)
 	return w
 }
 
@@ -159,7 +158,7 @@ func (h inProcess) Do(r *http.Request) (*http.Response, error) {
 // undo takes the last import back.
 func (w *world) undo() {
 	w.t.Helper()
-	route := editing.Feature(w.Register).Local(host.Local{Joined: func() error { return nil }})[0]
+	route := editing.Feature(w.Register).Local(hosttest.Local())[0]
 	client := registerv1connect.NewRegisterServiceClient(rpc.Client(inProcess{route.Handler}, "http://node"))
 	if r, err := client.Undo(w.Ctx, &registerv1.UndoRowsRequest{Name: &registerv1.RowName{Row: w.change}}); err != nil || len(r.GetKept()) > 0 {
 		w.t.Fatalf("undo: %v, %v", r, err)

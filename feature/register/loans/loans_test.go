@@ -22,7 +22,6 @@ import (
 	"warren/internal/rpc"
 	"warren/node/fault"
 	"warren/node/host"
-	"warren/node/host/hosttest"
 )
 
 // firm is a register with a LoanService, whose other local services are fakes.
@@ -63,7 +62,7 @@ func (f *fakeInvites) Revoke(_ context.Context, req *warrenv1.RevokeInviteReques
 
 func newFirm(t *testing.T, customers ...string) *firm {
 	f := &firm{World: storetest.New(t, customers...), t: t, api: http.NewServeMux(), invites: &fakeInvites{}}
-	f.service = service{hosttest.Joined(f.Register), clientsOf(host.Local{Services: func() http.Handler { return f.api }})}
+	f.service = service{f.Register, clientsOf(host.Local{Services: func() http.Handler { return f.api }})}
 	f.api.Handle(rpc.Service(warrenv1connect.RegisterInviteServiceHandler).Handler(f.invites, fault.Conversion()))
 	return f
 }
@@ -296,7 +295,7 @@ func TestWhatIf(t *testing.T) {
 // BenchmarkAnswers reads a register of 50,000 rows.
 func BenchmarkAnswers(b *testing.B) {
 	w := storetest.New(b)
-	s := service{hosttest.Joined(w.Register), clients{}}
+	s := service{w.Register, clients{}}
 	var people, components, loans []book.Edit
 	for i := range 50_000 / 3 {
 		p, c := book.NewRow(book.People, ""), book.NewRow(book.Components, "")

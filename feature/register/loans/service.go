@@ -22,7 +22,7 @@ const maxListed = 1000
 
 // service implements LoanService.
 type service struct {
-	joined host.Joined[store.Register]
+	register *store.Register
 	clients
 }
 
@@ -46,8 +46,8 @@ func clientsOf(l host.Local) clients {
 // Feature serves LoanService.
 func Feature(r *store.Register) host.Feature {
 	return host.Feature{Local: func(l host.Local) []host.Route {
-		s := service{host.WhenJoined(l, r), clientsOf(l)}
-		return []host.Route{host.Service(rpc.Service(registerv1connect.RegisterLoanServiceHandler).Handler(s, l.Options...))}
+		s := service{r, clientsOf(l)}
+		return []host.Route{host.Service(rpc.Service(registerv1connect.RegisterLoanServiceHandler).Handler(s, l.Options()))}
 	}}
 }
 
@@ -62,9 +62,8 @@ type request struct {
 
 func (s service) open(ctx context.Context, customer string) (q request, err error) {
 	q.clients, q.today = s.clients, value.DateOf(time.Now())
-	if q.register, err = s.joined(); err == nil {
-		q.Book, q.scope, err = q.register.OpenFor(ctx, customer)
-	}
+	q.register = s.register
+	q.Book, q.scope, err = s.register.OpenFor(ctx, customer)
 	return q, err
 }
 

@@ -21,7 +21,6 @@ import (
 	"warren/fleet/job"
 	"warren/fleet/series"
 	"warren/internal/rpc"
-	"warren/node/host/hosttest"
 )
 
 // fakeFleet is a register, and fakes of a controller's catalogue, series and jobs.
@@ -179,7 +178,7 @@ func (f *fakeFleet) Get(_ context.Context, req *jobv1.GetJobRequest) (*jobv1.Sto
 
 func (f *fakeFleet) report(req *registerv1.SavingsRequest) *registerv1.SavingsResponse {
 	f.t.Helper()
-	r, err := service{hosttest.Joined(f.Register)}.Savings(f.Ctx, req)
+	r, err := service{f.Register}.Savings(f.Ctx, req)
 	if err != nil {
 		f.t.Fatal(err)
 	}
@@ -188,7 +187,7 @@ func (f *fakeFleet) report(req *registerv1.SavingsRequest) *registerv1.SavingsRe
 
 func (f *fakeFleet) seats(licence *book.Row) *registerv1.LicenceSeats {
 	f.t.Helper()
-	s, err := service{hosttest.Joined(f.Register)}.Seats(f.Ctx, &registerv1.RowName{Row: licence.ID.String()})
+	s, err := service{f.Register}.Seats(f.Ctx, &registerv1.RowName{Row: licence.ID.String()})
 	if err != nil {
 		f.t.Fatal(err)
 	}

@@ -15,22 +15,18 @@ import (
 )
 
 // service implements SavingsService.
-type service struct{ joined host.Joined[store.Register] }
+type service struct{ register *store.Register }
 
 // Feature serves SavingsService.
 func Feature(r *store.Register) host.Feature {
 	return host.Feature{Local: func(l host.Local) []host.Route {
-		return []host.Route{host.Service(rpc.Service(registerv1connect.RegisterSavingsServiceHandler).Handler(service{host.WhenJoined(l, r)}, l.Options...))}
+		return []host.Route{host.Service(rpc.Service(registerv1connect.RegisterSavingsServiceHandler).Handler(service{r}, l.Options()))}
 	}}
 }
 
 func (s service) open(ctx context.Context, customer string) (*survey, error) {
-	r, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
-	b, scope, err := r.OpenFor(ctx, customer)
-	return newSurvey(&r.Host, b, scope, time.Now()), err
+	b, scope, err := s.register.OpenFor(ctx, customer)
+	return newSurvey(&s.register.Host, b, scope, time.Now()), err
 }
 
 func (s service) Savings(ctx context.Context, req *registerv1.SavingsRequest) (*registerv1.SavingsResponse, error) {

@@ -44,7 +44,7 @@ type keeper struct {
 }
 
 // service implements SecretService.
-type service struct{ joined host.Joined[keeper] }
+type service struct{ keeper *keeper }
 
 // Feature serves SecretService, and keeps a technician's copy current.
 func Feature(r *store.Register) host.Feature {
@@ -57,7 +57,7 @@ func Feature(r *store.Register) host.Feature {
 			})}, nil
 		},
 		Local: func(l host.Local) []host.Route {
-			return []host.Route{host.Service(rpc.Service(continuityv1connect.RegisterSecretServiceHandler).Handler(service{host.WhenJoined(l, k)}, l.Options...))}
+			return []host.Route{host.Service(rpc.Service(continuityv1connect.RegisterSecretServiceHandler).Handler(service{k}, l.Options()))}
 		},
 		Offboarding: host.Offboarding{Stage: host.WithLibrary, Left: k.left},
 	}
@@ -72,10 +72,7 @@ type shelf struct {
 }
 
 func (s service) shelf(ctx context.Context) (*shelf, error) {
-	k, err := s.joined()
-	if err != nil {
-		return nil, err
-	}
+	k := s.keeper
 	person, err := k.Host.Caller.Who(ctx)
 	if err != nil {
 		return nil, err

@@ -24,7 +24,6 @@ import (
 	"warren/node/auditqueue"
 	"warren/node/fault"
 	"warren/node/host"
-	"warren/node/host/hosttest"
 )
 
 // world is an admin's machine, the second admin ben, the technician eve, and a controller that can lie.
@@ -61,7 +60,7 @@ func newWorld(t *testing.T) *world {
 
 func (w *world) restart() {
 	w.Reopen()
-	w.service = service{hosttest.Joined(&keeper{Register: w.Register, copy: localCopy{register: w.Register}})}
+	w.service = service{&keeper{Register: w.Register, copy: localCopy{register: w.Register}}}
 }
 
 func (w *world) Note(e auditqueue.Event) { w.notes = append(w.notes, e) }

@@ -25,29 +25,20 @@ import (
 	"warren/node/client"
 	"warren/node/controller"
 	"warren/node/fault"
-	"warren/node/host"
 )
 
 // answerTime is how long a controller or a member has to say how backups stand.
 const answerTime = 5 * time.Second
 
 // Service implements SnapshotService.
-type Service struct{ Joined host.Joined[member.Member] }
+type Service struct{ Member *member.Member }
 
 // node is the member, once it has joined.
 type node struct{ *member.Member }
 
-func (s Service) node() (node, error) {
-	m, err := s.Joined()
-	return node{m}, err
-}
-
 // List implements SnapshotService.
 func (s Service) List(ctx context.Context, req *snapshotv1.ListRequest) (*snapshotv1.ListResponse, error) {
-	n, err := s.node()
-	if err != nil {
-		return nil, err
-	}
+	n := node{s.Member}
 	return n.list(ctx, req)
 }
 

@@ -24,10 +24,7 @@ import (
 
 // Settings implements SnapshotService.
 func (s Service) Settings(ctx context.Context, _ *snapshotv1.SettingsRequest) (*snapshotv1.SettingsResponse, error) {
-	n, err := s.node()
-	if err != nil {
-		return nil, err
-	}
+	n := node{s.Member}
 	if _, err := n.Host.Caller.WhoAdmin(ctx); err != nil {
 		return nil, err
 	}
@@ -44,11 +41,9 @@ func (s Service) Settings(ctx context.Context, _ *snapshotv1.SettingsRequest) (*
 
 // admin is the node for an admin who is about to sign, with the controllers' newest documents.
 func (s Service) admin(ctx context.Context) (node, error) {
-	n, err := s.node()
-	if err != nil {
-		return n, err
-	}
-	if _, err = n.Host.Documents.NewWriter(ctx, document.Draft{Kind: document.BackupProgram}); err == nil {
+	n := node{s.Member}
+	_, err := n.Host.Documents.NewWriter(ctx, document.Draft{Kind: document.BackupProgram})
+	if err == nil {
 		n.Publish(ctx)
 	}
 	return n, err

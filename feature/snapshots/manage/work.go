@@ -29,10 +29,7 @@ type progressStream interface {
 func (s Service) eachRow(ctx context.Context, req *snapshotv1.ListRequest, stream progressStream, parallel int,
 	work func(n node, key ed25519.PrivateKey, r *snapshotv1.Row, send func(*snapshotv1.Progress)) error,
 ) error {
-	n, err := s.node()
-	if err != nil {
-		return err
-	}
+	n := node{s.Member}
 	_, key, err := n.Host.Caller.Person(ctx)
 	if err != nil {
 		return err
@@ -189,10 +186,7 @@ func covers(r *snapshotv1.Row, paths []string) bool {
 
 // Browse implements SnapshotService.
 func (s Service) Browse(ctx context.Context, req *snapshotv1.Wanted) (*snapshotv1.Folder, error) {
-	n, err := s.node()
-	if err != nil {
-		return nil, err
-	}
+	n := node{s.Member}
 	_, key, err := n.Host.Caller.Person(ctx)
 	if err != nil {
 		return nil, err
@@ -215,10 +209,7 @@ func (s Service) Browse(ctx context.Context, req *snapshotv1.Wanted) (*snapshotv
 
 // Restore implements SnapshotService.
 func (s Service) Restore(ctx context.Context, req *snapshotv1.RestoreRequest, stream snapshotv1connect.SnapshotServiceRestoreServerStream) error {
-	n, err := s.node()
-	if err != nil {
-		return err
-	}
+	n := node{s.Member}
 	_, key, err := n.Host.Caller.Person(ctx)
 	if err != nil {
 		return err

@@ -15,6 +15,7 @@ import (
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/trust"
+	"warren/internal/rpc"
 	"warren/mesh"
 	"warren/mesh/gossip"
 	"warren/mesh/identity"
@@ -23,6 +24,7 @@ import (
 	"warren/node/directory"
 	"warren/node/documents"
 	"warren/node/enrol"
+	"warren/node/fault"
 	"warren/node/host"
 	"warren/node/passphrase"
 	"warren/node/peertls"
@@ -115,13 +117,18 @@ func (w *World) Restart() {
 	h.Records = &records.Editor{View: w.View, Proposer: w.Proposer(), Documents: h.Documents, Log: log}
 }
 
-// Joined is for the local handlers of a feature whose machine is a member.
-func Joined[T any](feature *T) host.Joined[T] { return func() (*T, error) { return feature, nil } }
+// Local is for making the local routes of a feature whose machine is a member.
+func Local() host.Local {
+	return host.Local{
+		Options: func(...string) rpc.Option { return fault.Conversion() },
+		Joined:  func() error { return nil },
+	}
+}
 
 // Machines is for records.Service. Every system may have every role.
-func (w *World) Machines() (*records.Machines, error) {
+func (w *World) Machines(context.Context) *records.Machines {
 	anyRole := func(context.Context, trust.Device, string) error { return nil }
-	return &records.Machines{Editor: w.Host.Records, Caller: w.Host.Caller, Devices: w.Host.Devices, MayBe: anyRole}, nil
+	return &records.Machines{Editor: w.Host.Records, Caller: w.Host.Caller, Devices: w.Host.Devices, MayBe: anyRole}
 }
 
 // MemberAt adds a machine with a role at a site.
