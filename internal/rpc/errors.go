@@ -60,10 +60,19 @@ func public(err error) *connect.Error {
 	return connect.NewError(code, err.Error())
 }
 
-// sendHint adds the hint of a handler's own error to the response.
+// ownHint is the hint of an error that this process made. The headers of another service's
+// response are not passed on.
+func ownHint(err error) string {
+	if IsRemote(err) {
+		return ""
+	}
+	return Hint(err)
+}
+
+// sendHint adds the hint of a handler's error to the response.
 func sendHint(ctx context.Context, spec connect.Spec, err error) {
-	advice := Hint(err)
-	if advice == "" || IsRemote(err) {
+	advice := ownHint(err)
+	if advice == "" {
 		return
 	}
 	call, _ := connect.CallInfoForServerContext(ctx) // connect.Server has attached it

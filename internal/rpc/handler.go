@@ -99,5 +99,8 @@ func RequestHeader(ctx context.Context) http.Header {
 
 // WriteError refuses a request before any handler, in the protocol that the request uses.
 func WriteError(w http.ResponseWriter, r *http.Request, err error) {
+	if advice := ownHint(err); advice != "" {
+		w.Header().Set(HintHeader, advice)
+	}
 	_ = connecthttp.NewErrorWriter().Write(w, r, err) // a caller who has gone reads nothing
 }
