@@ -24,7 +24,9 @@ import (
 // routed before sessions are ended or begun. Every command calls All at its start, so a
 // feature asks the system for nothing until one of its functions is called.
 func All() host.Features {
-	gateways, people, work := new(sites.Sites), new(sessions.Sessions), new(jobs.Jobs)
+	gateways := new(sites.Sites)
+	people := new(sessions.Sessions)
+	work := new(jobs.Jobs)
 	polled, backups := new(agentless.Agentless), new(snapshots.Snapshots)
 	work.Agentless = agentless.Power{Poller: &polled.Poller, Sources: &polled.Sources}
 	monitor, storage := monitoring.Feature(work, backups)

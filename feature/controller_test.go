@@ -82,7 +82,9 @@ const deliver = fleetv1connect.DeliveryServiceDeliverProcedure
 
 func TestTheConnectionSaysWhoAsks(t *testing.T) {
 	w := hosttest.New(t)
-	hub, anna, stranger := w.Self, w.MemberAt("annas", "technician", "").ID, w.Node("stranger").ID()
+	hub := w.Self
+	anna := w.MemberAt("annas", "technician", "").ID
+	stranger := w.Node("stranger").ID()
 	w.Add(&warrenv1.TechnicianRecord{Name: "anna", Key: w.Node("anna").Public(), Node: anna[:], NotBefore: time.Now().Unix()})
 	var delivered string
 	c := controllerOf(w, &delivered)

@@ -64,7 +64,8 @@ func (a *Agentless) Next(m *fleetv1.AgentlessDevices) *Agentless {
 		sourceRows: map[string]*fleetv1.Machine{}, many: map[string]*many{}, hosts: map[string]string{},
 	}
 	for _, d := range m.GetDevices() {
-		if out.devices[d.GetId()] = d; d.GetPolled().GetIsSource() {
+		out.devices[d.GetId()] = d
+		if d.GetPolled().GetIsSource() {
 			source, _ := place(d.GetId())
 			out.sourceRows[source], out.many[source] = d, cmp.Or(a.allMany()[source], &many{})
 		}

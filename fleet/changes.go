@@ -72,7 +72,9 @@ func (r *Roster) Diff(before *Roster) *fleetv1.RosterChanges {
 // Patch is r with the changes that Diff found. It keeps the machines sorted by name.
 func (r *Roster) Patch(c *fleetv1.RosterChanges) *Roster {
 	next, reordered := withoutLists(c.GetRoster()), false
-	next.Machines, next.Readers, next.Documents = slices.Clone(r.GetMachines()), c.GetRoster().GetReaders(), c.GetRoster().GetDocuments()
+	next.Machines = slices.Clone(r.GetMachines())
+	next.Readers = c.GetRoster().GetReaders()
+	next.Documents = c.GetRoster().GetDocuments()
 	if c.GetSameReaders() {
 		next.Readers = r.GetReaders()
 	}
@@ -91,7 +93,8 @@ func (r *Roster) Patch(c *fleetv1.RosterChanges) *Roster {
 			next.Machines[i] = nil
 		}
 	}
-	if next.Machines = slices.DeleteFunc(next.Machines, func(m *fleetv1.Machine) bool { return m == nil }); reordered {
+	next.Machines = slices.DeleteFunc(next.Machines, func(m *fleetv1.Machine) bool { return m == nil })
+	if reordered {
 		slices.SortStableFunc(next.Machines, func(a, b *fleetv1.Machine) int { return cmp.Compare(a.GetName(), b.GetName()) })
 	}
 	return r.Next(next)

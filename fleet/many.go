@@ -198,7 +198,10 @@ func (m *many) changes(next *many, yield func(was, is *fleetv1.Machine) bool) bo
 			var was, is *fleetv1.Machine
 			switch {
 			case len(left) > 0 && len(right) > 0 && (left[0] == right[0] || left[0].GetId() == right[0].GetId()):
-				was, is, left, right = left[0], right[0], left[1:], right[1:]
+				was = left[0]
+				is = right[0]
+				left = left[1:]
+				right = right[1:]
 			case len(right) == 0 || len(left) > 0 && left[0].GetId() < right[0].GetId():
 				was, left = left[0], left[1:]
 			default:

@@ -44,7 +44,8 @@ func TestChangesLeadFromAnyTableToAnother(t *testing.T) {
 	for i, table := range tables {
 		var ids []string
 		for m := range table.AllMany() {
-			if ids = append(ids, m.GetId()); table.Device(m.GetId()) != models[i][m.GetId()] {
+			ids = append(ids, m.GetId())
+			if table.Device(m.GetId()) != models[i][m.GetId()] {
 				t.Fatalf("table %d has another row for %s", i, m.GetId())
 			}
 		}
@@ -58,7 +59,8 @@ func TestChangesLeadFromAnyTableToAnother(t *testing.T) {
 			if was == is || was != got[id] {
 				t.Fatalf("from table %d to %d: %v became %v", from, i, was, is)
 			}
-			if got[id] = is; is == nil {
+			got[id] = is
+			if is == nil {
 				delete(got, id)
 			}
 		}

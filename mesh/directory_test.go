@@ -182,7 +182,9 @@ func TestSince(t *testing.T) {
 	if got, v := d.Since(0); len(got) != 0 || v != 0 {
 		t.Errorf("empty directory: %d statements, version %d", len(got), v)
 	}
-	a1, b1, a2 := keys(t, "a", 1), keys(t, "b", 1), keys(t, "a", 2)
+	a1 := keys(t, "a", 1)
+	b1 := keys(t, "b", 1)
+	a2 := keys(t, "a", 2)
 	merge(t, d, a1, true)
 	_, v1 := d.Since(0)
 	merge(t, d, b1, true)

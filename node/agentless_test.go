@@ -46,7 +46,9 @@ func TestTwoPollersShareASourceWithoutAGrantOrAController(t *testing.T) {
 	t.Parallel()
 	m, web := newMesh(t), newService(t)
 	hq := m.found()
-	first, second, till := m.join(hq, "left"), m.join(hq, "right"), m.join(hq, "till")
+	first := m.join(hq, "left")
+	second := m.join(hq, "right")
+	till := m.join(hq, "till")
 	hq.must("sources", "add", "http", "shop", web.URL+"/shop", "--every", "1s", "--poller", "left", "--poller", "right")
 	if hq.shows("shop", "online", "").Poller == second.name {
 		first, second = second, first

@@ -53,7 +53,9 @@ func (m *member) clocks(ctx context.Context) []api.Clock {
 			ctx, cancel := context.WithTimeout(ctx, clockWait)
 			defer cancel()
 			t, err := f(ctx)
-			asked[i].Offset, asked[i].Within, asked[i].Err = t.Offset, t.Within, err
+			asked[i].Offset = t.Offset
+			asked[i].Within = t.Within
+			asked[i].Err = err
 			return nil
 		})
 	}

@@ -22,7 +22,9 @@ const (
 // watchClones looks for machines that run with each other's keys: technicians
 // and controllers for any, other machines for their own.
 func (m *member) watchClones(ctx context.Context) error {
-	facts, own, wait := m.view.Facts(), m.key.ID(), repeatSoon
+	facts := m.view.Facts()
+	own := m.key.ID()
+	wait := repeatSoon
 	start, _ := facts.Endpoints(own) // made by an earlier run of this very node
 	technician, works := m.view.Now().Log.TechnicianOfNode(own)
 	all := works && !technician.Revoked || m.cluster != nil

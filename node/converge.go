@@ -31,7 +31,9 @@ const (
 // every factsPause.
 func (m *member) watch(ctx context.Context) error {
 	for {
-		agreed, facts, formats := m.view.Watch(), m.view.Facts().Watch(), m.view.WatchFormats()
+		agreed := m.view.Watch()
+		facts := m.view.Facts().Watch()
+		formats := m.view.WatchFormats()
 		began, log := time.Now(), m.view.Now().Log
 		if err := m.converge(); err != nil {
 			return err

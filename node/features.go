@@ -28,7 +28,9 @@ import (
 // openFeatures makes what features and the kernel's own handlers use of this member, and
 // opens every feature with it.
 func (m *member) openFeatures() {
-	features, self, own := m.cfg.Features, m.key.ID(), m.membership()
+	features := m.cfg.Features
+	self := m.key.ID()
+	own := m.membership()
 	keys := caller.Keys{Self: self, Files: m.files, View: m.view, Unlocked: new(passphrase.Unlocked)}
 	links := m.links
 	tracking := presence.Config{Self: self, View: m.view, Plan: m.now, Engine: m.engine, Caller: keys, Picture: func() []gossip.Member { return m.gossip.Picture() }}

@@ -145,8 +145,13 @@ func (f *follower) try(ctx context.Context, controller proposer.Controller) bool
 // alone. An entry that another controller signed, and that Raft did not order,
 // would be a fork that it could never leave.
 func byReplica(v *warrenv1.View) {
-	v.Controller, v.Leader, v.Voters = nil, nil, nil
-	v.FromSequence, v.Entries, v.Policy, v.Changes = 0, nil, nil, nil
+	v.Controller = nil
+	v.Leader = nil
+	v.Voters = nil
+	v.FromSequence = 0
+	v.Entries = nil
+	v.Policy = nil
+	v.Changes = nil
 	// Whoever awaits a revision would otherwise go on before its entries and changes are here.
 	v.Revision = 0
 }
@@ -251,7 +256,9 @@ func (f *follower) follow(ctx context.Context, controller proposer.Controller) e
 		req.Changes, req.LastChange = now.Log.Changed(), last[:]
 		head := now.Log.Head()
 		hash := now.PolicyHash()
-		req.Entries, req.Head, req.Policy = now.Log.Len(), head[:], hash[:]
+		req.Entries = now.Log.Len()
+		req.Head = head[:]
+		req.Policy = hash[:]
 	}
 	stream, err := rpc.Open(c.Follow(ctx, req))
 	if err != nil {

@@ -249,7 +249,10 @@ func (g *gossiper) behind(ctx context.Context, peer identity.NodeID) error {
 
 // heldIn tells a peer how far this machine is.
 func heldIn(now view.Now) *warrenv1.NewerRequest {
-	id, head, policy, last := now.Log.Mesh(), now.Log.Head(), now.PolicyHash(), now.Log.LastChange()
+	id := now.Log.Mesh()
+	head := now.Log.Head()
+	policy := now.PolicyHash()
+	last := now.Log.LastChange()
 	return &warrenv1.NewerRequest{
 		Mesh: id[:], Entries: now.Log.Len(), Head: head[:], Policy: policy[:],
 		Format: view.Format, Changes: now.Log.Changed(), LastChange: last[:],
@@ -258,7 +261,11 @@ func heldIn(now view.Now) *warrenv1.NewerRequest {
 
 // hearsay is a peer's View without what only controllers say of themselves.
 func hearsay(v *warrenv1.View) *warrenv1.View {
-	v.Controller, v.Leader, v.Voters, v.Revision, v.Formats = nil, nil, nil, 0, nil
+	v.Controller = nil
+	v.Leader = nil
+	v.Voters = nil
+	v.Revision = 0
+	v.Formats = nil
 	return v
 }
 
@@ -291,12 +298,16 @@ func oddHead(name string, m gossip.Member, e gossip.Event, known func([32]byte, 
 	p.Target = name
 	switch {
 	case e.Kind == gossip.HeadForked && m.Head == e.Now && !known(m.Head.Hash, m.Head.Entries):
-		p.Code, p.Severity, p.Args = problem.LogDiffers, problem.Critical, []string{name, fmt.Sprint(m.Head.Entries)}
+		p.Code = problem.LogDiffers
+		p.Severity = problem.Critical
+		p.Args = []string{name, fmt.Sprint(m.Head.Entries)}
 		p.Summary = fmt.Sprintf("machine %q holds another history of the mesh than this one, of %d entries", name, m.Head.Entries)
 		p.Hint = "warren status on other machines to compare, and revoke the one that is wrong"
 		return p, true
 	case e.Kind == gossip.HeadBackwards && m.Head.Entries < e.Was.Entries:
-		p.Code, p.Severity, p.Args = problem.LogWentBack, problem.Warning, []string{name, fmt.Sprint(m.Head.Entries), fmt.Sprint(e.Was.Entries)}
+		p.Code = problem.LogWentBack
+		p.Severity = problem.Warning
+		p.Args = []string{name, fmt.Sprint(m.Head.Entries), fmt.Sprint(e.Was.Entries)}
 		p.Summary = fmt.Sprintf("machine %q holds %d entries of the log and held %d: its disk was set back, or somebody keeps news from it", name, m.Head.Entries, e.Was.Entries)
 		return p, true
 	}

@@ -26,7 +26,9 @@ const (
 // entered.
 func (r *replica) lead(ctx context.Context) error {
 	for {
-		watch, elected, seen := r.State().Watch(), r.store.Changed(), r.member.view.Watch()
+		watch := r.State().Watch()
+		elected := r.store.Changed()
+		seen := r.member.view.Watch()
 		if r.cluster.Leads() {
 			bounded, cancel := context.WithTimeout(ctx, leadEvery)
 			if err := r.reconcile(bounded); err != nil && ctx.Err() == nil {

@@ -103,7 +103,8 @@ func (w words) requests(of protoreflect.MessageDescriptor, depth int) (all []pro
 	for i := range of.Fields().Len() {
 		f := of.Fields().Get(i)
 		var values []protoreflect.Value
-		switch list, named := w.byName[string(f.Name())]; {
+		list, named := w.byName[string(f.Name())]
+		switch {
 		case f.IsMap() || secretField.MatchString(string(f.Name())):
 		case f.Kind() == protoreflect.StringKind:
 			if !named {

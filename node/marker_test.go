@@ -253,7 +253,8 @@ func (p *provider) sweepOthers(name string, h host.Host) {
 		d, _ := h.Machine.Trust().Device(peer.ID)
 		ctx, cancel := context.WithTimeout(p.t.Context(), patience)
 		path, err := h.Peers.Reach(ctx, d)
-		if cancel(); !path.Online {
+		cancel()
+		if !path.Online {
 			p.t.Fatalf("%s does not reach %s: %v", name, d.Name, err)
 		}
 		ports := map[uint16]int{peerPort: 2}
@@ -360,7 +361,8 @@ func TestNobodySeesAnotherCustomer(t *testing.T) {
 	// An admin has the right to all that a filled request would do, so theirs are empty.
 	admin := p.sweep(p.hq.socket())
 	admin.words = words{}
-	if admin.run(); len(admin.found) < 25 {
+	admin.run()
+	if len(admin.found) < 25 {
 		t.Errorf("an admin finds the marker on only %d routes: %v", len(admin.found), admin.found)
 	}
 	t.Logf("an admin finds the marker on %d routes", len(admin.found))

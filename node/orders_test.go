@@ -106,7 +106,8 @@ func TestNoSensorIsUpdatedTwiceThoughItsPollerIsKilled(t *testing.T) {
 	}
 
 	each(func(s *simulated.Sensor) {
-		if s.Stubborn = false; s.Updates > 0 {
+		s.Stubborn = false
+		if s.Updates > 0 {
 			s.Firmware = "2.0"
 		}
 	})

@@ -66,7 +66,9 @@ func TestRecordIsRenewed(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	hq, kiosk, now := folder(), folder(), time.Now()
+	hq := folder()
+	kiosk := folder()
+	now := time.Now()
 	m, err := enrol.Found(hq, enrol.Founding{Mesh: "home", Node: "hq", UID: os.Getuid(), Now: now, Range: netip.MustParsePrefix("10.99.0.0/16")})
 	must(err)
 	mesh, err := m.MeshID()

@@ -195,7 +195,9 @@ func (r *replica) founding() bool {
 
 func (r *replica) feed(ctx context.Context) error {
 	for {
-		watch, elected, seen := r.State().Watch(), r.store.Changed(), r.member.view.Watch()
+		watch := r.State().Watch()
+		elected := r.store.Changed()
+		seen := r.member.view.Watch()
 		if !r.isController() {
 			r.member.log.Warn("this machine orders no more: its right was revoked", "part", "replica")
 			return nil

@@ -37,7 +37,8 @@ func newService(t *testing.T) *service {
 			w.WriteHeader(http.StatusUnauthorized)
 			return
 		}
-		if s.polls[r.URL.Path]++; s.failing {
+		s.polls[r.URL.Path]++
+		if s.failing {
 			w.WriteHeader(http.StatusServiceUnavailable)
 		}
 	}))

@@ -19,7 +19,9 @@ func TestUpgradeIntoPools(t *testing.T) {
 	ben := u.join(u.hq, "ben", "--role", "technician", "--admin")
 	u.enlarge(u.hq)
 	u.devices = []*daemon{u.join(u.hq, "one"), u.join(u.hq, "two"), u.join(u.hq, "three")}
-	one, two, three := u.devices[0], u.devices[1], u.devices[2]
+	one := u.devices[0]
+	two := u.devices[1]
+	three := u.devices[2]
 	allKnow := func(d *daemon, state string) {
 		t.Helper()
 		for _, o := range []*daemon{u.anna, ben, u.hq} {

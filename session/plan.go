@@ -99,7 +99,9 @@ func (p Plan) Authorise(key []byte, host, verb, osUser string) (Rights, error) {
 	if _, known := p.Host(host); host != "" && !known {
 		return Rights{}, &Refusal{Cause: CauseNoHost, Host: host, Verb: verb, User: osUser}
 	}
-	cause, granted, sum := CauseTechnician, false, Rights{Consent: true}
+	cause := CauseTechnician
+	granted := false
+	sum := Rights{Consent: true}
 	for _, g := range p.Grants {
 		if g.Host != host || !bytes.Equal(g.Technician, key) {
 			continue

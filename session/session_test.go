@@ -12,8 +12,12 @@ import (
 )
 
 func TestAuthorise(t *testing.T) {
-	tess, omar, stranger := make(ed25519.PublicKey, 32), make(ed25519.PublicKey, 32), make(ed25519.PublicKey, 32)
-	tess[0], omar[0], stranger[0] = 1, 2, 3
+	tess := make(ed25519.PublicKey, 32)
+	omar := make(ed25519.PublicKey, 32)
+	stranger := make(ed25519.PublicKey, 32)
+	tess[0] = 1
+	omar[0] = 2
+	stranger[0] = 3
 	plan := session.Plan{
 		Technicians: []session.Technician{{Key: tess, Name: "tess", Node: identity.NodeID{1}}, {Key: omar, Name: "omar"}},
 		Grants: []session.Grant{

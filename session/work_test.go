@@ -12,7 +12,9 @@ import (
 
 // TestWork has each side end a session, in order and not.
 func TestWork(t *testing.T) {
-	errDone, errTake, errStopped := errors.New("done"), errors.New("not taken"), errors.New("stopped")
+	errDone := errors.New("done")
+	errTake := errors.New("not taken")
+	errStopped := errors.New("stopped")
 	for _, test := range []struct {
 		name string
 		end  func(technician session.Stream, cut, stop func())

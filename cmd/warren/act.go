@@ -64,7 +64,8 @@ func (a *app) act(cmd *cobra.Command, selector []string, work *jobv1.Work, f *ac
 			if err := a.confirm(question); err != nil {
 				return err
 			}
-			if action := spec.GetWork().GetAction(); p.GetStops() > 0 {
+			if p.GetStops() > 0 {
+				action := spec.GetWork().GetAction()
 				action.Options["stop"] = "true"
 			}
 		}
@@ -76,7 +77,8 @@ func (a *app) act(cmd *cobra.Command, selector []string, work *jobv1.Work, f *ac
 				return err
 			}
 		}
-		switch spec.Previewed = p.GetDigest(); {
+		spec.Previewed = p.GetDigest()
+		switch {
 		case f.later() || p.GetNeedsApproval():
 			return a.createJob(ctx, c, spec, p)
 		case p.GetStore():
@@ -207,7 +209,8 @@ func (a *app) createJob(ctx context.Context, c *client.Local, spec *jobv1.Spec, 
 	if err != nil {
 		return err
 	}
-	if a.warnOfRefusals(p); a.json {
+	a.warnOfRefusals(p)
+	if a.json {
 		return a.printJSON(jobOf(j))
 	}
 	id := short(j.GetId())

@@ -38,7 +38,8 @@ func (a *app) follow(ctx context.Context, c *client.Local, spec *jobv1.Spec, p *
 	if err != nil {
 		return err
 	}
-	if signal.Stop(ends); interrupt != nil && !outlasts && !cancelled(ctx, c, j) {
+	signal.Stop(ends)
+	if interrupt != nil && !outlasts && !cancelled(ctx, c, j) {
 		a.say("warning: job %s could not be cancelled; try: warren job cancel %[1]s", id)
 	}
 	r, err := c.Jobs.Get(ctx, &jobv1.GetJobRequest{Job: j.GetId(), Output: true})
@@ -46,10 +47,14 @@ func (a *app) follow(ctx context.Context, c *client.Local, spec *jobv1.Spec, p *
 		return fault.Of(err).Try("warren job show %s", id)
 	}
 	j, results := r.GetJob(), append(r.GetResults(), refused...)
-	if a.warnIf(r.GetWarning()); a.json {
+	a.warnIf(r.GetWarning())
+	if a.json {
 		err = a.printJSON(jobResultsJSON{jobOf(j), runResultsOf(results)})
-	} else if a.say(""); printResults(a.err, results) == nil {
-		a.say("Job %s: %s.", id, progressOf(j))
+	} else {
+		a.say("")
+		if printResults(a.err, results) == nil {
+			a.say("Job %s: %s.", id, progressOf(j))
+		}
 	}
 	bad := len(refused) > 0 || j.GetCounts()[client.RunWord(jobv1.State_STATE_FAILED)] > 0
 	if !client.JobEnded(j.GetState()) {
@@ -73,7 +78,9 @@ func (a *app) showProgress(ctx context.Context, c *client.Local, j *jobv1.Job, e
 	if redraws {
 		defer fmt.Fprint(a.err, "\r\x1b[K")
 	}
-	said, saidAt, moved := "", time.Now(), time.Now()
+	said := ""
+	saidAt := time.Now()
+	moved := time.Now()
 	for pause := 100 * time.Millisecond; !client.JobEnded(j.GetState()); pause = min(pause*3/2, time.Second) {
 		select {
 		case s := <-ends:

@@ -23,7 +23,9 @@ type actionVerb struct {
 
 // verb makes cmd run the action.
 func (v *actionVerb) verb(a *app, cmd *cobra.Command) *cobra.Command {
-	cmd.Args, cmd.ValidArgsFunction, cmd.DisableFlagsInUseLine = cobra.ArbitraryArgs, a.completeSelector, true
+	cmd.Args = cobra.ArbitraryArgs
+	cmd.ValidArgsFunction = a.completeSelector
+	cmd.DisableFlagsInUseLine = true
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		selector, action := args, &jobv1.Action{Name: v.action, Options: map[string]string{}}
 		if dash := cmd.ArgsLenAtDash(); dash >= 0 {

@@ -38,7 +38,9 @@ alert. A webhook with --tickets gets the desk's tickets in place of alerts.`,
 			return kinds, cobra.ShellCompDirectiveNoFileComp
 		},
 		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) (err error) {
-			kind, name, to := args[0], args[1], []byte(strings.Join(args[2:], "\n"))
+			kind := args[0]
+			name := args[1]
+			to := []byte(strings.Join(args[2:], "\n"))
 			switch {
 			case !slices.Contains(kinds, kind):
 				return fault.New(fault.Invalid, "there are no receivers of the kind %q", kind).Try("mail, webhook, teams or url, or desk")
@@ -65,7 +67,8 @@ alert. A webhook with --tickets gets the desk's tickets in place of alerts.`,
 			}
 			route := map[string]string{"to": name}
 			for key, values := range conditions {
-				if route[key] = strings.Join(*values, "\n"); slices.Contains(*values, "") {
+				route[key] = strings.Join(*values, "\n")
+				if slices.Contains(*values, "") {
 					return fault.New(fault.Invalid, "--%s is empty", key).Try("a value, or leave it out to match all")
 				}
 			}

@@ -31,7 +31,9 @@ func remediationsOf(ctx context.Context, c *client.Local, alerts []*fleetv1.Aler
 		return nil
 	}
 	r, _ := c.Jobs.List(ctx, &jobv1.ListJobsRequest{Remediations: true})
-	jobs, since, out := map[string]*jobv1.Job{}, map[string]int64{}, map[string][]remediationJSON{}
+	jobs := map[string]*jobv1.Job{}
+	since := map[string]int64{}
+	out := map[string][]remediationJSON{}
 	for _, j := range r.GetJobs() {
 		jobs[j.GetId()] = j
 	}
@@ -39,7 +41,8 @@ func remediationsOf(ctx context.Context, c *client.Local, alerts []*fleetv1.Aler
 		since[one.GetId()] = one.GetSince()
 	}
 	for _, run := range r.GetResults() {
-		if j := jobs[run.GetJob()]; client.OfFiring(run, since[run.GetAlert()]) {
+		if client.OfFiring(run, since[run.GetAlert()]) {
+			j := jobs[run.GetJob()]
 			out[run.GetAlert()] = append(out[run.GetAlert()], remediationJSON{
 				Job: j.GetId(), Name: j.GetTerms().GetName(), Summary: j.GetSummary(), State: client.RunWord(run.GetState()), Exit: run.Exit,
 				Reason: run.GetReason(), Started: stamp(millis(run.GetStarted())), Ended: stamp(millis(run.GetEnded())), started: run.GetStarted(),

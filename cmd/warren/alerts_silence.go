@@ -108,7 +108,10 @@ until it is ended.`,
 			if err != nil {
 				return err
 			}
-			req.Selector, req.DurationMs, req.Reason, req.DryRun = args, terms.milliseconds(), terms.reason, dry
+			req.Selector = args
+			req.DurationMs = terms.milliseconds()
+			req.Reason = terms.reason
+			req.DryRun = dry
 			if every != "" || dry { // a node that lacks thresholds would set an ordinary window at once
 				if _, err := c.Thresholds.List(ctx, &fleetv1.ListThresholdsRequest{}); err != nil && fault.Of(err).Reason != "early" {
 					return err
@@ -143,8 +146,11 @@ func windowTimes(at, every, zone string) (_ *fleetv1.MaintenanceRequest, err err
 			return nil, badFlag("zone", zone, "a time zone that is known here").Try("a name such as Europe/Berlin or UTC")
 		}
 		now = now.In(in)
-	} else if req.Zone = localZone(); every != "" && req.GetZone() == "" {
-		return nil, fault.New(fault.Invalid, "the name of this machine's time zone is not known").Try("--zone Europe/Berlin, or another")
+	} else {
+		req.Zone = localZone()
+		if every != "" && req.GetZone() == "" {
+			return nil, fault.New(fault.Invalid, "the name of this machine's time zone is not known").Try("--zone Europe/Berlin, or another")
+		}
 	}
 	if req.Every, err = cronOf(every); err != nil {
 		return nil, err

@@ -114,10 +114,14 @@ func (a *app) printThresholds(rules []*fleetv1.RuleThreshold, ofDevice bool) err
 		if r.GetSensorLimit() {
 			own.Off = true
 		} else if r.GetName() != "" {
-			one.Default, one.Min, one.Max, own.Value = &r.DefaultValue, &r.Min, &r.Max, &r.DefaultValue
+			one.Default = &r.DefaultValue
+			one.Min = &r.Min
+			one.Max = &r.Max
+			own.Value = &r.DefaultValue
 		}
 		row := []string{r.GetRule(), dash(r.GetName()), cmp.Or(onlyIf(r.GetMissing(), "not in force"), client.Setting(own, r.GetUnit()))}
-		if holds := cmp.Or(r.GetHolds(), own); ofDevice {
+		holds := cmp.Or(r.GetHolds(), own)
+		if ofDevice {
 			one.Holds = &adjustmentsOf(holds)[0]
 			rows = append(rows, append(row, client.Setting(holds, r.GetUnit()), onlyIf(holds != own, "set for ")+adjustedFor(holds)))
 		} else if len(r.GetAdjustments()) == 0 {
@@ -155,7 +159,9 @@ func (a *app) changingThresholds(cmd *cobra.Command) *cobra.Command {
 		return a.completing(thresholdRules)(cmd, given, typed)
 	}
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, args []string) error {
-		if req.Rule, req.Value = args[0], strings.TrimSpace(cmp.Or(args[1:]...)); len(args) > 1 && req.GetValue() == "" {
+		req.Rule = args[0]
+		req.Value = strings.TrimSpace(cmp.Or(args[1:]...))
+		if len(args) > 1 && req.GetValue() == "" {
 			return fault.New(fault.Invalid, "the value is empty").Try("a number, off or on")
 		}
 		r, err := c.Thresholds.Set(ctx, req)

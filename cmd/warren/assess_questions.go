@@ -46,7 +46,8 @@ what it needs. Laptops and desktops of one model are listed once.
 		if err != nil {
 			return err
 		}
-		if a.sayFreshness(r.GetFreshness()); int(r.GetTotalComponents()) > len(r.GetComponents()) {
+		a.sayFreshness(r.GetFreshness())
+		if int(r.GetTotalComponents()) > len(r.GetComponents()) {
 			a.say("These are %d of %d components, which have %s.", len(r.GetComponents()), r.GetTotalComponents(), count(uint64(r.GetTotalOpen()), "open question"))
 		}
 		if a.json {
@@ -115,7 +116,8 @@ func evidenceWords(q *registerv1.AssessmentQuestion) string {
 		"unreachable": "NAME had no route", "timeout": "NAME got no answer", "conflict": "it conflicts with NAME",
 	}
 	text := strings.Replace(cmp.Or(found[q.GetEvidence()], q.GetEvidence()), "NAME", oneLine(q.GetSubject()), 1)
-	switch date := q.GetDate(); q.GetEvidence() {
+	date := q.GetDate()
+	switch q.GetEvidence() {
 	case "agent", "source":
 		text += "; last contact " + cmp.Or(date, "unknown")
 	case "job", "job-ended":

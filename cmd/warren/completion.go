@@ -27,7 +27,8 @@ Linux packages install it for you.`,
 		Args:      exactArgs("bash, zsh, fish or powershell"),
 		ValidArgs: shells,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			switch root := cmd.Root(); args[0] {
+			root := cmd.Root()
+			switch args[0] {
 			case "bash":
 				return root.GenBashCompletionV2(a.out, true)
 			case "zsh":

@@ -104,7 +104,8 @@ func (m *copyMeter) line(now time.Time) string {
 	rate := float64(m.moved-first.moved) / max(now.Sub(first.at), meterInterval).Seconds()
 	if rate > 0 {
 		s := int64(float64(totalBytes-bytes)/rate + 0.5)
-		if left = fmt.Sprintf("%02d:%02d", s/60%60, s%60); s >= 3600 {
+		left = fmt.Sprintf("%02d:%02d", s/60%60, s%60)
+		if s >= 3600 {
 			left = fmt.Sprintf("%d:%s", s/3600, left)
 		}
 	}

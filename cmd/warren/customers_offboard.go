@@ -104,7 +104,8 @@ finishes the rest, and keeps the first export.`,
 			if err := a.showEnding(plan); err != nil {
 				return err
 			}
-			switch name := printable(plan.GetName()); {
+			name := printable(plan.GetName())
+			switch {
 			case result.Offboarded:
 				a.say("%s was offboarded on %s. Nothing is left to end.", name, time.UnixMilli(plan.GetOffboarded()).Format(time.DateOnly))
 			case dry:
@@ -155,7 +156,9 @@ func (a *app) offboard(ctx context.Context, s customerv1connect.OffboardingServi
 		if err != nil || step.GetNext() == 0 {
 			return folder, err
 		}
-		ended, req.From, req.Shown = ended+len(step.GetItems()), step.GetNext(), ""
+		ended += len(step.GetItems())
+		req.From = step.GetNext()
+		req.Shown = ""
 		kinds := mapped(byKind(step.GetItems()), func(row []string) string { return row[1] + " " + row[0] })
 		a.say("[%d/%d] Ended: %s", ended, max(ended, len(plan.GetItems())), strings.Join(kinds, ", "))
 	}
@@ -205,7 +208,8 @@ func byKind(items []*endedItem) (rows [][]string) {
 		} else if it.GetKind() == "tickets" {
 			name = "its tickets (" + name + "), erased on every controller"
 		}
-		if names[it.GetKind()] = append(names[it.GetKind()], name); !slices.Contains(kinds, it.GetKind()) {
+		names[it.GetKind()] = append(names[it.GetKind()], name)
+		if !slices.Contains(kinds, it.GetKind()) {
 			kinds = append(kinds, it.GetKind())
 		}
 	}

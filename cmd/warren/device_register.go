@@ -51,7 +51,10 @@ func componentOf(ctx context.Context, c *client.Local, d description) *component
 	}
 	_, holder := linked(row, "holder")
 	_, contracts := linked(row, "contract")
-	out.ID, out.Holder, out.WarrantyEnds, out.Contracts = row.GetId(), strings.Join(holder, ""), row.GetFields()["warranty_ends"], nonNil(contracts)
+	out.ID = row.GetId()
+	out.Holder = strings.Join(holder, "")
+	out.WarrantyEnds = row.GetFields()["warranty_ends"]
+	out.Contracts = nonNil(contracts)
 	for _, l := range r.GetBacklinks() {
 		if l.GetKey() == "needs" {
 			out.NeededBy = append(out.NeededBy, l.GetRow().GetName())

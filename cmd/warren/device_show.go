@@ -231,7 +231,9 @@ func (d description) identity() [][2]string {
 // condition is how the machine is doing.
 func (d description) condition() [][2]string {
 	inv, summary := d.GetInventory(), d.GetHit().GetSummary()
-	hw, now, scanner := inv.GetHardware(), cmp.Or(summary.GetReadings(), &fleetv1.LatestReadings{}), inv.GetAntivirus()
+	hw := inv.GetHardware()
+	now := cmp.Or(summary.GetReadings(), &fleetv1.LatestReadings{})
+	scanner := inv.GetAntivirus()
 	failed := mention(inv.GetServices(), func(s *fleetv1.SystemService) string { return onlyIf(s.GetState() == "failed", s.GetName()) })
 	return [][2]string{
 		{"measured", clock(millis(now.GetTime()))},

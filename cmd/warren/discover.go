@@ -80,7 +80,8 @@ The SNMP community is sent, unencrypted, to every host that is asked.`,
 		if req.Community, err = a.optionalSecret(secretFile); err != nil {
 			return err
 		}
-		if req.Site = validText(strings.Join(args, "")); cmd.Flags().Changed("every") {
+		req.Site = validText(strings.Join(args, ""))
+		if cmd.Flags().Changed("every") {
 			return a.scheduleSweeps(ctx, c, &req, every)
 		}
 		if !req.Last && !a.json {
@@ -113,7 +114,9 @@ func (a *app) printDiscovered(res *agentlessv1.DiscoverResponse) error {
 			a.say("%s: %s", where, printable(s.GetProblem()))
 		}
 	}
-	out, rows, open := []discoveredJSON{}, [][]string{}, false
+	out := []discoveredJSON{}
+	rows := [][]string{}
+	open := false
 	for _, found := range res.GetHosts() {
 		h := found.GetHost()
 		out = append(out, discoveredJSON{
@@ -165,7 +168,8 @@ func (a *app) scheduleSweeps(ctx context.Context, c *client.Local, req *agentles
 		one := sweepJSON{s.GetSite(), s.GetSubnet(), "off", s.GetProblem()}
 		note := one.Problem
 		if s.GetEveryMs() != 0 {
-			if one.Every = spanWords(time.Duration(s.GetEveryMs()) * time.Millisecond); every == 0 {
+			one.Every = spanWords(time.Duration(s.GetEveryMs()) * time.Millisecond)
+			if every == 0 {
 				note = "it is a source of its own; try: warren sources remove NAME"
 			}
 		}
@@ -203,12 +207,15 @@ those that need a login. What has not been swept yet is swept first. For admins.
 	}
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, args []string) (err error) {
 		req.Addresses, req.Tags = mapped(args, validText), mapped(bareTags(req.Tags), validText)
-		req.Site, req.Name, req.Kind = validText(req.Site), validText(req.Name), strings.ToLower(validText(req.Kind))
+		req.Site = validText(req.Site)
+		req.Name = validText(req.Name)
+		req.Kind = strings.ToLower(validText(req.Kind))
 		if req.Secret, err = a.optionalSecret(secretFile); err != nil {
 			return err
 		}
 		if username != "" {
-			if req.Options = map[string]string{"username": validText(username)}; req.Secret == nil && a.interactive() {
+			req.Options = map[string]string{"username": validText(username)}
+			if req.Secret == nil && a.interactive() {
 				if req.Secret, err = a.askSecret(&agentlessv1.Kind{Secret: "the password"}); err != nil {
 					return err
 				}
@@ -235,7 +242,9 @@ those that need a login. What has not been swept yet is swept first. For admins.
 
 // printAdoptions fails where an address that was named is not adopted.
 func (a *app) printAdoptions(req *agentlessv1.AdoptRequest, results []*agentlessv1.Adopted) (err error) {
-	out, rows, skipped := []adoptionJSON{}, [][]string{}, false
+	out := []adoptionJSON{}
+	rows := [][]string{}
+	skipped := false
 	done := "adopted"
 	if req.GetDryRun() {
 		done = "would be adopted"

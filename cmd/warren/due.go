@@ -79,7 +79,9 @@ A deadline that cannot be worked out is listed as unknown, with what it lacks.`,
   warren due --calendar due.ics`,
 		Args: noArgs,
 	}
-	within, f, customer := span(due.Soon*day), cmd.Flags(), a.registerCustomerFlag(cmd)
+	within := span(due.Soon * day)
+	f := cmd.Flags()
+	customer := a.registerCustomerFlag(cmd)
 	f.Var(&within, "within", "how far to look ahead; 730d with --calendar")
 	on := f.String("on", "", "the day that counts as today, such as 2027-01-15")
 	file := f.String("calendar", "", `write an iCalendar file, replacing it; "-" is standard output`)
@@ -107,7 +109,8 @@ A deadline that cannot be worked out is listed as unknown, with what it lacks.`,
 		if err != nil {
 			return err
 		}
-		if a.sayFreshness(r.GetFreshness()); r.GetOmitted() > 0 {
+		a.sayFreshness(r.GetFreshness())
+		if r.GetOmitted() > 0 {
 			a.say("There are too many, and %d or more are left out. Narrow them with --customer or --within.", r.GetOmitted())
 		}
 		return show(r)

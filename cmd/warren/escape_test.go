@@ -66,7 +66,8 @@ func FuzzEscape(f *testing.F) {
 		}
 		e := escape{atLineStart: true}
 		given := bytes.Clone(keys)
-		if _, _ = e.filter(keys); !bytes.Equal(keys, given) {
+		_, _ = e.filter(keys)
+		if !bytes.Equal(keys, given) {
 			t.Error("what was typed was overwritten")
 		}
 	})

@@ -116,7 +116,8 @@ func (a *app) sayEdited(r *gatewayv1.EditSiteResponse) {
 
 // sayOutcome ends a verb that changes a site.
 func (a *app) sayOutcome(req *gatewayv1.EditSiteRequest, r *gatewayv1.EditSiteResponse, done string) {
-	switch site := printable(r.GetSite().GetName()); {
+	site := printable(r.GetSite().GetName())
+	switch {
 	case !r.GetChanged():
 		a.say("Nothing to change: site %s already has these settings.", site)
 	case req.GetDryRun():

@@ -55,7 +55,10 @@ adopt hosts.`,
 		if addr, err := netip.ParseAddr(args[0]); err == nil {
 			return fault.New(fault.Invalid, "the host's name comes before its address").Try("warren gateway adopt NAME %s", addr)
 		}
-		host.Name, host.Address, host.Tags, req.ClearTags = args[0], args[1], bareTags(host.GetTags()), f.Changed("tag")
+		host.Name = args[0]
+		host.Address = args[1]
+		host.Tags = bareTags(host.GetTags())
+		req.ClearTags = f.Changed("tag")
 		before, err := c.Sites.List(ctx, &gatewayv1.ListSitesRequest{RecordsOnly: true})
 		if err != nil {
 			return err

@@ -92,7 +92,9 @@ remove the old values. Only admins can add routes.`,
 	f := cmd.Flags()
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, args []string) error {
 		args = commaSeparated(args)
-		route.Prefix, req.MorePrefixes, route.Tags = args[0], args[1:], bareTags(route.GetTags())
+		route.Prefix = args[0]
+		req.MorePrefixes = args[1:]
+		route.Tags = bareTags(route.GetTags())
 		req.ClearTags, req.ClearProbes = f.Changed("tag"), f.Changed("probe")
 		r, err := c.Sites.Edit(ctx, req)
 		if err != nil {

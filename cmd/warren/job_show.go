@@ -43,7 +43,8 @@ What was started with warren run is among them.`,
 				r.Jobs = slices.DeleteFunc(r.GetJobs(), func(j *jobv1.Job) bool { return client.JobEnded(j.GetState()) })
 				r.Jobs = r.GetJobs()[:min(int64(len(r.GetJobs())), int64(last))]
 			}
-			if a.warnIf(r.GetWarning()); a.json {
+			a.warnIf(r.GetWarning())
+			if a.json {
 				return a.printJSON(nonNil(mapped(r.GetJobs(), jobOf)))
 			}
 			switch {
@@ -144,7 +145,9 @@ func (a *app) awaitJob(ctx context.Context, c *client.Local, req *jobv1.GetJobRe
 		case j.GetState() == jobv1.JobState_JOB_STATE_ACTIVE && j.GetExpires() == 0:
 			return fault.New(fault.Invalid, "job %s has no end to wait for", short(j.GetId())).Try("again without --wait")
 		case err == nil:
-			if req.Job, found = j.GetId(), true; client.JobEnded(j.GetState()) {
+			req.Job = j.GetId()
+			found = true
+			if client.JobEnded(j.GetState()) {
 				return nil
 			}
 			why := j.GetReason()
@@ -164,7 +167,8 @@ func (a *app) awaitJob(ctx context.Context, c *client.Local, req *jobv1.GetJobRe
 
 func (a *app) printJob(r *jobv1.GetJobResponse, history bool) error {
 	j := r.GetJob()
-	if a.warnIf(r.GetWarning()); a.json {
+	a.warnIf(r.GetWarning())
+	if a.json {
 		return a.printJSON(jobResultsJSON{jobOf(j), runResultsOf(r.GetResults())})
 	}
 	state := jobStateWord(j.GetState())
@@ -194,7 +198,8 @@ func (a *app) printJob(r *jobv1.GetJobResponse, history bool) error {
 	if err := printFields(a.out, rows); err != nil || len(r.GetResults()) == 0 {
 		return err
 	}
-	if fmt.Fprintln(a.out); !history {
+	fmt.Fprintln(a.out)
+	if !history {
 		return printResults(a.out, r.GetResults())
 	}
 	return a.table([]string{"VERSION", "STARTED", "STATE", "EXIT", "DETAIL"}, dashed(mapped(r.GetResults(), func(one *jobv1.Result) []string {
@@ -232,7 +237,9 @@ func termWords(t *jobv1.Terms) (when, rollout, attempts []string) {
 			*to = append(*to, fmt.Sprintf(format, args...))
 		}
 	}
-	s, r, trigger := t.GetSchedule(), t.GetRollout(), t.GetTrigger()
+	s := t.GetSchedule()
+	r := t.GetRollout()
+	trigger := t.GetTrigger()
 	add(&when, trigger != nil, "each time the alert %s fires, at most %s in %s", trigger.GetAlert(), count(uint64(trigger.GetLimit()), "time"), after(trigger.GetPeriodSeconds()))
 	add(&when, t.GetCheck() != nil, "every %s, as a check", after(t.GetCheck().GetEverySeconds()))
 	at, once := strings.Replace(s.GetAt(), "T", " ", 1), len(when) == 0 && s.GetEvery()+s.GetWindow() == ""
@@ -336,7 +343,8 @@ that machine as the job's user.`,
 				return err
 			}
 			results := r.GetResults()
-			if a.warnIf(r.GetWarning()); a.json {
+			a.warnIf(r.GetWarning())
+			if a.json {
 				return a.printJSON(jobResultsJSON{jobOf(r.GetJob()), runResultsOf(results)})
 			}
 			if !slices.ContainsFunc(results, func(one *jobv1.Result) bool { return one.GetStdoutSize()+one.GetStderrSize() > 0 }) {
@@ -361,7 +369,8 @@ func (a *app) printLogs(results []*jobv1.Result, oneDevice, complete bool) error
 	for _, one := range results {
 		prefix := printable(one.GetDevice()) + ": "
 		if oneDevice {
-			if prefix = ""; len(results) > 1 && one.GetStarted() != 0 {
+			prefix = ""
+			if len(results) > 1 && one.GetStarted() != 0 {
 				a.say("Version %d, started %s: %s", one.GetVersion(), clock(millis(one.GetStarted())), client.RunWord(one.GetState()))
 			}
 		}

@@ -12,7 +12,14 @@ import (
 // jobTable gives each job one line, of at most so many columns if not 0. Where that is
 // tight, times are short and the author is left out; then the longest texts are cut.
 func jobTable(r *jobv1.ListJobsResponse, columns int, now time.Time) []string {
-	const name, machines, author, created, leastWork, gap = 1, 3, 4, 5, 20, 2
+	const (
+		name      = 1
+		machines  = 3
+		author    = 4
+		created   = 5
+		leastWork = 20
+		gap       = 2
+	)
 	newest := map[string]*jobv1.Result{}
 	for _, one := range slices.Backward(r.GetResults()) {
 		newest[one.GetJob()] = one

@@ -179,7 +179,9 @@ func linkArgs(cmd *cobra.Command, args []string) error {
 
 // apply shows what the link leads to, asks, and hands the claim in.
 func (a *app) apply(ctx context.Context, h statedir.Files, text string, o joinOptions) (statedir.Member, error) {
-	name, person, sharing := o.name, o.person, !o.noSharing
+	name := o.name
+	person := o.person
+	sharing := !o.noSharing
 	link, err := enrol.ParseLink(text)
 	if err != nil {
 		return statedir.Member{}, err
@@ -299,7 +301,9 @@ func (a *app) wait(ctx context.Context, h statedir.Files, m statedir.Member, o j
 			}
 			return err
 		}
-		out.Name, out.Role, out.State = m.Name, m.Role, "joined"
+		out.Name = m.Name
+		out.Role = m.Role
+		out.State = "joined"
 	}
 	if o.installing {
 		return nil

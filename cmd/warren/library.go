@@ -120,7 +120,11 @@ func (a *app) printScripts(r *jobv1.ListScriptsResponse, author string) error {
 // scriptTable has at most so many columns if not 0. People copy names from it, so it
 // leaves out the times rather than break a name.
 func scriptTable(scripts []*jobv1.LibraryScript, author string, columns int) []string {
-	const name, saved, gap = 0, 3, 2
+	const (
+		name  = 0
+		saved = 3
+		gap   = 2
+	)
 	rows := append([][]string{{"NAME", "VERSION", author, "SAVED", "SYSTEM", "DESCRIPTION"}}, mapped(scripts, func(s *jobv1.LibraryScript) []string {
 		about, system := dash(s.GetDescription()), dash(s.GetSystem())
 		switch {

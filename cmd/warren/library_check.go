@@ -120,7 +120,8 @@ func (a *app) previewTests(ctx context.Context, c *client.Local, s *jobv1.Librar
 	if target.GetState() == jobv1.State_STATE_DENIED {
 		return runFault(target)
 	}
-	if spec.Previewed = p.GetDigest(); s.GetAuthor() != "" {
+	spec.Previewed = p.GetDigest()
+	if s.GetAuthor() != "" {
 		a.say("%s", scriptOrigin(s))
 	}
 	what := fmt.Sprintf("%s as %s on %s", count(uint64(len(s.GetTests())), "test"), printable(p.GetUser()), target.GetDevice())
@@ -188,7 +189,9 @@ func runOnce(ctx context.Context, c *client.Local, spec *jobv1.Spec) (id string,
 		return "", nil, err
 	}
 	defer stream.Close()
-	stdout, stderr, r := client.Excerpt{Limit: keptOfTest}, client.Excerpt{Limit: keptOfTest}, &jobv1.Result{}
+	stdout := client.Excerpt{Limit: keptOfTest}
+	stderr := client.Excerpt{Limit: keptOfTest}
+	r = &jobv1.Result{}
 	for stream.Receive() {
 		e, u := stream.Msg(), stream.Msg().GetUpdate()
 		id, r = cmp.Or(e.GetJob().GetId(), id), cmp.Or(u.GetResult(), r)

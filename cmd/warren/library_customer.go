@@ -77,7 +77,9 @@ runs only on that customer's machines.`,
 		if err != nil {
 			return err
 		}
-		req.Name, req.Text, req.IfVersion = s.GetName(), []byte(s.GetText()), &s.Version
+		req.Name = s.GetName()
+		req.Text = []byte(s.GetText())
+		req.IfVersion = &s.Version
 		return a.putScript(ctx, c, req)
 	})
 	cmd.Flags().BoolVar(&req.TakeOver, "take-over", false, takeOverUsage)

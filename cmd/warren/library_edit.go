@@ -41,7 +41,8 @@ func (a *app) putScript(ctx context.Context, c *client.Local, req *jobv1.PutScri
 	if err != nil {
 		return err
 	}
-	switch s := r.GetScript(); {
+	s := r.GetScript()
+	switch {
 	case a.json:
 		return a.printJSON(struct {
 			scriptJSON
@@ -123,7 +124,8 @@ that fails, as when somebody else has saved a version meanwhile, your file is ke
 			if err == nil {
 				_, req.Text, err = a.scriptFile(path)
 			}
-			if req.DryRun = false; err == nil {
+			req.DryRun = false
+			if err == nil {
 				if err = a.putScript(ctx, c, req); err != nil {
 					a.say("Your text is kept in %s.", path)
 					return err
@@ -148,7 +150,9 @@ func (a *app) editFile(ctx context.Context, path string) error {
 		argv = strings.Fields(cmp.Or(editor, "notepad"))
 	}
 	cmd := exec.CommandContext(ctx, argv[0], append(argv[1:], path)...)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = a.in, a.err, a.err
+	cmd.Stdin = a.in
+	cmd.Stdout = a.err
+	cmd.Stderr = a.err
 	if err := cmd.Run(); err != nil {
 		return fault.New(fault.Invalid, "the editor failed, so nothing was saved: %w", err).Try("again with another one in EDITOR")
 	}

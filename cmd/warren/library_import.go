@@ -57,7 +57,8 @@ The exit code is 1 if a script could not be imported.`,
 			source.Location = args[0]
 			reading, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM) // so that the clone is removed
 			files, err := source.Read(reading)
-			if stop(); err != nil {
+			stop()
+			if err != nil {
 				return err
 			}
 			var report []importedJSON
@@ -116,7 +117,9 @@ func importFile(ctx context.Context, c *client.Local, f scriptsource.File, req *
 		}
 		return line, nil
 	}
-	req.Name, req.File, req.Text = f.Name, printable(path.Base(f.Path)), f.Content
+	req.Name = f.Name
+	req.File = printable(path.Base(f.Path))
+	req.Text = f.Content
 	r, err := c.Scripts.Put(ctx, req)
 	switch kind := fault.KindOf(err); {
 	case err == nil:

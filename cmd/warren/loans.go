@@ -270,7 +270,9 @@ A laptop gets the tag "laptop", so that being switched off raises no alert.`+nam
 func (a *app) loanStep(use, short, long, example string, keys ...string) (*cobra.Command, *registerv1.LoanStepRequest) {
 	cmd := &cobra.Command{Use: use, Short: short, Long: long, Args: exactArgs("LOAN"), ValidArgsFunction: a.completeLoan}
 	cmd.Example = "  warren loans " + cmd.Name() + " " + example
-	req, customer, typed := &registerv1.LoanStepRequest{Step: cmd.Name(), Values: map[string]string{}}, a.registerCustomerFlag(cmd), map[string]*string{}
+	req := &registerv1.LoanStepRequest{Step: cmd.Name(), Values: map[string]string{}}
+	customer := a.registerCustomerFlag(cmd)
+	typed := map[string]*string{}
 	for _, key := range append(keys, "note") {
 		typed[key] = cmd.Flags().String(key, "", map[string]string{
 			"due": "the `date` by which it has to come back", "method": "pickup, courier or vendor", "tracking": "the shipment's tracking number",
@@ -281,7 +283,10 @@ func (a *app) loanStep(use, short, long, example string, keys ...string) (*cobra
 		a.completeFlag(cmd, "method", oneOf("pickup", "courier", "vendor"))
 	}
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, args []string) error {
-		req.Name, req.Customer, req.Component, req.Site = validText(args[0]), validText(*customer), validText(req.GetComponent()), validText(req.GetSite())
+		req.Name = validText(args[0])
+		req.Customer = validText(*customer)
+		req.Component = validText(req.GetComponent())
+		req.Site = validText(req.GetSite())
 		for key, text := range typed {
 			req.Values[key] = validText(*text)
 		}
@@ -334,7 +339,8 @@ func (a *app) printLoanStep(req *registerv1.LoanStepRequest, r *registerv1.LoanS
 	}
 	a.say("This link is shown only now. It works once, until %s:", clock(millis(r.GetExpires())))
 	_, err := fmt.Fprintln(a.out, r.GetLink())
-	if a.sayInstall(r.GetLink()); !req.GetNoApproval() {
+	a.sayInstall(r.GetLink())
+	if !req.GetNoApproval() {
 		a.say("The machine then waits until you let it in with %s approve.", a.self())
 	}
 	return err

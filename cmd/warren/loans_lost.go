@@ -31,7 +31,10 @@ systems are not entered. Files are deleted, not overwritten.`,
 		Args:              exactArgs("DEVICE or COMPONENT"),
 		ValidArgsFunction: a.completeRowOf(book.Components),
 	}
-	req, f, customer, wait := &registerv1.LostRequest{}, cmd.Flags(), a.registerCustomerFlag(cmd), span(2*time.Minute)
+	req := &registerv1.LostRequest{}
+	f := cmd.Flags()
+	customer := a.registerCustomerFlag(cmd)
+	wait := span(2 * time.Minute)
 	f.StringArrayVar(&req.Erase, "erase", nil, "erase this `folder` on the machine; repeatable")
 	f.Var(&wait, "wait", "how long the machine may take before it is revoked")
 	dry := f.Bool("dry-run", false, "only say what would be done")
@@ -44,7 +47,10 @@ systems are not entered. Files are deleted, not overwritten.`,
 				return badFlag("erase", folder, "UTF-8").Try("the folder above it")
 			}
 		}
-		req.Name, req.Customer, req.WaitSeconds, req.DryRun = validText(args[0]), validText(*customer), wholeSeconds(wait), true
+		req.Name = validText(args[0])
+		req.Customer = validText(*customer)
+		req.WaitSeconds = wholeSeconds(wait)
+		req.DryRun = true
 		r, err := c.Loans.Lost(ctx, req)
 		if err != nil {
 			return err
@@ -52,7 +58,8 @@ systems are not entered. Files are deleted, not overwritten.`,
 		if r.GetDevice() != "" {
 			a.sayCustomersOf(ctx, c, r.GetDevice())
 		}
-		if a.sayFreshness(r.GetFreshness()); *dry {
+		a.sayFreshness(r.GetFreshness())
+		if *dry {
 			defer a.say("Dry run: nothing was done.")
 			return a.printLost(r, true)
 		}
@@ -86,11 +93,13 @@ func lostWords(r *registerv1.LostResponse, step *registerv1.LostStep) []string {
 	what := step.GetWhat() + " " + step.GetSubject()
 	switch step.GetWhat() {
 	case "lock":
-		if what = "lock the accounts"; step.GetSubject() != "" {
+		what = "lock the accounts"
+		if step.GetSubject() != "" {
 			what += " (" + step.GetSubject() + ")"
 		}
 	case "revoke":
-		if what = "revoke " + cmp.Or(r.GetName(), "it"); r.GetTechnician() {
+		what = "revoke " + cmp.Or(r.GetName(), "it")
+		if r.GetTechnician() {
 			what += " and its technician"
 		}
 	case "cancel":

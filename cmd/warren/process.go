@@ -19,7 +19,8 @@ func newProcess(a *app) *cobra.Command {
 	}
 	var signal string
 	v := &actionVerb{action: "process.kill", operand: "PROCESS", flags: actFlags{destructive: true}, prepare: func(action *jobv1.Action) error {
-		if action.Options["signal"] = signal; signal == "" {
+		action.Options["signal"] = signal
+		if signal == "" {
 			return fault.New(fault.Invalid, "--signal is empty").Try("--signal TERM")
 		}
 		return nil

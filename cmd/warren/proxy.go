@@ -79,7 +79,8 @@ func (a *app) proxyPort(ctx context.Context, c *client.Local, device, target str
 	// ssh ends its ProxyCommand with SIGHUP.
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGHUP)
 	defer stop()
-	if err := sshproxy.Relay(ctx, c, device, target, a.in, a.out); ctx.Err() == nil {
+	err := sshproxy.Relay(ctx, c, device, target, a.in, a.out)
+	if ctx.Err() == nil {
 		return err
 	}
 	return nil

@@ -49,7 +49,8 @@ func TestQRCodeOnATerminalScans(t *testing.T) {
 	for y, line := range strings.Split(shownQR(t, 80, text), "\r\n") {
 		for x, cell := range []rune(strings.TrimSuffix(strings.TrimPrefix(line, "\x1b[30;47m"), "\x1b[0m")) {
 			for half, light := range []string{" ▄", " ▀"} {
-				if at := image.Pt(x, 2*y+half).Mul(module); strings.ContainsRune(light, cell) {
+				if strings.ContainsRune(light, cell) {
+					at := image.Pt(x, 2*y+half).Mul(module)
 					draw.Draw(picture, image.Rect(0, 0, module, module).Add(at), image.NewUniform(color.White), image.Point{}, draw.Src)
 				}
 			}

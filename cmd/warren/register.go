@@ -122,7 +122,9 @@ func newRegisterList(a *app) *cobra.Command {
 		Args:      exactArgs("TABLE"),
 		ValidArgs: book.TableNames(),
 	}
-	req, f, customer := &registerv1.ListRowsRequest{}, cmd.Flags(), a.registerCustomerFlag(cmd)
+	req := &registerv1.ListRowsRequest{}
+	f := cmd.Flags()
+	customer := a.registerCustomerFlag(cmd)
 	f.StringVar(&req.Search, "search", "", "only rows that have all these words")
 	where := f.StringArray("where", nil, "only rows with FIELD=VALUE; may be repeated")
 	f.StringVar(&req.Sort, "sort", "", "the field to sort by (default name)")
@@ -130,7 +132,10 @@ func newRegisterList(a *app) *cobra.Command {
 	f.Uint32Var(&req.Limit, "limit", 0, "at most that many rows")
 	keys := f.StringSlice("columns", nil, "the fields to show")
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, args []string) (err error) {
-		req.Table, req.Customer, req.Search, req.Sort = validText(args[0]), validText(*customer), validText(req.GetSearch()), validText(req.GetSort())
+		req.Table = validText(args[0])
+		req.Customer = validText(*customer)
+		req.Search = validText(req.GetSearch())
+		req.Sort = validText(req.GetSort())
 		table, err := book.TableOf(req.GetTable())
 		if err != nil {
 			return err
@@ -170,7 +175,8 @@ func (a *app) listRows(ctx context.Context, c *client.Local, req *registerv1.Lis
 	if err := stream.Err(); err != nil {
 		return nil, fault.FromWire(err)
 	}
-	if a.sayFreshness(last.GetFreshness()); int(last.GetTotal()) > len(all) {
+	a.sayFreshness(last.GetFreshness())
+	if int(last.GetTotal()) > len(all) {
 		a.say("These are the first %d of %d rows.", len(all), last.GetTotal())
 	}
 	return all, nil

@@ -232,7 +232,9 @@ changed since stays, and is named.`,
 			if err := a.confirm("Undo " + what + "?"); err != nil {
 				return err
 			}
-			if req.DryRun, did = false, "Undid"; req.GetName().GetRow() == "" {
+			req.DryRun = false
+			did = "Undid"
+			if req.GetName().GetRow() == "" {
 				req.Name.Row = undone.Change
 			}
 			if r, err = c.Register.Undo(ctx, req); err != nil {

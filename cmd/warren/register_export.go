@@ -41,7 +41,9 @@ guards text that a spreadsheet would take for a number or a formula.`,
 			return []string{"csv", "xlsx"}, cobra.ShellCompDirectiveFilterFileExt
 		},
 	}
-	rows, f, customer := &registerv1.ListRowsRequest{}, cmd.Flags(), a.registerCustomerFlag(cmd)
+	rows := &registerv1.ListRowsRequest{}
+	f := cmd.Flags()
+	customer := a.registerCustomerFlag(cmd)
 	format := f.String("format", "", "csv or xlsx (default: by the name of FILE, else csv)")
 	a.completeFlag(cmd, "format", oneOf("csv", "xlsx"))
 	search := f.String("search", "", "only rows that have all these words")
@@ -63,7 +65,10 @@ guards text that a spreadsheet would take for a number or a formula.`,
 		if out.Format == "xlsx" && out.File == "" && (a.json || isTerminal(a.out)) {
 			return fault.New(fault.Invalid, "a workbook cannot be printed").Try("%s register export %s %[2]s.xlsx", a.self(), table.Name)
 		}
-		rows.Table, rows.Customer, rows.Search, rows.Sort = table.Name, validText(*customer), validText(*search), validText(*sort)
+		rows.Table = table.Name
+		rows.Customer = validText(*customer)
+		rows.Search = validText(*search)
+		rows.Sort = validText(*sort)
 		if rows.Where, err = fieldValues(*where); err != nil {
 			return err
 		}
@@ -72,7 +77,8 @@ guards text that a spreadsheet would take for a number or a formula.`,
 			return err
 		}
 		a.sayFreshness(file.GetFreshness())
-		switch out.Rows = file.GetRows(); {
+		out.Rows = file.GetRows()
+		switch {
 		case out.File != "":
 			err = saveReport(out.File, file.GetContent())
 		case a.json:
@@ -122,7 +128,9 @@ func exportRows(ctx context.Context, c *client.Local, req *registerv1.ExportRows
 	whole := &registerv1.ExportRowsResponse{}
 	for stream.Receive() {
 		m := stream.Msg()
-		whole.Content, whole.Rows, whole.Freshness = append(whole.Content, m.GetContent()...), m.GetRows(), m.GetFreshness()
+		whole.Content = append(whole.Content, m.GetContent()...)
+		whole.Rows = m.GetRows()
+		whole.Freshness = m.GetFreshness()
 	}
 	if err := stream.Err(); err != nil {
 		return nil, fault.FromWire(err)

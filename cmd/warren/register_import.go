@@ -50,7 +50,9 @@ is then 0, or 2 with --strict. "warren register undo" takes a whole import back.
 			return nil, cobra.ShellCompDirectiveDefault
 		},
 	}
-	req, f, customer := &registerv1.ImportRequest{}, cmd.Flags(), a.registerCustomerFlag(cmd)
+	req := &registerv1.ImportRequest{}
+	f := cmd.Flags()
+	customer := a.registerCustomerFlag(cmd)
 	f.StringVar(&req.Dates, "dates", "", "dmy or mdy: the order in dates such as 03/04/2026")
 	f.StringVar(&req.Currency, "currency", "", "the currency of amounts for which the file names none")
 	f.StringVar(&req.Sheet, "sheet", "", "the workbook's sheet (default the one with the list)")
@@ -61,8 +63,12 @@ is then 0, or 2 with --strict. "warren register undo" takes a whole import back.
 		_ = cmd.RegisterFlagCompletionFunc(flag, cobra.FixedCompletions(words, cobra.ShellCompDirectiveNoFileComp)) // the flag exists
 	}
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, args []string) error {
-		req.Table, req.Customer, req.Columns = validText(args[0]), validText(*customer), map[string]string{}
-		req.Dates, req.Currency, req.Sheet = validText(req.GetDates()), validText(req.GetCurrency()), validText(req.GetSheet())
+		req.Table = validText(args[0])
+		req.Customer = validText(*customer)
+		req.Columns = map[string]string{}
+		req.Dates = validText(req.GetDates())
+		req.Currency = validText(req.GetCurrency())
+		req.Sheet = validText(req.GetSheet())
 		for _, arg := range mapped(*columns, validText) {
 			i := strings.LastIndex(arg, "=")
 			if _, twice := req.GetColumns()[arg[:max(i, 0)]]; i < 1 || twice {

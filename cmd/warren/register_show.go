@@ -73,8 +73,11 @@ func rowOf(r *registerv1.Row) rowJSON {
 			out.Fields[key] = text == "yes"
 		case book.Link, book.Links:
 			ids, names := linked(r, key)
-			if delete(out.Fields, key); len(ids) > 0 {
-				if out.Links[key], out.Fields[key] = ids, names; f.Type == book.Link {
+			delete(out.Fields, key)
+			if len(ids) > 0 {
+				out.Links[key] = ids
+				out.Fields[key] = names
+				if f.Type == book.Link {
 					out.Fields[key] = names[0]
 				}
 			}

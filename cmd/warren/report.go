@@ -187,8 +187,11 @@ can schedule reports.`,
 		},
 		Args: upTo(math.MaxInt, "SCHEDULE", "NAME (summary, health, availability, inventory or changes)"),
 		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
-			req.Name, req.Report, req.Selector = args[0], args[1], args[2:]
-			if req.Every = cmp.Or(every, "week"); every == "" && args[1] == "summary" {
+			req.Name = args[0]
+			req.Report = args[1]
+			req.Selector = args[2:]
+			req.Every = cmp.Or(every, "week")
+			if every == "" && args[1] == "summary" {
 				req.Every = "month"
 			}
 			s, err := c.Reports.PutSchedule(ctx, req)

@@ -135,7 +135,8 @@ func (a *app) revoke(cmd *cobra.Command, req *warrenv1.RevokeRequest, dry bool) 
 		}
 		req.DryRun = false
 		r, err = c.Node.Revoke(cmd.Context(), req)
-		if <-said; err != nil {
+		<-said
+		if err != nil {
 			return err
 		}
 	}

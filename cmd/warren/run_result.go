@@ -105,7 +105,8 @@ func appendLine(out []byte, prefix string, line []byte) []byte {
 	out = append(out, prefix...)
 	for line = bytes.TrimRight(line, "\r\n"); len(line) > 0; {
 		r, n := utf8.DecodeRune(line)
-		switch line = line[n:]; {
+		line = line[n:]
+		switch {
 		case r == '\r': // as progress bars print
 			out = append(append(out, '\n'), prefix...)
 		case r == '\t' || unicode.IsGraphic(r):
@@ -130,7 +131,9 @@ func sameAnswers(results []*jobv1.Result) (out []sameAnswer) {
 		key := fmt.Sprintf("%d %s %q %x %x", r.GetState(), exitWord(r), withoutName(r.GetReason(), r.GetDevice()), sha256.Sum256(r.GetStdout()), sha256.Sum256(r.GetStderr()))
 		i, seen := index[key]
 		if !seen {
-			i, index[key], out = len(out), len(out), append(out, sameAnswer{Result: r})
+			i = len(out)
+			index[key] = len(out)
+			out = append(out, sameAnswer{Result: r})
 		}
 		out[i].devices = append(out[i].devices, r.GetDevice())
 	}
@@ -230,7 +233,8 @@ func crowdAnswers(results []*jobv1.Result) (out []sameAnswer) {
 // are done first. It names every machine that has failed, except in a crowd.
 func printResults(w io.Writer, results []*jobv1.Result) error {
 	answers, crowded := sameAnswers(results), isCrowd(results)
-	if slices.SortStableFunc(answers, byState); crowded {
+	slices.SortStableFunc(answers, byState)
+	if crowded {
 		answers = crowdAnswers(results)
 	}
 	rows := [][]string{{"MACHINES", "STATE", "EXIT", "DETAIL"}}
@@ -252,7 +256,8 @@ func resultsSummary(results []*jobv1.Result) string {
 	counts := map[jobv1.State]int{}
 	var answered []*jobv1.Result
 	for _, r := range results {
-		if counts[r.GetState()]++; r.Exit != nil {
+		counts[r.GetState()]++
+		if r.Exit != nil {
 			answered = append(answered, r)
 		}
 	}

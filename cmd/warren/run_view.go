@@ -56,7 +56,9 @@ func newRunView(a *app, p *jobv1.PreviewResponse, group bool) *runView {
 		if r.GetState() == jobv1.State_STATE_DENIED {
 			m.result = r
 		}
-		v.machines, v.byName[r.GetDevice()], v.width = append(v.machines, m), m, max(v.width, len(r.GetDevice()))
+		v.machines = append(v.machines, m)
+		v.byName[r.GetDevice()] = m
+		v.width = max(v.width, len(r.GetDevice()))
 	}
 	return v
 }
@@ -79,7 +81,8 @@ func (v *runView) watch(events <-chan *jobv1.RunEvent, ends <-chan os.Signal, st
 			v.draw()
 		case s := <-ends:
 			waits := interrupt == nil && (s == os.Interrupt || s == syscall.SIGTERM)
-			if interrupt = cmp.Or(interrupt, s); waits {
+			interrupt = cmp.Or(interrupt, s)
+			if waits {
 				v.say("Cancelling; Ctrl-C again stops waiting for that.")
 			}
 			stop(waits)
@@ -89,7 +92,8 @@ func (v *runView) watch(events <-chan *jobv1.RunEvent, ends <-chan os.Signal, st
 
 func (v *runView) take(e *jobv1.RunEvent) {
 	if j := e.GetJob(); j != nil {
-		switch v.job = j; {
+		v.job = j
+		switch {
 		case j.GetNext() != 0:
 			v.say("Ring %d of %d has ended; the next starts at %s.", j.GetRing(), j.GetRings(), clock(millis(j.GetNext())))
 		case j.GetRings() > 1 && j.GetState() == jobv1.JobState_JOB_STATE_RUNNING:
@@ -112,7 +116,8 @@ func (v *runView) take(e *jobv1.RunEvent) {
 		m.result = r
 		v.endLines(m)
 	default:
-		if m.result = r; strings.HasPrefix(r.GetReason(), "it is on probation") { // a usual step, and no fault
+		m.result = r
+		if strings.HasPrefix(r.GetReason(), "it is on probation") { // a usual step, and no fault
 			v.say("Checking that %s can still be reached. If not, it undoes the change.", name)
 		} else if r.GetReason() != "" {
 			v.say("warren: %s: %s", name, printable(r.GetReason()))
@@ -138,7 +143,8 @@ func (v *runView) output(name string, s *runStream, w io.Writer, offset uint64, 
 	if v.app.json || v.group {
 		return
 	}
-	if s.missed += missed; missed > 0 {
+	s.missed += missed
+	if missed > 0 {
 		v.write(w, s.end(v.prefix(name)))
 	}
 	if v.single {
@@ -237,7 +243,9 @@ func (v *runView) draw() {
 func (v *runView) abandon(state jobv1.State, reason string) {
 	for _, m := range v.machines {
 		if r := m.result; !client.RunOver(r.GetState()) {
-			r.State, r.Reason, r.Started = state, reason, cmp.Or(r.GetStarted(), v.job.GetCreated())
+			r.State = state
+			r.Reason = reason
+			r.Started = cmp.Or(r.GetStarted(), v.job.GetCreated())
 			v.endLines(m)
 		}
 	}

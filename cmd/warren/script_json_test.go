@@ -25,7 +25,9 @@ import (
 // element of a list whose name is web.
 func look(ts *testscript.TestScript, neg bool, args []string) {
 	usage(ts, neg, len(args) >= 2, "json PATH =|~|len|keys|> ...")
-	path, op, rest := args[0], args[1], args[2:]
+	path := args[0]
+	op := args[1]
+	rest := args[2:]
 	var doc any
 	if err := json.Unmarshal([]byte(of(ts).last), &doc); err != nil {
 		ts.Fatalf("no JSON: %v\n%s", err, of(ts).last)

@@ -15,7 +15,9 @@ import (
 // checksum included.
 func bend(ts *testscript.TestScript, neg bool, args []string) {
 	usage(ts, neg, len(args) == 3, "bend NAME cut|flip|wrap|secret|id|key|mesh LINK")
-	name, how, text := args[0], args[1], args[2]
+	name := args[0]
+	how := args[1]
+	text := args[2]
 	link, err := enrol.ParseLink(text)
 	ts.Check(err)
 	switch how {

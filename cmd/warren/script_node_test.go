@@ -199,7 +199,9 @@ func found(ts *testscript.TestScript, neg bool, args []string) {
 
 func enrolled(ts *testscript.TestScript, neg bool, args []string) {
 	usage(ts, neg, len(args) > 0, "enrol NAME [FLAG ...]")
-	s, name, here := of(ts), args[0], ts.Getenv("WARREN_STATE")
+	s := of(ts)
+	name := args[0]
+	here := ts.Getenv("WARREN_STATE")
 	var invite struct {
 		Link string `json:"link"`
 	}

@@ -28,7 +28,8 @@ func fetchPackage(ts *testscript.TestScript, neg bool, args []string) {
 	req := &jobv1.ReadPackageRequest{Sha256: fmt.Sprintf("%x", sha256.Sum256([]byte(want)))}
 	for {
 		r, err := c.Packages.Read(ctx, req)
-		if got += string(r.GetData()); len(r.GetData()) == 0 {
+		got += string(r.GetData())
+		if len(r.GetData()) == 0 {
 			if (got == want) == neg {
 				ts.Fatalf("got %d of %d bytes, equal: %t, and then: %v", len(got), len(want), got == want, err)
 			}

@@ -143,7 +143,10 @@ func cuts(ts *testscript.TestScript, neg bool, args []string) {
 	defer out.Close()
 	cmd := s.command(ctx, ts, args[2:])
 	var errs bytes.Buffer
-	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = slave, in, &errs, sessionOf(cmd.SysProcAttr)
+	cmd.Stdin = slave
+	cmd.Stdout = in
+	cmd.Stderr = &errs
+	cmd.SysProcAttr = sessionOf(cmd.SysProcAttr)
 	ts.Check(cmd.Start())
 	ts.Check(in.Close())
 	lines := bufio.NewReader(out)

@@ -70,7 +70,8 @@ func (s *story) run(ts *testscript.TestScript, args []string) result {
 	default:
 		ts.Check(err)
 	}
-	if s.last = r.out; r.out == "" {
+	s.last = r.out
+	if r.out == "" {
 		s.last = r.errors
 	}
 	if problem := soup(r.errors); problem != "" {

@@ -56,7 +56,8 @@ while somebody who has lost their access could read it.`,
 		if err != nil {
 			return err
 		}
-		switch a.sayFreshness(r.GetFreshness()); {
+		a.sayFreshness(r.GetFreshness())
+		switch {
 		case a.json:
 			return a.printJSON(nonNil(mapped(r.GetSecrets(), sealedSecretOf)))
 		case len(r.GetSecrets()) == 0:
@@ -118,7 +119,9 @@ func (a *app) savingSecret(cmd *cobra.Command, customer *string) *cobra.Command 
 	file := f.String("secret-file", "", "a file with the password; - is standard input (default: ask)")
 	a.completeFlag(cmd, "reader", technicians)
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, args []string) (err error) {
-		if req.Name, req.Readers = validText(args[0]), mapped(*readers, validText); customer != nil {
+		req.Name = validText(args[0])
+		req.Readers = mapped(*readers, validText)
+		if customer != nil {
 			req.Customer = validText(*customer)
 		}
 		if f.Changed("component") {
@@ -198,7 +201,8 @@ password is changed, and the audit log records that you made it.`,
 	to := cmd.Flags().String("to", "", "the holder who is to open the secret")
 	a.completeFlag(cmd, "to", technicians)
 	return a.revealing(cmd, "share", func(ctx context.Context, c *client.Local, req *continuityv1.SecretRequest) (*continuityv1.SecretText, error) {
-		if req.To = validText(*to); req.GetTo() == "" {
+		req.To = validText(*to)
+		if req.GetTo() == "" {
 			return nil, fault.New(fault.Invalid, "--to is missing: who is to open the secret?").Try("--to NAME")
 		}
 		return c.Secrets.Share(ctx, req)
@@ -213,7 +217,8 @@ func (a *app) revealing(cmd *cobra.Command, key string, ask func(context.Context
 		if err != nil {
 			return err
 		}
-		if a.sayFreshness(r.GetFreshness()); a.json {
+		a.sayFreshness(r.GetFreshness())
+		if a.json {
 			return a.printJSON(map[string]string{"name": args[0], key: r.GetText()})
 		}
 		lines := strings.Split(r.GetText(), "\n")

@@ -29,7 +29,9 @@ type deviceVerb struct {
 // verb makes cmd run the action.
 func (v *deviceVerb) verb(a *app, cmd *cobra.Command) *cobra.Command {
 	k := jobKindFlags{action: v.action}
-	cmd.Args, cmd.ValidArgsFunction, cmd.DisableFlagsInUseLine = cobra.ArbitraryArgs, a.completeClass(v.class), true
+	cmd.Args = cobra.ArbitraryArgs
+	cmd.ValidArgsFunction = a.completeClass(v.class)
+	cmd.DisableFlagsInUseLine = true
 	cmd.Long += "\n\n" + deviceJobHelp
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		selector, action := args, &jobv1.Action{Name: v.action, Options: map[string]string{}}
@@ -119,7 +121,8 @@ it. With --continuous each sensor that matches later is updated too, once.`,
   warren sensors update 'device.model == "TH-2"' --to 1.5.0 --continuous`,
 	}
 	v.prepare = func(action *jobv1.Action) error {
-		if action.Args = []string{version}; version == "" {
+		action.Args = []string{version}
+		if version == "" {
 			return fault.New(fault.Invalid, "--to is missing").Try("--to VERSION, as the sensors will report it")
 		}
 		if cmd.Flags().Changed("url") {

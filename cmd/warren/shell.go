@@ -161,7 +161,9 @@ func (a *app) shell(ctx context.Context, c *client.Local, device string, argv []
 		if f.user != "" && f.user != held.GetOsUser() {
 			return fault.New(fault.Denied, "terminal %s runs as %q, not as %q", short(held.GetId()), held.GetOsUser(), f.user).Try("again without --user")
 		}
-		open.Device, open.User, open.Terminal = held.GetDevice(), held.GetOsUser(), true
+		open.Device = held.GetDevice()
+		open.User = held.GetOsUser()
+		open.Terminal = true
 		open.Resume = &warrenv1.ShellResume{Terminal: held.GetId()}
 	}
 	if open.GetUser() == "" {

@@ -42,7 +42,9 @@ func (a *app) hostShell(ctx context.Context, c *client.Local, host *gatewayv1.Fi
 	ctx, stop := untilSignal(ctx)
 	defer stop()
 	ssh := exec.CommandContext(ctx, "ssh", f.sshArgs(proxy, host.GetDnsName(), argv)...)
-	ssh.Stdin, ssh.Stdout, ssh.Stderr = a.in, a.out, a.err
+	ssh.Stdin = a.in
+	ssh.Stdout = a.out
+	ssh.Stderr = a.err
 	ssh.Cancel, ssh.WaitDelay = func() error { return ssh.Process.Signal(syscall.SIGTERM) }, time.Second // it restores the terminal
 	var exit *exec.ExitError
 	switch err := ssh.Run(); {

@@ -100,7 +100,9 @@ To begin, add a store and a plan. warren backup is for a controller's own state.
 
 func (a *app) snapshotTable(rows []*snapshotv1.Row) error {
 	err := a.table([]string{"DEVICE", "PLAN", "STATE", "LAST BACKUP", "VERIFIED", "SIZE", "RESTORE"}, mapped(rows, func(r *snapshotv1.Row) []string {
-		state, bytes, restore := r.GetState(), "-", "-"
+		state := r.GetState()
+		bytes := "-"
+		restore := "-"
 		if r.GetRetired() {
 			state = "retired, in " + r.GetStore()
 		} else if state == "ok" && r.GetShrunkFrom() != 0 {
@@ -158,10 +160,12 @@ func (a *app) followBackups(ctx context.Context, c *client.Local, doing string, 
 	meter, running := &copyMeter{out: a.err}, map[string]*snapshotv1.Progress{}
 	for stream.Receive() {
 		p := stream.Msg()
-		if running[p.GetDevice()+" "+p.GetPlan()] = p; p.GetState() != "" {
+		running[p.GetDevice()+" "+p.GetPlan()] = p
+		if p.GetState() != "" {
 			delete(running, p.GetDevice()+" "+p.GetPlan())
 			meter.replace("", false)
-			if results = append(results, p); !a.json {
+			results = append(results, p)
+			if !a.json {
 				ended(p)
 			}
 		}
@@ -173,7 +177,8 @@ func (a *app) followBackups(ctx context.Context, c *client.Local, doing string, 
 		for _, p := range running {
 			bytes, total = bytes+p.GetBytes(), total+max(p.GetBytes(), p.GetTotalBytes())
 		}
-		if line := doing; len(running) > 0 && isTerminal(a.err) {
+		if len(running) > 0 && isTerminal(a.err) {
+			line := doing
 			if total > 0 {
 				line += fmt.Sprintf(": %s of %s", bytesWords(bytes), bytesWords(total))
 			}
@@ -208,7 +213,8 @@ func (a *app) onEachPlan(cmd *cobra.Command, doing, done string, work func(conte
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, args []string) error {
 		req.Selector = mapped(args, validText)
 		results, err := a.followBackups(ctx, c, doing, func() (*progressStream, error) { return work(ctx, c, &req) }, func(p *snapshotv1.Progress) {
-			if what := printable(p.GetDevice() + ", " + p.GetPlan()); p.GetState() == "ok" {
+			what := printable(p.GetDevice() + ", " + p.GetPlan())
+			if p.GetState() == "ok" {
 				a.say("%s: %s %s with %s.", what, done, count(uint64(max(0, p.GetFiles())), "file"), bytesWords(p.GetBytes()))
 				if p.GetReason() != "" {
 					a.say("warning: %s: %s", what, printable(p.GetReason()))

@@ -143,7 +143,8 @@ the second. An admin needs neither the first machine nor a controller.`,
 	cmd.Flags().BoolVar(&req.Overwrite, "overwrite", false, "replace files that exist")
 	cmd.Flags().BoolVar(&req.DryRun, "dry-run", false, "find the backup and the paths, and write nothing")
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, args []string) (err error) {
-		if req.Target, req.Dir, _ = strings.Cut(validText(*to), ":"); req.GetTarget() == "" || req.GetDir() == "" {
+		req.Target, req.Dir, _ = strings.Cut(validText(*to), ":")
+		if req.GetTarget() == "" || req.GetDir() == "" {
 			return fault.New(fault.Invalid, "a restore needs a machine and a folder").Try("--to %s:/tmp/restored", printable(args[0]))
 		}
 		if req.Wanted, err = wanted(args); err != nil {

@@ -126,7 +126,8 @@ func (a *app) savingStore(replace bool, cmd *cobra.Command) *cobra.Command {
 	secretFile := f.String("secret-file", "", "file with the bucket's access key")
 	quota := f.String("quota", "", "the most for one machine (default: as much as is left free)")
 	a.completeFlag(cmd, "on", devices)
-	if cmd.Args = exactArgs("NAME"); !replace {
+	cmd.Args = exactArgs("NAME")
+	if !replace {
 		cmd.ValidArgsFunction = cobra.NoFileCompletions
 	}
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, args []string) (err error) {
@@ -140,7 +141,8 @@ func (a *app) savingStore(replace bool, cmd *cobra.Command) *cobra.Command {
 				return err
 			}
 		}
-		if st.Credentials = nil; f.Changed("dir") || f.Changed("bucket") {
+		st.Credentials = nil
+		if f.Changed("dir") || f.Changed("bucket") {
 			st.Dir, st.Bucket = validText(*dir), validText(*bucket)
 		}
 		st.Node, st.Region = cmp.Or(validText(*on), st.GetNode()), cmp.Or(validText(*region), st.GetRegion())

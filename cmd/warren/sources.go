@@ -60,7 +60,8 @@ func sourceOf(status *agentlessv1.SourceStatus) sourceJSON {
 // statesOf counts a source's devices by their state.
 func statesOf(status *agentlessv1.SourceStatus) map[string]uint32 {
 	states := map[string]uint32{"online": 0, "offline": 0, "unknown": 0}
-	if maps.Copy(states, status.GetStates()); !hasMany(status.GetSource().GetKind()) {
+	maps.Copy(states, status.GetStates())
+	if !hasMany(status.GetSource().GetKind()) {
 		states[status.GetState()] = 1
 	}
 	return states

@@ -82,7 +82,8 @@ func (s *sourceFlags) apply(a *app, req *agentlessv1.SaveRequest) (err error) {
 			source.Tags = append(source.Tags, strings.TrimPrefix(tag, "+"))
 		}
 	}
-	if req.DryRun = s.dry; f.Changed("secret-file") {
+	req.DryRun = s.dry
+	if f.Changed("secret-file") {
 		if req.Secret, err = a.readSecret(s.secretFile); err != nil {
 			return err
 		}
@@ -106,7 +107,9 @@ func (s *sourceFlags) applyOptions(a *app, source *agentlessv1.Source) (err erro
 			value = strings.TrimSuffix(flag.Value.String(), "false")
 		case kind[0] == agentlessv1.OptionType_OPTION_TYPE_FILE.String() && value != "":
 			text, unread := a.readSettings(value)
-			if value, err = string(text), cmp.Or(err, unread); !utf8.ValidString(value) {
+			value = string(text)
+			err = cmp.Or(err, unread)
+			if !utf8.ValidString(value) {
 				err = fault.New(fault.Invalid, "the file of --%s is not text", flag.Name).Try("a file in UTF-8, such as PEM")
 			}
 		}
@@ -137,7 +140,8 @@ func (a *app) saveSource(ctx context.Context, c *client.Local, req *agentlessv1.
 		return err
 	}
 	s := sourceOf(status)
-	switch who := strings.Join(s.Pollers, " or "); {
+	who := strings.Join(s.Pollers, " or ")
+	switch {
 	case a.json:
 		return a.printJSON(changedSourceJSON{s, req.GetDryRun()})
 	case req.GetDryRun():

@@ -78,7 +78,8 @@ func (a *app) trySource(ctx context.Context, c *client.Local, name string, req *
 		for i, l := 1, s.GetLabels(); i < len(l); i += 2 {
 			one.Labels[l[i-1]], pairs = l[i], append(pairs, fmt.Sprintf("%s=%q", l[i-1], l[i]))
 		}
-		if out.Series = append(out.Series, one); values {
+		out.Series = append(out.Series, one)
+		if values {
 			lines = append(lines, printable(strings.TrimSuffix(one.Name+"{"+strings.Join(pairs, ",")+"}", "{}")+" "+one.Value))
 		}
 	}

@@ -22,7 +22,8 @@ func (s *span) String() string {
 // spanWords is a length of time as people type it: 10m, 1h30m, 7d.
 func spanWords(d time.Duration) string {
 	const day = 24 * time.Hour
-	switch text := d.String(); {
+	text := d.String()
+	switch {
 	case d == 0 || d%time.Minute != 0:
 		return text
 	case d%day == 0:

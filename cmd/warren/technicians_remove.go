@@ -127,7 +127,8 @@ func (r *technicianRemoval) handOver(ctx context.Context, c *client.Local, who *
 	}
 	var failed, stopped uint64
 	for _, it := range done.GetItems() {
-		switch what := it.GetKind() + " " + printable(it.GetName()); {
+		what := it.GetKind() + " " + printable(it.GetName())
+		switch {
 		case it.GetError() != "":
 			failed++
 			r.say("Left as it was: %s: %s", what, printable(it.GetError()))
@@ -194,7 +195,8 @@ func (a *app) sayStanding(name string, all *customerv1.Offboarding, unknown erro
 func (a *app) sayWhatStops(ctx context.Context, c *client.Local, technician string) {
 	all, unknown := standing(ctx, c, technician)
 	name := printable(technician)
-	if a.sayStanding(name, all, unknown); len(workIn(all)) > 0 {
+	a.sayStanding(name, all, unknown)
+	if len(workIn(all)) > 0 {
 		a.say("To sign them anew as yours: %s technicians remove %s --take-over", a.self(), name)
 	}
 	a.saySecretsKnownTo(ctx, c, technician)

@@ -221,7 +221,8 @@ func (a *app) warnOfTickets(list *deskv1.TicketList) {
 
 func (a *app) printQueue(list *deskv1.TicketList) error {
 	all := nonNil(mapped(list.GetTickets(), ticketOf))
-	if a.warnOfTickets(list); int(list.GetTotal()) > len(all) {
+	a.warnOfTickets(list)
+	if int(list.GetTotal()) > len(all) {
 		a.say("warning: these are the first %d of %d tickets; --limit lists more", len(all), list.GetTotal())
 	}
 	switch {

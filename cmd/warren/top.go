@@ -44,7 +44,8 @@ On a terminal, type the first letter of a column to sort by it, and q to quit.`,
 			}
 			ctx, stop := untilSignal(ctx)
 			defer stop()
-			if err := a.top(ctx, c, args[0], o); ctx.Err() == nil {
+			err := a.top(ctx, c, args[0], o)
+			if ctx.Err() == nil {
 				return err
 			}
 			return nil // Ctrl-C is the ordinary end

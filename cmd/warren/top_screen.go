@@ -97,7 +97,11 @@ func pumped[T any](ctx context.Context, next func() (T, error)) (<-chan T, <-cha
 
 // topPicture draws every row of the screen.
 func topPicture(f *fleetv1.LiveFrame, o topOptions, width, height int, now time.Time) string {
-	const bold, inverse, regular = "\x1b[1m", "\x1b[7m", "\x1b[m"
+	const (
+		bold    = "\x1b[1m"
+		inverse = "\x1b[7m"
+		regular = "\x1b[m"
+	)
 	lines := append(topSummary(f, width, max(height/10, 1)), "")
 	styles := map[int]string{0: bold, len(lines): inverse}
 	lines = append(lines, topTable(f, o, width)...)

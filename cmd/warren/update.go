@@ -57,7 +57,10 @@ stops the job.`,
 	}
 	f := cmd.Flags()
 	f.BoolVar(&downgrade, "downgrade", false, "install it also where a newer version runs")
-	v.flags.canary, v.flags.rings, v.flags.pause, v.flags.stopAt = "1", []string{"10%"}, span(time.Hour), "1"
+	v.flags.canary = "1"
+	v.flags.rings = []string{"10%"}
+	v.flags.pause = span(time.Hour)
+	v.flags.stopAt = "1"
 	for name, value := range map[string]string{"canary": "1", "rings": "10%", "pause": "1h", "stop-at": "1"} {
 		f.Lookup(name).Usage += " (default " + value + ")"
 	}
@@ -82,7 +85,8 @@ func (a *app) upload(ctx context.Context, c *client.Local, release client.Releas
 		meter.replace("", false)
 		switch f := fault.Of(err); {
 		case err == nil:
-			if copies++; !a.json {
+			copies++
+			if !a.json {
 				a.say("Uploaded %s to %s.", size(uint64(release.Size)), name)
 			}
 		case f.Kind == fault.Denied, f.Reason == client.OlderNode:

@@ -51,7 +51,8 @@ that is not persistent is erased, or Proxmox's high availability cuts the power.
 			return nil
 		}
 		mib, ok := mebibytes(memory)
-		if action.Options["memory"] = fmt.Sprint(mib); !ok {
+		action.Options["memory"] = fmt.Sprint(mib)
+		if !ok {
 			return badFlag("memory", memory, "a whole number of mebibytes with a unit").Try("--memory 8G, or --memory 1536M")
 		}
 		return nil

@@ -214,7 +214,9 @@ func Rejected(log *trust.Log, c invite.Claim, s *warrenv1.Statement) *warrenv1.A
 // Noted is the record of a note.
 func Noted(log *trust.Log, n Note, missing uint64, anew bool) *warrenv1.AuditRecord {
 	r := resting(n.Act, n.Statement)
-	r.Note, r.Missing, r.Anew = n.Statement, missing, anew
+	r.Note = n.Statement
+	r.Missing = missing
+	r.Anew = anew
 	if key := n.Body.GetTechnician(); len(key) > 0 {
 		r.Actors = []*warrenv1.AuditParty{Technician(log, key)}
 	} else {

@@ -93,7 +93,10 @@ func (w *Witness) Unmarshal(raw []byte) error {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.line, w.heard, w.against, w.resumed = next.line, next.heard, next.against, next.resumed
+	w.line = next.line
+	w.heard = next.heard
+	w.against = next.against
+	w.resumed = next.resumed
 	w.stir()
 	return nil
 }

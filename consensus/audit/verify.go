@@ -147,7 +147,8 @@ func (v *verifier) record(at uint64, raw []byte) {
 		v.note(at, r)
 		return
 	}
-	if restoreChange(r); isChange(r.GetAct()) {
+	restoreChange(r)
+	if isChange(r.GetAct()) {
 		v.change(at, r)
 		return
 	}

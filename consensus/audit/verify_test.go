@@ -112,7 +112,9 @@ func TestVerifyNamesTheRecord(t *testing.T) {
 		},
 		"an act that nobody signed": {
 			append(append([][]byte{}, whole...), edited(t, whole[6], func(r *warrenv1.AuditRecord) {
-				r.Sequence, r.Revision, r.Statement = 14, w.index, make([]byte, 32)
+				r.Sequence = 14
+				r.Revision = w.index
+				r.Statement = make([]byte, 32)
 			})),
 			nil,
 			[]string{"14-14: record 14 rests on a statement that is not in the trust log"},
@@ -161,7 +163,9 @@ func TestVerifyWithHashesOnly(t *testing.T) {
 	w := newWorld(t)
 	whole := w.records()
 	c := w.copy(whole)
-	c.Leaves, c.First, c.Records = w.log().Leaves(0, 8), 8, whole[8:]
+	c.Leaves = w.log().Leaves(0, 8)
+	c.First = 8
+	c.Records = whole[8:]
 	if r := audit.Verify(c, w.held(4, 9, 12)); len(r.Findings) != 0 || r.Notes != 3 {
 		t.Errorf("report %+v", r)
 	}

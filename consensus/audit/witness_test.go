@@ -121,7 +121,8 @@ func TestContradictions(t *testing.T) {
 			if err := again.Unmarshal(raw); err != nil {
 				t.Fatal(err)
 			}
-			if _, err := again.Hear(test.then.Statement); len(again.Contradictions()) != 1 {
+			_, err = again.Hear(test.then.Statement)
+			if len(again.Contradictions()) != 1 {
 				t.Errorf("after a restart: %v, %v", again.Contradictions(), err)
 			}
 		})
@@ -205,7 +206,9 @@ func TestVouchTwiceInAMillisecond(t *testing.T) {
 
 func TestConcurrentVouchesAgree(t *testing.T) {
 	w := newWorld(t)
-	wit, key, records := w.witness(), w.Machine(0), numbered(100)
+	wit := w.witness()
+	key := w.Machine(0)
+	records := numbered(100)
 	for n := 2; n <= len(records); n += 2 {
 		// The call with the shorter log has read the clock later.
 		var calls sync.WaitGroup

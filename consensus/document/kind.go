@@ -119,7 +119,10 @@ const (
 	// MaxCustomers bounds the customers, former ones included.
 	MaxCustomers = 2000
 
-	jobsSince, sourcesSince, customersSince, badDaysSince = 7, 8, 9, 10
+	jobsSince      = 7
+	sourcesSince   = 8
+	customersSince = 9
+	badDaysSince   = 10
 )
 
 // KindOf looks a kind up.

@@ -200,7 +200,9 @@ func (s *Set) forget(now time.Time) {
 // count is a leaky bucket for each author, kept as the time when it is empty. One
 // that is far too full was filled under a wrong clock, and counts no longer.
 func (s *Set) count(v *Version, now time.Time) error {
-	author, at, burst := v.Author, now.UnixMilli(), ChangesAtOnce*ChangeEvery.Milliseconds()
+	author := v.Author
+	at := now.UnixMilli()
+	burst := ChangesAtOnce * ChangeEvery.Milliseconds()
 	if v.kind.Job {
 		burst = JobsAtOnce * ChangeEvery.Milliseconds()
 	}

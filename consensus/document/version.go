@@ -60,7 +60,10 @@ func (d Draft) Sign(log *trust.Log, key ed25519.PrivateKey) (*warrenv1.SignedDoc
 	out := &warrenv1.SignedDocument{Body: d.Body}
 	var err error
 	if old := d.SecretOf; old != nil {
-		h.SealedHash, h.KeyHash, h.Keys, out.Sealed = old.SealedHash, old.KeyHash, old.allKeys(), old.stored.GetDocument().GetSealed()
+		h.SealedHash = old.SealedHash
+		h.KeyHash = old.KeyHash
+		h.Keys = old.allKeys()
+		out.Sealed = old.stored.GetDocument().GetSealed()
 	} else if kind, _ := KindOf(d.Kind); kind.Sealed && !d.Deleted {
 		if out.Sealed, err = seal(h, d.Secret, log); err != nil {
 			return nil, fmt.Errorf("seal %s: %w", d.Kind, err)

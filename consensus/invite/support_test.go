@@ -8,10 +8,16 @@ import (
 	"warren/consensus/invite"
 )
 
-func lasting(m *warrenv1.Invite) { m.Lasting, m.Uses, m.NotAfter = true, 0, 0 }
+func lasting(m *warrenv1.Invite) {
+	m.Lasting = true
+	m.Uses = 0
+	m.NotAfter = 0
+}
 
 func withServices(m *warrenv1.Invite) {
-	m.Ownership, m.Support, m.Services = warrenv1.Ownership_OWNERSHIP_BYOD, warrenv1.Support_SUPPORT_SERVICES, []string{"intranet:443"}
+	m.Ownership = warrenv1.Ownership_OWNERSHIP_BYOD
+	m.Support = warrenv1.Support_SUPPORT_SERVICES
+	m.Services = []string{"intranet:443"}
 }
 
 func TestNewerInvites(t *testing.T) {

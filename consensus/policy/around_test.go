@@ -44,7 +44,9 @@ func TestAroundAnswersAsAllMembersDo(t *testing.T) {
 	pick := func(words ...string) string { return words[rnd.IntN(len(words))] }
 	h := trusttest.New("firm", 40, nil, now)
 	h.Record = func(i int, r *warrenv1.DeviceRecord) {
-		r.Customer, r.Site, r.Tags = pick("", "acme", "bolt", "Core Ltd"), pick("", "hq", "acme/hq", "shop"), []string{pick("a", "b", "c", "d")}
+		r.Customer = pick("", "acme", "bolt", "Core Ltd")
+		r.Site = pick("", "hq", "acme/hq", "shop")
+		r.Tags = []string{pick("a", "b", "c", "d")}
 		if i%10 == 0 {
 			r.Roles = []string{trust.RoleGateway}
 		}

@@ -96,7 +96,12 @@ func (c *Compiled) confine(g compiled, staff func(code string) set) []compiled {
 	// Parts are never written to, so they share their empty sets.
 	none := x.setOf()
 	empty := g
-	empty.people, empty.nodes, empty.reached, empty.targets, empty.senders, empty.receivers = newSet(len(x.dir.Technicians)), none, none, none, none, none
+	empty.people = newSet(len(x.dir.Technicians))
+	empty.nodes = none
+	empty.reached = none
+	empty.targets = none
+	empty.senders = none
+	empty.receivers = none
 	var parts []compiled
 	packets := func(from, to set) {
 		if from.meets(g.senders) && to.meets(g.receivers) {
@@ -111,7 +116,9 @@ func (c *Compiled) confine(g compiled, staff func(code string) set) []compiled {
 		for _, code := range c.within(g.Within) {
 			if people := g.people.both(staff(code)); !people.empty() {
 				part := empty
-				part.customer, part.people, part.nodes = code, people, x.nodesOf(people)
+				part.customer = code
+				part.people = people
+				part.nodes = x.nodesOf(people)
 				part.targets, part.reached = g.targets.both(x.customers[code]), g.reached.both(x.customers[code])
 				parts = append(parts, part)
 			}
@@ -125,7 +132,8 @@ func (c *Compiled) confine(g compiled, staff func(code string) set) []compiled {
 	case !c.policy.boundaries || !x.crosses(&g):
 		return []compiled{g}
 	}
-	if verbs := g; g.verbs != 0 {
+	if g.verbs != 0 {
+		verbs := g
 		verbs.senders, verbs.receivers = none, none
 		parts = append(parts, verbs)
 	}
@@ -186,7 +194,9 @@ func (x *index) unasked(g *compiled) iter.Seq2[string, string] {
 		if g.IP == nil || g.Across || g.Within.confines() {
 			return
 		}
-		src, dst, receivers := customersIn(g.Src), customersIn(g.Dst), x.zonesOf(g.receivers)
+		src := customersIn(g.Src)
+		dst := customersIn(g.Dst)
+		receivers := x.zonesOf(g.receivers)
 		for _, from := range x.zonesOf(g.senders) {
 			for _, to := range receivers {
 				if apart(from, to) && (!src[from] || !dst[to]) && !yield(from, to) {

@@ -20,7 +20,8 @@ func (p *Policy) Check(dir Directory) error {
 	always := compileOn(p, newIndex(dir.imagine(p)))
 	now := always.at(dir.Clock)
 	for _, one := range p.Tests {
-		if t.c = now; !one.At.IsZero() {
+		t.c = now
+		if !one.At.IsZero() {
 			t.c = always.at(Clock{Now: one.At})
 		}
 		t.run(one)

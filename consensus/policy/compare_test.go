@@ -256,7 +256,9 @@ func (r random) pair() (before, after string) {
 // edit changes one grant's words, drops a grant, or adds those of another text.
 func (r random) edit(text string) string {
 	lines := strings.Split(text, "\n")
-	head, grants, tail := lines[0], slices.Clone(lines[1:len(lines)-1]), lines[len(lines)-1]
+	head := lines[0]
+	grants := slices.Clone(lines[1 : len(lines)-1])
+	tail := lines[len(lines)-1]
 	for range 1 + r.IntN(2) {
 		switch what := r.IntN(3); {
 		case what == 0 && len(grants) > 0:

@@ -109,7 +109,9 @@ func TestAGrantEndsOnTimeAndStaysEnded(t *testing.T) {
 		"with a clock set back":        {-h, -time.Minute, -2 * time.Minute, false, 0},
 		"with a signer that was ahead": {-time.Minute, h, -2 * time.Minute, false, -time.Minute},
 	} {
-		p, now, owner := timed(c.from, c.until), signed.Add(c.now), log.Technicians()[0]
+		p := timed(c.from, c.until)
+		now := signed.Add(c.now)
+		owner := log.Technicians()[0]
 		owner.Admin = false
 		dir, until := p.Members(log, now)
 		dir.Technicians = []policy.Technician{{Name: owner.Name}}

@@ -96,7 +96,11 @@ func newIndex(dir Directory) *index {
 		zones:       map[string]set{},
 		namesakes:   map[string][]int{},
 	}
-	x.everyDevice, x.clients, x.exits, x.unrouted, x.closed = x.setOf(), x.setOf(), x.setOf(), x.setOf(), x.setOf()
+	x.everyDevice = x.setOf()
+	x.clients = x.setOf()
+	x.exits = x.setOf()
+	x.unrouted = x.setOf()
+	x.closed = x.setOf()
 	for i := range dir.Devices {
 		d := &dir.Devices[i]
 		x.byID[d.ID] = i

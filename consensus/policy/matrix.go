@@ -207,10 +207,14 @@ func (p *Policy) cell(c Cell, grants []int) Cell {
 	for _, i := range grants {
 		g := &p.Grants[i]
 		if l := g.level(); l > c.Level && slices.ContainsFunc(g.Dst, c.selector().is) {
-			own, c.Level, c.Until = i, l, g.Until
+			own = i
+			c.Level = l
+			c.Until = g.Until
 		}
 		if a := g.access(); a > c.Register && slices.ContainsFunc(g.Dst, c.selector().is) {
-			register, c.Register, c.RegisterUntil = i, a, g.Until
+			register = i
+			c.Register = a
+			c.RegisterUntil = g.Until
 		}
 	}
 	c.Others = slices.DeleteFunc(grants, func(i int) bool { return i == own || i == register })

@@ -44,7 +44,8 @@ func members(log trust.Records, now time.Time, keep func(trust.Device) bool) (di
 			continue
 		}
 		if d.Final && !controller {
-			if next(d.NotAfter); dir.Clock.Ended(d.NotAfter) {
+			next(d.NotAfter)
+			if dir.Clock.Ended(d.NotAfter) {
 				continue
 			}
 		}

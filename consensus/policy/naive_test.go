@@ -122,7 +122,9 @@ func (n naive) verb(t policy.Technician, d policy.Device, v policy.Verb, user st
 	}
 	asked := -1
 	for i, g := range n.p.Grants {
-		who, where, as := false, false, v != policy.Shell && v != policy.Files && v != policy.Run
+		who := false
+		where := false
+		as := v != policy.Shell && v != policy.Files && v != policy.Run
 		for _, s := range g.Src {
 			who = who || n.isPerson(s, t)
 		}
@@ -328,7 +330,8 @@ func (r random) members() policy.Directory {
 			}
 		}
 		d.Ownership = warrenv1.Ownership(1 + r.IntN(2))
-		if r.move(&d); d.BYOD() {
+		r.move(&d)
+		if d.BYOD() {
 			d.Support = warrenv1.Support(r.IntN(4))
 		}
 		dir.Devices = append(dir.Devices, d)

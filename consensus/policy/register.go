@@ -77,7 +77,8 @@ func (p *Policy) registerRights(who person, holds func(Period) bool) (out Regist
 	for i := 0; p != nil && i < len(p.Grants); i++ {
 		g := &p.Grants[i]
 		if rows := p.rows(g, who); !rows.None() && holds(g.Period) {
-			if out.Read.add(rows); g.Register == WriteRows {
+			out.Read.add(rows)
+			if g.Register == WriteRows {
 				out.Write.add(rows)
 			}
 		}

@@ -188,7 +188,9 @@ func TestTheFormGivesTheRegister(t *testing.T) {
 		{Level: policy.Look},
 		{},
 	} {
-		cell.Technician, cell.Customer, cell.Others = "ben", "bolt", []int{0}
+		cell.Technician = "ben"
+		cell.Customer = "bolt"
+		cell.Others = []int{0}
 		var err error
 		if text, err = policy.SetCells(text, cell); err != nil {
 			t.Fatal(err)

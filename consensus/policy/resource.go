@@ -166,7 +166,9 @@ func alignResources(before, after []Resource) (was, is, all []Resource) {
 		if i, ok := at[k]; ok {
 			is[i] = r
 		} else {
-			was, is, all = append(was, absent), append(is, r), append(all, r)
+			was = append(was, absent)
+			is = append(is, r)
+			all = append(all, r)
 		}
 	}
 	return was, is, all

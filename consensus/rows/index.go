@@ -79,7 +79,8 @@ func (x index[V]) edit() *indexEdit[V] {
 
 func (e *indexEdit[V]) own(key uint64) (shard *[]slot[V], at int, found bool) {
 	old, at, found := e.find(key)
-	if shard = &e.shards[key%shards]; !e.copied[key%shards] {
+	shard = &e.shards[key%shards]
+	if !e.copied[key%shards] {
 		*shard, e.copied[key%shards] = append(make([]slot[V], 0, len(old)+4), old...), true
 	}
 	return shard, at, found

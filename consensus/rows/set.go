@@ -131,7 +131,8 @@ func follows(history []Version, b *Batch, entry *warrenv1.RowEntry, body string)
 	if len(history) > 0 {
 		newest = history[0]
 	}
-	switch id := ID(entry.GetId()); {
+	id := ID(entry.GetId())
+	switch {
 	case body == "" && len(entry.GetHash()) > 0:
 		return fmt.Errorf("%w: row %s has no body", ErrInvalid, id)
 	case newest.Batch != nil && (newest.Table != b.Table || newest.Customer != b.Customer):
@@ -237,7 +238,8 @@ func (e *setEdit) add(b *Batch, entries []*warrenv1.RowEntry, bodies []string) {
 		e.size += len(body)
 		taken++
 	}
-	if e.sequence = b.Sequence; b.Erases {
+	e.sequence = b.Sequence
+	if b.Erases {
 		e.erased = b.Sequence
 	}
 	if taken > 0 {

@@ -152,7 +152,9 @@ func TestSnapshotsAndCopiesAgree(t *testing.T) {
 			for _, n := range random.Perm(6)[:1+random.IntN(3)] {
 				r := row(rows.ID(n*128), 1, fmt.Sprint("text ", step))
 				if history := w.set.History(r.ID); len(history) > 0 {
-					r.Revision, r.Removed, r.Erases = history[0].Revision+1, !history[0].Removed() && random.IntN(6) == 0, random.IntN(20) == 0
+					r.Revision = history[0].Revision + 1
+					r.Removed = !history[0].Removed() && random.IntN(6) == 0
+					r.Erases = random.IntN(20) == 0
 				}
 				list = append(list, r)
 			}

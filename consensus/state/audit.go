@@ -30,7 +30,9 @@ func (ch *change) recordEntries(next *trust.Log, from uint64) error {
 // seal gives the records their numbers and puts them into the log.
 func (ch *change) seal() {
 	for _, r := range ch.records {
-		r.Sequence, r.Time, r.Revision = ch.meta.audit.Size(), ch.now.UnixMilli(), ch.meta.revision
+		r.Sequence = ch.meta.audit.Size()
+		r.Time = ch.now.UnixMilli()
+		r.Revision = ch.meta.revision
 		ch.meta.audit = ch.meta.audit.Append(audit.Encode(r))
 	}
 }

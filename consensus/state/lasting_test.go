@@ -10,7 +10,11 @@ import (
 	"warren/consensus/state/statetest"
 )
 
-func lasting(i *warrenv1.Invite) { i.Lasting, i.Uses, i.NotAfter = true, 0, 0 }
+func lasting(i *warrenv1.Invite) {
+	i.Lasting = true
+	i.Uses = 0
+	i.NotAfter = 0
+}
 
 // foundedIn is a mesh whose controllers read a format.
 func foundedIn(t *testing.T, format uint32) *world {

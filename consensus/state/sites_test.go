@@ -63,7 +63,8 @@ func TestEntriesAndChangesAreOneCommand(t *testing.T) {
 	}
 	bad, good := w.paris(t, next, "machine-1"), w.paris(t, next, "nas")
 	bad.Entries, good.Entries = entries, entries
-	if w.apply(bad, 0, state.ErrTaken); w.log().Len() == next.Len() {
+	w.apply(bad, 0, state.ErrTaken)
+	if w.log().Len() == next.Len() {
 		t.Error("the entry of a refused command stayed")
 	}
 	w.apply(good, 0, nil)

@@ -37,7 +37,9 @@ var (
 func (v View) Marshal() ([]byte, error) {
 	m := &warrenv1.Snapshot{Format: Format, Revision: v.meta.revision, Policy: v.meta.policy, Commands: v.meta.format}
 	if log := v.meta.log; log != nil {
-		m.Entries, m.Revocations, m.Changes = log.Entries(0), log.Revocations(), log.Changes(0)
+		m.Entries = log.Entries(0)
+		m.Revocations = log.Revocations()
+		m.Changes = log.Changes(0)
 	}
 	txn := v.db.Txn(false)
 	for _, row := range all[inviteRow](txn, tableInvites, byID) {
@@ -55,7 +57,9 @@ func (v View) Marshal() ([]byte, error) {
 			State: warrenv1.ClaimState(row.State), Rejection: row.rejection,
 		})
 	}
-	m.Audit, m.Documents, m.Jobs = v.marshalAudit(txn), v.meta.documents.Snapshot(), v.meta.jobs.Snapshot()
+	m.Audit = v.marshalAudit(txn)
+	m.Documents = v.meta.documents.Snapshot()
+	m.Jobs = v.meta.jobs.Snapshot()
 	m.Rows = slices.Collect(v.meta.register.After(0, nil))
 	raw, err := proto.MarshalOptions{Deterministic: true}.Marshal(m)
 	if err != nil {
@@ -201,7 +205,10 @@ func (ch *change) restoreClaim(m *warrenv1.StoredClaim) error {
 		return err
 	}
 	row := newClaim(claim, m.GetClaim())
-	row.from, row.time, row.State, row.rejection = m.GetFrom(), unixMilli(m.GetTime()), int(m.GetState()), m.GetRejection()
+	row.from = m.GetFrom()
+	row.time = unixMilli(m.GetTime())
+	row.State = int(m.GetState())
+	row.rejection = m.GetRejection()
 	switch {
 	case !identity.ValidText(row.from, MaxFrom) || !validTime(m.GetTime()):
 		return fmt.Errorf("%w: time %d, from %.40q", ErrInvalid, m.GetTime(), row.from)

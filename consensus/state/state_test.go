@@ -126,7 +126,9 @@ func TestFounding(t *testing.T) {
 func TestAdmitDevice(t *testing.T) {
 	w := founded(t)
 	inv := w.Invite(w.log(), 1, func(i *warrenv1.Invite) {
-		i.Tags, i.Site, i.Customer = []string{"till", "shop"}, "berlin", "acme"
+		i.Tags = []string{"till", "shop"}
+		i.Site = "berlin"
+		i.Customer = "acme"
 	})
 	w.apply(inv, 0, nil)
 	w.same(inv, time.Minute)

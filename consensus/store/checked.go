@@ -51,7 +51,8 @@ func (d *disk) StoreLogs(entries []*raft.Log) error {
 		own.Extensions = sumOf(e)
 		sealed[i] = &own
 	}
-	if last := sealed[len(sealed)-1]; d.endSegment.Swap(false) {
+	if d.endSegment.Swap(false) {
+		last := sealed[len(sealed)-1]
 		last.Extensions = append(last.Extensions, make([]byte, d.segment)...)
 	}
 	d.writing.Lock()

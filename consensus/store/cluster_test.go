@@ -253,7 +253,9 @@ func TestNewcomerGetsSnapshot(t *testing.T) {
 	m := statetest.New(t, "acme")
 	var net storetest.Network
 	cfg := config(t.TempDir(), m.Node.ID(), &net)
-	cfg.SnapshotEvery, cfg.segment, cfg.due = 10, 16<<10, 10*time.Millisecond
+	cfg.SnapshotEvery = 10
+	cfg.segment = 16 << 10
+	cfg.due = 10 * time.Millisecond
 	first := start(t, cfg)
 	ctx := waittest.Context(t)
 	if err := first.Bootstrap(ctx, founding(t, m)); err != nil {

@@ -134,7 +134,8 @@ func (c *processes) kill(i int) {
 	c.t.Helper()
 	p := c.procs[i]
 	_ = p.cmd.Process.Kill()
-	if err := p.cmd.Wait(); p.cmd.ProcessState.Exited() {
+	err := p.cmd.Wait()
+	if p.cmd.ProcessState.Exited() {
 		c.t.Errorf("controller %d ended by itself: %v\n%s", i, err, p.said.String())
 	}
 	_ = p.stdin.Close()

@@ -79,7 +79,9 @@ func TestFaultR11Folder(t *testing.T) {
 	m := statetest.New(t, "acme")
 	whole := filepath.Join(t.TempDir(), "whole")
 	cfg := config(whole, m.Node.ID(), &storetest.Network{})
-	cfg.SnapshotEvery, cfg.segment, cfg.due = 40, 16<<10, 10*time.Millisecond
+	cfg.SnapshotEvery = 40
+	cfg.segment = 16 << 10
+	cfg.due = 10 * time.Millisecond
 	s := start(t, cfg)
 	ctx := waittest.Context(t)
 	if err := s.Bootstrap(ctx, founding(t, m)); err != nil {

@@ -159,7 +159,9 @@ func (h *history) work(c *processes, id int, r *rand.Rand, stop <-chan struct{},
 		value := fmt.Sprintf("%d.%d", id, n)
 		switch p := r.IntN(100); {
 		case p < 35 || stale && p < 70:
-			in.read, ask.Read, ask.Stale = true, key, stale
+			in.read = true
+			ask.Read = key
+			ask.Stale = stale
 		case p < 65:
 			in.op = cellOp{Key: key, New: value}
 			ask.Write = &in.op

@@ -44,7 +44,9 @@ func revoked(log *trust.Log, n uint64) bool {
 // log files, snapshots, compaction.
 func eventful(dir string, m *statetest.Mesh) Config {
 	cfg := config(dir, m.Node.ID(), &storetest.Network{})
-	cfg.SnapshotEvery, cfg.segment, cfg.due = 20, 16<<10, 10*time.Millisecond
+	cfg.SnapshotEvery = 20
+	cfg.segment = 16 << 10
+	cfg.due = 10 * time.Millisecond
 	return cfg
 }
 

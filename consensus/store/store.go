@@ -210,7 +210,9 @@ func (s *Store) newRaft(log hclog.Logger) (r *raft.Raft, err error) {
 func (s *Store) conf(log hclog.Logger) *raft.Config {
 	conf := raft.DefaultConfig()
 	conf.LocalID = raft.ServerID(s.cfg.Self.String())
-	conf.HeartbeatTimeout, conf.ElectionTimeout, conf.LeaderLeaseTimeout = heartbeat, heartbeat, lease
+	conf.HeartbeatTimeout = heartbeat
+	conf.ElectionTimeout = heartbeat
+	conf.LeaderLeaseTimeout = lease
 	conf.SnapshotThreshold, conf.TrailingLogs = s.cfg.SnapshotEvery, trailing*s.cfg.SnapshotEvery
 	conf.SnapshotInterval = s.cfg.due
 	conf.Logger = log

@@ -139,7 +139,10 @@ func scanSegment(f io.ReaderAt) (scanned, error) {
 		case segment.FrameCommit:
 			before = scanned{entries: s.entries, committed: s.committed, indexStart: s.indexStart}
 			crc = value
-			s.entries, s.committed, s.sealed, s.torn = entries, offset+frameHeaderSize, s.indexStart != 0, false
+			s.entries = entries
+			s.committed = offset + frameHeaderSize
+			s.sealed = s.indexStart != 0
+			s.torn = false
 		default:
 			return finish(f, s, before, crc)
 		}

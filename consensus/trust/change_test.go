@@ -88,9 +88,13 @@ func find(t testing.TB, l *trust.Log, n byte) trust.Device {
 // reads what it always did.
 func TestChangeOfRecord(t *testing.T) {
 	l := office(t)
-	site, customer, owner := "Zürich", "ACME", ""
+	site := "Zürich"
+	customer := "ACME"
+	owner := ""
 	next := amend(t, l, ann, member(box, named("till-3"), tagged("prod", "till"), gateway(true, "192.168.7.0/24"), func(m *warrenv1.MemberChange) {
-		m.Site, m.Customer, m.Owner = &site, &customer, &owner
+		m.Site = &site
+		m.Customer = &customer
+		m.Owner = &owner
 	}), member(cam, tagged("cam")))
 
 	was, is := find(t, l, box), find(t, next, box)

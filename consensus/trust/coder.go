@@ -25,7 +25,8 @@ type coder struct {
 
 func unpackValue[V any](t *table, raw string) (v V, ok bool) {
 	c := coder{reading: true, in: raw}
-	if code(&c, &v); c.bad || c.in != "" {
+	code(&c, &v)
+	if c.bad || c.in != "" {
 		t.damage.note(errors.New("a record cannot be decoded"))
 		return *new(V), false
 	}
@@ -165,7 +166,8 @@ func (c *coder) flag(v *bool) {
 	if *v {
 		n = 1
 	}
-	if number(c, &n); c.reading {
+	number(c, &n)
+	if c.reading {
 		*v = n != 0
 	}
 }
@@ -181,7 +183,8 @@ func (c *coder) fixed(v []byte) {
 func (c *coder) text(values ...*string) {
 	for _, v := range values {
 		n := len(*v)
-		if number(c, &n); c.reading {
+		number(c, &n)
+		if c.reading {
 			*v = c.take(n)
 		} else {
 			c.out = append(c.out, *v...)
@@ -192,7 +195,8 @@ func (c *coder) text(values ...*string) {
 func (c *coder) bytes(values ...*[]byte) {
 	for _, v := range values {
 		n := len(*v)
-		if number(c, &n); !c.reading {
+		number(c, &n)
+		if !c.reading {
 			c.out = append(c.out, *v...)
 		} else if n != 0 {
 			*v = []byte(c.take(n))
@@ -203,10 +207,12 @@ func (c *coder) bytes(values ...*[]byte) {
 func (c *coder) time(values ...*time.Time) {
 	for _, v := range values {
 		set, millis := !v.IsZero(), v.UnixMilli()
-		if c.flag(&set); !set {
+		c.flag(&set)
+		if !set {
 			continue
 		}
-		if number(c, &millis); c.reading {
+		number(c, &millis)
+		if c.reading {
 			*v = time.UnixMilli(millis).UTC()
 		}
 	}
@@ -214,7 +220,8 @@ func (c *coder) time(values ...*time.Time) {
 
 func (c *coder) address(v *netip.Addr) {
 	b, four := v.As16(), v.Is4()
-	if c.flag(&four); four {
+	c.flag(&four)
+	if four {
 		c.fixed(b[12:])
 	} else {
 		c.fixed(b[:])
@@ -230,7 +237,8 @@ func (c *coder) address(v *netip.Addr) {
 func (c *coder) prefix(v *netip.Prefix) {
 	a, bits := v.Addr(), v.Bits()
 	c.address(&a)
-	if number(c, &bits); c.reading {
+	number(c, &bits)
+	if c.reading {
 		*v = netip.PrefixFrom(a, bits)
 	}
 }
@@ -250,7 +258,8 @@ func (c *coder) message(m proto.Message) {
 	if !c.reading {
 		raw, err = proto.Marshal(m)
 	}
-	if c.bytes(&raw); c.reading {
+	c.bytes(&raw)
+	if c.reading {
 		err = proto.Unmarshal(raw, m)
 	}
 	c.bad = c.bad || err != nil
@@ -278,7 +287,8 @@ func list[V any](c *coder, v *[]V) {
 // optional reports whether the value is there, so that its fields follow.
 func optional[V any](c *coder, v **V) bool {
 	there := *v != nil
-	if c.flag(&there); there && c.reading {
+	c.flag(&there)
+	if there && c.reading {
 		*v = new(V)
 	}
 	return there

@@ -25,7 +25,13 @@ func small(t testing.TB) *trust.Log {
 	l := running(t)
 	l = add(t, l, technician(ben, "ben", true), ann)
 	l = add(t, l, device(cam, "cam", gatewayRole, func(d *warrenv1.DeviceRecord) {
-		d.Tags, d.Site, d.Customer, d.Owner, d.Ownership, d.Epoch, d.Invite = []string{"a", "b"}, "Zürich", "ACME", "zoe", byod, 3, []byte("ABCDEFGH")
+		d.Tags = []string{"a", "b"}
+		d.Site = "Zürich"
+		d.Customer = "ACME"
+		d.Owner = "zoe"
+		d.Ownership = byod
+		d.Epoch = 3
+		d.Invite = []byte("ABCDEFGH")
 	}), ann, ben)
 	inv := open(t, l, 2, ben)
 	l = add(t, l, admit(inv, claim(t, l, box, "box", func(m *warrenv1.Claim) { m.Facts = map[string]string{"os": "linux"} })), hub)

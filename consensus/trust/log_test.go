@@ -217,7 +217,13 @@ func TestEveryBitOfAnEntryCounts(t *testing.T) {
 	l := running(t)
 	l = revokeNode(t, add(t, l, device(cam, "cam"), ann), cam, ann)
 	full := device(box, "box", gatewayRole, func(d *warrenv1.DeviceRecord) {
-		d.Tags, d.Site, d.Customer, d.Owner, d.NotAfter, d.Epoch, d.Invite = []string{"a", "b"}, "s", "c", "o", noon.Add(time.Hour).Unix(), 3, inviteID[:]
+		d.Tags = []string{"a", "b"}
+		d.Site = "s"
+		d.Customer = "c"
+		d.Owner = "o"
+		d.NotAfter = noon.Add(time.Hour).Unix()
+		d.Epoch = 3
+		d.Invite = inviteID[:]
 	})
 	for _, body := range []any{full, technician(ben, "ben", true), policy(2)} {
 		s := sign(t, l.Draft(noon, body), ann)
@@ -248,8 +254,14 @@ func TestEveryBitOfAnEntryCounts(t *testing.T) {
 func TestLookups(t *testing.T) {
 	l := running(t)
 	l = add(t, l, device(box, "box", func(d *warrenv1.DeviceRecord) {
-		d.Tags, d.Site, d.Customer, d.Owner, d.Epoch = []string{"till"}, "zh", "acme", "zoe", 4
-		d.Ownership, d.NotAfter, d.Invite = byod, noon.Add(time.Hour).Unix(), inviteID[:]
+		d.Tags = []string{"till"}
+		d.Site = "zh"
+		d.Customer = "acme"
+		d.Owner = "zoe"
+		d.Epoch = 4
+		d.Ownership = byod
+		d.NotAfter = noon.Add(time.Hour).Unix()
+		d.Invite = inviteID[:]
 	}), ann)
 	l = add(t, l, device(cam, "cam", gatewayRole), ann)
 	l = add(t, l, technician(ben, "ben", false), ann)

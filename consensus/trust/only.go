@@ -20,7 +20,11 @@ func (l *Log) show(d Device) (_ Device, shown bool) {
 	switch {
 	case l.visible.Customer(d.Customer):
 	case l.IsController(d.ID):
-		d.Customer, d.Site, d.Owner, d.Tags, d.Routes = "", "", "", nil, nil
+		d.Customer = ""
+		d.Site = ""
+		d.Owner = ""
+		d.Tags = nil
+		d.Routes = nil
 	case !l.visible.Device(d):
 		return Device{}, false
 	}

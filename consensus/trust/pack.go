@@ -159,7 +159,8 @@ func (l *Log) Pack(f Files, earlier *Log) (packed *Log, sealed []byte, err error
 func Unpack(f Files, sealed []byte) (*Log, error) {
 	var s seal
 	c := coder{reading: true, in: string(sealed)}
-	if s.code(&c); c.bad || s.format != packFormat || s.offset < 0 || s.size < 0 || s.size > maxBlock {
+	s.code(&c)
+	if c.bad || s.format != packFormat || s.offset < 0 || s.size < 0 || s.size > maxBlock {
 		return nil, fmt.Errorf("%w: its seal is not of format %d", ErrDamaged, packFormat)
 	}
 	index, err := io.ReadAll(io.NewSectionReader(f.Tables, s.offset, s.size))
@@ -179,7 +180,8 @@ func indexed(f Files, index []byte, check bool) (*Log, error) {
 		var count int
 		packed := &table{file: file, damage: l.damage}
 		number(c, &count)
-		if list(c, &packed.blocks); c.bad {
+		list(c, &packed.blocks)
+		if c.bad {
 			return
 		}
 		for i := 0; check && i < len(packed.blocks) && l.Err() == nil; i++ {

@@ -41,7 +41,8 @@ func (s *shelf) files() trust.Files {
 
 func (s *shelf) pack(t testing.TB, l *trust.Log) *trust.Log {
 	t.Helper()
-	if s.tables = new(file); s.entries == nil {
+	s.tables = new(file)
+	if s.entries == nil {
 		s.entries = &file{}
 	}
 	var err error
@@ -97,7 +98,8 @@ func anyStep(t *testing.T, l *trust.Log, seed uint64) (*trust.Log, error) {
 	rnd := rand.New(rand.NewPCG(seed, 4))
 	someone := func() byte { return byte(1 + rnd.IntN(8)/5) } // mostly ann
 	machine := func() byte { return byte(21 + rnd.IntN(60)) }
-	switch n := machine(); rnd.IntN(10) {
+	n := machine()
+	switch rnd.IntN(10) {
 	case 0, 1:
 		return l.Amend(l, signChange(t, l.DraftChange(noon, member(n, []func(*warrenv1.MemberChange){
 			named(fmt.Sprint("m", rnd.IntN(30))), named(fmt.Sprint("d", n)), tagged(), tagged("a", "b"), gateway(false), gateway(true, "10.1.0.0/16"), clientOf(box, n, noon.Unix()),
@@ -138,7 +140,10 @@ func TestPackedLogAnswersAlike(t *testing.T) {
 			if errWant != nil {
 				continue
 			}
-			if want, got, taken = nextWant, nextGot, taken+1; rnd.IntN(8) != 0 {
+			want = nextWant
+			got = nextGot
+			taken++
+			if rnd.IntN(8) != 0 {
 				continue
 			}
 			held[got], got = want, s.pack(t, got)

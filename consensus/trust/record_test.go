@@ -99,7 +99,10 @@ func TestDeviceAccepted(t *testing.T) {
 			d.Name = "ann"
 		},
 		"long words": func(d *warrenv1.DeviceRecord) {
-			d.Site, d.Customer, d.Owner, d.Name = strings.Repeat("s", trust.MaxText), strings.Repeat("c", trust.MaxText), strings.Repeat("o", trust.MaxText), strings.Repeat("n", 63)
+			d.Site = strings.Repeat("s", trust.MaxText)
+			d.Customer = strings.Repeat("c", trust.MaxText)
+			d.Owner = strings.Repeat("o", trust.MaxText)
+			d.Name = strings.Repeat("n", 63)
 		},
 	} {
 		if _, err := try(t, l, device(box, "box", edit), ann); err != nil {

@@ -108,7 +108,8 @@ func (t tree[V]) walk(from, prefix []byte, inMemory func(key []byte, v V) bool, 
 		more bool
 	)
 	if t.root != nil {
-		if it = t.root.Root().Iterator(); len(from) == len(prefix) {
+		it = t.root.Root().Iterator()
+		if len(from) == len(prefix) {
 			it.SeekPrefix(prefix)
 		} else {
 			it.SeekLowerBound(from)

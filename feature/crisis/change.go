@@ -19,7 +19,11 @@ import (
 )
 
 // Limits of a crisis. The reason is in bytes.
-const maxReason, maxEssential, maxDays = 256, 50, 90
+const (
+	maxReason    = 256
+	maxEssential = 50
+	maxDays      = 90
+)
 
 // Change implements CrisisService.
 func (s service) Change(ctx context.Context, req *crisisv1.ChangeCrisisRequest) (*crisisv1.Crisis, error) {
@@ -43,7 +47,8 @@ func (s service) Change(ctx context.Context, req *crisisv1.ChangeCrisisRequest) 
 		return nil, fault.New(fault.NotFound, "there is no crisis for %s", whose).Try("warren crisis")
 	}
 	shown := old
-	if w.Draft.Deleted = req.GetEnd(); !req.GetEnd() {
+	w.Draft.Deleted = req.GetEnd()
+	if !req.GetEnd() {
 		d, err := c.changed(ctx, declarationOf(old), req, stored.Now)
 		if err != nil {
 			return nil, err
@@ -58,7 +63,9 @@ func (s service) Change(ctx context.Context, req *crisisv1.ChangeCrisisRequest) 
 	if err != nil {
 		return nil, err
 	}
-	w.Known, w.IfRevision, w.DryRun = &stored, new(old.GetRevision()), req.GetDryRun()
+	w.Known = &stored
+	w.IfRevision = new(old.GetRevision())
+	w.DryRun = req.GetDryRun()
 	if _, err := w.Write(ctx); err != nil {
 		return nil, err
 	}
@@ -113,7 +120,8 @@ func (c *crises) changed(ctx context.Context, d *crisisv1.Declaration, req *cris
 		}
 		essential[j.GetId()] = cmp.Or(deadline, essential[j.GetId()], d.GetUntil())
 	}
-	if d.Essential = essential; len(essential) > maxEssential {
+	d.Essential = essential
+	if len(essential) > maxEssential {
 		return nil, tooMany
 	}
 	return d, nil

@@ -43,7 +43,8 @@ func (s service) Add(ctx context.Context, req *customerv1.AddCustomerRequest) (*
 		return nil, err
 	}
 	sum := sha256.Sum256(shown)
-	switch a.preview.Shown = hex.EncodeToString(sum[:16]); {
+	a.preview.Shown = hex.EncodeToString(sum[:16])
+	switch {
 	case req.GetDryRun():
 		return a.preview, nil
 	case req.GetShown() != "" && req.GetShown() != a.preview.GetShown():
@@ -55,7 +56,9 @@ func (s service) Add(ctx context.Context, req *customerv1.AddCustomerRequest) (*
 // wanted gives the code and the profile that a request asks for.
 func wanted(req *customerv1.AddCustomerRequest) (string, *customerv1.Profile, error) {
 	typed, p := strings.TrimSpace(req.GetCode()), proto.CloneOf(cmp.Or(req.GetProfile(), &customerv1.Profile{}))
-	p.Name, p.Offboarding, p.Offboarded = cmp.Or(strings.TrimSpace(p.GetName()), typed), 0, 0
+	p.Name = cmp.Or(strings.TrimSpace(p.GetName()), typed)
+	p.Offboarding = 0
+	p.Offboarded = 0
 	if err := tidy(p); err != nil {
 		return "", nil, err
 	}

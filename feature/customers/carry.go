@@ -97,7 +97,8 @@ func (a *addition) carryLabels(devices []trust.Device, sources []*agentlessv1.So
 	labels := map[string]*customerv1.CarriedLabel{}
 	bears := func(label, site string) *customerv1.CarriedLabel {
 		l := cmp.Or(labels[label], &customerv1.CarriedLabel{Label: label, Code: a.codeOf(label)})
-		if labels[label] = l; site != "" && !slices.Contains(l.GetSites(), site) {
+		labels[label] = l
+		if site != "" && !slices.Contains(l.GetSites(), site) {
 			l.Sites = append(l.Sites, site)
 		}
 		return l
@@ -138,7 +139,8 @@ func (a *addition) carryMachines(log *trust.Log, devices []trust.Device) error {
 				return fault.New(fault.Conflict, "the site %q has gateways of the customers %s and %s, and each can take over its LAN", d.Site, owner, code).
 					Try("warren device set %s --site NAME, then again", d.Name)
 			}
-			if change.Site = new(identity.CustomerSite(code, d.Site)); !split[change.GetSite()] {
+			change.Site = new(identity.CustomerSite(code, d.Site))
+			if !split[change.GetSite()] {
 				split[change.GetSite()] = true
 				a.note("The site %q stays with %s. The machines of %s there move to %q.", d.Site, owner, code, change.GetSite())
 			}

@@ -46,7 +46,9 @@ func (s service) Set(ctx context.Context, req *customerv1.SetCustomerRequest) (*
 
 // tidy trims a profile's texts, and refuses what cannot be signed.
 func tidy(p *customerv1.Profile) error {
-	p.Name, p.Contact, p.Language = strings.TrimSpace(p.GetName()), strings.TrimSpace(p.GetContact()), strings.ToLower(p.GetLanguage())
+	p.Name = strings.TrimSpace(p.GetName())
+	p.Contact = strings.TrimSpace(p.GetContact())
+	p.Language = strings.ToLower(p.GetLanguage())
 	_, noZone := time.LoadLocation(p.GetTimezone())
 	switch target := p.GetAvailabilityTarget(); {
 	case p.GetName() == "" || !identity.ValidText(p.GetName(), maxName):

@@ -205,7 +205,9 @@ func TestAMachineOpensTenThousandTickets(t *testing.T) {
 	o := newOffice(t)
 	flood := &fleetv1.Batch{Node: o.machine("kiosk", "acme"), Stream: 1}
 	add := func(e *event) {
-		e.Kind, e.Machine, e.Time = ticket.Requested, flood.GetNode(), int64(len(flood.GetEntries()))
+		e.Kind = ticket.Requested
+		e.Machine = flood.GetNode()
+		e.Time = int64(len(flood.GetEntries()))
 		body := must(proto.Marshal(must(ticket.Sign(e, o.Log().Mesh(), o.Node("kiosk").Signer()))))
 		flood.Entries = append(flood.Entries, &fleetv1.Entry{Sequence: uint64(len(flood.GetEntries()) + 1), Body: body})
 	}
@@ -277,7 +279,11 @@ func TestATechnicianHasOnlyTheTicketsOfWhatTheyMayRead(t *testing.T) {
 		ids[name] = o.write(&event{Kind: ticket.Opened, Title: name, Device: name}).GetId()
 	}
 	me := o.roster.GetReaders()[0]
-	me.Admin, me.All, me.Confined, me.Customers, me.Machines = false, false, true, []string{"acme"}, []string{readable}
+	me.Admin = false
+	me.All = false
+	me.Confined = true
+	me.Customers = []string{"acme"}
+	me.Machines = []string{readable}
 	if q := o.queue(); q.GetTotal() != 1 || q.GetTickets()[0].GetId() != ids["acme-pc"] {
 		t.Errorf("the queue is %v", q)
 	}
@@ -305,7 +311,9 @@ func BenchmarkQueue(b *testing.B) {
 		var records []ticket.Record
 		opening := &event{Kind: ticket.Opened, Title: fmt.Sprint("The printer jams, number ", i), Customer: fmt.Sprint("customer-", i%50), Machine: o.Self.String()}
 		for j, e := range []*event{opening, {Kind: ticket.Assigned, Assignee: "anna"}, {Kind: ticket.Note}, {Kind: ticket.Note}, {Kind: ticket.Answer, Heard: uint32(i % 2)}} {
-			e.Ticket, e.Time, e.Text = opening.GetTicket(), int64(j), strings.Repeat("Some words. ", 20)
+			e.Ticket = opening.GetTicket()
+			e.Time = int64(j)
+			e.Text = strings.Repeat("Some words. ", 20)
 			signed := must(ticket.Sign(e, o.Log().Mesh(), o.Owner))
 			records = append(records, must(ticket.Decode(&deskv1.TicketRecord{Event: signed, Received: int64(1 + i*7919%20_000 + j)})))
 		}

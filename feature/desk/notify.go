@@ -93,7 +93,9 @@ func (k *keeper) notify(ctx context.Context) error {
 				call.RequestHeader().Set(fleet.UnfilteredHeader, "1")
 				answer, err := notifier.Notify(sending, k.notice(store, id, from))
 				cancel()
-				if p.done, p.err = answer.GetDone(), err; err != nil {
+				p.done = answer.GetDone()
+				p.err = err
+				if err != nil {
 					p.next = time.Now().Add(p.backoff.Next())
 				}
 			}

@@ -99,7 +99,8 @@ func (k *keeper) queued(t *deskv1.Ticket, roster *fleet.Roster, crises map[strin
 	case ticket.StateAnswered:
 		q.rank = 2
 	default:
-		if q.deadline = t.GetSince() + ticket.ResponseTime(q.critical, q.crisis).Milliseconds(); !q.critical {
+		q.deadline = t.GetSince() + ticket.ResponseTime(q.critical, q.crisis).Milliseconds()
+		if !q.critical {
 			q.rank = 1
 		}
 	}
@@ -108,7 +109,9 @@ func (k *keeper) queued(t *deskv1.Ticket, roster *fleet.Roster, crises map[strin
 
 func (q queued) message() *deskv1.Ticket {
 	t := proto.CloneOf(q.Ticket)
-	t.Critical, t.Crisis, t.Deadline = q.critical, q.crisis, q.deadline
+	t.Critical = q.critical
+	t.Crisis = q.crisis
+	t.Deadline = q.deadline
 	return t
 }
 
@@ -131,7 +134,8 @@ func (k *keeper) queue(r reader, req *deskv1.ListTicketsRequest, now time.Time) 
 		case req.GetAssignee() != "" && req.GetAssignee() != t.GetAssignee():
 		case r.sees(t.GetOpening()):
 			q := k.queued(t.Ticket, r.roster, crises)
-			if all = append(all, q); q.deadline != 0 && q.deadline < now.UnixMilli() {
+			all = append(all, q)
+			if q.deadline != 0 && q.deadline < now.UnixMilli() {
 				out.Overdue++
 			}
 		}
@@ -217,7 +221,8 @@ func (k *keeper) troubles(store *ticket.Store) []string {
 		}
 	})
 	out := slices.Clone(*k.unsent.Load())
-	if slices.Sort(damaged); len(damaged) > 0 {
+	slices.Sort(damaged)
+	if len(damaged) > 0 {
 		out = append(out, fmt.Sprintf("events may be missing from %s, whose files in %s are damaged", fault.FirstNames(damaged), k.tickets.dir))
 	}
 	if err := k.eraser.failure(); err != nil {

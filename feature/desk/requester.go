@@ -135,8 +135,11 @@ func (s requestService) Send(ctx context.Context, req *deskv1.TicketEvent) (*des
 		return nil, err
 	}
 	e := proto.CloneOf(r.self)
-	if e.Text = req.GetText(); req.GetTicket() == "" {
-		e.Kind, e.Title, e.Mail = ticket.Requested, req.GetTitle(), req.GetMail()
+	e.Text = req.GetText()
+	if req.GetTicket() == "" {
+		e.Kind = ticket.Requested
+		e.Title = req.GetTitle()
+		e.Mail = req.GetMail()
 	} else if e.Ticket, err = find(r.store, req.GetTicket(), r.sees); err == nil {
 		e.Kind = ticket.Reply
 	} else {
@@ -206,7 +209,8 @@ func withinLimits(e *deskv1.TicketEvent, own []*deskv1.Ticket, now time.Time) er
 		}
 		for _, past := range t.GetTimeline() {
 			if ticket.ByMachine(past.GetKind()) && now.Sub(time.UnixMilli(past.GetTime())).Abs() < time.Hour {
-				if messages++; past.GetKind() == ticket.Requested {
+				messages++
+				if past.GetKind() == ticket.Requested {
 					tickets++
 				}
 			}

@@ -60,7 +60,10 @@ func (d *desk) checked(stored *deskv1.StoredTicket, err error) (*deskv1.Ticket, 
 	if t == nil {
 		return nil, fault.New(fault.Conflict, "the controller has sent a ticket without its opening").Try("warren status")
 	}
-	t.Critical, t.Crisis, t.Deadline, t.NoMailServer = said.GetCritical(), said.GetCrisis(), said.GetDeadline(), said.GetNoMailServer()
+	t.Critical = said.GetCritical()
+	t.Crisis = said.GetCrisis()
+	t.Deadline = said.GetDeadline()
+	t.NoMailServer = said.GetNoMailServer()
 	for _, e := range said.GetTimeline() {
 		if e.GetKind() == "session" || e.GetKind() == "job" {
 			t.Timeline = append(t.Timeline, e)
@@ -139,7 +142,10 @@ func (d *desk) draftOpening(ctx context.Context, e, req *deskv1.TicketEvent) (er
 		if err != nil {
 			return err
 		}
-		e.Alert, e.Machine, e.Device, label = a.GetId(), a.GetNode(), a.GetDevice(), a.GetCustomer()
+		e.Alert = a.GetId()
+		e.Machine = a.GetNode()
+		e.Device = a.GetDevice()
+		label = a.GetCustomer()
 		summary := cmp.Or(a.GetSummary(), a.GetName())
 		e.Title = cmp.Or(e.GetTitle(), strings.ToValidUTF8(summary[:min(len(summary), ticket.MaxTitle)], ""))
 		e.Text = cmp.Or(e.GetText(), a.GetAction())

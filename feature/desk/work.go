@@ -39,7 +39,9 @@ func work(log audit.Log, id string, r reader) (out []*deskv1.TicketEvent) {
 		if note.GetVerb() == job.Verb { // the sessions of all its runs begin with the job's short id
 			var whole job.ID
 			copy(whole[:], note.GetSession())
-			e.Kind, e.Id, e.Text = "job", whole.Short(), ""
+			e.Kind = "job"
+			e.Id = whole.Short()
+			e.Text = ""
 		}
 		if machines[e.GetId()] == nil {
 			out = append(out, e)

@@ -89,7 +89,9 @@ func noTarget(f *directory.Finder, words []string, all bool, w *jobv1.Work) erro
 // it takes the named ones and, with agentless, the ones that can do the work. Without
 // agentless, a selector of members and groups asks no controller.
 func (js *Jobs) selectAmong(ctx context.Context, f *directory.Finder, words []string, members []search.Device, agentless bool, w *jobv1.Work) (found []search.Device, polled []job.Agentless, _ error) {
-	all, names, filter := slices.Clone(members), js.otherNames(words), "false"
+	all := slices.Clone(members)
+	names := js.otherNames(words)
+	filter := "false"
 	if !agentless && len(names) == 0 {
 		found, err := f.Selected(ctx, words, all)
 		return found, nil, err
@@ -139,12 +141,15 @@ func (d *jobDraft) polledTarget(device job.Agentless, log *trust.Log, seen prese
 			rank++
 		}
 		if rank > best {
-			best, t.polled.Poller, t.online = rank, id[:], rank >= 2 || !seen.Meets(id)
+			best = rank
+			t.polled.Poller = id[:]
+			t.online = rank >= 2 || !seen.Meets(id)
 		}
 	}
 	t.ID, t.Name = job.TargetOf(t.polled), r.GetName()
 	t.Customer = r.GetCustomer()
-	switch source := r.GetAgentless().GetSource(); {
+	source := r.GetAgentless().GetSource()
+	switch {
 	case job.PolledAction(d.Work) == "":
 		t.refusal = fault.New(fault.Denied, "%q is a device without an agent, so it runs no commands, scripts or actions", t.Name).Try("warren device %s", t.Name)
 	case !takes(device, d.Work) && job.OnlyPolled(d.Work):

@@ -115,6 +115,9 @@ func (c *jobMembers) now() *dispatch.Members {
 	for _, t := range v.Log.Technicians() {
 		out.Known[[32]byte(t.Key)] = t.Name
 	}
-	c.members, c.log, c.policy, c.until = out, v.Log, v.Policy, until
+	c.members = out
+	c.log = v.Log
+	c.policy = v.Policy
+	c.until = until
 	return out
 }

@@ -98,13 +98,16 @@ func (js *Jobs) draftFor(ctx context.Context, spec *jobv1.Spec, direct bool, sel
 	}
 	d.Work = withoutNeedlessForce(d.Work, selection.polled)
 	d.Passwords = passwordsOf(d.Work, selection.polled, js.machine.Trust())
-	if d.admit(selection.devices, selection.polled); len(d.Polled) > 0 {
+	d.admit(selection.devices, selection.polled)
+	if len(d.Polled) > 0 {
 		if err := job.CheckPolled(d.Manifest, d.Work); err != nil {
 			return nil, fault.Of(jobFault(err)).Try("--at, or leave out %s", d.Polled[0].GetName())
 		}
 	}
 	d.preview.Store = d.wantsStore()
-	d.preview.Single, d.preview.Everything, d.preview.LeftOut = selection.single, selection.everything, selection.leftOut
+	d.preview.Single = selection.single
+	d.preview.Everything = selection.everything
+	d.preview.LeftOut = selection.leftOut
 	if len(spec.GetPreviewed()) > 0 && !bytes.Equal(spec.GetPreviewed(), d.preview.GetDigest()) {
 		return nil, fault.New(fault.Conflict, "the selector now gives other machines than those that were shown, so nothing was started").Try("again")
 	}
@@ -193,14 +196,20 @@ func (d *jobDraft) check() error {
 // admit asks the policy about each machine, and makes the preview. Both lists are
 // in the order of the roll-out.
 func (d *jobDraft) admit(devices []trust.Device, polled []job.Agentless) {
-	now, seen, as := d.jobs.machine.View.Now(), d.jobs.peers.Sight(), d.Manifest.GetUser()
+	now := d.jobs.machine.View.Now()
+	seen := d.jobs.peers.Sight()
+	as := d.Manifest.GetUser()
 	members, _ := policy.Members(now.Log, time.Now())
 	rules := policy.Compile(now.Policy, members)
-	d.matches, d.Targets, d.Polled, d.preview = nil, nil, nil, &jobv1.PreviewResponse{User: as}
+	d.matches = nil
+	d.Targets = nil
+	d.Polled = nil
+	d.preview = &jobv1.PreviewResponse{User: as}
 	for _, device := range polled {
 		t := d.polledTarget(device, now.Log, seen)
 		t.refusal = cmp.Or(t.refusal, riskyResize(d.Work.GetAction(), device))
-		if d.matches = append(d.matches, t); t.refusal == nil && needsStop(d.Work.GetAction(), device.Inventory) {
+		d.matches = append(d.matches, t)
+		if t.refusal == nil && needsStop(d.Work.GetAction(), device.Inventory) {
 			d.preview.Stops++
 		}
 	}
@@ -210,7 +219,8 @@ func (d *jobDraft) admit(devices []trust.Device, polled []job.Agentless) {
 			t.refusal = fault.New(fault.Denied, onlyAgentless).Try("warren wake %s", t.Name)
 		} else if job.OnlyPolled(d.Work) {
 			t.refusal = notOfClass(t.Name, d.Work)
-		} else if code := d.Work.GetScript().GetCustomer(); !job.RunsFor(d.Work, device.Customer) {
+		} else if !job.RunsFor(d.Work, device.Customer) {
+			code := d.Work.GetScript().GetCustomer()
 			t.refusal = fault.New(fault.Denied, "the script belongs to the customer %s, and %s does not", code, t.Name).Try("customer:%s, or warren script set NAME --shared", code)
 		}
 		d.matches = append(d.matches, t)
@@ -274,11 +284,15 @@ func (t jobTarget) result() *jobv1.Result {
 	r := &jobv1.Result{State: jobv1.State_STATE_QUEUED}
 	switch {
 	case t.refusal != nil:
-		r.State, r.Reason, r.Hint = jobv1.State_STATE_DENIED, t.refusal.Message, t.refusal.Hint
+		r.State = jobv1.State_STATE_DENIED
+		r.Reason = t.refusal.Message
+		r.Hint = t.refusal.Hint
 	case !t.online:
 		r = direct.Target{Name: t.Name, Polled: t.polled}.Absent()
 	}
-	r.Node, r.Device, r.Polled = cmp.Or(t.polled.GetDevice(), t.ID.String()), t.Name, t.polled
+	r.Node = cmp.Or(t.polled.GetDevice(), t.ID.String())
+	r.Device = t.Name
+	r.Polled = t.polled
 	r.Customer = identity.CustomerCode(t.Customer)
 	return r
 }

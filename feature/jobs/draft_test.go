@@ -38,7 +38,11 @@ func TestJobScope(t *testing.T) {
 
 func TestJobExpiry(t *testing.T) {
 	t.Parallel()
-	const day, never, refused = 24 * time.Hour, time.Duration(0), time.Duration(-1)
+	const (
+		day     = 24 * time.Hour
+		never   = time.Duration(0)
+		refused = time.Duration(-1)
+	)
 	now := time.Date(2030, 1, 31, 12, 0, 0, 0, time.UTC)
 	on := func(s *jobv1.Schedule) *jobv1.Manifest { return &jobv1.Manifest{Terms: &jobv1.Terms{Schedule: s}} }
 	for name, c := range map[string]struct {

@@ -74,9 +74,17 @@ func (js *Jobs) Feature() host.Feature {
 }
 
 func (js *Jobs) open(h host.Host) {
-	js.machine, js.caller, js.devices, js.peers = &h.Machine, h.Caller, h.Devices, h.Peers
-	js.documents, js.controllers, js.activity, js.actions = h.Documents, h.Controllers, h.Activity, h.Features.Actions
-	js.runner, js.ownRunner, js.direct = js.openRunner(h.Outbox), peertls.NewPipe(), direct.NewTable()
+	js.machine = &h.Machine
+	js.caller = h.Caller
+	js.devices = h.Devices
+	js.peers = h.Peers
+	js.documents = h.Documents
+	js.controllers = h.Controllers
+	js.activity = h.Activity
+	js.actions = h.Features.Actions
+	js.runner = js.openRunner(h.Outbox)
+	js.ownRunner = peertls.NewPipe()
+	js.direct = direct.NewTable()
 	if h.Controller != nil {
 		js.openDispatch(h.Controller)
 	}

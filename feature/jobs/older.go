@@ -116,7 +116,9 @@ func (d *jobDraft) markOlderTargets(ctx context.Context) {
 				return err
 			})
 			if errors.Is(err, dispatch.ErrOlder) || err == nil && !said.GetExtendedSchedules() {
-				r.State, r.Reason, r.Hint = jobv1.State_STATE_DENIED, dispatch.OlderSchedule, "upgrade warren on "+r.GetDevice()
+				r.State = jobv1.State_STATE_DENIED
+				r.Reason = dispatch.OlderSchedule
+				r.Hint = "upgrade warren on " + r.GetDevice()
 			}
 			return nil
 		})

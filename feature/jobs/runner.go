@@ -74,7 +74,9 @@ func (js *Jobs) Complaints() map[string]string { return js.runner.Complaints() }
 
 // jobPlan is what this machine accepts jobs by.
 func (js *Jobs) jobPlan() job.Plan {
-	log, sessions, private := js.machine.Trust(), js.machine.Plan().Session, js.machine.Private()
+	log := js.machine.Trust()
+	sessions := js.machine.Plan().Session
+	private := js.machine.Private()
 	self, _ := log.Device(js.machine.ID)
 	return job.Plan{
 		Members: membersOf(log, time.Now()),

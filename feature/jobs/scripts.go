@@ -46,7 +46,11 @@ func libraryScript(v *fleetv1.DocumentVersion) *jobv1.LibraryScript {
 			s.Problem = "its author was revoked, so an admin has to read it and save it again"
 		}
 	}
-	s.Name, s.Version, s.Author, s.Time, s.Removed = v.GetName(), v.GetRevision(), v.GetAuthor(), v.GetTime(), v.GetDeleted()
+	s.Name = v.GetName()
+	s.Version = v.GetRevision()
+	s.Author = v.GetAuthor()
+	s.Time = v.GetTime()
+	s.Removed = v.GetDeleted()
 	s.Customer = v.GetCustomer()
 	return s
 }
@@ -197,7 +201,8 @@ func (s scriptService) Put(ctx context.Context, req *jobv1.PutScriptRequest) (*j
 	if err != nil {
 		return nil, err
 	}
-	switch next.Name = cmp.Or(req.GetName(), next.GetName()); {
+	next.Name = cmp.Or(req.GetName(), next.GetName())
+	switch {
 	case next.GetName() == "":
 		return nil, fault.New(fault.Invalid, "the script needs a name of a-z, 0-9 and -").Try("--name NAME, or name: in its header")
 	case script.Starter(next.GetName()) != nil:
@@ -215,9 +220,11 @@ func (s scriptService) Put(ctx context.Context, req *jobv1.PutScriptRequest) (*j
 	if next.Customer, err = s.jobs.documents.CustomerFor(ctx, req.Customer, old); err != nil {
 		return nil, err
 	}
-	if w.Draft.Customer = next.GetCustomer(); old != nil {
+	w.Draft.Customer = next.GetCustomer()
+	if old != nil {
 		before := libraryScript(old)
-		if out.Outcome = client.ScriptChanged; req.GetFile() == "" {
+		out.Outcome = client.ScriptChanged
+		if req.GetFile() == "" {
 			next.Extension = before.GetExtension()
 		}
 		same := before.GetText() == next.GetText() && before.GetExtension() == next.GetExtension() && before.GetCustomer() == next.GetCustomer()
@@ -234,7 +241,9 @@ func (s scriptService) Put(ctx context.Context, req *jobv1.PutScriptRequest) (*j
 	if w.Draft.Body, err = proto.Marshal(&jobv1.StoredScript{Extension: next.GetExtension(), Text: []byte(next.GetText())}); err != nil {
 		return nil, err
 	}
-	next.Text, next.Author, next.Version = "", w.Author.Name, 1
+	next.Text = ""
+	next.Author = w.Author.Name
+	next.Version = 1
 	if len(stored.Versions) > 0 {
 		next.Version += stored.Versions[0].GetRevision()
 	}

@@ -43,7 +43,9 @@ func (js *Jobs) selectTargets(ctx context.Context, spec *jobv1.Spec) (out jobSel
 	}
 	f := js.devices.Finder(ctx)
 	f.ExpectsDevices = true
-	named, searches, onlyPolled := map[string]bool{}, false, job.OnlyPolled(spec.GetWork())
+	named := map[string]bool{}
+	searches := false
+	onlyPolled := job.OnlyPolled(spec.GetWork())
 	agentless := spec.GetAgentless() || onlyPolled
 	for _, word := range words[:min(len(words), directory.MaxSelector)] {
 		if d, err := js.devices.Live(word); err == nil {
@@ -72,8 +74,11 @@ func (js *Jobs) selectTargets(ctx context.Context, spec *jobv1.Spec) (out jobSel
 			named[r.GetId()] = true
 		}
 	}
-	out.single, out.everything, out.leftOut = len(words) == 1 && len(named) == 1, len(found) == len(all) && len(polled) == 0, f.Undecided
-	if out.polled = polled; spec.GetContinuous() && onlyPolled {
+	out.single = len(words) == 1 && len(named) == 1
+	out.everything = len(found) == len(all) && len(polled) == 0
+	out.leftOut = f.Undecided
+	out.polled = polled
+	if spec.GetContinuous() && onlyPolled {
 		out.scope, err = js.deviceScope(ctx, f, words, polled, spec.GetWork())
 	} else if spec.GetContinuous() && len(polled) > 0 {
 		err = fault.New(fault.Invalid, "%q is a device without an agent, which a continuous job cannot include", polled[0].Record.GetName()).Try("again without --continuous")

@@ -211,7 +211,8 @@ func (js *Jobs) heldJob(ctx context.Context, req *jobv1.GetJobRequest) (*heldJob
 	if out.shown.Work, err = out.WorkOf(one.GetSigned()); err != nil {
 		return nil, unverifiedJob(err)
 	}
-	if out.shown.Job.Summary = job.Summary(out.shown.GetWork()); req.GetLimit() > 0 {
+	out.shown.Job.Summary = job.Summary(out.shown.GetWork())
+	if req.GetLimit() > 0 {
 		return out, nil
 	}
 	if out.whole, err = job.Open(one.GetSigned()); err != nil {
@@ -237,20 +238,25 @@ func unverifiedJob(err error) error {
 // verifyJob takes from the signed manifest all that it says, and only a job's
 // progress from the controller.
 func (js *Jobs) verifyJob(stored *jobv1.StoredJob) (*jobv1.Job, job.Header, error) {
-	if p := stored.GetProgress(); stored.GetSigned() == nil && js.machine.Shown().Hides() {
+	if stored.GetSigned() == nil && js.machine.Shown().Hides() {
 		// It is also for hidden customers. Nothing is signed or run on the word of such a job.
+		p := stored.GetProgress()
 		id, err := hex.DecodeString(p.GetId())
 		if err != nil || len(id) != len(job.ID{}) {
 			return nil, job.Header{}, unverifiedJob(errors.New("it has no ID"))
 		}
-		p.Summary, p.ApprovedBy, p.Digest = cmp.Or(p.GetSummary(), hiddenWork), "", nil
+		p.Summary = cmp.Or(p.GetSummary(), hiddenWork)
+		p.ApprovedBy = ""
+		p.Digest = nil
 		return p, job.Header{ID: job.ID(id), Manifest: &jobv1.Manifest{User: p.GetUser(), Direct: p.GetDirect()}}, nil
 	}
 	h, err := job.OpenManifest(stored.GetSigned().GetManifest())
 	if err != nil {
 		return nil, h, unverifiedJob(err)
 	}
-	log, p, digest := js.machine.Trust(), stored.GetProgress(), identity.HashOf(stored.GetSigned().GetManifest())
+	log := js.machine.Trust()
+	p := stored.GetProgress()
+	digest := identity.HashOf(stored.GetSigned().GetManifest())
 	author, known := log.Technician(h.GetAuthor())
 	if mesh := log.Mesh(); !known || !bytes.Equal(h.GetMesh(), mesh[:]) {
 		return nil, h, unverifiedJob(job.ErrStranger)

@@ -353,7 +353,9 @@ func nextManifest(h job.Header, author trust.Technician, now time.Time) (*jobv1.
 		return nil, jobFault(err)
 	}
 	m := proto.CloneOf(h.Manifest)
-	if m.Version, m.Created = m.GetVersion()+1, now.UnixMilli(); !bytes.Equal(author.Key, h.GetAuthor()) {
+	m.Version = m.GetVersion() + 1
+	m.Created = now.UnixMilli()
+	if !bytes.Equal(author.Key, h.GetAuthor()) {
 		m.Nonce, m.Version = nil, 1
 	}
 	if at, err := time.Parse(job.AtLayout, m.GetTerms().GetSchedule().GetAt()); err == nil && job.Minute(at) <= job.Minute(now.In(zone)) {

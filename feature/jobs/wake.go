@@ -104,12 +104,15 @@ func (js *Jobs) sleepers(ctx context.Context, req *jobv1.WakeRequest) (out []*sl
 	}
 	for _, d := range chosen {
 		one := &sleeper{WakeResult: &jobv1.WakeResult{Node: d.Record.GetId(), Device: d.Record.GetName(), State: jobv1.WakeState_WAKE_STATE_ONLINE}}
-		if out = append(out, one); d.Record.GetOnline() {
+		out = append(out, one)
+		if d.Record.GetOnline() {
 			continue
 		}
 		one.neighbours, err = neighboursOf(ctx, f, d, places)
 		if why, ok := errors.AsType[neighbour.Missing](err); ok {
-			one.State, one.Reason, one.Hint = jobv1.WakeState_WAKE_STATE_NO_NEIGHBOUR, why.Reason, why.Hint
+			one.State = jobv1.WakeState_WAKE_STATE_NO_NEIGHBOUR
+			one.Reason = why.Reason
+			one.Hint = why.Hint
 		} else if err != nil {
 			return nil, nil, err
 		} else {
@@ -164,7 +167,9 @@ func neighboursOf(ctx context.Context, f *directory.Finder, d search.Device, pla
 }
 
 func (s *sleeper) through(n neighbour.Neighbour, state jobv1.WakeState) {
-	s.State, s.Via, s.Macs = state, n.Name, nil
+	s.State = state
+	s.Via = n.Name
+	s.Macs = nil
 	for _, c := range n.Cards {
 		s.Macs = append(s.Macs, c.MAC)
 	}
@@ -204,9 +209,12 @@ func (js *Jobs) sendWake(ctx context.Context, batch []*sleeper, reason string) e
 		sent := slices.ContainsFunc(result.GetChanges(), func(change *jobv1.Change) bool {
 			return slices.ContainsFunc(n.Cards, func(c neighbour.Card) bool { return c.String() == change.GetSubject() })
 		})
-		if one.Job = j.ID.String(); sent || result.GetState() == jobv1.State_STATE_DONE {
+		one.Job = j.ID.String()
+		if sent || result.GetState() == jobv1.State_STATE_DONE {
 			one.through(n, jobv1.WakeState_WAKE_STATE_SENT)
-			one.neighbours, one.Reason, one.Hint = nil, "", ""
+			one.neighbours = nil
+			one.Reason = ""
+			one.Hint = ""
 			continue
 		}
 		said, _, _ := strings.Cut(validText(result.GetStderr()), "\n")

@@ -114,8 +114,13 @@ func Feature(jobs Jobs, backups Backups) (host.Feature, Storage) {
 }
 
 func (m *monitor) open(h host.Host) {
-	m.machine, m.caller, m.devices, m.peers = &h.Machine, h.Caller, h.Devices, h.Peers
-	m.documents, m.controllers, m.tunnel = h.Documents, h.Controllers, h.Tunnel
+	m.machine = &h.Machine
+	m.caller = h.Caller
+	m.devices = h.Devices
+	m.peers = h.Peers
+	m.documents = h.Documents
+	m.controllers = h.Controllers
+	m.tunnel = h.Tunnel
 	m.openReadings(h.Outbox)
 	if m.controller = h.Controller; m.controller != nil {
 		m.openStorage()

@@ -53,7 +53,9 @@ func (s reportService) ListSchedules(ctx context.Context, _ *fleetv1.ListReportS
 }
 
 func (s reportService) PutSchedule(ctx context.Context, req *fleetv1.ReportSchedule) (*fleetv1.ReportSchedule, error) {
-	req.Format, req.Author, req.Next = cmp.Or(req.GetFormat(), "html"), "", 0
+	req.Format = cmp.Or(req.GetFormat(), "html")
+	req.Author = ""
+	req.Next = 0
 	if _, err := report.NewSchedule(req); err != nil {
 		return nil, err
 	}

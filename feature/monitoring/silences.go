@@ -180,7 +180,9 @@ func (s silenceService) Maintenance(ctx context.Context, req *fleetv1.Maintenanc
 	}
 	now := stored.Now
 	if req.GetEvery() != "" {
-		window.Every, window.Zone, window.DurationMs = req.GetEvery(), cmp.Or(req.GetZone(), "UTC"), cmp.Or(req.GetDurationMs(), defaultSilence.Milliseconds())
+		window.Every = req.GetEvery()
+		window.Zone = cmp.Or(req.GetZone(), "UTC")
+		window.DurationMs = cmp.Or(req.GetDurationMs(), defaultSilence.Milliseconds())
 		err = m.checkRecurrence(window, now)
 	} else {
 		window.End = cmp.Or(req.GetStart(), now.UnixMilli()) + cmp.Or(req.GetDurationMs(), defaultSilence.Milliseconds())

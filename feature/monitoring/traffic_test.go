@@ -44,7 +44,8 @@ func (r *receiver) Deliver(_ context.Context, b *fleetv1.Batch) (*fleetv1.Receip
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if entries := b.GetEntries(); len(entries) > 0 {
-		if r.held[b.GetStream()] = entries[len(entries)-1].GetSequence(); b.GetLane() == string(fleet.Samples) {
+		r.held[b.GetStream()] = entries[len(entries)-1].GetSequence()
+		if b.GetLane() == string(fleet.Samples) {
 			r.arrivals[time.Now().Unix()]++
 			r.readings += len(entries)
 		}
@@ -74,7 +75,11 @@ type meteredConn struct {
 }
 
 func (c meteredConn) count(n int, err error) (int, error) {
-	const record, headers, payload = 22, 40 + 32, 1200
+	const (
+		record  = 22
+		headers = 40 + 32
+		payload = 1200
+	)
 	c.bytes.Add(int64(n + record + 2*headers*(1+n/payload)))
 	return n, err
 }

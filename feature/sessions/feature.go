@@ -71,10 +71,18 @@ func (ss *Sessions) Feature(gateways Gateways) host.Feature {
 
 func (ss *Sessions) open(h host.Host) {
 	self := &h.Machine
-	ss.machine, ss.caller, ss.devices, ss.peers = self, h.Caller, h.Devices, h.Peers
-	ss.records, ss.tunnel, ss.activity, ss.allKinds = h.Records, h.Tunnel, h.Activity, h.Features.Sessions
+	ss.machine = self
+	ss.caller = h.Caller
+	ss.devices = h.Devices
+	ss.peers = h.Peers
+	ss.records = h.Records
+	ss.tunnel = h.Tunnel
+	ss.activity = h.Activity
+	ss.allKinds = h.Features.Sessions
 	ss.terminals = shell.NewTerminals(&holder.Dialer{Socket: self.Files.Dir().HolderSocket(), Helper: self.Helper, HostFiles: self.Options.HostFiles}, self.Log)
-	ss.terminalHosts, ss.opened, ss.forwards = newTerminalHosts(self.Files), newOpenedSessions(), ss.openForwards()
+	ss.terminalHosts = newTerminalHosts(self.Files)
+	ss.opened = newOpenedSessions()
+	ss.forwards = ss.openForwards()
 	ss.hostKeys = &hostshell.Keys{Path: self.Files.HostKeysPath()}
 }
 

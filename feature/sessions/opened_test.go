@@ -15,7 +15,9 @@ import (
 
 func TestEndReportsASurvivingTerminal(t *testing.T) {
 	w := hosttest.New(t)
-	ss, id, device := new(Sessions), session.NewID(), "unknown"
+	ss := new(Sessions)
+	id := session.NewID()
+	device := "unknown"
 	own := &opened{info: &warrenv1.Session{Id: id.String(), Verb: "shell"}, end: func(error) {}}
 	ss.Feature(nil).Open(w.Host)
 	var running sync.WaitGroup

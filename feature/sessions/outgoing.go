@@ -119,7 +119,10 @@ func (ss *Sessions) dialSession(ctx context.Context, d trust.Device, ask broker.
 		return nil, nil, err
 	}
 	defer done()
-	ask.Node, ask.Mesh, ask.Device, ask.DeviceKey = ss.machine.ID, ss.machine.Trust().Mesh(), d.ID, d.Key
+	ask.Node = ss.machine.ID
+	ask.Mesh = ss.machine.Trust().Mesh()
+	ask.Device = d.ID
+	ask.DeviceKey = d.Key
 	ask.Hub, ask.Signal = ss.hub, signal
 	conn, err := broker.Dial(ctx, ask)
 	if errors.Is(err, broker.ErrNoTCP) {

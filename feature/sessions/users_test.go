@@ -14,7 +14,9 @@ import (
 )
 
 func TestUsersAreThoseThatTheGrantAllowsAndTheDeviceHas(t *testing.T) {
-	key, other, node := ed25519.PublicKey(strings.Repeat("a", 32)), ed25519.PublicKey(strings.Repeat("b", 32)), identity.NodeID{1}
+	key := ed25519.PublicKey(strings.Repeat("a", 32))
+	other := ed25519.PublicKey(strings.Repeat("b", 32))
+	node := identity.NodeID{1}
 	listed := []string{"kim", "bob"}
 	sids := map[string]string{"root": "", "kim": "kim", `DESK\kim`: "kim", "bob": "", "from-ldap": ""}
 	list := func(from identity.NodeID, verb, preferred string, granted ...string) *warrenv1.ListUsersResponse {

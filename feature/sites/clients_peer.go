@@ -100,7 +100,9 @@ func (g *clientGateway) Tunnels(ctx context.Context, req *gatewayv1.ClientTunnel
 		}
 		one := &gatewayv1.ClientTunnel{Client: t.ID[:], Connected: t.Connected, Seen: !t.LastHandshake.IsZero()}
 		if detailed {
-			one.LastHandshake, one.RxBytes, one.TxBytes = directory.UnixOrZero(t.LastHandshake), t.RxBytes, t.TxBytes
+			one.LastHandshake = directory.UnixOrZero(t.LastHandshake)
+			one.RxBytes = t.RxBytes
+			one.TxBytes = t.TxBytes
 		}
 		out.Tunnels = append(out.Tunnels, one)
 	}

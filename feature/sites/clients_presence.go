@@ -78,7 +78,9 @@ func (st *Sites) PingClient(ctx context.Context, d trust.Device) (presence.Path,
 		rtt, err := st.router.Echo(attempt, d.IPv4)
 		if err == nil {
 			cancel()
-			path.ID, path.Pong.Via, path.Pong.RTT = d.ID, gateway.Name, rtt
+			path.ID = d.ID
+			path.Pong.Via = gateway.Name
+			path.Pong.RTT = rtt
 			return path, nil
 		}
 		<-attempt.Done()

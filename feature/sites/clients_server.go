@@ -73,7 +73,11 @@ func listenForClients(up platform.Config, files statedir.Files) (*net.UDPConn, e
 	chooses := up.Loopback && at.Port == 0
 	at.Port = cmp.Or(at.Port, clients.DefaultPort)
 	socket, err := net.ListenUDP("udp", at)
-	const tries, first, count = 20, 61000, 4000 // above Linux's ephemeral ports
+	const (
+		tries = 20
+		first = 61000 // above Linux's ephemeral ports
+		count = 4000
+	)
 	for i := 0; chooses && platform.AddrInUse(err) && i < tries; i++ {
 		at.Port = first + rand.N(count)
 		socket, err = net.ListenUDP("udp", at)

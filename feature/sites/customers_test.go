@@ -90,7 +90,11 @@ func customersWorld(t *testing.T) (*world, records.Service) {
 		{"neighbour", "device", "paris", "globex"},
 		{"spare", "device", "", ""},
 	} {
-		w.Device(m[0], m[0], func(r *warrenv1.DeviceRecord) { r.Roles, r.Site, r.Customer = m[1:2], m[2], m[3] })
+		w.Device(m[0], m[0], func(r *warrenv1.DeviceRecord) {
+			r.Roles = m[1:2]
+			r.Site = m[2]
+			r.Customer = m[3]
+		})
 	}
 	return w, s
 }

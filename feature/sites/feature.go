@@ -67,11 +67,18 @@ func (st *Sites) Feature(sessions Sessions) host.Feature {
 }
 
 func (st *Sites) open(h host.Host) {
-	st.machine, st.caller, st.devices, st.peers, st.records = &h.Machine, h.Caller, h.Devices, h.Peers, h.Records
+	st.machine = &h.Machine
+	st.caller = h.Caller
+	st.devices = h.Devices
+	st.peers = h.Peers
+	st.records = h.Records
 	st.tunnel = h.Tunnel
 	st.router = h.Router
 	loopback := st.machine.Options.Loopback
-	st.exit, st.names, st.clients, st.neighbours = st.openExitChoice(h.Replan), st.openNames(), st.openClients(), st.openNeighbours()
+	st.exit = st.openExitChoice(h.Replan)
+	st.names = st.openNames()
+	st.clients = st.openClients()
+	st.neighbours = st.openNeighbours()
 	st.lans = reach.New(reach.Config{System: reach.OS{Tunnel: st.router.Device()}, Loopback: loopback})
 	st.router.ToClients(st.clients.Deliver)
 	if platform.MayBe(trust.RoleGateway) == nil { // else forwarding says so, should its record make it one

@@ -105,7 +105,8 @@ func (st *Sites) FollowHost(ctx context.Context, gateway trust.Device, id string
 		brief, cancel := context.WithTimeout(ctx, followEvery)
 		own, _ := st.probeThrough(brief, gateway, h, true)
 		cancel()
-		if misses++; own.answers {
+		misses++
+		if own.answers {
 			misses = 0
 		}
 		if misses < 2 {

@@ -186,7 +186,10 @@ func (st *Sites) askGateway(ctx context.Context, seen presence.Sight, d trust.De
 	state, err := st.gatewayState(ctx, d)
 	switch {
 	case err == nil:
-		out.State, out.Mode, out.PublicAddress, out.Troubles = stateReady, state.GetMode(), state.GetPublicAddress(), state.GetTroubles()
+		out.State = stateReady
+		out.Mode = state.GetMode()
+		out.PublicAddress = state.GetPublicAddress()
+		out.Troubles = state.GetTroubles()
 	case connect.CodeOf(err) == connect.CodeUnimplemented:
 		out.State = stateOlder
 	case seen.Alone():

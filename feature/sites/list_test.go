@@ -39,7 +39,9 @@ func TestListSites(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want.Gateways[0].State, want.Routes[0].Granted, want.Hosts[0].Verbs = "unknown", true, []string{"shell"}
+	want.Gateways[0].State = "unknown"
+	want.Routes[0].Granted = true
+	want.Hosts[0].Verbs = []string{"shell"}
 	if diff := cmp.Diff(want, newSiteIndex(w.Log().Unfiltered(), p, w.Self).site("paris-nord"), protocmp.Transform()); diff != "" {
 		t.Error(diff)
 	}
@@ -52,7 +54,11 @@ func TestListSites(t *testing.T) {
 }
 
 func TestRoutesGoToTheFirstGatewayThatReachesThem(t *testing.T) {
-	const lost, quiet, good = gatewayv1.Reach_REACH_LOST, gatewayv1.Reach_REACH_QUIET, gatewayv1.Reach_REACH_GOOD
+	const (
+		lost  = gatewayv1.Reach_REACH_LOST
+		quiet = gatewayv1.Reach_REACH_QUIET
+		good  = gatewayv1.Reach_REACH_GOOD
+	)
 	site := &gatewayv1.Site{
 		Gateways: []*gatewayv1.Gateway{{Name: "1", State: presence.StateOffline}, {Name: "2", State: stateReady}, {Name: "3", State: stateReady}},
 		Routes:   []*gatewayv1.Route{{Virtual: "a"}, {Virtual: "b"}, {Virtual: "c"}},

@@ -19,7 +19,11 @@ func TestOtherCustomersLeaveTheHostsFile(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	of := func(customer, role, site string) func(*warrenv1.DeviceRecord) {
-		return func(r *warrenv1.DeviceRecord) { r.Customer, r.Roles, r.Site = customer, []string{role}, site }
+		return func(r *warrenv1.DeviceRecord) {
+			r.Customer = customer
+			r.Roles = []string{role}
+			r.Site = site
+		}
 	}
 	machine := w.Host.Machine
 	machine.ID = w.Device("till", "till", of("acme", "device", "")).ID

@@ -45,7 +45,8 @@ func (st *Sites) ownState(details bool) *gatewayv1.State {
 	if !details {
 		return out
 	}
-	if out.Mode = "userspace"; st.router.InKernel() {
+	out.Mode = "userspace"
+	if st.router.InKernel() {
 		out.Mode = "kernel"
 	}
 	endpoints, _ := st.router.Endpoints()

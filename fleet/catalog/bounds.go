@@ -39,7 +39,11 @@ func decodeInventory(lane fleet.Lane, body []byte) (*fleetv1.Inventory, error) {
 		return nil, err
 	}
 	inv.Packages = list.GetPackages()
-	inv.Origin, inv.Area, inv.Sensor, inv.Vm = nil, "", nil, nil // only pollers report these
+	// Only pollers report these fields.
+	inv.Origin = nil
+	inv.Area = ""
+	inv.Sensor = nil
+	inv.Vm = nil
 	return inv, nil
 }
 

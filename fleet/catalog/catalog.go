@@ -108,7 +108,8 @@ func (c *Catalog) Apply(r *fleet.Roster) {
 		}
 	}
 	before := c.roster
-	if c.roster = r; max(now-c.swept, c.swept-now) > sweepEvery.Milliseconds() {
+	c.roster = r
+	if max(now-c.swept, c.swept-now) > sweepEvery.Milliseconds() {
 		before, c.swept = fleet.NewRoster(nil), now
 	}
 	for _, listed := range r.Changes(before) {

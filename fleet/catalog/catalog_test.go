@@ -234,7 +234,9 @@ func TestPrivateMachineIsCutToThePermittedFields(t *testing.T) {
 	c := first(t)
 	want := &fleetv1.Inventory{Sharing: fleetv1.Sharing_SHARING_ON, Os: &fleetv1.OperatingSystem{Name: "debian"}, ScreenLock: new(true)}
 	sent := proto.CloneOf(want)
-	sent.Hostname, sent.Os.Arch, sent.Accounts = "secret", "secret", []*fleetv1.Account{{Name: "secret"}}
+	sent.Hostname = "secret"
+	sent.Os.Arch = "secret"
+	sent.Accounts = []*fleetv1.Account{{Name: "secret"}}
 	c.send("laptop", fleet.Inventory, 1, entry(1, 0, sent))
 	same(t, "on disk", must(c.read("laptop", fleet.Inventory)).GetInventory(), want)
 	sent.Sharing = fleetv1.Sharing_SHARING_OFF

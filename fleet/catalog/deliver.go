@@ -43,7 +43,9 @@ func (c *Catalog) Deliver(_ context.Context, b *fleetv1.Batch) (*fleetv1.Receipt
 	var fresh []*fleetv1.Entry
 	for _, e := range b.GetEntries() {
 		if e.GetSequence() > mark.GetSequence() {
-			fresh, mark.Sequence, mark.Time = append(fresh, e), e.GetSequence(), dated(e, now)
+			fresh = append(fresh, e)
+			mark.Sequence = e.GetSequence()
+			mark.Time = dated(e, now)
 		}
 	}
 	if len(fresh) == 0 {

@@ -124,7 +124,9 @@ func (s service) Events(ctx context.Context, req *fleetv1.EventsRequest) (*fleet
 	trim := func() {
 		slices.SortStableFunc(out.Events, func(a, b *fleetv1.DeviceEvent) int { return cmp.Compare(b.GetTime(), a.GetTime()) })
 		if len(out.Events) > limit {
-			out.Events, out.More, since = out.Events[:limit], true, out.Events[limit-1].GetTime()
+			out.Events = out.Events[:limit]
+			out.More = true
+			since = out.Events[limit-1].GetTime()
 		}
 	}
 	scope, roster := s.scope(ctx), s.currentRoster()
@@ -161,7 +163,8 @@ func (c *Catalog) withEvents(ids []string, scope fleet.Scope, since int64) (out 
 	if len(ids) == 0 {
 		for listed := range c.currentRoster().Devices() {
 			id := listed.GetId()
-			if ids = append(ids, id); listed.GetPolled().GetIsSource() && scope.Has(id) {
+			ids = append(ids, id)
+			if listed.GetPolled().GetIsSource() && scope.Has(id) {
 				many = append(many, c.manyWithEvents(fleet.SourceOf(id), since)...)
 			}
 		}

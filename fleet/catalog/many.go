@@ -157,7 +157,8 @@ func (s *deviceSet) list(id string, record *fleetv1.DeviceRecord) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	d := s.ensure(id)
-	if d.revise().Record = record; record == nil {
+	d.revise().Record = record
+	if record == nil {
 		s.catalog.many.Remove(id)
 	}
 	s.publish(d)
@@ -201,7 +202,9 @@ func (c *Catalog) Admit(id string) bool {
 func (s *deviceSet) observe(p Poll) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	d, at, now := s.devices[p.GetDevice()], p.Time.UnixMilli(), time.Now().UnixMilli()
+	d := s.devices[p.GetDevice()]
+	at := p.Time.UnixMilli()
+	now := time.Now().UnixMilli()
 	if d == nil || p.GetState() == agentlessv1.PollState_POLL_STATE_UNSPECIFIED || at <= d.polled && d.polled <= now {
 		return
 	}

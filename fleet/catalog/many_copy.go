@@ -27,7 +27,8 @@ func (s *deviceSet) page(after *fleetv1.CatalogCursor) (*fleetv1.CatalogDevices,
 	reader, size := s.file.reader(), int64(0)
 	defer reader.close()
 	for i, e := range entries {
-		if out.More = i == pageSize || size >= pageBytes; out.GetMore() {
+		out.More = i == pageSize || size >= pageBytes
+		if out.GetMore() {
 			break
 		}
 		record, err := reader.read(e.Key)

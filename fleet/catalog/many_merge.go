@@ -41,7 +41,9 @@ func reportsOf(b *fleetv1.Batch, polls []Poll) (out []*fleetv1.CatalogDevice) {
 			d.Desired = p.GetInventory()
 			d.Key = p.GetInventory().GetOrigin().GetKey()
 		default:
-			d.Inventory, d.First, d.Named = p.GetInventory(), at, at
+			d.Inventory = p.GetInventory()
+			d.First = at
+			d.Named = at
 			d.Mark = &fleetv1.CatalogMark{Stream: b.GetStream(), Sequence: next(), Time: at}
 		}
 		out = append(out, d)
@@ -72,7 +74,12 @@ func clean(d *fleetv1.CatalogDevice) bool {
 	return d.GetInventory() != nil || d.GetRemoved() != nil || len(d.GetEvents()) > 0
 }
 
-func dropInventory(d *fleetv1.CatalogDevice) { d.Inventory, d.Mark, d.First, d.Named = nil, nil, 0, 0 }
+func dropInventory(d *fleetv1.CatalogDevice) {
+	d.Inventory = nil
+	d.Mark = nil
+	d.First = 0
+	d.Named = 0
+}
 
 // later tells whether a mark comes after another. Either may be nil, which comes before all.
 func later(a, b *fleetv1.CatalogMark) bool {
@@ -90,7 +97,8 @@ func later(a, b *fleetv1.CatalogMark) bool {
 // merge each other's records come to the same inventory and times, in whatever order.
 func merge(held, news *fleetv1.CatalogDevice) *fleetv1.CatalogDevice {
 	out := proto.CloneOf(held)
-	if out.Id = news.GetId(); later(news.GetRemoved(), out.GetRemoved()) {
+	out.Id = news.GetId()
+	if later(news.GetRemoved(), out.GetRemoved()) {
 		out.Removed = news.GetRemoved()
 		out.Left = news.GetLeft()
 		if later(out.GetRemoved(), out.GetMark()) {
@@ -101,7 +109,10 @@ func merge(held, news *fleetv1.CatalogDevice) *fleetv1.CatalogDevice {
 	switch {
 	case !later(news.GetMark(), out.GetRemoved()):
 	case out.GetInventory() == nil:
-		out.Inventory, out.Mark, out.First, out.Named = news.GetInventory(), news.GetMark(), news.GetFirst(), news.GetNamed()
+		out.Inventory = news.GetInventory()
+		out.Mark = news.GetMark()
+		out.First = news.GetFirst()
+		out.Named = news.GetNamed()
 	default:
 		mergeInventories(out, news)
 	}
@@ -117,7 +128,9 @@ func merge(held, news *fleetv1.CatalogDevice) *fleetv1.CatalogDevice {
 		events = events[:keepManyEvents]
 	}
 	slices.Reverse(events)
-	if out.Events, out.Key = events, ""; out.GetInventory() == nil {
+	out.Events = events
+	out.Key = ""
+	if out.GetInventory() == nil {
 		out.Key = cmp.Or(held.GetKey(), held.GetInventory().GetOrigin().GetKey(), news.GetKey(), news.GetInventory().GetOrigin().GetKey())
 	}
 	return out
@@ -167,12 +180,17 @@ func secretSettings(inv *fleetv1.Inventory) map[string]*fleetv1.Setting {
 func mergeInventories(into, news *fleetv1.CatalogDevice) {
 	older, named := news.GetInventory(), min(into.GetNamed(), news.GetNamed())
 	if later(news.GetMark(), into.GetMark()) {
-		older, into.Inventory, into.Mark, into.Named = into.GetInventory(), news.GetInventory(), news.GetMark(), news.GetNamed()
+		older = into.GetInventory()
+		into.Inventory = news.GetInventory()
+		into.Mark = news.GetMark()
+		into.Named = news.GetNamed()
 	}
-	if into.First = min(into.GetFirst(), news.GetFirst()); labelOf(older) == labelOf(into.GetInventory()) {
+	into.First = min(into.GetFirst(), news.GetFirst())
+	if labelOf(older) == labelOf(into.GetInventory()) {
 		into.Named = named
 	}
-	if source.MergeDesired(into.GetInventory(), older); proto.Size(into.GetInventory()) > 2*maxManyInventory {
+	source.MergeDesired(into.GetInventory(), older)
+	if proto.Size(into.GetInventory()) > 2*maxManyInventory {
 		into.Inventory = cmp.Or(bounded(into.GetInventory(), maxManyInventory), older)
 	}
 }

@@ -100,7 +100,9 @@ func (s *deviceSet) merged(news []*fleetv1.CatalogDevice, most int) (changed []*
 			return nil, err
 		}
 		after := merge(before, one)
-		had, has, isNew := before.GetInventory() != nil, after.GetInventory() != nil, d == nil && !again
+		had := before.GetInventory() != nil
+		has := after.GetInventory() != nil
+		isNew := d == nil && !again
 		if !again && d != nil {
 			had = s.isPresent(d) // its record may be damaged
 		}
@@ -166,12 +168,21 @@ func (s *deviceSet) take(record *fleetv1.CatalogDevice, at recordPlace) {
 	}
 	removed, summary := inv == nil && d.present(), d.revise()
 	if removed {
-		summary.LastSeen, summary.Readings, d.values = 0, nil, nil
+		summary.LastSeen = 0
+		summary.Readings = nil
+		d.values = nil
 	}
-	summary.Reported, summary.Ips, summary.Macs, summary.Unread = record.GetMark().GetTime(), nil, nil, inv.GetUnread()
+	summary.Reported = record.GetMark().GetTime()
+	summary.Ips = nil
+	summary.Macs = nil
+	summary.Unread = inv.GetUnread()
 	summariseAddresses(summary, inv)
 	summary.Inventory = brief(inv)
-	d.place, d.first, d.named, d.removed, d.event = at, record.GetFirst(), record.GetNamed(), record.GetRemoved().GetTime(), 0
+	d.place = at
+	d.first = record.GetFirst()
+	d.named = record.GetNamed()
+	d.removed = record.GetRemoved().GetTime()
+	d.event = 0
 	for _, e := range record.GetEvents() {
 		d.event = max(d.event, e.GetTime())
 	}

@@ -314,7 +314,8 @@ func FuzzRecordFile(f *testing.F) {
 		same(t, "error", os.WriteFile(file.path, before, 0o600), nil)
 		want := must(file.append([]*fleetv1.CatalogDevice{{Id: "last"}}))[0]
 		var got recordPlace
-		if must(file.open(func(_ *fleetv1.CatalogDevice, at recordPlace) { got = at })); got != want {
+		must(file.open(func(_ *fleetv1.CatalogDevice, at recordPlace) { got = at }))
+		if got != want {
 			t.Errorf("the last record is at %v, want %v", got, want)
 		}
 	})

@@ -185,7 +185,8 @@ func (c *Catalog) storeDevice(id string, b *fleetv1.Batch, polls []Poll) error {
 			if len(events) > 0 {
 				sequence = max(sequence, events[len(events)-1].GetSequence()+1)
 			}
-			if sanitise(e.ProtoReflect()); e.GetKind() != "" {
+			sanitise(e.ProtoReflect())
+			if e.GetKind() != "" {
 				events = append(events, &fleetv1.CatalogEvent{Stream: b.GetStream(), Sequence: sequence, Time: p.Time.UnixMilli(), Event: e})
 			}
 		}
@@ -237,7 +238,9 @@ func bounded(inv *fleetv1.Inventory, size int) *fleetv1.Inventory {
 	if inv == nil {
 		return nil
 	}
-	inv.Sharing, inv.Packages, inv.Class = fleetv1.Sharing_SHARING_UNSPECIFIED, nil, cmp.Or(inv.GetClass(), "other")
+	inv.Sharing = fleetv1.Sharing_SHARING_UNSPECIFIED
+	inv.Packages = nil
+	inv.Class = cmp.Or(inv.GetClass(), "other")
 	sanitise(inv.ProtoReflect())
 	cut := map[string]int{}
 	for {

@@ -40,7 +40,10 @@ func (m machine) accounts(context.Context, request) (reading, error) {
 	}
 	inv := &fleetv1.Inventory{}
 	for _, u := range users {
-		name, uid, gid, shell := u[0], u[2], u[3], cmp.Or(u[6], "/bin/sh")
+		name := u[0]
+		uid := u[2]
+		gid := u[3]
+		shell := cmp.Or(u[6], "/bin/sh")
 		if uid == "" { // a reference to NIS
 			continue
 		}

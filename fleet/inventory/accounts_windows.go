@@ -50,7 +50,8 @@ func judgeAccounts(users []localUser, adminSIDs []string, nameOf func(sid string
 		if u.disabled {
 			continue
 		}
-		if accounts.values[u.name] = ""; admin {
+		accounts.values[u.name] = ""
+		if admin {
 			admins.values[u.name] = ""
 		}
 		r.Part.Accounts = append(r.Part.Accounts, &fleetv1.Account{Name: u.name, Uid: u.rid, Admin: admin})
@@ -64,7 +65,10 @@ func judgeAccounts(users []localUser, adminSIDs []string, nameOf func(sid string
 			name, asked = cmp.Or(nameOf(sid), name), req.now
 		}
 		subject := cmp.Or(req.last.Kept["subject "+sid], name, sid)
-		r.Kept["name "+sid], r.Kept["subject "+sid], r.Seen[sid], admins.values[subject] = name, subject, asked, ""
+		r.Kept["name "+sid] = name
+		r.Kept["subject "+sid] = subject
+		r.Seen[sid] = asked
+		admins.values[subject] = ""
 		r.Part.Accounts = append(r.Part.Accounts, &fleetv1.Account{Name: cmp.Or(name, sid), Uid: uint32(number(sid[strings.LastIndex(sid, "-")+1:])), Admin: true})
 	}
 	return r
@@ -96,7 +100,12 @@ var errNoAnswer = errors.New("the system gives no answer")
 
 // localUsers are none on a domain controller, which would list the whole domain.
 func localUsers() (all []localUser, err error) {
-	const domainController, normalAccounts, disabled, everything = 2, 2, 2, 0xffffffff
+	const (
+		domainController = 2
+		normalAccounts   = 2
+		disabled         = 2
+		everything       = 0xffffffff
+	)
 	if windows.RtlGetVersion().ProductType == domainController {
 		return nil, nil
 	}
@@ -162,7 +171,13 @@ func windowsPasswordRules(context.Context, request) (reading, error) {
 
 // windowsLogins has the sessions that somebody is logged in to, connected or not.
 func windowsLogins(context.Context, request) (reading, error) {
-	const userName, domainName, clientName, sessionInfo, logonTime = 5, 7, 10, 24, 200
+	const (
+		userName    = 5
+		domainName  = 7
+		clientName  = 10
+		sessionInfo = 24
+		logonTime   = 200
+	)
 	if err := available(wtsQuerySessionInformation); err != nil {
 		return reading{}, err
 	}

@@ -41,7 +41,10 @@ func (a apt) installed(context.Context) (all []*fleetv1.InstalledPackage, err er
 		if name == "dpkg" {
 			native = arch
 		}
-		name, version, arch, present = "", "", "", false
+		name = ""
+		version = ""
+		arch = ""
+		present = false
 	}
 	err = a.parseFile(dpkgStatus, lines(func(line []byte) {
 		switch key, value, _ := bytes.Cut(line, []byte(": ")); string(key) {

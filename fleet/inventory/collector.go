@@ -187,7 +187,9 @@ func (c *Collector) take(s *source, r result, now time.Time) {
 	unread := unreadSection(s.section, r.err)
 	s.absent = errors.Is(r.err, fs.ErrNotExist)
 	if !proto.Equal(unread, s.unread) {
-		s.unread, c.changed, c.urgent = unread, true, true
+		s.unread = unread
+		c.changed = true
+		c.urgent = true
 	}
 	if unread.GetCause() != failed {
 		s.failures = 0
@@ -211,7 +213,8 @@ func (c *Collector) take(s *source, r result, now time.Time) {
 		c.events = c.events[max(0, len(c.events)-maxEvents):]
 		c.urgent, c.unsaved = c.changed, true
 	}
-	if last := c.state.Readings[s.section]; r.err != nil && r.Seen == nil && r.Kept == nil {
+	if r.err != nil && r.Seen == nil && r.Kept == nil {
+		last := c.state.Readings[s.section]
 		r.Seen, r.Kept = last.Seen, last.Kept // or ages would start afresh
 	}
 	r.facts, r.packages = nil, nil
@@ -249,7 +252,9 @@ func (c *Collector) report(now time.Time) error {
 			return err
 		}
 		c.repaid = c.repaid.Add(timeToSend(proto.Size(inv)))
-		c.changed, c.urgent, c.unsaved = false, false, true
+		c.changed = false
+		c.urgent = false
+		c.unsaved = true
 	}
 	for ; len(c.events) > 0; c.events = c.events[1:] {
 		if err := c.put(fleet.Events, c.events[0]); err != nil {

@@ -89,7 +89,9 @@ func (l *logonLog) read(ctx context.Context, req request) (reading, error) {
 		times = slices.DeleteFunc(times, func(t time.Time) bool { return t.Before(since) || t.Sub(req.now) > readLimit })
 		return times[:min(len(times), maxRecords)]
 	}
-	l.newest, l.good, l.failed = newest, lastHour(append(good, l.good...)), lastHour(append(failed, l.failed...))
+	l.newest = newest
+	l.good = lastHour(append(good, l.good...))
+	l.failed = lastHour(append(failed, l.failed...))
 	var r reading
 	successes, failures := auditedLogons()
 	if successes {
@@ -127,7 +129,11 @@ func auditedLogons() (successes, failures bool) {
 // while each wants more. Their handles are valid during the call. Events that cannot be
 // read are skipped, unless none can.
 func backwardsInLog(ctx context.Context, log, query string, limit int, each func(e winfacts.Event, handle uintptr) bool) error {
-	const channelPath, reverse, patience = 0x1, 0x200, 30_000 // milliseconds
+	const (
+		channelPath = 0x1
+		reverse     = 0x200
+		patience    = 30_000 // milliseconds
+	)
 	if err := available(evtQuery, evtNext, evtRender, evtClose); err != nil {
 		return err
 	}

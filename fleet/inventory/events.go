@@ -26,7 +26,9 @@ func compare(noun string, before, after map[string]string) []*fleetv1.Event {
 	add := func(change, subject string) {
 		e := &fleetv1.Event{Kind: noun + "." + change, Subject: subject, Before: before[subject], After: after[subject]}
 		if noun == "service" || noun == "disk_health" { // their facts name only the bad ones
-			e.Kind, e.Before, e.After = noun+".changed", cmp.Or(e.Before, "ok"), cmp.Or(e.After, "ok")
+			e.Kind = noun + ".changed"
+			e.Before = cmp.Or(e.Before, "ok")
+			e.After = cmp.Or(e.After, "ok")
 		}
 		e.Summary = summary(e)
 		events = append(events, e)
@@ -48,7 +50,9 @@ func compare(noun string, before, after map[string]string) []*fleetv1.Event {
 }
 
 func summary(e *fleetv1.Event) string {
-	subject, before, after := e.GetSubject(), e.GetBefore(), e.GetAfter()
+	subject := e.GetSubject()
+	before := e.GetBefore()
+	after := e.GetAfter()
 	noun, change, _ := strings.Cut(e.GetKind(), ".")
 	switch e.GetKind() {
 	case "package.added":

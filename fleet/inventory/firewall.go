@@ -75,7 +75,9 @@ type tally struct {
 }
 
 func (t *tally) add(text string, rule tally) {
-	t.blocks, t.jumps, t.rules = t.blocks || rule.blocks, append(t.jumps, rule.jumps...), t.rules+rule.rules
+	t.blocks = t.blocks || rule.blocks
+	t.jumps = append(t.jumps, rule.jumps...)
+	t.rules += rule.rules
 	t.digest = sha256.Sum256(append(t.digest[:], text...))
 }
 
@@ -146,7 +148,9 @@ func (s ruleset) formerDigest() string {
 
 // walk sums up the chains that count, from the input chains on.
 func (s ruleset) walk(counts func(name string, c *chain) (tally, bool)) *fleetv1.Firewall {
-	f, digest, seen := &fleetv1.Firewall{}, sha256.New(), map[string]bool{}
+	f := &fleetv1.Firewall{}
+	digest := sha256.New()
+	seen := map[string]bool{}
 	queue := slices.DeleteFunc(slices.Sorted(maps.Keys(s)), func(name string) bool { return !s[name].input })
 	for ; len(queue) > 0; queue = queue[1:] {
 		name := queue[0]

@@ -46,14 +46,22 @@ func windowsHardware(ctx context.Context, _ request) (reading, error) {
 }
 
 func describeFirmware(table []byte) *fleetv1.Hardware {
-	const bios, system, board, enclosure, virtualMachine = 0, 1, 2, 3, 1 << 4
+	const (
+		bios           = 0
+		system         = 1
+		board          = 2
+		enclosure      = 3
+		virtualMachine = 1 << 4
+	)
 	h, boardName := &fleetv1.Hardware{}, ""
 	for _, s := range smbiosStructures(table) {
 		switch s.fields[0] {
 		case bios:
 			h.Firmware, h.Virtual = words(s.text(4), s.text(5)), s.fields[0x13]&virtualMachine != 0
 		case system:
-			h.Vendor, h.Model, h.Serial = s.text(4), s.text(5), s.text(7)
+			h.Vendor = s.text(4)
+			h.Model = s.text(5)
+			h.Serial = s.text(7)
 		case board:
 			boardName = cmp.Or(boardName, s.text(5))
 		case enclosure: // a dock may follow the machine's own
@@ -157,7 +165,13 @@ func askHealth(d winsys.Disk) (health, detail string) {
 	if ok, _, _ := getDevicePowerState.Call(uintptr(d.Handle), uintptr(unsafe.Pointer(&awake))); ok != 0 && awake == 0 {
 		return "", asleep
 	}
-	const nvme, logPage, healthLog, header, size = 3, 2, 2, 40, 512
+	const (
+		nvme      = 3
+		logPage   = 2
+		healthLog = 2
+		header    = 40
+		size      = 512
+	)
 	query := append(propertyQuery(protocolProperty, nvme, logPage, healthLog, 0, header, size, 0, 0, 0), make([]byte, size)...)
 	if answer, err := d.Ask(ioctlQueryProperty, query, len(query), len(query)); err == nil &&
 		binary.LittleEndian.Uint32(answer[8:]) == nvme && binary.LittleEndian.Uint32(answer[24:]) == header {
@@ -172,7 +186,11 @@ func askHealth(d winsys.Disk) (health, detail string) {
 
 // nvmeReport reads the log page "SMART / Health Information" of the NVMe specification.
 func nvmeReport(page []byte) (report smartReport) {
-	const criticalWarning, percentageUsed, mediaErrors = 0, 5, 160
+	const (
+		criticalWarning = 0
+		percentageUsed  = 5
+		mediaErrors     = 160
+	)
 	report.Status = &struct{ Passed bool }{page[criticalWarning] == 0}
 	report.NVMe.Warning = page[criticalWarning]
 	report.NVMe.Used, report.NVMe.MediaErrors = int(page[percentageUsed]), float64(binary.LittleEndian.Uint64(page[mediaErrors:]))

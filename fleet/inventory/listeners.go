@@ -80,7 +80,9 @@ func (s *sockets) read(ctx context.Context, _ request) (reading, error) {
 	})
 	s.findOwners(ctx, wanted, pick(last == nil, firstSearch, math.MaxInt))
 
-	inv, open, complete := &fleetv1.Inventory{}, factsOf("listener"), true
+	inv := &fleetv1.Inventory{}
+	open := factsOf("listener")
+	complete := true
 	for _, k := range all {
 		o, ip := s.owners[k.inode], k.address.Addr()
 		inv.Listeners = append(inv.Listeners, &fleetv1.Listener{
@@ -168,7 +170,8 @@ func (s *sockets) findOwners(ctx context.Context, wanted map[string]bool, budget
 			target, _ := os.Readlink(s.path(dir + "/fd/" + fd))
 			if inode, ok := strings.CutPrefix(strings.TrimSuffix(target, "]"), "socket:["); ok && wanted[inode] {
 				s.owners[inode] = owner{true, int(number(pid)), s.text(dir + "/comm"), s.runsOwnProgram(dir)}
-				if delete(wanted, inode); len(wanted) == 0 {
+				delete(wanted, inode)
+				if len(wanted) == 0 {
 					return
 				}
 			}

@@ -66,7 +66,9 @@ func judgeListeners(all []ownedSocket, programs map[uint32]string, node uint32) 
 	slices.SortFunc(all, func(a, b ownedSocket) int { return cmp.Or(order(a, b), cmp.Compare(programs[a.pid], programs[b.pid])) })
 	inv, open := &fleetv1.Inventory{}, factsOf("listener")
 	for _, k := range slices.CompactFunc(all, func(a, b ownedSocket) bool { return order(a, b) == 0 }) {
-		ip, port, program := k.address.Addr(), k.address.Port(), programs[k.pid]
+		ip := k.address.Addr()
+		port := k.address.Port()
+		program := programs[k.pid]
 		if k.protocol == "udp" && port >= firstDynamicPort {
 			continue
 		}

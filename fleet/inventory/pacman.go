@@ -59,7 +59,8 @@ func (p pacman) sources() []packageSource {
 	for _, path := range p.glob(pacmanLists) {
 		name := strings.TrimSuffix(filepath.Base(path), ".db")
 		s := packageSource{name: name, fetched: p.modified(strings.Replace(pacmanLists, "*", name, 1))}
-		if all = append(all, s); name == "core" || name == "extra" {
+		all = append(all, s)
+		if name == "core" || name == "extra" {
 			own = append(own, s)
 		}
 	}

@@ -61,7 +61,8 @@ func TestEachSectionIsReadOrNamed(t *testing.T) {
 	check(t, proto.Unmarshal(box[fleet.Inventory], inv))
 	unread := map[string]bool{}
 	for _, u := range inv.GetUnread() {
-		if unread[u.GetSection()] = true; u.GetCause() == pending || u.GetReason() == "" || strings.Contains(u.GetReason(), "Linux") {
+		unread[u.GetSection()] = true
+		if u.GetCause() == pending || u.GetReason() == "" || strings.Contains(u.GetReason(), "Linux") {
 			t.Errorf("got %v", u)
 		}
 	}
@@ -218,7 +219,9 @@ func TestFirmwareAndDisks(t *testing.T) {
 	equal(t, describeDisk(descriptor), &fleetv1.Disk{Model: "Samsung SSD", Serial: "0025_38B1"})
 
 	page := make([]byte, 512)
-	page[0], page[5], page[160] = 4, 91, 2
+	page[0] = 4
+	page[5] = 91
+	page[160] = 2
 	health, detail := nvmeReport(page).health()
 	equal(t, health+": "+detail, "failing: its reliability is degraded; media errors: 2; 91% of its rated life is used")
 }

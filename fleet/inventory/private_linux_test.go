@@ -26,7 +26,9 @@ func TestPrivateMachineSendsExactlyTheGoldenFields(t *testing.T) {
 	f.command = func(ctx context.Context, _ string, _ ...string) *exec.Cmd { // a fake gsettings
 		return command(ctx, "sh", "-c", fmt.Sprintf(`[ "$(id -u) $HOME" = "%d /home/ann" ] && echo true`, uid))
 	}
-	f.cfg.Private, f.cfg.OwnerUID, f.cfg.Sharing = true, uid, func() fleetv1.Sharing { return fleetv1.Sharing_SHARING_ON }
+	f.cfg.Private = true
+	f.cfg.OwnerUID = uid
+	f.cfg.Sharing = func() fleetv1.Sharing { return fleetv1.Sharing_SHARING_ON }
 	f.boot()
 	log := f.c.Share(t.Context())
 

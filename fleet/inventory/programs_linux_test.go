@@ -90,8 +90,11 @@ func TestFirewallWithRealNftables(t *testing.T) {
 	f.write("rules", "")
 	f.start()
 	const (
-		input                = "chain in { type filter hook input priority 0; "
-		on, off, rulesDiffer = "the firewall was turned on", "the firewall was turned off", "the firewall's rules changed"
+		input = "chain in { type filter hook input priority 0; "
+
+		on          = "the firewall was turned on"
+		off         = "the firewall was turned off"
+		rulesDiffer = "the firewall's rules changed"
 	)
 	for _, step := range []struct {
 		table   string

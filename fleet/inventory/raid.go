@@ -61,7 +61,9 @@ func (m machine) controllerDisks(ctx context.Context, volumes, before []*fleetv1
 		d := &fleetv1.Disk{Name: name, Model: tidyText(a.model), Serial: tidyText(a.serial), SizeBytes: a.size}
 		// One that does not answer is taken to be the one that was there.
 		if i := slices.IndexFunc(before, func(d *fleetv1.Disk) bool { return d.Name == name }); i >= 0 && d.Serial == "" {
-			d.Model, d.Serial, d.SizeBytes = before[i].Model, before[i].Serial, before[i].SizeBytes
+			d.Model = before[i].Model
+			d.Serial = before[i].Serial
+			d.SizeBytes = before[i].SizeBytes
 		}
 		// Each volume leads to all disks of its controller, which may also pass a disk through.
 		twin := func(other *fleetv1.Disk) bool { return other.Serial == d.Serial && ask(other.Name).health == a.health }

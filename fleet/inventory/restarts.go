@@ -61,12 +61,16 @@ func (r *reading) noteRestarts(name, properties string, waiting bool, req reques
 	_, err := fmt.Sscan(req.last.Kept[name], &last.count, &last.base, &last.waiting, &last.looping)
 	switch latest := req.last.Seen[name]; {
 	case err != nil, now.count < last.count: // starting it by hand resets the counter
-		now.base, now.looping, r.Seen[name] = now.count, last.looping && now.waiting, req.now
+		now.base = now.count
+		now.looping = last.looping && now.waiting
+		r.Seen[name] = req.now
 	case now.count > last.count, now.waiting:
 		now.base, r.Seen[name] = last.base, req.now
 		now.looping = last.looping || now.count-now.base >= loopRestarts || now.waiting && last.waiting && (now.count > 1 || counter == "")
 	case req.now.Sub(latest) < steadyAfter:
-		now.base, now.looping, r.Seen[name] = last.base, last.looping, latest
+		now.base = last.base
+		now.looping = last.looping
+		r.Seen[name] = latest
 	default:
 		now.base = now.count
 	}

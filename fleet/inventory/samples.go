@@ -21,7 +21,8 @@ func (c *Collector) samples(now time.Time) []fleet.Sample {
 	}
 	out := make([]fleet.Sample, 0, len(*gauges))
 	for _, g := range *gauges {
-		switch age := now.Sub(g.Time).Truncate(time.Second); g.Name {
+		age := now.Sub(g.Time).Truncate(time.Second)
+		switch g.Name {
 		case series.AdminNew, series.ListenerNew, series.ServiceRemoved:
 			if age.Abs() >= newFor {
 				continue

@@ -115,7 +115,9 @@ func (m machine) ownSources(cfg Config) []*source {
 	}
 	for _, s := range all {
 		if runtime.GOOS != "linux" && !s.portable {
-			s.read, s.watch, s.costly = linuxOnly, nil, false
+			s.read = linuxOnly
+			s.watch = nil
+			s.costly = false
 		}
 	}
 	return all
@@ -147,7 +149,9 @@ func (s *source) poll(ctx context.Context, m machine, req request, patience time
 		return result{}, false
 	}
 	done := make(chan result, 1)
-	s.began, s.stamp, s.result = req.now, stamp, done
+	s.began = req.now
+	s.stamp = stamp
+	s.result = done
 	go func() { // a system call on a dying disk or a dead mount cannot be interrupted
 		ctx, cancel := context.WithTimeout(ctx, readLimit)
 		defer cancel()

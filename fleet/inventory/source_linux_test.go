@@ -202,7 +202,9 @@ func TestOnlyLastingReachableListenersAreNew(t *testing.T) {
 			f.after(time.Minute)
 		}
 	}
-	ssh, web, rpc := open(5, 22), open(6, 8080), open(7, 40002)
+	ssh := open(5, 22)
+	web := open(6, 8080)
+	rpc := open(7, 40002)
 	f.boot()
 	table(1, ssh+open(7, 40001))
 	f.write("/proc/net/udp", "heading\n"+socketLine("00000000", 50000, "07")+socketLine("00000000", 68, "07"))

@@ -73,7 +73,8 @@ func (s *state) observe(f facts, now time.Time) []*fleetv1.Event {
 	maps.DeleteFunc(s.ClosedListeners, func(_ string, t time.Time) bool { return now.Sub(t) > familiarFor })
 	events := compare(f.noun, before, f.values)
 	for _, e := range events {
-		switch subject := e.GetSubject(); e.GetKind() {
+		subject := e.GetSubject()
+		switch e.GetKind() {
 		case "admin.added":
 			s.NewAdmins[subject] = now
 		case "admin.removed":

@@ -32,7 +32,8 @@ func (z zypper) pending(ctx context.Context) (*fleetv1.Updates, error) {
 	var cached []string
 	for _, alias := range aliases {
 		s := cachedRepository(alias, z.path(zypperCache+strings.ReplaceAll(alias, "/", "_")))
-		if sources = append(sources, s); s.fetched > 0 {
+		sources = append(sources, s)
+		if s.fetched > 0 {
 			cached = append(cached, "--repo="+alias)
 		}
 	}

@@ -8,7 +8,11 @@ import (
 )
 
 // Positions of cron fields.
-const dayField, weekdayField, cronFields = 2, 4, 5
+const (
+	dayField     = 2
+	weekdayField = 4
+	cronFields   = 5
+)
 
 // parseCron reads five fields or a word such as @daily. extended tells that it took
 // #, L or W.

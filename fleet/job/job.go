@@ -236,7 +236,9 @@ func (j *Job) Assign(node identity.NodeID) (*jobv1.Assignment, bool) {
 	a := &jobv1.Assignment{Manifest: j.Signed.GetManifest(), Work: j.Signed.GetWork()}
 	i, listed := j.index[node]
 	if listed {
-		a.Index, a.Sealed, a.Proof = uint32(i), j.leaves[i].GetSealed(), j.tree.prove(i) //nolint:gosec // an index
+		a.Index = uint32(i) //nolint:gosec // an index
+		a.Sealed = j.leaves[i].GetSealed()
+		a.Proof = j.tree.prove(i)
 		a.Customer = j.Customers[node]
 	}
 	return a, listed || j.GetScope() != nil

@@ -47,7 +47,8 @@ func newFleet(size int) (f testFleet) {
 func (f testFleet) plan(self int) Plan {
 	machines := make([]Machine, len(f))
 	for i, key := range f {
-		if machines[i].ID = key.ID(); i < 12 {
+		machines[i].ID = key.ID()
+		if i < 12 {
 			machines[i].Tags = []string{"web"}
 		}
 	}
@@ -149,7 +150,9 @@ func TestS11CountThatLies(t *testing.T) {
 			}
 			for proof := a.GetProof(); len(proof) > 0; proof = proof[1:] {
 				for index := range uint32(len(f)) {
-					if a.Index, a.Proof = index, proof; listed(m, a, id[:]) {
+					a.Index = index
+					a.Proof = proof
+					if listed(m, a, id[:]) {
 						accepting[i] = true
 					}
 				}
@@ -226,7 +229,9 @@ func TestDraftsBeyondALimit(t *testing.T) {
 		"listed targets or":   func(d *Draft) { d.Targets = nil },
 		"not those that were": func(d *Draft) { d.Targets[1] = d.Targets[0] },
 		"that match later": func(d *Draft) {
-			d.Targets, d.Manifest.Scope, d.Secrets = nil, &jobv1.Scope{All: true}, map[string]string{"A": "b"}
+			d.Targets = nil
+			d.Manifest.Scope = &jobv1.Scope{All: true}
+			d.Secrets = map[string]string{"A": "b"}
 		},
 		"cannot have a schedule": func(d *Draft) {
 			d.Manifest.Direct, d.Manifest.Terms = true, &jobv1.Terms{Schedule: &jobv1.Schedule{Every: "@daily"}}
@@ -255,7 +260,10 @@ func FuzzAccept(f *testing.F) {
 			t.Error("accepted without a signature")
 		}
 		hash := sha256.Sum256(work)
-		m.Mesh, m.Id, m.Author, m.WorkHash = testMesh[:], make([]byte, 16), public(tom), hash[:]
+		m.Mesh = testMesh[:]
+		m.Id = make([]byte, 16)
+		m.Author = public(tom)
+		m.WorkHash = hash[:]
 		a.Manifest, _ = identity.Sign(identity.TypeJob, m, tom)
 		a.Work = work
 		j, err := plan.Accept(a)

@@ -58,7 +58,8 @@ func TestPackedTargetsAreThoseSigned(t *testing.T) {
 		"a flood": pack(make([]*jobv1.Target, 1<<18)),
 	} {
 		forged := proto.CloneOf(j.Signed)
-		if forged.Packed = other; !errors.Is(second(Open(forged)), ErrInvalid) {
+		forged.Packed = other
+		if !errors.Is(second(Open(forged)), ErrInvalid) {
 			t.Errorf("%s: it opens", name)
 		}
 	}

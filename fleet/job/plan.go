@@ -106,7 +106,8 @@ func (ms Members) NeedsSecond(m *jobv1.Manifest) bool {
 	}
 	fleet, targets := 0, int(m.GetTargetCount())
 	for machine := range ms.Machines {
-		if fleet++; machine.In(m.GetScope()) {
+		fleet++
+		if machine.In(m.GetScope()) {
 			targets++
 		}
 	}

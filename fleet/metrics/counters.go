@@ -89,12 +89,19 @@ func (a *activity) compareCores(now, old []cpu.TimesStat) {
 		if i < 0 {
 			continue
 		}
-		worked, waited, stolen := working(t)-working(old[i]), t.Iowait-old[i].Iowait, t.Steal-old[i].Steal
+		worked := working(t) - working(old[i])
+		waited := t.Iowait - old[i].Iowait
+		stolen := t.Steal - old[i].Steal
 		passed := worked + waited + stolen + t.Idle - old[i].Idle
 		a.cores = append(a.cores, ratio(worked, passed))
-		used, iowait, steal, total = used+worked, iowait+waited, steal+stolen, total+passed
+		used += worked
+		iowait += waited
+		steal += stolen
+		total += passed
 	}
-	a.used, a.iowait, a.steal = ratio(used, total), ratio(iowait, total), ratio(steal, total)
+	a.used = ratio(used, total)
+	a.iowait = ratio(iowait, total)
+	a.steal = ratio(steal, total)
 }
 
 // ratio is part of whole, from 0 to 1.

@@ -100,7 +100,8 @@ func (f *filesystems) ask(ctx context.Context, volumes []volume) []answer {
 	answers, done := make([]answer, len(volumes)), make(chan func(), len(volumes))
 	asked := 0
 	for i, v := range volumes {
-		if answers[i].err = os.ErrDeadlineExceeded; !f.begin(v) {
+		answers[i].err = os.ErrDeadlineExceeded
+		if !f.begin(v) {
 			continue
 		}
 		asked++

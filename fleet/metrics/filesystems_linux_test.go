@@ -82,7 +82,8 @@ func TestRealExt4TurnsReadOnlyAfterAnError(t *testing.T) {
 		echo test >/sys/fs/ext4/$name/trigger_fs_error || exit 77
 		keep after`)
 	script.Dir = dir
-	if out, err := script.CombinedOutput(); script.ProcessState.ExitCode() == 77 {
+	out, err := script.CombinedOutput()
+	if script.ProcessState.ExitCode() == 77 {
 		t.Skipf("this machine mounts no images: %s", out)
 	} else if err != nil {
 		t.Fatalf("%v: %s", err, out)

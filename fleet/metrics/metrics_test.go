@@ -58,7 +58,9 @@ func TestRatesIgnoreNewDevicesAndResets(t *testing.T) {
 func TestHangingMountHoldsNothingUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var asked atomic.Int32
-		back, mounts, began := make(chan struct{}), []volume{{point: "/nfs"}, {point: "/"}}, time.Now()
+		back := make(chan struct{})
+		mounts := []volume{{point: "/nfs"}, {point: "/"}}
+		began := time.Now()
 		f := filesystems{usage: func(mount string) (*disk.UsageStat, error) {
 			if mount == "/nfs" {
 				asked.Add(1)

@@ -53,7 +53,9 @@ func (t *processTable) update(now time.Time, processes []process) []*fleetv1.Liv
 	for i, p := range processes {
 		h := t.known[p.id]
 		if budget > 0 && now.Sub(h.counted) >= descriptorAge {
-			h.counted, h.sockets, h.files = now, nil, nil
+			h.counted = now
+			h.sockets = nil
+			h.files = nil
 			if sockets, files, ok := t.count(p.id.pid); ok {
 				h.sockets, h.files = &sockets, &files
 				budget -= int(sockets + files)

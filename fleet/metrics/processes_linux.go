@@ -42,7 +42,13 @@ func userName(uid uint32) string {
 // brackets and line breaks included.
 func parseStat(stat string) (process, bool) {
 	const (
-		state, utime, stime, threads, started, rss = 3, 14, 15, 20, 22, 24 // the manual's numbers
+		// These are the numbers of the fields in proc(5).
+		state   = 3
+		utime   = 14
+		stime   = 15
+		threads = 20
+		started = 22
+		rss     = 24
 
 		ticksPerSecond = 100 // USER_HZ
 	)
@@ -98,7 +104,8 @@ func countDescriptors(pid uint32) (sockets, files uint32, ok bool) {
 	fd, step := int(dir.Fd()), 1+len(names)/descriptorBudget
 	for i := 0; i < len(names); i += step {
 		n, err := unix.Readlinkat(fd, names[i], link[:])
-		switch weight := uint32(min(step, len(names)-i)); {
+		weight := uint32(min(step, len(names)-i))
+		switch {
 		case os.IsPermission(err):
 			return 0, 0, false
 		case err != nil: // closed meanwhile

@@ -162,7 +162,9 @@ func (r *reading) addActivity(a activity) {
 	if len(a.disks) > 0 {
 		var read, written, busy float64
 		for _, d := range a.disks {
-			read, written, busy = read+d.GetReadRate(), written+d.GetWriteRate(), max(busy, d.GetBusy())
+			read += d.GetReadRate()
+			written += d.GetWriteRate()
+			busy = max(busy, d.GetBusy())
 		}
 		r.add(series.DiskRead, read)
 		r.add(series.DiskWritten, written)

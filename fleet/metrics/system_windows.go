@@ -77,7 +77,12 @@ func diskCounters(context.Context) map[string]disk.IOCountersStat {
 // parseDiskPerformance reads DISK_PERFORMANCE, whose times count 100 ns. IoTime starts
 // anywhere, and grows while the disk is not idle.
 func parseDiskPerformance(b []byte) disk.IOCountersStat {
-	const bytesRead, bytesWritten, idleTime, queryTime = 0, 8, 32, 56
+	const (
+		bytesRead    = 0
+		bytesWritten = 8
+		idleTime     = 32
+		queryTime    = 56
+	)
 	at := func(offset int) uint64 { return binary.LittleEndian.Uint64(b[offset:]) }
 	return disk.IOCountersStat{ReadBytes: at(bytesRead), WriteBytes: at(bytesWritten), IoTime: (at(queryTime) - at(idleTime)) / 10_000}
 }
@@ -85,7 +90,11 @@ func parseDiskPerformance(b []byte) disk.IOCountersStat {
 // interfaceCounters has the network cards: filters, switches and tunnels would count the
 // same bytes again. A container has none, and keeps all but loopback and filters.
 func interfaceCounters(context.Context) []net.IOCountersStat {
-	const hardware, filter, notPresent = 1, 2, 6
+	const (
+		hardware   = 1
+		filter     = 2
+		notPresent = 6
+	)
 	var table *windows.MibIfTable2
 	if windows.GetIfTable2Ex(windows.MibIfTableNormal, &table) != nil {
 		return nil

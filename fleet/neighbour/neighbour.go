@@ -96,7 +96,8 @@ func Of(sleeper Machine, interfaces []*fleetv1.NetworkInterface, members []Machi
 			if m.ID == sleeper.ID || len(n.Cards) == MaxCards || !m.inSubnet(c) || slices.ContainsFunc(n.Cards, func(had Card) bool { return had.MAC == c.MAC }) {
 				continue
 			}
-			if inSubnet = true; public(c.Address.Addr()) || sleeper.near(m) {
+			inSubnet = true
+			if public(c.Address.Addr()) || sleeper.near(m) {
 				n.Cards = append(n.Cards, c)
 			}
 		}
@@ -112,7 +113,8 @@ func Of(sleeper Machine, interfaces []*fleetv1.NetworkInterface, members []Machi
 			found = append(found, n)
 		}
 	}
-	switch subnet := cards[0].Address.Masked(); {
+	subnet := cards[0].Address.Masked()
+	switch {
 	case len(found) > 0:
 	case denied != "":
 		return nil, Missing{fmt.Sprintf("%s is in its LAN, but you may not run jobs there as root", denied), "ask an admin for the grant run as root on " + denied}

@@ -92,7 +92,9 @@ func (l *lane) loadSegment(path string) {
 	}
 	for _, r := range records {
 		l.times.observe(r.at)
-		l.stream, l.last, s.last = r.stream, r.sequence, r.sequence
+		l.stream = r.stream
+		l.last = r.sequence
+		s.last = r.sequence
 	}
 	l.segments = append(l.segments, s)
 	l.release()
@@ -167,7 +169,9 @@ func (l *lane) trim() {
 			l.segments = slices.Delete(l.segments, i, i+1)
 			continue
 		}
-		entries, size, held = entries+s.count, size+s.size, held+len(s.data)
+		entries += s.count
+		size += s.size
+		held += len(s.data)
 	}
 }
 

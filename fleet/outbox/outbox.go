@@ -47,7 +47,9 @@ func open(cfg Config, c clock) *Outbox {
 	for _, bounds := range cfg.Lanes {
 		l := &lane{name: bounds.Name, maxEntries: bounds.MaxEntries, maxBytes: bounds.MaxBytes, batch: cmp.Or(bounds.Batch, segmentSize), quiet: bounds.Quiet}
 		o.lanes = append(o.lanes, l)
-		l.dir, l.times, l.log = filepath.Join(cfg.Dir, string(l.name)), times, log.With("lane", l.name)
+		l.dir = filepath.Join(cfg.Dir, string(l.name))
+		l.times = times
+		l.log = log.With("lane", l.name)
 		l.load()
 	}
 	times.start()

@@ -54,7 +54,8 @@ func (c *fakeController) Deliver(ctx context.Context, b *fleetv1.Batch) (*fleetv
 		}
 	}
 	for _, e := range b.GetEntries() {
-		if now := time.Now(); e.GetSequence() > last {
+		if e.GetSequence() > last {
+			now := time.Now()
 			last = e.GetSequence()
 			c.held = append(c.held, stored{b.GetLane(), string(e.GetBody()), b.GetStream(), last, now.Add(-time.Duration(e.GetAgeMs()) * time.Millisecond), now})
 		}
@@ -164,7 +165,9 @@ func numbered(count, size int) []string {
 func TestCutOffFor72HoursAndKilled(t *testing.T) {
 	onMachine(t, func(t *testing.T, m *machine) {
 		const online = 10
-		samples, began, c := numbered(online+72*60, 250), time.Now(), &fakeController{flaky: true}
+		samples := numbered(online+72*60, 250)
+		began := time.Now()
+		c := &fakeController{flaky: true}
 		cut := m.connect(c)
 		m.put(samples[:online]...)
 		cut()
@@ -274,7 +277,9 @@ func TestDamagedFilesHoldNothingUp(t *testing.T) {
 func TestFolderRestoredFromCopy(t *testing.T) {
 	for _, skew := range []time.Duration{0, -10 * day} {
 		onMachine(t, func(t *testing.T, m *machine) {
-			backup, one, other := t.TempDir(), &fakeController{}, &fakeController{}
+			backup := t.TempDir()
+			one := &fakeController{}
+			other := &fakeController{}
 			m.put("a")
 			must(t, os.CopyFS(backup, os.DirFS(m.dir)))
 			m.put("b")
@@ -339,7 +344,9 @@ func TestLanesDoNotWaitForEachOther(t *testing.T) {
 func TestBacksOffAndComesBack(t *testing.T) {
 	for code, most := range map[connect.Code]int{connect.CodeUnimplemented: 41, connect.CodeUnavailable: 170} {
 		onMachine(t, func(t *testing.T, m *machine) {
-			until, refused, all := time.Now().Add(time.Hour), 0, numbered(65, 1)
+			until := time.Now().Add(time.Hour)
+			refused := 0
+			all := numbered(65, 1)
 			c := &fakeController{before: func(context.Context, *fleetv1.Batch) error {
 				if time.Now().After(until) {
 					return nil
@@ -366,7 +373,8 @@ func TestResultsCostAnIdleMachineLittle(t *testing.T) {
 				if b.GetLane() != string(fleet.Results) {
 					return nil
 				}
-				if calls.Add(1); older {
+				calls.Add(1)
+				if older {
 					return connect.NewError(connect.CodeUnimplemented, "")
 				}
 				return nil
@@ -375,7 +383,8 @@ func TestResultsCostAnIdleMachineLittle(t *testing.T) {
 			must(t, m.Put(fleet.Results, []byte("result")))
 			time.Sleep(24 * time.Hour)
 			m.put("sample")
-			if cut(); older {
+			cut()
+			if older {
 				c.want(t, "sample")
 			} else {
 				c.want(t, "result", "sample")

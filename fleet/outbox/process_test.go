@@ -38,7 +38,8 @@ func TestKilledProcessLosesNothingThatItPut(t *testing.T) {
 	put := 0
 	for lines := bufio.NewScanner(out); lines.Scan(); {
 		n, _ := strconv.Atoi(lines.Text())
-		if put = max(put, n); n == 50 {
+		put = max(put, n)
+		if n == 50 {
 			child.Process.Kill()
 		}
 	}

@@ -84,7 +84,9 @@ func parseHeader(b []byte) (r record, length int64) {
 
 func (s *segment) add(r record) {
 	s.data = r.appendTo(s.data)
-	s.last, s.count, s.size = r.sequence, s.count+1, len(s.data)
+	s.last = r.sequence
+	s.count++
+	s.size = len(s.data)
 }
 
 func (s *segment) records() ([]record, error) {

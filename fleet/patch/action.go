@@ -26,7 +26,9 @@ const (
 // Actions are those that change this machine's packages.
 func Actions() []job.Action {
 	h := thisHost()
-	h.lockWait, h.reboot, h.job = 10*time.Minute, reboot, os.Getenv("WARREN_JOB")
+	h.lockWait = 10 * time.Minute
+	h.reboot = reboot
+	h.job = os.Getenv("WARREN_JOB")
 	return h.actions()
 }
 

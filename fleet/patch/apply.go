@@ -100,7 +100,8 @@ func (r *run) upgrade(ctx context.Context, pending []*fleetv1.PendingUpdate) err
 		// A package that another has replaced is gone.
 		return p.version != "" && p.in(after) || p.version == "" && (after[p.name] != r.before[p.name])
 	})
-	switch left := list(words(kept, "=")); {
+	left := list(words(kept, "="))
+	switch {
 	case len(kept) == 0:
 	case len(r.request.packages) > 0:
 		return fmt.Errorf("%s did not install %s: its output says why", r.software.Manager(), left)

@@ -72,7 +72,8 @@ func (a apt) refresh(ctx context.Context) error {
 	var out strings.Builder
 	// Without these, a server that is down is no error, and a new name of the suite is one.
 	err := a.interruptible(ctx, io.MultiWriter(a.call.Stdout, &out), aptGet("-o", "APT::Update::Error-Mode=any", "-o", "Acquire::AllowReleaseInfoChange::Suite=true", "update"))
-	if a.dead = nil; exitcode.Of(err) == 0 {
+	a.dead = nil
+	if exitcode.Of(err) == 0 {
 		return err
 	}
 	for line := range strings.Lines(out.String()) { // "Err:2 http://deb.debian.org/debian bookworm InRelease"

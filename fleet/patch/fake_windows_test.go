@@ -109,7 +109,15 @@ func register(t *testing.T, key string, values map[string]string) {
 // writeMSI makes a real installer. It puts its property GREETING into the registry, as a
 // value of greetingKey, and fails where that is "no".
 func writeMSI(path string, p product) {
-	const create, template, revision, pages, words, isInt, isText = 3, 7, 9, 14, 15, 3, 30
+	const (
+		create   = 3
+		template = 7
+		revision = 9
+		pages    = 14
+		words    = 15
+		isInt    = 3
+		isText   = 30
+	)
 	var db, summary uint32
 	check(msiCall("MsiOpenDatabaseW", uintptr(wide(path)), create, uintptr(unsafe.Pointer(&db))))
 	defer closeMSI(db)

@@ -75,7 +75,8 @@ func (r *run) interruptible(ctx context.Context, out io.Writer, argv []string) e
 		return err
 	}
 	cmd.Stdout, cmd.Stderr = out, out
-	if err = cmd.Run(); ctx.Err() != nil {
+	err = cmd.Run()
+	if ctx.Err() != nil {
 		return errStopped
 	}
 	return failure(argv[0], err)

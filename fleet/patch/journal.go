@@ -103,7 +103,10 @@ func (r *run) begin() error {
 func (r *run) resume() {
 	entries, _ := r.journal() // without it, only the repair is reported
 	if n := len(entries) - 1; n >= 0 && entries[n].Job == r.job && entries[n].Ended.IsZero() {
-		r.before, r.security, r.planned, r.begun = entries[n].Before, entries[n].Security, entries[n].Planned, true
+		r.before = entries[n].Before
+		r.security = entries[n].Security
+		r.planned = entries[n].Planned
+		r.begun = true
 	}
 }
 

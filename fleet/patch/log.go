@@ -60,7 +60,8 @@ func Log(ctx context.Context, jobs Jobs, machines []*fleetv1.DeviceRecord, req *
 	if err != nil {
 		return nil, err
 	}
-	if b.warn(all.GetWarning()); len(all.GetJobs()) >= maxJobs {
+	b.warn(all.GetWarning())
+	if len(all.GetJobs()) >= maxJobs {
 		b.warn("only the newest 20,000 jobs were read")
 	}
 	for _, j := range all.GetJobs() {

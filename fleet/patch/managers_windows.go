@@ -47,7 +47,9 @@ func (from sources) newestApp(name, only, file string) (path, architecture strin
 		}
 		candidate := filepath.Join(from.apps, e.Name(), file)
 		if _, err := os.Stat(candidate); err == nil {
-			path, newest, architecture = candidate, f[1], f[2]
+			path = candidate
+			newest = f[1]
+			architecture = f[2]
 		}
 	}
 	return path, architecture

@@ -48,7 +48,8 @@ func (s *setup) installMSI(ctx context.Context, i installer) (err error) {
 	if strings.EqualFold(p.name, "warren") {
 		return errors.New("it is warren's own installer: use warren update")
 	}
-	if s.remember(i, p); s.present(p) {
+	s.remember(i, p)
+	if s.present(p) {
 		return nil
 	}
 	properties := map[string]string{}

@@ -52,7 +52,8 @@ func Overview(ctx context.Context, found *fleetv1.SearchResponse, byUpdate bool,
 				inv = whole.GetInventory()
 			}
 			out.Machines[i] = machinePatches(hit, inv, now)
-			if u := inv.GetUpdates(); byUpdate {
+			if byUpdate {
+				u := inv.GetUpdates()
 				waiting[i] = u.GetPackages()
 				out.Machines[i].Unlisted = u.GetPending() - min(u.GetPending(), uint32(len(waiting[i]))) //nolint:gosec // a length
 			}
@@ -90,8 +91,13 @@ func machinePatches(hit *fleetv1.SearchHit, inv *fleetv1.Inventory, now time.Tim
 			return m
 		}
 	}
-	m.Pending, m.Security, m.SecurityUnknown, m.ListsTime = u.GetPending(), u.GetSecurity(), u.GetSecurityUnknown(), u.GetListsTime()
-	m.Stale, m.StalestSource, m.OldKernels = u.GetListsTime() == 0 || posture.OldLists(u, now) != "", u.GetStalestSource(), u.GetOldKernels()
+	m.Pending = u.GetPending()
+	m.Security = u.GetSecurity()
+	m.SecurityUnknown = u.GetSecurityUnknown()
+	m.ListsTime = u.GetListsTime()
+	m.Stale = u.GetListsTime() == 0 || posture.OldLists(u, now) != ""
+	m.StalestSource = u.GetStalestSource()
+	m.OldKernels = u.GetOldKernels()
 	m.HeldSecurity = u.GetHeldSecurity()
 	// Old lists can show that security updates wait, but not that none does.
 	if m.SecurityUnknown || m.Stale && m.Security == 0 {

@@ -101,8 +101,9 @@ func (p program) uninstaller() (path, args string, _ error) {
 		return "", "", fmt.Errorf("%s names no silent way to remove it, and nobody could answer its questions: "+
 			"start its uninstaller with warren run, and the option for silence that its maker documents: %s", p.name, cmp.Or(p.uninstall, "(it names none)"))
 	}
+	path, args = splitCommand(p.quiet)
 	// These two would ask whether to restart the machine, or just do so.
-	switch path, args = splitCommand(p.quiet); {
+	switch {
 	case strings.HasSuffix(p.key, "_is1"): // Inno Setup
 		args += " /SUPPRESSMSGBOXES /NORESTART"
 	case p.bundle:

@@ -175,7 +175,8 @@ func parseOptions(a *jobv1.Action, known ...string) (request, error) {
 		if !slices.Contains(known, key) {
 			return r, fmt.Errorf("%s has no option %.40q", a.GetName(), key)
 		}
-		switch value := a.GetOptions()[key]; key {
+		value := a.GetOptions()[key]
+		switch key {
 		case "security", "remove-old-kernels":
 			if value != "true" && value != "false" {
 				return r, fmt.Errorf("%s is true or false, not %.40q", key, value)

@@ -53,7 +53,8 @@ func (from sources) change(ctx context.Context, r *run) error {
 		if err != nil {
 			return false, err
 		}
-		switch r.before = versions(before); {
+		r.before = versions(before)
+		switch {
 		case r.call.Resumed != nil:
 			r.resume()
 			err = errors.New("the job was interrupted, as by an installer that restarted the machine: run it again")
@@ -163,7 +164,8 @@ func (s *setup) absent(ctx context.Context, all []program, name string) error {
 	if strings.HasPrefix(name, wingetPrefix) || s.wingetLists(ctx, name) {
 		return fmt.Errorf("%s is winget's ID of a program: remove it by the name that warren device --packages shows", name)
 	}
-	if s.say("%s is not installed.", name); len(similar(all, name)) > 0 {
+	s.say("%s is not installed.", name)
+	if len(similar(all, name)) > 0 {
 		s.say("These have a similar name, and stay: %s.", list(similar(all, name)))
 	}
 	return nil
@@ -182,7 +184,8 @@ func (s *setup) transact(ctx context.Context, path, args string, env ...string) 
 			if err = s.begin(); err == nil {
 				code, err = execute(context.WithoutCancel(ctx), s.call.Stdout, path, args, env...)
 			}
-			if tried = time.Now(); err != nil || code != anotherInstallation && code != wingetAnotherInstallation {
+			tried = time.Now()
+			if err != nil || code != anotherInstallation && code != wingetAnotherInstallation {
 				return ""
 			}
 		}
@@ -196,7 +199,8 @@ func (s *setup) transact(ctx context.Context, path, args string, env ...string) 
 
 // judge turns what transact gives into an error, unless it is a success.
 func (s *setup) judge(path string, code uint32, err error) error {
-	switch name := filepath.Base(path); {
+	name := filepath.Base(path)
+	switch {
 	case err != nil, code == 0:
 		return err
 	case code == restartNeeded, code == wingetRestartNeeded:
@@ -221,8 +225,12 @@ func execute(ctx context.Context, out io.Writer, path, args string, env ...strin
 	cmd := exec.CommandContext(ctx, path)
 	cmd.Env = slices.Concat(cmd.Environ(), env, []string{"TEMP=" + temp, "TMP=" + temp})
 	cmd.SysProcAttr = &windows.SysProcAttr{CmdLine: `"` + path + `" ` + args}
-	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = winsys.SystemFile(""), out, out, 10*time.Second
-	if err := cmd.Run(); cmd.ProcessState == nil || ctx.Err() != nil {
+	cmd.Dir = winsys.SystemFile("")
+	cmd.Stdout = out
+	cmd.Stderr = out
+	cmd.WaitDelay = 10 * time.Second
+	err = cmd.Run()
+	if cmd.ProcessState == nil || ctx.Err() != nil {
 		return 0, orStopped(ctx, fmt.Errorf("start %s: %w", path, err))
 	}
 	return uint32(cmd.ProcessState.ExitCode()), nil

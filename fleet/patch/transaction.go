@@ -76,7 +76,9 @@ func (r *run) detach(ctx context.Context, argv []string, output *os.File) (ended
 			return nil, err
 		}
 		cmd.Args = slices.Concat(prefix, []string{"/bin/sh", "-c", watcher, "sh"}, commandLine(cmd))
-		cmd.Path, cmd.Stdout, cmd.Stderr = cmd.Args[0], output, output
+		cmd.Path = cmd.Args[0]
+		cmd.Stdout = output
+		cmd.Stderr = output
 		cmd.Env = slices.DeleteFunc(cmd.Env, func(v string) bool { return strings.HasPrefix(v, job.MarkVariable+"=") })
 		if ended, err = orphan(cmd); err == nil {
 			return ended, nil

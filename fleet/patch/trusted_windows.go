@@ -62,7 +62,8 @@ func trustedArguments(args string) error {
 func trustedPath(readings []string) error {
 	var path, found string
 	for _, path = range readings {
-		switch system := winsys.SystemFile(""); { // where the program starts
+		system := winsys.SystemFile("") // where the program starts
+		switch {
 		case strings.HasPrefix(path, `\\`):
 			return &exposedError{readings[len(readings)-1], "another machine"}
 		case path[0] == '\\':

@@ -188,7 +188,8 @@ func (w *windowsUpdate) transact(ctx context.Context, updates []wua.Update, remo
 		if remove {
 			c.Before, c.After = c.After, ""
 		}
-		if w.planned = append(w.planned, c); u.Security() && !remove {
+		w.planned = append(w.planned, c)
+		if u.Security() && !remove {
 			w.security = append(w.security, c.Name)
 		}
 	}

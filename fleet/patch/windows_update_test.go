@@ -33,7 +33,9 @@ type fakeWindowsUpdate struct {
 
 func newFakeWindowsUpdate(t *testing.T) *fakeWindowsUpdate {
 	update := func(n string, u wua.Update) wua.Update {
-		u.ID, u.Articles, u.Title = "id"+n, []string{n}, "title"+n
+		u.ID = "id" + n
+		u.Articles = []string{n}
+		u.Title = "title" + n
 		return u
 	}
 	return &fakeWindowsUpdate{t: t, root: t.TempDir(), installed: map[string]bool{}, broken: map[string]error{}, lacking: map[string]int{}, installing: func() {}, offered: []wua.Update{
@@ -197,7 +199,10 @@ func TestWindowsUpdateCommitsAFeatureUpdateOnce(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			f := newFakeWindowsUpdate(t)
 			f.offered = append(f.offered, wua.Update{ID: "id4", Articles: []string{"4"}, Title: "title4", Categories: []string{wua.Upgrades}})
-			f.needsReboot, f.broken[c.broken], f.offered[2].Staged, c.request.reboot = true, wua.ErrBusy, c.previewIsStaged, c.reboot
+			f.needsReboot = true
+			f.broken[c.broken] = wua.ErrBusy
+			f.offered[2].Staged = c.previewIsStaged
+			c.request.reboot = c.reboot
 			f.want(t.Context(), Apply, c.request, c.changes, c.said)
 			if got := strings.Join(f.commits, ", "); got != c.commits || (f.reboots == 1) != c.reboot {
 				t.Errorf("commits %q, want %q; %d reboots", got, c.commits, f.reboots)

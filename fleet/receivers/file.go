@@ -210,7 +210,10 @@ func (f *File) expand() {
 	var clone func(n *yaml.Node, depth int) *yaml.Node
 	clone = func(n *yaml.Node, depth int) *yaml.Node {
 		out := *resolve(n)
-		out.Anchor, out.HeadComment, out.LineComment, out.FootComment = "", n.HeadComment, n.LineComment, n.FootComment
+		out.Anchor = ""
+		out.HeadComment = n.HeadComment
+		out.LineComment = n.LineComment
+		out.FootComment = n.FootComment
 		out.Content = slices.Clone(out.Content)
 		for i := 0; i < len(out.Content) && depth <= maxDepth; i++ {
 			out.Content[i] = clone(out.Content[i], depth+1)
@@ -256,7 +259,8 @@ func (f *File) redirect(from, to string) {
 		names := values(route, "to")
 		if i := slices.Index(names, from); i >= 0 {
 			names[i] = to
-			if set(route, "to", strings.Join(names, "\n")); get(route, "to") == nil {
+			set(route, "to", strings.Join(names, "\n"))
+			if get(route, "to") == nil {
 				f.remove(Routes, route)
 			}
 		}
@@ -273,7 +277,8 @@ func set(mapping *yaml.Node, key, text string) {
 		if next = get(mapping, key); next == nil || next.Kind != yaml.MappingNode {
 			next = &yaml.Node{Kind: yaml.MappingNode}
 		}
-		if set(next, inner, text); len(next.Content) == 0 {
+		set(next, inner, text)
+		if len(next.Content) == 0 {
 			next = nil
 		}
 	case len(lines) == 0:
@@ -294,7 +299,9 @@ func set(mapping *yaml.Node, key, text string) {
 		mapping.Content = slices.Delete(mapping.Content, i-1, i+1)
 	case i >= 0:
 		old := mapping.Content[i]
-		next.HeadComment, next.LineComment, next.FootComment = old.HeadComment, old.LineComment, old.FootComment
+		next.HeadComment = old.HeadComment
+		next.LineComment = old.LineComment
+		next.FootComment = old.FootComment
 		mapping.Content[i] = next
 	case next != nil:
 		mapping.Content = append(mapping.Content, scalar(key), next)

@@ -32,7 +32,9 @@ func (f *File) Hide(key []byte) (secrets map[string][]byte, cut int) {
 		mac.Write(text)
 		name := hex.EncodeToString(mac.Sum(nil)[:6])
 		secrets[name] = text
-		s.node.Value, s.node.Tag, s.node.Style = s.shown(secret, "<hidden:"+name+">"), "!!str", 0
+		s.node.Value = s.shown(secret, "<hidden:"+name+">")
+		s.node.Tag = "!!str"
+		s.node.Style = 0
 		if s.node.LineComment != "" && s.node.LineComment != "# "+Hidden {
 			s.node.LineComment, cut = "# "+Hidden, cut+1
 		}

@@ -81,7 +81,9 @@ func TestSecretsComeBackOnlyForTheirDestination(t *testing.T) {
 		for _, item := range must(Parse([]byte(hidden))).Items() {
 			fields[item.GetId()] = item.GetFields()
 		}
-		hook, other, password := fields["hook"]["webhook"], fields["other"]["webhook"], fields[""]["smtp.password"]
+		hook := fields["hook"]["webhook"]
+		other := fields["other"]["webhook"]
+		password := fields[""]["smtp.password"]
 		for _, change := range [][2]string{
 			{"mail.invalid:587", "elsewhere.invalid:587"},
 			{"username: warren", "username: eve"},

@@ -58,7 +58,10 @@ func (src Source) availability(ctx context.Context, s subject) (*table, error) {
 		t.add(hit, u.share(), duration(u.up), duration(u.observed-u.up), duration(gap), integer(u.outages).when(u.observed > 0))
 		// Means, since the sum over a large fleet does not fit a Duration.
 		n := time.Duration(len(measured))
-		total.observed, total.up, total.outages, unknown = total.observed+u.observed/n, total.up+u.up/n, total.outages+u.outages, unknown+gap/n
+		total.observed += u.observed / n
+		total.up += u.up / n
+		total.outages += u.outages
+		unknown += gap / n
 	}
 	t.summary = s.T("Nothing was recorded of %s in this period.", "Von %s wurde in diesem Zeitraum nichts aufgezeichnet.", s.Machines(len(s.machines), true))
 	if len(measured) == 0 {
@@ -124,9 +127,15 @@ func (src Source) uptimes(ctx context.Context, machines []*fleetv1.SearchHit, s 
 	}
 	for _, batch := range slices.AppendSeq(batches, slices.Chunk(polled, size)) {
 		nodes := fmt.Sprintf(`{node=~"%s"}`, strings.Join(ids(batch), "|"))
-		up, lasts, known, step := "warren_up"+nodes, 90, "", step
+		up := "warren_up" + nodes
+		lasts := 90
+		known := ""
+		step := step
 		if agentless(batch[0]) { // it is reported at least every two minutes
-			up, lasts, known, step = "warren_agentless_up"+nodes, 150, " unless on (node) warren_agentless_unpolled"+nodes, polledStep
+			up = "warren_agentless_up" + nodes
+			lasts = 150
+			known = " unless on (node) warren_agentless_unpolled" + nodes
+			step = polledStep
 		}
 		grid := fmt.Sprintf("(max by (node) (last_over_time(%s[%ds]))%s)[%ds:%ds]", up, lasts, known, period/time.Second, step/time.Second)
 		answer, err := src.Query.Query(ctx, &fleetv1.QueryRequest{End: s.until.UnixMilli(), Limit: uint32(len(batch)), Expressions: []string{

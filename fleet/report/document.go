@@ -46,7 +46,9 @@ func (d Document) Render(format string, l Language, mesh string, now time.Time) 
 	d.Sections = slices.DeleteFunc(slices.Clone(d.Sections), func(s Section) bool { return len(s.Rows) == 0 })
 	switch format {
 	case "text":
-		format, out.ContentType, out.Content = "txt", "text/plain; charset=utf-8", d.text()
+		format = "txt"
+		out.ContentType = "text/plain; charset=utf-8"
+		out.Content = d.text()
 	case "html":
 		out.ContentType, out.Content = "text/html; charset=utf-8", d.html(l, mesh, now)
 	case "csv":
@@ -69,7 +71,8 @@ func (d Document) text() []byte {
 		for i, row := range append([][]string{s.Heading}, s.Rows...) {
 			cells := make([]string, len(row))
 			for j, c := range row {
-				if cells[j] = cmp.Or(printable(c), "-"); i == 0 {
+				cells[j] = cmp.Or(printable(c), "-")
+				if i == 0 {
 					cells[j] = strings.ToUpper(cells[j])
 				}
 			}

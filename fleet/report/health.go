@@ -59,7 +59,9 @@ func (src Source) health(ctx context.Context, s subject) (*table, error) {
 		summary := cmp.Or(hit.GetSummary(), &fleetv1.DeviceSummary{})
 		readings := cmp.Or(summary.GetReadings(), &fleetv1.LatestReadings{})
 		inventory := cmp.Or(summary.GetInventory(), &fleetv1.Inventory{})
-		alerts, disk, updates := firing[hit.GetRecord().GetId()], readings.GetFullestDisk(), inventory.GetUpdates()
+		alerts := firing[hit.GetRecord().GetId()]
+		disk := readings.GetFullestDisk()
+		updates := inventory.GetUpdates()
 		var wrong []string
 		for _, a := range alerts {
 			said := cmp.Or(strings.TrimSuffix(a.GetSummary(), "."), a.GetName())

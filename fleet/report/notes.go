@@ -98,7 +98,9 @@ func TakeNotes(ctx context.Context, catalog fleetv1connect.CatalogServiceClient,
 }
 
 func conditionOf(s *fleetv1.DeviceSummary, inv *fleetv1.Inventory, now time.Time) *Condition {
-	os, disk, updates := inv.GetOs(), s.GetReadings().GetFullestDisk(), inv.GetUpdates()
+	os := inv.GetOs()
+	disk := s.GetReadings().GetFullestDisk()
+	updates := inv.GetUpdates()
 	c := &Condition{
 		Time: now.Unix(), OS: os.GetName(), Version: os.GetVersion(), System: os.GetPrettyName(),
 		Mount: disk.GetMount(), Used: float64(int(disk.GetUsed()*1e4)) / 1e4,

@@ -18,7 +18,8 @@ func Month(month, until string, now time.Time) (from, to time.Time, err error) {
 		return from, to, rpc.Refuse(connect.CodeInvalidArgument, hint, format, args...)
 	}
 	first := func(t time.Time) time.Time { return time.Date(t.Year(), t.Month(), 1, 0, 0, 0, 0, now.Location()) }
-	if from = first(now).AddDate(0, -1, 0); until != "" {
+	from = first(now).AddDate(0, -1, 0)
+	if until != "" {
 		if to, err = time.Parse(time.RFC3339, until); err == nil {
 			to = to.In(now.Location())
 		} else if to, err = time.ParseInLocation(time.DateOnly, until, now.Location()); err == nil {

@@ -190,7 +190,9 @@ func (s *Scheduler) compose(ctx context.Context, roster *fleet.Roster, i issue) 
 		"Der Bericht ist zu groß für einen Anhang. Ein Techniker kann ihn so speichern: warren report %s", i.GetReport())
 	if len(report.GetContent()) <= maxAttachment {
 		where = l.T("The report is attached.", "Der Bericht ist angehängt.")
-		mail.Filename, mail.ContentType, mail.Content = report.GetFilename(), report.GetContentType(), report.GetContent()
+		mail.Filename = report.GetFilename()
+		mail.ContentType = report.GetContentType()
+		mail.Content = report.GetContent()
 	}
 	mail.Text = report.GetSummary() + "\n\n" + where + "\n"
 	if i.GetReport() == Summary { // it goes to the customer

@@ -136,7 +136,8 @@ func TestScheduledReportIsSentOnceAsItsAuthor(t *testing.T) {
 			time.Sleep(d)
 			synctest.Wait()
 			c.mu.Lock()
-			if contains(t, fmt.Sprint(s.Problems()), problems); len(c.mails) != mails {
+			contains(t, fmt.Sprint(s.Problems()), problems)
+			if len(c.mails) != mails {
 				t.Fatalf("%d mails by %v, want %d", len(c.mails), time.Now().UTC(), mails)
 			}
 		}

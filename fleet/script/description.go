@@ -59,7 +59,8 @@ func synopsis(lines []string) (text string, ofFunction bool) {
 			break
 		}
 		if begun = begun || strings.HasPrefix(strings.ToLower(word), ".synopsis"); begun {
-			if words = append(words, strings.Fields(line[len(word):])...); closes {
+			words = append(words, strings.Fields(line[len(word):])...)
+			if closes {
 				break
 			}
 		}

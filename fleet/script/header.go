@@ -47,7 +47,8 @@ func Parse(extension, text string) (*jobv1.LibraryScript, error) {
 		return s, nil
 	}
 	var r reader
-	if r.script(root, s); r.err != nil {
+	r.script(root, s)
+	if r.err != nil {
 		return nil, r.err
 	}
 	if s.Description == "" {
@@ -101,7 +102,8 @@ func header(lines []string) (*yaml.Node, error) {
 			break
 		}
 		comment = strings.ReplaceAll(comment, "\u00a0", " ") // as in text that is copied from a web page
-		if text.WriteString(strings.TrimPrefix(comment, " ") + "\n"); text.Len() > maxHeader {
+		text.WriteString(strings.TrimPrefix(comment, " ") + "\n")
+		if text.Len() > maxHeader {
 			return nil, fmt.Errorf("line %d: a header may have at most %d KiB", start+1, maxHeader>>10)
 		}
 	}
@@ -271,7 +273,8 @@ func (r *reader) test(n *yaml.Node, s *jobv1.LibraryScript) *jobv1.ScriptTest {
 			t.Args = r.texts(value)
 		case "exit":
 			code, err := strconv.ParseUint(r.text(value), 10, 8)
-			if t.Exit = int32(code); err != nil {
+			t.Exit = int32(code)
+			if err != nil {
 				r.fail(value, "an exit code is a number from 0 to 255")
 			}
 		case "stdout":

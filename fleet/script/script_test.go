@@ -202,7 +202,8 @@ func TestOnlyTheDryRunOfAStarterChangesNothing(t *testing.T) {
 			if ChangesMachine(work) {
 				t.Errorf("%s: the test %q is no dry run", s.GetName(), test.GetName())
 			}
-			if work.Secrets = []string{"DRY_RUN"}; !ChangesMachine(work) {
+			work.Secrets = []string{"DRY_RUN"}
+			if !ChangesMachine(work) {
 				t.Errorf("%s: a secret can replace DRY_RUN", s.GetName())
 			}
 		}

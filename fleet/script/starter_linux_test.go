@@ -84,7 +84,10 @@ func (r privateRoot) run(name string, test *jobv1.ScriptTest) string {
 	r.write("script", string(work.GetScript().GetText()))
 	var stdout, stderr bytes.Buffer
 	cmd := inNamespaces(r.t, enterRoot)
-	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.Env = r.dir, &stdout, &stderr, []string{"PATH=/fake:/usr/sbin:/usr/bin:/sbin:/bin", "WARREN_DEVICE=web"}
+	cmd.Dir = r.dir
+	cmd.Stdout = &stdout
+	cmd.Stderr = &stderr
+	cmd.Env = []string{"PATH=/fake:/usr/sbin:/usr/bin:/sbin:/bin", "WARREN_DEVICE=web"}
 	for _, variables := range []map[string]string{work.GetParameters(), secrets} {
 		for name, value := range variables {
 			cmd.Env = append(cmd.Env, name+"="+value)

@@ -78,7 +78,8 @@ func (c *Counter) Counts() []*fleetv1.SearchCount {
 
 // expression is for the machines that are counted under v.
 func (c *Counter) expression(v ref.Val) string {
-	switch path := "device." + c.field.path; {
+	path := "device." + c.field.path
+	switch {
 	case v == nil && c.key != "":
 		return fmt.Sprintf("!(has(%s) && %q in %[1]s)", path, c.key)
 	case v == nil:

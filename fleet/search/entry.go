@@ -32,22 +32,34 @@ func entryOf(r *fleetv1.DeviceRecord, s *fleetv1.DeviceSummary) entry {
 // common is a summary without what is individual, and without what no search reads.
 func common(s *fleetv1.DeviceSummary) *fleetv1.DeviceSummary {
 	s = proto.CloneOf(s)
-	s.Node, s.Reported, s.LastSeen, s.Readings, s.Ips, s.Macs = "", 0, 0, nil, nil, nil
+	s.Node = ""
+	s.Reported = 0
+	s.LastSeen = 0
+	s.Readings = nil
+	s.Ips = nil
+	s.Macs = nil
 	if r := s.GetRecord(); r != nil {
-		r.Id, r.Name, r.Addresses, r.Joined = "", "", nil, 0
+		r.Id = ""
+		r.Name = ""
+		r.Addresses = nil
+		r.Joined = 0
 	}
 	if polled := s.GetRecord().GetAgentless(); polled != nil {
 		polled.Reason, polled.Member = "", ""
 	}
 	inv := s.GetInventory()
 	if inv != nil {
-		inv.Hostname, inv.BootTime, inv.Origin = "", 0, nil
+		inv.Hostname = ""
+		inv.BootTime = 0
+		inv.Origin = nil
 	}
 	if hw := inv.GetHardware(); hw != nil {
 		hw.Serial = ""
 	}
 	if sensor := inv.GetSensor(); sensor != nil {
-		sensor.SilentAfter, sensor.Units, sensor.Usual = 0, nil, nil
+		sensor.SilentAfter = 0
+		sensor.Units = nil
+		sensor.Usual = nil
 		for _, setting := range sensor.GetSettings() {
 			setting.Asked = 0
 		}

@@ -226,7 +226,9 @@ func (e *expression) ResolveName(name string) (any, bool) {
 			v.value = v.get(e.device)
 		}
 		if own := e.device.own; own != nil && own.read {
-			v.value, own.read, e.differs = nil, false, true
+			v.value = nil
+			own.read = false
+			e.differs = true
 		}
 		if v.value == nil {
 			v.value = e.unknown

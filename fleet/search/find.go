@@ -107,7 +107,9 @@ func (x *Index) Find(ctx context.Context, req *fleetv1.FindRequest, readable fun
 }
 
 func newFinding(req *fleetv1.FindRequest) (_ *finding, err error) {
-	f, terms, query := &finding{named: map[*entry]bool{}, sample: Device{own: &entry{}}}, req.GetTerms(), req.GetQuery()
+	f := &finding{named: map[*entry]bool{}, sample: Device{own: &entry{}}}
+	terms := req.GetTerms()
+	query := req.GetQuery()
 	if len(req.GetNames())+len(req.GetGroups())+len(terms) == 0 {
 		terms, query = []string{query}, ""
 	}
@@ -168,7 +170,8 @@ func (f *finding) takeCohort(c *cohort) {
 	}
 	whole := f.sample.own
 	f.sample = c.device(whole)
-	if v := f.counter.field.get(&f.sample); !whole.read {
+	v := f.counter.field.get(&f.sample)
+	if !whole.read {
 		f.counter.add(v, uint32(len(c.entries)))
 		return
 	}
@@ -230,7 +233,8 @@ func (f *firstEntries) add(e *entry) {
 	if f.after != "" && e.name <= f.after {
 		return
 	}
-	if f.seen++; f.before != "" && e.name >= f.before {
+	f.seen++
+	if f.before != "" && e.name >= f.before {
 		return
 	}
 	if f.entries = append(f.entries, e); len(f.entries) > 2*f.keep {

@@ -62,7 +62,10 @@ func (x *Index) Put(s *fleetv1.DeviceSummary) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.cohorts == nil {
-		x.cohorts, x.places, x.ids, x.revisions = map[string]*cohort{}, map[string]place{}, map[string]string{}, map[string]uint64{}
+		x.cohorts = map[string]*cohort{}
+		x.places = map[string]place{}
+		x.ids = map[string]string{}
+		x.revisions = map[string]uint64{}
 	}
 	p, known := x.places[e.id]
 	if known && p.entry().summary.GetRecord() == s.GetRecord() && p.entry().summary.GetInventory() == s.GetInventory() {
@@ -82,7 +85,9 @@ func (x *Index) Put(s *fleetv1.DeviceSummary) {
 		c = &cohort{key: string(key), source: source, summary: shared, record: shared.GetRecord(), number: x.made}
 		x.cohorts[c.key], x.list = c, append(x.list, c)
 	}
-	x.places[e.id], x.ids[e.name], c.entries = place{c, len(c.entries)}, e.id, append(c.entries, e)
+	x.places[e.id] = place{c, len(c.entries)}
+	x.ids[e.name] = e.id
+	c.entries = append(c.entries, e)
 	x.revisions[source]++
 }
 
@@ -105,7 +110,8 @@ func (x *Index) remove(id string) {
 	x.places[p.entries[last].id] = p
 	p.entries[p.at] = p.entries[last]
 	p.entries[last] = nil
-	if p.entries = p.entries[:last]; last == 0 {
+	p.entries = p.entries[:last]
+	if last == 0 {
 		delete(x.cohorts, p.key)
 	}
 	if len(x.list) > 2*len(x.cohorts) {

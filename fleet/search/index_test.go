@@ -46,16 +46,23 @@ func generated(i int, r *rand.Rand, areas int) *fleetv1.DeviceSummary {
 		inv.Sensor.Settings[0].Drifted = inv.Sensor.Settings[0].GetReported() == "30"
 	}
 	if i%10 == 9 {
-		inv.Class, inv.Sensor, inv.Hostname, inv.BootTime = "vm", nil, fmt.Sprint("host", i), int64(i)
+		inv.Class = "vm"
+		inv.Sensor = nil
+		inv.Hostname = fmt.Sprint("host", i)
+		inv.BootTime = int64(i)
 		inv.Vm = &fleetv1.VirtualMachine{State: "running", Size: "t3.micro", Tags: map[string]string{pick("env", "team"): pick("a=b", "prod")}, OpenPortsKnown: i%20 == 9, OpenPorts: []string{"tcp/22"}}
-		s.Ips, s.Macs, s.Record.Addresses = []string{fmt.Sprint("192.0.2.", i%200)}, []string{fmt.Sprint("02:00:", i)}, []string{"192.0.2.1"}
+		s.Ips = []string{fmt.Sprint("192.0.2.", i%200)}
+		s.Macs = []string{fmt.Sprint("02:00:", i)}
+		s.Record.Addresses = []string{"192.0.2.1"}
 	}
 	return s
 }
 
 // churned is an index in which devices have come, changed and gone, and what it holds, by name.
 func churned() (*Index, []Device) {
-	x, r, held := &Index{}, rand.New(rand.NewPCG(1, 2)), map[int]*fleetv1.DeviceSummary{}
+	x := &Index{}
+	r := rand.New(rand.NewPCG(1, 2))
+	held := map[int]*fleetv1.DeviceSummary{}
 	for range 600 {
 		switch i := r.IntN(150); {
 		case held[i] != nil && r.IntN(4) == 0:
@@ -179,7 +186,8 @@ func TestPagesOfAnIndexJoinUp(t *testing.T) {
 	var got []string
 	for req := (&fleetv1.FindRequest{Limit: 7, Offset: 3}); ; {
 		names, out := found(t, x, req)
-		if got = append(got, names...); !out.GetMore() {
+		got = append(got, names...)
+		if !out.GetMore() {
 			break
 		}
 		req.After, req.Offset = names[len(names)-1], 0
@@ -217,7 +225,8 @@ func TestReadingsLeaveTheRevision(t *testing.T) {
 	heard := x.Revision(sourceID(0))
 	s = proto.CloneOf(s)
 	s.Inventory.Hardware.Firmware = "2.0"
-	if x.Put(s); heard != before || x.Revision(sourceID(0)) == before {
+	x.Put(s)
+	if heard != before || x.Revision(sourceID(0)) == before {
 		t.Errorf("revisions %d, %d, %d", before, heard, x.Revision(sourceID(0)))
 	}
 }

@@ -176,7 +176,9 @@ func textMatcher(text string) func(*Device) bool {
 	var outside bool
 	return func(d *Device) bool {
 		if d.own == nil || d.Record != last {
-			last, lacking, outside = d.Record, lacking[:0], false
+			last = d.Record
+			lacking = lacking[:0]
+			outside = false
 			if whole == nil || !whole(d.Record) {
 				outside = slices.ContainsFunc(groups, func(in func(*fleetv1.DeviceRecord) bool) bool { return !in(d.Record) })
 				lacking = slices.DeleteFunc(append(lacking, words...), func(word string) bool { return cohortMentions(d, word) })

@@ -288,7 +288,10 @@ func BenchmarkSearch(b *testing.B) {
 	for i := range devices {
 		d := till(fmt.Sprint("12.", i%11))
 		inv := d.Inventory
-		inv.Packages, inv.Services, inv.Listeners, inv.Unread = nil, nil, nil, nil
+		inv.Packages = nil
+		inv.Services = nil
+		inv.Listeners = nil
+		inv.Unread = nil
 		d.Record.Name, d.Record.Tags = fmt.Sprint("till-", i), []string{"shop", []string{"pos", "office"}[i%2]}
 		d.Summary.Readings.Disk.Free = int64(i%41) * 1e9
 		devices[i] = Device{Record: d.Record, Summary: &fleetv1.DeviceSummary{}}

@@ -43,7 +43,8 @@ func Complaints(b []byte) map[string]string {
 			break
 		}
 		var label string
-		if b = b[n:]; head&labelled != 0 {
+		b = b[n:]
+		if head&labelled != 0 {
 			var err error
 			if label, b, err = cutLabel(b); err != nil {
 				break

@@ -118,7 +118,8 @@ func cutLabel(b []byte) (thing string, rest []byte, err error) {
 
 // readValue also tells how many bytes it took: 0 or less where there is no value.
 func readValue(b []byte, form uint64) (float64, int) {
-	switch v, n := binary.Varint(b); {
+	v, n := binary.Varint(b)
+	switch {
 	case form == formInteger:
 		return float64(v), n
 	case form == formDecimal:

@@ -46,7 +46,13 @@ func TestFormatStays(t *testing.T) {
 	if got := Encode(samples); string(got) != wire {
 		t.Errorf("encoded as %q", got)
 	}
-	const unknown, nan, repeated, zero, unlabelled = "\x84\x7f\x01x\x02", "\x32\x02\x00\x00\x00\x00\x00\xf0\x7f", "\x08\x02", "\x00\x02", "\x70\x02"
+	const (
+		unknown    = "\x84\x7f\x01x\x02"
+		nan        = "\x32\x02\x00\x00\x00\x00\x00\xf0\x7f"
+		repeated   = "\x08\x02"
+		zero       = "\x00\x02"
+		unlabelled = "\x70\x02"
+	)
 	if diff := cmp.Diff(samples, decoded(t, []byte(unknown+nan+wire+repeated+zero+unlabelled))); diff != "" {
 		t.Error(diff)
 	}

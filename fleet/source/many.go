@@ -50,7 +50,9 @@ func MergeDesired(into, from *fleetv1.Inventory) {
 			into.Sensor.Settings = slices.Insert(into.Sensor.Settings, i, &fleetv1.Setting{Name: theirs.GetName()})
 		}
 		if ours := into.Sensor.Settings[i]; ours.GetAsked() < theirs.GetAsked() {
-			ours.Desired, ours.Asked, ours.Drifted = theirs.GetDesired(), theirs.GetAsked(), false
+			ours.Desired = theirs.GetDesired()
+			ours.Asked = theirs.GetAsked()
+			ours.Drifted = false
 			if ours.GetName() == AreaSetting {
 				into.Area = cmp.Or(ours.GetDesired(), ours.GetReported())
 			}

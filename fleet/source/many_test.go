@@ -34,7 +34,8 @@ func TestTheLaterWishWins(t *testing.T) {
 	if !proto.Equal(ours, want) {
 		t.Errorf("got %v, want %v", ours, want)
 	}
-	if source.MergeDesired(ours, sensor("", &fleetv1.Setting{Name: "area", Asked: 6})); ours.GetArea() != "roof" {
+	source.MergeDesired(ours, sensor("", &fleetv1.Setting{Name: "area", Asked: 6}))
+	if ours.GetArea() != "roof" {
 		t.Errorf("after its area was withdrawn, the sensor is in %q", ours.GetArea())
 	}
 }

@@ -99,7 +99,8 @@ func TestEverySampleOnceThroughKills(t *testing.T) {
 			t.Fatalf("%d entries were acknowledged, %d are held: %v", acknowledged, held, err)
 		}
 		for err == nil {
-			if acknowledged = held; held >= killAt {
+			acknowledged = held
+			if held >= killAt {
 				go p.Cmd.Process.Kill() // while the next batch is on its way
 			}
 			held, err = p.deliver("01", held+1, min(held+130, newest), newest)

@@ -145,7 +145,8 @@ func TestEveryQueryOfTheGrafanaDashboardFindsSeries(t *testing.T) {
 	p := start(t, t.TempDir())
 	var reading []fleet.Sample
 	for _, m := range series.All() {
-		if s := (fleet.Sample{Name: m.Name, Value: 1}); m.Name != series.Load1 && m.Name != series.Time {
+		if m.Name != series.Load1 && m.Name != series.Time {
+			s := fleet.Sample{Name: m.Name, Value: 1}
 			if m.Label != "" {
 				s.Thing = "thing"
 			}

@@ -101,8 +101,11 @@ func (h host) prepare(ctx context.Context, c job.Call) (t trial, err error) {
 	}
 	if Same(in.version, r.version) { // only the package manager's record is behind
 		t.Phase = passed
-	} else if t.Files = []string{in.program}; in.format != "" && exists(h.path(packageUnit)) {
-		t.Files = append(t.Files, h.path(packageUnit))
+	} else {
+		t.Files = []string{in.program}
+		if in.format != "" && exists(h.path(packageUnit)) {
+			t.Files = append(t.Files, h.path(packageUnit))
+		}
 	}
 	node := h.connect(in.state)
 	if err := h.obtain(ctx, node, *p, t); err != nil {

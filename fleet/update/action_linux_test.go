@@ -18,7 +18,8 @@ func TestUpdate(t *testing.T) {
 			if left, _ := os.ReadDir(m.path(workDir)); len(left) != 1 || len(m.changes) != 1 || m.changes[0].GetBefore() != "v1.0" {
 				t.Errorf("%q: %v are left, and the changes are %v", format, left, m.changes)
 			}
-			if m.says(a, "already at 1.1"); m.starts != 2 {
+			m.says(a, "already at 1.1")
+			if m.starts != 2 {
 				t.Errorf("%q: the node was started %d times", format, m.starts)
 			}
 		})
@@ -75,7 +76,9 @@ func TestPowerFailureAtEveryStep(t *testing.T) {
 				m.with(func() {
 					// The action starts the watcher again while that changes files.
 					if call := name + args[0]; call != last && m.checkpoint != nil && !slices.Contains(args, watcherName) {
-						last, moments, ids = call, append(moments, t.TempDir()), append(ids, m.checkpoint)
+						last = call
+						moments = append(moments, t.TempDir())
+						ids = append(ids, m.checkpoint)
 						copyFiles(t, m.root, moments[len(moments)-1])
 					}
 				})
@@ -129,7 +132,8 @@ func TestShutdownDuringProbationBootsTheOldVersion(t *testing.T) {
 			t.Errorf("a job that is stopped says %q", said)
 		}
 		m.says(a, "another update is under way")
-		if m.powerOff(); read(m.program) != programOf("1.0", "works") {
+		m.powerOff()
+		if read(m.program) != programOf("1.0", "works") {
 			t.Error("the machine would boot the new version")
 		}
 		m.boot()
@@ -174,7 +178,8 @@ func TestPackageManagerCatchesUp(t *testing.T) {
 		m.says(a, "Waiting for the package manager, which another program is using.\nfailed: warren 1.1 runs, but the package manager has not recorded it")
 		m.with(func() { m.refuses = false })
 		m.says(a, "updated to 1.1")
-		if m.at("1.1"); m.starts != 2 {
+		m.at("1.1")
+		if m.starts != 2 {
 			t.Errorf("the node was started %d times", m.starts)
 		}
 	})
@@ -204,7 +209,8 @@ func TestRefusals(t *testing.T) {
 func TestDowngradeHasToBeSigned(t *testing.T) {
 	play(t, "", func(m *fakeMachine) {
 		a := m.release("0.9", programOf("0.9", "works"))
-		if m.says(a, "it runs warren 1.0, which is newer than 0.9"); m.admit(m.t.Context(), a, nodePID) == nil {
+		m.says(a, "it runs warren 1.0, which is newer than 0.9")
+		if m.admit(m.t.Context(), a, nodePID) == nil {
 			t.Error("the node would accept it")
 		}
 		a.Options[downgradeOption] = "true"

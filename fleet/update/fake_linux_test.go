@@ -63,7 +63,8 @@ func play(t *testing.T, format string, story func(*fakeMachine)) {
 			root: t.TempDir(), os: "linux", arch: "amd64", run: m.command, connect: func(string) Node { return m },
 			free: func(string) int64 { return math.MaxInt64 }, locked: func(string) bool { return false },
 		}
-		if m.program = m.path(packageProgram); format == "" {
+		m.program = m.path(packageProgram)
+		if format == "" {
 			m.program = m.path("/opt/warren")
 		}
 		for _, dir := range []string{"/usr/bin", "/opt", "/usr/lib/systemd/system", "/run/systemd/system", "/proc/7", "/var/lib/rpm"} {
@@ -87,7 +88,8 @@ func (m *fakeMachine) with(change func()) {
 func (m *fakeMachine) boot() {
 	m.with(func() {
 		m.power, m.cut = context.WithCancel(context.Background())
-		if m.startNode(); exists(m.path(watcherWant)) {
+		m.startNode()
+		if exists(m.path(watcherWant)) {
 			m.startWatcher()
 		}
 	})
@@ -99,14 +101,17 @@ func (m *fakeMachine) powerOff() {
 }
 
 func (m *fakeMachine) startNode() {
-	m.running, m.started, m.starts = read(m.program), time.Now(), m.starts+1
+	m.running = read(m.program)
+	m.started = time.Now()
+	m.starts++
 }
 
 func (m *fakeMachine) startWatcher() {
 	if m.watching {
 		return
 	}
-	if m.watching = true; !strings.Contains(read(watcher(m.program)), "works") {
+	m.watching = true
+	if !strings.Contains(read(watcher(m.program)), "works") {
 		m.t.Error("the watcher is not a program that is known to work")
 	}
 	power := m.power

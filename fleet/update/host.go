@@ -140,7 +140,9 @@ func (h host) survey(ctx context.Context, pid int) (in installation, err error) 
 	}
 	out, _ := h.ask(ctx, "dpkg-query", "--show", "--showformat=${db:Status-Want} ${db:Status-Status} ${Version}", "warren")
 	if f := strings.Fields(out); len(f) == 3 && f[1] != "config-files" {
-		if in.format, in.held = deb, f[0] == "hold"; f[1] == "installed" {
+		in.format = deb
+		in.held = f[0] == "hold"
+		if f[1] == "installed" {
 			in.recorded = withoutRevision(f[2])
 		}
 	} else if exists(h.path("/var/lib/rpm")) || exists(h.path("/usr/lib/sysimage/rpm")) { // or rpm would create a database

@@ -203,7 +203,12 @@ func skipAndRead(r io.Reader, skip int64, into []byte) error {
 // unpackRPM follows the Linux Standard Base, "Package File Format": a lead, a header
 // of signatures, the package's header, and a cpio archive.
 func unpackRPM(r io.Reader, visit visitor) (Package, error) {
-	const lead, name, version, arch = 96, 1000, 1001, 1022
+	const (
+		lead    = 96
+		name    = 1000
+		version = 1001
+		arch    = 1022
+	)
 	_, size, err := rpmHeader(r, lead)
 	if err != nil {
 		return Package{}, err
@@ -251,7 +256,11 @@ func rpmHeader(r io.Reader, skip int64) (tags map[uint32]string, size int64, err
 
 // walkCPIO reads the "newc" format of cpio(5).
 func walkCPIO(r io.Reader, visit visitor) error {
-	const typeMask, regular, longestName = 0o170000, 0o100000, 4096
+	const (
+		typeMask    = 0o170000
+		regular     = 0o100000
+		longestName = 4096
+	)
 	for skip := int64(0); ; {
 		var header [110]byte
 		if err := skipAndRead(r, skip, header[:]); err != nil {
@@ -261,7 +270,9 @@ func walkCPIO(r io.Reader, visit visitor) error {
 			n, _ := strconv.ParseInt(string(header[6+8*i:][:8]), 16, 64)
 			return max(n, 0)
 		}
-		mode, size, length := field(1), field(6), field(11)
+		mode := field(1)
+		size := field(6)
+		length := field(11)
 		if length == 0 || length > longestName {
 			return ErrNoPackage
 		}

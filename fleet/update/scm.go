@@ -97,7 +97,9 @@ func (h windowsManager) startNode(ctx context.Context) (monitor, error) {
 		switch {
 		case err != nil || s.gaveUp || ctx.Err() != nil:
 		case s.stopped:
-			if restarts, last = restarts+1, 0; restarts < probation.MaxRestarts {
+			restarts++
+			last = 0
+			if restarts < probation.MaxRestarts {
 				_ = h.services.start(nodeService) // else it is counted again
 			}
 		case s.pid != 0 && s.pid != last:

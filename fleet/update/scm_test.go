@@ -95,7 +95,9 @@ func (w *fakeWindows) boot(d diskImage) {
 		must(w.t, errors.Join(os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, []byte(content), 0o600)))
 	}
 	w.power, w.cut = context.WithCancel(context.Background())
-	w.running, w.enabled, w.checkpoint = "", d.enabled, d.checkpoint
+	w.running = ""
+	w.enabled = d.enabled
+	w.checkpoint = d.checkpoint
 	_, _ = w.start(nodeService), w.start(watcherService) // either may be missing
 }
 
@@ -134,13 +136,16 @@ func (w *fakeWindows) start(name string) error {
 	if name == watcherService {
 		return w.startWatcher()
 	}
-	switch w.before(); {
+	w.before()
+	switch {
 	case w.running != "":
 		return nil
 	case !exists(w.program), strings.HasSuffix(read(w.program), "is-no-service"):
 		return errors.New("no answer")
 	}
-	w.running, w.pid, w.started = read(w.program), w.pid+1, time.Now()
+	w.running = read(w.program)
+	w.pid++
+	w.started = time.Now()
 	return appendTo(filepath.Join(w.logs, "log"), []byte("started"+strings.TrimPrefix(w.running, updatetest.PE)+"\n"))
 }
 
@@ -151,7 +156,8 @@ func (w *fakeWindows) startWatcher() error {
 	if w.watched {
 		return nil
 	}
-	if w.watched = true; !strings.HasSuffix(read(watcher(w.program)), "works") {
+	w.watched = true
+	if !strings.HasSuffix(read(watcher(w.program)), "works") {
 		w.t.Error("the watcher is not a program that is known to work")
 	}
 	power := w.power

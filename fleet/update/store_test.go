@@ -56,7 +56,8 @@ func (l *line) Read(ctx context.Context, req *jobv1.ReadPackageRequest) (*jobv1.
 		return nil, errDown
 	}
 	r, err := l.Store.Read(ctx, req)
-	if l.moved += len(r.GetData()); err == nil && l.damages != nil && l.damages(req.GetSkip()) {
+	l.moved += len(r.GetData())
+	if err == nil && l.damages != nil && l.damages(req.GetSkip()) {
 		r.Data[0]++
 	}
 	return r, err
@@ -88,7 +89,9 @@ func TestTransfersResume(t *testing.T) {
 }
 
 func TestWrongHashes(t *testing.T) {
-	data, to, l := []byte("a package"), filepath.Join(t.TempDir(), "download"), &line{Store: newStore(t)}
+	data := []byte("a package")
+	to := filepath.Join(t.TempDir(), "download")
+	l := &line{Store: newStore(t)}
 	p := describe(data)
 	if err := Upload(t.Context(), l, "", p, strings.NewReader("a changed one"), func(int64) {}); connect.CodeOf(err) != connect.CodeInvalidArgument {
 		t.Errorf("an upload of other bytes: %v", err)

@@ -50,7 +50,9 @@ func Upload(ctx context.Context, to jobv1connect.PackageServiceClient, controlle
 			return nil
 		default:
 			progress(stored)
-			failures, req.Offset, req.Data = 0, stored, buffer[:min(PartSize, p.Size-stored)]
+			failures = 0
+			req.Offset = stored
+			req.Data = buffer[:min(PartSize, p.Size-stored)]
 		}
 		if n, err := file.ReadAt(req.GetData(), req.GetOffset()); n < len(req.GetData()) {
 			return fmt.Errorf("read the package: %w", err)
@@ -84,7 +86,8 @@ func download(ctx context.Context, from jobv1connect.PackageServiceClient, p Pac
 func fetch(ctx context.Context, from jobv1connect.PackageServiceClient, req *jobv1.ReadPackageRequest, size int64, to string) error {
 	backoff := retry.Backoff{First: time.Second, Max: 30 * time.Second}
 	for progressed := time.Now(); ; {
-		if req.Offset = sizeOf(to); req.GetOffset() >= size {
+		req.Offset = sizeOf(to)
+		if req.GetOffset() >= size {
 			return nil
 		}
 		call, stop := context.WithTimeout(ctx, partTime)

@@ -46,7 +46,8 @@ func (h host) watch(ctx context.Context) (trial, error) {
 	}
 	if t.Phase == passed {
 		err := h.record(ctx, t)
-		if t.Phase = updated; err != nil {
+		t.Phase = updated
+		if err != nil {
 			t.Phase, t.Why = unrecorded, err.Error()
 		}
 		if err != nil && ctx.Err() != nil {
@@ -93,7 +94,8 @@ func (h host) decide(ctx context.Context, t *trial) error {
 // try gives what the new version has done wrong, as the rest of a sentence about it.
 func (h host) try(ctx context.Context, t *trial) error {
 	enter := func(p phase) error {
-		if t.Phase = p; h.save(*t) != nil {
+		t.Phase = p
+		if h.save(*t) != nil {
 			return errors.New("could not be put on record: the disk is full or read-only")
 		}
 		return nil
@@ -145,7 +147,9 @@ func (h host) prove(ctx context.Context, t trial, state monitor, steady time.Dur
 			pid, r.Restarted = s.pid, true
 		}
 		now, err := health(ctx, node)
-		if r.Lack, r.Silent = "did not start and answer", err != nil; err == nil && pid != 0 {
+		r.Lack = "did not start and answer"
+		r.Silent = err != nil
+		if err == nil && pid != 0 {
 			r.Lack = now.lacks(t.Before)
 		}
 		return r, nil
@@ -188,7 +192,8 @@ func (h host) record(ctx context.Context, t trial) error {
 		}
 		transaction, stop := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Minute)
 		_, err := h.run(transaction, argv[0], argv[1:]...)
-		if stop(); err == nil || attempt == 3 || !h.busy(t.Format) { // another program may have been quicker
+		stop()
+		if err == nil || attempt == 3 || !h.busy(t.Format) { // another program may have been quicker
 			return err
 		}
 	}

@@ -48,7 +48,8 @@ func (c *client) begin(at time.Time) {
 func (c *client) heard() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.last = time.Now(); !c.begun.IsZero() {
+	c.last = time.Now()
+	if !c.begun.IsZero() {
 		c.handshake = c.begun
 	}
 }

@@ -188,7 +188,11 @@ func exchange(ctx context.Context, network string, resolver netip.AddrPort, mess
 
 // readDatagram marks a message as truncated if it is longer than EDNS commonly allows.
 func readDatagram(c net.Conn) ([]byte, error) {
-	const longest, flags, truncated = 4096, 2, 0x02 // RFC 6891, section 6.2.5
+	const (
+		longest   = 4096 // RFC 6891, section 6.2.5
+		flags     = 2
+		truncated = 0x02
+	)
 	message := make([]byte, longest+1)
 	n, err := c.Read(message)
 	if n > longest {

@@ -141,7 +141,9 @@ func (r *rig) silence(p *clientstest.Phone, d time.Duration) {
 	c, at := r.state(p), time.Now().Add(-d)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.begun, c.handshake, c.last = at, at, at
+	c.begun = at
+	c.handshake = at
+	c.last = at
 }
 
 func TestClientSendsFromItsOwnAddressesOnly(t *testing.T) {

@@ -70,7 +70,8 @@ func TestStockClient(t *testing.T) {
 			lines := bufio.NewScanner(out)
 			// Replies from another of the gateway's addresses would have moved the endpoint.
 			for _, want := range []string{"10 99 0 2", "10 99 0 2", profile.Endpoint} {
-				if lines.Scan(); lines.Text() != want {
+				lines.Scan()
+				if lines.Text() != want {
 					t.Fatalf("the phone says %q, want %q", lines.Text(), want)
 				}
 			}

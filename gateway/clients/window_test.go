@@ -21,7 +21,8 @@ func TestFullWindowWaits(t *testing.T) {
 		enters := func(what string, buffer []byte, want time.Duration) {
 			t.Helper()
 			began := time.Now()
-			if w.enter(buffer); time.Since(began) != want {
+			w.enter(buffer)
+			if time.Since(began) != want {
 				t.Errorf("%s: entered after %s, want %s", what, time.Since(began), want)
 			}
 		}

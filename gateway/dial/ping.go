@@ -55,9 +55,13 @@ func Ping(ctx context.Context, to netip.Addr) error {
 
 // pingSocket prefers the kind that needs no root.
 func pingSocket(to netip.Addr) (net.PacketConn, net.Addr, error) {
-	plain, raw, local := "udp4", "ip4:1", "0.0.0.0"
+	plain := "udp4"
+	raw := "ip4:1"
+	local := "0.0.0.0"
 	if to.Is6() {
-		plain, raw, local = "udp6", "ip6:58", "::"
+		plain = "udp6"
+		raw = "ip6:58"
+		local = "::"
 	}
 	if socket, err := icmp.ListenPacket(plain, local); err == nil {
 		return socket, &net.UDPAddr{IP: to.AsSlice()}, nil

@@ -67,7 +67,9 @@ func (c *choice) update(all []candidate, now time.Time) identity.NodeID {
 		if now.Sub(c.changed) > maxHold {
 			c.hold = 0
 		}
-		c.gateway, c.changed, c.hold = best.id, now, min(max(2*c.hold, minHold), maxHold)
+		c.gateway = best.id
+		c.changed = now
+		c.hold = min(max(2*c.hold, minHold), maxHold)
 		return c.gateway
 	}
 	for _, g := range all[:at] {

@@ -86,7 +86,8 @@ func (s *Selector) Run(ctx context.Context) error {
 			again <-chan time.Time
 			used  <-chan struct{}
 		)
-		if s.decide(ctx, time.Now()); len(s.pollers) > 0 {
+		s.decide(ctx, time.Now())
+		if len(s.pollers) > 0 {
 			again = time.After(decideEvery)
 		} else {
 			used = s.cfg.Router.FirstUse()

@@ -65,7 +65,8 @@ func (s *fakeSite) Prefer(_ string, g identity.NodeID) {
 
 func (s *fakeSite) Used() (out []string) {
 	s.locked(func() {
-		if s.calls++; s.sending {
+		s.calls++
+		if s.sending {
 			out = []string{"lan"}
 		}
 	})
@@ -205,7 +206,8 @@ func TestAnIdleMemberDoesNothing(t *testing.T) {
 		s.set(lost, good)
 		s.after(3600, 1)
 		s.locked(func() {
-			if s.sending = true; s.calls != 0 || s.conns != 0 {
+			s.sending = true
+			if s.calls != 0 || s.conns != 0 {
 				s.t.Errorf("%d calls and %d connections while idle", s.calls, s.conns)
 			}
 		})

@@ -53,7 +53,8 @@ func (l *lan) check(ctx context.Context, r round, route gateway.Route, link Caus
 		if !slices.Contains(route.Probes, l.answered) {
 			l.answered = netip.Addr{}
 		}
-		if l.probe(ctx, r.system, route.Probes); l.misses >= maxMisses {
+		l.probe(ctx, r.system, route.Probes)
+		if l.misses >= maxMisses {
 			return gatewayv1.Reach_REACH_LOST, NoAnswer
 		}
 	case r.wanted:

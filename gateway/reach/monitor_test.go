@@ -131,15 +131,18 @@ func TestProbesOnlyWhatIsNeeded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, f := start(t, false)
 		f.now.Store(&step{alive: hosts(1, 2), neighbours: []netip.Addr{netip.MustParseAddr("10.0.0.1")}})
-		if time.Sleep(time.Hour); f.reads.Load() != 0 {
+		time.Sleep(time.Hour)
+		if f.reads.Load() != 0 {
 			t.Error("reads the routing table without routes")
 		}
 		m.Apply([]gateway.Route{{Prefix: office, Hosts: hosts(1, 2)}})
-		if time.Sleep(time.Minute + time.Millisecond); f.probes.Load() != 0 {
+		time.Sleep(time.Minute + time.Millisecond)
+		if f.probes.Load() != 0 {
 			t.Error("probes although nobody asked")
 		}
 		m.Wanted()
-		if time.Sleep(time.Hour); f.probes.Load() != 60 {
+		time.Sleep(time.Hour)
+		if f.probes.Load() != 60 {
 			t.Errorf("%d probes, want one a second for a minute", f.probes.Load())
 		}
 	})
@@ -169,7 +172,8 @@ func TestLookUp(t *testing.T) {
 		{[]Route{{office, true}, {office, false}}, ""},
 	} {
 		for range 2 {
-			if slices.Reverse(c.table); lookUp(c.table, office) != c.want {
+			slices.Reverse(c.table)
+			if lookUp(c.table, office) != c.want {
 				t.Errorf("%v: %q, want %q", c.table, lookUp(c.table, office), c.want)
 			}
 		}

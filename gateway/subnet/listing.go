@@ -124,7 +124,9 @@ func parseRule(w []string) rule {
 // words splits at spaces outside quotes and braces.
 func words(line string) []string {
 	var out []string
-	start, quoted, braced := 0, false, false
+	start := 0
+	quoted := false
+	braced := false
 	line = strings.TrimSpace(line) + " "
 	for i, c := range line {
 		switch {

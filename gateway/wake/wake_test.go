@@ -20,7 +20,9 @@ func TestBroadcastAddresses(t *testing.T) {
 
 func TestNeighboursOutlastTheTableAndARestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		host, stranger, mac := netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("192.0.2.2"), [6]byte{2, 1}
+		host := netip.MustParseAddr("192.0.2.1")
+		stranger := netip.MustParseAddr("192.0.2.2")
+		mac := [6]byte{2, 1}
 		var reads, writes atomic.Int32
 		saved := make(chan []byte, 1000)
 		fakeTable := func() table {
@@ -40,11 +42,13 @@ func TestNeighboursOutlastTheTableAndARestart(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
 		go func() { _ = n.Run(ctx) }()
-		if time.Sleep(time.Hour); reads.Load() > 0 {
+		time.Sleep(time.Hour)
+		if reads.Load() > 0 {
 			t.Fatal("the table was read without hosts")
 		}
 		n.Apply([]netip.Addr{host})
-		if time.Sleep(time.Hour); len(saved) != 1 {
+		time.Sleep(time.Hour)
+		if len(saved) != 1 {
 			t.Fatalf("saved %d times", len(saved))
 		}
 		restarted := NewNeighbours(<-saved, nil)

@@ -86,7 +86,10 @@ func (s *Server) Put(g Guest) {
 		}
 	}
 	maps.Copy(config, g.Config)
-	g.Node, g.Status, g.Config, g.pending = cmp.Or(g.Node, "pve1"), cmp.Or(g.Status, "running"), config, map[string]string{}
+	g.Node = cmp.Or(g.Node, "pve1")
+	g.Status = cmp.Or(g.Status, "running")
+	g.Config = config
+	g.pending = map[string]string{}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.guests[g.ID] = &g
@@ -184,7 +187,8 @@ func (s *Server) answer(r *http.Request) (status int, data any) {
 	case call == "GET config":
 		config := object{"digest": g.digest()}
 		for name, value := range g.Config {
-			if config[name] = value; name == "cores" || name == "sockets" || name == "vcpus" || name == "numa" {
+			config[name] = value
+			if name == "cores" || name == "sockets" || name == "vcpus" || name == "numa" {
 				config[name] = g.number(name)
 			}
 		}
@@ -228,10 +232,12 @@ func (s *Server) resources() []object {
 		if g.HA != "" {
 			entry["hastate"] = g.HA
 		}
-		if all = append(all, entry); s.offline[g.Node] {
+		all = append(all, entry)
+		if s.offline[g.Node] {
 			continue
 		}
-		if g.uptime += 60; g.Status == "stopped" {
+		g.uptime += 60
+		if g.Status == "stopped" {
 			g.uptime = 0
 		}
 		maps.Copy(entry, object{

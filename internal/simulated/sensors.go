@@ -112,11 +112,13 @@ func (s *Sensors) obey(topic string, payload []byte) {
 		switch {
 		case one.Asleep:
 		case command == "set":
-			if one.Sets++; !one.Stubborn {
+			one.Sets++
+			if !one.Stubborn {
 				_ = json.Unmarshal(payload, &one.Settings) // a sensor ignores what it cannot read
 			}
 		default:
-			if one.Updates++; !one.Stubborn {
+			one.Updates++
+			if !one.Stubborn {
 				one.Firmware = string(payload)
 			}
 		}

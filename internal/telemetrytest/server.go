@@ -109,7 +109,8 @@ func (s *Server) Kill() {
 // Stop asks the telemetry program to end, and fails unless it does so cleanly.
 func (s *Server) Stop() error {
 	s.input.Close()
-	if <-s.ended; !s.Cmd.ProcessState.Success() {
+	<-s.ended
+	if !s.Cmd.ProcessState.Success() {
 		return fmt.Errorf("%s: %s", s.Cmd.ProcessState, s.output)
 	}
 	return nil
@@ -118,7 +119,8 @@ func (s *Server) Stop() error {
 // RoundTrip sends a request with the headers that a node would add.
 func (s *Server) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = r.Clone(r.Context())
-	if r.Header.Set(fleet.CallerHeader, s.Caller); s.Caller == "" {
+	r.Header.Set(fleet.CallerHeader, s.Caller)
+	if s.Caller == "" {
 		r.Header.Set(fleet.UnfilteredHeader, "1")
 	}
 	return s.client.Transport.RoundTrip(r)

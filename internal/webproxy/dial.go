@@ -98,7 +98,9 @@ func (p *Proxy) refusal(status int, address string) *Error {
 		e.Message = fmt.Sprintf("the proxy %s refuses connections to %s; many allow only port 443", p, address)
 		e.Hint = fmt.Sprintf("allow port %s there (SSL_ports in squid), or run the controller with --listen-tls 443 --public %s and make a new link", port, net.JoinHostPort(host, "443"))
 	case status >= http.StatusInternalServerError:
-		e.Message, e.Hint, e.Refused = fmt.Sprintf("the proxy %s cannot reach %s", p, address), unreached, false
+		e.Message = fmt.Sprintf("the proxy %s cannot reach %s", p, address)
+		e.Hint = unreached
+		e.Refused = false
 	default:
 		e.Message, e.Hint = fmt.Sprintf("the proxy %s refuses connections to %s", p, address), "have that address allowed there"
 	}

@@ -57,7 +57,8 @@ func (b *bridges) add(m *tailcfg.DERPMap, own int) {
 		for _, n := range region.Nodes {
 			address := net.JoinHostPort(strings.Trim(n.HostName, "[]"), strconv.Itoa(n.DERPPort))
 			proxied, direct := b.proxy.Ways(address)
-			if n.STUNOnly = !direct; !proxied || added[address] {
+			n.STUNOnly = !direct
+			if !proxied || added[address] {
 				continue
 			}
 			port, err := b.port(address)

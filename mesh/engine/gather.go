@@ -95,7 +95,10 @@ func sameHeaders(a, b []byte, sa, sb segment) bool {
 	if sa.ip != sb.ip || sa.tcp != sb.tcp {
 		return false
 	}
-	ports, ack, window, options := sa.ip, sa.ip+8, sa.ip+14, sa.ip+header.TCPMinimumSize
+	ports := sa.ip
+	ack := sa.ip + 8
+	window := sa.ip + 14
+	options := sa.ip + header.TCPMinimumSize
 	same := func(from, to int) bool { return bytes.Equal(a[from:to], b[from:to]) }
 	if sa.ip == header.IPv4MinimumSize {
 		if !same(0, 2) || !same(6, 10) || !same(12, 20) {

@@ -298,7 +298,10 @@ func (m *homeMonitor) answered(region int) {
 		c.gone[was] = absent{now.Add(goneFirst), goneFirst}
 	})
 	delete(m.asked, was)
-	m.home, m.silent, m.last, m.moved = region, false, now, now
+	m.home = region
+	m.silent = false
+	m.last = now
+	m.moved = now
 }
 
 // otherRelays are the other relays, the nearest first.

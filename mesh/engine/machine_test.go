@@ -74,7 +74,9 @@ func (m *machine) run() {
 		m.t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	m.Engine, m.stop, m.running = e, cancel, make(chan error, 1)
+	m.Engine = e
+	m.stop = cancel
+	m.running = make(chan error, 1)
 	go func() { defer close(m.running); m.running <- e.Run(ctx) }()
 }
 

@@ -120,7 +120,9 @@ func (e *Engine) FirstUse() <-chan struct{} { return e.firstUse }
 // Routed reports whether an address is for Dial, rather than for the system: in the
 // overlay, in a Network, or in a LAN that this machine forwards to.
 func (e *Engine) Routed(a netip.Addr) bool {
-	a, v, f := a.Unmap(), e.view.Load(), e.guard.transit.forwarder.Load()
+	a = a.Unmap()
+	v := e.view.Load()
+	f := e.guard.transit.forwarder.Load()
 	return v.networkAt.Contains(a) || v.forwarded.Contains(a) && f != nil && f.InLAN(a) ||
 		slices.ContainsFunc(v.cfg.Routes, func(r netip.Prefix) bool { return r.Contains(a) })
 }

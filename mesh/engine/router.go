@@ -118,7 +118,9 @@ func withoutDNS(cfg Config, r mesh.Relay, region *tailcfg.DERPRegion) {
 				continue
 			}
 			n := *named
-			n.Name, n.IPv4, n.IPv6 = n.Name+"-"+a.String(), a.String(), "none"
+			n.Name = n.Name + "-" + a.String()
+			n.IPv4 = a.String()
+			n.IPv6 = "none"
 			if a.Is6() {
 				n.IPv4, n.IPv6 = n.IPv6, n.IPv4
 			}

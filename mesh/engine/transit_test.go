@@ -41,7 +41,8 @@ func (m *machine) fakeLAN() *atomic.Int32 {
 	dialled := new(atomic.Int32)
 	m.Forward(mesh.Forwarder{
 		Dial: func(_ context.Context, network string, to netip.AddrPort) (net.Conn, error) {
-			if dialled.Add(1); !slices.Contains(servers, to) {
+			dialled.Add(1)
+			if !slices.Contains(servers, to) {
 				return nil, syscall.ECONNREFUSED
 			}
 			return net.Dial(network, map[string]net.Addr{"tcp": l.Addr(), "udp": pc.LocalAddr()}[network].String())

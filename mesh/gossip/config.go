@@ -189,16 +189,23 @@ func (p *Pool) library(t *transport) *memberlist.Config {
 	c.Transport = t
 	c.Label = p.guard.label
 	c.ProtocolVersion = protocol
-	c.DelegateProtocolMin, c.DelegateProtocolVersion, c.DelegateProtocolMax = states, states, states
+	c.DelegateProtocolMin = states
+	c.DelegateProtocolVersion = states
+	c.DelegateProtocolMax = states
 	// One key on every laptop would guard nothing, and the tunnel encrypts
 	// already. Compression would let a small packet become a large one.
-	c.SecretKey, c.Keyring, c.EnableCompression = nil, nil, false
+	c.SecretKey = nil
+	c.Keyring = nil
+	c.EnableCompression = false
 	c.UDPBufferSize = 1200 // the tunnel's MTU is 1,280
 	c.HandoffQueueDepth = 4096
 	c.RequireNodeNames = true
 	c.DeadNodeReclaimTime = 30 * time.Second
 	d := &delegate{pool: p, peers: p.peers}
-	c.Delegate, c.Events, c.Alive, c.Merge = d, d, d, d
+	c.Delegate = d
+	c.Events = d
+	c.Alive = d
+	c.Merge = d
 	c.LogOutput = said{p.cfg.Log}
 	return c
 }

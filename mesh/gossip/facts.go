@@ -324,7 +324,8 @@ func batches(list []*warrenv1.Statement) [][]byte {
 			continue
 		}
 		if size+len(data)+perStatement > maxBatch-1 || len(parts) == maxStatements {
-			if flush(); len(out) == feedMax {
+			flush()
+			if len(out) == feedMax {
 				return out
 			}
 		}

@@ -77,7 +77,9 @@ func TestFaultPoolOnABadNetwork(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, n, chance.Uint64())
 		defer f.stopAll()
-		f.batch, f.net.loss, f.net.delay = func(int) bool { return true }, 0.05, 150*time.Millisecond
+		f.batch = func(int) bool { return true }
+		f.net.loss = 0.05
+		f.net.delay = 150 * time.Millisecond
 		f.startResting()
 		for _, m := range f.machines {
 			m.rest(false)

@@ -138,7 +138,9 @@ func (p *Pool) ahead(tried map[identity.NodeID]attempt, now time.Time) (best ide
 		}
 		switch {
 		case best.IsZero() || m.Head.Entries > most:
-			best, most, ties = m.ID, m.Head.Entries, 1
+			best = m.ID
+			most = m.Head.Entries
+			ties = 1
 		case m.Head.Entries == most:
 			if ties++; rand.IntN(ties) == 0 {
 				best = m.ID

@@ -106,7 +106,13 @@ func (f *fleet) start(n int) *machine {
 	}
 	m.dir = mesh.NewDirectory(f.mesh, m.member)
 	if was := f.machines[n]; was != nil {
-		m.dir, m.revoked, m.held, m.head, m.policy, m.changes, m.unknown = was.dir, was.revoked, was.held, was.head, was.policy, was.changes, was.unknown
+		m.dir = was.dir
+		m.revoked = was.revoked
+		m.held = was.held
+		m.head = was.head
+		m.policy = was.policy
+		m.changes = was.changes
+		m.unknown = was.unknown
 	}
 	m.run()
 	f.machines[n] = m
@@ -215,7 +221,8 @@ func (m *machine) apply() {
 			s.Peers = append(s.Peers, id)
 		}
 	}
-	if s.Stranded = m.stranded; m.rests {
+	s.Stranded = m.stranded
+	if m.rests {
 		s.Quiet = mesh.Sorted(slices.Clone(s.Peers))
 	}
 	m.mu.Unlock()
@@ -272,7 +279,10 @@ func (m *machine) behind(_ context.Context, peer identity.NodeID) error {
 		return errors.New("an attacker gives nothing")
 	}
 	from.mu.Lock()
-	head, policy, changes, held := from.head, from.policy, from.changes, slices.Clone(from.held)
+	head := from.head
+	policy := from.policy
+	changes := from.changes
+	held := slices.Clone(from.held)
 	from.mu.Unlock()
 	m.mu.Lock()
 	m.asked = append(m.asked, peer)

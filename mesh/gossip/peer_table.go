@@ -279,12 +279,17 @@ func (t *peerTable) take(source, id identity.NodeID, raw []byte, m meta, incarna
 		return nil
 	}
 	// A message that comes late names an older head, and that is no reason for alarm.
-	was, before, newer := p.Told, p.newest, m.counter > p.newest.counter
+	was := p.Told
+	before := p.newest
+	newer := m.counter > p.newest.counter
 	if newer {
 		p.newest = statedHead{m.counter, m.Head}
 	}
 	stranded := newer && p.quiet && m.Power&Stranded != 0
-	p.raw, p.Told, p.counter, p.ceiling = bytes.Clone(raw), m.Told, m.counter, m.ceiling
+	p.raw = bytes.Clone(raw)
+	p.Told = m.Told
+	p.counter = m.counter
+	p.ceiling = m.ceiling
 	if (was.Power^m.Power)&Suspending != 0 {
 		p.powered = time.Time{}
 		if p.Online {
@@ -562,7 +567,8 @@ func (t *peerTable) count() (online, all int) {
 		if p.silent() {
 			continue
 		}
-		if all++; p.Online {
+		all++
+		if p.Online {
 			online++
 		}
 	}

@@ -154,7 +154,8 @@ func TestApply(t *testing.T) {
 	if isPeer, ok := r.admits(a, now); !isPeer || !ok || len(r.heards) != 1 {
 		t.Errorf("a peer: %v %v, heard %d", isPeer, ok, len(r.heards))
 	}
-	if r.admits(a, now); len(r.heards) != 1 {
+	r.admits(a, now)
+	if len(r.heards) != 1 {
 		t.Error("heard twice at once")
 	}
 	if err := r.vouch(a, a, r.word(1, 1, 10, Head{}), 6); err != nil {

@@ -70,7 +70,9 @@ func TestIdleCost(t *testing.T) {
 		f.until(time.Minute, "all join", func() bool { return f.pairs() == 1 })
 		time.Sleep(time.Minute)
 		f.net.mu.Lock()
-		packets, size, streamed := f.net.packets, f.net.bytes, f.net.streamed
+		packets := f.net.packets
+		size := f.net.bytes
+		streamed := f.net.streamed
 		f.net.mu.Unlock()
 		time.Sleep(3 * time.Minute)
 		f.net.mu.Lock()
@@ -228,7 +230,11 @@ func TestManyRevocations(t *testing.T) {
 // TestStar: a policy lets devices meet controllers and technicians only. What
 // a technician revokes with every controller dead reaches the devices.
 func TestStar(t *testing.T) {
-	const controllers, technicians, n = 3, 2, 40
+	const (
+		controllers = 3
+		technicians = 2
+		n           = 40
+	)
 	simulate(t, n, 7, func(t *testing.T, f *fleet) {
 		f.meets = func(a, b int) bool { return min(a, b) < controllers+technicians }
 		f.startAll()

@@ -135,7 +135,8 @@ func TestAFloodDoesNotWakeAPool(t *testing.T) {
 			for _, id := range f.ids[1:] {
 				flooder.pool.Tell(id, s)
 			}
-			if time.Sleep(2 * time.Millisecond); i == 100 {
+			time.Sleep(2 * time.Millisecond)
+			if i == 100 {
 				f.machines[1].say(r)
 			}
 		}

@@ -29,7 +29,9 @@ func TestControllersHearOfSleepBeforeTheNetworkGoes(t *testing.T) {
 	simulate(t, 8, 41, func(t *testing.T, f *fleet) {
 		f.startAll()
 		f.until(10*time.Second, "join", func() bool { return f.pairs() == 1 })
-		hq, desk, id := f.machines[0], f.machines[5], f.ids[5]
+		hq := f.machines[0]
+		desk := f.machines[5]
+		id := f.ids[5]
 		state := hq.pool.state.Load().State
 		state.Roles = Controller
 		hq.pool.Apply(state)
@@ -53,7 +55,9 @@ func TestWakingEndsSleep(t *testing.T) {
 	simulate(t, 4, 42, func(t *testing.T, f *fleet) {
 		f.startAll()
 		f.until(10*time.Second, "join", func() bool { return f.pairs() == 1 })
-		hq, desk, id := f.machines[0], f.machines[1], f.ids[1]
+		hq := f.machines[0]
+		desk := f.machines[1]
+		id := f.ids[1]
 		desk.pool.SetPower(Suspending)
 		f.until(5*time.Second, "asleep", func() bool { return asleepAt(hq, id) })
 		old := lastSaid(t, hq, id)
@@ -62,7 +66,8 @@ func TestWakingEndsSleep(t *testing.T) {
 
 		desk.crash()
 		f.until(time.Minute, "offline", func() bool { m, _ := hq.sees(id); return !m.Online })
-		if hq.pool.Recall(old); asleepAt(hq, id) {
+		hq.pool.Recall(old)
+		if asleepAt(hq, id) {
 			t.Error("a crash passes for the sleep before it")
 		}
 	})
@@ -84,7 +89,9 @@ func TestStandbyIsSleepOnceSilent(t *testing.T) {
 
 func TestWhoStartsLaterRecallsWhoSleeps(t *testing.T) {
 	simulate(t, 3, 44, func(t *testing.T, f *fleet) {
-		hq, desk, id := f.start(0), f.start(1), f.ids[1]
+		hq := f.start(0)
+		desk := f.start(1)
+		id := f.ids[1]
 		f.until(10*time.Second, "join", func() bool { return hq.online() == 1 && desk.online() == 1 })
 		desk.pool.SetPower(Suspending)
 		f.until(5*time.Second, "asleep", func() bool { return asleepAt(hq, id) })
@@ -95,11 +102,13 @@ func TestWhoStartsLaterRecallsWhoSleeps(t *testing.T) {
 		damaged := bytes.Clone(said)
 		damaged[len(damaged)-1]++
 		for _, bad := range [][]byte{nil, said[:40], damaged} {
-			if late.pool.Recall(bad); asleepAt(late, id) {
+			late.pool.Recall(bad)
+			if asleepAt(late, id) {
 				t.Errorf("took %x", bad)
 			}
 		}
-		if late.pool.Recall(said); !asleepAt(late, id) {
+		late.pool.Recall(said)
+		if !asleepAt(late, id) {
 			t.Error("it does not know that the desk sleeps")
 		}
 		f.start(1)

@@ -457,7 +457,8 @@ func (t *transport) hush() {
 	idle := 0
 	for range maxLooks {
 		<-time.After(time.Millisecond)
-		if idle++; len(t.in) > 0 {
+		idle++
+		if len(t.in) > 0 {
 			idle = 0
 		}
 		if idle == 2 {

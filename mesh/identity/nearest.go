@@ -15,7 +15,9 @@ func Nearest(word string, names []string) (nearest string) {
 
 // edits counts the bytes to insert, delete, replace or swap with their neighbour to make b of a.
 func edits(a, b string) int {
-	older, old, row := make([]int, len(b)+1), make([]int, len(b)+1), make([]int, len(b)+1)
+	older := make([]int, len(b)+1)
+	old := make([]int, len(b)+1)
+	row := make([]int, len(b)+1)
 	for j := range row {
 		row[j] = j
 	}

@@ -118,7 +118,9 @@ func (b *Beacon) speak(ctx context.Context) error {
 		changed := b.cfg.Changed()
 		if own := b.cfg.Own(); !slices.Equal(own, told) {
 			b.air.look() // new endpoints come with new interfaces
-			told, wait, asked = own, askFirst, time.Now()
+			told = own
+			wait = askFirst
+			asked = time.Now()
 			b.call(told, b.cfg.Missing())
 			again.Reset(spread(wait))
 		}

@@ -148,7 +148,8 @@ func (s *Server) serve(ctx context.Context, listener net.Listener) error {
 		ErrorLog: slog.NewLogLogger(s.cfg.Log.Handler(), slog.LevelDebug),
 	}
 	defer context.AfterFunc(ctx, func() { _ = srv.Close() })()
-	if err := srv.Serve(listener); ctx.Err() == nil {
+	err := srv.Serve(listener)
+	if ctx.Err() == nil {
 		return fmt.Errorf("serve derp: %w", err)
 	}
 	return nil

@@ -127,7 +127,9 @@ func greeted(t *testing.T, c *derphttp.Client) bool {
 
 func TestMembersOnly(t *testing.T) {
 	p := open(t)
-	anna, ben, eve := key.NewNode(), key.NewNode(), key.NewNode()
+	anna := key.NewNode()
+	ben := key.NewNode()
+	eve := key.NewNode()
 	p.admit(anna, ben)
 	a, b := p.client(anna), p.client(ben)
 	if !greeted(t, a) || !greeted(t, b) {

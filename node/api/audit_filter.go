@@ -116,9 +116,12 @@ func (f *auditFilter) isPerson(p *warrenv1.AuditParty) bool {
 
 // ofCustomer counts a move for both customers.
 func (f *auditFilter) ofCustomer(r *warrenv1.AuditRecord) bool {
-	before, after, target := valueOf(r.GetBefore(), "customer"), valueOf(r.GetAfter(), "customer"), r.GetTarget()
+	before := valueOf(r.GetBefore(), "customer")
+	after := valueOf(r.GetAfter(), "customer")
+	target := r.GetTarget()
 	labels := []string{before, after}
-	switch id := target.GetId(); target.GetKind() {
+	id := target.GetId()
+	switch target.GetKind() {
 	case warrenv1.AuditPartyKind_AUDIT_PARTY_KIND_MACHINE, warrenv1.AuditPartyKind_AUDIT_PARTY_KIND_INVITE:
 		label, known := f.labels[string(id)]
 		if !known && len(id) == len(identity.NodeID{}) {

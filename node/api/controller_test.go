@@ -135,7 +135,9 @@ func (c *leader) invitation() *warrenv1.InviteMade {
 	}
 	id, log := make([]byte, 8), c.Log()
 	_, _ = rand.Read(id)
-	mesh, head, now := log.Mesh(), log.Entries(0), time.Now().Unix()
+	mesh := log.Mesh()
+	head := log.Entries(0)
+	now := time.Now().Unix()
 	hash := identity.HashOf(head[3])
 	s, err := invite.Sign(&warrenv1.Invite{
 		Mesh: mesh[:], Id: id, Key: invite.Key(secret).Public().(ed25519.PublicKey), Role: "device", Uses: 1, Approval: true,

@@ -19,7 +19,9 @@ func (s nodeService) Devices(ctx context.Context, req *warrenv1.DevicesRequest) 
 	if err != nil {
 		return nil, err
 	}
-	out, log, seen := &warrenv1.DevicesResponse{}, m.log(), m.Peers.Sight()
+	out := &warrenv1.DevicesResponse{}
+	log := m.log()
+	seen := m.Peers.Sight()
 	for _, d := range devices {
 		out.Devices = append(out.Devices, m.deviceNow(log, d, seen))
 	}

@@ -47,7 +47,8 @@ func moment(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 
 // ownEnd tells a machine that was let in for a time when that is up.
 func ownEnd(self trust.Device, now time.Time) []problem.Problem {
-	switch end := moment(self.NotAfter); {
+	end := moment(self.NotAfter)
+	switch {
 	case !self.Final || self.Revoked:
 		return nil
 	case self.Ended(now):
@@ -76,7 +77,10 @@ func (m *Member) leftBehind(at time.Time) (out []problem.Problem) {
 			continue
 		}
 		var left, steps []string
-		who, person, machine, grant := d.Name, "", "", ""
+		who := d.Name
+		person := ""
+		machine := ""
+		grant := ""
 		t, works := now.Log.TechnicianOfNode(d.ID)
 		if works {
 			who = t.Name

@@ -15,7 +15,9 @@ func TestAnEndedMachineIsNotAnsweredAndHoldsNoFormatUp(t *testing.T) {
 	w := newWorld(t)
 	until := func(d time.Duration) func(*warrenv1.DeviceRecord) {
 		return func(r *warrenv1.DeviceRecord) {
-			r.Final, r.NotBefore, r.NotAfter = true, time.Now().Add(-2*time.Hour).Unix(), time.Now().Add(d).Unix()
+			r.Final = true
+			r.NotBefore = time.Now().Add(-2 * time.Hour).Unix()
+			r.NotAfter = time.Now().Add(d).Unix()
 		}
 	}
 	gone, staying := w.Device("gone", "gone", until(-time.Hour)), w.Device("staying", "staying", until(time.Hour))

@@ -39,7 +39,8 @@ func TestErrorsAreInTheLog(t *testing.T) {
 			t.Fatalf("status %d", res.Code)
 		}
 		if id := anID.FindStringSubmatch(res.Body.String()); id != nil {
-			if shown++; !strings.Contains(log.String(), id[1]) {
+			shown++
+			if !strings.Contains(log.String(), id[1]) {
 				t.Errorf("id %s is not in the log", id[1])
 			}
 		}

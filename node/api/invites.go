@@ -180,7 +180,9 @@ func (m *Member) controllerEndpoints() (public string, out []invite.Endpoint) {
 				l = append(l, at)
 			}
 		}
-		wide, lan, loop = append(wide, w), append(lan, l), append(loop, o)
+		wide = append(wide, w)
+		lan = append(lan, l)
+		loop = append(loop, o)
 	}
 	for _, ways := range [][][]invite.Endpoint{wide, lan, loop} {
 		if out = inTurn(ways); len(out) > 0 {

@@ -74,7 +74,8 @@ func (m *Member) withCells(ctx context.Context, shown shownPolicy, changes []*wa
 		cell := policy.Cell{Technician: c.GetTechnician(), Level: policy.Level(min(c.GetLevel(), uint32(policy.Full)+1))} //nolint:gosec // at most 4
 		cell.Register = policy.Access(min(c.GetRegister(), uint32(policy.WriteRows)+1))                                   //nolint:gosec // at most 3
 		period, err := periodOf(0, c.GetRegisterUntil())
-		if cell.RegisterUntil = period.Until; err == nil {
+		cell.RegisterUntil = period.Until
+		if err == nil {
 			period, err = periodOf(0, c.GetUntil())
 		}
 		if err == nil {

@@ -62,11 +62,17 @@ func (s NewsService) Newer(ctx context.Context, req *warrenv1.NewerRequest) (*wa
 		Format: req.GetFormat(), Changes: req.GetChanges(), LastChange: view.Hash(req.GetLastChange()),
 	})
 	if held == 0 || held > log.Len() || !log.Contains(view.Hash(req.GetHead()), held-1) {
-		v.Entries, v.FromSequence, v.Policy, v.Changes = nil, held, nil, nil
+		v.Entries = nil
+		v.FromSequence = held
+		v.Policy = nil
+		v.Changes = nil
 	}
 	v.Facts = s.Facts()
 	// Which revision that is, who leads and who votes, is no peer's to say.
-	v.Controller, v.Leader, v.Voters, v.Revision = nil, nil, nil, 0
+	v.Controller = nil
+	v.Leader = nil
+	v.Voters = nil
+	v.Revision = 0
 	return v, nil
 }
 

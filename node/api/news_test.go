@@ -13,7 +13,9 @@ import (
 
 // lacks is the request of a machine that holds the log as it is now.
 func (w *world) lacks() *warrenv1.NewerRequest {
-	id, head, policy := w.Log().Mesh(), w.Log().Head(), w.View.Now().PolicyHash()
+	id := w.Log().Mesh()
+	head := w.Log().Head()
+	policy := w.View.Now().PolicyHash()
 	return &warrenv1.NewerRequest{Mesh: id[:], Entries: w.Log().Len(), Head: head[:], Policy: policy[:]}
 }
 
@@ -56,7 +58,9 @@ func TestNewerIsWhatThePeerLacks(t *testing.T) {
 	ahead := w.lacks()
 	ahead.Entries, ahead.Policy = 1<<40, nil
 	none := w.lacks()
-	none.Entries, none.Head, none.Policy = 0, nil, nil
+	none.Entries = 0
+	none.Head = nil
+	none.Policy = nil
 	for name, req := range map[string]*warrenv1.NewerRequest{"astray": astray, "ahead": ahead, "nothing": none} {
 		v, err := s.Newer(ctx, req)
 		if err != nil {

@@ -17,7 +17,10 @@ import (
 func TestApprovalOffersWhatIsMissing(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	mesh, head, joiner, now := w.Log().Mesh(), w.Log().Head(), w.Node("anna-pc"), time.Now()
+	mesh := w.Log().Mesh()
+	head := w.Log().Head()
+	joiner := w.Node("anna-pc")
+	now := time.Now()
 	secret, err := invite.NewSecret(rand.Reader)
 	if err != nil {
 		t.Fatal(err)

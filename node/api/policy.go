@@ -52,7 +52,9 @@ func (s policyService) Apply(ctx context.Context, req *warrenv1.ApplyPolicyReque
 	if err != nil {
 		return nil, err
 	}
-	log, members, revision := shown.log, shown.members, shown.revision
+	log := shown.log
+	members := shown.members
+	revision := shown.revision
 	if err := p.Check(members); err != nil {
 		return nil, fault.New(fault.Invalid, "%w", err)
 	}
@@ -103,7 +105,8 @@ func (s shownPolicy) dropsNoMembers(p *policy.Policy) error {
 	}
 	held := map[string][]string{}
 	for d := range s.log.Devices() {
-		if code := identity.CustomerCode(d.Customer); !d.Revoked {
+		if !d.Revoked {
+			code := identity.CustomerCode(d.Customer)
 			held[code] = append(held[code], d.Name)
 		}
 	}

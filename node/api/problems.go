@@ -241,7 +241,8 @@ func (m *Member) peersDown(ctx context.Context) []problem.Problem {
 		}
 		out = append(out, found)
 	}
-	if count := fmt.Sprint(unknown); unknown > 0 {
+	if unknown > 0 {
+		count := fmt.Sprint(unknown)
 		out = append(out, problem.Problem{
 			Code: problem.DevicesUnknown, Severity: problem.Warning, Args: []string{count},
 			Summary: "it is not known whether " + count + " of the machines are up: the controller has just started, is overloaded, or does not answer",

@@ -216,7 +216,8 @@ func TestManyOffline(t *testing.T) {
 func (w *world) saw(paths ...presence.Path) {
 	w.Plan.Mesh.Peers, w.Plan.Silent = nil, nil
 	for _, p := range paths {
-		if w.Answers[p.ID] = p.Online; p.Said.Code == fault.NotUp {
+		w.Answers[p.ID] = p.Online
+		if p.Said.Code == fault.NotUp {
 			w.Plan.Silent = append(w.Plan.Silent, p.ID)
 		} else {
 			w.Plan.Mesh.Peers = append(w.Plan.Mesh.Peers, mesh.Peer{ID: p.ID})

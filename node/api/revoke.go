@@ -80,7 +80,9 @@ func (s nodeService) Revoke(ctx context.Context, req *warrenv1.RevokeRequest) (*
 		return err
 	}
 	if t.device != nil { // first: who revokes himself cannot sign after that
-		out.Kind, out.Name, out.Id = "node", t.device.Name, t.device.ID.String()
+		out.Kind = "node"
+		out.Name = t.device.Name
+		out.Id = t.device.ID.String()
 		if err := sign(warrenv1.RevocationKind_REVOCATION_KIND_NODE, t.device.ID[:]); err != nil {
 			return nil, err
 		}
@@ -98,7 +100,9 @@ func (s nodeService) Revoke(ctx context.Context, req *warrenv1.RevokeRequest) (*
 		if t.device != nil {
 			out.Kind = "node and technician"
 		} else {
-			out.Kind, out.Name, out.Id = "technician", t.technician.Name, hexKey(t.technician.Key)
+			out.Kind = "technician"
+			out.Name = t.technician.Name
+			out.Id = hexKey(t.technician.Key)
 		}
 		if err := sign(warrenv1.RevocationKind_REVOCATION_KIND_TECHNICIAN, t.technician.Key); err != nil {
 			return nil, err

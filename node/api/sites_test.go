@@ -51,7 +51,11 @@ func TestExplainFindsHostsAndAddresses(t *testing.T) {
 func TestAnInviteDoesNotLeadIntoAnotherCustomersSite(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	w.Device("paris-1", "paris-1", func(r *warrenv1.DeviceRecord) { r.Roles, r.Site, r.Customer = []string{"gateway"}, "Paris", "acme" })
+	w.Device("paris-1", "paris-1", func(r *warrenv1.DeviceRecord) {
+		r.Roles = []string{"gateway"}
+		r.Site = "Paris"
+		r.Customer = "acme"
+	})
 	req := &warrenv1.CreateInviteRequest{Role: "gateway", Site: "Paris", Customer: "globex", Uses: 1, Expires: 60}
 	if _, err := (inviteService{}).Create(w.admit(caller.As(t.Context(), 0)), req); fault.KindOf(err) != fault.Conflict || fault.Of(err).Reason != "other-customer" {
 		t.Errorf("an invite: %v", err)

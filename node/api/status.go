@@ -89,7 +89,8 @@ func (s nodeService) Status(ctx context.Context, _ *warrenv1.StatusRequest) (*wa
 	if d, ok := now.Log.Device(m.Self); ok {
 		out.Node.Name, out.Node.Role = d.Name, d.Role()
 		out.Node.Addresses = directory.Addresses(now.Log, d)
-		if out.Support = invite.SupportWord(d.Support); d.Support == warrenv1.Support_SUPPORT_SERVICES {
+		out.Support = invite.SupportWord(d.Support)
+		if d.Support == warrenv1.Support_SUPPORT_SERVICES {
 			out.Services = ownServices(m.View.Now(), m.Self)
 		}
 	}

@@ -46,7 +46,9 @@ func TestWatcher(t *testing.T) {
 	g := &told{up: map[identity.NodeID]bool{}}
 	w.Picture, r.SharedReads = g.Picture, NewSharedReads(r.Self, "linux")
 	ctx, cancel := context.WithCancel(t.Context())
-	sent, looked, ledgers := make(chan *warrenv1.WatchResponse), make(chan []presence.Path), make(chan *warrenv1.LedgerResponse)
+	sent := make(chan *warrenv1.WatchResponse)
+	looked := make(chan []presence.Path)
+	ledgers := make(chan *warrenv1.LedgerResponse)
 	send := func(m *warrenv1.WatchResponse) error {
 		select {
 		case sent <- m:
@@ -156,11 +158,13 @@ func TestAnIdleSecondOfAWatcherDoesNotGoOverTheDevices(t *testing.T) {
 	w.take()
 	rested := time.Now().Add(time.Hour)
 	w.refreshed = rested
-	if w.hear(); w.refreshed != rested {
+	w.hear()
+	if w.refreshed != rested {
 		t.Error("the rows were refreshed although nobody came or went")
 	}
 	picture = []gossip.Member{{ID: first.ID, Online: true}}
-	if w.hear(); len(w.take().GetDevices()) != 1 {
+	w.hear()
+	if len(w.take().GetDevices()) != 1 {
 		t.Error("a device that came up has to wait")
 	}
 }

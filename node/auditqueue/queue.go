@@ -139,7 +139,9 @@ func (q *Queue) read(data []byte) error {
 	if len(m.GetWaiting()) > 0 && (chain.Number != q.chain.Number || chain.Sequence != q.chain.Sequence || chain.Head != q.chain.Head) {
 		return errors.New("the newest note is not the chain's")
 	}
-	q.waiting, q.dropped, q.open = m.GetWaiting(), m.GetDropped(), m.GetOpen()
+	q.waiting = m.GetWaiting()
+	q.dropped = m.GetDropped()
+	q.open = m.GetOpen()
 	return nil
 }
 
@@ -162,7 +164,9 @@ func (q *Queue) note(n *warrenv1.Note) {
 	if q.chain.Number == 0 {
 		q.begin(0)
 	}
-	n.Mesh, n.Chain, n.Sequence = q.cfg.Mesh[:], q.chain.Number, q.chain.Sequence+1
+	n.Mesh = q.cfg.Mesh[:]
+	n.Chain = q.chain.Number
+	n.Sequence = q.chain.Sequence + 1
 	n.Previous = nil
 	if q.chain.Sequence > 0 {
 		n.Previous = slices.Clone(q.chain.Head[:])

@@ -41,7 +41,9 @@ func ReadRelease(files []string, downgrade bool) (r Release, err error) {
 		case err != nil:
 			return r, fault.New(fault.Invalid, "%s: %w", name, err).Try(hint)
 		default:
-			r.files, r.packages, r.Size = append(r.files, name), append(r.packages, p), r.Size+p.Size
+			r.files = append(r.files, name)
+			r.packages = append(r.packages, p)
+			r.Size += p.Size
 		}
 	}
 	if len(r.packages) == 0 {
@@ -72,7 +74,8 @@ func (r Release) Upload(ctx context.Context, c *Local, controller string, progre
 			return err
 		}
 		err = update.Upload(ctx, c.Packages, controller, p, f, func(n int64) { progress(done + n) })
-		if f.Close(); err != nil {
+		f.Close()
+		if err != nil {
 			return err
 		}
 		done += p.Size

@@ -32,7 +32,9 @@ func TestCounter(t *testing.T) {
 }
 
 func TestTwoMachinesOneKey(t *testing.T) {
-	now, web, cam := time.UnixMilli(1_800_000_000_000), identity.NodeID{1}, identity.NodeID{2}
+	now := time.UnixMilli(1_800_000_000_000)
+	web := identity.NodeID{1}
+	cam := identity.NodeID{2}
 	var w clone.Watcher
 	held := map[identity.NodeID]uint64{}
 	see := func(id identity.NodeID, run clone.Run, at string) bool {

@@ -150,7 +150,8 @@ func (s *Server) call(next http.Handler) http.HandlerFunc {
 			s.refuse(w, r, err)
 			return
 		}
-		if vouched(r.Context()); !isStranger(r.Context()) {
+		vouched(r.Context())
+		if !isStranger(r.Context()) {
 			w.Header().Del("Connection")
 		}
 		_ = http.NewResponseController(w).SetWriteDeadline(time.Time{})

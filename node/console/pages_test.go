@@ -54,7 +54,8 @@ func TestPagesAreReadWhenAskedFor(t *testing.T) {
 	}
 	from.gone = true
 	w := httptest.NewRecorder()
-	if p.serve(w, httptest.NewRequest(http.MethodGet, "/assets/a-1.js", nil)); w.Code != http.StatusInternalServerError {
+	p.serve(w, httptest.NewRequest(http.MethodGet, "/assets/a-1.js", nil))
+	if w.Code != http.StatusInternalServerError {
 		t.Errorf("a page that cannot be read is %d", w.Code)
 	}
 	if _, err := mapPolicy(fstest.MapFS{}); err != nil && !errors.Is(err, fs.ErrNotExist) {

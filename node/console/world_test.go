@@ -226,7 +226,9 @@ func (w *world) do(r request) *httptest.ResponseRecorder {
 	if err != nil {
 		w.t.Fatalf("%q: %v", r.target, err)
 	}
-	req.URL, req.RequestURI, req.Host = parsed.URL, parsed.RequestURI, r.host
+	req.URL = parsed.URL
+	req.RequestURI = parsed.RequestURI
+	req.Host = r.host
 	for k, v := range r.header {
 		req.Header.Set(k, v)
 	}

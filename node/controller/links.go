@@ -141,7 +141,9 @@ func (l *Links) Do(r *http.Request) (*http.Response, error) {
 	var silent, refusal error
 	for _, id := range l.order() {
 		again := r.Clone(r.Context())
-		again.Body, again.ContentLength, again.GetBody = io.NopCloser(bytes.NewReader(body)), int64(len(body)), nil
+		again.Body = io.NopCloser(bytes.NewReader(body))
+		again.ContentLength = int64(len(body))
+		again.GetBody = nil
 		res, err := Attempt(l.To(id), again)
 		if errors.Is(err, ErrInDoubt) {
 			return nil, err

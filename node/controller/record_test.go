@@ -8,7 +8,11 @@ import (
 )
 
 func TestMayBeOff(t *testing.T) {
-	const off, desk, server = 0, gossip.Suspending, gossip.Suspending | gossip.Server
+	const (
+		off    = 0
+		desk   = gossip.Suspending
+		server = gossip.Suspending | gossip.Server
+	)
 	tagged := func(tags ...string) trust.Device { return trust.Device{Tags: tags} }
 	for name, c := range map[string]struct {
 		device  trust.Device

@@ -108,7 +108,10 @@ func (r *rosters) list(m Mesh, now time.Time) []*fleetv1.Machine {
 	v := m.View
 	log := v.Log
 	members, until := v.Policy.Members(log, now)
-	r.log, r.policy, r.until, r.controllers = log, v.Policy, until, nil
+	r.log = log
+	r.policy = v.Policy
+	r.until = until
+	r.controllers = nil
 	all := readers(v.Policy, members)
 	for _, reader := range all {
 		node, _ := identity.ParseNodeID(reader.GetNode())
@@ -137,8 +140,11 @@ func (r *rosters) list(m Mesh, now time.Time) []*fleetv1.Machine {
 		machine.Moves = r.moves.of(d.ID, m)
 		if i, known := slices.BinarySearchFunc(r.rows, next, byID); known {
 			was := r.last.GetMachines()[r.rows[i].at]
-			machine.Presence, machine.Since, machine.Address = was.GetPresence(), was.GetSince(), was.GetAddress()
-			if next.awaited = r.rows[i].awaited; fleet.SameRecord(was, machine) {
+			machine.Presence = was.GetPresence()
+			machine.Since = was.GetSince()
+			machine.Address = was.GetAddress()
+			next.awaited = r.rows[i].awaited
+			if fleet.SameRecord(was, machine) {
 				machine = was
 			}
 		}
@@ -155,7 +161,8 @@ func byID(a, b row) int { return bytes.Compare(a.id[:], b.id[:]) }
 // only if one of them has changed.
 func (r *rosters) judge(machines []*fleetv1.Machine, m Mesh, moved map[identity.NodeID]string, now time.Time) []*fleetv1.Machine {
 	var news []gossip.Member
-	if r.judged = now; m.Heard != nil {
+	r.judged = now
+	if m.Heard != nil {
 		news = m.Heard()
 	}
 	copied, nothing := false, &gossip.Member{}
@@ -168,7 +175,9 @@ func (r *rosters) judge(machines []*fleetv1.Machine, m Mesh, moved map[identity.
 		}
 		was := machines[row.at]
 		presence, since := r.presence(row, was, heard, &m, now)
-		address, asleep, server := cmp.Or(moved[row.id], was.GetAddress()), heard.Asleep(), false
+		address := cmp.Or(moved[row.id], was.GetAddress())
+		asleep := heard.Asleep()
+		server := false
 		var chassis string
 		if m.Chassis != nil {
 			chassis = m.Chassis(was.GetId())
@@ -185,7 +194,11 @@ func (r *rosters) judge(machines []*fleetv1.Machine, m Mesh, moved map[identity.
 			machines, copied = slices.Clone(machines), true
 		}
 		is := proto.CloneOf(was)
-		is.Presence, is.Since, is.Address, is.Asleep, is.Server = presence, since, address, asleep, server
+		is.Presence = presence
+		is.Since = since
+		is.Address = address
+		is.Asleep = asleep
+		is.Server = server
 		is.Chassis = chassis
 		machines[row.at] = is
 	}

@@ -56,7 +56,8 @@ func (w *world) join(n int) {
 }
 
 func (w *world) take(log *trust.Log, err error) {
-	if w.mesh.View.Log = log; err != nil {
+	w.mesh.View.Log = log
+	if err != nil {
 		w.signer.TB.Fatal(err)
 	}
 }
@@ -140,7 +141,8 @@ func TestTheWorkOfARosterDoesNotGrowWithTheMesh(t *testing.T) {
 			t.Errorf("an idle second allocates %v times, or makes a new roster", allocs)
 		}
 		looks := w.looks
-		if w.Refresh(); w.looks != looks {
+		w.Refresh()
+		if w.looks != looks {
 			t.Error("a question right after another went over all machines")
 		}
 		w.hear(7, offline)
@@ -159,14 +161,17 @@ func TestTheWorkOfARosterDoesNotGrowWithTheMesh(t *testing.T) {
 // Both the roster and a copy that follows its differences have to equal one that is made from nothing.
 func TestDifferencesAddUpToTheWholeRoster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, random, n := newWorld(t, 5), rand.New(rand.NewPCG(30, 1)), 5
+		w := newWorld(t, 5)
+		random := rand.New(rand.NewPCG(30, 1))
+		n := 5
 		w.mesh.WasUp = func(identity.NodeID) bool { return false }
 		told := w.Refresh()
 		follower := fleet.NewRoster(proto.CloneOf(told.Roster))
 		for step := range 200 {
 			some := 1 + random.IntN(n)
 			id := w.id(some)
-			switch d, _ := w.mesh.View.Log.Device(id); random.IntN(8) {
+			d, _ := w.mesh.View.Log.Device(id)
+			switch random.IntN(8) {
 			case 0:
 				n++
 				w.join(n)
@@ -184,7 +189,8 @@ func TestDifferencesAddUpToTheWholeRoster(t *testing.T) {
 			default:
 				w.hear(some, fleetv1.Presence(1+random.IntN(2)))
 			}
-			if w.Refresh(); random.IntN(3) == 0 {
+			w.Refresh()
+			if random.IntN(3) == 0 {
 				continue // the follower was busy
 			}
 			follower, told = follower.Patch(proto.CloneOf(w.Roster().Diff(told))), w.Roster()

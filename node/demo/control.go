@@ -89,7 +89,9 @@ func (d *Demo) serve(ctx context.Context, l net.Listener) error {
 			a := answer{}
 			if err := d.obey(ctx, strings.Fields(line)); err != nil {
 				f := fault.Of(err)
-				a.Error, a.Kind, a.Hint = f.Error(), int(f.Kind), f.Hint
+				a.Error = f.Error()
+				a.Kind = int(f.Kind)
+				a.Hint = f.Hint
 			}
 			a.Status = d.status()
 			_ = json.NewEncoder(c).Encode(a)

@@ -194,7 +194,11 @@ func (p *process) stop() error {
 // Ports are taken from where neither Linux, Windows nor macOS takes those of
 // outgoing connections: between the choice and the start of a node, one of
 // those would have it.
-const firstPort, lastPort, portsEach = 20000, 32000, 4
+const (
+	firstPort = 20000
+	lastPort  = 32000
+	portsEach = 4
+)
 
 // FreePorts finds n base ports, each free with the three above it, for UDP
 // and TCP. It begins anywhere, for two demos that start at once.

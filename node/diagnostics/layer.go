@@ -26,7 +26,9 @@ func (l layer) span(i, j int) span {
 func (l layer) put(out *layer, i, j int, b ...byte) {
 	at := l.span(i, j)
 	for _, c := range b {
-		out.text, out.from, out.to = append(out.text, c), append(out.from, int32(at.from)), append(out.to, int32(at.to)) //nolint:gosec // a text in memory
+		out.text = append(out.text, c)
+		out.from = append(out.from, int32(at.from)) //nolint:gosec // a text in memory
+		out.to = append(out.to, int32(at.to))       //nolint:gosec // a text in memory
 	}
 }
 

@@ -40,7 +40,9 @@ func Proxy(ctx context.Context, via *webproxy.Proxy, controllers []statedir.Cont
 	f := wrong("proxy", "check that the controllers are up", "%v", errs[0])
 	for _, err := range errs {
 		if proxy := (*webproxy.Error)(nil); errors.As(err, &proxy) {
-			if f.Detail, f.Hint = proxy.Message, proxy.Hint; proxy.Refused {
+			f.Detail = proxy.Message
+			f.Hint = proxy.Hint
+			if proxy.Refused {
 				break
 			}
 		}
@@ -63,7 +65,8 @@ func greet(ctx context.Context, via *webproxy.Proxy, controllers []statedir.Cont
 				return nil
 			}
 			conn, err := peertls.DialVia(ctx, via, key, id, peertls.Enrol, []string{c.Address})
-			if errs[i] = err; err == nil {
+			errs[i] = err
+			if err == nil {
 				_ = conn.Close()
 			}
 			return nil

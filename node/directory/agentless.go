@@ -62,7 +62,8 @@ func (f *Finder) mirrored(ctx context.Context, held **search.Summaries, m mirror
 		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/2)
 		defer cancel()
 	}
-	if asked := f.asked; *held == nil {
+	asked := f.asked
+	if *held == nil {
 		f.ask(ctx, false, func(ctx context.Context) (err error) {
 			*held, err = m.Fetch(ctx, f.catalog)
 			return err
@@ -77,7 +78,9 @@ func (f *Finder) mirrored(ctx context.Context, held **search.Summaries, m mirror
 
 func (f *Finder) asUnknown(record *fleetv1.DeviceRecord) *fleetv1.DeviceRecord {
 	record = proto.CloneOf(record)
-	if record.State, record.Online = "unknown", false; record.GetAgentless() != nil {
+	record.State = "unknown"
+	record.Online = false
+	if record.GetAgentless() != nil {
 		record.Agentless.Poller, record.Agentless.Reason = "", fault.Of(f.blind).Message
 	}
 	return record

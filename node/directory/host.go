@@ -41,7 +41,8 @@ func FindHost(log trust.Shown, word string) (*Host, error) {
 	for _, site := range log.Sites() {
 		for _, h := range site.Hosts {
 			if h.Name == word || address.IsValid() && (address == h.Address || address == names.Virtual(site, h)) {
-				if all = append(all, h.Name+"."+site.Label); found == nil {
+				all = append(all, h.Name+"."+site.Label)
+				if found == nil {
 					found = hostOf(log, site, h)
 				}
 			}

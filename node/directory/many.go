@@ -141,7 +141,9 @@ func (f *Finder) find(ctx context.Context, req *fleetv1.FindRequest) (out *fleet
 		if last <= req.GetAfter() {
 			return nil, fault.New(fault.Unavailable, "a controller has listed devices out of order").Try("again")
 		}
-		if req.After, req.Offset = last, 0; req.GetLimit() > 0 {
+		req.After = last
+		req.Offset = 0
+		if req.GetLimit() > 0 {
 			req.Limit -= uint32(n)
 		}
 	}

@@ -84,7 +84,9 @@ func (f *Finder) ask(ctx context.Context, required bool, question func(context.C
 	}
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
-	if f.blind, f.hurried = question(ctx), false; f.blind != nil && ctx.Err() != nil {
+	f.blind = question(ctx)
+	f.hurried = false
+	if f.blind != nil && ctx.Err() != nil {
 		f.hurried = !required
 		f.blind = fault.New(fault.Unavailable, "no controller answered within %s", wait).Try("warren status")
 	}
@@ -223,7 +225,9 @@ func (f *Finder) search(ctx context.Context, req *fleetv1.SearchRequest, agentle
 			return nil, err
 		}
 	}
-	out, devices, many := &fleetv1.SearchResponse{}, f.All(ctx), (*fleetv1.FindRequest)(nil)
+	out := &fleetv1.SearchResponse{}
+	devices := f.All(ctx)
+	many := (*fleetv1.FindRequest)(nil)
 	if agentless {
 		devices, out.NoAgentless = f.WithAgentless(ctx, devices)
 	}
@@ -245,10 +249,13 @@ func (f *Finder) search(ctx context.Context, req *fleetv1.SearchRequest, agentle
 	out.Total, out.Undecided = uint32(len(devices)), f.Undecided
 	skip, found := int(req.GetOffset()), &fleetv1.FindResponse{}
 	if many != nil && !req.GetWithoutMany() {
-		many.Query, many.CountBy, many.RecordsOnly = cmp.Or(f.Saved[req.GetQuery()], req.GetQuery()), req.GetCountBy(), req.GetRecordsOnly()
+		many.Query = cmp.Or(f.Saved[req.GetQuery()], req.GetQuery())
+		many.CountBy = req.GetCountBy()
+		many.RecordsOnly = req.GetRecordsOnly()
 		// Of the hits that are skipped, all but len(devices) are certain to be the controller's.
 		many.Offset = uint32(max(0, skip-len(devices)))
-		if skip -= int(many.GetOffset()); req.GetLimit() > 0 {
+		skip -= int(many.GetOffset())
+		if req.GetLimit() > 0 {
 			many.Limit = uint32(min(int64(skip)+int64(req.GetLimit()), math.MaxUint32))
 		}
 		if found, err = f.findOrNote(ctx, many, out); err != nil {

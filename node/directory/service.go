@@ -44,7 +44,9 @@ func (s Service) Describe(ctx context.Context, req *fleetv1.DescribeRequest) (*f
 	if !record.GetRevoked() && record.GetRole() != client.RoleClient {
 		f.ask(ctx, false, func(ctx context.Context) error {
 			res, err := f.catalog.Inventory(ctx, &fleetv1.InventoryRequest{Node: d.Record.GetId()})
-			d.Summary, d.Inventory, out.Linked = res.GetSummary(), res.GetInventory(), res.GetHost()
+			d.Summary = res.GetSummary()
+			d.Inventory = res.GetInventory()
+			out.Linked = res.GetHost()
 			return err
 		})
 	}

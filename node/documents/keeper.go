@@ -181,7 +181,9 @@ func (k *Keeper) save(set document.Set) error {
 }
 
 func (k *Keeper) reseal(ctx context.Context) error {
-	h, log, newest := k.now(), k.cfg.State().Log(), k.cfg.Trust()
+	h := k.now()
+	log := k.cfg.State().Log()
+	newest := k.cfg.Trust()
 	if log == nil || newest == nil {
 		return nil
 	}

@@ -159,7 +159,8 @@ func (c *Client) PutReceivers(ctx context.Context, text []byte, ifRevision *uint
 	if out.Text, err = file.Text(); err != nil {
 		return nil, err
 	}
-	if out.Items = file.Items(); cut > 0 {
+	out.Items = file.Items()
+	if cut > 0 {
 		out.Warnings = append(out.Warnings, fmt.Sprintf("comments are not sealed, so those that may hold a secret were cut off: %d", cut))
 	}
 	if len(out.GetText()) > receivers.MaxFile {

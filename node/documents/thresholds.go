@@ -57,7 +57,9 @@ func (c *Client) editThresholds(ctx context.Context, dryRun bool, edit func([]*f
 	if len(w.Draft.Body) > w.Kind.MaxBody {
 		return fault.New(fault.Invalid, "there is no room for %d adjustments of rules", len(after.GetAdjustments())).Try("one for a site or a customer in place of its machines")
 	}
-	w.IfRevision, w.DryRun, w.Known = new(stored.InForce().GetRevision()), dryRun, &stored
+	w.IfRevision = new(stored.InForce().GetRevision())
+	w.DryRun = dryRun
+	w.Known = &stored
 	_, err = w.Write(ctx)
 	return err
 }

@@ -122,7 +122,9 @@ func (w *Writer) attempt(ctx context.Context) (*fleetv1.DocumentVersion, error) 
 	if d.Deleted {
 		d.Customer = old.GetCustomer()
 	}
-	d.Revision, d.Seen, w.unread = 1, stored.sequence, len(stored.Versions) == 0
+	d.Revision = 1
+	d.Seen = stored.sequence
+	w.unread = len(stored.Versions) == 0
 	if len(stored.Versions) > 0 {
 		d.Revision = stored.Versions[0].GetRevision() + 1
 	}

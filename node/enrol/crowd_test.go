@@ -142,9 +142,15 @@ func (w *world) admissions(n int) (all []*warrenv1.Admission) {
 
 func TestEntriesThatWaitTogetherShareACommand(t *testing.T) {
 	t.Parallel()
-	const machines, refusedOne, races = 100, 37, 25
+	const (
+		machines   = 100
+		refusedOne = 37
+		races      = 25
+	)
 	w := newWorld(t)
-	admissions, commands, entered := w.admissions(machines), 0, w.log().Len()
+	admissions := w.admissions(machines)
+	commands := 0
+	entered := w.log().Len()
 	g := gated{world: w, open: make(chan struct{})}
 	g.before = func(entries []*warrenv1.Statement) error {
 		if commands++; commands <= races { // another controller is first, again and again

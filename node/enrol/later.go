@@ -54,7 +54,8 @@ func Finish(ctx context.Context, h statedir.Files, via *webproxy.Proxy, progress
 			progress(m, nil)
 			break
 		}
-		if backoff.Max = refusedPause; fault.KindOf(err) == fault.Unavailable {
+		backoff.Max = refusedPause
+		if fault.KindOf(err) == fault.Unavailable {
 			backoff.Max = offlinePause
 		}
 		if ctx.Err() == nil {

@@ -185,7 +185,10 @@ func (a *Application) judge(r *warrenv1.GreetResponse) error {
 		return fault.New(fault.Denied, "the controller did not assign an address").Try("ask for a new link")
 	}
 	a.offer = r.GetInvite()
-	a.Mesh, a.Invite, a.nonce, a.ipv4 = mesh, inv, r.GetNonce(), r.GetIpv4()
+	a.Mesh = mesh
+	a.Invite = inv
+	a.nonce = r.GetNonce()
+	a.ipv4 = r.GetIpv4()
 	return nil
 }
 
@@ -396,7 +399,8 @@ func await(ctx context.Context, h statedir.Files, via *webproxy.Proxy, now bool,
 			}
 			wait = 0
 		}
-		if silence = failed; wait == 0 {
+		silence = failed
+		if wait == 0 {
 			silence = nil
 		}
 		stalled(silence)
@@ -456,7 +460,9 @@ func admitted(h statedir.Files, m statedir.Member, id identity.NodeID, log *trus
 	if err := asInvited(log, m.Pending, d); err != nil {
 		return m, err
 	}
-	m.Name, m.Role, m.Pending = d.Name, d.Role(), nil
+	m.Name = d.Name
+	m.Role = d.Role()
+	m.Pending = nil
 	return m, h.SaveMember(m)
 }
 

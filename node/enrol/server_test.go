@@ -274,7 +274,9 @@ func TestOthersFailuresDoNotConcernWhoWaits(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	k, more := w.invite(), w.invite()
-	member, waits, stranger := newJoiner(t, here), newJoiner(t, here), newJoiner(t, here)
+	member := newJoiner(t, here)
+	waits := newJoiner(t, here)
+	stranger := newJoiner(t, here)
 	for name, g := range map[string]struct {
 		joiner
 		ticket

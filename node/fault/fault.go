@@ -117,12 +117,16 @@ func Of(err error) *Error {
 	var hint, reason, id string
 	var said Said
 	for found := true; found; found = errors.As(f.Err, &f) {
-		hint, reason, id = first(hint, f.Hint), first(reason, f.Reason), first(id, f.ID)
+		hint = first(hint, f.Hint)
+		reason = first(reason, f.Reason)
+		id = first(id, f.ID)
 		if said.Code == "" {
 			said = f.Said
 		}
 	}
-	out.Hint, out.Reason, out.ID = first(hint, out.Hint), first(reason, out.Reason), first(id, out.ID)
+	out.Hint = first(hint, out.Hint)
+	out.Reason = first(reason, out.Reason)
+	out.ID = first(id, out.ID)
 	if said.Code != "" {
 		out.Said = said
 	}

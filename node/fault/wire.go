@@ -40,7 +40,9 @@ func (e *Error) readDetail(f *warrenv1.Fault) {
 	if k, ok := kindNamed(f.GetKind()); ok {
 		e.Kind = k
 	}
-	e.Hint, e.Reason, e.ID = f.GetHint(), f.GetReason(), f.GetId()
+	e.Hint = f.GetHint()
+	e.Reason = f.GetReason()
+	e.ID = f.GetId()
 	e.Said = Said{Code(f.GetSaid().GetCode()), f.GetSaid().GetArgs()}
 }
 
@@ -91,7 +93,8 @@ func broke(c *connect.Error) bool {
 		return false
 	}
 	var op *net.OpError
-	switch cause := c.Message(); {
+	cause := c.Message()
+	switch {
 	case errors.As(c, &op), errors.Is(c, io.EOF), errors.Is(c, io.ErrUnexpectedEOF):
 		return true
 	default: // net/http keeps the types of its HTTP/2 errors to itself

@@ -90,7 +90,10 @@ func (h *Hub) Run(ctx context.Context) error {
 	before := h.cfg.View.Now()
 	for {
 		v := h.cfg.View
-		agreed, facts, formats, presence := v.Watch(), v.Facts().Watch(), v.WatchFormats(), h.cfg.Presence.Watch()
+		agreed := v.Watch()
+		facts := v.Facts().Watch()
+		formats := v.WatchFormats()
+		presence := h.cfg.Presence.Watch()
 		now := v.Now()
 		revoked := len(beyond(now.Log, before.Log)) > 0
 		if revoked {
@@ -105,7 +108,8 @@ func (h *Hub) Run(ctx context.Context) error {
 				laptops[t.Node], everybody = true, true
 			}
 		}
-		if before = now; everybody || revoked {
+		before = now
+		if everybody || revoked {
 			h.wake(func(*stream) bool { return true })
 		} else if len(about) > 0 {
 			h.Wake(mesh.Sorted(about)...)

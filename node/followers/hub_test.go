@@ -61,7 +61,8 @@ func (m *mesh) reaches(what string, within time.Duration, members int) map[strin
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	sent := m.sent
-	if m.sent = map[string][]*warrenv1.View{}; len(sent) != members {
+	m.sent = map[string][]*warrenv1.View{}
+	if len(sent) != members {
 		m.t.Fatalf("%s reaches %d members, want %d", what, len(sent), members)
 	}
 	return sent
@@ -156,7 +157,9 @@ func TestEveryControllerTellsRevocations(t *testing.T) {
 func TestRevocationsAreToldTogetherAndOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := hosttest.New(t)
-		one, two, three := w.Device("one", "one"), w.Device("two", "two"), w.Device("three", "three")
+		one := w.Device("one", "one")
+		two := w.Device("two", "two")
+		three := w.Device("three", "three")
 		hub := followers.New(followers.Config{Self: w.Self, View: w.View, Presence: heartbeat.NewTable(w.Log().Mesh())})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()

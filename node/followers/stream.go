@@ -88,7 +88,8 @@ func (h *Hub) open(member identity.NodeID, req *warrenv1.FollowRequest) (*stream
 		Entries: req.GetEntries(), Policy: view.Hash(req.GetPolicy()),
 		Format: req.GetFormat(), Changes: req.GetChanges(), LastChange: view.Hash(req.GetLastChange()),
 	}}
-	if s.presence = h.cfg.Presence; h.cfg.View.Now().Log.IsController(member) {
+	s.presence = h.cfg.Presence
+	if h.cfg.View.Now().Log.IsController(member) {
 		s.presence = h.cfg.Attending
 	}
 	if n := s.held.Entries; n > 0 && !h.cfg.View.Now().Log.Contains(view.Hash(req.GetHead()), n-1) {
@@ -116,7 +117,9 @@ func (s *stream) watch() func(context.Context) (beat bool) {
 	h := s.hub
 	var agreed, facts, formats, presence <-chan struct{}
 	if s.wanted == nil {
-		agreed, facts, formats = h.cfg.View.Watch(), h.cfg.View.Facts().Watch(), h.cfg.View.WatchFormats()
+		agreed = h.cfg.View.Watch()
+		facts = h.cfg.View.Facts().Watch()
+		formats = h.cfg.View.WatchFormats()
 		if s.pooled {
 			presence = s.presence.Watch()
 		}
@@ -180,7 +183,9 @@ func (s *stream) next(beat bool) (v *warrenv1.View, news bool) {
 	if news {
 		s.cluster = view.Now{Leader: now.Leader, Voters: now.Voters, Revision: now.Revision}
 	}
-	s.sent, s.held.Changes, s.held.LastChange = now.Log, now.Log.Changed(), now.Log.LastChange()
+	s.sent = now.Log
+	s.held.Changes = now.Log.Changed()
+	s.held.LastChange = now.Log.LastChange()
 	s.held.Policy, _ = now.Log.Policy()
 	return v, news
 }

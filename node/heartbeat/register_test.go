@@ -173,7 +173,8 @@ func TestAnOverloadedControllerCallsNobodyOffline(t *testing.T) {
 			late(0)
 			time.Sleep(tick)
 		}
-		if late(2 * time.Second); !r.Load().Since().IsZero() {
+		late(2 * time.Second)
+		if !r.Load().Since().IsZero() {
 			t.Error("one short stall is an overload")
 		}
 		leave()
@@ -214,7 +215,8 @@ func TestFaultHeartbeatsOnABadNetwork(t *testing.T) {
 			all.Go(func() {
 				for leave := r.Attend(id, nil); time.Now().Before(end); {
 					answer := trips(1, 500*time.Millisecond)
-					if time.Sleep(10*time.Second + min(answer, 10*time.Second)); answer > 10*time.Second {
+					time.Sleep(10*time.Second + min(answer, 10*time.Second))
+					if answer > 10*time.Second {
 						leave()
 						time.Sleep(trips(1, time.Second) + trips(3, 500*time.Millisecond))
 						leave = r.Attend(id, nil)

@@ -32,7 +32,8 @@ func TestAControllerThatMissedAWakingIsToldAgain(t *testing.T) {
 		r.Attend(id, stale)
 		r.is(t, id, time.Hour, "asleep")
 		go Restate(t.Context(), &power, changed, func(ctx context.Context) error {
-			if calls.Add(1); deaf.Load() {
+			calls.Add(1)
+			if deaf.Load() {
 				<-ctx.Done()
 				return ctx.Err()
 			}
@@ -52,7 +53,8 @@ func TestAControllerThatMissedAWakingIsToldAgain(t *testing.T) {
 		r.is(t, id, 3*restateTime, "online")
 
 		calls.Store(0)
-		if r.is(t, id, time.Hour, "online"); calls.Load() > 0 {
+		r.is(t, id, time.Hour, "online")
+		if calls.Load() > 0 {
 			t.Errorf("nothing has changed, and it called %d times", calls.Load())
 		}
 	})

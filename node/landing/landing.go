@@ -100,6 +100,8 @@ func (p *Page) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // windowsFirst is the page with the instructions for Linux and Windows swapped.
 func windowsFirst(page []byte) []byte {
 	at := func(system string) int { return bytes.Index(page, []byte("<h3>"+system+"</h3>")) }
-	linux, windows, rest := at("Linux"), at("Windows"), at("macOS")
+	linux := at("Linux")
+	windows := at("Windows")
+	rest := at("macOS")
 	return slices.Concat(page[:linux], page[windows:rest], page[linux:windows], page[rest:])
 }

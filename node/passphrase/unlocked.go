@@ -65,7 +65,9 @@ func (u *Unlocked) drop() {
 		u.timer.Stop()
 	}
 	clear(u.seed)
-	u.seed, u.until, u.timer = nil, time.Time{}, nil
+	u.seed = nil
+	u.until = time.Time{}
+	u.timer = nil
 }
 
 // After freeGuesses wrong ones in a row, the next waits a second, then two, up to maxPause.
@@ -75,7 +77,8 @@ const freeGuesses, maxPause = 3, 30 * time.Second
 func (u *Unlocked) Guess(ctx context.Context, open func() ([]byte, error)) ([]byte, error) {
 	u.guessing.Lock()
 	defer u.guessing.Unlock()
-	if retry.Pause(ctx, time.Until(u.next)); ctx.Err() != nil {
+	retry.Pause(ctx, time.Until(u.next))
+	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
 	seed, err := open()

@@ -38,7 +38,8 @@ func TestLimitedPeersGetATunnelAndNothingElse(t *testing.T) {
 	if !maps.Equal(limited, map[string]bool{"hub": false, "right": true}) || !slices.IsSortedFunc(p.Tunnels().Peers, byID) {
 		t.Errorf("the tunnels, and whether they are limited: %v", limited)
 	}
-	if p.Limited = nil; !reflect.DeepEqual(p, before) {
+	p.Limited = nil
+	if !reflect.DeepEqual(p, before) {
 		t.Errorf("the rest of the plan has changed:\n%+v\n%+v", p, before)
 	}
 }

@@ -246,9 +246,12 @@ func (w *world) line(f []string) {
 			d.NotAfter = end.Unix()
 		}
 		if i := slices.Index(words, "byod"); i >= 0 {
-			d.Ownership, d.Owner, words = warrenv1.Ownership_OWNERSHIP_BYOD, "carl", slices.Delete(words, i, i+1)
+			d.Ownership = warrenv1.Ownership_OWNERSHIP_BYOD
+			d.Owner = "carl"
+			words = slices.Delete(words, i, i+1)
 		}
-		if d.Roles = words; len(words) == 0 {
+		d.Roles = words
+		if len(words) == 0 {
 			d.Roles = []string{"device"}
 		}
 		i := slices.Index(words, "candidate")

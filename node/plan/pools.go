@@ -143,7 +143,8 @@ func (b *builder) count() func(trust.Device) bool {
 			return false
 		}
 		b.census.machines++
-		if at := placeOf(d); (works || d.Customer == b.self.Customer) && !slices.Contains(controllers, d.ID) {
+		if (works || d.Customer == b.self.Customer) && !slices.Contains(controllers, d.ID) {
+			at := placeOf(d)
 			b.census.places[at] = append(b.census.places[at], d.ID)
 		}
 		return slices.Contains(b.wants.Limited, d.ID)
@@ -170,7 +171,8 @@ func (b *builder) pools(works map[identity.NodeID]bool) (out [][]identity.NodeID
 		}
 	}
 	for at, ids := range places {
-		if rest := (place{customer: at.customer}); at.site != "" && len(ids) < tinySite {
+		if at.site != "" && len(ids) < tinySite {
+			rest := place{customer: at.customer}
 			places[rest] = append(places[rest], ids...)
 			delete(places, at)
 		}

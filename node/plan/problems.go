@@ -32,7 +32,9 @@ func (b *builder) endOfRecord() {
 		return
 	}
 	day := func(t time.Time) string { return t.UTC().Format("2006-01-02") }
-	begin, now, last := b.self.NotBefore, b.view.Now, end.Add(policy.Grace)
+	begin := b.self.NotBefore
+	now := b.view.Now
+	last := end.Add(policy.Grace)
 	switch {
 	case now.Before(begin.Add(-policy.Grace)):
 		b.report(problem.Problem{

@@ -36,7 +36,9 @@ func (w *world) change(kind, name string, words, tags []string, end time.Time) {
 		site.Exit = &warrenv1.ExitRecord{Tags: tags}
 	case "client":
 		w.device(&warrenv1.DeviceRecord{Name: name, Tags: tags, Roles: []string{"device"}}, false)
-		id, gateway, key := w.ids[name], w.ids[words[0]], sha256.Sum256([]byte(name))
+		id := w.ids[name]
+		gateway := w.ids[words[0]]
+		key := sha256.Sum256([]byte(name))
 		key[31] &= 0x7f
 		c = w.log.DraftChange(day0, &warrenv1.MemberChange{
 			Node: id[:], Client: &warrenv1.ClientRecord{Gateway: gateway[:], Wireguard: key[:], Expires: max(0, end.Unix())},
@@ -183,7 +185,8 @@ func TestPacketsFollowThePolicy(t *testing.T) {
 					}
 				}
 				if taken(filter.TCP) && (to.word != "a-exit" || from.word == from.node) { // a client has no choice of exit
-					if passed++; !knows(src, dst, to.address) {
+					passed++
+					if !knows(src, dst, to.address) {
 						t.Fatalf("seed %d: %s has no route to %s\n%s", seed, from.word, to.word, text)
 					}
 				}

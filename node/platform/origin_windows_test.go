@@ -38,11 +38,13 @@ func TestAPlantedSystemFolderIsSetAside(t *testing.T) {
 		if err := d.Check(); err == nil || fault.Of(err).Reason != "foreign" {
 			t.Errorf("%s: %v; want it refused", when, err)
 		}
-		if must(d.Create()); holdsKey() {
+		must(d.Create())
+		if holdsKey() {
 			t.Errorf("%s: the planted key is in the state folder", when)
 		}
 		must(os.WriteFile(d.Path("node.key"), nil, 0o600))
-		if must(d.Create()); !holdsKey() {
+		must(d.Create())
+		if !holdsKey() {
 			t.Errorf("%s: warren's own folder was set aside", when)
 		}
 	}
@@ -52,7 +54,8 @@ func TestAPlantedSystemFolderIsSetAside(t *testing.T) {
 	must(err)
 	defer key.Close()
 	must(key.SetStringValue(originValue, anyOrigin))
-	if must(d.Create()); !holdsKey() {
+	must(d.Create())
+	if !holdsKey() {
 		t.Error("a folder that an administrator vouches for was set aside")
 	}
 }

@@ -103,7 +103,11 @@ func TestEveryDamageIsDetected(t *testing.T) {
 // at any length while it was not flushed yet. That must not look like damage.
 func TestStoppingBetweenStepsLosesNothing(t *testing.T) {
 	t.Parallel()
-	const oldest, old, fresh = "oldest", "old", "fresh"
+	const (
+		oldest = "oldest"
+		old    = "old"
+		fresh  = "fresh"
+	)
 	steps := len((&replacement{}).steps())
 	for generations := range 3 {
 		for done := range steps + 1 {

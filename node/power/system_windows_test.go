@@ -9,7 +9,9 @@ import (
 )
 
 func TestEventsOfWindows(t *testing.T) {
-	off, on, dimmed := &setting{value: 0}, &setting{value: 1}, &setting{value: 2}
+	off := &setting{value: 0}
+	on := &setting{value: 1}
+	dimmed := &setting{value: 2}
 	var s Status
 	for i, step := range []struct {
 		event   uint32

@@ -149,7 +149,9 @@ func (a *Appender) sign(batch []*appending) (rest []*appending, entries []*warre
 			w.result <- fault.New(fault.Denied, "%w", err)
 			continue
 		}
-		log, rest, entries = grown, append(rest, w), append(entries, entry)
+		log = grown
+		rest = append(rest, w)
+		entries = append(entries, entry)
 	}
 	return rest, entries
 }

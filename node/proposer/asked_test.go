@@ -98,7 +98,8 @@ func TestControllerThatRefusesTheKeyIsAskedAgain(t *testing.T) {
 	}()
 	lagging := proposer.Controller{Node: m.Machine(1).ID(), Addresses: []string{port.Addr().String()}}
 	remote := proposer.Remote{Key: m.Node, Controllers: func() []proposer.Controller { return slices.Repeat([]proposer.Controller{lagging}, enough) }}
-	if _, err := remote.Propose(ctx, &warrenv1.FormatRaised{Format: 1}); len(refusals) < enough {
+	_, err = remote.Propose(ctx, &warrenv1.FormatRaised{Format: 1})
+	if len(refusals) < enough {
 		t.Errorf("gave up after %d refusals: %v", len(refusals), err)
 	}
 }

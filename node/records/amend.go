@@ -130,7 +130,9 @@ func (a Amendment) Sign(log *trust.Log, key ed25519.PrivateKey) (*trust.Log, err
 	for err == nil && !a.empty() {
 		members, sites := min(len(a.Members), trust.MaxMembers), min(len(a.Sites), trust.MaxMembers)
 		c := log.DraftChange(time.Now(), a.Members[:members]...)
-		c.Sites, a.Members, a.Sites = a.Sites[:sites], a.Members[members:], a.Sites[sites:]
+		c.Sites = a.Sites[:sites]
+		a.Members = a.Members[members:]
+		a.Sites = a.Sites[sites:]
 		var signed *warrenv1.Statement
 		if signed, err = trust.SignChange(c, key); err == nil {
 			log, err = log.Amend(log, signed)

@@ -52,7 +52,9 @@ func Survivor(h statedir.Files) (*Recovery, error) {
 		return nil, fault.New(fault.Conflict, "this machine is not a controller of mesh %q", m.MeshName).Try("again on a controller")
 	}
 	d, _ := log.Device(key.ID())
-	r.self, r.Name, r.others = d.ID, d.Name, others(log, d.ID)
+	r.self = d.ID
+	r.Name = d.Name
+	r.others = others(log, d.ID)
 	kept, err := h.Technician()
 	if err != nil && !missing(err) {
 		return nil, err

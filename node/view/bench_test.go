@@ -21,7 +21,9 @@ func BenchmarkYearOfRenewals(b *testing.B) {
 			h := trusttest.New("firm", machines, defaultPolicy, noon)
 			h.Renewals = 12
 			h.Record = func(i int, r *warrenv1.DeviceRecord) {
-				r.Customer, r.Site, r.Tags = fmt.Sprint("c-", i%200), "office", []string{"till"}
+				r.Customer = fmt.Sprint("c-", i%200)
+				r.Site = "office"
+				r.Tags = []string{"till"}
 			}
 			entries, err := h.Entries()
 			if err != nil {

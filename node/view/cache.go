@@ -281,7 +281,9 @@ func (c *Cache) Adopt(log *trust.Log, policyText []byte, revision uint64, at Sta
 	defer c.merging.Unlock()
 	next := c.Now()
 	before := next
-	next.Controller, next.Leader, next.Voters = at.Self, at.Leader, at.Voters
+	next.Controller = at.Self
+	next.Leader = at.Leader
+	next.Voters = at.Voters
 	log, err := joined(log, before.Log)
 	if err != nil {
 		next.Fork = err
@@ -442,7 +444,9 @@ func adopt(n *Now, text []byte) {
 		return
 	}
 	p, err := policy.Parse(text)
-	n.Policy, n.PolicyText, n.PolicyErr = p, text, nil
+	n.Policy = p
+	n.PolicyText = text
+	n.PolicyErr = nil
 	if err != nil {
 		n.Policy, n.PolicyErr = nil, fmt.Errorf("policy revision %d cannot be read by this version of warren: %w", revision, err)
 	}

@@ -45,7 +45,9 @@ func TestChangesTravelAndStay(t *testing.T) {
 	m := founded(t, "one")
 	m.device("cam", "device")
 	var a, b, c disk
-	ahead, behind, old := openOn(t, m, &a), openOn(t, m, &b), openOn(t, m, &c)
+	ahead := openOn(t, m, &a)
+	behind := openOn(t, m, &b)
+	old := openOn(t, m, &c)
 	m.change("owner", "cam", "one")
 	if err := ahead.Adopt(m.Log, m.policy, 5, view.Standing{}); err != nil {
 		t.Fatal(err)

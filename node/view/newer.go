@@ -53,9 +53,12 @@ func (c *Cache) newer(h Held, inParts bool) *warrenv1.View {
 	v.Revocations = n.Log.Revocations()
 	if !inParts {
 		v.Entries = n.Log.Entries(v.GetFromSequence())
-	} else if v.Entries, v.More = firstPart(n.Log.Stream(v.GetFromSequence())); v.GetMore() {
-		v.Policy = nil
-		return v
+	} else {
+		v.Entries, v.More = firstPart(n.Log.Stream(v.GetFromSequence()))
+		if v.GetMore() {
+			v.Policy = nil
+			return v
+		}
 	}
 	v.FromChange, v.Changes = h.lacks(n.Log)
 	return v

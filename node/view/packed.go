@@ -122,7 +122,8 @@ func (c *Cache) packNow() (err error) {
 	if err != nil {
 		return err
 	}
-	if c.packed = packed; log != now.Log && !stays {
+	c.packed = packed
+	if log != now.Log && !stays {
 		now.Log = log
 		c.swap(now, true) // so that all let go of the old one
 	}
@@ -165,7 +166,9 @@ func (c *Cache) writePacked(dir string, log *trust.Log, earlier *packed, residen
 	const create = os.O_RDWR | os.O_CREATE | os.O_EXCL
 	flag := create
 	if earlier != nil {
-		base, p.entries, flag = earlier.log, earlier.entries, os.O_RDWR
+		base = earlier.log
+		p.entries = earlier.entries
+		flag = os.O_RDWR
 	}
 	entries, err := openIn(dir, p.entriesName(), flag)
 	if err != nil {
@@ -184,7 +187,10 @@ func (c *Cache) writePacked(dir string, log *trust.Log, earlier *packed, residen
 		err = errors.Join(entries.Sync(), tables.Sync(), disk.SyncPath(dir))
 	}
 	if err != nil { // a full disk gets its room back
-		_, _, _, _ = entries.Truncate(end), entries.Close(), tables.Close(), os.Remove(filepath.Join(dir, p.tablesName()))
+		_ = entries.Truncate(end)
+		_ = entries.Close()
+		_ = tables.Close()
+		_ = os.Remove(filepath.Join(dir, p.tablesName()))
 		if earlier == nil {
 			_ = os.Remove(filepath.Join(dir, p.entriesName()))
 		}

@@ -106,7 +106,9 @@ func filled(t testing.TB, m *mesh) *folder {
 func partsOf(c *view.Cache, from uint64) (parts []*warrenv1.View) {
 	for more := true; more; {
 		v := c.Newer(view.Held{Entries: from, Format: view.Format})
-		parts, from, more = append(parts, v), v.GetFromSequence()+uint64(len(v.GetEntries())), v.GetMore()
+		parts = append(parts, v)
+		from = v.GetFromSequence() + uint64(len(v.GetEntries()))
+		more = v.GetMore()
 	}
 	return parts
 }

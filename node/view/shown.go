@@ -39,7 +39,9 @@ func (c *Cache) Shown(self identity.NodeID) trust.Shown {
 	defer s.mu.Unlock()
 	if s.whole != now.Log || !reflect.DeepEqual(s.visible, visible) {
 		own, _ := now.Log.Device(self)
-		s.visible, s.whole, s.part = visible, now.Log, now.Log.Only(withOwn{visible, own.Customer})
+		s.visible = visible
+		s.whole = now.Log
+		s.part = now.Log.Only(withOwn{visible, own.Customer})
 	}
 	return s.part
 }

@@ -80,7 +80,9 @@ func (c *Cache) save() error {
 		v.FromChange, v.Changes = base.Changed(), now.Log.Changes(base.Changed())
 		v.Revocations = now.Log.RevocationsSince(base)
 	} else if now.Log != nil {
-		v.Entries, v.Changes, v.Revocations = now.Log.Entries(0), now.Log.Changes(0), now.Log.Revocations()
+		v.Entries = now.Log.Entries(0)
+		v.Changes = now.Log.Changes(0)
+		v.Revocations = now.Log.Revocations()
 	}
 	if now.Log != nil && now.Log.Err() != nil {
 		return now.Log.Err()
@@ -143,7 +145,9 @@ const (
 func (c *Cache) Run(ctx context.Context, period time.Duration) error {
 	c.running.Store(true)
 	defer c.running.Store(false)
-	wait, stored, later := period, time.Now(), c.later
+	wait := period
+	stored := time.Now()
+	later := c.later
 	watch := c.facts.Watch()
 	var due <-chan time.Time // nil while there is nothing to store
 	for {
@@ -163,7 +167,10 @@ func (c *Cache) Run(ctx context.Context, period time.Duration) error {
 			due, later = time.After(laterEvery), nil // further news does not put it off
 		case <-due:
 			began := time.Now()
-			watch, due, later = c.facts.Watch(), nil, c.later // before the picture that Save takes
+			// These are read before Save takes its picture.
+			watch = c.facts.Watch()
+			due = nil
+			later = c.later
 			select {
 			case <-later:
 			default:

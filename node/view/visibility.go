@@ -38,7 +38,9 @@ func (c *Cache) Visible(node identity.NodeID, technician string) policy.Visibili
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.log != now.Log || v.policy != now.Policy || at.Before(v.from) || !v.until.IsZero() && !at.Before(v.until) {
-		v.log, v.policy, v.answers = now.Log, now.Policy, map[viewer]policy.Visibility{}
+		v.log = now.Log
+		v.policy = now.Policy
+		v.answers = map[viewer]policy.Visibility{}
 	}
 	answer, known := v.answers[viewer{node, technician}]
 	if !known {
@@ -49,7 +51,8 @@ func (c *Cache) Visible(node identity.NodeID, technician string) policy.Visibili
 			members, v.until = now.Policy.Members(now.Log, at)
 		}
 		compiled := policy.Compile(now.Policy, members)
-		if answer = compiled.VisibleOn(node); technician != "" {
+		answer = compiled.VisibleOn(node)
+		if technician != "" {
 			answer = compiled.VisibleTo(technician)
 		}
 		v.from, v.answers[viewer{node, technician}] = at, answer

@@ -53,7 +53,8 @@ func watch(ctx context.Context, pids map[string]int, window time.Duration) (map[
 			}
 			c := costs[name]
 			c.anonymous += own / (looks + 1)
-			switch c.memory += resident / (looks + 1); look {
+			c.memory += resident / (looks + 1)
+			switch look {
 			case 0:
 				c.processor = -used
 			case looks:

@@ -40,7 +40,9 @@ func main() {
 		os.Exit(2)
 	}
 	if o.quick {
-		o.every, o.switches, o.probes = o.every/5, o.switches/5, o.probes/5
+		o.every = o.every / 5
+		o.switches = o.switches / 5
+		o.probes = o.probes / 5
 	}
 	if err := run(o); err != nil {
 		fmt.Fprintln(os.Stderr, "bench-agentless:", err)
@@ -78,7 +80,8 @@ func run(o options) error {
 
 // write prints a page, and keeps it if the run was whole.
 func (o options) write(name, page string, err error) error {
-	if fmt.Print(page); o.quick || err != nil {
+	fmt.Print(page)
+	if o.quick || err != nil {
 		return err
 	}
 	return os.WriteFile(filepath.Join(o.out, name), []byte(page), 0o644)
@@ -105,6 +108,8 @@ func enter(ctx context.Context, o options, part string) (err error) {
 	defer func() { _ = os.RemoveAll(dir) }()
 	args := append([]string{"--net", "--pid", "--mount-proc", "--kill-child", self, "-inside", dir, "-before", o.before, "-only", part}, os.Args[1:]...)
 	cmd := exec.CommandContext(context.WithoutCancel(ctx), "unshare", args...) // Ctrl-C reaches it too
-	cmd.Stdout, cmd.Stderr, cmd.Env = os.Stdout, os.Stderr, append(os.Environ(), "PATH="+os.Getenv("PATH")+":/usr/sbin:/sbin")
+	cmd.Stdout = os.Stdout
+	cmd.Stderr = os.Stderr
+	cmd.Env = append(os.Environ(), "PATH="+os.Getenv("PATH")+":/usr/sbin:/sbin")
 	return cmd.Run()
 }

@@ -117,7 +117,8 @@ func (b *bench) measureCosts(ctx context.Context) error {
 	}
 	pids := map[string]int{b.snmpExporter.name: b.snmpExporter.pid, b.blackbox.name: b.blackbox.pid}
 	for name, pid := range b.nodes {
-		if pids[name] = pid; program(pid, "poller") != 0 {
+		pids[name] = pid
+		if program(pid, "poller") != 0 {
 			pids[name+"/program"] = program(pid, "poller")
 		}
 	}

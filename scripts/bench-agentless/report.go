@@ -22,7 +22,9 @@ func (b *bench) idle(prefix string) (mean cost) {
 
 // polling is what a member pays for it: its program, and what its node takes more than an idle one.
 func (b *bench) polling(member string) cost {
-	node, program, idle := b.costs[member], b.costs[member+"/program"], b.idle("idle-")
+	node := b.costs[member]
+	program := b.costs[member+"/program"]
+	idle := b.idle("idle-")
 	return cost{
 		processor: program.processor + max(node.processor-idle.processor, 0),
 		memory:    program.memory + max(node.anonymous-idle.anonymous, 0), polls: node.polls,
@@ -62,7 +64,9 @@ func (p *page) target(what, format string, got, limit float64) {
 func (b *bench) page(ctx context.Context) string {
 	p := newPage("Benchmarks of monitoring without an agent")
 	line, target := p.line, p.target
-	full, snmp, blackbox := b.polling(fullPoller), b.costs[b.snmpExporter.name], b.costs[b.blackbox.name]
+	full := b.polling(fullPoller)
+	snmp := b.costs[b.snmpExporter.name]
+	blackbox := b.costs[b.blackbox.name]
 	target("processor time of an SNMP poll, as a share of snmp_exporter's", "%.2f", b.polling(snmpPoller).each()/snmp.each(), 0.7)
 	target("processor time of a probe, as a share of blackbox_exporter's", "%.2f", b.polling(probePoller).each()/blackbox.each(), 0.7)
 	target("memory for both, against the two exporters together", "%.0f MB", full.memory, snmp.memory+blackbox.memory)
@@ -74,7 +78,9 @@ func (b *bench) page(ctx context.Context) string {
 		target(fmt.Sprintf("`warren discover` of a /24 that holds one device with %d addresses", hosts+1), "%.1f s", b.sweep.Seconds(), 10)
 		target(fmt.Sprintf("from the death of a device that is pinged every %s to the webhook", canaryEvery), "%.0f s", b.alert.Seconds(), 3*canaryEvery.Seconds())
 	}
-	now, before, programs := b.idle("idle-"), b.idle("before-"), 0.0
+	now := b.idle("idle-")
+	before := b.idle("before-")
+	programs := 0.0
 	for i := range idleMembers {
 		if _, ok := b.costs[fmt.Sprint("idle-", i, "/program")]; ok {
 			programs++

@@ -52,7 +52,9 @@ type sensorBench struct {
 }
 
 func (s *sensorBench) measure(ctx context.Context) error {
-	if s.count, s.window = 10_000, 2*time.Minute; s.quick {
+	s.count = 10_000
+	s.window = 2 * time.Minute
+	if s.quick {
 		s.count, s.window = s.count/5, s.window/4
 	}
 	return runSteps(ctx, []step{
@@ -170,7 +172,9 @@ func (s *sensorBench) observe(ctx context.Context) error {
 	}
 	times, err := medians(ctx, otherPages(), s.plain, s.mesh)
 	if err == nil {
-		s.costs, s.pagesWithout, s.pagesWith = costs, times[0], times[1]
+		s.costs = costs
+		s.pagesWithout = times[0]
+		s.pagesWith = times[1]
 	}
 	return err
 }

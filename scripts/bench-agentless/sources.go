@@ -15,7 +15,11 @@ import (
 )
 
 // The members that poll: only the switches, only the probes, and both.
-const snmpPoller, probePoller, fullPoller = "snmp", "probes", "both"
+const (
+	snmpPoller  = "snmp"
+	probePoller = "probes"
+	fullPoller  = "both"
+)
 
 // probeKinds are the shares of the kinds among the probes.
 func probeKinds() []string { return strings.Fields("ping tcp http https dns ping tcp http ping ping") }
@@ -23,7 +27,8 @@ func probeKinds() []string { return strings.Fields("ping tcp http https dns ping
 // probe is the nth probe. Each host gets all kinds.
 func probe(n int) (module, target string, hostNumber int) {
 	module, hostNumber = probeKinds()[n%len(probeKinds())], n/len(probeKinds())
-	switch target = host(hostNumber); module {
+	target = host(hostNumber)
+	switch module {
 	case "tcp":
 		target += ":80"
 	case "http", "https":

@@ -130,7 +130,9 @@ func (f *filmed) round(ctx context.Context, m *mesh, at place, length time.Durat
 			continue
 		}
 		if began.IsZero() {
-			began, last, cpu = now, now, spent(m.device)
+			began = now
+			last = now
+			cpu = spent(m.device)
 			continue
 		}
 		bytes += len(data)

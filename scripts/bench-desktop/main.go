@@ -77,9 +77,13 @@ func near(ctx context.Context, kids *children, warren, dir string, rounds int, q
 		if only != "" {
 			all = slices.DeleteFunc(all, func(c *contender) bool { return c.name != only })
 		}
-		length, keys, span := 8*time.Second, 75, 6*time.Second
+		length := 8 * time.Second
+		keys := 75
+		span := 6 * time.Second
 		if quick {
-			length, keys, span = 3*time.Second, 5, 3*time.Second
+			length = 3 * time.Second
+			keys = 5
+			span = 3 * time.Second
 		}
 		if part == "work" {
 			return r.works(all, display, dir, span, max(1, rounds/2), 0)

@@ -50,7 +50,9 @@ func newPainter(display string) (*painter, error) {
 		}
 	}
 	p.window, p.back = xproto.Window(ids[0]), xproto.Pixmap(ids[1])
-	p.black, p.white, p.draw = xproto.Gcontext(ids[2]), xproto.Gcontext(ids[3]), xproto.Gcontext(ids[4])
+	p.black = xproto.Gcontext(ids[2])
+	p.white = xproto.Gcontext(ids[3])
+	p.draw = xproto.Gcontext(ids[4])
 	for _, c := range []func() error{
 		func() error {
 			return xproto.CreateWindowChecked(x, screen.RootDepth, p.window, p.root, 0, 0, blocks*blockWidth, tall, 0,

@@ -133,7 +133,10 @@ func dragWork(p *painter) (*work, error) {
 		return nil, err
 	}
 	xproto.MapWindow(p.x, window)
-	x, y, dx, dy := 100, 100, 11, 7
+	x := 100
+	y := 100
+	dx := 11
+	dy := 7
 	return &work{
 		name: "window drag", every: 33 * time.Millisecond,
 		step: func() {

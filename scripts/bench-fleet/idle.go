@@ -32,7 +32,9 @@ func mean(costs []cost) (m cost) {
 // watch looks at devices every few seconds, for a period.
 func watch(ctx context.Context, devices []*exec.Cmd, period time.Duration) ([]cost, error) {
 	const looks = 60
-	costs, used, sent := make([]cost, len(devices)), make([]time.Duration, len(devices)), map[connection]float64{}
+	costs := make([]cost, len(devices))
+	used := make([]time.Duration, len(devices))
+	sent := map[connection]float64{}
 	began := time.Now()
 	for look := range looks + 1 {
 		retry.Pause(ctx, time.Until(began.Add(period*time.Duration(look)/looks)))

@@ -69,7 +69,9 @@ func (r *result) ingest(ctx context.Context, s *subject) (err error) {
 	if err := s.announce(ctx, r.devices, fleetv1.Presence_PRESENCE_ONLINE); err != nil {
 		return err
 	}
-	metrics, start, cpu := benchmesh.HealthyMetrics(), time.Now(), s.cpu()
+	metrics := benchmesh.HealthyMetrics()
+	start := time.Now()
+	cpu := s.cpu()
 	for ago := ingestMinutes * time.Minute; ago > 0; ago -= time.Minute {
 		if err := r.eachDevice(ctx, func(i int) error { return s.send(ctx, i, metrics, start.Add(-ago), 1) }); err != nil {
 			return err
@@ -145,7 +147,9 @@ func (r *result) sendBacklog(ctx context.Context, s *subject) error {
 
 // sendMinute has every device report once, in real time.
 func (r *result) sendMinute(ctx context.Context, s *subject) error {
-	metrics, start, cpu := benchmesh.HealthyMetrics(), time.Now(), s.cpu()
+	metrics := benchmesh.HealthyMetrics()
+	start := time.Now()
+	cpu := s.cpu()
 	err := r.eachDevice(ctx, func(i int) error {
 		retry.Pause(ctx, time.Until(start.Add(r.minute*time.Duration(i+1)/time.Duration(r.devices))))
 		if i%(r.devices/6+1) == 0 {

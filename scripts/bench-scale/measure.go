@@ -102,7 +102,9 @@ func (m *mesh) measure(ctx context.Context, r *results, column string) error {
 
 // idle notes each subject's mean memory in MB, its share of a core in percent, and its traffic in kB/s.
 func idle(ctx context.Context, subjects []subject, window time.Duration, f figures) error {
-	memory, used, sent := map[int]float64{}, map[int]time.Duration{}, map[uint32]float64{}
+	memory := map[int]float64{}
+	used := map[int]time.Duration{}
+	sent := map[uint32]float64{}
 	busy, began := 0.0, time.Now()
 	// count adds the counters' values at the end to their negatives at the beginning.
 	count := func(sign int) error {

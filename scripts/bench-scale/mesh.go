@@ -230,7 +230,9 @@ func (n *node) launch() error {
 	}
 	defer log.Close()
 	cmd := exec.Command(n.program, n.args...) //nolint:gosec,noctx // the program under test; kill ends it
-	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = log, log, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
+	cmd.Stdout = log
+	cmd.Stderr = log
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 	if n.group != 0 {
 		cmd.SysProcAttr.Credential = &syscall.Credential{Gid: n.group, NoSetGroups: true}
 	}
@@ -256,7 +258,8 @@ func (n *node) start(ctx context.Context) error {
 		if err := n.ask(ctx, &status, "status"); err != nil {
 			return err
 		}
-		if n.id = status.Node.ID; !status.Ready {
+		n.id = status.Node.ID
+		if !status.Ready {
 			return fmt.Errorf("%s is not ready", n.name)
 		}
 		return nil
@@ -287,7 +290,8 @@ func (n *node) signal(s syscall.Signal) {
 }
 
 func (n *node) kill() {
-	if n.signal(syscall.SIGKILL); n.cmd != nil {
+	n.signal(syscall.SIGKILL)
+	if n.cmd != nil {
 		_ = n.cmd.Wait()
 		n.cmd = nil
 	}

@@ -52,7 +52,10 @@ func small(t *testing.T) (options, *results) {
 func TestSixtyLightMembersJoinAndAreMeasured(t *testing.T) {
 	o, r := small(t)
 	o.parts, o.storms = []string{"sizes", "storms"}, []string{"join", "policy", "revocation", "power"}
-	o.controllers, o.sizes, o.stormsAt, o.powerOn = 1, []int{62}, 62, time.Second
+	o.controllers = 1
+	o.sizes = []int{62}
+	o.stormsAt = 62
+	o.powerOn = time.Second
 	if err := grow(t.Context(), o, r); err != nil {
 		t.Fatal(err)
 	}
@@ -72,7 +75,10 @@ func TestFaultStormsOfThreeThousand(t *testing.T) {
 	}
 	run := faulttest.Begin(t, "storms")
 	o, r := small(t)
-	o.parts, o.controllers, o.devices, o.stormsAt = []string{"storms"}, 3, baseline, 3000
+	o.parts = []string{"storms"}
+	o.controllers = 3
+	o.devices = baseline
+	o.stormsAt = 3000
 	for _, s := range allStorms() {
 		o.storms = append(o.storms, s.name)
 	}

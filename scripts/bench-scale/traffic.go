@@ -27,7 +27,8 @@ func isolate(ctx context.Context) error {
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNET, Pdeathsig: syscall.SIGTERM}
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
-	if err := cmd.Run(); cmd.ProcessState == nil || !cmd.ProcessState.Success() {
+	err := cmd.Run()
+	if cmd.ProcessState == nil || !cmd.ProcessState.Success() {
 		return err
 	}
 	return nil

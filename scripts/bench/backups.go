@@ -62,7 +62,9 @@ func (r *run) addPlan(ctx context.Context, m *benchmesh.Mesh, store, selector st
 	if err != nil {
 		return "", err
 	}
-	source, folder, data := filepath.Join(dir, "data"), filepath.Join(dir, "store"), make([]byte, size)
+	source := filepath.Join(dir, "data")
+	folder := filepath.Join(dir, "store")
+	data := make([]byte, size)
 	_, _ = rand.Read(data) // it never fails
 	return folder, errors.Join(
 		os.WriteFile(source, data, 0o600),
@@ -74,7 +76,11 @@ func (r *run) addPlan(ctx context.Context, m *benchmesh.Mesh, store, selector st
 // backed up, and the other has no backups.
 func withoutPlan(ctx context.Context, r *run, out *report) error {
 	// One device's memory differs from the next one's by megabytes, so medians are compared.
-	const devices, busy, store = 11, device, "kiosk-3"
+	const (
+		devices = 11
+		busy    = device
+		store   = "kiosk-3"
+	)
 	var meshes [2]*benchmesh.Mesh
 	var pids [2]map[string]int
 	for i := range meshes {

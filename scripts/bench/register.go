@@ -70,7 +70,8 @@ func withRows(ctx context.Context, r *run, out *report, n int) error {
 			fill := strings.NewReplacer("RUN", fmt.Sprint(i)).Replace
 			began := time.Now()
 			printed, err := mesh.Command(ctx, strings.Fields("register "+fill(c.warren))...).CombinedOutput()
-			if ours.add(time.Since(began)); err != nil || !bytes.Contains(printed, []byte(c.prints)) {
+			ours.add(time.Since(began))
+			if err != nil || !bytes.Contains(printed, []byte(c.prints)) {
 				return errors.Join(err, fmt.Errorf("%s printed %.300q", c.what, printed))
 			}
 			began = time.Now()
@@ -81,7 +82,8 @@ func withRows(ctx context.Context, r *run, out *report, n int) error {
 		}
 		out.add(registerRow(n, c.what), ours.String(), "SQLite: "+theirs.String(), "under "+short(c.bar), atMost(ours.median().Seconds(), c.bar.Seconds(), "%.3f s"))
 	}
-	if version, _ := exec.CommandContext(ctx, "sqlite3", "--version").Output(); len(r.peers) == 0 {
+	if len(r.peers) == 0 {
+		version, _ := exec.CommandContext(ctx, "sqlite3", "--version").Output()
 		number, _, _ := strings.Cut(string(version), " ")
 		r.peers = append(r.peers, "SQLite "+number)
 	}

@@ -82,7 +82,10 @@ func (r release) recipe(name, summary, description, licence string) recipe {
 		Section: "net", Priority: "optional", Maintainer: "The warren authors <warren@localhost>",
 		Description: description, License: licence, MTime: r.when, NoGlobbing: true, Umask: 0o022, Scripts: map[string]string{},
 	}
-	c.RPM.BuildHost, c.RPM.Group, c.RPM.Summary, c.RPM.Compression = "localhost", "System Environment/Daemons", summary, "gzip"
+	c.RPM.BuildHost = "localhost"
+	c.RPM.Group = "System Environment/Daemons"
+	c.RPM.Summary = summary
+	c.RPM.Compression = "gzip"
 	return c
 }
 

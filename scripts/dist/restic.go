@@ -51,7 +51,9 @@ func (r release) makeRestic(module string) error {
 		parts = append(parts, slices.DeleteFunc(more, func(p part) bool { return slices.Contains(parts, p) })...)
 		entries = append(entries, entry{at: "usr/lib/warren/" + name, from: file, mode: 0o755, tar: name})
 	}
-	own, licence, others := parts[0], filepath.Join(r.scratch, "LICENSE"), filepath.Join(r.scratch, "third-party.txt.gz")
+	own := parts[0]
+	licence := filepath.Join(r.scratch, "LICENSE")
+	others := filepath.Join(r.scratch, "third-party.txt.gz")
 	entries = append(entries,
 		entry{at: "usr/share/doc/warren-restic/copyright", from: licence, mode: 0o644, only: "deb", tar: "LICENSE"},
 		entry{at: "usr/share/licenses/warren-restic/LICENSE", from: licence, mode: 0o644, only: "rpm"},

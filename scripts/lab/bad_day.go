@@ -23,7 +23,9 @@ func badDay() story {
 			smallStore, smallTarget := t.smallDisk("small-store"), t.smallDisk("small-target")
 			c1, office := t.found("c1"), t.router("office", PortRestricted).lan
 			admin := t.technician(c1, "admin", office)
-			server, spare, nas := t.enrol(c1, "server", office), t.enrol(c1, "spare", office), t.enrol(c1, "nas", t.internet())
+			server := t.enrol(c1, "server", office)
+			spare := t.enrol(c1, "spare", office)
+			nas := t.enrol(c1, "nas", t.internet())
 			nas.up("--public", nas.address+":41820")
 			for _, m := range []*machine{admin, server, spare} {
 				m.up()

@@ -83,7 +83,10 @@ func branchSpoofing() story {
 		tell: func(t *teller) {
 			c := t.company()
 			paris, lyon := c.office("paris"), c.office("lyon")
-			gw, honest, rogue, victim := paris.gw, paris.web, paris.host("rogue", 66), lyon.host("victim", 20)
+			gw := paris.gw
+			honest := paris.web
+			rogue := paris.host("rogue", 66)
+			victim := lyon.host("victim", 20)
 			paris.adopt("honest", honest)
 			paris.adopt("honest6", honest.ipv6())
 			c.grant(`{"src": ["*", "honest", "honest6", "lyon-lan"], "dst": ["*", "paris-lan", "lyon-lan"], "ip": ["*"]}`)

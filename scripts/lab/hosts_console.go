@@ -51,7 +51,8 @@ func (p pageSocket) await(what string, wanted func(message []byte) bool) {
 		if err != nil {
 			p.t.fail("the console has not sent %s after %q: %w", what, seen, err)
 		}
-		if seen += string(message); wanted(message) {
+		seen += string(message)
+		if wanted(message) {
 			return
 		}
 	}
@@ -76,7 +77,12 @@ func (m *machine) logsInByConsole(host string) {
 }
 
 func (m *machine) viewsByConsole(host string) {
-	const event, frame, input = 0x01, 0x03, 0x11 // the first byte of a message
+	// The first byte of a message says its kind.
+	const (
+		event = 0x01
+		frame = 0x03
+		input = 0x11
+	)
 	p := m.pageSocket("desktop", fmt.Sprintf(`{"device": %q, "verb": "view"}`, host))
 	p.await("a request for the password", func(b []byte) bool {
 		var e warrenv1.ScreenEvent

@@ -53,7 +53,8 @@ func jobUndone() story {
 
 			t.say("a harmless firewall stays")
 			firewall("harmless", "tcp dport 23 drop")
-			if c1.jobIn("harmless", "done"); !changed(d1) || !changed(d2) {
+			c1.jobIn("harmless", "done")
+			if !changed(d1) || !changed(d2) {
 				t.fail("a harmless change was undone")
 			}
 		},

@@ -50,7 +50,9 @@ func partition() story {
 				leader.cutOff()
 				healed := time.Now()
 				t.until(20*time.Second, "all heads agree", func() bool {
-					a, b, c := all[0].status(), all[1].status(), all[2].status()
+					a := all[0].status()
+					b := all[1].status()
+					c := all[2].status()
 					return a.Leader != "" && a.Leader == b.Leader && b.Leader == c.Leader && a.Revision == b.Revision && b.Revision == c.Revision
 				})
 				t.bar(fmt.Sprintf("heads_agree_after_healing_%d", round+1), time.Since(healed), 10*time.Second)

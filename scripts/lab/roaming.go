@@ -11,7 +11,9 @@ func roaming() story {
 		id: "roaming", about: "a device changes its network under a live shell", limit: 2 * time.Minute,
 		tell: func(t *teller) {
 			c1 := t.found("c1")
-			office, home, cafe := t.router("office", PortRestricted), t.router("home", PortRestricted), t.router("cafe", Symmetric)
+			office := t.router("office", PortRestricted)
+			home := t.router("home", PortRestricted)
+			cafe := t.router("cafe", Symmetric)
 			d1 := t.enrol(c1, "d1", office.lan)
 			d1.up()
 			shell := c1.openShell("d1")

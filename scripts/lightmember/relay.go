@@ -40,7 +40,8 @@ func (m *member) waitAtRelays(ctx context.Context, relays []identity.NodeID) {
 		defer raw.Close()
 		defer context.AfterFunc(ctx, func() { _ = raw.Close() })()
 		relay, err := relaytest.Greet(raw, service.Certificate, m.tunnel.WireGuard, peertls.DialTimeout)
-		if done(); err != nil {
+		done()
+		if err != nil {
 			return err
 		}
 		defer m.set(func() { m.waiting = identity.NodeID{} })
@@ -68,7 +69,8 @@ func (m *member) move(ctx context.Context, home identity.NodeID) error {
 	}
 	to, req := home, &warrenv1.AnnounceRequest{}
 	m.set(func() {
-		if req.Facts = []*warrenv1.Statement{m.keys, m.endpoints}; !m.following.IsZero() {
+		req.Facts = []*warrenv1.Statement{m.keys, m.endpoints}
+		if !m.following.IsZero() {
 			to = m.following
 		}
 	})

@@ -21,7 +21,12 @@ import (
 )
 
 // A small server has about so many of each.
-const packages, services, listeners, accounts = 400, 60, 8, 4
+const (
+	packages  = 400
+	services  = 60
+	listeners = 8
+	accounts  = 4
+)
 
 // report runs the member's outbox until ctx ends. Like a device, it queues its inventory and
 // its packages once after each start, and a reading each minute.

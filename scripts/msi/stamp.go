@@ -62,9 +62,13 @@ type resource struct {
 // The list is ordered by kind, and each resource is number 1 of its kind.
 func resources(address uint32, list []resource) []byte {
 	const (
-		table, entry, leaf = 16, 8, 16 // sizes
-		branch             = 2*(table+entry) + leaf
-		subtable           = 1 << 31
+		// These are sizes in bytes.
+		table  = 16
+		entry  = 8
+		leaf   = 16
+		branch = 2*(table+entry) + leaf
+
+		subtable = 1 << 31
 	)
 	head := func(entries int) []byte { return encoded([7]uint16{}, uint16(entries)) }
 	root := head(len(list))
@@ -86,7 +90,13 @@ func resources(address uint32, list []resource) []byte {
 // versionInfo is a VS_VERSIONINFO.
 func versionInfo(v Version, described string) []byte {
 	high, low := uint32(v[0]<<16|v[1]), uint32(v[2]<<16)
-	const signature, layout, allFlags, windowsNT, application = 0xfeef04bd, 0x10000, 0x3f, 0x40004, 1
+	const (
+		signature   = 0xfeef04bd
+		layout      = 0x10000
+		allFlags    = 0x3f
+		windowsNT   = 0x40004
+		application = 1
+	)
 	fixed := encoded([13]uint32{signature, layout, high, low, high, low, allFlags, 0, windowsNT, application})
 	text := func(key, value string) []byte { return block(key, wide(value), true) }
 	const unicode = 1200 // the code page

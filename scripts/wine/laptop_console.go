@@ -19,7 +19,9 @@ func (l *laptop) buttons(ctx context.Context, at, bearer string) error {
 	click := func(button, device string, want ...string) error {
 		open := map[string]any{"device": device}
 		if button == "terminal" {
-			open["columns"], open["rows"], open["term"] = 80, 24, "xterm"
+			open["columns"] = 80
+			open["rows"] = 24
+			open["term"] = "xterm"
 		}
 		return converse(ctx, at, button, map[string]any{"bearer": bearer, "open": open}, want)
 	}

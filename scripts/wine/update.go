@@ -146,7 +146,9 @@ func (o *office) rollOut(ctx context.Context, described string) (string, error) 
 	if err != nil {
 		return "", err
 	}
-	version, zip, tarball := update.PackageForm(described), o.path("update.zip"), o.path("update.tar.gz")
+	version := update.PackageForm(described)
+	zip := o.path("update.zip")
+	tarball := o.path("update.tar.gz")
 	err = errors.Join(
 		os.WriteFile(zip, updatetest.Zip(version, string(program)), 0o600),
 		os.WriteFile(tarball, updatetest.Tarball(version, updatetest.ELF), 0o600))

@@ -36,7 +36,9 @@ func commandLine(cmd, path string, argv []string) (program, line string, err err
 		return "", "", fmt.Errorf("%w: the program's name has a quote or a colon", ErrArguments)
 	case strings.HasSuffix(file, ".bat") || strings.HasSuffix(file, ".cmd"):
 		line, err = cmdWords(slices.Concat([]string{path}, argv[1:]))
-		path, line, limit = cmd, `cmd.exe /d /e:on /v:off /s /c "`+line+`"`, maxCmdLine
+		path = cmd
+		line = `cmd.exe /d /e:on /v:off /s /c "` + line + `"`
+		limit = maxCmdLine
 	case file == "cmd.exe":
 		line, err = cmdLine(argv[1:])
 		limit = maxCmdLine
@@ -66,7 +68,8 @@ func argument(word string) string {
 		if c == '"' {
 			quoted = append(quoted, strings.Repeat(`\`, backslashes+1)...)
 		}
-		if backslashes++; c != '\\' {
+		backslashes++
+		if c != '\\' {
 			backslashes = 0
 		}
 		quoted = append(quoted, c)

@@ -47,7 +47,9 @@ func (a Account) StartWith(c Command, o Options) (*os.Process, error) {
 	}
 	defer attributes.Delete()
 	startup := windows.StartupInfoEx{ProcThreadAttributeList: attributes.List()}
-	startup.Cb, startup.Flags, startup.Desktop = uint32(unsafe.Sizeof(startup)), windows.STARTF_USESTDHANDLES, a.desktop()
+	startup.Cb = uint32(unsafe.Sizeof(startup))
+	startup.Flags = windows.STARTF_USESTDHANDLES
+	startup.Desktop = a.desktop()
 	flags := o.Flags | windows.CREATE_SUSPENDED | windows.CREATE_UNICODE_ENVIRONMENT | windows.EXTENDED_STARTUPINFO_PRESENT
 	if o.Console != 0 {
 		// The attribute is the handle itself, not its address.
@@ -59,7 +61,9 @@ func (a Account) StartWith(c Command, o Options) (*os.Process, error) {
 		if err != nil {
 			return nil, err
 		}
-		startup.StdInput, startup.StdOutput, startup.StdErr = handles[0], handles[1], handles[2]
+		startup.StdInput = handles[0]
+		startup.StdOutput = handles[1]
+		startup.StdErr = handles[2]
 		err = attributes.Update(windows.PROC_THREAD_ATTRIBUTE_HANDLE_LIST, unsafe.Pointer(&handles[0]), uintptr(len(handles))*unsafe.Sizeof(handles[0]))
 		if flags&(windows.DETACHED_PROCESS|windows.CREATE_NEW_CONSOLE) == 0 {
 			flags |= windows.CREATE_NO_WINDOW
@@ -70,7 +74,9 @@ func (a Account) StartWith(c Command, o Options) (*os.Process, error) {
 	}
 	var made windows.ProcessInformation
 	err = a.impersonate(func(token windows.Token) error {
-		name, text, dir := windows.StringToUTF16Ptr(program), windows.StringToUTF16Ptr(line), windows.StringToUTF16Ptr(a.Directory())
+		name := windows.StringToUTF16Ptr(program)
+		text := windows.StringToUTF16Ptr(line)
+		dir := windows.StringToUTF16Ptr(a.Directory())
 		if !a.Change {
 			return windows.CreateProcess(name, text, nil, nil, o.Console == 0, flags, environmentBlock(c.Env), dir, &startup.StartupInfo, &made)
 		}

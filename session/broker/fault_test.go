@@ -39,9 +39,17 @@ func TestFaultS05Offers(t *testing.T) {
 	for range run.Pick(2, 100) {
 		for i := range fields.Len() {
 			mine, other := o.fresh(), o.fresh()
-			other.Verb, other.OsUser, other.Reason, other.Request, other.Time = "other", "root", "another", []byte("y"), mine.Time+1
-			other.Fingerprint[0], other.Mesh, other.Device = 1, make([]byte, 32), make([]byte, 16)
-			other.Technician, other.TechnicianNode, other.Host = make([]byte, 32), make([]byte, 16), "nas"
+			other.Verb = "other"
+			other.OsUser = "root"
+			other.Reason = "another"
+			other.Request = []byte("y")
+			other.Time = mine.Time + 1
+			other.Fingerprint[0] = 1
+			other.Mesh = make([]byte, 32)
+			other.Device = make([]byte, 16)
+			other.Technician = make([]byte, 32)
+			other.TechnicianNode = make([]byte, 16)
+			other.Host = "nas"
 			mixed := proto.CloneOf(mine)
 			mixed.ProtoReflect().Set(fields.Get(i), other.ProtoReflect().Get(fields.Get(i)))
 			payload, err := proto.Marshal(mixed)

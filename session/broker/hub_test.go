@@ -130,7 +130,8 @@ func TestOnlyThePeerResets(t *testing.T) {
 	if resets != 0 {
 		t.Error("a stranger, or the reset of another session, ended this one")
 	}
-	if h.route(resetTag, named(far.tag), other.Address()); resets != 1 {
+	h.route(resetTag, named(far.tag), other.Address())
+	if resets != 1 {
 		t.Errorf("the peer's reset counted %d times", resets)
 	}
 }

@@ -111,7 +111,9 @@ func TestLink(t *testing.T) {
 // A first channel holds up the goroutine that accepts them, as a busy machine can.
 // The session is on a second one.
 func TestDeviceIsDoneBeforeItsChannelIsAccepted(t *testing.T) {
-	ctx, a, b := waittest.Context(t), newHalf(t, newTestHub(t)), newHalf(t, newTestHub(t))
+	ctx := waittest.Context(t)
+	a := newHalf(t, newTestHub(t))
+	b := newHalf(t, newTestHub(t))
 	defer a.link.close()
 	resume := make(chan struct{})
 	a.link.sctp.OnDataChannelOpened(func(*webrtc.DataChannel) { <-resume })

@@ -175,7 +175,10 @@ type Event struct {
 }
 
 func (e Event) about(o offer) Event {
-	e.Session, e.Technician, e.Verb, e.OSUser = o.session, o.technician, o.verb, o.user
+	e.Session = o.session
+	e.Technician = o.technician
+	e.Verb = o.verb
+	e.OSUser = o.user
 	e.Reason = printable([]byte(o.reason))
 	return e
 }

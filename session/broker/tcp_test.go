@@ -16,7 +16,9 @@ func TestTCPTakesTheSignedCertificateOnly(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	own, signed, stranger := certs[0], certs[1], certs[2]
+	own := certs[0]
+	signed := certs[1]
+	stranger := certs[2]
 	for _, r := range []role{roleTechnician, roleDevice} {
 		for shown, want := range map[*certificate]error{&signed: nil, &stranger: errCertificate} {
 			near, far, err := session.ConnPair(t.Context())

@@ -43,7 +43,9 @@ func TestContract(t *testing.T) {
 func unprivileged(t *testing.T) (*Kind, account.Account) {
 	a := account.Account{Name: "guest", Home: t.TempDir(), UID: uint32(os.Getuid())}
 	if a.UID == 0 {
-		a.UID, a.GID, a.Change = 54321, 54321, true
+		a.UID = 54321
+		a.GID = 54321
+		a.Change = true
 		check(t, os.Chmod(a.Home+"/..", 0o711), os.Chown(a.Home, int(a.UID), int(a.GID)))
 	}
 	t.Chdir(a.Home)

@@ -103,11 +103,13 @@ func (s *Stream) await(ctx context.Context) error {
 		case frameMessage:
 			return nil
 		case frameHeartbeat:
-			if s.take(); len(s.unread) == 0 && len(s.buffer) > smallBuffer {
+			s.take()
+			if len(s.unread) == 0 && len(s.buffer) > smallBuffer {
 				s.buffer, s.unread = nil, nil
 			}
 		case frameNote:
-			if note := s.take(); s.cfg.Noted != nil {
+			note := s.take()
+			if s.cfg.Noted != nil {
 				s.cfg.Noted(note)
 			}
 		case frameEnd:

@@ -140,7 +140,8 @@ func (q *queue) next() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if len(q.unsent) == 0 && len(q.pending) > 0 {
-		q.unsent, q.spare, q.pending = q.pending, q.pending, q.spare[:0]
+		q.unsent = q.pending
+		q.pending, q.spare = q.spare[:0], q.pending
 	}
 	return len(q.unsent) > 0
 }

@@ -193,7 +193,9 @@ func (p *pacer) measure(f flying, now time.Time) {
 	if took > 0 {
 		rate := float64(p.delivered-f.delivered) / took.Seconds()
 		if now.Sub(p.rateSince) > rateMemory {
-			p.rate[1], p.rate[0], p.rateSince = p.rate[0], 0, now
+			p.rate[1] = p.rate[0]
+			p.rate[0] = 0
+			p.rateSince = now
 			if !f.capped { // an idle viewer's link is no slower for that
 				p.rate[0] = p.rate[1]
 			}
@@ -201,7 +203,9 @@ func (p *pacer) measure(f flying, now time.Time) {
 		p.rate[0] = max(p.rate[0], rate)
 	}
 	if f.alone && p.emptying || p.rtt <= p.way {
-		p.way, p.measuredAt, p.emptying = p.empty(f), now, false
+		p.way = p.empty(f)
+		p.measuredAt = now
+		p.emptying = false
 	}
 }
 

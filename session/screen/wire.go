@@ -131,7 +131,8 @@ func parts(frame, buffer []byte, send func([]byte) error) error {
 		if err := send(buffer); err != nil {
 			return err
 		}
-		if frame = frame[n:]; kind == kindLast {
+		frame = frame[n:]
+		if kind == kindLast {
 			return nil
 		}
 	}

@@ -69,7 +69,10 @@ func (a *aftermath) expects() bool {
 		// What was written since the last read is there still; after that it is a
 		// daemon's, which may go on for ever.
 		more := (a.silent || !a.alone) && pending(a.file)
-		a.alone, a.waited, a.bytes, a.pause = true, 0, 0, quiet
+		a.alone = true
+		a.waited = 0
+		a.bytes = 0
+		a.pause = quiet
 		return more
 	}
 	now := time.Now()
@@ -80,7 +83,9 @@ func (a *aftermath) expects() bool {
 		a.idle = true
 		return false
 	}
-	a.waited, a.bytes, a.ran = 0, 0, ran
+	a.waited = 0
+	a.bytes = 0
+	a.ran = ran
 	a.pause = min(2*a.pause, seldom)
 	return true
 }

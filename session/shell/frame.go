@@ -130,7 +130,9 @@ func (f *frame) read(body []byte) (ok bool) {
 	switch f.kind {
 	case frameStdout, frameStderr, frameStdin:
 		if ok = len(body) > 8; ok {
-			f.channel, f.offset, f.data = Channel(f.kind), binary.BigEndian.Uint64(body), body[8:]
+			f.channel = Channel(f.kind)
+			f.offset = binary.BigEndian.Uint64(body)
+			f.data = body[8:]
 		}
 	case frameAttached:
 		f.data, ok = body, true

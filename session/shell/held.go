@@ -87,7 +87,9 @@ func (t *held) attach(c *holder.Conn, asked request, session string) bool {
 	}
 	t.stopTimer()
 	t.dropping, t.overdue = false, false
-	t.conn, t.info.Session, t.info.Detached = c, session, 0
+	t.conn = c
+	t.info.Session = session
+	t.info.Detached = 0
 
 	at := &warrenv1.ShellAttached{Terminal: t.info.GetId(), Generation: t.generation}
 	at.Input, at.InputTaken = t.serving.input.received.position()

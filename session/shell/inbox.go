@@ -75,7 +75,9 @@ func (i *inbox) reopen() {
 func (i *inbox) next(ctx context.Context) (data []byte, direct int, ended bool) {
 	for {
 		i.mu.Lock()
-		data, i.data, ended = i.data, nil, i.ended
+		data = i.data
+		i.data = nil
+		ended = i.ended
 		if i.writing = len(data) > 0; i.writing {
 			direct, i.direct = i.direct, 0
 		}

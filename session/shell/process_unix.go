@@ -109,7 +109,9 @@ func (p *process) wire(asked request, as runAs) (child []*os.File, err error) {
 		if err != nil {
 			return nil, err
 		}
-		p.terminal, p.stdin, p.stdout = master, master, master
+		p.terminal = master
+		p.stdin = master
+		p.stdout = master
 		if err := setSize(master, asked.columns, asked.rows); err != nil {
 			return []*os.File{slave}, err
 		}

@@ -233,7 +233,9 @@ func (p *process) wait() (_ Exit, note string) {
 
 // release lets go of the job; what is still in it runs on, also without the node.
 func (p *process) release() {
-	_, _, _ = p.terminal.Close(), p.job.Release(), p.job.Close()
+	_ = p.terminal.Close()
+	_ = p.job.Release()
+	_ = p.job.Close()
 }
 
 // left tells whether what the process left running may still write to its output,

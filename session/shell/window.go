@@ -37,7 +37,9 @@ func (s *sender) reserve(ctx context.Context, done <-chan struct{}, n int) (uint
 		default:
 		}
 		s.mu.Lock()
-		offset, room, moved := s.sent, s.window-int(s.sent-s.acked), s.moved
+		offset := s.sent
+		room := s.window - int(s.sent-s.acked)
+		moved := s.moved
 		if room > 0 {
 			n = min(n, room)
 			s.sent += uint64(n)

@@ -39,7 +39,9 @@ type Mesh struct {
 // New plays the mesh of that name.
 func New(tb testing.TB, name string) *Mesh {
 	m := &Mesh{TB: tb, Name: name}
-	m.Founder, m.Recovery, m.Node = m.Key("founder"), m.Key("recovery"), m.Machine(0)
+	m.Founder = m.Key("founder")
+	m.Recovery = m.Key("recovery")
+	m.Node = m.Machine(0)
 	return m
 }
 
@@ -113,7 +115,9 @@ func (m *Mesh) InviteID(n int) invite.ID {
 // functions may change that.
 func (m *Mesh) Invite(log *trust.Log, n int, change ...func(*warrenv1.Invite)) *warrenv1.InviteMade {
 	m.TB.Helper()
-	id, mesh, head := m.InviteID(n), log.Mesh(), log.Head()
+	id := m.InviteID(n)
+	mesh := log.Mesh()
+	head := log.Head()
 	inv := &warrenv1.Invite{
 		Mesh: mesh[:], Id: id[:], Key: public(invite.Key(m.Secret(n))), Role: invite.RoleDevice,
 		Ownership: warrenv1.Ownership_OWNERSHIP_MANAGED, Uses: 1, NotBefore: Epoch.Unix(),
@@ -132,7 +136,9 @@ func (m *Mesh) Invite(log *trust.Log, n int, change ...func(*warrenv1.Invite)) *
 // technician the claim carries that key.
 func (m *Mesh) Claim(log *trust.Log, n, machine int, technician ed25519.PrivateKey, change ...func(*warrenv1.Claim)) *warrenv1.InviteClaimed {
 	m.TB.Helper()
-	node, id, mesh := m.Machine(machine), m.InviteID(n), log.Mesh()
+	node := m.Machine(machine)
+	id := m.InviteID(n)
+	mesh := log.Mesh()
 	ip, err := log.FreeIPv4(node.ID())
 	m.must(err)
 	keys := identitytest.Keys(m.TB, node, mesh, fmt.Sprint(machine), 1, Epoch)
@@ -156,7 +162,9 @@ func (m *Mesh) Record(log *trust.Log, inv *warrenv1.InviteMade, machine int, cha
 	var of warrenv1.Invite
 	m.must(proto.Unmarshal(inv.GetInvite().GetPayload(), &of))
 	r := m.record(log, m.Machine(machine), fmt.Sprintf("machine-%d", machine), of.GetRole())
-	r.Tags, r.Site, r.Customer = of.GetTags(), of.GetSite(), of.GetCustomer()
+	r.Tags = of.GetTags()
+	r.Site = of.GetSite()
+	r.Customer = of.GetCustomer()
 	r.Ownership, r.Invite = of.GetOwnership(), of.GetId()
 	for _, f := range change {
 		f(r)

@@ -11,7 +11,9 @@ import (
 // Rows signs a batch. Without a table and a cause it is an edit of people.
 func (m *Mesh) Rows(key ed25519.PrivateKey, d rows.Draft) *warrenv1.RowsChanged {
 	m.TB.Helper()
-	d.Table, d.Cause, d.Change = cmp.Or(d.Table, "people"), cmp.Or(d.Cause, "edit"), cmp.Or(d.Change, rows.NewID())
+	d.Table = cmp.Or(d.Table, "people")
+	d.Cause = cmp.Or(d.Cause, "edit")
+	d.Change = cmp.Or(d.Change, rows.NewID())
 	batch, err := d.Sign(m.Log().Mesh(), key)
 	if err != nil {
 		m.TB.Fatal(err)

@@ -64,7 +64,9 @@ func (h History) Log() (*trust.Log, error) {
 // Entries signs the log without verifying it, which takes a third of the time.
 func (h History) Entries() ([]*warrenv1.Statement, error) {
 	c := &chain{now: h.Now.Add(-time.Duration(h.Renewals) * renewEvery)}
-	hub, nonce, policy := h.Controller.ID(), sha256.Sum256([]byte(h.Name)), sha256.Sum256(h.Policy)
+	hub := h.Controller.ID()
+	nonce := sha256.Sum256([]byte(h.Name))
+	policy := sha256.Sum256(h.Policy)
 	c.add(h.Owner, trust.Genesis(c.now, &warrenv1.Genesis{
 		Name: h.Name, RecoveryKey: public(key(h.Name, "recovery")), Ipv4Range: "100.97.0.0/16", Nonce: nonce[:16],
 		Thresholds: &warrenv1.Thresholds{Admin: 1, Controller: 1, Device: 1, Gateway: 1, Policy: 1},

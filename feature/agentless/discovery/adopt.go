@@ -143,7 +143,9 @@ func sourceFor(f found, req *agentlessv1.AdoptRequest) (*agentlessv1.SaveRequest
 	h, address := f.GetHost(), f.GetHost().GetAddress()
 	kind := source.KindOf(cmp.Or(req.GetKind(), h.GetKind()))
 	s := f.in.like(kind.GetName(), h.GetTarget())
-	s.Name, s.Tags, s.Options = cmp.Or(req.GetName(), f.GetName()), req.GetTags(), map[string]string{}
+	s.Name = cmp.Or(req.GetName(), f.GetName())
+	s.Tags = req.GetTags()
+	s.Options = map[string]string{}
 	if kind.GetName() == h.GetKind() {
 		maps.Copy(s.Options, h.GetOptions())
 	} else {

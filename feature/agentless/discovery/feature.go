@@ -45,7 +45,12 @@ type Discovery struct {
 func (d *Discovery) Feature() host.Feature {
 	return host.Feature{
 		Open: func(h host.Host) {
-			d.machine, d.caller, d.devices, d.peers, d.controllers, d.outbox = h.Machine, h.Caller, h.Devices, h.Peers, h.Controllers, h.Outbox
+			d.machine = h.Machine
+			d.caller = h.Caller
+			d.devices = h.Devices
+			d.peers = h.Peers
+			d.controllers = h.Controllers
+			d.outbox = h.Outbox
 		},
 		Local: func(l host.Local) []host.Route {
 			return []host.Route{host.Service(rpc.Service(agentlessv1connect.RegisterDiscoveryServiceHandler).Handler(service{d}, l.Options()))}

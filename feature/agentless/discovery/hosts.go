@@ -143,7 +143,8 @@ func (n names) free(wanted, address string) string {
 	wanted = strings.TrimRight(wanted[:min(len(wanted), 40)], "-")
 	name, address := wanted, "-"+strings.ReplaceAll(address, ".", "-")
 	for i := 1; n.taken(name) || n.given[name]; i++ {
-		if name = strings.TrimSuffix(wanted, address) + address; i > 1 {
+		name = strings.TrimSuffix(wanted, address) + address
+		if i > 1 {
 			name += fmt.Sprint("-", i)
 		}
 	}

@@ -92,7 +92,9 @@ func merge(before *agentlessv1.KeptSweep, poll *agentlessv1.Poll, secret bool, n
 		Complete: before.GetComplete() || poll.GetState() == agentlessv1.PollState_POLL_STATE_ONLINE,
 	}
 	if len(poll.GetHosts()) == 0 {
-		after.Time, after.Secret, after.Hosts = before.GetTime(), before.GetSecret(), before.GetHosts()
+		after.Time = before.GetTime()
+		after.Secret = before.GetSecret()
+		after.Hosts = before.GetHosts()
 		return after, nil
 	}
 	known := map[string]*agentlessv1.KeptHost{}
@@ -111,7 +113,8 @@ func merge(before *agentlessv1.KeptSweep, poll *agentlessv1.Poll, secret bool, n
 			}
 			was = cmp.Or(known[h.GetMac()], was)
 		}
-		if seen[was] = true; was == nil && before.GetComplete() {
+		seen[was] = true
+		if was == nil && before.GetComplete() {
 			arrivals = append(arrivals, h)
 		}
 		after.Hosts = append(after.Hosts, &agentlessv1.KeptHost{Host: h, FirstSeen: cmp.Or(was.GetFirstSeen(), after.GetTime()), LastSeen: after.GetTime()})

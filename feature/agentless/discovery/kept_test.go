@@ -75,7 +75,8 @@ func TestArrivalsAreEventsAcrossRestarts(t *testing.T) {
 		many = append(many, fmt.Sprint("10.1.0.", 10+i))
 	}
 	r.events = nil
-	if r.Swept(subnet, pollOf(online, many...)); len(r.events) != maxArrivals+1 || !strings.HasSuffix(r.events[maxArrivals], ": 150") {
+	r.Swept(subnet, pollOf(online, many...))
+	if len(r.events) != maxArrivals+1 || !strings.HasSuffix(r.events[maxArrivals], ": 150") {
 		t.Errorf("%d events: %q", len(r.events), r.events)
 	}
 
@@ -86,7 +87,8 @@ func TestArrivalsAreEventsAcrossRestarts(t *testing.T) {
 		t.Error("a damaged file reads as an empty LAN")
 	}
 	r.events = nil
-	if r.Swept(subnet, pollOf(online, many...)); len(r.events) > 0 {
+	r.Swept(subnet, pollOf(online, many...))
+	if len(r.events) > 0 {
 		t.Errorf("a damaged file makes %d hosts new", len(r.events))
 	}
 }

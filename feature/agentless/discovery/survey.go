@@ -64,7 +64,8 @@ func (d *Discovery) survey(ctx context.Context, site string) (*survey, error) {
 	for _, l := range all {
 		here := site == "" || trust.SiteLabel(l.Signed.GetSite()) == label
 		prefix, err := netip.ParsePrefix(l.Signed.GetTarget())
-		if known = known || here; here && err == nil && l.Signed.GetKind() == subnetKind {
+		known = known || here
+		if here && err == nil && l.Signed.GetKind() == subnetKind {
 			s.subnets = append(s.subnets, &subnet{prefix: prefix.Masked(), source: l.Signed.Source, revision: l.GetRevision()})
 		}
 	}
@@ -110,8 +111,11 @@ func (x service) Discover(ctx context.Context, req *agentlessv1.DiscoverRequest)
 	}
 	if req.GetLast() {
 		s.each(func(n *subnet) { s.recall(ctx, n) })
-	} else if s.each(func(n *subnet) { s.sweep(ctx, n, req.GetCommunity()) }); s.failed() != nil {
-		return nil, s.failed()
+	} else {
+		s.each(func(n *subnet) { s.sweep(ctx, n, req.GetCommunity()) })
+		if s.failed() != nil {
+			return nil, s.failed()
+		}
 	}
 	hosts, err := s.hosts(ctx)
 	out := &agentlessv1.DiscoverResponse{Sweeps: s.sweeps()}
@@ -174,7 +178,8 @@ func (s *survey) sweep(ctx context.Context, n *subnet, community []byte) {
 func (s *survey) recall(ctx context.Context, n *subnet) {
 	for _, d := range signed.Pollers(n.source, s.log) {
 		kept, err := s.keptBy(ctx, d, n)
-		if n.failure = cmp.Or(n.failure, err); err == nil && (n.kept == nil || kept.GetTime() > n.kept.GetTime()) {
+		n.failure = cmp.Or(n.failure, err)
+		if err == nil && (n.kept == nil || kept.GetTime() > n.kept.GetTime()) {
 			n.poller, n.kept = d.Name, kept
 		}
 	}
@@ -225,7 +230,10 @@ func (x service) Schedule(ctx context.Context, req *agentlessv1.ScheduleRequest)
 	names := names{taken: taken, given: map[string]bool{}}
 	for _, n := range s.subnets {
 		next := n.like(subnetKind, n.source.GetTarget())
-		next.Name, next.Tags, next.Options, next.EveryMs = n.source.GetName(), n.source.GetTags(), n.source.GetOptions(), req.GetEveryMs()
+		next.Name = n.source.GetName()
+		next.Tags = n.source.GetTags()
+		next.Options = n.source.GetOptions()
+		next.EveryMs = req.GetEveryMs()
 		switch {
 		case req.GetEveryMs() == 0 && n.route && n.revision != 0:
 			_, err = s.Sources.Remove(ctx, n.source.GetName(), false)
@@ -241,7 +249,8 @@ func (x service) Schedule(ctx context.Context, req *agentlessv1.ScheduleRequest)
 			}
 			_, err = s.Sources.Save(ctx, save)
 		}
-		if n.source = next; err != nil {
+		n.source = next
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -125,7 +125,8 @@ func (r *rig) PollOnce(_ context.Context, draft *agentlessv1.Source, secret []by
 	poll := &agentlessv1.Poll{State: online, Hosts: slices.DeleteFunc(slices.Clone(r.lan), func(h *agentlessv1.Host) bool {
 		return !netip.MustParsePrefix(draft.GetTarget()).Contains(netip.MustParseAddr(h.GetAddress()))
 	})}
-	if draft = proto.CloneOf(draft); len(secret) > 0 {
+	draft = proto.CloneOf(draft)
+	if len(secret) > 0 {
 		draft.Secret = &agentlessv1.Secret{}
 	}
 	r.Swept(draft, poll)
@@ -224,11 +225,13 @@ func TestSchedule(t *testing.T) {
 	same(t, &r.saved, "lan-paris subnet 192.168.1.0/24 Paris map[] lab", "lan-paris-192-168-2-0 subnet 192.168.2.0/24 Paris map[] lab")
 
 	_, _ = r.Save(r.admin, &agentlessv1.SaveRequest{Source: &agentlessv1.Source{Name: "part", Kind: subnetKind, Target: "10.0.7.0/24", Site: "Paris"}})
-	if schedule(120_000); len(r.stored) != 3 {
+	schedule(120_000)
+	if len(r.stored) != 3 {
 		t.Errorf("another interval leaves %d sources", len(r.stored))
 	}
 	got = schedule(0)
-	if same(t, &got, "10.0.7.0/24 120000 false", "192.168.1.0/24 0 false", "192.168.2.0/24 0 false"); len(r.stored) != 1 {
+	same(t, &got, "10.0.7.0/24 120000 false", "192.168.1.0/24 0 false", "192.168.2.0/24 0 false")
+	if len(r.stored) != 1 {
 		t.Errorf("%d sources are left", len(r.stored))
 	}
 }

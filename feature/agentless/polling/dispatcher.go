@@ -138,7 +138,9 @@ func (d *dispatcher) nudgeAbsent(ctx context.Context, nudges *errgroup.Group) {
 				unable := d.nudge(ctx, id)
 				d.mu.Lock()
 				defer d.mu.Unlock()
-				a.nudging, a.unable, a.due = false, unable, time.Now().Add(a.backoff.Next())
+				a.nudging = false
+				a.unable = unable
+				a.due = time.Now().Add(a.backoff.Next())
 				return nil
 			})
 		}
@@ -209,7 +211,9 @@ func (t *table) send(to identity.NodeID, held map[string]uint64, always bool, se
 		if err != nil {
 			return err
 		}
-		a.Documents, size, held[key] = append(a.Documents, stored), size+len(stored), position(v.DocumentHeader)
+		a.Documents = append(a.Documents, stored)
+		size += len(stored)
+		held[key] = position(v.DocumentHeader)
 	}
 	for key, last := range ended {
 		if t.end(key, last, a) {

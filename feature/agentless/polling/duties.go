@@ -159,7 +159,9 @@ func (l *loop) review(before *duties, log *trust.Log, broken bool) *duties {
 		}
 		switch name := e.GetName(); {
 		case slices.Contains(c.pollers, l.machine.ID):
-			d.byName[name], d.byID[e.GetId()], candidacies[name] = e, e, c
+			d.byName[name] = e
+			d.byID[e.GetId()] = e
+			candidacies[name] = c
 			if e.lacksSecret {
 				d.lackSecrets = append(d.lackSecrets, name)
 			}
@@ -206,7 +208,8 @@ func (l *loop) reportUnknown(ctx context.Context, d *duties, broken error, s *se
 		}
 		s.until(reportedUnknown[name].Add(every), now)
 	}
-	if l.reportedUnknown = reportedUnknown; len(polls) > 0 {
+	l.reportedUnknown = reportedUnknown
+	if len(polls) > 0 {
 		l.reporter.add(ctx, polls)
 	}
 }

@@ -127,7 +127,10 @@ func (l *leases) apply(sources map[string]candidacy, now time.Time) []identity.N
 			l.own[name] = x
 		}
 		if x.since.IsZero() || x.position != c.position || x.able != c.able || !slices.Equal(x.pollers, c.pollers) {
-			x.candidacy, x.since, x.rivals, l.reshaped = c, now, nil, true
+			x.candidacy = c
+			x.since = now
+			x.rivals = nil
+			l.reshaped = true
 			x.offline, x.tried = false, false
 			for _, id := range c.pollers {
 				if id != l.self {
@@ -207,7 +210,9 @@ func (l *leases) move(name string, x *lease, now time.Time, out *settlement) {
 	}
 	switch {
 	case yield, wait && !x.able:
-		x.claimed, x.held, x.offline = 0, false, false
+		x.claimed = 0
+		x.held = false
+		x.offline = false
 	case x.claimed == 0 && !wait:
 		x.claimed, x.held = l.version+1, !contested
 	case x.claimed != 0 && !contested:
@@ -229,7 +234,8 @@ func (l *leases) publish() {
 			x.told, news = &agentlessv1.Lease{Fitness: x.fitness(), Claimed: claimed, Offline: x.offline}, true
 		}
 	}
-	if l.reshaped = false; news {
+	l.reshaped = false
+	if news {
 		l.version++
 	}
 	l.mu.Unlock()
@@ -296,7 +302,9 @@ func (l *leases) hear(from identity.NodeID, m *agentlessv1.Heartbeat, now time.T
 	}
 	p.heard = now
 	if m.GetLeases() != nil && m.GetVersion() > p.version {
-		p.version, p.sources, news = m.GetVersion(), m.GetLeases().GetSources(), true
+		p.version = m.GetVersion()
+		p.sources = m.GetLeases().GetSources()
+		news = true
 	}
 	seen := m.GetSeenVersion()
 	if m.GetSeenRun() != l.run || m.GetVersion() > p.version { // its answer to the claims is not here yet

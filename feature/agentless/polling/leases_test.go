@@ -59,7 +59,10 @@ func TestPollersThatHearEachOtherNeverBothPoll(t *testing.T) {
 			give(i, false, false)
 		}
 		for range 400 {
-			switch i, j, n := r.IntN(3), r.IntN(3), r.IntN(100); {
+			i := r.IntN(3)
+			j := r.IntN(3)
+			n := r.IntN(100)
+			switch {
 			case n < 1:
 				all[i], polling[i] = newLeases(ids[i]), false
 				mail = slices.DeleteFunc(mail, func(l letter) bool { return l.from == i })
@@ -81,7 +84,8 @@ func TestPollersThatHearEachOtherNeverBothPoll(t *testing.T) {
 		}
 		best := 0
 		for i := range all {
-			if give(i, true, true); bytes.Compare(rank("printer", ids[i]), rank("printer", ids[best])) > 0 {
+			give(i, true, true)
+			if bytes.Compare(rank("printer", ids[i]), rank("printer", ids[best])) > 0 {
 				best = i
 			}
 		}

@@ -15,7 +15,9 @@ import (
 
 func TestAPollerChecksARequestItself(t *testing.T) {
 	atSite(t, func(t *testing.T, s *site) {
-		gw, other, ben := s.gateway("gw"), s.gateway("gw-2"), s.technician("ben", false)
+		gw := s.gateway("gw")
+		other := s.gateway("gw-2")
+		ben := s.technician("ben", false)
 		s.save(s.sealed(shop("shop"), "sesame", gw)) // and no time passes until it is asked for
 		named := func(name string) *agentlessv1.Request {
 			return &agentlessv1.Request{What: &agentlessv1.Request_Name{Name: name}}
@@ -60,7 +62,10 @@ func TestActingNeedsARightAndAKindThatHasTheAction(t *testing.T) {
 	atSite(t, func(t *testing.T, s *site) {
 		gw, ben := s.gateway("gw"), s.technician("ben", false).Public().(ed25519.PublicKey)
 		server := shop("server")
-		server.Kind, server.Target, server.EveryMs, server.Options = "redfish", "https://bmc.invalid", 60_000, map[string]string{"username": "root"}
+		server.Kind = "redfish"
+		server.Target = "https://bmc.invalid"
+		server.EveryMs = 60_000
+		server.Options = map[string]string{"username": "root"}
 		s.save(s.sealed(server, "sesame", gw))
 		time.Sleep(2 * time.Second)
 		admin, device := s.Owner.Public().(ed25519.PublicKey), fleet.DeviceID(server.GetId(), "")

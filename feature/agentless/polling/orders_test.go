@@ -29,7 +29,10 @@ func TestRightsOnManyDevicesAreThoseOnTheirSource(t *testing.T) {
 	atSite(t, func(t *testing.T, s *site) {
 		gw, ben := s.gateway("gw"), s.technician("ben", false).Public().(ed25519.PublicKey)
 		broker := shop("plant")
-		broker.Kind, broker.Target, broker.EveryMs, broker.Tags = "mqtt", "mqtt://broker.invalid", 60_000, []string{"lab"}
+		broker.Kind = "mqtt"
+		broker.Target = "mqtt://broker.invalid"
+		broker.EveryMs = 60_000
+		broker.Tags = []string{"lab"}
 		s.save(broker)
 		time.Sleep(2 * time.Second)
 		admin, sensor := s.Owner.Public().(ed25519.PublicKey), fleet.DeviceID(broker.GetId(), "door")

@@ -83,7 +83,11 @@ func (p *Poller) Feature() host.Feature {
 
 func (p *Poller) open(h host.Host) {
 	m := h.Machine
-	p.machine, p.controllers, p.peers, p.dial, p.replan = m, h.Controllers, h.Peers, h.Peers.Dial, h.Replan
+	p.machine = m
+	p.controllers = h.Controllers
+	p.peers = h.Peers
+	p.dial = h.Peers.Dial
+	p.replan = h.Replan
 	p.built, p.log = built, m.Log.With("part", programName)
 	p.wake, p.asked = make(chan struct{}, 1), make(chan chan struct{})
 	p.current.Store(&duties{})

@@ -230,7 +230,9 @@ func TestTheControllerLearnsWhyAMemberCannotPoll(t *testing.T) {
 
 func TestAPollerStopsWhenItIsRevokedOrTheSourceMoves(t *testing.T) {
 	atSite(t, func(t *testing.T, s *site) {
-		a, b, src := s.gateway("gw-1"), s.gateway("gw-2"), shop("shop")
+		a := s.gateway("gw-1")
+		b := s.gateway("gw-2")
+		src := shop("shop")
 		for _, m := range []*member{a, b} {
 			src.Pollers = []string{m.key.ID().String()}
 			s.save(src)

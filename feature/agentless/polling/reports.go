@@ -64,7 +64,10 @@ func (r *reporter) run() {
 		case <-at(due):
 		}
 		r.flush(waiting)
-		waiting, size, last, due = nil, 0, time.Now(), time.Time{}
+		waiting = nil
+		size = 0
+		last = time.Now()
+		due = time.Time{}
 	}
 }
 
@@ -121,7 +124,9 @@ func (r *reporter) cut(lane fleet.Lane, p *agentlessv1.Poll) {
 		r.put(lane, []*agentlessv1.Poll{part(events[:len(events)/2]...), part(events[len(events)/2:]...)})
 	case lane == fleet.PolledSamples:
 		state := part()
-		state.State, state.Reason, state.Address = p.GetState(), fmt.Sprintf("%.500s", p.GetReason()), fmt.Sprintf("%.64s", p.GetAddress())
+		state.State = p.GetState()
+		state.Reason = fmt.Sprintf("%.500s", p.GetReason())
+		state.Address = fmt.Sprintf("%.64s", p.GetAddress())
 		state.Series = []*agentlessv1.Series{{Name: series.Omitted, Labels: []string{"kind", "series"}, Value: float64(len(p.GetSeries()))}}
 		r.put(lane, []*agentlessv1.Poll{state})
 	default:

@@ -61,7 +61,9 @@ func TestEachSweepIsPassedOnOnce(t *testing.T) {
 		gw, lan := s.gateway("gw"), shop("lan")
 		swept := make(chan string, 100)
 		gw.Swept = func(src *agentlessv1.Source, _ *agentlessv1.Poll) { swept <- src.GetName() }
-		lan.Kind, lan.Target, lan.EveryMs = "subnet", "127.9.0.0/24", 3600_000
+		lan.Kind = "subnet"
+		lan.Target = "127.9.0.0/24"
+		lan.EveryMs = 3600_000
 		s.save(shop("shop"))
 		s.save(lan)
 		time.Sleep(2500 * time.Millisecond)

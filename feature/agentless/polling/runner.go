@@ -126,7 +126,12 @@ func (r *runner) run(ctx context.Context) {
 			continue
 		}
 		r.log.Warn("the poller program failed and starts again", "err", err)
-		r.update(func(s *runnerState) { s.program, s.told, s.failure, s.failures = nil, nil, err, s.failures+1 })
+		r.update(func(s *runnerState) {
+			s.program = nil
+			s.told = nil
+			s.failure = err
+			s.failures++
+		})
 		r.broke()
 		backoff.Wait(ctx)
 		r.update(func(s *runnerState) {
@@ -215,7 +220,8 @@ func (r *runner) tell(ctx context.Context, c program) error {
 		case <-changed:
 		case <-idle:
 			r.update(func(s *runnerState) {
-				if now = *s; !s.needed() {
+				now = *s
+				if !s.needed() {
 					s.told = nil // so that no call begins
 				}
 			})

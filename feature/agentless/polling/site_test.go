@@ -124,8 +124,13 @@ func (s *site) add(name string, key identity.NodeKey) *member {
 
 // start runs the member from what its folder holds.
 func (m *member) start() {
-	s, h, p := m.site, m.site.Host, &Poller{}
-	h.Machine.ID, h.Machine.Key, h.Machine.Files, h.Outbox = m.key.ID(), m.key, m.files, m
+	s := m.site
+	h := m.site.Host
+	p := &Poller{}
+	h.Machine.ID = m.key.ID()
+	h.Machine.Key = m.key
+	h.Machine.Files = m.files
+	h.Outbox = m
 	h.Machine.Restored = func() (at int64) { s.with(func() { at = s.restored }); return at }
 	h.Replan = func() error { return nil }
 	h.Controllers = &controller.Links{Connect: func(id identity.NodeID) *http.Transport {
@@ -248,7 +253,9 @@ func (s *site) sealed(src *agentlessv1.Source, secret string, to ...*member) *ag
 func (s *site) sign(d document.Draft, key ed25519.PrivateKey) *document.Version {
 	s.t.Helper()
 	set := s.Documents()
-	if d.Revision, d.Seen = 1, set.Sequence(); len(set.History(d.Kind, d.Name)) > 0 {
+	d.Revision = 1
+	d.Seen = set.Sequence()
+	if len(set.History(d.Kind, d.Name)) > 0 {
 		d.Revision = set.History(d.Kind, d.Name)[0].Revision + 1
 	}
 	doc, err := d.Sign(s.Log(), key)
@@ -312,7 +319,8 @@ type fakeProgram struct {
 
 func (m *member) program(ctx context.Context, use func(context.Context, http.RoundTripper) error) error {
 	var running bool
-	if m.site.with(func() { m.running = !m.broken; running = m.running }); !running {
+	m.site.with(func() { m.running = !m.broken; running = m.running })
+	if !running {
 		return errors.New("start the poller program: permission denied")
 	}
 	defer m.site.with(func() { m.running = false })
@@ -344,7 +352,8 @@ func (f fakeProgram) Test(_ context.Context, req *agentlessv1.TestRequest) (*age
 		Reason: src.GetTarget() + " " + string(req.GetTask().GetSecret()),
 	}
 	f.site.with(func() {
-		if f.site.polls[src.GetName()] = append(f.site.polls[src.GetName()], f.name); f.blind {
+		f.site.polls[src.GetName()] = append(f.site.polls[src.GetName()], f.name)
+		if f.blind {
 			p.State = agentlessv1.PollState_POLL_STATE_OFFLINE
 		}
 	})
@@ -358,13 +367,16 @@ func (fakeProgram) Act(_ context.Context, req *agentlessv1.ActRequest) (*agentle
 func (f fakeProgram) Reports(ctx context.Context, _ *agentlessv1.ReportsRequest, stream agentlessv1connect.ProgramServiceReportsServerStream) error {
 	var work *agentlessv1.Work
 	for due := map[string]time.Time{}; ; {
-		report, next, soonest := &agentlessv1.Report{}, map[string]time.Time{}, time.Time{}
+		report := &agentlessv1.Report{}
+		next := map[string]time.Time{}
+		soonest := time.Time{}
 		for _, task := range work.GetTasks() {
 			name := task.GetSource().GetName()
 			if !task.GetHeld() {
 				continue
 			}
-			if next[name] = due[name]; !time.Now().Before(due[name]) {
+			next[name] = due[name]
+			if !time.Now().Before(due[name]) {
 				p, _ := f.Test(ctx, &agentlessv1.TestRequest{Task: task})
 				report.Polls, next[name] = append(report.Polls, p), time.Now().Add(time.Second)
 			}

@@ -146,7 +146,9 @@ func open(stored []byte, log *trust.Log) (signed.Source, error) {
 // checked fills in the secret of a source, and its flaw.
 func (s *store) checked(e entry) *entry {
 	src := e.Source.Source
-	e.secret, e.flaw, e.lacksSecret = nil, nil, false
+	e.secret = nil
+	e.flaw = nil
+	e.lacksSecret = false
 	switch kind := source.KindOf(src.GetKind()); {
 	case src == nil:
 	case e.doubted:
@@ -314,7 +316,8 @@ func (s *store) restore(at int64) bool {
 	}
 	s.restored = at
 	for key, e := range s.entries {
-		if next := *e; e.restored < at {
+		if e.restored < at {
+			next := *e
 			next.floor = 0
 			s.put(key, &next)
 		}

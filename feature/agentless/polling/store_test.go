@@ -98,7 +98,9 @@ func TestASourceThatWasDeletedBeforeItCameDoesNotStay(t *testing.T) {
 func TestAPrivateMachineNeverPolls(t *testing.T) {
 	atSite(t, func(t *testing.T, s *site) {
 		laptop := s.gateway("laptop", func(r *warrenv1.DeviceRecord) {
-			r.Roles, r.Ownership, r.Owner = []string{"device"}, warrenv1.Ownership_OWNERSHIP_BYOD, "ben"
+			r.Roles = []string{"device"}
+			r.Ownership = warrenv1.Ownership_OWNERSHIP_BYOD
+			r.Owner = "ben"
 		})
 		src := shop("shop")
 		src.Pollers = []string{laptop.key.ID().String()}
@@ -112,7 +114,9 @@ func TestAPrivateMachineNeverPolls(t *testing.T) {
 
 func TestARevokedAdminsSourcesStayButDoNotChange(t *testing.T) {
 	atSite(t, func(t *testing.T, s *site) {
-		gw, src, anna := s.gateway("gw"), shop("shop"), s.technician("anna", true)
+		gw := s.gateway("gw")
+		src := shop("shop")
+		anna := s.technician("anna", true)
 		s.sign(draftOf(src), anna)
 		time.Sleep(2 * time.Second)
 		gw.stop()

@@ -45,7 +45,8 @@ func (s *Sources) profiles(ctx context.Context) ([]*agentlessv1.ListedProfile, e
 	for _, v := range own {
 		p := listedProfile(v)
 		checked, err := s.program().CheckProfile(ctx, p.GetProfile())
-		if p.Profile.Summary = checked.GetSummary(); err != nil {
+		p.Profile.Summary = checked.GetSummary()
+		if err != nil {
 			p.Profile.Summary = "it cannot be read: " + fault.Of(err).Message
 		}
 		out = append(out, p)

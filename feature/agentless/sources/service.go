@@ -21,7 +21,8 @@ func (x service) List(ctx context.Context, req *agentlessv1.ListRequest) (*agent
 	if err != nil {
 		return nil, err
 	}
-	if log := x.sources.view.Shown(x.sources.caller.Self); req.GetHost() != "" {
+	log := x.sources.view.Shown(x.sources.caller.Self)
+	if req.GetHost() != "" {
 		h, err := directory.FindHost(log, req.GetHost())
 		if err == nil && h == nil {
 			err = fault.New(fault.NotFound, "there is no adopted host %.80q", req.GetHost()).Try("warren gateway hosts")

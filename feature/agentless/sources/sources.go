@@ -38,7 +38,10 @@ type Sources struct {
 func (s *Sources) Feature() host.Feature {
 	return host.Feature{
 		Open: func(h host.Host) {
-			s.view, s.caller, s.documents, s.controllers = h.Machine.View, h.Caller, h.Documents, h.Controllers
+			s.view = h.Machine.View
+			s.caller = h.Caller
+			s.documents = h.Documents
+			s.controllers = h.Controllers
 			s.records = h.Records
 		},
 		Local: func(l host.Local) []host.Route {
@@ -75,7 +78,9 @@ func (s *Sources) List(ctx context.Context, name string) ([]Listed, error) {
 			return nil, fault.New(fault.Conflict, "a controller sent a source that this machine cannot verify: %w", err).Try("again in a moment, then warren audit verify")
 		}
 		v := source.Version
-		status.Revision, status.Author, status.Time = v.Revision, v.Author, v.Time.UnixMilli()
+		status.Revision = v.Revision
+		status.Author = v.Author
+		status.Time = v.Time.UnixMilli()
 		describe(status, source.Source, shown)
 		if author, _ := log.Technician(v.Signer()); author.Revoked {
 			status.Warnings = append(status.Warnings, fmt.Sprintf("its author %s was revoked, so no new poller takes it; sign it again with: warren sources set %s", v.Author, v.Name))
@@ -93,7 +98,9 @@ func (s *Sources) List(ctx context.Context, name string) ([]Listed, error) {
 
 // describe fills in what follows from the source itself.
 func describe(status *agentlessv1.SourceStatus, source *agentlessv1.Source, log trust.Shown) {
-	status.Document, status.Pollers, status.Source = nil, nil, proto.CloneOf(source)
+	status.Document = nil
+	status.Pollers = nil
+	status.Source = proto.CloneOf(source)
 	if secret := status.GetSource().GetSecret(); secret != nil {
 		secret.Sealed = nil
 	}

@@ -56,7 +56,8 @@ func (s *Sources) ask(ctx context.Context, source *agentlessv1.Source, preferred
 			return nil, err
 		}
 		poll, err := controller.Client(s.controllers, agentlessv1connect.NewRelayServiceClient).PollOnce(ctx, &agentlessv1.PollOnceRequest{Request: request})
-		switch res := (&agentlessv1.TryResponse{Poller: d.Name, Poll: poll}); {
+		res := &agentlessv1.TryResponse{Poller: d.Name, Poll: poll}
+		switch {
 		case err != nil:
 			failure = cmp.Or(failure, err)
 		case poll.GetState() == agentlessv1.PollState_POLL_STATE_UNKNOWN:

@@ -69,7 +69,10 @@ func BenchmarkSensors(b *testing.B) {
 				w.start()
 			}
 		})
-		w.Controller, w.catalog, w.tracker, w.feature.Lanes = nil, nil, nil, nil
+		w.Controller = nil
+		w.catalog = nil
+		w.tracker = nil
+		w.feature.Lanes = nil
 		w.feature, w.Host.Controller = new(Tracker).Feature(w), nil
 		empty := heapInUse()
 		w.start()
@@ -86,7 +89,8 @@ func BenchmarkSensors(b *testing.B) {
 				for b.Loop() {
 					before := w.Roster()
 					p.State = online + offline - p.GetState()
-					if w.report("gw1", 0, p); w.Refresh() == before {
+					w.report("gw1", 0, p)
+					if w.Refresh() == before {
 						b.Fatal("nothing has changed")
 					}
 				}

@@ -65,7 +65,10 @@ func (d *device) revise(s signed.Source, pollers []string, now time.Time) {
 	}
 	d.many = d.many.revised(d.source.Source, s.Source)
 	timeout, _ := time.ParseDuration(source.Value(source.KindOf(s.GetKind()), s.Source, "timeout")) // 0 where it has none
-	d.source, d.pollers, d.expected, d.every = s, pollers, now, min(source.Every(s.Source), source.RepeatEvery)
+	d.source = s
+	d.pollers = pollers
+	d.expected = now
+	d.every = min(source.Every(s.Source), source.RepeatEvery)
 	d.life = d.every*5/2 + cmp.Or(timeout, usualTimeout) + slack
 }
 
@@ -85,13 +88,17 @@ func (t *Tracker) note(poller string, from catalog.Poll, now time.Time) {
 	if d.many != nil && !p.time.Before(last.time) {
 		d.many.noteOmitted(from)
 	}
-	if d.polls[poller] = p; !p.time.Before(last.time) {
+	d.polls[poller] = p
+	if !p.time.Before(last.time) {
 		d.newest = p
 	}
 	if now.Sub(p.time) >= d.life {
 		t.sender(poller).behind = now
-	} else if last.time = p.time; p != last || d.shown.GetPresence() == fleetv1.Presence_PRESENCE_UNSPECIFIED {
-		t.due = now
+	} else {
+		last.time = p.time
+		if p != last || d.shown.GetPresence() == fleetv1.Presence_PRESENCE_UNSPECIFIED {
+			t.due = now
+		}
 	}
 }
 
@@ -120,10 +127,13 @@ type verdict struct {
 func (t *Tracker) judge(d *device, roster *fleet.Roster, now time.Time) verdict {
 	var names, unable []string
 	var fresh []poll
-	awaited, alive, late := d.expected, 0, ""
+	awaited := d.expected
+	alive := 0
+	late := ""
 	for _, id := range d.pollers {
 		m := roster.Machine(id)
-		if names = append(names, m.GetName()); m.GetPresence() == fleetv1.Presence_PRESENCE_OFFLINE {
+		names = append(names, m.GetName())
+		if m.GetPresence() == fleetv1.Presence_PRESENCE_OFFLINE {
 			continue
 		}
 		if p, ok := d.polls[id]; ok && t.before(now, p.time.Add(d.life)) {
@@ -204,7 +214,9 @@ func (d *device) machine(v verdict, roster *fleet.Roster, links *topology, now t
 	}
 	switch v.state {
 	case agentlessv1.PollState_POLL_STATE_ONLINE:
-		m.Presence, m.Since, m.Polled.Record.Reason = fleetv1.Presence_PRESENCE_ONLINE, v.time.UnixMilli(), ""
+		m.Presence = fleetv1.Presence_PRESENCE_ONLINE
+		m.Since = v.time.UnixMilli()
+		m.Polled.Record.Reason = ""
 	case agentlessv1.PollState_POLL_STATE_OFFLINE:
 		m.Presence, m.Since = fleetv1.Presence_PRESENCE_OFFLINE, v.time.UnixMilli()
 	default:

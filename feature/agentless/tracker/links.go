@@ -69,7 +69,8 @@ func factsOf(inv *fleetv1.Inventory, reported int64) facts {
 		f.macs, f.ips = append(f.macs, nic.GetMac()), append(f.ips, nic.GetAddresses()...)
 	}
 	for _, p := range e.GetPorts() {
-		if f.macs = append(f.macs, p.GetMac()); len(p.GetLearnt()) > 0 && !p.GetUplink() {
+		f.macs = append(f.macs, p.GetMac())
+		if len(p.GetLearnt()) > 0 && !p.GetUplink() {
 			f.learning = append(f.learning, p)
 		}
 	}
@@ -95,8 +96,10 @@ func (t *Tracker) followLinks(ctx context.Context) error {
 		if r.SameRecords(last.members) { // presence moves no link
 			now.members = last.members
 		}
-		if now.inventories = c.Inventories(); r.Agentless != nil && now != last {
-			if last.virtual = now.virtual; now != last {
+		now.inventories = c.Inventories()
+		if r.Agentless != nil && now != last {
+			last.virtual = now.virtual
+			if now != last {
 				known = t.gather(r, known)
 				links = *connectAll(r, known)
 			}
@@ -114,7 +117,8 @@ func (t *Tracker) gather(roster *fleet.Roster, known map[string]facts) map[strin
 	c, out := t.storage.Catalog(), make(map[string]facts, len(known))
 	for m := range roster.Devices() {
 		id, s := m.GetId(), c.Summary(m.GetId())
-		switch out[id] = known[id]; {
+		out[id] = known[id]
+		switch {
 		case m.GetPolled() == nil:
 			out[id] = facts{hostname: s.GetInventory().GetHostname(), macs: s.GetMacs(), ips: s.GetIps()}
 		case s.GetReported() != known[id].reported:
@@ -133,7 +137,8 @@ func connectAll(roster *fleet.Roster, known map[string]facts) *topology {
 	t := &topology{classes: map[string]string{}, peers: map[string][]string{}}
 	sites := map[string][]*fleetv1.Machine{}
 	for m := range roster.Devices() {
-		if label := trust.SiteLabel(m.GetSite()); !m.GetPrivate() && !m.GetPolled().GetIsSource() {
+		if !m.GetPrivate() && !m.GetPolled().GetIsSource() {
+			label := trust.SiteLabel(m.GetSite())
 			sites[label], t.classes[m.GetId()] = append(sites[label], m), known[m.GetId()].class
 		}
 	}
@@ -164,7 +169,9 @@ func (o owners) add(key, id string) {
 // connectSite finds the links of one site. LLDP comes first: a device that it has placed is on no
 // other port, and neither is one whose address a port with fewer addresses has learnt.
 func connectSite(machines []*fleetv1.Machine, known map[string]facts) (out []link) {
-	byMAC, byIP, byName := owners{}, owners{}, owners{}
+	byMAC := owners{}
+	byIP := owners{}
+	byName := owners{}
 	for _, m := range machines {
 		id, f := m.GetId(), known[m.GetId()]
 		for _, mac := range f.macs {
@@ -196,7 +203,10 @@ func connectSite(machines []*fleetv1.Machine, known map[string]facts) (out []lin
 			}
 			for _, l.to = range found {
 				if l.to != from && !seen[[2]string{l.to, from}] { // else its other end has told of it
-					out, placed[from], placed[l.to], l.stranger = append(out, l), true, true, ""
+					out = append(out, l)
+					placed[from] = true
+					placed[l.to] = true
+					l.stranger = ""
 				}
 			}
 		}

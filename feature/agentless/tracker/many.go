@@ -120,7 +120,9 @@ func (m *many) note(from catalog.Poll, now time.Time) bool {
 	p := manyPoll{state: from.GetState(), reason: catalog.Text(from.GetReason()), address: addressOf(from)}
 	p.stopped = from.GetStopped() && p.state == agentlessv1.PollState_POLL_STATE_OFFLINE
 	differs, sooner := p != d.polled, m.expires.IsZero() || from.Time.Add(manyLife).Before(m.expires)
-	if d.polled, d.time = p, at; differs {
+	d.polled = p
+	d.time = at
+	if differs {
 		m.changed[d] = true
 	}
 	if sooner {
@@ -145,7 +147,9 @@ func (t *Tracker) updateMany(now time.Time) {
 		return
 	}
 	c := t.storage.Catalog()
-	t.manyVersion, t.manyChanged, t.manyDue = c.ManyVersion(), false, now.Add(time.Hour)
+	t.manyVersion = c.ManyVersion()
+	t.manyChanged = false
+	t.manyDue = now.Add(time.Hour)
 	var rows []*fleetv1.Machine
 	var removed []string
 	for id, d := range t.withMany {
@@ -198,12 +202,17 @@ func (m *many) learn(s *agentlessv1.Source, known catalog.Known) bool {
 	}
 	if usual != d.usual || known.Named != d.named {
 		m.names.remove(d, m.changed)
-		d.usual, d.distinct, d.named = usual, distinct, known.Named
+		d.usual = usual
+		d.distinct = distinct
+		d.named = known.Named
 		m.names.add(d, m.changed)
 	}
-	d.class, d.first, m.changed[d] = inv.GetClass(), known.First, true
+	d.class = inv.GetClass()
+	d.first = known.First
+	m.changed[d] = true
 	before, after := m.claims[d.id], virtualClaim(known.DeviceSummary)
-	if delete(m.claims, d.id); after != nil {
+	delete(m.claims, d.id)
+	if after != nil {
 		m.claims[d.id] = after
 	}
 	return !before.equal(after)
@@ -282,7 +291,9 @@ func (m *many) row(d *oneOfMany, of *device, member string, now time.Time) *flee
 	case d.polled.state == agentlessv1.PollState_POLL_STATE_ONLINE:
 		row.Presence = fleetv1.Presence_PRESENCE_ONLINE
 	case d.polled.state == agentlessv1.PollState_POLL_STATE_OFFLINE:
-		row.Presence, own.reason, own.stopped = fleetv1.Presence_PRESENCE_OFFLINE, d.polled.reason, d.polled.stopped
+		row.Presence = fleetv1.Presence_PRESENCE_OFFLINE
+		own.reason = d.polled.reason
+		own.stopped = d.polled.stopped
 	default:
 		row.Since, own.reason = now.UnixMilli(), cmp.Or(d.polled.reason, "waiting for a poll by "+m.inherited.poller)
 	}

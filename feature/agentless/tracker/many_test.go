@@ -56,7 +56,8 @@ func (w *world) has(want ...string) {
 		if reason := m.GetPolled().GetRecord().GetReason(); reason != "" {
 			line += ": " + reason
 		}
-		if got = append(got, line); m.GetPolled().GetUnpolled() || w.catalog.Summary(m.GetId()).GetRecord().GetName() != m.GetName() {
+		got = append(got, line)
+		if m.GetPolled().GetUnpolled() || w.catalog.Summary(m.GetId()).GetRecord().GetName() != m.GetName() {
 			w.t.Errorf("%s is unpolled, or the catalogue has another name for it", m.GetName())
 		}
 	}
@@ -180,7 +181,8 @@ func TestDevicesFollowTheirSource(t *testing.T) {
 		before := w.Roster().Agentless
 		w.report("gw1", 0, heard("a", online, ""))
 		w.announce(sensor("a", ""))
-		if w.wait(time.Second); w.Roster().Agentless != before {
+		w.wait(time.Second)
+		if w.Roster().Agentless != before {
 			t.Error("the table has changed without news")
 		}
 		w.report("gw1", 0, heard("a", offline, "silent"))

@@ -18,7 +18,9 @@ type mapService struct{ *Tracker }
 // Map implements MapService. A link is shown to whoever may read both of its ends.
 func (s mapService) Map(ctx context.Context, req *agentlessv1.MapRequest) (*agentlessv1.SiteMap, error) {
 	roster, label := s.controller.Roster(), trust.SiteLabel(req.GetSite())
-	scope, out, shown := scopeOf(ctx, roster), &agentlessv1.SiteMap{}, map[string]bool{}
+	scope := scopeOf(ctx, roster)
+	out := &agentlessv1.SiteMap{}
+	shown := map[string]bool{}
 	show := func(n *agentlessv1.MapNode) {
 		if !shown[n.GetId()] {
 			out.Nodes, shown[n.GetId()] = append(out.Nodes, n), true

@@ -31,7 +31,9 @@ const (
 	maxAge = 366 * 24 * time.Hour
 	// A poller's events are written at most every writeEvery, and with pauses that are
 	// writeYield times as long as the writing. They gather in its outbox meanwhile.
-	writeEvery, writeYield, longestPause = time.Second, 4, 15 * time.Second
+	writeEvery   = time.Second
+	writeYield   = 4
+	longestPause = 15 * time.Second
 )
 
 // duty is a machine polling a source, both by their IDs.
@@ -117,7 +119,9 @@ func (t *Tracker) admit(batch *fleetv1.Batch) (polls []catalog.Poll, err error) 
 			report = &agentlessv1.Report{}
 		}
 		size += proto.Size(report)
-		earlier, kept, wait := len(polls), &agentlessv1.Report{}, false
+		earlier := len(polls)
+		kept := &agentlessv1.Report{}
+		wait := false
 		for _, p := range report.GetPolls() {
 			age := min(entry.GetAgeMs(), uint64(maxAge.Milliseconds())) + uint64(p.GetAgeMs())
 			dated := catalog.Poll{Poll: p, Sequence: entry.GetSequence(), Time: now.Add(-time.Duration(age) * time.Millisecond)}

@@ -71,7 +71,8 @@ func TestAFormerPollerDeliversItsBacklogOnly(t *testing.T) {
 		w.sign("switch", w.polledBy("gw2"))
 		w.wait(2 * time.Minute)
 		for _, restarted := range []bool{false, true} {
-			if w.stored = nil; restarted {
+			w.stored = nil
+			if restarted {
 				w.start()
 			}
 			w.report("gw1", 130*time.Second, pollOf("switch", online, ""))
@@ -120,7 +121,8 @@ func TestTheLaneOfSamplesHoldsDaysOfALargeSite(t *testing.T) {
 		minute += len(must(source.Encode(report)))
 	}
 	holds := time.Duration(new(Tracker).Feature(nil).Lanes[0].MaxBytes/minute) * time.Minute
-	if t.Logf("%d bytes a minute, for %s", minute, holds); holds < 48*time.Hour {
+	t.Logf("%d bytes a minute, for %s", minute, holds)
+	if holds < 48*time.Hour {
 		t.Error("the lane holds less than two days")
 	}
 }

@@ -34,7 +34,9 @@ func (t *Tracker) agentless(roster *fleet.Roster) *fleet.Agentless {
 	if t.controller == nil {
 		return nil
 	}
-	set, v, now := t.controller.Documents(), t.view.Now(), time.Now()
+	set := t.controller.Documents()
+	v := t.view.Now()
+	now := time.Now()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if roster.GetLeader() == "" {
@@ -58,7 +60,10 @@ func (t *Tracker) agentless(roster *fleet.Roster) *fleet.Agentless {
 // follow takes over the sources, their pollers and their readers. The caller holds t.mu.
 func (t *Tracker) follow(b basis, set document.Set, now time.Time) {
 	sources, before := t.index.Sources(set), t.devices
-	t.basis, t.devices, t.ordered, t.readers = b, make(map[string]*device, len(sources)), nil, nil
+	t.basis = b
+	t.devices = make(map[string]*device, len(sources))
+	t.ordered = nil
+	t.readers = nil
 	t.pollers, t.withMany = map[string]bool{}, map[string]*device{}
 	t.virtualVersion++
 	for v := range set.Newest() {
@@ -85,7 +90,8 @@ func (t *Tracker) follow(b basis, set document.Set, now time.Time) {
 				delete(d.polls, p)
 			}
 		}
-		if d.revise(s, pollers, now); d.many != nil {
+		d.revise(s, pollers, now)
+		if d.many != nil {
 			t.withMany[s.GetId()] = d
 		}
 		t.devices[id], t.ordered = d, append(t.ordered, d)
@@ -117,7 +123,9 @@ func (t *Tracker) follow(b basis, set document.Set, now time.Time) {
 func (t *Tracker) rebuild(roster *fleet.Roster, now time.Time) {
 	links := t.topology.Load()
 	t.relink(t.links, links)
-	t.members, t.links, t.due = roster.Roster, links, now.Add(time.Hour)
+	t.members = roster.Roster
+	t.links = links
+	t.due = now.Add(time.Hour)
 	next, held := &fleetv1.AgentlessDevices{Readers: t.readers}, t.table.Wire()
 	for _, d := range t.ordered {
 		if m := d.machine(t.judge(d, roster, now), roster, t.links, now); !proto.Equal(m, d.shown) {

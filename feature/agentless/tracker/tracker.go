@@ -96,9 +96,14 @@ func (t *Tracker) Feature(storage Storage) host.Feature {
 }
 
 func (t *Tracker) open(h host.Host) {
-	t.view, t.caller, t.controllers, t.controller = h.Machine.View, h.Caller, h.Controllers, h.Controller
+	t.view = h.Machine.View
+	t.caller = h.Caller
+	t.controllers = h.Controllers
+	t.controller = h.Controller
 	t.log, t.rebuilds = h.Machine.Log.With("part", "tracker"), rate.NewLimiter(rate.Every(rebuildEvery), rebuildBurst)
-	t.former, t.doubted, t.senders = map[duty]time.Time{}, map[duty]time.Time{}, map[string]*sender{}
+	t.former = map[duty]time.Time{}
+	t.doubted = map[duty]time.Time{}
+	t.senders = map[string]*sender{}
 }
 
 func (t *Tracker) parts() ([]host.Part, error) {

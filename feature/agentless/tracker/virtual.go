@@ -124,7 +124,8 @@ func pair(machines, members []claimant) map[string]string {
 			}
 		}
 		for id, other := range partner {
-			if matched[id] = true; fleet.SourceOf(id) != "" && partner[other] == id {
+			matched[id] = true
+			if fleet.SourceOf(id) != "" && partner[other] == id {
 				out[id] = other
 			}
 		}

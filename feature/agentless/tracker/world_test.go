@@ -151,7 +151,9 @@ func (w *world) sign(name string, edit ...func(*agentlessv1.Source)) {
 }
 
 func (w *world) put(d document.Draft) {
-	d.Kind, d.Revision, d.Seen = document.Source, 1, w.set.Sequence()
+	d.Kind = document.Source
+	d.Revision = 1
+	d.Seen = w.set.Sequence()
 	if held := w.set.History(d.Kind, d.Name); len(held) > 0 {
 		d.Revision += held[0].Revision
 	}

@@ -70,7 +70,9 @@ func (c *customer) is(label string) bool { return identity.CustomerCode(label) =
 // findMembers also finds the sites: those with their code or their gateway, and those in which
 // they have been alone.
 func (c *customer) findMembers() {
-	log, present, others := c.log(), map[string]bool{}, map[string]bool{}
+	log := c.log()
+	present := map[string]bool{}
+	others := map[string]bool{}
 	c.sites, c.sharedSites = map[string]bool{}, map[string]bool{}
 	for d := range log.Devices() {
 		site := trust.SiteLabel(d.Site)
@@ -81,7 +83,9 @@ func (c *customer) findMembers() {
 			others[site] = others[site] || !d.Revoked && (d.Customer != "" || d.IsGateway())
 			continue
 		}
-		c.members, c.ids[d.ID.String()], present[site] = append(c.members, d), true, true
+		c.members = append(c.members, d)
+		c.ids[d.ID.String()] = true
+		present[site] = true
 		if bearer, ok := log.DeviceByName(d.Name); !ok || bearer.ID == d.ID {
 			c.names[d.Name] = true
 		}
@@ -109,7 +113,9 @@ func (c *customer) findDocuments(ctx context.Context) error {
 	for _, v := range sources {
 		s := &agentlessv1.Source{}
 		if proto.Unmarshal(v.GetBody(), s) == nil && (c.is(s.GetCustomer()) || s.GetCustomer() == "" && c.hasSite(s.GetSite())) {
-			c.sources, c.ids[s.GetId()], c.names[s.GetName()] = append(c.sources, s), true, true
+			c.sources = append(c.sources, s)
+			c.ids[s.GetId()] = true
+			c.names[s.GetName()] = true
 		}
 	}
 	searches, err := c.own(ctx, fleet.SearchDocument)
@@ -142,7 +148,8 @@ type share struct{ theirs, all int }
 
 func (s *share) count(list []string, theirs func(string) bool) {
 	for _, one := range list {
-		if s.all++; theirs(one) {
+		s.all++
+		if theirs(one) {
 			s.theirs++
 		}
 	}
@@ -156,7 +163,8 @@ type step struct {
 
 // add lists an item. end is nil where another's ends it too.
 func (s *step) add(it *item, end func(context.Context) error) {
-	if s.items = append(s.items, it); end != nil {
+	s.items = append(s.items, it)
+	if end != nil {
 		s.ends = append(s.ends, end)
 	}
 }

@@ -91,7 +91,9 @@ func (e *export) inventories(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			inventory, missing, e.devices = whole.GetInventory(), missing+whole.GetNoInventory(), append(e.devices, r.GetId())
+			inventory = whole.GetInventory()
+			missing += whole.GetNoInventory()
+			e.devices = append(e.devices, r.GetId())
 		}
 		if missing != "" {
 			break
@@ -216,7 +218,10 @@ func (e *export) audit(ctx context.Context) error {
 		return err
 	}
 	for _, record := range r.GetRecords() { // a shared job's reason, or a move, may name another customer
-		record.Before, record.After, record.Reason, record.Note = nil, nil, "", nil
+		record.Before = nil
+		record.After = nil
+		record.Reason = ""
+		record.Note = nil
 	}
 	return host.WriteJSON(e.file, "audit.json", r.GetRecords())
 }

@@ -100,7 +100,8 @@ func (s service) HandOver(ctx context.Context, req *customerv1.HandOverRequest) 
 			continue
 		}
 		err := h.ends[i](ctx)
-		if it.Taken = err == nil; err != nil {
+		it.Taken = err == nil
+		if err != nil {
 			it.Error = fault.Of(err).Error()
 		}
 	}

@@ -52,7 +52,8 @@ func (s service) Revoke(ctx context.Context, req *customerv1.RevokeGroupRequest)
 		return out, err
 	}
 	entered, err := a.revoke(ctx, all, req.GetReason())
-	if out.Outcome = "spreading"; entered {
+	out.Outcome = "spreading"
+	if entered {
 		out.Outcome = "entered"
 	}
 	return out, err
@@ -104,7 +105,8 @@ func (a *admin) revocable(members []trust.Device, s *step) (out targets) {
 	log, goes := a.log(), map[identity.NodeID]bool{}
 	for _, d := range members {
 		why := a.spared(d.ID)
-		if goes[d.ID] = why == ""; why != "" && !d.Revoked {
+		goes[d.ID] = why == ""
+		if why != "" && !d.Revoked {
 			s.left = append(s.left, &item{Kind: "machine", Name: d.Name, Id: d.ID.String(), Note: why})
 		}
 	}
@@ -147,7 +149,8 @@ func (a *admin) revoke(ctx context.Context, t targets, reason string) (entered b
 	for part := range slices.Chunk(all, batch) {
 		bounded, cancel := context.WithTimeout(ctx, orderWait)
 		_, err := a.records.Propose(bounded, &warrenv1.Revoked{Revocation: part[0], More: part[1:]})
-		if cancel(); err != nil {
+		cancel()
+		if err != nil {
 			return a.revokeSingly(ctx, t, reason)
 		}
 	}

@@ -40,7 +40,8 @@ func (c *customer) invites(ctx context.Context, s *step) error {
 		if err != nil || !c.is(inv.Customer) {
 			continue
 		}
-		if theirs[string(inv.ID[:])] = inv; !log.InviteRevoked(inv.ID[:]) && mayAdmit(inv, log) {
+		theirs[string(inv.ID[:])] = inv
+		if !log.InviteRevoked(inv.ID[:]) && mayAdmit(inv, log) {
 			id := hex.EncodeToString(inv.ID[:])
 			s.add(&item{Kind: "invite", Name: id, Id: id}, func(ctx context.Context) error {
 				_, err := ask(c.admin, warrenv1connect.NewInviteServiceClient).Revoke(ctx, &warrenv1.RevokeInviteRequest{Id: id})
@@ -141,7 +142,8 @@ func (c *customer) reports(ctx context.Context, s *step) error {
 			continue
 		}
 		it := &item{Kind: "report", Name: v.GetName()}
-		if schedule.Selector = slices.DeleteFunc(schedule.Selector, c.confines); len(schedule.GetSelector()) == 0 {
+		schedule.Selector = slices.DeleteFunc(schedule.Selector, c.confines)
+		if len(schedule.GetSelector()) == 0 {
 			s.add(it, c.documents.Deleting(v))
 			continue
 		}

@@ -103,7 +103,9 @@ func hostile(r rune) bool {
 
 // Sign cleans an event's texts, gives an opening its id, and signs it.
 func Sign(e *deskv1.TicketEvent, mesh identity.MeshID, key ed25519.PrivateKey) (*warrenv1.Statement, error) {
-	e.Mesh, e.Text, e.Mail = mesh[:], Clean(e.GetText()), strings.TrimSpace(e.GetMail())
+	e.Mesh = mesh[:]
+	e.Text = Clean(e.GetText())
+	e.Mail = strings.TrimSpace(e.GetMail())
 	e.Title = strings.Join(strings.Fields(Clean(e.GetTitle())), " ")
 	if Opens(e.GetKind()) || e.GetKind() == Resolved {
 		public, _ := key.Public().(ed25519.PublicKey)

@@ -90,7 +90,8 @@ func Fold(ordered []Record) *deskv1.Ticket {
 		}
 		t.Updated, t.Unsent = max(t.GetUpdated(), r.at()), t.GetUnsent() || r.GetReceived() == Unreceived
 	}
-	switch t.Calls = uint32(len(calls)); {
+	t.Calls = uint32(len(calls))
+	switch {
 	case closed >= t.GetCalls():
 		t.State = StateClosed
 	case answered >= t.GetCalls():
@@ -113,7 +114,9 @@ func WithTimeline(ordered []Record) *deskv1.Ticket {
 // Shown is the event as a timeline has it.
 func (r Record) Shown() *deskv1.TicketEvent {
 	e := proto.CloneOf(r.Body)
-	e.Mesh, e.Time, e.Id = nil, r.at(), hex.EncodeToString(r.Hash[:12])
+	e.Mesh = nil
+	e.Time = r.at()
+	e.Id = hex.EncodeToString(r.Hash[:12])
 	return e
 }
 

@@ -151,7 +151,8 @@ func (s *Store) add(id string, records []Record) error {
 	erased := s.erasures.filter(slices.Concat(held, records))
 	shrinks := slices.ContainsFunc(held, erased)
 	all, news := merge(slices.DeleteFunc(held, erased), slices.DeleteFunc(records, erased))
-	switch path := filepath.Join(s.dir, id); {
+	path := filepath.Join(s.dir, id)
+	switch {
 	case len(news) == 0 && !shrinks:
 		return nil
 	case len(all) == 0:

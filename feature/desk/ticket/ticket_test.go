@@ -24,7 +24,10 @@ func history(t testing.TB, events ...*event) (out []Record) {
 	t.Helper()
 	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
 	for i, e := range events {
-		e.Time, e.Title, e.Text, e.Ticket = int64(i), "title", "text", events[0].GetTicket()
+		e.Time = int64(i)
+		e.Title = "title"
+		e.Text = "text"
+		e.Ticket = events[0].GetTicket()
 		signed, err := Sign(e, identity.MeshID{}, key)
 		if err != nil {
 			t.Fatal(err)
@@ -39,7 +42,9 @@ func history(t testing.TB, events ...*event) (out []Record) {
 }
 
 func TestStateFollowsFromTheEventsInAnyOrder(t *testing.T) {
-	asked, fired, ended := func() *event { return &event{Kind: Requested} }, func() *event { return &event{Kind: Alerted, Alert: "a"} }, func() *event { return &event{Kind: Resolved, Alert: "a"} }
+	asked := func() *event { return &event{Kind: Requested} }
+	fired := func() *event { return &event{Kind: Alerted, Alert: "a"} }
+	ended := func() *event { return &event{Kind: Resolved, Alert: "a"} }
 	for name, c := range map[string]struct {
 		events          []*event
 		state, assignee string
@@ -71,7 +76,9 @@ func TestStateFollowsFromTheEventsInAnyOrder(t *testing.T) {
 func TestOnlyThoseWhoMayHaveWrittenAnEventVerify(t *testing.T) {
 	w := hosttest.New(t)
 	kiosk, other := w.Device("kiosk", "kiosk").ID.String(), w.Device("till", "till").ID.String()
-	machine, hub, admin := w.Node("kiosk").Signer(), w.Host.Machine.Key.Signer(), w.Log().Technicians()[0].Name
+	machine := w.Node("kiosk").Signer()
+	hub := w.Host.Machine.Key.Signer()
+	admin := w.Log().Technicians()[0].Name
 	const id = "T-0000000000"
 	for name, c := range map[string]struct {
 		event *event
@@ -89,7 +96,9 @@ func TestOnlyThoseWhoMayHaveWrittenAnEventVerify(t *testing.T) {
 		"a machine's alert":           {&event{Kind: Alerted, Alert: "a"}, machine, false},
 		"a session":                   {&event{Kind: "session", Author: admin}, w.Owner, false},
 	} {
-		c.event.Ticket, c.event.Title, c.event.Text = id, "title", "text"
+		c.event.Ticket = id
+		c.event.Title = "title"
+		c.event.Text = "text"
 		signed, err := Sign(c.event, w.Log().Mesh(), c.key)
 		if err != nil {
 			t.Fatal(name, err)

@@ -202,7 +202,8 @@ func (d *delivery) follow(ctx context.Context, runner jobv1connect.RunnerService
 		_ = updates.Close()
 	}()
 	for first := true; updates.Receive(); first = false {
-		if d.heard = time.Now(); first {
+		d.heard = time.Now()
+		if first {
 			silence.Stop()
 			answered()
 			canceller.Go(func() { d.cancelWhenAsked(call, runner) })
@@ -232,7 +233,9 @@ func (d *delivery) output(ctx context.Context, u *jobv1.RunUpdate) {
 	if len(u.GetStdout())+len(u.GetStderr()) == 0 {
 		return
 	}
-	j, m, fresh := d.job, d.machine, &jobv1.RunUpdate{}
+	j := d.job
+	m := d.machine
+	fresh := &jobv1.RunUpdate{}
 	j.mu.Lock()
 	fresh.StdoutOffset, fresh.Stdout = take(&m.stdout, u.GetStdoutOffset(), u.GetStdout())
 	fresh.StderrOffset, fresh.Stderr = take(&m.stderr, u.GetStderrOffset(), u.GetStderr())

@@ -263,7 +263,9 @@ func TestMachineThatStaysAwayIsLostAndNotOffline(t *testing.T) {
 
 func TestCancelEndsWhatRunsAndStartsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		running, gone, waiting := &fakeMachine{output: "abcdef"}, &fakeMachine{output: "abcdef"}, &fakeMachine{}
+		running := &fakeMachine{output: "abcdef"}
+		gone := &fakeMachine{output: "abcdef"}
+		waiting := &fakeMachine{}
 		req := request(t, &jobv1.Rollout{Parallel: 2}, running, gone, waiting)
 		req.Work = &jobv1.Work{What: &jobv1.Work_Action{Action: &jobv1.Action{Name: "fake"}}} // is waited for longest
 		j := start(t, req)

@@ -132,8 +132,14 @@ func newJob(req Request) *Job {
 
 // own fills in what a machine is not believed about.
 func (j *Job) own(m *machine, r *jobv1.Result) *jobv1.Result {
-	r.Job, r.Version, r.Node, r.Device = j.ID.String(), j.Manifest.GetVersion(), cmp.Or(m.Polled.GetDevice(), m.Node.String()), m.Name
-	r.Stdout, r.Stderr, r.Manifest, r.Polled = nil, nil, nil, m.Polled
+	r.Job = j.ID.String()
+	r.Version = j.Manifest.GetVersion()
+	r.Node = cmp.Or(m.Polled.GetDevice(), m.Node.String())
+	r.Device = m.Name
+	r.Stdout = nil
+	r.Stderr = nil
+	r.Manifest = nil
+	r.Polled = m.Polled
 	r.StdoutSize, r.StderrSize = max(r.GetStdoutSize(), m.stdout.Size()), max(r.GetStderrSize(), m.stderr.Size())
 	return r
 }
@@ -176,7 +182,9 @@ func (j *Job) Summary() *jobv1.Job {
 	}
 	switch {
 	case !over && !d.Wake.IsZero():
-		out.State, out.Next, out.Reason = jobv1.JobState_JOB_STATE_WAITING, d.Wake.UnixMilli(), "it pauses between two rings"
+		out.State = jobv1.JobState_JOB_STATE_WAITING
+		out.Next = d.Wake.UnixMilli()
+		out.Reason = "it pauses between two rings"
 	case !over:
 		out.State = jobv1.JobState_JOB_STATE_RUNNING
 	case out.GetCounts()[job.Word(jobv1.State_STATE_DONE)] == out.GetTargets():

@@ -28,15 +28,18 @@ func TestIdleLinks(t *testing.T) {
 		if links.Take(id) != first || links.Take(id) != nil {
 			t.Fatal("the idle connection is not given out exactly once")
 		}
-		if time.Sleep(2 * idleTime); first.conn.closed.Load() {
+		time.Sleep(2 * idleTime)
+		if first.conn.closed.Load() {
 			t.Error("a connection in use has expired")
 		}
 		links.Put(id, first)
-		if time.Sleep(idleTime + time.Second); links.Take(id) != nil || !first.conn.closed.Load() {
+		time.Sleep(idleTime + time.Second)
+		if links.Take(id) != nil || !first.conn.closed.Load() {
 			t.Error("an idle connection has not expired")
 		}
 		_, broken := put(0)
-		if _ = broken.conn.Close(); links.Take(id) != nil {
+		_ = broken.conn.Close()
+		if links.Take(id) != nil {
 			t.Error("a broken connection is given out")
 		}
 		for n := range maxIdle + 1 {

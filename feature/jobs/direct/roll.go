@@ -27,7 +27,8 @@ func (j *Job) run(ctx context.Context) {
 			j.set(ctx, m, outcome(jobv1.State_STATE_DENIED, m.Refusal))
 			continue
 		}
-		if signed = append(signed, m); m.Offline {
+		signed = append(signed, m)
+		if m.Offline {
 			doubtful = append(doubtful, m)
 		}
 	}

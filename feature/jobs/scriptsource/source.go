@@ -130,7 +130,8 @@ func scripts(entries []entry) (files []File, _ error) {
 	paths, size := map[string][]string{}, 0
 	for _, e := range entries {
 		f := e.file()
-		if files = append(files, f); f.Skipped != "" {
+		files = append(files, f)
+		if f.Skipped != "" {
 			continue
 		}
 		paths[f.Name] = append(paths[f.Name], f.Path)

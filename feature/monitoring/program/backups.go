@@ -54,7 +54,8 @@ func Post(ctx context.Context, do func(*http.Request) (*http.Response, error), p
 	if err != nil {
 		return err
 	}
-	if res.Body.Close(); res.StatusCode != http.StatusOK {
+	res.Body.Close()
+	if res.StatusCode != http.StatusOK {
 		return fmt.Errorf("the telemetry program answered %s", res.Status)
 	}
 	return nil

@@ -51,7 +51,8 @@ func (to *recipient) tell(ctx context.Context, r *fleet.Roster, digest *fleetv1.
 	} else {
 		res, err = to.ApplyChanges(ctx, r.Diff(to.roster))
 	}
-	if to.roster = r; err != nil { // it may or may not have taken the changes
+	to.roster = r
+	if err != nil { // it may or may not have taken the changes
 		to.roster = nil
 	}
 	return append(problems, res.GetProblems()...), err

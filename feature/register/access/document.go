@@ -15,10 +15,16 @@ const mostNames = 8
 
 func (v *survey) document(r *registerv1.AccessReportResponse) report.Document {
 	l := v.language
-	machine, customer, why := l.T("Machine", "Gerät"), l.T("Customer", "Kunde"), l.T("Remote as", "Mobil als")
+	machine := l.T("Machine", "Gerät")
+	customer := l.T("Customer", "Kunde")
+	why := l.T("Remote as", "Mobil als")
 	encryption, lock := l.T("Encryption", "Verschlüsselung"), l.T("Screen lock", "Bildschirmsperre")
-	who, may, when := l.T("Who", "Wer"), l.T("May", "Darf"), l.T("When", "Wann")
-	path, via, trip := l.T("Path", "Weg"), l.T("Via", "Über"), l.T("Round trip in ms", "Laufzeit in ms")
+	who := l.T("Who", "Wer")
+	may := l.T("May", "Darf")
+	when := l.T("When", "Wann")
+	path := l.T("Path", "Weg")
+	via := l.T("Via", "Über")
+	trip := l.T("Round trip in ms", "Laufzeit in ms")
 
 	reachHeading, postureHeading := []string{who, may, l.T("On", "Auf"), when}, []string{machine, customer, why, encryption, lock}
 	people := report.Section{Title: l.T("Who can reach what", "Wer was erreicht"), Heading: reachHeading}
@@ -47,7 +53,8 @@ func (v *survey) document(r *registerv1.AccessReportResponse) report.Document {
 		if m.GetRemote() == "" {
 			continue
 		}
-		if remote++; m.GetEncryption() == "no" || m.GetScreenLock() == "no" {
+		remote++
+		if m.GetEncryption() == "no" || m.GetScreenLock() == "no" {
 			lacking.Rows = append(lacking.Rows, row)
 		} else if m.GetEncryption() == "unknown" || m.GetScreenLock() == "unknown" {
 			unknown.Rows = append(unknown.Rows, row)

@@ -67,7 +67,8 @@ func (s service) Render(ctx context.Context, req *registerv1.AccessReportRequest
 	}
 	if word := strings.TrimSpace(req.GetCustomer()); word != "" {
 		code, err := r.Customer(ctx, word)
-		if v.scope = book.Of(code); err != nil {
+		v.scope = book.Of(code)
+		if err != nil {
 			return nil, err
 		}
 	}

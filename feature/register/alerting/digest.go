@@ -106,7 +106,8 @@ func impacts(b *book.Book) map[string]*fleetv1.DeviceImpact {
 func descend(b *book.Book, from *book.Row, visit func(*book.Row) bool) {
 	for stack := []*book.Row{from}; len(stack) > 0; {
 		r := stack[len(stack)-1]
-		if stack = stack[:len(stack)-1]; visit(r) {
+		stack = stack[:len(stack)-1]
+		if visit(r) {
 			for _, needed := range (impact.Graph{Book: b}).Needs(r) {
 				stack = append(stack, needed)
 			}

@@ -114,7 +114,10 @@ func (w *watcher) update(ctx context.Context, today value.Date) {
 		next = evaluate(signed, devices, w.joins, today)
 	}
 	next.Confirmed = confirmed
-	if w.rows, w.today, w.devices = signed, today, devices; !proto.Equal(next, w.digest) {
+	w.rows = signed
+	w.today = today
+	w.devices = devices
+	if !proto.Equal(next, w.digest) {
 		w.digest = next
 		w.monitoring.ApplyRegister(next)
 	}
@@ -161,7 +164,8 @@ func evaluate(signed rows.Set, devices []device, joins book.Joins, today value.D
 				continue
 			}
 			f := &registerv1.Facts{Device: d.id, Name: d.name, Customer: code, Serial: d.serial}
-			if facts = append(facts, f); !agentless {
+			facts = append(facts, f)
+			if !agentless {
 				members[[2]string{code, d.id}], members[[2]string{code, cmp.Or(serial, d.id)}] = f, f
 			}
 		}

@@ -37,7 +37,8 @@ func newController(t *testing.T) *controller {
 		replica:    func() rows.Set { signed, _ := c.Register.Signed(c.Ctx); return signed },
 		roster:     func() *fleet.Roster { return fleet.NewRoster(&fleetv1.Roster{Machines: c.machines}) },
 		signed: func(context.Context) (rows.Set, *registerv1.Freshness) {
-			if c.asked++; c.noLeader {
+			c.asked++
+			if c.noLeader {
 				return c.replica(), &registerv1.Freshness{Stale: "no leader"}
 			}
 			return c.replica(), nil
@@ -74,7 +75,8 @@ func TestDigestsFollowRowsAndDaysAndNothingElse(t *testing.T) {
 			got += d.GetDate()
 		}
 		asked, digest := c.asked, c.digest
-		if c.on(step[0]); got != step[1] || c.asked != asked || c.digest != digest {
+		c.on(step[0])
+		if got != step[1] || c.asked != asked || c.digest != digest {
 			t.Errorf("on %s the deadline is %q, and a second look read the rows %d times", step[0], got, c.asked-asked)
 		}
 	}

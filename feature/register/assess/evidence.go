@@ -47,7 +47,8 @@ func (s service) gather(ctx context.Context, g graph, components []*book.Row) ev
 	for _, r := range components {
 		if word := r.Get("job"); word != "" && e.jobs[word] == nil {
 			j := &linkedJob{found: "job-unknown"}
-			if e.jobs[word] = j; ctx.Err() == nil {
+			e.jobs[word] = j
+			if ctx.Err() == nil {
 				asking.Go(func() error { *j = s.lookUp(ctx, word); return nil })
 			}
 		}
@@ -98,8 +99,11 @@ func (e evidence) question(r *book.Row, key string) *registerv1.AssessmentQuesti
 		e.manageable(q, r.Facts)
 	case automatable:
 		if j := e.jobs[r.Get("job")]; j != nil {
+			q.Evidence = j.found
+			q.Subject = r.Get("job")
+			q.Date = j.lastRun.String()
 			// Only a person can tell that a job covers all that the component needs.
-			if q.Evidence, q.Subject, q.Date = j.found, r.Get("job"), j.lastRun.String(); j.found == "job" {
+			if j.found == "job" {
 				q.Suggestion = partly
 			}
 		}
@@ -152,7 +156,9 @@ func (e evidence) manageable(q *registerv1.AssessmentQuestion, f *registerv1.Fac
 }
 
 func (e evidence) suggest(q *registerv1.AssessmentQuestion, date value.Date, answer string) {
-	if q.Date, q.Outdated = date.String(), e.today-date > goodForDays; !q.GetOutdated() {
+	q.Date = date.String()
+	q.Outdated = e.today-date > goodForDays
+	if !q.GetOutdated() {
 		q.Suggestion = answer
 	}
 }

@@ -22,7 +22,11 @@ const (
 	reachable   = "reachable"
 )
 
-const yes, partly, no = "yes", "partly", "no"
+const (
+	yes    = "yes"
+	partly = "partly"
+	no     = "no"
+)
 
 // questionsOf gives those that apply to a row. An operation is only critical or not: the rest
 // follows from what it needs. A vendor, a person or a runbook can only be reached or not.

@@ -88,7 +88,8 @@ func TestASuggestionNeverReplacesAnAnswer(t *testing.T) {
 		if fault.KindOf(err) != fault.Conflict {
 			t.Errorf("answering what somebody else has answered meanwhile gives %v", err)
 		}
-		if w.answer(&registerv1.AnswerRequest{Rows: []string{"online"}, Answers: map[string]string{manageable: "unknown"}}); w.row("online").Get(manageable) != "" {
+		w.answer(&registerv1.AnswerRequest{Rows: []string{"online"}, Answers: map[string]string{manageable: "unknown"}})
+		if w.row("online").Get(manageable) != "" {
 			t.Error("unknown does not open the question again")
 		}
 	})

@@ -15,7 +15,12 @@ import (
 )
 
 // The bounds of one answer. That of operations also bounds its time, since each is one walk.
-const maxOperations, maxBlockers, maxDecisions, maxFindings = 500, 10, 500, 100
+const (
+	maxOperations = 500
+	maxBlockers   = 10
+	maxDecisions  = 500
+	maxFindings   = 100
+)
 
 // Readiness implements AssessService.
 func (s service) Readiness(ctx context.Context, req *registerv1.ReadinessRequest) (*registerv1.ReadinessResponse, error) {
@@ -44,7 +49,8 @@ func readiness(g graph) *registerv1.ReadinessResponse {
 	}
 	for _, r := range of.needed {
 		if len(reasons(g, r)) > 0 && decisionAbout(g, r) == nil {
-			if out.TotalUndecided++; len(out.GetUndecided()) < maxFindings {
+			out.TotalUndecided++
+			if len(out.GetUndecided()) < maxFindings {
 				out.Undecided = append(out.Undecided, blocker(g, r))
 			}
 		}
@@ -58,7 +64,8 @@ func readiness(g graph) *registerv1.ReadinessResponse {
 		case r.Table == book.Decisions:
 			decisions = append(decisions, r)
 		case r.Table == book.Components && !impact.Gone(r):
-			if out.Components++; len(b.Linked(r, "conflicts_with")) > 0 {
+			out.Components++
+			if len(b.Linked(r, "conflicts_with")) > 0 {
 				conflicts = append(conflicts, r)
 			}
 		}
@@ -93,7 +100,8 @@ func steps(g graph, of subjects) []*registerv1.ReadinessStep {
 		if !impact.Critical(operation) {
 			continue
 		}
-		if continuity.Total++; slices.ContainsFunc(g.Book.Backlinks(operation), func(l book.Backlink) bool {
+		continuity.Total++
+		if slices.ContainsFunc(g.Book.Backlinks(operation), func(l book.Backlink) bool {
 			return l.Row.Table == book.Runbooks && g.Scope.Has(l.Row.Customer)
 		}) {
 			continuity.Done++

@@ -85,7 +85,8 @@ func (s *scorer) score(operation *book.Row) *registerv1.OperationReadiness {
 	s.queue[0].walk = s.walk
 	for i := 0; i < len(s.queue); i++ {
 		n := s.queue[i]
-		if tally[n.standing]++; n.standing == notReady && len(out.GetBlockers()) < maxBlockers {
+		tally[n.standing]++
+		if n.standing == notReady && len(out.GetBlockers()) < maxBlockers {
 			if n.blocker == nil {
 				n.blocker = blocker(s.graph, n.row)
 			}
@@ -103,7 +104,10 @@ func (s *scorer) score(operation *book.Row) *registerv1.OperationReadiness {
 			}
 		}
 	}
-	out.Ready, out.NotReady, out.Unknown, out.Missing = tally[ready], tally[notReady], tally[unknown]+tally[missing], tally[missing]
+	out.Ready = tally[ready]
+	out.NotReady = tally[notReady]
+	out.Unknown = tally[unknown] + tally[missing]
+	out.Missing = tally[missing]
 	if known := tally[ready] + tally[notReady]; known > 0 {
 		out.Percent = new(100 * tally[ready] / (known + out.GetUnknown()))
 	}

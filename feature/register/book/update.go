@@ -15,7 +15,9 @@ const maxUpdates = 1000
 // fraction of the time of New, and is nil where a change may affect other rows.
 func (b *Book) Updated(signed rows.Set) *Book {
 	c := *b.contents
-	c.signed, c.rows, c.places = signed, append(make([]Row, 0, len(b.rows)+1), b.rows...), maps.Clone(b.places)
+	c.signed = signed
+	c.rows = append(make([]Row, 0, len(b.rows)+1), b.rows...)
+	c.places = maps.Clone(b.places)
 	var changed []int32
 	for id := range signed.Differing(b.signed) {
 		history, before := signed.History(id), b.signed.History(id)

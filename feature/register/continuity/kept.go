@@ -26,8 +26,11 @@ const keptFile = "continuity"
 
 // The parts of the plan, by where they come from.
 const (
-	registerPart, secretsPart               = "register", "secrets"
-	customersPart, backupsPart, updatesPart = "customers", "backups", "updates"
+	registerPart, secretsPart = "register", "secrets"
+
+	customersPart = "customers"
+	backupsPart   = "backups"
+	updatesPart   = "updates"
 )
 
 var errNoController = errors.New("no controller answers")
@@ -95,7 +98,8 @@ func (k *keeper) refresh(ctx context.Context, questions map[string]question, wai
 	var asking sync.WaitGroup
 	for part, ask := range questions {
 		failure := new(errNoController)
-		if failures[part] = failure; k.Host.Controllers.Reachable() {
+		failures[part] = failure
+		if k.Host.Controllers.Reachable() {
 			asking.Go(func() { *failure = ask(ctx, answers) })
 		}
 	}
@@ -126,7 +130,9 @@ func (k *keeper) refresh(ctx context.Context, questions map[string]question, wai
 		}
 		return old
 	}
-	next.Customers, next.Backups, next.Crises = from(customersPart).GetCustomers(), from(backupsPart).GetBackups(), from(updatesPart).GetCrises()
+	next.Customers = from(customersPart).GetCustomers()
+	next.Backups = from(backupsPart).GetBackups()
+	next.Crises = from(updatesPart).GetCrises()
 	if !proto.Equal(k.kept, next) {
 		k.kept = next
 		k.Keep(keptFile, next)

@@ -22,7 +22,8 @@ func (c *chapter) access() {
 	for _, site := range slices.DeleteFunc(sites, func(site string) bool { return !c.covers(site) }) {
 		holders, way := c.accessAt(site)
 		generalHolders, generalWay := c.accessAt("")
-		if way = cmp.Or(way, generalWay); len(holders) == 0 {
+		way = cmp.Or(way, generalWay)
+		if len(holders) == 0 {
 			holders = generalHolders
 		}
 		name := cmp.Or(site, c.title)

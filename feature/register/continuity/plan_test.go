@@ -151,7 +151,9 @@ func TestWideTablesBreakBetweenWords(t *testing.T) {
 
 func TestANewCrisisRefreshesTheCopy(t *testing.T) {
 	f := newFirm(t)
-	k, crises, asked := &keeper{Register: f.Register}, &crisisv1.Crises{}, 0
+	k := &keeper{Register: f.Register}
+	crises := &crisisv1.Crises{}
+	asked := 0
 	questions := map[string]question{
 		customersPart: func(context.Context, *continuityv1.Kept) error { return nil },
 		backupsPart:   func(context.Context, *continuityv1.Kept) error { asked++; return nil },
@@ -160,7 +162,8 @@ func TestANewCrisisRefreshesTheCopy(t *testing.T) {
 	k.keepUp(f.Ctx, questions)
 	k.keepUp(f.Ctx, questions)
 	crises = &crisisv1.Crises{Crises: []*crisisv1.Crisis{{Reason: "flood"}}}
-	if k.keepUp(f.Ctx, questions); asked != 2 || len(k.kept.GetCrises().GetCrises()) != 1 {
+	k.keepUp(f.Ctx, questions)
+	if asked != 2 || len(k.kept.GetCrises().GetCrises()) != 1 {
 		t.Errorf("after %d refreshes the copy has %v", asked, k.kept.GetCrises())
 	}
 }
@@ -187,7 +190,10 @@ func TestEveryGapCanBeClosed(t *testing.T) {
 	f.Write(kim.Set(map[string]string{"phone": "101"}), db.Set(map[string]string{"update_within": "2 days", "backup": "tapes"}))
 	f.Write(vendor.Set(map[string]string{"phone": "202", "engage": "Quote 4711."}))
 	f.AddRow(book.Runbooks, "acme", "name", "Door", "site", "paris", "access", "Back door.")
-	f.in.secrets[0].Readers, f.in.secrets[1].ExposedTo, job.Deadline, f.in.kept.Backups.LastDrill.Time = []string{"anna", "ben"}, nil, f.at(1), f.at(-24)
+	f.in.secrets[0].Readers = []string{"anna", "ben"}
+	f.in.secrets[1].ExposedTo = nil
+	job.Deadline = f.at(1)
+	f.in.kept.Backups.LastDrill.Time = f.at(-24)
 	f.wantGaps("")
 	f.wantLines("access", 3, "Paris|Kim (101)|Back door.")
 	f.wantLines("contacts", 3, "Kim||101")
@@ -214,7 +220,11 @@ func TestBackupsOfCriticalServers(t *testing.T) {
 		"torn":   {State: "partial", Due: f.at(1), StoreSite: "acme/Lyon"},
 	} {
 		f.server(name, "Paris", "critical", "yes")
-		b.Node, b.Device, b.Customer, b.Site, b.StoreNode = name, name, "acme", "acme/Paris", "nas"
+		b.Node = name
+		b.Device = name
+		b.Customer = "acme"
+		b.Site = "acme/Paris"
+		b.StoreNode = "nas"
 		f.in.kept.Backups.Rows = append(f.in.kept.Backups.Rows, b)
 	}
 	f.component("billing", "kind", "operation", "critical", "yes", "needs", ids(f.server("bare", "Paris")))

@@ -84,7 +84,9 @@ func (c *chapter) order() (steps []step) {
 				if len(group) > 1 || slices.Contains(c.needs(r), r) {
 					s.cycle = group
 				}
-				numbers[r], last, steps = number, max(last, number), append(steps, s)
+				numbers[r] = number
+				last = max(last, number)
+				steps = append(steps, s)
 			}
 		}
 	}
@@ -113,7 +115,9 @@ func groupsOf(starts []*book.Row, next func(*book.Row) []*book.Row) (groups [][]
 			return place
 		}
 		own := len(stack)
-		places[r], stack, lowest = own, append(stack, r), own
+		places[r] = own
+		stack = append(stack, r)
+		lowest = own
 		for _, to := range next(r) {
 			if place := visit(to); place != done {
 				lowest = min(lowest, place)
@@ -139,7 +143,9 @@ func (c *chapter) recovery() {
 		column{"step", "Step", "Schritt"}, column{"component", "Component", "Komponente"}, column{"critical", "Critical", "Kritisch"},
 		column{"where", "Where", "Wo"}, column{"needs", "Needs", "Braucht"}, column{"runbooks", "Runbooks", "Anleitungen"})
 	for _, s := range c.steps {
-		r, critical, where := s.row, c.T("no", "nein"), []string{siteOf(s.row), s.row.Get("location")}
+		r := s.row
+		critical := c.T("no", "nein")
+		where := []string{siteOf(s.row), s.row.Get("location")}
 		if c.critical[r] {
 			critical = c.T("yes", "ja")
 		}
@@ -183,7 +189,8 @@ func (c *chapter) updates() {
 	found := false
 	for _, r := range c.rows[book.Components] {
 		if within := r.Get("update_within"); within != "" {
-			if found = true; c.atSite(r) {
+			found = true
+			if c.atSite(r) {
 				add(r.Name(), c.T("%s after an update is released", "%s nach Erscheinen eines Updates", within), "")
 			}
 		}

@@ -68,10 +68,13 @@ func (s service) Get(ctx context.Context, req *continuityv1.ContinuityRequest) (
 		secrets, unlisted = host.Client(s.local, continuityv1connect.NewSecretServiceClient).List(ctx, &continuityv1.ListSecretsRequest{})
 	})
 	in.book, in.scope, err = k.OpenFor(ctx, req.GetCustomer())
-	if asking.Wait(); err != nil {
+	asking.Wait()
+	if err != nil {
 		return nil, err
 	}
-	in.secrets, in.parts[registerPart], in.parts[secretsPart] = secrets.GetSecrets(), in.book.Freshness, secrets.GetFreshness()
+	in.secrets = secrets.GetSecrets()
+	in.parts[registerPart] = in.book.Freshness
+	in.parts[secretsPart] = secrets.GetFreshness()
 	if unlisted != nil {
 		in.parts[secretsPart] = &registerv1.Freshness{Stale: fault.Of(unlisted).Message}
 	}

@@ -48,7 +48,8 @@ func calendar(b *book.Book, items []Item) []byte {
 			changed = it.Row.Batch.Time
 		}
 		title, about := it.words()
-		if title += it.PublicName(b); it.Row.Customer != "" {
+		title += it.PublicName(b)
+		if it.Row.Customer != "" {
 			title += " (" + it.Row.Customer + ")"
 		}
 		switch it.Kind { // these come again with each term

@@ -62,7 +62,8 @@ func ContractOf(f book.Fields, today value.Date) Contract {
 	c.RenewalUnknown = !c.Cancelled && !c.Renews && !renewalKnown && !isPerpetual(f)
 
 	t, missing := termsOf(f, renewal, extra)
-	if c.Missing = missing; t.start == 0 {
+	c.Missing = missing
+	if t.start == 0 {
 		return c
 	}
 	switch {
@@ -81,7 +82,9 @@ func ContractOf(f book.Fields, today value.Date) Contract {
 		c.Ends, c.Missing = t.end(t.on(today)), []string{"notice"}
 	default:
 		current, open := t.on(today), t.open(today, notice)
-		c.Ends, c.Notice, c.NoticeEnds = t.end(current), t.deadline(open, notice), t.end(open)
+		c.Ends = t.end(current)
+		c.Notice = t.deadline(open, notice)
+		c.NoticeEnds = t.end(open)
 		if open > current {
 			c.Missed = t.deadline(current, notice)
 		}

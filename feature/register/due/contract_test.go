@@ -119,7 +119,9 @@ func TestContractOf(t *testing.T) {
 // walk goes through the calendar day by day until it has passed n ends of months, and then on
 // to the day of the month at which it began. It stops early at the end of a short month.
 func walk(from value.Date, n int) (_ value.Date, short bool) {
-	want, d, step := from.Time().Day(), from, value.Date(1)
+	want := from.Time().Day()
+	d := from
+	step := value.Date(1)
 	if n < 0 {
 		n, step = -n, -1
 	}
@@ -157,7 +159,8 @@ func TestContractDatesAgreeWithWalkingTheCalendar(t *testing.T) {
 				want.Notice, want.NoticeEnds = deadline, next-1
 			}
 			if want.Ends == 0 && next > today {
-				if want.Ends = next - 1; deadline < today {
+				want.Ends = next - 1
+				if deadline < today {
 					want.Missed = deadline
 				}
 			}

@@ -38,7 +38,8 @@ type request struct {
 }
 
 func (s service) open(ctx context.Context, req *registerv1.DueRequest) (q request, err error) {
-	if q.today = value.DateOf(time.Now()); req.GetOn() != "" {
+	q.today = value.DateOf(time.Now())
+	if req.GetOn() != "" {
 		if q.today, err = value.ParseDate(req.GetOn()); err != nil {
 			return q, fault.New(fault.Invalid, "%.40q cannot be the day: %w", req.GetOn(), err)
 		}

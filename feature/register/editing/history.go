@@ -56,7 +56,8 @@ func (q request) changes(row *book.Row) (out []change) {
 		for at, v := range history {
 			c := append(byID[v.Change], step{id, history, at})
 			if !wanted[v.Change] && q.scope.Has(v.Customer) && (q.table.Name == "" || v.Table == q.table.Name) {
-				wanted[v.Change], c[0], c[len(c)-1] = true, c[len(c)-1], c[0]
+				wanted[v.Change] = true
+				c[0], c[len(c)-1] = c[len(c)-1], c[0]
 			}
 			byID[v.Change] = c
 		}
@@ -66,7 +67,9 @@ func (q request) changes(row *book.Row) (out []change) {
 }
 
 func (q request) describe(c change) *registerv1.Change {
-	b, before, after := c.batch(), c[0].before(), c[0].after()
+	b := c.batch()
+	before := c[0].before()
+	after := c[0].after()
 	out := &registerv1.Change{
 		Id: b.Change.String(), Cause: b.Cause, Author: b.Author, Time: b.Time.UnixMilli(), Rows: uint32(len(c)),
 		Table: b.Table, Row: after.ID.String(), Name: after.Name(), Revision: after.Revision, Effect: "changed",

@@ -34,7 +34,8 @@ func (s service) Remove(ctx context.Context, req *registerv1.RemoveRowRequest) (
 	change := store.Change{Cause: "remove"}
 	out := &registerv1.RemoveRowResponse{Row: q.Message(row), Backlinks: uint32(len(q.Backlinks(row)))}
 	if req.GetErase() {
-		if change.Cause = "erase"; row.Table == book.People {
+		change.Cause = "erase"
+		if row.Table == book.People {
 			change.Edits = q.traces(row)
 		}
 		for _, e := range change.Edits {

@@ -53,7 +53,8 @@ func (q request) findAny(word string) (*book.Row, error) {
 	for id, history := range q.Histories() {
 		if v := history[0]; v.Removed() && q.scope.Has(v.Customer) && (q.table.Name == "" || v.Table == q.table.Name) {
 			last := book.RowOf(id, history[min(1, len(history)-1)])
-			if last.Removed = true; id.String() == word {
+			last.Removed = true
+			if id.String() == word {
 				return &last, nil
 			}
 			removed = append(removed, &last)

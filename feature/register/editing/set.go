@@ -59,7 +59,9 @@ func (s service) Set(ctx context.Context, req *registerv1.SetRowRequest) (*regis
 	}
 	now := *row
 	if written.Rows > 0 { // in case the copy could not be brought up to date
-		now.Fields, now.Revision, now.Automatic = row.With(values), row.Revision+1, false
+		now.Fields = row.With(values)
+		now.Revision = row.Revision + 1
+		now.Automatic = false
 	}
 	if signed := q.register.Newest(row.ID); signed != nil && !signed.Removed && signed.Revision >= now.Revision {
 		now, now.Facts = *signed, row.Facts

@@ -137,7 +137,9 @@ func (q request) reverse(c change) (edits []book.Edit, kept []string) {
 		own[s.id] = true
 	}
 	for _, s := range c {
-		before, after, now := s.before(), s.after(), step{s.id, s.history, 0}.after()
+		before := s.before()
+		after := s.after()
+		now := step{s.id, s.history, 0}.after()
 		keep := func(format string, args ...any) {
 			kept = append(kept, fmt.Sprintf("%.100q ", now.Name())+fmt.Sprintf(format, args...))
 		}

@@ -110,7 +110,8 @@ func (n names) links(r *book.Row, f book.Field, linked []*book.Row) string {
 			found = n[word{"", f.To, book.Fold(name)}]
 		}
 		_, likeID := book.ParseID(name)
-		if links[i].Name = name; found != to || likeID || strings.ContainsAny(name, ",;[\n") {
+		links[i].Name = name
+		if found != to || likeID || strings.ContainsAny(name, ",;[\n") {
 			links[i].ID = to.ID.String()
 		}
 	}

@@ -99,7 +99,9 @@ func (c *Collector) Of(ctx context.Context) []*registerv1.Facts {
 	}
 	c.await(ctx)
 	c.keep(c.compose())
-	c.made, c.log, c.policy = time.Now(), now.Log, now.Policy
+	c.made = time.Now()
+	c.log = now.Log
+	c.policy = now.Policy
 	return c.facts
 }
 
@@ -157,14 +159,18 @@ func (c *Collector) askController(ctx context.Context, before told) told {
 		return a.GetId() == b.GetId() && a.GetCustomer() == b.GetCustomer()
 	})
 	if age := time.Since(before.manyAt); sameSources && (before.revision == summaries.ManyRevision && age < current || len(before.many) > 0 && age < manyPause) {
-		out.many, out.revision, out.manyAt = before.many, before.revision, before.manyAt
+		out.many = before.many
+		out.revision = before.revision
+		out.manyAt = before.manyAt
 		return out
 	}
 	found, err := c.host.Devices.SearchAll(ctx, &fleetv1.SearchRequest{OnlyMany: true, Query: `device.class != "sensor"`})
 	if err != nil || found.GetNoAgentless() != "" {
 		return told{}
 	}
-	out.many, out.revision, out.manyAt = found.GetHits(), summaries.ManyRevision, time.Now()
+	out.many = found.GetHits()
+	out.revision = summaries.ManyRevision
+	out.manyAt = time.Now()
 	return out
 }
 

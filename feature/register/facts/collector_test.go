@@ -172,11 +172,13 @@ func TestEveryDeviceButSensorsIsOneComponent(t *testing.T) {
 		if w.named("new") == nil {
 			t.Error("a machine that has just joined is missing")
 		}
-		if w.RevokeNode(joined); w.named("new") != nil {
+		w.RevokeNode(joined)
+		if w.named("new") != nil {
 			t.Error("a revoked machine is listed")
 		}
 		contact := w.named("hub").GetLastContact()
-		if time.Sleep(time.Minute); w.named("hub").GetLastContact() <= contact {
+		time.Sleep(time.Minute)
+		if w.named("hub").GetLastContact() <= contact {
 			t.Error("the last contact of a machine that is online stays for more than a minute")
 		}
 	})

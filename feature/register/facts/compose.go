@@ -44,7 +44,8 @@ func (c *Collector) compose() []*registerv1.Facts {
 	for i, f := range out {
 		old := before[f.GetDevice()]
 		// A gateway forgets its handshakes when it restarts.
-		if f.LastContact = max(f.GetLastContact(), old.GetLastContact()); steady && old.GetState() == f.GetState() && old.GetLastContact() != 0 {
+		f.LastContact = max(f.GetLastContact(), old.GetLastContact())
+		if steady && old.GetState() == f.GetState() && old.GetLastContact() != 0 {
 			f.LastContact = old.GetLastContact()
 		}
 		if old != nil && proto.Equal(old, f) {
@@ -67,7 +68,12 @@ func (c *Collector) members(before map[string]*registerv1.Facts, answered bool) 
 		case answered:
 			addSummary(f, c.told.summaries.ByNode[f.GetDevice()])
 		case old != nil:
-			f.Kind, f.Serial, f.Manufacturer, f.Model, f.Os, f.Virtual = old.GetKind(), old.GetSerial(), old.GetManufacturer(), old.GetModel(), old.GetOs(), old.GetVirtual()
+			f.Kind = old.GetKind()
+			f.Serial = old.GetSerial()
+			f.Manufacturer = old.GetManufacturer()
+			f.Model = old.GetModel()
+			f.Os = old.GetOs()
+			f.Virtual = old.GetVirtual()
 		}
 		if d.Client == nil && seen.Online(d) {
 			f.LastContact = time.Now().UnixMilli()
@@ -127,7 +133,9 @@ func ofRecord(d *fleetv1.DeviceRecord) *registerv1.Facts {
 // addSummary completes f with a summary, which may be nil.
 func addSummary(f *registerv1.Facts, s *fleetv1.DeviceSummary) {
 	hardware, system := s.GetInventory().GetHardware(), s.GetInventory().GetOs()
-	f.Serial, f.Manufacturer, f.Model = filledIn(hardware.GetSerial()), filledIn(hardware.GetVendor()), filledIn(hardware.GetModel())
+	f.Serial = filledIn(hardware.GetSerial())
+	f.Manufacturer = filledIn(hardware.GetVendor())
+	f.Model = filledIn(hardware.GetModel())
 	f.Os, f.LastContact = book.Clean(system.GetPrettyName()), s.GetLastSeen()
 	f.Kind, f.Virtual = KindOf(s), hardware.GetVirtual() || classOf(s) == "vm"
 }

@@ -123,7 +123,8 @@ func (g Graph) Effect(r *book.Row) Effect { return effectOf(Walk(r, g.NeededBy))
 
 func effectOf(stopped []Step) (e Effect) {
 	for _, s := range stopped {
-		if e.Critical = e.Critical || Critical(s.Row); IsOperation(s.Row) {
+		e.Critical = e.Critical || Critical(s.Row)
+		if IsOperation(s.Row) {
 			e.Operations = append(e.Operations, s.Row)
 		}
 	}

@@ -14,7 +14,11 @@ import (
 )
 
 // The bounds of one answer.
-const maxRows, maxCycles, maxInCycle = 1000, 10, 20
+const (
+	maxRows    = 1000
+	maxCycles  = 10
+	maxInCycle = 20
+)
 
 // service implements ImpactService.
 type service struct{ register *store.Register }
@@ -136,7 +140,8 @@ func tree(steps []Step, limit int) (out []*registerv1.Dependency) {
 	children := map[int][]int{}
 	for _, wanted := range []int{toOperation, other} {
 		for i := 1; i < len(steps) && limit > 0; i++ {
-			if from := steps[i].From; rank[i] == wanted {
+			if rank[i] == wanted {
+				from := steps[i].From
 				children[from], limit = append(children[from], i), limit-1
 			}
 		}

@@ -53,7 +53,8 @@ func (p *planner) readChoices() error {
 	for _, heading := range slices.Sorted(maps.Keys(p.Columns)) {
 		word := strings.TrimSpace(p.Columns[heading])
 		target := strings.NewReplacer("-", "_", " ", "_").Replace(strings.ToLower(word))
-		if _, known := p.table.Field(target); word == "" || word == asNothing {
+		_, known := p.table.Field(target)
+		if word == "" || word == asNothing {
 			target = asNothing
 		} else if m, ok := p.vocabulary.known[bare(word)]; ok && !known {
 			target = m.field
@@ -242,7 +243,8 @@ func (p *planner) settleColumns(stored map[string]string, below []sheet.Line) er
 		taken[f.Key] = true
 	}
 	for _, c := range p.columns {
-		if c.field, _ = p.table.Field(c.target); c.target == asExtra {
+		c.field, _ = p.table.Field(c.target)
+		if c.target == asExtra {
 			c.key = cmp.Or(c.key, unique(cmp.Or(stored[c.heading], stored["\n"+book.Fold(c.heading)], c.heading), taken))
 		} else if _, known := p.table.Field(c.target); known {
 			c.key, c.choices = c.target, choicesOf(p.table.Name, c.field)

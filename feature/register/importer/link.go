@@ -164,7 +164,9 @@ func (p *planner) readLink(l *line, c *column, text string) {
 		r := book.NewRow(book.Vendors, l.customer)
 		r.Fields = r.With(map[string]string{"name": strings.Join(strings.Fields(text), " ")})
 		p.index(book.Vendors)[nameKey(l.customer, text)] = []*book.Row{r}
-		stored, err, p.prepared[r.ID] = r.ID.String(), nil, r
+		stored = r.ID.String()
+		err = nil
+		p.prepared[r.ID] = r
 	}
 	if err != nil {
 		l.problem(c, code, err)
@@ -192,7 +194,8 @@ func (p *planner) readHolder(l *line, name string) {
 			l.values["holder"] = stored
 			return true
 		}
-		if hadAddress = hadAddress || isAddress; err != nil && failed.problems == nil {
+		hadAddress = hadAddress || isAddress
+		if err != nil && failed.problems == nil {
 			failed.Line = l.Line
 			failed.problem(c, code, err)
 		}
@@ -217,7 +220,8 @@ func (p *planner) linkWithin(g *group) {
 	for _, c := range p.columns {
 		if text := g.values[c.key]; text != "" && p.linksToFile(c.field) {
 			stored, code, err := p.resolve(g.customer(), g.row, c.field, text)
-			if g.values[c.key] = stored; err != nil {
+			g.values[c.key] = stored
+			if err != nil {
 				g.lines[max(0, slices.IndexFunc(g.lines, func(l *line) bool { return l.Cell(c.at).Text != "" }))].problem(c, code, err)
 			}
 		}

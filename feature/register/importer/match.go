@@ -148,7 +148,9 @@ func (p *planner) matchKeys(lines []*line) (unmatched []*group) {
 		return nil
 	}
 	index, fields := p.indexKeys(), keyFields(p.table.Name)
-	sets, keyNodes, rowNodes := make(partition, 0, 3*len(lines)), map[key]int{}, map[*book.Row]int{}
+	sets := make(partition, 0, 3*len(lines))
+	keyNodes := map[key]int{}
+	rowNodes := map[*book.Row]int{}
 	var reached []*book.Row
 	for range lines {
 		sets.add()
@@ -180,7 +182,8 @@ func (p *planner) matchKeys(lines []*line) (unmatched []*group) {
 			if k.word == "" || chosen != nil && storedKey(chosen, field) == k.word { // other rows may have it too
 				continue
 			}
-			if joinKey(i, k); chosen == nil && len(index.typed[k]) == 1 {
+			joinKey(i, k)
+			if chosen == nil && len(index.typed[k]) == 1 {
 				chosen = index.typed[k][0]
 			}
 		}
@@ -230,7 +233,8 @@ func describe(r *book.Row) string { return fmt.Sprintf("%.60q (%s)", r.Name(), r
 
 // merge gives a group the values of its lines, or holds it back where they contradict each other.
 func (p *planner) merge(g *group) bool {
-	if g.values = g.lines[0].values; len(g.lines) > 1 {
+	g.values = g.lines[0].values
+	if len(g.lines) > 1 {
 		g.values = maps.Clone(g.values)
 	}
 	for _, l := range g.lines[1:] {

@@ -41,7 +41,8 @@ func (p *planner) settleDates(lines []sheet.Line) {
 		}
 		var f value.Finding
 		order, f = value.OrderOf(texts(lines, evidence...))
-		switch first := f.Examples[0]; f.Verdict {
+		first := f.Examples[0]
+		switch f.Verdict {
 		case value.Undecided:
 			p.ask("dates", first.Line, first.Text, "nothing in the file says whether the day or the month comes first in dates such as %.40q (line %d)", first.Text, first.Line)
 		case value.Contradictory:
@@ -87,7 +88,8 @@ func (p *planner) settleAmounts(lines []sheet.Line) {
 		if c.notation.Decimal, f = value.DecimalOf(texts(lines, c)); f.Verdict == value.Undecided {
 			// Neither prices nor counts have three decimals.
 			example := f.Examples[0].Text
-			if c.notation.Decimal = '.'; !strings.Contains(example, ",") {
+			c.notation.Decimal = '.'
+			if !strings.Contains(example, ",") {
 				c.notation.Decimal = ','
 			}
 			p.note("thousands", c.heading, example, "in the column %q, the sign in %.40q is taken to mark thousands", c.heading, example)

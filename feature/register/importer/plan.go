@@ -16,7 +16,11 @@ import (
 
 // The bounds of a preview: the characters of a text, the rows of each kind, and the lines that a
 // remark names.
-const maxText, maxRows, maxLines = 200, 200, 20
+const (
+	maxText  = 200
+	maxRows  = 200
+	maxLines = 20
+)
 
 // options are what a plan needs beside the file and the register.
 type options struct {
@@ -195,7 +199,8 @@ func (p *planner) fieldsOf(g *group, imply func(*group, map[string]string), link
 			values[field] = text
 		}
 	}
-	if imply(g, values); len(values) == 0 {
+	imply(g, values)
+	if len(values) == 0 {
 		return g.row.Fields
 	}
 	return g.row.With(values)
@@ -242,7 +247,8 @@ func (p *planner) count() {
 		for _, l := range g.lines {
 			v.Problems = append(v.Problems, l.problems...)
 		}
-		switch v.Merged += uint32(len(g.lines) - 1); {
+		v.Merged += uint32(len(g.lines) - 1)
+		switch {
 		case g.fields == g.row.Fields && g.isNew():
 			p.holdLine(g.lines[0].Number, "unreadable", "", "", "none of its cells can be read")
 			continue
@@ -264,7 +270,9 @@ func (p *planner) count() {
 		slices.SortStableFunc(list, func(a, b *registerv1.ImportRemark) int { return cmp.Compare(a.GetLine(), b.GetLine()) })
 	}
 	v.Added, v.Changed = uint32(len(added)), uint32(len(changed))
-	v.HeldBack, v.TotalProblems, v.TotalSkipped = uint32(len(v.Held)), uint32(len(v.Problems)), uint32(len(v.Skipped))
+	v.HeldBack = uint32(len(v.Held))
+	v.TotalProblems = uint32(len(v.Problems))
+	v.TotalSkipped = uint32(len(v.Skipped))
 	if v.HeldBack > 0 && v.Added+v.Changed+v.Unchanged == 0 {
 		p.explainAllHeld()
 	}

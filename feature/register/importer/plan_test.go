@@ -101,7 +101,8 @@ func TestRepeatsAndExportsChangeNothingAndUndoRestores(t *testing.T) {
 					t.Fatalf("the same file again: %s, %v, %v", summary(v), v.GetRows(), err)
 				}
 				w.exportsChangeNothing("components")
-				if w.change = change; change != "" && r.IntN(3) == 0 {
+				w.change = change
+				if change != "" && r.IntN(3) == 0 {
 					w.undo()
 					if diff := cmp.Diff(before, w.all()); diff != "" {
 						t.Fatalf("after undo (-want +got):\n%s", diff)

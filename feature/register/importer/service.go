@@ -117,7 +117,9 @@ func (s *service) run(ctx context.Context, req *registerv1.ImportRequest, send f
 		return err
 	}
 	if v, n := p.Preview, int(req.GetLimit()); n > 0 {
-		v.Problems, v.Held, v.Skipped = v.Problems[:min(n, len(v.Problems))], v.Held[:min(n, len(v.Held))], v.Skipped[:min(n, len(v.Skipped))]
+		v.Problems = v.Problems[:min(n, len(v.Problems))]
+		v.Held = v.Held[:min(n, len(v.Held))]
+		v.Skipped = v.Skipped[:min(n, len(v.Skipped))]
 	}
 	total := uint32(len(p.Edits))
 	writes := total > 0 && !req.GetDryRun()

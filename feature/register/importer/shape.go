@@ -37,7 +37,9 @@ func (p *planner) chooseSheet(f *sheet.File) (chosen *sheet.Sheet, headerAt int,
 			}
 		}
 		if score > best && (p.Sheet == "" || book.Fold(p.Sheet) == book.Fold(s.Name)) {
-			chosen, headerAt, best = s, at, score
+			chosen = s
+			headerAt = at
+			best = score
 		}
 	}
 	switch {
@@ -96,7 +98,9 @@ func (p *planner) score(l sheet.Line) (total int) {
 		if _, chosen := p.chosen[book.Fold(c.Text)]; chosen {
 			total += 5
 		} else if m, known := p.vocabulary.of(c.Text); known && !seen[m.field] {
-			if seen[m.field], total = true, total+1; p.identifies(m.field) {
+			seen[m.field] = true
+			total++
+			if p.identifies(m.field) {
 				total++
 			}
 		}

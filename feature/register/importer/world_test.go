@@ -58,7 +58,8 @@ func (w *world) try(table, file string, options ...func(*request)) (v *registerv
 		o(req)
 	}
 	err = w.service.run(w.Ctx, req, func(m *registerv1.ImportResponse) error {
-		if w.change = m.GetChange(); m.GetPreview() != nil {
+		w.change = m.GetChange()
+		if m.GetPreview() != nil {
 			v = m.GetPreview()
 		}
 		return nil
@@ -169,7 +170,8 @@ func (w *world) undo() {
 func (w *world) shown(r *book.Row, keys string) string {
 	var cells []string
 	for key := range strings.SplitSeq(keys, "|") {
-		if cells = append(cells, w.Book().Shown(r, key)); key == "customer" {
+		cells = append(cells, w.Book().Shown(r, key))
+		if key == "customer" {
 			cells[len(cells)-1] = r.Customer
 		}
 	}

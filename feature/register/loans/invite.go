@@ -15,7 +15,9 @@ import (
 
 // invite makes the invite of a shipment. Its link goes into out, and its ID into values.
 func (q request) invite(ctx context.Context, loan *book.Row, tags []string, req *registerv1.LoanStepRequest, values map[string]string, out *registerv1.LoanStepResponse) error {
-	if values["invite"], values["invite_ends"] = "", ""; req.GetNoInvite() {
+	values["invite"] = ""
+	values["invite_ends"] = ""
+	if req.GetNoInvite() {
 		return nil
 	}
 	made, err := q.invites.Create(ctx, &warrenv1.CreateInviteRequest{

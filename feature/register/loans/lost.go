@@ -103,7 +103,9 @@ func (s service) findLoss(ctx context.Context, req *registerv1.LostRequest) (*lo
 	}
 	if d := l.device; d != nil {
 		l.component = cmp.Or(l.component, l.componentOf(d))
-		l.out.Device, l.out.Name, l.out.Private = d.ID.String(), d.Name, d.Ownership == warrenv1.Ownership_OWNERSHIP_BYOD
+		l.out.Device = d.ID.String()
+		l.out.Name = d.Name
+		l.out.Private = d.Ownership == warrenv1.Ownership_OWNERSHIP_BYOD
 	}
 	l.out.Component, l.out.Freshness = l.Message(l.component), l.Freshness
 	return l, nil

@@ -51,7 +51,9 @@ func (j *fakeJobs) Get(context.Context, *jobv1.GetJobRequest) (*jobv1.GetJobResp
 
 // lentOut is a firm whose laptop lt-1 has joined as the device of the request.
 func lentOut(t *testing.T) (*firm, *fakeMesh, *registerv1.LostRequest) {
-	f, m, options := newFirm(t), &fakeMesh{}, fault.Conversion()
+	f := newFirm(t)
+	m := &fakeMesh{}
+	options := fault.Conversion()
 	f.api.Handle(rpc.Service(jobv1connect.RegisterRunServiceHandler).Handler(m, options))
 	f.api.Handle(rpc.Service(jobv1connect.RegisterJobServiceHandler).Handler(&m.fakeJobs, options))
 	f.api.Handle(rpc.Service(warrenv1connect.RegisterNodeServiceHandler).Handler(m, options))
@@ -113,7 +115,9 @@ func TestLostRevokesWhereNothingCanBeWritten(t *testing.T) {
 	// Once it is revoked, its name still leads to its component.
 	d, _ := f.Log().DeviceByName("travel")
 	f.RevokeNode(d)
-	f.Order, f.Devices, req.Name = f.Take, nil, "travel"
+	f.Order = f.Take
+	f.Devices = nil
+	req.Name = "travel"
 	equal(t, f.outcomes(f.Ctx, req), "lock not done; revoke done; mark done")
 	equal(t, m.calls, []string{"run lock=true", "revoke"})
 	c, _ := f.Book().Find(book.Scope{}, book.Components, "lt-1")

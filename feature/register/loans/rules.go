@@ -197,7 +197,8 @@ func (c *Coverage) add(eligible, has answer) {
 	if eligible != yes {
 		return
 	}
-	if c.Should++; has == yes {
+	c.Should++
+	if has == yes {
 		c.Have++
 	} else if has == unknown {
 		c.Unsure++

@@ -163,7 +163,9 @@ func (s service) Stock(ctx context.Context, req *registerv1.LoansRequest) (*regi
 	if err != nil {
 		return nil, err
 	}
-	all, kinds, states := q.stock(q.scope), map[answer]uint32{}, map[string]uint32{}
+	all := q.stock(q.scope)
+	kinds := map[answer]uint32{}
+	states := map[string]uint32{}
 	for _, c := range all {
 		kinds[isLaptop(c)]++
 	}
@@ -200,7 +202,8 @@ func (s service) Rules(ctx context.Context, req *registerv1.LoansRequest) (*regi
 	people := staffOf(q.Book)
 	for person := range q.In(q.scope, book.People) {
 		eligible, has := people.eligible(person), people.has(person)
-		if count.add(eligible, has); eligible == yes && has != yes {
+		count.add(eligible, has)
+		if eligible == yes && has != yes {
 			lacking = append(lacking, person)
 		}
 	}

@@ -88,7 +88,8 @@ func (q request) step(ctx context.Context, t transition, req *registerv1.LoanSte
 	if err := store.MayWrite(q.Rights, loan.Customer); err != nil {
 		return nil, err
 	}
-	if values["state"] = t.to; stateOf(loan) != t.to || loan.Get(t.to) == "" {
+	values["state"] = t.to
+	if stateOf(loan) != t.to || loan.Get(t.to) == "" {
 		values[t.to] = q.today.String()
 	}
 	out, component := &registerv1.LoanStepResponse{Freshness: q.Freshness}, q.heldBy(loan)

@@ -61,7 +61,9 @@ func amounts(s value.Sum) (out []string) {
 // answer orders the findings and adds up their costs.
 func (v *survey) answer(groups []*group, req *registerv1.SavingsRequest) (out *registerv1.SavingsResponse, err error) {
 	out = &registerv1.SavingsResponse{Unchecked: v.unchecked, Freshness: v.Freshness}
-	cost, saving, oneOff := newTotal(), newTotal(), newTotal()
+	cost := newTotal()
+	saving := newTotal()
+	oneOff := newTotal()
 	for _, g := range groups {
 		slices.SortFunc(g.findings, func(a, b *finding) int {
 			return cmp.Or(cmp.Compare(b.rank, a.rank), book.CompareText(a.name, b.name), cmp.Compare(a.customer, b.customer))
@@ -86,7 +88,8 @@ func (v *survey) answer(groups []*group, req *registerv1.SavingsRequest) (out *r
 	out.Saving = amounts(saving.sum)
 	out.OneOff = amounts(oneOff.sum)
 	out.SavingIncomplete = slices.ContainsFunc(out.GetGroups(), savesMore)
-	if out.Summary = v.summary(out); req.GetFormat() != "" {
+	out.Summary = v.summary(out)
+	if req.GetFormat() != "" {
 		out.Rendered, err = v.document(out).Render(req.GetFormat(), v.Language, v.host.Machine.MeshName, v.now)
 	}
 	for _, g := range out.GetGroups() {
@@ -178,7 +181,9 @@ func (v *survey) document(r *registerv1.SavingsResponse) report.Document {
 	if f := r.GetFreshness(); f.GetStale() != "" {
 		d.Warnings = append(d.Warnings, v.T("The register is this machine's copy, which may be out of date.", "Das Register ist die Kopie auf diesem Gerät und kann veraltet sein."))
 	}
-	saving, oneOff, evidence := v.T("Saving a year", "Ersparnis im Jahr"), v.T("One-off costs", "Einmalige Kosten"), v.T("Evidence", "Begründung")
+	saving := v.T("Saving a year", "Ersparnis im Jahr")
+	oneOff := v.T("One-off costs", "Einmalige Kosten")
+	evidence := v.T("Evidence", "Begründung")
 	overview := report.Section{
 		Title: v.T("Overview", "Übersicht"), Numeric: []int{1, 2, 3, 4},
 		Heading: []string{v.T("Kind", "Art"), v.T("Findings", "Befunde"), v.T("Not judged", "Nicht beurteilt"), saving, oneOff},

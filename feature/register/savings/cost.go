@@ -118,7 +118,9 @@ func (v *survey) sharing(contract *book.Row) int {
 
 // priced makes f a finding about a machine.
 func (v *survey) priced(f *finding, m *machine) *finding {
-	f.name, f.customer, f.rows = m.name, m.customer, m.rows
+	f.name = m.name
+	f.customer = m.customer
+	f.rows = m.rows
 	v.chargeComponents(f, m.rows...)
 	return f
 }

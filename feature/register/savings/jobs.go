@@ -27,7 +27,10 @@ const (
 	leastRuns = 3
 	// maxJobs bounds the list that is searched. The machines of a run take a question each, so
 	// maxRuns bounds those of one command, and maxQuestions those of all.
-	maxJobs, maxRuns, maxQuestions = 2000, 50, 500
+	maxJobs      = 2000
+	maxRuns      = 50
+	maxQuestions = 500
+
 	// maxNamed bounds the machines in a command line.
 	maxNamed = 20
 )
@@ -76,7 +79,9 @@ func (v *survey) repeated(ctx context.Context) *group {
 
 // habits groups a list of jobs, which has the newest first, and gives the most frequent first.
 func (v *survey) habits(g *group, jobs []*jobv1.StoredJob) (out []*habit, reachesBack bool) {
-	since, log, byWork := v.now.AddDate(0, 0, -periodDays).UnixMilli(), v.host.Machine.Trust(), map[[2]string]*habit{}
+	since := v.now.AddDate(0, 0, -periodDays).UnixMilli()
+	log := v.host.Machine.Trust()
+	byWork := map[[2]string]*habit{}
 	mesh := log.Mesh()
 	for _, j := range jobs {
 		h, err := job.OpenManifest(j.GetSigned().GetManifest())
@@ -109,7 +114,9 @@ func (v *survey) habits(g *group, jobs []*jobv1.StoredJob) (out []*habit, reache
 
 // suggest adds a habit to g, if enough of its runs were on machines of the survey.
 func (v *survey) suggest(ctx context.Context, c jobv1connect.JobStoreServiceClient, g *group, h *habit, runs []job.Header) error {
-	times, days, machines := 0, map[value.Date]bool{}, map[string]*machine{}
+	times := 0
+	days := map[value.Date]bool{}
+	machines := map[string]*machine{}
 	for _, run := range runs {
 		answer, err := c.Get(ctx, &jobv1.GetJobRequest{Job: run.ID.String(), ManyDevices: true})
 		if err != nil {
@@ -133,7 +140,8 @@ func (v *survey) suggest(ctx context.Context, c jobv1connect.JobStoreServiceClie
 		"runs": float64(times), "days": float64(len(days)), "machines": float64(len(names)),
 	}}
 	for _, name := range names {
-		if f.rows = append(f.rows, machines[name].rows...); machines[name].customer != f.customer {
+		f.rows = append(f.rows, machines[name].rows...)
+		if machines[name].customer != f.customer {
 			f.customer = ""
 		}
 	}

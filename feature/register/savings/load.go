@@ -142,7 +142,8 @@ func (v *survey) underused() (idle, oversized *group) {
 			f.figures["memory_peak"] = l.memory
 			f.say(v.T("Memory use reached %s.", "Der Arbeitsspeicher war zu höchstens %s belegt.", v.percent(l.memory)))
 		}
-		if f.rank = -l.usual; g == oversized {
+		f.rank = -l.usual
+		if g == oversized {
 			f.figures["cores"] = float64(cores)
 			f.say(v.T("It has %d cores.", "Es hat %d Kerne.", cores))
 		}

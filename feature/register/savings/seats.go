@@ -71,7 +71,9 @@ func (v *survey) countSeats(ctx context.Context, licences []*book.Row) map[*book
 		program  uint32
 	}
 	var programs, nodes []string
-	pools, places, wanting := map[string]*pool{}, map[string]uint32{}, map[use][]*pool{}
+	pools := map[string]*pool{}
+	places := map[string]uint32{}
+	wanting := map[use][]*pool{}
 	for _, l := range licences {
 		p := pools[poolOf(l)]
 		if p == nil {
@@ -89,7 +91,8 @@ func (v *survey) countSeats(ctx context.Context, licences []*book.Row) map[*book
 	}
 	unknown := map[string]int{} // machines, by customer
 	for _, m := range v.machines {
-		if unknown[m.customer]++; m.member() {
+		unknown[m.customer]++
+		if m.member() {
 			nodes = append(nodes, m.record.GetId())
 		}
 	}
@@ -120,7 +123,8 @@ func (v *survey) countSeats(ctx context.Context, licences []*book.Row) map[*book
 				if n := len(p.machines); n > 0 && p.machines[n-1] == m {
 					continue
 				}
-				if p.machines = append(p.machines, m); on.GetOutdated() {
+				p.machines = append(p.machines, m)
+				if on.GetOutdated() {
 					p.outdated++
 				}
 			}
@@ -141,7 +145,8 @@ func (p *pool) fill(out map[*book.Row]*registerv1.LicenceSeats, unknown uint32, 
 		s := &registerv1.LicenceSeats{
 			Licence: true, Programs: programsOf(l), Seats: seatsOf(l), UnknownMachines: unknown, SharedWith: uint32(len(p.licences) - 1), Unchecked: unchecked,
 		}
-		if out[l] = s; len(p.machines) == 0 {
+		out[l] = s
+		if len(p.machines) == 0 {
 			continue
 		}
 		used := uint32(len(waiting))
@@ -151,12 +156,16 @@ func (p *pool) fill(out map[*book.Row]*registerv1.LicenceSeats, unknown uint32, 
 		for _, m := range waiting[:min(used, maxSeated)] {
 			s.Machines = append(s.Machines, m.name)
 		}
-		if s.Used, waiting = &used, waiting[used:]; s.Seats == nil {
+		s.Used = &used
+		waiting = waiting[used:]
+		if s.Seats == nil {
 			continue
 		}
 		free := s.GetSeats() - min(used, s.GetSeats())
 		kept := min(free, reserve)
-		s.Unused, s.Over, reserve = new(free-kept), new(used-min(used, s.GetSeats())), reserve-kept
+		s.Unused = new(free - kept)
+		s.Over = new(used - min(used, s.GetSeats()))
+		reserve -= kept
 	}
 }
 

@@ -60,7 +60,9 @@ func (s service) Seats(ctx context.Context, req *registerv1.RowName) (*registerv
 	switch {
 	case !out.GetLicence():
 	case !v.holds(row):
-		out.Programs, out.Seats, out.Lapsed = programsOf(row), seatsOf(row), true
+		out.Programs = programsOf(row)
+		out.Seats = seatsOf(row)
+		out.Lapsed = true
 	default:
 		v.scope = book.Of(row.Customer)
 		v.findMachines(ctx)

@@ -85,7 +85,8 @@ func inUse(r *book.Row) bool {
 // findMachines lists the members, the virtual machines, and the other components that are computers.
 func (v *survey) findMachines(ctx context.Context) {
 	members, err := v.host.Devices.SearchAll(ctx, &fleetv1.SearchRequest{WithoutMany: true})
-	if v.blind = err; members.GetNoInventory() != "" {
+	v.blind = err
+	if members.GetNoInventory() != "" {
 		v.blind = errors.New(members.GetNoInventory())
 	}
 	var guests *fleetv1.SearchResponse

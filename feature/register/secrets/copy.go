@@ -137,7 +137,8 @@ func (c *localCopy) update(ctx context.Context, idle bool) error {
 	if request.Name == nil {
 		c.sequence, c.fetched = answer.GetSequence(), time.Now()
 	}
-	if c.file.Confirmed = time.Now().UnixMilli(); changed || time.Since(c.saved) > saveEvery {
+	c.file.Confirmed = time.Now().UnixMilli()
+	if changed || time.Since(c.saved) > saveEvery {
 		c.register.Keep(copyFile, c.file)
 		c.saved = time.Now()
 	}
@@ -162,7 +163,8 @@ func (c *localCopy) take(versions [][]byte, restored int64) error {
 		}
 		was, signer := newest[s.name], s.doc.Signer()
 		sameAuthor := bytes.Equal(was.GetAuthor(), signer)
-		switch author, _ := log.Technician(signer); {
+		author, _ := log.Technician(signer)
+		switch {
 		case s.doc.Seen < was.GetSeen():
 			return errBehind
 		case s.doc.Seen == was.GetSeen() && sameAuthor:
@@ -173,7 +175,10 @@ func (c *localCopy) take(versions [][]byte, restored int64) error {
 		newest[s.name] = &continuityv1.SecretCopy_Newest{Seen: s.doc.Seen, Author: signer, Doubtful: s.doubtful}
 		all = append(all, s)
 	}
-	c.secrets, c.file.Versions, c.file.Newest, c.file.Restored = all, versions, newest, restored
+	c.secrets = all
+	c.file.Versions = versions
+	c.file.Newest = newest
+	c.file.Restored = restored
 	return nil
 }
 

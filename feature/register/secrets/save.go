@@ -93,7 +93,8 @@ func (s *shelf) home(ctx context.Context, word string) (string, error) {
 
 // attach sets the component. A new secret that names no customer goes to the component's.
 func (s *shelf) attach(ctx context.Context, next *sealed, req *continuityv1.SaveSecretRequest) error {
-	if next.Component = ""; req.GetComponent() == "" {
+	next.Component = ""
+	if req.GetComponent() == "" {
 		return nil
 	}
 	b, err := s.Open(ctx)

@@ -54,7 +54,10 @@ func (s sealed) seal(password string, readers [][]byte, needs int) error {
 	}
 	// The padding hides the length of a password.
 	padded := append([]byte(password), make([]byte, padding-len(password)%padding)...)
-	s.Ciphertext, s.Readers, s.Shares, s.Commitments = aead.Seal(nil, nil, padded, nil), readers, nil, nil
+	s.Ciphertext = aead.Seal(nil, nil, padded, nil)
+	s.Readers = readers
+	s.Shares = nil
+	s.Commitments = nil
 	sharing := secretsharing.New(rand.Reader, uint(needs-1), key) // its threshold is the most shares that open nothing
 	for _, c := range sharing.CommitSecret() {
 		raw, err := c.MarshalBinary()

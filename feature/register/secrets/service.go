@@ -25,8 +25,11 @@ import (
 
 const (
 	// MaxPassword bounds a password, maxNote a note and maxReason a reason, in bytes.
-	MaxPassword, maxNote, maxReason = 16 << 10, 500, 256
-	maxReaders                      = 100
+	MaxPassword = 16 << 10
+	maxNote     = 500
+	maxReason   = 256
+
+	maxReaders = 100
 	// padding is the multiple of bytes that a password is filled up to.
 	padding = 64
 	// notesAMinute is below the number from which the audit queue only counts notes.

@@ -64,7 +64,10 @@ func (o opening) receive(text string, self int) (from int, share secretsharing.S
 		return 0, share, fault.New(fault.Invalid, "one of the shares is not a share").Try(`the whole line that warren secrets share printed, from "share:" on`)
 	}
 	parts = append(parts, make([]string, shareParts)...)
-	secret, holder, to, version := parts[1], parts[2], parts[3], parts[4]
+	secret := parts[1]
+	holder := parts[2]
+	to := parts[3]
+	version := parts[4]
 	wrong := func(why string, args ...any) error {
 		return fault.New(fault.Invalid, "the share of %s %s", holder, fmt.Sprintf(why, args...)).
 			Try("ask %s to run: warren secrets share %s --to %s", holder, o.name, o.names[self])

@@ -32,7 +32,8 @@ func readCSV(data []byte) (*File, error) {
 		line := Line{Number: s.line, Cells: cells[:0]}
 		for more := true; more; line.Width++ {
 			var field string
-			if field, more = s.field(); s.unclosed != 0 {
+			field, more = s.field()
+			if s.unclosed != 0 {
 				return nil, fault.New(fault.Invalid, "a quotation mark in line %d opens a cell and is never closed", s.unclosed).
 					Try("close or remove it; if the file was cut off, export it again")
 			}
@@ -155,13 +156,18 @@ func separatorOf(text string) byte {
 	best, bestScore := byte(','), 0
 	for _, separator := range []byte{'\t', ';', ',', '|'} {
 		s := scanner{rest: text[:min(len(text), 128<<10)], separator: separator}
-		byWidth, score, most := map[int]int{}, 0, 0
+		byWidth := map[int]int{}
+		score := 0
+		most := 0
 		for s.rest != "" {
 			field, more := s.field()
-			width, weight, filled := 1, 0, field != ""
+			width := 1
+			weight := 0
+			filled := field != ""
 			for ; more; width++ {
 				field, more = s.field()
-				if filled = filled || field != ""; strings.HasPrefix(field, " ") { // as in a sentence
+				filled = filled || field != ""
+				if strings.HasPrefix(field, " ") { // as in a sentence
 					weight++
 				} else {
 					weight += 8
@@ -247,7 +253,8 @@ func (s *scanner) quoted() (text string, ok bool) {
 			n++
 			continue
 		}
-		if text = inner[:n-1]; closes {
+		text = inner[:n-1]
+		if closes {
 			s.rest = after
 			s.line += strings.Count(text, "\n") + strings.Count(text, "\r") - strings.Count(text, "\r\n")
 			return strings.ReplaceAll(text, `""`, `"`), true

@@ -78,7 +78,8 @@ func parseFormat(code string) *format {
 		return f
 	}
 	f.percent, f.scientific = strings.Contains(s, "%"), strings.Contains(s, "e+")
-	if _, after, _ := strings.Cut(s, "."); !f.scientific {
+	if !f.scientific {
+		_, after, _ := strings.Cut(s, ".")
 		f.decimals = min(len(after)-len(strings.TrimLeft(after, "0")), 15)
 	}
 	f.currency, f.unit = splitLiteral(strings.ToValidUTF8(literal.String(), ""))

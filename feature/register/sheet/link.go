@@ -10,7 +10,8 @@ type Link struct{ Name, ID string }
 func JoinLinks(links []Link) string {
 	words := make([]string, len(links))
 	for i, l := range links {
-		if words[i] = strings.ReplaceAll(l.Name, ";", ","); l.ID != "" {
+		words[i] = strings.ReplaceAll(l.Name, ";", ",")
+		if l.ID != "" {
 			words[i] += " [" + l.ID + "]"
 		}
 	}

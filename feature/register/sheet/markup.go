@@ -55,7 +55,10 @@ func walk(r io.Reader, visit func(*tag) error) error {
 				from = to + 1
 			}
 		}
-		t.name, t.attributes, t.before, seen = inner[from:to], inner[to:], token[:opens], true
+		t.name = inner[from:to]
+		t.attributes = inner[to:]
+		t.before = token[:opens]
+		seen = true
 		err := visit(&t)
 		if empty && err == nil {
 			t.end, t.before = true, nil
@@ -117,7 +120,8 @@ func (t *tag) text() string {
 		if !found && b.Len() == 0 {
 			return html.UnescapeString(plain)
 		}
-		if b.WriteString(html.UnescapeString(plain)); !found {
+		b.WriteString(html.UnescapeString(plain))
+		if !found {
 			return b.String()
 		}
 		if data, ok := strings.CutPrefix(markup, "![CDATA["); ok {

@@ -158,7 +158,8 @@ func (w *workbook) readStyles(part string) error {
 	return w.walk(part, func(t *tag) error {
 		switch name := string(t.name); {
 		case name == "numFmts" || name == "cellXfs":
-			if within = name; t.end {
+			within = name
+			if t.end {
 				within = ""
 			}
 		case t.end:

@@ -39,10 +39,14 @@ func (s *worksheet) visit(t *tag) error {
 		s.line = Line{Number: max(natural(t.raw("r")), s.line.Number+1), Hidden: t.flag("hidden"), Cells: s.line.Cells[:0]}
 		s.column = -1
 	case "c":
-		if s.column++; len(t.raw("r")) > 0 {
+		s.column++
+		if len(t.raw("r")) > 0 {
 			s.column, _ = reference(t.raw("r"))
 		}
-		s.kind, s.style, s.stored, s.hasFormula = string(t.raw("t")), max(0, natural(t.raw("s"))), "", false
+		s.kind = string(t.raw("t"))
+		s.style = max(0, natural(t.raw("s")))
+		s.stored = ""
+		s.hasFormula = false
 		s.inline.runs = s.inline.runs[:0]
 	case "mergeCell":
 		return s.merge(t.raw("ref"))

@@ -90,11 +90,18 @@ const (
 	mimeType  = "application/vnd.openxmlformats-officedocument.spreadsheetml."
 
 	// These are the limits of Excel.
-	maxCellText, maxColumnsOut, maxRowsOut = 32_767, 16_384, 1 << 20
+	maxCellText   = 32_767
+	maxColumnsOut = 16_384
+	maxRowsOut    = 1 << 20
 )
 
 // The styles that every workbook has. Those of numbers follow.
-const textStyle, literalStyle, headingStyle, firstNumberStyle = 1, 2, 3, 4
+const (
+	textStyle        = 1
+	literalStyle     = 2
+	headingStyle     = 3
+	firstNumberStyle = 4
+)
 
 // XLSX is the table as a workbook of one sheet, with a heading that stays in view.
 func (t Table) XLSX() ([]byte, error) {
@@ -106,7 +113,8 @@ func (t Table) XLSX() ([]byte, error) {
 		part, err := archive.Create(name)
 		if err == nil {
 			w := bufio.NewWriterSize(part, 64<<10)
-			if fmt.Fprint(w, xmlHead, start); more != nil {
+			fmt.Fprint(w, xmlHead, start)
+			if more != nil {
 				err = more(w)
 			}
 			err = cmp.Or(err, w.Flush())

@@ -113,7 +113,9 @@ func (c *localCopy) update(ctx context.Context) (stale error) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.held, c.unsaved = h, unsaved; stale == nil || errors.Is(stale, errRefused) || errors.Is(stale, errBehind) {
+	c.held = h
+	c.unsaved = unsaved
+	if stale == nil || errors.Is(stale, errRefused) || errors.Is(stale, errBehind) {
 		c.refused = stale
 	}
 	return stale

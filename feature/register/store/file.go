@@ -80,7 +80,8 @@ func (f *copyFile) load(log *trust.Log) (h held) {
 		}
 		h.rows, h.position = more, positionOf(p)
 	}
-	if f.position = h.position; f.whole {
+	f.position = h.position
+	if f.whole {
 		h.confirmed = f.confirmed
 	}
 	return h
@@ -93,7 +94,9 @@ func (f *copyFile) save(h held) (err error) {
 	case h.confirmed.IsZero() && h.sequence == 0, continues && f.sequence == h.sequence && !h.confirmed.After(f.confirmed):
 		return nil
 	case !continues || h.rows.Erased() > f.sequence || f.size > 2*h.rows.Size()+pageSize:
-		if f.size, err = 0, os.MkdirAll(filepath.Dir(f.path), 0o700); err == nil {
+		f.size = 0
+		err = os.MkdirAll(filepath.Dir(f.path), 0o700)
+		if err == nil {
 			err = disk.ReplaceFunc(f.path, 0o600, disk.SyncFile, func(file *os.File) error { return f.write(file, h, 0) })
 		}
 	case f.sequence < h.sequence:
@@ -105,7 +108,9 @@ func (f *copyFile) save(h held) (err error) {
 	if err == nil {
 		err = os.Chtimes(f.path, time.Time{}, time.Unix(max(0, h.confirmed.Unix()), 0))
 	}
-	if f.exists, f.whole = true, err == nil; err != nil {
+	f.exists = true
+	f.whole = err == nil
+	if err != nil {
 		return fmt.Errorf("its file cannot be written: %w", err)
 	}
 	f.position, f.confirmed = h.position, h.confirmed
@@ -115,11 +120,16 @@ func (f *copyFile) save(h held) (err error) {
 func (f *copyFile) write(w io.Writer, h held, after uint64) error {
 	for more := true; more; {
 		p := page(h.rows, policy.Owners{All: true}, after)
-		if p.Scope, p.Restored, more = h.scope, h.restored, p.GetMore(); !more {
+		p.Scope = h.scope
+		p.Restored = h.restored
+		more = p.GetMore()
+		if !more {
 			p.Sequence = h.sequence
 		}
 		n, err := protodelim.MarshalTo(w, p)
-		if f.size, after = f.size+n, p.GetSequence(); err != nil {
+		f.size += n
+		after = p.GetSequence()
+		if err != nil {
 			return err
 		}
 	}

@@ -33,12 +33,15 @@ func (r *Register) Keeping(name string, every time.Duration, refresh func(contex
 				case <-ctx.Done():
 				case <-changed:
 				}
-			} else if gone = false; refresh(caller.As(ctx, 0)) {
-				pause = soon
-				retry.Pause(ctx, every)
 			} else {
-				retry.Pause(ctx, pause)
-				pause = min(2*pause, every)
+				gone = false
+				if refresh(caller.As(ctx, 0)) {
+					pause = soon
+					retry.Pause(ctx, every)
+				} else {
+					retry.Pause(ctx, pause)
+					pause = min(2*pause, every)
+				}
 			}
 		}
 		return nil

@@ -90,7 +90,9 @@ func (r *Register) Write(ctx context.Context, c Change) (Written, error) {
 		if err != nil {
 			return out, r.refused(err, out, done > 0 || len(c.Edits) > n)
 		}
-		if done, out.Rows = done+n, out.Rows+written; c.Progress != nil {
+		done += n
+		out.Rows += written
+		if c.Progress != nil {
 			c.Progress(done)
 		}
 	}

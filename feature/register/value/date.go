@@ -34,7 +34,12 @@ func (d Date) String() string {
 
 // serialZero is 1899-12-30, from which spreadsheets count the days since March 1900. Before
 // that they disagree, because Excel has a 29 February 1900.
-const serialZero, firstSerial, lastSerial, daysTo1904 = unixEpoch - 25569, 61, 2958465, 1462
+const (
+	serialZero  = unixEpoch - 25569
+	firstSerial = 61
+	lastSerial  = 2958465
+	daysTo1904  = 1462
+)
 
 // Serial is the number of the day in a spreadsheet, if all spreadsheets agree on one.
 func (d Date) Serial() (n int, ok bool) { return int(d - serialZero), d-serialZero >= firstSerial }

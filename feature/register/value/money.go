@@ -203,7 +203,9 @@ func splitAmount(text string) (a amount, ok bool) {
 	first, last := strings.IndexFunc(text, isDigit), strings.LastIndexFunc(text, isDigit)
 	before, after := text, ""
 	if first >= 0 {
-		before, a.number, after = text[:first], text[first:last+1], text[last+1:]
+		before = text[:first]
+		a.number = text[first : last+1]
+		after = text[last+1:]
 	}
 	if n := len(before); first > 0 && isMark(before[n-1]) && !strings.HasSuffix(strings.ToLower(before), "r.") { // .50, but not Fr.50
 		before, a.number = before[:n-1], "0"+before[n-1:]+a.number
@@ -215,7 +217,9 @@ func splitAmount(text string) (a amount, ok bool) {
 	}
 	minus := 0
 	if strings.Contains(before, "(") && strings.Contains(after, ")") {
-		before, after, minus = strings.Replace(before, "(", " ", 1), strings.Replace(after, ")", " ", 1), 1
+		before = strings.Replace(before, "(", " ", 1)
+		after = strings.Replace(after, ")", " ", 1)
+		minus = 1
 	}
 	for _, side := range [...]string{strings.TrimPrefix(before, "+"), after} {
 		word := strings.TrimFunc(side, func(r rune) bool { return unicode.IsSpace(r) || strings.ContainsRune("-−–", r) })

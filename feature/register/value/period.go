@@ -29,7 +29,8 @@ func ParsePeriod(text string) (Period, error) {
 	}
 	unit := strings.TrimLeft(text, "0123456789")
 	n := digits(text[:len(text)-len(unit)])
-	if word, rest, _ := strings.Cut(text, " "); n < 0 {
+	if n < 0 {
+		word, rest, _ := strings.Cut(text, " ")
 		n, unit = numberWord(word), rest
 	}
 	var one Period

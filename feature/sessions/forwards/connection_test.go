@@ -123,7 +123,9 @@ func TestDatagramsKeepTheirBoundaries(t *testing.T) {
 	bothWays(t, func(t *testing.T, w *world, kind string) {
 		port, _ := udpEcho(t)
 		c := dial(t, "udp", w.hold(kind, "0:localhost:%d/udp", port).GetPort())
-		sizes, data, got := []int{1, 0, 1400, 65507, 2}, make([]byte, 1<<16), make([]byte, 1<<16)
+		sizes := []int{1, 0, 1400, 65507, 2}
+		data := make([]byte, 1<<16)
+		got := make([]byte, 1<<16)
 		rand.Read(data)
 		for _, size := range sizes {
 			_, err := c.Write(data[:size])

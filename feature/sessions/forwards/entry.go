@@ -18,7 +18,10 @@ import (
 const (
 	// Pauses before a forward that was refused tries again. Each refusal by a device
 	// is an entry in the audit log, so those grow longer.
-	firstPause, lastLocalPause, lastPause = 250 * time.Millisecond, 5 * time.Second, 10 * time.Minute
+	firstPause     = 250 * time.Millisecond
+	lastLocalPause = 5 * time.Second
+	lastPause      = 10 * time.Minute
+
 	// firstDeniedPause is the shortest pause after a refusal by the policy.
 	firstDeniedPause = 10 * time.Second
 	// pageIdle ends the forward of a page that has had no connection.
@@ -144,7 +147,9 @@ func (e *entry) connect(ctx context.Context) error {
 	f := e.snapshot()
 	r := forward.Request{UDP: f.GetUdp(), Address: targetOf(f)}
 	if f.GetKind() == Remote {
-		r.Listen, r.Address, r.Token = true, bindOf(f), f.GetId()
+		r.Listen = true
+		r.Address = bindOf(f)
+		r.Token = f.GetId()
 	}
 	t, err := open(ctx, e.cfg.Opener, f.GetDevice(), client.SessionRequest{Device: f.GetDeviceId(), Reason: f.GetReason(), Detail: Describe(f)}, r)
 	if err != nil {
@@ -155,7 +160,9 @@ func (e *entry) connect(ctx context.Context) error {
 		if r.Listen {
 			e.port = t.Port()
 		}
-		e.tunnel, e.err, e.since = t, nil, time.Now()
+		e.tunnel = t
+		e.err = nil
+		e.since = time.Now()
 		close(e.connected)
 	})
 	offer(e.first, nil)
@@ -166,7 +173,12 @@ func (e *entry) connect(ctx context.Context) error {
 		err = t.Wait(ctx)
 	}
 	err = sessionFault(f.GetDevice(), err)
-	e.locked(func() { e.tunnel, e.err, e.since, e.connected = nil, err, time.Now(), make(chan struct{}) })
+	e.locked(func() {
+		e.tunnel = nil
+		e.err = err
+		e.since = time.Now()
+		e.connected = make(chan struct{})
+	})
 	return err
 }
 
@@ -188,7 +200,10 @@ func (e *entry) snapshot() *warrenv1.Forward {
 	f := proto.CloneOf(e.spec)
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	f.Port, f.State, f.Since, f.Connections = uint32(e.port), Waiting, e.since.UnixMilli(), uint32(e.connections)
+	f.Port = uint32(e.port)
+	f.State = Waiting
+	f.Since = e.since.UnixMilli()
+	f.Connections = uint32(e.connections)
 	if e.tunnel != nil {
 		f.State, f.Session = Active, e.tunnel.session.ID().String()
 	}

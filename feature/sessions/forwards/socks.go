@@ -16,8 +16,11 @@ const (
 	socksVersion = 5
 	socksConnect = 1
 
-	methodNone, methodUnacceptable        = 0, 0xff
-	addressIPv4, addressName, addressIPv6 = 1, 3, 4
+	methodNone, methodUnacceptable = 0, 0xff
+
+	addressIPv4 = 1
+	addressName = 3
+	addressIPv6 = 4
 
 	// socksTimeout is how long a client may take to name its destination.
 	socksTimeout = 30 * time.Second
@@ -58,7 +61,8 @@ func socksHandshake(c io.ReadWriter) (to forward.Address, err error) {
 	if r.next(1)[0] != socksVersion && r.err == nil {
 		return to, errors.New("a client used another protocol than SOCKS5")
 	}
-	if methods := r.counted(); r.err != nil {
+	methods := r.counted()
+	if r.err != nil {
 		return to, io.EOF
 	} else if bytes.IndexByte(methods, methodNone) < 0 {
 		_, _ = c.Write([]byte{socksVersion, methodUnacceptable})

@@ -10,7 +10,9 @@ const greeting = "\x05\x02\x02\x00"
 
 func TestSOCKSReplies(t *testing.T) {
 	w := newWorld(t)
-	open, closed, denied := server(t, echo), closedPort(t), server(t, echo)
+	open := server(t, echo)
+	closed := closedPort(t)
+	denied := server(t, echo)
 	w.grant(only(open), only(closed))
 	f := w.hold(SOCKS, "0")
 	ask := func(command, address string, port int) string {

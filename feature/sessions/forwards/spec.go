@@ -37,9 +37,13 @@ const (
 // Parse reads a forward as ssh writes it, "[BIND:]PORT:HOST:PORT", with "/udp" or
 // "/tcp" behind it to override udp; for SOCKS it is "[BIND:]PORT".
 func Parse(kind, text string, udp bool) (*warrenv1.Forward, error) {
-	want, form, example := 4, "[BIND:]PORT:HOST:PORT", "8080:localhost:80"
+	want := 4
+	form := "[BIND:]PORT:HOST:PORT"
+	example := "8080:localhost:80"
 	if kind == SOCKS {
-		want, form, example = 2, "[BIND:]PORT", "1080"
+		want = 2
+		form = "[BIND:]PORT"
+		example = "1080"
 	}
 	addresses, protocol, named := strings.Cut(text, "/")
 	parts := fields(addresses)
@@ -72,7 +76,8 @@ func fields(text string) (out []string) {
 				return nil
 			}
 		}
-		if out = append(out, field); !more {
+		out = append(out, field)
+		if !more {
 			return out
 		}
 		text = rest

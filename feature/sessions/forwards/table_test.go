@@ -105,7 +105,9 @@ func TestKeptForwardWaitsForPortDeviceAndPolicy(t *testing.T) {
 
 func TestEndedForwardsAreForgotten(t *testing.T) {
 	w := newWorld(t)
-	stays, byID, bySession := w.keep(SOCKS, "0"), w.keep(SOCKS, "0"), w.keep(SOCKS, "0")
+	stays := w.keep(SOCKS, "0")
+	byID := w.keep(SOCKS, "0")
+	bySession := w.keep(SOCKS, "0")
 	w.keep(SOCKS, "0")
 	w.device.Broker.End(w.latest.Load().ID(), session.ReasonEnded)
 	for _, id := range []string{byID.GetId()[:8], bySession.GetSession()} {

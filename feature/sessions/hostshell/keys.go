@@ -63,7 +63,8 @@ func (k *Keys) with(use func(map[string]hostKey)) error {
 		return fault.New(fault.Internal, "read the accepted host keys: %w", err).Try("move %s and %[1]s%s away, then confirm each key again", k.Path, platform.PreviousSuffix)
 	}
 	after := maps.Collect(maps.All(before))
-	if use(after); maps.Equal(before, after) {
+	use(after)
+	if maps.Equal(before, after) {
 		return nil
 	}
 	if data, err = json.Marshal(after); err != nil {

@@ -12,9 +12,12 @@ const maxAnswer = 1024
 
 // The control keys of a prompt.
 const (
-	ctrlC, ctrlD, ctrlU = 0x03, 0x04, 0x15
-	backspace, del      = 0x08, 0x7f
-	escape              = 0x1b
+	ctrlC = 0x03
+	ctrlD = 0x04
+	ctrlU = 0x15
+
+	backspace, del = 0x08, 0x7f
+	escape         = 0x1b
 )
 
 var errCancelled = errors.New("the login was cancelled")

@@ -122,7 +122,9 @@ func (t *Terminal) shell(c *ssh.Client, in io.Reader, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	remote.Stdin, remote.Stdout, remote.Stderr = in, out, out
+	remote.Stdin = in
+	remote.Stdout = out
+	remote.Stderr = out
 	t.mu.Lock()
 	columns, rows := t.columns, t.rows
 	t.remote = remote

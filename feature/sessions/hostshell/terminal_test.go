@@ -56,7 +56,8 @@ func newFakeHost(t *testing.T, interactive bool) *fakeHost {
 }
 
 func (h *fakeHost) check(c ssh.ConnMetadata, password []byte) (*ssh.Permissions, error) {
-	if h.passwords.Add(1); c.User() != "admin" || string(password) != "secret" {
+	h.passwords.Add(1)
+	if c.User() != "admin" || string(password) != "secret" {
 		return nil, session.ErrDenied
 	}
 	return nil, nil
@@ -79,7 +80,8 @@ func (h *fakeHost) serve(c net.Conn) {
 	for next := range channels {
 		ch, requests, _ := next.Accept()
 		for r := range requests {
-			if _ = r.Reply(true, nil); r.Type == "shell" {
+			_ = r.Reply(true, nil)
+			if r.Type == "shell" {
 				fmt.Fprint(ch, "$ ")
 				line, _ := bufio.NewReader(ch).ReadString('\r')
 				fmt.Fprint(ch, "got ", line)
@@ -114,7 +116,8 @@ func (h *fakeHost) visit(t *testing.T, keys *Keys, typed, revokeAt string) (stri
 	defer cancel()
 	var shown strings.Builder
 	term := NewTerminal(Config{Node: h, Keys: keys, Host: "nas.paris", Moved: func(*warrenv1.Path) {}, Output: func(p []byte) {
-		if shown.Write(p); revokeAt != "" && strings.Contains(shown.String(), revokeAt) {
+		shown.Write(p)
+		if revokeAt != "" && strings.Contains(shown.String(), revokeAt) {
 			h.Broker.Apply(session.Plan{})
 		}
 	}})
@@ -127,7 +130,9 @@ func newKeys(t *testing.T) *Keys { return &Keys{Path: filepath.Join(t.TempDir(),
 
 func TestHostKeyIsConfirmedRememberedAndCompared(t *testing.T) {
 	sessiontest.NoLeaks(t)
-	h, other, keys := newFakeHost(t, false), newFakeHost(t, true), newKeys(t)
+	h := newFakeHost(t, false)
+	other := newFakeHost(t, true)
+	keys := newKeys(t)
 	fingerprint := ssh.FingerprintSHA256(h.key.PublicKey())
 	if shown, code, _ := h.visit(t, keys, "admin\rno\rsecret\r", ""); code != failed || !strings.Contains(shown, fingerprint) || h.passwords.Load() > 0 {
 		t.Fatalf("not confirmed: %d, %q", code, shown)
@@ -173,7 +178,8 @@ func TestOutputWaitsForTheReader(t *testing.T) {
 		term := NewTerminal(Config{Output: func(p []byte) { shown.Add(int64(len(p))) }})
 		go func() { _ = term.print(t.Context(), make([]byte, 3*shell.Window)) }()
 		for windows := range int64(3) {
-			if synctest.Wait(); shown.Load() != (windows+1)*shell.Window {
+			synctest.Wait()
+			if shown.Load() != (windows+1)*shell.Window {
 				t.Fatalf("%d bytes after %d acknowledgements", shown.Load(), windows)
 			}
 			_ = term.Acked(t.Context(), shell.Stdout, shell.Window)

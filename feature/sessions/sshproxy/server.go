@@ -81,7 +81,9 @@ func (p patient) OpenSession(ctx context.Context, r client.SessionRequest) (clie
 // Refuse shows the client why as a banner, and closes conn.
 func Refuse(conn net.Conn, hostKey ssh.Signer, why error) {
 	config := serverConfig(hostKey)
-	config.PublicKeyCallback, config.PasswordCallback, config.KeyboardInteractiveCallback = nil, nil, nil
+	config.PublicKeyCallback = nil
+	config.PasswordCallback = nil
+	config.KeyboardInteractiveCallback = nil
 	config.BannerCallback = func(ssh.ConnMetadata) string { return fault.Format(why) + "\n" }
 	config.NoClientAuthCallback = func(ssh.ConnMetadata) (*ssh.Permissions, error) { return nil, why }
 	_, _, _, _ = ssh.NewServerConn(conn, config) // fails, as it is meant to

@@ -109,7 +109,10 @@ func (c *sessionChannel) setTerminal(payload []byte) bool {
 		return false
 	}
 	r := c.request
-	r.Terminal, r.Columns, r.Rows, r.Modes = true, pty.Columns, pty.Rows, parseModes(pty.Modes)
+	r.Terminal = true
+	r.Columns = pty.Columns
+	r.Rows = pty.Rows
+	r.Modes = parseModes(pty.Modes)
 	if acceptable(&warrenv1.ShellRequest{Term: pty.Term}) {
 		r.Term = pty.Term
 	}
@@ -118,7 +121,11 @@ func (c *sessionChannel) setTerminal(payload []byte) bool {
 
 // parseModes reads encoded terminal modes (RFC 4254, section 8).
 func parseModes(b []byte) map[uint32]uint32 {
-	const end, firstUndefined, size = 0, 160, 5
+	const (
+		end            = 0
+		firstUndefined = 160
+		size           = 5
+	)
 	modes := map[uint32]uint32{}
 	for ; len(b) >= size && b[0] != end && b[0] < firstUndefined; b = b[size:] {
 		modes[uint32(b[0])] = binary.BigEndian.Uint32(b[1:])
@@ -174,7 +181,8 @@ func (c *sessionChannel) runSFTP(ctx context.Context) error {
 			cancel() // clients send EOF once they have all their replies
 		}
 	})
-	if _, err := io.CopyBuffer(c.ch, stream, make([]byte, copyBuffer)); ctx.Err() == nil {
+	_, err = io.CopyBuffer(c.ch, stream, make([]byte, copyBuffer))
+	if ctx.Err() == nil {
 		return err
 	}
 	return nil

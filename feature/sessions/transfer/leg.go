@@ -45,7 +45,8 @@ func (l *leg) run(ctx context.Context, opener client.Opener, o Observer) (fileco
 	err := l.attempt(ctx)
 	if l.attempts == 0 && err != nil && fault.Of(err).Said.Code == fault.NoConnection {
 		_ = client.Reconnect(ctx, startPatience, func(ctx context.Context) error { // its error is err
-			if err = l.attempt(ctx); l.attempts > 0 {
+			err = l.attempt(ctx)
+			if l.attempts > 0 {
 				return nil
 			}
 			return err
@@ -56,7 +57,8 @@ func (l *leg) run(ctx context.Context, opener client.Opener, o Observer) (fileco
 		o.Interrupted(cmp.Or(l.to.device, l.from.device), err)
 		furthest = max(furthest, l.reached())
 		gaveUp := client.Reconnect(ctx, patience, func(ctx context.Context) error {
-			if err = l.attempt(ctx); l.reached() > furthest {
+			err = l.attempt(ctx)
+			if l.reached() > furthest {
 				return nil // patience starts over
 			}
 			return err

@@ -40,10 +40,15 @@ func addressOf(name string) (netip.Addr, bool) {
 // reverseZones cover a prefix exactly. A label stands for 8 bits of IPv4 or 4 of IPv6,
 // so a prefix that ends inside a label needs several zones.
 func reverseZones(p netip.Prefix) (zones []string) {
-	width, base, parent := 8, 10, arpa4
+	width := 8
+	base := 10
+	parent := arpa4
 	digits := p.Masked().Addr().AsSlice()
 	if p.Addr().Is6() {
-		width, base, parent, digits = 4, 16, arpa6, nil
+		width = 4
+		base = 16
+		parent = arpa6
+		digits = nil
 		for _, b := range p.Masked().Addr().As16() {
 			digits = append(digits, b>>4, b&0xf)
 		}

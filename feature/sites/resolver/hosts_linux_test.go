@@ -170,11 +170,13 @@ func TestPublisherKeepsTheHostsFile(t *testing.T) {
 		}
 
 		check(t, os.Chtimes(h.Path, time.Time{}, time.Unix(1, 0)))
-		if apply(); must(os.Stat(h.Path)).ModTime().Unix() != 1 {
+		apply()
+		if must(os.Stat(h.Path)).ModTime().Unix() != 1 {
 			t.Error("written without a change")
 		}
 		check(t, os.WriteFile(h.Path, []byte(localhost), 0))
-		if apply(); !strings.Contains(read(h.Path), printer) {
+		apply()
+		if !strings.Contains(read(h.Path), printer) {
 			t.Error("not restored")
 		}
 
@@ -185,7 +187,8 @@ func TestPublisherKeepsTheHostsFile(t *testing.T) {
 			t.Errorf("after a rename: %s", got)
 		}
 		stop()
-		if check(t, <-done); read(h.Path) != localhost {
+		check(t, <-done)
+		if read(h.Path) != localhost {
 			t.Errorf("after the end: %s", read(h.Path))
 		}
 	})
@@ -200,7 +203,8 @@ func TestNothingToPublish(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			go func() { _ = NewPublisher(cfg, log.Unfiltered()).Run(t.Context()) }()
-			if synctest.Wait(); read(h.Path) != localhost {
+			synctest.Wait()
+			if read(h.Path) != localhost {
 				t.Errorf("%s: %s", name, read(h.Path))
 			}
 		})
@@ -214,7 +218,8 @@ func TestUsesStub(t *testing.T) {
 		"nameserver 192.0.2.1\nnameserver 127.0.0.53\n":     false,
 		"#nameserver 127.0.0.53\nnameserver\n":              false,
 	} {
-		if check(t, os.WriteFile(path, []byte(text), 0o600)); usesStub(path) != want {
+		check(t, os.WriteFile(path, []byte(text), 0o600))
+		if usesStub(path) != want {
 			t.Errorf("%q: want %v", text, want)
 		}
 	}

@@ -45,7 +45,8 @@ func (a *Agent) backup(ctx context.Context, p signed.Plan, progress func(*snapsh
 		if err := a.settle(ctx, p.GetName()); err != nil {
 			m.Log.Warn("the command after an interrupted backup failed", "err", err)
 		}
-		if r.Program = program; p.GetAfter() != "" {
+		r.Program = program
+		if p.GetAfter() != "" {
 			a.note(p.GetName(), func(t *snapshotv1.Attempt) { t.Owed = p.GetAfter() })
 		}
 		err := runCommand(ctx, "the command before the backup", p.GetBefore())
@@ -64,7 +65,8 @@ func (a *Agent) backup(ctx context.Context, p signed.Plan, progress func(*snapsh
 		return err
 	})
 	last := &snapshotv1.FinishRequest{Token: access.GetToken()}
-	if s.run.Partial = strings.Join(s.lacking, "; "); err == nil {
+	s.run.Partial = strings.Join(s.lacking, "; ")
+	if err == nil {
 		last.Run = s.run
 	}
 	limit := finishTime

@@ -76,7 +76,9 @@ func (s *saving) dump(ctx context.Context, r restic.Repository, d *snapshotv1.Du
 		return err
 	}
 	var dumping sync.WaitGroup
-	what, sum, size := "dump "+d.GetName(), sha256.New(), int64(0)
+	what := "dump " + d.GetName()
+	sum := sha256.New()
+	size := int64(0)
 	silence := time.AfterFunc(commandTime, func() { cancel(dumpError{fmt.Errorf("%s has written nothing for an hour", what)}) })
 	defer silence.Stop()
 	dumping.Go(func() {
@@ -101,7 +103,8 @@ func (s *saving) dump(ctx context.Context, r restic.Repository, d *snapshotv1.Du
 	result, err := r.BackupStream(ctx, s.label, d.GetName(), from, s.report)
 	cancel(nil)
 	_ = from.Close()
-	if dumping.Wait(); err != nil {
+	dumping.Wait()
+	if err != nil {
 		return err
 	}
 	if result.Snapshot == "" || result.Bytes != size {

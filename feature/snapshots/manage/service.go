@@ -93,7 +93,9 @@ func (n node) all(ctx context.Context) (*snapshotv1.ListResponse, error) {
 
 // gather asks the stores, and the machines with a plan that are online, for their reports.
 func (n node) gather(ctx context.Context) status.Reports {
-	set, sight, reports := n.Set(), n.Host.Peers.Sight(), status.Reports{}
+	set := n.Set()
+	sight := n.Host.Peers.Sight()
+	reports := status.Reports{}
 	var asking errgroup.Group
 	var mu sync.Mutex
 	asking.SetLimit(32)
@@ -122,7 +124,11 @@ func (n node) sign(key ed25519.PrivateKey, r *snapshotv1.Row, p *snapshotv1.Perm
 	if !strings.HasPrefix(r.GetRepository(), r.GetNode()) {
 		return nil, fault.New(fault.Conflict, "a controller has named another machine's backups for %s", r.GetDevice()).Try("warren controllers")
 	}
-	p.Node, p.Plan, p.Store, p.StoreNode, p.Repository = r.GetNode(), r.GetPlan(), r.GetStore(), r.GetStoreNode(), r.GetRepository()
+	p.Node = r.GetNode()
+	p.Plan = r.GetPlan()
+	p.Store = r.GetStore()
+	p.StoreNode = r.GetStoreNode()
+	p.Repository = r.GetRepository()
 	return signed.SignPermit(p, n.Host.Machine.Mesh, key, time.Now())
 }
 

@@ -86,7 +86,8 @@ func (s Service) SaveStore(ctx context.Context, req *snapshotv1.SaveStoreRequest
 	if err != nil {
 		return nil, err
 	}
-	if st.Node = holder.ID.String(); !signed.Managed(holder) {
+	st.Node = holder.ID.String()
+	if !signed.Managed(holder) {
 		return nil, fault.New(fault.Denied, "%s is not a managed machine, so it cannot be a store", holder.Name).Try("a managed Linux machine")
 	}
 	if err := n.placeStore(st, old.Store, holder); err != nil {
@@ -112,13 +113,17 @@ func (s Service) SaveStore(ctx context.Context, req *snapshotv1.SaveStoreRequest
 
 // placeStore checks the folder or the bucket, and seals the bucket's credentials.
 func (n node) placeStore(st, old *snapshotv1.Store, holder trust.Device) (err error) {
-	switch st.Bucket = strings.TrimSuffix(st.GetBucket(), "/"); {
+	st.Bucket = strings.TrimSuffix(st.GetBucket(), "/")
+	switch {
 	case (st.GetDir() == "") == (st.GetBucket() == ""):
 		return fault.New(fault.Invalid, "a store is either a folder or a bucket").Try("one of --dir and --bucket")
 	case st.GetQuota() < 0:
 		return fault.New(fault.Invalid, "a quota cannot be negative")
 	case st.GetDir() != "":
-		if st.Dir, st.Credentials, st.Region = path.Clean(st.GetDir()), nil, ""; !path.IsAbs(st.GetDir()) || st.GetDir() == "/" || !signed.Absolute(st.GetDir()) {
+		st.Dir = path.Clean(st.GetDir())
+		st.Credentials = nil
+		st.Region = ""
+		if !path.IsAbs(st.GetDir()) || st.GetDir() == "/" || !signed.Absolute(st.GetDir()) {
 			return fault.New(fault.Invalid, "%.200q is not the absolute path of a folder on Linux", st.GetDir()).Try("--dir /srv/backups")
 		}
 	case len(st.GetCredentials()) > 0:
@@ -170,7 +175,8 @@ func (s Service) SavePlan(ctx context.Context, req *snapshotv1.SavePlanRequest, 
 		if !(signed.Plan{Plan: p}).Selects(d) {
 			continue
 		}
-		if last.Files++; !signed.MayHold(holder, d.Customer) {
+		last.Files++
+		if !signed.MayHold(holder, d.Customer) {
 			return fault.New(fault.Denied, "store %q is on a machine of customer %s, and %s is not theirs", st.GetName(), holder.Customer, d.Name).
 				Try("a store on a machine of the same customer, or of none")
 		}
@@ -193,7 +199,8 @@ func (n node) scope(ctx context.Context, selector []string) (*jobv1.Scope, error
 		return nil, fault.New(fault.Invalid, "the selector is empty").Try("a device, tag:T, or true for all machines")
 	}
 	for _, word := range selector {
-		if kind, name, _ := strings.Cut(word, ":"); search.Group(word) != nil {
+		if search.Group(word) != nil {
+			kind, name, _ := strings.Cut(word, ":")
 			list := map[string]*[]string{"tag": &s.Tags, "site": &s.Sites, "customer": &s.Customers}[kind]
 			*list = append(*list, name)
 			continue
@@ -222,10 +229,14 @@ func (s Service) Remove(ctx context.Context, req *snapshotv1.RemoveRequest) (*sn
 	if err != nil {
 		return nil, err
 	}
-	kind, name, what := document.BackupPlan, req.GetPlan(), "plan"
+	kind := document.BackupPlan
+	name := req.GetPlan()
+	what := "plan"
 	_, exists := n.Set().Plan(name)
 	if req.GetStore() != "" {
-		kind, name, what = document.BackupStore, req.GetStore(), "store"
+		kind = document.BackupStore
+		name = req.GetStore()
+		what = "store"
 		_, exists = n.Set().Store(name)
 	}
 	if !exists {

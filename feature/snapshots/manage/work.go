@@ -79,7 +79,8 @@ func forward(from *rpc.Stream[snapshotv1.Progress], err error, name string, send
 	}
 	defer from.Close()
 	for from.Receive() {
-		if send(from.Msg()); from.Msg().GetState() != "" {
+		send(from.Msg())
+		if from.Msg().GetState() != "" {
 			return nil
 		}
 	}
@@ -229,7 +230,10 @@ func (s Service) Restore(ctx context.Context, req *snapshotv1.RestoreRequest, st
 		return err
 	}
 	draft.Near = slices.Concat(draft.GetPaths(), row.GetPaths(), []string{"/"})[0]
-	if draft.Work, draft.Dir, draft.Overwrite = snapshotv1.Work_WORK_RESTORE, req.GetDir(), req.GetOverwrite(); !req.GetDryRun() {
+	draft.Work = snapshotv1.Work_WORK_RESTORE
+	draft.Dir = req.GetDir()
+	draft.Overwrite = req.GetOverwrite()
+	if !req.GetDryRun() {
 		draft.Target = target.ID.String()
 	}
 	permit, err := n.sign(key, row, draft)
@@ -248,7 +252,10 @@ func (s Service) Restore(ctx context.Context, req *snapshotv1.RestoreRequest, st
 		return err
 	}
 	send := func(p *snapshotv1.Progress) {
-		if p.Device, p.Plan, p.Time = row.GetDevice(), row.GetPlan(), backup.GetTime(); p.GetState() != "" && backup.GetPartial() {
+		p.Device = row.GetDevice()
+		p.Plan = row.GetPlan()
+		p.Time = backup.GetTime()
+		if p.GetState() != "" && backup.GetPartial() {
 			if p.GetReason() != "" {
 				p.Reason += "; "
 			}

@@ -12,9 +12,15 @@ func TestARestoreFindsItsPlanOrAsks(t *testing.T) {
 	row := func(plan string, last int64, paths ...string) *snapshotv1.Row {
 		return &snapshotv1.Row{Device: "web", Store: "nas", Plan: plan, LastBackup: last, Paths: paths}
 	}
-	near, far, users := row("near", 2, "/srv"), row("far", 1, "/srv"), row("users", 3, `C:\Users`)
+	near := row("near", 2, "/srv")
+	far := row("far", 1, "/srv")
+	users := row("users", 3, `C:\Users`)
 	former := row("near", 1, "/srv")
-	former.Retired, former.FirstBackup, near.FirstBackup, far.FirstBackup, users.FirstBackup = true, 1, 2, 1, 3
+	former.Retired = true
+	former.FirstBackup = 1
+	near.FirstBackup = 2
+	far.FirstBackup = 1
+	users.FirstBackup = 3
 	if got, _ := choose([]*snapshotv1.Row{near, former}, "web", nil, 1); got != former {
 		t.Errorf("a time before the plan changed its store has found %v", got)
 	}

@@ -76,7 +76,9 @@ type held struct {
 // Open reads what this machine held before.
 func (m *Member) Open(h host.Host) {
 	m.Host, m.Log = h, h.Machine.Log.With("part", "backups")
-	m.wake, m.inside, m.fetching = make(chan struct{}, 1), peertls.NewPipe(), make(chan struct{}, 1)
+	m.wake = make(chan struct{}, 1)
+	m.inside = peertls.NewPipe()
+	m.fetching = make(chan struct{}, 1)
 	m.openWays()
 	m.held.Store(&held{Set: &signed.Set{}, replaced: make(chan struct{})})
 	var kept snapshotv1.Assignment
@@ -233,7 +235,8 @@ func (m *Member) Sync(ctx context.Context, id identity.NodeID) error {
 	m.taking.Lock()
 	defer m.taking.Unlock()
 	old := m.held.Load()
-	if a.Seen = nil; a.GetRestored() <= old.from.GetRestored() {
+	a.Seen = nil
+	if a.GetRestored() <= old.from.GetRestored() {
 		a.Seen = old.from.GetSeen()
 	}
 	next, err := m.verify(a)

@@ -29,7 +29,8 @@ func TestAControllerCannotBringAnOlderPlanBack(t *testing.T) {
 		"the controllers were restored":         {holding(4, 1, 3), true},
 	} {
 		old := holding(10, 0, 5)
-		if old.from.Seen = map[string]uint64{"backup-plan files": 5}; c.next.follows(old, log) != c.want {
+		old.from.Seen = map[string]uint64{"backup-plan files": 5}
+		if c.next.follows(old, log) != c.want {
 			t.Errorf("%s: taken is %t", name, !c.want)
 		}
 	}

@@ -163,7 +163,8 @@ func (m *Member) fetchNeeded(ctx context.Context) error {
 	}
 	var sums []string
 	for _, p := range all {
-		if sums = append(sums, p.GetSha256()); isStore && err == nil {
+		sums = append(sums, p.GetSha256())
+		if isStore && err == nil {
 			_, err = m.fetch(ctx, p, nil)
 		}
 	}

@@ -100,7 +100,10 @@ func (m *Member) Use(ctx context.Context, store identity.NodeID, access *snapsho
 	var beating sync.WaitGroup
 	defer func() { cancel(nil); beating.Wait() }()
 	direct := func(r *http.Request) {
-		r.URL.Scheme, r.URL.Host, r.URL.Path, r.URL.RawPath = "http", store.String(), RepositoryPath+strings.TrimPrefix(r.URL.Path, "/"), ""
+		r.URL.Scheme = "http"
+		r.URL.Host = store.String()
+		r.URL.Path = RepositoryPath + strings.TrimPrefix(r.URL.Path, "/")
+		r.URL.RawPath = ""
 		r.Header.Del("Authorization")
 		r.Header.Set(TokenHeader, access.GetToken())
 		if r.ContentLength > 1<<20 {

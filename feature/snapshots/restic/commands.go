@@ -160,7 +160,8 @@ func (r Repository) Compare(ctx context.Context, snapshot string, sample *snapsh
 	start := &prefix{sum: sha256.New(), left: sample.GetLength(), enough: cancel}
 	_, err := r.run(ctx, nil, start, "dump", "--no-lock", "--", snapshot, sample.GetPath())
 	if start.left < 0 || err == nil {
-		if err = nil; !bytes.Equal(start.sum.Sum(nil), sample.GetSha256()) {
+		err = nil
+		if !bytes.Equal(start.sum.Sum(nil), sample.GetSha256()) {
 			err = ErrDiffers
 		}
 	}

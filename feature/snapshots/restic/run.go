@@ -102,7 +102,9 @@ func (r Repository) run(ctx context.Context, stdin io.Reader, stdout io.Writer, 
 		"RESTIC_REPOSITORY=rest:http://"+listener.Addr().String()+"/", "RESTIC_PASSWORD="+r.Password,
 		"RESTIC_REST_USERNAME=warren", "RESTIC_REST_PASSWORD="+secret, "RESTIC_PROGRESS_FPS=2")
 	var said complaints
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = stdin, stdout, &lines{each: said.add}
+	cmd.Stdin = stdin
+	cmd.Stdout = stdout
+	cmd.Stderr = &lines{each: said.add}
 	err = cmd.Start()
 	if err == nil {
 		if r.background {

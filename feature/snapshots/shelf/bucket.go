@@ -50,7 +50,8 @@ func NewBucket(address, region, credentials string) (*Bucket, error) {
 	b := &Bucket{base: *u, region: cmp.Or(region, "us-east-1"), entriesPerPage: 1000}
 	b.id, b.secret, _ = strings.Cut(credentials, ":")
 	name, folder, has := strings.Cut(u.Path[1:], "/")
-	if b.base.Path = "/" + name; has {
+	b.base.Path = "/" + name
+	if has {
 		b.prefix = folder + "/"
 	}
 	b.client = &http.Client{
@@ -131,7 +132,8 @@ func (b *Bucket) Size(ctx context.Context, name string) (int64, error) {
 // Put implements Shelf. The server compares the hash, which is part of the signature.
 func (b *Bucket) Put(ctx context.Context, name string, content io.Reader, size int64, sum string) error {
 	r := b.request(ctx, http.MethodPut, name)
-	if r.ContentLength = size; size > 0 {
+	r.ContentLength = size
+	if size > 0 {
 		r.Body = io.NopCloser(content)
 	}
 	res, err := b.do(r, sum)
@@ -185,7 +187,8 @@ func (b *Bucket) list(ctx context.Context, query url.Values) (files []File, fold
 			NextContinuationToken string
 		}
 		err = xml.NewDecoder(io.LimitReader(res.Body, 16<<20)).Decode(&page)
-		if _ = res.Body.Close(); err != nil {
+		_ = res.Body.Close()
+		if err != nil {
 			return nil, nil, fmt.Errorf("list the bucket: %w", err)
 		}
 		for _, c := range page.Contents {

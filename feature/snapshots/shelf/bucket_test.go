@@ -100,7 +100,8 @@ func testShelf(t *testing.T, s Shelf) {
 			t.Fatal(err)
 		}
 		got, err := io.ReadAll(r)
-		if r.Close(); err != nil || string(got) != c.want || size != int64(len(c.want)) {
+		r.Close()
+		if err != nil || string(got) != c.want || size != int64(len(c.want)) {
 			t.Errorf("%d bytes from %d are %q of size %d, %v; want %q", c.length, c.offset, got, size, err, c.want)
 		}
 	}
@@ -126,7 +127,8 @@ func testShelf(t *testing.T, s Shelf) {
 	}
 	files, err := s.Files(ctx, "repository")
 	for _, f := range files {
-		if gotFiles = append(gotFiles, fmt.Sprintf("%s of %d", f.Name, f.Size)); time.Since(f.Modified).Abs() > time.Hour {
+		gotFiles = append(gotFiles, fmt.Sprintf("%s of %d", f.Name, f.Size))
+		if time.Since(f.Modified).Abs() > time.Hour {
 			t.Errorf("%s is of %s", f.Name, f.Modified)
 		}
 	}

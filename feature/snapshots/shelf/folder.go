@@ -29,7 +29,8 @@ func (f Folder) Get(ctx context.Context, name string, offset, length int64) (io.
 	if err != nil {
 		return nil, 0, err
 	}
-	if size = max(0, size-offset); length > 0 {
+	size = max(0, size-offset)
+	if length > 0 {
 		size = min(size, length)
 	}
 	file, err := os.Open(f.path(name))

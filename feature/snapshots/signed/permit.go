@@ -35,7 +35,9 @@ type Permit struct {
 // SignPermit completes a permit, and signs it.
 func SignPermit(p *snapshotv1.Permit, mesh identity.MeshID, key ed25519.PrivateKey, now time.Time) (*warrenv1.Statement, error) {
 	p = proto.CloneOf(p)
-	p.Mesh, p.Expires, p.Id = mesh[:], now.Add(PermitLife).UnixMilli(), make([]byte, idLength)
+	p.Mesh = mesh[:]
+	p.Expires = now.Add(PermitLife).UnixMilli()
+	p.Id = make([]byte, idLength)
 	_, _ = rand.Read(p.GetId()) // never fails
 	return identity.Sign(identity.TypeBackupPermit, p, key)
 }
@@ -99,7 +101,9 @@ func (p Permit) Audit(note func(auditqueue.Event), verb policy.Verb, user, what 
 	}
 	note(e)
 	return func(err error) {
-		if e.Kind, e.Time = warrenv1.NoteKind_NOTE_KIND_ENDED, time.Now(); err != nil {
+		e.Kind = warrenv1.NoteKind_NOTE_KIND_ENDED
+		e.Time = time.Now()
+		if err != nil {
 			e.Cause = "failed"
 		}
 		note(e)

@@ -76,8 +76,12 @@ func (s standing) alerts(now time.Time) (out []report.BackupAlert) {
 			out = append(out, a)
 		}
 	}
-	state, none, late := s.GetState(), s.GetLastBackup() == 0, now.UnixMilli() > s.GetDue()
-	failed, overdue, unverified := state == member.Failed, state == member.Overdue, now.UnixMilli() > s.verifyBy
+	state := s.GetState()
+	none := s.GetLastBackup() == 0
+	late := now.UnixMilli() > s.GetDue()
+	failed := state == member.Failed
+	overdue := state == member.Overdue
+	unverified := now.UnixMilli() > s.verifyBy
 	unreported := none && (overdue || state == member.Unverified) // the store has not said what it holds
 	add(report.BackupFailed, failed, unreported, true)
 	add(report.BackupOverdue, overdue || failed && late && !none, unreported, unreported)

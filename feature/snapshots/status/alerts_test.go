@@ -56,7 +56,9 @@ func TestWhichAlertsARowHas(t *testing.T) {
 
 func TestARestartedControllerWaitsForTheStoreAndRetiredRowsNeverAlert(t *testing.T) {
 	w := hosttest.New(t)
-	web, nas, started := w.Device("web", "web"), w.Device("nas", "nas"), time.Now()
+	web := w.Device("web", "web")
+	nas := w.Device("nas", "nas")
+	started := time.Now()
 	version := &document.Version{DocumentHeader: &warrenv1.DocumentHeader{}, Time: started}
 	set := &signed.Set{
 		Stores: []signed.Store{{Store: &snapshotv1.Store{Name: "nas"}, Member: nas.ID, Version: version}},

@@ -188,7 +188,10 @@ func (c *Controller) relay(w http.ResponseWriter, r *http.Request) {
 	}
 	(&httputil.ReverseProxy{
 		Rewrite: func(p *httputil.ProxyRequest) {
-			p.Out.URL.Scheme, p.Out.URL.Host, p.Out.URL.Path, p.Out.URL.RawPath = "http", r.PathValue("node"), path, ""
+			p.Out.URL.Scheme = "http"
+			p.Out.URL.Host = r.PathValue("node")
+			p.Out.URL.Path = path
+			p.Out.URL.RawPath = ""
 		},
 		Transport: controller.RoundTripper(c.member.Do),
 		ErrorHandler: func(w http.ResponseWriter, r *http.Request, err error) {

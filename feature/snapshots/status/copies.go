@@ -78,7 +78,9 @@ func (c *Controller) RunCopies(ctx context.Context) error {
 				s.omissions, s.err = c.copyTo(ctx, st)
 				if s.err == nil {
 					s.Reset()
-					s.made, s.of, s.rest = now, of, min(100*time.Since(now), longestRest)
+					s.made = now
+					s.of = of
+					s.rest = min(100*time.Since(now), longestRest)
 				} else {
 					s.next = time.Now().Add(s.Next())
 				}
@@ -127,7 +129,8 @@ func (c *Controller) upload(ctx context.Context, st signed.Store, file []byte) e
 	if err != nil {
 		return err
 	}
-	if _ = res.Body.Close(); res.StatusCode != http.StatusOK {
+	_ = res.Body.Close()
+	if res.StatusCode != http.StatusOK {
 		return cmp.Or(restic.Refusal(res.Header), errors.New(res.Status))
 	}
 	return nil

@@ -43,7 +43,9 @@ func (c *Controller) Run(ctx context.Context) error {
 		changed := c.host.State().Watch()
 		set, _ := c.documents()
 		if log := c.member.Trust(); set != ofSet || log != ofLog {
-			wanted, ofSet, ofLog = digests(set, log), set, log
+			wanted = digests(set, log)
+			ofSet = set
+			ofLog = log
 		}
 		for _, id := range c.behind(wanted) {
 			before, machine := last[id], c.host.Roster().Machine(id.String())

@@ -64,7 +64,10 @@ func List(set *signed.Set, log *trust.Log, reports Reports, offline map[identity
 		if d, known := log.Device(id); known && h.GetLast() != nil && signed.Managed(holder) && signed.MayHold(holder, customer) {
 			p, _ := set.Plan(h.GetPlan())
 			row := newRow(d, &snapshotv1.Plan{Name: h.GetPlan(), Paths: p.GetPaths(), Dumps: p.GetDumps()}, st, h.GetRepository(), h, log)
-			row.Customer, row.Retired, row.State, row.Reason = customer, true, member.Overdue, "no plan continues these backups"
+			row.Customer = customer
+			row.Retired = true
+			row.State = member.Overdue
+			row.Reason = "no plan continues these backups"
 			out.Rows = append(out.Rows, row)
 		}
 	}
@@ -102,7 +105,10 @@ func newRow(d trust.Device, p *snapshotv1.Plan, st signed.Store, repository stri
 		row.Paths = append(row.Paths, "/"+dump.GetName())
 	}
 	if holder, known := log.Device(st.Member); known {
-		row.Store, row.StoreNode, row.StoreDevice, row.StoreSite = st.GetName(), st.GetNode(), holder.Name, holder.Site
+		row.Store = st.GetName()
+		row.StoreNode = st.GetNode()
+		row.StoreDevice = holder.Name
+		row.StoreSite = holder.Site
 		row.Repository, row.Location = repository, strings.TrimSuffix(st.Location(), "/")+"/"+repository
 	}
 	return row

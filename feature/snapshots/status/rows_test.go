@@ -29,8 +29,17 @@ func TestOnlyARecentCompleteAndVerifiedBackupIsOK(t *testing.T) {
 		"the store is offline":    {func(f *facts) { f.storeOffline = true }, "unverified"},
 		"its admin is revoked":    {func(f *facts) { f.refusal = errors.New("revoked") }, "failed"},
 		"nothing has arrived, whatever the machine says": {func(f *facts) { f.holding, f.row.LastBackup = nil, 0 }, "never"},
-		"the store is silent, which is not never":        {func(f *facts) { f.store, f.holding, f.row.LastBackup = nil, nil, 0 }, "unverified"},
-		"all are silent for too long":                    {func(f *facts) { f.store, f.holding, f.machine, f.row.Due = nil, nil, nil, ago(1) }, "overdue"},
+		"the store is silent, which is not never": {func(f *facts) {
+			f.store = nil
+			f.holding = nil
+			f.row.LastBackup = 0
+		}, "unverified"},
+		"all are silent for too long": {func(f *facts) {
+			f.store = nil
+			f.holding = nil
+			f.machine = nil
+			f.row.Due = ago(1)
+		}, "overdue"},
 	} {
 		f := facts{
 			row: &snapshotv1.Row{LastBackup: ago(2), Due: ago(-34)}, plan: &snapshotv1.Plan{Name: "files", MaxAgeSeconds: 36 * 3600, VerifySeconds: 24 * 3600},
@@ -39,7 +48,8 @@ func TestOnlyARecentCompleteAndVerifiedBackupIsOK(t *testing.T) {
 			machine: &snapshotv1.Report{Attempts: map[string]*snapshotv1.Attempt{"files": {Time: ago(2)}}},
 		}
 		c.change(&f)
-		if f.judge(now); f.row.GetState() != c.want {
+		f.judge(now)
+		if f.row.GetState() != c.want {
 			t.Errorf("%s: %s (%s), want %s", name, f.row.GetState(), f.row.GetReason(), c.want)
 		}
 	}

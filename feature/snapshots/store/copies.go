@@ -84,7 +84,8 @@ func (s *Stores) takeCopy(ctx context.Context, st *store, controller string, r *
 func (s *Stores) sortCopies(ctx context.Context, st *store) error {
 	const last = 5
 	files, err := st.shelf.Files(ctx, copiesFolder)
-	if files = slices.DeleteFunc(files, func(f shelf.File) bool { return !isCopy(f.Name) }); err != nil {
+	files = slices.DeleteFunc(files, func(f shelf.File) bool { return !isCopy(f.Name) })
+	if err != nil {
 		return err
 	}
 	slices.SortFunc(files, func(a, b shelf.File) int { return strings.Compare(a.Name, b.Name) })

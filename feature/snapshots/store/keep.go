@@ -33,7 +33,9 @@ func kept(times []time.Time, k *snapshotv1.Keep, now time.Time) []bool {
 		for i, t := range slices.Backward(times) {
 			out[i] = out[i] || now.Sub(t) < recent || i == len(times)-1
 			if period := rule.period(t.UTC()); period != last && rule.count > 0 {
-				out[i], last, rule.count = true, period, rule.count-1
+				out[i] = true
+				last = period
+				rule.count--
 			}
 		}
 	}

@@ -66,7 +66,9 @@ func TestKeepingIsBoundedAndWhatExpiredStaysSo(t *testing.T) {
 			times = append(times, times[len(times)-1].Add(time.Duration(random.IntN(6000))*time.Minute))
 		}
 		now := times[len(times)-1].Add(2 * recent)
-		earlier, later, count := kept(times[:80], k, now), kept(times, k, now), uint32(0)
+		earlier := kept(times[:80], k, now)
+		later := kept(times, k, now)
+		count := uint32(0)
 		for i, keep := range later {
 			if keep {
 				count++

@@ -67,7 +67,8 @@ func (s *Stores) Browse(ctx context.Context, req *warrenv1.Statement) (_ *snapsh
 	folder := restic.SnapshotPath(append(p.GetPaths(), "/")[0])
 	out, found := &snapshotv1.Folder{Time: p.run.GetTime()}, folder == "/"
 	err = p.list(ctx, []string{folder}, func(_, at string, e *snapshotv1.Entry) {
-		switch found = found || at == folder; {
+		found = found || at == folder
+		switch {
 		case path.Dir(at) != folder && (at != folder || e.GetType() == "dir"):
 		case len(out.GetEntries()) == maxEntries:
 			out.More++

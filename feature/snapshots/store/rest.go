@@ -156,7 +156,9 @@ func (s *session) get(w http.ResponseWriter, r *http.Request, o object) error {
 }
 
 func (s *session) put(w http.ResponseWriter, r *http.Request, o object) error {
-	ctx, name, size := r.Context(), s.file(o.path()), r.ContentLength
+	ctx := r.Context()
+	name := s.file(o.path())
+	size := r.ContentLength
 	if size < 0 || size > maxFile {
 		return fault.New(fault.Invalid, "a file of a repository needs a length of at most %d MiB", maxFile>>20)
 	}
@@ -205,9 +207,12 @@ func (s *session) reserve(size int64) error {
 		return nil
 	}
 	size = max(size, blockSize)
-	used, free, quota := s.stored.Add(size), s.store.shelf.Free()-size, s.store.GetQuota()
+	used := s.stored.Add(size)
+	free := s.store.shelf.Free() - size
+	quota := s.store.GetQuota()
 	var err error
-	switch hint := "warren snapshots stores set " + s.store.GetName() + " --quota SIZE, or keep fewer backups"; {
+	hint := "warren snapshots stores set " + s.store.GetName() + " --quota SIZE, or keep fewer backups"
+	switch {
 	case free < 0:
 		err = s.store.full()
 	case quota > 0 && used > quota:

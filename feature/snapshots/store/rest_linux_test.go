@@ -42,7 +42,9 @@ func ask(t testing.TB, s *session, method, path string, body []byte) *httptest.R
 }
 
 func TestAMachineOnlyAppendsToItsOwnRepository(t *testing.T) {
-	dir, old, fresh := t.TempDir(), []byte("old"), []byte("fresh")
+	dir := t.TempDir()
+	old := []byte("old")
+	fresh := []byte("fresh")
 	own, other := openIn(dir, "own", maintaining, 0), openIn(dir, "other", maintaining, 0)
 	for _, kind := range []string{"data", "index", "keys", "snapshots"} {
 		ask(t, own, http.MethodPost, "/"+kind+"/"+shelf.Sum(old), old)
@@ -127,7 +129,9 @@ func TestAMachineCannotFillTheStore(t *testing.T) {
 // restic is killed when it first deletes, with its lock held and its index half replaced.
 func TestAPruneThatWasKilledIsCompletedByTheNext(t *testing.T) {
 	waittest.Long(t)
-	ctx, dir, data := t.Context(), t.TempDir(), t.TempDir()
+	ctx := t.Context()
+	dir := t.TempDir()
+	data := t.TempDir()
 	s := openIn(dir, "own", maintaining, 0)
 	r := restic.Repository{Program: restictest.Program(t), Password: "secret", Handler: s}
 	if err := r.Init(ctx); err != nil {
@@ -150,7 +154,8 @@ func TestAPruneThatWasKilledIsCompletedByTheNext(t *testing.T) {
 	defer kill()
 	killed := r
 	killed.Handler = http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
-		if s.ServeHTTP(w, req); req.Method == http.MethodDelete && !strings.HasPrefix(req.URL.Path, "/locks") {
+		s.ServeHTTP(w, req)
+		if req.Method == http.MethodDelete && !strings.HasPrefix(req.URL.Path, "/locks") {
 			kill()
 		}
 	})
@@ -172,13 +177,16 @@ func TestAPruneThatWasKilledIsCompletedByTheNext(t *testing.T) {
 	}
 	sum := sha256.Sum256(content[:100])
 	sample := &snapshotv1.Sample{Path: filepath.Join(data, "file"), Length: 100, Sha256: sum[:]}
-	if runs[1].Snapshots[0].Samples = []*snapshotv1.Sample{sample}; compare(ctx, r, runs[1], false) != nil {
+	runs[1].Snapshots[0].Samples = []*snapshotv1.Sample{sample}
+	if compare(ctx, r, runs[1], false) != nil {
 		t.Error("the backup that was kept does not restore")
 	}
-	if sample.Length++; !errors.Is(compare(ctx, r, runs[1], false), restic.ErrDiffers) {
+	sample.Length++
+	if !errors.Is(compare(ctx, r, runs[1], false), restic.ErrDiffers) {
 		t.Error("a sample with another hash has passed")
 	}
-	if sample.Path += ".tmp"; !errors.Is(compare(ctx, r, runs[1], true), errNoSample) {
+	sample.Path += ".tmp"
+	if !errors.Is(compare(ctx, r, runs[1], true), errNoSample) {
 		t.Error("a backup has passed without any sample")
 	}
 }
@@ -202,7 +210,8 @@ func TestAnUploadEndsWithItsSession(t *testing.T) {
 		for {
 			s.mu.Lock()
 			now := s.requests
-			if s.mu.Unlock(); now == requests {
+			s.mu.Unlock()
+			if now == requests {
 				return
 			}
 			time.Sleep(time.Millisecond)

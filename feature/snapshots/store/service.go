@@ -113,7 +113,9 @@ func (s *Stores) Finish(ctx context.Context, req *snapshotv1.FinishRequest) (*sn
 // record adds a run to a ledger. Runs are identified by their time, so it makes that unique. It drops
 // the samples of the plan's earlier runs, since only the last run is compared.
 func record(l *snapshotv1.Ledger, run *snapshotv1.Run, plan string, now time.Time) {
-	run.Plan, run.Time, run.Partial = plan, now.UnixMilli(), fmt.Sprintf("%.1000s", run.GetPartial())
+	run.Plan = plan
+	run.Time = now.UnixMilli()
+	run.Partial = fmt.Sprintf("%.1000s", run.GetPartial())
 	for _, earlier := range l.GetRuns() {
 		if earlier.GetTime() == run.GetTime() {
 			run.Time++

@@ -135,7 +135,9 @@ func (s *Stores) named(name string) (*store, error) {
 	}
 	st := &store{Store: current, shelf: files, repositories: map[string]*repository{}}
 	if old != nil && old.Location() == st.Location() { // backups and verifications may be under way
-		st.repositories, st.newestCopy, st.scanned = old.repositories, old.newestCopy, old.scanned
+		st.repositories = old.repositories
+		st.newestCopy = old.newestCopy
+		st.scanned = old.scanned
 	}
 	s.open[name] = st
 	return st, nil
@@ -215,7 +217,8 @@ func (s *Stores) look(ctx context.Context) bool {
 	busy := len(own)+len(s.sessions) > 0
 	s.mu.Unlock()
 	now := &snapshotv1.Report{}
-	if s.Fill(now); !proto.Equal(s.looked, now) && len(now.GetStores()) > 0 && ctx.Err() == nil {
+	s.Fill(now)
+	if !proto.Equal(s.looked, now) && len(now.GetStores()) > 0 && ctx.Err() == nil {
 		s.looked = now
 		s.member.Publish(ctx)
 	}
@@ -287,7 +290,9 @@ func (s *Stores) due(now time.Time) (next place, ok bool) {
 					continue
 				}
 				if at := nextVerification(h, p.Plan); at.Before(earliest) && r.putOff.Before(now) && !s.inUse(r) {
-					next, ok, earliest = place{s, st, r}, true, at
+					next = place{s, st, r}
+					ok = true
+					earliest = at
 				}
 			}
 		}

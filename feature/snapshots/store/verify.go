@@ -55,7 +55,8 @@ func (s *Stores) verify(ctx context.Context, p place, wait bool) (results map[st
 	_, err = p.edit(ctx, func(l *snapshotv1.Ledger) {
 		for plan, v := range results {
 			before := l.GetVerifications()[plan]
-			if v.Tried = time.Now().UnixMilli(); v.GetPassed() == 0 {
+			v.Tried = time.Now().UnixMilli()
+			if v.GetPassed() == 0 {
 				v.Passed, v.RestoreSeconds = before.GetPassed(), before.GetRestoreSeconds()
 				if before.GetDamaged() && !v.GetDamaged() { // only a pass ends that
 					v.Error, v.Damaged = before.GetError(), true
@@ -87,7 +88,8 @@ func (p place) exclusively(ctx context.Context, wait bool) (_ context.Context, r
 				p.verifying.give()
 			}, nil
 		}
-		if p.verifying.give(); !wait || !retry.Pause(ctx, waitStep) {
+		p.verifying.give()
+		if !wait || !retry.Pause(ctx, waitStep) {
 			break
 		}
 	}
@@ -133,7 +135,8 @@ func (p place) examine(ctx context.Context, r restic.Repository, l *snapshotv1.L
 		if err == nil {
 			err = compare(ctx, r, last, !continued || len(plan.GetExcludes()) > 0)
 		}
-		if old = append(old, ended...); err != nil {
+		old = append(old, ended...)
+		if err != nil {
 			results[name] = failure(err)
 			sound = sound && errors.Is(err, errNoSample)
 			continue

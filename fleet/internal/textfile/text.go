@@ -22,7 +22,8 @@ func Plain(text []byte) []byte {
 	for i := range len(lines) - 1 {
 		lines[i] = bytes.TrimRight(lines[i], "\r")
 	}
-	if text = bytes.Join(lines, []byte("\n")); crEndsLines {
+	text = bytes.Join(lines, []byte("\n"))
+	if crEndsLines {
 		text = bytes.ReplaceAll(text, []byte("\r"), []byte("\n"))
 	}
 	return text

@@ -50,7 +50,13 @@ func Processes() ([]Process, error) {
 }
 
 func processesIn(entry unsafe.Pointer) (all []Process) {
-	const ready, running, standby, waiting, suspended = 1, 2, 3, 5, 5
+	const (
+		ready     = 1
+		running   = 2
+		standby   = 3
+		waiting   = 5
+		suspended = 5
+	)
 	for {
 		info := (*windows.SYSTEM_PROCESS_INFORMATION)(entry)
 		p := Process{

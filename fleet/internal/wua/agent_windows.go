@@ -74,7 +74,8 @@ func (a *Agent) searchOnce(ctx context.Context, criteria string, online bool) ([
 		updates := c.object(result, "Updates")
 		for i := range c.number(updates, "Count") {
 			object := c.object(updates, "Item", i)
-			if u := c.update(object); c.err == nil {
+			u := c.update(object)
+			if c.err == nil {
 				all = append(all, u)
 				a.keep(u.ID, object)
 			}

@@ -45,7 +45,8 @@ func (m machine) erase(ctx context.Context, folder string) (said string, _ error
 	}
 	e := eraser{mount: own}
 	e.empty(ctx, dir, "")
-	if _ = dir.Close(); e.left == 0 && own == outer { // a mount point stays, empty
+	_ = dir.Close()
+	if e.left == 0 && own == outer { // a mount point stays, empty
 		e.leave("the folder itself", parent.Remove(names[len(names)-1]))
 	}
 	if e.left > 0 {

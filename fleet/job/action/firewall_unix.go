@@ -61,7 +61,11 @@ WantedBy=multi-user.target
 `
 
 // The node's default ports: it uses its listening port and the three after it.
-const meshPort, meshPorts, clientsPort = 41820, 4, 51820
+const (
+	meshPort    = 41820
+	meshPorts   = 4
+	clientsPort = 51820
+)
 
 // enableFirewall closes the ports that nothing listens on. It takes away nothing that
 // works now, so it cannot lock anybody out.
@@ -156,7 +160,8 @@ func (m machine) sshdPorts() (all []int) {
 			continue
 		}
 		word := f[1]
-		if i := strings.LastIndex(word, ":"); strings.Count(word, ":") == 1 || strings.Contains(word, "]:") {
+		if strings.Count(word, ":") == 1 || strings.Contains(word, "]:") {
+			i := strings.LastIndex(word, ":")
 			word = word[i+1:]
 		}
 		if port, err := strconv.Atoi(word); err == nil {

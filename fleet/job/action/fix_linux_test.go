@@ -108,7 +108,11 @@ func TestFixRefuses(t *testing.T) {
 }
 
 func TestPasswordFix(t *testing.T) {
-	const stack, unix, quality = "/etc/pam.d/common-password", "password\t[success=1 default=ignore]\tpam_unix.so obscure", "password requisite pam_pwquality.so"
+	const (
+		stack   = "/etc/pam.d/common-password"
+		unix    = "password\t[success=1 default=ignore]\tpam_unix.so obscure"
+		quality = "password requisite pam_pwquality.so"
+	)
 	for _, c := range []struct{ stack, wantStack, wantFile string }{
 		{"# " + unix + "\n" + unix + " # why\n", "# " + unix + "\n" + unix + " minlen=12 # why\n", "minlen = 9\nretry = 2"},
 		{quality + " minlen=8\n" + unix, quality + " minlen=12\n" + unix, "minlen = 9\nretry = 2"},

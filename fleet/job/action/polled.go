@@ -15,7 +15,11 @@ import (
 )
 
 // The longest key, value and URL of an action for a sensor or a virtual machine, in bytes.
-const maxKey, maxValue, maxURL = 128, 256, 2 << 10
+const (
+	maxKey   = 128
+	maxValue = 256
+	maxURL   = 2 << 10
+)
 
 // Polled lists the actions of sensors and virtual machines. Their pollers carry them out,
 // so here they are only checked.

@@ -44,7 +44,8 @@ func TestActionsOfSensorsAndVirtualMachinesAreChecked(t *testing.T) {
 			if known.Name != a.GetName() {
 				continue
 			}
-			if got = ""; known.Check(a) != nil {
+			got = ""
+			if known.Check(a) != nil {
 				got = known.Check(a).Error()
 			}
 		}

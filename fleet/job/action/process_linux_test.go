@@ -39,7 +39,10 @@ func TestKillEndsRealProcesses(t *testing.T) {
 	f := newFakeMachine(t)
 	f.second = time.Second
 	name := fmt.Sprintf("%07d) (victim", os.Getpid()) // as long as the kernel keeps
-	a, b, c, longer := victim(t, name+"-a", ""), victim(t, name+"-a", ""), victim(t, name+"-a", ""), victim(t, name+"-b", "")
+	a := victim(t, name+"-a", "")
+	b := victim(t, name+"-a", "")
+	c := victim(t, name+"-a", "")
+	longer := victim(t, name+"-b", "")
 
 	f.fails(fmt.Sprintf(`process %d is %q and not "nginx"`, a.pid, a.name), "process.kill", fmt.Sprint(a.pid, ":nginx"))
 	equal(t, a.runs(), true)

@@ -19,7 +19,13 @@ func procFile(pid int, name string) string { return fmt.Sprintf("/proc/%d/%s", p
 
 // readProcess is false for one that has ended.
 func readProcess(pid int) (process, bool) {
-	const state, flags, threads, started, kernelThread = 0, 6, 17, 19, 0x200000
+	const (
+		state        = 0
+		flags        = 6
+		threads      = 17
+		started      = 19
+		kernelThread = 0x200000
+	)
 	stat, _ := os.ReadFile(procFile(pid, "stat"))
 	_, rest, _ := strings.Cut(string(stat), " (")
 	end := strings.LastIndex(rest, ") ") // a name may have brackets

@@ -29,7 +29,12 @@ func (m machine) lockAccounts(ctx context.Context, locked func(name string)) (sa
 	problems := []error{m.write("/etc/nologin", "This computer was reported lost, and is locked.\n", 0o644)}
 	var people []string
 	for _, name := range slices.Sorted(maps.Keys(users)) {
-		const password, id, shell, expires = 1, 2, 6, 7
+		const (
+			password = 1
+			id       = 2
+			shell    = 6
+			expires  = 7
+		)
 		user := users[name]
 		uid, err := strconv.Atoi(user[id])
 		if err != nil { // a reference to NIS

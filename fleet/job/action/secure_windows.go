@@ -16,7 +16,12 @@ import (
 
 // lockAccounts disables the local accounts, and logs everybody off.
 func (m machine) lockAccounts(ctx context.Context, locked func(name string)) (said string, _ error) {
-	const level, normalAccounts, everything, disabled = 20, 2, 0xffffffff, 2
+	const (
+		level          = 20
+		normalAccounts = 2
+		everything     = 0xffffffff
+		disabled       = 2
+	)
 	type userInfo20 struct {
 		name, _, _ *uint16
 		flags, _   uint32

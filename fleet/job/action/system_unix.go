@@ -55,7 +55,10 @@ func (m machine) run(ctx context.Context, input, name string, args ...string) (s
 		return "", fmt.Errorf("%s is not installed", name)
 	}
 	var stdout, stderr bytes.Buffer
-	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = strings.NewReader(input), &stdout, &stderr, 5*time.Second
+	cmd.Stdin = strings.NewReader(input)
+	cmd.Stdout = &stdout
+	cmd.Stderr = &stderr
+	cmd.WaitDelay = 5 * time.Second
 	if err := cmd.Run(); err != nil {
 		return stdout.String(), programError{name, strings.Join(strings.Fields(stderr.String()), " "), err}
 	}

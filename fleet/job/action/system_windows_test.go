@@ -66,7 +66,12 @@ func TestServicesOfWindows(t *testing.T) {
 	f.second = time.Second
 	manager := must(mgr.Connect())
 	s := must(manager.CreateService("Fake Web$1", must(os.Executable()), mgr.Config{}, "fake-service"))
-	t.Cleanup(func() { _, _ = s.Control(svc.Stop); _, _, _ = s.Delete(), s.Close(), manager.Disconnect() })
+	t.Cleanup(func() {
+		_, _ = s.Control(svc.Stop)
+		_ = s.Delete()
+		_ = s.Close()
+		_ = manager.Disconnect()
+	})
 	const name = "fake_web$1"
 	does := func(verb, change string) {
 		t.Helper()

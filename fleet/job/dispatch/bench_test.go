@@ -62,7 +62,8 @@ func BenchmarkStandingJob(b *testing.B) {
 		b.Run(fmt.Sprint("get/", n), func(b *testing.B) {
 			for b.Loop() {
 				got, err := client.Get(b.Context(), &jobv1.GetJobRequest{Job: j.ID.String(), Limit: 100, ManyDevices: true})
-				if must(err); int(got.GetMore()) != n-100 {
+				must(err)
+				if int(got.GetMore()) != n-100 {
 					b.Fatalf("%d more", got.GetMore())
 				}
 			}

@@ -87,7 +87,8 @@ func (d *Dispatcher) nextBook(sequence uint64, all iter.Seq[Document]) *book {
 		if h == nil || !h.doc.Job.same(doc.Job) || !h.doc.Approval.same(doc.Approval) || !h.doc.Cancellation.same(doc.Cancellation) {
 			h = &held{doc: doc, since: doc.Job.Time}
 			h.unread = h.read(d.cfg.Zone)
-			if h.ID = job.ID(id); h.unread != nil {
+			h.ID = job.ID(id)
+			if h.unread != nil {
 				d.cfg.Log.Warn("a job cannot be handed out", "job", h.ID.Short(), "err", h.unread)
 			}
 		}
@@ -107,10 +108,15 @@ func (h *held) read(own *time.Location) error {
 	if j.ID.String() != h.doc.Name || !bytes.Equal(j.GetAuthor(), h.doc.Signer) || j.GetDirect() {
 		return errors.New("its author has not left it to the controllers")
 	}
-	h.Header, h.statement, h.targets, h.summary = j.Header, j.Signed.GetManifest(), j.Targets, job.Summary(j.Work)
+	h.Header = j.Header
+	h.statement = j.Signed.GetManifest()
+	h.targets = j.Targets
+	h.summary = job.Summary(j.Work)
 	h.customers = j.Customers
 	h.undoAfter = job.UndoAfter(j.Work)
-	if h.polled, h.packed = j.Polled, len(j.Signed.GetPacked()) > 0; h.GetScope().GetAgentless() {
+	h.polled = j.Polled
+	h.packed = len(j.Signed.GetPacked()) > 0
+	if h.GetScope().GetAgentless() {
 		h.scoped = j.Work
 	}
 	for _, p := range j.Polled {
@@ -124,13 +130,18 @@ func (h *held) read(own *time.Location) error {
 		with := proto.CloneOf(h.statement)
 		with.Signatures = append(with.Signatures, &approval)
 		if header, err := job.OpenManifest(with); err == nil { // else it is of an earlier version
-			h.Header, h.statement, h.approved, h.since = header, with, true, h.doc.Approval.Time
+			h.Header = header
+			h.statement = with
+			h.approved = true
+			h.since = h.doc.Approval.Time
 		}
 	}
 	s, c := &warrenv1.Statement{}, &jobv1.Cancellation{}
 	if len(h.doc.Cancellation.Body) > 0 && proto.Unmarshal(h.doc.Cancellation.Body, s) == nil {
 		if _, err := identity.Open(s, identity.TypeJobCancellation, c); err == nil && bytes.Equal(c.GetId(), h.GetId()) {
-			h.cancellation, h.cancelledUpTo, h.cancelled = s, c.GetVersion(), c.GetVersion() >= h.GetVersion()
+			h.cancellation = s
+			h.cancelledUpTo = c.GetVersion()
+			h.cancelled = c.GetVersion() >= h.GetVersion()
 		}
 	}
 	return nil
@@ -161,7 +172,8 @@ func (d *Dispatcher) assign(c *call) (_ *jobv1.Assignment, err error) {
 		d.opened[h] = j
 	}
 	a, _ := d.opened[h].Assign(c.Node)
-	if a.Manifest = h.statement; h.GetScope().GetAgentless() {
+	a.Manifest = h.statement
+	if h.GetScope().GetAgentless() {
 		a.Sealed, err = proto.Marshal(c.polled)
 	}
 	return a, err

@@ -102,7 +102,8 @@ func (l *leader) reachable(m *machine, mem *memory, now time.Time) bool {
 	if m.online && (ln == nil || !now.Before(ln.retry) || m.since.After(ln.failing)) {
 		return true
 	}
-	if mem.keep = true; m.online {
+	mem.keep = true
+	if m.online {
 		mem.await(ln.retry)
 	}
 	return false
@@ -151,7 +152,8 @@ func (l *leader) dial(ctx context.Context, wait *sync.WaitGroup) {
 		wait.Go(func() {
 			states, err := l.call(ctx, batch)
 			for i, c := range batch {
-				if c.err = err; i < len(states) {
+				c.err = err
+				if i < len(states) {
 					c.result = states[i]
 				}
 			}
@@ -271,7 +273,8 @@ func (l *leader) take(c *call, refused *RefusedError, mem *memory, now time.Time
 	case c.verb == withdraw:
 		l.note(c.Key, c.seen, jobv1.Finding_FINDING_WITHDRAWN, &jobv1.Result{State: jobv1.State_STATE_SKIPPED, Reason: "the job was withdrawn from it", Polled: c.polled})
 	default:
-		if set(&mem.told, c.Node, now.AddDate(1, 0, 0)); c.seen != nil {
+		set(&mem.told, c.Node, now.AddDate(1, 0, 0))
+		if c.seen != nil {
 			l.note(c.Key, c.seen, jobv1.Finding_FINDING_UNSPECIFIED, &jobv1.Result{State: jobv1.State_STATE_CANCELLED, Reason: "the job was cancelled"})
 		}
 	}
@@ -294,7 +297,9 @@ func (l *leader) submitted(c *call, refused *RefusedError, mem *memory) {
 	} else {
 		delete(mem.tries, c.Node)
 	}
-	if r.Alert, r.Polled = c.alert, c.polled; c.alert != "" {
+	r.Alert = c.alert
+	r.Polled = c.polled
+	if c.alert != "" {
 		set(&mem.remedied, c.alert, c.firing)
 	}
 	delete(mem.doubt, c.Key)

@@ -52,11 +52,15 @@ func (r *reading) confine(v *seen, concerned []*machine) {
 				targets[m.ID] = true
 			}
 		}
-		p.Counts, p.Targets, p.Ring, p.Rings = map[string]uint32{}, uint32(len(targets)), 0, 0 //nolint:gosec // a length
+		p.Counts = map[string]uint32{}
+		p.Targets = uint32(len(targets)) //nolint:gosec // a length
+		p.Ring = 0
+		p.Rings = 0
 		for _, one := range v.rows {
 			p.Counts[job.Word(one.state)]++
 		}
-		if v.shared = !v.own; !job.Lasting(v.Manifest) && p.GetCounts()[job.Word(jobv1.State_STATE_DONE)] == p.GetTargets() {
+		v.shared = !v.own
+		if !job.Lasting(v.Manifest) && p.GetCounts()[job.Word(jobv1.State_STATE_DONE)] == p.GetTargets() {
 			p.State = jobv1.JobState_JOB_STATE_DONE
 		}
 	}
@@ -65,15 +69,22 @@ func (r *reading) confine(v *seen, concerned []*machine) {
 	}
 	terms := v.GetTerms()
 	v.shared, v.Signed = true, nil
-	p.Id, p.Version, p.Author = v.ID.String(), v.GetVersion(), r.world.members.Known[[32]byte(v.GetAuthor())]
-	p.Created, p.Expires, p.User, p.Direct = v.GetCreated(), v.GetExpires(), v.GetUser(), v.GetDirect()
+	p.Id = v.ID.String()
+	p.Version = v.GetVersion()
+	p.Author = r.world.members.Known[[32]byte(v.GetAuthor())]
+	p.Created = v.GetCreated()
+	p.Expires = v.GetExpires()
+	p.User = v.GetUser()
+	p.Direct = v.GetDirect()
 	p.Terms = &jobv1.Terms{Schedule: terms.GetSchedule(), TimeoutSeconds: terms.GetTimeoutSeconds(), Trigger: terms.GetTrigger(), Check: terms.GetCheck()}
 	if terms.GetCheck() != nil { // the machine's own series and alerts bear it
 		p.Terms.Name = terms.GetName()
 	}
 	// The log of patches finds its jobs by these two words.
 	words := strings.Fields(p.GetSummary())
-	if p.Summary, p.Reason = "", sharedJob; len(words) > 1 && (words[0] == "patch" || words[0] == "software") {
+	p.Summary = ""
+	p.Reason = sharedJob
+	if len(words) > 1 && (words[0] == "patch" || words[0] == "software") {
 		p.Summary = words[0] + " " + words[1]
 	}
 }

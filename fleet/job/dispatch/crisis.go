@@ -33,7 +33,9 @@ func (p *progress) holdBack() {
 	}
 	id := p.ID.String()
 	for i, t := range p.targets {
-		customer, until, essential := p.world.roster.Machine(t.hex).GetCustomer(), int64(0), false
+		customer := p.world.roster.Machine(t.hex).GetCustomer()
+		until := int64(0)
+		essential := false
 		for _, c := range p.world.crises {
 			if fleet.CrisisCovers(c.doc, customer) {
 				_, listed := c.GetEssential()[id]
@@ -62,7 +64,8 @@ func (p *progress) explainCrisis(status *jobv1.Job, running bool) {
 	if until == 0 || Ended(status.GetState()) || p.unsigned != nil {
 		return
 	}
-	if status.Reason = job.HeldBack + ", because it is not essential"; p.GetExpires() != 0 && p.GetExpires() < until {
+	status.Reason = job.HeldBack + ", because it is not essential"
+	if p.GetExpires() != 0 && p.GetExpires() < until {
 		status.Reason += "; it expires before the crisis ends"
 	}
 	if !running {

@@ -94,7 +94,8 @@ func TestACrisisTakesBackWhatMachinesWouldStartByThemselves(t *testing.T) {
 		m.wait(time.Minute)
 		m.declare("*", 2*time.Hour)
 		calls := m.calls.Load()
-		if m.wait(20 * time.Minute); one.signatures(j.ID) > 0 || m.calls.Load() != calls {
+		m.wait(20 * time.Minute)
+		if one.signatures(j.ID) > 0 || m.calls.Load() != calls {
 			t.Errorf("after %d more calls, that the machine has the job is %t", m.calls.Load()-calls, one.signatures(j.ID) > 0)
 		}
 		m.want(j, "WAITING map[queued:1]")

@@ -32,7 +32,9 @@ func (m *mesh) update(terms *jobv1.Terms, listed ...*jobv1.Polled) *job.Job {
 	}
 	terms.TimeoutSeconds = 26 * 3600
 	d := m.draft(terms, scope)
-	d.Work, d.Targets, d.Polled = &jobv1.Work{What: &jobv1.Work_Action{Action: &jobv1.Action{Name: job.SensorUpdate, Args: []string{"2"}}}}, nil, listed
+	d.Work = &jobv1.Work{What: &jobv1.Work_Action{Action: &jobv1.Action{Name: job.SensorUpdate, Args: []string{"2"}}}}
+	d.Targets = nil
+	d.Polled = listed
 	return m.store(d, "ann")
 }
 
@@ -46,7 +48,8 @@ func TestThousandsOfSensorsTakeFewCalls(t *testing.T) {
 			t.Errorf("%d calls", calls)
 		}
 		got, err := m.ask("ann").Get(t.Context(), &jobv1.GetJobRequest{Job: j.ID.String(), Limit: 5, ManyDevices: true})
-		if m.must(err); len(got.GetResults()) != 5 || int(got.GetMore()) != n-5 || len(got.GetJobs()[0].GetSigned().GetPacked()) > 0 {
+		m.must(err)
+		if len(got.GetResults()) != 5 || int(got.GetMore()) != n-5 || len(got.GetJobs()[0].GetSigned().GetPacked()) > 0 {
 			t.Errorf("with a limit: %d results and %d more", len(got.GetResults()), got.GetMore())
 		}
 		if _, err := m.ask("ann").Get(t.Context(), &jobv1.GetJobRequest{Job: j.ID.String()}); err == nil || !strings.Contains(err.Error(), "your version") {
@@ -60,7 +63,8 @@ func TestAListFollowsALargeJobThatHasEnded(t *testing.T) {
 		listed := func(want string) {
 			t.Helper()
 			all, err := m.ask("ann").List(t.Context(), &jobv1.ListJobsRequest{})
-			if m.must(err); fmt.Sprint(all.GetJobs()[0].GetProgress().GetCounts()) != want {
+			m.must(err)
+			if fmt.Sprint(all.GetJobs()[0].GetProgress().GetCounts()) != want {
 				t.Fatalf("%v, want %s", all.GetJobs()[0].GetProgress(), want)
 			}
 		}
@@ -126,11 +130,13 @@ func TestAStandingJobReachesEachSensorOnceWhoeverPolls(t *testing.T) {
 		m.wantStarts(j, 4, 2)
 
 		one, err := m.ask("ann").List(t.Context(), &jobv1.ListJobsRequest{Device: m.sensors[0].GetDevice(), ManyDevices: true})
-		if m.must(err); len(one.GetResults()) != 1 {
+		m.must(err)
+		if len(one.GetResults()) != 1 {
 			t.Errorf("the jobs of a sensor: %v", one)
 		}
 		older, err := m.ask("ann").List(t.Context(), &jobv1.ListJobsRequest{})
-		if m.must(err); len(older.GetJobs()) > 0 || !strings.Contains(older.GetWarning(), "cannot read its scope") {
+		m.must(err)
+		if len(older.GetJobs()) > 0 || !strings.Contains(older.GetWarning(), "cannot read its scope") {
 			t.Errorf("an older technician gets %v", older)
 		}
 	})

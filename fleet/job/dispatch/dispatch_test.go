@@ -191,7 +191,8 @@ func TestFilterNarrowsACheck(t *testing.T) {
 		calls := m.calls.Load()
 		m.elect(m.controllers[1])
 		m.wait(time.Hour)
-		if m.want(j, "ACTIVE map[scheduled:2]"); m.calls.Load() != calls+2 {
+		m.want(j, "ACTIVE map[scheduled:2]")
+		if m.calls.Load() != calls+2 {
 			t.Errorf("a new leader made %d calls, want one for each machine", m.calls.Load()-calls)
 		}
 	})
@@ -253,7 +254,8 @@ func TestForgottenJobIsWithdrawn(t *testing.T) {
 		m.elect(m.controllers[1])
 		m.wait(time.Minute)
 		m.machines[0].connect()
-		if m.wait(time.Minute); m.machines[0].signatures(j.ID) > 0 {
+		m.wait(time.Minute)
+		if m.machines[0].signatures(j.ID) > 0 {
 			t.Error("the machine still has the job")
 		}
 	})
@@ -273,7 +275,8 @@ func TestSecondSigner(t *testing.T) {
 		m.approve(daily)
 		m.wait(time.Minute)
 		m.want(j, "DONE map[done:11]")
-		if m.want(daily, "ACTIVE map[scheduled:11]"); m.machines[0].signatures(daily.ID) != 2 {
+		m.want(daily, "ACTIVE map[scheduled:11]")
+		if m.machines[0].signatures(daily.ID) != 2 {
 			t.Error("the machine holds the recurring job without its approval")
 		}
 	})
@@ -281,7 +284,9 @@ func TestSecondSigner(t *testing.T) {
 
 func TestRefusals(t *testing.T) {
 	play(t, 3, func(m *mesh) {
-		m.machines[0].older, m.machines[1].lag, m.machines[2].lag = true, 1, 1000
+		m.machines[0].older = true
+		m.machines[1].lag = 1
+		m.machines[2].lag = 1000
 		once := m.create(nil, nil)
 		standing, forbidden := m.create(nil, &jobv1.Scope{All: true}), m.store(m.draft(nil, nil), "bob")
 		m.wait(time.Hour)
@@ -322,7 +327,8 @@ func TestRemediation(t *testing.T) {
 		fire(time.Now())
 		m.wantStarts(j, 4, 0, 0)
 		r, err := m.ask("bob").List(t.Context(), &jobv1.ListJobsRequest{Alert: "b"})
-		if m.must(err); len(r.GetJobs()) != 1 || len(r.GetResults()) != 2 || r.GetResults()[0].GetState() != jobv1.State_STATE_DONE {
+		m.must(err)
+		if len(r.GetJobs()) != 1 || len(r.GetResults()) != 2 || r.GetResults()[0].GetState() != jobv1.State_STATE_DONE {
 			t.Errorf("the alert has started %v", r.GetResults())
 		}
 	})
@@ -350,12 +356,14 @@ func TestWhoSeesWhat(t *testing.T) {
 				got := "nothing"
 				if connect.CodeOf(err) != connect.CodeNotFound {
 					m.must(err)
-					if got = "state"; len(r.GetResults()[0].GetStdout())+len(r.GetJobs()[0].GetSigned().GetWork()) > 0 {
+					got = "state"
+					if len(r.GetResults()[0].GetStdout())+len(r.GetJobs()[0].GetSigned().GetWork()) > 0 {
 						got = "output"
 					}
 				}
 				list, err := m.ask(who).List(t.Context(), &jobv1.ListJobsRequest{Device: one.id.String()})
-				if m.must(err); got != want || len(list.GetJobs()) != map[bool]int{true: 2}[want != "nothing"] {
+				m.must(err)
+				if got != want || len(list.GetJobs()) != map[bool]int{true: 2}[want != "nothing"] {
 					t.Errorf("%q sees %s of a job (direct: %t), and %d jobs", who, got, j.GetDirect(), len(list.GetJobs()))
 				}
 				for _, listed := range slices.Concat(r.GetJobs(), list.GetJobs()) {
@@ -408,14 +416,17 @@ func killWhileDispatching(t *testing.T, jobs int, random *rand.Rand) (kills int)
 				all = append(all, m.create(terms, nil, m.machines[first:first+3]...))
 			}
 			m.wait(time.Duration(random.IntN(1500)) * time.Millisecond)
-			switch one, c := m.machines[random.IntN(len(m.machines))], m.controllers[random.IntN(3)]; random.IntN(8) {
+			one := m.machines[random.IntN(len(m.machines))]
+			c := m.controllers[random.IntN(3)]
+			switch random.IntN(8) {
 			case 0, 1:
 				one.crash()
 				time.AfterFunc(time.Duration(random.IntN(20))*time.Second, one.connect)
 			case 2:
 				one.with(func() { one.lose = 2 })
 			case 3:
-				if m.kill(c); random.IntN(4) == 0 {
+				m.kill(c)
+				if random.IntN(4) == 0 {
 					_ = os.Remove(m.file(c))
 				}
 				m.start(c)
@@ -428,7 +439,8 @@ func killWhileDispatching(t *testing.T, jobs int, random *rand.Rand) (kills int)
 		m.wait(5 * time.Minute)
 		for _, c := range slices.Backward(m.controllers) {
 			r, err := m.ask("owner").List(t.Context(), &jobv1.ListJobsRequest{Limit: 20_000})
-			if m.must(err); len(r.GetJobs()) != jobs {
+			m.must(err)
+			if len(r.GetJobs()) != jobs {
 				t.Fatalf("%d jobs are listed", len(r.GetJobs()))
 			}
 			for _, j := range r.GetJobs() {

@@ -129,7 +129,9 @@ func (d *Dispatcher) machines() *world {
 // InForce is for results.Config. Without a leader this controller may lack jobs, so
 // it takes all that it does not know to be in force.
 func (d *Dispatcher) InForce() func(job.ID, uint32) bool {
-	b, leaderless, now := d.jobs(), d.cfg.Roster().GetLeader() == "", time.Now()
+	b := d.jobs()
+	leaderless := d.cfg.Roster().GetLeader() == ""
+	now := time.Now()
 	return func(id job.ID, version uint32) bool {
 		h := b.byID[id]
 		if h == nil {
@@ -219,7 +221,9 @@ func (w *world) target(id identity.NodeID, polled *jobv1.Polled) *machine {
 	}
 	poller := w.machine(job.PollerOf(polled))
 	p := *poller.presence
-	p.hex, p.name, p.tier = polled.GetDevice(), cmp.Or(w.roster.Machine(polled.GetDevice()).GetName(), polled.GetName()), rollout.Device
+	p.hex = polled.GetDevice()
+	p.name = cmp.Or(w.roster.Machine(polled.GetDevice()).GetName(), polled.GetName())
+	p.tier = rollout.Device
 	return &machine{Machine: job.Machine{ID: id}, presence: &p, runsJobs: poller.runsJobs || poller.ID.IsZero(), polled: polled}
 }
 
@@ -245,7 +249,9 @@ func (d *Dispatcher) matching(ctx context.Context, h *held, w *world, now time.T
 	if m.members == w.members && now.Before(m.until) {
 		return m
 	}
-	if m.members, m.until = w.members, now.Add(matchEvery); h.GetScope().GetAgentless() {
+	m.members = w.members
+	m.until = now.Add(matchEvery)
+	if h.GetScope().GetAgentless() {
 		d.matchDevices(ctx, &m, h, w, now)
 	} else {
 		var found []identity.NodeID

@@ -128,7 +128,9 @@ func (d *Dispatcher) Lead(ctx context.Context) {
 		}
 		wake := l.wake
 		if time.Now().Before(rested) || stored == nil {
-			wake, changed, stored = rested, nil, nil
+			wake = rested
+			changed = nil
+			stored = nil
 		}
 		var timer <-chan time.Time
 		if !wake.IsZero() {
@@ -199,14 +201,17 @@ func (l *leader) pass(ctx context.Context, now time.Time) time.Time {
 		if m == nil || m.of != h {
 			m = &memory{of: h}
 		}
-		m.keep, m.wake, l.open[id] = false, time.Time{}, m
+		m.keep = false
+		m.wake = time.Time{}
+		l.open[id] = m
 		switch {
 		case h == nil:
 			l.forgotten(id, m, now)
 		case h.unread == nil:
 			steering{l, l.progress(ctx, h, l.world, now, m.offered), m}.steer()
 		}
-		if l.wake = earlier(l.wake, m.wake); !m.keep {
+		l.wake = earlier(l.wake, m.wake)
+		if !m.keep {
 			delete(l.open, id)
 		}
 	}

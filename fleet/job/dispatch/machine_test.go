@@ -144,7 +144,8 @@ func (m *machine) send() {
 					body, _ := proto.Marshal(&jobv1.Results{Results: some})
 					m.polled = append(m.polled, &fleetv1.Entry{Sequence: uint64(len(m.polled) + 1), Body: body})
 				}
-				if m.pending = nil; !m.offline {
+				m.pending = nil
+				if !m.offline {
 					batch.Entries, polled.Entries = slices.Clone(m.outbox), slices.Clone(m.polled)
 				}
 			})
@@ -157,10 +158,12 @@ func (m *machine) send() {
 }
 
 func (m *machine) report(r *run, state jobv1.State) {
-	if r.State = state; state == jobv1.State_STATE_DONE {
+	r.State = state
+	if state == jobv1.State_STATE_DONE {
 		r.Stdout = []byte("up 3 days\n")
 	}
-	if m.poke(); job.OfMany(r.GetPolled()) {
+	m.poke()
+	if job.OfMany(r.GetPolled()) {
 		m.pending = append(m.pending, proto.CloneOf(r.Result))
 		return
 	}
@@ -283,7 +286,8 @@ func (n network) call(ctx context.Context, id identity.NodeID, do func(*machine)
 		case m.older:
 			err = dispatch.ErrOlder
 		default:
-			if do(m); m.lose > 0 {
+			do(m)
+			if m.lose > 0 {
 				m.lose, err = m.lose-1, errors.New("the connection broke")
 			}
 		}

@@ -41,7 +41,8 @@ func TestAPollerGoesAfterItsDevices(t *testing.T) {
 		}
 		// bob reads every machine, and no source.
 		got, err := m.ask("bob").Get(t.Context(), &jobv1.GetJobRequest{Job: j.ID.String()})
-		if m.must(err); len(got.GetResults()) != 2 {
+		m.must(err)
+		if len(got.GetResults()) != 2 {
 			t.Errorf("bob sees %v", got.GetResults())
 		}
 	})

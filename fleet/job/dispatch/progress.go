@@ -215,7 +215,8 @@ func (p *progress) row(t target) (row, bool) {
 	case p.late:
 		r.reason = "it missed this run"
 	default:
-		if r.state = jobv1.State_STATE_QUEUED; t.offline && t.polled != nil {
+		r.state = jobv1.State_STATE_QUEUED
+		if t.offline && t.polled != nil {
 			r.reason = "its poller is offline"
 		} else if t.offline {
 			r.reason = "it is offline"
@@ -228,7 +229,10 @@ func (p *progress) row(t target) (row, bool) {
 func (p *progress) status() (*jobv1.Job, []row) {
 	out := &jobv1.Job{Summary: p.summary, Counts: map[string]uint32{}, Targets: uint32(len(p.targets))} //nolint:gosec // a length
 	var rows []row
-	turns, counts, offline, asleep := make([]rollout.Machine, len(p.targets)), map[jobv1.State]int{}, 0, 0
+	turns := make([]rollout.Machine, len(p.targets))
+	counts := map[jobv1.State]int{}
+	offline := 0
+	asleep := 0
 	for i, t := range p.targets {
 		turns[i] = t.turn()
 		if r, ok := p.row(t); ok {

@@ -27,7 +27,8 @@ func (d *Dispatcher) pollAlerts(ctx context.Context, wanted <-chan struct{}, to 
 		}
 		asking, stop := context.WithTimeout(ctx, callTimeout)
 		all, err := d.cfg.Alerts(asking)
-		if stop(); err != nil {
+		stop()
+		if err != nil {
 			d.cfg.Log.Debug("alerts could not be read", "err", err)
 		}
 		select {

@@ -75,7 +75,8 @@ func (r *reading) aim(l listed) {
 				r.device = id
 			}
 		}
-		if of.ID = h.ID; !h.GetScope().GetAgentless() {
+		of.ID = h.ID
+		if !h.GetScope().GetAgentless() {
 			return
 		}
 	}
@@ -261,14 +262,19 @@ func (r *reading) add(v *seen, one row, output bool) {
 	result := &jobv1.Result{Job: v.ID.String(), Version: v.GetVersion(), Node: one.hex, State: one.state}
 	if e := one.entry; e != nil {
 		stored, err := r.cfg.Results.Read(e)
-		if result.Version, result.Run = e.Version, e.Run; err == nil {
+		result.Version = e.Version
+		result.Run = e.Run
+		if err == nil {
 			result = stored
 		}
 		if one.state != e.State {
 			result.State = one.state
 		}
 	}
-	result.Device, result.Reason, result.Manifest, result.Summary = one.name, cmp.Or(one.reason, result.GetReason()), nil, ""
+	result.Device = one.name
+	result.Reason = cmp.Or(one.reason, result.GetReason())
+	result.Manifest = nil
+	result.Summary = ""
 	result.Node, result.Polled = one.hex, one.polled
 	result.Customer = v.customers[one.ID]
 	size := len(result.GetStdout()) + len(result.GetStderr())
@@ -281,7 +287,9 @@ func (r *reading) add(v *seen, one row, output bool) {
 		r.warn("output is shown only to the job's author, to admins, and to those who may run jobs there as its user")
 	}
 	if r.room -= proto.Size(&jobv1.Result{Stdout: result.GetStdout(), Stderr: result.GetStderr(), Changes: result.GetChanges()}); r.room < 0 {
-		result.Stdout, result.Stderr, result.Changes = nil, nil, nil
+		result.Stdout = nil
+		result.Stderr = nil
+		result.Changes = nil
 		r.warn("there is too much output to show at once, so ask for one device")
 	}
 	r.out.Results = append(r.out.Results, result)
@@ -319,7 +327,8 @@ func (s Service) List(ctx context.Context, req *jobv1.ListJobsRequest) (*jobv1.S
 			continue
 		}
 		look := r.glance
-		if r.aim(l); remediations || req.GetCustomer() != "" {
+		r.aim(l)
+		if remediations || req.GetCustomer() != "" {
 			look = r.look
 		}
 		v := look(ctx, l)
@@ -383,15 +392,19 @@ func (s Service) Get(ctx context.Context, req *jobv1.GetJobRequest) (*jobv1.Stor
 		if err := proto.Unmarshal(h.doc.Job.Body, v.GetSigned()); err != nil {
 			return nil, err
 		}
-		if v.Signed.Manifest = h.statement; req.GetLimit() > 0 {
+		v.Signed.Manifest = h.statement
+		if req.GetLimit() > 0 {
 			v.Signed.Targets, v.Signed.Packed = nil, nil
 		}
 	}
 	r.out.Jobs = []*jobv1.StoredJob{v.StoredJob}
 	rows := v.rows
 	r.device = device
-	if r.aim(l); !r.device.IsZero() {
-		if v, rows = r.look(ctx, l), nil; v != nil {
+	r.aim(l)
+	if !r.device.IsZero() {
+		v = r.look(ctx, l)
+		rows = nil
+		if v != nil {
 			rows = r.history(v)
 		}
 	} else {

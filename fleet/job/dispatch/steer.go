@@ -50,7 +50,8 @@ func (s steering) steer() {
 	}
 	s.mem.keep = s.mem.keep || job.Lasting(s.Manifest) || s.unsigned != nil
 	if s.searches() {
-		if s.mem.await(s.match.until); s.match.nodes == nil {
+		s.mem.await(s.match.until)
+		if s.match.nodes == nil {
 			return
 		}
 	}
@@ -116,7 +117,8 @@ func (s steering) spreadCancellation() {
 	// Between two runs, a machine would still take the next from any controller.
 	betweenRuns := s.cancelled && (s.remediates() || s.numbered())
 	for node, runs := range s.all {
-		if m := s.machine(node); betweenRuns || slices.ContainsFunc(runs, holds) {
+		m := s.machine(node)
+		if betweenRuns || slices.ContainsFunc(runs, holds) {
 			s.cancelOn(s.target(m, false))
 		}
 	}
@@ -229,7 +231,8 @@ func (s steering) roll() {
 			s.mem.await(later(job.When(next, s.zone), s.now.Add(lookEvery))) // When is early where clocks go back
 		}
 	}
-	if s.mem.stopped = false; s.early || s.late {
+	s.mem.stopped = false
+	if s.early || s.late {
 		return
 	}
 	turns := make([]rollout.Machine, len(s.targets))
@@ -311,7 +314,10 @@ func (p *progress) mayRun(node identity.NodeID) bool {
 
 // start spares a machine the call, and the audit log a refusal, where the policy forbids it.
 func (s steering) start(t target, c *call) {
-	if c.verb, c.of, c.polled = submit, s.held, t.polled; s.mayRun(t.ID) {
+	c.verb = submit
+	c.of = s.held
+	c.polled = t.polled
+	if s.mayRun(t.ID) {
 		s.l.enqueue(c, s.mem)
 		return
 	}

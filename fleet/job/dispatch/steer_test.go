@@ -20,7 +20,8 @@ func TestLostJobIsHandedOverAgain(t *testing.T) {
 			calls := m.calls.Load()
 			one.with(func() { clear(one.standing) })
 			event()
-			if m.wait(time.Hour); one.signatures(j.ID) == 0 || m.calls.Load() != calls+1 {
+			m.wait(time.Hour)
+			if one.signatures(j.ID) == 0 || m.calls.Load() != calls+1 {
 				t.Errorf("after %s and %d calls, that the machine has the job is %t", name, m.calls.Load()-calls, one.signatures(j.ID) > 0)
 			}
 		}
@@ -58,7 +59,8 @@ func TestCancellationReachesIdleMachines(t *testing.T) {
 			})
 		}
 		calls := m.calls.Load()
-		if m.wait(time.Hour); m.calls.Load() != calls {
+		m.wait(time.Hour)
+		if m.calls.Load() != calls {
 			t.Errorf("%d calls in an idle hour", m.calls.Load()-calls)
 		}
 	})
@@ -77,7 +79,8 @@ func TestEarlierVersionIsWithdrawn(t *testing.T) {
 		m.wait(time.Minute)
 		calls := m.calls.Load()
 		one.connect()
-		if m.wait(time.Hour); one.signatures(j.ID) > 0 || m.calls.Load() != calls+1 {
+		m.wait(time.Hour)
+		if one.signatures(j.ID) > 0 || m.calls.Load() != calls+1 {
 			t.Errorf("after %d calls, that the machine has version 1 is %t", m.calls.Load()-calls, one.signatures(j.ID) > 0)
 		}
 		m.tag(one, "shop")
@@ -111,12 +114,14 @@ func TestOlderMembersAndAnExtendedSchedule(t *testing.T) {
 		m.wait(time.Minute)
 		m.want(j, "ACTIVE map[denied:1 scheduled:1]")
 		r, err := m.ask("owner").Get(t.Context(), &jobv1.GetJobRequest{Job: j.ID.Short(), Device: older.id.String()})
-		if m.must(err); r.GetResults()[0].GetReason() != dispatch.OlderSchedule {
+		m.must(err)
+		if r.GetResults()[0].GetReason() != dispatch.OlderSchedule {
 			t.Errorf("%v", r.GetResults())
 		}
 		for _, reads := range []bool{true, false} {
 			r, err := m.ask("owner").List(t.Context(), &jobv1.ListJobsRequest{ExtendedSchedules: reads})
-			if m.must(err); (len(r.GetJobs()) == 1) != reads || (r.GetWarning() == "") != reads {
+			m.must(err)
+			if (len(r.GetJobs()) == 1) != reads || (r.GetWarning() == "") != reads {
 				t.Errorf("a node that reads it (%t) gets %v", reads, r)
 			}
 		}

@@ -87,8 +87,11 @@ func (s *Store) rewrite(kept []*Entry, stripped map[*Entry]bool) error {
 			if places[i].gone = err != nil || stored == nil; places[i].gone {
 				continue
 			}
-			if r := stored.GetResult(); stripped[e] {
-				r.Stdout, r.Stderr, r.Changes = nil, nil, nil
+			if stripped[e] {
+				r := stored.GetResult()
+				r.Stdout = nil
+				r.Stderr = nil
+				r.Changes = nil
 			}
 			write(places[i].place(nil, end, stored))
 		}
@@ -103,10 +106,14 @@ func (s *Store) rewrite(kept []*Entry, stripped map[*Entry]bool) error {
 	for _, r := range s.jobs {
 		clear(r.byNode)
 	}
-	s.order, s.end, s.weight = nil, end, 0
+	s.order = nil
+	s.end = end
+	s.weight = 0
 	for i, e := range kept {
 		if p := places[i]; !p.gone {
-			e.at, e.size, e.bulk = p.at, p.size, p.bulk
+			e.at = p.at
+			e.size = p.size
+			e.bulk = p.bulk
 			e.of.byNode[e.Node] = insert(e.of.byNode[e.Node], e)
 			s.order, s.weight = append(s.order, e), s.weight+e.weight()
 		}

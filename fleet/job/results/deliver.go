@@ -121,7 +121,10 @@ func admit(stored *jobv1.StoredResult, node identity.NodeID) (incoming, bool) {
 		return incoming{}, false
 	}
 	r.Node, r.Device = node.String(), ""
-	r.Reason, r.Hint, r.Summary, r.Alert = cut(r.GetReason(), maxText), cut(r.GetHint(), maxText), cut(r.GetSummary(), maxText), cut(r.GetAlert(), maxAlert)
+	r.Reason = cut(r.GetReason(), maxText)
+	r.Hint = cut(r.GetHint(), maxText)
+	r.Summary = cut(r.GetSummary(), maxText)
+	r.Alert = cut(r.GetAlert(), maxAlert)
 	r.StdoutSize, r.StderrSize = max(r.GetStdoutSize(), uint64(len(r.GetStdout()))), max(r.GetStderrSize(), uint64(len(r.GetStderr())))
 	r.Stdout, r.Stderr = clip(r.GetStdout()), clip(r.GetStderr())
 	room := maxChanges

@@ -61,7 +61,9 @@ func (e *Entry) place(frames []byte, offset int64, stored *jobv1.StoredResult) [
 
 func (e *Entry) locate(at int64, size int, r *jobv1.Result) {
 	bulk := proto.Size(&jobv1.Result{Stdout: r.GetStdout(), Stderr: r.GetStderr(), Changes: r.GetChanges()})
-	e.at, e.size, e.bulk = at, int32(size), int32(bulk) //nolint:gosec // bounded by admit
+	e.at = at
+	e.size = int32(size) //nolint:gosec // bounded by admit
+	e.bulk = int32(bulk) //nolint:gosec // bounded by admit
 }
 
 // load reads the file up to its first damage. Cursors come after what they cover, so

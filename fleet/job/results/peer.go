@@ -67,7 +67,8 @@ func (s *Store) page(after uint64) (*jobv1.ResultChanges, <-chan struct{}, error
 	defer f.Close()
 	for size := int32(0); len(entries) > 0 && size < pageBytes; entries = entries[1:] {
 		e := entries[0]
-		if out.Sequence = e.sequence; e.gone {
+		out.Sequence = e.sequence
+		if e.gone {
 			continue
 		}
 		if stored, err := readAt(f, e); err == nil { // else it must not hold up the rest

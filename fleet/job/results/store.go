@@ -254,7 +254,10 @@ func (s *Store) Note(notes []Note) error {
 	var all []incoming
 	for _, n := range notes {
 		r := n.Result
-		r.Job, r.Version, r.Run, r.Manifest = n.Job.String(), n.Version, n.Run, nil
+		r.Job = n.Job.String()
+		r.Version = n.Version
+		r.Run = n.Run
+		r.Manifest = nil
 		stored := &jobv1.StoredResult{Result: r, Step: 1, Time: now, Finding: n.Finding}
 		if n.Seen != nil {
 			stored.Lane, stored.Step = n.Seen.lane, n.Seen.step+1
@@ -345,7 +348,9 @@ func (s *Store) index(in incoming) {
 	if held := s.find(in.job, e.Key); held != nil {
 		s.drop(held)
 	}
-	e.of, s.order, s.weight = r, append(s.order, e), s.weight+e.weight()
+	e.of = r
+	s.order = append(s.order, e)
+	s.weight += e.weight()
 	kept, dropped := trim(insert(list, e))
 	r.byNode[e.Node], r.sequence = kept, e.sequence
 	if dropped != nil {

@@ -128,11 +128,13 @@ func TestWhatIsDamagedIsAskedForAgain(t *testing.T) {
 	b.must(err)
 	raw[len(raw)-60]++
 	b.must(os.WriteFile(b.file, raw, 0o600))
-	if b.reopen(); b.deliver(web) != 1 || b.newest(standing, web).GetState() != running {
+	b.reopen()
+	if b.deliver(web) != 1 || b.newest(standing, web).GetState() != running {
 		t.Fatalf("the lane is at %d", b.deliver(web))
 	}
 	b.deliver(web, result(standing, 0, done, 0))
-	if b.reopen(); b.newest(standing, web).GetState() != done {
+	b.reopen()
+	if b.newest(standing, web).GetState() != done {
 		t.Error("what came after the damage is lost")
 	}
 }
@@ -224,7 +226,8 @@ func FuzzDeliver(f *testing.F) {
 		b := open(t)
 		_, err := b.Deliver(t.Context(), &fleetv1.Batch{Node: web.String(), Stream: 1, Entries: []*fleetv1.Entry{{Sequence: 1, AgeMs: uint64(time.Hour), Body: body}}})
 		b.must(err)
-		if b.reopen(); b.deliver(web) != 1 {
+		b.reopen()
+		if b.deliver(web) != 1 {
 			t.Error("the entry has damaged the file")
 		}
 	})
@@ -242,7 +245,8 @@ func TestEachLaneHasItsOwnCursor(t *testing.T) {
 	b.must(err)
 	b.reopen()
 	receipt, err := b.DeliverPolled(t.Context(), &fleetv1.Batch{Node: web.String(), Stream: 1})
-	if b.must(err); receipt.GetSequence() != 7 || b.deliver(web) != 0 {
+	b.must(err)
+	if receipt.GetSequence() != 7 || b.deliver(web) != 0 {
 		t.Errorf("the cursors are %d and %d", receipt.GetSequence(), b.deliver(web))
 	}
 	device.Poller = web[:] // nobody reports for another poller

@@ -73,7 +73,8 @@ func Decide(r *jobv1.Rollout, machines []Machine, now time.Time) Decision {
 	}
 	if full || canary > 0 && t.done == canary && t.started-t.excused == canary {
 		if end := t.ended.Add(time.Duration(r.GetPauseSeconds()) * time.Second); r.GetPauseSeconds() > 0 && now.Before(end) {
-			if d.Wake = end; !full {
+			d.Wake = end
+			if !full {
 				d.Ring = 1
 			}
 			return d
@@ -142,7 +143,8 @@ func tallyOf(machines []Machine) (t tally) {
 			t.skipped++
 		case jobv1.State_STATE_SCHEDULED, jobv1.State_STATE_RUNNING:
 			t.started++
-			if t.running++; m.Asleep {
+			t.running++
+			if m.Asleep {
 				asleep++
 			}
 		case jobv1.State_STATE_FAILED:

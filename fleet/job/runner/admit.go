@@ -121,7 +121,8 @@ func (r *Runner) admit(o offer, now time.Time) (*entry, *jobv1.Result) {
 	}
 	if err := r.ledger.write(e, true); err != nil {
 		e.LedgerJob = before
-		if e.open(); !listed {
+		e.open()
+		if !listed {
 			delete(r.ledger.entries, id)
 		}
 		return nil, r.unrecorded(err)
@@ -161,7 +162,10 @@ func (r *Runner) ruleOut(e *entry, o offer, now time.Time) *jobv1.Result {
 		return outcome(skipped, "", "the machine is past this run of the job")
 	}
 	// A job counts once, however many devices this machine acts on for it.
-	recent, held, accepted, waiting := map[job.ID]int{}, map[job.ID]bool{}, 0, 0
+	recent := map[job.ID]int{}
+	held := map[job.ID]bool{}
+	accepted := 0
+	waiting := 0
 	isNew = isNew && !slices.ContainsFunc(siblings, func(s *entry) bool { return bytes.Equal(s.GetHash(), o.hash) })
 	for _, other := range r.ledger.entries {
 		if other.GetMany() != e.GetMany() {
@@ -206,8 +210,15 @@ func (e *entry) take(o offer, now time.Time) {
 	if o.GetVersion() > e.GetVersion() {
 		e.dropScheduled(outcome(skipped, "", "replaced by version %d of the job", o.GetVersion()), now)
 		e.hold(nil)
-		e.Version, e.Hash, e.Author, e.Created, e.Expires = o.GetVersion(), o.hash, o.GetAuthor(), o.GetCreated(), o.GetExpires()
-		e.Next, e.Triggered, e.Checked, e.InDoubt = 0, nil, nil, false
+		e.Version = o.GetVersion()
+		e.Hash = o.hash
+		e.Author = o.GetAuthor()
+		e.Created = o.GetCreated()
+		e.Expires = o.GetExpires()
+		e.Next = 0
+		e.Triggered = nil
+		e.Checked = nil
+		e.InDoubt = false
 		e.Accepted = append(slices.DeleteFunc(e.Accepted, func(at int64) bool { return !withinHour(at, now) }), now.UnixMilli())
 	}
 	e.Assignment, e.header = o.req.GetAssignment(), o.Header

@@ -106,9 +106,14 @@ func (b *book) save() error {
 	if len(b.unsaved) == 0 && !b.stale && b.size > 0 {
 		return nil
 	}
-	record, write, changed := &jobv1.BookRecord{}, func(data []byte) error { return b.append(data, true) }, maps.Keys(b.unsaved)
+	record := &jobv1.BookRecord{}
+	write := func(data []byte) error { return b.append(data, true) }
+	changed := maps.Keys(b.unsaved)
 	if b.needsRewrite() {
-		record.Assignment, record.From, write, changed = b.assignment, b.from[:], b.replace, maps.Values(b.orders)
+		record.Assignment = b.assignment
+		record.From = b.from[:]
+		write = b.replace
+		changed = maps.Values(b.orders)
 	}
 	for o := range changed {
 		record.Orders = append(record.Orders, o.BookOrder)
@@ -123,7 +128,9 @@ func (b *book) save() error {
 
 // changed has an order saved and reported.
 func (o *order) changed() {
-	o.Reported, o.book.unsaved[o], o.book.unreported[o] = false, true, true
+	o.Reported = false
+	o.book.unsaved[o] = true
+	o.book.unreported[o] = true
 }
 
 // finish ends an order that the program does not have.
@@ -132,8 +139,13 @@ func (o *order) finish(end *jobv1.Result, now time.Time) {
 		o.book.running, o.book.active = o.book.running-1, now
 		o.book.session.count(end.GetState())
 	}
-	o.State, o.Said, o.Hint, o.Ended = end.GetState(), end.GetReason(), end.GetHint(), now.UnixMilli()
-	o.Due, o.Stop, o.Asleep = 0, nil, false
+	o.State = end.GetState()
+	o.Said = end.GetReason()
+	o.Hint = end.GetHint()
+	o.Ended = now.UnixMilli()
+	o.Due = 0
+	o.Stop = nil
+	o.Asleep = false
 	delete(o.book.open, o)
 	o.changed()
 }
@@ -152,7 +164,9 @@ func (o *order) result(poller identity.NodeID) *jobv1.Result {
 	if o.GetState() != done {
 		return res
 	}
-	res.Exit, res.Reason, res.Stdout = new(int32(0)), "", []byte(o.GetSaid()+"\n")
+	res.Exit = new(int32(0))
+	res.Reason = ""
+	res.Stdout = []byte(o.GetSaid() + "\n")
 	res.StdoutSize = uint64(len(res.GetStdout()))
 	if a := j.Work.GetAction(); a.GetName() == job.SensorUpdate && o.GetSent() && len(a.GetArgs()) > 0 {
 		res.Changes = []*jobv1.Change{{Kind: "firmware", Before: o.GetFirmware(), After: a.GetArgs()[0]}}
@@ -218,7 +232,9 @@ func (d *desk) admitBook(b *book, o offer, now time.Time) (*book, *jobv1.Result)
 		b.from, b.active = o.from, now
 	}
 	if len(o.Signers) > len(b.job.Signers) { // it is new, or has been approved
-		b.job, b.assignment, b.stale = o.Accepted, o.req.GetAssignment(), true
+		b.job = o.Accepted
+		b.assignment = o.req.GetAssignment()
+		b.stale = true
 	}
 	if err := b.save(); err != nil {
 		return nil, r.unrecorded(err)

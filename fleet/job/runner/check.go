@@ -116,7 +116,9 @@ func (r *Runner) runCheck(ctx context.Context, a *jobv1.Assignment, every time.D
 		if res.Exit == nil {
 			res.Exit = &code
 		}
-		res.Started, res.Ended, res.Attempt = started.UnixMilli(), r.now().UnixMilli(), 1
+		res.Started = started.UnixMilli()
+		res.Ended = r.now().UnixMilli()
+		res.Attempt = 1
 	}()
 	j, err := r.cfg.Plan().Accept(a)
 	if err != nil {
@@ -143,7 +145,8 @@ func (r *Runner) runCheck(ctx context.Context, a *jobv1.Assignment, every time.D
 	w := r.observe(ctx, p, j, l, nil)
 	switch status, ended := l.output.status(); {
 	case w.stopped != nil && !w.left:
-		if res = w.stopped; w.timedOut {
+		res = w.stopped
+		if w.timedOut {
 			code = statusTimedOut
 		}
 	case w.left || !ended:
@@ -166,7 +169,8 @@ func (r *Runner) checked(ctx context.Context, e *entry, j job.Accepted, res *job
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	defer poke(r.wake)
-	if e.check.cancel = nil; ctx.Err() != nil {
+	e.check.cancel = nil
+	if ctx.Err() != nil {
 		return nil
 	}
 	last := e.GetChecked()

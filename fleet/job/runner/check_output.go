@@ -49,7 +49,8 @@ func firstLineOf(output []byte, secrets map[string]string) []byte {
 	for line := range bytes.Lines(bytes.TrimPrefix(output, []byte("\ufeff"))) {
 		item := performanceData().Find(line)
 		if first == nil && len(bytes.TrimSpace(line)) > 0 {
-			if first = line; item != nil {
+			first = line
+			if item != nil {
 				break
 			}
 		} else if strictLabel().Match(item) {
@@ -96,7 +97,10 @@ func checkValue(line string) (float64, bool) {
 		line = strings.Replace(item[1], ",", ".", 1) // it has no groups of thousands
 	}
 	for _, token := range tokens().FindAllStringSubmatch(line, -1) {
-		sign, digits, exponent, tail := token[1], token[2], token[3], token[4]
+		sign := token[1]
+		digits := token[2]
+		exponent := token[3]
+		tail := token[4]
 		if strings.Count(digits, "/") == 1 { // 3/10
 			digits, _, _ = strings.Cut(digits, "/")
 			exponent, tail = "", ""

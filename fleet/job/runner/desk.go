@@ -156,7 +156,8 @@ func (d *desk) advance(p *pass) (reports []report) {
 		}
 		p.again(b.lookAt.Sub(p.now))
 		linger := b.active.Add(bookLinger).Sub(p.now)
-		if b.audit(d.runner, p, b.running == 0 && linger <= 0); linger > 0 {
+		b.audit(d.runner, p, b.running == 0 && linger <= 0)
+		if linger > 0 {
 			p.again(linger)
 		}
 	}
@@ -303,7 +304,8 @@ func (o *order) begin(v verdict, p *pass) {
 	waits := terms.GetSchedule().GetWindow() != "" || terms.GetSchedule().GetWhenOnline()
 	switch t := terms.GetTrigger(); {
 	case !v.opens.IsZero():
-		if p.again(v.opens.Sub(p.now)); o.GetDue() != v.opens.UnixMilli() {
+		p.again(v.opens.Sub(p.now))
+		if o.GetDue() != v.opens.UnixMilli() {
 			o.Due = v.opens.UnixMilli()
 			o.changed()
 		}
@@ -312,8 +314,13 @@ func (o *order) begin(v verdict, p *pass) {
 	case o.GetStarted() == 0 && !trigger(t, &o.Triggered, p.now):
 		o.finish(outcome(denied, "look into the alert with warren device", "the remediation has reached its limit of %d in %s on this device", t.GetLimit(), period(t)), p.now)
 	default:
-		o.State, o.Said, o.Attempt, o.Due = running, "", max(o.GetAttempt(), 1), p.now.Add(v.delay).UnixMilli()
-		o.Started, o.book.running, o.book.session.names = cmp.Or(o.GetStarted(), p.now.UnixMilli()), o.book.running+1, append(o.book.session.names, o)
+		o.State = running
+		o.Said = ""
+		o.Attempt = max(o.GetAttempt(), 1)
+		o.Due = p.now.Add(v.delay).UnixMilli()
+		o.Started = cmp.Or(o.GetStarted(), p.now.UnixMilli())
+		o.book.running++
+		o.book.session.names = append(o.book.session.names, o)
 		o.changed()
 	}
 }
@@ -324,7 +331,10 @@ func (d *desk) stop(o *order, why *jobv1.Result, now time.Time) {
 		d.conclude(o, why, "", now)
 		return
 	}
-	o.Stop, o.stopped, o.book.unsaved[o], o.book.lookAt = why, now, true, time.Time{}
+	o.Stop = why
+	o.stopped = now
+	o.book.unsaved[o] = true
+	o.book.lookAt = time.Time{}
 	d.out.Stop = append(d.out.Stop, o.id)
 	poke(d.toSend)
 }
@@ -347,14 +357,20 @@ func (d *desk) conclude(o *order, end *jobv1.Result, said string, now time.Time)
 	again := now.Add(time.Duration(terms.GetRetrySeconds()) * time.Second)
 	switch {
 	case end.GetState() == scheduled:
-		o.State, o.Said, o.book.running = scheduled, "the window has closed before the command went out", o.book.running-1
+		o.State = scheduled
+		o.Said = "the window has closed before the command went out"
+		o.book.running--
 	case end.GetState() == failed && !o.GetSent() && o.GetAttempt() <= terms.GetRetries() && !o.book.job.Expired(again):
-		o.Attempt, o.Due, o.Said = o.GetAttempt()+1, again.UnixMilli(), reason+"; it will be retried"
+		o.Attempt = o.GetAttempt() + 1
+		o.Due = again.UnixMilli()
+		o.Said = reason + "; it will be retried"
 	default:
 		o.finish(&jobv1.Result{State: end.GetState(), Reason: reason, Hint: end.GetHint()}, now)
 		return
 	}
-	o.Stop, o.Asleep, o.book.lookAt = nil, false, time.Time{}
+	o.Stop = nil
+	o.Asleep = false
+	o.book.lookAt = time.Time{}
 	o.changed()
 }
 

@@ -64,7 +64,8 @@ func (p *fakeProgram) Send(m *agentlessv1.Orders) error {
 	}
 	if m.GetNoted() && p.ctx.Err() == nil {
 		for id := range p.asking {
-			if o := p.orders[id]; !slices.Contains(m.GetRefused(), id) {
+			if !slices.Contains(m.GetRefused(), id) {
+				o := p.orders[id]
 				o.Sent = true
 				p.commands[o.GetName()]++
 			}
@@ -147,7 +148,8 @@ func newBroker(t *testing.T) *broker {
 func (b *broker) set(change func()) {
 	b.fake.Lock()
 	defer b.fake.Unlock()
-	if change(); b.program != nil {
+	change()
+	if b.program != nil {
 		poke(b.program.news)
 	}
 }
@@ -323,7 +325,8 @@ func TestWhatEndsAnOrderThatWaits(t *testing.T) {
 					}
 				})
 				b.handAll(j)
-				if b.awaitOrders(1); sent {
+				b.awaitOrders(1)
+				if sent {
 					b.awaitSent("1 to 1")
 				}
 				commands := b.sent()

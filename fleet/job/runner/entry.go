@@ -87,7 +87,8 @@ func (e *entry) hold(a *jobv1.Assignment) {
 
 // open reads the header of the assignment.
 func (e *entry) open() {
-	if e.header = (job.Header{}); e.GetAssignment() != nil {
+	e.header = job.Header{}
+	if e.GetAssignment() != nil {
 		if h, err := job.OpenManifest(e.GetAssignment().GetManifest()); err == nil {
 			e.header = h
 		}
@@ -120,9 +121,17 @@ func (e *entry) use(run *jobv1.LedgerRun) {
 func (e *entry) finish(run *jobv1.LedgerRun, end *jobv1.Result, now time.Time) {
 	e.use(run)
 	res := run.GetResult()
-	res.State, res.Exit, res.Reason, res.Hint = end.GetState(), end.Exit, end.GetReason(), end.GetHint()
+	res.State = end.GetState()
+	res.Exit = end.Exit
+	res.Reason = end.GetReason()
+	res.Hint = end.GetHint()
 	res.Ended, res.Due = now.UnixMilli(), 0
-	run.Assignment, run.Process, run.Stop, run.Probation, run.Boot, run.Reported = nil, nil, nil, nil, "", false
+	run.Assignment = nil
+	run.Process = nil
+	run.Stop = nil
+	run.Probation = nil
+	run.Boot = ""
+	run.Reported = false
 }
 
 // stop ends a run, or has its watcher do so.
@@ -164,7 +173,11 @@ func (e *entry) trim(now time.Time) (again bool) {
 			l.output.close()
 			delete(e.live, keyOf(run))
 		}
-		run.Stdout, run.Stderr, res.Changes, res.Manifest, res.Summary = nil, nil, nil, nil, ""
+		run.Stdout = nil
+		run.Stderr = nil
+		res.Changes = nil
+		res.Manifest = nil
+		res.Summary = ""
 		if kept++; kept > keptRuns {
 			e.Runs = slices.Delete(e.Runs, i, i+1)
 		}

@@ -79,7 +79,9 @@ func numberedJob(i int) *job.Job {
 func TestFaultR25RunnerKilledAtRandom(t *testing.T) {
 	t.Parallel()
 	run := faulttest.Begin(t, "R-25")
-	random, jobs, m := run.Rand(1), run.Pick(60, 1000), &machine{t: t, dir: t.TempDir()}
+	random := run.Rand(1)
+	jobs := run.Pick(60, 1000)
+	m := &machine{t: t, dir: t.TempDir()}
 	killRuns := func() {
 		m.Runner = New(m.config())
 		if err := m.load(); err != nil {
@@ -107,7 +109,8 @@ func TestFaultR25RunnerKilledAtRandom(t *testing.T) {
 			next = max(next, must(strconv.Atoi(handed.Text()))+1)
 		}
 		time.Sleep(time.Duration(random.IntN(8000)) * time.Microsecond)
-		if kill(); random.IntN(5) == 0 {
+		kill()
+		if random.IntN(5) == 0 {
 			killRuns()
 			m.boots++
 		}
@@ -118,7 +121,8 @@ func TestFaultR25RunnerKilledAtRandom(t *testing.T) {
 	ends := map[string]string{}
 	waittest.Until(t, "a result of every job", func() bool {
 		for line := range strings.Lines(m.file("results")) {
-			if f := strings.Fields(line); strings.HasSuffix(line, "\n") {
+			if strings.HasSuffix(line, "\n") {
+				f := strings.Fields(line)
 				name, end := f[0]+" "+f[1], f[2]
 				if before, ok := ends[name]; ok && before != end {
 					t.Fatalf("%s was reported as %s, and then as %s", name, before, end)

@@ -87,7 +87,8 @@ func adopt(record *jobv1.LedgerProcess) (_ *process, _ *memory, err error) {
 	for i := range p.handles {
 		p.handles[i] = take(i)
 	}
-	if section := take(spoolHandle); err == nil {
+	section := take(spoolHandle)
+	if err == nil {
 		p.output, err = mapMemory(section)
 	}
 	if err != nil {

@@ -92,7 +92,8 @@ func batchCall(chcp, script, exit string, args []string) (line string, variables
 			return "", nil, &Refusal{Reason: "cmd cannot take an argument with a double quote or a line break", Hint: "--param NAME=VALUE"}
 		}
 		word := ""
-		if variable := fmt.Sprint(argumentVariable, i+1); arg != "" {
+		if arg != "" {
+			variable := fmt.Sprint(argumentVariable, i+1)
 			variables[variable], word = arg, "%"+variable+"%"
 		}
 		if arg == "" || !onlyOf(arg, `._-+:/\`) {

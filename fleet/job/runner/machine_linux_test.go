@@ -22,11 +22,15 @@ func prepareTests() {
 func ownProgram() string { return "/proc/self/exe" }
 
 func (m *machine) user(name string) (User, error) {
-	system, dir, uid := &syscall.SysProcAttr{Setsid: true}, m.dir, os.Geteuid()
+	system := &syscall.SysProcAttr{Setsid: true}
+	dir := m.dir
+	uid := os.Geteuid()
 	switch name {
 	case "me":
 	case "nobody":
-		system.Credential, dir, uid = &syscall.Credential{Uid: 65534, Gid: 65534}, "/", 65534
+		system.Credential = &syscall.Credential{Uid: 65534, Gid: 65534}
+		dir = "/"
+		uid = 65534
 	default:
 		return User{}, &Refusal{Reason: "no such user", Hint: "--user me"}
 	}
@@ -51,7 +55,10 @@ func (m *machine) at(t time.Time) {
 }
 
 func standing(d *job.Draft) {
-	d.Manifest.Direct, d.Manifest.Expires, d.Manifest.Scope, d.Targets = false, 0, &jobv1.Scope{Tags: []string{"web"}}, nil
+	d.Manifest.Direct = false
+	d.Manifest.Expires = 0
+	d.Manifest.Scope = &jobv1.Scope{Tags: []string{"web"}}
+	d.Targets = nil
 }
 
 func versionOf(j *job.Job, version uint32) option {

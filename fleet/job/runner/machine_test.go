@@ -77,12 +77,15 @@ func seed(n byte) []byte { return bytes.Repeat([]byte{n}, ed25519.SeedSize) }
 
 // anna and adam are admins, tom is not.
 var (
-	anna, adam, tom = ed25519.NewKeyFromSeed(seed(1)), ed25519.NewKeyFromSeed(seed(2)), ed25519.NewKeyFromSeed(seed(3))
-	annasNode       = identity.NodeID{1}
-	tomsNode        = identity.NodeID{3}
-	controller      = identity.NodeID{9}
-	testMesh        = identity.MeshID{7}
-	ownKey          = must(identity.NodeKeyFromSeed(seed(4)))
+	anna = ed25519.NewKeyFromSeed(seed(1))
+	adam = ed25519.NewKeyFromSeed(seed(2))
+	tom  = ed25519.NewKeyFromSeed(seed(3))
+
+	annasNode  = identity.NodeID{1}
+	tomsNode   = identity.NodeID{3}
+	controller = identity.NodeID{9}
+	testMesh   = identity.MeshID{7}
+	ownKey     = must(identity.NodeKeyFromSeed(seed(4)))
 )
 
 func public(key ed25519.PrivateKey) ed25519.PublicKey { return key.Public().(ed25519.PublicKey) }
@@ -159,7 +162,8 @@ func (m *machine) Put(lane fleet.Lane, entry []byte) error {
 	res, many := &jobv1.Result{}, &jobv1.Results{}
 	m.heard.Lock()
 	defer m.heard.Unlock()
-	if m.entries[lane]++; lane == fleet.PolledResults {
+	m.entries[lane]++
+	if lane == fleet.PolledResults {
 		err := proto.Unmarshal(entry, many)
 		m.results = append(m.results, many.GetResults()...)
 		return err
@@ -172,7 +176,9 @@ func (m *machine) clock() time.Time { return time.Now().Round(0).Add(time.Durati
 
 func (m *machine) start() {
 	r := New(m.config())
-	r.now, r.boot, r.grace = m.clock, fmt.Sprint("boot ", m.boots), 200*time.Millisecond
+	r.now = m.clock
+	r.boot = fmt.Sprint("boot ", m.boots)
+	r.grace = 200 * time.Millisecond
 	m.tune(r)
 	ctx, cancel := context.WithCancel(context.Background())
 	var node sync.WaitGroup

@@ -92,7 +92,8 @@ func (d *desk) submit(ctx context.Context, plan job.Plan, from identity.NodeID, 
 			}
 			updates = append(updates, &jobv1.RunUpdate{Stdout: res.GetStdout()[at:], StdoutOffset: at})
 		}
-		if res.Stdout = nil; !proto.Equal(res, told) {
+		res.Stdout = nil
+		if !proto.Equal(res, told) {
 			updates, told = append(updates, &jobv1.RunUpdate{Result: res}), res
 		}
 		for _, update := range updates {
@@ -115,7 +116,9 @@ func (d *desk) submit(ctx context.Context, plan job.Plan, from identity.NodeID, 
 // taken. One that is known is told even if the offer has a refusal.
 func (d *desk) hand(plan job.Plan, o offer, refusal *jobv1.Result, runs []*jobv1.PolledRun) ([]*jobv1.Result, []*order) {
 	r, self := d.runner, d.runner.cfg.Key.ID()
-	results, orders, devices := make([]*jobv1.Result, len(runs)), make([]*order, len(runs)), make([]*jobv1.Polled, len(runs))
+	results := make([]*jobv1.Result, len(runs))
+	orders := make([]*order, len(runs))
+	devices := make([]*jobv1.Polled, len(runs))
 	stranger := r.wrongCaller(plan, o, true)
 	for i, run := range runs {
 		if o.ID != (job.ID{}) {
@@ -143,14 +146,19 @@ func (d *desk) hand(plan job.Plan, o offer, refusal *jobv1.Result, runs []*jobv1
 			continue
 		}
 		res := proto.CloneOf(results[i])
-		res.Job, res.Version, res.Run, res.Polled, results[i] = o.ID.String(), o.GetVersion(), run.GetRun(), devices[i], res
+		res.Job = o.ID.String()
+		res.Version = o.GetVersion()
+		res.Run = run.GetRun()
+		res.Polled = devices[i]
+		results[i] = res
 		if res.GetState() == denied {
 			if refusals++; refusals == 1 {
 				first = i
 			}
 		}
 	}
-	if res := results[first]; refusals > 0 {
+	if refusals > 0 {
+		res := results[first]
 		o.Polled = res.GetPolled()
 		note := noteOf(o.Accepted, o.from)
 		what := res.GetReason() + "; " + note.GetWhat()
@@ -202,10 +210,13 @@ func (d *desk) enter(plan job.Plan, o offer, refusal *jobv1.Result, runs []*jobv
 		if refusal == nil && !admitted {
 			var taken *book
 			if taken, refusal = d.admitBook(b, o, now); refusal == nil {
-				b, admitted, v = taken, true, d.verdict(plan, taken, now)
+				b = taken
+				admitted = true
+				v = d.verdict(plan, taken, now)
 			}
 		}
-		if results[i] = refusal; refusal != nil {
+		results[i] = refusal
+		if refusal != nil {
 			continue
 		}
 		added := &order{book: b, BookOrder: &jobv1.BookOrder{Device: devices[i].GetDevice(), Name: devices[i].GetName(), Run: run.GetRun(), State: scheduled}}
@@ -214,18 +225,23 @@ func (d *desk) enter(plan job.Plan, o offer, refusal *jobv1.Result, runs []*jobv
 		}
 		if before != nil {
 			added.Triggered = append(added.Triggered, before.GetTriggered()...)
-			if delete(b.unsaved, before); before.GetRun() == run.GetRun() {
+			delete(b.unsaved, before)
+			if before.GetRun() == run.GetRun() {
 				delete(b.unreported, before)
 			}
 		}
-		orders[i], b.orders[added.GetDevice()], b.open[added], replaced[added] = added, added, true, before
+		orders[i] = added
+		b.orders[added.GetDevice()] = added
+		b.open[added] = true
+		replaced[added] = before
 		added.changed()
 		d.look(added, v, &pass{now: now})
 	}
 	if !admitted {
 		return
 	}
-	if b.lookAt = now; o.GetVersion() > 1 { // it ends the orders of earlier versions
+	b.lookAt = now
+	if o.GetVersion() > 1 { // it ends the orders of earlier versions
 		d.recheck()
 	}
 	poke(d.wake)
@@ -237,7 +253,8 @@ func (d *desk) enter(plan job.Plan, o offer, refusal *jobv1.Result, runs []*jobv
 			delete(b.unsaved, added)
 			delete(b.unreported, added)
 			b.session.names = slices.DeleteFunc(b.session.names, func(o *order) bool { return o == added })
-			if b.orders[added.GetDevice()] = before; before == nil {
+			b.orders[added.GetDevice()] = before
+			if before == nil {
 				delete(b.orders, added.GetDevice())
 			}
 		}
@@ -259,7 +276,8 @@ func (d *desk) withdraw(ids map[job.ID]bool) (err error) {
 			}
 			waited := o.GetState() == scheduled
 			o.Withdrawn = true
-			if d.stop(o, why, d.runner.now()); waited { // the controller notes it
+			d.stop(o, why, d.runner.now())
+			if waited { // the controller notes it
 				o.Reported = true
 				delete(b.unreported, o)
 			}

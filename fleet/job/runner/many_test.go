@@ -16,7 +16,10 @@ import (
 func scoped(scope *jobv1.Scope) option {
 	return func(d *job.Draft) {
 		action(job.SensorSet, "interval=60")(d)
-		d.Targets, d.Manifest.Direct, d.Manifest.Scope, d.Manifest.Expires = nil, false, scope, 0
+		d.Targets = nil
+		d.Manifest.Direct = false
+		d.Manifest.Scope = scope
+		d.Manifest.Expires = 0
 	}
 }
 

@@ -108,7 +108,9 @@ func match(b, secret []byte) int {
 	wraps, n := len(secret) >= shortestWrapped, 0
 	for len(secret) > 0 {
 		rest := bytes.TrimLeft(secret, blank)
-		own, start, broken := secret[:len(secret)-len(rest)], n, false
+		own := secret[:len(secret)-len(rest)]
+		start := n
+		broken := false
 		// PowerShell 7 begins the further lines of a message with a bar.
 		for ; n < len(b) && (strings.IndexByte(blank, b[n]) >= 0 || broken && b[n] == '|' && rest[0] != '|'); n++ {
 			broken = broken || b[n] == '\n'

@@ -90,7 +90,8 @@ func options(o map[string]string) option {
 func (p *poller) on(j *job.Job, target int, caller identity.NodeID, follow bool) *jobv1.Result {
 	p.t.Helper()
 	req := &jobv1.SubmitRequest{}
-	if req.Assignment, _ = j.Assign(j.Targets[target]); follow {
+	req.Assignment, _ = j.Assign(j.Targets[target])
+	if follow {
 		req.FollowProof = must(j.FollowProof(anna, ownKey.ID()))
 	}
 	return p.ask(caller, req)

@@ -134,9 +134,12 @@ func adopt(record *jobv1.LedgerProcess) (_ *process, spool *os.File, err error) 
 		return f
 	}
 	const reading = os.O_RDONLY | unix.O_NONBLOCK
-	spool, p.pipes[stdout], p.pipes[stderr] = open(6, os.O_RDWR), open(7, reading), open(8, reading)
+	spool = open(6, os.O_RDWR)
+	p.pipes[stdout] = open(7, reading)
+	p.pipes[stderr] = open(8, reading)
 	if err == nil {
-		if p.ending = open(9, reading); errors.Is(err, fs.ErrNotExist) {
+		p.ending = open(9, reading)
+		if errors.Is(err, fs.ErrNotExist) {
 			err = nil
 		}
 	}

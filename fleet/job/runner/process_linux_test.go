@@ -19,7 +19,8 @@ func TestOnlyTheFilesThatAWrapperWasGivenAreAdopted(t *testing.T) {
 		cmd.ExtraFiles = make([]*os.File, 3)
 		for fd := 6; fd <= 9; fd++ {
 			f := create()
-			if record.Files = append(record.Files, must(identify(f))); fd == replaced {
+			record.Files = append(record.Files, must(identify(f)))
+			if fd == replaced {
 				f = create()
 			}
 			cmd.ExtraFiles = append(cmd.ExtraFiles, f)

@@ -191,7 +191,8 @@ func (p *process) release(over bool) {
 	if over && p.keeper != 0 {
 		_ = windows.TerminateProcess(p.keeper, 0)
 	}
-	if p.close(); over {
+	p.close()
+	if over {
 		removeFiles(p.record.GetMark())
 	}
 }

@@ -109,7 +109,8 @@ func TestSecretsAreMaskedAndNotOnDisk(t *testing.T) {
 	m.write("go", "")
 	res := m.follow(j)
 	m.equal(string(res.GetStdout())+string(res.GetStderr())+m.file("seen"), "a *** b\n***\nhunter2-x\n")
-	if m.stop(); strings.Contains(m.file("runs/ledger"), "hunter2") {
+	m.stop()
+	if strings.Contains(m.file("runs/ledger"), "hunter2") {
 		t.Error("the ledger has the secret")
 	}
 }
@@ -253,7 +254,8 @@ func TestTheWholeTreeIsEnded(t *testing.T) {
 func TestTimeout(t *testing.T) {
 	m := newMachine(t)
 	res := m.follow(m.sign(tree, terms(&jobv1.Terms{TimeoutSeconds: 1})))
-	if m.want(res, failed, "timed out"); res.Exit != nil {
+	m.want(res, failed, "timed out")
+	if res.Exit != nil {
 		t.Errorf("exit code %d", res.GetExit())
 	}
 	m.gone(m.file("pids"))
@@ -333,7 +335,8 @@ func TestAnActionGoesOnFromItsCheckpoint(t *testing.T) {
 			res := m.end(j, 1)
 			m.want(res, done, "")
 			m.equal(fmt.Sprintf("%s%d", res.GetStdout(), len(res.GetChanges())), "going down\nback from the first boot\n1")
-			if m.stop(); len(must(os.ReadDir(m.cfg.Dir))) != 1 {
+			m.stop()
+			if len(must(os.ReadDir(m.cfg.Dir))) != 1 {
 				t.Error("the journal is left")
 			}
 		})

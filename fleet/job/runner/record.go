@@ -129,6 +129,8 @@ func (l *recordFile) replace(data []byte) error {
 	if l.size == 0 {
 		_ = disk.SyncPath(filepath.Dir(filepath.Dir(l.path)))
 	}
-	l.size, l.compacted, l.unsynced = int64(len(data)), int64(len(data)), false
+	l.size = int64(len(data))
+	l.compacted = int64(len(data))
+	l.unsynced = false
 	return nil
 }

@@ -50,7 +50,8 @@ func (r *Runner) note(kind NoteKind, run *jobv1.LedgerRun, at time.Time, what st
 	res, n := run.GetResult(), run.GetNote()
 	out := Note{Kind: kind, User: n.GetUser(), Reason: n.GetReason(), What: what, Time: at}
 	id, _ := hex.DecodeString(res.GetJob())
-	if copy(out.Session[:], id); keyOf(run) != (key{version: 1}) {
+	copy(out.Session[:], id)
+	if keyOf(run) != (key{version: 1}) {
 		hash := sha256.Sum256(fmt.Appendln(nil, res.GetJob(), res.GetVersion(), res.GetRun()))
 		copy(out.Session[4:], hash[:]) // it keeps the prefix that people know
 	}
@@ -58,7 +59,8 @@ func (r *Runner) note(kind NoteKind, run *jobv1.LedgerRun, at time.Time, what st
 		on := job.ID(out.Session).On(res.GetPolled())
 		copy(out.Session[4:], on[:])
 	}
-	if copy(out.From[:], n.GetFrom()); len(n.GetAuthor()) == ed25519.PublicKeySize {
+	copy(out.From[:], n.GetFrom())
+	if len(n.GetAuthor()) == ed25519.PublicKeySize {
 		out.Author = n.GetAuthor()
 	}
 	r.cfg.Note(out)

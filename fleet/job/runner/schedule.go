@@ -59,7 +59,8 @@ func (r *Runner) advance(ctx context.Context, workers *sync.WaitGroup) (wait tim
 			}
 			if k := keyOf(run); run.GetBoot() != "" && e.liveOf(k).stop == nil {
 				stop := make(chan *jobv1.Result, 1)
-				if e.live[k].stop = stop; run.GetStop() != nil {
+				e.live[k].stop = stop
+				if run.GetStop() != nil {
 					stop <- run.GetStop()
 				}
 				workers.Go(func() { r.supervise(ctx, e, k, stop) })
@@ -193,8 +194,16 @@ func (r *Runner) claim(e *entry, run *jobv1.LedgerRun, now time.Time) {
 	if res.GetAttempt() == 0 {
 		res.Started = now.UnixMilli()
 	}
-	res.State, res.Attempt, res.Due, res.Reason, res.Hint = running, res.GetAttempt()+1, 0, "", ""
-	run.Boot, run.Process, run.Resumed, run.Reported, run.Sent = r.boot, nil, 0, false, false
+	res.State = running
+	res.Attempt = res.GetAttempt() + 1
+	res.Due = 0
+	res.Reason = ""
+	res.Hint = ""
+	run.Boot = r.boot
+	run.Process = nil
+	run.Resumed = 0
+	run.Reported = false
+	run.Sent = false
 }
 
 // trigger adds now to the times at which a remediation was started, unless it has reached

@@ -19,7 +19,9 @@ func day(n, hour, minute int) time.Time {
 func when(s *jobv1.Schedule) option {
 	s.Zone = "Asia/Tokyo"
 	return func(d *job.Draft) {
-		d.Manifest.Direct, d.Manifest.Terms, d.Manifest.Expires = false, &jobv1.Terms{Schedule: s}, day(20, 0, 0).UnixMilli()
+		d.Manifest.Direct = false
+		d.Manifest.Terms = &jobv1.Terms{Schedule: s}
+		d.Manifest.Expires = day(20, 0, 0).UnixMilli()
 	}
 }
 
@@ -27,7 +29,8 @@ func (m *machine) rebootAt(t time.Time) { m.reboot(t.Sub(m.clock())) }
 
 func (m *machine) due(res *jobv1.Result, want time.Time) {
 	m.t.Helper()
-	if m.want(res, scheduled, ""); res.GetDue() != want.UnixMilli() {
+	m.want(res, scheduled, "")
+	if res.GetDue() != want.UnixMilli() {
 		m.t.Fatalf("due at %s, want %s", time.UnixMilli(res.GetDue()).In(want.Location()), want)
 	}
 }
@@ -157,7 +160,8 @@ func TestChecks(t *testing.T) {
 	}
 	m.gone(m.file("started"))
 	samples("[]")
-	if m.stop(); len(m.notes) != 2 || !strings.HasPrefix(m.notes[0].What, "check every 10m0s, job ") {
+	m.stop()
+	if len(m.notes) != 2 || !strings.HasPrefix(m.notes[0].What, "check every 10m0s, job ") {
 		t.Errorf("notes: %+v", m.notes)
 	}
 }
@@ -175,7 +179,8 @@ func TestWhatAFailingCheckSays(t *testing.T) {
 		j := m.sign(c.script, stored, terms(&jobv1.Terms{Name: name, Check: &jobv1.Check{EverySeconds: 600}}),
 			func(d *job.Draft) { d.Secrets = map[string]string{"TOKEN": "hunter2-x"} })
 		m.hand(j, 0)
-		if m.end(j, 1); c.says != "" {
+		m.end(j, 1)
+		if c.says != "" {
 			want[name] = c.says
 		}
 	}

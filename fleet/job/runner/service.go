@@ -49,7 +49,10 @@ func (r *Runner) submit(ctx context.Context, req *jobv1.SubmitRequest, send func
 			return r.follow(ctx, e, o.key(), req, withOutput, send)
 		}
 	}
-	answer.Job, answer.Version, answer.Run, answer.Polled = o.ID.String(), o.GetVersion(), req.GetRun(), o.Polled
+	answer.Job = o.ID.String()
+	answer.Version = o.GetVersion()
+	answer.Run = req.GetRun()
+	answer.Polled = o.Polled
 	if answer.GetState() == denied {
 		r.note(Refused, &jobv1.LedgerRun{Result: answer, Note: noteOf(o.Accepted, from)}, r.now(), answer.GetReason()+"; "+noteOf(o.Accepted, from).GetWhat())
 	}
@@ -115,7 +118,8 @@ func (r *Runner) enter(o offer, refusal *jobv1.Result, withOutput bool) (*entry,
 		}
 	}
 	l := e.liveOf(o.key())
-	if l.followers++; withOutput {
+	l.followers++
+	if withOutput {
 		l.readers.Add(1)
 	}
 	return e, nil

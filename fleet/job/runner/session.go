@@ -15,7 +15,10 @@ import (
 const (
 	// A note has noteText bytes. A session names devices in freeNotes of them, and then in one
 	// every lateNote, so that no job fills the machine's audit queue.
-	noteText, freeNotes, lateNote = 256, 8, 10 * time.Minute
+	noteText  = 256
+	freeNotes = 8
+	lateNote  = 10 * time.Minute
+
 	// gatherNames is how long names wait for others to share a note.
 	gatherNames = time.Second
 )

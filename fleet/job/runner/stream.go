@@ -24,7 +24,8 @@ func (d *desk) keepStreaming(ctx context.Context) {
 		}
 		streaming, hangUp := context.WithCancel(ctx)
 		d.mu.Lock()
-		if d.hangUp = hangUp; len(d.books) == 0 {
+		d.hangUp = hangUp
+		if len(d.books) == 0 {
 			hangUp()
 		}
 		d.mu.Unlock()
@@ -37,11 +38,13 @@ func (d *desk) keepStreaming(ctx context.Context) {
 			d.release(o)
 		}
 		broken := err != nil && streaming.Err() == nil
-		if d.out = nil; broken {
+		d.out = nil
+		if broken {
 			d.failure = "the poller program takes no orders: " + strings.ToValidUTF8(err.Error(), "?")
 		}
 		d.mu.Unlock()
-		if hangUp(); broken {
+		hangUp()
+		if broken {
 			retry.Pause(ctx, time.Second)
 		}
 		d.recheck()
@@ -100,7 +103,8 @@ func (d *desk) give(ready []*order) {
 			continue
 		}
 		group := groups[o.book]
-		if w := o.book.job.Work; group == nil {
+		if group == nil {
+			w := o.book.job.Work
 			args, err := o.book.job.PolledArgs(d.runner.cfg.Key)
 			if err != nil {
 				d.conclude(o, outcome(denied, "warren sensors set, with the password", "%s", err), "", d.runner.now())
@@ -111,7 +115,9 @@ func (d *desk) give(ready []*order) {
 			poke(d.toSend)
 		}
 		d.lastID++
-		o.id, d.given[d.lastID], d.busy[o.activity()] = d.lastID, o, o
+		o.id = d.lastID
+		d.given[d.lastID] = o
+		d.busy[o.activity()] = o
 		group.Orders = append(group.Orders, &agentlessv1.Order{Id: o.id, Device: o.GetDevice(), Name: o.GetName(), Sent: o.GetSent()})
 	}
 }
@@ -158,7 +164,9 @@ func (d *desk) note(steps []*agentlessv1.Step) {
 			d.out.Refused = append(d.out.Refused, o.id)
 			continue
 		}
-		o.Sent, o.Firmware, sending[b] = true, cmp.Or(o.GetFirmware(), step.GetFirmware()), append(sending[b], o)
+		o.Sent = true
+		o.Firmware = cmp.Or(o.GetFirmware(), step.GetFirmware())
+		sending[b] = append(sending[b], o)
 		if o.GetAsleep() {
 			o.Asleep, o.Said = false, ""
 			o.changed()

@@ -98,7 +98,12 @@ func (a *attempt) work(ctx context.Context) *jobv1.Result {
 		return cmp.Or(a.run.GetStop(), a.interrupted(by))
 	}
 	a.run.Resumed++
-	if err := a.record(true, func(run *jobv1.LedgerRun) { run.Boot, run.Process, run.Resumed = a.boot, nil, a.run.GetResumed() }); err != nil {
+	err := a.record(true, func(run *jobv1.LedgerRun) {
+		run.Boot = a.boot
+		run.Process = nil
+		run.Resumed = a.run.GetResumed()
+	})
+	if err != nil {
 		return a.unrecorded(err)
 	}
 	return a.launch(ctx)
@@ -116,7 +121,9 @@ func (a *attempt) show(output *spool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	l := a.entry.live[a.key]
-	a.output, l.output, output.readers = output, output, &l.readers
+	a.output = output
+	l.output = output
+	output.readers = &l.readers
 	a.announce()
 }
 
@@ -219,7 +226,10 @@ func (a *attempt) conclude(end *jobv1.Result) {
 	again := now.Add(time.Duration(terms.GetRetrySeconds()) * time.Second)
 	if end.GetState() == failed && a.orderly && res.GetAttempt() <= terms.GetRetries() && !a.job.Expired(again) {
 		res.Due, res.Reason = again.UnixMilli(), end.GetReason()+"; it will be retried"
-		run.Boot, run.Process, run.Probation, run.Reported = "", nil, nil, false
+		run.Boot = ""
+		run.Process = nil
+		run.Probation = nil
+		run.Reported = false
 		return
 	}
 	e.finish(run, end, now)

@@ -81,7 +81,9 @@ func killAll(leader int, mark string) {
 			if stopped[pid] {
 				continue
 			}
-			if stopped[pid], fresh = true, true; s.group > 1 && (s.session == leader || s.session == pid) {
+			stopped[pid] = true
+			fresh = true
+			if s.group > 1 && (s.session == leader || s.session == pid) {
 				_ = unix.Kill(-s.group, unix.SIGSTOP)
 			}
 			_ = unix.Kill(pid, unix.SIGSTOP)

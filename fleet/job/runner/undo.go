@@ -40,12 +40,14 @@ func (a *attempt) guarded(ctx context.Context) *jobv1.Result {
 		p = &jobv1.LedgerProbation{}
 	}
 	if p.GetEnd() == nil {
-		if p.End, p.Failure = a.watchedWork(ctx); p.GetEnd() == nil || fresh && !a.started {
+		p.End, p.Failure = a.watchedWork(ctx)
+		if p.GetEnd() == nil || fresh && !a.started {
 			return p.GetEnd()
 		}
 		a.enter(p)
 	} else if p.GetFailure() == "" {
-		if p.Restarts++; p.GetRestarts() >= probation.MaxRestarts {
+		p.Restarts++
+		if p.GetRestarts() >= probation.MaxRestarts {
 			p.Failure = fmt.Sprintf("restarted %d times on probation", p.GetRestarts())
 		}
 		a.enter(p)
@@ -69,9 +71,11 @@ func (a *attempt) guarded(ctx context.Context) *jobv1.Result {
 // script cannot start. It returns nil on success and when ctx ends.
 func (a *attempt) arm(ctx context.Context) *jobv1.Result {
 	limit, _ := a.probation(a.job.Work)
-	if err := probation.Await(ctx, limit, 0, a.reading); ctx.Err() != nil {
+	err := probation.Await(ctx, limit, 0, a.reading)
+	if ctx.Err() != nil {
 		return nil
-	} else if err != nil {
+	}
+	if err != nil {
 		return outcome(failed, "warren doctor on "+a.cfg.Name(), "not started: the machine %v even before the job, so it would have undone it", err)
 	}
 	output, err := newSpool(&jobv1.LedgerRun{}, tailSize)
@@ -126,7 +130,8 @@ func (a *attempt) watchedWork(ctx context.Context) (end *jobv1.Result, failure s
 	})
 	end = a.work(ctx)
 	done()
-	if watchers.Wait(); cutOff != nil {
+	watchers.Wait()
+	if cutOff != nil {
 		failure = cutOff.Error()
 	}
 	return end, failure
@@ -138,10 +143,16 @@ func (a *attempt) enter(p *jobv1.LedgerProbation) {
 	if a.output != nil {
 		a.run.Stdout, a.run.Stderr = a.output.excerpt(stdout), a.output.excerpt(stderr)
 	}
-	a.run.Probation, a.run.Process, a.run.Boot = proto.CloneOf(p), nil, a.boot
+	a.run.Probation = proto.CloneOf(p)
+	a.run.Process = nil
+	a.run.Boot = a.boot
 	_ = a.record(true, func(run *jobv1.LedgerRun) {
-		run.Probation, run.Stdout, run.Stderr = proto.CloneOf(p), a.run.GetStdout(), a.run.GetStderr()
-		run.Spent, run.Process, run.Boot = run.GetProcess(), nil, a.boot
+		run.Probation = proto.CloneOf(p)
+		run.Stdout = a.run.GetStdout()
+		run.Stderr = a.run.GetStderr()
+		run.Spent = run.GetProcess()
+		run.Process = nil
+		run.Boot = a.boot
 		run.Result.Reason, run.Reported = onProbation, false
 		a.announce()
 	})
@@ -158,13 +169,21 @@ func (a *attempt) undoJob() job.Accepted {
 // undo runs the undo script, which no cancellation ends, and says how the run has failed.
 func (a *attempt) undo(ctx context.Context, failure string) *jobv1.Result {
 	work, journal := a.job, a.journal
-	a.job, a.journal, a.stop, a.run.Stop = a.undoJob(), "", nil, nil
-	defer func() { a.job, a.journal, a.orderly = work, journal, false }()
+	a.job = a.undoJob()
+	a.journal = ""
+	a.stop = nil
+	a.run.Stop = nil
+	defer func() {
+		a.job = work
+		a.journal = journal
+		a.orderly = false
+	}()
 	end := a.interrupted("it did not come to its end in several tries")
 	for a.orderly = false; !a.orderly; {
 		p := a.run.GetProbation()
 		if a.run.GetProcess() == nil || a.run.GetBoot() != a.boot {
-			if p.Tries++; p.GetTries() > probation.MaxRestarts {
+			p.Tries++
+			if p.GetTries() > probation.MaxRestarts {
 				break
 			}
 			a.enter(p)
@@ -172,8 +191,9 @@ func (a *attempt) undo(ctx context.Context, failure string) *jobv1.Result {
 		if end = a.work(ctx); end == nil {
 			return nil
 		}
+		a.run.Process = nil
 		// After an interruption the machine is probably going down, and the next node tries again.
-		if a.run.Process = nil; !a.orderly && !retry.Pause(ctx, a.grace) {
+		if !a.orderly && !retry.Pause(ctx, a.grace) {
 			return nil
 		}
 	}

@@ -125,7 +125,8 @@ func open(s kind.Source) (*region, error) {
 }
 
 func (a *region) Release(context.Context) {
-	if a.ec2.Close(); a.watch != nil {
+	a.ec2.Close()
+	if a.watch != nil {
 		a.watch.Close()
 	}
 }
@@ -292,7 +293,9 @@ func (a *region) openPorts(ctx context.Context) (map[string][]string, error) {
 
 // portsOf writes a rule as "tcp/22", "udp/500-600", "icmp", "protocol 50" or "all".
 func portsOf(rule *cloud.Element) string {
-	protocol, from, to := rule.Text("ipProtocol"), rule.Int("fromPort"), rule.Int("toPort")
+	protocol := rule.Text("ipProtocol")
+	from := rule.Int("fromPort")
+	to := rule.Int("toPort")
 	switch protocol = cmp.Or(map[string]string{"-1": "all", "1": "icmp", "6": "tcp", "17": "udp", "58": "icmpv6"}[protocol], protocol); protocol {
 	case "all", "icmp", "icmpv6":
 		return protocol

@@ -191,7 +191,8 @@ func TestAPartThatIsDeniedIsSaidOnceAndLosesOnlyItself(t *testing.T) {
 		}
 	}
 	f.say("DescribeSecurityGroups", "<securityGroupInfo/>")
-	if a.Online(); a.Machine("i-1").GetVm().GetOpenPortsKnown() || f.count("GetMetricData") != 1 {
+	a.Online()
+	if a.Machine("i-1").GetVm().GetOpenPortsKnown() || f.count("GetMetricData") != 1 {
 		t.Errorf("a group that is not listed counts as closed, or CloudWatch was asked %d times", f.count("GetMetricData"))
 	}
 }
@@ -205,7 +206,9 @@ func TestLatePointsLeaveNoGapsAndAreCounted(t *testing.T) {
 		from, _ := time.Parse(time.RFC3339, p.Get("StartTime"))
 		out := "<GetMetricDataResult><MetricDataResults>"
 		for n := 1; p.Has(fmt.Sprintf("MetricDataQueries.member.%d.Id", n)); n++ {
-			member, times, values := fmt.Sprintf("MetricDataQueries.member.%d.", n), "", ""
+			member := fmt.Sprintf("MetricDataQueries.member.%d.", n)
+			times := ""
+			values := ""
 			for at := began.Truncate(period).Add(-time.Hour); !at.Add(15*time.Minute).After(now) && at.Before(last); at = at.Add(period) {
 				value := map[string]float64{"CPUUtilization Average": 40, "EBSReadBytes Sum": 300 * (at.Sub(began).Round(time.Minute).Minutes() + 100)}
 				if v, has := value[p.Get(member+"MetricStat.Metric.MetricName")+" "+p.Get(member+"MetricStat.Stat")]; has && !at.Before(from) {

@@ -74,11 +74,14 @@ func (a *region) Measure(ctx context.Context, r *kind.Reading, running []cloud.I
 	for _, i := range running {
 		queries := queriesOf(i.Key, a.types[i.Size.Type])
 		hourly += len(queries) * int(time.Hour/period)
-		if asked[i.Key], values[i.Key] = w.asked[i.Key], (cloud.Values{}); now.Sub(asked[i.Key]) >= period {
+		asked[i.Key] = w.asked[i.Key]
+		values[i.Key] = cloud.Values{}
+		if now.Sub(asked[i.Key]) >= period {
 			asked[i.Key], due = now, append(due, queries...)
 		}
 	}
-	if w.asked = asked; len(due) > 0 || len(running) == 0 {
+	w.asked = asked
+	if len(due) > 0 || len(running) == 0 {
 		w.failed = nil
 	}
 	for queries := range slices.Chunk(due, maxQueries) {

@@ -73,7 +73,9 @@ func (p prober) Poll(ctx context.Context, r *kind.Reading) error {
 	if err != nil {
 		return p.Explain(err)
 	}
-	code, query, record := cmp.Or(dns.RcodeToString[answer.Rcode], strconv.Itoa(answer.Rcode)), p.Option("query"), dns.TypeToString[p.record]
+	code := cmp.Or(dns.RcodeToString[answer.Rcode], strconv.Itoa(answer.Rcode))
+	query := p.Option("query")
+	record := dns.TypeToString[p.record]
 	if query == "" {
 		r.Found("The server answers (%s). Set --query to check that it resolves a name.", code)
 		return nil
@@ -130,7 +132,9 @@ func (p prober) ask(ctx context.Context, network string) (*dns.Msg, error) {
 	}
 	defer socket.Close()
 	defer context.AfterFunc(ctx, func() { socket.Close() })()
-	conn, question, strange := &dns.Conn{Conn: socket, UDPSize: maxDatagram}, new(dns.Msg).SetQuestion(p.name, p.record), false
+	conn := &dns.Conn{Conn: socket, UDPSize: maxDatagram}
+	question := new(dns.Msg).SetQuestion(p.name, p.record)
+	strange := false
 	for err = os.ErrDeadlineExceeded; ctx.Err() == nil; {
 		if errors.Is(err, os.ErrDeadlineExceeded) {
 			if err := conn.WriteMsg(question); err != nil {

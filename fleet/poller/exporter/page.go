@@ -20,7 +20,11 @@ import (
 )
 
 // The limits of a page in bytes, after decompression. maxKept is of the lines that are parsed.
-const maxPage, maxKept, maxLine = 32 << 20, 4 << 20, 64 << 10
+const (
+	maxPage = 32 << 20
+	maxKept = 4 << 20
+	maxLine = 64 << 10
+)
 
 // page is what an exporter has answered.
 type page struct {
@@ -39,8 +43,10 @@ func parse(body io.Reader) (page, error) {
 		kept    bytes.Buffer
 		numbers []int // of the kept lines
 		lines   = bufio.NewReaderSize(body, maxLine)
+		size    int
+		ended   bool
 	)
-	for number, size, ended := 1, 0, false; !ended && !p.cut; number++ {
+	for number := 1; !ended && !p.cut; number++ {
 		line, err := lines.ReadSlice('\n')
 		if errors.Is(err, bufio.ErrBufferFull) {
 			return page{}, fmt.Errorf("the answer is not in Prometheus' text format: line %d is longer than %d KiB", number, maxLine>>10)

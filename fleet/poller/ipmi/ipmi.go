@@ -141,7 +141,8 @@ func (p *prober) Act(ctx context.Context, action string) (done string, err error
 		if status, err := c.GetChassisStatus(ctx); err == nil {
 			power = powerOf(status)
 		}
-		switch done = server.Moot(action, power); {
+		done = server.Moot(action, power)
+		switch {
 		case action == server.Reset && power == "off":
 			return server.ErrOff
 		case action == server.Shutdown && power == "off": // the button would switch it on

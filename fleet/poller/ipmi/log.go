@@ -96,7 +96,9 @@ func (l *eventLog) since(ctx context.Context, c *client.Client) (out [][]byte, _
 		if err != nil || bytes.Equal(r.Data, l.newest) {
 			return out, err
 		}
-		seen[next], out, next = true, append(out, r.Data), r.NextRecordID
+		seen[next] = true
+		out = append(out, r.Data)
+		next = r.NextRecordID
 	}
 	return out, nil
 }
@@ -109,7 +111,8 @@ func (p *prober) entry(raw []byte) server.Entry {
 		return e
 	}
 	event := sel.Standard
-	if e.Time = event.Timestamp.UTC().Format(time.DateTime); event.Timestamp.Unix() <= sinceBoot {
+	e.Time = event.Timestamp.UTC().Format(time.DateTime)
+	if event.Timestamp.Unix() <= sinceBoot {
 		e.Time = fmt.Sprintf("%d s after the controller's start", event.Timestamp.Unix())
 	}
 	name := fmt.Sprintf("%s %d", event.SensorType, event.SensorNumber)
@@ -119,7 +122,8 @@ func (p *prober) entry(raw []byte) server.Entry {
 		}
 	}
 	offset := event.EventData.EventReadingOffset()
-	if e.Text = name + ": " + cmp.Or(event.EventString(), fmt.Sprint("event ", offset)); event.EventDir {
+	e.Text = name + ": " + cmp.Or(event.EventString(), fmt.Sprint("event ", offset))
+	if event.EventDir {
 		e.Text += " (no longer)"
 		return e
 	}

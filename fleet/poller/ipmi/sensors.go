@@ -63,11 +63,21 @@ func (repo *repository) add(record []byte) error {
 	}
 	s := types.Sensor{HasAnalogReading: sdr.HasAnalogReading()}
 	if r := sdr.Full; r != nil {
-		s.GeneratorID, s.Number, s.Name, s.SensorType, s.EventReadingType = r.GeneratorID, uint8(r.SensorNumber), string(r.IDStringBytes), r.SensorType, r.SensorEventReadingType
-		s.SensorUnit, s.Threshold.LinearizationFunc, s.Threshold.ReadingFactors = r.SensorUnit, r.LinearizationFunc, r.ReadingFactors
+		s.GeneratorID = r.GeneratorID
+		s.Number = uint8(r.SensorNumber)
+		s.Name = string(r.IDStringBytes)
+		s.SensorType = r.SensorType
+		s.EventReadingType = r.SensorEventReadingType
+		s.SensorUnit = r.SensorUnit
+		s.Threshold.LinearizationFunc = r.LinearizationFunc
+		s.Threshold.ReadingFactors = r.ReadingFactors
 	} else {
 		r := sdr.Compact
-		s.GeneratorID, s.Number, s.Name, s.SensorType, s.EventReadingType = r.GeneratorID, uint8(r.SensorNumber), string(r.IDStringBytes), r.SensorType, r.SensorEventReadingType
+		s.GeneratorID = r.GeneratorID
+		s.Number = uint8(r.SensorNumber)
+		s.Name = string(r.IDStringBytes)
+		s.SensorType = r.SensorType
+		s.EventReadingType = r.SensorEventReadingType
 	}
 	s.Name = strings.Trim(s.Name, "\x00 ")
 	if !slices.ContainsFunc(repo.sensors, func(other types.Sensor) bool { return other.GeneratorID == s.GeneratorID && other.Number == s.Number }) {
@@ -143,7 +153,8 @@ func valueOf(s types.Sensor, raw uint8) *float64 {
 	if !s.HasAnalogReading || s.SensorUnit.Percentage || s.Threshold.LinearizationFunc.IsNonLinear() {
 		return nil
 	}
-	switch value := s.ConvertReading(raw); s.SensorUnit.BaseUnit {
+	value := s.ConvertReading(raw)
+	switch s.SensorUnit.BaseUnit {
 	case types.SensorUnitType_DegreesC, types.SensorUnitType_RPM:
 		return &value
 	case types.SensorUnitType_DegreesF:

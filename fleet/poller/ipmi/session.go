@@ -38,7 +38,12 @@ func (s *session) Dial(string, string) (net.Conn, error) { return s, nil }
 // Read drops what the library must not see. Within a session it would accept a packet that
 // is not encrypted, and a malformed one makes it panic in a goroutine of its own.
 func (s *session) Read(b []byte) (int, error) {
-	const format, payloadType, rmcpPlus, protected = 4, 5, 0x06, 0xc0
+	const (
+		format      = 4
+		payloadType = 5
+		rmcpPlus    = 0x06
+		protected   = 0xc0
+	)
 	for {
 		n, err := s.Conn.Read(b)
 		if err != nil {

@@ -41,7 +41,9 @@ func hexOf(b []byte) string { return strings.TrimSpace(fmt.Sprintf("% #x", b)) }
 func analog(number, sensorType, unit, factor, raw byte, name string) string {
 	r := make([]byte, 47)
 	copy(r, []byte{number, 0, 0x51, 1, byte(43 + len(name)), 0x20, 0, number, 7, 1, 0x7f, 0x68, sensorType, 1})
-	r[18], r[21], r[24] = 0x3f, unit, factor
+	r[18] = 0x3f
+	r[21] = unit
+	r[24] = factor
 	return fmt.Sprintf("sensor_add 0x20 0 %d %d 1\nmain_sdr_add 0x20 %s\n", number, sensorType, hexOf(slices.Concat(r, []byte{0xc0 | byte(len(name))}, []byte(name)))) +
 		fmt.Sprintf("sensor_set_threshold 0x20 0 %d settable 111111 250 200 150 1 2 3\nsensor_set_event_support 0x20 0 %[1]d enable scanning per-state %[2]s %[2]s %[2]s %[2]s\nsensor_set_value 0x20 0 %[1]d %[3]d 0\n",
 			number, strings.Repeat("0", 15), raw)
@@ -116,7 +118,9 @@ func (s *sim) run(equipment string) {
 	s.write("bmc.emu", "mc_setbmc 0x20\nmc_add 0x20 0 no-device-sdrs 0x23 9 8 0x9f 0x1291 0xf02 persist_sdr\nsel_enable 0x20 1000 0x0a\n"+equipment+"mc_enable 0x20\n")
 	ctx, kill := context.WithCancel(t.Context())
 	cmd := exec.CommandContext(ctx, "ipmi_sim", "-n", "-c", "lan.conf", "-f", "bmc.emu", "-s", t.TempDir())
-	cmd.Dir, cmd.Stdout, cmd.Stderr = s.dir, t.Output(), t.Output()
+	cmd.Dir = s.dir
+	cmd.Stdout = t.Output()
+	cmd.Stderr = t.Output()
 	s.stop = sync.OnceFunc(func() {
 		kill()
 		_ = cmd.Wait() // it has been killed

@@ -64,7 +64,9 @@ func (d *Devices) Changed(key string, news News) bool {
 			return false
 		}
 		id := fleet.DeviceID(d.source, key)
-		d.ids[key], d.keys[id], d.news[key] = id, key, NoNews
+		d.ids[key] = id
+		d.keys[id] = key
+		d.news[key] = NoNews
 		delete(d.refused, key)
 		news = Urgent
 	}

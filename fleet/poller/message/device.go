@@ -47,7 +47,8 @@ func (r *Receiver) devicesOf(ctx context.Context, sources []kind.Source, before 
 		if d == nil || !proto.Equal(d.source.Source, s.Source) || !slices.Equal(d.source.Secret, s.Secret) {
 			d = r.newDevice(s, d)
 		}
-		if out[s.GetId()] = d; len(d.routes) > 0 && time.Since(d.resolved) < resolveEvery {
+		out[s.GetId()] = d
+		if len(d.routes) > 0 && time.Since(d.resolved) < resolveEvery {
 			continue
 		}
 		resolvers.Go(func() error {

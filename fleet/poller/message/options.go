@@ -5,7 +5,11 @@ import (
 	"warren/fleet/poller/kind"
 )
 
-const trapOption, syslogOption, alertOption = "trap-port", "syslog-port", "alert-on"
+const (
+	trapOption   = "trap-port"
+	syslogOption = "syslog-port"
+	alertOption  = "alert-on"
+)
 
 // WithTraps is k, whose devices send traps and syslog to the usual ports.
 func WithTraps(k kind.Kind) kind.Kind {

@@ -79,7 +79,8 @@ func (r *Receiver) listen(ctx context.Context) {
 		r.routes = routes
 		r.mu.Unlock()
 		r.bind(ctx, routes, &readers)
-		if pause = time.Hour; len(devices) > 0 {
+		pause = time.Hour
+		if len(devices) > 0 {
 			pause = bindEvery
 		}
 	}
@@ -94,7 +95,8 @@ func (r *Receiver) bind(ctx context.Context, routes map[route][]*device, readers
 	defer r.binding.Unlock()
 	for e, s := range r.sockets {
 		if !wanted[e] {
-			if delete(r.sockets, e); s.err == nil {
+			delete(r.sockets, e)
+			if s.err == nil {
 				s.Close()
 			}
 		}
@@ -106,7 +108,8 @@ func (r *Receiver) bind(ctx context.Context, routes map[route][]*device, readers
 		}
 		s := &socket{}
 		s.Closer, s.err = e.open()
-		switch r.sockets[e] = s; {
+		r.sockets[e] = s
+		switch {
 		case s.err == nil && e.network == "tcp":
 			readers.Go(func() { r.accept(ctx, e, s) })
 		case s.err == nil:

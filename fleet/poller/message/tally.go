@@ -77,7 +77,8 @@ func (t *tally) count(c count, now time.Time) {
 // add counts a message, and tells whether it has become an event.
 func (t *tally) add(m message, matches bool, now time.Time) bool {
 	allowance := m.kind
-	if t.count(m.severity, now); matches {
+	t.count(m.severity, now)
+	if matches {
 		t.count(match, now)
 	}
 	if matches || m.severity == critical {
@@ -126,7 +127,9 @@ func (t *tally) report(now time.Time) *agentlessv1.Poll {
 	for c, n := range sums {
 		p.Series = append(p.Series, &agentlessv1.Series{Name: series.Messages, Labels: []string{"kind", count(c).String()}, Value: float64(n)})
 	}
-	t.events, t.reported, t.reportedAt = nil, sums, now
+	t.events = nil
+	t.reported = sums
+	t.reportedAt = now
 	return p
 }
 

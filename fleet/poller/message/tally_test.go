@@ -27,7 +27,8 @@ func TestCountsAreRepeatedUntilTheyHaveBeenZero(t *testing.T) {
 	var got []string
 	for second := 0; second == 0 || !all.idle(); second++ {
 		if p := all.report(start.Add(time.Duration(second) * time.Second)); p != nil {
-			if got = append(got, countsOf(p)); second%60 != 0 || len(p.GetSeries()) != int(counts) {
+			got = append(got, countsOf(p))
+			if second%60 != 0 || len(p.GetSeries()) != int(counts) {
 				t.Errorf("after %d s: %v", second, p)
 			}
 		}

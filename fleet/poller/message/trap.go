@@ -34,8 +34,9 @@ func (r *Receiver) takeTrap(devices []*device, packet []byte, local netip.Addr) 
 		if p.PDUType == gosnmp.GetRequest {
 			return reportEngine(p, local)
 		}
+		accepted = true
 		// An inform that was dropped is not confirmed, so that the device sends it again.
-		if accepted = true; r.take(d, describeTrap(p)) && p.PDUType == gosnmp.InformRequest {
+		if r.take(d, describeTrap(p)) && p.PDUType == gosnmp.InformRequest {
 			answer = confirm(p)
 		}
 	}
@@ -93,7 +94,10 @@ func reportEngine(p *gosnmp.SnmpPacket, local netip.Addr) []byte {
 }
 
 func confirm(p *gosnmp.SnmpPacket) []byte {
-	p.PDUType, p.Error, p.ErrorIndex, p.MsgFlags = gosnmp.GetResponse, gosnmp.NoError, 0, p.MsgFlags&gosnmp.AuthPriv
+	p.PDUType = gosnmp.GetResponse
+	p.Error = gosnmp.NoError
+	p.ErrorIndex = 0
+	p.MsgFlags = p.MsgFlags & gosnmp.AuthPriv
 	if user, ok := p.SecurityParameters.(*gosnmp.UsmSecurityParameters); ok && p.MsgFlags == gosnmp.AuthPriv {
 		user.PrivacyParameters = make([]byte, 8) // a salt is used once
 		_, _ = rand.Read(user.PrivacyParameters)
@@ -122,7 +126,9 @@ func describeTrap(p *gosnmp.SnmpPacket) message {
 	oid = strings.TrimPrefix(oid, ".")
 	m := message{kind: "trap", subject: oid, text: "trap " + oid, severity: info}
 	if name, severity := knownTrap(oid); name != "" {
-		m.subject, m.text, m.severity = name, name+" ("+oid+")", severity
+		m.subject = name
+		m.text = name + " (" + oid + ")"
+		m.severity = severity
 	}
 	if len(values) > 0 {
 		m.text += ": " + strings.Join(values, ", ")

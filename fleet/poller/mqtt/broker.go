@@ -64,7 +64,8 @@ func (b *broker) Receive(m client.Message) {
 	if m.Retained && b.burst != nil && len(b.burst) < maxBurst {
 		b.burst = append(b.burst, m.Topic)
 	}
-	if b.messages++; m.TooLarge {
+	b.messages++
+	if m.TooLarge {
 		b.hub.Ignore(fmt.Sprintf("is larger than %d KiB", b.Limit(m.Topic)>>10), m.Topic)
 		return
 	}

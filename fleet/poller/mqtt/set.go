@@ -90,7 +90,9 @@ func (c *settings) prepare(s *sensor.Sensor) (bool, error) {
 		if err == nil {
 			c.command, err = d.Set(s, told)
 		}
-		if c.via, c.obstacle = c.client, err; err != nil && !errors.Is(err, dialect.ErrUndiscovered) {
+		c.via = c.client
+		c.obstacle = err
+		if err != nil && !errors.Is(err, dialect.ErrUndiscovered) {
 			return false, err
 		}
 		if c.via == nil || c.via == c.failed {

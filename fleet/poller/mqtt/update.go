@@ -146,7 +146,10 @@ func (u *update) prepare(s *sensor.Sensor) (bool, error) {
 	case !s.Awake():
 		u.awaited = "nothing was sent, since it is asleep or offline and has not been heard"
 	default:
-		u.step, u.via, u.command, u.awaited = send, u.client, command, "nothing was sent"
+		u.step = send
+		u.via = u.client
+		u.command = command
+		u.awaited = "nothing was sent"
 		*s.Update = sensor.Update{Confirms: command.Confirmed}
 		return true, nil
 	}

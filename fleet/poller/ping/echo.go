@@ -65,10 +65,14 @@ func Answers(ctx context.Context, to netip.Addr, every time.Duration) bool {
 
 func connect(to netip.Addr) (*echoSocket, error) {
 	s := &echoSocket{request: ipv6.ICMPTypeEchoRequest, reply: byte(ipv6.ICMPTypeEchoReply)}
-	family, protocol, address := unix.AF_INET6, unix.IPPROTO_ICMPV6, unix.Sockaddr(&unix.SockaddrInet6{Addr: to.As16()})
+	family := unix.AF_INET6
+	protocol := unix.IPPROTO_ICMPV6
+	address := unix.Sockaddr(&unix.SockaddrInet6{Addr: to.As16()})
 	if to.Is4() {
 		s.request, s.reply = ipv4.ICMPTypeEcho, byte(ipv4.ICMPTypeEchoReply)
-		family, protocol, address = unix.AF_INET, unix.IPPROTO_ICMP, &unix.SockaddrInet4{Addr: to.As4()}
+		family = unix.AF_INET
+		protocol = unix.IPPROTO_ICMP
+		address = &unix.SockaddrInet4{Addr: to.As4()}
 	}
 	const flags = unix.SOCK_NONBLOCK | unix.SOCK_CLOEXEC
 	fd, err := unix.Socket(family, unix.SOCK_DGRAM|flags, protocol)
@@ -97,7 +101,8 @@ func (s *echoSocket) ping(_ context.Context, deadline time.Time) (time.Duration,
 	if err == nil {
 		err = s.file.SetDeadline(deadline)
 	}
-	if s.sent = append(s.sent, time.Now()); err == nil {
+	s.sent = append(s.sent, time.Now())
+	if err == nil {
 		_, err = s.file.Write(request)
 	}
 	for buffer := make([]byte, 128); err == nil; {

@@ -130,14 +130,18 @@ func (m machine) pluggableCPUs() int {
 }
 
 func (m machine) Power(ctx context.Context, action string) (cloud.Task, string, error) {
-	command, form, how := "start", url.Values{}, ""
+	command := "start"
+	form := url.Values{}
+	how := ""
 	switch {
 	case action == cloud.Off:
 		command = "stop"
 	case action == cloud.Shutdown:
 		command, form = "shutdown", url.Values{"timeout": {shutdownWait}}
 	case action == cloud.Reset:
-		command, form, how = "reboot", url.Values{"timeout": {shutdownWait}}, "The operating system has shut down, and the machine has been started again."
+		command = "reboot"
+		form = url.Values{"timeout": {shutdownWait}}
+		how = "The operating system has shut down, and the machine has been started again."
 	case m.status["status"].Str == "running": // and paused
 		command = "resume"
 	}

@@ -25,7 +25,10 @@ import (
 const (
 	// A guest's details are read every detailsEvery, and every addressEvery while it runs without
 	// an address. A poll begins to read them for detailsFor.
-	detailsEvery, addressEvery, detailsFor = 10 * time.Minute, 2 * time.Minute, 15 * time.Second
+	detailsEvery = 10 * time.Minute
+	addressEvery = 2 * time.Minute
+	detailsFor   = 15 * time.Second
+
 	// lag is how long the cluster's list may take to show what an order has done.
 	lag = 30 * time.Second
 )
@@ -105,7 +108,8 @@ func (c *cluster) List(ctx context.Context, r *kind.Reading) ([]cloud.Instance, 
 			i := describe(typ, fields["node"].Str, fields)
 			g := cmp.Or(c.guests[i.Key], &guest{})
 			i = g.onNode(i, cmp.Or(nodes[i.Host], online))
-			if g.take(i, fields); guests[i.Key] == nil {
+			g.take(i, fields)
+			if guests[i.Key] == nil {
 				guests[i.Key], all = g, append(all, g)
 			}
 		}
@@ -152,14 +156,19 @@ func (g *guest) take(i cloud.Instance, fields map[string]gjson.Result) {
 		g.read = time.Time{}
 	}
 	if g.Key != "" {
-		i.Interfaces, i.Serial, i.Hostname, i.ResizeStops = g.Interfaces, g.Serial, g.Hostname, g.ResizeStops
+		i.Interfaces = g.Interfaces
+		i.Serial = g.Serial
+		i.Hostname = g.Hostname
+		i.ResizeStops = g.ResizeStops
 		i.Fingerprint = g.Fingerprint
 		i.HotPlug = g.HotPlug
 		i.Size = cloud.Size{CPUs: cmp.Or(i.Size.CPUs, g.Size.CPUs), Memory: cmp.Or(i.Size.Memory, g.Size.Memory)}
 	}
 	g.Instance = i
 	// The counters are as old as the uptime beside them, which makes that their clock.
-	uptime, values, counters := fields["uptime"].Float(), cloud.Values{}, cloud.Values{}
+	uptime := fields["uptime"].Float()
+	values := cloud.Values{}
+	counters := cloud.Values{}
 	if cpu := fields["cpu"]; cpu.Type == gjson.Number {
 		values[series.CPUUsed] = min(max(cpu.Num, 0), 1)
 	}
@@ -177,7 +186,9 @@ func (g *guest) take(i cloud.Instance, fields map[string]gjson.Result) {
 			values[metric] = rate
 		}
 	}
-	g.uptime, g.values, g.counters = uptime, values, counters
+	g.uptime = uptime
+	g.values = values
+	g.counters = counters
 }
 
 // readDetails reads those of the guests that are due, the oldest first.
@@ -256,7 +267,8 @@ func (c *cluster) readGuest(ctx context.Context, g *guest, whole bool) error {
 func (c *cluster) noteAgent(outcome error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.noAgents = nil; cloud.CodeOf(outcome) == denied {
+	c.noAgents = nil
+	if cloud.CodeOf(outcome) == denied {
 		c.noAgents = errors.New("the API token may not ask guest agents for IP addresses; give it VM.GuestAgent.Audit, or VM.Monitor before Proxmox VE 9")
 	}
 }

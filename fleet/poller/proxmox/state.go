@@ -12,7 +12,11 @@ import (
 )
 
 // The states of a node. It is unknown, as its guests are, when pvestatd has been silent for five minutes.
-const online, offline, unknown = "online", "offline", "unknown"
+const (
+	online  = "online"
+	offline = "offline"
+	unknown = "unknown"
+)
 
 // readNodes gives the state of each node by its name, and reports those that are not online.
 func readNodes(resources gjson.Result, r *kind.Reading) map[string]string {

@@ -20,7 +20,8 @@ func (v *visit) readChassis(ctx context.Context, system gjson.Result, thermal, p
 		return cmp.Or(link(c.Get("Thermal")), link(c.Get("ThermalSubsystem")), link(c.Get("Sensors"))) != ""
 	}) {
 		others, unread := v.collection(ctx, v.root.Get("Chassis"))
-		if err = cmp.Or(err, unread); len(others) > 0 {
+		err = cmp.Or(err, unread)
+		if len(others) > 0 {
 			all = others
 		}
 	}
@@ -61,7 +62,8 @@ func (v *visit) older(ctx context.Context, chassis gjson.Result, name string, s 
 // add adds the resources that are present, with a reading where that is not nil.
 func (s *section) add(kind string, resources []gjson.Result, reading func(gjson.Result) *float64) {
 	for _, r := range resources {
-		if p := s.part(kind, cmp.Or(name(r), text(r, "DeviceName")), r); present(r) {
+		p := s.part(kind, cmp.Or(name(r), text(r, "DeviceName")), r)
+		if present(r) {
 			if reading != nil {
 				p.Reading = reading(r)
 			}

@@ -48,7 +48,9 @@ func (v *visit) findLog(ctx context.Context, system gjson.Result) (string, error
 	if len(managers) == 0 && err == nil {
 		managers, err = v.collection(ctx, v.root.Get("Managers"))
 	}
-	errs, best, entries := []error{err}, 0, ""
+	errs := []error{err}
+	best := 0
+	entries := ""
 	for _, owner := range append([]gjson.Result{system}, managers...) {
 		services, err := v.collection(ctx, owner.Get("LogServices"))
 		errs = append(errs, err)
@@ -94,7 +96,8 @@ func (v *visit) readLog(ctx context.Context, system gjson.Result) (out []server.
 	if err != nil && statusOf(err) != http.StatusNotFound {
 		return nil, err
 	}
-	if l.newest = ""; len(all) > 0 {
+	l.newest = ""
+	if len(all) > 0 {
 		l.newest = keyOf(all[len(all)-1])
 	}
 	for _, e := range entries {

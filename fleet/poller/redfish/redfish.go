@@ -110,7 +110,8 @@ func (p *prober) Poll(ctx context.Context, r *kind.Reading) error {
 	}}
 	storage.parts = append(storage.parts, unexplained(storage.rollups, storage.parts)...)
 	for _, s := range []*section{power, thermal, storage, memory, processors} {
-		if state.Parts = append(state.Parts, s.parts...); s.err != nil {
+		state.Parts = append(state.Parts, s.parts...)
+		if s.err != nil {
 			state.Partial = true
 			r.Unread(s.name, s.err)
 			r.Found("Not all of its %s could be read: %v.", s.name, s.err)

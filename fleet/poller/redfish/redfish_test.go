@@ -51,7 +51,8 @@ func TestRecordings(t *testing.T) {
 		r, unread := s.poll(s.prober())
 		counts, failing := map[string]int{}, []string{}
 		for _, one := range r.Series {
-			if counts[one.GetName()]++; strings.HasSuffix(one.GetName(), "_failing") && one.GetValue() > 0 {
+			counts[one.GetName()]++
+			if strings.HasSuffix(one.GetName(), "_failing") && one.GetValue() > 0 {
 				failing = append(failing, fmt.Sprint(one.GetLabels()[1], " ", one.GetValue()))
 			}
 		}

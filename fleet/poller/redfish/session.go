@@ -24,7 +24,10 @@ import (
 
 const (
 	// Limits of one answer and of one poll, in bytes, and of a poll's requests.
-	maxAnswer, maxBytes, maxRequests = 4 << 20, 32 << 20, 1000
+	maxAnswer   = 4 << 20
+	maxBytes    = 32 << 20
+	maxRequests = 1000
+
 	// connections is as many as small controllers serve well.
 	connections  = 4
 	maxRedirects = 5
@@ -228,7 +231,8 @@ func (v *visit) exchange(ctx context.Context, method string, at *url.URL, conten
 	}
 	defer answer.Body.Close()
 	body, cut, err := fetch.ReadAll(answer.Body, maxAnswer)
-	if v.bytes.Add(int64(len(body))); cut {
+	v.bytes.Add(int64(len(body)))
+	if cut {
 		return 0, answer.Header, nil, fmt.Errorf("the answer for %.100s is longer than %d MiB", at.Path, maxAnswer>>20)
 	}
 	return answer.StatusCode, answer.Header, body, v.broken(err)

@@ -87,7 +87,8 @@ var linked = regexp.MustCompile(`>([^,\]} ]+)`)
 
 func (s *standIn) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var before func(http.ResponseWriter, *http.Request) bool
-	if s.with(func() { before = s.before }); before != nil && before(w, r) {
+	s.with(func() { before = s.before })
+	if before != nil && before(w, r) {
 		return
 	}
 	s.mu.Lock()

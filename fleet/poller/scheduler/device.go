@@ -111,7 +111,8 @@ func (d *device) poll(ctx context.Context) *agentlessv1.Poll {
 	if errors.Is(err, kind.ErrUnable) {
 		return p
 	}
-	if d.locate(); d.address.IsValid() {
+	d.locate()
+	if d.address.IsValid() {
 		p.Address = d.address.String()
 	}
 	// What a failed poll has read is incomplete, except for the certificate that made it fail.
@@ -163,7 +164,9 @@ func addSeries(p *agentlessv1.Poll, r *kind.Reading) {
 
 // fit gives the series of r without duplicates, as many as fit into room bytes.
 func fit(r *kind.Reading, room int) []*agentlessv1.Series {
-	seed, seen, duplicates := maphash.MakeSeed(), make(map[uint64]bool, len(r.Series)), 0
+	seed := maphash.MakeSeed()
+	seen := make(map[uint64]bool, len(r.Series))
+	duplicates := 0
 	kept := slices.DeleteFunc(r.Series, func(s *agentlessv1.Series) bool {
 		sum, size := maphash.String(seed, s.GetName()), len(s.GetName())+20
 		for labels := s.GetLabels(); len(labels) > 1; labels = labels[2:] {
@@ -219,7 +222,9 @@ func (s *sentInventory) keepIfNews(p *agentlessv1.Poll, losses uint64) {
 	}
 	encoded, _ := proto.MarshalOptions{Deterministic: true}.Marshal(p.GetInventory()) // the queue reports a failure
 	if sum := sha256.Sum256(encoded); sum != s.sum || losses != s.losses || time.Since(s.at) >= inventoryEvery {
-		s.sum, s.losses, s.at = sum, losses, time.Now()
+		s.sum = sum
+		s.losses = losses
+		s.at = time.Now()
 	} else {
 		p.Inventory = nil
 	}

@@ -26,7 +26,10 @@ const (
 	// The values of one device are reported every valuesGap at most, and a large source's every
 	// valuesCost for each of its devices, unless its interval is shorter. Urgent news of one
 	// device is reported every urgentGap at most.
-	valuesGap, valuesCost, urgentGap = 5 * time.Second, 6 * time.Millisecond, time.Second
+	valuesGap  = 5 * time.Second
+	valuesCost = 6 * time.Millisecond
+	urgentGap  = time.Second
+
 	// Reports wait for the first recall for recallWait. It is repeated every recallEvery.
 	recallWait, recallEvery = 3 * time.Second, 30 * time.Second
 	// resendEvery is how often all inventories are sent again at most, for a controller that lacks some.
@@ -125,8 +128,11 @@ func (h *hub) keepRecalled(ctx context.Context, attempted chan<- struct{}) {
 		if err != nil {
 			h.log.Debug("devices were not recalled", "source", h.device.source.GetName(), "err", err)
 			wait = backoff.Next()
-		} else if req.Cursor = res.GetCursor(); res.GetMore() && len(res.GetDevices()) > 0 {
-			continue
+		} else {
+			req.Cursor = res.GetCursor()
+			if res.GetMore() && len(res.GetDevices()) > 0 {
+				continue
+			}
 		}
 		signal(attempted)
 		retry.Pause(ctx, wait)
@@ -152,7 +158,9 @@ func (h *hub) report(ctx context.Context) {
 			if r.news == kind.Gone || r.news == kind.Left { // and it is back
 				r.news, r.sent = kind.NoNews, sentInventory{}
 			}
-			r.news, h.reported[key], h.due[key] = max(r.news, news), r, r
+			r.news = max(r.news, news)
+			h.reported[key] = r
+			h.due[key] = r
 		}
 		if time.Since(repeated) >= time.Second {
 			repeated = time.Now()
@@ -201,11 +209,13 @@ func (h *hub) reportDue(ctx context.Context) {
 				return
 			}
 			p, delay := h.read(key, online), min(maxDelay, gap/5)
-			if r.sent.keepIfNews(p, h.queue.Losses()+h.resends.Load()); r.news == kind.Urgent {
+			r.sent.keepIfNews(p, h.queue.Losses()+h.resends.Load())
+			if r.news == kind.Urgent {
 				delay = 0
 			}
 			h.queue.Add(p, delay)
-			if r.news = kind.Values; online { // or else its state is still to be reported
+			r.news = kind.Values
+			if online { // or else its state is still to be reported
 				r.at, r.news = now, kind.NoNews
 				delete(h.due, key)
 			}
@@ -233,7 +243,9 @@ func (h *hub) readStatus(key string, online bool) (_ *agentlessv1.Poll, status k
 	if !online {
 		return p, status
 	}
-	p.State, p.Address, p.Stopped = cmp.Or(status.State, agentlessv1.PollState_POLL_STATE_UNKNOWN), status.Address, status.Stopped
+	p.State = cmp.Or(status.State, agentlessv1.PollState_POLL_STATE_UNKNOWN)
+	p.Address = status.Address
+	p.Stopped = status.Stopped
 	if status.Reason != "" {
 		p.Reason = d.text(status.Reason)
 	}

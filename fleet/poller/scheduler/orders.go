@@ -151,7 +151,8 @@ func (c *carrier) take(m *agentlessv1.Orders) {
 	}
 	for _, id := range m.GetStop() {
 		if o := c.orders[id]; o != nil {
-			if o.stopped = true; o.hub != nil {
+			o.stopped = true
+			if o.hub != nil {
 				c.interrupt(o)
 			}
 		}
@@ -181,7 +182,9 @@ func (c *carrier) keepSending(ctx context.Context, send func(*agentlessv1.Steps)
 		var steps []*agentlessv1.Step
 		c.mu.Lock()
 		if c.last == nil && len(c.next.steps) > 0 {
-			steps, c.last, c.next = c.next.steps, c.next, &batch{noted: make(chan struct{})}
+			steps = c.next.steps
+			c.last = c.next
+			c.next = &batch{noted: make(chan struct{})}
 		}
 		c.mu.Unlock()
 		// Orders that end with the stream have no outcome: the node gives them again.
@@ -256,7 +259,8 @@ func (c *carrier) resume(o *order) {
 
 // call has a goroutine of the hub make a call. c.mu is held.
 func (c *carrier) call(has *carried, call func()) {
-	if has.calls = append(has.calls, call); has.goroutines == ordersAtOnce {
+	has.calls = append(has.calls, call)
+	if has.goroutines == ordersAtOnce {
 		return
 	}
 	has.goroutines++
@@ -319,7 +323,11 @@ func (c *carrier) begin(ctx context.Context, o *order, h readyHub, room *int) (g
 			c.byHub[h.hub] = &carried{orders: map[*order]bool{}}
 		}
 		ctx, cancel := context.WithCancel(ctx)
-		o.hub, o.why, o.firmware, o.cancel, c.byHub[h.hub].orders[o] = h.hub, "", firmware, cancel, true
+		o.hub = h.hub
+		o.why = ""
+		o.firmware = firmware
+		o.cancel = cancel
+		c.byHub[h.hub].orders[o] = true
 		given := kind.Order{
 			Action: o.group.GetAction(), Key: key, Args: o.group.GetArgs(), Options: o.group.GetOptions(), Sent: o.sent,
 			Record: func(ctx context.Context, sent bool) error {
@@ -365,7 +373,8 @@ func (c *carrier) carry(ctx context.Context, o *order, h readyHub, call kind.Sus
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if o.resume = func() { c.carry(ctx, o, h, next) }; o.woken || ctx.Err() != nil {
+	o.resume = func() { c.carry(ctx, o, h, next) }
+	if o.woken || ctx.Err() != nil {
 		c.resume(o)
 	}
 }
@@ -442,11 +451,15 @@ func (c *carrier) ended(o *order, h readyHub, said string, err error, cancelled 
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	o.cancel()
-	if delete(c.byHub[o.hub].orders, o); len(c.byHub[o.hub].orders) == 0 {
+	delete(c.byHub[o.hub].orders, o)
+	if len(c.byHub[o.hub].orders) == 0 {
 		delete(c.byHub, o.hub)
 	}
-	if o.hub = nil; err != nil && !o.stopped && (cancelled || h.isClosed()) {
-		o.why, o.since, c.waiting = said, time.Now(), append(c.waiting, o)
+	o.hub = nil
+	if err != nil && !o.stopped && (cancelled || h.isClosed()) {
+		o.why = said
+		o.since = time.Now()
+		c.waiting = append(c.waiting, o)
 		signal(c.wake)
 		return
 	}

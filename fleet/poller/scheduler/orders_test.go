@@ -283,7 +283,8 @@ func TestAPollerThatDoesNotHoldASourceReportsOnlyWhatItHasDone(t *testing.T) {
 			y.set(func() { n = y.open })
 			return n
 		}
-		if y.pass(time.Minute); open() != 0 {
+		y.pass(time.Minute)
+		if open() != 0 {
 			t.Fatal("it is open without an order")
 		}
 		y.give("update", "2.0", y.order(1, "a"))
@@ -305,7 +306,11 @@ func TestManyOrdersShareFewGoroutines(t *testing.T) {
 	inYard(t, func(t *testing.T, y *yard) {
 		var orders []*agentlessv1.Order
 		for i := range 3 * ordersAtOnce {
-			y.set(func() { y.keys, y.asleep, y.slow = append(y.keys, fmt.Sprint("s", i)), true, true })
+			y.set(func() {
+				y.keys = append(y.keys, fmt.Sprint("s", i))
+				y.asleep = true
+				y.slow = true
+			})
 			orders = append(orders, y.order(uint64(i+1), fmt.Sprint("s", i)))
 		}
 		y.hold(y.task)

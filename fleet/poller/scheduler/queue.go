@@ -111,7 +111,10 @@ func (q *Queue) Stream(ctx context.Context, send func(encoded []byte) error) err
 		report, wait := q.take()
 		if report == nil {
 			retry.PauseOrWake(ctx, wait, q.wake)
-		} else if err = send(report); len(report) < fullReport {
+			continue
+		}
+		err = send(report)
+		if len(report) < fullReport {
 			retry.Pause(ctx, reportGap)
 		}
 	}

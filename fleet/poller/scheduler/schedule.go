@@ -96,7 +96,8 @@ func (c *schedule) poll(ctx context.Context) {
 		c.state, delay = p.GetState(), 0
 	}
 	if c.task.GetHeld() { // else it is open only for orders, and another poller reports it
-		if c.queue.Add(p, delay); c.hub != nil {
+		c.queue.Add(p, delay)
+		if c.hub != nil {
 			c.hub.note(p)
 		}
 	}

@@ -67,7 +67,9 @@ func (s *Scheduler) Run(ctx context.Context) error {
 			return nil
 		case <-s.applied:
 		}
-		work, held, wait := s.work.Load(), map[string]bool{}, time.Duration(0)
+		work := s.work.Load()
+		held := map[string]bool{}
+		wait := time.Duration(0)
 		for _, task := range work.GetTasks() {
 			id := task.GetSource().GetId()
 			if _, ordered := s.ordered.Load(id); !task.GetHeld() && !ordered {
@@ -81,7 +83,8 @@ func (s *Scheduler) Run(ctx context.Context) error {
 		}
 		for id, c := range schedules {
 			if !held[id] {
-				if c.stop(); len(c.turn) == 0 {
+				c.stop()
+				if len(c.turn) == 0 {
 					delete(schedules, id)
 				}
 			}

@@ -265,7 +265,8 @@ func TestTheDeadlineFitsTheInterval(t *testing.T) {
 		}
 		task, began := task(0, time.Second), time.Now()
 		task.Source.Kind = "snmp"
-		if b.Test(context.Background(), task); time.Since(began) != 55*time.Second {
+		b.Test(context.Background(), task)
+		if time.Since(began) != 55*time.Second {
 			t.Errorf("a kind that overruns got %s", time.Since(began))
 		}
 	})

@@ -92,7 +92,8 @@ func TestEveryVersionLogsInOrSaysWhyNot(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			limit := time.Minute
-			if t.Parallel(); strings.HasPrefix(c.refusal, "timeout") {
+			t.Parallel()
+			if strings.HasPrefix(c.refusal, "timeout") {
 				limit = 3 * time.Second
 			}
 			r, err := pollWithin(t, kindtest.Open(t, Kind(), kindtest.Device{Target: address, Secret: c.secret, Options: c.options}), limit)

@@ -75,11 +75,15 @@ func check(ctx context.Context, c *client.Client, candidates []*candidate, limit
 		case i >= 0:
 			rest, _ := client.Below(found[f.When[i]], f.When[i])
 			f.wildcard, _, _ = strings.Cut(rest, ".")
-			f.checked, f.why, f.fitted = true, nil, now
+			f.checked = true
+			f.why = nil
+			f.fitted = now
 		case err != nil:
 			f.why = err
 		case now.Sub(f.fitted) > keepProfile:
-			f.checked, f.why, f.fitted = true, nil, time.Time{}
+			f.checked = true
+			f.why = nil
+			f.fitted = time.Time{}
 		default:
 			f.checked, f.why = true, nil
 		}

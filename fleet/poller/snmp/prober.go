@@ -89,7 +89,8 @@ func (p *prober) readProfiles(ctx context.Context, c *client.Client, poll *mib.P
 	share(ctx, c, new(int), 1, func(ctx context.Context) { choose(ctx, c, candidates, p.system, p.now()) })
 	var chosen []*candidate
 	for _, f := range candidates {
-		if f.slow = errors.Is(f.why, client.ErrTimeout); !f.fitted.IsZero() {
+		f.slow = errors.Is(f.why, client.ErrTimeout)
+		if !f.fitted.IsZero() {
 			chosen = append(chosen, f)
 		} else if f.why != nil {
 			poll.Unread(f.Name, f.why)
@@ -139,7 +140,9 @@ func (p *prober) prepare(system mib.System, uptime time.Duration) {
 			f.checked, f.batch = false, 0
 		}
 	}
-	p.system, p.uptime, p.polled = system, uptime, now
+	p.system = system
+	p.uptime = uptime
+	p.polled = now
 }
 
 // Identity is what a device says that it is. Any of it but Class may be empty.

@@ -136,7 +136,8 @@ func TestQuirksRaiseNoFalseAlertAndHideNoTrueOne(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newBench(t, kindtest.Device{}, d.recording...).poll(t)
-			if expect(t, r, d.values); r.Inventory.GetClass() != d.class || len(unread(r)) > 0 {
+			expect(t, r, d.values)
+			if r.Inventory.GetClass() != d.class || len(unread(r)) > 0 {
 				t.Errorf("want a %s, found %v", d.class, r.Findings)
 			}
 		})

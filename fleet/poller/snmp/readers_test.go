@@ -185,7 +185,8 @@ func TestStandardTablesAreReadTolerantly(t *testing.T) {
 				if is := strings.Join([]string{r.Inventory.GetClass(), h.GetVendor(), h.GetModel(), h.GetSerial(), h.GetFirmware()}, "|"); is != d.is {
 					t.Errorf("it is %s, want %s", is, d.is)
 				}
-				if expect(t, r, d.values); !proto.Equal(first.Inventory, r.Inventory) {
+				expect(t, r, d.values)
+				if !proto.Equal(first.Inventory, r.Inventory) {
 					t.Errorf("the inventory has changed from %v to %v", first.Inventory, r.Inventory)
 				}
 			})

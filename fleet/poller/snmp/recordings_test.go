@@ -153,7 +153,8 @@ func TestRecordingsGiveTheirRightValues(t *testing.T) {
 			var sockets [2]int
 			for _, port := range r.Inventory.GetEquipment().GetPorts() {
 				if port.GetPhysical() && want.class == "switch" {
-					if sockets[0]++; port.GetState() == "up" {
+					sockets[0]++
+					if port.GetState() == "up" {
 						sockets[1]++
 					}
 				}

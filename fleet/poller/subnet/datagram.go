@@ -15,7 +15,10 @@ import (
 )
 
 const (
-	snmpPort, ipmiPort, ssdpPort, mdnsPort = 161, 623, 1900, 5353
+	snmpPort = 161
+	ipmiPort = 623
+	ssdpPort = 1900
+	mdnsPort = 5353
 
 	// maxAnswers bounds the datagrams that are decoded for one address.
 	maxAnswers = 64
@@ -25,7 +28,11 @@ const (
 	ipmiQuery = "\x06\x00\xff\x07\x00\x00\x00\x00\x00\x00\x00\x00\x00\x09\x20\x18\xc8\x81\x00\x38\x0e\x04\x35"
 )
 
-const sysDescr, sysName, ipAdEntAddr = ".1.3.6.1.2.1.1.1.0", ".1.3.6.1.2.1.1.5.0", ".1.3.6.1.2.1.4.20.1.1"
+const (
+	sysDescr    = ".1.3.6.1.2.1.1.1.0"
+	sysName     = ".1.3.6.1.2.1.1.5.0"
+	ipAdEntAddr = ".1.3.6.1.2.1.4.20.1.1"
+)
 
 type query struct {
 	to     netip.AddrPort
@@ -132,7 +139,8 @@ func (h *host) hearSNMP(packet []byte) {
 func (s *sweep) identify(ctx context.Context, a netip.Addr) {
 	id, _ := snmp.Identify(ctx, s.source, netip.AddrPortFrom(a, snmpPort).String()) // else its first answer has to do
 	s.note(a, func(h *host) {
-		if h.model.offer(bySNMP, id.Model); id.Class != "other" {
+		h.model.offer(bySNMP, id.Model)
+		if id.Class != "other" {
 			h.class.offer(bySNMP, id.Class)
 		}
 	})

@@ -78,7 +78,9 @@ func (h *host) fit() (source *agentlessv1.Host, rank int) {
 	source = &agentlessv1.Host{Target: h.address.String()}
 	switch {
 	case h.redfish != "":
-		source.Kind, source.Target, rank = "redfish", h.redfish, 7
+		source.Kind = "redfish"
+		source.Target = h.redfish
+		rank = 7
 		if h.fingerprint != "" {
 			source.Options = map[string]string{"fingerprint": h.fingerprint}
 		}
@@ -90,14 +92,20 @@ func (h *host) fit() (source *agentlessv1.Host, rank int) {
 			source.Options = map[string]string{"v1": "true"}
 		}
 	case h.exporter != "":
-		source.Kind, source.Target, rank = "exporter", h.exporter, 4
+		source.Kind = "exporter"
+		source.Target = h.exporter
+		rank = 4
 	case h.site != "":
-		source.Kind, source.Target, rank = "http", h.site+"/", 3
+		source.Kind = "http"
+		source.Target = h.site + "/"
+		rank = 3
 		if h.site == "https://"+h.address.String() { // hardly any certificate names an address
 			source.Options = map[string]string{"insecure": "true"}
 		}
 	case port >= 0:
-		source.Kind, source.Target, rank = "tcp", netip.AddrPortFrom(h.address, tcpPorts()[port]).String(), 2
+		source.Kind = "tcp"
+		source.Target = netip.AddrPortFrom(h.address, tcpPorts()[port]).String()
+		rank = 2
 	case h.has("ping"):
 		source.Kind, rank = "ping", 1
 	default:
@@ -153,6 +161,8 @@ func merge(addresses []*host) *agentlessv1.Host {
 	slices.Sort(out.FoundBy)
 	out.Ports, out.FoundBy = slices.Compact(out.Ports), slices.Compact(out.FoundBy)
 	byKind := map[string]string{"redfish": "server", "ipmi": "server", "exporter": "server"}
-	out.Name, out.Model, out.Class = name.text, model.text, cmp.Or(byKind[out.GetKind()], class.text, "other")
+	out.Name = name.text
+	out.Model = model.text
+	out.Class = cmp.Or(byKind[out.GetKind()], class.text, "other")
 	return out
 }

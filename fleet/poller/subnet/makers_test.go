@@ -31,7 +31,8 @@ func TestMakers(t *testing.T) {
 		"":                  "",
 	} {
 		h := &agentlessv1.Host{Mac: mac}
-		if addMakers([]*agentlessv1.Host{h}); h.GetMaker() != want {
+		addMakers([]*agentlessv1.Host{h})
+		if h.GetMaker() != want {
 			t.Errorf("%s is made by %q, want %q", mac, h.GetMaker(), want)
 		}
 	}

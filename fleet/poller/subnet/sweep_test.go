@@ -273,7 +273,8 @@ func mostNeighbours(t *testing.T, bits int, root bool) int64 {
 }
 
 func TestWidestSubnetLeavesTheNeighbourTableAlone(t *testing.T) {
-	if waittest.Long(t); netnstest.Enter(t) {
+	waittest.Long(t)
+	if netnstest.Enter(t) {
 		if n := mostNeighbours(t, 20, true); n > 1 {
 			t.Errorf("the sweep has made %d neighbours", n)
 		}
@@ -281,7 +282,8 @@ func TestWidestSubnetLeavesTheNeighbourTableAlone(t *testing.T) {
 }
 
 func TestWithoutRootTheNeighbourTableHolds(t *testing.T) {
-	if waittest.Long(t); netnstest.Enter(t) {
+	waittest.Long(t)
+	if netnstest.Enter(t) {
 		if n := mostNeighbours(t, 22, false); n < 2 || n > 600 {
 			t.Errorf("the sweep has made %d neighbours", n)
 		}

@@ -23,7 +23,9 @@ import (
 
 const (
 	// rawPort is where printers print what they get, and where node_exporter listens.
-	lpdPort, ippPort, rawPort = 515, 631, 9100
+	lpdPort = 515
+	ippPort = 631
+	rawPort = 9100
 
 	browseWait = 3 * time.Second
 	maxPage    = 32 << 10

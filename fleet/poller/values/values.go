@@ -125,7 +125,8 @@ func (t *taker) all(v gjson.Result, path string, depth int) {
 	case !nested:
 		t.take(cmp.Or(path, "value"), value)
 	default:
-		if path = series.LabelValue(path); depth > 0 {
+		path = series.LabelValue(path)
+		if depth > 0 {
 			path += "."
 		}
 		for key, member := range v.ForEach {

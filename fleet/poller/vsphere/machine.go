@@ -78,7 +78,8 @@ func (m machine) coresPerSocket() int {
 func (m machine) Resize(ctx context.Context, want cloud.Size) (cloud.Task, error) {
 	now, spec := m.Instance().Size, ""
 	if want.CPUs != 0 && want.CPUs != now.CPUs {
-		if spec = el("numCPUs", want.CPUs); want.CPUs%m.coresPerSocket() != 0 {
+		spec = el("numCPUs", want.CPUs)
+		if want.CPUs%m.coresPerSocket() != 0 {
 			spec += el("numCoresPerSocket", want.CPUs) // one socket, since licences count those
 		}
 	}

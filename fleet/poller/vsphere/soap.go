@@ -134,7 +134,8 @@ func (s *soap) post(ctx context.Context, cookie, method, args string) (*cloud.El
 
 func (s *soap) refusal(method, code, message string) error {
 	r := &cloud.Refusal{Code: fmt.Sprintf("%.60s", s.Quote(code)), Detail: s.Quote(message)}
-	switch r.Why = fmt.Sprintf("%s refuses %s with %s", product, method, cmp.Or(r.Code, "a fault")); code {
+	r.Why = fmt.Sprintf("%s refuses %s with %s", product, method, cmp.Or(r.Code, "a fault"))
+	switch code {
 	case "InvalidLogin", "PasswordExpired":
 		return fmt.Errorf("%w, or the password has expired; give a new one with warren sources set --secret-file", server.ErrRefused)
 	case expired:

@@ -29,7 +29,8 @@ func TestEveryState(t *testing.T) {
 		key := l.change(0, change)
 		problems := cloudtest.Problems(a.Online())
 		m := a.Expect(key, quiet[word])
-		if problems += m.Problems; m.State == agentlessv1.PollState_POLL_STATE_OFFLINE && !m.Stopped {
+		problems += m.Problems
+		if m.State == agentlessv1.PollState_POLL_STATE_OFFLINE && !m.Stopped {
 			problems += m.Reason
 		}
 		named := strings.Contains(problems, word) || word == "red" && strings.Contains(problems, "no heartbeat")

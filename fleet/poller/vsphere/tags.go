@@ -61,8 +61,10 @@ func (c *center) tagsOf(ctx context.Context, ids []string) (map[string]map[strin
 		for _, t := range all[id] {
 			if before, several := out[id][t.category]; several {
 				out[id][t.category] = cmp.Or(before, t.category) + ", " + t.name
-			} else if out[id][t.category] = t.name; t.name == t.category {
+			} else if t.name == t.category {
 				out[id][t.category] = ""
+			} else {
+				out[id][t.category] = t.name
 			}
 		}
 	}
@@ -80,7 +82,8 @@ func (t *tagging) send(ctx context.Context, token, method, path string, body fie
 		return gjson.Result{}, err
 	}
 	req.Header.Set("Content-Type", "application/json")
-	if req.Header.Set("vmware-use-header-authn", "true"); token == "" {
+	req.Header.Set("vmware-use-header-authn", "true")
+	if token == "" {
 		req.SetBasicAuth(t.user, t.password)
 	} else {
 		req.Header.Set("vmware-api-session-id", token)

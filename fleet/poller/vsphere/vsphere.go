@@ -123,7 +123,9 @@ func (c *center) List(ctx context.Context, r *kind.Reading) ([]cloud.Instance, e
 	for n := range list {
 		i := &list[n]
 		host := places[i.Host]
-		i.Host, i.Zone, i.Tags = unescape(host.text("name")), unescape(places[host.text("parent")].text("name")), tags[i.Ref]
+		i.Host = unescape(host.text("name"))
+		i.Zone = unescape(places[host.text("parent")].text("name"))
+		i.Tags = tags[i.Ref]
 		i.Interfaces = join(c.known[i.Ref].adapters, i.Interfaces)
 		i.StopRisk = c.known[i.Ref].stopRisk
 	}

@@ -86,7 +86,8 @@ func start(t *testing.T, model *simulator.Model, tagging bool) *lab {
 			delete(l.instead, method)
 		}
 		l.mu.Unlock()
-		if r.Body = io.NopCloser(bytes.NewReader(body)); replaced && bytes.Contains(body, []byte(a.naming)) {
+		r.Body = io.NopCloser(bytes.NewReader(body))
+		if replaced && bytes.Contains(body, []byte(a.naming)) {
 			w.WriteHeader(a.status)
 			fmt.Fprint(w, a.body)
 		} else {
@@ -139,7 +140,9 @@ func TestMachinesAreAsTheSimulatorHasThem(t *testing.T) {
 	l := start(t, simulator.VPX(), false)
 	l.change(0, func(vm *simulator.VirtualMachine) { vm.Summary.Config.Template = true })
 	key := l.change(1, func(vm *simulator.VirtualMachine) {
-		vm.Name, vm.Summary.Config.Uuid, vm.Guest.HostName = "web%2f1", "421a2b3c-4d5e-6f70-8192-a3b4c5d6e7f8", "web.example.com"
+		vm.Name = "web%2f1"
+		vm.Summary.Config.Uuid = "421a2b3c-4d5e-6f70-8192-a3b4c5d6e7f8"
+		vm.Guest.HostName = "web.example.com"
 		vm.Guest.Net[0].IpAddress = []string{"192.0.2.7"}
 		vm.Guest.Net = append(vm.Guest.Net, types.GuestNicInfo{MacAddress: "02:42:00:00:00:01", IpAddress: []string{"172.17.0.1"}})
 	})
@@ -192,7 +195,8 @@ func TestPages(t *testing.T) {
 	if kept, _ := a.Devices.Count(); kept != pageSize+1 || l.count("ContinueRetrievePropertiesEx") == "[0]" {
 		t.Errorf("%d machines", kept)
 	}
-	if a.Online(); l.count("RetrievePropertiesEx") != "[1]" {
+	a.Online()
+	if l.count("RetrievePropertiesEx") != "[1]" {
 		t.Error("adapters or counters were read again")
 	}
 	l.replace(map[string]answer{"ContinueRetrievePropertiesEx": {status: 200, body: envelope(
@@ -229,7 +233,8 @@ func TestACopyDoesNotTakeAnotherMachinesKey(t *testing.T) {
 	a, key := l.open(t), l.vms[0].Config.InstanceUuid
 	l.change(1, func(vm *simulator.VirtualMachine) { vm.Summary.Config.InstanceUuid = key })
 	for range 2 {
-		if a.Online(); a.Machine(key).Name != l.vms[0].Name || a.Machine(l.vms[1].Self.Value).Name != l.vms[1].Name {
+		a.Online()
+		if a.Machine(key).Name != l.vms[0].Name || a.Machine(l.vms[1].Self.Value).Name != l.vms[1].Name {
 			t.Error("the machines were mixed up")
 		}
 	}
@@ -287,7 +292,9 @@ func TestAPartLosesOnlyItself(t *testing.T) {
 func TestPowerAndResize(t *testing.T) {
 	l := start(t, simulator.VPX(), false)
 	hot := l.change(1, func(vm *simulator.VirtualMachine) {
-		vm.Config.CpuHotAddEnabled, vm.Config.MemoryHotAddEnabled, vm.Guest.ToolsRunningStatus = types.NewBool(true), types.NewBool(true), "guestToolsRunning"
+		vm.Config.CpuHotAddEnabled = types.NewBool(true)
+		vm.Config.MemoryHotAddEnabled = types.NewBool(true)
+		vm.Guest.ToolsRunningStatus = "guestToolsRunning"
 	})
 	a, cold := l.open(t), l.vms[0].Config.InstanceUuid
 	a.Does(a.Order(cold, cloud.Reset), "has been reset, since VMware Tools do not run")

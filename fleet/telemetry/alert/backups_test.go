@@ -38,12 +38,14 @@ func TestABackupAlertOutlastsItsMachineAndARestart(t *testing.T) {
 		c.pass(time.Minute)
 		for _, rule := range []string{"", report.BackupOverdue} {
 			c.backups(report.BackupAlert{Node: idOf("web"), Plan: "files", Rule: rule, Unknown: true})
-			if c.pass(time.Minute); !c.only().Stale {
+			c.pass(time.Minute)
+			if !c.only().Stale {
 				t.Errorf("while it is unknown: %v", c.only())
 			}
 		}
 		c.backups(backupAlert("web", report.BackupOverdue))
-		if c.pass(time.Minute); !proto.Equal(c.only(), first) {
+		c.pass(time.Minute)
+		if !proto.Equal(c.only(), first) {
 			t.Errorf("it was %v, and is %v", first, c.only())
 		}
 		c.backups()

@@ -158,7 +158,8 @@ func (c *controller) rules(rules ...string) {
 }
 
 func (c *controller) silence(author string, kind fleetv1.SilenceKind, d time.Duration, s *fleetv1.Silence) {
-	if s.Kind = kind; d > 0 {
+	s.Kind = kind
+	if d > 0 {
 		s.End = time.Now().Add(d).UnixMilli()
 	}
 	c.roster.Documents = append(c.roster.Documents, &fleetv1.Document{

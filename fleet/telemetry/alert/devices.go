@@ -30,7 +30,9 @@ func (d *devices) next(a *fleet.Agentless) *devices {
 		links: map[string][]string{}, byPollers: map[string][]string{},
 	}
 	for _, device := range a.Wire().GetDevices() {
-		id, site, pollers := device.GetId(), device.GetSite(), pollersOf(device)
+		id := device.GetId()
+		site := device.GetSite()
+		pollers := pollersOf(device)
 		out.named[device.GetName()] = device
 		if !device.GetPolled().GetIsSource() { // a broker or an account may be anywhere
 			out.bySite[site] = append(out.bySite[site], device)

@@ -209,7 +209,9 @@ func (e *Engine) adopt(document *fleetv1.Document, adjustments []byte) {
 			if adjustedAlike {
 				return
 			}
-			if file, document = e.defaults, nil; e.rules != nil {
+			file = e.defaults
+			document = nil
+			if e.rules != nil {
 				file, document = e.rules.written, e.rules.document
 			}
 		}
@@ -343,7 +345,9 @@ func (e *Engine) save(now time.Time, age time.Duration) {
 		return
 	}
 	content, err := json.Marshal(&e.state)
-	e.state.changed, e.state.saved, e.state.saving = false, now, time.Since(now)
+	e.state.changed = false
+	e.state.saved = now
+	e.state.saving = time.Since(now)
 	e.mu.Unlock()
 	if err == nil {
 		err = disk.Save(e.statePath(), content)

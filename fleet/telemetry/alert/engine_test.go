@@ -52,7 +52,9 @@ func TestARenameRepeatsNothing(t *testing.T) {
 		c.reports("web", series.DiskUsed, "/", 0.94) // it holds only because it fires
 		c.pass(minute)
 		web := c.machine("web")
-		web.Name, web.Site, web.Tags = "shop", "berlin", []string{"pos"}
+		web.Name = "shop"
+		web.Site = "berlin"
+		web.Tags = []string{"pos"}
 		c.pass(7 * minute)
 		if a := c.only(); a.Since != before.Since || a.Device != "shop" || a.Summary != "/ on shop is 94% full" || a.Thing != "/" || !a.DefaultRule {
 			t.Errorf("after the rename: %v", a)

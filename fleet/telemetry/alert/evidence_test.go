@@ -140,11 +140,13 @@ func TestDefaultRulesEndOnlyOnAReadingOfTheirThing(t *testing.T) {
 				c.hasten(name)
 				c.wait(5 * minute)
 				c.says(one.unread...)
-				if c.wait(unmeasuredFor + 11*minute); c.state(name) != firing {
+				c.wait(unmeasuredFor + 11*minute)
+				if c.state(name) != firing {
 					t.Fatalf("without a reading it is %q", c.state(name))
 				}
 				c.says(one.last...)
-				if c.wait(12 * minute); c.state(name) != resolved+one.reason {
+				c.wait(12 * minute)
+				if c.state(name) != resolved+one.reason {
 					t.Errorf("in the end it is %q", c.state(name))
 				}
 			})
@@ -165,10 +167,12 @@ func TestAMountThatIsCutOffIsNotTakenForGone(t *testing.T) {
 		c.says(of(series.DiskUsed, "/", 0.96))
 		c.wait(minute)
 		id := c.only().Id
-		if crowd(0.99); c.state(id) != firing || c.state("SeriesOmitted") != firing {
+		crowd(0.99)
+		if c.state(id) != firing || c.state("SeriesOmitted") != firing {
 			t.Errorf("behind fuller ones it is %q, and the cut %q", c.state(id), c.state("SeriesOmitted"))
 		}
-		if crowd(0.5); c.state(id) != resolved+noLongerPresent {
+		crowd(0.5)
+		if c.state(id) != resolved+noLongerPresent {
 			t.Errorf("missing among emptier ones it is %q", c.state(id))
 		}
 	})

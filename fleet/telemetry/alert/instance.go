@@ -157,14 +157,23 @@ func (s *state) update(m *mesh, ev evaluation) (again bool) {
 			active[id] = in
 		}
 		quoted := in.Annotations["output"]
-		in.Labels, in.Annotations, in.Value = match.Labels, match.Annotations, finite(match.Value)
-		in.Down, in.DefaultRule, in.Limit = down, ev.isDefault, nil
+		in.Labels = match.Labels
+		in.Annotations = match.Annotations
+		in.Value = finite(match.Value)
+		in.Down = down
+		in.DefaultRule = ev.isDefault
+		in.Limit = nil
 		if len(ev.set.adjusted[ev.rule.Adjusted()]) > 0 {
 			in.Limit = ev.set.limitOf(ev.rule, in.machine(m))
 		}
 		s.changed = s.changed || !in.Cleared.IsZero()
-		in.Matched, in.Cleared, in.reading = ev.now, time.Time{}, ev.readings[in.Node]
-		in.Stale, in.Unread, in.removed, in.lapsed = !isNew && !ev.fresh(machine), false, false, false
+		in.Matched = ev.now
+		in.Cleared = time.Time{}
+		in.reading = ev.readings[in.Node]
+		in.Stale = !isNew && !ev.fresh(machine)
+		in.Unread = false
+		in.removed = false
+		in.lapsed = false
 		if polled(machine) {
 			in.Unpolled, in.Annotations = ev.rule.ReadsUnpolled(), annotationsFor(machine, in, down || ev.rule.ReadsSilent(), quoted)
 			// A poll that fails may still have read something, such as an expired certificate.
@@ -194,7 +203,8 @@ func (s *state) update(m *mesh, ev evaluation) (again bool) {
 			continue
 		}
 		machine, cleared := m.Machine(in.Node), in.Cleared
-		if in.lapsed = true; ev.set.switchedOff(m, in) {
+		in.lapsed = true
+		if ev.set.switchedOff(m, in) {
 			s.switchOff(m, in, ev.now)
 		} else if m.Agentless.OneOfMany(in.Node) && !ev.devices[in.Node] && judgeable(ev.rule, machine) {
 			again = true
@@ -316,8 +326,14 @@ func (in *instance) machine(m *mesh) *fleetv1.Machine {
 func (in *instance) alert(m *mesh, now time.Time) *fleetv1.Alert {
 	machine := in.machine(m)
 	a := in.period.alert(in.ID, in.Labels)
-	a.Node, a.Device, a.Site, a.Customer = in.Node, machine.GetName(), machine.GetSite(), machine.GetCustomer()
-	a.Thing, a.Value, a.Stale, a.DefaultRule = in.Thing, in.Value, in.Stale, in.DefaultRule
+	a.Node = in.Node
+	a.Device = machine.GetName()
+	a.Site = machine.GetSite()
+	a.Customer = machine.GetCustomer()
+	a.Thing = in.Thing
+	a.Value = in.Value
+	a.Stale = in.Stale
+	a.DefaultRule = in.DefaultRule
 	a.Annotations, a.Action = in.Annotations, in.Annotations["action"]
 	a.Summary = strings.TrimSpace(cmp.Or(in.Annotations["summary"], in.Annotations["description"]))
 	if a.Summary == "" {

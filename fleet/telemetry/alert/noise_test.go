@@ -57,7 +57,9 @@ func ordinary(random *rand.Rand, at time.Duration) map[string]float64 {
 func TestAWeekOfNoiseRaisesNothingAndASpikeRaisesOne(t *testing.T) {
 	waittest.Long(t)
 	const spike = 2*week + 10*time.Hour
-	c, history, random := newController(t), &memstore.Store{}, rand.New(rand.NewPCG(12, 1))
+	c := newController(t)
+	history := &memstore.Store{}
+	random := rand.New(rand.NewPCG(12, 1))
 	c.engine = must(New(Config{Dir: c.dir, Query: memstore.NewEngine(minute), Storage: history, Notify: c.notify}))
 	c.apply()
 	runners := c.runners()

@@ -204,11 +204,15 @@ func member(m *fleetv1.Machine, since int64) *fleetv1.AlertMachine {
 // alert shows the outage with some of its members.
 func (o *outage) alert(m *mesh, nodes []string, now time.Time) *fleetv1.Alert {
 	a := o.period.alert(o.ID, maps.Clone(o.Labels))
-	a.Thing, a.DefaultRule, a.Cause = o.Place.Address, o.DefaultRule, o.Cause
+	a.Thing = o.Place.Address
+	a.DefaultRule = o.DefaultRule
+	a.Cause = o.Cause
 	if o.Cause == sourceCause {
 		source := m.Machine(fleet.DeviceID(o.Place.Source, ""))
 		o.SourceName = cmp.Or(source.GetName(), o.SourceName)
-		if a.Thing, a.Stale = o.SourceName, !online(source); source == nil && o.DefaultRule {
+		a.Thing = o.SourceName
+		a.Stale = !online(source)
+		if source == nil && o.DefaultRule {
 			a.ResolvedReason = noLongerPresent
 		}
 	} else if !o.Recovering.IsZero() && len(nodes) < len(o.Members) {

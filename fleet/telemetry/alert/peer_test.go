@@ -79,7 +79,9 @@ func TestAControllerThatWasAwayOrHasAWrongClockBackdatesNothing(t *testing.T) {
 	story(t, func(t *testing.T, c *controller) {
 		c.down("db")
 		c.pass(minute, "firing: db is down")
-		a, now, yesterday := c.only(), time.Now(), time.Now().Add(-24*time.Hour)
+		a := c.only()
+		now := time.Now()
+		yesterday := time.Now().Add(-24 * time.Hour)
 		c.silence("ann", acknowledgement, 0, &fleetv1.Silence{Alert: a.Id, Since: yesterday.UnixMilli()})
 		c.roster.Documents[0].Time = yesterday.UnixMilli()
 		c.pass(second)

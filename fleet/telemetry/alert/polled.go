@@ -56,7 +56,9 @@ func (s *state) excuses(m *mesh, in *instance, lostPollers map[string]string, no
 
 // downDue lets a single failed poll pass, and the switches in front of a machine be polled.
 func (m *mesh) downDue(in *instance, machine *fleetv1.Machine, ev evaluation) time.Time {
-	since, wait, longest := in.Since, nextPoll(machine), maxSwitchWait
+	since := in.Since
+	wait := nextPoll(machine)
+	longest := maxSwitchWait
 	if polled(machine) {
 		if machine.GetSince() > 0 {
 			since = time.UnixMilli(min(machine.GetSince(), ev.now.UnixMilli()))

@@ -54,7 +54,10 @@ func (c *controller) source(name, class string, labels ...string) (*fakeDevice, 
 	var all []*fakeDevice
 	for _, label := range labels {
 		d := c.device(label + "." + name)
-		d.Id, d.Site, d.of, d.Polled.Record.Class = fleet.DeviceID(fleet.SourceOf(source.Id), label), "oslo", source, class
+		d.Id = fleet.DeviceID(fleet.SourceOf(source.Id), label)
+		d.Site = "oslo"
+		d.of = source
+		d.Polled.Record.Class = class
 		all = append(all, d)
 	}
 	return source, all
@@ -87,14 +90,17 @@ func reading(name string, value float64, labels ...string) *agentlessv1.Series {
 
 // poll is called each second, and tells whether the devices have changed.
 func (c *controller) poll() bool {
-	p, report, table := &c.poller, &agentlessv1.Report{}, &fleetv1.AgentlessDevices{}
+	p := &c.poller
+	report := &agentlessv1.Report{}
+	table := &fleetv1.AgentlessDevices{}
 	if p.devices == nil {
 		return false
 	}
 	var many []*fleetv1.Machine
 	for _, d := range p.devices {
 		presence, reason := d.Presence, d.Polled.Record.Reason
-		switch poll := (&agentlessv1.Poll{Device: d.Id, State: agentlessv1.PollState_POLL_STATE_ONLINE, Series: d.series}); {
+		poll := &agentlessv1.Poll{Device: d.Id, State: agentlessv1.PollState_POLL_STATE_ONLINE, Series: d.series}
+		switch {
 		case p.stopped, d.of != nil && !online(d.of.Machine):
 			presence = fleetv1.Presence_PRESENCE_UNSPECIFIED
 		case time.Now().Unix()%int64(d.Polled.EveryMs/1000) != d.phase:
@@ -127,7 +133,8 @@ func (c *controller) poll() bool {
 		p.table = next
 		c.apply() // the roster overtakes the polls
 	}
-	if p.sequence++; len(report.Polls) > 0 {
+	p.sequence++
+	if len(report.Polls) > 0 {
 		must(c.engine.Listen(c.store).Deliver(context.Background(), &fleetv1.Batch{
 			Node: idOf("hq"), Lane: string(fleet.PolledSamples), Stream: 1, Entries: []*fleetv1.Entry{{Sequence: p.sequence, Body: must(source.Encode(report))}},
 		}))

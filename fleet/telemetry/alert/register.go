@@ -63,10 +63,13 @@ func (s *state) watchRegister(m *mesh, set *ruleSet, now time.Time) {
 			in.period = s.begin(in.ID, now)
 			in.Fired = now
 		}
-		in.Matched, active[in.ID], listed[in.ID] = now, in, true
+		in.Matched = now
+		active[in.ID] = in
+		listed[in.ID] = true
 	}
 	for id, in := range active {
-		switch from, counted := countedFrom[[2]string{in.Labels["customer"], in.Labels["kind"]}]; {
+		from, counted := countedFrom[[2]string{in.Labels["customer"], in.Labels["kind"]}]
+		switch {
 		case listed[id]:
 		case set.switchedOff(m, in):
 			s.switchOff(m, in, now)
@@ -91,7 +94,9 @@ func deadlineInstance(d *fleetv1.Deadline) *instance {
 	}
 	summary, action := deadlineWords(d)
 	if d.GetCount() > 0 {
-		in.Value, in.Labels["row"], in.Labels["date"] = float64(d.GetCount()), "", ""
+		in.Value = float64(d.GetCount())
+		in.Labels["row"] = ""
+		in.Labels["date"] = ""
 	}
 	in.ID = alertID(in.Labels["alertname"], "register", d.GetCustomer(), d.GetKind(), in.Labels["row"], in.Labels["date"])
 	in.Annotations = map[string]string{"summary": summary, "action": action, "row_name": d.GetName(), "missing": strings.Join(d.GetMissing(), ", ")}
@@ -148,7 +153,8 @@ func (m *mesh) weigh(a *fleetv1.Alert) {
 		return
 	}
 	a.Severity = cmp.Or(map[string]string{"info": "warning", "warning": "critical"}[a.GetSeverity()], a.GetSeverity())
-	if a.Labels = maps.Clone(a.GetLabels()); a.GetLabels()["severity"] != "" {
+	a.Labels = maps.Clone(a.GetLabels())
+	if a.GetLabels()["severity"] != "" {
 		a.Labels["severity"] = a.GetSeverity()
 	}
 }

@@ -78,7 +78,8 @@ func TestTheRegistersAlertsGoByTheRightToReadIt(t *testing.T) {
 		c.engine.RegisterPrometheus(mux)
 		req := httptest.NewRequest(http.MethodGet, "/api/v1/alerts", nil)
 		req.Header.Set(fleet.CallerHeader, idOf("eve"))
-		if mux.ServeHTTP(w, req); w.Code != http.StatusOK || strings.Contains(w.Body.String(), "Register") {
+		mux.ServeHTTP(w, req)
+		if w.Code != http.StatusOK || strings.Contains(w.Body.String(), "Register") {
 			t.Errorf("the Prometheus API says %s", w.Body)
 		}
 		evaluator := rule.Evaluator{Engine: c.engine.cfg.Query, Storage: c.store}
@@ -90,7 +91,8 @@ func TestTheRegistersAlertsGoByTheRightToReadIt(t *testing.T) {
 		c.silence("ann", fleetv1.SilenceKind_SILENCE_KIND_MAINTENANCE, time.Hour, &fleetv1.Silence{})
 		for _, author := range [][2]string{{"eve", ""}, {"bob", "bob"}} {
 			c.silence(author[0], fleetv1.SilenceKind_SILENCE_KIND_SILENCE, time.Hour, &fleetv1.Silence{Alert: id, Register: new("acme")})
-			if c.pass(5 * time.Second); c.listed("bob").Alerts[0].SilencedBy != author[1] {
+			c.pass(5 * time.Second)
+			if c.listed("bob").Alerts[0].SilencedBy != author[1] {
 				t.Errorf("after the silence of %s: %v", author[0], c.listed("bob"))
 			}
 		}
@@ -130,7 +132,8 @@ func TestACriticalComponentRaisesTheSameAlert(t *testing.T) {
 			}
 		}
 		c.digest(true)
-		if c.pass(time.Minute); !proto.Equal(c.only(), before) {
+		c.pass(time.Minute)
+		if !proto.Equal(c.only(), before) {
 			t.Errorf("without the flag: %v", c.only())
 		}
 	})

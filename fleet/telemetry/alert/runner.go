@@ -87,7 +87,8 @@ func (r *runner) evaluate(ctx context.Context, now time.Time, presenceOnly bool)
 			}
 		}
 	}
-	if delete(r.set.unevaluated, r.group); len(r.set.unevaluated) == 0 {
+	delete(r.set.unevaluated, r.group)
+	if len(r.set.unevaluated) == 0 {
 		e.evaluatedAt = now
 	}
 	e.wake.send()

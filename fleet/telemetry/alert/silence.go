@@ -53,7 +53,8 @@ func (m *mesh) readSilences(windowsBefore []silence, now time.Time) {
 		}
 		s.machines = map[string]bool{}
 		for _, id := range s.GetMachines() {
-			if s.machines[id] = true; m.Machine(id).GetPolled().GetIsSource() {
+			s.machines[id] = true
+			if m.Machine(id).GetPolled().GetIsSource() {
 				s.machines[fleet.SourceOf(id)] = true
 			}
 		}
@@ -78,7 +79,8 @@ func (m *mesh) readSilences(windowsBefore []silence, now time.Time) {
 // enterRecurring enters the last and the next time of a window. before is what the previous
 // mesh had of it, or zero.
 func (m *mesh) enterRecurring(s, before silence, now time.Time) {
-	if s.recurrence = before.recurrence; !proto.Equal(s.document, before.document) {
+	s.recurrence = before.recurrence
+	if !proto.Equal(s.document, before.document) {
 		var err error
 		if s.recurrence, err = recurring.Read(s.Silence, time.UnixMilli(s.start)); err != nil {
 			return // it silences nothing
@@ -164,7 +166,9 @@ func (m *mesh) markSilenced(a *fleetv1.Alert, p period, now time.Time, machines 
 		}
 	}
 	if shortest.end != 0 {
-		a.SilencedUntil, a.SilencedBy, a.Reason = shortest.end, shortest.document.GetAuthor(), shortest.GetReason()
+		a.SilencedUntil = shortest.end
+		a.SilencedBy = shortest.document.GetAuthor()
+		a.Reason = shortest.GetReason()
 	}
 }
 

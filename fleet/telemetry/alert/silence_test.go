@@ -52,7 +52,9 @@ func TestASilenceHoldsUntilItsEnd(t *testing.T) {
 
 func TestAWindowCoversWhatItNamesWithinItsAuthorsScope(t *testing.T) {
 	story(t, func(_ *testing.T, c *controller) {
-		c.machine("a").Tags, c.machine("b").Site, c.machine("c").Customer = []string{"pos"}, "berlin", "acme"
+		c.machine("a").Tags = []string{"pos"}
+		c.machine("b").Site = "berlin"
+		c.machine("c").Customer = "acme"
 		c.machine("spare")
 		c.silence("ann", maintenance, time.Hour, &fleetv1.Silence{
 			Tags: []string{"pos"}, Sites: []string{"berlin"}, Customers: []string{"acme"}, Machines: []string{idOf("d")},

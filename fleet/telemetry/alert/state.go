@@ -74,7 +74,9 @@ func (s *state) begin(id string, since time.Time) period {
 
 // resolve ends an occurrence. It takes over a.
 func (s *state) resolve(a *fleetv1.Alert, now time.Time) {
-	a.State, a.ResolvedAt, a.Stale = resolved, now.UnixMilli(), false
+	a.State = resolved
+	a.ResolvedAt = now.UnixMilli()
+	a.Stale = false
 	s.Resolved[a.GetId()] = a
 	s.changed = true
 }

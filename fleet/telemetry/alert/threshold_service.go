@@ -100,7 +100,9 @@ func (m *mesh) showing(scope fleet.Scope) func(*fleetv1.Adjustment) *fleetv1.Adj
 		}
 	}
 	return func(a *fleetv1.Adjustment) *fleetv1.Adjustment {
-		target, customer, visible := a.GetOn(), "", true
+		target := a.GetOn()
+		customer := ""
+		visible := true
 		switch level, name, _ := strings.Cut(a.GetOn(), ":"); level + ":" {
 		case fleet.OnCustomer:
 			customer = name
@@ -109,7 +111,9 @@ func (m *mesh) showing(scope fleet.Scope) func(*fleetv1.Adjustment) *fleetv1.Adj
 			visible = visible || !scope.Confined()
 		case fleet.OnDevice:
 			device := m.Machine(name)
-			target, customer, visible = device.GetName(), device.GetCustomer(), device != nil && scope.Has(name)
+			target = device.GetName()
+			customer = device.GetCustomer()
+			visible = device != nil && scope.Has(name)
 		}
 		if !visible || !scope.HasCustomer(customer) {
 			return nil

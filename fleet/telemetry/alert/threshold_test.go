@@ -74,7 +74,8 @@ func TestEachThresholdIsInItsRule(t *testing.T) {
 	defaults, n := must(rule.Parse([]byte(rule.Defaults))), 0
 	for _, r := range defaults.Rules {
 		if th := rule.ThresholdOf(r, defaults); th != nil {
-			if n++; th.Default < th.Min || th.Default > th.Max || th.Wait == 0 && th.Expr(r, th.Max) == r.Query() {
+			n++
+			if th.Default < th.Min || th.Default > th.Max || th.Wait == 0 && th.Expr(r, th.Max) == r.Query() {
 				t.Errorf("%+v is not in %s", th, r.Query())
 			}
 		}

@@ -150,7 +150,9 @@ func (s *state) groupSite(m *mesh, p place, down []*instance, now time.Time) {
 		o = s.beginOutage(alertID(family(last.Rule), "outage", "", p.Customer, p.Site), p, last, set, now)
 	}
 	if o.Cause != siteCause {
-		o.Cause, o.Place, s.changed = siteCause, p, true
+		o.Cause = siteCause
+		o.Place = p
+		s.changed = true
 	}
 	s.gather(m, o, set)
 }
@@ -220,7 +222,8 @@ func (s *state) gather(m *mesh, o *outage, set []*instance) {
 			if old.Head == in.Node {
 				o.Head = cmp.Or(o.Head, old.Head)
 			}
-			if delete(old.Members, in.Node); len(old.Members) == 0 {
+			delete(old.Members, in.Node)
+			if len(old.Members) == 0 {
 				delete(s.Outages, old.ID)
 				delete(s.Resolved, old.ID) // the end of an earlier occurrence would pass for this one's
 			}

@@ -24,7 +24,9 @@ func TestADeadSwitchIsOneAlertWhicheverIsPolledFirst(t *testing.T) {
 			c.links("core", "floor", "hq")
 			c.links("floor", "desks")
 			c.links("desks", "printer", "web")
-			c.device("floor").phase, c.device("desks").phase, c.device("printer").phase = phases[0], phases[1], phases[2]
+			c.device("floor").phase = phases[0]
+			c.device("desks").phase = phases[1]
+			c.device("printer").phase = phases[2]
 			uplink := func(up float64) {
 				c.device("core").reports(reading(series.InterfaceUp, up, "interface", "g1"), reading(series.InterfaceUplink, 1, "interface", "g1"))
 			}

@@ -118,7 +118,10 @@ func (d *Day) merge(other *Day, wanted func(Key) bool) {
 
 func (r *Row) merge(other *Row) {
 	if cmp.Or(cmp.Compare(other.Named, r.Named), cmp.Compare(other.Name, r.Name)) > 0 {
-		r.Name, r.Site, r.Kind, r.Named = other.Name, other.Site, other.Kind, other.Named
+		r.Name = other.Name
+		r.Site = other.Site
+		r.Kind = other.Kind
+		r.Named = other.Named
 	}
 	if r.Spans = Overlay(r.Spans, other.Spans); len(r.Spans) > maxSpans {
 		r.Spans = append(r.Spans[:maxSpans-1], Span{From: r.Spans[maxSpans-1].From, To: r.Spans[len(r.Spans)-1].To})
@@ -172,13 +175,16 @@ func Overlay(a, b []Span) (out []Span) {
 			case (*list)[0].From > at:
 				piece.To = min(piece.To, (*list)[0].From)
 			default:
-				piece.To, piece.State, covered = min(piece.To, (*list)[0].To), max(piece.State, (*list)[0].State), true
+				piece.To = min(piece.To, (*list)[0].To)
+				piece.State = max(piece.State, (*list)[0].State)
+				covered = true
 			}
 		}
 		if len(a)+len(b) == 0 {
 			return out
 		}
-		if at = piece.To; covered {
+		at = piece.To
+		if covered {
 			out = Extend(out, piece)
 		}
 	}
@@ -206,7 +212,9 @@ func (i *Incident) absorb(next Incident) bool {
 	}
 	switch {
 	case next.Ended && (!i.Ended || next.Until < i.Until):
-		i.Until, i.Ended, i.Removed = next.Until, true, next.Removed
+		i.Until = next.Until
+		i.Ended = true
+		i.Removed = next.Removed
 	case !i.Ended:
 		i.Until = max(i.Until, next.Until)
 	}

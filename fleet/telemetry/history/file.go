@@ -27,7 +27,9 @@ const (
 	// and not dated, so that a clock that jumps ahead removes no more than one.
 	keepDays = 430
 	// The bounds of a file, of its text and of one line, in bytes.
-	maxFile, maxText, maxLine = 64 << 20, 1 << 30, 1 << 20
+	maxFile = 64 << 20
+	maxText = 1 << 30
+	maxLine = 1 << 20
 )
 
 // date names a day in UTC, as "2026-11-03".

@@ -108,7 +108,8 @@ func (h *History) Run(ctx context.Context) error {
 		}
 	})
 	for saved := time.Now(); retry.Pause(ctx, recordEvery); {
-		if h.catchUp(); time.Since(saved) >= saveEvery {
+		h.catchUp()
+		if time.Since(saved) >= saveEvery {
 			h.save()
 			saved = time.Now()
 		}

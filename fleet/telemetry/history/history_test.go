@@ -176,7 +176,10 @@ func TestAnAlertThatJoinsAGroupStaysOneIncident(t *testing.T) {
 		c.alerts = []*fleetv1.Alert{own}
 		pass(20, c)
 		group := firing("2")
-		group.Name, group.Node, group.Thing, group.Machines = "MachineDown", "", "203.0.113.9", []*fleetv1.AlertMachine{{Node: "web"}}
+		group.Name = "MachineDown"
+		group.Node = ""
+		group.Thing = "203.0.113.9"
+		group.Machines = []*fleetv1.AlertMachine{{Node: "web"}}
 		c.alerts = []*fleetv1.Alert{group}
 		pass(20, c)
 		group.Machines = nil
@@ -297,12 +300,15 @@ func TestOverlayAgreesWithALookAtEachSecond(t *testing.T) {
 
 func TestRostersThatComeAsChangesGiveTheSameHistory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		whole, patched, random := newController(t, "a"), newController(t, "a"), rand.New(rand.NewPCG(30, 1))
+		whole := newController(t, "a")
+		patched := newController(t, "a")
+		random := rand.New(rand.NewPCG(30, 1))
 		time.Sleep((secondsInDay - 300) * time.Second)
 		pass(10, whole, patched)
 		shortcuts := 0
 		for second := range 600 {
-			if time.Sleep(time.Second); second%10 == 0 {
+			time.Sleep(time.Second)
+			if second%10 == 0 {
 				whole.catchUp()
 				patched.catchUp()
 			}

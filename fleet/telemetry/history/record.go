@@ -62,7 +62,10 @@ func stateOf(m *fleetv1.Machine, cutOff bool) State {
 // named is a machine's row, with the name that it has at a time.
 func (d *Day) named(k Key, m *fleetv1.Machine, at int64) *Row {
 	r := d.row(k)
-	r.Name, r.Site, r.Kind, r.Named = m.GetName(), m.GetSite(), KindOf(m), at
+	r.Name = m.GetName()
+	r.Site = m.GetSite()
+	r.Kind = KindOf(m)
+	r.Named = at
 	return r
 }
 
@@ -72,7 +75,8 @@ func (h *History) record(now time.Time) {
 	if len(h.roster.GetMachines()) == 0 {
 		return
 	}
-	if h.recorded = to; to-from <= maxPause {
+	h.recorded = to
+	if to-from <= maxPause {
 		for from < to {
 			end := min(to, from-from%secondsInDay+secondsInDay)
 			day := h.day(dateOf(from))
@@ -113,7 +117,9 @@ func extended(spans []Span, s Span) []Span {
 
 // recorder gives a function that records a machine's state during a span within one day.
 func (h *History) recorder(span Span) func(*fleetv1.Machine) bool {
-	day, cutOff, maintained := h.day(dateOf(span.From)), h.cfg.Engine.CutOff(), h.cfg.Engine.Maintenance(time.Unix((span.From+span.To)/2, 0))
+	day := h.day(dateOf(span.From))
+	cutOff := h.cfg.Engine.CutOff()
+	maintained := h.cfg.Engine.Maintenance(time.Unix((span.From+span.To)/2, 0))
 	codes := map[string]string{"": ""}
 	return func(m *fleetv1.Machine) bool {
 		s := span
@@ -123,7 +129,8 @@ func (h *History) recorder(span Span) func(*fleetv1.Machine) bool {
 		if _, known := codes[m.GetCustomer()]; !known {
 			codes[m.GetCustomer()] = identity.CustomerCode(m.GetCustomer())
 		}
-		if s.State = stateOf(m, cutOff); maintained(m) {
+		s.State = stateOf(m, cutOff)
+		if maintained(m) {
 			s.State = Maintenance
 		}
 		r := day.named(Key{m.GetId(), codes[m.GetCustomer()]}, m, s.To)
@@ -150,7 +157,9 @@ func (h *History) recordIncidents(alerts []*fleetv1.Alert, now int64) {
 	}
 	for s, in := range before {
 		a, m := resolved[in.alert], h.roster.Machine(s.node)
-		if in.Until, in.Ended = now, true; a != nil {
+		in.Until = now
+		in.Ended = true
+		if a != nil {
 			in.Until = max(in.Fired, min(now, a.GetResolvedAt()/1000))
 			h.acknowledge(&in.Incident, a, now)
 		}
@@ -180,7 +189,11 @@ func (h *History) firing(a *fleetv1.Alert, s subject, since int64, before map[su
 		}
 		in = openIncident{key: keyOf(m), Incident: Incident{Rule: s.rule, Thing: s.thing, Fired: max(since, a.GetFiredAt()/1000, h.ended[s]+1)}}
 	}
-	in.machine, in.alert, in.firedAt, in.Severity, in.Until = m, a.GetId(), a.GetFiredAt(), a.GetSeverity(), max(now, in.Fired)
+	in.machine = m
+	in.alert = a.GetId()
+	in.firedAt = a.GetFiredAt()
+	in.Severity = a.GetSeverity()
+	in.Until = max(now, in.Fired)
 	if a.GetNode() == "" {
 		in.Group = a.GetId()
 	}
@@ -207,7 +220,9 @@ func (h *History) acknowledge(in *Incident, a *fleetv1.Alert, now int64) {
 func (h *History) add(in openIncident, now int64) {
 	r := h.day(dateOf(now)).row(in.key)
 	if r.Name == "" {
-		r.Name, r.Site, r.Kind = in.machine.GetName(), in.machine.GetSite(), KindOf(in.machine)
+		r.Name = in.machine.GetName()
+		r.Site = in.machine.GetSite()
+		r.Kind = KindOf(in.machine)
 	}
 	r.Incidents = MergeIncidents(append(r.Incidents, in.Incident))
 }

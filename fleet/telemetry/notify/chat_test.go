@@ -131,7 +131,8 @@ func TestTelegramChatsFailOneByOne(t *testing.T) {
 	wantWait(t, missed["2"], 35*time.Second)
 	m.skips = func(chat string) bool { return chat == "3" }
 	err := r.send(t.Context(), m)
-	if wantWait(t, err, 35*time.Second); delivered(err) || len(arrived) != 1 {
+	wantWait(t, err, 35*time.Second)
+	if delivered(err) || len(arrived) != 1 {
 		t.Errorf("%d messages arrived: %v", len(arrived), err)
 	}
 }

@@ -73,7 +73,10 @@ func rosterWith(file string) *fleetv1.Roster {
 
 func (c *cluster) roster(id string) *fleet.Roster {
 	r := rosterWith(c.file)
-	r.Self, r.Leader, r.Controllers, r.Machines = id, c.leader, []string{"a", "b", "c"}, c.machines
+	r.Self = id
+	r.Leader = c.leader
+	r.Controllers = []string{"a", "b", "c"}
+	r.Machines = c.machines
 	if id == c.isolated {
 		r.Leader = ""
 	}

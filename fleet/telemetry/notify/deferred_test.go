@@ -69,7 +69,8 @@ func (*envelope) Mail(string, *smtp.MailOptions) error { return nil }
 func (e *envelope) Rcpt(to string, _ *smtp.RcptOptions) (err error) {
 	name, _, _ := strings.Cut(to, "@")
 	e.c.locked(func() {
-		if e.asked[name]++; e.refusals[name] != 0 {
+		e.asked[name]++
+		if e.refusals[name] != 0 {
 			err = &smtp.SMTPError{Code: e.refusals[name], Message: "not now"}
 		} else {
 			e.to = append(e.to, name)

@@ -43,7 +43,8 @@ func explained(err error, reason string, wait time.Duration) error {
 		return nil
 	}
 	f := failureOf(err)
-	if f.wait = max(f.wait, wait); reason != "" {
+	f.wait = max(f.wait, wait)
+	if reason != "" {
 		f.reason += ": " + reason
 	}
 	return &f

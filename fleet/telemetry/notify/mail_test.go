@@ -78,7 +78,8 @@ func (s *mailSession) Auth(mechanism string) (sasl.Server, error) {
 // With XOAUTH2 it takes the token "right".
 func (s *mailSession) Next(response []byte) (challenge []byte, done bool, err error) {
 	if s.mechanism == "XOAUTH2" {
-		if s.credentials = []string{string(response)}; string(response) != "user=warren@example.com\x01auth=Bearer right\x01\x01" {
+		s.credentials = []string{string(response)}
+		if string(response) != "user=warren@example.com\x01auth=Bearer right\x01\x01" {
 			return nil, true, fmt.Errorf("bad token in %q", response)
 		}
 		return nil, true, nil
@@ -139,7 +140,8 @@ func TestMailServers(t *testing.T) {
 			sink := newMailSink(t, c.security, c.mechanism)
 			s, _ := mustParse(t, strings.Replace(sink.settings+mailToAnn, c.old, c.new, 1))
 			err := s.receivers[0].send(t.Context(), messageOf(fires("disk")))
-			if contains(t, fmt.Sprint(err), c.failure); delivered(err) != c.arrives || (len(sink.mails) == 1) != c.arrives {
+			contains(t, fmt.Sprint(err), c.failure)
+			if delivered(err) != c.arrives || (len(sink.mails) == 1) != c.arrives {
 				t.Errorf("%d mails arrived: %v", len(sink.mails), err)
 			}
 		})
@@ -186,7 +188,9 @@ func TestReportIsMailedOnce(t *testing.T) {
 
 	// A controller that has not heard from the leader yet leaves it to the leader.
 	follower := rosterWith(sink.settings + mailToAnn)
-	follower.Leader, follower.Controllers, req.Id = "b", []string{"a", "b"}, "monday/2"
+	follower.Leader = "b"
+	follower.Controllers = []string{"a", "b"}
+	req.Id = "monday/2"
 	c.stop()
 	c.Apply(fleet.NewRoster(follower))
 	if answer, err := node.Mail(t.Context(), req); err != nil || answer.GetDue() || answer.GetSent() {

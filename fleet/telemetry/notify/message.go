@@ -97,7 +97,8 @@ func newNotice(a *fleetv1.Alert) *notice {
 		names, n.Nodes = append(names, m.GetDevice()), append(n.Nodes, m.GetNode())
 	}
 	device, exported := a.GetDevice(), ""
-	if own := a.GetLabels()["device"]; len(n.Nodes) == 0 {
+	own := a.GetLabels()["device"]
+	if len(n.Nodes) == 0 {
 		device = cmp.Or(own, device)
 	} else if fleet.SourceOf(a.GetNode()) != "" && own != device {
 		exported = own // an exporter's disk or interface

@@ -98,14 +98,18 @@ func (n *Notifier) Apply(r *fleet.Roster) {
 	}
 	docs := r.OfKind(fleet.ReceiversDocument)
 	if len(docs) == 0 {
-		n.settings, n.revision, n.unreadable = nil, 0, ""
+		n.settings = nil
+		n.revision = 0
+		n.unreadable = ""
 		return
 	}
 	if n.settings != nil && docs[0].GetRevision() == n.revision {
 		return
 	}
 	s, result := parse(docs[0].GetBody(), vocabulary{secrets: secretsOf(r), desk: deskv1connect.NewTicketStoreServiceClient(rpc.Client(n.client, "http://"+r.GetSelf()))})
-	n.settings, n.revision, n.unreadable = s, docs[0].GetRevision(), ""
+	n.settings = s
+	n.revision = docs[0].GetRevision()
+	n.unreadable = ""
 	if s == nil {
 		n.unreadable = result.GetErrors()[0].GetMessage()
 		return
@@ -129,7 +133,10 @@ func (n *Notifier) Notify(alerts []*fleetv1.Alert) {
 		return (a.GetName() == rule.StorageFailing || a.GetName() == rule.Overloaded) && a.GetState() != resolved
 	})
 	n.mu.Lock()
-	n.alerts, n.returned, n.behind, n.evaluated = byID, returned, behind, time.Now()
+	n.alerts = byID
+	n.returned = returned
+	n.behind = behind
+	n.evaluated = time.Now()
 	n.mu.Unlock()
 	n.poke()
 }

@@ -242,7 +242,8 @@ func TestTenThousandAlertsAreOneMessage(t *testing.T) {
 		c.leader = "c"
 		c.expect(40 * time.Second)
 		text := chatText(c.attempt(0))
-		if contains(c.t, text, "FIRING: 10000 alerts (DiskFull)", "more; see them all"); len(text) > 2000 {
+		contains(c.t, text, "FIRING: 10000 alerts (DiskFull)", "more; see them all")
+		if len(text) > 2000 {
 			c.t.Errorf("a chat message of %d bytes", len(text))
 		}
 	})

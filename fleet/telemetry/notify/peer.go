@@ -186,7 +186,8 @@ func (n *Notifier) page(version uint64, process string) ([]entry, uint64) {
 		if len(out) == exchangeEntries {
 			break
 		}
-		if version = e.version; e.source == "" || e.source != process {
+		version = e.version
+		if e.source == "" || e.source != process {
 			out = append(out, *e)
 		}
 	}

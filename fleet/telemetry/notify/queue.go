@@ -254,7 +254,9 @@ func (n *Notifier) deliver(ctx context.Context, r *receiver, q *queue) {
 		n.mu.Unlock()
 		return
 	}
-	m, lagging, revision := n.compose(r, pendingMessage{entries[0].Message, entries}), n.lagging(r), n.revision
+	m := n.compose(r, pendingMessage{entries[0].Message, entries})
+	lagging := n.lagging(r)
+	revision := n.revision
 	n.mu.Unlock()
 
 	m.skips = func(recipient string) bool { return slices.Contains(lagging, recipient) }
@@ -272,14 +274,17 @@ func (n *Notifier) deliver(ctx context.Context, r *receiver, q *queue) {
 		err = nil
 	}
 	n.record(r.name, revision, err)
-	if q.attempted(err == nil); err == nil {
+	q.attempted(err == nil)
+	if err == nil {
 		// The copies come first, so that a journal that is cut short loses no message.
 		for _, recipient := range lagging {
 			n.deferFor(r.queueOf(recipient), entries, time.Now())
 		}
 		for _, e := range entries {
 			done := *e
-			done.Sequence, done.Message, done.source = e.Sequence+1, "", ""
+			done.Sequence = e.Sequence + 1
+			done.Message = ""
+			done.source = ""
 			if !e.Alert.firing() {
 				done.Alert = nil
 			}
@@ -304,7 +309,9 @@ func (n *Notifier) record(receiver string, revision uint64, err error) {
 	e := n.next(old, nil, time.Now())
 	e.Outcome = &outcome{Revision: revision, LastSuccess: e.Time.UnixMilli()}
 	if err != nil {
-		e.Outcome.Error, e.Outcome.LastSuccess, e.Outcome.Wait = err.Error(), before.LastSuccess, failureOf(err).wait
+		e.Outcome.Error = err.Error()
+		e.Outcome.LastSuccess = before.LastSuccess
+		e.Outcome.Wait = failureOf(err).wait
 		if before.Error == "" {
 			n.log.Warn("notification failed", "receiver", receiver, "err", err)
 		}

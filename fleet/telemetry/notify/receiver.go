@@ -59,11 +59,13 @@ func (p *parser) receiver(n *yaml.Node, server *smtpServer) *receiver {
 	if f["tickets"] != nil && r.kind != "webhook" {
 		p.fail(f["tickets"].Line, "only a webhook can get tickets")
 	}
-	switch value := f[r.kind]; r.kind {
+	value := f[r.kind]
+	switch r.kind {
 	case "webhook":
 		e := p.endpoint(value)
 		e.token = strings.TrimSpace(p.secret(f["token"]))
-		if r.sender = (webhook{e}); f["tickets"] != nil {
+		r.sender = webhook{e}
+		if f["tickets"] != nil {
 			p.wantTrue(f["tickets"])
 			r.sender = ticketHook{e}
 		}

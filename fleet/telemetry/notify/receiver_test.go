@@ -142,7 +142,8 @@ func TestChatServicesAgainstAFakeServer(t *testing.T) {
 
 func TestCheckContactsNobody(t *testing.T) {
 	host, requests := listen(t)
-	if receiverAt(t, host, "url: matrix://ann:password@HOST/?disableTLS=yes"); len(requests) > 0 {
+	receiverAt(t, host, "url: matrix://ann:password@HOST/?disableTLS=yes")
+	if len(requests) > 0 {
 		t.Error("reading the file logged in")
 	}
 }
@@ -162,7 +163,8 @@ func TestFailuresAreReportedWithoutSecrets(t *testing.T) {
 		"url: ntfy://HOST/dropped/SECRET?scheme=http": "EOF",
 	} {
 		got := fmt.Sprint(receiverAt(t, host, destination).send(t.Context(), messageOf(fires("disk"))))
-		if contains(t, got, want); strings.Contains(got, "SECRET") {
+		contains(t, got, want)
+		if strings.Contains(got, "SECRET") {
 			t.Error(got)
 		}
 	}
@@ -209,7 +211,8 @@ func TestRemovedThingIsNotCalledRecovered(t *testing.T) {
 		contains(c.t, c.attempt(1).subject(), "RESOLVED: DiskFull")
 		m = c.attempt(2)
 	})
-	if contains(t, chatText(m), "[home] NO LONGER PRESENT: DiskFull on web-1", "Reason: no longer present"); strings.Contains(chatText(m), "RESOLVED") {
+	contains(t, chatText(m), "[home] NO LONGER PRESENT: DiskFull on web-1", "Reason: no longer present")
+	if strings.Contains(chatText(m), "RESOLVED") {
 		t.Error(chatText(m))
 	}
 	host, requests := listen(t)
@@ -221,7 +224,9 @@ func TestRemovedThingIsNotCalledRecovered(t *testing.T) {
 
 func TestExportersAlertNamesItsInstance(t *testing.T) {
 	m := messageOf(fires("disk", func(a *fleetv1.Alert) {
-		a.Node, a.Device, a.Labels = "", "nas:9100", map[string]string{"device": "/dev/vda", "instance": "nas:9100"}
+		a.Node = ""
+		a.Device = "nas:9100"
+		a.Labels = map[string]string{"device": "/dev/vda", "instance": "nas:9100"}
 	}))
 	contains(t, m.subject()+" "+m.alerts[0].Labels["device"], "DiskFull on nas:9100 /dev/vda")
 }

@@ -29,7 +29,8 @@ routes: [{to: [en, de], customer: acme}]`)
 		{Device: "db", Customer: "marker", Operations: []*fleetv1.AffectedOperation{{Name: "marker's", Customer: "marker"}}},
 	}}
 	contains(t, text(1, outage), "Betrifft: Sales, und weitere\n")
-	if contains(t, text(0, outage), "Affects: Sales, and others\n"); strings.Contains(text(0, outage), "marker") {
+	contains(t, text(0, outage), "Affects: Sales, and others\n")
+	if strings.Contains(text(0, outage), "marker") {
 		t.Error(text(0, outage))
 	}
 }

@@ -53,7 +53,8 @@ func (p *parser) route(n *yaml.Node, s *settings, zone *time.Location) {
 		zone = p.zone(f["timezone"])
 	}
 	if f["hours"] != nil || f["days"] != nil {
-		if r.zone = zone; zone == nil {
+		r.zone = zone
+		if zone == nil {
 			p.fail(n.Line, `days and hours need a time zone; add a line such as "timezone: Europe/Berlin"`)
 		}
 	}
@@ -181,7 +182,9 @@ func narrow(a *fleetv1.Alert, routes []route) *fleetv1.Alert {
 		return a
 	}
 	a = proto.CloneOf(a)
-	a.Machines, a.Labels, a.Annotations = machines, nil, nil
+	a.Machines = machines
+	a.Labels = nil
+	a.Annotations = nil
 	if !slices.ContainsFunc(machines, func(m *fleetv1.AlertMachine) bool { return m.GetSite() == a.GetSite() }) {
 		a.Site = ""
 	}

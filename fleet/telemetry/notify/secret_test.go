@@ -80,7 +80,8 @@ func TestACustomersReceiverHearsNothingOfAnother(t *testing.T) {
 		{Device: "till", Customer: "ACME GmbH"}, {Device: "marker-1", Customer: "marker", Site: "marker/HQ"},
 	}}
 	got := fmt.Sprint(s.receivers[0].routed(outage, time.Now()))
-	if contains(t, got, "till is down"); strings.Contains(got, "marker") {
+	contains(t, got, "till is down")
+	if strings.Contains(got, "marker") {
 		t.Error(got)
 	}
 	s, _ = mustParse(t, deskOnly+"    customer: acme\n    site: HQ")
@@ -101,7 +102,11 @@ func TestGerman(t *testing.T) {
 	}
 	s, _ := mustParse(t, "receivers: [{name: desk, webhook: 'http://a.invalid/', language: de}]\nroutes: [to: desk]")
 	m := &message{language: s.receivers[0].language, alerts: []*notice{s.receivers[0].routed(fires("disk", func(a *fleetv1.Alert) {
-		a.DefaultRule, a.Thing, a.Value, a.Threshold, a.ThresholdUnit = true, "/srv", 0.855, &fleetv1.Adjustment{On: "site", Value: new(80.0)}, "%"
+		a.DefaultRule = true
+		a.Thing = "/srv"
+		a.Value = 0.855
+		a.Threshold = &fleetv1.Adjustment{On: "site", Value: new(80.0)}
+		a.ThresholdUnit = "%"
 	}), time.Now())}}
 	contains(t, m.subject()+m.text(maxMailText), "AUSGELÖST: DiskFull auf web-1", "/srv auf web-1 ist zu 85,5 % belegt (Schwellenwert 80%, festgelegt für diesen Standort)", "Was zu tun ist: Löschen")
 }

@@ -128,7 +128,8 @@ func (s service) Test(ctx context.Context, req *fleetv1.TestReceiversRequest) (*
 					s.recordDeferred(r.queueOf(recipient), revision, nil)
 				}
 			}
-			if out.Receivers[i] = s.state(r.name, r.kind); err != nil {
+			out.Receivers[i] = s.state(r.name, r.kind)
+			if err != nil {
 				out.Receivers[i].Error = err.Error()
 			}
 		})

@@ -285,9 +285,13 @@ func (p *parser) zone(n *yaml.Node) *time.Location {
 
 // redact hides the secrets, and drops the comments, where old secrets end up.
 func (p *parser) redact(n *yaml.Node) {
-	n.HeadComment, n.LineComment, n.FootComment = "", "", ""
+	n.HeadComment = ""
+	n.LineComment = ""
+	n.FootComment = ""
 	if shown, ok := p.secrets[n]; ok {
-		n.Value, n.Tag, n.Style = shown, "!!str", 0
+		n.Value = shown
+		n.Tag = "!!str"
+		n.Style = 0
 	}
 	for _, child := range n.Content {
 		p.redact(child)

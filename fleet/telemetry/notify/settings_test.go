@@ -174,7 +174,8 @@ func TestCustomerHearsOnlyOfItsOwnMachines(t *testing.T) {
 		Summary: "till and theirs are down", Annotations: map[string]string{"description": "theirs too"},
 		Machines: []*fleetv1.AlertMachine{{Device: "till", Customer: "acme"}, {Device: "theirs", Customer: "other"}},
 	}, time.Now()))
-	if contains(t, got, "till is down"); strings.Contains(got, "theirs") {
+	contains(t, got, "till is down")
+	if strings.Contains(got, "theirs") {
 		t.Error(got)
 	}
 }

@@ -57,7 +57,8 @@ func (t *telegramChats) post(ctx context.Context, body telegram.SendMessagePaylo
 		} `json:"parameters"`
 	}
 	text, err := t.api.call(ctx, http.MethodPost, body)
-	if _ = json.Unmarshal(text, &answer); err == nil && !answer.OK {
+	_ = json.Unmarshal(text, &answer)
+	if err == nil && !answer.OK {
 		err = errors.New("the message was not accepted")
 	}
 	_, secret, _ := strings.Cut(t.config.Token, ":")

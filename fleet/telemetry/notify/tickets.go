@@ -149,7 +149,8 @@ func (s ticketService) Notify(ctx context.Context, n *deskv1.TicketNotice) (*des
 		}
 		s.mu.Unlock()
 	}
-	if s.share(ctx); len(errs) > 0 {
+	s.share(ctx)
+	if len(errs) > 0 {
 		return nil, rpc.Refuse(connect.CodeUnavailable, "warren alerts notify test", "%s", oneLine(errors.Join(errs...).Error(), 500))
 	}
 	return &deskv1.TicketNoticeResponse{Done: true}, nil

@@ -85,7 +85,9 @@ routes: [{to: [acme, alerts], customer: acme}, {to: bolt, customer: bolt}]`, hos
 
 	// Another controller had a reply, and before it a closing, of which the other system hears last.
 	reply, earlier := &deskv1.TicketEvent{Id: "5", Kind: "reply"}, &deskv1.TicketEvent{Id: "4", Kind: "closed"}
-	n.Ticket.State, n.Ticket.Timeline, n.Closed = "open", []*deskv1.TicketEvent{reply}, []bool{false}
+	n.Ticket.State = "open"
+	n.Ticket.Timeline = []*deskv1.TicketEvent{reply}
+	n.Closed = []bool{false}
 	_, _ = node.Notify(t.Context(), n)
 	n.Ticket.Timeline, n.Closed = []*deskv1.TicketEvent{earlier, reply}, []bool{true, false}
 	_, _ = node.Notify(t.Context(), n)
@@ -112,7 +114,11 @@ func (d *fakeDesk) Alert(_ context.Context, e *deskv1.TicketEvent) (*deskv1.Tick
 }
 
 func TestTheDeskIsToldOfAnAlertAndItsEnd(t *testing.T) {
-	long := func(a *fleetv1.Alert) { a.Summary, a.Node, a.Customer = strings.Repeat("ä", 500), "node", "acme" }
+	long := func(a *fleetv1.Alert) {
+		a.Summary = strings.Repeat("ä", 500)
+		a.Node = "node"
+		a.Customer = "acme"
+	}
 	var got fakeDesk
 	fired, ended := messageOf(fires("a", long)), messageOf(fires("a", long))
 	ended.alerts[0].End = time.Now()

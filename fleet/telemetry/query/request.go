@@ -42,7 +42,9 @@ func (r *request) parse() (err error) {
 	if r.selectors, err = parser.NewParser(parser.Options{}).ParseMetricSelectors(r.Form["match[]"]); err != nil {
 		return invalid("invalid parameter \"match[]\": %w", err)
 	}
-	r.time, r.end, r.timeout = time.Now().UnixMilli(), maxMillis, timeout
+	r.time = time.Now().UnixMilli()
+	r.end = maxMillis
+	r.timeout = timeout
 	return cmp.Or(
 		parameter(r, "time", &r.time, parseTime),
 		parameter(r, "start", &r.start, parseTime),

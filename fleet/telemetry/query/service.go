@@ -164,7 +164,9 @@ func (s *service) Query(ctx context.Context, req *fleetv1.QueryRequest) (*fleetv
 }
 
 func (s *service) chart(ctx context.Context, scope fleet.Scope, req *fleetv1.QueryRequest) (*fleetv1.QueryResponse, error) {
-	span, step, end := req.GetRangeMs(), req.GetStepMs(), cmp.Or(req.GetEnd(), time.Now().UnixMilli())
+	span := req.GetRangeMs()
+	step := req.GetStepMs()
+	end := cmp.Or(req.GetEnd(), time.Now().UnixMilli())
 	if min(span, step, end) < 0 || max(span, step, end) > maxMillis {
 		return nil, invalid("the range, step or end is out of bounds")
 	}

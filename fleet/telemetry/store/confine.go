@@ -166,7 +166,9 @@ func keeps(expr parser.Expr, label string) bool {
 	case *parser.Call:
 		return e.Type() == parser.ValueTypeVector && slices.ContainsFunc(e.Args, func(arg parser.Expr) bool { return keeps(arg, label) })
 	case *parser.BinaryExpr:
-		left, right, m := keeps(e.LHS, label), keeps(e.RHS, label), e.VectorMatching
+		left := keeps(e.LHS, label)
+		right := keeps(e.RHS, label)
+		m := e.VectorMatching
 		switch {
 		case m == nil: // one side is a scalar
 			return left || right

@@ -155,7 +155,9 @@ func (s *Store) deliver(ctx context.Context, src *source, batch *fleetv1.Batch, 
 
 // resume reads how far a stream has come, and which series the machine had last.
 func (s *Store) resume(ctx context.Context, src *source, stream string, now int64) error {
-	src.stream, src.sequence, src.last = "", 0, 0
+	src.stream = ""
+	src.sequence = 0
+	src.last = 0
 	var newest int64
 	for _, from := range []int64{now - hour, s.horizon()} {
 		err := s.scan(ctx, from, math.MaxInt64, ledgerOf(src.id), func(r run) error {

@@ -32,13 +32,16 @@ type presences struct {
 // writePresence samples both where they have changed, and once in each minute. The series of a
 // machine that is no longer known to be up or down ends.
 func (s *Store) writePresence(v *view) {
-	now, held, due := s.now(), s.presence, map[string]bool{}
+	now := s.now()
+	held := s.presence
+	due := map[string]bool{}
 	add := func(ids []string) {
 		for _, id := range ids {
 			due[id] = true
 		}
 	}
-	if add(v.devices.unpolled); held.of == nil || held.minute != now/minute {
+	add(v.devices.unpolled)
+	if held.of == nil || held.minute != now/minute {
 		add(v.ids)
 	}
 	if held.of != nil {

@@ -45,7 +45,9 @@ func (s *Store) newFiller() *filler {
 }
 
 func (s *Store) runFill(ctx context.Context) {
-	f, last, failures := s.newFiller(), s.view.Load(), 0
+	f := s.newFiller()
+	last := s.view.Load()
+	failures := 0
 	for wait, first := fillEvery, true; retry.PauseOrWake(ctx, wait, s.peersChanged); first = false {
 		// Between controllers that stay in touch, the last minute is still on its way.
 		v, until := s.view.Load(), s.now()
@@ -53,7 +55,8 @@ func (s *Store) runFill(ctx context.Context) {
 			until -= minute
 		}
 		err := f.fill(ctx, v, until)
-		if last = v; err == nil {
+		last = v
+		if err == nil {
 			wait, failures = fillEvery, 0
 		} else {
 			s.cfg.Log.Debug("history was not filled", "err", err)

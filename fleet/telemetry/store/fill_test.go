@@ -52,7 +52,8 @@ func TestANewControllerIsFilledWithoutDoubles(t *testing.T) {
 		c.want("count_over_time(io[1d])", "2")
 	}
 	m.fillBytes = 0
-	if c.fill(); m.fillBytes > 500 {
+	c.fill()
+	if m.fillBytes > 500 {
 		t.Errorf("controllers that agree sent %d bytes of samples", m.fillBytes)
 	}
 }

@@ -74,7 +74,9 @@ func (p *progress) overview() marks {
 
 func (p *progress) get() marks {
 	m := p.overview()
-	m.Owners, m.Lacking, m.Cut = copyOf(m.Owners), copyOf(m.Lacking), copyOf(m.Cut)
+	m.Owners = copyOf(m.Owners)
+	m.Lacking = copyOf(m.Lacking)
+	m.Cut = copyOf(m.Cut)
 	return m
 }
 
@@ -151,8 +153,9 @@ func (s *Store) forward(ctx context.Context, v *view, led bool) error {
 	}
 	m := s.progress.get()
 	if target := fmt.Sprintf("%x", sha256.Sum256([]byte(remote.Write+" "+remote.Tenant))); m.Target != target {
+		m.Target = target
 		// A primary storage that has moved goes on where it was: what waits for it is nowhere else for long.
-		if m.Target = target; !remote.Primary || m.Trimmed.empty() {
+		if !remote.Primary || m.Trimmed.empty() {
 			m.Start, m.Owners = s.now()-5*minute, map[string]mark{}
 		}
 	}
@@ -255,7 +258,9 @@ func (f *forwarder) forwardAll(ctx context.Context) error {
 }
 
 func (f *forwarder) unsentOf(ctx context.Context, owner string) (*unsent, error) {
-	now, start, at := f.now(), max(f.sent.Start, f.horizon()), f.sent.Owners[owner]
+	now := f.now()
+	start := max(f.sent.Start, f.horizon())
+	at := f.sent.Owners[owner]
 	// Marks in the future are left from a clock that was wrong.
 	at = mark{min(max(at.Readings, start), now), min(max(at.Others, start), now)}
 	u := &unsent{owner, at, mark{at.Readings, max(now-forwardDelay, at.Others)}}

@@ -169,7 +169,8 @@ func TestPrometheusLosesOnlyWhatIsTooOld(t *testing.T) {
 		if got := fmt.Sprint(c.Problems()); !strings.Contains(got, "rejected "+want.lost+" samples of db from") || !strings.Contains(got, "as too old") {
 			t.Errorf("with %q the problems are %s", config, got)
 		}
-		if m.pass(2 * time.Hour); len(c.Problems()) > 0 {
+		m.pass(2 * time.Hour)
+		if len(c.Problems()) > 0 {
 			t.Errorf("later the problems are %q", c.Problems())
 		}
 	}

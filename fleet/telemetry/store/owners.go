@@ -83,7 +83,8 @@ func (q *querier) amongMany(matchers []*labels.Matcher) (named, whole []string, 
 			if first && !matches(labelsOf(&b, device, classOf(device)), shared) {
 				break
 			}
-			if first = false; len(own) == 0 {
+			first = false
+			if len(own) == 0 {
 				whole, size = append(whole, source), size+q.view.Agentless.Count(source)
 				break
 			}

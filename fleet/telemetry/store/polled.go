@@ -229,7 +229,9 @@ func (d *polledDelivery) addPoll(ctx context.Context, tx *transaction, p *agentl
 		return nil // two pollers take turns, and this one has no better news
 	default:
 		t = after(h.last, t, d.now)
-		h.last, h.online, h.by = t, up == 1, d.machine
+		h.last = t
+		h.online = up == 1
+		h.by = d.machine
 	}
 
 	h.polls[order]++

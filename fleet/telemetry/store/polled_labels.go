@@ -17,7 +17,9 @@ import (
 // polledLabels gives the labels under which a series from a poller is stored for the device
 // with an ID and a name. Its errors quote nothing, since anybody on a controller may read them.
 func polledLabels(b *labels.ScratchBuilder, s *agentlessv1.Series, id, device string) (labels.Labels, error) {
-	none, name, pairs := labels.EmptyLabels(), s.GetName(), s.GetLabels()
+	none := labels.EmptyLabels()
+	name := s.GetName()
+	pairs := s.GetLabels()
 	switch name {
 	case "", "ALERTS", "ALERTS_FOR_STATE", ledgerName, series.Up, series.Unpolled, series.Silent, series.Time, series.ClockOffset:
 		return none, errors.New("its name is empty or reserved")

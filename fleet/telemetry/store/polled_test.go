@@ -257,7 +257,8 @@ func TestANewControllerIsFilledWithPollsWithoutDoubles(t *testing.T) {
 		c.want(`sum(count_over_time(node_bytes{device="eth0"}[1d])) + sum(count_over_time(ups:mean[1d]))`, "301")
 	}
 	m.fillBytes = 0
-	if b.fill(); m.fillBytes > 500 {
+	b.fill()
+	if m.fillBytes > 500 {
 		t.Errorf("controllers that agree sent %d bytes of samples", m.fillBytes)
 	}
 }

@@ -64,7 +64,9 @@ func (s *Store) Evaluate(ctx context.Context, scope fleet.Scope, text string, st
 	if err != nil || q.hidesPastSince(from) || !q.rewrite(expr) {
 		return nil, nil
 	}
-	start, end, step := stmt.Start.UnixMilli(), stmt.End.UnixMilli(), stmt.Interval.Milliseconds()
+	start := stmt.Start.UnixMilli()
+	end := stmt.End.UnixMilli()
+	step := stmt.Interval.Milliseconds()
 	// VictoriaMetrics looks back as far as max_lookback at most, and an instant query as far as step.
 	lookback := model.Duration(stmt.LookbackDelta).String()
 	path, form := "query", url.Values{"query": {expr.String()}, "time": {model.Time(end).String()}, "step": {lookback}, "max_lookback": {lookback}}
@@ -110,7 +112,9 @@ func (s *Store) Evaluate(ctx context.Context, scope fleet.Scope, text string, st
 // check refuses an answer that does not fit its query or the reader's scope, and gives its series
 // the labels that their owners have now. A sum has no owner, and cannot be checked.
 func (q *querier) check(expr parser.Expr, data results, start, end, step int64) (promql.Matrix, error) {
-	out, index, b := promql.Matrix{}, map[string]int{}, labels.NewScratchBuilder(8)
+	out := promql.Matrix{}
+	index := map[string]int{}
+	b := labels.NewScratchBuilder(8)
 	customers := oneOf(labels.MatchRegexp, "customer", q.customers())
 	owned, nameless := keeps(expr, nodeLabel), dropsName(expr)
 	dropped := slices.DeleteFunc([]string{deviceLabel, classLabel, "site", "customer", "tags"}, func(l string) bool { return keeps(expr, l) })

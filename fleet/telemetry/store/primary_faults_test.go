@@ -52,7 +52,8 @@ func TestAFaultyPrimaryStorageLeaksNothingAndIsNamed(t *testing.T) {
 		p.outside.Timeout = time.Minute
 		p.live(20*time.Minute, 10*time.Minute)
 		p.settle()
-		if p.fail(c.fault); c.name == "no answer" {
+		p.fail(c.fault)
+		if c.name == "no answer" {
 			p.outside.Timeout = 100 * time.Millisecond
 		}
 		for range 3 {

@@ -108,7 +108,9 @@ func (c *controller) compact() {
 // With only, the controller's engine reads from there.
 func (c *controller) answer(scope fleet.Scope, expr string, span time.Duration, only storage.Queryable) (text string, remote bool) {
 	c.mesh.Helper()
-	ctx, end, from := c.mesh.Context(), c.mesh.clock.Add(-90*time.Second), only
+	ctx := c.mesh.Context()
+	end := c.mesh.clock.Add(-90 * time.Second)
+	from := only
 	if from == nil {
 		from = c.Queryable(scope)
 	}
@@ -215,7 +217,9 @@ func TestAPrimaryStorageAnswersAsTheControllerDoes(t *testing.T) {
 			p.agrees(fleet.Scope{Name: "max", All: true}, `warren_load1 or warren_sensor_value`, time.Hour, true)
 
 			// web moves to another customer, whose technician must not learn of the first.
-			m.machines[0].Name, m.machines[0].Site, m.machines[0].Customer = "till", "", "mill"
+			m.machines[0].Name = "till"
+			m.machines[0].Site = ""
+			m.machines[0].Customer = "mill"
 			p.live(30*time.Minute, time.Minute)
 			p.settle()
 			p.agrees(p.tom(), `warren_load1{device="till"}`, 100*time.Minute, true)
@@ -237,7 +241,8 @@ func TestScopesOfThousands(t *testing.T) {
 	m := p.mesh
 	for i := range 2000 {
 		machine := &fleetv1.Machine{Id: fmt.Sprintf("%064x", i), Name: fmt.Sprint("pos-", i), Site: fmt.Sprint("site-", i%20)}
-		if m.machines = append(m.machines, machine); i%2 == 0 {
+		m.machines = append(m.machines, machine)
+		if i%2 == 0 {
 			m.tomReads = append(m.tomReads, machine.GetId())
 		}
 	}

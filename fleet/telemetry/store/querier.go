@@ -151,7 +151,9 @@ func (q *querier) Select(ctx context.Context, sorted bool, hints *storage.Select
 	if hints == nil {
 		hints = &storage.SelectHints{Start: q.from, End: q.to}
 	}
-	sel, out, samples := q.divide(matchers), &seriesList{}, hints.Func != "series"
+	sel := q.divide(matchers)
+	out := &seriesList{}
+	samples := hints.Func != "series"
 	read := func(i interval) bool {
 		return q.fromRemote(i, func() error {
 			found, err := q.readBack(ctx, sel, i, samples)
@@ -195,9 +197,12 @@ func (q *querier) LabelValues(ctx context.Context, name string, _ *storage.Label
 
 // distinct lists the values that a label has in the matching series, or without a label, their labels.
 func (q *querier) distinct(ctx context.Context, label string, matchers []*labels.Matcher) (_ []string, _ annotations.Annotations, err error) {
-	found, sel, all := map[string]bool{}, q.divide(matchers), q.scope.All && q.readsAll && !q.hidesPast
+	found := map[string]bool{}
+	sel := q.divide(matchers)
+	all := q.scope.All && q.readsAll && !q.hidesPast
 	note := func(s storage.Series) error {
-		if found[s.Labels().Get(label)] = true; label == "" {
+		found[s.Labels().Get(label)] = true
+		if label == "" {
 			s.Labels().Range(func(l labels.Label) { found[l.Name] = true })
 		}
 		return nil

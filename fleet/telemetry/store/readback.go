@@ -43,7 +43,11 @@ func (s *Store) ask(ctx context.Context, v *view, path string, form url.Values, 
 		return false, err
 	}
 	if strings.HasPrefix(path, "label/") { // Prometheus takes no POST there
-		req.Method, req.URL.RawQuery, req.Body, req.GetBody, req.ContentLength = http.MethodGet, form.Encode(), nil, nil, 0
+		req.Method = http.MethodGet
+		req.URL.RawQuery = form.Encode()
+		req.Body = nil
+		req.GetBody = nil
+		req.ContentLength = 0
 	}
 	req.Header.Set("Cache-Control", "no-store")
 	answer := struct {
@@ -158,7 +162,8 @@ func (q *querier) remoteLabels(ctx context.Context, label string, matchers []*la
 		if err != nil {
 			return nil, err
 		}
-		if out = append(out, found...); partial {
+		out = append(out, found...)
+		if partial {
 			q.warnings.Add(errPartial)
 		}
 	}
@@ -176,7 +181,9 @@ func (q *querier) missing(from, to int64, samples bool) (older, trimmed interval
 	if !q.readsRemote {
 		return older, trimmed
 	}
-	m, oldest, remote := q.store.progress.overview(), q.store.oldest(), q.view.settings.Remote
+	m := q.store.progress.overview()
+	oldest := q.store.oldest()
+	remote := q.view.settings.Remote
 	trimmed = m.Trimmed.within(max(from, oldest), to)
 	if remote.Query != "" && (samples || remote.Primary || !m.Trimmed.empty()) {
 		older = interval{0, oldest - 1}.within(from, to)

@@ -58,7 +58,8 @@ func (s *Store) writeSilent(v *view) {
 	}
 	s.silence.of, s.silence.minute = v.Agentless, now/minute
 	for id, isSilent := range due {
-		if s.silence.last[id] = after(s.silence.last[id], now, now); !isSilent {
+		s.silence.last[id] = after(s.silence.last[id], now, now)
+		if !isSilent {
 			delete(s.silence.last, id)
 		}
 	}

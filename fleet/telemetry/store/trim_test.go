@@ -55,7 +55,10 @@ func TestControllersKeepWhatRulesReadAndWhatIsUnsent(t *testing.T) {
 	for _, c := range m.controllers {
 		c.compact()
 		// Each has the 60 readings from before the switch. DiskFillingUp reads 27 hours.
-		if l, d, r := kept(c, loads)-60, kept(c, disks)-60, kept(p.controller, `sum(count_over_time(slow:sum[9d]))`); l < 6 || l > 4*6 || d < 28*6 || d > 30*6 || r != 1 {
+		l := kept(c, loads) - 60
+		d := kept(c, disks) - 60
+		r := kept(p.controller, `sum(count_over_time(slow:sum[9d]))`)
+		if l < 6 || l > 4*6 || d < 28*6 || d > 30*6 || r != 1 {
 			t.Errorf("%s keeps %d loads, %d disks and %d recorded samples", c.id, l, d, r)
 		}
 	}
@@ -125,7 +128,8 @@ func TestABacklogIsNotDeletedBeforeItIsForwarded(t *testing.T) {
 			t.Errorf("the storage has %s samples of %s, evaluated remotely: %t", got, expr, remote)
 		}
 	}
-	if p.fail(down); p.remoteWrite(3*time.Hour, "__name__", "later") == nil {
+	p.fail(down)
+	if p.remoteWrite(3*time.Hour, "__name__", "later") == nil {
 		t.Error("a late sample was acknowledged that will not be forwarded")
 	}
 }
@@ -215,7 +219,8 @@ func BenchmarkDiskOfAMonth(b *testing.B) {
 				case metric.Unit == series.Bytes, metric.Unit == series.BytesPerSecond:
 					s.Value = float64(1<<36 + random.IntN(1<<20))
 				}
-				if reading = append(reading, s); metric.Label != "" {
+				reading = append(reading, s)
+				if metric.Label != "" {
 					reading[len(reading)-1].Thing = "/"
 				}
 			}

@@ -32,7 +32,10 @@ func (m *month) backedUp(tones ...string) []*machine {
 
 // judgeBackups adds to the reasons of a verdict.
 func (m *month) judgeBackups(say func(holds bool, tone, sentence string)) {
-	lacking, doubtful, blind, sound := m.backedUp(bad), m.backedUp(remarks), m.backedUp(unknown), m.backedUp(good)
+	lacking := m.backedUp(bad)
+	doubtful := m.backedUp(remarks)
+	blind := m.backedUp(unknown)
+	sound := m.backedUp(good)
 	of := func(list []*machine) string { return m.Machines(len(list), true) }
 	say(len(lacking) > 0, bad, m.T("Backups of %s have failed or are overdue.", "Die Datensicherung von %s ist fehlgeschlagen oder überfällig.", of(lacking)))
 	say(len(doubtful) > 0, remarks, m.T("Backups of %s are not known to restore in full.", "Bei %s ist nicht belegt, dass sich die Daten vollständig wiederherstellen lassen.", of(doubtful)))

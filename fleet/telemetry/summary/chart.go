@@ -9,7 +9,11 @@ import (
 )
 
 // The charts' plot, in the units of their view box.
-const plotLeft, plotTop, plotWidth = 46.0, 14.0, 650.0
+const (
+	plotLeft  = 46.0
+	plotTop   = 14.0
+	plotWidth = 650.0
+)
 
 func f(v float64) string { return fmt.Sprintf("%.1f", v) }
 
@@ -47,14 +51,18 @@ func (m *month) dayChart(p *report.Page) {
 			used["maintenance"] = true
 			p.Add(`<circle class="maintenance" cx="%s" cy="%s" r="3"/>`, f(x+step/2), f(y(floor)+22))
 		}
-		tone, top, says := m.tone(u), y(u.percent()), m.percent(u.percent())
+		tone := m.tone(u)
+		top := y(u.percent())
+		says := m.percent(u.percent())
 		var unrecorded uptime
 		unrecorded.add(m.gaps(), m.from.AddDate(0, 0, i).Unix(), m.from.AddDate(0, 0, i+1).Unix())
 		switch {
 		case u.measured() > 0:
 			top = min(top, y(floor)-2)
 		case u[history.Unknown]+unrecorded[history.Unknown] > 0:
-			tone, top, says = "gap", plotTop, m.T("no record", "keine Aufzeichnung")
+			tone = "gap"
+			top = plotTop
+			says = m.T("no record", "keine Aufzeichnung")
 		default:
 			continue
 		}
@@ -84,7 +92,10 @@ func (m *month) trendChart(p *report.Page, scores []float64) {
 	const height, step = 95.0, 46.0
 	p.Add(`<figure><svg viewBox="0 0 276 130" role="img" aria-label="%s">`, m.T("Security score by month", "Sicherheitswert je Monat"))
 	for i, score := range scores {
-		x, top, class, says := step*float64(i), plotTop+height, "earlier", dash
+		x := step * float64(i)
+		top := plotTop + height
+		class := "earlier"
+		says := dash
 		if i == len(scores)-1 {
 			class = "latest"
 		}

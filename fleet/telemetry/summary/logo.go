@@ -21,7 +21,11 @@ import (
 )
 
 // The bounds of a branding: the logo's bytes and pixels on a side, and the name's characters.
-const maxLogo, maxSide, maxName = 200 << 10, 4096, 100
+const (
+	maxLogo = 200 << 10
+	maxSide = 4096
+	maxName = 100
+)
 
 // CheckBranding refuses a name or a logo that a summary cannot have.
 func (Service) CheckBranding(_ context.Context, b *fleetv1.Branding) (*fleetv1.Branding, error) {

@@ -85,7 +85,9 @@ type incident struct {
 }
 
 func (m *month) read(ctx context.Context, h *history.History, sel *selection) error {
-	from, to, found := m.from.Unix(), m.to.Unix(), map[history.Key]*machine{}
+	from := m.from.Unix()
+	to := m.to.Unix()
+	found := map[history.Key]*machine{}
 	m.work = map[string]int{}
 	err := h.Read(ctx, m.from, m.to, sel.wants, func(d *history.Day) {
 		m.watched = within(m.watched, d.Watched, from, to)
@@ -103,9 +105,12 @@ func (m *month) read(ctx context.Context, h *history.History, sel *selection) er
 	for _, d := range found {
 		// Today's name and tags count, so that tagging a desk also mends past reports.
 		if listed := sel.roster.Machine(d.Node); listed != nil && identity.CustomerCode(listed.GetCustomer()) == d.Customer {
-			d.Name, d.Site, d.Kind = listed.GetName(), listed.GetSite(), history.KindOf(listed)
+			d.Name = listed.GetName()
+			d.Site = listed.GetSite()
+			d.Kind = history.KindOf(listed)
 		}
-		if m.settle(d); len(d.Spans)+len(d.Incidents) > 0 {
+		m.settle(d)
+		if len(d.Spans)+len(d.Incidents) > 0 {
 			m.machines = append(m.machines, d)
 		}
 	}
@@ -128,9 +133,14 @@ func within(spans, more []history.Span, from, to int64) []history.Span {
 func (m *month) take(d *machine, r *history.Row) {
 	from, to := m.from.Unix(), m.to.Unix()
 	if r.Name != "" && (d.Name == "" || r.Named > d.Named) {
-		d.Name, d.Site, d.Kind, d.Named = r.Name, r.Site, r.Kind, r.Named
+		d.Name = r.Name
+		d.Site = r.Site
+		d.Kind = r.Kind
+		d.Named = r.Named
 	}
-	d.Spans, d.Incidents, m.cut = within(d.Spans, r.Spans, from, to), append(d.Incidents, r.Incidents...), m.cut || r.Cut
+	d.Spans = within(d.Spans, r.Spans, from, to)
+	d.Incidents = append(d.Incidents, r.Incidents...)
+	m.cut = m.cut || r.Cut
 	// A report that ends just now also takes the condition that was read for it.
 	if c := r.Condition; c != nil && (c.Time <= to || m.now.Sub(m.to) < time.Minute) {
 		d.conditions = append(d.conditions, c)
@@ -154,7 +164,9 @@ func (m *month) settle(d *machine) {
 	for i := range d.Incidents {
 		in := &d.Incidents[i]
 		if in.Until > to && m.to.Before(m.now) {
-			in.Until, in.Ended, in.Removed = to, false, false
+			in.Until = to
+			in.Ended = false
+			in.Removed = false
 		}
 		if in.Acknowledged > to && m.to.Before(m.now) {
 			in.Acknowledged, in.AcknowledgedBy = 0, ""
@@ -209,7 +221,9 @@ func (m *month) sumUp() {
 		}
 		shared := &m.incidents[i]
 		shared.machines = append(shared.machines, in.machines...)
-		shared.Until, shared.Ended, shared.Removed = max(shared.Until, in.Until), shared.Ended && in.Ended, shared.Removed && in.Removed
+		shared.Until = max(shared.Until, in.Until)
+		shared.Ended = shared.Ended && in.Ended
+		shared.Removed = shared.Removed && in.Removed
 		shared.Acknowledged = cmp.Or(shared.Acknowledged, in.Acknowledged)
 	}
 }

@@ -17,7 +17,12 @@ import (
 var styleSheet string
 
 // How many rows the tables have at most, and how many machines the last section names.
-const maxRows, maxIncidents, maxPlans, maxNamed = 10, 20, 25, 300
+const (
+	maxRows      = 10
+	maxIncidents = 20
+	maxPlans     = 25
+	maxNamed     = 300
+)
 
 func (m *month) html(v verdict) []byte {
 	p := &report.Page{}
@@ -86,7 +91,8 @@ func (m *month) table(p *report.Page, heading []string, rows [][]string, numbers
 			}
 			p.Add("<"+tag+class+">%s</"+tag+">", text)
 		}
-		if p.Add("</tr>\n"); i == 0 {
+		p.Add("</tr>\n")
+		if i == 0 {
 			p.Add("</thead><tbody>\n")
 		}
 	}
@@ -253,7 +259,9 @@ func (m *month) updates(p *report.Page) {
 
 func (m *month) security(p *report.Page) {
 	p.Add("<h2>%s</h2>\n", m.T("Security", "Sicherheit"))
-	score, before, unjudged := m.score(), m.earlier[len(m.earlier)-1], m.computers(unscored)
+	score := m.score()
+	before := m.earlier[len(m.earlier)-1]
+	unjudged := m.computers(unscored)
 	paragraph(p, "",
 		when(math.IsNaN(score), m.T("There is no security score for this period.", "Für diesen Zeitraum gibt es keinen Sicherheitswert.")),
 		when(score >= 0, m.T("The computers score %.0f of 100 points on average.", "Die Computer erreichen im Mittel %.0f von 100 Punkten.", score)),

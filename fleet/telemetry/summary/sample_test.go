@@ -40,18 +40,29 @@ func sample(t *testing.T) *fakeMesh {
 	f.incident("mail", at(27, 9, 0), 200*time.Hour, history.Incident{Rule: "CertificateExpiring", Thing: "mail.mueller.example", Severity: "warning", Acknowledged: at(27, 9, 41).Unix()})
 	f.each = func(name string, day time.Time, r *history.Row) {
 		c, n := r.Condition, day.YearDay()-at(1, 0, 0).YearDay()
-		c.OS, c.Version, c.System, c.Score = "debian", "12.5", "Debian GNU/Linux 12 (bookworm)", new(uint32(min(100, 91+n/6)))
+		c.OS = "debian"
+		c.Version = "12.5"
+		c.System = "Debian GNU/Linux 12 (bookworm)"
+		c.Score = new(uint32(min(100, 91+n/6)))
 		switch name {
 		case "files":
 			c.Mount, c.Used = "/srv", 0.8+0.0025*float64(n)
 		case "mail":
 			c.Certificates = map[string]int64{"mail.mueller.example": at(41, 12, 0).Unix()}
 		case "dc1":
-			c.OS, c.System, c.Pending, c.Security, c.Failed = "windows", "Windows Server 2016 Standard", 3, 2, []string{posture.SecurityUpdates, posture.Reboot}
+			c.OS = "windows"
+			c.System = "Windows Server 2016 Standard"
+			c.Pending = 3
+			c.Security = 2
+			c.Failed = []string{posture.SecurityUpdates, posture.Reboot}
 		case "desk-2", "desk-7":
-			c.OS, c.System, c.Score, c.Failed = "windows", "Windows 10 Pro 22H2", new(uint32(70)), []string{posture.DiskEncryption, posture.ScreenLock}
+			c.OS = "windows"
+			c.System = "Windows 10 Pro 22H2"
+			c.Score = new(uint32(70))
+			c.Failed = []string{posture.DiskEncryption, posture.ScreenLock}
 		}
-		if noon := day.Unix() + 12*3600; day.Weekday() == time.Tuesday {
+		noon := day.Unix() + 12*3600
+		if day.Weekday() == time.Tuesday {
 			r.Work = map[string]map[int64]int{report.Updated: {noon: 7}, report.PatchJob: {noon: 1}}
 		} else if len(name) == 3+n%9 {
 			r.Work = map[string]map[int64]int{map[bool]string{true: "control", false: "shell"}[len(name) == 6]: {noon: 1}, report.Job: {noon: 1}}

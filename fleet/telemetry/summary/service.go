@@ -64,9 +64,13 @@ func (s Service) Render(ctx context.Context, req *fleetv1.RenderSummaryRequest) 
 		Machines: uint32(len(m.machines)), Title: m.title(), Language: m.Code(), Summary: v.headline + " " + strings.Join(v.reasons, " "),
 	}
 	if req.GetRequest().GetFormat() == "csv" {
-		out.Filename, out.ContentType, out.Content = out.GetFilename()+".csv", "text/csv; charset=utf-8", m.csv()
+		out.Filename = out.GetFilename() + ".csv"
+		out.ContentType = "text/csv; charset=utf-8"
+		out.Content = m.csv()
 	} else {
-		out.Filename, out.ContentType, out.Content = out.GetFilename()+".html", "text/html; charset=utf-8", m.html(v)
+		out.Filename = out.GetFilename() + ".html"
+		out.ContentType = "text/html; charset=utf-8"
+		out.Content = m.html(v)
 	}
 	return out, nil
 }
@@ -80,7 +84,9 @@ func document(roster *fleet.Roster, kind, name string, body proto.Message) bool 
 
 // newMonth settles the period, the language and the names. code is that of the one customer, if any.
 func newMonth(roster *fleet.Roster, code string, ask *fleetv1.RenderSummaryRequest, now time.Time) (*month, error) {
-	req, profile, brand := ask.GetRequest(), &customerv1.Profile{}, &fleetv1.Branding{}
+	req := ask.GetRequest()
+	profile := &customerv1.Profile{}
+	brand := &fleetv1.Branding{}
 	document(roster, fleet.CustomerDocument, code, profile)
 	document(roster, providerDocument, "", brand)
 	language, err := report.ParseLanguage(cmp.Or(req.GetLanguage(), profile.GetLanguage()))

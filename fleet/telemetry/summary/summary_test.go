@@ -74,7 +74,9 @@ func (f *fakeMesh) state(name string, from time.Time, d time.Duration, s history
 }
 
 func (f *fakeMesh) incident(name string, from time.Time, d time.Duration, in history.Incident) {
-	in.Fired, in.Until, in.Ended = from.Unix(), from.Add(d).Unix(), true
+	in.Fired = from.Unix()
+	in.Until = from.Add(d).Unix()
+	in.Ended = true
 	f.incidents[name] = append(f.incidents[name], in)
 }
 
@@ -224,7 +226,9 @@ func TestACustomerHasOnlyTheDaysOnWhichAMachineWasTheirs(t *testing.T) {
 		f.incident(name, at(7, 0, 0), time.Hour, history.Incident{Rule: "MachineDown", Severity: "critical", Group: "both", Acknowledged: at(7, 0, 5).Unix(), AcknowledgedBy: "anna"})
 	}
 	f.fill(at(0, 0, 0), at(15, 0, 0))
-	moved.Name, moved.Customer, f.roster.Machines = "web", "acme", f.roster.GetMachines()[:3]
+	moved.Name = "web"
+	moved.Customer = "acme"
+	f.roster.Machines = f.roster.GetMachines()[:3]
 	f.fill(at(15, 0, 0), at(32, 0, 0))
 
 	page := f.november()

@@ -46,7 +46,8 @@ func (m *month) tone(u uptime) string {
 func (m *month) open() (all, critical int) {
 	for _, in := range m.incidents {
 		if !in.Ended {
-			if all++; in.Severity == "critical" {
+			all++
+			if in.Severity == "critical" {
 				critical++
 			}
 		}
@@ -80,7 +81,9 @@ func (m *month) verdict() verdict {
 		}
 	}
 	on := func(list []*machine) string { return m.Machines(len(list), true) }
-	share, target, tone := m.percent(m.total.percent()), m.percent(m.target), m.tone(m.total)
+	share := m.percent(m.total.percent())
+	target := m.percent(m.target)
+	tone := m.tone(m.total)
 	switch {
 	case len(m.ofKind(history.AlwaysOn)) == 0:
 		say(true, remarks, m.T("None of the machines is meant to be on at all times, so no availability is measured.",
@@ -116,7 +119,10 @@ func (m *month) verdict() verdict {
 	}
 
 	m.judgeBackups(say)
-	waiting, blind, weak, unjudged := m.computers(unpatched), m.computers(updatesUnknown), m.computers(failing), m.computers(unscored)
+	waiting := m.computers(unpatched)
+	blind := m.computers(updatesUnknown)
+	weak := m.computers(failing)
+	unjudged := m.computers(unscored)
 	say(len(waiting) > 0, remarks, m.T("Security updates are waiting on %s.", "Auf %s stehen Sicherheitsupdates aus.", on(waiting)))
 	say(len(blind) > 0, unknown, m.T("For %s it is unknown whether updates are missing.", "Bei %s ist unbekannt, ob Updates fehlen.", on(blind)))
 	say(len(weak) > 0, remarks, m.T("Security can be improved on %s.", "Auf %s lässt sich die Sicherheit verbessern.", on(weak)))

@@ -88,7 +88,10 @@ func (p *Phone) Handshake(now time.Time, wait time.Duration) error {
 	var preshared, send, receive [32]byte
 	device.KDF1(&n.chain, n.chain[:], preshared[:])
 	device.KDF2(&send, &receive, n.chain[:], nil)
-	p.index, p.send, p.receive, p.counter = response[4:8], aead(send), aead(receive), 0
+	p.index = response[4:8]
+	p.send = aead(send)
+	p.receive = aead(receive)
+	p.counter = 0
 	return nil
 }
 

@@ -34,7 +34,8 @@ func (f *FS) downloadArchive(ctx context.Context, name string, roots []Path, use
 		return len(a.skipped), err
 	}}
 	for _, m := range all {
-		if d.Size += entryOverhead; m.mode.IsRegular() {
+		d.Size += entryOverhead
+		if m.mode.IsRegular() {
 			d.Size += m.size
 		}
 	}

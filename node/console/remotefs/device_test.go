@@ -20,8 +20,12 @@ import (
 
 // More of SFTP's packet types.
 const (
-	packetRead, packetWrite, packetLstat, packetFsetstat = 5, 6, 7, 10
-	packetReaddir, packetStatus                          = 12, 101
+	packetRead     = 5
+	packetWrite    = 6
+	packetLstat    = 7
+	packetFsetstat = 10
+
+	packetReaddir, packetStatus = 12, 101
 )
 
 // fake answers a request in the server's place, with a type and what follows the

@@ -258,7 +258,10 @@ func Uninstall(ctx context.Context) error {
 	if err := s.Delete(); err != nil && !errors.Is(err, windows.ERROR_SERVICE_MARKED_FOR_DELETE) {
 		return refusal("uninstall", err)
 	}
-	_, _, _ = firewall(ctx, "delete", ""), removeRetryTask(ctx), eventlog.Remove(serviceName) // each may not be there
+	// Each of these may be gone already.
+	_ = firewall(ctx, "delete", "")
+	_ = removeRetryTask(ctx)
+	_ = eventlog.Remove(serviceName)
 	// This process may end with the node or with the holder, so both are under way before
 	// it waits. Until the node has stopped, it may start another holder.
 	_, _ = s.Control(svc.Stop)

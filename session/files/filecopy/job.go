@@ -86,12 +86,19 @@ func readOrder(r *frameReader) (o order, _ error) {
 			s := r.text()
 			o.Sources, total = append(o.Sources, s), total+len(s)+headerSize
 		case frameTaken:
-			if taken[r.text()] = true; len(taken) > maxTaken {
+			taken[r.text()] = true
+			if len(taken) > maxTaken {
 				return o, violation("too many names")
 			}
 		case frameJob:
-			o.receive, o.Target, o.placement, o.key = r.flag(), r.text(), placement(r.count()), [keySize]byte(r.raw(keySize))
-			o.Recursive, o.Follow, o.IntoFolder, o.Count = r.flag(), r.flag(), r.flag(), r.flag()
+			o.receive = r.flag()
+			o.Target = r.text()
+			o.placement = placement(r.count())
+			o.key = [keySize]byte(r.raw(keySize))
+			o.Recursive = r.flag()
+			o.Follow = r.flag()
+			o.IntoFolder = r.flag()
+			o.Count = r.flag()
 			o.lineage = marks(r.optionalText())
 			if len(r.rest) > 0 && r.flag() {
 				o.taken = taken

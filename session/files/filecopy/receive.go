@@ -150,7 +150,9 @@ func (r *receiver) handleEntry(ctx context.Context, t frameType) error {
 	case frameEnter:
 		r.enter(parent, name, attrs, marks(r.in.optionalText()))
 	case frameLink:
-		if target, origin := r.in.text(), marks(r.in.optionalText()); r.in.err == nil {
+		target := r.in.text()
+		origin := marks(r.in.optionalText())
+		if r.in.err == nil {
 			r.link(parent, name, target, attrs, origin)
 		}
 	default:

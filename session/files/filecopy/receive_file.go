@@ -219,7 +219,9 @@ func (r *receiver) write(f *incomingFile) error {
 }
 
 func (r *receiver) commit(f *incomingFile) error {
-	attrs, size, want := r.in.attributes(), r.in.count(), sum(r.in.raw(sumSize))
+	attrs := r.in.attributes()
+	size := r.in.count()
+	want := sum(r.in.raw(sumSize))
 	if size < f.length || f.digest.sum(size) != want {
 		return errCorrupt
 	}

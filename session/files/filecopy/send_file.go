@@ -33,7 +33,9 @@ func (s *sender) sendFile(ctx context.Context, e entry, a answer) error {
 	}
 	defer f.Close()
 	file := blocks{file: f, sparse: isSparse(info), buffer: s.out.block}
-	d, from, to := s.empty, a.length, info.Size()
+	d := s.empty
+	from := a.length
+	to := info.Size()
 	usable := a.holding == holdsWhole && from == to || a.holding == holdsPart && from <= to
 	if !usable || !file.hash(ctx, &d, from) || d.sum(from) != a.sum {
 		d, from = s.empty, 0

@@ -157,7 +157,8 @@ func TestLinkToItselfIsRefused(t *testing.T) {
 	t.Chdir(t.TempDir())
 	create(t, "out/app.conf")
 	status, _ := script{}.link("app.conf", "APP.conf").bare(frameDone).play(t, Job{Sources: []string{"app.conf"}, Target: "out"})
-	if holds(t, "out/app.conf", "out/app.conf"); status.Links != 0 {
+	holds(t, "out/app.conf", "out/app.conf")
+	if status.Links != 0 {
 		t.Errorf("%+v", status)
 	}
 }

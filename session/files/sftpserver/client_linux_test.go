@@ -19,14 +19,55 @@ import (
 
 // The protocol's numbers, kept apart from the server's so that a wrong one shows.
 const (
-	fxpInit, fxpOpen, fxpClose, fxpRead, fxpWrite, fxpLstat, fxpFstat  = 1, 3, 4, 5, 6, 7, 8
-	fxpSetstat, fxpFsetstat, fxpOpendir, fxpReaddir, fxpRemove         = 9, 10, 11, 12, 13
-	fxpMkdir, fxpRmdir, fxpRealpath, fxpStat, fxpRename                = 14, 15, 16, 17, 18
-	fxpReadlink, fxpSymlink, fxpExtended                               = 19, 20, 200
-	fxpStatus, fxpHandle, fxpData, fxpName, fxpAttrs, fxpExtendedReply = 101, 102, 103, 104, 105, 201
-	fxfRead, fxfWrite, fxfAppend, fxfCreate, fxfTruncate, fxfExclusive = 1, 2, 4, 8, 16, 32
-	hasSize, hasOwner, hasMode, hasTimes                               = 1, 2, 4, 8
-	fxOK, fxEOF, fxMissing, fxFailure, fxBadMessage, fxUnsupported     = 0, 1, 2, 4, 5, 8
+	fxpInit  = 1
+	fxpOpen  = 3
+	fxpClose = 4
+	fxpRead  = 5
+	fxpWrite = 6
+	fxpLstat = 7
+	fxpFstat = 8
+
+	fxpSetstat  = 9
+	fxpFsetstat = 10
+	fxpOpendir  = 11
+	fxpReaddir  = 12
+	fxpRemove   = 13
+
+	fxpMkdir    = 14
+	fxpRmdir    = 15
+	fxpRealpath = 16
+	fxpStat     = 17
+	fxpRename   = 18
+
+	fxpReadlink = 19
+	fxpSymlink  = 20
+	fxpExtended = 200
+
+	fxpStatus        = 101
+	fxpHandle        = 102
+	fxpData          = 103
+	fxpName          = 104
+	fxpAttrs         = 105
+	fxpExtendedReply = 201
+
+	fxfRead      = 1
+	fxfWrite     = 2
+	fxfAppend    = 4
+	fxfCreate    = 8
+	fxfTruncate  = 16
+	fxfExclusive = 32
+
+	hasSize  = 1
+	hasOwner = 2
+	hasMode  = 4
+	hasTimes = 8
+
+	fxOK          = 0
+	fxEOF         = 1
+	fxMissing     = 2
+	fxFailure     = 4
+	fxBadMessage  = 5
+	fxUnsupported = 8
 )
 
 func check(t testing.TB, errs ...error) {

@@ -37,7 +37,9 @@ func openSSH(t *testing.T) *peer {
 	needtest.Programs(t, program)
 	return connect(t, func(socket *os.File, home string) func() {
 		cmd := exec.Command(program)
-		cmd.Dir, cmd.Stdin, cmd.Stdout = home, socket, socket
+		cmd.Dir = home
+		cmd.Stdin = socket
+		cmd.Stdout = socket
 		check(t, cmd.Start())
 		return func() { _ = cmd.Wait() }
 	})
@@ -152,7 +154,8 @@ func (c *comparison) attributes() call {
 }
 
 func (c *comparison) request() call {
-	switch h := c.handle(); c.IntN(26) {
+	h := c.handle()
+	switch c.IntN(26) {
 	case 0, 1, 2:
 		return call{fxpOpen, c.path(), oneOf(c, c.IntN(64), fxfRead|fxfWrite|fxfCreate, fxfWrite|fxfCreate|fxfAppend), c.attributes()}
 	case 3, 4, 5, 6, 7, 8:
@@ -232,7 +235,8 @@ func (c *comparison) resolve() {
 
 func (c *comparison) list() {
 	before := c.last
-	if c.send(call{fxpOpendir, oneOf(c, ".", c.path())}); c.last > before {
+	c.send(call{fxpOpendir, oneOf(c, ".", c.path())})
+	if c.last > before {
 		c.send(call{fxpReaddir, c.last}, call{fxpReaddir, c.last}, call{fxpRead, c.last, int64(0), 1}, call{fxpFstat, c.last}, call{fxpClose, c.last})
 	}
 }
@@ -249,7 +253,9 @@ func (p *peer) describe(sent call, a answer) string {
 	case fxpName:
 		var entries []string
 		for range a.number() {
-			name, long, attributes := a.text(), a.text(), describeAttributes(&a)
+			name := a.text()
+			long := a.text()
+			attributes := describeAttributes(&a)
 			if strings.HasSuffix(attributes, "now") || strings.HasPrefix(attributes, "folder") {
 				long = long[:len("drwxr-xr-x    1 owner    group   ")]
 			}
@@ -268,7 +274,12 @@ func describeAttributes(a *answer) string {
 	if given := a.number(); given != hasSize|hasOwner|hasMode|hasTimes {
 		return fmt.Sprint("flags ", given)
 	}
-	size, uid, gid, mode, accessed, modified := a.long(), a.number(), a.number(), a.number(), a.number(), a.number()
+	size := a.long()
+	uid := a.number()
+	gid := a.number()
+	mode := a.number()
+	accessed := a.number()
+	modified := a.number()
 	return describeFile(uint32(mode), size, uid, gid, int64(accessed), int64(modified))
 }
 

@@ -53,7 +53,8 @@ func (s *server) expand(path string) (string, error) {
 			}
 			home = remote(found)
 		}
-		if path = home; inside != "" {
+		path = home
+		if inside != "" {
 			path += "/" + inside
 		}
 	}

@@ -108,17 +108,27 @@ func decode(packet []byte) (r request, _ error) {
 	case opSetstat, opMkdir, opLsetstat:
 		r.path, r.attrs = d.text(), d.attributes()
 	case opOpen:
-		r.path, r.flags, r.attrs = d.text(), d.uint32(), d.attributes()
+		r.path = d.text()
+		r.flags = d.uint32()
+		r.attrs = d.attributes()
 	case opClose, opFstat, opReaddir, opFstatvfs, opFsync:
 		r.handle = d.bytes()
 	case opFsetstat:
 		r.handle, r.attrs = d.bytes(), d.attributes()
 	case opRead:
-		r.handle, r.offset, r.length = d.bytes(), d.uint64(), uint64(d.uint32())
+		r.handle = d.bytes()
+		r.offset = d.uint64()
+		r.length = uint64(d.uint32())
 	case opWrite:
-		r.handle, r.offset, r.data = d.bytes(), d.uint64(), d.bytes()
+		r.handle = d.bytes()
+		r.offset = d.uint64()
+		r.data = d.bytes()
 	case opCopyData:
-		r.handle, r.offset, r.length, r.into, r.intoAt = d.bytes(), d.uint64(), d.uint64(), d.bytes(), d.uint64()
+		r.handle = d.bytes()
+		r.offset = d.uint64()
+		r.length = d.uint64()
+		r.into = d.bytes()
+		r.intoAt = d.uint64()
 	case opHomeDirectory:
 		r.user = d.text()
 	case opNamesByID:

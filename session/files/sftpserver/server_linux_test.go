@@ -140,7 +140,8 @@ func TestLargeFolder(t *testing.T) {
 			_, _ = a.text(), describeAttributes(&a)
 		}
 	}
-	if slices.Sort(got); !slices.Equal(got, want) {
+	slices.Sort(got)
+	if !slices.Equal(got, want) {
 		t.Errorf("listed %d names of %d", len(got), len(want))
 	}
 }

@@ -84,7 +84,8 @@ func TestBrowserDecodes(t *testing.T) {
 					t.Errorf("channel %d: %.1f dB", i, db)
 				}
 			}
-			if t.Logf("flat colours are off by %.0f at most", worst); worst > 10 {
+			t.Logf("flat colours are off by %.0f at most", worst)
+			if worst > 10 {
 				t.Errorf("flat colours are off by %.0f", worst)
 			}
 		})

@@ -55,7 +55,10 @@ func decode(t *testing.T, program string, c Codec, packets [][]byte) []decoded {
 		half := (w + 1) / 2 * ((h + 1) / 2)
 		d := decoded{size: image.Pt(w, h), full: out[8] == 1}
 		out = out[12:]
-		d.y, d.u, d.v, out = out[:w*h], out[w*h:w*h+half], out[w*h+half:w*h+2*half], out[w*h+2*half:]
+		d.y = out[:w*h]
+		d.u = out[w*h : w*h+half]
+		d.v = out[w*h+half : w*h+2*half]
+		out = out[w*h+2*half:]
 		all = append(all, d)
 	}
 	return all
@@ -90,7 +93,11 @@ func (d decoded) rgb(x, y int) (r, g, b float64) {
 func TestDecoded(t *testing.T) {
 	waittest.Long(t)
 	program, text := decoder(t), trying(t)
-	const w, h, frames = 639, 361, 30
+	const (
+		w      = 639
+		h      = 361
+		frames = 30
+	)
 	for _, c := range []Codec{VP9, AV1} {
 		for _, s := range scenes(w, h) {
 			t.Run(fmt.Sprint(c, "/", s.name), func(t *testing.T) {
@@ -160,7 +167,11 @@ func TestDecoded(t *testing.T) {
 func TestFilmBecomesSmaller(t *testing.T) {
 	waittest.Long(t)
 	program := decoder(t)
-	const w, h, rests = 1280, 722, 40
+	const (
+		w     = 1280
+		h     = 722
+		rests = 40
+	)
 	e := begin(t, build(t, "-DTOO_LONG=1"), Options{Codec: VP9, Width: w, Height: h, Kbit: 4000, Threads: 1})
 	var packets [][]byte
 	var quarters []int
@@ -205,7 +216,11 @@ func TestFilmBecomesSmaller(t *testing.T) {
 // BenchmarkEncode measures one thread at 1080p and 30 pictures a second.
 func BenchmarkEncode(b *testing.B) {
 	text := plain(b)
-	const w, h, kbit = 1920, 1080, 6000
+	const (
+		w    = 1920
+		h    = 1080
+		kbit = 6000
+	)
 	for _, c := range []Codec{VP9, AV1} {
 		for _, s := range scenes(w, h) {
 			b.Run(fmt.Sprint(c, "/", s.name), func(b *testing.B) {

@@ -85,7 +85,9 @@ func letters() []letter {
 func (l *letter) draw(p picture, x, y int) {
 	for i, ink := range l {
 		at := (y+i/cellWidth)*p.Stride + (x+i%cellWidth)*4
-		p.Pix[at], p.Pix[at+1], p.Pix[at+2] = 250-byte(int(ink)*200/255), 250-byte(int(ink)*220/255), 250-byte(int(ink)*230/255)
+		p.Pix[at] = 250 - byte(int(ink)*200/255)
+		p.Pix[at+1] = 250 - byte(int(ink)*220/255)
+		p.Pix[at+2] = 250 - byte(int(ink)*230/255)
 	}
 }
 
@@ -94,7 +96,9 @@ func desktop(p picture, r image.Rectangle) {
 	for y := r.Min.Y; y < r.Max.Y; y++ {
 		for x := r.Min.X; x < r.Max.X; x++ {
 			at := y*p.Stride + x*4
-			p.Pix[at], p.Pix[at+1], p.Pix[at+2] = byte(90+y*60/p.Height), byte(60+x*40/p.Width), 40
+			p.Pix[at] = byte(90 + y*60/p.Height)
+			p.Pix[at+1] = byte(60 + x*40/p.Width)
+			p.Pix[at+2] = 40
 		}
 	}
 }

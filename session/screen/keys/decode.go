@@ -112,7 +112,9 @@ func (r *reader) keyType() Type {
 
 func (r *reader) key(k *Key, types []Type) error {
 	h := r.take(8)
-	kinds, info, width := h[:4], h[4], int(h[5])
+	kinds := h[:4]
+	info := h[4]
+	width := int(h[5])
 	groups, symbols := int(info&0xf), int(r.le.Uint16(h[6:]))
 	if groups > maxGroups || symbols != groups*width {
 		if r.short {

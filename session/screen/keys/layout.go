@@ -117,7 +117,9 @@ func (k *Key) spare() bool {
 // with gives the keycodes that turn on exactly one modifier, the best first:
 // left before right, and AltGr itself before keys that also switch layouts.
 func (l *Layout) with(bit Mods) (Keycode, bool) {
-	best, found, worst := Keycode(0), false, 0
+	best := Keycode(0)
+	found := false
+	worst := 0
 	for c := range l.Keys {
 		if l.Keys[c].Mods != bit {
 			continue
@@ -131,7 +133,9 @@ func (l *Layout) with(bit Mods) (Keycode, bool) {
 		default:
 		}
 		if n > worst {
-			best, found, worst = Keycode(c), true, n
+			best = Keycode(c)
+			found = true
+			worst = n
 		}
 	}
 	return best, found

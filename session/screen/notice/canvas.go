@@ -156,7 +156,9 @@ func (c *Canvas) button(r image.Rectangle, words string, with, on color.RGBA, fo
 func (c *Canvas) Pixels() []byte {
 	out := make([]byte, len(c.Pix))
 	for i := 0; i < len(out); i += 4 {
-		out[i], out[i+1], out[i+2] = c.Pix[i+2], c.Pix[i+1], c.Pix[i]
+		out[i] = c.Pix[i+2]
+		out[i+1] = c.Pix[i+1]
+		out[i+2] = c.Pix[i]
 	}
 	return out
 }

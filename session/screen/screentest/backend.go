@@ -41,7 +41,9 @@ func New(size image.Point) *Backend {
 func (b *Backend) Resize(size image.Point, monitors ...screen.Monitor) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.size, b.pixels, b.monitors = size, make([]byte, 4*size.X*size.Y), monitors
+	b.size = size
+	b.pixels = make([]byte, 4*size.X*size.Y)
+	b.monitors = monitors
 	if len(monitors) == 0 {
 		b.monitors = []screen.Monitor{{Name: "test", Bounds: image.Rectangle{Max: size}, Primary: true}}
 	}

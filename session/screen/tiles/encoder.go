@@ -93,7 +93,8 @@ func (e *Encoder) Full() bool { return len(e.raw) >= e.limit || len(e.frame.Tile
 func (e *Encoder) Add(r image.Rectangle, pixels []byte) (left []image.Rectangle) {
 	if len(e.frame.Tiles) == 0 && len(e.frame.Copies) < mostMoves {
 		before := len(e.frame.Copies)
-		if e.findMoves(r, pixels); len(e.frame.Copies) == before {
+		e.findMoves(r, pixels)
+		if len(e.frame.Copies) == before {
 			e.findDrag(r, pixels)
 		}
 	}
@@ -220,7 +221,9 @@ func (e *Encoder) Finish(time uint32, complete bool) (frame []byte, left []image
 		left = e.pack()
 	}
 	f.Number++
-	f.Time, f.Flags, f.Raw = time, 0, len(e.raw)
+	f.Time = time
+	f.Flags = 0
+	f.Raw = len(e.raw)
 	if e.whole = complete && len(left) == 0; e.whole {
 		f.Flags = Complete
 	}

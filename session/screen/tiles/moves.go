@@ -160,7 +160,9 @@ func move(pixels []byte, stride int, m Move) {
 	to := m.To.Y*stride + 4*m.To.X
 	step := stride
 	if to > from { // from below, so that no row is overwritten before it is read
-		from, to, step = from+(rows-1)*stride, to+(rows-1)*stride, -stride
+		from += (rows - 1) * stride
+		to += (rows - 1) * stride
+		step = -stride
 	}
 	for range rows {
 		copy(pixels[to:to+row], pixels[from:from+row])

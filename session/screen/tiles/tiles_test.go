@@ -107,7 +107,9 @@ func (v *viewer) send(t testing.TB, budget int, damage ...image.Rectangle) {
 			t.Fatal(err)
 		}
 		v.bytes += len(frame)
-		f.Copies, f.Tiles, f.Body = slices.Clone(f.Copies), slices.Clone(f.Tiles), nil
+		f.Copies = slices.Clone(f.Copies)
+		f.Tiles = slices.Clone(f.Tiles)
+		f.Body = nil
 		v.frames = append(v.frames, f)
 		damage = append(left, more...)
 	}

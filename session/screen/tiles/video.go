@@ -22,7 +22,10 @@ func (e *Encoder) Forget(r image.Rectangle) {
 	for y := r.Min.Y; y < r.Max.Y; y++ {
 		row := e.seen[y*e.stride+4*r.Min.X : y*e.stride+4*r.Max.X]
 		for x := 0; x < len(row); x += 4 {
-			row[x], row[x+1], row[x+2], row[x+3] = row[x]+spoils, row[x+1]+spoils, row[x+2]+spoils, unknown
+			row[x] += spoils
+			row[x+1] += spoils
+			row[x+2] += spoils
+			row[x+3] = unknown
 		}
 	}
 	e.whole = false
@@ -33,8 +36,12 @@ func (e *Encoder) Forget(r image.Rectangle) {
 func (e *Encoder) Video(time uint32, codec byte, r image.Rectangle, key bool, packet []byte) ([]byte, error) {
 	f := &e.frame
 	f.Number++
-	f.Time, f.Codec, f.Flags = time, codec, 0
-	f.Copies, f.Tiles, f.Raw = f.Copies[:0], append(f.Tiles[:0], r), 1+len(packet)
+	f.Time = time
+	f.Codec = codec
+	f.Flags = 0
+	f.Copies = f.Copies[:0]
+	f.Tiles = append(f.Tiles[:0], r)
+	f.Raw = 1 + len(packet)
 	e.out = f.append(e.out[:0])
 	f.Codec = CodecZstd
 	flags := byte(0)

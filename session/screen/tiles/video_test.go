@@ -26,7 +26,8 @@ func testForget(t *testing.T, fourth func(i int) byte) {
 	all := image.Rectangle{Max: size}
 	pixels := make([]byte, 4*size.X*size.Y)
 	for i := range pixels {
-		if pixels[i] = byte(i / 4 * 7 % 251); i%4 == 3 {
+		pixels[i] = byte(i / 4 * 7 % 251)
+		if i%4 == 3 {
 			pixels[i] = fourth(i / 4)
 		}
 	}

@@ -202,7 +202,8 @@ func (c *Chooser) stay(now time.Duration, link Link) {
 	c.mark(moves)
 	all := c.all()
 	if all.Empty() { // painted, but seldom or little
-		if c.mark(movesAtOnce); c.all().Empty() {
+		c.mark(movesAtOnce)
+		if c.all().Empty() {
 			c.leave(now)
 		}
 		return

@@ -145,14 +145,18 @@ func (d *display) Cursor() (c screen.Cursor, changed bool, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.cursor != nil {
-		c, changed, d.cursor = *d.cursor, true, nil
+		c = *d.cursor
+		changed = true
+		d.cursor = nil
 	}
 	return c, changed, d.err
 }
 
 func (d *display) Resize(size image.Point) error {
 	d.mu.Lock()
-	updated, id, now := d.updated, d.onlyID, d.picture.Rect.Max
+	updated := d.updated
+	id := d.onlyID
+	now := d.picture.Rect.Max
 	if !updated {
 		d.firstSize = size
 	}

@@ -47,7 +47,8 @@ func fakeServer(t *testing.T, scripts ...[]byte) (at net.Addr, last <-chan net.C
 				return
 			}
 			defer c.Close()
-			if _, _ = c.Write(script); i < len(scripts)-1 {
+			_, _ = c.Write(script)
+			if i < len(scripts)-1 {
 				_ = c.(*net.TCPConn).CloseWrite()
 			} else {
 				kept <- c

@@ -92,7 +92,9 @@ func (d *display) update(ctx context.Context) {
 	c := d.c
 	c.skip(1)
 	for n := c.u16(); n > 0 && c.err == nil; n-- {
-		at, size, encoding := c.point(), c.point(), int32(c.u32())
+		at := c.point()
+		size := c.point()
+		encoding := int32(c.u32())
 		d.spend(ctx, costRectangle)
 		switch encoding {
 		case encodingRaw, encodingCopyRect:
@@ -177,13 +179,19 @@ func (d *display) setSize(size image.Point) bool {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.picture, d.resized, d.blank = image.NewRGBA(image.Rectangle{Max: size}), true, true
+	d.picture = image.NewRGBA(image.Rectangle{Max: size})
+	d.resized = true
+	d.blank = true
 	return true
 }
 
 // readScreens reads an ExtendedDesktopSize, and tells whether its size counts.
 func (d *display) readScreens(reason, status int) bool {
-	const screenBytes, weAsked, forwarded = 16, 1, 4
+	const (
+		screenBytes = 16
+		weAsked     = 1
+		forwarded   = 4
+	)
 	n := d.c.u8()
 	d.c.skip(3)
 	screens := d.c.bytes(n * screenBytes)
@@ -195,7 +203,8 @@ func (d *display) readScreens(reason, status int) bool {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.onlyID = nil; n == 1 {
+	d.onlyID = nil
+	if n == 1 {
 		d.onlyID = screens[:4]
 	}
 	return true
@@ -209,8 +218,11 @@ func (d *display) readCursor(hot, size image.Point) {
 	stride := (size.X + 7) / 8
 	pixels, mask := d.c.bytes(4*size.X*size.Y), d.c.bytes(stride*size.Y)
 	for i := range size.X * size.Y {
-		p, x, y := pixels[4*i:], i%size.X, i/size.X
-		p[0], p[2], p[3] = p[2], p[0], 0xff*(mask[y*stride+x/8]>>(7-x%8)&1)
+		p := pixels[4*i:]
+		x := i % size.X
+		y := i / size.X
+		p[0], p[2] = p[2], p[0]
+		p[3] = 0xff * (mask[y*stride+x/8] >> (7 - x%8) & 1)
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -57,7 +57,8 @@ func monitors() (out []monitor) {
 	l := &monitorList
 	l.Lock()
 	defer l.Unlock()
-	if l.handles = nil; l.callback == 0 {
+	l.handles = nil
+	if l.callback == 0 {
 		l.callback = windows.NewCallback(func(h, _, _, _ uintptr) uintptr {
 			l.handles = append(l.handles, h)
 			return 1
@@ -136,7 +137,8 @@ func (c *capturer) run(requests <-chan request) {
 	for {
 		select {
 		case r := <-requests:
-			switch now := time.Now(); r.Op {
+			now := time.Now()
+			switch r.Op {
 			case opLayout:
 				p, err := c.layout(now)
 				c.report(report{ID: r.ID, Picture: p, Outcome: outcomeOf(err)})
@@ -186,7 +188,9 @@ func (c *capturer) layout(now time.Time) (p *picture, err error) {
 	if c.private, err = newBitmap(size); err != nil {
 		return nil, err
 	}
-	c.whole, c.monitors, c.scanner = whole, all, raster.Scanner{Screen: image.Rectangle{Max: size}}
+	c.whole = whole
+	c.monitors = all
+	c.scanner = raster.Scanner{Screen: image.Rectangle{Max: size}}
 	c.blit(now)
 	return &picture{Section: c.shared.handle, Size: size, Monitors: all}, nil
 }
@@ -227,7 +231,10 @@ func (c *capturer) fallBack(now time.Time, after time.Duration) {
 	if c.duplication != nil {
 		c.duplication.close()
 	}
-	c.duplication, c.blind, c.retry, c.backOff = nil, true, now.Add(after), after
+	c.duplication = nil
+	c.blind = true
+	c.retry = now.Add(after)
+	c.backOff = after
 }
 
 // failed notes that Duplication does not work. It loses access with each change of desktop

@@ -210,7 +210,9 @@ func (d *display) Cursor() (c screen.Cursor, changed bool, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.cursor != nil {
-		c, changed, d.cursor = *d.cursor, true, nil
+		c = *d.cursor
+		changed = true
+		d.cursor = nil
 	}
 	return c, changed, context.Cause(d.life)
 }

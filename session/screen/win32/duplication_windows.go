@@ -200,7 +200,8 @@ func (o *output) open(adapter, plain object) error {
 func (all outputs) update(into raster.Picture) (damage []image.Rectangle, err error) {
 	for _, o := range all {
 		changed, err := o.update(into)
-		if damage = append(damage, changed...); err != nil {
+		damage = append(damage, changed...)
+		if err != nil {
 			return damage, err
 		}
 	}
@@ -302,14 +303,21 @@ func (o *output) stage(resource object, size image.Point) error {
 		return fmt.Errorf("ID3D11Texture2D: %w", err)
 	}
 	defer texture.release()
-	const bgra, usageStaging, cpuRead = 87, 3, 0x20000
+	const (
+		bgra         = 87
+		usageStaging = 3
+		cpuRead      = 0x20000
+	)
 	var desc textureDesc
 	_ = texture.call(textureGetDesc, uintptr(unsafe.Pointer(&desc)))
 	if desc.format != bgra || image.Pt(int(desc.width), int(desc.height)) != size {
 		return fmt.Errorf("a frame of %d by %d pixels in format %d, for a monitor of %v", desc.width, desc.height, desc.format, o.bounds.Size())
 	}
 	if o.staging == 0 {
-		desc.usage, desc.bind, desc.cpuAccess, desc.misc = usageStaging, 0, cpuRead, 0
+		desc.usage = usageStaging
+		desc.bind = 0
+		desc.cpuAccess = cpuRead
+		desc.misc = 0
 		if err := o.device.call(deviceCreateTexture2D, uintptr(unsafe.Pointer(&desc)), 0, uintptr(unsafe.Pointer(&o.staging))); err != nil {
 			return fmt.Errorf("CreateTexture2D: %w", err)
 		}

@@ -154,7 +154,8 @@ func TestGDIStandsInForDuplication(t *testing.T) {
 		t.Errorf("at first by GDI: %v, then: %v", first, second)
 	}
 	fake.fails = dxgiAccessLost
-	if byGDI(0); !byGDI(time.Millisecond) || fake.open || tries != 1 {
+	byGDI(0)
+	if !byGDI(time.Millisecond) || fake.open || tries != 1 {
 		t.Errorf("GDI does not take over: %+v, %d tries", fake, tries)
 	}
 	fake.fails, refuses = nil, errors.New("in use")
@@ -162,7 +163,8 @@ func TestGDIStandsInForDuplication(t *testing.T) {
 		t.Errorf("%d tries while it is refused", tries)
 	}
 	refuses = nil
-	if byGDI(firstRetry); byGDI(time.Second) || fake.frames != 2 {
+	byGDI(firstRetry)
+	if byGDI(time.Second) || fake.frames != 2 {
 		t.Errorf("Duplication does not come back: %+v", fake)
 	}
 	fake.fails, refuses = dxgiAccessLost, eNotImpl
@@ -173,7 +175,8 @@ func TestGDIStandsInForDuplication(t *testing.T) {
 		t.Errorf("%d tries of what is not supported", tries)
 	}
 	c.monitors = nil
-	if c.look(now.Add(time.Second)); !changed {
+	c.look(now.Add(time.Second))
+	if !changed {
 		t.Error("other monitors are not reported")
 	}
 }

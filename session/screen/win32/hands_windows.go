@@ -155,7 +155,9 @@ func (h *hands) strike(strokes []vkey.Stroke) {
 	for _, s := range strokes {
 		k := keyInput{scan: s.Unit, flags: keyUnicode, extra: ourInput}
 		if s.Key != 0 {
-			k.code, k.scan, k.flags = uint16(s.Key.Code()), h.layout.scanCode(s.Key), 0
+			k.code = uint16(s.Key.Code())
+			k.scan = h.layout.scanCode(s.Key)
+			k.flags = 0
 		}
 		if s.Key&vkey.Extended != 0 {
 			k.flags |= keyExtended
@@ -231,7 +233,12 @@ func (h *hands) rest() {
 // sweep lets go of what is down. Windows does not tell who has pressed it.
 func (h *hands) sweep(buttonsToo bool) {
 	var strokes []vkey.Stroke
-	const firstKey, anyShift, anyAlt, packet = 0x08, 0x10, 0x12, 0xe7
+	const (
+		firstKey = 0x08
+		anyShift = 0x10
+		anyAlt   = 0x12
+		packet   = 0xe7
+	)
 	for code := uintptr(firstKey); code < packet; code++ {
 		if (code < anyShift || code > anyAlt) && isDown(code) { // those three have a left and a right one
 			strokes = append(strokes, vkey.Stroke{Key: vkey.Of(uint8(code))})
@@ -268,9 +275,14 @@ func (l layout) Labelled(r rune) (key vkey.Key, shift, ok bool) {
 
 // Types tries the key out.
 func (l layout) Types(key vkey.Key, shift bool, r rune) bool {
-	const vkShift, vkCapital, keepState = 0x10, 0x14, 4
+	const (
+		vkShift   = 0x10
+		vkCapital = 0x14
+		keepState = 4
+	)
 	var state [256]byte
-	if state[vkCapital] = byte(call(getKeyState, vkCapital) & 1); shift {
+	state[vkCapital] = byte(call(getKeyState, vkCapital) & 1)
+	if shift {
 		state[vkShift] = 0x80
 	}
 	var text [8]uint16

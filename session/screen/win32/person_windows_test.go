@@ -85,7 +85,11 @@ func TestOnlyThePersonAnswers(t *testing.T) {
 // TestNoTechnicianReachesAnAccessibilityTool, whose input passes for the person's: the
 // pointer does not rest on Allow, and no node's technician moves it or clicks.
 func TestNoTechnicianReachesAnAccessibilityTool(t *testing.T) {
-	const pushLike, checkBox, getCheck = 0x1000, 0x3, 0xf0
+	const (
+		pushLike = 0x1000
+		checkBox = 0x3
+		getCheck = 0xf0
+	)
 	key := startProgram(t, "BUTTON", pushLike|checkBox, image.Rect(100, 100, 160, 160)) // of an on-screen keyboard
 	other := newMachine().control(t, session.Rights{})
 	all := monitors()
@@ -168,7 +172,9 @@ func TestAnotherPersonEndsTheDisplay(t *testing.T) {
 }
 
 func TestChoiceOfSession(t *testing.T) {
-	login, console, remote := winSession{id: 3, console: true}, winSession{id: 1, user: "anna", console: true}, winSession{id: 2, user: "ben"}
+	login := winSession{id: 3, console: true}
+	console := winSession{id: 1, user: "anna", console: true}
+	remote := winSession{id: 2, user: "ben"}
 	for _, c := range []struct {
 		all  []winSession
 		name string
@@ -184,7 +190,8 @@ func TestChoiceOfSession(t *testing.T) {
 	} {
 		got, err := choose(c.all, c.name)
 		u := &screen.Unavailable{}
-		if errors.As(err, &u); got != c.want || u.Said.Code != c.said {
+		errors.As(err, &u)
+		if got != c.want || u.Said.Code != c.said {
 			t.Errorf("%q of %v: %v, %v", c.name, c.all, got, err)
 		}
 	}

@@ -89,7 +89,9 @@ func serve(in io.Reader, out io.Writer) {
 	node := &reporter{to: json.NewEncoder(out)}
 	// Room for what a node has under way, so that a thread that hangs holds up no other.
 	const room = 16
-	toCapturer, toHands, toClipboard := make(chan request, room), make(chan request, room), make(chan request, room)
+	toCapturer := make(chan request, room)
+	toHands := make(chan request, room)
+	toClipboard := make(chan request, room)
 	released := make(chan struct{})
 	go newCapturer(node.report).run(toCapturer)
 	go (&clipboard{node: node}).run(toClipboard)

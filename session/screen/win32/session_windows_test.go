@@ -147,7 +147,11 @@ func TestClipboardBothWays(t *testing.T) {
 	editor := startEditor(t)
 	v := newMachine().control(t, session.Rights{ClipboardIn: true, ClipboardOut: true})
 	v.copy(t, copies.Content{Mime: copies.Text, Data: []byte("Grüße\n漢")})
-	const paste, selectAll, copyIt = 0x302, 0xb1, 0x301
+	const (
+		paste     = 0x302
+		selectAll = 0xb1
+		copyIt    = 0x301
+	)
 	waittest.Until(t, "the copy is pasted", func() bool {
 		call(sendMessage, editor.handle, selectAll, 0, ^uintptr(0))
 		call(sendMessage, editor.handle, paste, 0, 0)

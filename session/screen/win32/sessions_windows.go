@@ -99,7 +99,9 @@ func sessions(only uint32) (out []winSession, err error) {
 		if err != nil { // it has just ended
 			continue
 		}
-		if s.user, s.locked = name, info.Locked(); name != "" && domain != "" {
+		s.user = name
+		s.locked = info.Locked()
+		if name != "" && domain != "" {
 			s.user = domain + `\` + name
 		}
 		out = append(out, s)

@@ -82,7 +82,8 @@ func startProgram(t testing.TB, class string, style uintptr, r image.Rectangle) 
 		close(quit)
 		<-gone
 	})
-	if p.do(func() {}); p.handle == 0 {
+	p.do(func() {})
+	if p.handle == 0 {
 		t.Fatalf("no window of class %s", class)
 	}
 	return p

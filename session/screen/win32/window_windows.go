@@ -109,7 +109,8 @@ func (w *window) run(ctx context.Context) error {
 		err := <-ended
 		last.close() // its thread has ended by now
 		last = on
-		if failures++; err == nil {
+		failures++
+		if err == nil {
 			failures = 0
 		} else if failures > mostFailures {
 			return err
@@ -175,7 +176,11 @@ func left(d *desktop) bool {
 
 // pump waits up to so many milliseconds for the thread's messages, and delivers them.
 func pump(milliseconds uintptr) {
-	const allInput, remove, atOnce = 0x04ff, 1, 1000
+	const (
+		allInput = 0x04ff
+		remove   = 1
+		atOnce   = 1000
+	)
 	call(msgWaitForMultipleObjects, 0, 0, 0, milliseconds, allInput)
 	var message [6]uint64 // MSG
 	for i := 0; i < atOnce && call(peekMessage, uintptr(unsafe.Pointer(&message)), 0, 0, 0, remove) != 0; i++ {
@@ -193,7 +198,9 @@ func (w *window) fit() {
 		dpi, same := uint32(96), uint32(0)
 		call(getDpiForMonitor, m.handle, 0, uintptr(unsafe.Pointer(&dpi)), uintptr(unsafe.Pointer(&same)))
 		if dpi = max(dpi, 96); m.work != w.work || int(dpi) != w.dpi {
-			w.work, w.dpi, w.pixels = m.work, int(dpi), nil
+			w.work = m.work
+			w.dpi = int(dpi)
+			w.pixels = nil
 			size := w.units.Mul(w.dpi).Div(96)
 			w.bounds = image.Rectangle{Max: size}.Add(w.content.place(m.work, size))
 		}
@@ -215,7 +222,11 @@ func (w *window) show(c *notice.Canvas, err error) {
 
 // move puts the window at a place on its monitor, in sight and on top.
 func (w *window) move(to image.Point) {
-	const topmost, noActivate, showWindow = math.MaxUint, 0x10, 0x40
+	const (
+		topmost    = math.MaxUint
+		noActivate = 0x10
+		showWindow = 0x40
+	)
 	size := w.bounds.Size()
 	to = within(to, image.Rectangle{Min: w.work.Min, Max: w.work.Max.Sub(size).Add(image.Pt(1, 1))})
 	w.bounds = image.Rectangle{Min: to, Max: to.Add(size)}

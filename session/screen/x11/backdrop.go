@@ -50,7 +50,9 @@ func (d *Display) cover(c *notice.Canvas) error {
 	if err != nil {
 		return err
 	}
-	root, width, height := d.screen.Root, d.screen.WidthInPixels, d.screen.HeightInPixels
+	root := d.screen.Root
+	width := d.screen.WidthInPixels
+	height := d.screen.HeightInPixels
 	if err := xproto.CreatePixmapChecked(d.Conn, d.screen.RootDepth, pixmap, d.root, width, height).Check(); err != nil {
 		return err
 	}

@@ -72,7 +72,8 @@ func openPlace(ctx context.Context, p place) (_ *Display, err error) {
 	d.owner = owner(d.raw, p.name, sessions()...)
 	d.ended = context.AfterFunc(ctx, func() { d.raw.Close() })
 	late := time.AfterFunc(openTime, func() { d.raw.Close() })
-	if err = d.begin(); !late.Stop() {
+	err = d.begin()
+	if !late.Stop() {
 		err = fmt.Errorf("the X server does not answer: %w", os.ErrDeadlineExceeded)
 	}
 	if err != nil {

@@ -138,7 +138,11 @@ func TestProbe(t *testing.T) {
 	key := func(number, cookie string) string {
 		return "\x01\x00\x00\x01h\x00" + string(rune(len(number))) + number + "\x00\x12" + cookieName + "\x00\x10" + cookie
 	}
-	const first, second, third = "first-----------", "second----------", "third-----------"
+	const (
+		first  = "first-----------"
+		second = "second----------"
+		third  = "third-----------"
+	)
 	write("tmp/.X11-unix/X0", "")
 	write("tmp/.X11-unix/X12", "")
 	write("tmp/.X11-unix/Xnothing", "")
@@ -210,7 +214,11 @@ func TestRepliesThatLie(t *testing.T) {
 	if _, err := readMonitors(head(func(b []byte) { b[12], b[replyHead+6] = 1, 9 }, monitorSize)); !errors.Is(err, errServer) {
 		t.Errorf("outputs that are not there: %v", err)
 	}
-	if m, err := readMonitors(head(func(b []byte) { b[12], b[replyHead+12], b[replyHead+14] = 1, 7, 8 }, monitorSize)); err != nil || len(m) != 1 || m[0].bounds.Dx() != 7 {
+	if m, err := readMonitors(head(func(b []byte) {
+		b[12] = 1
+		b[replyHead+12] = 7
+		b[replyHead+14] = 8
+	}, monitorSize)); err != nil || len(m) != 1 || m[0].bounds.Dx() != 7 {
 		t.Errorf("%v, %v", m, err)
 	}
 	if _, err := propertyIn(head(func(b []byte) { much(16, 17, 18, 19)(b); b[1] = 32 }, 8)); !errors.Is(err, errServer) {

@@ -74,7 +74,10 @@ func (d *Display) Grab(r image.Rectangle) (pixels []byte, err error) {
 		return nil, fmt.Errorf("grab %v: %w", r, session.ErrInvalid)
 	}
 	size := 4 * r.Dx() * r.Dy()
-	x, y, w, h := int16(r.Min.X), int16(r.Min.Y), uint16(r.Dx()), uint16(r.Dy()) //nolint:gosec // inside the display
+	x := int16(r.Min.X) //nolint:gosec // inside the display
+	y := int16(r.Min.Y) //nolint:gosec // inside the display
+	w := uint16(r.Dx()) //nolint:gosec // inside the display
+	h := uint16(r.Dy()) //nolint:gosec // inside the display
 	err = d.ask(func() error {
 		if d.memory != nil {
 			_, err := shm.GetImage(d.Conn, d.root, x, y, w, h, ^uint32(0), xproto.ImageFormatZPixmap, d.memory.id, 0).Reply()

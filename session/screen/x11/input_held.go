@@ -66,7 +66,9 @@ func (s *seat) letGo(strokes []keys.Stroke) {
 			s.click(button(bit), false)
 		}
 	}
-	s.buttons, s.lapsed, s.wheel = 0, 0, screen.Wheel{}
+	s.buttons = 0
+	s.lapsed = 0
+	s.wheel = screen.Wheel{}
 }
 
 // heed notes that the viewer was heard, s.mu held. That it holds something

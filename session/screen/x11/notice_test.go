@@ -60,7 +60,10 @@ func (s *server) shot(t *testing.T, name string, r image.Rectangle) *image.RGBA 
 	}
 	out := image.NewRGBA(image.Rectangle{Max: r.Size()})
 	for i := 0; i+3 < len(g.Data) && i+3 < len(out.Pix); i += 4 {
-		out.Pix[i], out.Pix[i+1], out.Pix[i+2], out.Pix[i+3] = g.Data[i+2], g.Data[i+1], g.Data[i], 255
+		out.Pix[i] = g.Data[i+2]
+		out.Pix[i+1] = g.Data[i+1]
+		out.Pix[i+2] = g.Data[i]
+		out.Pix[i+3] = 255
 	}
 	if dir := os.Getenv("WARREN_PICTURES"); dir != "" {
 		f, err := os.Create(filepath.Join(dir, name+".png"))

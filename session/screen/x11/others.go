@@ -42,7 +42,9 @@ func listening(ctx context.Context, places []place) (out []screen.Named) {
 func (d *Display) watchOthers() {
 	tick := time.NewTicker(othersEvery)
 	defer tick.Stop()
-	p, was, unsettled := newProbe(), "", true
+	p := newProbe()
+	was := ""
+	unsettled := true
 	for {
 		select {
 		case <-d.done:

@@ -83,7 +83,10 @@ func (h *heldInput) appoint(l *link) {
 		return
 	}
 	ctx, kill := context.WithCancel(context.Background())
-	h.pipe, h.kill, h.done, h.begun = pipe, kill, make(chan struct{}), time.Now()
+	h.pipe = pipe
+	h.kill = kill
+	h.done = make(chan struct{})
+	h.begun = time.Now()
 	go func(done chan struct{}) { // settle waits for it
 		defer close(done)
 		defer kill()
@@ -137,7 +140,9 @@ func (h *heldInput) start(pipe, socket, held *os.File) (cmd *exec.Cmd, err error
 	apart := &syscall.SysProcAttr{Setsid: true, Cloneflags: own}
 	if os.Geteuid() == 0 {
 		ids := []syscall.SysProcIDMap{{ContainerID: nobody, HostID: nobody, Size: 1}}
-		apart.UidMappings, apart.GidMappings, apart.GidMappingsEnableSetgroups = ids, ids, true
+		apart.UidMappings = ids
+		apart.GidMappings = ids
+		apart.GidMappingsEnableSetgroups = true
 		apart.Credential = &syscall.Credential{Uid: nobody, Gid: nobody}
 	}
 	for _, how := range []*syscall.SysProcAttr{apart, {Setsid: true}} {
@@ -155,7 +160,9 @@ func (h *heldInput) start(pipe, socket, held *os.File) (cmd *exec.Cmd, err error
 // settle ends the helper. What the last seat could not let go of, it does.
 func (h *heldInput) settle() {
 	h.mu.Lock()
-	pipe, kill, done := h.pipe, h.kill, h.done
+	pipe := h.pipe
+	kill := h.kill
+	done := h.done
 	if pipe != nil {
 		pipe.Close()
 	}

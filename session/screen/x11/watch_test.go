@@ -68,7 +68,9 @@ func watchAs(t testing.TB, verb string, r *warrenv1.ScreenRequest) *watching {
 			w.mu.Lock()
 			defer w.mu.Unlock()
 			if r := e.GetReady(); r != nil {
-				w.ready, w.picture, w.whole = r, nil, false
+				w.ready = r
+				w.picture = nil
+				w.whole = false
 			}
 			if e.GetCursor() != nil {
 				w.cursors++
@@ -137,7 +139,8 @@ func (s *server) pixels(t testing.TB, r image.Rectangle) []byte {
 		t.Fatal(err)
 	}
 	for i := 0; i < len(p.Data); i += 4 {
-		p.Data[i], p.Data[i+2], p.Data[i+3] = p.Data[i+2], p.Data[i], 255
+		p.Data[i], p.Data[i+2] = p.Data[i+2], p.Data[i]
+		p.Data[i+3] = 255
 	}
 	return p.Data
 }
@@ -149,7 +152,10 @@ func (s *server) storm(t testing.TB, size image.Point, lasts time.Duration) {
 	root := xproto.Drawable(s.link.screen.Root)
 	for end := time.Now().Add(lasts); time.Now().Before(end); {
 		for range 20 {
-			x, y, w, h := int16(random.IntN(size.X)), int16(random.IntN(size.Y)), uint16(random.IntN(300)+1), uint16(random.IntN(200)+1)
+			x := int16(random.IntN(size.X))
+			y := int16(random.IntN(size.Y))
+			w := uint16(random.IntN(300) + 1)
+			h := uint16(random.IntN(200) + 1)
 			switch random.IntN(3) {
 			case 0:
 				xproto.ChangeGC(s.link.Conn, s.gc, xproto.GcForeground, []uint32{random.Uint32() & 0xffffff})

@@ -79,7 +79,9 @@ func (w *World) Fetch(_ context.Context, req *registerv1.FetchRequest) (*registe
 	defer w.mu.Unlock()
 	out := &registerv1.FetchResponse{Sequence: w.signed.Sequence(), Scope: "all", Current: true}
 	for batch := range w.signed.After(req.GetAfter(), nil) {
-		out.Batches, out.Sequence, out.More = append(out.Batches, batch), batch.GetSequence(), batch.GetSequence() < out.GetSequence()
+		out.Batches = append(out.Batches, batch)
+		out.More = batch.GetSequence() < out.GetSequence()
+		out.Sequence = batch.GetSequence()
 		break
 	}
 	if w.Alter != nil {

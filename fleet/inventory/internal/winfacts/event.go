@@ -118,7 +118,8 @@ func (d *Digest) Entries() []*fleetv1.LoggedEvent {
 	var all []*fleetv1.LoggedEvent
 	system := 0
 	for _, e := range d.entries {
-		if all = append(all, e); e.GetLog() == "System" {
+		all = append(all, e)
+		if e.GetLog() == "System" {
 			system++
 		}
 	}

@@ -59,14 +59,22 @@ func Defender(status Instance) (scanner *fleetv1.Antivirus, inCharge bool) {
 // that it found after recent: somebody should hear of what was moved to quarantine.
 // threats are of MSFT_MpThreat. They are sorted by path, with one for each.
 func Findings(detections, threats []Instance, recent time.Time) []*fleetv1.VirusFinding {
-	const cleaned, quarantined, removed, allowed, blocked = 2, 3, 4, 5, 6
+	const (
+		cleaned     = 2
+		quarantined = 3
+		removed     = 4
+		allowed     = 5
+		blocked     = 6
+	)
 	byID := map[string]Instance{}
 	for _, t := range threats {
 		byID[property[string](t, "ThreatID")] = t
 	}
 	byPath := map[string]*fleetv1.VirusFinding{}
 	for _, d := range detections {
-		id, status, found := property[string](d, "ThreatID"), property[int64](d, "ThreatStatusID"), unixMilli(property[string](d, "InitialDetectionTime"))
+		id := property[string](d, "ThreatID")
+		status := property[int64](d, "ThreatStatusID")
+		found := unixMilli(property[string](d, "InitialDetectionTime"))
 		active := property[bool](byID[id], "IsActive") && !slices.Contains([]int64{cleaned, quarantined, removed, blocked}, status)
 		if status == allowed || !active && found < recent.UnixMilli() {
 			continue
@@ -84,7 +92,8 @@ func place(resources []string) string {
 	first := ""
 	for _, r := range resources {
 		kind, path, _ := strings.Cut(r, ":_")
-		if first = cmp.Or(first, kind); kind == "file" || kind == "containerfile" {
+		first = cmp.Or(first, kind)
+		if kind == "file" || kind == "containerfile" {
 			return path
 		}
 	}

@@ -51,7 +51,13 @@ type Service struct {
 // Word is the state of a fleetv1.SystemService. Many automatic services stop when they
 // have nothing to do, so only one that stopped with an error has failed.
 func (s Service) Word() string {
-	const startPending, running, continuePending, stopped, neverStarted = 2, 4, 5, 1, 1077
+	const (
+		startPending    = 2
+		running         = 4
+		continuePending = 5
+		stopped         = 1
+		neverStarted    = 1077
+	)
 	switch {
 	case s.State == running:
 		return "running"

@@ -169,7 +169,8 @@ func (a *Account) update(list []Instance, later bool, r *kind.Reading) (running 
 		if seen[i.Key] || e == nil && (i.State == Terminated || !a.devices.Changed(i.Key, kind.Urgent)) {
 			continue
 		}
-		if seen[i.Key] = true; e == nil {
+		seen[i.Key] = true
+		if e == nil {
 			e = &entry{}
 			a.entries[i.Key] = e
 			if later {
@@ -198,7 +199,8 @@ func (a *Account) update(list []Instance, later bool, r *kind.Reading) (running 
 			delete(a.entries, key)
 			a.devices.Remove(key)
 		default:
-			if missing++; e.missing.IsZero() {
+			missing++
+			if e.missing.IsZero() {
 				e.vanish()
 				a.devices.Changed(key, kind.Urgent)
 			}
@@ -237,7 +239,11 @@ func (e *entry) take(i Instance) bool {
 		e.note(changes(before.GetVm(), now.GetVm())...)
 		e.hasHistory = true
 	}
-	e.ref, e.name, e.fault, e.inventory, e.missing = i.Ref, name, fault, now, time.Time{}
+	e.ref = i.Ref
+	e.name = name
+	e.fault = fault
+	e.inventory = now
+	e.missing = time.Time{}
 	return news
 }
 
@@ -246,7 +252,9 @@ func (e *entry) vanish() {
 		e.note(&fleetv1.Event{Kind: "vm.removed", Before: was, Summary: "virtual machine is no longer listed by its provider"})
 	}
 	e.inventory.Vm.State, e.inventory.Vm.OpenPortsKnown = Unknown, false
-	e.missing, e.values, e.hasHistory = time.Now(), nil, true
+	e.missing = time.Now()
+	e.values = nil
+	e.hasHistory = true
 }
 
 func (e *entry) note(events ...*fleetv1.Event) {
@@ -262,7 +270,9 @@ func (a *Account) Read(key string, r *kind.Reading) kind.Status {
 	if e == nil {
 		return kind.Status{Name: key, State: agentlessv1.PollState_POLL_STATE_UNKNOWN, Reason: "it has been removed"}
 	}
-	r.Inventory, r.Events, e.events = proto.CloneOf(e.inventory), e.events, nil
+	r.Inventory = proto.CloneOf(e.inventory)
+	r.Events = e.events
+	e.events = nil
 	r.Inventory.Vm.ResizeUnfinished = e.resize != finished
 	s := e.status()
 	if s.State == agentlessv1.PollState_POLL_STATE_ONLINE {

@@ -51,12 +51,16 @@ func TestChangesAreEventsOnce(t *testing.T) {
 	a.Online()
 	expectEvents(t, a.Machine("a"))
 	a.Devices.Take()
-	if a.Online(); len(a.Devices.Take()) > 0 {
+	a.Online()
+	if len(a.Devices.Take()) > 0 {
 		t.Error("a poll that finds the same is news")
 	}
-	i.State, i.Size.Type, i.Tags = cloud.Stopped, "large", map[string]string{"env": "prod", "team": "web"}
+	i.State = cloud.Stopped
+	i.Size.Type = "large"
+	i.Tags = map[string]string{"env": "prod", "team": "web"}
 	f.put(i, vm("b", cloud.Running))
-	if a.Online(); a.Devices.Take()["a"] != kind.Urgent {
+	a.Online()
+	if a.Devices.Take()["a"] != kind.Urgent {
 		t.Error("the change is not urgent")
 	}
 	expectEvents(t, a.Machine("a"), "state running -> stopped", "size small -> large", "tag env test -> prod", "tag old removed", "tag team=web added")
@@ -65,7 +69,8 @@ func TestChangesAreEventsOnce(t *testing.T) {
 	f.put(i)
 	a.Online()
 	m := a.Machine("a")
-	if expectEvents(t, m); m.GetVm().GetTags()["env"] != "prod" {
+	expectEvents(t, m)
+	if m.GetVm().GetTags()["env"] != "prod" {
 		t.Errorf("the tags are %v", m.GetVm().GetTags())
 	}
 }
@@ -80,7 +85,8 @@ func TestAnInstanceThatVanishesIsUnknownAndThenRemoved(t *testing.T) {
 		a.Online()
 		a.Expect("ends", "stopped: it is terminated")
 		m := a.Expect("goes", "unknown: its provider no longer lists it; unless it returns, it is removed on 2000-01-01 at 01:00 UTC")
-		if expectEvents(t, m, "virtual machine is no longer listed by its provider"); len(m.Values) > 0 || m.GetVm().GetState() != cloud.Unknown {
+		expectEvents(t, m, "virtual machine is no longer listed by its provider")
+		if len(m.Values) > 0 || m.GetVm().GetState() != cloud.Unknown {
 			t.Errorf("it has %v and is %s", m.Values, m.GetVm().GetState())
 		}
 		time.Sleep(59 * time.Minute)
@@ -90,7 +96,8 @@ func TestAnInstanceThatVanishesIsUnknownAndThenRemoved(t *testing.T) {
 		expectEvents(t, a.Expect("goes", "unknown"))
 		a.Expect("returns", "online")
 		time.Sleep(time.Minute)
-		if a.Online(); !slices.Equal(a.Devices.Keys(), []string{"returns", "stays"}) || a.Devices.Take()["goes"] != kind.Gone {
+		a.Online()
+		if !slices.Equal(a.Devices.Keys(), []string{"returns", "stays"}) || a.Devices.Take()["goes"] != kind.Gone {
 			t.Errorf("the devices are %q", a.Devices.Keys())
 		}
 	})
@@ -172,7 +179,10 @@ func TestATakeOverNoticesWhatHappenedMeanwhile(t *testing.T) {
 
 func TestTextsAreMadeSafeAndListsAreBounded(t *testing.T) {
 	i := vm("a", cloud.Running)
-	i.Name, i.Zone, i.Size.Type, i.OpenPorts = "web\x1b[2J", "z\n1", "\xffsmall", []string{"tcp/22", "all", "tcp/22"}
+	i.Name = "web\x1b[2J"
+	i.Zone = "z\n1"
+	i.Size.Type = "\xffsmall"
+	i.OpenPorts = []string{"tcp/22", "all", "tcp/22"}
 	i.Interfaces = []cloud.Interface{{MAC: "0A:00:00:00:00:01", Addresses: []string{"fe80::1/64", "", "no address", "10.0.0.5", "10.0.0.5", "2001:db8::5/64"}}}
 	for n := range 150 {
 		i.Tags[fmt.Sprint("tag\t", n)] = strings.Repeat("x", 1000)

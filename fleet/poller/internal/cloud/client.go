@@ -193,10 +193,13 @@ func Pages(read func(token string) (items int, next string, _ error)) error {
 	seen, total := map[string]bool{}, 0
 	for token := ""; !seen[token]; {
 		items, next, err := read(token)
-		if total += items; err != nil || next == "" {
+		total += items
+		if err != nil || next == "" {
 			return err
 		}
-		if seen[token], token = true, next; len(seen) >= maxPages || total > maxItems {
+		seen[token] = true
+		token = next
+		if len(seen) >= maxPages || total > maxItems {
 			return fmt.Errorf("the list has more than %d pages or %d entries; let the credentials see fewer machines", maxPages, maxItems)
 		}
 	}

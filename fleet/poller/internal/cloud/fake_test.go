@@ -124,7 +124,9 @@ func (m machine) do(ctx context.Context, command string, work func()) (err error
 func (m machine) Power(ctx context.Context, action string) (cloud.Task, string, error) {
 	return nil, "", m.do(ctx, action, func() {
 		during, after := m.now, m.now
-		if during.State, after.State = cloud.Stopping, cloud.Stopped; action == cloud.On || action == cloud.Reset {
+		during.State = cloud.Stopping
+		after.State = cloud.Stopped
+		if action == cloud.On || action == cloud.Reset {
 			during.State, after.State = cloud.Starting, cloud.Running
 		}
 		if after.Size.Type == "scarce" {

@@ -262,7 +262,8 @@ func (o *order) tag(ctx context.Context) (string, error) {
 	asked, set := map[string]string{}, map[string]string{}
 	for _, arg := range o.Args {
 		key, value, _ := strings.Cut(arg, "=")
-		if asked[key] = value; key == "" {
+		asked[key] = value
+		if key == "" {
 			return "", errors.New("a tag needs a key; write KEY=VALUE or KEY")
 		}
 		if is, has := tags[key]; !has || is != value {

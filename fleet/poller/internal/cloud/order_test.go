@@ -38,7 +38,8 @@ func sent(o kind.Order) kind.Order {
 
 func TestPower(t *testing.T) {
 	story(t, "waits, and sends only what is needed", cloud.Running, func(t *testing.T, f *fake, a *cloudtest.Account) {
-		if a.Does(a.Order("a", cloud.On), "running already"); a.Records != nil {
+		a.Does(a.Order("a", cloud.On), "running already")
+		if a.Records != nil {
 			t.Error("something was recorded")
 		}
 		a.Does(a.Order("a", cloud.Shutdown), "has shut down")
@@ -67,10 +68,12 @@ func TestPower(t *testing.T) {
 	story(t, "repeats only what was throttled", cloud.Running, func(t *testing.T, f *fake, a *cloudtest.Account) {
 		answers := []error{&cloud.Refusal{Throttled: true}, errors.New("no answer"), &cloud.Refusal{Why: "denied", Detail: "by policy"}}
 		f.fail = func(string, cloud.Instance) (err error) { err, answers = answers[0], answers[1:]; return err }
-		if a.Fails(a.Order("a", cloud.Reset), "may or may not"); !slices.Equal(a.Records, []bool{true, false, true}) {
+		a.Fails(a.Order("a", cloud.Reset), "may or may not")
+		if !slices.Equal(a.Records, []bool{true, false, true}) {
 			t.Errorf("%v was recorded", a.Records)
 		}
-		if a.Fails(a.Order("a", cloud.Reset), "denied (by policy)"); !slices.Equal(a.Records, []bool{true, false}) {
+		a.Fails(a.Order("a", cloud.Reset), "denied (by policy)")
+		if !slices.Equal(a.Records, []bool{true, false}) {
 			t.Errorf("%v was recorded", a.Records)
 		}
 	})
@@ -118,7 +121,8 @@ func TestResize(t *testing.T) {
 	})
 	story(t, "starts again after a refusal", cloud.Running, func(t *testing.T, f *fake, a *cloudtest.Account) {
 		f.fail = failing("resize", cloud.Refuse("the quota is used up"))
-		if a.Fails(resize(a, "large"), "runs again with the size small, since the quota"); !slices.Equal(a.Records, []bool{true}) {
+		a.Fails(resize(a, "large"), "runs again with the size small, since the quota")
+		if !slices.Equal(a.Records, []bool{true}) {
 			t.Errorf("%v was recorded", a.Records)
 		}
 		f.expect(t, "shutdown resize on")
@@ -159,7 +163,8 @@ func TestTag(t *testing.T) {
 		a.Fails(a.Order("a", cloud.Tag, "=x"), "needs a key")
 		a.Fails(a.Order("a", cloud.Tag, "old", "--remove=old"), "both")
 		a.Does(a.Order("a", cloud.Tag, "env=a=b", "--remove=old\nnever"), "Tags set: 0. Tags removed: 1.")
-		if f.expect(t, "tag tag"); fmt.Sprint(f.get("a").Tags) != "map[env:a=b]" {
+		f.expect(t, "tag tag")
+		if fmt.Sprint(f.get("a").Tags) != "map[env:a=b]" {
 			t.Errorf("the tags are %v", f.get("a").Tags)
 		}
 	})

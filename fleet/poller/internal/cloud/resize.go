@@ -20,7 +20,8 @@ func sizeOf(options map[string]string) (Size, error) {
 	for name, into := range map[string]*int{"cpus": &want.CPUs, "memory": &want.Memory} {
 		if text := options[name]; text != "" {
 			n, err := strconv.ParseInt(text, 10, 32)
-			if *into = int(n); err != nil || n <= 0 {
+			*into = int(n)
+			if err != nil || n <= 0 {
 				return want, fmt.Errorf("--%s is not a number from 1 on", name)
 			}
 		}
@@ -39,7 +40,9 @@ func (o *order) resize(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	before, state, mayStop := o.now.Size, o.now.State, o.Options["stop"] == "true"
+	before := o.now.Size
+	state := o.now.State
+	mayStop := o.Options["stop"] == "true"
 	switch {
 	case o.Sent && (!before.has(want) || mayStop && state != Running): // whether it ran before is not known
 		return "", fmt.Errorf("the poller was restarted during the resize, and the machine is %s with the size %s; warren wake starts it, and a new job resizes it", state, before)

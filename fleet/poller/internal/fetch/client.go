@@ -110,7 +110,9 @@ func (c *Client) Default(name, value string) { c.Header.Set(name, cmp.Or(c.Heade
 // Fetch makes the request, and calls read with the body of an answer that is expected. It adds
 // the status, the time by phase and the certificate's expiry to r. Its errors are for people.
 func (c *Client) Fetch(ctx context.Context, r *kind.Reading, read func(body io.Reader) error) error {
-	c.reading, c.phases, c.since = r, [len(phases)]time.Duration{}, time.Now()
+	c.reading = r
+	c.phases = [len(phases)]time.Duration{}
+	c.since = time.Now()
 	defer func() { c.reading, c.cookies = nil, nil }()
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{DNSDone: func(httptrace.DNSDoneInfo) { c.ended(resolving) }})
 	at, method := c.URL, c.Method
@@ -120,7 +122,8 @@ func (c *Client) Fetch(ctx context.Context, r *kind.Reading, read func(body io.R
 			status, next, err = c.exchange(ctx, method, at, false, read)
 		}
 		if next != nil {
-			if at = next; method != http.MethodHead && status < http.StatusTemporaryRedirect {
+			at = next
+			if method != http.MethodHead && status < http.StatusTemporaryRedirect {
 				method = http.MethodGet
 			}
 			continue
@@ -191,7 +194,9 @@ func (c *Client) request(method string, at *url.URL) *http.Request {
 	for _, cookie := range c.cookies {
 		r.AddCookie(cookie)
 	}
-	secret, user, header := string(c.source.Secret), c.source.Option("username"), c.source.Option("secret-header")
+	secret := string(c.source.Secret)
+	user := c.source.Option("username")
+	header := c.source.Option("secret-header")
 	switch {
 	case port(at) != port(c.URL) && (port(c.URL) != "80" || port(at) != "443"):
 	case user != "":

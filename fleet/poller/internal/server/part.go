@@ -79,7 +79,11 @@ type Reporter struct {
 // Report adds s to r.
 func (rep *Reporter) Report(r *kind.Reading, s State) {
 	h := s.Hardware
-	h.Vendor, h.Model, h.Serial, h.Firmware, h.Cpu = kind.Text(h.GetVendor()), kind.Text(h.GetModel()), kind.Text(h.GetSerial()), kind.Text(h.GetFirmware()), kind.Text(h.GetCpu())
+	h.Vendor = kind.Text(h.GetVendor())
+	h.Model = kind.Text(h.GetModel())
+	h.Serial = kind.Text(h.GetSerial())
+	h.Firmware = kind.Text(h.GetFirmware())
+	h.Cpu = kind.Text(h.GetCpu())
 	r.Inventory.Hardware, r.Inventory.Equipment = h, &fleetv1.Equipment{Power: s.Power}
 	r.Found("The server is %s with the serial number %s.", cmp.Or(strings.TrimSpace(h.GetVendor()+" "+h.GetModel()), "of an unknown model"), cmp.Or(h.GetSerial(), "unknown"))
 	if s.Power != "" {
@@ -98,7 +102,8 @@ func (rep *Reporter) Report(r *kind.Reading, s State) {
 		counts[p.Kind]++
 	}
 	for _, p := range slices.Concat(s.Parts, rep.removedParts(s)) {
-		switch p.add(r); {
+		p.add(r)
+		switch {
 		case p.Health > OK:
 			failing[p.Name] = true
 			r.Found("The health of %s is: %s.", p.Name, p.Health)
@@ -106,7 +111,8 @@ func (rep *Reporter) Report(r *kind.Reading, s State) {
 			failing[p.Name], silent = true, append(silent, p.Name)
 		}
 	}
-	if rep.failing = failing; len(silent) > 0 { // so that no alert ends
+	rep.failing = failing
+	if len(silent) > 0 { // so that no alert ends
 		r.Unread("health", fmt.Errorf("not well before, and unknown now: %s", strings.Join(silent, ", ")))
 	}
 	r.Found("Temperatures: %d. Fans: %d. Power supplies: %d. Disks: %d.", counts[Temperature], counts[Fan], counts[Supply], counts[Disk])
@@ -135,8 +141,12 @@ func (p Part) add(r *kind.Reading) {
 	}
 	if p.Kind == Disk {
 		d := cmp.Or(p.Disk, &fleetv1.Disk{})
-		d.Name, d.Model, d.Serial, d.HealthDetail = p.Name, kind.Text(d.GetModel()), kind.Text(d.GetSerial()), p.Detail
-		if d.Health = [...]string{"", "ok", "failing", "failing"}[p.Health]; p.Health != Unknown {
+		d.Name = p.Name
+		d.Model = kind.Text(d.GetModel())
+		d.Serial = kind.Text(d.GetSerial())
+		d.HealthDetail = p.Detail
+		d.Health = [...]string{"", "ok", "failing", "failing"}[p.Health]
+		if p.Health != Unknown {
 			r.AddBool(series.DiskFailing, p.Health > OK, "disk", p.Name)
 		}
 		r.Inventory.Disks = append(r.Inventory.Disks, d)

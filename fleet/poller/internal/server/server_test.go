@@ -34,7 +34,8 @@ func TestEntriesCountForAQuarterOfAnHour(t *testing.T) {
 		for _, want := range []float64{1, 0} {
 			time.Sleep(14 * time.Minute)
 			r := kind.NewReading()
-			if log.Add(r, nil); kindtest.Values(r)["warren_messages warning"] != want {
+			log.Add(r, nil)
+			if kindtest.Values(r)["warren_messages warning"] != want {
 				t.Errorf("%v, want %v", r.Series, want)
 			}
 		}

@@ -141,7 +141,9 @@ func checkBadTarget(t *testing.T, k kind.Kind, d Device, answer answer) {
 // watch polls once, and fails the test if the poll outlasts its time or leaves a goroutine.
 func watch(t *testing.T, p kind.Prober, limit time.Duration) (*kind.Reading, error) {
 	t.Helper()
-	r, ended, label := kind.NewReading(), make(chan error, 1), rand.Text()
+	r := kind.NewReading()
+	ended := make(chan error, 1)
+	label := rand.Text()
 	go pprof.Do(t.Context(), pprof.Labels("poll", label), func(ctx context.Context) { // its goroutines inherit the label
 		ctx, cancel := context.WithTimeout(ctx, limit)
 		defer cancel()

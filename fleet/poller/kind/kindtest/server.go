@@ -28,13 +28,16 @@ func Serve(t *testing.T, address, program string, args ...string) {
 	}
 	defer output.Close()
 	cmd := exec.CommandContext(t.Context(), program, args...)
-	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = output, output, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	cmd.Stdout = output
+	cmd.Stderr = output
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
 		_ = cmd.Wait() // it was killed
-		if said, _ := os.ReadFile(output.Name()); t.Failed() {
+		if t.Failed() {
+			said, _ := os.ReadFile(output.Name())
 			t.Logf("%s said:\n%s", program, said)
 		}
 	})

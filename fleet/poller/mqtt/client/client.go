@@ -147,7 +147,9 @@ func (c *Client) Flush(ctx context.Context) error {
 func (c *Client) Publish(ctx context.Context, topic, payload string, retain bool) error {
 	p := c.packet(packets.Publish)
 	p.FixedHeader.Retain = retain && c.retains
-	p.FixedHeader.Qos, p.TopicName, p.Payload = c.qos, topic, []byte(payload)
+	p.FixedHeader.Qos = c.qos
+	p.TopicName = topic
+	p.Payload = []byte(payload)
 	switch {
 	case !ValidTopic(topic):
 		return fmt.Errorf("%w: its topic is not valid", ErrRefused)

@@ -65,7 +65,8 @@ func (c *Client) readLength() (n, size int, _ error) {
 			return 0, 0, err
 		}
 		n |= int(b&0x7f) << (7 * size)
-		if size++; b < 0x80 {
+		size++
+		if b < 0x80 {
 			return n, size, nil
 		}
 	}

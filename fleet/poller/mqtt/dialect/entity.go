@@ -119,7 +119,8 @@ func (h *homeAssistant) parseEntity(config, platform, id string, own bool, o opt
 	case "binary_sensor", "switch":
 		e.control = sensor.Control{Kind: sensor.Boolean, On: cmp.Or(o.text("state_on", "stat_on"), e.on), Off: cmp.Or(o.text("state_off", "stat_off"), e.off)}
 	case "number":
-		if e.control.Kind = sensor.Number; o.get("max").Exists() {
+		e.control.Kind = sensor.Number
+		if o.get("max").Exists() {
 			e.control.Min, e.control.Max = o.get("min").Float(), o.get("max").Float()
 		}
 	case "select", "text":
@@ -196,7 +197,8 @@ func (h *homeAssistant) parseAvailability(config string, o options) (all []avail
 	}
 	add(o.text("availability_topic", "avty_t"), o.get("availability_template", "avty_tpl"), o)
 	for _, r := range o.get("availability", "avty").Array() {
-		if entry := (options{r}); len(all) < 8 {
+		if len(all) < 8 {
+			entry := options{r}
 			add(entry.text("topic", "t"), entry.get("value_template", "val_tpl"), entry)
 		}
 	}
@@ -264,7 +266,8 @@ func (e *entity) readState(s *sensor.Sensor, topic string, in payload, live bool
 	case e.platform == "update": // whose retained state is replaced with each version
 		installed := spelling(v)
 		if state := parseJSON(installed); state.IsObject() {
-			if installed = textOf(state.Get("installed_version")); state.Get("latest_version").Exists() {
+			installed = textOf(state.Get("installed_version"))
+			if state.Get("latest_version").Exists() {
 				s.Note(sensor.Offered, textOf(state.Get("latest_version")), sensor.Current)
 			}
 		}
@@ -292,7 +295,8 @@ func (e *entity) word(v sensor.Value, placeholder *regexp.Regexp) string {
 	}
 	text := v.String()
 	if v.Kind == sensor.Boolean {
-		if text = e.off; v.Number != 0 {
+		text = e.off
+		if v.Number != 0 {
 			text = e.on
 		}
 	}
@@ -300,7 +304,8 @@ func (e *entity) word(v sensor.Value, placeholder *regexp.Regexp) string {
 		return text
 	}
 	return placeholder.ReplaceAllStringFunc(e.commandTemplate, func(found string) string {
-		switch quoted := quote(text); {
+		quoted := quote(text)
+		switch {
 		case strings.Contains(found, "json") && v.Kind != sensor.Number:
 			return quoted
 		case strings.Contains(e.commandTemplate, `"`):

@@ -263,7 +263,8 @@ func (h *homeAssistant) readConfig(m client.Message, levels []string) {
 		add(levels[0], levels[len(levels)-1], len(levels) == 3, c)
 	}
 	c.get("components", "cmps").ForEach(func(id, component gjson.Result) bool {
-		if o := (options{component, c[0]}); levels[0] == "device" && len(component.Map()) > 1 { // one with only its platform is removed
+		o := options{component, c[0]}
+		if levels[0] == "device" && len(component.Map()) > 1 { // one with only its platform is removed
 			add(o.text("platform", "p"), id.Str, o.get("command_topic", "cmd_t").Exists(), o)
 		}
 		return true
@@ -292,7 +293,8 @@ func (h *homeAssistant) device(c options, levels []string, m client.Message) *di
 	}
 	key := "ha:" + id
 	if rest, is := strings.CutPrefix(id, "zigbee2mqtt_"); is {
-		if key = zigbeeKey + strings.ToLower(rest); !strings.HasPrefix(rest, "0x") { // a group, or the bridge
+		key = zigbeeKey + strings.ToLower(rest)
+		if !strings.HasPrefix(rest, "0x") { // a group, or the bridge
 			return nil
 		}
 	}
@@ -305,7 +307,9 @@ func (h *homeAssistant) device(c options, levels []string, m client.Message) *di
 		}
 	}
 	d.identity.complete(said)
-	d.mac, d.name, d.vendor = cmp.Or(mac, d.mac, macOf(id)), cmp.Or(name, d.name), cmp.Or(about.text("manufacturer", "mf"), d.vendor)
+	d.mac = cmp.Or(mac, d.mac, macOf(id))
+	d.name = cmp.Or(name, d.name)
+	d.vendor = cmp.Or(about.text("manufacturer", "mf"), d.vendor)
 	d.model, d.serial = cmp.Or(about.text("model", "mdl", "model_id", "mdl_id"), d.model), cmp.Or(about.text("serial_number", "sn"), d.serial)
 	d.area = cmp.Or(about.text("suggested_area", "sa"), d.area)
 	if _, known := h.configs[m.Topic]; d.version == "" || known || !m.Retained { // an entity that the device once had keeps an old version
@@ -423,7 +427,8 @@ func (h *homeAssistant) describe(d *discovered, s *sensor.Sensor) {
 	s.Traits = sensor.Traits{HasWill: hasWill, Watched: hasWill && !measures, Sleeps: !hasWill && measures}
 	said := false
 	for _, e := range d.entities {
-		if s.Expiry = max(s.Expiry, e.meaning.Expiry); d.writer(e.name) == e {
+		s.Expiry = max(s.Expiry, e.meaning.Expiry)
+		if d.writer(e.name) == e {
 			s.Declare(e.name, &e.control)
 		}
 		for _, a := range e.availability {

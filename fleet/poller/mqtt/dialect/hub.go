@@ -63,12 +63,17 @@ func (h *Hub) Sweep() {
 func (h *Hub) Reset() {
 	clear(h.followed)
 	clear(h.wills)
-	h.wildcards, h.filters, h.questions = nil, nil, nil
+	h.wildcards = nil
+	h.filters = nil
+	h.questions = nil
 }
 
 // Take gives the filters to subscribe to, and the questions to publish after that.
 func (h *Hub) Take() (filters []string, questions []Publication) {
-	filters, questions, h.filters, h.questions = h.filters, h.questions, nil, nil
+	filters = h.filters
+	questions = h.questions
+	h.filters = nil
+	h.questions = nil
 	return filters, questions
 }
 

@@ -35,7 +35,11 @@ func relayConfig(node, device string) (topic, payload string) {
 }
 
 func TestShellyDevicesWithOnePrefixGetNoCommand(t *testing.T) {
-	const status, server, serverKey = `{"switch:0":{"id":0,"output":true}}`, "shellyplus1pm-a2", "shelly:shellyplus1pm-a2"
+	const (
+		status    = `{"switch:0":{"id":0,"output":true}}`
+		server    = "shellyplus1pm-a2"
+		serverKey = "shelly:shellyplus1pm-a2"
+	)
 	for name, meet := range map[string]func(*stand){
 		"both notify":                func(s *stand) { s.live("plugs/events/rpc", plusEvent(server, `{"output":true}`)) },
 		"the other one only answers": func(s *stand) { s.answer("plugs", status, plusID, server) },

@@ -129,7 +129,9 @@ func (sh *shelly) device(id, prefix string, rpc bool) *shellyDevice {
 	} else {
 		d.prefix.devices = slices.DeleteFunc(d.prefix.devices, func(other *shellyDevice) bool { return other == d })
 	}
-	d.prefix, d.rpc, d.asked = p, rpc, false
+	d.prefix = p
+	d.rpc = rpc
+	d.asked = false
 	p.devices = append(p.devices, d)
 	sh.follow(d)
 	return d
@@ -179,7 +181,8 @@ func (sh *shelly) introduce(d *shellyDevice) {
 func (sh *shelly) Receive(m client.Message) bool {
 	rest, last := cutLast(m.Topic)
 	above, level := cutLast(rest)
-	switch live := !m.Retained; {
+	live := !m.Retained
+	switch {
 	case m.Payload == "":
 		return false
 	case last == "announce":

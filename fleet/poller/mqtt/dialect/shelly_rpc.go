@@ -121,7 +121,9 @@ func (sh *shelly) readFrame(prefix string, frame gjson.Result, live bool) bool {
 	return sh.with(d, live, func(s *sensor.Sensor) {
 		d.answers = d.answers || isAnswer
 		whole := frame.Get("method").Str == "NotifyFullStatus"
-		status, result, failure := frame.Get("params"), frame.Get("result"), frame.Get("error.message")
+		status := frame.Get("params")
+		result := frame.Get("result")
+		failure := frame.Get("error.message")
 		switch id := frame.Get("id").Int() % callSorts; {
 		case !isAnswer:
 			sh.readEvents(d, s, status.Get("events"), live)

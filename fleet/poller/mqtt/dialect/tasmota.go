@@ -146,7 +146,8 @@ func (t *tasmota) readConfig(key string, m client.Message) {
 	defer t.doubtAt(d.tele)
 	t.hub.follow(d.tele+"/+", d.stat+"/+")
 	if s, _ := t.hub.Claim(key, t.Name(), !m.Retained); s != nil {
-		if t.describe(d, s); !m.Retained {
+		t.describe(d, s)
+		if !m.Retained {
 			s.Restarted()
 		}
 	}
@@ -273,7 +274,8 @@ func (d *tasmotaDevice) read(s *sensor.Sensor, last string, body gjson.Result, l
 		}
 	case "INFO1", "STATUS2":
 		if version := tasmotaVersion(cmp.Or(body.Get("Info1.Version").Str, body.Get("Version").Str, body.Get("StatusFWR.Version").Str)); version != "" {
-			if s.Note(sensor.Firmware, version, sensor.TrustOf(live)); live && last == "INFO1" {
+			s.Note(sensor.Firmware, version, sensor.TrustOf(live))
+			if live && last == "INFO1" {
 				s.Restarted()
 			}
 		}

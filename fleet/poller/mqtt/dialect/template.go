@@ -63,7 +63,8 @@ func (ts templates) compile(text string) *template {
 	p.next()
 	p.expect("{", "{")
 	t := &template{render: p.conditional()}
-	if p.expect("}", "}", ""); p.failed {
+	p.expect("}", "}", "")
+	if p.failed {
 		t = nil
 	} else {
 		t.key = p.key
@@ -84,7 +85,8 @@ type parser struct {
 // next returns the token, and moves on. It is empty at the end, and after a failure.
 func (p *parser) next() string {
 	token := p.token
-	if p.token = ""; !p.failed && p.scanner.Scan() != scanner.EOF {
+	p.token = ""
+	if !p.failed && p.scanner.Scan() != scanner.EOF {
 		p.token = p.scanner.TokenText()
 	}
 	return token

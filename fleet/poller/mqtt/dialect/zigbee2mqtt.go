@@ -329,19 +329,24 @@ func (z *zigbee) readDevice(d *zigbeeDevice, entry gjson.Result, models map[uint
 func readExposes(list gjson.Result, into map[string]expose, top bool) {
 	list.ForEach(func(_, r gjson.Result) bool {
 		e := expose{unit: shortText(r.Get("unit")), writable: r.Get("access").Int()&2 != 0}
-		switch on := r.Get("value_on"); r.Get("type").Str {
+		on := r.Get("value_on")
+		switch r.Get("type").Str {
 		case "binary":
-			if e.Kind = sensor.Boolean; on.Type == gjson.String {
+			e.Kind = sensor.Boolean
+			if on.Type == gjson.String {
 				e.On, e.Off = shortText(on), shortText(r.Get("value_off"))
 			} else if on.Type == gjson.Number {
 				e.Kind = sensor.Number
 			}
 		case "numeric":
-			if e.Kind = sensor.Number; r.Get("value_min").Exists() && r.Get("value_max").Exists() {
+			e.Kind = sensor.Number
+			if r.Get("value_min").Exists() && r.Get("value_max").Exists() {
 				e.Min, e.Max = r.Get("value_min").Num, r.Get("value_max").Num
 			}
 		case "enum":
-			if e.Kind, e.Choices = sensor.Text, texts(r.Get("values")); r.Get("values.0").Type == gjson.Number {
+			e.Kind = sensor.Text
+			e.Choices = texts(r.Get("values"))
+			if r.Get("values.0").Type == gjson.Number {
 				e.Kind = sensor.Number
 			}
 		case "text":

@@ -134,7 +134,8 @@ func (z *zigbee) takeState(d *zigbeeDevice, state gjson.Result, from origin, con
 		return
 	}
 	state.ForEach(func(key, r gjson.Result) bool {
-		switch e := d.exposes[key.Str]; key.Str {
+		e := d.exposes[key.Str]
+		switch key.Str {
 		case "last_seen", "elapsed":
 		case "update":
 			d.readUpdate(s, r)

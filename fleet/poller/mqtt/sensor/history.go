@@ -70,9 +70,14 @@ func (h *history) add(name string, v, before float64, now seconds) (changed bool
 		return !was
 	}
 	if now.since(h.turned) >= week {
-		h.earlier, h.present, h.turned, h.episodes = h.present, point, now, 0
+		h.earlier = h.present
+		h.present = point
+		h.turned = now
+		h.episodes = 0
 	}
-	h.present, h.left, h.count = [2]float32{min(h.present[0], point[0]), max(h.present[1], point[1])}, 0, min(h.count+1, enough)
+	h.present = [2]float32{min(h.present[0], point[0]), max(h.present[1], point[1])}
+	h.left = 0
+	h.count = min(h.count+1, enough)
 	if v > before {
 		h.rises++
 	} else if v < before {

@@ -12,7 +12,8 @@ import (
 func (p *poller) unusual(name string, count int, value func(i int) any) (n int) {
 	for i := range count {
 		time.Sleep(10 * time.Minute)
-		if p.say(name, fmt.Sprint(value(i))); p.series("warren_sensor_unusual "+name) == "1" {
+		p.say(name, fmt.Sprint(value(i)))
+		if p.series("warren_sensor_unusual "+name) == "1" {
 			n++
 		}
 	}

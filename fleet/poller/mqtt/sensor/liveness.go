@@ -27,8 +27,12 @@ const awakeFor = 500 * time.Millisecond
 func (s *Sensor) Hear() {
 	now := time.Now()
 	s.rhythm.hear(now, s.heardWhileListening(), slices.ContainsFunc(s.values, func(v value) bool { return v.Kind == Boolean }))
-	s.heard, s.since, s.deaf = now, now, s.table.deafTime()
-	s.absence, s.doubt, s.unconfirmed = "", "", false
+	s.heard = now
+	s.since = now
+	s.deaf = s.table.deafTime()
+	s.absence = ""
+	s.doubt = ""
+	s.unconfirmed = false
 	s.unanswered = false
 	s.vouched = s.table.connection
 	s.news(kind.Values)
@@ -73,7 +77,9 @@ func (s *Sensor) heardWhileListening() bool {
 func (s *Sensor) Will(present, live bool) {
 	switch {
 	case present && s.absence == disconnected:
-		s.absence, s.unconfirmed, s.since = "", true, time.Now()
+		s.absence = ""
+		s.unconfirmed = true
+		s.since = time.Now()
 	case !present && (live || !s.heardWhileListening()):
 		s.absence = disconnected
 		if u := s.Update; u != nil && live {

@@ -56,7 +56,9 @@ func (r *rhythm) hear(now time.Time, unbroken, switches bool) {
 	}
 	r.notePause(pause{gap, at(now)})
 	if (gap - r.run.first).Abs() > r.run.first/4+2*beat {
-		r.run.first, r.run.sum, r.run.count = gap, 0, 0
+		r.run.first = gap
+		r.run.sum = 0
+		r.run.count = 0
 	}
 	r.run.sum, r.run.count = r.run.sum+gap, r.run.count+1
 	if r.run.count >= steadyGaps && r.run.sum >= steadyFor && (!switches || r.run.sum >= unlearnt) {

@@ -142,7 +142,8 @@ func (f *fact) set(value string, trust Trust) {
 	if trust < f.trust {
 		return
 	}
-	if f.trust = trust; value != f.value {
+	f.trust = trust
+	if value != f.value {
 		f.value = strings.Clone(kind.Text(value))
 	}
 }
@@ -179,7 +180,8 @@ func (s *Sensor) HasNamesake() bool { return s.table.names[s.Fact(Name)] > 1 }
 func (s *Sensor) Note(which Fact, text string, trust Trust) {
 	if text = strings.TrimSpace(text); text != "" || which == Offered {
 		name := s.Fact(Name)
-		if s.facts[which].set(text, trust); which == Name && trust != recalled {
+		s.facts[which].set(text, trust)
+		if which == Name && trust != recalled {
 			s.named = strings.Clone(kind.Text(text))
 		}
 		if name != s.Fact(Name) && s.listed() {
@@ -230,7 +232,8 @@ func (s *Sensor) news(news kind.News) {
 // Await has wake called once, when the sensor is next heard, changes or is removed, or at
 // WakeAll. With wanted false it takes that back.
 func (s *Sensor) Await(wake *func(), wanted bool) {
-	if s.waiting = slices.DeleteFunc(s.waiting, func(other *func()) bool { return other == wake }); wanted {
+	s.waiting = slices.DeleteFunc(s.waiting, func(other *func()) bool { return other == wake })
+	if wanted {
 		s.waiting = append(s.waiting, wake)
 	}
 }

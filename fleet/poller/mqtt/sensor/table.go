@@ -134,7 +134,9 @@ func (t *Table) ByMAC(mac string) *Sensor { return t.byMAC[mac] }
 // Listening notes that the connection to the broker has come or gone.
 func (t *Table) Listening(listening bool) {
 	if listening != t.listening {
-		t.deaf, t.listening, t.since = t.deafTime(), listening, time.Now()
+		t.deaf = t.deafTime()
+		t.listening = listening
+		t.since = time.Now()
 		if listening {
 			t.connection++
 		}
@@ -171,7 +173,8 @@ func (t *Table) Sweep() {
 func (t *Table) Count() (byDialect map[string]int, unheard int) {
 	byDialect = map[string]int{}
 	for _, s := range t.sensors {
-		if byDialect[s.dialect]++; s.heard.IsZero() {
+		byDialect[s.dialect]++
+		if s.heard.IsZero() {
 			unheard++
 		}
 	}

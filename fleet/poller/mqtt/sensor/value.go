@@ -131,7 +131,8 @@ func (s *Sensor) addValue(name string, isSeries, isBattery bool) *value {
 	alike, stale := 0, -1
 	for i := range s.values {
 		if v := &s.values[i]; v.isSeries() == isSeries {
-			if alike++; now.since(v.reported) > unlearnt {
+			alike++
+			if now.since(v.reported) > unlearnt {
 				stale = i
 			}
 		}

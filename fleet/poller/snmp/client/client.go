@@ -58,7 +58,9 @@ func New(ctx context.Context, conn net.Conn, config *gosnmp.GoSNMP, wait time.Du
 	}
 	// gosnmp takes no dialer, and only Connect prepares its buffer. The socket that it opens,
 	// to the address that conn has, is replaced before anything is sent.
-	config.Context, config.Target, config.Port = ctx, remote.Addr().String(), remote.Port()
+	config.Context = ctx
+	config.Target = remote.Addr().String()
+	config.Port = remote.Port()
 	if err := config.Connect(); err != nil {
 		return nil, err
 	}
@@ -70,7 +72,9 @@ func New(ctx context.Context, conn net.Conn, config *gosnmp.GoSNMP, wait time.Du
 // Greet asks for one scalar three times, waiting for each reply as long as given. Any reply
 // that the credentials allow is a success, also one without a value.
 func (c *Client) Greet(ctx context.Context, oid string, wait time.Duration) (Value, error) {
-	c.snmp.Context, c.snmp.Timeout, c.snmp.Retries = ctx, wait, 2
+	c.snmp.Context = ctx
+	c.snmp.Timeout = wait
+	c.snmp.Retries = 2
 	reply, err := checked(c.snmp.Get([]string{oid}))
 	if err != nil || reply.Error != gosnmp.NoError || reply.Variables[0].Name != oid {
 		return Value{}, err
@@ -82,8 +86,13 @@ func (c *Client) Greet(ctx context.Context, oid string, wait time.Duration) (Val
 // goes on through their successors. In place of a reply, gone is the position of an OID
 // that the agent lacks as SNMPv1 says it, or with an error one that it fails on; otherwise -1.
 func (c *Client) ask(ctx context.Context, request gosnmp.PDUType, oids []string) (values []gosnmp.SnmpPDU, asked, gone int, err error) {
-	c.snmp.Context, c.snmp.Timeout, c.snmp.Retries = ctx, c.wait, 0
-	for batch, lasting, silences := c.Batch, c.Batch, 0; ; {
+	c.snmp.Context = ctx
+	c.snmp.Timeout = c.wait
+	c.snmp.Retries = 0
+	batch := c.Batch
+	lasting := c.Batch
+	silences := 0
+	for {
 		asked = min(len(oids), batch)
 		size := asked
 		var reply *gosnmp.SnmpPacket
@@ -177,7 +186,8 @@ func (c *Client) each(ctx context.Context, request gosnmp.PDUType, oids []string
 		if err != nil && gone < 0 {
 			return err
 		}
-		if broken = cmp.Or(broken, err); gone >= 0 {
+		broken = cmp.Or(broken, err)
+		if gone >= 0 {
 			copy(left[1:], left[:gone])
 			copy(places[1:], places[:gone])
 		}

@@ -68,7 +68,8 @@ func split(b []byte) (content, rest []byte, ok bool) {
 
 // decodable also holds for an address that is too short, whose reply stays malformed.
 func decodable(tag gosnmp.Asn1BER, content []byte) bool {
-	switch n := len(content); tag {
+	n := len(content)
+	switch tag {
 	case gosnmp.Integer, gosnmp.Uinteger32:
 		return n > 0 && n <= 8
 	case gosnmp.ObjectIdentifier:

@@ -50,7 +50,8 @@ func (t *table) walk(ctx context.Context, c *Client) (broken error) {
 		if err != nil && gone < 0 {
 			return err
 		}
-		if broken = cmp.Or(broken, err); gone >= 0 {
+		broken = cmp.Or(broken, err)
+		if gone >= 0 {
 			last[gone] = ""
 		}
 		for n, pdu := range values {

@@ -32,7 +32,11 @@ func (p *Poll) readAddresses(ctx context.Context) error {
 		seen := map[netip.Addr]bool{}
 		for _, old := range []bool{true, false} {
 			for _, row := range rows {
-				index, mask, newIndex, use, prefix := row.Cells[0], row.Cells[1], row.Cells[2], row.Cells[3], row.Cells[4]
+				index := row.Cells[0]
+				mask := row.Cells[1]
+				newIndex := row.Cells[2]
+				use := row.Cells[3]
+				prefix := row.Cells[4]
 				var address netip.Addr
 				var length int
 				if old && index.Exists() {
@@ -98,7 +102,8 @@ func (p *Poll) finishAddresses() {
 	for _, index := range slices.SortedFunc(maps.Keys(p.addresses), client.Compare) {
 		all := p.addresses[index]
 		kept := all[:min(len(all), room)]
-		if room -= len(kept); len(kept) < len(all) {
+		room -= len(kept)
+		if len(kept) < len(all) {
 			p.reading.Omitted["address"] += len(all) - len(kept)
 		}
 		if len(kept) > 0 {

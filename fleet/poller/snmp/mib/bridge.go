@@ -60,7 +60,9 @@ func (p *Poll) readBridge(ctx context.Context) error {
 
 // learn keeps the addresses that are on sockets other than uplinks.
 func (p *Poll) learn(rows []client.Row) {
-	now, ports, own := p.now(), p.portsByIndex(), map[string]bool{}
+	now := p.now()
+	ports := p.portsByIndex()
+	own := map[string]bool{}
 	for _, pt := range p.ports {
 		own[pt.mac] = true
 	}

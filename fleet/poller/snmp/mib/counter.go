@@ -32,7 +32,8 @@ type counter struct {
 func (c *counter) advance(v client.Value, seconds float64, wide bool, limit float64) (rate float64, ok bool) {
 	before := *c
 	value, known := v.Count()
-	if *c = (counter{value: value, known: known}); !known || !before.known || seconds <= 0 {
+	*c = counter{value: value, known: known}
+	if !known || !before.known || seconds <= 0 {
 		return 0, false
 	}
 	if value < before.value {
@@ -63,7 +64,8 @@ func (p *Poll) readCounters(ctx context.Context, ports []*port) (broken error) {
 		err := p.readPorts(ctx, groups[wide], append(octets, columns(ifEntry, 11, 17, 14, 20, 13, 19)...), func(pt *port, v []client.Value) {
 			p.addRates(pt, v, now)
 		})
-		if broken = cmp.Or(broken, err); errors.Is(err, client.ErrTimeout) {
+		broken = cmp.Or(broken, err)
+		if errors.Is(err, client.ErrTimeout) {
 			break
 		}
 	}
@@ -72,7 +74,8 @@ func (p *Poll) readCounters(ctx context.Context, ports []*port) (broken error) {
 
 func (p *Poll) addRates(pt *port, values []client.Value, now time.Time) {
 	elapsed, limit := now.Sub(pt.counted), fastest
-	if pt.counted = now; elapsed > 3*p.every+time.Minute { // counters may have wrapped several times
+	pt.counted = now
+	if elapsed > 3*p.every+time.Minute { // counters may have wrapped several times
 		elapsed = 0
 	}
 	if pt.physical && pt.speed > 0 {

@@ -182,7 +182,8 @@ func (p *Poll) add(metric string, value float64, label ...string) {
 		return
 	}
 	n := len(p.reading.Series)
-	if p.reading.Add(metric, value, label...); len(p.reading.Series) > n {
+	p.reading.Add(metric, value, label...)
+	if len(p.reading.Series) > n {
 		p.added[key] = p.reading.Series[n]
 	}
 }
@@ -232,7 +233,10 @@ func (p *Poll) Finish() {
 	}
 	p.hardware, p.class = p.found, inventory.GetClass()
 	h := inventory.GetHardware()
-	h.Vendor, h.Model, h.Serial, h.Firmware = p.found.vendor, p.found.model, p.found.serial, p.found.firmware
+	h.Vendor = p.found.vendor
+	h.Model = p.found.model
+	h.Serial = p.found.serial
+	h.Firmware = p.found.firmware
 
 	var temperatures []float64
 	for key, s := range p.added {

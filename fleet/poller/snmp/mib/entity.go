@@ -103,7 +103,9 @@ func (p *Poll) readSensors(ctx context.Context, entry string) error {
 	}
 	taken := names{}
 	for _, row := range rows {
-		name, unit, status := p.sensorNames[row.Index], units[row.Cells[0].Int()], row.Cells[4]
+		name := p.sensorNames[row.Index]
+		unit := units[row.Cells[0].Int()]
+		status := row.Cells[4]
 		if name == "" {
 			continue
 		}

@@ -61,7 +61,8 @@ func (p *Poll) fetch(ctx context.Context, oids []string, wildcard string) (answe
 			empty = append(empty, oid)
 		}
 	}
-	if a.rows = rows; broken != nil {
+	a.rows = rows
+	if broken != nil {
 		return a, broken
 	}
 	return a, cmp.Or(err, get(empty))
@@ -206,7 +207,9 @@ func (p *Poll) addComponent(c component) {
 	case i >= 0:
 		earlier := p.components[i]
 		earlier.health = order[max(slices.Index(order, earlier.health), slices.Index(order, c.health))]
-		earlier.detail, earlier.model, earlier.serial = cmp.Or(earlier.detail, c.detail), cmp.Or(earlier.model, c.model), cmp.Or(earlier.serial, c.serial)
+		earlier.detail = cmp.Or(earlier.detail, c.detail)
+		earlier.model = cmp.Or(earlier.model, c.model)
+		earlier.serial = cmp.Or(earlier.serial, c.serial)
 		earlier.unlisted = cmp.Or(earlier.unlisted, c.unlisted)
 	case len(p.components) == maxComponents:
 		p.reading.Omitted["component"]++
@@ -216,14 +219,17 @@ func (p *Poll) addComponent(c component) {
 }
 
 func (p *Poll) finishComponents() {
-	disks, others, taken := map[string]int{}, map[string]int{}, names{}
+	disks := map[string]int{}
+	others := map[string]int{}
+	taken := names{}
 	for _, c := range p.components {
 		if c.health == "absent" && p.alarms[c.name] && (c.kind == "power supply" || c.kind == "fan") {
 			c.health = "failed" // the device is still short of one
 			c.detail = "removed after it failed"
 		}
 		level := slices.Index([]string{"ok", "warning", "failed"}, c.health)
-		if p.judge(c.profile, c.name, c.health != "unknown", level > 0); c.health == "absent" {
+		p.judge(c.profile, c.name, c.health != "unknown", level > 0)
+		if c.health == "absent" {
 			continue
 		}
 		name := taken.unique(c.name)

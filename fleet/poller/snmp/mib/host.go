@@ -35,7 +35,8 @@ func (p *Poll) readHost(ctx context.Context) error {
 			installed = float64(kibibytes) * 1024
 		}
 		if percent, ok := row.Cells[5].Number(); ok {
-			if cores++; percent >= 0 && percent <= 100 {
+			cores++
+			if percent >= 0 && percent <= 100 {
 				measured, load = measured+1, load+percent
 			}
 		}

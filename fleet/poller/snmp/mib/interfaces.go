@@ -62,7 +62,8 @@ type port struct {
 
 func (p *Poll) readInterfaces(ctx context.Context) error {
 	states, err := p.readStates(ctx)
-	if err = cmp.Or(err, p.stillThere("its ports", len(states) > 0)); len(states) == 0 {
+	err = cmp.Or(err, p.stillThere("its ports", len(states) > 0))
+	if len(states) == 0 {
 		return err
 	}
 	// What is known so far decides which ports are described first, and then which are kept.
@@ -78,7 +79,8 @@ func (p *Poll) readInterfaces(ctx context.Context) error {
 	listed := min(len(ranked), max(room-minDetailed*detailSeries, room/(1+detailSeries)))
 	detailed := min(listed, (room-listed)/detailSeries)
 	for i, port := range p.rank(ranked) {
-		if port.detailed = i < detailed; i < listed && states[port.index] {
+		port.detailed = i < detailed
+		if i < listed && states[port.index] {
 			p.reading.AddBool(series.InterfaceUp, port.state == "up", "interface", port.name)
 		}
 		if port.detailed && port.speed > 0 && port.state != "" {
@@ -112,7 +114,9 @@ func (p *Poll) readStates(ctx context.Context) (map[string]bool, error) {
 	known, states := p.portsByIndex(), make(map[string]bool, len(rows))
 	ports := make([]*port, 0, len(rows))
 	for _, row := range rows {
-		label, admin, oper := row.Cells[0], row.Cells[1].Int(), row.Cells[2]
+		label := row.Cells[0]
+		admin := row.Cells[1].Int()
+		oper := row.Cells[2]
 		if err != nil && (!label.Exists() || !oper.Exists() && known[row.Index] != nil) {
 			continue // the walk has broken off in this row
 		}
@@ -132,7 +136,9 @@ func (p *Poll) readStates(ctx context.Context) (map[string]bool, error) {
 		if up := state == "up"; up != pt.wasUp { // a new link may have another speed
 			pt.wasUp, pt.stale = up, true
 		}
-		pt.state, states[row.Index], ports = state, oper.Exists(), append(ports, pt)
+		pt.state = state
+		states[row.Index] = oper.Exists()
+		ports = append(ports, pt)
 	}
 	if err != nil || len(rows) == 0 { // the others are still there, as far as anybody knows
 		for _, pt := range p.ports {
@@ -208,8 +214,20 @@ func (p *Poll) describe(ctx context.Context, ranked []*port) error {
 		}
 	}
 	return p.readPorts(ctx, due, append(columns(ifEntry, 2, 3, 5, 6, 10), columns(ifXEntry, 6, 15, 17, 18)...), func(pt *port, v []client.Value) {
-		descr, ifType, speed, mac, narrow, wide, megabits, connector, alias := v[0], v[1], v[2], v[3], v[4], v[5], v[6], v[7], v[8]
-		pt.described, pt.stale, pt.descr, pt.alias, pt.mac = true, false, descr.Text(), alias.Text(), mac.MAC()
+		descr := v[0]
+		ifType := v[1]
+		speed := v[2]
+		mac := v[3]
+		narrow := v[4]
+		wide := v[5]
+		megabits := v[6]
+		connector := v[7]
+		alias := v[8]
+		pt.described = true
+		pt.stale = false
+		pt.descr = descr.Text()
+		pt.alias = alias.Text()
+		pt.mac = mac.MAC()
 		// ifSpeed ends at 4.29 Gbit/s, and ifHighSpeed knows no fractions.
 		pt.speed, _ = speed.Count()
 		if n, _ := megabits.Count(); n > 0 && n < 10_000_000 && (pt.speed == 0 || pt.speed >= 1<<31-1 || n > 4294 && n*1000 != pt.speed && n != pt.speed) {
@@ -249,7 +267,8 @@ func (p *Poll) finishPorts() {
 			uplinks = append(uplinks, pt.name)
 		}
 		state := cmp.Or(pt.state, "unknown")
-		if states[state]++; pt.detailed {
+		states[state]++
+		if pt.detailed {
 			p.equipment.Ports = append(p.equipment.Ports, &fleetv1.Port{
 				Name: pt.name, Description: pt.alias, Mac: pt.mac, Speed: pt.speed, State: state, Physical: pt.physical, Uplink: uplink, Learnt: learnt[pt.name],
 			})

@@ -105,7 +105,10 @@ func (p *Poll) readNeighbours(ctx context.Context) error {
 			}
 		}
 	}
-	now, fresh, count, portName := p.now(), map[string]heard{}, 0, p.localPortNames()
+	now := p.now()
+	fresh := map[string]heard{}
+	count := 0
+	portName := p.localPortNames()
 	for _, row := range rows {
 		parts, v := strings.Split(row.Index, "."), row.Cells
 		n := &fleetv1.Neighbour{ChassisId: chassisID(v[0], v[1]), Name: v[5].Text(), RemotePort: portID(v[2], v[3])}

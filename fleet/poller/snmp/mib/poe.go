@@ -21,7 +21,9 @@ var slotAndPort = regexp.MustCompile(`^\D*(\d+)[/:](?:\d+/)?(\d+)$`)
 func (p *Poll) readPoE(ctx context.Context) error {
 	rows, err := p.client.Walk(ctx, pethPsePortDetectionStatus, pethMainPseEntry+".2", pethMainPseEntry+".3", pethMainPseEntry+".4")
 	// The MIB numbers ports within groups, and does not say which interfaces they are.
-	byName, byIndex, groups := map[string]*port{}, p.portsByIndex(), map[string]bool{}
+	byName := map[string]*port{}
+	byIndex := p.portsByIndex()
+	groups := map[string]bool{}
 	for _, pt := range p.ports {
 		if parts := slotAndPort.FindStringSubmatch(pt.name); parts != nil && pt.physical {
 			byName[parts[1]+"."+parts[2]] = cmp.Or(byName[parts[1]+"."+parts[2]], pt)
@@ -37,7 +39,8 @@ func (p *Poll) readPoE(ctx context.Context) error {
 		if status := row.Cells[0]; status.Exists() {
 			name := strings.ReplaceAll(row.Index, ".", "/")
 			_, number, _ := strings.Cut(row.Index, ".")
-			if pt := byIndex[number]; byName[row.Index] != nil {
+			pt := byIndex[number]
+			if byName[row.Index] != nil {
 				name = byName[row.Index].name
 			} else if pt != nil && pt.physical && len(groups) == 1 {
 				name = pt.name

@@ -55,7 +55,8 @@ func (p *Poll) readPrinter(ctx context.Context) (broken error) {
 		func() error { return p.readSupplyAlerts(ctx, supplies) },
 	} {
 		err := step()
-		if broken = cmp.Or(broken, err); errors.Is(err, client.ErrTimeout) {
+		broken = cmp.Or(broken, err)
+		if errors.Is(err, client.ErrTimeout) {
 			break
 		}
 	}
@@ -86,7 +87,12 @@ func (p *Poll) readSupplies(ctx context.Context) (out []*supply, _ error) {
 	}
 	taken := names{}
 	for _, row := range rows {
-		colourant, use, description, unit, capacity, level := row.Cells[0], row.Cells[1].Int(), row.Cells[2], row.Cells[3].Int(), row.Cells[4], row.Cells[5]
+		colourant := row.Cells[0]
+		use := row.Cells[1].Int()
+		description := row.Cells[2]
+		unit := row.Cells[3].Int()
+		capacity := row.Cells[4]
+		level := row.Cells[5]
 		if !level.Exists() && !description.Exists() {
 			continue
 		} else if len(out) == maxSupplies {
@@ -119,7 +125,8 @@ func (p *Poll) readSupplies(ctx context.Context) (out []*supply, _ error) {
 }
 
 func (s *supply) setRemaining(share float64) {
-	switch s.Remaining = &share; {
+	s.Remaining = &share
+	switch {
 	case share == 0:
 		s.State = "empty"
 	case share <= lowSupply:

@@ -85,7 +85,11 @@ func (p *Poll) addAlarms(rows []client.Row, whole bool) {
 
 // readAPC reads the flags, which alone tell of an overload, of heat and of failed parts.
 func (p *Poll) readAPC(ctx context.Context) error {
-	const onBattery, calibrating, testing = 2, 10, 29
+	const (
+		onBattery   = 2
+		calibrating = 10
+		testing     = 29
+	)
 	v, err := p.client.Get(ctx, upsBasicStateOutputState)
 	flags := v[0].Text()
 	if strings.EqualFold(flags, "unknown") {

@@ -47,7 +47,8 @@ func Parse(name string, file []byte) (*Profile, error) {
 		return nil, fmt.Errorf("line %d: a file holds one profile", second.Line)
 	}
 	p := parser{Profile: &Profile{Name: name, Inventory: map[string]Text{}}}
-	if p.profile(root.Content[0]); p.err != nil {
+	p.profile(root.Content[0])
+	if p.err != nil {
 		return nil, p.err
 	}
 	return p.Profile, nil
@@ -313,7 +314,8 @@ func (p *parser) list(n *yaml.Node) []*yaml.Node {
 func (p *parser) fields(n *yaml.Node, keys ...string) map[string]*yaml.Node {
 	out := map[string]*yaml.Node{}
 	p.pairs(n, func(key, value *yaml.Node) {
-		if name := p.choice(key, keys...); value.Tag != "!!null" {
+		name := p.choice(key, keys...)
+		if value.Tag != "!!null" {
 			out[name] = value
 		}
 	})

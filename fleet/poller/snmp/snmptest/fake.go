@@ -134,15 +134,19 @@ func (f *Fake) answer(packet []byte) []byte {
 			i, found := slices.BinarySearchFunc(f.values, asked.Name, func(v gosnmp.SnmpPDU, oid string) int { return client.Compare(v.Name, oid) })
 			missing := gosnmp.SnmpPDU{Name: asked.Name, Type: gosnmp.NoSuchObject}
 			if request.PDUType != gosnmp.GetRequest {
-				if i += round; found {
+				i += round
+				if found {
 					i++
 				}
 				found, missing.Type = i < len(f.values), gosnmp.EndOfMibView
 			}
 			if found {
 				reply.Variables = append(reply.Variables, f.values[i])
-			} else if reply.Variables = append(reply.Variables, missing); request.Version == gosnmp.Version1 && reply.Error == gosnmp.NoError {
-				reply.Error, reply.ErrorIndex = gosnmp.NoSuchName, uint8(n+1)
+			} else {
+				reply.Variables = append(reply.Variables, missing)
+				if request.Version == gosnmp.Version1 && reply.Error == gosnmp.NoError {
+					reply.Error, reply.ErrorIndex = gosnmp.NoSuchName, uint8(n+1)
+				}
 			}
 		}
 	}

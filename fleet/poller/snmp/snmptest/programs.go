@@ -69,7 +69,9 @@ func write(t testing.TB, file, text string) {
 func run(t testing.TB, cmd *exec.Cmd, address string) (stop func()) {
 	t.Helper()
 	var log bytes.Buffer
-	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = &log, &log, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	cmd.Stdout = &log
+	cmd.Stderr = &log
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -77,7 +79,8 @@ func run(t testing.TB, cmd *exec.Cmd, address string) (stop func()) {
 	go func() { ended <- cmd.Wait() }() // stop waits for it
 	stop = sync.OnceFunc(func() {
 		cmd.Process.Kill()
-		if err := <-ended; t.Failed() {
+		err := <-ended
+		if t.Failed() {
 			t.Logf("%s (%v): %s", cmd.Path, err, log.Bytes()[max(log.Len()-1000, 0):])
 		}
 	})

@@ -30,7 +30,8 @@ func (f *File) Reach(metric string) (reach time.Duration) {
 					open = open || outer.Timestamp != nil || outer.RangeExpr != nil || outer.OriginalOffsetExpr != nil
 				}
 			}
-			if reach = max(reach, back); open {
+			reach = max(reach, back)
+			if open {
 				reach = math.MaxInt64
 			}
 			return nil

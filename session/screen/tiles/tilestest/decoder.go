@@ -95,7 +95,9 @@ func Parse(b []byte, size image.Point) (f tiles.Frame, err error) {
 	}
 	le := binary.LittleEndian
 	f = tiles.Frame{Number: le.Uint32(b), Time: le.Uint32(b[4:]), Codec: b[8], Flags: b[9]}
-	copies, areas, raw := int(le.Uint16(b[10:])), int(le.Uint16(b[12:])), le.Uint32(b[14:])
+	copies := int(le.Uint16(b[10:]))
+	areas := int(le.Uint16(b[12:]))
+	raw := le.Uint32(b[14:])
 	b = b[headSize:]
 	if len(b) < copies*moveSize+areas*tileSize || raw > tiles.MaxRaw || f.Codec > tiles.CodecAV1 {
 		return f, fmt.Errorf("%d copies, %d tiles, %d bytes of pixels: %w", copies, areas, raw, tiles.ErrFrame)

@@ -28,8 +28,12 @@ func PNG(dib []byte) ([]byte, error) {
 		return nil, errors.New("a bitmap without a header")
 	}
 	le := binary.LittleEndian
-	at, w, h := int(le.Uint32(dib)), int(int32(le.Uint32(dib[4:]))), int(int32(le.Uint32(dib[8:])))
-	depth, packing, palette := int(le.Uint16(dib[14:])), le.Uint32(dib[16:]), int(le.Uint32(dib[32:]))
+	at := int(le.Uint32(dib))
+	w := int(int32(le.Uint32(dib[4:])))
+	h := int(int32(le.Uint32(dib[8:])))
+	depth := int(le.Uint16(dib[14:]))
+	packing := le.Uint32(dib[16:])
+	palette := int(le.Uint32(dib[32:]))
 	topDown := h < 0
 	h = max(h, -h)
 	masked := packing == bitFields && depth == 32 && bytes.HasPrefix(dib[headerSize:], []byte(usualMasks))
@@ -54,7 +58,10 @@ func PNG(dib []byte) ([]byte, error) {
 		}
 		for x := range w {
 			p := from[x*depth/8:]
-			to[4*x], to[4*x+1], to[4*x+2], to[4*x+3] = p[2], p[1], p[0], 255
+			to[4*x] = p[2]
+			to[4*x+1] = p[1]
+			to[4*x+2] = p[0]
+			to[4*x+3] = 255
 		}
 	}
 	var out bytes.Buffer

@@ -86,7 +86,10 @@ func TestScannerWatchesWhatChanges(t *testing.T) {
 	if got := look(20 * ms); got != s.Screen {
 		t.Errorf("after a change up to the edge it looks at %v", got)
 	}
-	if a, b, rest := look(warmFor), look(warmFor), look(20*ms); a != s.Screen || b != s.Screen || !rest.Empty() {
+	a := look(warmFor)
+	b := look(warmFor)
+	rest := look(20 * ms)
+	if a != s.Screen || b != s.Screen || !rest.Empty() {
 		t.Errorf("at rest it looks at %v, %v, %v", a, b, rest)
 	}
 	s.Expect(now)

@@ -33,12 +33,15 @@ type Scanner struct {
 // Next is where to look now; it may be empty.
 func (s *Scanner) Next(now time.Time) image.Rectangle {
 	if now.Sub(s.cooled) >= warmFor {
-		s.hot, s.warm, s.cooled = image.Rectangle{}, s.hot, now
+		s.warm = s.hot
+		s.hot = image.Rectangle{}
+		s.cooled = now
 	}
 	if now.Before(s.whole) {
 		return s.hot.Union(s.warm)
 	}
-	if s.whole = now.Add(wholeEvery); now.Before(s.eager) {
+	s.whole = now.Add(wholeEvery)
+	if now.Before(s.eager) {
 		s.whole = now.Add(eagerEvery)
 	}
 	return s.Screen

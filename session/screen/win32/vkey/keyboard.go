@@ -100,7 +100,8 @@ func (k *Keyboard) find(code string, r rune, l Layout) (key Key, shift, ok bool)
 // hold presses a key, or presses it again where it repeats.
 func (k *Keyboard) hold(code string, key Key) (out []Stroke) {
 	if !slices.Contains(k.held, held{code, key}) {
-		if out = k.lift(code); len(k.held) >= maxHeld {
+		out = k.lift(code)
+		if len(k.held) >= maxHeld {
 			return append(out, strike(key)...)
 		}
 		k.held = append(k.held, held{code, key})
