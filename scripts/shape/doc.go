@@ -9,6 +9,10 @@
 //   - a subsystem has no DESIGN.md;
 //   - a Go file has more than 600 lines (above 400 it says so);
 //   - a folder or file is named after nothing: util, common, helpers, types;
+//   - an if or a switch begins with a statement whose result its condition does
+//     not use, as in "if n = 0; done {";
+//   - a statement assigns three or more values, other than the results of one call
+//     or a swap;
 //   - a pure package starts a goroutine;
 //   - a fuzz target has no corpus beside it;
 //   - a document names a file, a test or an exported Go name that is not there,

@@ -135,6 +135,7 @@ func (r *report) file(root, rel string, pkgs map[string]*pkg, known *names) erro
 	case lines > comfort:
 		r.warnings = append(r.warnings, fmt.Sprintf("%s: %d lines, comfort ends at %d", rel, lines, comfort))
 	}
+	r.statements(rel, fset, tree)
 	dir := path.Dir(rel)
 	if strings.HasSuffix(rel, "_test.go") {
 		r.corpora(root, dir, tree)

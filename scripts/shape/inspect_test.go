@@ -50,6 +50,7 @@ func TestInspect(t *testing.T) {
 		"nameless file":    {"mesh/types.go", "package mesh\n", "mesh/types.go: the name says nothing; name it by what it does"},
 		"goroutine":        {"mesh/identity/go.go", "package identity\n\nfunc f() {\n\tgo f()\n}\n", "mesh/identity/go.go:4: a pure package starts no goroutine"},
 		"goroutine deeper": {"consensus/policy/doc.go", "// Package policy decides.\npackage policy\n\nfunc f() { go f() }\n", "consensus/policy/doc.go:4: a pure package starts no goroutine"},
+		"three values":     {"mesh/a_test.go", "package mesh\n\nconst a, b, c = 1, 2, 3\n", "mesh/a_test.go:3: " + tooManyValues},
 		"no such file":     {"docs/b.md", "see `go vet ./mesh/gone/...`\n", "docs/b.md: there is no mesh/gone"},
 		"no such link":     {"docs/b.md", "[that](gone.md#here)\n", "docs/b.md: there is no gone.md"},
 		"no such name":     {"docs/b.md", "`identity.Gone`, `elsewhere.Gone`\n", "docs/b.md: there is no identity.Gone"},
