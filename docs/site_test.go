@@ -120,7 +120,8 @@ func TestNavigationFollowsTheIndex(t *testing.T) {
 	var titles []string
 	want := []string{Root}
 	for _, p := range parts() {
-		titles, want = append(titles, p.title), append(want, p.title)
+		titles = append(titles, p.title)
+		want = append(want, p.title)
 		for _, name := range p.pages {
 			if slices.Contains(want, Root+name) {
 				t.Errorf("index.md lists %s twice", name)

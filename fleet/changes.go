@@ -83,9 +83,11 @@ func (r *Roster) Patch(c *fleetv1.RosterChanges) *Roster {
 	}
 	for _, m := range c.GetRoster().GetMachines() {
 		if i, known := r.index.at[m.GetId()]; known {
-			next.Machines[i], reordered = m, reordered || m.GetName() != r.GetMachines()[i].GetName()
+			next.Machines[i] = m
+			reordered = reordered || m.GetName() != r.GetMachines()[i].GetName()
 		} else {
-			next.Machines, reordered = append(next.Machines, m), true
+			next.Machines = append(next.Machines, m)
+			reordered = true
 		}
 	}
 	for _, id := range c.GetRemoved() {

@@ -29,7 +29,10 @@ func (r *Roster) Hidden(reader Scope, reach Reach) bool {
 		return false
 	}
 	hidden := func(label string) bool { return !reader.HasCustomer(label) }
-	site := func(name string) bool { code, _, ok := strings.Cut(name, "/"); return ok && hidden(code) }
+	site := func(name string) bool {
+		code, _, ok := strings.Cut(name, "/")
+		return ok && hidden(code)
+	}
 	device := func(id string) bool {
 		m := r.Machine(id)
 		return m == nil || hidden(m.GetCustomer()) || reader.HidesPast(m, reach.Signed)

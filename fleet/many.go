@@ -143,9 +143,11 @@ func (a *Agentless) With(rows []*fleetv1.Machine, removed []string) *Agentless {
 			was, m.shards[n][i] = m.shards[n][i], row
 		case found:
 			was = m.shards[n][i]
-			m.shards[n], m.count = slices.Delete(m.shards[n], i, i+1), m.count-1
+			m.shards[n] = slices.Delete(m.shards[n], i, i+1)
+			m.count--
 		case row != nil:
-			m.shards[n], m.count = slices.Insert(m.shards[n], i, row), m.count+1
+			m.shards[n] = slices.Insert(m.shards[n], i, row)
+			m.count++
 		}
 		before, after := was.GetPolled().GetRecord().GetMember(), row.GetPolled().GetRecord().GetMember()
 		if before == after {

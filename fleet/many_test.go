@@ -37,9 +37,11 @@ func TestChangesLeadFromAnyTableToAnother(t *testing.T) {
 		}
 		for range random.IntN(200) {
 			row := rowOf(random.IntN(2), random.IntN(500))
-			rows, model[row.GetId()] = append(rows, row), row
+			rows = append(rows, row)
+			model[row.GetId()] = row
 		}
-		tables, models = append(tables, tables[len(tables)-1].With(rows, removed)), append(models, model)
+		tables = append(tables, tables[len(tables)-1].With(rows, removed))
+		models = append(models, model)
 	}
 	for i, table := range tables {
 		var ids []string

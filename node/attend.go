@@ -33,7 +33,10 @@ const (
 // pooledParts do nothing in a small mesh.
 func (m *member) pooledParts() []host.Part {
 	return []host.Part{
-		{Name: "heartbeat", Run: func(ctx context.Context) error { m.withEach(ctx, m.attend, m.attended); return nil }},
+		{Name: "heartbeat", Run: func(ctx context.Context) error {
+			m.withEach(ctx, m.attend, m.attended)
+			return nil
+		}},
 		{Name: "introductions", Run: m.introduce},
 		{Name: "contact", Run: m.gossip.watchContact},
 		{Name: "signs of life", Run: m.gossip.handOnSigns},

@@ -83,9 +83,18 @@ func (m *member) openAuditor() *auditor {
 // audit log machines still have to be reached.
 func (a *auditor) run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { a.queue.Run(ctx); return nil })
-	g.Go(func() error { a.deliver(ctx); return nil })
-	g.Go(func() error { a.compare(ctx); return nil })
+	g.Go(func() error {
+		a.queue.Run(ctx)
+		return nil
+	})
+	g.Go(func() error {
+		a.deliver(ctx)
+		return nil
+	})
+	g.Go(func() error {
+		a.compare(ctx)
+		return nil
+	})
 	return g.Wait()
 }
 

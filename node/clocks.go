@@ -29,7 +29,8 @@ func (m *member) clocks(ctx context.Context) []api.Clock {
 	log := m.view.Now().Log
 	ask := func(id identity.NodeID, f func(context.Context) (client.Time, error)) {
 		d, _ := log.Device(id)
-		asked, how = append(asked, api.Clock{Name: d.Name, Controller: log.IsController(id)}), append(how, f)
+		asked = append(asked, api.Clock{Name: d.Name, Controller: log.IsController(id)})
+		how = append(how, f)
 	}
 	for _, controller := range m.knownControllers() {
 		ask(controller.Node, func(ctx context.Context) (client.Time, error) {

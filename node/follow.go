@@ -219,7 +219,10 @@ func (f *follower) fetch(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan error, 1)
 	go func() { done <- f.run(ctx) }()
-	defer func() { cancel(); <-done }()
+	defer func() {
+		cancel()
+		<-done
+	}()
 	for {
 		watch := f.member.view.Watch()
 		if f.member.view.Now().Log != nil {
@@ -270,7 +273,10 @@ func (f *follower) follow(ctx context.Context, controller proposer.Controller) e
 		defer close(done)
 		end(f.announce(ctx, c, news, pool))
 	}()
-	defer func() { cancel(); <-done }()
+	defer func() {
+		cancel()
+		<-done
+	}()
 	w := f.wait(cancel)
 	defer w.leave.Stop()
 	takePresence := f.member.presence.Take

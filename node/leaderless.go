@@ -26,7 +26,10 @@ type leaderlessGrace struct {
 
 func (f *follower) wait(cancel func()) *leaderlessGrace {
 	g := &leaderlessGrace{follower: f}
-	g.leave = time.AfterFunc(longestGrace, func() { g.left.Store(true); cancel() })
+	g.leave = time.AfterFunc(longestGrace, func() {
+		g.left.Store(true)
+		cancel()
+	})
 	g.leave.Stop()
 	return g
 }

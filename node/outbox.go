@@ -32,7 +32,10 @@ func (m *member) outboxPart() host.Part {
 		_ = m.outbox.Send(ctx, fleetv1connect.NewDeliveryServiceClient(rpc.Client(to, controller.URL))) // ends with ctx alone
 	}
 	return host.Part{
-		Name: "outbox", Run: func(ctx context.Context) error { m.withEach(ctx, send, m.nearestControllers); return nil },
+		Name: "outbox", Run: func(ctx context.Context) error {
+			m.withEach(ctx, send, m.nearestControllers)
+			return nil
+		},
 		Problems: func() []problem.Problem {
 			err := m.outbox.Err()
 			if err == nil || disk.Unwritable(err) { // which is a problem of its own

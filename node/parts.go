@@ -35,7 +35,10 @@ func (m *member) parts(listeners []net.Listener) ([]host.Part, error) {
 		m.peerPort(),
 		{
 			Name: "gossip", Run: m.gossip.run, Problems: m.gossip.problems,
-			Apply: func(now view.Now, p plan.Plan) error { m.gossip.apply(now, p); return nil },
+			Apply: func(now view.Now, p plan.Plan) error {
+				m.gossip.apply(now, p)
+				return nil
+			},
 		},
 		{Name: "view", Run: func(ctx context.Context) error { return m.view.Run(ctx, saveEvery) }, Problems: func() []problem.Problem { return m.now().Problems }},
 		{Name: "plan", Run: m.watch},
@@ -55,7 +58,10 @@ func (m *member) parts(listeners []net.Listener) ([]host.Part, error) {
 	if m.relay != nil {
 		all = append(all, host.Part{
 			Name: "relay", Run: m.runRelay,
-			Apply: func(_ view.Now, p plan.Plan) error { m.relay.Apply(p.Mesh); return nil },
+			Apply: func(_ view.Now, p plan.Plan) error {
+				m.relay.Apply(p.Mesh)
+				return nil
+			},
 		})
 	}
 	if m.controller == nil {
@@ -99,7 +105,10 @@ func (m *member) runController(ctx context.Context) error {
 		{Name: "follower", Run: m.follower.run},
 		{Name: "controller", Run: r.run},
 		{Name: "enrolment", Run: serve(api.EnrolServer(r.enrolment), peertls.Enrol)},
-		{Name: "checkpoints", Run: func(ctx context.Context) error { m.auditor.vouch(ctx, r); return nil }},
+		{Name: "checkpoints", Run: func(ctx context.Context) error {
+			m.auditor.vouch(ctx, r)
+			return nil
+		}},
 	})
 	return g.Wait()
 }
@@ -114,7 +123,10 @@ func (m *member) tunnels() host.Part {
 
 // always is for parts that look the plan up themselves.
 func always(look func()) func(view.Now, plan.Plan) error {
-	return func(view.Now, plan.Plan) error { look(); return nil }
+	return func(view.Now, plan.Plan) error {
+		look()
+		return nil
+	}
 }
 
 // start runs the parts in g.
@@ -123,7 +135,10 @@ func (m *member) start(ctx context.Context, g *errgroup.Group, parts []host.Part
 		switch {
 		case p.Run == nil:
 		case p.Optional:
-			g.Go(func() error { keepRunning(ctx, p, m.wrong, m.log); return nil })
+			g.Go(func() error {
+				keepRunning(ctx, p, m.wrong, m.log)
+				return nil
+			})
 		default:
 			g.Go(func() error {
 				err := p.Run(ctx)

@@ -84,7 +84,10 @@ func (s *serving) mesh() controller.Mesh {
 	m := s.member
 	return controller.Mesh{
 		Name: m.membership().MeshName, View: m.view.Now(), Heard: m.gossip.Picture, Documents: s.documents.InForce(time.Now()),
-		WasUp:    func(id identity.NodeID) bool { _, ok := m.view.Facts().Endpoints(id); return ok },
+		WasUp: func(id identity.NodeID) bool {
+			_, ok := m.view.Facts().Endpoints(id)
+			return ok
+		},
 		LastSeen: s.lastSeen, Chassis: s.chassis, Overloaded: !s.heartbeats.Load().Since().IsZero(),
 	}
 }

@@ -97,7 +97,10 @@ func (g *gossiper) visitAll(ctx context.Context, outdated <-chan struct{}) {
 	visits.SetLimit(visitsAtOnce)
 	answered := make([]bool, len(pools))
 	for i, pool := range pools {
-		visits.Go(func() error { answered[i] = g.visitPool(ctx, pool); return nil })
+		visits.Go(func() error {
+			answered[i] = g.visitPool(ctx, pool)
+			return nil
+		})
 	}
 	_ = visits.Wait()
 	if ctx.Err() != nil || !g.stranded.Load() {

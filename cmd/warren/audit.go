@@ -156,7 +156,8 @@ func (a *app) printRecords(list []*warrenv1.AuditRecord, silences map[silenceVer
 		}
 		change := changeOf(r)
 		if v, ok := silenceVersionOf(r); ok {
-			change, unexplained = cmp.Or(silences[v], change), unexplained || silences[v] == ""
+			change = cmp.Or(silences[v], change)
+			unexplained = unexplained || silences[v] == ""
 		}
 		rows = append(rows, []string{
 			fmt.Sprint(r.GetSequence()), clock(at), dash(strings.Join(actors, "+")),

@@ -27,7 +27,10 @@ func silenceVersionOf(r *warrenv1.AuditRecord) (silenceVersion, bool) {
 // silenceTexts describes the silences in force, if records mention any. Where they
 // cannot be read, the records are shown as they are.
 func silenceTexts(ctx context.Context, c *client.Local, records []*warrenv1.AuditRecord) map[silenceVersion]string {
-	if !slices.ContainsFunc(records, func(r *warrenv1.AuditRecord) bool { _, ok := silenceVersionOf(r); return ok }) {
+	if !slices.ContainsFunc(records, func(r *warrenv1.AuditRecord) bool {
+		_, ok := silenceVersionOf(r)
+		return ok
+	}) {
 		return nil
 	}
 	entries, _ := c.Silences.List(ctx, &fleetv1.ListSilencesRequest{})

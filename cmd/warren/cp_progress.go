@@ -96,7 +96,8 @@ func (m *copyMeter) line(now time.Time) string {
 	}
 	var bytes, files, totalBytes, totalFiles int64
 	for _, s := range m.each {
-		bytes, files = bytes+s.Bytes, files+s.Files
+		bytes += s.Bytes
+		files += s.Files
 		totalBytes, totalFiles = max(totalBytes, s.TotalBytes*int64(m.targets)), max(totalFiles, s.TotalFiles*int64(m.targets))
 	}
 	totalBytes = max(totalBytes, bytes)

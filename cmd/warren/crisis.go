@@ -158,7 +158,10 @@ func newCrisisHold(a *app) *cobra.Command {
 		Example:           "  warren crisis hold openssl-fix",
 		Args:              exactArgs("JOB"),
 		ValidArgsFunction: a.completing(jobIDs),
-	}, req, func(args []string) error { req.Held = args; return nil })
+	}, req, func(args []string) error {
+		req.Held = args
+		return nil
+	})
 }
 
 func newCrisisEnd(a *app) *cobra.Command {

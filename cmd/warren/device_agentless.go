@@ -132,7 +132,10 @@ func (d *description) readPower(ctx context.Context, c *client.Local) {
 			}
 		}
 	}
-	has := func(name string) bool { _, ok := values[name]; return ok }
+	has := func(name string) bool {
+		_, ok := values[name]
+		return ok
+	}
 	bypassed := slices.Contains(d.GetInventory().GetEquipment().GetFaults(), "on bypass")
 	d.power = onlyIf(has("power_watts"), fmt.Sprintf("%.0f W", values["power_watts"]))
 	d.battery = cmp.Or(commas(

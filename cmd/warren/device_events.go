@@ -57,7 +57,8 @@ func (a *app) searchEvents(ctx context.Context, c *client.Local, query, text str
 	}
 	out, rows := []deviceEventJSON{}, [][]string{}
 	for _, e := range events.GetEvents() {
-		out, rows = append(out, eventOf(e, e.GetDevice())), append(rows, []string{clock(millis(e.GetTime())), e.GetDevice(), eventWords(e.GetEvent())})
+		out = append(out, eventOf(e, e.GetDevice()))
+		rows = append(rows, []string{clock(millis(e.GetTime())), e.GetDevice(), eventWords(e.GetEvent())})
 	}
 	switch {
 	case a.json:
@@ -84,7 +85,8 @@ func eventsOf(ctx context.Context, c *client.Local, req *fleetv1.EventsRequest) 
 		if err != nil {
 			return nil, err
 		}
-		out.Events, out.More = append(out.Events, part.GetEvents()...), out.GetMore() || part.GetMore()
+		out.Events = append(out.Events, part.GetEvents()...)
+		out.More = out.GetMore() || part.GetMore()
 	}
 	slices.SortStableFunc(out.Events, func(a, b *fleetv1.DeviceEvent) int { return cmp.Compare(b.GetTime(), a.GetTime()) })
 	if limit := int(req.GetLimit()); len(out.Events) > limit {

@@ -356,7 +356,8 @@ func mention[T any](list []T, word func(T) string) string {
 	seen := map[string]bool{"": true}
 	for _, entry := range list {
 		if w := word(entry); !seen[w] {
-			words, seen[w] = append(words, w), true
+			words = append(words, w)
+			seen[w] = true
 		}
 	}
 	return some(words, 0)

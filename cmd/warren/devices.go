@@ -169,7 +169,8 @@ func (a *app) printDeviceHealth(hits []*fleetv1.SearchHit) error {
 func (a *app) printDeviceCounts(field string, counts []*fleetv1.SearchCount) error {
 	out, rows := map[string]uint32{}, [][]string{}
 	for _, c := range counts {
-		out[c.GetValue()], rows = out[c.GetValue()]+c.GetCount(), append(rows, []string{dash(c.GetValue()), fmt.Sprint(c.GetCount())})
+		out[c.GetValue()] += c.GetCount()
+		rows = append(rows, []string{dash(c.GetValue()), fmt.Sprint(c.GetCount())})
 	}
 	if a.json {
 		return a.printJSON(out)

@@ -173,7 +173,8 @@ func (a *app) scheduleSweeps(ctx context.Context, c *client.Local, req *agentles
 				note = "it is a source of its own; try: warren sources remove NAME"
 			}
 		}
-		out, rows = append(out, one), append(rows, []string{dash(one.Site), one.Subnet, one.Every, note})
+		out = append(out, one)
+		rows = append(rows, []string{dash(one.Site), one.Subnet, one.Every, note})
 	}
 	if a.json {
 		return a.printJSON(out)

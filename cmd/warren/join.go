@@ -77,7 +77,8 @@ Next: start the node with warren up.`,
 
 // join uses the link in text for the machine of h.
 func (a *app) join(ctx context.Context, h statedir.Files, text string, o joinOptions) error {
-	o.noWait, o.ifNeeded = o.noWait || o.unattended, o.ifNeeded || o.unattended
+	o.noWait = o.noWait || o.unattended
+	o.ifNeeded = o.ifNeeded || o.unattended
 	link, err := enrol.ParseLink(text)
 	if err != nil {
 		return err

@@ -119,7 +119,8 @@ func wrap(text string, room int) (lines []string) {
 		switch {
 		case i == 0:
 		case widthOf(line)+1+widthOf(word) > room:
-			lines, line = append(lines, line), ""
+			lines = append(lines, line)
+			line = ""
 		default:
 			line += " "
 		}
@@ -128,7 +129,8 @@ func wrap(text string, room int) (lines []string) {
 			if head == line || head == "" { // a character that is wider than room stays whole
 				break
 			}
-			lines, line = append(lines, head), line[len(head):]
+			lines = append(lines, head)
+			line = line[len(head):]
 		}
 	}
 	return append(lines, line)

@@ -249,7 +249,8 @@ func newRegisterSearch(a *app) *cobra.Command {
 		}
 		hits, listed := []hitJSON{}, map[string]bool{}
 		for _, r := range rows {
-			hits, listed[r.GetFacts().GetDevice()] = append(hits, hitJSON{r.GetTable(), r.GetId(), r.GetCustomer(), r.GetName()}), true
+			hits = append(hits, hitJSON{r.GetTable(), r.GetId(), r.GetCustomer(), r.GetName()})
+			listed[r.GetFacts().GetDevice()] = true
 		}
 		// Devices are also found by their addresses and users, and sensors have no row.
 		search := &fleetv1.SearchRequest{Query: words}

@@ -96,7 +96,8 @@ func rowOf(r *registerv1.Row) rowJSON {
 func linked(r *registerv1.Row, key string) (ids, names []string) {
 	for id := range strings.FieldsSeq(r.GetFields()[key]) {
 		if name := r.GetNames()[id]; name != "" {
-			ids, names = append(ids, id), append(names, name)
+			ids = append(ids, id)
+			names = append(names, name)
 		}
 	}
 	return ids, names
@@ -201,7 +202,8 @@ func rowLines(r *registerv1.Row) [][]string {
 			continue
 		}
 		for line := range strings.SplitSeq(text, "\n") {
-			lines, key = append(lines, []string{key, line}), ""
+			lines = append(lines, []string{key, line})
+			key = ""
 		}
 	}
 	if f != nil {

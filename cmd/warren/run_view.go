@@ -128,7 +128,8 @@ func (v *runView) take(e *jobv1.RunEvent) {
 func (v *runView) adopt(name string, r *jobv1.Result) *runMachine {
 	i := slices.IndexFunc(v.machines, func(m *runMachine) bool { return m.result.GetNode() == r.GetNode() })
 	if i < 0 {
-		i, v.machines = len(v.machines), append(v.machines, &runMachine{result: &jobv1.Result{Device: name}})
+		i = len(v.machines)
+		v.machines = append(v.machines, &runMachine{result: &jobv1.Result{Device: name}})
 	}
 	v.byName[name] = v.machines[i]
 	return v.machines[i]
@@ -220,7 +221,8 @@ func (v *runView) draw() {
 		case s == jobv1.State_STATE_RUNNING:
 			running = append(running, m.result.GetDevice())
 		case s == jobv1.State_STATE_FAILED:
-			ended, failed = ended+1, failed+1
+			ended++
+			failed++
 		case client.RunOver(s):
 			ended++
 		}

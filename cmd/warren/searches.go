@@ -37,7 +37,8 @@ that moment, in "warren devices" and wherever a command takes a SELECTOR.`,
 			}
 			out, rows := []savedSearchJSON{}, [][]string{{"NAME", "AUTHOR", "QUERY"}}
 			for _, s := range r.GetSearches() {
-				out, rows = append(out, savedSearchOf(s)), append(rows, []string{s.GetName(), s.GetAuthor(), s.GetQuery()})
+				out = append(out, savedSearchOf(s))
+				rows = append(rows, []string{s.GetName(), s.GetAuthor(), s.GetQuery()})
 			}
 			switch {
 			case a.json:

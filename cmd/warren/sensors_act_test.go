@@ -36,7 +36,8 @@ func TestThousandsOfDifferentAnswersTakeAFewLines(t *testing.T) {
 		if i%2 == 1 {
 			r.State, r.Reason = jobv1.State_STATE_FAILED, fmt.Sprint("error ", i)
 		}
-		results, rows = append(results, r), append(rows, []string{r.GetDevice(), r.GetState().String()})
+		results = append(results, r)
+		rows = append(rows, []string{r.GetDevice(), r.GetState().String()})
 	}
 	var out strings.Builder
 	if err := printResults(&out, results); err != nil || strings.Count(out.String(), "\n") != 8 || !strings.Contains(out.String(), "and 990 more") {

@@ -108,7 +108,14 @@ func (a *app) carrySSH(conn io.ReadWriteCloser) bool {
 	defer conn.Close()
 	signal.Ignore(syscall.SIGHUP, syscall.SIGINT, syscall.SIGPIPE) // as in serveSSH
 	bySSH := make(chan bool, 2)
-	go func() { _, err := io.Copy(conn, a.in); bySSH <- err == nil }() // both end with the process
-	go func() { _, _ = io.Copy(a.out, conn); bySSH <- false }()
+	// Both goroutines end with the process.
+	go func() {
+		_, err := io.Copy(conn, a.in)
+		bySSH <- err == nil
+	}()
+	go func() {
+		_, _ = io.Copy(a.out, conn)
+		bySSH <- false
+	}()
 	return <-bySSH
 }

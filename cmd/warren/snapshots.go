@@ -175,7 +175,8 @@ func (a *app) followBackups(ctx context.Context, c *client.Local, doing string, 
 		}
 		var bytes, total int64
 		for _, p := range running {
-			bytes, total = bytes+p.GetBytes(), total+max(p.GetBytes(), p.GetTotalBytes())
+			bytes += p.GetBytes()
+			total += max(p.GetBytes(), p.GetTotalBytes())
 		}
 		if len(running) > 0 && isTerminal(a.err) {
 			line := doing

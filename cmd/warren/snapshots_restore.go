@@ -111,7 +111,8 @@ are at the top. It needs the right to read the machine's files.`,
 		return a.table([]string{"NAME", "SIZE", "MODIFIED"}, mapped(r.GetEntries(), func(e *snapshotv1.Entry) []string {
 			name, bytes := e.GetName(), bytesWords(e.GetBytes())
 			if e.GetType() == "dir" {
-				name, bytes = name+"/", "-"
+				name += "/"
+				bytes = "-"
 			} else if e.GetType() != "file" {
 				bytes = e.GetType()
 			}

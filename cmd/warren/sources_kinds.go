@@ -54,7 +54,8 @@ func kindsHelp() string {
 		}
 		name := k.GetName()
 		for _, line := range wrap(words, 68) {
-			lines, name = append(lines, fmt.Sprintf("  %-9s %s", name, line)), ""
+			lines = append(lines, fmt.Sprintf("  %-9s %s", name, line))
+			name = ""
 		}
 	}
 	return strings.Join(lines, "\n")
@@ -73,7 +74,8 @@ func newSourcesKinds(a *app) *cobra.Command {
 			}
 			out, rows := []kindJSON{}, [][]string{}
 			for _, k := range client.SourceKinds() {
-				out, rows = append(out, kindOf(k)), append(rows, []string{k.GetName(), k.GetExample(), k.GetHelp()})
+				out = append(out, kindOf(k))
+				rows = append(rows, []string{k.GetName(), k.GetExample(), k.GetHelp()})
 			}
 			if a.json {
 				return a.printJSON(out)

@@ -76,7 +76,8 @@ func (a *app) trySource(ctx context.Context, c *client.Local, name string, req *
 		one := polledSeriesJSON{s.GetName(), map[string]string{}, strconv.FormatFloat(s.GetValue(), 'f', -1, 64)}
 		var pairs []string
 		for i, l := 1, s.GetLabels(); i < len(l); i += 2 {
-			one.Labels[l[i-1]], pairs = l[i], append(pairs, fmt.Sprintf("%s=%q", l[i-1], l[i]))
+			one.Labels[l[i-1]] = l[i]
+			pairs = append(pairs, fmt.Sprintf("%s=%q", l[i-1], l[i]))
 		}
 		out.Series = append(out.Series, one)
 		if values {

@@ -60,7 +60,8 @@ func parseSpan(text string) (time.Duration, error) {
 		if err != nil || !(n >= 0 && n <= 10000) {
 			return 0, errors.New("want a length of time, such as 90m, 12h or 7d")
 		}
-		whole, text = whole+time.Duration(n*float64(unit.length)), rest
+		whole += time.Duration(n * float64(unit.length))
+		text = rest
 	}
 	if text == "" && whole > 0 {
 		return whole, nil

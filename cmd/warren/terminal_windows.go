@@ -95,9 +95,11 @@ func (c *consoleKeys) Read(p []byte) (int, error) {
 		if err != nil {
 			return 0, err
 		}
-		n, c.kept = n+c.kept, 0
+		n += c.kept
+		c.kept = 0
 		if n > 0 && c.units[n-1]&0xFC00 == 0xD800 {
-			n, c.kept = n-1, 1
+			n--
+			c.kept = 1
 		}
 		c.unread = []byte(string(utf16.Decode(c.units[:n])))
 		if c.kept > 0 {

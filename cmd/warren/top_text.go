@@ -112,7 +112,8 @@ func topCores(cores []float64, width, room int) (lines []string) {
 		for _, used := range some {
 			line += cell(used)
 		}
-		lines, title = append(lines, strings.TrimRight(line, " ")), ""
+		lines = append(lines, strings.TrimRight(line, " "))
+		title = ""
 	}
 	return lines
 }

@@ -47,7 +47,8 @@ func Changed(before, after *trust.Log, s *warrenv1.Statement) ([]*warrenv1.Audit
 	for _, r := range out {
 		r.Actors = signers(before, s)
 		if m.GetSequence() >= after.ChangedBeforeSites() {
-			r.After, r.Statement = append(r.After, values(changeValue, hex.EncodeToString(r.GetStatement()))...), nil
+			r.After = append(r.After, values(changeValue, hex.EncodeToString(r.GetStatement()))...)
+			r.Statement = nil
 		}
 	}
 	return out, nil

@@ -44,7 +44,8 @@ type Log struct {
 // Append adds a record's canonical bytes, which the log keeps.
 func (l Log) Append(record []byte) Log {
 	l = l.grow(tlog.RecordHash(record))
-	l.records, l.held = append(l.records, record), l.held+sizeOf(record)
+	l.records = append(l.records, record)
+	l.held += sizeOf(record)
 	for len(l.records) > KeepRecords || l.held > KeepBytes {
 		l.held -= sizeOf(l.records[0])
 		l.records = l.records[1:]

@@ -208,7 +208,8 @@ func (s *Set) count(v *Version, now time.Time) error {
 	}
 	bulk := v.Kind == Source || v.Kind == ReceiverSecret
 	if bulk { // adopting a large LAN, or applying many secrets, must not hold back a silence
-		author, burst = author+sourcesBucket, MaxSources*ChangeEvery.Milliseconds()
+		author += sourcesBucket
+		burst = MaxSources * ChangeEvery.Milliseconds()
 	}
 	due := maps.Collect(maps.All(s.due))
 	maps.DeleteFunc(due, func(name string, t int64) bool {
@@ -233,7 +234,8 @@ func (s Set) room(v *Version) error {
 		if h[0].kind.quota != q {
 			continue
 		}
-		all, documents = all+h.size(), documents+1
+		all += h.size()
+		documents++
 		if h[0].Author == v.Author {
 			own += h.size()
 		}

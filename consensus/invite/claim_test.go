@@ -205,7 +205,8 @@ func FuzzClaim(f *testing.F) {
 		keys := []ed25519.PrivateKey{invite.Key(secret), private(joiner)}
 		m := plain()
 		if technician {
-			keys, m = append(keys, private(person)), plain(technicians)
+			keys = append(keys, private(person))
+			m = plain(technicians)
 		}
 		s, ok := carry(identity.TypeClaim, payload, keys...)
 		if !ok {

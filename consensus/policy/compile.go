@@ -85,7 +85,8 @@ func compileOn(p *Policy, x *index) *Compiled {
 				g.reached.subtract(x.byNature[n])
 			}
 		}
-		c.whole[i], c.grants = g, append(c.grants, c.confine(g, staff)...)
+		c.whole[i] = g
+		c.grants = append(c.grants, c.confine(g, staff)...)
 	}
 	return c
 }

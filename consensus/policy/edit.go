@@ -47,8 +47,15 @@ func membersOf(o *hujson.Object) []hujson.ObjectMember {
 }
 
 // asObject, asList and wordOf give nothing where v is something else.
-func asObject(v hujson.ValueTrimmed) *hujson.Object { o, _ := v.(*hujson.Object); return o }
-func asList(v hujson.ValueTrimmed) *hujson.Array    { a, _ := v.(*hujson.Array); return a }
+func asObject(v hujson.ValueTrimmed) *hujson.Object {
+	o, _ := v.(*hujson.Object)
+	return o
+}
+
+func asList(v hujson.ValueTrimmed) *hujson.Array {
+	a, _ := v.(*hujson.Array)
+	return a
+}
 
 func wordOf(v hujson.ValueTrimmed) string {
 	if word, ok := v.(hujson.Literal); ok && word.Kind() == '"' {
@@ -81,7 +88,8 @@ func push[T any](list []T, end *hujson.Extra, of edges[T], item T, depth int) []
 	}
 	behind, closing := cutLine(*end) // what stands behind the last item
 	before, after := of(&item)
-	*before, *after = append(slices.Clone(behind), indent...), hujson.Extra{}
+	*before = append(slices.Clone(behind), indent...)
+	*after = hujson.Extra{}
 	*end = hujson.Extra(cmp.Or(closing, "\n"+strings.Repeat("\t", depth-1)))
 	return append(list, item)
 }

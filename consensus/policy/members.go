@@ -81,7 +81,8 @@ func (d *Directory) attach(gateways []trust.Device, sites []trust.Site) {
 	bySite, inForce := map[string][]identity.NodeID{}, map[identity.NodeID]bool{}
 	for _, g := range gateways {
 		label := trust.SiteLabel(g.Site)
-		bySite[label], inForce[g.ID] = append(bySite[label], g.ID), true
+		bySite[label] = append(bySite[label], g.ID)
+		inForce[g.ID] = true
 	}
 	d.Devices = slices.DeleteFunc(d.Devices, func(m Device) bool { return m.Client != nil && !inForce[m.Client.Gateway] })
 	d.Resources = resources(sites, bySite)

@@ -115,7 +115,8 @@ func (d Directory) withRoutes(members *index, grants []Grant) Directory {
 				continue
 			}
 			if !seen[r.Name] {
-				seen[r.Name], d.Resources = true, append(d.Resources, r)
+				seen[r.Name] = true
+				d.Resources = append(d.Resources, r)
 			}
 		}
 	}

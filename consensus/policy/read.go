@@ -21,7 +21,10 @@ func (r *reader) policy(v *hujson.Value) {
 
 // newer is a field that versions before format 9 cannot read.
 func (r *reader) newer(key string, read func(*hujson.Value)) field {
-	return field{key, func(v *hujson.Value) { r.out.newer = true; read(v) }}
+	return field{key, func(v *hujson.Value) {
+		r.out.newer = true
+		read(v)
+	}}
 }
 
 func (r *reader) groups(v *hujson.Value) {
@@ -77,9 +80,18 @@ func (r *reader) grant(v *hujson.Value) {
 		field{"src", func(v *hujson.Value) { r.list(v, `"src"`, false, r.selector(&g.Src, source())) }},
 		field{"dst", func(v *hujson.Value) { r.list(v, `"dst"`, false, r.selector(&g.Dst, destination())) }},
 		field{"verbs", func(v *hujson.Value) { r.list(v, `"verbs"`, false, r.verb(&g.Verbs)) }},
-		field{"users", func(v *hujson.Value) { users = v; r.list(v, `"users"`, false, r.user(&g.Users)) }},
-		field{"consent", func(v *hujson.Value) { consent = v; g.Consent = r.truth(v, `"consent"`) }},
-		field{"clipboard", func(v *hujson.Value) { clipboard = v; g.Clipboard = r.clipboard(v) }},
+		field{"users", func(v *hujson.Value) {
+			users = v
+			r.list(v, `"users"`, false, r.user(&g.Users))
+		}},
+		field{"consent", func(v *hujson.Value) {
+			consent = v
+			g.Consent = r.truth(v, `"consent"`)
+		}},
+		field{"clipboard", func(v *hujson.Value) {
+			clipboard = v
+			g.Clipboard = r.clipboard(v)
+		}},
 		field{"ip", func(v *hujson.Value) { r.list(v, `"ip"`, false, r.ports(&g.IP)) }},
 		r.newer("register", func(v *hujson.Value) { g.Register = r.access(v) }),
 		r.newer("within", r.within(&g.Within)),

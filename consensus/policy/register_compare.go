@@ -57,7 +57,8 @@ func (p *product) registerGains(from, to *Compiled, told map[gain]bool) (out []C
 		for _, c := range own {
 			key := fmt.Sprint(c)
 			if _, known := at[key]; !known {
-				at[key], out = len(out), append(out, c)
+				at[key] = len(out)
+				out = append(out, c)
 			}
 			out[at[key]].Who = append(out[at[key]].Who, who)
 		}

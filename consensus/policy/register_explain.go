@@ -43,7 +43,8 @@ func (p *Policy) explainRegister(q Question, dir Directory) Answer {
 		case who.admin:
 			yes = append(yes, fmt.Sprintf("%s is an admin, and needs no grant to %s", who.name, what))
 		case i >= 0:
-			yes, grants = append(yes, fmt.Sprintf("%s lets %s %s", c.name(i), who.name, what)), append(grants, i)
+			yes = append(yes, fmt.Sprintf("%s lets %s %s", c.name(i), who.name, what))
+			grants = append(grants, i)
 		default:
 			no = append(append(no, fmt.Sprintf("no grant lets %s %s", who.name, what)), near...)
 		}

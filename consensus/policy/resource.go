@@ -155,7 +155,8 @@ func alignResources(before, after []Resource) (was, is, all []Resource) {
 	was, all = slices.Clone(before), slices.Clone(before)
 	at := make(map[key]int, len(before))
 	for i, r := range before {
-		at[keyOf(r)], is = i, append(is, absent)
+		at[keyOf(r)] = i
+		is = append(is, absent)
 	}
 	gone, come := sitesOnlyIn(before, after), sitesOnlyIn(after, before)
 	for _, r := range after {
@@ -181,7 +182,8 @@ func sitesOnlyIn(list, other []Resource) (out []string) {
 	}
 	for _, r := range list {
 		if !known[r.Site] {
-			known[r.Site], out = true, append(out, r.Site)
+			known[r.Site] = true
+			out = append(out, r.Site)
 		}
 	}
 	return out

@@ -81,7 +81,8 @@ func (e *indexEdit[V]) own(key uint64) (shard *[]slot[V], at int, found bool) {
 	old, at, found := e.find(key)
 	shard = &e.shards[key%shards]
 	if !e.copied[key%shards] {
-		*shard, e.copied[key%shards] = append(make([]slot[V], 0, len(old)+4), old...), true
+		*shard = append(make([]slot[V], 0, len(old)+4), old...)
+		e.copied[key%shards] = true
 	}
 	return shard, at, found
 }

@@ -146,7 +146,10 @@ func TestNewerClaimReplaces(t *testing.T) {
 	w := founded(t)
 	w.apply(w.Invite(w.log(), 1), 0, nil)
 	first := w.Claim(w.log(), 1, 1, nil)
-	second := w.Claim(w.log(), 1, 1, nil, func(c *warrenv1.Claim) { c.Name, c.Time = "till-7", c.Time+1000 })
+	second := w.Claim(w.log(), 1, 1, nil, func(c *warrenv1.Claim) {
+		c.Name = "till-7"
+		c.Time += 1000
+	})
 	w.apply(first, time.Minute, nil)
 	w.apply(second, 2*time.Minute, nil)
 	w.apply(first, 3*time.Minute, state.ErrStale)

@@ -126,7 +126,8 @@ func TestFaultR24AuditUnderCrash(t *testing.T) {
 		if err != nil || known || missing != 0 || anew {
 			t.Fatalf("record %d: known %v, %d missing, anew %v: %v", at, known, missing, anew, err)
 		}
-		chains[n.Device], found[n.Hash] = next, found[n.Hash]+1
+		chains[n.Device] = next
+		found[n.Hash]++
 	}
 	if rebuilt.Size() != whole.Size || rebuilt.Root() != whole.Root {
 		t.Errorf("the %d records that were read are not the log of %d", rebuilt.Size(), whole.Size)

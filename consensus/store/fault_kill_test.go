@@ -124,7 +124,8 @@ func killings(c *processes, run *faulttest.Run, kills int, acknowledged func() i
 	r := run.Rand(1 << 32)
 	between := func(shortest, longest time.Duration) time.Duration {
 		if !run.Long() {
-			shortest, longest = shortest/6, longest/6
+			shortest = shortest / 6
+			longest = longest / 6
 		}
 		return shortest + time.Duration(r.Int64N(int64(longest-shortest)))
 	}

@@ -25,7 +25,8 @@ type ledger struct {
 func (l *ledger) add(n uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.acked, l.last = append(l.acked, n), time.Now()
+	l.acked = append(l.acked, n)
+	l.last = time.Now()
 }
 
 func (l *ledger) all() []uint64 {

@@ -151,7 +151,10 @@ func (s *Store) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	hlog := hclogTo(s.log)
 	streams := newLayer(s.cfg.Transport, s.cfg.Self)
-	g.Go(func() error { streams.run(); return nil })
+	g.Go(func() error {
+		streams.run()
+		return nil
+	})
 	s.trans = &sender{batch: map[raft.ServerID]int{}, NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: streams, MaxPool: 3, Timeout: rpcTimeout, Logger: hlog,
 		// One: Raft's pipeline stands still for good, and with it Shutdown, where
@@ -164,9 +167,18 @@ func (s *Store) Run(ctx context.Context) error {
 	}
 	s.raft = r
 	seen, deaf := observe(r)
-	g.Go(func() error { s.wake(seen); return nil })
-	g.Go(func() error { s.patience(); return nil })
-	g.Go(func() error { s.followErasures(); return nil })
+	g.Go(func() error {
+		s.wake(seen)
+		return nil
+	})
+	g.Go(func() error {
+		s.patience()
+		return nil
+	})
+	g.Go(func() error {
+		s.followErasures()
+		return nil
+	})
 	close(s.ready)
 	s.electAlone()
 

@@ -169,7 +169,8 @@ func TestLogsDoNotChange(t *testing.T) {
 	var logs []*trust.Log
 	var texts []string
 	keep := func(l *trust.Log) *trust.Log {
-		logs, texts = append(logs, l), append(texts, tell(l))
+		logs = append(logs, l)
+		texts = append(texts, tell(l))
 		return l
 	}
 	keep(l)

@@ -102,7 +102,8 @@ func (w *writer) renewal(m *warrenv1.Renewal) error {
 		return fmt.Errorf("%w: the record of %s ended at %s; it has to join anew", ErrUnauthorised, d.Name, d.NotAfter.Format(time.RFC3339))
 	}
 	// Whole seconds, as records have.
-	d.NotAfter, d.Epoch = unix(at.Add(Lifetime(d.Roles, d.Ownership)).Unix()), d.Epoch+1
+	d.NotAfter = unix(at.Add(Lifetime(d.Roles, d.Ownership)).Unix())
+	d.Epoch++
 	w.devices = w.devices.with(d.ID[:], d)
 	return nil
 }

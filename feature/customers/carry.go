@@ -113,7 +113,8 @@ func (a *addition) carryLabels(devices []trust.Device, sources []*agentlessv1.So
 	codes = []string{a.preview.GetCode()}
 	for _, label := range slices.Sorted(maps.Keys(labels)) {
 		l := labels[label]
-		a.preview.Labels, codes = append(a.preview.Labels, l), append(codes, l.GetCode())
+		a.preview.Labels = append(a.preview.Labels, l)
+		codes = append(codes, l.GetCode())
 		if a.profiles[l.GetCode()] == nil && label != l.GetCode() {
 			a.profiles[l.GetCode()] = &customerv1.Profile{Name: label}
 		}
@@ -173,7 +174,8 @@ func (a *addition) carrySources(devices []trust.Device, sources []*agentlessv1.S
 			}
 		}
 		if code != identity.CustomerCode(s.GetCustomer()) {
-			s.Customer, a.moves.sources = code, append(a.moves.sources, s)
+			s.Customer = code
+			a.moves.sources = append(a.moves.sources, s)
 		}
 	}
 	return nil

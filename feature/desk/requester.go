@@ -69,7 +69,8 @@ func (r *requester) ids() (ids []string) {
 	updated := map[string]int64{}
 	r.store.Each(func(id string, t ticket.Summary) {
 		if r.sees(t.GetOpening()) {
-			ids, updated[id] = append(ids, id), t.GetUpdated()
+			ids = append(ids, id)
+			updated[id] = t.GetUpdated()
 		}
 	})
 	slices.SortFunc(ids, func(a, b string) int { return cmp.Or(cmp.Compare(updated[b], updated[a]), cmp.Compare(a, b)) })

@@ -106,7 +106,8 @@ func (js *Jobs) selectAmong(ctx context.Context, f *directory.Finder, words []st
 	candidates := map[string]job.Agentless{}
 	for _, d := range sources { // after an error there are none, so a name is then not found
 		if r := d.Record; !d.Many && (names[r.GetName()] || names[r.GetId()] || agentless && takes(d, w)) {
-			candidates[r.GetId()], all = d, append(all, search.Device{Record: r})
+			candidates[r.GetId()] = d
+			all = append(all, search.Device{Record: r})
 		}
 	}
 	chosen, many, err := f.SelectedWithMany(ctx, words, all, filter)

@@ -62,7 +62,8 @@ func queueJobs(b *testing.B, jobs, targets int) {
 	var machines []job.Machine
 	for i := range targets {
 		node := m.Machine(i + 1)
-		keys, machines = append(keys, node.Public()), append(machines, job.Machine{ID: node.ID()})
+		keys = append(keys, node.Public())
+		machines = append(machines, job.Machine{ID: node.ID()})
 		roster.Machines = append(roster.Machines, &fleetv1.Machine{Id: node.ID().String(), Presence: fleetv1.Presence_PRESENCE_OFFLINE})
 	}
 	before := heapMB()

@@ -249,7 +249,8 @@ func (d *jobDraft) admit(devices []trust.Device, polled []job.Agentless) {
 		switch {
 		case scope != nil || t.refusal != nil:
 		case t.polled != nil:
-			d.Polled, signed = append(d.Polled, t.polled), append(signed, t.polled.GetDevice()+t.polled.GetName())
+			d.Polled = append(d.Polled, t.polled)
+			signed = append(signed, t.polled.GetDevice()+t.polled.GetName())
 		default:
 			d.Targets = append(d.Targets, t.Key)
 			digest.Write(t.ID[:])

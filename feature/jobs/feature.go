@@ -93,10 +93,16 @@ func (js *Jobs) open(h host.Host) {
 func (js *Jobs) parts() ([]host.Part, error) {
 	return []host.Part{
 		{Name: "direct jobs", Run: js.direct.Run},
-		{Name: "jobs", Run: js.runner.Run, Apply: func(view.Now, plan.Plan) error { js.runner.Recheck(); return nil }, Optional: true},
+		{Name: "jobs", Run: js.runner.Run, Apply: func(view.Now, plan.Plan) error {
+			js.runner.Recheck()
+			return nil
+		}, Optional: true},
 		{Name: "own jobs", Run: js.serveSelf},
 		{Name: "job results", On: host.OnController, Run: js.results.Run, Optional: true},
-		{Name: "dispatch", On: host.OnLeader, Run: func(ctx context.Context) error { js.dispatcher.Lead(ctx); return nil }, Optional: true},
+		{Name: "dispatch", On: host.OnLeader, Run: func(ctx context.Context) error {
+			js.dispatcher.Lead(ctx)
+			return nil
+		}, Optional: true},
 	}, nil
 }
 

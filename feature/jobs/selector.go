@@ -143,13 +143,17 @@ func scopeOf(s *jobv1.Scope, saved map[string]string, words []string, add addNam
 		kind, name, _ := strings.Cut(word, ":")
 		switch query := cmp.Or(saved[word], word); {
 		case search.Group(word) != nil && kind == "tag":
-			s.Tags, terms = append(s.Tags, name), append(terms, fmt.Sprintf("%q in device.tags", name))
+			s.Tags = append(s.Tags, name)
+			terms = append(terms, fmt.Sprintf("%q in device.tags", name))
 		case search.Group(word) != nil && kind == "site":
-			s.Sites, terms = append(s.Sites, name), append(terms, fmt.Sprintf("device.site == %q", name))
+			s.Sites = append(s.Sites, name)
+			terms = append(terms, fmt.Sprintf("device.site == %q", name))
 		case search.Group(word) != nil:
-			s.Customers, terms = append(s.Customers, name), append(terms, fmt.Sprintf("device.customer == %q", name))
+			s.Customers = append(s.Customers, name)
+			terms = append(terms, fmt.Sprintf("device.customer == %q", name))
 		case search.IsExpression(query):
-			s.All, terms = true, append(terms, query)
+			s.All = true
+			terms = append(terms, query)
 		case saved[word] != "":
 			return nil, fault.New(fault.Invalid, "the saved search %q is free text, which a continuous job cannot follow", word).Try("a tag, or a CEL expression")
 		default:

@@ -73,7 +73,8 @@ func (s jobService) List(ctx context.Context, req *jobv1.ListJobsRequest) (*jobv
 		if req.GetAlert() != "" || req.GetRemediations() || len(results) == 0 || !js.anyOf(req.GetCustomer(), results) {
 			continue
 		}
-		out.Jobs, own[j.ID.String()] = append(out.Jobs, j.Summary()), true
+		out.Jobs = append(out.Jobs, j.Summary())
+		own[j.ID.String()] = true
 		if req.GetDevice() != "" {
 			out.Results = append(out.Results, results...)
 		}

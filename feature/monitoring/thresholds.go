@@ -79,7 +79,8 @@ func (s thresholdService) Set(ctx context.Context, req *fleetv1.SetThresholdRequ
 		rule.Adjustments, out.After = nil, nil
 		for _, a := range all {
 			if target, named := targets[a.GetOn()]; named && a.GetRule() == rule.GetRule() {
-				a.Target, rule.Adjustments = target, append(rule.Adjustments, a)
+				a.Target = target
+				rule.Adjustments = append(rule.Adjustments, a)
 			} else {
 				kept = append(kept, a)
 			}

@@ -106,8 +106,14 @@ func (ss *Sessions) parts() ([]host.Part, error) {
 	}
 	return []host.Part{
 		{Name: "session socket", Run: ss.hub.Run},
-		{Name: "sessions", Run: ss.broker.Run, Apply: func(_ view.Now, p plan.Plan) error { ss.broker.Apply(p.Session); return nil }},
-		{Name: "terminals", Run: ss.terminals.Run, Apply: func(_ view.Now, p plan.Plan) error { ss.terminals.Apply(p.Session); return nil }},
+		{Name: "sessions", Run: ss.broker.Run, Apply: func(_ view.Now, p plan.Plan) error {
+			ss.broker.Apply(p.Session)
+			return nil
+		}},
+		{Name: "terminals", Run: ss.terminals.Run, Apply: func(_ view.Now, p plan.Plan) error {
+			ss.terminals.Apply(p.Session)
+			return nil
+		}},
 		ss.forwardsPart(),
 	}, nil
 }

@@ -82,7 +82,8 @@ func (s peerUsers) listFor(ctx context.Context, node identity.NodeID, req *warre
 		}
 		// On Windows an account has several names.
 		if err == nil && !slices.ContainsFunc(found, func(b account.Account) bool { return a.SID != "" && a.SID == b.SID }) {
-			found, out.Users = append(found, a), append(out.Users, name)
+			found = append(found, a)
+			out.Users = append(out.Users, name)
 		}
 	}
 	return out, nil

@@ -69,7 +69,8 @@ func TestUsersAreThoseThatTheGrantAllowsAndTheDeviceHas(t *testing.T) {
 
 	for i := range 2 * maxUsers {
 		name := fmt.Sprint("u", i)
-		listed, sids[name] = append(listed, name), ""
+		listed = append(listed, name)
+		sids[name] = ""
 	}
 	many := list(node, "shell", "", "*", "root")
 	if len(many.GetUsers()) != maxUsers+1 || !many.GetMore() {

@@ -118,7 +118,8 @@ func onlyGateway(log *trust.Log) (only trust.Device, err error) {
 	n := 0
 	for d := range log.Devices() {
 		if d.IsGateway() && !d.Revoked {
-			only, n = d, n+1
+			only = d
+			n++
 		}
 	}
 	switch {

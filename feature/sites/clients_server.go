@@ -40,7 +40,10 @@ func (st *Sites) answerClient(client identity.NodeID, query []byte) []byte {
 func (st *Sites) clientsPart() host.Part {
 	return host.Part{
 		Name: "clients", Run: st.clients.Run,
-		Apply: func(_ view.Now, p plan.Plan) error { st.clients.Apply(p.Gateway.Clients, p.Mesh.Addresses); return nil },
+		Apply: func(_ view.Now, p plan.Plan) error {
+			st.clients.Apply(p.Gateway.Clients, p.Mesh.Addresses)
+			return nil
+		},
 		Problems: func() []problem.Problem {
 			err := st.clients.Err()
 			if err == nil {

@@ -76,7 +76,8 @@ func (s hostService) Wake(ctx context.Context, req *gatewayv1.WakeRequest) (*gat
 	out := &gatewayv1.WakeResponse{Host: h.String()}
 	for i, mac := range macs {
 		if mac != nil {
-			out.Mac, out.Gateways = mac.String(), append(out.Gateways, h.Gateways[i].Name)
+			out.Mac = mac.String()
+			out.Gateways = append(out.Gateways, h.Gateways[i].Name)
 		}
 	}
 	if out.Gateways == nil {

@@ -87,7 +87,8 @@ func (st *Sites) probeThrough(ctx context.Context, gateway trust.Device, h *dire
 	if connect.CodeOf(err) == connect.CodeUnimplemented {
 		err = fault.New(fault.Conflict, "the gateway %s runs a version of warren that serves no hosts", gateway.Name).Try("upgrade warren on %s", gateway.Name)
 	}
-	out.answers, out.rtt = reply.GetAnswers(), out.rtt+time.Duration(reply.GetRttMicroseconds())*time.Microsecond
+	out.answers = reply.GetAnswers()
+	out.rtt += time.Duration(reply.GetRttMicroseconds()) * time.Microsecond
 	return out, err
 }
 

@@ -37,7 +37,10 @@ func (st *Sites) openNames() *resolver.Publisher {
 func (st *Sites) namesPart() host.Part {
 	return host.Part{
 		Name: "names", Run: st.names.Run, Problems: st.namesProblems,
-		Apply: func(view.Now, plan.Plan) error { st.names.Apply(st.machine.Shown()); return nil },
+		Apply: func(view.Now, plan.Plan) error {
+			st.names.Apply(st.machine.Shown())
+			return nil
+		},
 	}
 }
 

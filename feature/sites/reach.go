@@ -21,7 +21,10 @@ import (
 func (st *Sites) reachPart() host.Part {
 	return host.Part{
 		Name: "LAN checks", Run: st.lans.Run,
-		Apply:    func(_ view.Now, p plan.Plan) error { st.lans.Apply(p.Gateway.Routes); return nil },
+		Apply: func(_ view.Now, p plan.Plan) error {
+			st.lans.Apply(p.Gateway.Routes)
+			return nil
+		},
 		Problems: func() []problem.Problem { return lanProblems(st.lans.Results()) },
 	}
 }

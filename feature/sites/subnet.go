@@ -27,7 +27,10 @@ func (st *Sites) subnetPart() host.Part {
 	if st.machine.Options.HostFiles {
 		cfg.Unconfined = detach.Files
 	}
-	troubles := func() []problem.Problem { _, list := st.forwarding(); return list }
+	troubles := func() []problem.Problem {
+		_, list := st.forwarding()
+		return list
+	}
 	if !st.router.InKernel() {
 		return host.Part{Name: name, Problems: troubles, Run: func(ctx context.Context) error {
 			if err := subnet.Undo(ctx, cfg); err != nil {
@@ -39,7 +42,10 @@ func (st *Sites) subnetPart() host.Part {
 	st.subnet = subnet.New(cfg)
 	return host.Part{
 		Name: name, Run: st.subnet.Run,
-		Apply:    func(_ view.Now, p plan.Plan) error { st.subnet.Apply(p.Gateway); return nil },
+		Apply: func(_ view.Now, p plan.Plan) error {
+			st.subnet.Apply(p.Gateway)
+			return nil
+		},
 		Problems: troubles,
 	}
 }

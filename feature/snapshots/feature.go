@@ -45,7 +45,10 @@ func (s *Snapshots) open(h host.Host) {
 	if h.Controller != nil {
 		s.status = status.New(&s.member)
 	}
-	s.member.Fill = func(r *snapshotv1.Report) { s.agent.Fill(r); s.stores.Fill(r) }
+	s.member.Fill = func(r *snapshotv1.Report) {
+		s.agent.Fill(r)
+		s.stores.Fill(r)
+	}
 	s.member.Routes = sync.OnceValue(func() http.Handler {
 		mux := http.NewServeMux()
 		for _, r := range s.peerRoutes() {

@@ -324,7 +324,8 @@ func (s *deviceSet) forget() {
 	}
 	for _, d := range s.devices {
 		if d.awaited != 0 && now.Sub(time.UnixMilli(d.awaited)) > keepAwaited {
-			d.awaited, s.awaited = 0, s.awaited-1
+			d.awaited = 0
+			s.awaited--
 		}
 		switch {
 		case d.present() || d.awaited != 0 || d.summary.GetRecord() != nil || now.Sub(time.UnixMilli(d.event)) < keepAwaited:

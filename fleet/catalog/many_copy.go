@@ -42,7 +42,8 @@ func (s *deviceSet) page(after *fleetv1.CatalogCursor) (*fleetv1.CatalogDevices,
 		s.mu.Lock()
 		record.LastSeen = e.Key.summary.GetLastSeen()
 		s.mu.Unlock()
-		out.Devices, size = append(out.Devices, record), size+e.Key.place.size
+		out.Devices = append(out.Devices, record)
+		size += e.Key.place.size
 	}
 	return out, nil
 }

@@ -168,7 +168,8 @@ func (f *recordFile) compact(places []*recordPlace) error {
 	f.size = 0
 	f.holdsSecret = false
 	for _, at := range places {
-		at.offset, f.size = f.size, f.size+at.size
+		at.offset = f.size
+		f.size += at.size
 	}
 	return disk.SyncPath(filepath.Dir(f.path))
 }

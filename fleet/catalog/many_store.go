@@ -46,7 +46,8 @@ func (s *deviceSet) load() error {
 		if d := s.devices[entry.GetNode()]; d != nil && d.present() {
 			d.summary.LastSeen, d.summary.Readings = entry.GetLastSeen(), entry.GetReadings()
 			for name, value := range entry.GetReadings().GetValues() {
-				d.values, entry.Readings.Values = append(d.values, latestValue{unique.Make(name), value}), nil
+				d.values = append(d.values, latestValue{unique.Make(name), value})
+				entry.Readings.Values = nil
 			}
 		}
 	}
@@ -117,12 +118,14 @@ func (s *deviceSet) merged(news []*fleetv1.CatalogDevice, most int) (changed []*
 		case again:
 			changed[i] = after
 		default:
-			index[one.GetId()], changed = len(changed), append(changed, after)
+			index[one.GetId()] = len(changed)
+			changed = append(changed, after)
 		}
 		if had && len(secretSettings(after.GetInventory())) > len(secretSettings(before.GetInventory())) {
 			s.file.holdsSecret = true
 		}
-		present, held = present+oneIf(has)-oneIf(had), held+oneIf(isNew)
+		present = present + oneIf(has) - oneIf(had)
+		held += oneIf(isNew)
 	}
 	return changed, nil
 }
@@ -164,7 +167,8 @@ func (s *deviceSet) take(record *fleetv1.CatalogDevice, at recordPlace) {
 	d, inv := s.ensure(record.GetId()), record.GetInventory()
 	s.file.live, s.present = s.file.live+at.size-d.place.size, s.present+oneIf(inv != nil)-oneIf(d.present())
 	if inv != nil && d.awaited != 0 {
-		d.awaited, s.awaited = 0, s.awaited-1
+		d.awaited = 0
+		s.awaited--
 	}
 	removed, summary := inv == nil && d.present(), d.revise()
 	if removed {

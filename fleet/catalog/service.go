@@ -55,7 +55,8 @@ func (s service) Summaries(ctx context.Context, req *fleetv1.SummariesRequest) (
 	})
 	for _, listed := range s.currentRoster().Agentless.Wire().GetDevices() {
 		if id := listed.GetId(); listed.GetPolled().GetIsSource() && scope.Has(id) {
-			out.Sources, out.ManyRevision = append(out.Sources, recordOf(listed)), out.GetManyRevision()+s.many.Revision(fleet.SourceOf(id))
+			out.Sources = append(out.Sources, recordOf(listed))
+			out.ManyRevision = out.GetManyRevision() + s.many.Revision(fleet.SourceOf(id))
 		}
 	}
 	return out, nil
@@ -93,7 +94,8 @@ func (c *Catalog) changed(wanted func(id string) bool, after *fleetv1.CatalogCur
 	for listed := range c.roster.Devices() {
 		if id := listed.GetId(); wanted(id) {
 			m := c.machines[id]
-			page, next.Epoch = append(page, m), next.GetEpoch()+m.salt
+			page = append(page, m)
+			next.Epoch = next.GetEpoch() + m.salt
 		}
 	}
 	if after.GetEpoch() == next.GetEpoch() {

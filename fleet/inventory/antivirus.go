@@ -70,7 +70,8 @@ func (m machine) antivirus(ctx context.Context, req request) (reading, error) {
 			av.Findings = append(av.Findings, f)
 		}
 	}
-	r.facts, r.Gauges = []facts{infected}, append(r.Gauges, count(series.VirusFindings, len(infected.values)))
+	r.facts = []facts{infected}
+	r.Gauges = append(r.Gauges, count(series.VirusFindings, len(infected.values)))
 	if built == 0 || len(av.Findings) > 0 {
 		return r, nil
 	}

@@ -127,7 +127,8 @@ func (a apk) pinned(ctx context.Context, updates []*fleetv1.PendingUpdate) (map[
 	out := map[string]bool{}
 	for ; len(held) > 0; held = held[1:] {
 		if name := held[0]; !out[name] {
-			out[name], held = true, append(held, tied[name]...)
+			out[name] = true
+			held = append(held, tied[name]...)
 		}
 	}
 	return out, err

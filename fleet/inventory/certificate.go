@@ -29,7 +29,8 @@ func certificates(patterns []string) reader {
 		var paths []string
 		for _, pattern := range patterns {
 			for _, path := range watchedFiles(pattern, req.last.Kept) {
-				paths, r.Kept[path] = append(paths, path), pattern
+				paths = append(paths, path)
+				r.Kept[path] = pattern
 			}
 		}
 		var errs []error

@@ -197,7 +197,8 @@ func (c *Collector) take(s *source, r result, now time.Time) {
 		return // a passing failure must not end an alert
 	}
 	if !proto.Equal(r.Part.Inventory, c.state.Readings[s.section].Part.Inventory) {
-		c.changed, c.urgent = true, c.urgent || !s.minor
+		c.changed = true
+		c.urgent = c.urgent || !s.minor
 	}
 	var events []*fleetv1.Event
 	if r.packages != nil {

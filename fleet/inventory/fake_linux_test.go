@@ -82,7 +82,8 @@ func newFakeMachine(t *testing.T) *fakeMachine {
 
 func (f *fakeMachine) shell(ctx context.Context, script string, args ...string) *exec.Cmd {
 	cmd := command(ctx, "sh", append([]string{"-ec", script, "sh"}, args...)...)
-	cmd.Dir, cmd.Env = f.root, append(cmd.Env, "ROOT="+f.root, "PATH="+os.Getenv("PATH")+":/usr/sbin")
+	cmd.Dir = f.root
+	cmd.Env = append(cmd.Env, "ROOT="+f.root, "PATH="+os.Getenv("PATH")+":/usr/sbin")
 	return cmd
 }
 

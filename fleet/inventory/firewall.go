@@ -159,7 +159,8 @@ func (s ruleset) walk(counts func(name string, c *chain) (tally, bool)) *fleetv1
 		}
 		seen[name] = true
 		if t, ok := counts(name, s[name]); ok {
-			f.Enabled, f.Rules = f.Enabled || t.blocks, f.Rules+t.rules
+			f.Enabled = f.Enabled || t.blocks
+			f.Rules += t.rules
 			digest.Write(t.digest[:])
 			queue = append(queue, t.jumps...)
 		}

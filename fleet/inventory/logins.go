@@ -109,7 +109,8 @@ func (m machine) journalLogins(ctx context.Context, since time.Time) (reading, e
 	var good, bad int
 	err := m.run(ctx, lines(func(line []byte) {
 		ok, failure := parseAuthMessage(string(line))
-		good, bad = good+pick(ok, 1, 0), bad+pick(failure, 1, 0)
+		good += pick(ok, 1, 0)
+		bad += pick(failure, 1, 0)
 	}), "journalctl", "--system", "--quiet", "--no-pager", "--output=cat", fmt.Sprint("--since=@", since.Unix()), fmt.Sprint("--lines=", maxRecords),
 		"_UID=0", "SYSLOG_FACILITY=4", "SYSLOG_FACILITY=10")
 	if err != nil {

@@ -52,7 +52,8 @@ func (m machine) controllerDisks(ctx context.Context, volumes, before []*fleetv1
 		for bay, last := 0, -1; bay <= last+emptyBays && bay < maxBays; bay++ {
 			name := fmt.Sprintf("%s cciss,%d", v.Name, bay)
 			if a := ask(name); a.health != "" || a.detail == asleep || slices.ContainsFunc(before, func(d *fleetv1.Disk) bool { return d.Name == name && a.err != nil }) {
-				names, last = append(names, name), bay
+				names = append(names, name)
+				last = bay
 			}
 		}
 	}

@@ -186,7 +186,8 @@ func readScanners(ask func(namespace, class string, properties ...string) ([]win
 		infected.values[f.GetPath()] = f.GetSignature()
 	}
 	defender.Findings = findings[:min(len(findings), maxFindings)]
-	r.facts, r.Gauges = []facts{infected}, append(r.Gauges, count(series.VirusFindings, len(findings)))
+	r.facts = []facts{infected}
+	r.Gauges = append(r.Gauges, count(series.VirusFindings, len(findings)))
 	return r, nil
 }
 

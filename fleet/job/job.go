@@ -215,7 +215,8 @@ func Open(s *jobv1.SignedJob) (j *Job, err error) {
 			return nil, invalid("a target is no NodeID")
 		}
 		id := identity.NodeID(t.GetNode())
-		j.Targets, j.index[id] = append(j.Targets, id), i
+		j.Targets = append(j.Targets, id)
+		j.index[id] = i
 		if p := polledIn(t.GetSealed(), func(of identity.NodeID) bool { return of == id }); p != nil {
 			j.Polled[id] = p
 		}

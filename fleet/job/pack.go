@@ -52,7 +52,8 @@ func unpack(packed []byte, targets int) ([]*jobv1.Target, error) {
 			break
 		}
 		id := TargetOf(p)
-		leaves, encoded = append(leaves, &jobv1.Target{Node: id[:], Sealed: one.GetTargets()[0].GetSealed()}), encoded[size:]
+		leaves = append(leaves, &jobv1.Target{Node: id[:], Sealed: one.GetTargets()[0].GetSealed()})
+		encoded = encoded[size:]
 	}
 	if err != nil || len(encoded) > 0 {
 		return nil, invalid("the packed targets are damaged")

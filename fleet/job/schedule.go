@@ -118,7 +118,10 @@ func (s Schedule) Next(after uint64) uint64 {
 // Latest is the last run of a recurring job after one minute and up to another; 0 if
 // there is none.
 func (s Schedule) Latest(after, upTo uint64) uint64 {
-	due := func(after uint64) bool { next := s.Next(after); return next != 0 && next <= upTo }
+	due := func(after uint64) bool {
+		next := s.Next(after)
+		return next != 0 && next <= upTo
+	}
 	if !due(after) {
 		return 0
 	}

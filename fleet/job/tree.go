@@ -18,7 +18,8 @@ type tree struct {
 func newTree(targets []*jobv1.Target) (t tree) {
 	for _, target := range targets {
 		more, _ := tlog.StoredHashes(t.size, slices.Concat(target.GetNode(), target.GetSealed()), t)
-		t.size, t.hashes = t.size+1, append(t.hashes, more...)
+		t.size++
+		t.hashes = append(t.hashes, more...)
 	}
 	return t
 }

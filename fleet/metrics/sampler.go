@@ -173,7 +173,8 @@ func (r *reading) addActivity(a activity) {
 	if len(a.interfaces) > 0 {
 		var received, sent float64
 		for _, n := range a.interfaces {
-			received, sent = received+n.GetReceiveRate(), sent+n.GetSendRate()
+			received += n.GetReceiveRate()
+			sent += n.GetSendRate()
 		}
 		r.add(series.NetworkReceived, received)
 		r.add(series.NetworkSent, sent)

@@ -57,7 +57,8 @@ func loadAverages(context.Context) []float64 { return nil }
 func swap(ctx context.Context) (total, used float64, ok bool) {
 	files, err := mem.SwapDevicesWithContext(ctx)
 	for _, f := range files {
-		total, used = total+float64(f.UsedBytes+f.FreeBytes), used+float64(f.UsedBytes)
+		total += float64(f.UsedBytes + f.FreeBytes)
+		used += float64(f.UsedBytes)
 	}
 	return total, used, err == nil
 }
@@ -141,7 +142,8 @@ func establishedConnections() (n uint32, ok bool) {
 	for _, family := range []uintptr{windows.AF_INET, windows.AF_INET6} {
 		var stats [15]uint32 // MIB_TCPSTATS
 		if failure, _, _ := getTCPStatistics.Call(uintptr(unsafe.Pointer(&stats)), family); failure == 0 {
-			n, ok = n+stats[currEstab], true
+			n += stats[currEstab]
+			ok = true
 		}
 	}
 	return n, ok

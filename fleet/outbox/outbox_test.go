@@ -101,7 +101,8 @@ func onMachine(t *testing.T, story func(*testing.T, *machine)) {
 }
 
 func (m *machine) boot() {
-	m.boots, m.booted = m.boots+1, time.Now()
+	m.boots++
+	m.booted = time.Now()
 	m.start()
 }
 

@@ -68,7 +68,8 @@ func parse(b []byte) (records []record, size int) {
 		}
 		r.body = b[headerSize:end:end]
 		records = append(records, r)
-		b, size = b[end:], size+end
+		b = b[end:]
+		size += end
 	}
 	return records, size
 }

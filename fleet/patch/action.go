@@ -35,8 +35,11 @@ func Actions() []job.Action {
 func (h host) actions() []job.Action {
 	define := func(name string, parse func(*jobv1.Action) (request, error), work func(*run, context.Context) error) job.Action {
 		return job.Action{
-			Name:  name,
-			Check: func(a *jobv1.Action) error { _, err := parse(a); return err },
+			Name: name,
+			Check: func(a *jobv1.Action) error {
+				_, err := parse(a)
+				return err
+			},
 			Do: func(ctx context.Context, c job.Call) error {
 				req, err := parse(c.Action)
 				if err != nil {

@@ -65,7 +65,8 @@ func newPrivateRoot(t *testing.T, needs ...string) *privateRoot {
 
 func (p *privateRoot) shell(ctx context.Context, script string, args ...string) *exec.Cmd {
 	cmd := inventory.ThisHost().Command(ctx, "sh", append([]string{"-ec", script, "sh"}, args...)...)
-	cmd.Dir, cmd.Env = p.root, append(cmd.Env, "ROOT="+p.root, "HOME="+p.root, job.MarkVariable+"=mark")
+	cmd.Dir = p.root
+	cmd.Env = append(cmd.Env, "ROOT="+p.root, "HOME="+p.root, job.MarkVariable+"=mark")
 	return cmd
 }
 

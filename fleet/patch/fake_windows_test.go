@@ -135,7 +135,8 @@ func writeMSI(path string, p product) {
 			if c[0] == '#' {
 				c, kind = c[1:], " SHORT"
 			}
-			names, typed = append(names, "`"+c+"`"), append(typed, "`"+c+"`"+kind)
+			names = append(names, "`"+c+"`")
+			typed = append(typed, "`"+c+"`"+kind)
 		}
 		run(fmt.Sprintf("CREATE TABLE `%s` (%s PRIMARY KEY %s)", name, strings.Join(typed, ", "), names[0]))
 		for _, row := range rows {

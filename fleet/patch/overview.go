@@ -115,9 +115,11 @@ func byVersion(machines []*jobv1.MachinePatches, waiting [][]*fleetv1.PendingUpd
 			p := known[key]
 			if p == nil {
 				p = &jobv1.Patch{Name: key.name, Available: key.version}
-				known[key], out = p, append(out, p)
+				known[key] = p
+				out = append(out, p)
 			}
-			p.Security, p.Devices = p.GetSecurity() || u.GetSecurity(), append(p.Devices, machines[i].GetRecord().GetName())
+			p.Security = p.GetSecurity() || u.GetSecurity()
+			p.Devices = append(p.Devices, machines[i].GetRecord().GetName())
 			if inventory.Urgency(u.GetUrgency()) > inventory.Urgency(p.GetUrgency()) {
 				p.Urgency = u.GetUrgency()
 			}

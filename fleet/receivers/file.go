@@ -322,7 +322,8 @@ func (f *File) DropCustomer(code string) (routes int, receivers []string) {
 		for key, is := range theirs {
 			if all := values(route, key); slices.ContainsFunc(all, is) {
 				set(route, key, strings.Join(slices.DeleteFunc(all, is), "\n"))
-				named, emptied = true, emptied || get(route, key) == nil
+				named = true
+				emptied = emptied || get(route, key) == nil
 			}
 		}
 		if named {

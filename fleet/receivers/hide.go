@@ -36,7 +36,8 @@ func (f *File) Hide(key []byte) (secrets map[string][]byte, cut int) {
 		s.node.Tag = "!!str"
 		s.node.Style = 0
 		if s.node.LineComment != "" && s.node.LineComment != "# "+Hidden {
-			s.node.LineComment, cut = "# "+Hidden, cut+1
+			s.node.LineComment = "# " + Hidden
+			cut++
 		}
 		words = append(words, secret)
 		words = append(words, slices.DeleteFunc(secretWord.FindAllString(secret, -1), func(w string) bool { return strings.Contains(s.node.Value, w) })...)
@@ -66,7 +67,8 @@ func cutComments(n *yaml.Node, secrets []string) (cut int) {
 				}
 			}
 			if rest := strings.TrimSpace(line[end:]); rest != "" && rest != Hidden {
-				lines[i], cut = strings.TrimSpace(line[:end])+" "+Hidden, cut+1
+				lines[i] = strings.TrimSpace(line[:end]) + " " + Hidden
+				cut++
 			}
 		}
 		*comment = strings.Join(lines, "\n")

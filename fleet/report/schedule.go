@@ -49,7 +49,8 @@ func (s Schedule) due(now time.Time, offset int) time.Time {
 		year, month, date := now.Date()
 		switch s.every {
 		case "month":
-			month, date = month+time.Month(n), 1
+			month += time.Month(n)
+			date = 1
 		case "week":
 			date += 7*n - int(now.Weekday()+6)%7
 		default:

@@ -147,7 +147,8 @@ func (s *Scheduler) send(ctx context.Context, roster *fleet.Roster, i issue) (se
 			mail.Receiver = receiver
 			answer, err = notifier.Mail(ctx, mail)
 		}
-		sent, failure = sent && answer.GetSent(), cmp.Or(failure, err)
+		sent = sent && answer.GetSent()
+		failure = cmp.Or(failure, err)
 	}
 	return sent, failure
 }

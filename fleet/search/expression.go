@@ -151,7 +151,8 @@ func (e *expression) bind(x ast.Expr, f field) {
 	if x.Kind() == ast.SelectKind && x.AsSelect().IsTestOnly() {
 		v.get = func(d *Device) ref.Val { return types.Bool(f.get(d) != nil) }
 	}
-	e.variables, e.needs = append(e.variables, v), max(e.needs, f.depth)
+	e.variables = append(e.variables, v)
+	e.needs = max(e.needs, f.depth)
 	x.SetKindCase(ast.NewExprFactory().NewIdent(0, v.name))
 }
 

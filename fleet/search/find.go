@@ -55,7 +55,8 @@ func (x *Index) Find(ctx context.Context, req *fleetv1.FindRequest, readable fun
 		if p, known := x.locate(word); !known || !readable(p.source) {
 			out.Unknown = append(out.Unknown, word)
 		} else if e := p.entry(); !f.named[e] {
-			f.named[e], unselected[p.cohort] = true, append(unselected[p.cohort], e)
+			f.named[e] = true
+			unselected[p.cohort] = append(unselected[p.cohort], e)
 		}
 	}
 	var undecided []*cohort
@@ -63,7 +64,8 @@ func (x *Index) Find(ctx context.Context, req *fleetv1.FindRequest, readable fun
 	take := func(c *cohort, v Verdict) {
 		delete(unselected, c)
 		if v == Undecided {
-			undecided, size = append(undecided, c), size+len(c.entries)
+			undecided = append(undecided, c)
+			size += len(c.entries)
 		} else if len(c.entries) > 0 {
 			out.Total += uint32(len(c.entries))
 			f.takeCohort(c)

@@ -83,7 +83,8 @@ func (x *Index) Put(s *fleetv1.DeviceSummary) {
 	if c == nil {
 		x.made++
 		c = &cohort{key: string(key), source: source, summary: shared, record: shared.GetRecord(), number: x.made}
-		x.cohorts[c.key], x.list = c, append(x.list, c)
+		x.cohorts[c.key] = c
+		x.list = append(x.list, c)
 	}
 	x.places[e.id] = place{c, len(c.entries)}
 	x.ids[e.name] = e.id

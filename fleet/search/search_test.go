@@ -162,7 +162,8 @@ func TestEachOfManyMachinesGetsItsOwnVerdict(t *testing.T) {
 	var devices []Device
 	var want []Verdict
 	for range minShare + 1 {
-		devices, want = append(devices, *till("11"), *cam(), *till("12")), append(want, Yes, Undecided, No)
+		devices = append(devices, *till("11"), *cam(), *till("12"))
+		want = append(want, Yes, Undecided, No)
 	}
 	q, err := Compile(`device.disk.free > 0 && device.os.version == "11"`)
 	if err != nil {

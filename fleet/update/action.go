@@ -21,8 +21,11 @@ import (
 // Action updates the node that runs as this machine's service.
 func Action(connect Connect) job.Action {
 	return job.Action{
-		Name:  Name,
-		Check: func(a *jobv1.Action) error { _, err := parse(a); return err },
+		Name: Name,
+		Check: func(a *jobv1.Action) error {
+			_, err := parse(a)
+			return err
+		},
 		Do: func(ctx context.Context, c job.Call) error {
 			if !privileged() {
 				return errors.New("only root can update warren: run the job as root")

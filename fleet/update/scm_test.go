@@ -122,7 +122,8 @@ func (w *fakeWindows) query(name string) (scmStatus, error) {
 		w.running = ""
 		_ = appendTo(filepath.Join(w.logs, "crash"), []byte("panic: why\n"+strings.Repeat("a frame\n", 100)))
 	case w.is("recovers") && old: // before anybody has seen it stopped
-		w.pid, w.started = w.pid+1, time.Now()
+		w.pid++
+		w.started = time.Now()
 	}
 	if w.running == "" {
 		return scmStatus{stopped: true}, nil

@@ -75,7 +75,10 @@ func (l *link) Write(bufs [][]byte, offset int) (int, error) {
 	return len(bufs), nil
 }
 
-func (l *link) Close() error             { close(l.events); return nil }
+func (l *link) Close() error {
+	close(l.events)
+	return nil
+}
 func (l *link) Events() <-chan tun.Event { return l.events }
 func (*link) File() *os.File             { return nil }
 func (*link) MTU() (int, error)          { return mtu, nil }

@@ -152,7 +152,8 @@ func (k *kernel) undo(ctx context.Context) error {
 
 func (s *service) lans() (own, virtual []netip.Prefix) {
 	for _, r := range s.routes {
-		own, virtual = append(own, r.Prefix), append(virtual, r.Virtual)
+		own = append(own, r.Prefix)
+		virtual = append(virtual, r.Virtual)
 	}
 	return own, virtual
 }

@@ -92,7 +92,8 @@ func (n *Neighbours) look() table {
 			next[host] = mac
 		}
 	}
-	n.known, n.unsaved = next, n.unsaved || !maps.Equal(next, n.known)
+	n.unsaved = n.unsaved || !maps.Equal(next, n.known)
+	n.known = next
 	return next
 }
 

@@ -66,7 +66,8 @@ func New(broker Broker, count int) (*Sensors, error) {
 		if i%4 == 3 {
 			one.Firmware = Older
 		}
-		s.all, s.byName[one.Name] = append(s.all, one), one
+		s.all = append(s.all, one)
+		s.byName[one.Name] = one
 	}
 	if err := broker.Subscribe("sensors/+/set", s.obey); err != nil {
 		return nil, err

@@ -108,7 +108,8 @@ func (b *bursts) take(buffers [][]byte, sizes []int, offset int) int {
 		sizes[i] = copy(buffers[i][offset:], packet)
 	}
 	clear(b.pending[:n])
-	b.pending, b.ready = b.pending[n:], b.ready-n
+	b.pending = b.pending[n:]
+	b.ready -= n
 	b.own.Store(n > 0)
 	return n
 }

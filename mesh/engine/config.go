@@ -99,7 +99,8 @@ func normalise(c Config, selfKey [32]byte, loopback bool) (Config, error) {
 	}
 	c.Peers = kept
 	networks, bad := keepNetworks(c)
-	c.Networks, errs = networks, append(errs, bad)
+	c.Networks = networks
+	errs = append(errs, bad)
 	c.Relays = usableRelays(c, addrs, loopback)
 	return c, errors.Join(errs...)
 }

@@ -111,7 +111,8 @@ func TestGatheredStream(t *testing.T) {
 			n := min(mss, len(text)-at)
 			flags := header.TCPFlags(header.TCPFlagAck)
 			if rnd.IntN(20) == 0 {
-				n, flags = 1+rnd.IntN(n), flags|header.TCPFlagPsh
+				n = 1 + rnd.IntN(n)
+				flags |= header.TCPFlagPsh
 			}
 			packets = append(packets, tcpPacket(v6, uint32(at), flags, text[at:at+n], nil))
 			at += n

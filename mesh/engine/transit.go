@@ -149,7 +149,10 @@ func (t *transit) connection(r *tcp.ForwarderRequest) {
 		idle := tcpip.KeepaliveIdleOption(keepAlive)
 		_ = ep.SetSockOpt(&idle) // TCP has that option
 		ep.SocketOptions().SetKeepAlive(true)
-		defer context.AfterFunc(ctx, func() { ep.Abort(); far.Close() })()
+		defer context.AfterFunc(ctx, func() {
+			ep.Abort()
+			far.Close()
+		})()
 		_ = by.Join(newUserConn(gonet.NewTCPConn(&events, ep), t.stack.Load().ip), far) // both ends get a reset
 	})
 	if !began {
@@ -183,7 +186,10 @@ func (t *transit) datagrams(r *udp.ForwarderRequest) bool {
 
 // joinDatagrams copies both ways until either fails or both are idle, and closes both.
 func joinDatagrams(ctx context.Context, a, b net.Conn, idle time.Duration) {
-	end := sync.OnceFunc(func() { a.Close(); b.Close() })
+	end := sync.OnceFunc(func() {
+		a.Close()
+		b.Close()
+	})
 	defer context.AfterFunc(ctx, end)()
 	silence := time.AfterFunc(idle, end)
 	defer silence.Stop()

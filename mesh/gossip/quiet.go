@@ -96,7 +96,10 @@ func (p *Pool) insist(ctx context.Context, list *memberlist.Memberlist) error {
 		g.SetLimit(insistAtOnce)
 		for _, message := range batches(due) {
 			for _, id := range p.peers.untold() {
-				g.Go(func() error { p.stream(list, feed{id, message}); return nil })
+				g.Go(func() error {
+					p.stream(list, feed{id, message})
+					return nil
+				})
 			}
 		}
 		_ = g.Wait()

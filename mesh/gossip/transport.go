@@ -92,7 +92,10 @@ func (t *transport) run() error {
 	var g errgroup.Group
 	g.Go(func() error { return t.failed(t.readPackets()) })
 	g.Go(func() error { return t.failed(t.accept(&g)) })
-	g.Go(func() error { t.writePackets(); return nil })
+	g.Go(func() error {
+		t.writePackets()
+		return nil
+	})
 	return g.Wait()
 }
 
@@ -203,7 +206,10 @@ func (t *transport) accept(g *errgroup.Group) error {
 			continue
 		}
 		g.Go(func() error {
-			defer func() { <-t.places; t.peers.closeStream(source) }()
+			defer func() {
+				<-t.places
+				t.peers.closeStream(source)
+			}()
 			t.receive(conn, source)
 			return nil
 		})

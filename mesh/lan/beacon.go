@@ -200,7 +200,8 @@ func (b *Beacon) hear(from netip.Addr, datagram []byte) {
 			b.cfg.Log.Debug("statement was not accepted", "from", from, "err", err)
 			continue
 		}
-		news, member = news || fresh, true
+		news = news || fresh
+		member = true
 	}
 	if news {
 		b.cfg.Log.Info("a member called", "from", from)

@@ -355,7 +355,8 @@ func (p *place) meeting(n int) (wireGuard [][32]byte, discos []key.DiscoPublic) 
 		d := key.NewDisco()
 		peer := mesh.Peer{WireGuard: raw(key.NewNode()), Disco: rawDisco(d)}
 		cfg.Peers = append(cfg.Peers, peer)
-		wireGuard, discos = append(wireGuard, peer.WireGuard), append(discos, d.Public())
+		wireGuard = append(wireGuard, peer.WireGuard)
+		discos = append(discos, d.Public())
 	}
 	p.Apply(cfg)
 	return wireGuard, discos

@@ -86,17 +86,20 @@ func (m *Member) leftBehind(at time.Time) (out []problem.Problem) {
 			who = t.Name
 		}
 		if works && !t.Revoked {
-			person, left = t.Name, append(left, "the technician")
+			person = t.Name
+			left = append(left, "the technician")
 		}
 		switch {
 		case !d.Revoked: // the person goes with their machine
-			machine, left = d.Name, append(left, "the machine "+d.Name)
+			machine = d.Name
+			left = append(left, "the machine "+d.Name)
 			steps = append(steps, "warren revoke "+d.Name+" --reason ended")
 		case person != "":
 			steps = append(steps, "warren technicians remove "+person)
 		}
 		if last, _ := now.Log.TechnicianByName(who); works && last.Key.Equal(t.Key) && now.Policy.Names(who) {
-			grant, left = who, append(left, "the grant")
+			grant = who
+			left = append(left, "the grant")
 			steps = append(steps, "take "+who+" out of the policy, on the console's Access page or with warren policy apply")
 		}
 		if len(left) > 0 {

@@ -16,7 +16,8 @@ func visibleLedger(ledger *warrenv1.LedgerResponse, mesh identity.MeshID, visibl
 	out, shown := &warrenv1.LedgerResponse{Revision: ledger.GetRevision()}, map[string]bool{}
 	for _, stmt := range ledger.GetInvites() {
 		if inv, err := invite.Read(stmt, mesh); err == nil && visible.Customer(inv.Customer) {
-			out.Invites, shown[string(inv.ID[:])] = append(out.Invites, stmt), true
+			out.Invites = append(out.Invites, stmt)
+			shown[string(inv.ID[:])] = true
 		}
 	}
 	for _, c := range ledger.GetClaims() {

@@ -75,7 +75,10 @@ func (l *Local) routes() []host.Route {
 		host.Service(rpc.Service(warrenv1connect.RegisterRecordServiceHandler).Handler(records.Service{Machines: machinesOf}, l.options())),
 		host.Service(rpc.Service(fleetv1connect.RegisterSearchServiceHandler).Handler(directory.Service{Devices: devicesOf}, search)),
 	}
-	local := host.Local{Options: l.options, Joined: func() error { _, err := l.joined(); return err }, Guard: l.guard, Services: l.Services}
+	local := host.Local{Options: l.options, Joined: func() error {
+		_, err := l.joined()
+		return err
+	}, Guard: l.guard, Services: l.Services}
 	for _, f := range l.Features {
 		if f.Local != nil {
 			routes = append(routes, f.Local(local)...)

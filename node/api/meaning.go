@@ -83,7 +83,8 @@ func (s shownPolicy) explainSource(q policy.Question) *warrenv1.ExplainResponse 
 	say := func(format string, args ...any) { out.Reasons = append(out.Reasons, fmt.Sprintf(format, args...)) }
 	for _, i := range s.rules.GrantsOnSource(s.log, t, s.sources()[at], time.Now()) {
 		if g := &s.rules.Grants[i]; slices.Contains(g.Verbs, q.Verb) {
-			out.Allowed, out.Grants = true, append(out.Grants, grantLine(g, s.grantText(i)))
+			out.Allowed = true
+			out.Grants = append(out.Grants, grantLine(g, s.grantText(i)))
 			say("grant %d (line %d) gives %s %s on the source %s", i+1, g.Line, t.Name, q.Verb, q.Dst)
 		}
 	}

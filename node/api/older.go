@@ -31,7 +31,10 @@ func (m *Member) older() []problem.Problem {
 			Hint:    "upgrade " + names[0],
 		}}
 	}
-	hidden := func(name string) bool { _, shown := log.DeviceByName(name); return !shown }
+	hidden := func(name string) bool {
+		_, shown := log.DeviceByName(name)
+		return !shown
+	}
 	whole := m.View.Now().Log
 	if names := slices.DeleteFunc(m.View.Behind(), hidden); len(names) > 0 && whole.Changed() > 0 {
 		routes := ""
@@ -68,7 +71,10 @@ func (m *Member) lockedOut() []string {
 		return nil
 	}
 	older, _ := m.View.Unready(needs, m.Self)
-	return slices.DeleteFunc(older, func(name string) bool { _, shown := m.log().DeviceByName(name); return !shown })
+	return slices.DeleteFunc(older, func(name string) bool {
+		_, shown := m.log().DeviceByName(name)
+		return !shown
+	})
 }
 
 // holdsBackStorage refuses storage settings, as a controller shows them, that an older one could not

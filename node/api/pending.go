@@ -119,7 +119,8 @@ func (m *Member) pendingOf(w waiting) *warrenv1.PendingClaim {
 		out.Person = m.View.Now().Log.FreeTechnicianName(w.claim.Person())
 	}
 	warn := func(sentence string, code fault.Code) {
-		out.Warnings, out.Said = append(out.Warnings, sentence), append(out.Said, fault.Said{Code: code}.Wire())
+		out.Warnings = append(out.Warnings, sentence)
+		out.Said = append(out.Said, fault.Said{Code: code}.Wire())
 	}
 	if w.invite.Admin {
 		warn("this makes an admin: all rights on every machine", fault.MakesAdmin)

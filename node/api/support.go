@@ -47,7 +47,8 @@ func addServices(now view.Now, inv *warrenv1.Invite, services []string) (grants 
 		if slices.Contains(wanted, s) {
 			continue
 		}
-		wanted, inv.Services = append(wanted, s), append(inv.Services, fmt.Sprintf("%s:%d", s.name, s.port))
+		wanted = append(wanted, s)
+		inv.Services = append(inv.Services, fmt.Sprintf("%s:%d", s.name, s.port))
 		if !slices.Contains(inv.GetTags(), s.tag()) {
 			inv.Tags = append(inv.Tags, s.tag())
 		}

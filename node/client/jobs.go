@@ -88,7 +88,8 @@ func (e *Excerpt) Add(offset uint64, piece []byte) {
 	half, rest := e.Limit/2, piece
 	if e.size == uint64(len(e.head)) {
 		n := min(half-len(e.head), len(piece))
-		e.head, rest = append(e.head, piece[:n]...), piece[n:]
+		e.head = append(e.head, piece[:n]...)
+		rest = piece[n:]
 	}
 	if e.tail = append(e.tail, rest[max(0, len(rest)-half):]...); len(e.tail) > 2*half {
 		e.tail = e.tail[:copy(e.tail, e.tail[len(e.tail)-half:])]

@@ -51,7 +51,10 @@ func (l *lease) during(ctx context.Context, what func(context.Context) error) er
 			}
 		}
 	}()
-	defer func() { cancel(nil); <-watched }()
+	defer func() {
+		cancel(nil)
+		<-watched
+	}()
 	err := what(bounded)
 	if errors.Is(context.Cause(bounded), errOver) {
 		return errOver

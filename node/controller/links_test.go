@@ -18,7 +18,8 @@ func linksTo(t *testing.T, handlers ...http.HandlerFunc) *Links {
 	pipes := map[identity.NodeID]*peertls.Pipe{}
 	for i, h := range handlers {
 		id, p := identity.NodeID{byte(i + 1)}, peertls.NewPipe()
-		ids, pipes[id] = append(ids, id), p
+		ids = append(ids, id)
+		pipes[id] = p
 		if h == nil {
 			_ = p.Close()
 			continue

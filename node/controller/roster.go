@@ -148,7 +148,8 @@ func (r *rosters) list(m Mesh, now time.Time) []*fleetv1.Machine {
 				machine = was
 			}
 		}
-		machines, rows = append(machines, machine), append(rows, next)
+		machines = append(machines, machine)
+		rows = append(rows, next)
 	}
 	slices.SortFunc(rows, byID)
 	r.rows = rows

@@ -67,7 +67,8 @@ func kept(t *testing.T) (statedir.Files, map[string][]byte) {
 func grouped(code, between string) string {
 	var groups []string
 	for len(code) > 4 {
-		groups, code = append(groups, code[:4]), code[4:]
+		groups = append(groups, code[:4])
+		code = code[4:]
 	}
 	return strings.Join(append(groups, code), between)
 }
@@ -112,7 +113,8 @@ func mixed(s string) string {
 func wrapped(s string, width int, between string) string {
 	var lines []string
 	for len(s) > width {
-		lines, s = append(lines, s[:width]), s[width:]
+		lines = append(lines, s[:width])
+		s = s[width:]
 	}
 	return strings.Join(append(lines, s), between)
 }

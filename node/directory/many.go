@@ -219,7 +219,8 @@ func (f *Finder) SelectedWithMany(ctx context.Context, selector []string, device
 		if err != nil {
 			return nil, nil, err
 		}
-		many, total = append(many, devicesOf(found)...), max(total, int(found.GetTotal()))
+		many = append(many, devicesOf(found)...)
+		total = max(total, int(found.GetTotal()))
 		f.Undecided += found.GetUndecided()
 	}
 	slices.SortStableFunc(many, byName)

@@ -172,7 +172,8 @@ func writeRecovery(h statedir.Files, name string, mesh identity.MeshID, key ed25
 	code := base32.StdEncoding.WithPadding(base32.NoPadding).EncodeToString(key.Seed())
 	var groups []string
 	for len(code) > 4 {
-		groups, code = append(groups, code[:4]), code[4:]
+		groups = append(groups, code[:4])
+		code = code[4:]
 	}
 	groups = append(groups, code)
 	text := fmt.Sprintf(`Recovery key of the warren mesh %q

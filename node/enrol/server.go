@@ -318,7 +318,10 @@ func (s *Server) awaitTurn(ctx context.Context) error {
 		return fault.New(fault.Unavailable, "this controller is busy with other newcomers").Try("again in a moment")
 	}
 	turn, end := context.WithTimeout(ctx, sendTime)
-	context.AfterFunc(turn, func() { end(); <-s.sends })
+	context.AfterFunc(turn, func() {
+		end()
+		<-s.sends
+	})
 	return nil
 }
 

@@ -83,7 +83,8 @@ func (all Features) Sessions() (own, onHosts []session.Kind) {
 	for _, f := range all {
 		if f.Sessions != nil {
 			here, there := f.Sessions()
-			own, onHosts = append(own, here...), append(onHosts, there...)
+			own = append(own, here...)
+			onHosts = append(onHosts, there...)
 		}
 	}
 	return own, onHosts

@@ -51,7 +51,10 @@ func (s *sources) greets(from netip.Addr) bool {
 
 // greeted tells that a handshake has ended, one way or the other.
 func (s *sources) greeted(from netip.Addr) {
-	s.change(from, func(h *holding) bool { h.handshakes--; return true })
+	s.change(from, func(h *holding) bool {
+		h.handshakes--
+		return true
+	})
 }
 
 // enters counts a connection, or refuses it: that of a member, who may be

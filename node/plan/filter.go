@@ -66,7 +66,8 @@ func (b *builder) resourcePrefixes(p policy.Parties, under func(trust.Route) []n
 		case r.Kind == policy.Exit:
 			out = append(out, b.plan.Gateway.Exit...)
 		case r.Kind == policy.Route:
-			out, whole[r.Route] = append(out, under(*r.Route)...), true
+			out = append(out, under(*r.Route)...)
+			whole[r.Route] = true
 		case !whole[r.Route]:
 			for _, in := range under(*r.Route) {
 				out = append(out, netip.PrefixFrom(gateway.Translate(r.Address, in), r.Address.BitLen()))

@@ -70,7 +70,10 @@ func (c *Config) options() []option {
 		{"tun", text(&c.Tun), func() error { return checkTun(c.Tun, c.Loopback) }},
 		{"console", text(&c.Console), func() error { return checkConsole(c.Console) }},
 		{"names", text(&c.Names), func() error { return checkNames(c.Names) }},
-		{"proxy", text(&c.Proxy), func() error { _, err := webproxy.Parse(c.Proxy); return err }},
+		{"proxy", text(&c.Proxy), func() error {
+			_, err := webproxy.Parse(c.Proxy)
+			return err
+		}},
 		{"accept-routes", negated(&c.RefuseRoutes), func() error { return nil }},
 		{"host-files", truth(&c.HostFiles), func() error { return nil }},
 		{"clients-port", number(&c.ClientsPort), func() error { return checkClientsPort(c.ClientsPort, c.Listen) }},

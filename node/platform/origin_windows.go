@@ -57,7 +57,10 @@ func (d Dir) checkOrigin() error {
 		_ = key.Close()
 	}
 	var secret []byte
-	err := disk.PatientlyRead(func() (err error) { secret, err = os.ReadFile(d.Path(originFile)); return err })
+	err := disk.PatientlyRead(func() (err error) {
+		secret, err = os.ReadFile(d.Path(originFile))
+		return err
+	})
 	if recorded == anyOrigin || err == nil && recorded == fmt.Sprintf("%x", sha256.Sum256(secret)) {
 		return nil
 	}

@@ -194,7 +194,10 @@ func readSealed(path string) ([]byte, error) {
 
 func readBounded(path string) ([]byte, error) {
 	var f *os.File
-	err := disk.PatientlyRead(func() (err error) { f, err = os.Open(path); return err })
+	err := disk.PatientlyRead(func() (err error) {
+		f, err = os.Open(path)
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}

@@ -102,7 +102,10 @@ func signal(c chan<- struct{}) {
 func (m *Monitor) Run(ctx context.Context) error {
 	reports, told := make(chan Status), make(chan struct{}, 1)
 	var g errgroup.Group
-	g.Go(func() error { m.stayAwake(ctx); return nil })
+	g.Go(func() error {
+		m.stayAwake(ctx)
+		return nil
+	})
 	g.Go(func() error {
 		err := m.system.watch(ctx, func(s Status) {
 			select {

@@ -90,7 +90,10 @@ func (t *Tracker) Look(ctx context.Context) []Path {
 	now := t.cfg.Plan()
 	peers, silent := now.Mesh.Peers, now.Silent
 	if log := t.cfg.View.Shown(t.cfg.Self); log.Hides() { // a relay meets the machines of all customers
-		hidden := func(id identity.NodeID) bool { _, shown := log.Device(id); return !shown }
+		hidden := func(id identity.NodeID) bool {
+			_, shown := log.Device(id)
+			return !shown
+		}
 		peers = slices.DeleteFunc(slices.Clone(peers), func(p mesh.Peer) bool { return hidden(p.ID) })
 		silent = slices.DeleteFunc(slices.Clone(silent), hidden)
 	}

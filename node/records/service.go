@@ -152,7 +152,8 @@ func (m *Machines) memberChanges(now view.Now, e *warrenv1.RecordEdit) ([]*warre
 			return nil, err
 		}
 		if !slices.Contains(ids, d.ID) {
-			devices, ids = append(devices, d), append(ids, d.ID)
+			devices = append(devices, d)
+			ids = append(ids, d.ID)
 		}
 	}
 	var before map[identity.NodeID]*warrenv1.MemberChange

@@ -19,7 +19,8 @@ func followGateways(before, after *trust.Log) ([]*warrenv1.SiteChange, error) {
 		moved := false
 		for _, was := range before.Gateways(s.Label) {
 			if is, _ := after.Device(was.ID); is.IsGateway() {
-				names, moved = append(names, is.Site), moved || is.Site != was.Site
+				names = append(names, is.Site)
+				moved = moved || is.Site != was.Site
 			}
 		}
 		if names = slices.Compact(names); !moved || len(names) != 1 || names[0] == "" || names[0] == s.Name {

@@ -419,7 +419,8 @@ func grow(meshID identity.MeshID, log *trust.Log, v *warrenv1.View, more bool) (
 		if !log.Contains(identity.HashOf(entries[0]), from) {
 			return nil, cmp.Or(log.Err(), fmt.Errorf("entry %d differs: %w", from, ErrFork))
 		}
-		entries, from = entries[1:], from+1
+		entries = entries[1:]
+		from++
 	}
 	if more {
 		return log.ExtendPart(entries, v.GetRevocations())

@@ -66,7 +66,8 @@ func amend(log, held *trust.Log, v *warrenv1.View) (*trust.Log, error) {
 		if !log.ContainsChange(identity.HashOf(changes[0]), from) {
 			return log, fmt.Errorf("change %d differs: %w", from, ErrFork)
 		}
-		changes, from = changes[1:], from+1
+		changes = changes[1:]
+		from++
 	}
 	next, err := log.Amend(held, changes...)
 	if errors.Is(err, trust.ErrMissing) {

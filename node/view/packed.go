@@ -69,7 +69,10 @@ func openIn(dir, name string, flag int) (f *os.File, err error) {
 		return nil, err
 	}
 	defer root.Close()
-	err = disk.PatientlyRead(func() (err error) { f, err = root.OpenFile(name, flag, 0o600); return err })
+	err = disk.PatientlyRead(func() (err error) {
+		f, err = root.OpenFile(name, flag, 0o600)
+		return err
+	})
 	return f, err
 }
 

@@ -61,7 +61,8 @@ func (f *folder) StoreTail(data []byte) error {
 	if f.fail != nil {
 		return f.fail
 	}
-	f.writes, f.bytes = f.writes+1, f.bytes+len(data)
+	f.writes++
+	f.bytes += len(data)
 	return f.ViewFile.StoreTail(data)
 }
 

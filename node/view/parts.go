@@ -23,7 +23,8 @@ func firstPart(entries iter.Seq[*warrenv1.Statement]) (part []*warrenv1.Statemen
 		if size >= partSize {
 			return part, true
 		}
-		part, size = append(part, s), size+proto.Size(s)
+		part = append(part, s)
+		size += proto.Size(s)
 	}
 	return part, false
 }

@@ -55,7 +55,8 @@ func (s *sensorBench) measure(ctx context.Context) error {
 	s.count = 10_000
 	s.window = 2 * time.Minute
 	if s.quick {
-		s.count, s.window = s.count/5, s.window/4
+		s.count = s.count / 5
+		s.window = s.window / 4
 	}
 	return runSteps(ctx, []step{
 		{"starting two meshes, the broker and the sensors", s.start},

@@ -12,7 +12,8 @@ func together(costs map[string]cost, node string) cost {
 	sum := cost{processor: costs[node].processor, memory: costs[node].anonymous}
 	for name, c := range costs {
 		if strings.HasPrefix(name, node+"/") {
-			sum.processor, sum.memory = sum.processor+c.processor, sum.memory+c.memory
+			sum.processor += c.processor
+			sum.memory += c.memory
 		}
 	}
 	return sum

@@ -136,7 +136,10 @@ func (r *run) glass(c *contender, early bool, length time.Duration, keys int) er
 	}
 	r.painter.forget()
 	stop, done := make(chan struct{}), make(chan struct{})
-	go func() { defer close(done); r.painter.ticks(stop) }()
+	go func() {
+		defer close(done)
+		r.painter.ticks(stop)
+	}()
 	got, err := r.browser.do("watch", map[string]any{"ms": length.Milliseconds()})
 	close(stop)
 	<-done

@@ -82,7 +82,10 @@ func connections(ctx context.Context) (map[connection]float64, error) {
 	}
 	all := map[connection]float64{}
 	for _, m := range connectionLine.FindAllStringSubmatch(string(out), -1) {
-		number := func(i int) int { n, _ := strconv.Atoi(m[i]); return n }
+		number := func(i int) int {
+			n, _ := strconv.Atoi(m[i])
+			return n
+		}
 		all[connection{number(3), m[1] + m[2]}] = float64(number(4) + headerBytes*number(5))
 	}
 	if len(all) == 0 {

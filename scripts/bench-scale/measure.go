@@ -37,7 +37,8 @@ type subject struct {
 func subjectOf(name string, most bool, nodes ...*node) subject {
 	s := subject{name: name, most: most}
 	for _, n := range nodes {
-		s.pids, s.group = append(s.pids, n.pid()), n.group
+		s.pids = append(s.pids, n.pid())
+		s.group = n.group
 	}
 	return s
 }

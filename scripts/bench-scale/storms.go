@@ -262,7 +262,10 @@ func (m *mesh) controllerDies(ctx context.Context, f figures) error {
 		return errors.New("this needs three controllers")
 	}
 	var before lightmember.Tally
-	if err := m.awaitTally(ctx, patience, func(t lightmember.Tally) error { before = t; return m.connected(t) }); err != nil {
+	if err := m.awaitTally(ctx, patience, func(t lightmember.Tally) error {
+		before = t
+		return m.connected(t)
+	}); err != nil {
 		return err
 	}
 	dead := slices.MaxFunc(m.controllers, func(a, b *node) int { return before.Following[a.id] - before.Following[b.id] })

@@ -77,7 +77,10 @@ func onSimulatedDevices(ctx context.Context, r *run, out *report) error {
 	}
 	ctx, stop := context.WithCancel(ctx)
 	var running errgroup.Group
-	defer func() { stop(); _ = running.Wait() }()
+	defer func() {
+		stop()
+		_ = running.Wait()
+	}()
 	table, devices := direct.NewTable(), map[identity.NodeID]*simulatedDevice{}
 	running.Go(func() error { return table.Run(ctx) })
 	req := direct.Request{Key: key, Connect: func(ctx context.Context, id identity.NodeID) (jobv1connect.RunnerServiceClient, func(), error) {

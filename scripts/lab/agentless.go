@@ -210,7 +210,10 @@ func agentlessFailover() story {
 			s.c1.crash()
 			before := seldom.pings(other)
 			holder.crash()
-			t.bar("taken_over", t.until(time.Minute, other.name+" polls", func() bool { t.pause(100 * time.Millisecond); return seldom.pings(other) > before }), 15*time.Second)
+			t.bar("taken_over", t.until(time.Minute, other.name+" polls", func() bool {
+				t.pause(100 * time.Millisecond)
+				return seldom.pings(other) > before
+			}), 15*time.Second)
 			holder.up()
 			s.awaitPolls("one gateway polls again", func() bool { return len(s.pollers(often)) == 1 })
 

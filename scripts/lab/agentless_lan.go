@@ -118,10 +118,14 @@ func (h *host) nodeExporter() *host {
 func (h *host) rsyslog(to ...*machine) *host {
 	config, protocol := `module(load="imuxsock" SysSock.Use="off") input(type="imuxsock" Socket="`+h.state()+`/log")`, "udp"
 	for _, m := range to {
-		config, protocol = config+fmt.Sprintf("\nlocal0.* action(type=\"omfwd\" target=%q protocol=%q)", m.address, protocol), "tcp"
+		config += fmt.Sprintf("\nlocal0.* action(type=\"omfwd\" target=%q protocol=%q)", m.address, protocol)
+		protocol = "tcp"
 	}
 	h.daemon("exec rsyslogd -n -iNONE -f $PWD/rsyslog.conf", "rsyslog.conf", config+"\n")
-	h.t.until(readyTime, "rsyslogd listens", func() bool { _, err := os.Stat(h.state() + "/log"); return err == nil })
+	h.t.until(readyTime, "rsyslogd listens", func() bool {
+		_, err := os.Stat(h.state() + "/log")
+		return err == nil
+	})
 	return h
 }
 
@@ -151,7 +155,10 @@ func (s *polledSite) add(kind, name, target string, flags ...string) {
 
 // awaitPolls waits for something that takes a poll, its delivery or a round of the alert rules.
 func (s *polledSite) awaitPolls(what string, holds func() bool) time.Duration {
-	return s.t.until(90*time.Second, what, func() bool { s.t.pause(500 * time.Millisecond); return holds() })
+	return s.t.until(90*time.Second, what, func() bool {
+		s.t.pause(500 * time.Millisecond)
+		return holds()
+	})
 }
 
 // awaitOnline waits until warren devices lists all of these as online devices without an agent.

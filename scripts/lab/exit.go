@@ -22,7 +22,10 @@ func exitThroughGateway() story {
 			t.check(os.MkdirAll(web.state(), 0o700))
 			url := httpURL(web.nginx().address, 80) + "/from"
 			publicAddress := func(m *machine) (seen string) {
-				t.until(verbTime, m.name+" is online", func() bool { seen = m.fetch(url); return seen != "" })
+				t.until(verbTime, m.name+" is online", func() bool {
+					seen = m.fetch(url)
+					return seen != ""
+				})
 				return seen
 			}
 			cafe, paris := publicAddress(laptop), publicAddress(gw)

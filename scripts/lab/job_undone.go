@@ -31,7 +31,10 @@ func jobUndone() story {
 			undone := func(name string, meanwhile func()) {
 				t.until(readyTime, "the job has changed the firewall of d1", func() bool { return changed(d1) })
 				meanwhile()
-				t.figure(name+"_undone", t.until(time.Minute, "d1 has undone it", func() bool { t.pause(time.Second / 4); return !changed(d1) }))
+				t.figure(name+"_undone", t.until(time.Minute, "d1 has undone it", func() bool {
+					t.pause(time.Second / 4)
+					return !changed(d1)
+				}))
 				shown := c1.jobIn(name, "stopped")
 				if !strings.Contains(shown, "undone: the machine could not be reached") || !strings.Contains(shown, `"skipped"`) || changed(d2) {
 					t.fail("the job ended so: %s", shown)
@@ -45,11 +48,17 @@ func jobUndone() story {
 
 			t.say("a firewall lets d1 call out and nobody in, and its node crashes")
 			firewall("inbound", "policy drop; ct state established accept")
-			undone("inbound", func() { d1.crash(); d1.up() })
+			undone("inbound", func() {
+				d1.crash()
+				d1.up()
+			})
 
 			t.say("a firewall drops everything, and the node crashes")
 			firewall("crash", "policy drop")
-			undone("crash", func() { d1.crash(); d1.up() })
+			undone("crash", func() {
+				d1.crash()
+				d1.up()
+			})
 
 			t.say("a harmless firewall stays")
 			firewall("harmless", "tcp dport 23 drop")

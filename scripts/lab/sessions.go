@@ -84,7 +84,13 @@ func sessionsKilled() story {
 			terminal := t1.work(d1)
 			t1.outlasts("device", link, terminal, d1.crash, func() { d1.up() })
 			t1.outlasts("technician", link, terminal, t1.crash, func() { t1.up() })
-			t1.outlasts("both", link, terminal, func() { t1.crash(); d1.crash() }, func() { t1.up(); d1.up() })
+			t1.outlasts("both", link, terminal, func() {
+				t1.crash()
+				d1.crash()
+			}, func() {
+				t1.up()
+				d1.up()
+			})
 			terminal.close()
 		},
 	}

@@ -198,7 +198,8 @@ func (t *teller) scaled(full, quick int) int {
 // figure notes what was measured.
 func (t *teller) figure(name string, value any) {
 	if d, ok := value.(time.Duration); ok {
-		name, value = name+"_ms", d.Milliseconds()
+		name += "_ms"
+		value = d.Milliseconds()
 	}
 	t.figures[name] = value
 	t.say("%s: %v", name, value)

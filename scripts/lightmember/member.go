@@ -130,7 +130,10 @@ func (m *member) start(after time.Duration) {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
-	m.end = func() { cancel(); running.Wait() }
+	m.end = func() {
+		cancel()
+		running.Wait()
+	}
 	running.Go(func() {
 		if retry.Pause(ctx, after) {
 			m.run(ctx)

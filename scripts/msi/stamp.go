@@ -112,7 +112,8 @@ func versionInfo(v Version, described string) []byte {
 func block(key string, value []byte, text bool, children ...[]byte) []byte {
 	head := [3]uint16{1: uint16(len(value))}
 	if text {
-		head[1], head[2] = head[1]/2, 1
+		head[1] = head[1] / 2
+		head[2] = 1
 	}
 	out := append(padded(append(encoded(head), wide(key)...), 4), value...)
 	for _, c := range children {

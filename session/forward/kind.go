@@ -106,7 +106,10 @@ func (s *served) accept(ctx context.Context, handle func(side session.Conn, labe
 			<-ctx.Done() // the stream tells why the session has ended
 			return handlers.Wait()
 		}
-		if !handlers.TryGo(func() error { handle(side, string(label)); return nil }) {
+		if !handlers.TryGo(func() error {
+			handle(side, string(label))
+			return nil
+		}) {
 			_, _ = side.Write([]byte{byte(TooMany)})
 			_ = side.Close()
 		}

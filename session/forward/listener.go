@@ -83,13 +83,15 @@ func (l *Listener) bind(udp bool, ip netip.Addr) error {
 	if udp {
 		socket, err := net.ListenUDP(network, net.UDPAddrFromAddrPort(at))
 		if err == nil {
-			l.udp, l.port = append(l.udp, pktinfo.New(socket)), addrPort(socket.LocalAddr()).Port()
+			l.udp = append(l.udp, pktinfo.New(socket))
+			l.port = addrPort(socket.LocalAddr()).Port()
 		}
 		return err
 	}
 	socket, err := net.ListenTCP(network, net.TCPAddrFromAddrPort(at))
 	if err == nil {
-		l.tcp, l.port = append(l.tcp, socket), addrPort(socket.Addr()).Port()
+		l.tcp = append(l.tcp, socket)
+		l.port = addrPort(socket.Addr()).Port()
 	}
 	return err
 }

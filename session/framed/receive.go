@@ -40,7 +40,8 @@ func (s *Stream) ReadBytes(ctx context.Context, p []byte) (int, error) {
 			s.rest = s.take()
 		}
 		copied := copy(p[n:], s.rest)
-		n, s.rest = n+copied, s.rest[copied:]
+		n += copied
+		s.rest = s.rest[copied:]
 	}
 	return n, nil
 }

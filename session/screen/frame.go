@@ -55,7 +55,10 @@ func (v *viewer) ship(ctx context.Context, now time.Time, frame []byte, film boo
 	v.mu.Unlock()
 	v.meter.bytes += len(frame)
 	v.meter.frames++
-	return parts(frame, v.buffer, func(m []byte) error { v.buffer = m; return v.send(ctx, m) })
+	return parts(frame, v.buffer, func(m []byte) error {
+		v.buffer = m
+		return v.send(ctx, m)
+	})
 }
 
 // room is how long a frame may be now.

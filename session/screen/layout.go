@@ -119,7 +119,8 @@ func (v *viewer) ready() *warrenv1.ScreenReady {
 		Monitor: v.monitor, Owner: v.display.Owner(),
 	}
 	for _, l := range slices.Concat(v.layout.Limits, v.limits) {
-		out.Limits, out.Said = append(out.Limits, l.String()), append(out.Said, said(l))
+		out.Limits = append(out.Limits, l.String())
+		out.Said = append(out.Said, said(l))
 	}
 	for i, m := range v.layout.Monitors[:min(len(v.layout.Monitors), MaxMonitors)] {
 		out.Monitors = append(out.Monitors, &warrenv1.ScreenMonitor{

@@ -252,6 +252,7 @@ func (v *viewer) how(q *warrenv1.ScreenQuality) {
 		if i > 0 {
 			q.Why += "; "
 		}
-		q.Why, q.Said = q.Why+s.String(), append(q.Said, said(s))
+		q.Why += s.String()
+		q.Said = append(q.Said, said(s))
 	}
 }

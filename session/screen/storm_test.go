@@ -79,7 +79,8 @@ func TestStormOfMonitors(t *testing.T) {
 			begun = 0
 			for _, e := range l.events {
 				if r := e.GetReady(); r != nil {
-					begun, last = begun+1, r.GetMonitor()
+					begun++
+					last = r.GetMonitor()
 				}
 			}
 			return last == 1

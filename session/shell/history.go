@@ -22,7 +22,8 @@ func (h *history) add(output []byte) {
 func (h *history) dropBefore(offset uint64) {
 	n := offset - h.start
 	h.modes.Follow(h.data[:n])
-	h.start, h.data = offset, append(h.data[:0], h.data[n:]...)
+	h.start = offset
+	h.data = append(h.data[:0], h.data[n:]...)
 }
 
 // replayFrom prepares the output from offset for a terminal that has not seen what

@@ -40,7 +40,8 @@ func (i *inbox) add(f frame) error {
 	}
 	if !i.writing && len(i.data) == 0 && i.direct+len(f.data) <= maxDirect {
 		n := writeNow(i.stdin, f.data)
-		i.direct, f.data = i.direct+n, f.data[n:]
+		i.direct += n
+		f.data = f.data[n:]
 	}
 	if len(f.data) > 0 {
 		i.data = append(i.data, f.data...)

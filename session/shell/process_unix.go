@@ -80,7 +80,8 @@ func launch(as account.Account, c account.Command) (*os.Process, error) {
 	child, err := as.Start(c)
 	if errors.Is(err, unix.ENOEXEC) && isText(c.Path, as.Directory()) {
 		// As execvp(3) and every shell have it, a script without #! is sh's.
-		c.Path, c.Argv = "/bin/sh", append([]string{"sh", "--", c.Path}, c.Argv[1:]...)
+		c.Argv = append([]string{"sh", "--", c.Path}, c.Argv[1:]...)
+		c.Path = "/bin/sh"
 		return as.Start(c)
 	}
 	return child, err
@@ -131,9 +132,11 @@ func (p *process) wire(asked request, as runAs) (child []*os.File, err error) {
 			_ = read.Chown(int(as.UID), int(as.GID))
 		}
 		if i == 0 {
-			*mine, child = write, append(child, read)
+			*mine = write
+			child = append(child, read)
 		} else {
-			*mine, child = read, append(child, write)
+			*mine = read
+			child = append(child, write)
 		}
 	}
 	return child, nil

@@ -127,7 +127,8 @@ func (p *process) wire(terminal bool) (child []*os.File, _ error) {
 		if err != nil {
 			return child, err
 		}
-		*mine, child = near, append(child, far)
+		*mine = near
+		child = append(child, far)
 	}
 	return child, nil
 }

@@ -34,8 +34,11 @@ func (ts *Terminals) serve(ctx context.Context, s session.Stream, r session.Requ
 		r.Note(fmt.Sprintf("attached to terminal %.8s", asked.resume.GetTerminal()))
 	}
 	err = session.Work{
-		Take: func(_ context.Context, message []byte) error { c.Send(message); return nil },
-		Run:  func(ctx context.Context) error { return relay(ctx, c, s) },
+		Take: func(_ context.Context, message []byte) error {
+			c.Send(message)
+			return nil
+		},
+		Run: func(ctx context.Context) error { return relay(ctx, c, s) },
 	}.Serve(ctx, s)
 	// A session that is lost, or whose node stops, only detaches.
 	var end *session.EndError

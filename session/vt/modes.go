@@ -42,7 +42,8 @@ type Modes struct {
 // Follow takes the next piece of output.
 func (m *Modes) Follow(output []byte) {
 	if m.partial != "" {
-		output, m.partial = append([]byte(m.partial), output...), ""
+		output = append([]byte(m.partial), output...)
+		m.partial = ""
 	}
 	for {
 		at := bytes.IndexByte(output, esc)

@@ -85,7 +85,8 @@ func (h History) Entries() ([]*warrenv1.Statement, error) {
 			h.Record(i, r)
 		}
 		if life := trust.Lifetime(r.GetRoles(), r.GetOwnership()); life != 0 {
-			r.NotAfter, ending = c.now.Add(life).Unix(), append(ending, node)
+			r.NotAfter = c.now.Add(life).Unix()
+			ending = append(ending, node)
 		}
 		c.add(h.Owner, &warrenv1.Entry{Body: &warrenv1.Entry_Device{Device: r}})
 	}

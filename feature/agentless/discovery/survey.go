@@ -131,7 +131,10 @@ func (s *survey) each(do func(*subnet)) {
 	work.SetLimit(4)
 	for _, n := range s.subnets {
 		if n.refusal == nil {
-			work.Go(func() error { do(n); return nil })
+			work.Go(func() error {
+				do(n)
+				return nil
+			})
 		}
 	}
 	_ = work.Wait()

@@ -204,7 +204,8 @@ func (l *loop) reportUnknown(ctx context.Context, d *duties, broken error, s *se
 		}
 		every := min(max(source.Every(e.Source.Source), time.Second), source.RepeatEvery)
 		if reportedUnknown[name] = l.reportedUnknown[name]; now.Sub(reportedUnknown[name]) >= every {
-			reportedUnknown[name], polls = now, append(polls, l.unknown(e, why))
+			reportedUnknown[name] = now
+			polls = append(polls, l.unknown(e, why))
 		}
 		s.until(reportedUnknown[name].Add(every), now)
 	}

@@ -34,7 +34,10 @@ func (p *Poller) follow(ctx context.Context, id identity.NodeID) {
 		var err error
 		for again := true; again; {
 			stream, cancel := context.WithTimeout(ctx, retry.Jitter(relistEvery))
-			err = p.fetch(stream, id, func() bool { backoff.Reset(); return true })
+			err = p.fetch(stream, id, func() bool {
+				backoff.Reset()
+				return true
+			})
 			again = stream.Err() != nil && ctx.Err() == nil
 			cancel()
 		}
@@ -60,7 +63,10 @@ func (p *Poller) fetch(ctx context.Context, id identity.NodeID, goOn func() bool
 	if err != nil {
 		return err
 	}
-	defer func() { cancel(); _ = stream.Close() }() // Close alone would read to the end
+	defer func() {
+		cancel() // Close alone would read to the end
+		_ = stream.Close()
+	}()
 	for stream.Receive() {
 		log := p.machine.Trust()
 		if err := p.store.take(id, stream.Msg(), log, time.Now()); err != nil {

@@ -117,7 +117,10 @@ func (l *leases) apply(sources map[string]candidacy, now time.Time) []identity.N
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	before := len(l.own)
-	maps.DeleteFunc(l.own, func(name string, _ *lease) bool { _, ok := sources[name]; return !ok })
+	maps.DeleteFunc(l.own, func(name string, _ *lease) bool {
+		_, ok := sources[name]
+		return !ok
+	})
 	l.reshaped = l.reshaped || len(l.own) != before
 	peers := map[identity.NodeID]*peer{}
 	for name, c := range sources {
@@ -201,7 +204,8 @@ func (l *leases) move(name string, x *lease, now time.Time, out *settlement) {
 		case theirs == nil: // it may be about to get the source
 			wait = (r.ahead || !x.able) && out.until(x.since.Add(silence), now) || wait
 		case theirs.GetFitness() > x.fitness(), theirs.GetFitness() == x.fitness() && r.ahead:
-			wait, yield = true, yield || theirs.GetClaimed()
+			wait = true
+			yield = yield || theirs.GetClaimed()
 		case theirs.GetClaimed() && theirs.GetFitness() == x.fitness():
 			wait = out.until(x.since.Add(handBack), now) || out.until(p.since.Add(handBack), now) || wait
 		}
@@ -253,7 +257,8 @@ func (l *leases) polled(name string, offline bool) bool {
 	if x == nil || !x.held || len(x.rivals) == 0 || x.offline == offline {
 		return false
 	}
-	x.offline, x.preferred = offline, x.preferred && !offline
+	x.offline = offline
+	x.preferred = x.preferred && !offline
 	return true
 }
 
@@ -310,7 +315,8 @@ func (l *leases) hear(from identity.NodeID, m *agentlessv1.Heartbeat, now time.T
 	if m.GetSeenRun() != l.run || m.GetVersion() > p.version { // its answer to the claims is not here yet
 		seen = 0
 	}
-	news, p.seen = news || p.seen != seen, seen
+	news = news || p.seen != seen
+	p.seen = seen
 	return news
 }
 

@@ -39,7 +39,10 @@ func (m *perMember) keep(ctx context.Context, ids []identity.NodeID) {
 			ctx, cancel := context.WithCancel(ctx)
 			var wait sync.WaitGroup
 			wait.Go(func() { m.run(ctx, id) })
-			m.running[id] = func() { cancel(); wait.Wait() }
+			m.running[id] = func() {
+				cancel()
+				wait.Wait()
+			}
 		}
 	}
 }

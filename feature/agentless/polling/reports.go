@@ -56,7 +56,8 @@ func (r *reporter) run() {
 		var a arrival
 		select {
 		case a, open = <-r.queue:
-			waiting, due = append(waiting, a), last.Add(flushGap)
+			waiting = append(waiting, a)
+			due = last.Add(flushGap)
 			size += proto.Size(&agentlessv1.Report{Polls: a.polls})
 			if open && size < flushSize && time.Now().Before(due) {
 				continue

@@ -235,7 +235,10 @@ func (r *runner) tell(ctx context.Context, c program) error {
 // call runs the program for as long as use takes.
 func call[T any](ctx context.Context, r *runner, use func(program) (*T, error)) (*T, error) {
 	var calls int
-	r.update(func(s *runnerState) { s.calls++; calls = s.calls })
+	r.update(func(s *runnerState) {
+		s.calls++
+		calls = s.calls
+	})
 	defer r.update(func(s *runnerState) { s.calls-- })
 	if calls > callsAtOnce {
 		return nil, fault.New(fault.Unavailable, "the poller is busy with %d other requests", callsAtOnce).Try("again in a moment")

@@ -378,7 +378,8 @@ func (f fakeProgram) Reports(ctx context.Context, _ *agentlessv1.ReportsRequest,
 			next[name] = due[name]
 			if !time.Now().Before(due[name]) {
 				p, _ := f.Test(ctx, &agentlessv1.TestRequest{Task: task})
-				report.Polls, next[name] = append(report.Polls, p), time.Now().Add(time.Second)
+				report.Polls = append(report.Polls, p)
+				next[name] = time.Now().Add(time.Second)
 			}
 			if soonest.IsZero() || next[name].Before(soonest) {
 				soonest = next[name]

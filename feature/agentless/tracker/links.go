@@ -66,7 +66,8 @@ func factsOf(inv *fleetv1.Inventory, reported int64) facts {
 	e := inv.GetEquipment()
 	f := facts{reported: reported, class: inv.GetClass(), hostname: inv.GetHostname(), macs: []string{e.GetChassisId()}, neighbours: e.GetNeighbours()}
 	for _, nic := range inv.GetInterfaces() {
-		f.macs, f.ips = append(f.macs, nic.GetMac()), append(f.ips, nic.GetAddresses()...)
+		f.macs = append(f.macs, nic.GetMac())
+		f.ips = append(f.ips, nic.GetAddresses()...)
 	}
 	for _, p := range e.GetPorts() {
 		f.macs = append(f.macs, p.GetMac())
@@ -139,7 +140,8 @@ func connectAll(roster *fleet.Roster, known map[string]facts) *topology {
 	for m := range roster.Devices() {
 		if !m.GetPrivate() && !m.GetPolled().GetIsSource() {
 			label := trust.SiteLabel(m.GetSite())
-			sites[label], t.classes[m.GetId()] = append(sites[label], m), known[m.GetId()].class
+			sites[label] = append(sites[label], m)
+			t.classes[m.GetId()] = known[m.GetId()].class
 		}
 	}
 	for _, machines := range sites {

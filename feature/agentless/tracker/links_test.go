@@ -70,7 +70,8 @@ func (w *world) mapFor(reader identity.NodeID) (out []string) {
 	m := must(agentlessv1connect.NewMapServiceClient(rpc.Client(w.from(reader), controller.URL)).Map(w.t.Context(), &agentlessv1.MapRequest{Site: "paris"}))
 	names := map[string]string{}
 	for _, n := range m.GetNodes() {
-		names[n.GetId()], out = n.GetName(), append(out, fmt.Sprint(n.GetName(), " ", n.GetRole(), " ", n.GetClass()))
+		names[n.GetId()] = n.GetName()
+		out = append(out, fmt.Sprint(n.GetName(), " ", n.GetRole(), " ", n.GetClass()))
 	}
 	for _, l := range m.GetLinks() {
 		out = append(out, fmt.Sprintf("%s/%s %s %s/%s", names[l.GetFrom()], l.GetFromPort(), l.GetFoundBy(), names[l.GetTo()], l.GetToPort()))

@@ -23,7 +23,8 @@ func (s mapService) Map(ctx context.Context, req *agentlessv1.MapRequest) (*agen
 	shown := map[string]bool{}
 	show := func(n *agentlessv1.MapNode) {
 		if !shown[n.GetId()] {
-			out.Nodes, shown[n.GetId()] = append(out.Nodes, n), true
+			out.Nodes = append(out.Nodes, n)
+			shown[n.GetId()] = true
 		}
 	}
 	here := map[string]bool{}

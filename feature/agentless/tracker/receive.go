@@ -137,7 +137,8 @@ func (t *Tracker) admit(batch *fleetv1.Batch) (polls []catalog.Poll, err error) 
 			}
 			// The catalogue counts inventories as it stores them.
 			if accepted && (batch.GetLane() == string(fleet.PolledInventories) || t.storage.Catalog().Admit(p.GetDevice())) {
-				polls, kept.Polls = append(polls, dated), append(kept.Polls, p)
+				polls = append(polls, dated)
+				kept.Polls = append(kept.Polls, p)
 			}
 		}
 		switch {

@@ -32,7 +32,8 @@ func (s statusService) Statuses(ctx context.Context, req *agentlessv1.StatusesRe
 		if !d.newest.time.IsZero() {
 			status.Polled = d.newest.time.UnixMilli()
 		}
-		out.Sources, versions = append(out.Sources, status), append(versions, v)
+		out.Sources = append(out.Sources, status)
+		versions = append(versions, v)
 	}
 	s.mu.Unlock()
 	for i, v := range versions {

@@ -82,7 +82,8 @@ func (t *Tracker) follow(b basis, set document.Set, now time.Time) {
 		}
 		var pollers []string
 		for _, p := range signed.Pollers(s.Source, b.log) {
-			pollers, t.pollers[p.ID.String()] = append(pollers, p.ID.String()), true
+			pollers = append(pollers, p.ID.String())
+			t.pollers[p.ID.String()] = true
 		}
 		for _, p := range d.pollers {
 			if !slices.Contains(pollers, p) {
@@ -94,7 +95,8 @@ func (t *Tracker) follow(b basis, set document.Set, now time.Time) {
 		if d.many != nil {
 			t.withMany[s.GetId()] = d
 		}
-		t.devices[id], t.ordered = d, append(t.ordered, d)
+		t.devices[id] = d
+		t.ordered = append(t.ordered, d)
 	}
 	for id, d := range before {
 		if t.devices[id] == nil {

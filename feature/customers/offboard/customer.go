@@ -174,7 +174,8 @@ func (s *step) addUnlessShared(sh share, it *item, end func(context.Context) err
 	if sh.theirs > 0 && sh.theirs == sh.all {
 		s.add(it, end)
 	} else if sh.theirs > 0 {
-		it.Note, s.left = "shared", append(s.left, it)
+		it.Note = "shared"
+		s.left = append(s.left, it)
 	}
 }
 

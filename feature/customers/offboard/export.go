@@ -84,7 +84,8 @@ func (e *export) inventories(ctx context.Context) error {
 	var records []*fleetv1.DeviceRecord
 	for _, hit := range found.GetHits() {
 		r := hit.GetRecord()
-		records, e.present = append(records, r), true
+		records = append(records, r)
+		e.present = true
 		inventory := hit.GetSummary().GetInventory()
 		if a := r.GetAgentless(); a == nil || a.GetSource() == r.GetName() { // the summary is all that a sensor has
 			whole, err := search.Describe(ctx, &fleetv1.DescribeRequest{Device: r.GetId()})
@@ -173,7 +174,8 @@ func (e *export) runs(ctx context.Context) error {
 		runs = append(runs, r.GetResults()...)
 		for _, j := range r.GetJobs() {
 			if !listed[j.GetId()] {
-				listed[j.GetId()], jobs = true, append(jobs, j)
+				listed[j.GetId()] = true
+				jobs = append(jobs, j)
 			}
 		}
 	}

@@ -130,7 +130,8 @@ func (h *handOver) jobs(ctx context.Context) error {
 	for _, j := range all {
 		it := jobItem(j)
 		if j.GetApprovedBy() == h.from.Name && !dispatch.Ended(j.GetState()) {
-			it.Note, h.left = "approval", append(h.left, it)
+			it.Note = "approval"
+			h.left = append(h.left, it)
 		}
 		if j.GetAuthor() != h.from.Name {
 			continue
@@ -140,7 +141,8 @@ func (h *handOver) jobs(ctx context.Context) error {
 			return err
 		}
 		if len(got.GetWork().GetSecrets()) > 0 {
-			it.Note, h.left = "secrets", append(h.left, it)
+			it.Note = "secrets"
+			h.left = append(h.left, it)
 			continue
 		}
 		if len(j.GetScope()) > 0 && !h.from.Admin {

@@ -113,7 +113,8 @@ func (a *admin) revocable(members []trust.Device, s *step) (out targets) {
 	for d := range log.Devices() {
 		kind := "machine"
 		if d.Client != nil {
-			kind, goes[d.ID] = "client", goes[d.ID] || goes[d.Client.Gateway]
+			kind = "client"
+			goes[d.ID] = goes[d.ID] || goes[d.Client.Gateway]
 		}
 		if goes[d.ID] && !d.Revoked {
 			out.members = append(out.members, d)
@@ -135,7 +136,8 @@ func (a *admin) revoke(ctx context.Context, t targets, reason string) (entered b
 	var all []*warrenv1.Statement
 	sign := func(kind warrenv1.RevocationKind, target []byte) {
 		signed, failed := trust.SignRevocation(a.log().Mesh(), kind, target, reason, time.Now(), a.key)
-		all, err = append(all, signed), errors.Join(err, failed)
+		all = append(all, signed)
+		err = errors.Join(err, failed)
 	}
 	for _, one := range t.technicians {
 		sign(warrenv1.RevocationKind_REVOCATION_KIND_TECHNICIAN, one.Key)

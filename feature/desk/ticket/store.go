@@ -183,7 +183,8 @@ func merge(held, records []Record) (all, news []Record) {
 	for _, r := range records {
 		switch i, known := places[r.Hash]; {
 		case !known:
-			places[r.Hash], held = len(held), append(held, r)
+			places[r.Hash] = len(held)
+			held = append(held, r)
 		case r.GetReceived() < held[i].GetReceived():
 			held[i] = r
 		default:

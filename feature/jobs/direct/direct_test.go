@@ -143,7 +143,8 @@ func request(t *testing.T, rollout *jobv1.Rollout, machines ...*fakeMachine) dir
 	req, byID := direct.Request{Key: ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))}, map[identity.NodeID]*fakeMachine{}
 	for i, m := range machines {
 		key := ed25519.PublicKey(fmt.Sprintf("%32d", i))
-		draft.Targets, byID[identity.NodeIDOf(key)] = append(draft.Targets, key), m
+		draft.Targets = append(draft.Targets, key)
+		byID[identity.NodeIDOf(key)] = m
 		req.Targets = append(req.Targets, direct.Target{Node: identity.NodeIDOf(key), Name: fmt.Sprint("m", i), Offline: m.offline})
 		m.pipe, m.cancelled = peertls.NewPipe(), make(chan struct{})
 		m.cancel = sync.OnceFunc(func() { close(m.cancelled) })

@@ -96,7 +96,8 @@ func (j *Job) roll(ctx context.Context, machines []*machine, workers *sync.WaitG
 			case waits && d.Stopped != "":
 				j.set(ctx, machines[i], &jobv1.Result{State: jobv1.State_STATE_SKIPPED, Reason: d.Stopped})
 			case s.State == jobv1.State_STATE_RUNNING:
-				open, running = open+1, running+1
+				open++
+				running++
 			case !job.Over(s.State):
 				open++
 			}

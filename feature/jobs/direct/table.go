@@ -91,7 +91,9 @@ func (t *Table) forgetOld() {
 	kept, size := 0, 0
 	for i := len(t.jobs) - 1; i >= 0; i-- {
 		if j := t.jobs[i]; j.Over() {
-			if kept, size = kept+1, size+j.size; kept > maxKept || kept > 1 && size > maxKeptBytes {
+			kept++
+			size += j.size
+			if kept > maxKept || kept > 1 && size > maxKeptBytes {
 				t.jobs = slices.Delete(t.jobs, i, i+1)
 			}
 		}

@@ -88,7 +88,8 @@ func git(ctx context.Context, args ...string) ([]byte, error) {
 		name, _, _ := strings.Cut(pair, "=")
 		return slices.Contains([]string{"GIT_DIR", "GIT_WORK_TREE", "GIT_INDEX_FILE", "GIT_OBJECT_DIRECTORY", "GIT_QUARANTINE_PATH"}, name)
 	})
-	cmd.Env, cmd.WaitDelay = append(cmd.Env, "GIT_ALLOW_PROTOCOL=https:ssh:file"), time.Second
+	cmd.Env = append(cmd.Env, "GIT_ALLOW_PROTOCOL=https:ssh:file")
+	cmd.WaitDelay = time.Second
 	var said bytes.Buffer
 	cmd.Stderr = &said
 	out, err := cmd.Output()

@@ -107,7 +107,8 @@ func (v *survey) gather(ctx context.Context, r *store.Register) error {
 
 	l := v.language
 	if noInventory != nil {
-		v.summaries, v.warnings = nil, append(v.warnings, l.T("No controller answers, so encryption and screen locks are unknown.",
+		v.summaries = nil
+		v.warnings = append(v.warnings, l.T("No controller answers, so encryption and screen locks are unknown.",
 			"Kein Controller antwortet, daher sind Verschlüsselung und Bildschirmsperren unbekannt."))
 	}
 	if noRegister != nil {

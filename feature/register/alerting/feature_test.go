@@ -166,7 +166,8 @@ func TestImpactsAgreeWithWalkingUpFromEachDevice(t *testing.T) {
 			want = append(want, op.Name())
 		}
 		if len(want) > maxOperations {
-			want, cut = append(want[:maxOperations], ""), cut+1
+			want = append(want[:maxOperations], "")
+			cut++
 		}
 		for _, op := range got[r.Name()].GetOperations() {
 			names = append(names, op.GetName())

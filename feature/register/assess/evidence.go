@@ -49,7 +49,10 @@ func (s service) gather(ctx context.Context, g graph, components []*book.Row) ev
 			j := &linkedJob{found: "job-unknown"}
 			e.jobs[word] = j
 			if ctx.Err() == nil {
-				asking.Go(func() error { *j = s.lookUp(ctx, word); return nil })
+				asking.Go(func() error {
+					*j = s.lookUp(ctx, word)
+					return nil
+				})
 			}
 		}
 	}

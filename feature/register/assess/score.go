@@ -100,7 +100,8 @@ func (s *scorer) score(operation *book.Row) *registerv1.OperationReadiness {
 		}
 		for _, next := range n.needs {
 			if next.walk != s.walk {
-				next.walk, s.queue = s.walk, append(s.queue, next)
+				next.walk = s.walk
+				s.queue = append(s.queue, next)
 			}
 		}
 	}

@@ -93,7 +93,8 @@ func One(among iter.Seq[*Row], table, word string) (*Row, error) {
 			key, name := false, r.Facts != nil && sameFolded(r.Facts.GetName(), folded)
 			for k, text := range r.All() {
 				if (k == "name" || k == "tag" || k == "serial" || k == "email") && sameFolded(text, folded) {
-					key, name = key || k != "name", true
+					key = key || k != "name"
+					name = true
 				}
 			}
 			if key {

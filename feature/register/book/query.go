@@ -123,7 +123,8 @@ func appendSortKey(out []byte, text string) []byte {
 	for text != "" {
 		if digits := leadingDigits(text); digits != "" {
 			number := strings.TrimLeft(digits, "0")
-			out, text = append(append(out, '0', byte(min(len(number), 255))), number...), text[len(digits):]
+			out = append(append(out, '0', byte(min(len(number), 255))), number...)
+			text = text[len(digits):]
 			continue
 		}
 		r, n := utf8.DecodeRuneInString(text)

@@ -35,7 +35,8 @@ func (b *Book) Updated(signed rows.Set) *Book {
 			c.rows[i] = r
 		case !known && len(before) == 0 && r.Get("device") == "" && r.Get("serial") == "":
 			i = int32(len(c.rows))
-			c.places[id], c.rows = i, append(c.rows, r)
+			c.places[id] = i
+			c.rows = append(c.rows, r)
 		default:
 			return nil
 		}

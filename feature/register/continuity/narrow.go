@@ -46,7 +46,8 @@ func wrapped(indent, text string) (rows [][]string) {
 		case utf8.RuneCountInString(line+word) < room:
 			line += " " + word
 		default:
-			rows, line = append(rows, []string{line}), indent+indent+word
+			rows = append(rows, []string{line})
+			line = indent + indent + word
 		}
 	}
 	return append(rows, []string{line})

@@ -49,7 +49,8 @@ func (c *chapter) access() {
 func (c *chapter) accessAt(site string) (holders []*book.Row, way string) {
 	for _, r := range c.rows[book.Runbooks] {
 		if c.label(siteOf(r)) == c.label(site) {
-			holders, way = append(holders, c.book.Linked(r, "key_holders")...), join("\n", way, r.Get("access"))
+			holders = append(holders, c.book.Linked(r, "key_holders")...)
+			way = join("\n", way, r.Get("access"))
 		}
 	}
 	impact.Sort(holders)

@@ -122,7 +122,8 @@ func (p *plan) chapters() (out []*chapter) {
 		for _, rows := range c.rows {
 			impact.Sort(rows)
 		}
-		out, p.out.Sites = append(out, c), slices.AppendSeq(p.out.Sites, maps.Values(c.sites))
+		out = append(out, c)
+		p.out.Sites = slices.AppendSeq(p.out.Sites, maps.Values(c.sites))
 	}
 	return out
 }
@@ -205,7 +206,8 @@ type column [3]string
 func (c *chapter) section(kind, title string, columns ...column) (add func(cells ...string)) {
 	s := &continuityv1.Section{Kind: kind, Customer: c.customer, Chapter: c.title, Title: title}
 	for _, col := range columns {
-		s.Keys, s.Headings = append(s.Keys, col[0]), append(s.Headings, c.T(col[1], col[2]))
+		s.Keys = append(s.Keys, col[0])
+		s.Headings = append(s.Headings, c.T(col[1], col[2]))
 	}
 	c.out.Sections = append(c.out.Sections, s)
 	return func(cells ...string) { s.Lines = append(s.Lines, &continuityv1.Section_Line{Cells: cells}) }

@@ -23,7 +23,8 @@ func reached(rows []*book.Row, next func(*book.Row) []*book.Row) map[*book.Row]b
 	all := map[*book.Row]bool{}
 	for rows = slices.Clone(rows); len(rows) > 0; rows = rows[1:] {
 		if r := rows[0]; !all[r] {
-			all[r], rows = true, append(rows, next(r)...)
+			all[r] = true
+			rows = append(rows, next(r)...)
 		}
 	}
 	return all
@@ -129,7 +130,8 @@ func groupsOf(starts []*book.Row, next func(*book.Row) []*book.Row) (groups [][]
 		for _, member := range stack[own:] {
 			places[member] = done
 		}
-		groups, stack = append(groups, slices.Clone(stack[own:])), stack[:own]
+		groups = append(groups, slices.Clone(stack[own:]))
+		stack = stack[:own]
 		return done
 	}
 	for _, r := range starts {

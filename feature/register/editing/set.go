@@ -148,7 +148,10 @@ func (q request) links(row *book.Row, f book.Field, text string) (string, error)
 	words := []string{book.Clean(text)}
 	if _, err := q.FindLink(row.Customer, f, words[0]); err != nil && f.Type == book.Links {
 		words = strings.Split(words[0], ",")
-		if ids := strings.Fields(text); len(words) == 1 && !slices.ContainsFunc(ids, func(word string) bool { _, ok := book.ParseID(word); return !ok }) {
+		if ids := strings.Fields(text); len(words) == 1 && !slices.ContainsFunc(ids, func(word string) bool {
+			_, ok := book.ParseID(word)
+			return !ok
+		}) {
 			words = ids
 		}
 	}

@@ -33,7 +33,8 @@ func (c *Collector) compose() []*registerv1.Facts {
 		for _, f := range c.facts {
 			if f.GetRole() == fleet.RoleAgentless {
 				f = proto.CloneOf(f)
-				f.State, out = presence.StateUnknown, append(out, f)
+				f.State = presence.StateUnknown
+				out = append(out, f)
 			}
 		}
 	}

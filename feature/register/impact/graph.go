@@ -102,7 +102,8 @@ func Walk(start *book.Row, next Edges) []Step {
 	for i := 0; i < len(steps); i++ {
 		for key, r := range next(steps[i].Row) {
 			if !seen[r] {
-				seen[r], steps = true, append(steps, Step{r, i, key, steps[i].Depth + 1})
+				seen[r] = true
+				steps = append(steps, Step{r, i, key, steps[i].Depth + 1})
 			}
 		}
 	}
@@ -175,7 +176,8 @@ func cycles(start *book.Row, next Edges) (found [][]*book.Row) {
 	places := map[*book.Row]int{} // in path, or left
 	var visit func(*book.Row)
 	visit = func(r *book.Row) {
-		places[r], path = len(path), append(path, r)
+		places[r] = len(path)
+		path = append(path, r)
 		for _, to := range next(r) {
 			if at, seen := places[to]; !seen {
 				visit(to)

@@ -102,7 +102,8 @@ func (g Graph) unsupported(stopped []Step) (out []*book.Row) {
 	for _, s := range stopped {
 		for _, l := range g.Book.Backlinks(s.Row) {
 			if supplies(l.Key) && !seen[l.Row] && g.Scope.Has(l.Row.Customer) && !Gone(l.Row) {
-				seen[l.Row], out = true, append(out, l.Row)
+				seen[l.Row] = true
+				out = append(out, l.Row)
 			}
 		}
 	}
@@ -142,7 +143,8 @@ func tree(steps []Step, limit int) (out []*registerv1.Dependency) {
 		for i := 1; i < len(steps) && limit > 0; i++ {
 			if rank[i] == wanted {
 				from := steps[i].From
-				children[from], limit = append(children[from], i), limit-1
+				children[from] = append(children[from], i)
+				limit--
 			}
 		}
 	}

@@ -211,7 +211,8 @@ func (p *planner) settleColumns(stored map[string]string, below []sheet.Line) er
 		switch {
 		case c.target == asExtra || c.target == asNothing || c.target == asSecret:
 		case c.target == "holder": // an address and a name are two ways to one person
-			p.holders, p.column[c.target] = append(p.holders, c), cmp.Or(first, c)
+			p.holders = append(p.holders, c)
+			p.column[c.target] = cmp.Or(first, c)
 		case first == nil, c.target == asSeatHolder, c.target == asRenewalFlag:
 			p.column[c.target] = cmp.Or(first, c)
 			if c.target == "cost" {

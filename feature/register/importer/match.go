@@ -157,7 +157,8 @@ func (p *planner) matchKeys(lines []*line) (unmatched []*group) {
 	}
 	joinRow := func(node int, r *book.Row) {
 		if _, ok := rowNodes[r]; !ok {
-			rowNodes[r], reached = sets.add(), append(reached, r)
+			rowNodes[r] = sets.add()
+			reached = append(reached, r)
 		}
 		sets.join(node, rowNodes[r])
 	}
@@ -201,7 +202,8 @@ func (p *planner) matchKeys(lines []*line) (unmatched []*group) {
 			byRoot[root] = &group{}
 			groups = append(groups, byRoot[root])
 		}
-		l.set, byRoot[root].lines = root, append(byRoot[root].lines, l)
+		l.set = root
+		byRoot[root].lines = append(byRoot[root].lines, l)
 	}
 	for _, g := range groups {
 		rows := stored[g.lines[0].set]
@@ -307,7 +309,8 @@ func (p *planner) namesakes(groups []*group, matchedToo bool) (named, alike map[
 		k := nameKey(r.Customer, p.valueOf(r, "name"))
 		if others, wanted := named[k]; wanted && (matchedToo || p.groupOf[r] == nil) {
 			s := p.signature(r.Customer, func(field string) string { return p.valueOf(r, field) })
-			named[k], alike[s] = append(others, r), append(alike[s], r)
+			named[k] = append(others, r)
+			alike[s] = append(alike[s], r)
 		}
 	}
 	return named, alike

@@ -235,7 +235,8 @@ func (p *planner) implications() func(*group, map[string]string) {
 func (p *planner) count() {
 	v, written := p.Preview, map[book.ID]*book.Row{}
 	for _, r := range p.vendors {
-		p.Edits, v.Vendors = append(p.Edits, book.Edit{Row: &book.Row{ID: r.ID, Table: r.Table, Customer: r.Customer}, Fields: r.Fields}), append(v.Vendors, r.Name())
+		p.Edits = append(p.Edits, book.Edit{Row: &book.Row{ID: r.ID, Table: r.Table, Customer: r.Customer}, Fields: r.Fields})
+		v.Vendors = append(v.Vendors, r.Name())
 		written[r.ID] = r
 	}
 	slices.SortFunc(p.groups, func(a, b *group) int { return a.lines[0].Number - b.lines[0].Number })

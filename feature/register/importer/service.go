@@ -184,7 +184,8 @@ func customers(ctx context.Context, r *store.Register) func(string) (string, boo
 	codes, named := map[string]bool{}, map[string][]string{}
 	for _, code := range r.Host.Records.Customers(ctx) {
 		name := bare(cmp.Or(profiles[code].GetName(), code))
-		codes[code], named[name] = true, append(named[name], code)
+		codes[code] = true
+		named[name] = append(named[name], code)
 	}
 	return func(word string) (string, bool) {
 		if code := identity.CustomerCode(strings.TrimSpace(word)); codes[code] {

@@ -28,7 +28,8 @@ func (p *planner) chooseSheet(f *sheet.File) (chosen *sheet.Sheet, headerAt int,
 		}
 		at, score := p.findHeader(s.Lines)
 		if score > 0 && at < len(s.Lines)-1 {
-			lists, score = append(lists, s.Name), score+1000
+			lists = append(lists, s.Name)
+			score += 1000
 			if !s.Hidden {
 				score += 1000
 			}

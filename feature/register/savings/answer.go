@@ -155,7 +155,8 @@ func (v *survey) savingCell(amounts []string, incomplete bool) string {
 func (v *survey) summary(r *registerv1.SavingsResponse) string {
 	found, notJudged := 0, false
 	for _, g := range r.GetGroups() {
-		found, notJudged = found+int(g.GetCount()), notJudged || g.GetNotJudged() > 0
+		found += int(g.GetCount())
+		notJudged = notJudged || g.GetNotJudged() > 0
 	}
 	text := v.T("No findings.", "Keine Befunde.")
 	if found > 0 {

@@ -101,7 +101,8 @@ func (v *survey) habits(g *group, jobs []*jobv1.StoredJob) (out []*habit, reache
 		case !h.GetDirect():
 			same.automated = same.automated || h.GetTerms().GetSchedule().GetEvery() != "" && j.GetProgress().GetState() != jobv1.JobState_JOB_STATE_CANCELLED
 		case !same.automated:
-			same.runs, same.summary = append(same.runs, h), cmp.Or(same.summary, j.GetProgress().GetSummary())
+			same.runs = append(same.runs, h)
+			same.summary = cmp.Or(same.summary, j.GetProgress().GetSummary())
 		}
 	}
 	out = slices.DeleteFunc(out, func(h *habit) bool {
@@ -129,7 +130,8 @@ func (v *survey) suggest(ctx context.Context, c jobv1connect.JobStoreServiceClie
 			}
 		}
 		if here {
-			times, days[value.DateOf(time.UnixMilli(run.GetCreated()))] = times+1, true
+			times++
+			days[value.DateOf(time.UnixMilli(run.GetCreated()))] = true
 		}
 	}
 	if times < leastRuns {

@@ -73,7 +73,8 @@ func (v *survey) overlaps() *group {
 			categories[key] = map[string]*product{}
 		}
 		p := cmp.Or(categories[key][book.Fold(name)], &product{departments: map[string]string{}})
-		categories[key][book.Fold(name)], p.rows = p, append(p.rows, r)
+		categories[key][book.Fold(name)] = p
+		p.rows = append(p.rows, r)
 		if department := r.Get("department"); department != "" {
 			p.departments[book.Fold(department)] = department
 		}
@@ -102,7 +103,8 @@ func (v *survey) overlap(products map[string]*product) *finding {
 		if len(p.departments) > 0 {
 			name += " (" + fault.FirstNames(slices.Sorted(maps.Values(p.departments))) + ")"
 		}
-		names, f.rows = append(names, name), append(f.rows, p.rows...)
+		names = append(names, name)
+		f.rows = append(f.rows, p.rows...)
 		licensed := slices.ContainsFunc(p.rows, func(r *book.Row) bool { return r.Table == book.Contracts })
 		f.recurring = nil
 		for _, r := range p.rows {

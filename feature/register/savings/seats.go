@@ -49,7 +49,8 @@ func (v *survey) licences() (out []*book.Row) {
 	starts := map[*book.Row]string{}
 	for r := range v.In(v.scope, book.Contracts) {
 		if impact.IsLicence(r) && v.holds(r) {
-			out, starts[r] = append(out, r), r.Get("start")
+			out = append(out, r)
+			starts[r] = r.Get("start")
 		}
 	}
 	slices.SortFunc(out, func(a, b *book.Row) int { return cmp.Or(cmp.Compare(starts[a], starts[b]), cmp.Compare(a.ID, b.ID)) })
@@ -81,7 +82,8 @@ func (v *survey) countSeats(ctx context.Context, licences []*book.Row) map[*book
 			pools[poolOf(l)] = p
 			for _, name := range programsOf(l) {
 				if _, listed := places[name]; !listed {
-					places[name], programs = uint32(len(programs)), append(programs, name)
+					places[name] = uint32(len(programs))
+					programs = append(programs, name)
 				}
 				u := use{l.Customer, places[name]}
 				wanting[u] = append(wanting[u], p)

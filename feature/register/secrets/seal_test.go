@@ -22,7 +22,8 @@ func holders(t testing.TB, name string, needs int) (all []opening) {
 	var readers [][]byte
 	for i := range names {
 		key := ed25519.NewKeyFromSeed(bytes.Repeat([]byte{byte(i)}, ed25519.SeedSize))
-		all, readers = append(all, opening{s, key, names}), append(readers, key[ed25519.SeedSize:])
+		all = append(all, opening{s, key, names})
+		readers = append(readers, key[ed25519.SeedSize:])
 	}
 	if err := s.seal(password, readers, needs); err != nil {
 		t.Fatal(err)

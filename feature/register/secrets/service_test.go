@@ -98,7 +98,8 @@ func (w *world) newest() *document.Version { return w.set.History(document.Secre
 func (w *world) withEve() []byte {
 	var body continuityv1.SealedSecret
 	_ = proto.Unmarshal(w.newest().Body, &body)
-	body.Readers, body.Shares = append(body.Readers, w.keys["eve"][ed25519.SeedSize:]), append(body.Shares, body.GetShares()[0])
+	body.Readers = append(body.Readers, w.keys["eve"][ed25519.SeedSize:])
+	body.Shares = append(body.Shares, body.GetShares()[0])
 	raw, _ := proto.Marshal(&body)
 	return raw
 }

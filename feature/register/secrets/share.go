@@ -113,7 +113,8 @@ func (o opening) password(passed []string) (password string, helpers []string, _
 		if _, repeated := shares[from]; repeated {
 			return "", nil, fault.New(fault.Invalid, "the share of %s is given twice", o.names[from]).Try("one share from each holder; your own is used without being given")
 		}
-		shares[from], helpers = share, append(helpers, o.names[from])
+		shares[from] = share
+		helpers = append(helpers, o.names[from])
 	}
 	if len(shares) < o.needs() {
 		others := slices.Clone(o.names)

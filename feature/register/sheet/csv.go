@@ -176,7 +176,8 @@ func separatorOf(text string) byte {
 			if filled {
 				weight = min(weight, 64)
 				byWidth[width] += weight
-				score, most = score+weight, max(most, byWidth[width])
+				score += weight
+				most = max(most, byWidth[width])
 			}
 		}
 		if score = 2*(score+most) - min(s.astray, score); score > bestScore {
@@ -213,11 +214,14 @@ func (s *scanner) field() (text string, more bool) {
 	case s.rest[0] == s.separator:
 		s.rest, more = s.rest[1:], true
 	case strings.HasPrefix(s.rest, "\r\r\n"): // CRLF that was written in text mode under Windows
-		s.rest, s.line = s.rest[3:], s.line+1
+		s.rest = s.rest[3:]
+		s.line++
 	case strings.HasPrefix(s.rest, "\r\n"):
-		s.rest, s.line = s.rest[2:], s.line+1
+		s.rest = s.rest[2:]
+		s.line++
 	default:
-		s.rest, s.line = s.rest[1:], s.line+1
+		s.rest = s.rest[1:]
+		s.line++
 	}
 	return text, more
 }

@@ -160,7 +160,8 @@ func (b *budget) place(l *Line, column int, c Cell) error {
 		b.lines++
 	}
 	more := max(0, column+1-len(l.Cells))
-	b.cells, b.text = b.cells+more, b.text+len(c.Text)
+	b.cells += more
+	b.text += len(c.Text)
 	switch {
 	case column >= MaxColumns:
 		return tooLarge("%d columns", MaxColumns)

@@ -223,7 +223,8 @@ func unescape(text string) string {
 	var units []uint16
 	for skip, i := 0, 0; i < len(text); i += skip {
 		if unit, ok := escapeAt(text[i:]); ok {
-			units, skip = append(units, unit), len("_x000D_")
+			units = append(units, unit)
+			skip = len("_x000D_")
 			continue
 		}
 		if skip = strings.IndexByte(text[i+1:], '_') + 1; skip == 0 {

@@ -136,7 +136,8 @@ func TestLibreOfficeOpensBothFormats(t *testing.T) {
 	}
 	convert := func(result string, args ...string) []byte {
 		cmd := exec.CommandContext(t.Context(), "soffice", append([]string{"-env:UserInstallation=file://" + dir + "/profile", "--headless"}, args...)...)
-		cmd.Dir, cmd.Env = dir, append(os.Environ(), "LC_ALL=C.UTF-8")
+		cmd.Dir = dir
+		cmd.Env = append(os.Environ(), "LC_ALL=C.UTF-8")
 		said, err := cmd.CombinedOutput()
 		data, missing := os.ReadFile(filepath.Join(dir, "out", result))
 		if err != nil || missing != nil {

@@ -62,7 +62,8 @@ func page(signed rows.Set, owners policy.Owners, after uint64) *registerv1.Fetch
 			out.Sequence, out.More = batch.GetSequence()-1, true
 			break
 		}
-		out.Batches, size = append(out.Batches, batch), size+proto.Size(batch)
+		out.Batches = append(out.Batches, batch)
+		size += proto.Size(batch)
 	}
 	return out
 }

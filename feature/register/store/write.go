@@ -146,7 +146,8 @@ func (r *Register) sign(key ed25519.PrivateKey, d rows.Draft, edits []book.Edit)
 		i := slices.IndexFunc(drafts, func(d rows.Draft) bool { return d.Table == e.Row.Table && d.Customer == e.Row.Customer })
 		if i < 0 {
 			d.Table, d.Customer = e.Row.Table, e.Row.Customer
-			i, drafts = len(drafts), append(drafts, d)
+			i = len(drafts)
+			drafts = append(drafts, d)
 		}
 		drafts[i].Rows = append(drafts[i].Rows, next)
 		written++

@@ -185,7 +185,8 @@ func dateParts(text string) (numbers []string, month int, ok bool) {
 			if len(number) > 4 || len(number) == 3 || len(numbers) == 3 {
 				return nil, 0, false
 			}
-			numbers, rest = append(numbers, number), after
+			numbers = append(numbers, number)
+			rest = after
 			continue
 		}
 		after = strings.TrimLeftFunc(rest, unicode.IsLetter)

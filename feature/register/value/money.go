@@ -167,7 +167,8 @@ func CurrencyOf(cells iter.Seq2[int, string]) (string, Finding) {
 		more := true
 		for line, text := range cells {
 			if a, ok := splitAmount(text); ok && a.currency == "" && !slices.Contains(signs, a.sign) {
-				bare, signs = append(bare, Example{line, text}), append(signs, a.sign)
+				bare = append(bare, Example{line, text})
+				signs = append(signs, a.sign)
 			}
 			more = more && yield(line, text)
 		}

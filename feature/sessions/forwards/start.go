@@ -72,7 +72,8 @@ func (t *Table) Hold(ctx context.Context, uid int, list []*warrenv1.Forward, rep
 		event := &warrenv1.ForwardEvent{Warning: warning}
 		for _, f := range snapshots(entries) {
 			if reported[f.GetId()] != f.GetState() {
-				reported[f.GetId()], event.Forwards = f.GetState(), append(event.Forwards, f)
+				reported[f.GetId()] = f.GetState()
+				event.Forwards = append(event.Forwards, f)
 			}
 		}
 		if warning != "" || event.Forwards != nil {
@@ -112,7 +113,8 @@ func (t *Table) Keep(ctx context.Context, uid int, list []*warrenv1.Forward) (_ 
 			if e, err = t.start(ctx, uid, f, kept, newWatcher()); err != nil {
 				return nil, err
 			}
-			added, records = append(added, e), append(records, recordOf(e.snapshot(), uid))
+			added = append(added, e)
+			records = append(records, recordOf(e.snapshot(), uid))
 		}
 		all = append(all, e)
 	}

@@ -46,7 +46,10 @@ func (l *login) run(conn net.Conn) (_ *ssh.Client, err error) {
 	}
 	c, channels, requests, err := ssh.NewClientConn(conn, l.host, &ssh.ClientConfig{
 		User: l.user, Auth: l.methods(ask), HostKeyAlgorithms: algorithms(l.known.Type),
-		BannerCallback: func(text string) error { l.say(text); return nil },
+		BannerCallback: func(text string) error {
+			l.say(text)
+			return nil
+		},
 		HostKeyCallback: func(_ string, _ net.Addr, key ssh.PublicKey) error {
 			silent.Stop()
 			return l.verify(hostKey{key.Type(), ssh.FingerprintSHA256(key)})

@@ -200,7 +200,8 @@ func parseLine(line string) (keyword string, args []string) {
 		case c != ' ' && c != '\t':
 			word = append(word, c)
 		case len(word) > 0:
-			args, word = append(args, string(word)), word[:0]
+			args = append(args, string(word))
+			word = word[:0]
 		}
 	}
 	return keyword, args

@@ -61,7 +61,8 @@ func (in *input) pass(p []byte) {
 	}
 	in.unsent.Store(false)
 	if arrived := len(in.kept) - shell.Window; arrived > shell.Window {
-		in.start, in.kept = in.start+uint64(arrived), append(in.kept[:0], in.kept[arrived:]...)
+		in.start += uint64(arrived)
+		in.kept = append(in.kept[:0], in.kept[arrived:]...)
 	}
 }
 

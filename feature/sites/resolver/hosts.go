@@ -95,7 +95,8 @@ func splice(text, block []byte, match func(domain, node string) bool) []byte {
 				domain = string(d)
 				inside, _, _ := bytes.Cut(text, []byte(beginMark))
 				ended = bytes.Contains(inside, []byte(endMark+domain))
-				out, block = append(out, block...), nil
+				out = append(out, block...)
+				block = nil
 				continue
 			}
 		}

@@ -40,7 +40,8 @@ func (a *Agent) backup(ctx context.Context, p signed.Plan, progress func(*snapsh
 		return nil, err
 	}
 	s := &saving{plan: p.Plan, label: restic.Label{Host: m.Self().Name, Plan: p.GetName()}, progress: progress, run: &snapshotv1.Run{User: member.User(), Content: signed.Content(p.Plan)}}
-	s.never, s.excludes = a.neverSaved(), append([]string{stagePrefix + "*"}, p.GetExcludes()...)
+	s.never = a.neverSaved()
+	s.excludes = append([]string{stagePrefix + "*"}, p.GetExcludes()...)
 	err = m.Use(ctx, st.Member, access, func(ctx context.Context, r restic.Repository) error {
 		if err := a.settle(ctx, p.GetName()); err != nil {
 			m.Log.Warn("the command after an interrupted backup failed", "err", err)

@@ -31,7 +31,8 @@ func (s Service) Settings(ctx context.Context, _ *snapshotv1.SettingsRequest) (*
 	n.Publish(ctx)
 	out := &snapshotv1.SettingsResponse{Devices: map[string]string{}}
 	for _, st := range n.Set().Stores {
-		out.Stores, out.Devices[st.GetNode()] = append(out.Stores, st.Store), n.Host.Devices.NameOf(st.Member)
+		out.Stores = append(out.Stores, st.Store)
+		out.Devices[st.GetNode()] = n.Host.Devices.NameOf(st.Member)
 	}
 	for _, p := range n.Set().Plans {
 		out.Plans = append(out.Plans, n.withSelector(p.Plan))

@@ -154,7 +154,10 @@ func (m *Member) Meet(id identity.NodeID) (leave func()) {
 	}
 	change(func() { m.guests = append(m.guests, id) })
 	return sync.OnceFunc(func() {
-		change(func() { i := slices.Index(m.guests, id); m.guests = slices.Delete(m.guests, i, i+1) })
+		change(func() {
+			i := slices.Index(m.guests, id)
+			m.guests = slices.Delete(m.guests, i, i+1)
+		})
 	})
 }
 
@@ -261,7 +264,8 @@ func (m *Member) verify(a *snapshotv1.Assignment) (*held, error) {
 		if err != nil {
 			return nil, err
 		}
-		next.versions, next.from.Seen[v.Title()] = append(next.versions, v), max(next.from.GetSeen()[v.Title()], v.Seen)
+		next.versions = append(next.versions, v)
+		next.from.Seen[v.Title()] = max(next.from.GetSeen()[v.Title()], v.Seen)
 	}
 	next.Set = signed.Read(slices.Values(next.versions))
 	return next, nil

@@ -67,7 +67,10 @@ func (m *Member) fetch(ctx context.Context, p *snapshotv1.Program, stores []iden
 	if runtime.GOOS == "windows" {
 		path += ".exe"
 	}
-	present := func() bool { info, err := os.Stat(path); return err == nil && info.Size() == p.GetSize() }
+	present := func() bool {
+		info, err := os.Stat(path)
+		return err == nil && info.Size() == p.GetSize()
+	}
 	if present() {
 		return path, nil
 	}

@@ -98,7 +98,10 @@ func (m *Member) Store(id identity.NodeID) snapshotv1connect.StoreServiceClient 
 func (m *Member) Use(ctx context.Context, store identity.NodeID, access *snapshotv1.Access, work func(context.Context, restic.Repository) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	var beating sync.WaitGroup
-	defer func() { cancel(nil); beating.Wait() }()
+	defer func() {
+		cancel(nil)
+		beating.Wait()
+	}()
 	direct := func(r *http.Request) {
 		r.URL.Scheme = "http"
 		r.URL.Host = store.String()

@@ -91,7 +91,10 @@ func (r Repository) run(ctx context.Context, stdin io.Reader, stdout io.Writer, 
 	}
 	var serving sync.WaitGroup
 	serving.Go(func() { _ = server.Serve(listener) })
-	defer func() { _ = server.Close(); serving.Wait() }()
+	defer func() {
+		_ = server.Close()
+		serving.Wait()
+	}()
 
 	options := []string{"--json", "--no-cache"}
 	if r.Cache != "" {
@@ -161,7 +164,8 @@ func (c *complaints) add(line []byte) error {
 	case m.During != "" && m.During != "restore" && strings.HasSuffix(m.Error.Message, "no such file or directory") && c.vanished < maxVanished:
 		c.vanished++
 	case m.Type == "error":
-		c.first, c.count = cmp.Or(c.first, text), c.count+1
+		c.first = cmp.Or(c.first, text)
+		c.count++
 	default:
 		c.last = text
 	}

@@ -123,7 +123,8 @@ func testShelf(t *testing.T, s Shelf) {
 	for n := range 5 {
 		write(fmt.Sprintf("repository/data/%d/file-%d", n%2, n), digits[:n])
 		write(fmt.Sprintf("repository-%d/config", n), digits)
-		wantFiles, wantFolders = append(wantFiles, fmt.Sprintf("file-%d of %[1]d", n)), append(wantFolders, fmt.Sprint("repository-", n))
+		wantFiles = append(wantFiles, fmt.Sprintf("file-%d of %[1]d", n))
+		wantFolders = append(wantFolders, fmt.Sprint("repository-", n))
 	}
 	files, err := s.Files(ctx, "repository")
 	for _, f := range files {

@@ -157,7 +157,8 @@ func (s *Set) For(d trust.Device, log *trust.Log) (out []*document.Version) {
 		st, _ := s.Store(p.GetStore())
 		holder, known := log.Device(st.Member)
 		if all || st.Member == d.ID && Managed(d) || known && p.Selects(d) && MayHold(holder, d.Customer) {
-			out, used[p.GetStore()] = append(out, p.Version), true
+			out = append(out, p.Version)
+			used[p.GetStore()] = true
 		}
 	}
 	for _, st := range s.Stores {

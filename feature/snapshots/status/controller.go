@@ -130,7 +130,8 @@ func (c *Controller) keep(d trust.Device, r *snapshotv1.Report, set *signed.Set,
 		return
 	}
 	same := &snapshotv1.Report{Attempts: old.GetAttempts(), Stores: old.GetStores(), Held: old.GetHeld(), Made: next.GetMade()}
-	c.reports[d.ID], c.unsaved = next, c.unsaved || !proto.Equal(same, next)
+	c.reports[d.ID] = next
+	c.unsaved = c.unsaved || !proto.Equal(same, next)
 }
 
 // All is the list for everybody's machines.

@@ -32,7 +32,10 @@ type nudge struct {
 func (c *Controller) Run(ctx context.Context) error {
 	var nudging errgroup.Group
 	nudging.SetLimit(64)
-	defer func() { _ = nudging.Wait(); c.save() }()
+	defer func() {
+		_ = nudging.Wait()
+		c.save()
+	}()
 	var (
 		wanted map[identity.NodeID][]byte
 		ofSet  *signed.Set

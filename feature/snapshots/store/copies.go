@@ -94,7 +94,8 @@ func (s *Stores) sortCopies(ctx context.Context, st *store) error {
 	for _, f := range files {
 		made, _ := time.Parse(copyTime, f.Name[:len(copyTime)]) // isCopy has checked its form
 		rest := f.Name[len(copyTime):]
-		times[rest], newest = append(times[rest], made), &snapshotv1.ControllerCopy{File: f.Name, Time: made.UnixMilli(), Bytes: f.Size}
+		times[rest] = append(times[rest], made)
+		newest = &snapshotv1.ControllerCopy{File: f.Name, Time: made.UnixMilli(), Bytes: f.Size}
 	}
 	for rest, all := range times {
 		for i, keep := range kept(all, &snapshotv1.Keep{Hourly: 12, Daily: 14, Monthly: 12}, time.Now().Add(2*recent)) {

@@ -111,7 +111,10 @@ func (s *Stores) Admit(ctx context.Context, req *warrenv1.Statement) (*snapshotv
 		access.Programs = signed.Encode(programs)
 	}
 	leave, end := s.member.Meet(id), p.audit("restore a backup of %s to "+target.Name)
-	next := &session{place: p.place, rights: reading, peer: id, access: access, permit: string(p.GetId()), ended: sync.OnceFunc(func() { leave(); end(nil) })}
+	next := &session{place: p.place, rights: reading, peer: id, access: access, permit: string(p.GetId()), ended: sync.OnceFunc(func() {
+		leave()
+		end(nil)
+	})}
 	if err := s.admit(ctx, next); err != nil {
 		next.ended()
 		return nil, err
@@ -135,7 +138,8 @@ func (p permitted) holding(ctx context.Context) (snapshots []string, _ error) {
 	missing := slices.Clone(wanted)
 	err := p.list(ctx, wanted, func(snapshot, at string, _ *snapshotv1.Entry) {
 		if slices.Contains(wanted, at) {
-			snapshots, missing = append(snapshots, snapshot), slices.DeleteFunc(missing, func(path string) bool { return path == at })
+			snapshots = append(snapshots, snapshot)
+			missing = slices.DeleteFunc(missing, func(path string) bool { return path == at })
 		}
 	})
 	if err == nil && len(missing) > 0 {

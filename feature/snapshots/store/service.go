@@ -101,7 +101,10 @@ func (s *Stores) Finish(ctx context.Context, req *snapshotv1.FinishRequest) (*sn
 		return &snapshotv1.Nothing{}, nil
 	}
 	// A run's snapshots are deleted when it expires, so it may name only those of this session.
-	foreign := func(sn *snapshotv1.Snapshot) bool { _, own := open.created.LoadAndDelete(sn.GetId()); return !own }
+	foreign := func(sn *snapshotv1.Snapshot) bool {
+		_, own := open.created.LoadAndDelete(sn.GetId())
+		return !own
+	}
 	if len(run.GetSnapshots()) == 0 || proto.Size(run) > maxRunSize || slices.ContainsFunc(run.GetSnapshots(), foreign) {
 		return nil, fault.New(fault.Invalid, "the backup names snapshots that it has not made, or is too long to record")
 	}

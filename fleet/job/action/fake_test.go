@@ -43,7 +43,8 @@ func newFakeMachine(t *testing.T) *fakeMachine {
 			return nil
 		}
 		cmd := exec.CommandContext(ctx, "sh", append([]string{"-ec", script, "fake-" + name}, args...)...)
-		cmd.Dir, cmd.Env = f.Root, append(os.Environ(), "ROOT="+f.Root, "PATH="+os.Getenv("PATH")+":/usr/sbin", "LC_ALL=C")
+		cmd.Dir = f.Root
+		cmd.Env = append(os.Environ(), "ROOT="+f.Root, "PATH="+os.Getenv("PATH")+":/usr/sbin", "LC_ALL=C")
 		return cmd
 	}}
 	return f

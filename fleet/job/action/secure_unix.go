@@ -49,7 +49,8 @@ func (m machine) lockAccounts(ctx context.Context, locked func(name string)) (sa
 		}
 		args := []string{"--lock"}
 		if uid != 0 { // an account that has expired takes no SSH key or fingerprint either
-			args, people = append(args, "--expiredate", "1970-01-02"), append(people, user[id])
+			args = append(args, "--expiredate", "1970-01-02")
+			people = append(people, user[id])
 		}
 		_, err = m.run(ctx, "", "usermod", append(args, "--", name)...)
 		if now := m.table("/etc/shadow")[name]; err == nil && (now == nil || open(now) || uid != 0 && now[expires] == "") {

@@ -92,7 +92,8 @@ func (d *Dispatcher) nextBook(sequence uint64, all iter.Seq[Document]) *book {
 				d.cfg.Log.Warn("a job cannot be handed out", "job", h.ID.Short(), "err", h.unread)
 			}
 		}
-		b.byID[h.ID], b.newest = h, append(b.newest, h)
+		b.byID[h.ID] = h
+		b.newest = append(b.newest, h)
 	}
 	slices.SortFunc(b.newest, func(a, b *held) int {
 		return cmp.Or(b.doc.Job.Time.Compare(a.doc.Job.Time), bytes.Compare(a.ID[:], b.ID[:]))

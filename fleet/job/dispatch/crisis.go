@@ -39,7 +39,8 @@ func (p *progress) holdBack() {
 		for _, c := range p.world.crises {
 			if fleet.CrisisCovers(c.doc, customer) {
 				_, listed := c.GetEssential()[id]
-				until, essential = max(until, c.GetUntil(), 1), essential || listed
+				until = max(until, c.GetUntil(), 1)
+				essential = essential || listed
 			}
 		}
 		if until != 0 && !essential && t.wanted && p.mayRun(t.ID) {

@@ -200,7 +200,8 @@ func newWorld(members *Members, roster *fleet.Roster) *world {
 			m = &machine{presence: &presence{hex: record.ID.String(), name: record.ID.Short()}}
 		}
 		m.Machine, m.runsJobs = record, true
-		w.machines[record.ID], w.order = m, append(w.order, m)
+		w.machines[record.ID] = m
+		w.order = append(w.order, m)
 	}
 	late := func(m *machine) int { return min(1, 1+slices.Index(roster.GetControllers(), m.hex)) }
 	slices.SortFunc(w.order, func(a, b *machine) int { return cmp.Or(late(a)-late(b), strings.Compare(a.name, b.name)) })

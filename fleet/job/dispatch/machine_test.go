@@ -288,7 +288,8 @@ func (n network) call(ctx context.Context, id identity.NodeID, do func(*machine)
 		default:
 			do(m)
 			if m.lose > 0 {
-				m.lose, err = m.lose-1, errors.New("the connection broke")
+				m.lose--
+				err = errors.New("the connection broke")
 			}
 		}
 	})

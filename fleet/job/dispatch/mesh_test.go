@@ -93,7 +93,8 @@ func play(t *testing.T, machines int, story func(*mesh)) {
 		}
 		for i := range machines {
 			one := newMachine(m, fmt.Sprint("m", i))
-			m.machines, m.byID[one.id] = append(m.machines, one), one
+			m.machines = append(m.machines, one)
+			m.byID[one.id] = one
 		}
 		m.publishMembers()
 		m.publishRoster()

@@ -78,7 +78,8 @@ func (d *Dispatcher) progress(ctx context.Context, h *held, w *world, now time.T
 	running, idleSince := false, p.due
 	for _, t := range p.targets {
 		if e := t.entry; e != nil {
-			p.stopped, running = p.stopped || e.Finding == jobv1.Finding_FINDING_STOPPED, running || !job.Over(e.State)
+			p.stopped = p.stopped || e.Finding == jobv1.Finding_FINDING_STOPPED
+			running = running || !job.Over(e.State)
 			idleSince = later(idleSince, time.UnixMilli(e.Time).Add(time.Duration(h.GetTerms().GetRollout().GetPauseSeconds())*time.Second))
 		}
 	}

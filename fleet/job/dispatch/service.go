@@ -225,7 +225,8 @@ func (r *reading) lookDirect(j results.Job) *seen {
 			if !job.Over(e.State) && r.now.Sub(time.UnixMilli(e.Time)) > v.Timeout()+goneAfter {
 				one.state, one.reason = jobv1.State_STATE_FAILED, "it did not report the end of the run within its timeout"
 			}
-			v.rows, running = append(v.rows, one), running || !job.Over(one.state)
+			v.rows = append(v.rows, one)
+			running = running || !job.Over(one.state)
 			status.Counts[job.Word(one.state)]++
 		}
 	}

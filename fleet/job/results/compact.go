@@ -115,7 +115,8 @@ func (s *Store) rewrite(kept []*Entry, stripped map[*Entry]bool) error {
 			e.size = p.size
 			e.bulk = p.bulk
 			e.of.byNode[e.Node] = insert(e.of.byNode[e.Node], e)
-			s.order, s.weight = append(s.order, e), s.weight+e.weight()
+			s.order = append(s.order, e)
+			s.weight += e.weight()
 		}
 	}
 	for j, r := range s.jobs {

@@ -128,7 +128,10 @@ func admit(stored *jobv1.StoredResult, node identity.NodeID) (incoming, bool) {
 	r.StdoutSize, r.StderrSize = max(r.GetStdoutSize(), uint64(len(r.GetStdout()))), max(r.GetStderrSize(), uint64(len(r.GetStderr())))
 	r.Stdout, r.Stderr = clip(r.GetStdout()), clip(r.GetStderr())
 	room := maxChanges
-	r.Changes = slices.DeleteFunc(r.GetChanges(), func(c *jobv1.Change) bool { room -= proto.Size(c) + 8; return room < 0 })
+	r.Changes = slices.DeleteFunc(r.GetChanges(), func(c *jobv1.Change) bool {
+		room -= proto.Size(c) + 8
+		return room < 0
+	})
 	return describe(stored)
 }
 

@@ -72,7 +72,8 @@ func (s *Store) page(after uint64) (*jobv1.ResultChanges, <-chan struct{}, error
 			continue
 		}
 		if stored, err := readAt(f, e); err == nil { // else it must not hold up the rest
-			out.Results, size = append(out.Results, stored), size+e.size
+			out.Results = append(out.Results, stored)
+			size += e.size
 		}
 	}
 	return out, s.changed, nil

@@ -358,7 +358,10 @@ func (s *Store) index(in incoming) {
 	}
 }
 
-func (s *Store) drop(e *Entry) { e.gone, s.weight = true, s.weight-e.weight() }
+func (s *Store) drop(e *Entry) {
+	e.gone = true
+	s.weight -= e.weight()
+}
 
 // weight is an entry's share of the file without its bulk, or of memory if that is more.
 func (e *Entry) weight() int64 { return max(int64(e.size-e.bulk), 512) }

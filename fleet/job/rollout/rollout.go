@@ -119,7 +119,8 @@ func ringEnds(r *jobv1.Rollout, targets int) (ends []int) {
 	last := 0
 	for _, amount := range append([]*jobv1.Amount{r.GetCanary()}, r.GetRings()...) {
 		if end := job.Of(amount, targets); end > last && end < targets {
-			ends, last = append(ends, end), end
+			ends = append(ends, end)
+			last = end
 		}
 	}
 	return append(ends, targets)

@@ -84,7 +84,8 @@ func (b *book) load() error {
 			b.open[o] = true
 		}
 		if o.GetState() == running {
-			b.running, b.session.names = b.running+1, append(b.session.names, o)
+			b.running++
+			b.session.names = append(b.session.names, o)
 		}
 		if !o.GetReported() {
 			b.unreported[o] = true
@@ -136,7 +137,8 @@ func (o *order) changed() {
 // finish ends an order that the program does not have.
 func (o *order) finish(end *jobv1.Result, now time.Time) {
 	if o.GetState() == running {
-		o.book.running, o.book.active = o.book.running-1, now
+		o.book.running--
+		o.book.active = now
 		o.book.session.count(end.GetState())
 	}
 	o.State = end.GetState()
@@ -243,7 +245,8 @@ func (d *desk) admitBook(b *book, o offer, now time.Time) (*book, *jobv1.Result)
 	if !slices.Contains(e.GetBooks(), o.GetVersion()) {
 		e.take(o, now)
 		e.hold(nil) // the book has it
-		e.Books, r.ledger.entries[id] = append(e.Books, o.GetVersion()), e
+		e.Books = append(e.Books, o.GetVersion())
+		r.ledger.entries[id] = e
 		_ = r.ledger.write(e, false) // flush tells
 	}
 	if err := r.ledger.flush(); err != nil {

@@ -171,7 +171,8 @@ func (d *desk) advance(p *pass) (reports []report) {
 		case len(b.unreported) > 0 && wait > 0:
 			p.again(wait)
 		case len(b.unreported) > 0:
-			reports, d.reported = append(reports, d.reportsOf(b)...), p.now
+			reports = append(reports, d.reportsOf(b)...)
+			d.reported = p.now
 		case len(b.open) == 0 && !b.stale && p.now.Sub(b.active) >= bookLinger:
 			d.closeBook(b)
 		}

@@ -104,7 +104,8 @@ func (p *fakeProgram) steps() (steps []*agentlessv1.Step) {
 			steps = append(steps, &agentlessv1.Step{Id: id, Sent: true, End: agentlessv1.OrderEnd_ORDER_END_DONE, Said: "It has 2.0."})
 			delete(p.orders, id)
 		case !o.GetSent() && !p.asleep:
-			steps, p.asking[id] = append(steps, &agentlessv1.Step{Id: id, Sent: true, Firmware: "1.0"}), true
+			steps = append(steps, &agentlessv1.Step{Id: id, Sent: true, Firmware: "1.0"})
+			p.asking[id] = true
 		}
 	}
 	p.waitsForNode = len(steps) > 0

@@ -92,7 +92,8 @@ func TestFaultR25RunnerKilledAtRandom(t *testing.T) {
 	t.Cleanup(killRuns)
 	victim := func(first int) (*bufio.Scanner, func()) {
 		cmd := exec.Command("/proc/self/exe", fmt.Sprint(m.boots), fmt.Sprint(first), fmt.Sprint(jobs))
-		cmd.Env, cmd.Stderr = append(os.Environ(), victimVariable+"="+m.dir), os.Stderr
+		cmd.Env = append(os.Environ(), victimVariable+"="+m.dir)
+		cmd.Stderr = os.Stderr
 		out := must(cmd.StdoutPipe())
 		if err := cmd.Start(); err != nil {
 			t.Fatal(err)

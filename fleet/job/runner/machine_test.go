@@ -260,7 +260,8 @@ func (m *machine) ask(caller identity.NodeID, req *jobv1.SubmitRequest) *jobv1.R
 		if u.GetResult() != nil {
 			res = proto.CloneOf(u.GetResult())
 		}
-		out, errs = append(out, u.GetStdout()...), append(errs, u.GetStderr()...)
+		out = append(out, u.GetStdout()...)
+		errs = append(errs, u.GetStderr()...)
 		return nil
 	})
 	if err != nil {

@@ -32,11 +32,15 @@ func (r *Runner) SubmitMany(ctx context.Context, req *jobv1.SubmitManyRequest) (
 	var places []int
 	for i, run := range req.GetRuns() {
 		if job.ClaimsMany(run.GetSealed()) {
-			runs, places = append(runs, run), append(places, i)
+			runs = append(runs, run)
+			places = append(places, i)
 			continue
 		}
 		a := &jobv1.Assignment{Manifest: req.GetManifest(), Work: req.GetWork(), Index: run.GetIndex(), Sealed: run.GetSealed(), Proof: run.GetProof()}
-		keep := func(u *jobv1.RunUpdate) error { out.Results[i] = u.GetResult(); return nil }
+		keep := func(u *jobv1.RunUpdate) error {
+			out.Results[i] = u.GetResult()
+			return nil
+		}
 		if err := r.submit(ctx, &jobv1.SubmitRequest{Assignment: a, Run: run.GetRun(), Alert: run.GetAlert()}, keep); err != nil {
 			return nil, err
 		}
@@ -94,7 +98,8 @@ func (d *desk) submit(ctx context.Context, plan job.Plan, from identity.NodeID, 
 		}
 		res.Stdout = nil
 		if !proto.Equal(res, told) {
-			updates, told = append(updates, &jobv1.RunUpdate{Result: res}), res
+			updates = append(updates, &jobv1.RunUpdate{Result: res})
+			told = res
 		}
 		for _, update := range updates {
 			if err := send(update); err != nil {

@@ -73,7 +73,8 @@ func (m *mask) replace(b []byte, last bool) (out []byte) {
 			m.held = slices.Clone(b[first.start:])
 			return out
 		}
-		out, at = append(out, masked...), first.start+first.length
+		out = append(out, masked...)
+		at = first.start + first.length
 	}
 }
 
@@ -123,7 +124,8 @@ func match(b, secret []byte) int {
 		case b[n] != rest[0], !(wraps && broken) && !bytes.Equal(gap, own):
 			return 0
 		}
-		secret, n = rest[1:], n+1
+		secret = rest[1:]
+		n++
 	}
 	return n
 }

@@ -141,7 +141,8 @@ func TestAPollerRefuses(t *testing.T) {
 	// One device here, five at another poller and five members are eleven.
 	spread := func(d *job.Draft) {
 		for i := range 5 {
-			d.Polled, d.Targets = append(d.Polled, server(1+i, controller)), append(d.Targets, seed(byte(20+i)))
+			d.Polled = append(d.Polled, server(1+i, controller))
+			d.Targets = append(d.Targets, seed(byte(20+i)))
 		}
 	}
 	p.want(p.on(p.sign("", servers(1), spread), 0, annasNode, false), denied, "second admin")

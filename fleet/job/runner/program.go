@@ -111,7 +111,10 @@ func (r *Runner) observe(ctx context.Context, p *process, j job.Accepted, l laun
 		})
 	}
 	ended := make(chan struct{})
-	readers.Go(func() { p.wait(); close(ended) })
+	readers.Go(func() {
+		p.wait()
+		close(ended)
+	})
 
 	w = r.await(ctx, p, ended, stop)
 	close(over)

@@ -61,7 +61,8 @@ func TestScriptsFromNotepad(t *testing.T) {
 	cr := strings.ReplaceAll(text, "\n", "")
 	little, big := "\xff\xfe", "\xfe\xff"
 	for _, c := range text {
-		little, big = little+string([]byte{byte(c), 0}), big+string([]byte{0, byte(c)})
+		little += string([]byte{byte(c), 0})
+		big += string([]byte{0, byte(c)})
 	}
 	for _, script := range []string{
 		text, "\ufeff" + text, "\ufeff\ufeff" + text, little, big, little[2:], big[2:],

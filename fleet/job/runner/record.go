@@ -81,7 +81,8 @@ func readRecords[T any, P interface {
 			rest, f.size = after, int64(len(data)-len(after))
 			continue
 		}
-		damaged, lost = true, lost || !torn(rest)
+		damaged = true
+		lost = lost || !torn(rest)
 		next := bytes.Index(rest[1:], []byte(recordMagic))
 		if next < 0 {
 			break
@@ -117,7 +118,8 @@ func (l *recordFile) append(data []byte, sync bool) error {
 	if grown := l.size + int64(len(data)); grown/step != l.size/step {
 		allocate(f, grown, reserved)
 	}
-	l.size, l.unsynced = l.size+int64(len(data)), !sync
+	l.size += int64(len(data))
+	l.unsynced = !sync
 	return nil
 }
 

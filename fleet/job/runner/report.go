@@ -118,7 +118,8 @@ func (r *Runner) unreported() (some, urgent bool) {
 	for _, e := range r.ledger.entries {
 		for _, run := range e.GetRuns() {
 			if !run.GetReported() {
-				some, urgent = true, urgent || run.GetResult().GetManifest() == nil
+				some = true
+				urgent = urgent || run.GetResult().GetManifest() == nil
 			}
 		}
 	}

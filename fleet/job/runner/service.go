@@ -131,7 +131,8 @@ func (r *Runner) follow(ctx context.Context, e *entry, k key, req *jobv1.SubmitR
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		l := e.live[k]
-		l.followers, l.delivered = l.followers-1, l.delivered || withOutput && err == nil
+		l.followers--
+		l.delivered = l.delivered || withOutput && err == nil
 		if withOutput {
 			l.readers.Add(-1)
 		}

@@ -70,7 +70,8 @@ func (b *book) audit(r *Runner, p *pass, quiet bool) {
 		return
 	}
 	for len(s.names) > 0 {
-		s.notes, s.noted = s.notes+1, p.now
+		s.notes++
+		s.noted = p.now
 		note(Noted, s.takeNames(b.job.ID.Short(), s.notes >= freeNotes))
 	}
 	if quiet {

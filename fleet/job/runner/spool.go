@@ -120,7 +120,8 @@ func (s *spool) write(stream int, b, held []byte) {
 		at, room := s.place(stream, st.size)
 		n := min(room, uint64(len(b)))
 		_, _ = s.file.WriteAt(b[:n], int64(at)) // fails only without memory
-		b, st.size = b[n:], st.size+n
+		b = b[n:]
+		st.size += n
 	}
 	le := binary.LittleEndian
 	header := le.AppendUint64(le.AppendUint64(le.AppendUint64(nil, st.size), st.from), uint64(len(held)))
@@ -191,7 +192,8 @@ func (s *spool) excerpt(stream int) *jobv1.LedgerOutput {
 	out.Head, _ = s.read(stream, 0)
 	for offset := max(headSize, out.GetSize()-min(out.GetSize(), tailSize)); offset < out.GetSize(); {
 		piece, at := s.read(stream, offset)
-		out.Tail, offset = append(out.Tail, piece...), at+uint64(len(piece))
+		out.Tail = append(out.Tail, piece...)
+		offset = at + uint64(len(piece))
 	}
 	return out
 }

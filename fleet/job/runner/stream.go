@@ -111,7 +111,8 @@ func (d *desk) give(ready []*order) {
 				continue
 			}
 			group = &agentlessv1.OrderGroup{Action: job.PolledAction(w), Args: args, Options: w.GetAction().GetOptions()}
-			groups[o.book], d.out.Start = group, append(d.out.Start, group)
+			groups[o.book] = group
+			d.out.Start = append(d.out.Start, group)
 			poke(d.toSend)
 		}
 		d.lastID++

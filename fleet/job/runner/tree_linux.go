@@ -120,14 +120,16 @@ func members(leader int, mark string) map[int]stat {
 		if !ok || s.session == self.session || pid == 1 {
 			continue
 		}
-		all[pid], children[s.parent] = s, append(children[s.parent], pid)
+		all[pid] = s
+		children[s.parent] = append(children[s.parent], pid)
 		if leader > 1 && s.session == leader || marked(pid, mark) {
 			queue = append(queue, pid)
 		}
 	}
 	for i := 0; i < len(queue); i++ {
 		if _, seen := found[queue[i]]; !seen {
-			found[queue[i]], queue = all[queue[i]], append(queue, children[queue[i]]...)
+			found[queue[i]] = all[queue[i]]
+			queue = append(queue, children[queue[i]]...)
 		}
 	}
 	return found

@@ -136,7 +136,8 @@ func (a *region) List(ctx context.Context, r *kind.Reading) ([]cloud.Instance, e
 	groups, detailed := map[string][]string{}, map[string]bool{}
 	err := a.ec2.list(ctx, "DescribeInstances", instances, url.Values{"MaxResults": {"500"}}, func(item *cloud.Element) {
 		i := describe(item)
-		list, detailed[i.Key] = append(list, i), item.Text("monitoring/state") == "enabled"
+		list = append(list, i)
+		detailed[i.Key] = item.Text("monitoring/state") == "enabled"
 		groups[i.Key] = append(item.Texts("groupSet/item/groupId"), item.Texts("networkInterfaceSet/item/groupSet/item/groupId")...)
 	})
 	if err != nil {

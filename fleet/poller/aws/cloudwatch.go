@@ -77,7 +77,8 @@ func (a *region) Measure(ctx context.Context, r *kind.Reading, running []cloud.I
 		asked[i.Key] = w.asked[i.Key]
 		values[i.Key] = cloud.Values{}
 		if now.Sub(asked[i.Key]) >= period {
-			asked[i.Key], due = now, append(due, queries...)
+			asked[i.Key] = now
+			due = append(due, queries...)
 		}
 	}
 	w.asked = asked

@@ -21,7 +21,8 @@ func readCredentials(file []byte, name string) (credentials.Credentials, error) 
 		found := 0
 		for _, p := range profiles {
 			if hasCredentials(p) {
-				profile, found = p, found+1
+				profile = p
+				found++
 			}
 		}
 		if found > 1 {

@@ -54,7 +54,8 @@ func (p *prober) readLog(ctx context.Context, c *client.Client, r *kind.Reading)
 	}
 	var entries []server.Entry
 	for _, raw := range records {
-		entries, p.log.newest = append(entries, p.entry(raw)), raw
+		entries = append(entries, p.entry(raw))
+		p.log.newest = raw
 	}
 	p.log.Add(r, entries)
 	return err

@@ -53,7 +53,10 @@ func (d *Dialer) Connect(ctx context.Context, network, address string) (_ net.Co
 		return nil, nil, err
 	}
 	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) }) // it may be closed by then
-	return conn, func() { stop(); conn.Close() }, nil
+	return conn, func() {
+		stop()
+		conn.Close()
+	}, nil
 }
 
 // Allows refuses a host that the source does not name.

@@ -110,7 +110,8 @@ func (c *cluster) List(ctx context.Context, r *kind.Reading) ([]cloud.Instance, 
 			i = g.onNode(i, cmp.Or(nodes[i.Host], online))
 			g.take(i, fields)
 			if guests[i.Key] == nil {
-				guests[i.Key], all = g, append(all, g)
+				guests[i.Key] = g
+				all = append(all, g)
 			}
 		}
 		return true

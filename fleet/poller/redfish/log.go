@@ -115,7 +115,8 @@ func (v *visit) logPages(ctx context.Context) (all []gjson.Result, _ error) {
 		if err != nil {
 			return nil, err
 		}
-		all, next = append(all, page.Get("Members").Array()...), text(page, nextPage)
+		all = append(all, page.Get("Members").Array()...)
+		next = text(page, nextPage)
 		descending := len(all) > 1 && later(all[0], all[len(all)-1])
 		switch {
 		case descending && (next == "" || pages == maxPages || !v.log.Begun || slices.ContainsFunc(all, v.log.isNewest)):

@@ -187,7 +187,10 @@ func (v *visit) each(ctx context.Context, references []gjson.Result) (out []gjso
 	for i, reference := range references {
 		if !reference.Get("Id").Exists() {
 			turns <- struct{}{}
-			reading.Go(func() { out[i], errs[i] = v.follow(ctx, reference); <-turns })
+			reading.Go(func() {
+				out[i], errs[i] = v.follow(ctx, reference)
+				<-turns
+			})
 		}
 	}
 	reading.Wait()

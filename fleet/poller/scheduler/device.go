@@ -179,7 +179,8 @@ func fit(r *kind.Reading, room int) []*agentlessv1.Series {
 		case size > room:
 			r.Omitted["series"]++
 		default:
-			seen[sum], room = true, room-size
+			seen[sum] = true
+			room -= size
 			return false
 		}
 		return true

@@ -104,7 +104,10 @@ func (h *hub) run(ctx context.Context, again func()) {
 
 func (h *hub) listen(ctx context.Context) {
 	listener, listens := h.many.(kind.Listener)
-	for listens && h.device.guard(func() error { listener.Listen(ctx); return nil }) != nil {
+	for listens && h.device.guard(func() error {
+		listener.Listen(ctx)
+		return nil
+	}) != nil {
 		listens = retry.Pause(ctx, time.Second)
 	}
 }
@@ -118,7 +121,11 @@ func (h *hub) keepRecalled(ctx context.Context, attempted chan<- struct{}) {
 		res, err := h.Recall(call, req)
 		cancel()
 		for _, known := range res.GetDevices() {
-			_ = h.device.guard(func() error { h.many.Recall(known); return nil }) // which logs a panic
+			// guard logs a panic, and there is no other error.
+			_ = h.device.guard(func() error {
+				h.many.Recall(known)
+				return nil
+			})
 		}
 		if res.GetLacking() && time.Since(resent) >= resendEvery {
 			resent = time.Now()
@@ -231,7 +238,10 @@ func (h *hub) read(key string, online bool) *agentlessv1.Poll {
 
 func (h *hub) readStatus(key string, online bool) (_ *agentlessv1.Poll, status kind.Status) {
 	d, r := h.device, kind.NewReading()
-	err := d.guard(func() error { status = h.many.Read(key, r); return nil })
+	err := d.guard(func() error {
+		status = h.many.Read(key, r)
+		return nil
+	})
 	p := &agentlessv1.Poll{Device: fleet.DeviceID(d.source.GetId(), key), Events: r.Events}
 	if err != nil {
 		status = kind.Status{Reason: err.Error()}
@@ -262,7 +272,10 @@ func (h *hub) readStatus(key string, online bool) (_ *agentlessv1.Poll, status k
 func (h *hub) test(ctx context.Context) *agentlessv1.Poll {
 	ctx, cancel := context.WithCancel(ctx)
 	var listening sync.WaitGroup
-	defer func() { cancel(); listening.Wait() }()
+	defer func() {
+		cancel()
+		listening.Wait()
+	}()
 	listening.Go(func() { h.listen(ctx) })
 	p := h.device.poll(ctx)
 	if _, listens := h.many.(kind.Listener); listens && p.GetState() == agentlessv1.PollState_POLL_STATE_ONLINE {

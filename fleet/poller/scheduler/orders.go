@@ -143,7 +143,8 @@ func (c *carrier) take(m *agentlessv1.Orders) {
 				continue
 			}
 			o := &order{id: given.GetId(), device: given.GetDevice(), name: given.GetName(), sent: given.GetSent(), group: group, since: time.Now()}
-			c.orders[o.id], c.waiting = o, append(c.waiting, o)
+			c.orders[o.id] = o
+			c.waiting = append(c.waiting, o)
 			c.perSource[o.source()]++
 		}
 		group.Orders = nil

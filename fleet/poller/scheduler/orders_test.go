@@ -116,7 +116,8 @@ func (p *yardProber) Carry(ctx context.Context, o kind.Order) (string, error) {
 			return "", err
 		}
 		p.state.Lock()
-		p.commands, p.wishes[o.Key] = p.commands+1, o.Args[0]
+		p.commands++
+		p.wishes[o.Key] = o.Args[0]
 		p.state.Unlock()
 		p.source.Devices.Changed(o.Key, kind.Urgent)
 	}

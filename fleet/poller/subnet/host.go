@@ -137,7 +137,10 @@ func describe(hosts map[netip.Addr]*host) (out []*agentlessv1.Host) {
 
 // merge describes a device by the address at which it is best polled.
 func merge(addresses []*host) *agentlessv1.Host {
-	rank := func(h *host) int { _, rank := h.fit(); return rank }
+	rank := func(h *host) int {
+		_, rank := h.fit()
+		return rank
+	}
 	best := slices.MaxFunc(addresses, func(a, b *host) int { return cmp.Compare(rank(a), rank(b)) })
 	out, _ := best.fit()
 	out.Address, out.Mac = best.address.String(), best.mac.String()

@@ -70,7 +70,10 @@ func (s *sweep) askARP(ctx context.Context, l link, addresses []netip.Addr) erro
 				return
 			}
 			if n == arpLength && string(packet[:8]) == arpHeader+"\x00\x02" {
-				s.note(netip.AddrFrom4([4]byte(packet[14:])), func(h *host) { h.mac = slices.Clone(packet[8:14]); h.foundBy("arp") })
+				s.note(netip.AddrFrom4([4]byte(packet[14:])), func(h *host) {
+					h.mac = slices.Clone(packet[8:14])
+					h.foundBy("arp")
+				})
 			}
 		}
 	})

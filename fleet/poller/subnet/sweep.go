@@ -120,7 +120,10 @@ func (s *sweep) run(ctx context.Context, addresses []netip.Addr, pace *rate.Limi
 	var asked sync.Map // the links on which ARP works, by address
 	var work sync.WaitGroup
 	for _, l := range s.links {
-		s.note(l.address.Addr(), func(h *host) { h.mac = l.HardwareAddr; h.foundBy("arp") })
+		s.note(l.address.Addr(), func(h *host) {
+			h.mac = l.HardwareAddr
+			h.foundBy("arp")
+		})
 		work.Go(func() { s.askAll(ctx, l) })
 		work.Go(func() {
 			if s.askARP(ctx, l, addresses) == nil {
@@ -184,7 +187,10 @@ func (s *sweep) examine(ctx context.Context, a netip.Addr, neighbour bool) {
 	work.Wait()
 	if neighbour {
 		if mac := kernelNeighbour(a); mac != nil {
-			s.note(a, func(h *host) { h.mac = mac; h.foundBy("arp") })
+			s.note(a, func(h *host) {
+				h.mac = mac
+				h.foundBy("arp")
+			})
 		}
 	}
 	if s.look(a).v2c {

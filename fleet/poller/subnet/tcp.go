@@ -40,7 +40,10 @@ func (s *sweep) connect(ctx context.Context, to netip.AddrPort) {
 	switch {
 	case err == nil:
 		conn.Close()
-		s.note(to.Addr(), func(h *host) { h.ports = append(h.ports, to.Port()); h.foundBy("tcp") })
+		s.note(to.Addr(), func(h *host) {
+			h.ports = append(h.ports, to.Port())
+			h.foundBy("tcp")
+		})
 	case errors.Is(err, syscall.ECONNREFUSED) && !to.Addr().IsLoopback():
 		s.note(to.Addr(), func(h *host) { h.foundBy("tcp") })
 	case errors.Is(err, syscall.EMFILE), errors.Is(err, syscall.ENOBUFS):

@@ -56,7 +56,8 @@ func open(s kind.Source) (_ kind.Prober, err error) {
 		if slices.Contains(p.names, name) {
 			return nil, fmt.Errorf("--value has the name %q twice", name)
 		}
-		p.names, p.paths = append(p.names, name), append(p.paths, path)
+		p.names = append(p.names, name)
+		p.paths = append(p.paths, path)
 	}
 	if p.client, err = fetch.New(s); err == nil {
 		p.client.Default("Accept", "application/json")

@@ -68,7 +68,8 @@ func (c *center) valuesOf(entity *cloud.Element) cloud.Values {
 		var sum, count float64
 		for _, text := range metric.Texts("value") {
 			if n, err := strconv.ParseUint(text, 10, 63); err == nil { // -1 stands for no sample
-				sum, count = sum+float64(n), count+1
+				sum += float64(n)
+				count++
 			}
 		}
 		if of, known := c.counters[metric.Text("id/counterId")]; known && count > 0 {

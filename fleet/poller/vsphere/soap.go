@@ -177,7 +177,10 @@ func lasting(ctx context.Context) (context.Context, func()) {
 		retry.Pause(later, cloud.Overtime)
 		cancel()
 	})
-	return later, func() { stop(); cancel() }
+	return later, func() {
+		stop()
+		cancel()
+	}
 }
 
 // services logs in, and gives the ServiceContent, which names the managers.

@@ -96,7 +96,8 @@ func (c *center) List(ctx context.Context, r *kind.Reading) ([]cloud.Instance, e
 			if o.typ != vmType {
 				places[o.id] = o
 			} else if !o.is("summary.config.template") {
-				list, versions[o.id] = append(list, describe(o)), o.text("config.changeVersion")
+				list = append(list, describe(o))
+				versions[o.id] = o.text("config.changeVersion")
 			}
 		})
 	if err != nil {

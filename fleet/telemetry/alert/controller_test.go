@@ -122,7 +122,8 @@ func (c *controller) machine(name string) *fleetv1.Machine {
 		return c.roster.Machines[slices.IndexFunc(c.roster.Machines, func(m *fleetv1.Machine) bool { return m.Id == id })]
 	}
 	m := &fleetv1.Machine{Id: id, Name: name, Role: "device", Presence: fleetv1.Presence_PRESENCE_ONLINE}
-	c.roster.Machines, c.readings[name] = append(c.roster.Machines, m), nil
+	c.roster.Machines = append(c.roster.Machines, m)
+	c.readings[name] = nil
 	return m
 }
 

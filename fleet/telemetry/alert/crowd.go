@@ -61,7 +61,8 @@ func pendingCrowd(m *mesh, set []*instance, now time.Time) *fleetv1.Alert {
 	o := newOutage(alertID(first.Rule, sourceCause, source, pending), place{Source: source}, first, set)
 	o.Since, o.Cause = first.Since, sourceCause
 	for _, in := range set {
-		o.down, o.Members[in.Node] = append(o.down, in.Node), &fleetv1.AlertMachine{Since: in.Since.UnixMilli()}
+		o.down = append(o.down, in.Node)
+		o.Members[in.Node] = &fleetv1.AlertMachine{Since: in.Since.UnixMilli()}
 	}
 	return o.alert(m, o.down, now)
 }

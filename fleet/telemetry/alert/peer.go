@@ -118,7 +118,8 @@ func (e *Engine) doubtful(now time.Time) (ids []string, _ *mesh) {
 			return s.GetKind() == fleetv1.SilenceKind_SILENCE_KIND_ACKNOWLEDGEMENT
 		})
 		if (early || unmatched) && now.Sub(o.asked) >= askAgain {
-			ids, o.asked = append(ids, id), now
+			ids = append(ids, id)
+			o.asked = now
 		}
 	}
 	return ids, e.mesh

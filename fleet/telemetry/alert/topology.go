@@ -80,7 +80,8 @@ func (m *mesh) connected(first *instance, down map[string]*instance, seen map[st
 		in := set[i]
 		for _, id := range m.devices.links[in.Node] {
 			if other := down[id]; other != nil && !seen[id] && other.Since.Sub(in.Since).Abs() <= window(m.Machine(in.Node), m.Machine(id)) {
-				set, seen[id] = append(set, other), true
+				set = append(set, other)
+				seen[id] = true
 			}
 		}
 	}

@@ -203,7 +203,8 @@ func (f *fakeHomeserver) listen(t *testing.T) (host string) {
 	})
 	route(http.MethodPut, "rooms/{room}/send/m.room.message/{transaction}", func(r *http.Request, _ map[string]any) (int, string) {
 		if id := r.PathValue("transaction"); !f.transactions[id] {
-			f.transactions[id], f.rooms = true, append(f.rooms, r.PathValue("room"))
+			f.transactions[id] = true
+			f.rooms = append(f.rooms, r.PathValue("room"))
 		}
 		return http.StatusOK, `{"event_id":"$1"}`
 	})

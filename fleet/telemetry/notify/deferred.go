@@ -58,7 +58,8 @@ func (n *Notifier) deferred(name string, now time.Time) []pendingMessage {
 			case a.GetSilencedUntil() != 0 && a.GetState() == resolved:
 				n.journal.merge(n.next(*e, nil, now))
 			case a.GetSilencedUntil() == 0 && !waiting[e.Alert.ID]:
-				m.entries, ids[e.Alert.ID] = append(m.entries, e), true
+				m.entries = append(m.entries, e)
+				ids[e.Alert.ID] = true
 			}
 			waiting[e.Alert.ID] = true
 		}

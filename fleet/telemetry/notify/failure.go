@@ -79,7 +79,8 @@ func (p partial) outOf(recipients int) error {
 	all := &failure{reason: p.reasons(), permanent: true}
 	for _, err := range p {
 		f := failureOf(err)
-		all.wait, all.permanent = max(all.wait, f.wait), all.permanent && f.permanent
+		all.wait = max(all.wait, f.wait)
+		all.permanent = all.permanent && f.permanent
 	}
 	return all
 }

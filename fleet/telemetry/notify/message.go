@@ -94,7 +94,8 @@ func newNotice(a *fleetv1.Alert) *notice {
 			names = append(names, fmt.Sprintf("and %d more", len(a.GetMachines())-i))
 			break
 		}
-		names, n.Nodes = append(names, m.GetDevice()), append(n.Nodes, m.GetNode())
+		names = append(names, m.GetDevice())
+		n.Nodes = append(n.Nodes, m.GetNode())
 	}
 	device, exported := a.GetDevice(), ""
 	own := a.GetLabels()["device"]

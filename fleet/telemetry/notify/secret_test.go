@@ -61,7 +61,8 @@ func TestTheSenderRefusesASecretForAnotherDestination(t *testing.T) {
 		}
 	}
 	moved := rosterWith(strings.Replace(string(shown), host, elsewhere, 1))
-	moved.Documents[0].Revision, moved.Documents = 3, append(moved.Documents, r.Documents[1:]...)
+	moved.Documents[0].Revision = 3
+	moved.Documents = append(moved.Documents, r.Documents[1:]...)
 	c.Apply(fleet.NewRoster(moved))
 	contains(t, fmt.Sprint(c.Problems()), "sends no notifications", "was given for another server")
 }

@@ -145,7 +145,8 @@ func (s ticketService) Notify(ctx context.Context, n *deskv1.TicketNotice) (*des
 		if err == nil {
 			s.journal.merge(s.next(entry{Receiver: m.to, Subject: m.subject}, nil, time.Now()))
 		} else {
-			failed, errs = append(failed, m.to), append(errs, err)
+			failed = append(failed, m.to)
+			errs = append(errs, err)
 		}
 		s.mu.Unlock()
 	}

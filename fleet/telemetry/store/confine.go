@@ -62,7 +62,8 @@ func (q *querier) confine(matchers []*labels.Matcher, formerLabels bool) []*labe
 		if m.Name == nodeLabel || fromRoster(m.Name) && ours(matchers) {
 			ofOwner = append(ofOwner, m)
 		} else {
-			kept, formerLabels = append(kept, m), formerLabels || fromRoster(m.Name)
+			kept = append(kept, m)
+			formerLabels = formerLabels || fromRoster(m.Name)
 		}
 	}
 	in, out := q.patterns(ofOwner)

@@ -46,7 +46,8 @@ func (d devices) next(a *fleet.Agentless) devices {
 		d = devices{of: a.Wire(), labels: make(map[string]labels.Labels, len(d.labels))}
 		b := labels.NewScratchBuilder(6)
 		for _, m := range d.of.GetDevices() {
-			d.ids, d.labels[m.GetId()] = append(d.ids, m.GetId()), labelsOf(&b, m, "")
+			d.ids = append(d.ids, m.GetId())
+			d.labels[m.GetId()] = labelsOf(&b, m, "")
 			if m.GetPresence() == fleetv1.Presence_PRESENCE_UNSPECIFIED && m.GetPolled().GetUnpolled() {
 				d.unpolled = append(d.unpolled, m.GetId())
 			}
@@ -99,7 +100,8 @@ func (s ended) Iterator(chunkenc.Iterator) chunkenc.Iterator {
 	it := s.Series.Iterator(nil)
 	for it.Next() == chunkenc.ValFloat {
 		t, v := it.At()
-		points, s.at = append(points, promql.FPoint{T: t, F: v}), max(s.at, t+1)
+		points = append(points, promql.FPoint{T: t, F: v})
+		s.at = max(s.at, t+1)
 	}
 	if it.Err() != nil {
 		return it

@@ -60,7 +60,8 @@ func (s *Store) runFill(ctx context.Context) {
 			wait, failures = fillEvery, 0
 		} else {
 			s.cfg.Log.Debug("history was not filled", "err", err)
-			wait, failures = min(time.Second<<min(failures, 10), fillEvery), failures+1
+			wait = min(time.Second<<min(failures, 10), fillEvery)
+			failures++
 		}
 		if err == nil || wait == fillEvery {
 			s.filled.Store(true)

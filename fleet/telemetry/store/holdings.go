@@ -197,7 +197,8 @@ type batcher struct {
 
 func (b *batcher) add(r run) {
 	if len(r.samples) > 0 {
-		b.runs, b.samples = append(b.runs, r), b.samples+len(r.samples)
+		b.runs = append(b.runs, r)
+		b.samples += len(r.samples)
 	}
 }
 

@@ -85,7 +85,8 @@ func (q *querier) amongMany(matchers []*labels.Matcher) (named, whole []string, 
 			}
 			first = false
 			if len(own) == 0 {
-				whole, size = append(whole, source), size+q.view.Agentless.Count(source)
+				whole = append(whole, source)
+				size += q.view.Agentless.Count(source)
 				break
 			}
 			if !slices.ContainsFunc(own, func(m *labels.Matcher) bool {

@@ -150,7 +150,8 @@ func (q *querier) check(expr parser.Expr, data results, start, end, step int64) 
 		case len(one.Floats) < max(1, len(r.Values)):
 			return nil, errors.New("the answer has other times than the query")
 		case !again:
-			index[key], out = len(out), append(out, one)
+			index[key] = len(out)
+			out = append(out, one)
 		case step == 0:
 			return nil, errors.New("the answer has two values for a series")
 		default:
@@ -202,7 +203,10 @@ func (s *Store) probe(ctx context.Context, v *view) error {
 	var written bool
 	if i := slices.IndexFunc(v.ids, func(id string) bool { return v.Machine(id).GetPresence() != fleetv1.Presence_PRESENCE_UNSPECIFIED }); i >= 0 {
 		id = v.ids[i]
-		if err := s.scan(ctx, from, to-minute, metricOf(id, series.Up), func(run) error { written = true; return nil }); err != nil {
+		if err := s.scan(ctx, from, to-minute, metricOf(id, series.Up), func(run) error {
+			written = true
+			return nil
+		}); err != nil {
 			return err
 		}
 	}

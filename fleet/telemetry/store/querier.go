@@ -157,7 +157,8 @@ func (q *querier) Select(ctx context.Context, sorted bool, hints *storage.Select
 	read := func(i interval) bool {
 		return q.fromRemote(i, func() error {
 			found, err := q.readBack(ctx, sel, i, samples)
-			out.rest, sorted = append(out.rest, found...), sorted || len(found) > 0
+			out.rest = append(out.rest, found...)
+			sorted = sorted || len(found) > 0
 			return err
 		})
 	}

@@ -96,7 +96,8 @@ func byAge(runs []run, now int64) [][]run {
 			for n < len(rest) && span(rest[n].Timestamp) == at {
 				n++
 			}
-			spans[at], rest = append(spans[at], run{r.labels, rest[:n]}), rest[n:]
+			spans[at] = append(spans[at], run{r.labels, rest[:n]})
+			rest = rest[n:]
 		}
 	}
 	var out [][]run

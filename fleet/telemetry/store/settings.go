@@ -110,7 +110,10 @@ func scalar(set func(string) error) func(*yaml.Node) error {
 }
 
 func text(to *string) func(*yaml.Node) error {
-	return scalar(func(v string) error { *to = v; return nil })
+	return scalar(func(v string) error {
+		*to = v
+		return nil
+	})
 }
 
 func address(to *string) func(*yaml.Node) error {

@@ -124,9 +124,18 @@ func (s *Store) Close() error {
 // error means that the store must be opened again.
 func (s *Store) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { s.runFill(ctx); return nil })
-	g.Go(func() error { s.runForward(ctx); return nil })
-	g.Go(func() error { s.runRelay(ctx); return nil })
+	g.Go(func() error {
+		s.runFill(ctx)
+		return nil
+	})
+	g.Go(func() error {
+		s.runForward(ctx)
+		return nil
+	})
+	g.Go(func() error {
+		s.runRelay(ctx)
+		return nil
+	})
 	g.Go(func() error {
 		// A failed write may have left half a record in the write-ahead log, which
 		// only opening repairs. That takes room; queries are answered meanwhile.

@@ -163,7 +163,8 @@ func (t *trimmer) reportShortRules(m marks) {
 	var wait int64
 	for name, cutoff := range m.Cut {
 		if from := max(t.neededFrom(name), t.horizon()); from < cutoff {
-			names, wait = append(names, name), max(wait, cutoff-from)
+			names = append(names, name)
+			wait = max(wait, cutoff-from)
 		}
 	}
 	var err error

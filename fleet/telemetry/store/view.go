@@ -61,7 +61,8 @@ func newView(old *view, r *fleet.Roster, settings Settings) *view {
 		b := labels.NewScratchBuilder(6)
 		for _, m := range r.GetMachines() {
 			if !m.GetPrivate() {
-				v.ids, v.labels[m.GetId()] = append(v.ids, m.GetId()), labelsOf(&b, m, "")
+				v.ids = append(v.ids, m.GetId())
+				v.labels[m.GetId()] = labelsOf(&b, m, "")
 			}
 		}
 	}

@@ -100,7 +100,8 @@ func (m *month) trendChart(p *report.Page, scores []float64) {
 			class = "latest"
 		}
 		if !math.IsNaN(score) {
-			top, says = top-height*score/100, fmt.Sprint(score)
+			top -= height * score / 100
+			says = fmt.Sprint(score)
 			p.Add(`<rect class="%s" x="%s" y="%s" width="%s" height="%s"/>`, class, f(x+8), f(top), f(step-16), f(plotTop+height-top))
 		}
 		p.Add(`<text x="%s" y="%s" text-anchor="middle">%s</text><text x="%s" y="%s" text-anchor="middle">%s</text>`+"\n",

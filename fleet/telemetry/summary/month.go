@@ -216,7 +216,8 @@ func (m *month) sumUp() {
 	for _, in := range all {
 		i, known := groups[in.Group]
 		if in.Group == "" || !known || m.incidents[i].Until < in.Fired {
-			groups[in.Group], m.incidents = len(m.incidents), append(m.incidents, in)
+			groups[in.Group] = len(m.incidents)
+			m.incidents = append(m.incidents, in)
 			continue
 		}
 		shared := &m.incidents[i]
@@ -251,7 +252,8 @@ func meanScore(conditions []*report.Condition) float64 {
 	var sum, n float64
 	for _, c := range conditions {
 		if c != nil && c.Score != nil {
-			sum, n = sum+float64(*c.Score), n+1
+			sum += float64(*c.Score)
+			n++
 		}
 	}
 	return math.Floor(sum / n)

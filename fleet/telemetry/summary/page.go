@@ -234,7 +234,8 @@ func (m *month) incidentTable(p *report.Page, all []incident) {
 // waiting counts the updates that were known to wait at the end.
 func (m *month) waiting() (all, security int) {
 	for _, d := range m.computers(func(c *report.Condition) bool { return c != nil }) {
-		all, security = all+int(d.last.Pending), security+int(d.last.Security)
+		all += int(d.last.Pending)
+		security += int(d.last.Security)
 	}
 	return all, security
 }

@@ -32,7 +32,8 @@ func (m *month) plans() (out []plan) {
 	for _, d := range m.where(func(d *machine) bool { return d.last != nil }) {
 		add := func(due time.Time, text string) {
 			if _, known := index[text]; !known {
-				index[text], out = len(out), append(out, plan{due: due, text: text})
+				index[text] = len(out)
+				out = append(out, plan{due: due, text: text})
 			}
 			out[index[text]].machines = append(out[index[text]].machines, d.Name)
 		}

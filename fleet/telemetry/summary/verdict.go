@@ -77,7 +77,8 @@ func (m *month) verdict() verdict {
 	var tones []string
 	say := func(holds bool, tone, sentence string) {
 		if holds {
-			tones, v.reasons = append(tones, tone), append(v.reasons, sentence)
+			tones = append(tones, tone)
+			v.reasons = append(v.reasons, sentence)
 		}
 	}
 	on := func(list []*machine) string { return m.Machines(len(list), true) }

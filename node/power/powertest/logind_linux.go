@@ -86,7 +86,10 @@ func NewLogind(t *testing.T, address, chassis string, version int) *Logind {
 			}
 		}
 	})
-	t.Cleanup(func() { l.Stop(); serving.Wait() })
+	t.Cleanup(func() {
+		l.Stop()
+		serving.Wait()
+	})
 	for _, name := range []string{"org.freedesktop.hostname1", loginName} {
 		bus.BusObject().Go("org.freedesktop.DBus.RequestName", dbus.FlagNoReplyExpected, nil, name, uint32(0))
 	}

@@ -14,7 +14,8 @@ func TestFullTarget(t *testing.T) {
 	const inside = "WARREN_TEST_OWN_MOUNTS"
 	if os.Getenv(inside) == "" {
 		again := exec.Command("/proc/self/exe", "-test.run=^TestFullTarget$")
-		again.Env, again.SysProcAttr = append(os.Environ(), inside+"=1"), &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS}
+		again.Env = append(os.Environ(), inside+"=1")
+		again.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS}
 		if out, err := again.CombinedOutput(); os.IsPermission(err) {
 			t.Skip("cannot make a mount namespace")
 		} else if err != nil {

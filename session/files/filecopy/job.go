@@ -84,7 +84,8 @@ func readOrder(r *frameReader) (o order, _ error) {
 		switch t {
 		case frameSource:
 			s := r.text()
-			o.Sources, total = append(o.Sources, s), total+len(s)+headerSize
+			o.Sources = append(o.Sources, s)
+			total = total + len(s) + headerSize
 		case frameTaken:
 			taken[r.text()] = true
 			if len(taken) > maxTaken {

@@ -65,7 +65,8 @@ func (k markKey) lineage(dir folder) marks {
 		if err != nil || os.SameFile(info, below) {
 			break
 		}
-		all, below = all+k.file(info), info
+		all += k.file(info)
+		below = info
 	}
 	return all
 }

@@ -107,7 +107,8 @@ func (r *receiver) handle(ctx context.Context, t frameType) error {
 		if last == 0 || r.folders == folderWindow {
 			return violation("it left too many folders")
 		}
-		r.queue, r.open = append(r.queue, queued{folder: r.open[last]}), r.open[:last]
+		r.queue = append(r.queue, queued{folder: r.open[last]})
+		r.open = r.open[:last]
 		r.folders++
 	case frameStart, frameData, frameCommit, frameKeep, frameDrop:
 		return r.handleContents(t)

@@ -212,7 +212,8 @@ func (c *comparison) send(calls ...call) {
 			c.last++
 			c.theirs.handles[c.last], c.ours.handles[c.last] = theirs[i].text(), ours[i].text()
 			if sent[0] == fxpOpen {
-				c.open, c.writable[c.last] = append(c.open, c.last), sent[2].(int)&fxfWrite != 0
+				c.open = append(c.open, c.last)
+				c.writable[c.last] = sent[2].(int)&fxfWrite != 0
 			}
 		}
 	}

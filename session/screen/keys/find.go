@@ -43,7 +43,8 @@ func (b *Translator) find(wanted []Keysym, code string) (way, bool) {
 				continue
 			}
 			if g.Type.Mask&Lock == 0 && b.state.Locked&Lock != 0 && cased(s) {
-				w.locks, w.cost = w.locks|Lock, w.cost+10
+				w.locks |= Lock
+				w.cost += 10
 			}
 			w.keycode = Keycode(c) //nolint:gosec // an index of 256
 			// A keypad's digit comes from the keypad, however Num Lock is.
@@ -183,7 +184,10 @@ func (b *Translator) tap(wanted []Keysym, e Event) {
 // one has room for that.
 func (b *Translator) borrow(s Keysym) (way, bool) {
 	busy := func(c Keycode) bool { return slices.ContainsFunc(b.held, func(h held) bool { return h.keycode == c }) }
-	i := slices.IndexFunc(b.spare, func(c Keycode) bool { both, yes := b.given[c]; return yes && both[0] == both[1] && !busy(c) })
+	i := slices.IndexFunc(b.spare, func(c Keycode) bool {
+		both, yes := b.given[c]
+		return yes && both[0] == both[1] && !busy(c)
+	})
 	room := i >= 0
 	if !room {
 		i = slices.IndexFunc(b.spare, func(c Keycode) bool { return !busy(c) })

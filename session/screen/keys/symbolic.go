@@ -26,7 +26,8 @@ func (k *Symbolic) Key(e Event) []Stroke {
 	out := k.release(^flags)
 	for _, m := range []Keysym{shiftL, controlL, altL, superL} {
 		if flags&flag(m) != 0 && !slices.Contains(k.held, m) {
-			k.held, out = append(k.held, m), append(out, Stroke{Op: Press, Keysym: m})
+			k.held = append(k.held, m)
+			out = append(out, Stroke{Op: Press, Keysym: m})
 		}
 	}
 	if s == none || own != 0 {

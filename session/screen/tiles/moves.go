@@ -76,7 +76,8 @@ func (e *Encoder) scrolled(s, r image.Rectangle, pixels []byte, guess int) (m Mo
 			now = maphash.Bytes(x.seed, b)
 			changed++
 		}
-		x.seen, x.now = append(x.seen, before), append(x.now, now)
+		x.seen = append(x.seen, before)
+		x.now = append(x.now, now)
 	}
 	if changed < leastRows/2 {
 		return m, false
@@ -166,6 +167,7 @@ func move(pixels []byte, stride int, m Move) {
 	}
 	for range rows {
 		copy(pixels[to:to+row], pixels[from:from+row])
-		from, to = from+step, to+step
+		from += step
+		to += step
 	}
 }

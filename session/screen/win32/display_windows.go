@@ -183,7 +183,8 @@ func (d *display) Damage() ([]image.Rectangle, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	damage := d.damage
-	d.damage, d.unread = nil, d.unread || len(damage) > 0
+	d.damage = nil
+	d.unread = d.unread || len(damage) > 0
 	return damage, d.stale()
 }
 

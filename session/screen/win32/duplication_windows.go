@@ -158,7 +158,8 @@ func duplicate(whole image.Rectangle, monitors []screen.Monitor) (duplicator, er
 			if desc.attached == 0 || i < 0 { // off, or another's mirror
 				return nil
 			}
-			all, missing = append(all, o), slices.Delete(missing, i, i+1)
+			all = append(all, o)
+			missing = slices.Delete(missing, i, i+1)
 			return o.open(adapter, plain)
 		})
 	})

@@ -75,7 +75,8 @@ func (f Firewall) incoming() (rules []string, blocked map[string]bool) {
 				storeApp = storeApp || strings.Contains(path, `\program files\windowsapps\`)
 				kept = append(kept, "App="+version.ReplaceAllString(path, "*"))
 			case "Profile":
-				profiles, kept = append(profiles, value), append(kept, field)
+				profiles = append(profiles, value)
+				kept = append(kept, field)
 			default:
 				kept = append(kept, field)
 			}

@@ -52,7 +52,8 @@ func ParseXML(document []byte) *Element {
 				parent := open[len(open)-1]
 				parent.Children = append(parent.Children, e)
 			}
-			open, text = append(open, e), text[:0]
+			open = append(open, e)
+			text = text[:0]
 		case xml.CharData:
 			text = append(text, t...)
 		case xml.EndElement:

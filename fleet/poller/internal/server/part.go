@@ -108,7 +108,8 @@ func (rep *Reporter) Report(r *kind.Reading, s State) {
 			failing[p.Name] = true
 			r.Found("The health of %s is: %s.", p.Name, p.Health)
 		case p.Health == Unknown && rep.failing[p.Name]:
-			failing[p.Name], silent = true, append(silent, p.Name)
+			failing[p.Name] = true
+			silent = append(silent, p.Name)
 		}
 	}
 	rep.failing = failing

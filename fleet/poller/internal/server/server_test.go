@@ -17,7 +17,8 @@ func TestRefusedLoginsGetRarer(t *testing.T) {
 		var tried []int
 		for minute := range 200 {
 			if logins.Wait() == nil {
-				tried, _ = append(tried, minute), logins.Failed(server.ErrRefused)
+				tried = append(tried, minute)
+				_ = logins.Failed(server.ErrRefused)
 			}
 			time.Sleep(time.Minute)
 		}

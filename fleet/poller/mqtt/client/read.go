@@ -108,7 +108,8 @@ func (c *Client) readMessage(h packets.FixedHeader, to Receiver) error {
 	}
 	m := Message{Topic: string(topic), Retained: h.Retain}
 	if m.TooLarge = left > to.Limit(m.Topic); m.TooLarge {
-		skipped, left = skipped+left, 0
+		skipped += left
+		left = 0
 	}
 	if _, err := c.in.Discard(skipped); err != nil {
 		return err

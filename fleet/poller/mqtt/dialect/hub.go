@@ -102,7 +102,8 @@ func (h *Hub) follow(filters ...string) {
 			h.Ignore("names a topic that cannot be subscribed to", filter)
 		case h.hasRoom(len(h.followed), filter):
 			filter = strings.Clone(filter)
-			h.followed[filter], h.filters = true, append(h.filters, filter)
+			h.followed[filter] = true
+			h.filters = append(h.filters, filter)
 			if strings.Contains(filter, "+") && len(h.wildcards) < maxWildcards {
 				h.wildcards = append(h.wildcards, filter)
 			}

@@ -247,7 +247,8 @@ func (p *parser) primary() expression {
 		v := sensor.Parse(strings.ToLower(token))
 		if v.Kind == sensor.Text {
 			text, err := strconv.Unquote(token)
-			v.Text, p.failed = text, p.failed || err != nil
+			v.Text = text
+			p.failed = p.failed || err != nil
 		}
 		return constant(v)
 	}
@@ -265,7 +266,8 @@ func (p *parser) path() expression {
 			p.expect(")")
 		}
 		key = strings.Trim(key, `"`)
-		keys, escaped = append(keys, key), append(escaped, gjson.Escape(key))
+		keys = append(keys, key)
+		escaped = append(escaped, gjson.Escape(key))
 	}
 	if p.key == "" {
 		p.key = strings.Join(keys, "_")

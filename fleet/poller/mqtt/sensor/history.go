@@ -65,7 +65,8 @@ func (h *history) add(name string, v, before float64, now seconds) (changed bool
 	was := h.left != 0
 	if h.outside(v, now) && (was && now.since(h.left) < newLevel || !was && h.episodes < maxEpisodes) {
 		if !was {
-			h.left, h.episodes = now, h.episodes+1
+			h.left = now
+			h.episodes++
 		}
 		return !was
 	}
@@ -84,7 +85,8 @@ func (h *history) add(name string, v, before float64, now seconds) (changed bool
 		h.falls++
 	}
 	if max(h.rises, h.falls) >= 1000 {
-		h.rises, h.falls = h.rises/2, h.falls/2
+		h.rises = h.rises / 2
+		h.falls = h.falls / 2
 	}
 	return was
 }

@@ -50,7 +50,8 @@ func (r *rhythm) hear(now time.Time, unbroken, switches bool) {
 	if gap < beat {
 		return
 	}
-	r.last, r.watched = now, r.watched+gap
+	r.last = now
+	r.watched += gap
 	if r.limit > 0 && gap > r.limit {
 		r.limit, r.period = 0, 0
 	}
@@ -60,7 +61,8 @@ func (r *rhythm) hear(now time.Time, unbroken, switches bool) {
 		r.run.sum = 0
 		r.run.count = 0
 	}
-	r.run.sum, r.run.count = r.run.sum+gap, r.run.count+1
+	r.run.sum += gap
+	r.run.count++
 	if r.run.count >= steadyGaps && r.run.sum >= steadyFor && (!switches || r.run.sum >= unlearnt) {
 		r.period = r.run.sum / time.Duration(r.run.count)
 	}

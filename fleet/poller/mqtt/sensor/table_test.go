@@ -140,7 +140,8 @@ func TestTextsThatChangeWithEachMessageAreHeldBack(t *testing.T) {
 		for i := range 3600 {
 			p.say("firmware", fmt.Sprint("v", i), "mode", fmt.Sprint("m", i), "note", fmt.Sprint("n", i))
 			r, _ := p.read()
-			events, inventories[r.Inventory.String()] = events+len(r.Events), true
+			events += len(r.Events)
+			inventories[r.Inventory.String()] = true
 			time.Sleep(time.Second)
 		}
 		if events < 20 || events > 50 || len(inventories) > 50 {

@@ -87,7 +87,8 @@ func (t *table) add(column int, last string, pdu gosnmp.SnmpPDU) (string, error)
 	}
 	if !known {
 		place, index = len(t.rows), strings.Clone(index)
-		t.rows, t.places[index] = append(t.rows, Row{index, make([]Value, len(t.columns))}), place
+		t.rows = append(t.rows, Row{index, make([]Value, len(t.columns))})
+		t.places[index] = place
 	}
 	t.rows[place].Cells[column] = v
 	return pdu.Name, nil

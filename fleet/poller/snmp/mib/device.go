@@ -110,7 +110,8 @@ func (d *Device) Begin(c *client.Client, r *kind.Reading, system System, now fun
 // Read reads what a profile names, and notes the profile as unread if it returns an error.
 // wildcard takes the place of "*" in its OIDs.
 func (p *Poll) Read(ctx context.Context, f *profile.Profile, wildcard string) error {
-	p.profile, p.equipment.Profiles = f.Name, append(p.equipment.Profiles, f.Name)
+	p.profile = f.Name
+	p.equipment.Profiles = append(p.equipment.Profiles, f.Name)
 	p.reading.Inventory.Class = cmp.Or(p.reading.Inventory.Class, f.Class)
 	before := len(p.added) + len(p.components)
 	err := p.readEntries(ctx, f, wildcard)

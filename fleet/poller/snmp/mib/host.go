@@ -37,7 +37,8 @@ func (p *Poll) readHost(ctx context.Context) error {
 		if percent, ok := row.Cells[5].Number(); ok {
 			cores++
 			if percent >= 0 && percent <= 100 {
-				measured, load = measured+1, load+percent
+				measured++
+				load += percent
 			}
 		}
 		unit, _ := row.Cells[2].Count()

@@ -54,7 +54,8 @@ func (p *Poll) readPoE(ctx context.Context) error {
 			if nominal := float64(row.Cells[1].Int()); nominal > 0 && used > 2*nominal { // some agents give milliwatts
 				used /= 1000
 			}
-			watts, measured = watts+used, true
+			watts += used
+			measured = true
 		}
 		if health := map[int]string{1: "ok", 2: "absent", 3: "failed"}[row.Cells[2].Int()]; health != "" {
 			p.addComponent(component{kind: "power supply", name: "PoE " + row.Index, health: health})

@@ -47,9 +47,18 @@ func (p *Poll) readPrinter(ctx context.Context) (broken error) {
 	var supplies []*supply
 	var faults []string
 	for _, step := range []func() error{
-		func() (err error) { supplies, err = p.readSupplies(ctx); return err },
-		func() (err error) { faults, err = p.readPagesAndFaults(ctx); return err },
-		func() (err error) { supplies, err = p.readBrother(ctx, supplies); return err },
+		func() (err error) {
+			supplies, err = p.readSupplies(ctx)
+			return err
+		},
+		func() (err error) {
+			faults, err = p.readPagesAndFaults(ctx)
+			return err
+		},
+		func() (err error) {
+			supplies, err = p.readBrother(ctx, supplies)
+			return err
+		},
 		func() error { return p.readRicoh(ctx, supplies) },
 		func() error { return p.once("printer", func() error { return p.identifyPrinter(ctx) }) },
 		func() error { return p.readSupplyAlerts(ctx, supplies) },
@@ -208,7 +217,8 @@ func (p *Poll) readBrother(ctx context.Context, supplies []*supply) ([]*supply, 
 		}
 		i := slices.IndexFunc(supplies, func(s *supply) bool { return strings.Contains(s.Name, name) })
 		if i < 0 {
-			i, supplies = len(supplies), append(supplies, &supply{Supply: &fleetv1.Supply{Name: name, Colour: colourIn(name)}, colourant: colourIn(name) != ""})
+			i = len(supplies)
+			supplies = append(supplies, &supply{Supply: &fleetv1.Supply{Name: name, Colour: colourIn(name)}, colourant: colourIn(name) != ""})
 		}
 		if supplies[i].Remaining == nil {
 			supplies[i].setRemaining(share)

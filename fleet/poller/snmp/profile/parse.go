@@ -96,11 +96,13 @@ func (p *parser) profile(n *yaml.Node) {
 	}
 	for _, item := range p.list(f["metrics"]) {
 		m := p.metric(item)
-		p.Metrics, read = append(p.Metrics, m), append(read, m.OID)
+		p.Metrics = append(p.Metrics, m)
+		read = append(read, m.OID)
 	}
 	for _, item := range p.list(f["components"]) {
 		c := p.component(item)
-		p.Components, read = append(p.Components, c), append(read, c.OID)
+		p.Components = append(p.Components, c)
+		read = append(read, c.OID)
 	}
 	for _, item := range p.list(f["states"]) {
 		s := p.state(item)

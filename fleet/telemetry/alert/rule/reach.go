@@ -24,7 +24,8 @@ func (f *File) Reach(metric string) (reach time.Duration) {
 			for _, outer := range path {
 				switch outer := outer.(type) {
 				case *parser.MatrixSelector:
-					back, open = back+outer.Range, open || outer.RangeExpr != nil
+					back += outer.Range
+					open = open || outer.RangeExpr != nil
 				case *parser.SubqueryExpr:
 					back += outer.Range + outer.OriginalOffset
 					open = open || outer.Timestamp != nil || outer.RangeExpr != nil || outer.OriginalOffsetExpr != nil

@@ -207,7 +207,10 @@ func (l *lab) echo(ctx context.Context, at netip.AddrPort) error {
 			if err != nil {
 				return
 			}
-			go func() { defer c.Close(); io.Copy(c, c) }()
+			go func() {
+				defer c.Close()
+				io.Copy(c, c)
+			}()
 		}
 	}()
 	sink, err := l.e.Listen(ctx, netip.AddrPortFrom(at.Addr(), port+1))

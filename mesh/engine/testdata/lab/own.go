@@ -30,7 +30,10 @@ func (o *own) open(ctx context.Context, l *lab) error {
 			if err != nil {
 				return
 			}
-			go func() { defer c.Close(); io.Copy(c, c) }()
+			go func() {
+				defer c.Close()
+				io.Copy(c, c)
+			}()
 		}
 	}()
 	if o.packets, err = l.e.ListenPacket(netip.AddrPortFrom(l.self.addr, overlay.GossipPort)); err != nil {
