@@ -104,7 +104,7 @@ linters:
             - pkg: warren/feature
               desc: imports point down; a feature passes in what a subsystem needs
             - pkg: warren/web
-              desc: the console is served by node; subsystems do not know it
+              desc: imports point down; the console stands above node
             - pkg: warren/consensus
               desc: subsystems never import each other; declare a small interface and let node pass consensus in
             - pkg: warren/session
@@ -125,7 +125,7 @@ linters:
             - pkg: warren/feature
               desc: imports point down; a feature passes in what a subsystem needs
             - pkg: warren/web
-              desc: the console is served by node; subsystems do not know it
+              desc: imports point down; the console stands above node
             - pkg: warren/mesh
               desc: what all agree on must not depend on how packets travel; of mesh, only mesh/identity
             - pkg: warren/session
@@ -146,7 +146,7 @@ linters:
             - pkg: warren/feature
               desc: imports point down; a feature passes in what a subsystem needs
             - pkg: warren/web
-              desc: the console is served by node; subsystems do not know it
+              desc: imports point down; the console stands above node
             - pkg: warren/mesh
               desc: a session gets its network from node as an interface; of mesh, only mesh/identity
             - pkg: warren/consensus
@@ -167,7 +167,7 @@ linters:
             - pkg: warren/feature
               desc: imports point down; a feature passes in what a subsystem needs
             - pkg: warren/web
-              desc: the console is served by node; subsystems do not know it
+              desc: imports point down; the console stands above node
             - pkg: warren/mesh
               desc: a gateway gets routes and filter from node as values; of mesh, only mesh/identity
             - pkg: warren/consensus
@@ -188,7 +188,7 @@ linters:
             - pkg: warren/feature
               desc: imports point down; a feature passes in what a subsystem needs
             - pkg: warren/web
-              desc: the console is served by node; subsystems do not know it
+              desc: imports point down; the console stands above node
             - pkg: warren/mesh
               desc: the fleet gets its network from node as an interface; of mesh, only mesh/identity
             - pkg: warren/consensus
@@ -209,6 +209,10 @@ linters:
           deny:
             - pkg: warren/feature
               desc: the kernel knows no feature; declare what it needs in node/host
+            - pkg: warren/web
+              desc: the kernel knows no console; cmd passes it in as node.Config.Console
+            - pkg: warren/demo
+              desc: the demo starts nodes; a node does not know it
         feature:
           list-mode: lax
           files: ["${config-path}/feature/**", "!$test"]

@@ -35,7 +35,7 @@ func TestFeaturesMeetOnlyInTheList(t *testing.T) {
 		if err != nil || !below || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 			return err
 		}
-		if !strings.Contains(string(list), `"warren/feature/`+own+`"`) {
+		if own != "internal" && !strings.Contains(string(list), `"warren/feature/`+own+`"`) {
 			return fmt.Errorf("all.go does not list the feature %s", own)
 		}
 		file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.ImportsOnly)
@@ -44,7 +44,7 @@ func TestFeaturesMeetOnlyInTheList(t *testing.T) {
 		}
 		for _, i := range file.Imports {
 			rest, isFeature := strings.CutPrefix(strings.Trim(i.Path.Value, `"`), "warren/feature/")
-			if other, _, _ := strings.Cut(rest, "/"); isFeature && other != own {
+			if other, _, _ := strings.Cut(rest, "/"); isFeature && other != own && other != "internal" {
 				t.Errorf("%s imports the feature %s; declare an interface, and let all.go pass it in", path, other)
 			}
 		}

@@ -13,9 +13,9 @@ import (
 	"warren/internal/rpc"
 	"warren/mesh"
 	"warren/mesh/gossip"
+	"warren/mesh/heartbeat"
 	"warren/mesh/identity"
 	"warren/node/api"
-	"warren/node/heartbeat"
 	"warren/node/host"
 )
 

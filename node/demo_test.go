@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"warren/demo"
 	"warren/internal/waittest"
 	"warren/mesh/identity"
-	"warren/node/demo"
 	"warren/node/platform"
 	"warren/node/statedir"
 	"warren/node/view"

@@ -18,7 +18,6 @@ import (
 	"warren/internal/webproxy"
 	"warren/mesh/identity"
 	"warren/node/api"
-	"warren/node/console"
 	"warren/node/diagnostics"
 	"warren/node/enrol"
 	"warren/node/fault"
@@ -34,6 +33,8 @@ type Config struct {
 	Dir platform.Dir
 	// Features are the capabilities that it runs beside the kernel.
 	Features host.Features
+	// Console makes the console. If it is nil, the node serves none, and Begin must be nil too.
+	Console NewConsole
 	// Up are the options of the verb up, file and flags together.
 	Up platform.Config
 	// Ready is called once, when the socket serves and the overlay is up.
@@ -77,7 +78,7 @@ type daemon struct {
 	// wrong is what parts have reported; see problems for those that are asked.
 	wrong *problem.List
 
-	console *console.Server
+	console Console       // nil without Config.Console
 	founded chan struct{} // closed when the machine is in a mesh
 
 	mu     sync.Mutex
@@ -140,7 +141,9 @@ func Run(ctx context.Context, cfg Config) error {
 		// The socket outlives the rest: who asks while the node stops is told.
 		return peertls.Serve(ctx, api.LocalServer(local), socket)
 	})
-	g.Go(func() error { return d.console.Run(ctx) })
+	if d.console != nil {
+		g.Go(func() error { return d.console.Run(ctx) })
+	}
 	if frozen != nil && cfg.Up.HostFiles {
 		g.Go(func() error { return d.followMount(ctx) })
 	}

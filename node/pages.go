@@ -4,35 +4,45 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"log/slog"
 	"os"
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
-	"warren/docs"
 	"warren/node/api"
-	"warren/node/console"
 	"warren/node/enrol"
 	"warren/node/fault"
 	"warren/node/platform"
-	"warren/web"
 )
 
-// openConsole makes the local API and the console, and opens the latter's port
-// where it is to be there from the start: where somebody asked for it, where a
-// technician joined from here, and where the machine is in no mesh yet. A
-// taken port is an error only to who named it.
+// Console serves the local API to a browser on this machine.
+type Console interface {
+	api.Console
+	// Listen opens the console's port. It may be called again.
+	Listen(ctx context.Context) error
+	// Run serves from the first Listen until ctx ends.
+	Run(ctx context.Context) error
+}
+
+// NewConsole makes a Console for an address. The key checks the tokens of browsers.
+type NewConsole func(address string, key []byte, local *api.Local, log *slog.Logger) (Console, error)
+
+// openConsole makes the local API and the console. The console listens from the start if
+// somebody named its address, if a technician joined from this machine, or if the machine
+// is in no mesh yet. In the second case a taken port is no error.
 func (d *daemon) openConsole(ctx context.Context) (*api.Local, error) {
+	local := d.local()
+	if d.cfg.Console == nil {
+		return local, nil
+	}
 	key, err := d.files.EnsureConsoleKey()
 	if err != nil {
 		return nil, err
 	}
-	local := d.local()
 	if d.cfg.Begin != nil {
 		local.Found, local.Suggested = d.found, d.cfg.Name
 	}
-	d.console, err = console.New(console.Config{
-		Address: d.cfg.Up.Console, Key: key, Local: local, Pages: web.Pages(), Manual: docs.Handler(), Log: d.log.With("part", "console"),
-	})
+	d.console, err = d.cfg.Console(d.cfg.Up.Console, key, local, d.log.With("part", "console"))
 	if err != nil {
 		return nil, err
 	}
@@ -49,6 +59,9 @@ func (d *daemon) openConsole(ctx context.Context) (*api.Local, error) {
 
 // offerConsole opens the console where nobody asked for it.
 func (d *daemon) offerConsole(ctx context.Context) {
+	if d.console == nil {
+		return
+	}
 	if err := d.console.Listen(ctx); err != nil {
 		d.log.Warn("the console is not served", "err", err)
 	}

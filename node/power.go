@@ -7,8 +7,8 @@ import (
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/internal/power"
 	"warren/mesh/gossip"
-	"warren/node/power"
 )
 
 func (m *member) openPower() *power.Monitor {

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"warren/internal/needtest"
+	"warren/internal/power/powertest"
 	"warren/internal/waittest"
-	"warren/node/power/powertest"
 )
 
 const delayLock = "delay sleep"

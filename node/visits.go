@@ -16,9 +16,9 @@ import (
 	"warren/internal/retry"
 	"warren/mesh"
 	"warren/mesh/gossip"
+	"warren/mesh/heartbeat"
 	"warren/mesh/identity"
 	"warren/node/client"
-	"warren/node/heartbeat"
 	"warren/node/view"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"warren/demo"
 	"warren/internal/simulated"
-	"warren/node/demo"
 	"warren/node/fault"
 	"warren/node/platform"
 )

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"warren/node/demo"
+	"warren/demo"
 	"warren/node/enrol"
 	"warren/node/fault"
 	"warren/node/platform"

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"warren/node/demo"
+	"warren/demo"
 	"warren/node/fault"
 )
 

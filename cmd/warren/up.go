@@ -8,12 +8,16 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"warren/docs"
 	"warren/feature"
 	"warren/feature/sites"
 	"warren/node"
+	"warren/node/api"
 	"warren/node/fault"
 	"warren/node/platform"
 	"warren/node/platform/service"
+	"warren/web"
+	"warren/web/console"
 )
 
 func newUp(a *app) *cobra.Command {
@@ -87,7 +91,7 @@ func (a *app) up(ctx context.Context, cmd *cobra.Command, d platform.Dir, given 
 		level = slog.LevelDebug
 	}
 	return a.run(ctx, node.Config{
-		Dir: d, Up: up, Begin: a.begins(up), Name: hostName(), Version: version, SessionChanges: sessions,
+		Dir: d, Up: up, Console: consoleServer, Begin: a.begins(up), Name: hostName(), Version: version, SessionChanges: sessions,
 		Ready: func() {
 			a.say("ready")
 			service.Notify("READY=1", "STATUS=ready")
@@ -178,4 +182,9 @@ func (a *app) run(ctx context.Context, cfg node.Config) error {
 		_ = sites.RemoveNames(cfg.Dir)
 	}
 	return service.Verdict(err)
+}
+
+// consoleServer makes the console with the pages and the manual that this program carries.
+func consoleServer(address string, key []byte, local *api.Local, log *slog.Logger) (node.Console, error) {
+	return console.New(console.Config{Address: address, Key: key, Local: local, Pages: web.Pages(), Manual: docs.Handler(), Log: log})
 }

@@ -9,12 +9,12 @@ import (
 
 	"warren/api/warren/job/v1/jobv1connect"
 	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/auditqueue"
 	"warren/fleet"
 	"warren/fleet/job"
 	"warren/fleet/job/runner"
 	"warren/internal/rpc"
 	"warren/mesh/identity"
-	"warren/node/auditqueue"
 	"warren/node/host"
 	"warren/node/peertls"
 	"warren/session"

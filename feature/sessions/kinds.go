@@ -2,8 +2,8 @@ package sessions
 
 import (
 	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/auditqueue"
 	"warren/fleet/job"
-	"warren/node/auditqueue"
 	"warren/session"
 	"warren/session/broker"
 	"warren/session/files"

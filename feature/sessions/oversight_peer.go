@@ -7,11 +7,11 @@ import (
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/auditqueue"
 	"warren/consensus/policy"
 	"warren/consensus/trust"
 	"warren/internal/retry"
 	"warren/mesh/identity"
-	"warren/node/auditqueue"
 	"warren/node/caller"
 	"warren/node/client"
 	"warren/node/fault"

@@ -15,8 +15,8 @@ import (
 	"warren/internal/wake"
 	"warren/mesh"
 	"warren/mesh/gossip"
+	"warren/mesh/heartbeat"
 	"warren/mesh/identity"
-	"warren/node/heartbeat"
 	"warren/node/plan"
 	"warren/node/view"
 )

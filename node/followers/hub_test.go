@@ -14,9 +14,9 @@ import (
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/trust"
 	"warren/mesh/gossip"
+	"warren/mesh/heartbeat"
 	"warren/mesh/identity"
 	"warren/node/followers"
-	"warren/node/heartbeat"
 	"warren/node/host/hosttest"
 	"warren/node/view"
 )

@@ -11,9 +11,9 @@ import (
 	"warren/consensus/trust"
 	"warren/internal/retry"
 	"warren/mesh"
+	"warren/mesh/heartbeat"
 	"warren/mesh/identity"
 	"warren/node/fault"
-	"warren/node/heartbeat"
 	"warren/node/view"
 )
 

@@ -7,12 +7,12 @@ import (
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/auditqueue"
 	"warren/consensus/document"
 	"warren/consensus/state"
 	"warren/consensus/trust"
 	"warren/fleet"
 	"warren/mesh/identity"
-	"warren/node/auditqueue"
 	"warren/node/caller"
 	"warren/node/controller"
 	"warren/node/directory"

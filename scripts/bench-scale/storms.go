@@ -16,8 +16,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"warren/demo"
 	"warren/internal/retry"
-	"warren/node/demo"
 	"warren/scripts/benchmesh"
 	"warren/scripts/lightmember"
 )

@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"warren/node/demo"
+	"warren/demo"
 	"warren/scripts/benchmesh"
 	"warren/scripts/peer"
 )

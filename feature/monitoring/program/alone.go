@@ -7,10 +7,10 @@ import (
 	"os"
 
 	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/feature/internal/embedded"
 	"warren/fleet"
 	"warren/internal/rpc"
 	"warren/node/controller"
-	"warren/node/embedded"
 	"warren/node/fault"
 )
 

@@ -11,11 +11,11 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/api/warren/fleet/v1/fleetv1connect"
+	"warren/feature/internal/embedded"
 	"warren/fleet"
 	"warren/fleet/report"
 	"warren/internal/rpc"
 	"warren/node/controller"
-	"warren/node/embedded"
 	"warren/node/fault"
 )
 

@@ -17,11 +17,11 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/auditqueue"
 	"warren/consensus/document"
 	"warren/feature/register/store/storetest"
 	"warren/internal/rpc"
 	"warren/internal/waittest"
-	"warren/node/auditqueue"
 	"warren/node/fault"
 	"warren/node/host"
 )

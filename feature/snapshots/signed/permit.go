@@ -11,11 +11,11 @@ import (
 
 	snapshotv1 "warren/api/warren/snapshot/v1"
 	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/auditqueue"
 	"warren/consensus/document"
 	"warren/consensus/policy"
 	"warren/consensus/trust"
 	"warren/mesh/identity"
-	"warren/node/auditqueue"
 	"warren/node/fault"
 	"warren/node/view"
 )

@@ -17,7 +17,7 @@ export interface Opened {
 	home: string;
 }
 
-/** Each request with its arguments and its result; see node/console/files_request.go. */
+/** Each request with its arguments and its result; see web/console/files_request.go. */
 interface Requests {
 	list: [{ path: string }, Entry[]];
 	mkdir: [{ path: string; replace?: boolean }, null];

@@ -1,7 +1,7 @@
 // Package remotefs is a device's file system as the console's file panel uses
 // it: list, upload, download, rename, delete, and edit a small file.
 //
-//	page --WebSocket--> node/console --> FS --SFTP in a files session--> device
+//	page --WebSocket--> web/console --> FS --SFTP in a files session--> device
 //
 // Promises: an upload is written under a hidden name and renamed when it is
 // complete, so it replaces a link instead of following it. Deleting and

@@ -7,8 +7,8 @@ import (
 
 	"github.com/godbus/dbus/v5"
 
+	"warren/internal/power/powertest"
 	"warren/internal/waittest"
-	"warren/node/power/powertest"
 )
 
 const delay = "delay sleep"

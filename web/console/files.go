@@ -10,10 +10,10 @@ import (
 	"github.com/coder/websocket"
 
 	"warren/node/client"
-	"warren/node/console/remotefs"
 	"warren/node/fault"
 	"warren/session"
 	"warren/session/files"
+	"warren/web/console/remotefs"
 )
 
 const (

@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"context"
 
-	"warren/node/console/remotefs"
 	"warren/node/fault"
+	"warren/web/console/remotefs"
 )
 
 // maxFileRequest bounds a message of the file panel, in bytes.

@@ -11,8 +11,8 @@ import (
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/audit"
+	"warren/consensus/auditqueue"
 	"warren/mesh/identity"
-	"warren/node/auditqueue"
 )
 
 // disk is a file that may be lost, set back or broken.

@@ -11,8 +11,8 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"warren/node/console/remotefs"
 	"warren/node/fault"
+	"warren/web/console/remotefs"
 )
 
 const (
