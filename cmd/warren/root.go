@@ -39,18 +39,11 @@ func newRoot(s streams) *cobra.Command {
 	a := &app{streams: s}
 	root := &cobra.Command{
 		Use:   "warren",
-		Short: "Connect your machines in a mesh of your own and work on them",
-		Long: `warren connects your machines in a peer-to-peer WireGuard mesh with no central
-server, and opens terminals and desktops on them.
-
-Start here:
-  warren demo                 try a whole mesh on this machine
-  warren init --name home     create a mesh
-  warren up                   run this machine's node
-  warren invite               create a link for another machine
-  warren join LINK            join with it, on that machine
-  warren approve NAME         let it in if both show the same six words
-  warren shell NAME           open a terminal on it`,
+		Short: "Monitor, manage and reach your machines, without a central server",
+		Long: `warren monitors, patches and backs up your machines, watches the devices around
+them, and opens their terminals and desktops. It needs no central server.`,
+		Example: `  warren demo --tour        # try all of it on this machine
+  warren init --name home   # create a mesh; then warren up and warren invite`,
 		SilenceUsage:  true,
 		SilenceErrors: true,
 		Args:          noArgs,
@@ -84,37 +77,65 @@ Start here:
 		}
 		return fault.New(fault.Invalid, "%w", err).Try("%s --help", help)
 	})
-	root.SetUsageFunc(sayUsage)
+	groups := allVerbs(a)
+	groups.addTo(root)
+	root.SetUsageFunc(func(cmd *cobra.Command) error {
+		if cmd == root {
+			return groups.writeDaily(cmd.OutOrStderr(), root)
+		}
+		_, err := io.WriteString(cmd.OutOrStderr(), usageText(cmd))
+		return err
+	})
 	help := root.HelpFunc()
 	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
 		if strayVerb(cmd, nil) == nil { // else run says what is wrong
 			help(cmd, args)
 		}
 	})
-	group := func(title string, verbs ...*cobra.Command) {
-		root.AddGroup(&cobra.Group{ID: title, Title: title + ":"})
-		for _, v := range verbs {
-			v.GroupID = title
-		}
-		root.AddCommand(verbs...)
-	}
-	group("This machine",
-		newInit(a), newJoin(a), newUp(a), newDown(a), newLeave(a), newSharing(a), newInstall(a), newUninstall(a),
-		newStatus(a), newPeers(a), newPing(a), newNames(a), newDoctor(a), newBundle(a), newUnlock(a), newLock(a))
-	group("Members",
-		newInvite(a), newInvites(a), newPending(a), newApprove(a), newReject(a),
-		newCustomers(a), newDevices(a), newDevice(a), newSearches(a), newTechnicians(a), newRevoke(a))
-	group("Mesh", newPolicy(a), newGateway(a), newAudit(a), newControllers(a), newBackup(a), newRestore(a))
-	group("Monitoring", newQuery(a), newAlerts(a), newTickets(a), newSources(a), newSensors(a), newVMs(a), newDiscover(a), newTop(a), newReport(a), newStorage(a))
-	group("Jobs", newRun(a), newJob(a), newScript(a),
-		newService(a), newProcess(a), newReboot(a), newShutdown(a), newWake(a), newPosture(a),
-		newPatches(a), newSoftware(a), newUpdate(a))
-	group("Register", newRegister(a), newDue(a), newAssess(a), newLoans(a))
-	group("Bad days", newSnapshots(a), newContinuity(a), newSecrets(a), newCrisis(a))
-	group("Sessions", newShell(a), newDesktop(a), newCp(a), newForward(a), newSocks(a), newForwards(a), newProxy(a), newSSHConfig(a), newSessions(a), newConsole(a))
-	group("Other", newDemo(a), newVersion(a), newCompletion(a), newManual(a))
-	root.SetHelpCommandGroupID("Other")
 	return root
+}
+
+// allVerbs is the command list.
+func allVerbs(a *app) verbGroups {
+	verbs := func(all ...func(*app) *cobra.Command) []*cobra.Command {
+		return mapped(all, func(newVerb func(*app) *cobra.Command) *cobra.Command { return newVerb(a) })
+	}
+	return verbGroups{{
+		topic: "overview", title: "Overview",
+		daily: verbs(newConsole, newStatus),
+		other: verbs(newDemo),
+	}, {
+		topic: "customers", title: "Customers",
+		daily: verbs(newCustomers),
+	}, {
+		topic: "devices", title: "Devices",
+		daily: verbs(newDevices, newDevice, newDiscover, newSources),
+		other: verbs(newSearches, newSensors, newVMs, newGateway, newPeers, newPing, newNames),
+	}, {
+		topic: "register", title: "Register",
+		daily: verbs(newRegister, newDue, newSnapshots),
+		other: verbs(newAssess, newLoans, newContinuity, newSecrets, newCrisis),
+	}, {
+		topic: "monitoring", title: "Monitoring",
+		daily: verbs(newAlerts, newTickets, newTop, newReport),
+		other: verbs(newQuery, newPosture, newStorage),
+	}, {
+		topic: "remote-access", title: "Remote access",
+		daily: verbs(newShell, newDesktop, newCp, newForward),
+		other: verbs(newSocks, newForwards, newProxy, newSSHConfig, newSessions),
+	}, {
+		topic: "automation", title: "Automation",
+		daily: verbs(newRun, newJob, newPatches),
+		other: verbs(newScript, newService, newProcess, newReboot, newShutdown, newWake, newSoftware, newUpdate),
+	}, {
+		topic: "administration", title: "Administration",
+		daily: verbs(newInvite, newApprove, newPolicy),
+		other: verbs(newInvites, newPending, newReject, newTechnicians, newRevoke, newAudit, newControllers, newBackup, newRestore),
+	}, {
+		topic: "machine", title: "This machine",
+		daily: verbs(newInit, newJoin, newUp, newDoctor),
+		other: verbs(newDown, newLeave, newSharing, newInstall, newUninstall, newBundle, newUnlock, newLock, newVersion, newCompletion, newManual),
+	}}
 }
 
 var errUnknownVerb = errors.New("unknown command")

@@ -8,10 +8,15 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// sayUsage tells how a verb is written, within 80 columns. Cobra's own way to say so
-// in other words is a template, which makes the linker keep every method of
-// every type.
-func sayUsage(cmd *cobra.Command) error {
+// helpColumns is the width of all help.
+const helpColumns = 80
+
+// moreHelp ends a list of verbs. Its argument is the command that they belong to.
+const moreHelp = "\nUse \"%s [command] --help\" for more information about a command.\n"
+
+// usageText tells how a verb is written. Cobra's own usage text can be changed only by a
+// template, which makes the linker keep every method of every type.
+func usageText(cmd *cobra.Command) string {
 	var b strings.Builder
 	b.WriteString("Usage:")
 	if cmd.Runnable() {
@@ -26,37 +31,46 @@ func sayUsage(cmd *cobra.Command) error {
 	}
 	if cmd.HasAvailableSubCommands() {
 		for _, g := range cmd.Groups() {
-			verbs(&b, cmd, g.ID, g.Title)
+			writeVerbs(&b, g.Title, verbsOf(cmd, g.ID))
 		}
 		if !cmd.AllChildCommandsHaveGroup() {
 			title := "Available Commands:"
 			if len(cmd.Groups()) > 0 {
 				title = "Additional Commands:"
 			}
-			verbs(&b, cmd, "", title)
+			writeVerbs(&b, title, verbsOf(cmd, ""))
 		}
 	}
 	flags(&b, "Flags:", cmd.LocalFlags())
 	flags(&b, "Global Flags:", cmd.InheritedFlags())
 	if cmd.HasAvailableSubCommands() {
-		fmt.Fprintf(&b, "\nUse \"%s [command] --help\" for more information about a command.\n", cmd.CommandPath())
+		fmt.Fprintf(&b, moreHelp, cmd.CommandPath())
 	}
-	_, err := fmt.Fprint(cmd.OutOrStderr(), b.String())
-	return err
+	return b.String()
 }
 
-func verbs(b *strings.Builder, of *cobra.Command, group, title string) {
-	b.WriteString("\n" + title + "\n")
-	for _, c := range of.Commands() {
+// verbsOf lists the verbs of parent that are in a group and not hidden, by name.
+func verbsOf(parent *cobra.Command, group string) (verbs []*cobra.Command) {
+	for _, c := range parent.Commands() {
 		if c.GroupID == group && (c.IsAvailableCommand() || c.Name() == "help") {
-			fmt.Fprintf(b, "  %-*s %s\n", c.NamePadding(), c.Name(), c.Short)
+			verbs = append(verbs, c)
 		}
+	}
+	return verbs
+}
+
+func writeVerbs(b *strings.Builder, title string, verbs []*cobra.Command) {
+	if len(verbs) == 0 {
+		return
+	}
+	b.WriteString("\n" + title + "\n")
+	for _, c := range verbs {
+		fmt.Fprintf(b, "  %-*s %s\n", c.NamePadding(), c.Name(), c.Short)
 	}
 }
 
 func flags(b *strings.Builder, title string, set *pflag.FlagSet) {
 	if set.HasAvailableFlags() {
-		const columns = 80
-		b.WriteString("\n" + title + "\n" + strings.TrimRight(set.FlagUsagesWrapped(columns), " \n") + "\n")
+		b.WriteString("\n" + title + "\n" + strings.TrimRight(set.FlagUsagesWrapped(helpColumns), " \n") + "\n")
 	}
 }
