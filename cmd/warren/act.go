@@ -233,8 +233,3 @@ func (a *app) warnOfNamesake(ctx context.Context, c *client.Local, name string) 
 		a.say("warning: job %s has the same name and stays in force; to end it: %s job cancel %[1]s", short(j.GetId()), a.self())
 	}
 }
-
-// badFlag is the error of a flag's value.
-func badFlag(name, value, want string) *fault.Error {
-	return fault.New(fault.Invalid, "--%s %.60q is not %s", name, value, want)
-}

@@ -146,8 +146,6 @@ func (f *actFlags) checkGiven() error {
 	return nil
 }
 
-func wholeSeconds(s span) uint32 { return uint32((time.Duration(s) + time.Second - 1) / time.Second) }
-
 func (f *actFlags) rollout() (r *jobv1.Rollout, err error) {
 	r = &jobv1.Rollout{Parallel: f.parallel, PauseSeconds: wholeSeconds(f.pause), InfrastructureLast: f.infrastructureLast}
 	if f.canary != "" {

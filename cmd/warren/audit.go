@@ -87,21 +87,6 @@ records belong to the customer that it had at the time.`,
 	return cmd
 }
 
-// sinceOf reads a duration before now or a time, as Unix milliseconds.
-func sinceOf(text string, now time.Time) (int64, error) {
-	if text == "" {
-		return 0, nil
-	}
-	if d, err := parseSpan(text); err == nil && d >= 0 {
-		return max(1, now.Add(-d).UnixMilli()), nil
-	}
-	t, ok := parseTime(text, now.Location())
-	if !ok {
-		return 0, fault.New(fault.Invalid, "--since %q is neither a duration nor a time", text).Try("--since 2h, --since 2026-11-01, or --since 2026-11-27T08:00:00Z")
-	}
-	return max(1, t.UnixMilli()), nil
-}
-
 func recordOf(r *warrenv1.AuditRecord) recordJSON {
 	out := recordJSON{
 		Sequence: r.GetSequence(), Time: fine(millis(r.GetTime())), Revision: r.GetRevision(), Act: client.ActWord(r.GetAct()),
@@ -307,11 +292,4 @@ func wholeLog(r *warrenv1.VerifyAuditResponse) string {
 		text += fmt.Sprintf(" Of the first %s it has only the hashes.", count(n, "record"))
 	}
 	return text
-}
-
-func count(n uint64, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
 }

@@ -4,11 +4,8 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"os"
 	"sync"
 	"time"
-
-	"golang.org/x/term"
 
 	"warren/feature/sessions/transfer"
 	"warren/internal/retry"
@@ -35,11 +32,6 @@ type copyMeter struct {
 type copySample struct {
 	at    time.Time
 	moved int64
-}
-
-func isTerminal(w io.Writer) bool {
-	f, ok := w.(*os.File)
-	return ok && term.IsTerminal(int(f.Fd()))
 }
 
 func (m *copyMeter) Progress(target string, s transfer.Status) {

@@ -68,12 +68,6 @@ A customer is a boundary: nobody sees or reaches one without a grant on it.`,
 	return cmd
 }
 
-func (a *app) sayEach(sentences []string) {
-	for _, s := range sentences {
-		a.say("%s", printable(s))
-	}
-}
-
 // completeCustomer completes the first argument, or the value of a flag, with a customer's code.
 func (a *app) completeCustomer(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
 	return askBriefly(cmd.Context(), a, func(ctx context.Context, c *client.Local) []string {

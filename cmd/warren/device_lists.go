@@ -111,13 +111,3 @@ func (a *app) printDeviceLists(d description, lists []deviceList) error {
 	}
 	return nil
 }
-
-// dashed puts a dash into the empty cells of rows.
-func dashed(rows [][]string) [][]string {
-	for _, row := range rows {
-		for i := range row {
-			row[i] = dash(row[i])
-		}
-	}
-	return rows
-}

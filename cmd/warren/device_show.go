@@ -336,20 +336,6 @@ func usedShare(ratio float64) string { return fmt.Sprintf("%.0f%%", 100*ratio) }
 
 func onOff(on bool) string { return cmp.Or(onlyIf(on, "on"), "off") }
 
-func onlyIf(shown bool, text string) string {
-	if !shown {
-		return ""
-	}
-	return text
-}
-
-func prefixed(prefix, text string) string { return onlyIf(text != "", prefix+text) }
-
-// commas joins the parts that are not empty.
-func commas(parts ...string) string {
-	return strings.Join(slices.DeleteFunc(parts, func(p string) bool { return p == "" }), ", ")
-}
-
 // mention gives the first few different words that entries of a list have.
 func mention[T any](list []T, word func(T) string) string {
 	var words []string

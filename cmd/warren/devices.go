@@ -210,13 +210,6 @@ func stateWords(d *fleetv1.DeviceRecord) string {
 	return strings.ReplaceAll(d.GetState(), "-", " ")
 }
 
-func dash(s string) string {
-	if s == "" {
-		return "-"
-	}
-	return s
-}
-
 func (a *app) warnOfQueries(queries ...string) {
 	for _, query := range queries {
 		for _, warning := range client.SearchWarnings(query) {

@@ -49,15 +49,6 @@ func gatewayNames(s *gatewayv1.Site) []string {
 	return mapped(s.GetGateways(), (*gatewayv1.Gateway).GetName)
 }
 
-// mapped is never nil, for JSON.
-func mapped[T, U any](list []T, f func(T) U) []U {
-	out := make([]U, len(list))
-	for i, v := range list {
-		out[i] = f(v)
-	}
-	return out
-}
-
 func (a *app) completeFromSites(words func(*gatewayv1.Site) []string) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
 		return askBriefly(cmd.Context(), a, func(ctx context.Context, c *client.Local) (out []string) {

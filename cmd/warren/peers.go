@@ -129,17 +129,3 @@ func shortest(list []string) string {
 	}
 	return out
 }
-
-// size writes bytes in powers of 1,000, as the console and reports do.
-func size(n uint64) string {
-	if n < 1000 {
-		return fmt.Sprintf("%d B", n)
-	}
-	value := float64(n)
-	for _, unit := range []string{"kB", "MB", "GB"} {
-		if value /= 1000; value < 999.95 {
-			return fmt.Sprintf("%.1f %s", value, unit)
-		}
-	}
-	return fmt.Sprintf("%.1f TB", value/1000)
-}

@@ -191,10 +191,13 @@ func (a *app) answer(prompt string) (string, error) {
 	return strings.TrimSpace(answer), nil
 }
 
-// nonNil turns a nil list into an empty one, for JSON.
-func nonNil[T any](list []T) []T {
-	if list == nil {
-		return []T{}
+func isTerminal(w io.Writer) bool {
+	f, ok := w.(*os.File)
+	return ok && term.IsTerminal(int(f.Fd()))
+}
+
+func (a *app) sayEach(sentences []string) {
+	for _, s := range sentences {
+		a.say("%s", printable(s))
 	}
-	return list
 }

@@ -224,8 +224,6 @@ func cutsWords(rows [][]string, room int) bool {
 	return false
 }
 
-func oneLine(text string) string { return strings.Join(strings.Fields(text), " ") }
-
 func newRegisterSearch(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:               "search WORD...",

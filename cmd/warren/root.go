@@ -268,3 +268,8 @@ func (a *app) asking(ask func(ctx context.Context, c *client.Local, args []strin
 func (a *app) interactive() bool {
 	return a.in != nil && term.IsTerminal(int(a.in.Fd()))
 }
+
+// badFlag is the error of a flag's value.
+func badFlag(name, value, want string) *fault.Error {
+	return fault.New(fault.Invalid, "--%s %.60q is not %s", name, value, want)
+}

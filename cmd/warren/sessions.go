@@ -108,9 +108,6 @@ func (a *app) printEnded(id string) error {
 	return nil
 }
 
-// short is as much of an id as people copy.
-func short(id string) string { return id[:min(len(id), 8)] }
-
 // openSession finds the session or forward whose id begins with word.
 func openSession(ctx context.Context, c *client.Local, word string) (string, error) {
 	r, err := allSessions(ctx, c)

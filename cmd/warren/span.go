@@ -72,3 +72,5 @@ func parseSpan(text string) (time.Duration, error) {
 
 // seconds are the whole seconds in it.
 func (s *span) seconds() int64 { return int64(time.Duration(*s) / time.Second) }
+
+func wholeSeconds(s span) uint32 { return uint32((time.Duration(s) + time.Second - 1) / time.Second) }

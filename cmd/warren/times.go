@@ -1,6 +1,10 @@
 package main
 
-import "time"
+import (
+	"time"
+
+	"warren/node/fault"
+)
 
 // clock is how people read a time: in their own zone. Nothing for none.
 func clock(t time.Time) string {
@@ -37,4 +41,19 @@ func millis(n int64) time.Time {
 		return time.Time{}
 	}
 	return time.UnixMilli(n)
+}
+
+// sinceOf reads a duration before now or a time, as Unix milliseconds.
+func sinceOf(text string, now time.Time) (int64, error) {
+	if text == "" {
+		return 0, nil
+	}
+	if d, err := parseSpan(text); err == nil && d >= 0 {
+		return max(1, now.Add(-d).UnixMilli()), nil
+	}
+	t, ok := parseTime(text, now.Location())
+	if !ok {
+		return 0, fault.New(fault.Invalid, "--since %q is neither a duration nor a time", text).Try("--since 2h, --since 2026-11-01, or --since 2026-11-27T08:00:00Z")
+	}
+	return max(1, t.UnixMilli()), nil
 }

@@ -82,8 +82,6 @@ For any other host that does not run warren, use warren gateway wake.`,
 	return cmd
 }
 
-func validText(s string) string { return strings.ToValidUTF8(s, "?") }
-
 // awaitWoken makes each machine that was sent a packet online or failed.
 func (a *app) awaitWoken(ctx context.Context, c *client.Local, results []*jobv1.WakeResult, timeout time.Duration) error {
 	asleep := map[string]*jobv1.WakeResult{}
