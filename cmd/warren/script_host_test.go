@@ -13,7 +13,8 @@ import (
 )
 
 // lanHost starts a host on a loopback address of its own, $HOST, in the prefix $LAN.
-// Its web server at port $WEB gives at /woken the next datagram to port 9, in hex.
+// Its web server at port $WEB gives at /woken the next datagram to port 9, in hex,
+// and answers /broken with 503.
 func lanHost(ts *testscript.TestScript, neg bool, args []string) {
 	usage(ts, neg, len(args) == 0, "lanhost")
 	subnet := fmt.Sprintf("127.%d.%d.", 1+rand.N(254), rand.N(255))
@@ -29,6 +30,7 @@ func lanHost(ts *testscript.TestScript, neg bool, args []string) {
 	ts.Check(err)
 	pages := http.NewServeMux()
 	pages.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "page of the host") })
+	pages.HandleFunc("/broken", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) })
 	pages.HandleFunc("/woken", func(w http.ResponseWriter, _ *http.Request) {
 		packet := make([]byte, 1500)
 		card.SetDeadline(time.Now().Add(patience))

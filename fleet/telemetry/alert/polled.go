@@ -146,17 +146,18 @@ func (f *findings) judgePoll(in *instance) verdict {
 // own once the two differ.
 func annotationsFor(device *fleetv1.Machine, in *instance, isAway bool, lastReason string) map[string]string {
 	out := in.Annotations
-	if in.DefaultRule {
-		out = adapted(device, in)
-	}
 	// The roster may say that it is back before the series does.
-	if reason := cmp.Or(device.GetPolled().GetRecord().GetReason(), lastReason); isAway && reason != "" {
+	reason := cmp.Or(device.GetPolled().GetRecord().GetReason(), lastReason)
+	if in.DefaultRule {
+		out = adapted(device, in, reason)
+	}
+	if isAway && reason != "" {
 		return quoting(out, strings.TrimPrefix(reason, "silent: ")) // as the summary says already
 	}
 	return out
 }
 
-func adapted(device *fleetv1.Machine, in *instance) map[string]string {
+func adapted(device *fleetv1.Machine, in *instance, reason string) map[string]string {
 	const ownPage = "on the management page of the device."
 	out := maps.Clone(in.Annotations)
 	switch in.Rule {
@@ -165,6 +166,9 @@ func adapted(device *fleetv1.Machine, in *instance) map[string]string {
 	case rule.DeviceDown:
 		if device.GetPolled().GetRecord().GetClass() == series.VMClass {
 			out["action"] = "Look at the virtual machine at its provider, or start it: warren wake " + device.GetName()
+		} else if a, ok := adviceFor(reason); ok {
+			out["advice"] = a.code
+			out["action"] = a.action + ", then: warren sources test " + device.GetName()
 		}
 	case "InventoryUnreadable":
 		if device.GetPolled().GetIsSource() {

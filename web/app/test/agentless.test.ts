@@ -65,6 +65,13 @@ describe("devices without an agent", () => {
 		expect(words("unpolled")).toBe("2 devices have no working poller, so their status is unknown: a, sw");
 		expect(words("switch", { unpolled: 3 })).toBe("The switch sw is offline, and 1 device behind it: a; 3 devices are left without a poller");
 	});
+	it("get advice that fits the reason for which they are down", () => {
+		const advice = (annotations: Record<string, string>): string | undefined =>
+			alertWords(create(AlertSchema, { name: "DeviceDown", defaultRule: true, device: "shop", action: "Ask.", annotations }), en)[1];
+		expect(advice({})).toContain("switched on");
+		expect(advice({ advice: "service" })).toContain("Read the log");
+		expect(advice({ advice: "newer" })).toBe("Ask.");
+	});
 	it("are switched off by force only when that is asked", () => {
 		const work = (form: Partial<typeof blank>) => specOf({ ...blank, ...form }, ["b"]).work?.what.value;
 		expect(work({ kind: "shutdown" })).toMatchObject({ name: "power.shutdown", options: expect.not.objectContaining({ force: "true" }) });

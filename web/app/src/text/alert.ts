@@ -27,9 +27,20 @@ function ruleWords(a: Alert, t: Text): Told {
 	const told = a.machines.length > 1 ? groupWords(a, t) : sentence?.(plain(a.machines[0]?.device ?? a.device), plain(a.thing), a.value);
 	if (!told) return [plain(a.summary), plain(a.action)];
 	const what = told[0];
-	// A device without an agent has no live view.
-	const action = isAgentlessId(a.node) && ["MemoryLow", "CPUBusy"].includes(a.name) ? t.agentless.lookThere : told[1];
+	const action = agentlessAdvice(a, t) ?? told[1];
 	return [what + (a.annotations.output ? `: ${plain(a.annotations.output)}` : "") + (a.unpolled > 0 ? `; ${t.alerts.leftUnpolled(a.unpolled)}` : "") + thresholdWords(a, t), action];
+}
+
+/** What to do where the advice of the rule does not fit a device without an agent. */
+function agentlessAdvice(a: Alert, t: Text): string | undefined {
+	if (isAgentlessId(a.node) && ["MemoryLow", "CPUBusy"].includes(a.name)) {
+		return t.agentless.lookThere; // it has no live view
+	}
+	const code = a.annotations.advice;
+	if (code === undefined) {
+		return undefined;
+	}
+	return Object.hasOwn(t.agentless.advice, code) ? word(t.agentless.advice, code) : plain(a.action);
 }
 
 /** A threshold with its unit. */

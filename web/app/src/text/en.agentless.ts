@@ -29,6 +29,15 @@ export const agentless = {
 	offline: (n: number, name: string) => (n === 1 ? `${name} is offline` : `${devices(n)} are offline`),
 	unknown: (n: number, name: string) => `The status of ${n === 1 ? name : devices(n)} is unknown`,
 	seeSources: "The Sources page says why.",
+	/** By the annotation "advice" of a device that is down although something has answered. */
+	advice: {
+		credentials: "It answers, but refuses the login. Check the credentials of its source.",
+		service: "It answers, but not as it should. Read the log of its service.",
+		port: "Check that its service runs and uses that port, and that no firewall rejects the poller.",
+		name: "Check the name in its source, and the DNS server of its poller.",
+		certificate: "It answers, but its certificate is not accepted. Renew the certificate or correct the source.",
+		other: "Remove the cause that the alert names, then test its source.",
+	},
 	lookThere: "Look for the cause on the management page of the device.",
 	unlisted: "No controller answers, so devices without an agent are missing here, or their status is unknown.",
 	source: "Source",
