@@ -27,6 +27,7 @@ func (l language) word(english string) string {
 		"Ended: ": "Ende: ", "Reason: ": "Grund: ", "Escalated: ": "Eskaliert: ", "What to do: ": "Was zu tun ist: ",
 		"Acknowledge: ": "Bestätigen: ", "Notification ": "Benachrichtigung ", "not acknowledged within ": "nicht bestätigt binnen ",
 		"Affects: ": "Betrifft: ", "and others": "und weitere", "grouped": "zusammengefasst",
+		" at ": " bei ", "%d customers": "%d Kunden", " and elsewhere": " und anderswo",
 		"And %d more; see them all with: warren alerts":   "Und %d weitere; alle zeigt: warren alerts",
 		"This is a test sent by %s. No action is needed.": "Dies ist ein Test von %s. Es ist nichts zu tun.",
 	}[english]; known {
@@ -47,6 +48,9 @@ func (l language) notice(a *fleetv1.Alert) *notice {
 	words, known := germanRules()[a.GetName()]
 	if l != german || !a.GetDefaultRule() || !known {
 		return n
+	}
+	if advice, ok := germanAdvice()[a.GetAnnotations()["advice"]]; ok {
+		words[1] = advice
 	}
 	device := a.GetDevice()
 	switch count := len(a.GetMachines()); {
@@ -73,6 +77,18 @@ func (l language) notice(a *fleetv1.Alert) *notice {
 	}
 	n.Annotations["summary"], n.Annotations["action"] = clip(summary, maxPairs/2), words[1]
 	return n
+}
+
+// germanAdvice has the action for each value of the annotation "advice".
+func germanAdvice() map[string]string {
+	return map[string]string{
+		"credentials": "Das Gerät antwortet, lehnt aber die Anmeldung ab. Prüfen Sie die Zugangsdaten seiner Quelle.",
+		"service":     "Das Gerät antwortet, aber nicht wie erwartet. Lesen Sie das Protokoll seines Dienstes.",
+		"port":        "Prüfen Sie, ob sein Dienst läuft und diesen Port verwendet, und ob eine Firewall den Poller abweist.",
+		"name":        "Prüfen Sie den Namen in seiner Quelle und den DNS-Server seines Pollers.",
+		"certificate": "Das Gerät antwortet, aber sein Zertifikat wird nicht akzeptiert. Erneuern Sie es, oder korrigieren Sie die Quelle.",
+		"other":       "Beheben Sie die Ursache, die der Alarm nennt, und testen Sie dann die Quelle.",
+	}
 }
 
 // germanRules has the summary and the action of each default rule.

@@ -25,6 +25,7 @@ type message struct {
 	alerts             []*notice      // at least one, the most severe first
 	zone               *time.Location // of the times in its text; nil is UTC
 	language           language
+	customers          customerNames
 	// skips tells which of a receiver's recipients do not get it now; nil is none.
 	skips func(recipient string) bool
 }
@@ -76,6 +77,7 @@ type notice struct {
 
 const (
 	maxNamed         = 20
+	maxSubject       = 160
 	recipientsAtOnce = 8
 	// maxPairs bounds a notice's own labels, and its annotations, in bytes.
 	maxPairs = 2 << 10
@@ -190,14 +192,16 @@ func (m *message) subject() string {
 		}
 		what = fmt.Sprintf(m.language.word("%d alerts (%s)"), len(m.alerts), clip(strings.Join(slices.Compact(names), ", "), 80))
 	}
-	return oneLine(fmt.Sprintf("[%s] %s: %s", m.mesh, strings.ToUpper(m.language.word(cmp.Or(m.alerts[0].Reason, m.status()))), what), 160)
+	status := strings.ToUpper(m.language.word(cmp.Or(m.alerts[0].Reason, m.status())))
+	customers := m.subjectCustomers()
+	return oneLine(fmt.Sprintf("[%s] %s: %s", m.mesh, status, what), maxSubject-len(customers)) + customers
 }
 
 // text describes as many alerts as fit into about limit bytes, and counts the rest.
 func (m *message) text(limit int) string {
 	var b strings.Builder
 	for i, a := range m.alerts {
-		paragraph := a.text(cmp.Or(m.zone, time.UTC), m.language)
+		paragraph := a.text(cmp.Or(m.zone, time.UTC), m.language, m.customers)
 		if i > 0 && b.Len()+len(paragraph) > limit {
 			fmt.Fprintf(&b, m.language.word("And %d more; see them all with: warren alerts")+"\n\n", len(m.alerts)-i)
 			break
@@ -207,7 +211,7 @@ func (m *message) text(limit int) string {
 	return b.String() + m.language.word("Notification ") + m.id + "\n"
 }
 
-func (n *notice) text(zone *time.Location, l language) string {
+func (n *notice) text(zone *time.Location, l language, customers customerNames) string {
 	const layout = "2006-01-02 15:04 MST"
 	var b strings.Builder
 	line := func(label, value string) {
@@ -224,7 +228,7 @@ func (n *notice) text(zone *time.Location, l language) string {
 	line("Machines: ", n.Annotations["machines"])
 	line("Affects: ", n.Annotations["operations"])
 	line("Site: ", n.Labels["site"])
-	line("Customer: ", n.Labels["customer"])
+	line("Customer: ", customers.withName(n.Labels["customer"]))
 	line("Started: ", n.Start.In(zone).Format(layout))
 	if !n.firing() {
 		line("Ended: ", n.End.In(zone).Format(layout))

@@ -1,0 +1,55 @@
+package notify
+
+import (
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	customerv1 "warren/api/warren/customer/v1"
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet"
+)
+
+func TestMessagesNameTheCustomer(t *testing.T) {
+	about := func(l language, device string, customers ...string) *message {
+		m := &message{mesh: "home", language: l, customers: customerNames{"acme": "Acme\r\nLtd", "bolt": ""}}
+		for _, customer := range customers {
+			m.alerts = append(m.alerts, newNotice(&fleetv1.Alert{Name: "DiskFull", Node: "1", Device: device, Customer: customer}))
+		}
+		return m
+	}
+	for want, m := range map[string]*message{
+		"[home] FIRING: DiskFull on web-1":                             about("", "web-1", ""),
+		"[home] FIRING: DiskFull on web-1 at Acme Ltd":                 about("", "web-1", "ACME"),
+		"[home] AUSGELÖST: DiskFull auf web-1 bei bolt":                about(german, "web-1", "bolt"),
+		"[home] FIRING: 3 alerts (DiskFull) at Acme Ltd, bolt":         about("", "web-1", "bolt", "acme", "bolt"),
+		"[home] FIRING: 2 alerts (DiskFull) at Acme Ltd and elsewhere": about("", "web-1", "", "acme"),
+		"[home] FIRING: 3 alerts (DiskFull) at 3 customers":            about("", "web-1", "acme", "bolt", "cork"),
+	} {
+		if got := m.subject(); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+	if got := about("", strings.Repeat("x", 300), "acme").subject(); !strings.HasSuffix(got, "… at Acme Ltd") || len(got) > maxSubject+len("…") {
+		t.Errorf("a long subject: %q", got)
+	}
+	contains(t, about("", "web-1", "acme", "bolt").text(maxMailText), "Customer: acme (Acme Ltd)\n", "Customer: bolt\n")
+}
+
+func TestTheCustomersNameComesFromItsProfile(t *testing.T) {
+	profile, err := proto.Marshal(&customerv1.Profile{Name: "Acme Ltd"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	n := &Notifier{roster: fleet.NewRoster(&fleetv1.Roster{Documents: []*fleetv1.Document{{Kind: fleet.CustomerDocument, Name: "acme", Body: profile}}})}
+	alert := newNotice(&fleetv1.Alert{Name: "DiskFull", Customer: "acme"})
+	contains(t, n.compose(&receiver{}, pendingMessage{entries: []*entry{{Alert: alert}}}).subject(), "DiskFull at Acme Ltd")
+}
+
+func TestGermanMessagesTranslateTheAdvice(t *testing.T) {
+	down := &fleetv1.Alert{Name: "DeviceDown", DefaultRule: true, Device: "shop", Annotations: map[string]string{"advice": "service"}}
+	contains(t, german.notice(down).Annotations["action"], "Protokoll")
+	down.Annotations = nil
+	contains(t, german.notice(down).Annotations["action"], "Stromversorgung")
+}
