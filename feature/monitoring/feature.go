@@ -10,6 +10,7 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/feature/monitoring/program"
+	"warren/feature/monitoring/settings"
 	"warren/fleet"
 	"warren/fleet/catalog"
 	"warren/fleet/inventory"
@@ -49,6 +50,7 @@ type monitor struct {
 	devices     *directory.Devices
 	peers       *presence.Tracker
 	documents   *documents.Client
+	settings    settings.Editor
 	controllers *controller.Links
 	tunnel      host.Tunnel
 	jobs        Jobs
@@ -108,8 +110,10 @@ func Feature(jobs Jobs, backups Backups) (host.Feature, Storage) {
 			{Lane: outbox.Lane{Name: fleet.Packages, MaxEntries: 1, MaxBytes: outbox.MaxEntry}, Receive: m.receive},
 			{Lane: outbox.Lane{Name: fleet.Events, MaxEntries: 20_000, MaxBytes: 8 << 20}, Receive: m.receive},
 		},
-		LastSeen: func(node string) time.Time { return m.catalog.LastSeen(node) },
-		Chassis:  func(node string) string { return Storage{m}.Hardware(node).GetChassis() },
+		Documents:   map[string]host.DocumentKind{fleet.ReceiversDocument: m.settings.ReceiversKind()},
+		Offboarding: host.Offboarding{Stage: host.WithLibrary, Left: m.settings.Left},
+		LastSeen:    func(node string) time.Time { return m.catalog.LastSeen(node) },
+		Chassis:     func(node string) string { return Storage{m}.Hardware(node).GetChassis() },
 	}, Storage{m}
 }
 
@@ -119,6 +123,7 @@ func (m *monitor) open(h host.Host) {
 	m.devices = h.Devices
 	m.peers = h.Peers
 	m.documents = h.Documents
+	m.settings.Client = h.Documents
 	m.controllers = h.Controllers
 	m.tunnel = h.Tunnel
 	m.openReadings(h.Outbox)

@@ -21,7 +21,7 @@ type receiverService struct{ monitor *monitor }
 
 // Edit implements ReceiverService.
 func (s receiverService) Edit(ctx context.Context, req *fleetv1.EditReceiversRequest) (*fleetv1.ReceiversFile, error) {
-	return s.monitor.documents.EditReceivers(ctx, req)
+	return s.monitor.settings.EditReceivers(ctx, req)
 }
 
 type thresholdService struct{ monitor *monitor }
@@ -40,7 +40,7 @@ func (s thresholdService) List(ctx context.Context, req *fleetv1.ListThresholdsR
 
 // FollowRename moves the thresholds of the site that had a label to its new name.
 func (s Storage) FollowRename(ctx context.Context, label, name string) error {
-	if err := s.m.documents.FollowRename(ctx, label, name); err != nil {
+	if err := s.m.settings.FollowRename(ctx, label, name); err != nil {
 		return fault.New(fault.KindOf(err), "the site was renamed, but its thresholds were not: %w", err).Try("warren alerts thresholds, then set them for the new name")
 	}
 	return nil
@@ -75,7 +75,7 @@ func (s thresholdService) Set(ctx context.Context, req *fleetv1.SetThresholdRequ
 		}
 	}
 	out := &fleetv1.SetThresholdResponse{Before: rule}
-	err = m.documents.EditThresholds(ctx, req.GetDryRun(), func(all []*fleetv1.Adjustment) (kept []*fleetv1.Adjustment) {
+	err = m.settings.EditThresholds(ctx, req.GetDryRun(), func(all []*fleetv1.Adjustment) (kept []*fleetv1.Adjustment) {
 		rule.Adjustments, out.After = nil, nil
 		for _, a := range all {
 			if target, named := targets[a.GetOn()]; named && a.GetRule() == rule.GetRule() {

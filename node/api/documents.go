@@ -10,9 +10,10 @@ import (
 	"warren/node/client"
 	"warren/node/controller"
 	"warren/node/fault"
+	"warren/node/host"
 )
 
-type documentService struct{}
+type documentService struct{ features host.Features }
 
 // List implements DocumentService.
 func (s documentService) List(ctx context.Context, req *fleetv1.ListDocumentsRequest) (*fleetv1.ListDocumentsResponse, error) {
@@ -23,9 +24,10 @@ func (s documentService) List(ctx context.Context, req *fleetv1.ListDocumentsReq
 // Get implements DocumentService.
 func (s documentService) Get(ctx context.Context, req *fleetv1.GetDocumentRequest) (*fleetv1.DocumentVersion, error) {
 	m := memberOf(ctx)
-	if req.GetRevision() == 0 && req.GetKind() == client.Receivers {
-		return m.Documents.Receivers(ctx)
-	} else if req.GetRevision() == 0 {
+	if req.GetRevision() == 0 {
+		if kind, ok := s.features.DocumentKind(req.GetKind()); ok {
+			return kind.Get(ctx)
+		}
 		return m.Documents.Get(ctx, req.GetKind(), req.GetName())
 	}
 	stored, err := m.Documents.Read(ctx, req.GetKind(), &req.Name)
@@ -50,9 +52,8 @@ func (s documentService) History(ctx context.Context, req *fleetv1.DocumentHisto
 func (s documentService) Put(ctx context.Context, req *fleetv1.PutDocumentRequest) (*fleetv1.PutDocumentResponse, error) {
 	m := memberOf(ctx)
 	text := policy.Text(req.GetBody())
-	if req.GetKind() == client.Receivers {
-		file, err := m.Documents.PutReceivers(ctx, text, req.IfRevision, req.GetDryRun())
-		return &fleetv1.PutDocumentResponse{Revision: file.GetRevision(), Warnings: file.GetWarnings()}, err
+	if kind, ok := s.features.DocumentKind(req.GetKind()); ok {
+		return kind.Put(ctx, text, req.IfRevision, req.GetDryRun())
 	}
 	w, err := m.Documents.NewWriter(ctx, document.Draft{Kind: req.GetKind(), Body: text})
 	if err != nil {
@@ -78,10 +79,10 @@ func (s documentService) Put(ctx context.Context, req *fleetv1.PutDocumentReques
 // Delete implements DocumentService.
 func (s documentService) Delete(ctx context.Context, req *fleetv1.DeleteDocumentRequest) (*fleetv1.DocumentVersion, error) {
 	m := memberOf(ctx)
-	switch req.GetKind() {
-	case client.Receivers:
-		return m.Documents.DeleteReceivers(ctx)
-	case document.ReceiverSecret:
+	if kind, ok := s.features.DocumentKind(req.GetKind()); ok {
+		return kind.Delete(ctx)
+	}
+	if req.GetKind() == document.ReceiverSecret {
 		return nil, fault.New(fault.Invalid, "a secret is deleted once the receivers file no longer names it").Try("warren alerts notify remove RECEIVER")
 	}
 	return m.Documents.Delete(ctx, req.GetKind(), req.GetName())

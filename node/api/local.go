@@ -71,7 +71,7 @@ func (l *Local) routes() []host.Route {
 		host.Service(rpc.Service(warrenv1connect.RegisterMeaningServiceHandler).Handler(meaningService{}, l.options())),
 		host.Service(rpc.Service(warrenv1connect.RegisterAuditServiceHandler).Handler(auditService{}, l.options())),
 		host.Service(rpc.Service(warrenv1connect.RegisterControllersServiceHandler).Handler(controllersService{}, l.options())),
-		host.Service(rpc.Service(fleetv1connect.RegisterDocumentServiceHandler).Handler(documentService{}, l.options())),
+		host.Service(rpc.Service(fleetv1connect.RegisterDocumentServiceHandler).Handler(documentService{l.Features}, l.options())),
 		host.Service(rpc.Service(warrenv1connect.RegisterRecordServiceHandler).Handler(records.Service{Machines: machinesOf}, l.options())),
 		host.Service(rpc.Service(fleetv1connect.RegisterSearchServiceHandler).Handler(directory.Service{Devices: devicesOf}, search)),
 	}

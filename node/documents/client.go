@@ -50,7 +50,8 @@ func (s Stored) InForce() *fleetv1.DocumentVersion {
 	return v
 }
 
-func (c *Client) store() fleetv1connect.DocumentStoreServiceClient {
+// Store is the controllers' service. Unlike the other methods, it verifies nothing.
+func (c *Client) Store() fleetv1connect.DocumentStoreServiceClient {
 	return controller.Client(c.Controllers, fleetv1connect.NewDocumentStoreServiceClient)
 }
 
@@ -65,7 +66,7 @@ func (c *Client) Read(ctx context.Context, kind string, name *string) (Stored, e
 
 // ReadAsMachine is Read without the check of the local caller.
 func (c *Client) ReadAsMachine(ctx context.Context, kind string, name *string) (Stored, error) {
-	r, err := c.store().Read(ctx, &fleetv1.ReadDocumentsRequest{Kind: kind, Name: name})
+	r, err := c.Store().Read(ctx, &fleetv1.ReadDocumentsRequest{Kind: kind, Name: name})
 	if err != nil {
 		return Stored{}, err
 	}

@@ -143,7 +143,7 @@ func (w *Writer) attempt(ctx context.Context) (*fleetv1.DocumentVersion, error) 
 	if err != nil {
 		return nil, err
 	}
-	if _, err := c.store().Await(ctx, &fleetv1.AwaitDocumentsRequest{Revision: revision}); err != nil {
+	if _, err := c.Store().Await(ctx, &fleetv1.AwaitDocumentsRequest{Revision: revision}); err != nil {
 		c.Log.Warn("change was ordered but has not come back yet", "revision", revision)
 	}
 	return &fleetv1.DocumentVersion{
@@ -164,7 +164,7 @@ func (w *Writer) history(ctx context.Context) (Stored, error) {
 func (w *Writer) mayReplace(old *fleetv1.DocumentVersion) error {
 	switch d := w.Draft; {
 	case w.IfRevision != nil && *w.IfRevision != old.GetRevision():
-		return otherRevision(old.GetRevision(), *w.IfRevision)
+		return OtherRevision(old.GetRevision(), *w.IfRevision)
 	case old == nil && d.Deleted:
 		return noDocument(d.Kind, d.Name)
 	case old != nil && w.Kind.Of == "" && !w.Author.Admin && old.GetAuthor() != w.Author.Name:
@@ -173,7 +173,8 @@ func (w *Writer) mayReplace(old *fleetv1.DocumentVersion) error {
 	return nil
 }
 
-func otherRevision(inForce, expected uint64) error {
+// OtherRevision is the error for a document that has changed since the caller read it.
+func OtherRevision(inForce, expected uint64) error {
 	return fault.New(fault.Conflict, "revision %d is in force, not %d", inForce, expected).Try("again after looking at what has changed")
 }
 
@@ -191,7 +192,7 @@ func (w *Writer) confirm(ctx context.Context, old *fleetv1.DocumentVersion) erro
 	if err != nil {
 		return err
 	}
-	if _, err := w.client.store().Await(ctx, &fleetv1.AwaitDocumentsRequest{Revision: ledger.GetRevision()}); err != nil {
+	if _, err := w.client.Store().Await(ctx, &fleetv1.AwaitDocumentsRequest{Revision: ledger.GetRevision()}); err != nil {
 		return err
 	}
 	stored, err := w.client.Read(ctx, old.GetKind(), &old.Name)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	fleetv1 "warren/api/warren/fleet/v1"
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/trust"
 	"warren/fleet"
@@ -39,6 +40,8 @@ type Feature struct {
 	// Helper is main where the feature has started this program anew; else ours is
 	// false. actions are those of all features.
 	Helper func(args []string, actions func() []job.Action) (code int, ours bool)
+	// Documents has the kinds of document that DocumentService leaves to this feature.
+	Documents map[string]DocumentKind
 	// Offboarding is its part when a customer or a technician leaves.
 	Offboarding Offboarding
 
@@ -55,6 +58,16 @@ type Feature struct {
 	Agentless func(*fleet.Roster) *fleet.Agentless
 	Gateways  Gateways
 	Opener    Opener
+}
+
+// DocumentKind answers DocumentService for a kind that has one document, which cannot be read or
+// written as it is. The functions act for the local caller, and are called after Open.
+type DocumentKind struct {
+	// Get returns the version in force.
+	Get func(context.Context) (*fleetv1.DocumentVersion, error)
+	// Put checks and signs a text.
+	Put    func(ctx context.Context, text []byte, ifRevision *uint64, dryRun bool) (*fleetv1.PutDocumentResponse, error)
+	Delete func(context.Context) (*fleetv1.DocumentVersion, error)
 }
 
 // Features are those of one node, in the order in which a new plan reaches them.
@@ -88,6 +101,16 @@ func (all Features) Sessions() (own, onHosts []session.Kind) {
 		}
 	}
 	return own, onHosts
+}
+
+// DocumentKind finds the feature's functions for a kind of document.
+func (all Features) DocumentKind(kind string) (_ DocumentKind, ok bool) {
+	for _, f := range all {
+		if k, ok := f.Documents[kind]; ok {
+			return k, true
+		}
+	}
+	return DocumentKind{}, false
 }
 
 // Gateways is nil where no feature has them.

@@ -185,7 +185,7 @@ func (s *step) addUnlessShared(sh share, it *item, end func(context.Context) err
 func (c *customer) steps() []func(context.Context, *step) error {
 	type steps = []func(context.Context, *step) error
 	return slices.Concat(
-		steps{c.invites, c.jobs, c.silences, c.reports, c.alertSettings, c.library},
+		steps{c.invites, c.jobs, c.silences, c.reports, c.library},
 		c.declared(host.WithLibrary),
 		c.declared(host.BeforePolicy),
 		steps{c.grants},

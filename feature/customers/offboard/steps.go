@@ -168,21 +168,6 @@ func (c *customer) polled(_ context.Context, s *step) error {
 	return nil
 }
 
-func (c *customer) alertSettings(ctx context.Context, s *step) error {
-	found, err := c.documents.DropAlertSettings(ctx, c.code, true)
-	if err != nil || found.Thresholds+found.Routes+len(found.Receivers) == 0 {
-		return err
-	}
-	s.add(&item{Kind: "alerts", Name: c.code}, func(ctx context.Context) error {
-		_, err := c.documents.DropAlertSettings(ctx, c.code, false)
-		return err
-	})
-	for _, name := range found.Receivers {
-		s.add(&item{Kind: "receiver", Name: name}, nil)
-	}
-	return nil
-}
-
 // networks are the routes, hosts and exits of their sites, which go in one change.
 func (c *customer) networks(_ context.Context, s *step) error {
 	var changes []*warrenv1.SiteChange

@@ -1,4 +1,4 @@
-package documents
+package settings
 
 import (
 	"cmp"
@@ -20,22 +20,22 @@ import (
 
 // EditThresholds passes the adjustments of alert rules through edit, and signs the result if it
 // differs. It calls edit again where another admin came first.
-func (c *Client) EditThresholds(ctx context.Context, dryRun bool, edit func([]*fleetv1.Adjustment) []*fleetv1.Adjustment) error {
+func (e *Editor) EditThresholds(ctx context.Context, dryRun bool, edit func([]*fleetv1.Adjustment) []*fleetv1.Adjustment) error {
 	const attempts = 3
 	for attempt := 1; ; attempt++ {
-		err := c.editThresholds(ctx, dryRun, edit)
+		err := e.editThresholds(ctx, dryRun, edit)
 		if err == nil || fault.KindOf(err) != fault.Conflict || attempt == attempts {
 			return err
 		}
 	}
 }
 
-func (c *Client) editThresholds(ctx context.Context, dryRun bool, edit func([]*fleetv1.Adjustment) []*fleetv1.Adjustment) error {
-	w, err := c.NewWriter(ctx, document.Draft{Kind: fleet.ThresholdsDocument})
+func (e *Editor) editThresholds(ctx context.Context, dryRun bool, edit func([]*fleetv1.Adjustment) []*fleetv1.Adjustment) error {
+	w, err := e.NewWriter(ctx, document.Draft{Kind: fleet.ThresholdsDocument})
 	if err != nil {
 		return err
 	}
-	stored, err := c.Read(ctx, fleet.ThresholdsDocument, new(string))
+	stored, err := e.Read(ctx, fleet.ThresholdsDocument, new(string))
 	if err != nil {
 		return err
 	}
@@ -50,7 +50,7 @@ func (c *Client) editThresholds(ctx context.Context, dryRun bool, edit func([]*f
 	if proto.Equal(&before, after) {
 		return nil
 	}
-	after.Adjustments = slices.DeleteFunc(after.Adjustments, func(a *fleetv1.Adjustment) bool { return c.adjusted(a).Revoked })
+	after.Adjustments = slices.DeleteFunc(after.Adjustments, func(a *fleetv1.Adjustment) bool { return e.adjusted(a).Revoked })
 	if w.Draft.Body, err = proto.Marshal(after); err != nil {
 		return err
 	}
@@ -65,21 +65,21 @@ func (c *Client) editThresholds(ctx context.Context, dryRun bool, edit func([]*f
 }
 
 // adjusted is the member that an adjustment is for, or zero.
-func (c *Client) adjusted(a *fleetv1.Adjustment) trust.Device {
+func (e *Editor) adjusted(a *fleetv1.Adjustment) trust.Device {
 	id, err := identity.ParseNodeID(strings.TrimPrefix(a.GetOn(), fleet.OnDevice))
 	if err != nil {
 		return trust.Device{}
 	}
-	d, _ := c.View.Now().Log.Device(id)
+	d, _ := e.View.Now().Log.Device(id)
 	return d
 }
 
 // FollowRename moves the thresholds of the site that had a label to its new name.
-func (c *Client) FollowRename(ctx context.Context, label, name string) error {
-	if len(c.View.ControllersBefore(command.CustomersSince)) > 0 { // then there are none
+func (e *Editor) FollowRename(ctx context.Context, label, name string) error {
+	if len(e.View.ControllersBefore(command.CustomersSince)) > 0 { // then there are none
 		return nil
 	}
-	return c.EditThresholds(ctx, false, func(all []*fleetv1.Adjustment) []*fleetv1.Adjustment {
+	return e.EditThresholds(ctx, false, func(all []*fleetv1.Adjustment) []*fleetv1.Adjustment {
 		for _, a := range all {
 			if site, ok := strings.CutPrefix(a.GetOn(), fleet.OnSite); ok && trust.SiteLabel(site) == label {
 				a.On = fleet.OnSite + name
@@ -89,37 +89,37 @@ func (c *Client) FollowRename(ctx context.Context, label, name string) error {
 	})
 }
 
-// Dropped is what DropAlertSettings removes.
-type Dropped struct {
-	Thresholds, Routes int
-	Receivers          []string
+// dropped is what dropCustomer removes.
+type dropped struct {
+	thresholds, routes int
+	receivers          []string
 }
 
-// DropAlertSettings removes the thresholds of a customer, their sites and their members, takes
+// dropCustomer removes the thresholds of a customer, their sites and their members, takes
 // them out of the routes, and removes the receivers that were only theirs. It can be repeated.
-func (c *Client) DropAlertSettings(ctx context.Context, code string, dryRun bool) (out Dropped, _ error) {
+func (e *Editor) dropCustomer(ctx context.Context, code string, dryRun bool) (out dropped, _ error) {
 	theirs := map[string]bool{} // whether all members at a site are the customer's
-	for d := range c.View.Now().Log.Devices() {
+	for d := range e.View.Now().Log.Devices() {
 		only, seen := theirs[d.Site]
 		theirs[d.Site] = (only || !seen) && identity.SameCustomer(d.Customer, code)
 	}
-	err := c.EditThresholds(ctx, dryRun, func(all []*fleetv1.Adjustment) []*fleetv1.Adjustment {
+	err := e.EditThresholds(ctx, dryRun, func(all []*fleetv1.Adjustment) []*fleetv1.Adjustment {
 		n := len(all)
 		all = slices.DeleteFunc(all, func(a *fleetv1.Adjustment) bool {
 			if site, ok := strings.CutPrefix(a.GetOn(), fleet.OnSite); ok {
 				return theirs[site] || identity.ShortSite(site, code) != site
 			}
-			return a.GetOn() == fleet.OnCustomer+code || identity.SameCustomer(c.adjusted(a).Customer, code)
+			return a.GetOn() == fleet.OnCustomer+code || identity.SameCustomer(e.adjusted(a).Customer, code)
 		})
-		out.Thresholds = n - len(all)
+		out.thresholds = n - len(all)
 		return all
 	})
 	if err != nil {
 		return out, err
 	}
-	_, err = c.editReceivers(ctx, nil, dryRun, func(file *receivers.File) (bool, error) {
-		out.Routes, out.Receivers = file.DropCustomer(code)
-		return out.Routes > 0, nil
+	_, err = e.editReceivers(ctx, nil, dryRun, func(file *receivers.File) (bool, error) {
+		out.routes, out.receivers = file.DropCustomer(code)
+		return out.routes > 0, nil
 	})
 	return out, err
 }

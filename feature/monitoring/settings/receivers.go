@@ -1,4 +1,4 @@
-package documents
+package settings
 
 import (
 	"context"
@@ -20,6 +20,7 @@ import (
 	"warren/internal/rpc"
 	"warren/node/client"
 	"warren/node/controller"
+	"warren/node/documents"
 	"warren/node/fault"
 )
 
@@ -31,15 +32,15 @@ const (
 )
 
 // Receivers is the receivers file in force. It is exposed to whoever any of its secrets is.
-func (c *Client) Receivers(ctx context.Context) (*fleetv1.DocumentVersion, error) {
-	v, err := c.Get(ctx, fleet.ReceiversDocument, "")
+func (e *Editor) Receivers(ctx context.Context) (*fleetv1.DocumentVersion, error) {
+	v, err := e.Get(ctx, fleet.ReceiversDocument, "")
 	if err != nil {
 		return nil, err
 	}
 	if file, err := receivers.Parse(v.GetBody()); err != nil || !slices.ContainsFunc(file.Names(), func(name string) bool { return name != "" }) {
 		return v, nil //nolint:nilerr // it was sealed whole
 	}
-	secrets, err := c.List(ctx, fleet.ReceiverSecretDocument)
+	secrets, err := e.List(ctx, fleet.ReceiverSecretDocument)
 	for _, s := range secrets {
 		v.ExposedTo = append(v.ExposedTo, s.GetExposedTo()...)
 	}
@@ -50,21 +51,21 @@ func (c *Client) Receivers(ctx context.Context) (*fleetv1.DocumentVersion, error
 
 // receiversInForce gives an admin the file as it is shown, and its revision. Both are empty where
 // there is none.
-func (c *Client) receiversInForce(ctx context.Context) (*receivers.File, uint64, error) {
-	if _, err := c.Caller.WhoAdmin(ctx); err != nil {
+func (e *Editor) receiversInForce(ctx context.Context) (*receivers.File, uint64, error) {
+	if _, err := e.Caller.WhoAdmin(ctx); err != nil {
 		return nil, 0, err
 	}
-	stored, err := c.Read(ctx, fleet.ReceiversDocument, new(string))
+	stored, err := e.Read(ctx, fleet.ReceiversDocument, new(string))
 	if err != nil {
-		return nil, 0, c.Refused(err)
+		return nil, 0, e.Refused(err)
 	}
 	file, err := receivers.Parse(stored.InForce().GetBody())
 	return file, stored.InForce().GetRevision(), err
 }
 
 // EditReceivers changes the file in force key by key.
-func (c *Client) EditReceivers(ctx context.Context, req *fleetv1.EditReceiversRequest) (*fleetv1.ReceiversFile, error) {
-	return c.editReceivers(ctx, req.IfRevision, req.GetDryRun(), func(file *receivers.File) (bool, error) {
+func (e *Editor) EditReceivers(ctx context.Context, req *fleetv1.EditReceiversRequest) (*fleetv1.ReceiversFile, error) {
+	return e.editReceivers(ctx, req.IfRevision, req.GetDryRun(), func(file *receivers.File) (bool, error) {
 		err := file.Edit(req.GetEdits()...)
 		if errors.Is(err, receivers.ErrNoItem) {
 			return false, fault.New(fault.NotFound, "%w", err).Try("warren alerts notify show")
@@ -75,13 +76,13 @@ func (c *Client) EditReceivers(ctx context.Context, req *fleetv1.EditReceiversRe
 	})
 }
 
-func (c *Client) editReceivers(ctx context.Context, ifRevision *uint64, dryRun bool, edit func(*receivers.File) (changed bool, _ error)) (*fleetv1.ReceiversFile, error) {
-	file, revision, err := c.receiversInForce(ctx)
+func (e *Editor) editReceivers(ctx context.Context, ifRevision *uint64, dryRun bool, edit func(*receivers.File) (changed bool, _ error)) (*fleetv1.ReceiversFile, error) {
+	file, revision, err := e.receiversInForce(ctx)
 	if err != nil {
 		return nil, err
 	}
 	if ifRevision != nil && *ifRevision != revision {
-		return nil, otherRevision(revision, *ifRevision)
+		return nil, documents.OtherRevision(revision, *ifRevision)
 	}
 	file.Inherit(file, revision) // so that a renamed receiver keeps its secrets
 	before, err := file.Text()
@@ -96,7 +97,7 @@ func (c *Client) editReceivers(ctx context.Context, ifRevision *uint64, dryRun b
 	if err == nil && changed {
 		var text string
 		if text, err = file.Text(); err == nil {
-			out, err = c.PutReceivers(ctx, []byte(text), &revision, dryRun)
+			out, err = e.PutReceivers(ctx, []byte(text), &revision, dryRun)
 		}
 	}
 	if err != nil {
@@ -109,33 +110,33 @@ func (c *Client) editReceivers(ctx context.Context, ifRevision *uint64, dryRun b
 // PutReceivers checks and signs a receivers file, whose secrets it seals singly. The text may
 // have placeholders. It is this machine that edits the text, so a controller cannot change what
 // is signed. While a controller is too old for single secrets, the file is sealed whole.
-func (c *Client) PutReceivers(ctx context.Context, text []byte, ifRevision *uint64, dryRun bool) (*fleetv1.ReceiversFile, error) {
-	w, err := c.NewWriter(ctx, document.Draft{Kind: fleet.ReceiversDocument, Body: text})
+func (e *Editor) PutReceivers(ctx context.Context, text []byte, ifRevision *uint64, dryRun bool) (*fleetv1.ReceiversFile, error) {
+	w, err := e.NewWriter(ctx, document.Draft{Kind: fleet.ReceiversDocument, Body: text})
 	if err != nil {
 		return nil, err
 	}
 	w.IfRevision, w.DryRun = ifRevision, dryRun
-	old, revision, err := c.receiversInForce(ctx)
+	old, revision, err := e.receiversInForce(ctx)
 	if err != nil {
 		return nil, err
 	}
 	if ifRevision != nil && *ifRevision != revision {
-		return nil, otherRevision(revision, *ifRevision)
+		return nil, documents.OtherRevision(revision, *ifRevision)
 	}
 	file, unreadable := receivers.Parse(text)
-	whole := len(c.View.ControllersBefore(command.CustomersSince)) > 0
+	whole := len(e.View.ControllersBefore(command.CustomersSince)) > 0
 	if unreadable == nil && whole && (len(file.Names()) > 0 || file.HasKey("language")) {
-		older := c.View.ControllersBefore(command.CustomersSince)
+		older := e.View.ControllersBefore(command.CustomersSince)
 		return nil, fault.New(fault.Invalid, "hidden secrets can be kept, and a language chosen, once every controller has this version of warren, but %s", fault.RunOlder(older)).
 			Because("early").Try("a file with the real secrets and no language, or upgrade the controllers")
 	}
-	if older := c.View.ControllersBefore(command.BadDaysSince); len(older) > 0 && unreadable == nil && (file.HasKey("desk") || file.HasKey("tickets")) {
+	if older := e.View.ControllersBefore(command.BadDaysSince); len(older) > 0 && unreadable == nil && (file.HasKey("desk") || file.HasKey("tickets")) {
 		return nil, fault.New(fault.Invalid, "receivers can have the keys desk and tickets once every controller has the help desk, but %s", fault.RunOlder(older)).
 			Because("early").Try("upgrade the controllers")
 	}
-	checked, err := client.NewChecker(rpc.Client(c.Controllers, controller.URL, client.Options()...)).Check(ctx, fleet.ReceiversDocument, text)
+	checked, err := client.NewChecker(rpc.Client(e.Controllers, controller.URL, client.Options()...)).Check(ctx, fleet.ReceiversDocument, text)
 	if err != nil {
-		return nil, c.Refused(err)
+		return nil, e.Refused(err)
 	}
 	out := &fleetv1.ReceiversFile{Text: checked.Shown, Warnings: checked.Warnings}
 	put := func(secret []byte) (*fleetv1.ReceiversFile, error) {
@@ -155,7 +156,11 @@ func (c *Client) PutReceivers(ctx context.Context, text []byte, ifRevision *uint
 	if len(keeps) > 0 { // a later file may have deleted them
 		w.IfRevision = &revision
 	}
-	secrets, cut := file.Hide(w.key.Seed())
+	_, key, err := e.Caller.Admin(ctx)
+	if err != nil {
+		return nil, err
+	}
+	secrets, cut := file.Hide(key.Seed())
 	if out.Text, err = file.Text(); err != nil {
 		return nil, err
 	}
@@ -169,7 +174,7 @@ func (c *Client) PutReceivers(ctx context.Context, text []byte, ifRevision *uint
 	if dryRun {
 		return put(nil)
 	}
-	err = c.putSecrets(ctx, secrets, slices.Contains(keeps, receivers.WholeName(revision)), revision)
+	err = e.putSecrets(ctx, secrets, slices.Contains(keeps, receivers.WholeName(revision)), revision)
 	if err != nil && fault.Of(err).Reason == "early" && len(keeps) == 0 { // the controllers have only just been upgraded
 		out.Text = checked.Shown
 		return put(text)
@@ -179,30 +184,30 @@ func (c *Client) PutReceivers(ctx context.Context, text []byte, ifRevision *uint
 	if _, err := put([]byte(out.GetText())); err != nil {
 		return nil, err
 	}
-	if err := c.deleteSecrets(ctx, old.Names()); err != nil {
+	if err := e.deleteSecrets(ctx, old.Names()); err != nil {
 		out.Warnings = append(out.Warnings, fmt.Sprintf("secrets that are no longer used stay until the next change: %v", err))
 	}
 	return out, nil
 }
 
-func (c *Client) putSecrets(ctx context.Context, secrets map[string][]byte, keepWhole bool, revision uint64) error {
+func (e *Editor) putSecrets(ctx context.Context, secrets map[string][]byte, keepWhole bool, revision uint64) error {
 	var g errgroup.Group
 	g.SetLimit(secretsAtOnce)
 	for _, name := range slices.Sorted(maps.Keys(secrets)) {
 		g.Go(func() error {
-			_, err := c.Write(ctx, document.Draft{Kind: fleet.ReceiverSecretDocument, Name: name, Secret: secrets[name]})
+			_, err := e.Write(ctx, document.Draft{Kind: fleet.ReceiverSecretDocument, Name: name, Secret: secrets[name]})
 			return err
 		})
 	}
 	if keepWhole {
-		g.Go(func() error { return c.keepWhole(ctx, revision) })
+		g.Go(func() error { return e.keepWhole(ctx, revision) })
 	}
 	return g.Wait()
 }
 
 // keepWhole signs the sealed text of the file in force again, unread, as a secret.
-func (c *Client) keepWhole(ctx context.Context, revision uint64) error {
-	r, err := c.store().Read(ctx, &fleetv1.ReadDocumentsRequest{Kind: fleet.ReceiversDocument, Sealed: true})
+func (e *Editor) keepWhole(ctx context.Context, revision uint64) error {
+	r, err := e.Store().Read(ctx, &fleetv1.ReadDocumentsRequest{Kind: fleet.ReceiversDocument, Sealed: true})
 	if err != nil {
 		return err
 	}
@@ -211,9 +216,9 @@ func (c *Client) keepWhole(ctx context.Context, revision uint64) error {
 		if err := proto.Unmarshal(raw, &stored); err != nil {
 			return err
 		}
-		v, err := document.Open(&stored, c.View.Now().Log)
+		v, err := document.Open(&stored, e.View.Now().Log)
 		if err == nil && v.Kind == fleet.ReceiversDocument && v.Revision == revision {
-			_, err := c.Write(ctx, document.Draft{Kind: fleet.ReceiverSecretDocument, Name: receivers.WholeName(revision), SecretOf: v})
+			_, err := e.Write(ctx, document.Draft{Kind: fleet.ReceiverSecretDocument, Name: receivers.WholeName(revision), SecretOf: v})
 			return err
 		}
 	}
@@ -222,23 +227,23 @@ func (c *Client) keepWhole(ctx context.Context, revision uint64) error {
 
 // deleteSecrets deletes those that the file in force does not name. Unless the file before it
 // did, a new one is left: another admin may be about to name it.
-func (c *Client) deleteSecrets(ctx context.Context, namedBefore []string) error {
-	if len(c.View.ControllersBefore(command.CustomersSince)) > 0 {
+func (e *Editor) deleteSecrets(ctx context.Context, namedBefore []string) error {
+	if len(e.View.ControllersBefore(command.CustomersSince)) > 0 {
 		return nil
 	}
-	stored, err := c.Read(ctx, fleet.ReceiverSecretDocument, nil)
+	stored, err := e.Read(ctx, fleet.ReceiverSecretDocument, nil)
 	if err != nil || len(stored.Versions) == 0 {
 		return err
 	}
 	// A controller that is behind would show an older file.
-	ledger, err := c.Proposer.Ledger(ctx)
+	ledger, err := e.Proposer.Ledger(ctx)
 	if err != nil {
 		return err
 	}
-	if _, err := c.store().Await(ctx, &fleetv1.AwaitDocumentsRequest{Revision: ledger.GetRevision()}); err != nil {
+	if _, err := e.Store().Await(ctx, &fleetv1.AwaitDocumentsRequest{Revision: ledger.GetRevision()}); err != nil {
 		return err
 	}
-	file, _, err := c.receiversInForce(ctx)
+	file, _, err := e.receiversInForce(ctx)
 	if err != nil {
 		return err
 	}
@@ -248,7 +253,7 @@ func (c *Client) deleteSecrets(ctx context.Context, namedBefore []string) error 
 	for _, v := range stored.Versions {
 		if name := v.GetName(); !slices.Contains(named, name) && (slices.Contains(namedBefore, name) || stored.Now.Sub(time.UnixMilli(v.GetTime())) > unnamedFor) {
 			g.Go(func() error {
-				_, err := c.Delete(ctx, fleet.ReceiverSecretDocument, name)
+				_, err := e.Delete(ctx, fleet.ReceiverSecretDocument, name)
 				return err
 			})
 		}
@@ -257,14 +262,14 @@ func (c *Client) deleteSecrets(ctx context.Context, namedBefore []string) error 
 }
 
 // DeleteReceivers removes the receivers file with its secrets.
-func (c *Client) DeleteReceivers(ctx context.Context) (*fleetv1.DocumentVersion, error) {
-	old, _, err := c.receiversInForce(ctx)
+func (e *Editor) DeleteReceivers(ctx context.Context) (*fleetv1.DocumentVersion, error) {
+	old, _, err := e.receiversInForce(ctx)
 	if err != nil {
 		return nil, err
 	}
-	v, err := c.Delete(ctx, fleet.ReceiversDocument, "")
+	v, err := e.Delete(ctx, fleet.ReceiversDocument, "")
 	if err != nil {
 		return nil, err
 	}
-	return v, c.deleteSecrets(ctx, old.Names())
+	return v, e.deleteSecrets(ctx, old.Names())
 }
