@@ -10,137 +10,181 @@ import (
 	"warren/consensus/rows"
 )
 
-// Book is the rows that one person may read. Its methods may be called from any goroutine.
+// Book holds the rows that one person may read. Its methods may be called from any goroutine.
 type Book struct {
 	*contents
 	// Freshness says how current the rows are. Every answer passes it on.
 	Freshness *registerv1.Freshness
 }
 
-// contents are shared by the Books of the same rows, devices and rights.
+// contents is the part of a Book that does not depend on its freshness. Books that are made of the
+// same rows, devices and rights share it.
 type contents struct {
 	Rights policy.RegisterRights
 
 	signed rows.Set
 	tables map[string]Table
 	rows   []Row
-	// places are those in rows, by ID. The automaticID of a device leads to its typed row too.
-	places    map[ID]int32
-	devices   map[string]int32
+	// indexByID maps a row's ID to its index in rows. Where a typed row stands for a device, the
+	// device's automaticID maps to that row too, so that earlier links stay valid.
+	indexByID map[ID]int32
+	// indexByDevice maps a device's ID to the index of its component in rows.
+	indexByDevice map[string]int32
+	// backlinks returns the links to each row, by the row's ID. They are found on first use.
 	backlinks func() map[ID][]Backlink
-	// words has an element for each of rows.
-	words func() []wordHashes
+	// nameHashes returns one element for each element of rows. They are computed on first use.
+	nameHashes func() []nameHashes
 }
 
-// Backlink is a row's link to another.
+// Backlink is a link as its target sees it: the row that has the link, and the key of the field.
 type Backlink struct {
 	Row *Row
 	Key string
 }
 
-// New makes the Book of somebody with these rights.
+// New makes the Book of a person with the given rights. It leaves out the rows and devices that the
+// rights do not let them read.
 func New(signed rows.Set, devices []*registerv1.Facts, rights policy.RegisterRights) *Book {
 	return NewWithJoins(signed, devices, rights, nil)
 }
 
-// NewWithJoins is New where the invites of loans may have been used.
+// NewWithJoins is like New, and also shows a shipped loan as received once a machine has joined
+// with the loan's invite. joins may be nil.
 func NewWithJoins(signed rows.Set, devices []*registerv1.Facts, rights policy.RegisterRights, joins Joins) *Book {
-	c := &contents{Rights: rights, signed: signed, tables: map[string]Table{}, devices: map[string]int32{}}
+	c := &contents{Rights: rights, signed: signed, tables: map[string]Table{}, indexByDevice: map[string]int32{}}
 	for _, name := range TableNames() {
 		c.tables[name], _ = TableOf(name)
 	}
-	most := len(devices)
+	capacity := len(devices)
 	for range signed.All() {
-		most++
+		capacity++
 	}
-	c.rows, c.places = make([]Row, 0, most), make(map[ID]int32, most)
+	c.rows = make([]Row, 0, capacity)
+	c.indexByID = make(map[ID]int32, capacity)
 	for id, history := range signed.All() {
-		if v := history[0]; !v.Removed() && rights.Read.Has(v.Customer) {
-			c.places[id] = int32(len(c.rows))
-			c.rows = append(c.rows, RowOf(id, v))
+		if newest := history[0]; !newest.Removed() && rights.Read.Has(newest.Customer) {
+			c.indexByID[id] = int32(len(c.rows))
+			c.rows = append(c.rows, RowOf(id, newest))
 		}
 	}
-	devices = slices.DeleteFunc(slices.Clone(devices), func(d *registerv1.Facts) bool { return !rights.Read.Has(d.GetCustomer()) })
-	c.addDevices(devices, c.receiveLoans(joins))
+	readable := slices.DeleteFunc(slices.Clone(devices), func(d *registerv1.Facts) bool { return !rights.Read.Has(d.GetCustomer()) })
+	lent := c.receiveLoans(joins)
+	c.addDevices(readable, lent)
 	b := &Book{contents: c}
-	c.backlinks, c.words = sync.OnceValue(b.findBacklinks), sync.OnceValue(b.hashWords)
+	c.backlinks = sync.OnceValue(b.findBacklinks)
+	c.nameHashes = sync.OnceValue(b.hashAllNames)
 	return b
 }
 
-// addDevices gives each device a component of its own customer: the one that it was lent as,
-// else the one that names it, else the only one with its serial number, else an automatic one.
-// A serial number that two devices report matches nothing.
+// addDevices gives each device a component of the device's own customer. It takes the first of
+// these that stands for no other device yet:
+//
+//  1. the component that was lent, if the device joined with a loan's invite;
+//  2. the component whose device field names the device, or else the row with its automaticID;
+//  3. the only component with the device's serial number, unless two devices report that number;
+//  4. a new automatic component.
+//
+// lent maps a device's ID to the index of the lent component. addDevices overwrites the slice
+// devices.
 func (c *contents) addDevices(devices []*registerv1.Facts, lent map[string]int32) {
-	type key struct{ customer, word string }
-	type candidates struct {
+	// A key is a device's ID or a serial number, within one customer.
+	type key struct{ customer, value string }
+	// sameSerial counts the devices, and lists the components, that have one serial number.
+	type sameSerial struct {
 		devices int
 		rows    []int32
 	}
-	named, serials := map[key]int32{}, map[key]*candidates{}
+	byDeviceField := map[key]int32{}
+	bySerial := map[key]*sameSerial{}
 	for _, d := range devices {
-		if k := (key{d.GetCustomer(), SerialKey(d.GetSerial())}); k.word != "" {
-			if serials[k] == nil {
-				serials[k] = &candidates{}
+		if k := (key{d.GetCustomer(), SerialKey(d.GetSerial())}); k.value != "" {
+			if bySerial[k] == nil {
+				bySerial[k] = &sameSerial{}
 			}
-			serials[k].devices++
+			bySerial[k].devices++
 		}
 	}
 	for i := range c.rows {
 		if r := &c.rows[i]; r.Table == Components {
 			if device := r.Get("device"); device != "" {
-				named[key{r.Customer, device}] = int32(i)
+				byDeviceField[key{r.Customer, device}] = int32(i)
 			}
-			if len(serials) == 0 {
+			if len(bySerial) == 0 {
 				continue
 			}
-			if same := serials[key{r.Customer, Fold(r.Get("serial"))}]; same != nil {
+			if same := bySerial[key{r.Customer, Fold(r.Get("serial"))}]; same != nil {
 				same.rows = append(same.rows, int32(i))
 			}
 		}
 	}
-	devices = slices.DeleteFunc(devices, func(d *registerv1.Facts) bool {
+
+	devices = c.attachEach(devices, func(d *registerv1.Facts) (int32, bool) {
 		i, found := lent[d.GetDevice()]
-		return found && c.attach(i, d)
+		return i, found
 	})
-	devices = slices.DeleteFunc(devices, func(d *registerv1.Facts) bool {
-		i, found := named[key{d.GetCustomer(), d.GetDevice()}]
+	devices = c.attachEach(devices, func(d *registerv1.Facts) (int32, bool) {
+		i, found := byDeviceField[key{d.GetCustomer(), d.GetDevice()}]
 		if !found {
-			i, found = c.places[automaticID(d)]
+			i, found = c.indexByID[automaticID(d)]
 		}
-		return found && c.attach(i, d)
+		return i, found
 	})
 	for _, d := range devices {
-		if same := serials[key{d.GetCustomer(), SerialKey(d.GetSerial())}]; same != nil && same.devices == 1 && len(same.rows) == 1 && c.attach(same.rows[0], d) {
-			continue
+		same := bySerial[key{d.GetCustomer(), SerialKey(d.GetSerial())}]
+		unique := same != nil && same.devices == 1 && len(same.rows) == 1
+		if unique && c.rows[same.rows[0]].Facts == nil {
+			c.attach(same.rows[0], d)
+		} else {
+			c.addAutomatic(d)
 		}
-		r := Automatic(d)
-		if history := c.signed.History(r.ID); len(history) > 0 {
-			if !history[0].Removed() { // its row names another device now
-				continue
-			}
-			r.Revision = history[0].Revision
-		}
-		c.places[r.ID], c.devices[d.GetDevice()] = int32(len(c.rows)), int32(len(c.rows))
-		c.rows = append(c.rows, r)
 	}
 }
 
-// attach makes a typed row stand for d, unless it stands for another device.
-func (c *contents) attach(i int32, d *registerv1.Facts) bool {
-	if c.rows[i].Facts != nil {
-		return false
+// attachEach attaches each device to the row whose index find returns, unless that row stands
+// for another device. It returns the devices that are left, in the array of devices.
+func (c *contents) attachEach(devices []*registerv1.Facts, find func(*registerv1.Facts) (index int32, found bool)) []*registerv1.Facts {
+	left := devices[:0]
+	for _, d := range devices {
+		if i, found := find(d); found && c.rows[i].Facts == nil {
+			c.attach(i, d)
+		} else {
+			left = append(left, d)
+		}
 	}
-	c.rows[i].Facts, c.devices[d.GetDevice()] = d, i
-	if _, taken := c.places[automaticID(d)]; !taken {
-		c.places[automaticID(d)] = i
-	}
-	return true
+	return left
 }
 
-// Table describes a table by its exact name. One of a newer version has no fields.
+// attach makes the typed row at index i stand for the device d.
+func (c *contents) attach(i int32, d *registerv1.Facts) {
+	c.rows[i].Facts = d
+	c.indexByDevice[d.GetDevice()] = i
+	if _, taken := c.indexByID[automaticID(d)]; !taken {
+		c.indexByID[automaticID(d)] = i
+	}
+}
+
+// addAutomatic appends the automatic component of d. It adds nothing if a signed row has that
+// component's ID, since that row stands for another device now.
+func (c *contents) addAutomatic(d *registerv1.Facts) {
+	r := Automatic(d)
+	if history := c.signed.History(r.ID); len(history) > 0 {
+		if !history[0].Removed() {
+			return
+		}
+		r.Revision = history[0].Revision
+	}
+	i := int32(len(c.rows))
+	c.indexByID[r.ID] = i
+	c.indexByDevice[d.GetDevice()] = i
+	c.rows = append(c.rows, r)
+}
+
+// Table returns the description of the table with exactly this name. A table that only a newer
+// version of warren knows has no fields.
 func (b *Book) Table(name string) Table { return b.tables[name] }
 
-// Rows gives those of a table, or all for an empty name, in a fixed order without meaning.
+// Rows returns the rows of a table, or all rows if table is empty. Their order is fixed, and has no
+// meaning.
 func (b *Book) Rows(table string) iter.Seq[*Row] {
 	return func(yield func(*Row) bool) {
 		for i := range b.rows {
@@ -151,37 +195,37 @@ func (b *Book) Rows(table string) iter.Seq[*Row] {
 	}
 }
 
-// Row is nil where there is none, or it is hidden.
+// Row returns the row with an ID, or nil if there is no such row or the reader may not see it.
 func (b *Book) Row(id ID) *Row {
-	if i, ok := b.places[id]; ok {
+	if i, ok := b.indexByID[id]; ok {
 		return &b.rows[i]
 	}
 	return nil
 }
 
-// OfDevice is the component that stands for a device, by the device's ID, or nil.
+// OfDevice returns the component that stands for the device with an ID, or nil.
 func (b *Book) OfDevice(device string) *Row {
-	if i, ok := b.devices[device]; ok {
+	if i, ok := b.indexByDevice[device]; ok {
 		return &b.rows[i]
 	}
 	return nil
 }
 
-// MayLink tells whether a row of a customer may link to another: to one of the same customer,
-// or to one of the provider's own.
+// MayLink reports whether a row of a customer may link to the row to. The target has to belong to
+// the same customer or to the provider.
 func MayLink(customer string, to *Row) bool { return to.Customer == customer || to.Customer == "" }
 
-// Linked gives the rows that a field links to. Those that are gone or hidden are left out.
-func (b *Book) Linked(r *Row, key string) (out []*Row) {
+// Linked returns the rows that a field of r links to, without those that are removed or hidden.
+func (b *Book) Linked(r *Row, key string) (linked []*Row) {
 	for _, id := range r.IDs(key) {
 		if to := b.Row(id); to != nil && MayLink(r.Customer, to) {
-			out = append(out, to)
+			linked = append(linked, to)
 		}
 	}
-	return out
+	return linked
 }
 
-// First is the first of Linked, or nil.
+// First returns the first row that Linked returns, or nil.
 func (b *Book) First(r *Row, key string) *Row {
 	if all := b.Linked(r, key); len(all) > 0 {
 		return all[0]
@@ -189,24 +233,24 @@ func (b *Book) First(r *Row, key string) *Row {
 	return nil
 }
 
-// Backlinks gives the links to a row. They must not be changed.
+// Backlinks returns the links to a row. The caller must not change the slice.
 func (b *Book) Backlinks(to *Row) []Backlink { return b.backlinks()[to.ID] }
 
 func (b *Book) findBacklinks() map[ID][]Backlink {
-	out := map[ID][]Backlink{}
+	byTarget := map[ID][]Backlink{}
 	for r := range b.Rows("") {
 		for key, to := range b.Links(r) {
-			out[to.ID] = append(out[to.ID], Backlink{r, key})
+			byTarget[to.ID] = append(byTarget[to.ID], Backlink{r, key})
 		}
 	}
-	return out
+	return byTarget
 }
 
-// Links gives every row that r links to, with the key of the field.
+// Links returns every row that r links to, each with the key of the field that holds the link.
 func (b *Book) Links(r *Row) iter.Seq2[string, *Row] {
 	return func(yield func(string, *Row) bool) {
 		for key, text := range r.All() {
-			if _, isID := ParseID(text[:min(len(text), idLength)]); !isID {
+			if !startsWithID(text) { // quicker than looking the field up
 				continue
 			}
 			if f, _ := b.tables[r.Table].Field(key); !f.IsLink() {
@@ -221,19 +265,26 @@ func (b *Book) Links(r *Row) iter.Seq2[string, *Row] {
 	}
 }
 
-const idLength = len("r0123456789abcdef")
-
-// History gives the kept versions of a row, the newest first, also of one that was removed.
-func (b *Book) History(id ID) (out []Row) {
-	for _, v := range b.signed.History(id) {
-		if b.Rights.Read.Has(v.Customer) {
-			out = append(out, RowOf(id, v))
-		}
-	}
-	return out
+// startsWithID reports whether text begins with the ID of a row, as the value of a link field does.
+func startsWithID(text string) bool {
+	const idLength = len("r0123456789abcdef")
+	_, ok := ParseID(text[:min(len(text), idLength)])
+	return ok
 }
 
-// Histories gives the signed versions of all rows that may be read, removed ones included.
+// History returns the versions of a row that are still kept, the newest first. The row may have
+// been removed.
+func (b *Book) History(id ID) (versions []Row) {
+	for _, v := range b.signed.History(id) {
+		if b.Rights.Read.Has(v.Customer) {
+			versions = append(versions, RowOf(id, v))
+		}
+	}
+	return versions
+}
+
+// Histories returns the signed versions of each row that the reader may see, the newest first. It
+// includes removed rows.
 func (b *Book) Histories() iter.Seq2[ID, []rows.Version] {
 	return func(yield func(ID, []rows.Version) bool) {
 		for id, history := range b.signed.All() {

@@ -1,8 +1,9 @@
 // Package book is the register as one person sees it at one moment.
 //
-// A Book holds the rows that they may read, and a component for each device that no typed row
-// stands for. It is immutable, reads no clock and asks nobody. A row's fields are one string
-// that it shares with the signed rows, so a Book of 50,000 rows is made in milliseconds.
+// A Book holds the rows that the person may read, and a component for each device that no typed
+// row stands for. A typed row is one that somebody has entered or imported. A Book is immutable,
+// reads no clock and makes no calls. A row's fields are one string, which the Book shares with
+// the signed rows, so a Book of 50,000 rows is made in milliseconds.
 //
 // The tables are plain data in table.go. The controllers do not know them, so a field can be
 // added there without a new format, and every edit keeps the fields that it does not know.

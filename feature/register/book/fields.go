@@ -17,17 +17,17 @@ type Fields string
 
 const keyEnd, valueEnd = "\x1f", "\x1e"
 
-// Get is empty where the field is.
+// Get returns the value of a field, or "" if there is no such field.
 func (f Fields) Get(key string) string {
-	rest, first := strings.CutPrefix(string(f), key+keyEnd)
-	if !first {
+	rest, isFirst := strings.CutPrefix(string(f), key+keyEnd)
+	if !isFirst {
 		_, rest, _ = strings.Cut(string(f), valueEnd+key+keyEnd)
 	}
 	text, _, _ := strings.Cut(rest, valueEnd)
 	return text
 }
 
-// All gives the fields by key.
+// All returns the keys and values, in the order of the keys.
 func (f Fields) All() iter.Seq2[string, string] {
 	return func(yield func(string, string) bool) {
 		for rest := string(f); rest != ""; {
@@ -40,10 +40,11 @@ func (f Fields) All() iter.Seq2[string, string] {
 	}
 }
 
-// Map gives the fields in a new map.
+// Map returns the fields in a new map.
 func (f Fields) Map() map[string]string { return maps.Collect(f.All()) }
 
-// With gives f with other values, which are in their stored form. An empty one clears its field.
+// With returns a copy of f in which the given values are set. They have to be in their stored form.
+// An empty value clears its field.
 func (f Fields) With(values map[string]string) Fields {
 	all := f.Map()
 	for key, text := range values {
@@ -58,7 +59,7 @@ func (f Fields) With(values map[string]string) Fields {
 	return Fields(b.String())
 }
 
-// Date is zero where the field is empty or holds no date.
+// Date returns the date in a field, or zero if the field is empty or holds no date.
 func (f Fields) Date(key string) (d value.Date) {
 	if text := f.Get(key); text != "" {
 		d, _ = value.ParseDate(text)
@@ -66,7 +67,7 @@ func (f Fields) Date(key string) (d value.Date) {
 	return d
 }
 
-// Money is zero where the field is empty or holds no amount.
+// Money returns the amount in a field, or zero if the field is empty or holds no amount.
 func (f Fields) Money(key string) (m value.Money) {
 	if text := f.Get(key); text != "" {
 		m, _ = value.ParseMoney(text)
@@ -74,25 +75,25 @@ func (f Fields) Money(key string) (m value.Money) {
 	return m
 }
 
-// Number tells whether the field holds one, since zero is not empty.
+// Number returns the number in a field. ok tells the number 0 from a field without a number.
 func (f Fields) Number(key string) (n int, ok bool) {
 	n, err := strconv.Atoi(f.Get(key))
 	return n, err == nil
 }
 
-// IDs are the links in a field.
+// IDs returns the IDs of the rows that a field links to.
 func (f Fields) IDs(key string) []ID { return idsIn(f.Get(key)) }
 
-func idsIn(text string) (out []ID) {
+func idsIn(text string) (ids []ID) {
 	for word := range strings.FieldsSeq(text) {
 		if id, ok := ParseID(word); ok {
-			out = append(out, id)
+			ids = append(ids, id)
 		}
 	}
-	return out
+	return ids
 }
 
-// JoinIDs is the stored form of links.
+// JoinIDs returns the stored form of links: the IDs sorted, each once, with spaces between them.
 func JoinIDs(ids ...ID) string {
 	words := make([]string, len(ids))
 	for i, id := range ids {
@@ -102,7 +103,7 @@ func JoinIDs(ids ...ID) string {
 	return strings.Join(slices.Compact(words), " ")
 }
 
-// Differing gives the keys whose values differ, sorted.
+// Differing returns the sorted keys whose values differ between a and b.
 func Differing(a, b Fields) (keys []string) {
 	if a == b {
 		return nil
@@ -117,12 +118,13 @@ func Differing(a, b Fields) (keys []string) {
 	return keys
 }
 
-// Merge applies to theirs what mine has changed of base. Where theirs has changed the same
-// field to another value, that stays, and the key is a conflict.
+// Merge is a three-way merge: it applies the changes from base to mine onto theirs. Where theirs
+// has changed the same field to another value, their value stays, and the key is listed in
+// conflicts.
 func Merge(base, mine, theirs Fields) (merged Fields, conflicts []string) {
 	values := map[string]string{}
 	for _, key := range Differing(base, mine) {
-		if now := theirs.Get(key); now == base.Get(key) || now == mine.Get(key) {
+		if theirValue := theirs.Get(key); theirValue == base.Get(key) || theirValue == mine.Get(key) {
 			values[key] = mine.Get(key)
 		} else {
 			conflicts = append(conflicts, key)

@@ -10,20 +10,20 @@ import (
 	"warren/node/fault"
 )
 
-// Scope chooses rows by their customer. The zero value has all.
+// Scope chooses rows by their customer. The zero Scope includes all customers and the provider.
 type Scope struct {
 	// Only says that one customer was chosen, whose code is Customer.
 	Only     bool
 	Customer string
 }
 
-// Of is the Scope of one customer, where "" is the provider.
+// Of returns the Scope of one customer. The code "" stands for the provider.
 func Of(customer string) Scope { return Scope{true, customer} }
 
-// Has tells whether a customer's rows are in it.
+// Has reports whether the scope includes a customer's rows.
 func (s Scope) Has(customer string) bool { return !s.Only || customer == s.Customer }
 
-// In gives the rows of a table, or of all tables, in a scope.
+// In returns the rows of a table that are within a scope. An empty table means all tables.
 func (b *Book) In(s Scope, table string) iter.Seq[*Row] {
 	return func(yield func(*Row) bool) {
 		for r := range b.Rows(table) {
@@ -34,9 +34,9 @@ func (b *Book) In(s Scope, table string) iter.Seq[*Row] {
 	}
 }
 
-// Find gives the one row that a word names: its ID, else its asset tag, serial number or
-// e-mail address, else its name or its device's. Letter case and spacing do not count. An
-// empty table is any.
+// Find returns the one row that a word names. It tries the word as an ID, then as an asset tag,
+// serial number or e-mail address, then as the name of a row or of its device. Letter case and
+// spacing do not count. An empty table means all tables.
 func (b *Book) Find(s Scope, table, word string) (*Row, error) {
 	if id, ok := ParseID(word); ok {
 		if r := b.Row(id); r != nil && s.Has(r.Customer) && (table == "" || r.Table == table) {
@@ -46,16 +46,19 @@ func (b *Book) Find(s Scope, table, word string) (*Row, error) {
 	return One(b.Candidates(s, table, word), table, word)
 }
 
-// wordHashes are those of the words by which Find knows a row. Comparing them is much faster
-// than reading each row's text, which lies all over the memory.
-type wordHashes [5]uint16
+// nameHashes are the hashes of the five texts by which Find knows a row. Comparing them is much
+// faster than reading each row's text, which lies all over the memory.
+type nameHashes [5]uint16
 
-func wordsOf(r *Row) wordHashes {
-	return wordHashes{hashOf(r.Get("name")), hashOf(r.Get("tag")), hashOf(r.Get("serial")), hashOf(r.Get("email")), hashOf(r.Facts.GetName())}
+func hashNames(r *Row) nameHashes {
+	return nameHashes{
+		hashFolded(r.Get("name")), hashFolded(r.Get("tag")), hashFolded(r.Get("serial")), hashFolded(r.Get("email")),
+		hashFolded(r.Facts.GetName()),
+	}
 }
 
-// hashOf is equal for texts that Fold makes equal.
-func hashOf(text string) (hash uint16) {
+// hashFolded returns the same hash for all texts that Fold makes equal.
+func hashFolded(text string) (hash uint16) {
 	for _, r := range text {
 		if !unicode.IsSpace(r) {
 			hash = hash*31 + uint16(unicode.ToLower(r))
@@ -64,47 +67,55 @@ func hashOf(text string) (hash uint16) {
 	return hash
 }
 
-func (b *Book) hashWords() []wordHashes {
-	all := make([]wordHashes, len(b.rows))
+func (b *Book) hashAllNames() []nameHashes {
+	all := make([]nameHashes, len(b.rows))
 	for i := range b.rows {
-		all[i] = wordsOf(&b.rows[i])
+		all[i] = hashNames(&b.rows[i])
 	}
 	return all
 }
 
-// Candidates gives the rows of In that have a word as their name, asset tag, serial number or
-// e-mail address, and perhaps a few others.
+// Candidates returns the rows of a table and scope that have a word as their name, asset tag,
+// serial number, e-mail address or device's name. It compares only hashes, so it may return a few
+// other rows too.
 func (b *Book) Candidates(s Scope, table, word string) iter.Seq[*Row] {
 	return func(yield func(*Row) bool) {
-		hash := hashOf(Clean(word))
-		for i, words := range b.words() {
-			if r := &b.rows[i]; slices.Contains(words[:], hash) && (table == "" || r.Table == table) && s.Has(r.Customer) && !yield(r) {
+		hash := hashFolded(Clean(word))
+		for i, hashes := range b.nameHashes() {
+			if !slices.Contains(hashes[:], hash) {
+				continue
+			}
+			if r := &b.rows[i]; (table == "" || r.Table == table) && s.Has(r.Customer) && !yield(r) {
 				return
 			}
 		}
 	}
 }
 
-// One is Find among some rows, without IDs.
+// One returns the only row among the given rows that a word names. It matches as Find does, except
+// that it knows no IDs. table serves only for the error message.
 func One(among iter.Seq[*Row], table, word string) (*Row, error) {
-	var byKey, byName []*Row
+	var byIdentifier, byName []*Row
 	if folded := Fold(Clean(word)); folded != "" {
 		for r := range among {
-			key, name := false, r.Facts != nil && sameFolded(r.Facts.GetName(), folded)
-			for k, text := range r.All() {
-				if (k == "name" || k == "tag" || k == "serial" || k == "email") && sameFolded(text, folded) {
-					key = key || k != "name"
-					name = true
+			hasIdentifier := false
+			hasName := r.Facts != nil && sameFolded(r.Facts.GetName(), folded)
+			for key, text := range r.All() {
+				switch key {
+				case "name":
+					hasName = hasName || sameFolded(text, folded)
+				case "tag", "serial", "email":
+					hasIdentifier = hasIdentifier || sameFolded(text, folded)
 				}
 			}
-			if key {
-				byKey = append(byKey, r)
-			} else if name {
+			if hasIdentifier {
+				byIdentifier = append(byIdentifier, r)
+			} else if hasName {
 				byName = append(byName, r)
 			}
 		}
 	}
-	found := byKey
+	found := byIdentifier
 	if len(found) == 0 {
 		found = byName
 	}
@@ -117,14 +128,15 @@ func One(among iter.Seq[*Row], table, word string) (*Row, error) {
 	}
 	var choices []string
 	for _, r := range found[:min(len(found), 5)] {
-		about := []string{r.Table, r.Customer, r.Get("tag"), r.Get("email")}
-		choices = append(choices, r.ID.String()+" ("+strings.Join(slices.DeleteFunc(about, func(s string) bool { return s == "" }), ", ")+")")
+		details := []string{r.Table, r.Customer, r.Get("tag"), r.Get("email")}
+		details = slices.DeleteFunc(details, func(s string) bool { return s == "" })
+		choices = append(choices, r.ID.String()+" ("+strings.Join(details, ", ")+")")
 	}
 	return nil, fault.New(fault.Invalid, "%.100q names %d rows", word, len(found)).Try("one of their IDs: %s", strings.Join(choices, ", "))
 }
 
-// FindLink is Find for a link from a row of a customer. That customer's rows come before the
-// provider's.
+// FindLink returns the row that a word names as the target of the link field f, in a row of a
+// customer. It looks among that customer's rows first, and then among the provider's.
 func (b *Book) FindLink(customer string, f Field, word string) (*Row, error) {
 	r, err := b.Find(Of(customer), f.To, word)
 	if customer != "" && err != nil && fault.KindOf(err) == fault.NotFound {

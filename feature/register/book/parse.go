@@ -10,19 +10,19 @@ import (
 	"warren/feature/register/value"
 )
 
-// Parse gives the stored form of what somebody typed into a field that is no link. Its error
-// completes the sentence "the value cannot be read: ...".
+// Parse returns the stored form of a text that somebody typed into the field, which must not be a
+// link field. Its error completes the sentence "the value cannot be read: ...".
 func (f Field) Parse(text string) (string, error) {
 	if text = Clean(text); text == "" {
 		return "", nil
 	}
 	switch f.Type {
 	case Date:
-		return stored(value.ParseDate(text))
+		return storedForm(value.ParseDate(text))
 	case Money:
-		return stored(value.ParseMoney(text))
+		return storedForm(value.ParseMoney(text))
 	case Period:
-		return stored(value.ParsePeriod(text))
+		return storedForm(value.ParsePeriod(text))
 	case Number:
 		n, err := strconv.ParseUint(text, 10, 31)
 		if err != nil {
@@ -38,9 +38,9 @@ func (f Field) Parse(text string) (string, error) {
 		}
 		return "", errors.New("it is neither yes nor no")
 	case Choice:
-		loose := strings.NewReplacer("-", "", "_", "", "ize", "ise", "license", "licence")
+		normalise := strings.NewReplacer("-", "", "_", "", "ize", "ise", "license", "licence")
 		for _, word := range f.Choices {
-			if loose.Replace(Fold(word)) == loose.Replace(Fold(text)) {
+			if normalise.Replace(Fold(word)) == normalise.Replace(Fold(text)) {
 				return word, nil
 			}
 		}
@@ -50,7 +50,8 @@ func (f Field) Parse(text string) (string, error) {
 	}
 }
 
-func stored[T fmt.Stringer](v T, err error) (string, error) {
+// storedForm turns the results of a parser into the results of Parse.
+func storedForm[T fmt.Stringer](v T, err error) (string, error) {
 	if err != nil {
 		return "", err
 	}

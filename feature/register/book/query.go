@@ -14,35 +14,35 @@ import (
 // Query chooses and orders rows.
 type Query struct {
 	Scope Scope
-	// Table is empty for all.
+	// Table is empty for all tables.
 	Table string
-	// Search is words that must all occur in a row's values, its facts or the names that it links to.
-	// Letter case and diacritics do not count.
+	// Search has words that must all occur in a row's values, its facts or the names of the rows
+	// that it links to. Letter case and diacritics do not count.
 	Search string
-	// Where is fields that must have these values, as people type them. An empty value asks
-	// for an empty field.
+	// Where maps keys to the values that the fields must have, as people type them. An empty value
+	// asks for an empty field.
 	Where map[string]string
 	// Sort is a field's key, or empty for the name. Empty fields come last.
 	Sort       string
 	Descending bool
 }
 
-// Select gives the rows that a query asks for.
+// Select returns the rows that a query asks for, in the query's order.
 func (b *Book) Select(q Query) ([]*Row, error) {
-	var tests []func(*Row) bool
+	var filters []func(*Row) bool
 	for key, text := range q.Where {
-		test, err := b.where(q, key, text)
+		filter, err := b.fieldFilter(q, key, text)
 		if err != nil {
 			return nil, err
 		}
-		tests = append(tests, test)
+		filters = append(filters, filter)
 	}
-	if test := b.search(q.Search); test != nil {
-		tests = append(tests, test)
+	if filter := b.searchFilter(q.Search); filter != nil {
+		filters = append(filters, filter)
 	}
 	var found []*Row
 	for r := range b.In(q.Scope, q.Table) {
-		if !slices.ContainsFunc(tests, func(test func(*Row) bool) bool { return !test(r) }) {
+		if passesAll(r, filters) {
 			found = append(found, r)
 		}
 	}
@@ -50,12 +50,22 @@ func (b *Book) Select(q Query) ([]*Row, error) {
 	return found, nil
 }
 
-func (b *Book) where(q Query, key, text string) (func(*Row) bool, error) {
+func passesAll(r *Row, filters []func(*Row) bool) bool {
+	for _, passes := range filters {
+		if !passes(r) {
+			return false
+		}
+	}
+	return true
+}
+
+// fieldFilter returns the filter for one entry of q.Where.
+func (b *Book) fieldFilter(q Query, key, text string) (func(*Row) bool, error) {
 	f, _ := b.tables[q.Table].Field(key)
 	switch {
 	case Clean(text) == "":
 		return func(r *Row) bool { return r.Get(key) == "" }, nil
-	case key == "device": // also a row that is matched by its serial number
+	case key == "device": // the facts also cover a row that was matched by its serial number
 		return func(r *Row) bool { return r.Facts.GetDevice() == text }, nil
 	case f.IsLink():
 		to, err := b.Find(Scope{}, f.To, text)
@@ -72,6 +82,7 @@ func (b *Book) where(q Query, key, text string) (func(*Row) bool, error) {
 	return func(r *Row) bool { return sameFolded(r.Get(key), want) || key == "kind" && sameFolded(r.Kind(), want) }, nil
 }
 
+// sort orders rows in place by q.Sort, then by name, then by ID.
 func (b *Book) sort(rows []*Row, q Query) {
 	type sortable struct {
 		row        *Row
@@ -79,27 +90,30 @@ func (b *Book) sort(rows []*Row, q Query) {
 		number     int64
 	}
 	f, _ := b.tables[q.Table].Field(q.Sort)
-	all, key := make([]sortable, len(rows)), []byte(nil)
+	entries := make([]sortable, len(rows))
+	var sortKey []byte
 	for i, r := range rows {
-		s := sortable{row: r, name: r.Name()}
+		entry := sortable{row: r, name: r.Name()}
 		switch {
 		case q.Sort == "" || q.Sort == "name":
-			s.name, s.text = "", s.name
+			entry.text = entry.name
+			entry.name = ""
 		case f.Type == Money:
 			m := r.Money(f.Key)
-			s.text, s.number = m.Currency, m.Minor
+			entry.text = m.Currency
+			entry.number = m.Minor
 		case f.Key == "kind":
-			s.text = r.Kind()
+			entry.text = r.Kind()
 		default:
-			s.text = b.Shown(r, f.Key)
+			entry.text = b.Shown(r, f.Key)
 		}
-		key = appendSortKey(key[:0], s.text)
-		s.text = string(key)
-		all[i] = s
+		sortKey = appendSortKey(sortKey[:0], entry.text)
+		entry.text = string(sortKey)
+		entries[i] = entry
 	}
-	slices.SortFunc(all, func(x, y sortable) int {
+	slices.SortFunc(entries, func(x, y sortable) int {
 		order := cmp.Or(strings.Compare(x.text, y.text), cmp.Compare(x.number, y.number))
-		if q.Descending || x.text == "" || y.text == "" { // an empty field is the least, and so comes last
+		if q.Descending || x.text == "" || y.text == "" { // reversing puts an empty field last
 			order = -order
 		}
 		if order != 0 {
@@ -107,12 +121,13 @@ func (b *Book) sort(rows []*Row, q Query) {
 		}
 		return cmp.Or(CompareText(x.name, y.name), cmp.Compare(x.row.ID, y.row.ID))
 	})
-	for i, s := range all {
-		rows[i] = s.row
+	for i, entry := range entries {
+		rows[i] = entry.row
 	}
 }
 
-// CompareText orders without regard to letter case, and numbers by their value: pc-9, PC-10.
+// CompareText compares texts without regard to letter case, and the numbers in them by their value,
+// so that pc-9 comes before PC-10.
 func CompareText(a, b string) int {
 	var x, y [64]byte
 	return bytes.Compare(appendSortKey(x[:0], a), appendSortKey(y[:0], b))
@@ -123,12 +138,14 @@ func appendSortKey(out []byte, text string) []byte {
 	for text != "" {
 		if digits := leadingDigits(text); digits != "" {
 			number := strings.TrimLeft(digits, "0")
-			out = append(append(out, '0', byte(min(len(number), 255))), number...)
+			out = append(out, '0', byte(min(len(number), 255)))
+			out = append(out, number...)
 			text = text[len(digits):]
 			continue
 		}
 		r, n := utf8.DecodeRuneInString(text)
-		out, text = utf8.AppendRune(out, unicode.ToLower(r)), text[n:]
+		out = utf8.AppendRune(out, unicode.ToLower(r))
+		text = text[n:]
 	}
 	return out
 }

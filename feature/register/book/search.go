@@ -10,24 +10,25 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// search gives the test for rows that have all the words of a text, or nil if it has none.
-func (b *Book) search(text string) func(*Row) bool {
+// searchFilter returns a filter for the rows that contain every word of text, or nil if text has no
+// words. The filter reuses a buffer, so only one goroutine may call it.
+func (b *Book) searchFilter(text string) func(*Row) bool {
 	wanted, _ := appendPlain(nil, Clean(text), false)
 	words := bytes.Fields(wanted)
 	if len(words) == 0 {
 		return nil
 	}
-	var searched []byte
+	var rowText []byte
 	return func(r *Row) bool {
-		searched = b.appendSearched(searched[:0], r)
-		return !slices.ContainsFunc(words, func(word []byte) bool { return !bytes.Contains(searched, word) })
+		rowText = b.appendSearchable(rowText[:0], r)
+		return !slices.ContainsFunc(words, func(word []byte) bool { return !bytes.Contains(rowText, word) })
 	}
 }
 
-// appendSearched appends all that a search looks at.
-func (b *Book) appendSearched(out []byte, r *Row) []byte {
+// appendSearchable appends all the text of a row that a search looks at.
+func (b *Book) appendSearchable(out []byte, r *Row) []byte {
 	for key, text := range r.All() {
-		if _, isID := ParseID(text[:min(len(text), idLength)]); isID {
+		if startsWithID(text) {
 			text = b.Shown(r, key)
 		}
 		if key != "device" {
@@ -61,7 +62,7 @@ func appendPlain(out []byte, text string, spellOut bool) (_ []byte, hasUmlaut bo
 			out = append(out, byte(r))
 			continue
 		}
-		out = appendBase(out, r, norm.NFD.PropertiesString(text[i:]).Decomposition())
+		out = appendBaseLetter(out, r, norm.NFD.PropertiesString(text[i:]).Decomposition())
 		if strings.ContainsRune("äöüÄÖÜ", r) {
 			hasUmlaut = true
 			if spellOut {
@@ -72,9 +73,10 @@ func appendPlain(out []byte, text string, spellOut bool) (_ []byte, hasUmlaut bo
 	return out, hasUmlaut
 }
 
-// appendBase appends a letter without its accents, given its canonical decomposition, if any.
-// The marks of scripts such as Japanese and Devanagari make other letters, and stay.
-func appendBase(out []byte, r rune, decomposed []byte) []byte {
+// appendBaseLetter appends r in lower case and without its accents. decomposed is the canonical
+// decomposition of r, if it has one. The marks of scripts such as Japanese and Devanagari stay,
+// because they make different letters.
+func appendBaseLetter(out []byte, r rune, decomposed []byte) []byte {
 	isAccent := func(r rune) bool { return r >= 0x300 && r <= 0x36f }
 	if last, _ := utf8.DecodeLastRune(decomposed); isAccent(last) {
 		r, _ = utf8.DecodeRune(decomposed)
@@ -82,7 +84,7 @@ func appendBase(out []byte, r rune, decomposed []byte) []byte {
 	if isAccent(r) {
 		return out
 	}
-	// Unicode does not decompose these.
+	// Unicode does not decompose these letters.
 	switch r = unicode.ToLower(r); r {
 	case 'ß':
 		return append(out, "ss"...)

@@ -8,7 +8,7 @@ import (
 	"warren/node/fault"
 )
 
-// The tables.
+// The names of the tables.
 const (
 	Components = "components"
 	Vendors    = "vendors"
@@ -21,7 +21,7 @@ const (
 	Rules = "rules"
 )
 
-// TableNames are in the order in which they are shown.
+// TableNames returns the names of all tables, in the order in which they are shown.
 func TableNames() []string {
 	return []string{Components, Vendors, Contracts, People, Loans, Decisions, Runbooks, Rules}
 }
@@ -48,7 +48,7 @@ type Field struct {
 	Key     string
 	Type    Type
 	Choices []string
-	// To is the table that it links to; empty for any.
+	// To is the table that a link field points into. It is empty if any table will do.
 	To string
 	// Listed fields are the columns of lists.
 	Listed bool
@@ -56,16 +56,18 @@ type Field struct {
 	Internal bool
 }
 
-// IsLink tells whether the field holds IDs of rows.
+// IsLink reports whether the field holds IDs of rows.
 func (f Field) IsLink() bool { return f.Type == Link || f.Type == Links }
 
-// Table describes the fields that warren knows. A row may have others: its extra fields.
+// Table describes the fields that warren knows. A row may have further fields, which are called its
+// extra fields.
 type Table struct {
 	Name   string
 	Fields []Field
 }
 
-// Field describes a key. An extra field is Text.
+// Field returns the description of the field with a key. An unknown key is an extra field, whose
+// type is Text.
 func (t Table) Field(key string) (_ Field, known bool) {
 	if i := slices.IndexFunc(t.Fields, func(f Field) bool { return f.Key == key }); i >= 0 {
 		return t.Fields[i], true
@@ -88,20 +90,22 @@ func TableOf(word string) (Table, error) {
 			name += "s"
 		}
 	}
-	own := ownFields(name)
-	if own == nil {
+	specific := specificFields(name)
+	if specific == nil {
 		missing := fault.New(fault.Invalid, "the register has no table %.60q", word)
 		if near := identity.Nearest(word, TableNames()); near != "" {
 			return Table{}, missing.Try("%s", near)
 		}
 		return Table{}, missing.Try("one of %s", strings.Join(TableNames(), ", "))
 	}
-	return Table{name, slices.Concat([]Field{listed(plain("name", Text))}, own, []Field{
+	first := []Field{listed(plain("name", Text))}
+	last := []Field{
 		choice("owner", "team", "provider", "automation"),
 		link("links", Links, ""),
-		plain("reference", Text), // its ID in another system
+		plain("reference", Text), // the row's ID in another system
 		plain("note", Long),
-	})}, nil
+	}
+	return Table{name, slices.Concat(first, specific, last)}, nil
 }
 
 func plain(key string, t Type) Field { return Field{Key: key, Type: t} }
@@ -120,8 +124,9 @@ func internal(f Field) Field {
 	return f
 }
 
-// ownFields are those that not every table has.
-func ownFields(table string) []Field {
+// specificFields returns the fields of a table apart from those that every table has, or nil for an
+// unknown table.
+func specificFields(table string) []Field {
 	switch table {
 	case Components:
 		return []Field{
@@ -145,9 +150,9 @@ func ownFields(table string) []Field {
 			plain("address", Text), // where its users reach it: HOST:PORT or a URL
 			plain("job", Text),     // the job that automates it
 			internal(plain("device", Text)),
-			internal(link("loan", Link, Loans)), // the one that has it now
+			internal(link("loan", Link, Loans)), // the loan under which it is out now
 
-			// The assessment.
+			// The fields of the assessment.
 			plain("critical", Bool),
 			plain("compatible", Bool),
 			link("conflicts_with", Links, Components),
@@ -158,7 +163,7 @@ func ownFields(table string) []Field {
 			internal(plain("for_model", Text)),
 			internal(plain("probe", Text)), // the last connection from a user's machine
 
-			// The continuity plan.
+			// The fields of the continuity plan.
 			plain("backup", Text), // where its backup is, if warren does not make it
 			plain("update_within", Period),
 		}
@@ -206,7 +211,7 @@ func ownFields(table string) []Field {
 			internal(plain("invite", Text)),
 			internal(plain("invite_ends", Date)),
 
-			// The day on which it came to each state.
+			// The day on which the loan reached each state.
 			internal(plain("requested", Date)), internal(plain("approved", Date)), internal(plain("declined", Date)), internal(plain("shipped", Date)),
 			internal(plain("received", Date)), internal(plain("returned", Date)), internal(plain("wiped", Date)), internal(plain("lost", Date)),
 		}

@@ -8,7 +8,7 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// Clean gives text as rows store it: trimmed, in Unicode NFC, and without control characters
+// Clean returns text as rows store it: trimmed, in Unicode NFC, and without control characters
 // other than line feeds and tabs.
 func Clean(text string) string {
 	text = strings.Map(func(r rune) rune {
@@ -23,7 +23,7 @@ func Clean(text string) string {
 	return norm.NFC.String(strings.TrimSpace(text))
 }
 
-// Fold is text without letter case and spacing, for matching.
+// Fold returns text in lower case and without white space, for matching.
 func Fold(text string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsSpace(r) {
@@ -33,7 +33,7 @@ func Fold(text string) string {
 	}, text)
 }
 
-// sameFolded is Fold(text) == folded, without making a string.
+// sameFolded reports whether Fold(text) == folded, without making a string.
 func sameFolded(text, folded string) bool {
 	for _, r := range text {
 		if !unicode.IsSpace(r) {
@@ -46,8 +46,8 @@ func sameFolded(text, folded string) bool {
 	return folded == ""
 }
 
-// SerialKey is what serial numbers are matched by. It is empty for the placeholders that
-// firmware and people put where there is none.
+// SerialKey returns the form in which serial numbers are compared. It returns "" for the
+// placeholders that firmware and people put in place of a missing serial number.
 func SerialKey(serial string) string {
 	key := Fold(serial)
 	placeholders := [...]string{

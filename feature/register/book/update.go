@@ -8,45 +8,54 @@ import (
 	"warren/consensus/rows"
 )
 
-// maxUpdates is the number of changed rows from which a new Book is as quick.
+// maxUpdates is the number of changed rows above which making a new Book is as quick as Updated.
 const maxUpdates = 1000
 
-// Updated is the Book of newer rows with the same devices, rights and joins. It takes a
-// fraction of the time of New, and is nil where a change may affect other rows.
+// Updated returns the Book for newer signed rows, with the same devices, rights and joins as b. It
+// takes a fraction of the time of New. It returns nil if a change may affect other rows or too many
+// rows have changed; the caller then makes a new Book.
 func (b *Book) Updated(signed rows.Set) *Book {
 	c := *b.contents
 	c.signed = signed
 	c.rows = append(make([]Row, 0, len(b.rows)+1), b.rows...)
-	c.places = maps.Clone(b.places)
+	c.indexByID = maps.Clone(b.indexByID)
 	var changed []int32
 	for id := range signed.Differing(b.signed) {
-		history, before := signed.History(id), b.signed.History(id)
+		history := signed.History(id)
 		if len(history) == 0 || history[0].Removed() || history[0].Table == Loans || len(changed) == maxUpdates {
 			return nil
 		}
 		r := RowOf(id, history[0])
-		i, known := c.places[id]
-		switch {
-		case !c.Rights.Read.Has(r.Customer):
+		if !c.Rights.Read.Has(r.Customer) {
 			continue
-		case known && len(before) > 0 && !before[0].Removed() && c.rows[i].Customer == r.Customer && c.rows[i].Table == r.Table &&
-			r.Get("serial") == c.rows[i].Get("serial") && r.Get("device") == c.rows[i].Get("device"):
+		}
+		before := b.signed.History(id)
+		existed := len(before) > 0 && !before[0].Removed()
+		i, known := c.indexByID[id]
+		switch {
+		case known && existed && matchSameDevices(&c.rows[i], &r):
 			r.Facts = c.rows[i].Facts
 			c.rows[i] = r
-		case !known && len(before) == 0 && r.Get("device") == "" && r.Get("serial") == "":
+		case !known && len(before) == 0 && r.Get("device") == "" && r.Get("serial") == "": // a new row that can match no device
 			i = int32(len(c.rows))
-			c.places[id] = i
+			c.indexByID[id] = i
 			c.rows = append(c.rows, r)
 		default:
 			return nil
 		}
 		changed = append(changed, i)
 	}
-	words := slices.Grow(slices.Clone(b.words()), len(changed))[:len(c.rows)]
+	hashes := slices.Grow(slices.Clone(b.nameHashes()), len(changed))[:len(c.rows)]
 	for _, i := range changed {
-		words[i] = wordsOf(&c.rows[i])
+		hashes[i] = hashNames(&c.rows[i])
 	}
 	next := &Book{contents: &c}
-	c.backlinks, c.words = sync.OnceValue(next.findBacklinks), func() []wordHashes { return words }
+	c.backlinks = sync.OnceValue(next.findBacklinks)
+	c.nameHashes = func() []nameHashes { return hashes }
 	return next
+}
+
+// matchSameDevices reports whether two versions of a row agree in all that addDevices looks at.
+func matchSameDevices(a, b *Row) bool {
+	return a.Customer == b.Customer && a.Table == b.Table && a.Get("serial") == b.Get("serial") && a.Get("device") == b.Get("device")
 }
