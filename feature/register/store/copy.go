@@ -22,62 +22,72 @@ import (
 	"warren/node/problem"
 )
 
-// localCopy is the rows that this machine holds.
+// localCopy is this machine's copy of the signed rows.
 type localCopy struct {
 	host *host.Host
 
-	// turn is held while the copy is brought up to date. It guards the next three.
-	turn         chan struct{}
-	file         *copyFile
-	loaded       bool
-	leaderFailed time.Time
+	// updating is a lock that can be waited for with a context. It is held while the copy is
+	// brought up to date, and guards the next three fields.
+	updating       chan struct{}
+	file           *copyFile
+	fileLoaded     bool
+	leaderFailedAt time.Time
 
-	mu   sync.Mutex
-	held held
-	// refused is why the controller's last answer was not taken, and unsaved why the file is behind.
-	refused, unsaved error
+	mu     sync.Mutex
+	latest snapshot
+	// refusedErr says why the controller's last answer was not accepted.
+	refusedErr error
+	// saveErr says why the file is behind the copy in memory.
+	saveErr error
 }
 
-// held is rows and how far they go.
-type held struct {
+// snapshot is the state of the copy at one moment.
+type snapshot struct {
 	rows rows.Set
 	position
+	// confirmed is when the controllers last confirmed that the rows are the newest, or zero.
 	confirmed time.Time
 }
 
-// position says up to which batch a copy is complete, and of what.
+// position says how far a copy goes.
 type position struct {
+	// sequence is the number of the batch up to which the copy is complete.
 	sequence uint64
-	scope    string
+	// scope names the customers whose rows the copy has, as scopeOf writes them.
+	scope string
+	// restored is the value of Machine.Restored for which the rows were fetched. It changes when
+	// the controllers are restored from a backup.
 	restored int64
 }
 
-func (c *localCopy) now() rows.Set { return c.current().rows }
+func (c *localCopy) currentRows() rows.Set { return c.current().rows }
 
-func (c *localCopy) current() held {
+func (c *localCopy) current() snapshot {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.held
+	return c.latest
 }
 
-// refresh brings the copy up to date as far as the controllers answer, and gives it.
+// refresh brings the copy up to date as far as the controllers answer, and returns its rows and
+// their freshness.
 func (c *localCopy) refresh(ctx context.Context) (rows.Set, *registerv1.Freshness) {
 	var stale error
 	select {
-	case c.turn <- struct{}{}:
+	case c.updating <- struct{}{}:
 		stale = c.update(ctx)
-		<-c.turn
+		<-c.updating
 	case <-ctx.Done():
 		stale = ctx.Err()
 	}
-	h, freshness := c.current(), &registerv1.Freshness{}
-	if !h.confirmed.IsZero() {
-		freshness.Confirmed = h.confirmed.UnixMilli()
+	current := c.current()
+	freshness := &registerv1.Freshness{}
+	if !current.confirmed.IsZero() {
+		freshness.Confirmed = current.confirmed.UnixMilli()
 	}
 	if stale != nil {
 		freshness.Stale = fault.Of(stale).Message
 	}
-	return h.rows, freshness
+	return current.rows, freshness
 }
 
 var (
@@ -86,125 +96,132 @@ var (
 	errRefused  = errors.New("a controller sent rows that this machine cannot verify")
 )
 
+// update brings the copy and its file up to date. It returns the reason why the copy may be stale,
+// or nil if the controllers have confirmed it. The caller holds c.updating.
 func (c *localCopy) update(ctx context.Context) (stale error) {
-	m := &c.host.Machine
-	owners, onDisk := holdings(c.host, m.ID)
+	machine := &c.host.Machine
+	owners, onDisk := allowedOwners(c.host, machine.ID)
 	if c.file == nil {
-		c.file = openCopyFile(m.Files.Dir().Path("register"))
+		c.file = openCopyFile(machine.Files.Dir().Path("register"))
 	}
-	h := c.current()
-	var unsaved error
+	snap := c.current()
+	var saveErr error
 	if !onDisk || owners.None() {
-		unsaved = c.file.remove()
+		saveErr = c.file.remove()
 	}
 	switch {
 	case owners.None():
-		h = held{}
-	case c.host.Controller != nil && owners.All && m.Trust().IsController(m.ID):
-		h, stale = c.fromReplica(ctx, h)
+		snap = snapshot{}
+	case c.host.Controller != nil && owners.All && machine.Trust().IsController(machine.ID):
+		snap, stale = c.fromReplica(ctx, snap)
 	default:
-		if !c.loaded {
-			h, c.loaded = c.file.load(m.Trust()), true
+		if !c.fileLoaded {
+			snap = c.file.load(machine.Trust())
+			c.fileLoaded = true
 		}
-		h, stale = c.fromControllers(ctx, h)
+		snap, stale = c.fromControllers(ctx, snap)
 	}
 	if onDisk && !owners.None() {
-		unsaved = c.file.save(h)
+		saveErr = c.file.save(snap)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.held = h
-	c.unsaved = unsaved
+	c.latest = snap
+	c.saveErr = saveErr
 	if stale == nil || errors.Is(stale, errRefused) || errors.Is(stale, errBehind) {
-		c.refused = stale
+		c.refusedErr = stale
 	}
 	return stale
 }
 
-// fromReplica takes this controller's own rows, unless the file has newer ones.
-func (c *localCopy) fromReplica(ctx context.Context, h held) (held, error) {
-	signed, current := replica(ctx, c.host)
-	at := position{signed.Sequence(), scopeOf(policy.Owners{All: true}), c.host.Machine.Restored()}
+// fromReplica returns the rows of this controller's own replica. If the leader does not confirm
+// them, and the file or have has newer rows, it returns the newer rows instead.
+func (c *localCopy) fromReplica(ctx context.Context, have snapshot) (snapshot, error) {
+	signed, current := replicaRows(ctx, c.host)
+	replicaPosition := position{signed.Sequence(), scopeOf(policy.Owners{All: true}), c.host.Machine.Restored()}
 	switch {
 	case current:
-		return held{signed, at, time.Now()}, nil
-	case signed.Sequence() >= max(h.sequence, c.file.sequence):
-		return held{signed, at, c.file.confirmed}, errNoQuorum
-	case h.sequence < c.file.sequence:
-		h = c.file.load(c.host.Machine.Trust())
+		return snapshot{signed, replicaPosition, time.Now()}, nil
+	case signed.Sequence() >= max(have.sequence, c.file.sequence):
+		return snapshot{signed, replicaPosition, c.file.confirmed}, errNoQuorum
+	case have.sequence < c.file.sequence:
+		have = c.file.load(c.host.Machine.Trust())
 	}
-	return h, errNoQuorum
+	return have, errNoQuorum
 }
 
-// fromControllers fetches what h lacks. Where the rights have changed, or the controllers were
-// restored, it fetches everything, and keeps h until it has all.
-func (c *localCopy) fromControllers(ctx context.Context, h held) (held, error) {
-	if !c.host.Controllers.Reachable() && !h.confirmed.IsZero() {
-		return h, errors.New("no controller answers")
+// fromControllers fetches the batches that have lacks. If the rights have changed, or the
+// controllers were restored, it fetches all rows anew, and returns have unless all of them arrive.
+func (c *localCopy) fromControllers(ctx context.Context, have snapshot) (snapshot, error) {
+	if !c.host.Controllers.Reachable() && !have.confirmed.IsZero() {
+		return have, errors.New("no controller answers")
 	}
-	m, next := &c.host.Machine, h
-	if restored := m.Restored(); restored != h.restored {
-		next = held{position: position{restored: restored}}
+	machine := &c.host.Machine
+	next := have
+	if restored := machine.Restored(); restored != have.restored {
+		next = snapshot{position: position{restored: restored}}
 	}
 	for wait := directory.OptionalWait; ; wait = directory.RequiredWait {
 		answer, err := c.fetch(ctx, next.sequence, wait)
 		switch {
-		case err != nil && len(m.View.ControllersBefore(command.RowsSince)) > 0:
-			return h, fmt.Errorf("the register needs this version of warren on every controller, but %s", fault.RunOlder(m.View.ControllersBefore(command.RowsSince)))
+		case err != nil && len(machine.View.ControllersBefore(command.RowsSince)) > 0:
+			return have, fmt.Errorf("the register needs this version of warren on every controller, but %s", fault.RunOlder(machine.View.ControllersBefore(command.RowsSince)))
 		case err != nil:
-			return h, errors.New("no controller answers")
+			return have, errors.New("no controller answers")
 		case answer.GetSequence() < next.sequence && !answer.GetCurrent():
-			return h, errNoQuorum
+			return have, errNoQuorum
 		case answer.GetSequence() < next.sequence, answer.GetSequence() == next.sequence && answer.GetMore():
-			return h, errBehind
+			return have, errBehind
 		case answer.GetScope() != next.scope && next.sequence > 0:
-			next = held{position: position{restored: next.restored}}
+			next = snapshot{position: position{restored: next.restored}}
 			continue
 		}
-		if next.rows, err = next.rows.Extend(answer.GetBatches(), m.Trust()); err != nil {
-			c.leaderFailed = time.Now()
-			return h, fmt.Errorf("%w (%w)", errRefused, err)
+		if next.rows, err = next.rows.Extend(answer.GetBatches(), machine.Trust()); err != nil {
+			c.leaderFailedAt = time.Now()
+			return have, fmt.Errorf("%w (%w)", errRefused, err)
 		}
-		next.sequence, next.scope = max(answer.GetSequence(), next.rows.Sequence()), answer.GetScope()
+		next.sequence = max(answer.GetSequence(), next.rows.Sequence())
+		next.scope = answer.GetScope()
 		switch {
-		case answer.GetMore():
+		case answer.GetMore(): // fetch the next page
 		case answer.GetCurrent():
 			next.confirmed = time.Now()
 			return next, nil
 		default:
-			next.confirmed = h.confirmed
+			next.confirmed = have.confirmed
 			return next, errNoQuorum
 		}
 	}
 }
 
-// fetch asks the leader, since a follower learns of a write up to 100 ms later. After the leader
-// has failed to answer, or has sent what does not verify, it asks any controller for a minute.
+// fetch asks for one page of batches. It prefers the leader, since a follower learns of a write up
+// to 100 ms later. After the leader has failed to answer, or has sent rows that do not verify, it
+// asks any controller for a minute.
 func (c *localCopy) fetch(ctx context.Context, after uint64, wait time.Duration) (*registerv1.FetchResponse, error) {
-	ask := func(way rpc.HTTPClient, wait time.Duration) (*registerv1.FetchResponse, error) {
+	ask := func(client rpc.HTTPClient, wait time.Duration) (*registerv1.FetchResponse, error) {
 		ctx, cancel := context.WithTimeout(ctx, wait)
 		defer cancel()
-		return controller.Client(way, registerv1connect.NewCopyServiceClient).Fetch(ctx, &registerv1.FetchRequest{After: after})
+		return controller.Client(client, registerv1connect.NewCopyServiceClient).Fetch(ctx, &registerv1.FetchRequest{After: after})
 	}
-	if leader := c.host.Machine.View.Now().Leader; !leader.IsZero() && time.Since(c.leaderFailed) > time.Minute {
+	if leader := c.host.Machine.View.Now().Leader; !leader.IsZero() && time.Since(c.leaderFailedAt) > time.Minute {
 		if answer, err := ask(&http.Client{Transport: c.host.Controllers.To(leader)}, wait/3); err == nil && answer.GetCurrent() {
 			return answer, nil
 		}
-		c.leaderFailed = time.Now()
+		c.leaderFailedAt = time.Now()
 	}
 	return ask(c.host.Controllers, wait)
 }
 
-func (c *localCopy) problems() (out []problem.Problem) {
+func (c *localCopy) problems() (problems []problem.Problem) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, err := range []error{c.refused, c.unsaved} {
+	for _, err := range []error{c.refusedErr, c.saveErr} {
 		if err != nil && !disk.Unwritable(err) {
-			out = append(out, problem.Problem{
+			problems = append(problems, problem.Problem{
 				Code: problem.RegisterCopy, Severity: problem.Warning, Target: problem.Here, Args: []string{err.Error()},
 				Summary: "this machine's copy of the register is not current: " + err.Error(), Hint: "warren audit verify; to fetch it anew, delete the folder register in the state folder while the node is down",
 			})
 		}
 	}
-	return out
+	return problems
 }

@@ -4,10 +4,11 @@
 //	     ^                                                          | + facts, rights
 //	     '------------- signed batches <-- Write <-- edits <-- book.Book
 //
-// Open asks the controllers for news first, and goes on with the copy where they do not answer;
-// the Book says how old that is. A controller keeps the same copy, which shares its memory
-// with the state, because after a restart without a quorum the state lacks the newest rows.
-// Other machines hold nothing, and a technician whose access has an end holds nothing on disk.
+// Open first asks the controllers for new rows, and goes on with the copy if they do not
+// answer; the Book says how old the copy is. A controller keeps such a copy too, because after
+// a restart without a quorum its state lacks the newest rows. That copy shares its memory with
+// the state. Machines of neither a technician nor a controller hold no rows, and a technician
+// whose access has an end date holds none on disk.
 //
 // Write merges an edit with what others have written meanwhile. It repeats a command whose
 // outcome is unknown, which is harmless, so a change of the leader neither loses nor doubles

@@ -20,24 +20,27 @@ import (
 	"warren/internal/disk"
 )
 
-// copyFile is the copy on disk: FetchResponses, each after its length. New ones are appended.
-// The file is written anew after an erasure, and when it is twice as large as its rows. Its
-// modification time is when the controllers last confirmed it.
+// copyFile is the copy on disk: a series of FetchResponses, called pages, each after its length.
+// New pages are appended. The file is written anew after an erasure, and when it is twice as large
+// as its rows. Its modification time is when the controllers last confirmed it.
 type copyFile struct {
 	path string
 	position
 	confirmed time.Time
 	size      int
-	// exists is false where there is no file, and whole where nothing may be appended to it.
-	exists, whole bool
+	exists    bool
+	// intact says that the file was read or written to its end without an error. Only then may
+	// pages be appended.
+	intact bool
 }
 
-// openCopyFile finds out how far the file goes, and keeps none of its rows.
+// openCopyFile reads the file in dir to find its position, and keeps none of its rows.
 func openCopyFile(dir string) *copyFile {
 	f := &copyFile{path: filepath.Join(dir, "rows")}
 	if info, err := os.Stat(f.path); err == nil {
-		f.exists, f.size = true, int(info.Size())
-		for p := range f.pages() {
+		f.exists = true
+		f.size = int(info.Size())
+		for p := range f.readPages() {
 			f.position = positionOf(p)
 		}
 		if f.position != (position{}) && info.ModTime().Unix() > 0 {
@@ -51,10 +54,11 @@ func positionOf(p *registerv1.FetchResponse) position {
 	return position{p.GetSequence(), p.GetScope(), p.GetRestored()}
 }
 
-// pages reads the file as far as it is undamaged.
-func (f *copyFile) pages() iter.Seq[*registerv1.FetchResponse] {
+// readPages returns the pages of the file up to the first damage. It sets f.intact if the caller
+// reads on to a clean end of the file, and clears it otherwise.
+func (f *copyFile) readPages() iter.Seq[*registerv1.FetchResponse] {
 	return func(yield func(*registerv1.FetchResponse) bool) {
-		f.whole = false
+		f.intact = false
 		file, err := os.Open(f.path)
 		if err != nil {
 			return
@@ -63,68 +67,76 @@ func (f *copyFile) pages() iter.Seq[*registerv1.FetchResponse] {
 		for r := bufio.NewReader(file); ; {
 			p := &registerv1.FetchResponse{}
 			if err := protodelim.UnmarshalFrom(r, p); err != nil || !yield(p) {
-				f.whole = errors.Is(err, io.EOF)
+				f.intact = errors.Is(err, io.EOF)
 				return
 			}
 		}
 	}
 }
 
-// load verifies the file's rows. Of a damaged file it gives the part before the damage, which
-// counts as never confirmed.
-func (f *copyFile) load(log *trust.Log) (h held) {
-	for p := range f.pages() {
-		more, err := h.rows.Extend(p.GetBatches(), log)
+// load reads and verifies the file's rows. Of a damaged file it returns the rows before the damage,
+// which count as never confirmed.
+func (f *copyFile) load(log *trust.Log) (snap snapshot) {
+	for p := range f.readPages() {
+		extended, err := snap.rows.Extend(p.GetBatches(), log)
 		if err != nil {
 			break
 		}
-		h.rows, h.position = more, positionOf(p)
+		snap.rows = extended
+		snap.position = positionOf(p)
 	}
-	f.position = h.position
-	if f.whole {
-		h.confirmed = f.confirmed
+	f.position = snap.position
+	if f.intact {
+		snap.confirmed = f.confirmed
 	}
-	return h
+	return snap
 }
 
-// save brings the file up to h.
-func (f *copyFile) save(h held) (err error) {
-	continues := f.whole && f.scope == h.scope && f.restored == h.restored && f.sequence <= h.sequence
+// save brings the file up to the snapshot, by appending to the file or by writing it anew.
+func (f *copyFile) save(snap snapshot) (err error) {
+	canAppend := f.intact && f.scope == snap.scope && f.restored == snap.restored && f.sequence <= snap.sequence
+	neverFetched := snap.confirmed.IsZero() && snap.sequence == 0
+	upToDate := canAppend && f.sequence == snap.sequence && !snap.confirmed.After(f.confirmed)
+	hasErasedText := snap.rows.Erased() > f.sequence
+	tooLarge := f.size > 2*snap.rows.Size()+pageSize
 	switch {
-	case h.confirmed.IsZero() && h.sequence == 0, continues && f.sequence == h.sequence && !h.confirmed.After(f.confirmed):
+	case neverFetched, upToDate:
 		return nil
-	case !continues || h.rows.Erased() > f.sequence || f.size > 2*h.rows.Size()+pageSize:
+	case !canAppend, hasErasedText, tooLarge:
 		f.size = 0
 		err = os.MkdirAll(filepath.Dir(f.path), 0o700)
 		if err == nil {
-			err = disk.ReplaceFunc(f.path, 0o600, disk.SyncFile, func(file *os.File) error { return f.write(file, h, 0) })
+			err = disk.ReplaceFunc(f.path, 0o600, disk.SyncFile, func(file *os.File) error { return f.writePages(file, snap, 0) })
 		}
-	case f.sequence < h.sequence:
-		var news bytes.Buffer
-		if err = f.write(&news, h, f.sequence); err == nil {
-			err = disk.Append(f.path, news.Bytes())
+	case f.sequence < snap.sequence:
+		var newPages bytes.Buffer
+		if err = f.writePages(&newPages, snap, f.sequence); err == nil {
+			err = disk.Append(f.path, newPages.Bytes())
 		}
 	}
 	if err == nil {
-		err = os.Chtimes(f.path, time.Time{}, time.Unix(max(0, h.confirmed.Unix()), 0))
+		err = os.Chtimes(f.path, time.Time{}, time.Unix(max(0, snap.confirmed.Unix()), 0))
 	}
 	f.exists = true
-	f.whole = err == nil
+	f.intact = err == nil
 	if err != nil {
 		return fmt.Errorf("its file cannot be written: %w", err)
 	}
-	f.position, f.confirmed = h.position, h.confirmed
+	f.position = snap.position
+	f.confirmed = snap.confirmed
 	return nil
 }
 
-func (f *copyFile) write(w io.Writer, h held, after uint64) error {
+// writePages writes the snapshot's batches after a sequence number to w, and adds their size to
+// f.size.
+func (f *copyFile) writePages(w io.Writer, snap snapshot, after uint64) error {
 	for more := true; more; {
-		p := page(h.rows, policy.Owners{All: true}, after)
-		p.Scope = h.scope
-		p.Restored = h.restored
+		p := page(snap.rows, policy.Owners{All: true}, after)
+		p.Scope = snap.scope
+		p.Restored = snap.restored
 		more = p.GetMore()
 		if !more {
-			p.Sequence = h.sequence
+			p.Sequence = snap.sequence
 		}
 		n, err := protodelim.MarshalTo(w, p)
 		f.size += n
@@ -136,7 +148,7 @@ func (f *copyFile) write(w io.Writer, h held, after uint64) error {
 	return nil
 }
 
-// remove deletes the file's folder, with all else that this machine keeps of the register.
+// remove deletes the file's folder, with everything else that is in it.
 func (f *copyFile) remove() error {
 	if !f.exists {
 		return nil

@@ -10,10 +10,10 @@ import (
 // Joined implements book.Joins with the trust log.
 func (r *Register) Joined(invite, customer string) book.Join {
 	log := r.Host.Machine.Trust()
-	id, _ := hex.DecodeString(invite) // what is no invite has let nobody in
-	for _, node := range log.InviteUses(id) {
-		if d, ok := log.Device(node); ok && identity.CustomerCode(d.Customer) == customer {
-			return book.Join{Device: d.ID.String(), Time: d.NotBefore, Sequence: d.Sequence}
+	id, _ := hex.DecodeString(invite) // a text that is no invite's ID matches no machine
+	for _, member := range log.InviteUses(id) {
+		if device, ok := log.Device(member); ok && identity.CustomerCode(device.Customer) == customer {
+			return book.Join{Device: device.ID.String(), Time: device.NotBefore, Sequence: device.Sequence}
 		}
 	}
 	return book.Join{}

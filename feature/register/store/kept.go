@@ -15,52 +15,57 @@ import (
 	"warren/node/host"
 )
 
-// Keeping is the part that keeps a file for bad days current on a technician's machine. It calls
-// refresh as that technician, every so often, and sooner after it has failed. On other machines it
-// only waits for a technician.
+// Keeping returns the part that keeps a file of the state folder current on a technician's machine,
+// for days on which the controllers cannot be reached. The part calls refresh as that technician at
+// the interval every, and sooner after refresh has returned false. While no technician works from
+// this machine, the part deletes the file and waits.
 func (r *Register) Keeping(name string, every time.Duration, refresh func(context.Context) (done bool)) host.Part {
-	const soon = 5 * time.Second
+	const firstRetry = 5 * time.Second
 	return host.Part{Name: name, Optional: true, Run: func(ctx context.Context) error {
-		m := &r.Host.Machine
-		for pause, gone := soon, false; ctx.Err() == nil; {
-			changed := m.View.Watch()
-			if t, ok := m.Trust().TechnicianOfNode(m.ID); !ok || t.Revoked || t.Ended(time.Now()) {
-				if !gone {
+		machine := &r.Host.Machine
+		retryPause := firstRetry
+		deleted := false
+		for ctx.Err() == nil {
+			changed := machine.View.Watch()
+			technician, ok := machine.Trust().TechnicianOfNode(machine.ID)
+			if !ok || technician.Revoked || technician.Ended(time.Now()) {
+				if !deleted {
 					r.Keep(name, nil)
 				}
-				gone = true
+				deleted = true
 				select {
 				case <-ctx.Done():
 				case <-changed:
 				}
+				continue
+			}
+			deleted = false
+			done := refresh(caller.As(ctx, 0))
+			if done {
+				retryPause = firstRetry
+				retry.Pause(ctx, every)
 			} else {
-				gone = false
-				if refresh(caller.As(ctx, 0)) {
-					pause = soon
-					retry.Pause(ctx, every)
-				} else {
-					retry.Pause(ctx, pause)
-					pause = min(2*pause, every)
-				}
+				retry.Pause(ctx, retryPause)
+				retryPause = min(2*retryPause, every)
 			}
 		}
 		return nil
 	}}
 }
 
-// Keep replaces a file of the state folder with a message. It deletes the file instead, unless a
-// technician works from this machine whose access has no end.
+// Keep replaces a file of the state folder with a message, if a technician whose access has no end
+// date works from this machine. Otherwise it deletes the file.
 func (r *Register) Keep(name string, content proto.Message) {
-	m := &r.Host.Machine
-	path := m.Files.Dir().Path(name)
+	machine := &r.Host.Machine
+	path := machine.Files.Dir().Path(name)
 	raw, err := proto.Marshal(content)
-	if t, ok := m.Trust().TechnicianOfNode(m.ID); !ok || t.Revoked || !t.NotAfter.IsZero() {
+	if technician, ok := machine.Trust().TechnicianOfNode(machine.ID); !ok || technician.Revoked || !technician.NotAfter.IsZero() {
 		err = os.Remove(path)
 	} else if err == nil {
 		err = disk.Replace(path, raw, 0o600, disk.SyncFile)
 	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) && !disk.Unwritable(err) { // the node reports the latter
-		m.Log.Warn("a copy for use without controllers was not saved", "file", name, "error", err)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) && !disk.Unwritable(err) { // the node itself reports an unwritable disk
+		machine.Log.Warn("a copy for use without controllers was not saved", "file", name, "error", err)
 	}
 }
 

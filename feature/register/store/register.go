@@ -24,34 +24,36 @@ import (
 
 // Register is the register on one member. It can be used once its Feature is open.
 type Register struct {
-	// Facts gives the devices that the local caller of ctx may read. Equal answers should be
-	// the same pointers, so that a Book can be used again.
+	// Facts returns the devices that the local caller of ctx may read. For unchanged devices it
+	// should return the same pointers, so that the last Book can be reused cheaply.
 	Facts func(ctx context.Context) []*registerv1.Facts
-	// Host is the member's, for the packages that build on the register.
+	// Host is the member's host, for the packages that build on the register.
 	Host host.Host
 
 	copy localCopy
 
-	mu   sync.Mutex
-	last opened
+	mu     sync.Mutex
+	cached cachedBook
 }
 
-// opened is a Book and what it was made of.
-type opened struct {
+// cachedBook is the Book that Open made last, with the inputs that it was made of.
+type cachedBook struct {
 	book    *book.Book
 	rows    rows.Set
 	devices []*registerv1.Facts
-	// entries is the length of the trust log.
-	entries uint64
-	used    time.Time
+	// trustLen is the length of the trust log, from which the joins of loans come.
+	trustLen uint64
+	usedAt   time.Time
 }
 
-// Feature keeps this machine's copy, and on a controller serves the others'.
+// Feature returns the feature that keeps this machine's copy current. On a controller it also
+// serves the rows to other machines.
 func (r *Register) Feature() host.Feature {
 	return host.Feature{
 		Open: func(h host.Host) {
 			r.Host = h
-			r.copy.host, r.copy.turn = &r.Host, make(chan struct{}, 1)
+			r.copy.host = &r.Host
+			r.copy.updating = make(chan struct{}, 1)
 		},
 		Parts: func() ([]host.Part, error) {
 			return []host.Part{{Name: "register", Run: r.follow, Problems: r.copy.problems, Optional: true}}, nil
@@ -63,24 +65,26 @@ func (r *Register) Feature() host.Feature {
 	}
 }
 
-// follow keeps the copy current while nobody asks, and frees a Book that nobody uses.
+// follow keeps the copy current between requests. It frees the cached Book when that has not been
+// used for a minute, or may hold erased text.
 func (r *Register) follow(ctx context.Context) error {
-	const atMost, atLeast = time.Second / 2, time.Minute
+	const minPause, maxPause = time.Second / 2, time.Minute
 	for {
 		var applied <-chan struct{}
-		changed, c := r.Host.Machine.View.Watch(), r.Host.Controller
-		if c != nil {
-			applied = c.State().Watch()
+		changed := r.Host.Machine.View.Watch()
+		ctrl := r.Host.Controller
+		if ctrl != nil {
+			applied = ctrl.State().Watch()
 		}
-		if c == nil || c.State().Snapshot().Rows() != r.copy.now() {
+		if ctrl == nil || ctrl.State().Snapshot().Rows() != r.copy.currentRows() {
 			r.copy.refresh(ctx)
 		}
 		r.mu.Lock()
-		if time.Since(r.last.used) > atLeast || r.last.rows.Erased() != r.copy.now().Erased() {
-			r.last = opened{}
+		if time.Since(r.cached.usedAt) > maxPause || r.cached.rows.Erased() != r.copy.currentRows().Erased() {
+			r.cached = cachedBook{}
 		}
 		r.mu.Unlock()
-		if !retry.Pause(ctx, atMost) {
+		if !retry.Pause(ctx, minPause) {
 			return nil
 		}
 		select {
@@ -88,65 +92,72 @@ func (r *Register) follow(ctx context.Context) error {
 			return nil
 		case <-changed:
 		case <-applied:
-		case <-time.After(atLeast):
+		case <-time.After(maxPause):
 		}
 	}
 }
 
-// Rights are those of the local caller of ctx. It refuses one who may read nothing.
+// Rights returns the rights of the local caller of ctx, or an error if the caller may read nothing.
 func (r *Register) Rights(ctx context.Context) (policy.RegisterRights, error) {
-	t, err := r.Host.Caller.Who(ctx)
+	technician, err := r.Host.Caller.Who(ctx)
 	if err != nil {
 		return policy.RegisterRights{}, err
 	}
-	rights := r.Host.Machine.View.RegisterRights(t)
+	rights := r.Host.Machine.View.RegisterRights(technician)
 	if rights.Read.None() {
-		return rights, fault.New(fault.Denied, "the policy does not let %s read the register", t.Name).
+		return rights, fault.New(fault.Denied, "the policy does not let %s read the register", technician.Name).
 			Try(`ask an admin for a grant with "register": "read"`).Because("no-register")
 	}
 	return rights, nil
 }
 
-// Open gives the local caller of ctx their Book.
+// Open returns the Book of the local caller of ctx.
 func (r *Register) Open(ctx context.Context) (*book.Book, error) {
 	rights, err := r.Rights(ctx)
 	if err != nil {
 		return nil, err
 	}
 	var devices []*registerv1.Facts
-	var asking sync.WaitGroup
-	asking.Go(func() { devices = r.Facts(ctx) })
+	var fetching sync.WaitGroup
+	fetching.Go(func() { devices = r.Facts(ctx) })
 	signed, freshness := r.copy.refresh(ctx)
-	asking.Wait()
-	if freshness.GetConfirmed() == 0 && signed.Sequence() == 0 && !r.early() {
+	fetching.Wait()
+	if freshness.GetConfirmed() == 0 && signed.Sequence() == 0 && !r.hasOldController() {
 		return nil, fault.New(fault.Unavailable, "this machine has no copy of the register yet, and %s", freshness.GetStale()).Try("warren status")
 	}
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	same := func(a, b *registerv1.Facts) bool { return a == b || proto.Equal(a, b) }
-	entries := r.Host.Machine.Trust().Len()
-	next := r.last.book
-	switch l := r.last; {
-	case next == nil || l.entries != entries || !slices.EqualFunc(l.devices, devices, same) || !reflect.DeepEqual(next.Rights, rights):
-		next = nil
-	case l.rows != signed:
-		next = next.Updated(signed)
-	}
+	trustLen := r.Host.Machine.Trust().Len()
+	next := r.cached.reuse(signed, devices, rights, trustLen)
 	if next == nil {
 		next = book.NewWithJoins(signed, devices, rights, r.Joined)
 	}
-	r.last = opened{book: next, rows: signed, devices: devices, entries: entries, used: time.Now()}
+	r.cached = cachedBook{book: next, rows: signed, devices: devices, trustLen: trustLen, usedAt: time.Now()}
 	b := *next
 	b.Freshness = freshness
 	return &b, nil
 }
 
-// OpenFor is Open with the Scope of a customer as people name one: by code or name, "-" for
-// the provider, and nothing for all.
+// reuse returns the cached Book if the inputs are unchanged, or an update of it if only the
+// rows have changed. It returns nil if a new Book has to be made.
+func (c cachedBook) reuse(signed rows.Set, devices []*registerv1.Facts, rights policy.RegisterRights, trustLen uint64) *book.Book {
+	sameFacts := func(a, b *registerv1.Facts) bool { return a == b || proto.Equal(a, b) }
+	switch {
+	case c.book == nil, c.trustLen != trustLen, !slices.EqualFunc(c.devices, devices, sameFacts), !reflect.DeepEqual(c.book.Rights, rights):
+		return nil
+	case c.rows != signed:
+		return c.book.Updated(signed)
+	}
+	return c.book
+}
+
+// OpenFor is like Open, and also returns the Scope of a customer as people name one: by code or
+// name, "-" for the provider, and "" for all.
 func (r *Register) OpenFor(ctx context.Context, customer string) (*book.Book, book.Scope, error) {
 	b, err := r.Open(ctx)
-	if customer = strings.TrimSpace(customer); err != nil || customer == "" {
+	customer = strings.TrimSpace(customer)
+	if err != nil || customer == "" {
 		return b, book.Scope{}, err
 	}
 	code, err := r.Customer(ctx, customer)
@@ -156,7 +167,8 @@ func (r *Register) OpenFor(ctx context.Context, customer string) (*book.Book, bo
 	return b, book.Of(code), err
 }
 
-// Customer gives the code of a customer that the local caller of ctx may see. "-" is the provider.
+// Customer returns the code of the customer that a word names, if the local caller of ctx may see
+// that customer. For "-", the provider, it returns "".
 func (r *Register) Customer(ctx context.Context, word string) (string, error) {
 	if word == "-" {
 		return "", nil
@@ -164,14 +176,16 @@ func (r *Register) Customer(ctx context.Context, word string) (string, error) {
 	return r.Host.Records.Customer(ctx, word)
 }
 
-// Writable gives the codes of the customers whose rows the local caller of ctx may write,
-// sorted. "" is the provider.
+// Writable returns the sorted codes of the customers whose rows the local caller of ctx may write.
+// The code "" stands for the provider.
 func (r *Register) Writable(ctx context.Context, b *book.Book) []string {
-	return slices.DeleteFunc(append([]string{""}, r.Host.Records.Customers(ctx)...), func(code string) bool { return !b.Rights.Write.Has(code) })
+	codes := append([]string{""}, r.Host.Records.Customers(ctx)...)
+	return slices.DeleteFunc(codes, func(code string) bool { return !b.Rights.Write.Has(code) })
 }
 
-// Home is the customer that gets a new row: the chosen one, else the provider, else the only
-// one that the local caller of ctx may write.
+// Home returns the code of the customer that a new row belongs to. That is the scope's customer, or
+// else the provider if the local caller of ctx may write its rows, or else the only customer whose
+// rows the caller may write.
 func (r *Register) Home(ctx context.Context, b *book.Book, s book.Scope) (string, error) {
 	if s.Only || b.Rights.Write.Has("") {
 		return s.Customer, MayWrite(b.Rights, s.Customer)
@@ -186,21 +200,22 @@ func (r *Register) Home(ctx context.Context, b *book.Book, s book.Scope) (string
 	}
 }
 
-// Signed gives all rows that this machine holds, whoever asks. It is for a controller's own work.
+// Signed refreshes the copy and returns all its rows, without checking any rights. It is for a
+// controller's own work.
 func (r *Register) Signed(ctx context.Context) (rows.Set, *registerv1.Freshness) {
 	return r.copy.refresh(ctx)
 }
 
-// Newest is the newest version of a row that this machine holds, or nil. It asks nobody and
-// checks no rights: it is for a row that the caller has just written.
+// Newest returns the newest version of a row in this machine's copy, or nil. It asks no controller
+// and checks no rights: it is for a row that the caller has just written.
 func (r *Register) Newest(id book.ID) *book.Row {
-	if history := r.copy.now().History(id); len(history) > 0 {
+	if history := r.copy.currentRows().History(id); len(history) > 0 {
 		return new(book.RowOf(id, history[0]))
 	}
 	return nil
 }
 
-// MayWrite refuses rights that do not cover a customer's rows.
+// MayWrite returns an error unless the rights allow writing a customer's rows.
 func MayWrite(rights policy.RegisterRights, customer string) error {
 	if rights.Write.Has(customer) {
 		return nil

@@ -20,26 +20,28 @@ import (
 	"warren/node/proposer"
 )
 
-// Change is edits that are undone together.
+// Change is a list of edits that are undone together.
 type Change struct {
 	// Cause is one word for the history: "edit", "import", "undo", "erase".
 	Cause string
-	// Edits name each row once. Those that fit into one command, which is up to 500 and
-	// commandBytes, are written all or none, and more in their order.
+	// Edits name each row once. One command takes up to rows.MaxRows edits and about commandBytes
+	// of text, and is written whole or not at all. A longer change is written as several commands,
+	// in the order of its edits.
 	Edits []book.Edit
-	// Progress, unless nil, is told how many edits are done.
+	// Progress, unless nil, is called after each command with the number of edits that are done.
 	Progress func(done int)
 }
 
-// Written is what a Change has done, also where it failed half-way.
+// Written says what a Change has written, even if it failed half-way.
 type Written struct {
-	// Change is the ID to undo it by, if Rows is not 0.
+	// Change is the ID by which the change can be undone, if Rows is not 0.
 	Change book.ID
-	// Rows counts those that got a new version. An edit that changes nothing writes nothing.
+	// Rows counts the rows that got a new version. An edit that changes nothing writes nothing.
 	Rows int
 }
 
-// Conflict says that somebody else has removed a row, or changed the same fields.
+// Conflict is the error for an edit whose row somebody else has removed, or has changed in the same
+// fields. Theirs is the row as it is now, and Keys are the fields that both have changed.
 type Conflict struct {
 	Edit   book.Edit
 	Theirs book.Row
@@ -63,65 +65,79 @@ func (c *Conflict) Error() string {
 // commandBytes bounds the texts of one command, and leaves room for their signatures.
 const commandBytes = command.MaxSize * 2 / 3
 
-// Write signs a change as the local caller of ctx, and returns when it is ordered and the
-// next Open has it. What others have changed meanwhile is kept; where that is the same field,
-// the error has a *Conflict in its chain.
-func (r *Register) Write(ctx context.Context, c Change) (Written, error) {
-	out := Written{Change: rows.NewID()}
-	t, key, err := r.Host.Caller.Person(ctx)
+// Write signs a change as the local caller of ctx. It returns when the controllers have ordered the
+// change, and the next Open includes it. What others have changed meanwhile is kept. If they have
+// changed the same field, the error has a *Conflict in its chain.
+func (r *Register) Write(ctx context.Context, change Change) (Written, error) {
+	result := Written{Change: rows.NewID()}
+	technician, key, err := r.Host.Caller.Person(ctx)
 	if err != nil {
-		return out, err
+		return result, err
 	}
-	if r.early() {
-		return out, r.heldBack()
+	if r.hasOldController() {
+		return result, r.oldControllerError()
 	}
-	rights := r.Host.Machine.View.RegisterRights(t)
-	for _, e := range c.Edits {
+	rights := r.Host.Machine.View.RegisterRights(technician)
+	for _, e := range change.Edits {
 		if err := cmp.Or(MayWrite(rights, e.Row.Customer), CheckSize(e)); err != nil {
-			return out, err
+			return result, err
 		}
 	}
-	for done := 0; done < len(c.Edits); {
-		n, size := 0, 0
-		for ; done+n < len(c.Edits) && n < rows.MaxRows && size < commandBytes; n++ {
-			size += len(c.Edits[done+n].Fields)
-		}
-		written, err := r.writeSome(ctx, key, rows.Draft{Cause: c.Cause, Change: out.Change}, c.Edits[done:done+n])
+	for done := 0; done < len(change.Edits); {
+		n := editsForOneCommand(change.Edits[done:])
+		written, err := r.writeCommand(ctx, key, rows.Draft{Cause: change.Cause, Change: result.Change}, change.Edits[done:done+n])
 		if err != nil {
-			return out, r.refused(err, out, done > 0 || len(c.Edits) > n)
+			severalCommands := done > 0 || len(change.Edits) > n
+			return result, r.explainWriteError(err, result, severalCommands)
 		}
 		done += n
-		out.Rows += written
-		if c.Progress != nil {
-			c.Progress(done)
+		result.Rows += written
+		if change.Progress != nil {
+			change.Progress(done)
 		}
 	}
 	r.copy.refresh(ctx)
-	return out, nil
+	return result, nil
 }
 
-// CheckSize refuses a row that is too long.
+// editsForOneCommand returns how many of the first edits fit into one command.
+func editsForOneCommand(edits []book.Edit) int {
+	n, size := 0, 0
+	for n < len(edits) && n < rows.MaxRows && size < commandBytes {
+		size += len(edits[n].Fields)
+		n++
+	}
+	return n
+}
+
+// CheckSize returns an error if an edit would make its row too long.
 func CheckSize(e book.Edit) error {
 	if len(e.Fields) <= rows.MaxText {
 		return nil
 	}
-	return fault.New(fault.Invalid, "the row %.100q would have %d KiB, and a row may have %d", (&book.Row{ID: e.Row.ID, Fields: e.Fields}).Name(), len(e.Fields)>>10+1, rows.MaxText>>10).
+	edited := &book.Row{ID: e.Row.ID, Fields: e.Fields}
+	return fault.New(fault.Invalid, "the row %.100q would have %d KiB, and a row may have %d", edited.Name(), len(e.Fields)>>10+1, rows.MaxText>>10).
 		Try("a shorter text, or a link to it")
 }
 
-// writeSome orders the edits of one command.
-func (r *Register) writeSome(ctx context.Context, key ed25519.PrivateKey, d rows.Draft, edits []book.Edit) (written int, err error) {
+// writeCommand signs edits as one command and proposes it. While the controllers are unavailable it
+// repeats the same command, and if the copy was stale it refreshes the copy and signs again.
+func (r *Register) writeCommand(ctx context.Context, key ed25519.PrivateKey, template rows.Draft, edits []book.Edit) (written int, err error) {
 	var signed *warrenv1.RowsChanged
-	giveUp := time.Now().Add(proposer.Patience)
+	deadline := time.Now().Add(proposer.Patience)
 	for pause := 10 * time.Millisecond; ; pause = min(2*pause, time.Second) {
 		if signed == nil {
-			if signed, written, err = r.sign(key, d, edits); err != nil || written == 0 {
+			if signed, written, err = r.sign(key, template, edits); err != nil || written == 0 {
 				return 0, err
 			}
 		}
 		_, err = r.Host.Records.Proposer.Propose(ctx, signed)
 		stale := errors.Is(err, state.ErrStale)
-		if err == nil || !stale && fault.KindOf(err) != fault.Unavailable || time.Now().After(giveUp) || !retry.Pause(ctx, retry.Jitter(pause)) {
+		retryable := stale || fault.KindOf(err) == fault.Unavailable
+		if err == nil || !retryable || time.Now().After(deadline) {
+			return written, err
+		}
+		if !retry.Pause(ctx, retry.Jitter(pause)) {
 			return written, err
 		}
 		if stale {
@@ -131,10 +147,11 @@ func (r *Register) writeSome(ctx context.Context, key ed25519.PrivateKey, d rows
 	}
 }
 
-// sign makes one batch for each table and customer, on top of the copy.
-func (r *Register) sign(key ed25519.PrivateKey, d rows.Draft, edits []book.Edit) (_ *warrenv1.RowsChanged, written int, _ error) {
+// sign merges edits with the rows in the copy, and signs one batch for each table and customer.
+// template has the cause and the change's ID. written counts the rows that get a new version.
+func (r *Register) sign(key ed25519.PrivateKey, template rows.Draft, edits []book.Edit) (_ *warrenv1.RowsChanged, written int, _ error) {
 	var drafts []rows.Draft
-	signed := r.copy.now()
+	signed := r.copy.currentRows()
 	for _, e := range edits {
 		next, changes, err := nextVersion(e, signed.History(e.Row.ID))
 		if err != nil {
@@ -145,58 +162,66 @@ func (r *Register) sign(key ed25519.PrivateKey, d rows.Draft, edits []book.Edit)
 		}
 		i := slices.IndexFunc(drafts, func(d rows.Draft) bool { return d.Table == e.Row.Table && d.Customer == e.Row.Customer })
 		if i < 0 {
-			d.Table, d.Customer = e.Row.Table, e.Row.Customer
+			template.Table = e.Row.Table
+			template.Customer = e.Row.Customer
 			i = len(drafts)
-			drafts = append(drafts, d)
+			drafts = append(drafts, template)
 		}
 		drafts[i].Rows = append(drafts[i].Rows, next)
 		written++
 	}
-	out := &warrenv1.RowsChanged{}
+	changed := &warrenv1.RowsChanged{}
 	for _, d := range drafts {
 		batch, err := d.Sign(r.Host.Machine.Mesh, key)
 		if err != nil {
 			return nil, 0, err
 		}
-		out.Batches = append(out.Batches, batch)
+		changed.Batches = append(changed.Batches, batch)
 	}
-	return out, written, nil
+	return changed, written, nil
 }
 
-// nextVersion is what e makes of a row with this history.
+// nextVersion returns the version that an edit makes of a row with this history, and whether that
+// version has to be written. The error is a *Conflict.
 func nextVersion(e book.Edit, history []rows.Version) (_ rows.DraftRow, changes bool, _ error) {
-	now := book.Row{Removed: true}
+	current := book.Row{Removed: true}
 	if len(history) > 0 {
-		now = book.RowOf(e.Row.ID, history[0])
+		current = book.RowOf(e.Row.ID, history[0])
 	}
-	next := rows.DraftRow{ID: e.Row.ID, Revision: now.Revision + 1, Text: string(e.Fields), Removed: e.Remove, Erases: e.Erase}
-	switch unchanged := now.Revision == e.Row.Revision; {
-	case e.Remove && now.Removed:
-		return next, e.Erase && len(history) > 1, nil
-	case e.Remove && (unchanged || e.Erase):
+	next := rows.DraftRow{ID: e.Row.ID, Revision: current.Revision + 1, Text: string(e.Fields), Removed: e.Remove, Erases: e.Erase}
+	sawCurrent := current.Revision == e.Row.Revision
+	erasesHistory := e.Erase && len(history) > 1
+	switch {
+	case e.Remove && current.Removed:
+		return next, erasesHistory, nil
+	case e.Remove && (sawCurrent || e.Erase):
 		return next, true, nil
-	case now.Removed && (unchanged || e.Row.Automatic):
+	case current.Removed && (sawCurrent || e.Row.Automatic):
+		// The row is added or brought back. An automatic component is written only once it is edited.
 		return next, !e.Row.Automatic || e.Fields != e.Row.Fields, nil
-	case e.Remove || now.Removed:
-		return next, false, &Conflict{Edit: e, Theirs: now}
+	case e.Remove || current.Removed:
+		return next, false, &Conflict{Edit: e, Theirs: current}
 	}
-	merged, conflicts := e.Fields, []string(nil)
-	if now.Revision != e.Row.Revision {
-		merged, conflicts = book.Merge(e.Row.Fields, e.Fields, now.Fields)
+	merged := e.Fields
+	var conflicts []string
+	if !sawCurrent {
+		merged, conflicts = book.Merge(e.Row.Fields, e.Fields, current.Fields)
 	}
 	if len(conflicts) > 0 {
-		return next, false, &Conflict{e, now, conflicts}
+		return next, false, &Conflict{e, current, conflicts}
 	}
 	next.Text = string(merged)
-	return next, merged != now.Fields || e.Erase && len(history) > 1, nil
+	return next, merged != current.Fields || erasesHistory, nil
 }
 
-// early tells that some controller is too old for the register.
-func (r *Register) early() bool {
+// hasOldController reports whether some controller is too old for the register.
+func (r *Register) hasOldController() bool {
 	return len(r.Host.Machine.View.ControllersBefore(command.RowsSince)) > 0
 }
 
-func (r *Register) heldBack() *fault.Error {
+// oldControllerError returns the error for a write while some controller is too old for the
+// register.
+func (r *Register) oldControllerError() *fault.Error {
 	const needs = "the register can be written once every controller has this version of warren"
 	if older := r.Host.Machine.View.ControllersBefore(command.RowsSince); len(older) > 0 {
 		return fault.New(fault.Unavailable, "%s, but %s", needs, fault.RunOlder(older)).Because("early").Try("upgrade %s", older[0])
@@ -204,21 +229,22 @@ func (r *Register) heldBack() *fault.Error {
 	return fault.New(fault.Unavailable, needs).Because("early").Try("again in a moment; warren controllers lists them")
 }
 
-// refused says for people why a change stopped, and what stays of a long one.
-func (r *Register) refused(err error, w Written, long bool) error {
-	f := fault.Of(err)
+// explainWriteError tells people why a change stopped. If the change took several commands, it also
+// says how many rows were written, and how to finish or undo the change.
+func (r *Register) explainWriteError(err error, written Written, severalCommands bool) error {
+	failure := fault.Of(err)
 	switch {
 	case errors.As(err, new(*Conflict)):
-		f = fault.New(fault.Conflict, "%w", err).Try("again, after looking at the row")
+		failure = fault.New(fault.Conflict, "%w", err).Try("again, after looking at the row")
 	case errors.Is(err, state.ErrEarly):
-		f = r.heldBack()
+		failure = r.oldControllerError()
 	case errors.Is(err, state.ErrFull):
-		f = fault.New(fault.Conflict, "the register is full: with their history, rows may take %d MiB", rows.MaxBytes>>20).Because("full").
+		failure = fault.New(fault.Conflict, "the register is full: with their history, rows may take %d MiB", rows.MaxBytes>>20).Because("full").
 			Try("warren register erase, for rows that you no longer need")
 	}
-	if !long || w.Rows == 0 {
-		return f
+	if !severalCommands || written.Rows == 0 {
+		return failure
 	}
-	return fault.New(f.Kind, "it stopped after %d rows: %w", w.Rows, errors.New(f.Message)).Because(f.Reason).
-		Try("the same again, which adds only what is missing, or warren register undo %s", w.Change)
+	return fault.New(failure.Kind, "it stopped after %d rows: %w", written.Rows, errors.New(failure.Message)).Because(failure.Reason).
+		Try("the same again, which adds only what is missing, or warren register undo %s", written.Change)
 }

@@ -28,11 +28,11 @@ import (
 type World struct {
 	*hosttest.World
 	Register *store.Register
-	// Ctx is that of a request by the admin.
+	// Ctx is the context of a request by the admin.
 	Ctx context.Context
 	// Devices are the facts that the register is given.
 	Devices []*registerv1.Facts
-	// Mux has the fake controller's routes, and takes more.
+	// Mux has the fake controller's routes. Tests may add more.
 	Mux *http.ServeMux
 	// Alter, unless nil, changes the fake controller's answers.
 	Alter func(*registerv1.FetchResponse)
@@ -42,7 +42,8 @@ type World struct {
 	signed rows.Set
 }
 
-// New makes a World. Each of customers gets a machine, named CODE-pc, which makes it known.
+// New makes a World. Each customer gets a machine named CODE-pc, so that the mesh knows the
+// customer.
 func New(t testing.TB, customers ...string) *World {
 	t.Helper()
 	w := &World{World: hosttest.New(t), Ctx: caller.As(t.Context(), hosttest.Technician), Mux: http.NewServeMux(), t: t}
@@ -51,7 +52,8 @@ func New(t testing.TB, customers ...string) *World {
 	}
 	path, service := rpc.Service(registerv1connect.RegisterCopyServiceHandler).Handler(w)
 	w.Mux.Handle(path, service)
-	w.Controller, w.Order = w.Mux, w.Take
+	w.Controller = w.Mux
+	w.Order = w.Take
 	w.Reopen()
 	return w
 }
@@ -62,7 +64,8 @@ func (w *World) Reopen() {
 	w.Register.Feature().Open(w.Host)
 }
 
-// Take orders rows, and takes any other command without keeping it.
+// Take applies a command as the controllers do. It stores rows, and accepts any other command
+// without keeping it.
 func (w *World) Take(m proto.Message) (_ uint64, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -73,21 +76,21 @@ func (w *World) Take(m proto.Message) (_ uint64, err error) {
 	return 0, err
 }
 
-// Fetch implements CopyService, with one batch for each answer.
+// Fetch implements CopyService, with one batch in each answer.
 func (w *World) Fetch(_ context.Context, req *registerv1.FetchRequest) (*registerv1.FetchResponse, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	out := &registerv1.FetchResponse{Sequence: w.signed.Sequence(), Scope: "all", Current: true}
+	answer := &registerv1.FetchResponse{Sequence: w.signed.Sequence(), Scope: "all", Current: true}
 	for batch := range w.signed.After(req.GetAfter(), nil) {
-		out.Batches = append(out.Batches, batch)
-		out.More = batch.GetSequence() < out.GetSequence()
-		out.Sequence = batch.GetSequence()
+		answer.Batches = append(answer.Batches, batch)
+		answer.More = batch.GetSequence() < answer.GetSequence()
+		answer.Sequence = batch.GetSequence()
 		break
 	}
 	if w.Alter != nil {
-		w.Alter(out)
+		w.Alter(answer)
 	}
-	return out, nil
+	return answer, nil
 }
 
 // Book opens the register.
