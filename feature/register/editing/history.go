@@ -11,52 +11,57 @@ import (
 	"warren/feature/register/book"
 )
 
-// maxChanges bounds those of one answer.
+// maxChanges is the most changes that one answer lists.
 const maxChanges = 100
 
-// step is what one change did to one row.
-type step struct {
+// rowChange is what one change did to one row.
+type rowChange struct {
 	id book.ID
-	// history is the row's, and history[at] the version that the change wrote.
+	// history has the row's versions, the newest first. The change wrote history[index].
 	history []rows.Version
-	at      int
+	index   int
 }
 
-func (s step) after() *book.Row { return new(book.RowOf(s.id, s.history[s.at])) }
+// after returns the version that the change wrote.
+func (s rowChange) after() *book.Row { return new(book.RowOf(s.id, s.history[s.index])) }
 
-// before is nil where that version is no longer kept, and Removed where there was no row.
-func (s step) before() *book.Row {
+// before returns the version that the change replaced, or nil if that version is no longer kept. If
+// the change added the row, the result is marked Removed.
+func (s rowChange) before() *book.Row {
 	switch {
-	case s.at+1 < len(s.history):
-		return new(book.RowOf(s.id, s.history[s.at+1]))
-	case s.history[s.at].Revision == 1:
+	case s.index+1 < len(s.history):
+		return new(book.RowOf(s.id, s.history[s.index+1]))
+	case s.history[s.index].Revision == 1:
 		return &book.Row{ID: s.id, Removed: true}
 	}
 	return nil
 }
 
-// change is the steps of one edit or import.
-type change []step
+// change is one edit or import, with an element for each row that it wrote.
+type change []rowChange
 
-func (c change) batch() *rows.Batch { return c[0].history[c[0].at].Batch }
+// batch returns the batch of the change's first row, which has its ID, cause, author and time.
+func (c change) batch() *rows.Batch { return c[0].history[c[0].index].Batch }
 
-// changes gives those of a row or, for nil, those that touch the request's table, each with all
-// its rows. The newest comes first.
-func (q request) changes(row *book.Row) (out []change) {
+// changes returns the changes of a row, each with only that row. If row is nil, it returns the
+// changes that touch the request's table and scope, each with all its rows. The newest comes first.
+func (q request) changes(row *book.Row) (ofRow []change) {
 	if row != nil {
 		for id, history := range q.Histories() {
-			for at := 0; id == row.ID && at < len(history); at++ {
-				out = append(out, change{{id, history, at}})
+			for index := 0; id == row.ID && index < len(history); index++ {
+				ofRow = append(ofRow, change{{id, history, index}})
 			}
 		}
-		return out
+		return ofRow
 	}
-	byID, wanted := map[book.ID]change{}, map[book.ID]bool{}
+	byID := map[book.ID]change{}
+	wanted := map[book.ID]bool{}
 	for id, history := range q.Histories() {
-		for at, v := range history {
-			c := append(byID[v.Change], step{id, history, at})
-			if !wanted[v.Change] && q.scope.Has(v.Customer) && (q.table.Name == "" || v.Table == q.table.Name) {
+		for index, v := range history {
+			c := append(byID[v.Change], rowChange{id, history, index})
+			if !wanted[v.Change] && q.includes(v) {
 				wanted[v.Change] = true
+				// A change is described by its first row, so a row that was asked for goes first.
 				c[0], c[len(c)-1] = c[len(c)-1], c[0]
 			}
 			byID[v.Change] = c
@@ -66,32 +71,35 @@ func (q request) changes(row *book.Row) (out []change) {
 	return slices.SortedFunc(maps.Values(byID), func(a, b change) int { return cmp.Compare(b.batch().Sequence, a.batch().Sequence) })
 }
 
+// describe converts a change to its message, which shows the differences in the change's first row.
 func (q request) describe(c change) *registerv1.Change {
-	b := c.batch()
+	batch := c.batch()
 	before := c[0].before()
 	after := c[0].after()
-	out := &registerv1.Change{
-		Id: b.Change.String(), Cause: b.Cause, Author: b.Author, Time: b.Time.UnixMilli(), Rows: uint32(len(c)),
-		Table: b.Table, Row: after.ID.String(), Name: after.Name(), Revision: after.Revision, Effect: "changed",
+	message := &registerv1.Change{
+		Id: batch.Change.String(), Cause: batch.Cause, Author: batch.Author, Time: batch.Time.UnixMilli(), Rows: uint32(len(c)),
+		Table: batch.Table, Row: after.ID.String(), Name: after.Name(), Revision: after.Revision, Effect: "changed",
 	}
 	switch {
-	case before == nil && b.Erases:
-		out.Effect = "erased"
-		return out
+	case before == nil && batch.Erases:
+		message.Effect = "erased"
+		return message
 	case before == nil:
-		out.Effect = "unknown"
-		return out
+		message.Effect = "unknown"
+		return message
 	case after.Removed:
-		out.Effect, out.Name = "removed", before.Name()
+		message.Effect = "removed"
+		message.Name = before.Name()
 	case before.Removed:
-		out.Effect = "added"
+		message.Effect = "added"
 	}
 	for _, key := range book.Differing(before.Fields, after.Fields) {
-		if d := (&registerv1.Difference{Key: key, Before: q.Shown(before, key), After: q.Shown(after, key)}); key != "device" && d.GetBefore()+d.GetAfter() != "" {
-			out.Differences = append(out.Differences, d)
+		difference := &registerv1.Difference{Key: key, Before: q.Shown(before, key), After: q.Shown(after, key)}
+		if key != "device" && difference.GetBefore()+difference.GetAfter() != "" {
+			message.Differences = append(message.Differences, difference)
 		}
 	}
-	return out
+	return message
 }
 
 func (s service) History(ctx context.Context, req *registerv1.RowHistoryRequest) (*registerv1.RowHistoryResponse, error) {
@@ -101,13 +109,14 @@ func (s service) History(ctx context.Context, req *registerv1.RowHistoryRequest)
 	}
 	var row *book.Row
 	if word := req.GetName().GetRow(); word != "" {
-		if row, err = q.findAny(word); err != nil {
+		if row, err = q.findEvenRemoved(word); err != nil {
 			return nil, err
 		}
 	}
-	all, out := q.changes(row), &registerv1.RowHistoryResponse{Freshness: q.Freshness}
-	for _, c := range all[:min(len(all), maxChanges)] {
-		out.Changes = append(out.Changes, q.describe(c))
+	changes := q.changes(row)
+	answer := &registerv1.RowHistoryResponse{Freshness: q.Freshness}
+	for _, c := range changes[:min(len(changes), maxChanges)] {
+		answer.Changes = append(answer.Changes, q.describe(c))
 	}
-	return out, nil
+	return answer, nil
 }

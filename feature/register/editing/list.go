@@ -10,32 +10,38 @@ import (
 	"warren/feature/register/book"
 )
 
-// maxPage bounds the rows of one message.
+// maxPage is the most rows that one message has.
 const maxPage = 1000
 
 func (s service) List(ctx context.Context, req *registerv1.ListRowsRequest) (*registerv1.ListRowsResponse, error) {
-	q, found, err := s.list(ctx, req)
+	q, found, err := s.selectRows(ctx, req)
 	if err != nil {
 		return nil, err
 	}
-	return q.page(window(found, req.GetOffset(), min(cmp.Or(req.GetLimit(), maxPage), maxPage)), len(found)), nil
+	limit := min(cmp.Or(req.GetLimit(), maxPage), maxPage)
+	return q.page(window(found, req.GetOffset(), limit), len(found)), nil
 }
 
 func (s service) ListAll(ctx context.Context, req *registerv1.ListRowsRequest, stream registerv1connect.RegisterServiceListAllServerStream) error {
-	q, found, err := s.list(ctx, req)
+	q, found, err := s.selectRows(ctx, req)
 	if err != nil {
 		return err
 	}
-	for rest := window(found, req.GetOffset(), cmp.Or(req.GetLimit(), uint32(len(found)))); ; {
-		n := min(len(rest), maxPage/4) // of the longest rows, these still fit into one message
-		if err := stream.Send(q.page(rest[:n], len(found))); err != nil || n == len(rest) {
+	limit := cmp.Or(req.GetLimit(), uint32(len(found)))
+	rest := window(found, req.GetOffset(), limit)
+	for {
+		n := min(len(rest), maxPage/4) // this many fit into one message, however long the rows are
+		if err := stream.Send(q.page(rest[:n], len(found))); err != nil {
 			return err
+		}
+		if n == len(rest) {
+			return nil
 		}
 		rest = rest[n:]
 	}
 }
 
-func (s service) list(ctx context.Context, req *registerv1.ListRowsRequest) (request, []*book.Row, error) {
+func (s service) selectRows(ctx context.Context, req *registerv1.ListRowsRequest) (request, []*book.Row, error) {
 	q, err := s.open(ctx, req.GetTable(), req.GetCustomer())
 	if err != nil {
 		return q, nil, err
@@ -46,15 +52,16 @@ func (s service) list(ctx context.Context, req *registerv1.ListRowsRequest) (req
 	return q, found, err
 }
 
+// window returns at most limit rows, from offset on.
 func window(all []*book.Row, offset, limit uint32) []*book.Row {
 	all = all[min(int(offset), len(all)):]
 	return slices.Clip(all[:min(int(limit), len(all))])
 }
 
 func (q request) page(rows []*book.Row, total int) *registerv1.ListRowsResponse {
-	out := &registerv1.ListRowsResponse{Total: uint32(total), Freshness: q.Freshness}
+	answer := &registerv1.ListRowsResponse{Total: uint32(total), Freshness: q.Freshness}
 	for _, r := range rows {
-		out.Rows = append(out.Rows, q.Message(r))
+		answer.Rows = append(answer.Rows, q.Message(r))
 	}
-	return out
+	return answer
 }

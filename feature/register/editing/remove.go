@@ -17,7 +17,7 @@ func (s service) Remove(ctx context.Context, req *registerv1.RemoveRowRequest) (
 	if err != nil {
 		return nil, err
 	}
-	row, err := q.findAny(req.GetName().GetRow())
+	row, err := q.findEvenRemoved(req.GetName().GetRow())
 	if err != nil {
 		return nil, err
 	}
@@ -32,56 +32,65 @@ func (s service) Remove(ctx context.Context, req *registerv1.RemoveRowRequest) (
 		return nil, fault.New(fault.NotFound, "%.100q was removed already", row.Name()).Try("warren register undo %s %s", row.Table, row.ID)
 	}
 	change := store.Change{Cause: "remove"}
-	out := &registerv1.RemoveRowResponse{Row: q.Message(row), Backlinks: uint32(len(q.Backlinks(row)))}
+	answer := &registerv1.RemoveRowResponse{Row: q.Message(row), Backlinks: uint32(len(q.Backlinks(row)))}
 	if req.GetErase() {
 		change.Cause = "erase"
 		if row.Table == book.People {
-			change.Edits = q.traces(row)
+			change.Edits = q.erasePersonEdits(row)
 		}
 		for _, e := range change.Edits {
-			out.Others = append(out.Others, q.Message(e.Row))
+			answer.Others = append(answer.Others, q.Message(e.Row))
 		}
 	}
 	if req.GetDryRun() {
-		return out, nil
+		return answer, nil
 	}
 	// The row itself goes last, so that an erasure that was interrupted can be repeated.
 	change.Edits = append(change.Edits, book.Edit{Row: row, Remove: true, Erase: req.GetErase()})
 	written, err := q.register.Write(ctx, change)
 	if !req.GetErase() {
-		out.Change = written.Change.String()
+		answer.Change = written.Change.String()
 	}
-	return out, err
+	return answer, err
 }
 
-// traces are the edits that take a person out of other rows and their histories: their names,
-// e-mail addresses and phone numbers wherever they were typed, and what their loans say.
-func (q request) traces(person *book.Row) (edits []book.Edit) {
-	words := q.identifying(person)
+// erasePersonEdits returns the edits that take a person out of other rows and their histories. They
+// replace the person's names, e-mail addresses and phone numbers wherever those were typed, and
+// clear the free text of the person's loans.
+func (q request) erasePersonEdits(person *book.Row) (edits []book.Edit) {
+	pattern := q.identityPattern(person)
 	for id, history := range q.Histories() {
 		customer, table := history[0].Customer, history[0].Table
 		if id == person.ID || !book.MayLink(customer, person) || !q.Rights.Write.Has(customer) {
 			continue
 		}
-		named, lent := false, false
+		mentioned, wasBorrower := false, false
 		for _, v := range history {
 			fields := book.Fields(v.Text())
-			lent = lent || table == book.Loans && slices.Contains(fields.IDs("person"), person.ID)
+			if table == book.Loans && slices.Contains(fields.IDs("person"), person.ID) {
+				wasBorrower = true
+			}
 			for _, text := range fields.All() {
-				named = named || words != nil && words.MatchString(text)
+				if !mentioned && pattern != nil {
+					mentioned = pattern.MatchString(text)
+				}
 			}
 		}
-		if !named && !lent {
+		if !mentioned && !wasBorrower {
 			continue
 		}
-		row, values := book.RowOf(id, history[0]), map[string]string{}
+		row := book.RowOf(id, history[0])
+		isBorrower := wasBorrower && slices.Contains(row.IDs("person"), person.ID)
+		values := map[string]string{}
 		for key, text := range row.All() {
-			if named {
-				// Twice, because two words in a row share the sign between them.
-				const with = "${before}[erased]${after}"
-				values[key] = words.ReplaceAllString(words.ReplaceAllString(text, with), with)
+			if mentioned {
+				// This replaces twice, because two adjacent matches share the character between them.
+				const replacement = "${before}[erased]${after}"
+				values[key] = pattern.ReplaceAllString(pattern.ReplaceAllString(text, replacement), replacement)
 			}
-			if f, _ := q.Table(table).Field(key); lent && slices.Contains(row.IDs("person"), person.ID) && (f.Type == book.Text || f.Type == book.Long) && !f.Internal {
+			f, _ := q.Table(table).Field(key)
+			isFreeText := (f.Type == book.Text || f.Type == book.Long) && !f.Internal
+			if isBorrower && isFreeText {
 				values[key] = ""
 			}
 		}
@@ -90,9 +99,10 @@ func (q request) traces(person *book.Row) (edits []book.Edit) {
 	return edits
 }
 
-// identifying matches what any version of a person's row has called them, as whole words,
-// unless somebody else goes by the same. It is nil where there is nothing.
-func (q request) identifying(person *book.Row) *regexp.Regexp {
+// identityPattern returns a pattern that matches, as whole words, every name, e-mail address and
+// phone number in any version of a person's row. It leaves out a value that another person of the
+// customer has too. It returns nil if no value is left.
+func (q request) identityPattern(person *book.Row) *regexp.Regexp {
 	var words []string
 	for _, key := range []string{"email", "name", "phone"} {
 		for _, version := range q.History(person.ID) {

@@ -6,6 +6,7 @@ import (
 
 	registerv1 "warren/api/warren/register/v1"
 	"warren/api/warren/register/v1/registerv1connect"
+	"warren/consensus/rows"
 	"warren/feature/register/book"
 	"warren/feature/register/store"
 	"warren/internal/rpc"
@@ -23,12 +24,12 @@ func Feature(r *store.Register) host.Feature {
 	}}
 }
 
-// request is the register, narrowed to what one call is about.
+// request is the caller's Book, with the table and the customer that one call is about.
 type request struct {
 	*book.Book
 	register *store.Register
 	scope    book.Scope
-	// table has no name where all are meant.
+	// table has no name if the call is about all tables.
 	table book.Table
 }
 
@@ -43,15 +44,20 @@ func (s service) open(ctx context.Context, table, customer string) (q request, e
 	return q, err
 }
 
-// findAny also finds a row that was removed, as it was last.
-func (q request) findAny(word string) (*book.Row, error) {
+// includes reports whether a version belongs to the request's table and scope.
+func (q request) includes(v rows.Version) bool {
+	return q.scope.Has(v.Customer) && (q.table.Name == "" || v.Table == q.table.Name)
+}
+
+// findEvenRemoved is like Find, but also finds a removed row, with the fields that it had last.
+func (q request) findEvenRemoved(word string) (*book.Row, error) {
 	row, err := q.Find(q.scope, q.table.Name, word)
 	if err == nil || fault.KindOf(err) != fault.NotFound {
 		return row, err
 	}
 	var removed []*book.Row
 	for id, history := range q.Histories() {
-		if v := history[0]; v.Removed() && q.scope.Has(v.Customer) && (q.table.Name == "" || v.Table == q.table.Name) {
+		if newest := history[0]; newest.Removed() && q.includes(newest) {
 			last := book.RowOf(id, history[min(1, len(history)-1)])
 			last.Removed = true
 			if id.String() == word {
@@ -72,18 +78,18 @@ func (s service) Tables(ctx context.Context, req *registerv1.TablesRequest) (*re
 	for r := range q.In(q.scope, "") {
 		counts[r.Table]++
 	}
-	out := &registerv1.TablesResponse{Writable: q.register.Writable(ctx, q.Book), Freshness: q.Freshness}
+	answer := &registerv1.TablesResponse{Writable: q.register.Writable(ctx, q.Book), Freshness: q.Freshness}
 	for _, name := range book.TableNames() {
-		t := &registerv1.Table{Name: name, Rows: counts[name]}
+		table := &registerv1.Table{Name: name, Rows: counts[name]}
 		for _, f := range q.Table(name).Fields {
-			t.Fields = append(t.Fields, &registerv1.Field{Key: f.Key, Type: string(f.Type), Choices: f.Choices, To: f.To, Listed: f.Listed, Internal: f.Internal})
+			table.Fields = append(table.Fields, &registerv1.Field{Key: f.Key, Type: string(f.Type), Choices: f.Choices, To: f.To, Listed: f.Listed, Internal: f.Internal})
 		}
-		out.Tables = append(out.Tables, t)
+		answer.Tables = append(answer.Tables, table)
 	}
-	return out, nil
+	return answer, nil
 }
 
-// maxBacklinks bounds those of one answer.
+// maxBacklinks is the most backlinks that one answer lists.
 const maxBacklinks = 200
 
 func (s service) Get(ctx context.Context, req *registerv1.GetRowRequest) (*registerv1.GetRowResponse, error) {
@@ -96,12 +102,12 @@ func (s service) Get(ctx context.Context, req *registerv1.GetRowRequest) (*regis
 		return nil, err
 	}
 	links := q.Backlinks(row)
-	out := &registerv1.GetRowResponse{Row: q.Message(row), TotalBacklinks: uint32(len(links)), Writable: q.Rights.Write.Has(row.Customer), Freshness: q.Freshness}
+	answer := &registerv1.GetRowResponse{Row: q.Message(row), TotalBacklinks: uint32(len(links)), Writable: q.Rights.Write.Has(row.Customer), Freshness: q.Freshness}
 	for _, l := range links[:min(len(links), maxBacklinks)] {
-		out.Backlinks = append(out.Backlinks, &registerv1.Backlink{Key: l.Key, Row: q.Message(l.Row)})
+		answer.Backlinks = append(answer.Backlinks, &registerv1.Backlink{Key: l.Key, Row: q.Message(l.Row)})
 	}
-	slices.SortFunc(out.Backlinks, func(a, b *registerv1.Backlink) int {
+	slices.SortFunc(answer.Backlinks, func(a, b *registerv1.Backlink) int {
 		return book.CompareText(a.GetRow().GetName(), b.GetRow().GetName())
 	})
-	return out, nil
+	return answer, nil
 }

@@ -22,56 +22,58 @@ func (s service) Set(ctx context.Context, req *registerv1.SetRowRequest) (*regis
 	if err != nil {
 		return nil, err
 	}
-	row, err := q.target(ctx, req.GetName().GetRow())
+	row, err := q.rowToSet(ctx, req.GetName().GetRow())
 	if err != nil {
 		return nil, err
 	}
 	if err := store.MayWrite(q.Rights, row.Customer); err != nil {
 		return nil, err
 	}
-	values, err := q.stored(row, req)
+	values, err := q.parseValues(row, req)
 	if err != nil {
 		return nil, err
 	}
-	out := &registerv1.SetRowResponse{Added: req.GetName().GetRow() == ""}
+	answer := &registerv1.SetRowResponse{Added: req.GetName().GetRow() == ""}
 	edit := row.Set(values)
 	if req.Revision != nil && req.GetRevision() != row.Revision {
-		edit = q.seen(row, req.GetRevision(), values).Set(values)
+		edit = q.rowAtRevision(row, req.GetRevision(), values).Set(values)
 	}
-	if err := q.check(row, row.With(values)); err != nil {
+	if err := q.checkFields(row, row.With(values)); err != nil {
 		return nil, err
 	}
 	written, err := q.register.Write(ctx, store.Change{Cause: "edit", Edits: []book.Edit{edit}})
-	conflict, conflicts := errors.AsType[*store.Conflict](err)
-	if conflicts = conflicts && len(conflict.Keys) > 0; err != nil && !conflicts {
+	conflict, isConflict := errors.AsType[*store.Conflict](err)
+	fieldsConflict := isConflict && len(conflict.Keys) > 0
+	if err != nil && !fieldsConflict {
 		return nil, err
 	}
 	if written.Rows > 0 {
-		out.Change = written.Change.String()
+		answer.Change = written.Change.String()
 	}
-	if conflicts {
+	if fieldsConflict {
 		mine := &book.Row{Table: row.Table, Customer: row.Customer, Fields: edit.Fields}
 		for _, key := range conflict.Keys {
-			out.Conflicts = append(out.Conflicts, &registerv1.Conflict{
+			answer.Conflicts = append(answer.Conflicts, &registerv1.Conflict{
 				Key: key, Mine: q.Shown(mine, key), Theirs: q.Shown(&conflict.Theirs, key), Author: conflict.Theirs.Batch.Author,
 			})
 		}
 	}
-	now := *row
+	current := *row
 	if written.Rows > 0 { // in case the copy could not be brought up to date
-		now.Fields = row.With(values)
-		now.Revision = row.Revision + 1
-		now.Automatic = false
+		current.Fields = row.With(values)
+		current.Revision = row.Revision + 1
+		current.Automatic = false
 	}
-	if signed := q.register.Newest(row.ID); signed != nil && !signed.Removed && signed.Revision >= now.Revision {
-		now, now.Facts = *signed, row.Facts
+	if signed := q.register.Newest(row.ID); signed != nil && !signed.Removed && signed.Revision >= current.Revision {
+		current = *signed
+		current.Facts = row.Facts
 	}
-	out.Row = q.Message(&now)
-	return out, nil
+	answer.Row = q.Message(&current)
+	return answer, nil
 }
 
-// target is the row that a word names, or a new one for no word.
-func (q request) target(ctx context.Context, word string) (*book.Row, error) {
+// rowToSet returns the row that a word names, or a new row if word is empty.
+func (q request) rowToSet(ctx context.Context, word string) (*book.Row, error) {
 	if word != "" {
 		return q.Find(q.scope, q.table.Name, word)
 	}
@@ -82,9 +84,10 @@ func (q request) target(ctx context.Context, word string) (*book.Row, error) {
 	return book.NewRow(q.table.Name, customer), err
 }
 
-// seen is a row as it was at an earlier revision. Where that is no longer kept, every field
-// that is to change counts as changed by somebody else.
-func (q request) seen(row *book.Row, revision uint32, values map[string]string) *book.Row {
+// rowAtRevision returns a row as it was at an earlier revision. If that version is no longer kept,
+// it makes one up in which the keys of values hold a placeholder, so that each of those fields
+// counts as changed by somebody else.
+func (q request) rowAtRevision(row *book.Row, revision uint32, values map[string]string) *book.Row {
 	for _, old := range q.History(row.ID) {
 		if old.Revision == revision && !old.Removed {
 			return &old
@@ -93,29 +96,33 @@ func (q request) seen(row *book.Row, revision uint32, values map[string]string) 
 	if row.Facts != nil && revision == 0 {
 		return new(book.Automatic(row.Facts))
 	}
-	old, unknown := *row, map[string]string{}
+	old := *row
+	unknown := map[string]string{}
 	for key := range values {
 		unknown[key] = "\ufffd"
 	}
-	old.Revision, old.Fields = revision, row.With(unknown)
+	old.Revision = revision
+	old.Fields = row.With(unknown)
 	return &old
 }
 
-// stored gives the typed values in their stored form.
-func (q request) stored(row *book.Row, req *registerv1.SetRowRequest) (map[string]string, error) {
-	table, values := q.Table(row.Table), map[string]string{}
-	for _, typed := range slices.Sorted(maps.Keys(req.GetValues())) {
-		key, text := book.Clean(typed), req.GetValues()[typed]
+// parseValues converts the values of a request from what people type to their stored form.
+func (q request) parseValues(row *book.Row, req *registerv1.SetRowRequest) (map[string]string, error) {
+	table := q.Table(row.Table)
+	values := map[string]string{}
+	for _, typedKey := range slices.Sorted(maps.Keys(req.GetValues())) {
+		key := book.Clean(typedKey)
+		text := req.GetValues()[typedKey]
 		f, known := table.Field(strings.NewReplacer("-", "_", " ", "_").Replace(strings.ToLower(key)))
 		var err error
 		switch {
 		case !known:
-			if err := checkExtra(table, key, req.GetExtra() || row.Get(key) != ""); err != nil {
+			if err := checkExtraKey(table, key, req.GetExtra() || row.Get(key) != ""); err != nil {
 				return nil, err
 			}
 			values[key] = text
 		case f.IsLink():
-			if values[f.Key], err = q.links(row, f, text); err != nil {
+			if values[f.Key], err = q.parseLinks(row, f, text); err != nil {
 				return nil, err
 			}
 		default:
@@ -127,8 +134,9 @@ func (q request) stored(row *book.Row, req *registerv1.SetRowRequest) (map[strin
 	return values, nil
 }
 
-// checkExtra refuses a key that cannot be an extra field's, or is probably a misspelling.
-func checkExtra(table book.Table, key string, meant bool) error {
+// checkExtraKey refuses a key that cannot name an extra field. Unless the key is known to be
+// intended, it also refuses one that looks like a misspelling of a field of the table.
+func checkExtraKey(table book.Table, key string, intended bool) error {
 	if key == "" || len(key) > maxKey || strings.ContainsAny(key, "\n\t") {
 		return fault.New(fault.Invalid, "%.60q cannot name a field", key).Try("one line of up to %d letters", maxKey)
 	}
@@ -136,23 +144,21 @@ func checkExtra(table book.Table, key string, meant bool) error {
 	for _, f := range table.Fields {
 		keys = append(keys, f.Key)
 	}
-	if near := identity.Nearest(key, keys); near != "" && !meant {
+	if near := identity.Nearest(key, keys); near != "" && !intended {
 		return fault.New(fault.Invalid, "%s have no field %q", table.Name, key).Try("%s, or --extra to keep it as an extra field", near)
 	}
 	return nil
 }
 
-// links finds the rows that text names. Links that row has already stay, even where their
-// rows are hidden from this person.
-func (q request) links(row *book.Row, f book.Field, text string) (string, error) {
+// parseLinks returns the stored form of the links that text names. The IDs that row links to
+// already are accepted as they are, even if their rows are hidden from the caller.
+func (q request) parseLinks(row *book.Row, f book.Field, text string) (string, error) {
 	words := []string{book.Clean(text)}
 	if _, err := q.FindLink(row.Customer, f, words[0]); err != nil && f.Type == book.Links {
+		// The text is not the name of one row, so it is a list: of names with commas, or of IDs with spaces.
 		words = strings.Split(words[0], ",")
-		if ids := strings.Fields(text); len(words) == 1 && !slices.ContainsFunc(ids, func(word string) bool {
-			_, ok := book.ParseID(word)
-			return !ok
-		}) {
-			words = ids
+		if spaced := strings.Fields(text); len(words) == 1 && allIDs(spaced) {
+			words = spaced
 		}
 	}
 	var ids []book.ID
@@ -176,18 +182,36 @@ func (q request) links(row *book.Row, f book.Field, text string) (string, error)
 	return book.JoinIDs(ids...), nil
 }
 
-// check refuses an empty row, and a new value by which an import would take it for another row.
-func (q request) check(row *book.Row, fields book.Fields) error {
+func allIDs(words []string) bool {
+	for _, word := range words {
+		if _, ok := book.ParseID(word); !ok {
+			return false
+		}
+	}
+	return true
+}
+
+// checkFields refuses to leave a row empty. It also refuses a new tag, serial number, e-mail
+// address or name that another row has, where an import would then confuse the two rows.
+func (q request) checkFields(row *book.Row, fields book.Fields) error {
 	if fields == "" {
 		return fault.New(fault.Invalid, "a row needs at least one field").Try("name=NAME, or warren register remove")
 	}
-	keys := map[string][]string{book.Components: {"tag", "serial"}, book.People: {"email"}}[row.Table]
-	if row.Fields == "" && !slices.ContainsFunc(keys, func(key string) bool { return fields.Get(key) != "" }) {
-		keys = []string{"name"} // nothing else tells a new row from its namesake
+	var keys []string
+	switch row.Table {
+	case book.Components:
+		keys = []string{"tag", "serial"}
+	case book.People:
+		keys = []string{"email"}
+	}
+	isNew := row.Fields == ""
+	if isNew && !slices.ContainsFunc(keys, func(key string) bool { return fields.Get(key) != "" }) {
+		keys = []string{"name"} // nothing else tells the new row from another of the same name
 	}
 	for _, key := range keys {
 		text := fields.Get(key)
-		if text == row.Get(key) || text == "" || key != "name" && book.SerialKey(text) == "" {
+		isPlaceholder := key != "name" && book.SerialKey(text) == ""
+		if text == row.Get(key) || text == "" || isPlaceholder {
 			continue
 		}
 		for other := range q.Candidates(book.Of(row.Customer), row.Table, text) {

@@ -12,7 +12,7 @@ import (
 	"warren/node/fault"
 )
 
-// maxKept bounds the sentences about rows that an undo leaves.
+// maxKept is the most sentences in one answer about rows that an undo leaves as they are.
 const maxKept = 20
 
 const noEarlierVersion = "has no earlier version: it was erased, or is more than ten changes old"
@@ -22,103 +22,109 @@ func (s service) Undo(ctx context.Context, req *registerv1.UndoRowsRequest) (*re
 	if err != nil {
 		return nil, err
 	}
-	candidates, err := q.undoable(ctx, req.GetName().GetRow())
+	candidates, err := q.undoCandidates(ctx, req.GetName().GetRow())
 	if err != nil {
 		return nil, err
 	}
 	// A change that is undone already is passed over, so that undoing again goes further back.
 	for _, c := range candidates {
 		if isLoanStep(c) {
-			c = q.whole(c)
+			c = q.withAllRows(c)
 		}
 		edits, kept := q.reverse(c)
 		if len(edits) == 0 && len(kept) == 0 {
 			continue
 		}
 		if isLoanStep(c) {
-			if why := slices.Concat(kept, q.forgotten(c)); len(why) > 0 {
-				return nil, fault.New(fault.Conflict, "a loan's step is undone whole or not at all, and %s", why[0]).
+			if obstacles := slices.Concat(kept, q.partnersWithoutHistory(c)); len(obstacles) > 0 {
+				return nil, fault.New(fault.Conflict, "a loan's step is undone whole or not at all, and %s", obstacles[0]).
 					Try("the loan's next step, or warren register set for both the loan and its component")
 			}
 		}
 		if len(edits) == 0 {
 			return nil, fault.New(fault.Conflict, "that change cannot be undone: %s", kept[0]).Try("warren register history %s", c.batch().Table)
 		}
-		out := &registerv1.UndoRowsResponse{Undone: q.describe(c), Kept: kept}
+		answer := &registerv1.UndoRowsResponse{Undone: q.describe(c), Kept: kept}
 		if len(kept) > maxKept {
-			out.Kept = append(kept[:maxKept:maxKept], fmt.Sprintf("%d more rows stay", len(kept)-maxKept))
+			answer.Kept = append(kept[:maxKept:maxKept], fmt.Sprintf("%d more rows stay", len(kept)-maxKept))
 		}
 		for _, e := range edits {
 			if err := store.MayWrite(q.Rights, e.Row.Customer); err != nil {
 				return nil, err
 			}
 			if e.Remove {
-				out.Removed++
+				answer.Removed++
 			} else {
-				out.Restored++
+				answer.Restored++
 			}
 		}
 		if req.GetDryRun() {
-			return out, nil
+			return answer, nil
 		}
 		written, err := q.register.Write(ctx, store.Change{Cause: "undo", Edits: edits})
-		out.Change = written.Change.String()
-		return out, err
+		answer.Change = written.Change.String()
+		return answer, err
 	}
 	return nil, fault.New(fault.NotFound, "there is nothing to undo").Try("warren register history, which lists everybody's changes with their IDs")
 }
 
-// undoable gives the change that a word names, or the changes of the row that it names, or for
-// no word the caller's own.
-func (q request) undoable(ctx context.Context, word string) ([]change, error) {
+// undoCandidates returns the changes that an undo may take back, the newest first. A word names
+// either a change or a row, whose changes are then meant. Without a word, they are the caller's own
+// changes.
+func (q request) undoCandidates(ctx context.Context, word string) ([]change, error) {
 	if word == "" {
-		t, err := q.register.Host.Caller.Who(ctx)
-		return slices.DeleteFunc(q.changes(nil), func(c change) bool { return c.batch().Author != t.Name || c.batch().Cause == "undo" }), err
+		technician, err := q.register.Host.Caller.Who(ctx)
+		return slices.DeleteFunc(q.changes(nil), func(c change) bool { return c.batch().Author != technician.Name || c.batch().Cause == "undo" }), err
 	}
 	if id, ok := book.ParseID(word); ok {
 		if named := slices.DeleteFunc(q.changes(nil), func(c change) bool { return c.batch().Change != id }); len(named) > 0 {
 			return named, nil
 		}
 	}
-	row, err := q.findAny(word)
+	row, err := q.findEvenRemoved(word)
 	if err != nil {
 		return nil, err
 	}
-	return slices.DeleteFunc(q.changes(row), func(c change) bool { return c.batch().Cause == "undo" && (!row.Removed || c[0].at > 0) }), nil
+	return slices.DeleteFunc(q.changes(row), func(c change) bool {
+		// An undo can be undone only if it is the newest change, and has removed the row.
+		removedTheRow := row.Removed && c[0].index == 0
+		return c.batch().Cause == "undo" && !removedTheRow
+	}), nil
 }
 
-// isLoanStep tells whether a change keeps a loan and its component in step with each other.
+// isLoanStep reports whether a change is a step of a loan, which writes the loan and its component
+// together.
 func isLoanStep(c change) bool { return c.batch().Cause == "loan" || c.batch().Cause == "lost" }
 
-// whole adds the other rows to a change that was found by one of them.
-func (q request) whole(c change) change {
+// withAllRows completes a change that was found by one of its rows.
+func (q request) withAllRows(c change) change {
 	first := c[0]
 	all := change{first}
 	for id, history := range q.Histories() {
-		for at, v := range history {
+		for index, v := range history {
 			if v.Change == c.batch().Change && id != first.id {
-				all = append(all, step{id, history, at})
+				all = append(all, rowChange{id, history, index})
 			}
 		}
 	}
 	return all
 }
 
-// forgotten has a sentence for each loan or component that a loan's step may have written, and
-// whose history no longer reaches back to that step.
-func (q request) forgotten(c change) (sentences []string) {
-	for _, s := range c {
+// partnersWithoutHistory returns a sentence for each loan or component that the loan's step c may
+// have written too, but whose history no longer reaches back to that step.
+func (q request) partnersWithoutHistory(c change) (sentences []string) {
+	for _, written := range c {
 		key := "loan"
-		if s.after().Table == book.Loans {
+		if written.after().Table == book.Loans {
 			key = "component"
 		}
-		partners := s.after().IDs(key)
-		if before := s.before(); before != nil {
+		partners := written.after().IDs(key)
+		if before := written.before(); before != nil {
 			partners = append(partners, before.IDs(key)...)
 		}
 		for _, id := range partners {
 			history := q.History(id)
-			if len(history) == 0 || slices.ContainsFunc(c, func(other step) bool { return other.id == id }) {
+			if len(history) == 0 || slices.ContainsFunc(c, func(other rowChange) bool { return other.id == id }) {
 				continue
 			}
 			if oldest := history[len(history)-1]; oldest.Revision > 1 && oldest.Batch.Sequence > c.batch().Sequence {
@@ -129,50 +135,50 @@ func (q request) forgotten(c change) (sentences []string) {
 	return sentences
 }
 
-// reverse gives the edits that take a change back, and says what has to stay because somebody
-// has built on it.
+// reverse returns the edits that take a change back. kept has a sentence for each row or field that
+// has to stay, because somebody has built on it or its earlier version is gone.
 func (q request) reverse(c change) (edits []book.Edit, kept []string) {
-	own := make(map[book.ID]bool, len(c))
-	for _, s := range c {
-		own[s.id] = true
+	inChange := make(map[book.ID]bool, len(c))
+	for _, written := range c {
+		inChange[written.id] = true
 	}
-	for _, s := range c {
-		before := s.before()
-		after := s.after()
-		now := step{s.id, s.history, 0}.after()
+	for _, written := range c {
+		before := written.before()
+		after := written.after()
+		current := rowChange{written.id, written.history, 0}.after()
 		keep := func(format string, args ...any) {
-			kept = append(kept, fmt.Sprintf("%.100q ", now.Name())+fmt.Sprintf(format, args...))
+			kept = append(kept, fmt.Sprintf("%.100q ", current.Name())+fmt.Sprintf(format, args...))
 		}
 		switch {
 		case before == nil:
 			keep(noEarlierVersion)
-		case after.Removed && now.Removed && !before.Removed:
-			edits = append(edits, book.Edit{Row: now, Fields: before.Fields})
-		case after.Removed, now.Removed, s.undone():
-		case !before.Removed:
-			merged, conflicts := book.Merge(after.Fields, before.Fields, now.Fields)
+		case after.Removed && current.Removed && !before.Removed: // the change removed the row
+			edits = append(edits, book.Edit{Row: current, Fields: before.Fields})
+		case after.Removed, current.Removed, written.undone(): // nothing is left to take back
+		case !before.Removed: // the change edited the row
+			merged, conflicts := book.Merge(after.Fields, before.Fields, current.Fields)
 			if len(conflicts) > 0 {
 				keep("keeps its %s, which was changed again since", strings.Join(conflicts, ", "))
 			}
-			if merged != now.Fields {
-				edits = append(edits, book.Edit{Row: now, Fields: merged})
+			if merged != current.Fields {
+				edits = append(edits, book.Edit{Row: current, Fields: merged})
 			}
-		case now.Fields != after.Fields:
+		case current.Fields != after.Fields: // the change added the row, here and below
 			keep("stays, because it was changed since")
 		default:
-			if user := q.linkedFrom(s.id, own); user != nil {
-				keep("stays, because %.100q links to it", user.Name())
+			if linking := q.linkedFrom(written.id, inChange); linking != nil {
+				keep("stays, because %.100q links to it", linking.Name())
 			} else {
-				edits = append(edits, book.Edit{Row: now, Remove: true})
+				edits = append(edits, book.Edit{Row: current, Remove: true})
 			}
 		}
 	}
 	return edits, kept
 }
 
-// undone tells that a later undo has put the row back to what it was before the step.
-func (s step) undone() bool {
-	for _, v := range s.history[:s.at] {
+// undone reports whether a later undo has put the row back to what it was before this change.
+func (s rowChange) undone() bool {
+	for _, v := range s.history[:s.index] {
 		if v.Cause == "undo" && book.Fields(v.Text()) == s.before().Fields {
 			return true
 		}
@@ -180,15 +186,15 @@ func (s step) undone() bool {
 	return false
 }
 
-// linkedFrom is a row outside own that would lose its link if a row were removed, or nil.
-// Links to a device's component stay valid.
-func (q request) linkedFrom(id book.ID, own map[book.ID]bool) *book.Row {
+// linkedFrom returns a row outside ignored that would lose its link if the row id were removed, or
+// nil. Links to a device's component stay valid, because the automatic component has the same ID.
+func (q request) linkedFrom(id book.ID, ignored map[book.ID]bool) *book.Row {
 	row := q.Row(id)
 	if row.Facts != nil && book.Automatic(row.Facts).ID == id {
 		return nil
 	}
 	for _, l := range q.Backlinks(row) {
-		if !own[l.Row.ID] {
+		if !ignored[l.Row.ID] {
 			return l.Row
 		}
 	}
