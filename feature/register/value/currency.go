@@ -5,15 +5,16 @@ import (
 	"unicode"
 )
 
-// codes are those of ISO 4217, with the withdrawn ones that old inventories still have.
-const codes = "AED AFN ALL AMD ANG AOA ARS ATS AUD AWG AZN BAM BBD BDT BGN BHD BIF BMD BND BOB BRL BSD BTN BWP BYN BZD " +
+// isoCodes are the currency codes of ISO 4217, with the withdrawn codes that old inventories still
+// have.
+const isoCodes = "AED AFN ALL AMD ANG AOA ARS ATS AUD AWG AZN BAM BBD BDT BGN BHD BIF BMD BND BOB BRL BSD BTN BWP BYN BZD " +
 	"CAD CDF CHF CLP CNY COP CRC CUP CVE CZK DEM DJF DKK DOP DZD EGP ERN ETB EUR FJD FKP GBP GEL GHS GIP GMD GNF GTQ GYD " +
 	"HKD HNL HRK HTG HUF IDR ILS INR IQD IRR ISK JMD JOD JPY KES KGS KHR KMF KPW KRW KWD KYD KZT LAK LBP LKR LRD LSL LYD " +
 	"MAD MDL MGA MKD MMK MNT MOP MRU MUR MVR MWK MXN MYR MZN NAD NGN NIO NOK NPR NZD OMR PAB PEN PGK PHP PKR PLN PYG QAR " +
 	"RON RSD RUB RWF SAR SBD SCR SDG SEK SGD SHP SLE SLL SOS SRD SSP STN SVC SYP SZL THB TJS TMT TND TOP TRY TTD TWD TZS " +
 	"UAH UGX USD UYU UZS VED VES VND VUV WST XAF XCD XCG XOF XPF YER ZAR ZMW ZWG ZWL"
 
-// Decimals is how many digits a currency's minor unit takes, by ISO 4217.
+// Decimals returns the number of decimal places of a currency, by ISO 4217.
 func Decimals(currency string) int {
 	switch currency {
 	case "BIF", "CLP", "DJF", "GNF", "ISK", "JPY", "KMF", "KRW", "PYG", "RWF", "UGX", "VND", "VUV", "XAF", "XOF", "XPF":
@@ -24,8 +25,8 @@ func Decimals(currency string) int {
 	return 2
 }
 
-// Currency gives the code for a code in any letter case, or for a sign that only one currency
-// has, such as €. It is empty for anything else, such as $.
+// Currency returns the ISO code for a word, which is a code in any letter case or a sign that only
+// one currency has, such as €. It returns "" for anything else, such as $.
 func Currency(word string) string {
 	switch word = strings.ToUpper(word); word {
 	case "€", "EUR", "EURO", "EUROS":
@@ -69,14 +70,15 @@ func Currency(word string) string {
 	case "RMB", "CN¥":
 		return "CNY"
 	}
-	if i := strings.Index(codes, word); len(word) == 3 && i%4 == 0 {
-		return codes[i : i+3]
+	if i := strings.Index(isoCodes, word); len(word) == 3 && i%4 == 0 { // a code and its space take four bytes
+		return isoCodes[i : i+3]
 	}
 	return ""
 }
 
-// sharing gives the currencies that share a sign such as $, or nothing if it is no such sign.
-func sharing(sign string) string {
+// currenciesWithSign returns the codes of the currencies that share a sign such as $, with spaces
+// between them. It returns "" for any other word.
+func currenciesWithSign(sign string) string {
 	switch strings.ToLower(sign) {
 	case "$":
 		return "USD CAD AUD NZD SGD HKD TWD MXN ARS CLP COP BRL UYU DOP CUP NIO BBD BMD BND BSD BZD FJD GYD JMD KYD LRD NAD SBD SRD TTD XCD"
@@ -90,14 +92,16 @@ func sharing(sign string) string {
 	return ""
 }
 
-// CurrencyIn finds the currency of a heading such as "Cost (EUR)" or "Preis in €", and gives the
-// heading without it. A code must be in capitals, since "all" and "top" are words too.
+// CurrencyIn finds the currency in a heading such as "Cost (EUR)" or "Preis in €", and also returns
+// the heading without it. A code other than EUR, USD, GBP and CHF must be in capitals, since "all"
+// and "top" are words too.
 func CurrencyIn(heading string) (currency, rest string) {
-	apart := func(r rune) bool { return unicode.IsSpace(r) || strings.ContainsRune("()（）[]_/,:-", r) }
-	words := strings.FieldsFunc(strings.NewReplacer("€", " € ", "£", " £ ").Replace(heading), apart)
+	isSeparator := func(r rune) bool { return unicode.IsSpace(r) || strings.ContainsRune("()（）[]_/,:-", r) }
+	words := strings.FieldsFunc(strings.NewReplacer("€", " € ", "£", " £ ").Replace(heading), isSeparator)
 	for i, word := range words {
 		code := Currency(word)
-		if code == "" || word != code && strings.EqualFold(word, code) && !OneOf(code, "EUR USD GBP CHF") {
+		codeNotInCapitals := word != code && strings.EqualFold(word, code)
+		if code == "" || codeNotInCapitals && !OneOf(code, "EUR USD GBP CHF") {
 			continue
 		}
 		before := words[:i:i]

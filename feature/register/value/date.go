@@ -9,22 +9,23 @@ import (
 	"unicode"
 )
 
-// Date counts days, so that dates can be compared and subtracted. The zero Date is none.
+// Date is a day, as a count of days, so that dates can be compared and subtracted. The zero Date
+// means that there is no date.
 type Date int32
 
 // unixEpoch is the Date of 1970-01-01, where 0001-01-01 is 1.
 const unixEpoch, secondsInDay = 719163, 24 * 60 * 60
 
-// DateOf is the day of t in its own time zone.
+// DateOf returns the day of t in t's own time zone.
 func DateOf(t time.Time) Date {
 	year, month, day := t.Date()
 	return Date(time.Date(year, month, day, 0, 0, 0, 0, time.UTC).Unix()/secondsInDay + unixEpoch)
 }
 
-// Time is the start of the day in UTC.
+// Time returns the start of the day in UTC.
 func (d Date) Time() time.Time { return time.Unix(int64(d-unixEpoch)*secondsInDay, 0).UTC() }
 
-// String is empty for the zero Date.
+// String returns the stored form, such as 2026-04-03, or "" for the zero Date.
 func (d Date) String() string {
 	if d == 0 {
 		return ""
@@ -32,19 +33,25 @@ func (d Date) String() string {
 	return d.Time().Format(time.DateOnly)
 }
 
-// serialZero is 1899-12-30, from which spreadsheets count the days since March 1900. Before
-// that they disagree, because Excel has a 29 February 1900.
+// Spreadsheets store a date as a serial number of days.
 const (
-	serialZero  = unixEpoch - 25569
+	// serialZero is 1899-12-30, from which the serial numbers count.
+	serialZero = unixEpoch - 25569
+	// firstSerial is 1900-03-01. Spreadsheets disagree about earlier days, because Excel has a 29
+	// February 1900.
 	firstSerial = 61
-	lastSerial  = 2958465
-	daysTo1904  = 1462
+	// lastSerial is 9999-12-31.
+	lastSerial = 2958465
+	// daysTo1904 converts the serial numbers of workbooks that count from 1904.
+	daysTo1904 = 1462
 )
 
-// Serial is the number of the day in a spreadsheet, if all spreadsheets agree on one.
+// Serial returns the day's serial number in a spreadsheet. ok is false for a day on whose number
+// spreadsheets disagree.
 func (d Date) Serial() (n int, ok bool) { return int(d - serialZero), d-serialZero >= firstSerial }
 
-// DateOfSerial is the day that a spreadsheet's number stands for, or zero.
+// DateOfSerial returns the day that a spreadsheet's serial number stands for, or zero if the number
+// is out of range.
 func DateOfSerial(n float64, epoch1904 bool) Date {
 	if epoch1904 && n >= 1 {
 		n += daysTo1904
@@ -58,17 +65,18 @@ func DateOfSerial(n float64, epoch1904 bool) Date {
 // ParseDate reads a date such as 2026-04-03, 3.4.2026 or 3 April 2026, and drops a time of day.
 func ParseDate(text string) (Date, error) { return parseDate(text, "") }
 
-// Date is ParseDate for a cell of a file, which may also hold a date that has lost its format:
-// a serial number of five digits.
+// Date is like ParseDate, for a cell of a file in this notation. The cell may also hold a date that
+// has lost its format, which is a serial number of five digits.
 func (n Notation) Date(text string) (Date, error) {
 	whole, fraction, _ := strings.Cut(strings.Replace(text, ",", ".", 1), ".")
-	if serial := digits(whole); len(whole) == 5 && serial >= 20_000 && serial < 80_000 && allDigits(fraction) {
+	if serial := parseDigits(whole); len(whole) == 5 && serial >= 20_000 && serial < 80_000 && allDigits(fraction) {
 		return DateOfSerial(float64(serial), n.Epoch1904), nil
 	}
 	return parseDate(text, n.Order)
 }
 
-// OrderOf finds the order of day and month from the dates of a whole file, by their lines.
+// OrderOf finds out whether the day or the month comes first, from the dates of a whole file. cells
+// yields each date with the number of its line.
 func OrderOf(cells iter.Seq2[int, string]) (Order, Finding) {
 	return decide(cells, func(text string) (Order, bool) {
 		dmy, _ := parseDate(text, DMY)
@@ -87,34 +95,37 @@ func OrderOf(cells iter.Seq2[int, string]) (Order, Finding) {
 
 func parseDate(text string, order Order) (Date, error) {
 	if len(text) == len(time.DateOnly) && text[4] == '-' && text[7] == '-' { // the stored form
-		return calendar(digits(text[:4]), digits(text[5:7]), digits(text[8:]))
+		return makeDate(parseDigits(text[:4]), parseDigits(text[5:7]), parseDigits(text[8:]))
 	}
 	text = withoutTime(strings.ToLower(strings.TrimSpace(text)))
 	if len(text) == len("20260403") && allDigits(text) && text < "22" {
-		return calendar(digits(text[:4]), digits(text[4:6]), digits(text[6:]))
+		return makeDate(parseDigits(text[:4]), parseDigits(text[4:6]), parseDigits(text[6:]))
 	}
 	numbers, month, ok := dateParts(text)
 	switch {
 	case !ok:
-		return 0, notDate()
+		return 0, errNotDate()
 	case month != 0 && len(numbers) == 2 && len(numbers[0]) == 4:
-		return calendar(digits(numbers[0]), month, digits(numbers[1]))
+		return makeDate(parseDigits(numbers[0]), month, parseDigits(numbers[1]))
 	case month != 0 && len(numbers) == 2:
-		return calendar(year(numbers[1]), month, digits(numbers[0]))
+		return makeDate(parseYear(numbers[1]), month, parseDigits(numbers[0]))
 	case month != 0 || len(numbers) != 3:
-		return 0, notDate()
+		return 0, errNotDate()
 	}
-	a, b := digits(numbers[0]), digits(numbers[1])
+	first, second := parseDigits(numbers[0]), parseDigits(numbers[1])
+	hasSlashes := strings.Count(text, "/") == 2
+	// With hyphens the year needs four digits, since 26-04-03 may begin with its year.
+	hasHyphens := strings.Count(text, "-") == 2 && len(numbers[2]) == 4
 	switch {
 	case len(numbers[0]) == 4:
-		return calendar(a, b, digits(numbers[2]))
+		return makeDate(first, second, parseDigits(numbers[2]))
 	case strings.Count(text, ".") >= 2:
-		return calendar(year(numbers[2]), b, a)
-	case strings.Count(text, "/") != 2 && (strings.Count(text, "-") != 2 || len(numbers[2]) != 4): // 26-04-03 may begin with its year
-		return 0, notDate()
+		return makeDate(parseYear(numbers[2]), second, first)
+	case !hasSlashes && !hasHyphens:
+		return 0, errNotDate()
 	}
-	dmy, err := calendar(year(numbers[2]), b, a)
-	mdy, _ := calendar(year(numbers[2]), a, b)
+	dmy, err := makeDate(parseYear(numbers[2]), second, first)
+	mdy, _ := makeDate(parseYear(numbers[2]), first, second)
 	switch {
 	case order == MDY && mdy == 0 && dmy != 0:
 		return 0, errors.New("it has the day first, where the month is expected")
@@ -128,11 +139,12 @@ func parseDate(text string, order Order) (Date, error) {
 	return 0, errors.New("it could be " + dmy.String() + " or " + mdy.String() + "; write one of these")
 }
 
-func notDate() error { return errors.New("it is not a date such as 2026-04-03") }
+func errNotDate() error { return errors.New("it is not a date such as 2026-04-03") }
 
-func calendar(year, month, day int) (Date, error) {
+// makeDate returns the Date of a day, and refuses one before 1900 or one that the calendar lacks.
+func makeDate(year, month, day int) (Date, error) {
 	if year < 1900 || month < 0 || day < 0 {
-		return 0, notDate()
+		return 0, errNotDate()
 	}
 	t := time.Date(year, time.Month(month), day, 0, 0, 0, 0, time.UTC)
 	if t.Day() != day || int(t.Month()) != month {
@@ -141,9 +153,9 @@ func calendar(year, month, day int) (Date, error) {
 	return Date(t.Unix()/secondsInDay + unixEpoch), nil
 }
 
-// year reads two digits as POSIX strptime does.
-func year(text string) int {
-	switch n := digits(text); {
+// parseYear reads a year. It reads two digits as POSIX strptime does, from 1969 to 2068.
+func parseYear(text string) int {
+	switch n := parseDigits(text); {
 	case len(text) != 2:
 		return n
 	case n <= 68:
@@ -157,7 +169,7 @@ func year(text string) int {
 func withoutTime(text string) string {
 	before, after, found := strings.Cut(text, ":")
 	date := strings.TrimRight(before, "0123456789")
-	if hour := len(before) - len(date); !found || hour < 1 || hour > 2 {
+	if hourDigits := len(before) - len(date); !found || hourDigits < 1 || hourDigits > 2 {
 		return text
 	}
 	for word := range strings.FieldsSeq(after) { // "9:00 to 4 May" is more than a time
@@ -165,7 +177,7 @@ func withoutTime(text string) string {
 			return text
 		}
 	}
-	if n := len(date); n > 1 && date[n-1] == 't' && allDigits(date[n-2:n-1]) {
+	if n := len(date); n > 1 && date[n-1] == 't' && allDigits(date[n-2:n-1]) { // the T of ISO 8601
 		return date[:n-1]
 	}
 	return strings.TrimSuffix(strings.TrimSuffix(strings.TrimRightFunc(date, isDateSeparator), " at"), " um")
@@ -173,8 +185,8 @@ func withoutTime(text string) string {
 
 func isDateSeparator(r rune) bool { return unicode.IsSpace(r) || strings.ContainsRune("./-,", r) }
 
-// dateParts gives the numbers of a date and the month that it names. Other words than the day of
-// the week make it no date.
+// dateParts splits a date into its numbers and the month that it names, which is 0 if it names
+// none. ok is false if the text has any other word than a month, a weekday or an ordinal's ending.
 func dateParts(text string) (numbers []string, month int, ok bool) {
 	for rest := text; ; {
 		if rest = strings.TrimLeftFunc(rest, isDateSeparator); rest == "" {
@@ -204,7 +216,8 @@ func dateParts(text string) (numbers []string, month int, ok bool) {
 
 const weekdays = " monday tuesday wednesday thursday friday saturday sunday montag dienstag mittwoch donnerstag freitag samstag sonntag"
 
-// monthOf knows English and German names, and their first three or more letters.
+// monthOf returns the number of a month from its English or German name, or from the first three or
+// more letters of that name. It returns 0 for any other word.
 func monthOf(word string) int {
 	for i, names := range [...]string{
 		" january januar jänner", " february februar", " march märz maerz mrz", " april", " may mai", " june juni",
@@ -217,7 +230,7 @@ func monthOf(word string) int {
 	return 0
 }
 
-// OneOf tells whether a word is among words that are separated by white space.
+// OneOf reports whether word is in the list words, which is separated by white space.
 func OneOf(word, words string) bool {
 	for w := range strings.FieldsSeq(words) {
 		if w == word {
@@ -231,8 +244,8 @@ func allDigits(text string) bool {
 	return !strings.ContainsFunc(text, func(r rune) bool { return r < '0' || r > '9' })
 }
 
-// digits is the value of up to nine digits, or -1.
-func digits(text string) int {
+// parseDigits returns the value of one to nine digits, or -1 for any other text.
+func parseDigits(text string) int {
 	if n, err := strconv.Atoi(text); err == nil && len(text) <= 9 && allDigits(text) {
 		return n
 	}

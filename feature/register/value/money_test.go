@@ -87,7 +87,7 @@ func TestAmountsOfAColumn(t *testing.T) {
 
 func TestAnAmountIsSavedUnchangedInEachLanguage(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
-	for currency := range strings.FieldsSeq(codes) {
+	for currency := range strings.FieldsSeq(isoCodes) {
 		for range 30 {
 			m := Money{random.Int64N(maxMinor) >> random.IntN(50) * int64(1-2*random.IntN(2)), currency}
 			if got, err := ParseMoney(m.String()); got != m {

@@ -10,7 +10,8 @@ import (
 // Period is a number of calendar months or of days, never of both.
 type Period struct{ Months, Days int }
 
-// beforeTermEnds finds the words that say what a notice period means anyway.
+// beforeTermEnds matches a closing phrase such as "before the end of the term", which adds nothing
+// to a notice period.
 var beforeTermEnds = regexp.MustCompile(` (` +
 	`(before|prior to|to) (the )?(end of (the )?(current )?(term|contract)|(term|contract) end|expiry|expiration|renewal)( date)?|` +
 	`(zum|vor)( dem)? (laufzeitende|vertragsende|vertragsablauf|(ablauf|ende)( der (vertrags)?laufzeit| des vertrage?s)?)` +
@@ -28,35 +29,36 @@ func ParsePeriod(text string) (Period, error) {
 		text = strings.TrimSuffix(text, tail)
 	}
 	unit := strings.TrimLeft(text, "0123456789")
-	n := digits(text[:len(text)-len(unit)])
+	n := parseDigits(text[:len(text)-len(unit)])
 	if n < 0 {
 		word, rest, _ := strings.Cut(text, " ")
-		n, unit = numberWord(word), rest
+		n = numberWord(word)
+		unit = rest
 	}
-	var one Period
+	var perUnit Period
 	switch unit = strings.Trim(unit, " -."); {
 	case OneOf(unit, "d day days day(s) t tag tage tagen tag(e)"):
-		one.Days = 1
+		perUnit.Days = 1
 	case OneOf(unit, "w wk wks week weeks week(s) wo woche wochen woche(n)"):
-		one.Days = 7
+		perUnit.Days = 7
 	case OneOf(unit, "m mo mos mon mth mths month months month(s) monat monate monaten monat(e)"):
-		one.Months = 1
+		perUnit.Months = 1
 	case OneOf(unit, "quarter quarters quartal quartale"):
-		one.Months = 3
+		perUnit.Months = 3
 	case OneOf(unit, "y yr yrs year years year(s) j jahr jahre jahren jahr(e)"):
-		one.Months = 12
+		perUnit.Months = 12
 	case unit == "" && n == 0:
 		return Period{}, nil
 	case unit == "" && n > 0 && allDigits(text):
 		return Period{}, fmt.Errorf("it has no unit; write %d days or %d months", n, n)
 	}
-	if one == (Period{}) || n < 0 || n > 9999 || n*(one.Months+one.Days) > 9999 {
+	if perUnit == (Period{}) || n < 0 || n > 9999 || n*(perUnit.Months+perUnit.Days) > 9999 {
 		return Period{}, errors.New("it is not a period such as 3 months or 60 days")
 	}
-	return Period{n * one.Months, n * one.Days}, nil
+	return Period{n * perUnit.Months, n * perUnit.Days}, nil
 }
 
-// numberWord is the value of a word up to twelve, or -1.
+// numberWord returns the value of an English or German word for one to twelve, or -1.
 func numberWord(word string) int {
 	for i, words := range [...]string{
 		"a one ein eine einen", "two zwei", "three drei", "four vier", "five fünf", "six sechs",
