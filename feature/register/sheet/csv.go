@@ -14,16 +14,16 @@ import (
 func readCSV(data []byte) (*File, error) {
 	text, encoding := decode(data)
 	text = strings.TrimRight(strings.TrimLeft(text, "\ufeff"), "\x00\x1a") // Ctrl-Z ended files under DOS
-	if err := foreign(data, text); err != nil {
+	if err := refuseOtherFormats(data, text); err != nil {
 		return nil, err
 	}
 	s := scanner{rest: text, line: 1}
-	first := text[:strings.IndexAny(text[:min(len(text), MaxColumns)]+"\n", "\r\n")]
-	if hint := strings.TrimPrefix(first, `"`); len(hint) > 4 && strings.EqualFold(hint[:4], "sep=") && hint[4] < utf8.RuneSelf &&
-		hint[4] != '"' && strings.Trim(hint[5:], "\",;\t ") == "" {
-		s.separator, s.rest = hint[4], text[len(first):]
+	firstLine := text[:strings.IndexAny(text[:min(len(text), MaxColumns)]+"\n", "\r\n")]
+	if separator, ok := separatorHint(firstLine); ok {
+		s.separator = separator
+		s.rest = text[len(firstLine):]
 	} else {
-		s.separator = separatorOf(text)
+		s.separator = guessSeparator(text)
 	}
 	var lines []Line
 	var used budget
@@ -32,33 +32,47 @@ func readCSV(data []byte) (*File, error) {
 		line := Line{Number: s.line, Cells: cells[:0]}
 		for more := true; more; line.Width++ {
 			var field string
-			field, more = s.field()
-			if s.unclosed != 0 {
-				return nil, fault.New(fault.Invalid, "a quotation mark in line %d opens a cell and is never closed", s.unclosed).
+			field, more = s.nextField()
+			if s.unclosedLine != 0 {
+				return nil, fault.New(fault.Invalid, "a quotation mark in line %d opens a cell and is never closed", s.unclosedLine).
 					Try("close or remove it; if the file was cut off, export it again")
 			}
-			if c := cellOf(field); c.Text != "" {
-				if err := used.place(&line, line.Width, c); err != nil {
+			if c := csvCell(field); c.Text != "" {
+				if err := used.addCell(&line, line.Width, c); err != nil {
 					return nil, err
 				}
 			}
 		}
-		if cells = line.Cells; len(cells) > 0 {
+		cells = line.Cells // the next line reuses the array
+		if len(cells) > 0 {
 			lines = append(lines, Line{Number: line.Number, Cells: slices.Clone(cells), Width: line.Width})
 		}
 	}
 	return &File{Format: "csv", Encoding: encoding, Separator: s.separator, Sheets: []Sheet{{Lines: lines}}}, nil
 }
 
-// cellOf knows ="0012", with which some programs keep leading zeros.
-func cellOf(field string) Cell {
+// separatorHint reads a first line such as sep=; by which a file names its separator for Excel.
+func separatorHint(firstLine string) (separator byte, ok bool) {
+	hint := strings.TrimPrefix(firstLine, `"`)
+	if len(hint) <= 4 || !strings.EqualFold(hint[:4], "sep=") {
+		return 0, false
+	}
+	separator, rest := hint[4], hint[5:]
+	return separator, separator < utf8.RuneSelf && separator != '"' && strings.Trim(rest, "\",;\t ") == ""
+}
+
+// csvCell returns the cell for a field of a CSV file. It unwraps the formula ="0012", with which
+// some programs keep leading zeros.
+func csvCell(field string) Cell {
 	if inner, ok := strings.CutPrefix(strings.TrimSpace(field), `="`); ok && inner != "" && strings.IndexByte(inner, '"') == len(inner)-1 {
 		return Cell{Text: tidy(inner[:len(inner)-1])}
 	}
-	return written(field)
+	return textCell(field)
 }
 
-// decode goes by the byte-order mark. Without one, zero bytes at every second place are UTF-16.
+// decode converts a file to UTF-8, and names the encoding that it had. The byte-order mark decides.
+// Without one, zero bytes at every second position mean UTF-16, and invalid UTF-8 means
+// Windows-1252.
 func decode(data []byte) (text, encoding string) {
 	var zeros [2]int
 	start := data[:min(len(data), 1024)]
@@ -67,15 +81,16 @@ func decode(data []byte) (text, encoding string) {
 			zeros[i%2]++
 		}
 	}
-	switch starts := func(mark string) bool { return bytes.HasPrefix(data, []byte(mark)) }; {
+	starts := func(mark string) bool { return bytes.HasPrefix(data, []byte(mark)) }
+	switch {
 	case starts("\xff\xfe\x00\x00"):
-		return wide(data, 4, binary.LittleEndian), "UTF-32"
+		return decodeWide(data, 4, binary.LittleEndian), "UTF-32"
 	case starts("\x00\x00\xfe\xff"):
-		return wide(data, 4, binary.BigEndian), "UTF-32"
+		return decodeWide(data, 4, binary.BigEndian), "UTF-32"
 	case starts("\xff\xfe"), zeros[1] > len(start)/8+4*zeros[0]:
-		return wide(data, 2, binary.LittleEndian), "UTF-16"
+		return decodeWide(data, 2, binary.LittleEndian), "UTF-16"
 	case starts("\xfe\xff"), zeros[0] > len(start)/8+4*zeros[1]:
-		return wide(data, 2, binary.BigEndian), "UTF-16"
+		return decodeWide(data, 2, binary.BigEndian), "UTF-16"
 	case starts("\xef\xbb\xbf"), utf8.Valid(data):
 		return strings.ToValidUTF8(string(data), "\ufffd"), "UTF-8"
 	}
@@ -93,8 +108,8 @@ func decode(data []byte) (text, encoding string) {
 	return b.String(), "Windows-1252"
 }
 
-// wide decodes UTF-16 or UTF-32.
-func wide(data []byte, size int, order binary.ByteOrder) string {
+// decodeWide decodes UTF-16 if size is 2, and UTF-32 if it is 4.
+func decodeWide(data []byte, size int, order binary.ByteOrder) string {
 	var b strings.Builder
 	b.Grow(len(data) / size)
 	for ; len(data) >= size; data = data[size:] {
@@ -113,8 +128,9 @@ func wide(data []byte, size int, order binary.ByteOrder) string {
 
 const saveAs = "open it in a spreadsheet program and save it as .xlsx or as CSV"
 
-// foreign refuses the files that people take for tables, and that are neither CSV nor xlsx.
-func foreign(data []byte, text string) error {
+// refuseOtherFormats returns an error for the files that people take for tables, but that are
+// neither CSV nor xlsx. text is the decoded data.
+func refuseOtherFormats(data []byte, text string) error {
 	start := strings.ToLower(strings.TrimSpace(text[:min(len(text), 1024)]))
 	starts := func(marks ...string) bool {
 		for _, mark := range marks {
@@ -124,11 +140,11 @@ func foreign(data []byte, text string) error {
 		}
 		return false
 	}
-	compound := bytes.HasPrefix(data, []byte("\xd0\xcf\x11\xe0"))
+	isOLE := bytes.HasPrefix(data, []byte("\xd0\xcf\x11\xe0"))
 	switch {
-	case compound && bytes.Contains(data, []byte("E\x00n\x00c\x00r\x00y\x00p\x00t\x00e\x00d\x00P\x00a\x00c\x00k\x00")):
+	case isOLE && bytes.Contains(data, []byte("E\x00n\x00c\x00r\x00y\x00p\x00t\x00e\x00d\x00P\x00a\x00c\x00k\x00")):
 		return fault.New(fault.Invalid, "the workbook is protected by a password").Try("save a copy without the password")
-	case compound:
+	case isOLE:
 		return fault.New(fault.Invalid, "the file is in an old format of Microsoft Office, such as .xls").Try(saveAs)
 	case starts("%pdf-"):
 		return fault.New(fault.Invalid, "the file is a PDF document").Try("export the list as .xlsx or as CSV from the program that made it")
@@ -149,23 +165,24 @@ func foreign(data []byte, text string) error {
 	return nil
 }
 
-// separatorOf tries each separator on the first records. The best one gives the most cells to
-// the most records, and counts double where they agree in number, so that titles do not decide.
-// Among equals, the one that is rarer in text wins.
-func separatorOf(text string) byte {
+// guessSeparator tries each separator on the first records, and returns the one with the best
+// score. A record scores by its number of cells, and the records of the commonest width count
+// double, so that title lines do not decide. Stray quotation marks lower the score. Among equal
+// scores, the separator that is rarer in text wins.
+func guessSeparator(text string) byte {
 	best, bestScore := byte(','), 0
 	for _, separator := range []byte{'\t', ';', ',', '|'} {
 		s := scanner{rest: text[:min(len(text), 128<<10)], separator: separator}
-		byWidth := map[int]int{}
+		scoreByWidth := map[int]int{}
 		score := 0
-		most := 0
+		bestWidthScore := 0
 		for s.rest != "" {
-			field, more := s.field()
+			field, more := s.nextField()
 			width := 1
 			weight := 0
 			filled := field != ""
 			for ; more; width++ {
-				field, more = s.field()
+				field, more = s.nextField()
 				filled = filled || field != ""
 				if strings.HasPrefix(field, " ") { // as in a sentence
 					weight++
@@ -175,12 +192,13 @@ func separatorOf(text string) byte {
 			}
 			if filled {
 				weight = min(weight, 64)
-				byWidth[width] += weight
+				scoreByWidth[width] += weight
 				score += weight
-				most = max(most, byWidth[width])
+				bestWidthScore = max(bestWidthScore, scoreByWidth[width])
 			}
 		}
-		if score = 2*(score+most) - min(s.astray, score); score > bestScore {
+		score = 2*(score+bestWidthScore) - min(s.strayQuotes, score)
+		if score > bestScore {
 			best, bestScore = separator, score
 		}
 	}
@@ -192,27 +210,28 @@ type scanner struct {
 	rest      string
 	separator byte
 	line      int
-	// astray counts quotation marks that neither open nor close a cell.
-	astray int
-	// unclosed is the line of a quotation mark that swallows the lines after it.
-	unclosed int
+	// strayQuotes counts quotation marks that neither open nor close a cell.
+	strayQuotes int
+	// unclosedLine is the line of a quotation mark that is never closed, or 0.
+	unclosedLine int
 }
 
-// field gives the next field, and tells whether its record has more.
-func (s *scanner) field() (text string, more bool) {
-	text, ok := s.quoted()
+// nextField consumes and returns the next field, and reports whether its record has more fields.
+func (s *scanner) nextField() (text string, more bool) {
+	text, ok := s.nextQuoted()
 	if !ok {
 		n := 0
-		for n < len(s.rest) && !s.ends(s.rest[n]) {
+		for n < len(s.rest) && !s.endsField(s.rest[n]) {
 			n++
 		}
 		text, s.rest = s.rest[:n], s.rest[n:]
-		s.astray += strings.Count(text, `"`)
+		s.strayQuotes += strings.Count(text, `"`)
 	}
 	switch {
 	case s.rest == "":
 	case s.rest[0] == s.separator:
-		s.rest, more = s.rest[1:], true
+		s.rest = s.rest[1:]
+		more = true
 	case strings.HasPrefix(s.rest, "\r\r\n"): // CRLF that was written in text mode under Windows
 		s.rest = s.rest[3:]
 		s.line++
@@ -226,7 +245,7 @@ func (s *scanner) field() (text string, more bool) {
 	return text, more
 }
 
-func (s *scanner) ends(c byte) bool { return c == s.separator || c == '\n' || c == '\r' }
+func (s *scanner) endsField(c byte) bool { return c == s.separator || c == '\n' || c == '\r' }
 
 func (s *scanner) skipSpaces(text string) string {
 	if s.separator == ' ' {
@@ -235,24 +254,26 @@ func (s *scanner) skipSpaces(text string) string {
 	return strings.TrimLeft(text, " ")
 }
 
-// quoted reads a field in quotation marks. One such as `"Big" screen` is not quoted.
-func (s *scanner) quoted() (text string, ok bool) {
+// nextQuoted consumes and returns a field in quotation marks. If the next field is not quoted, as
+// `"Big" screen` is not, it consumes nothing and ok is false. If the quotation mark is never
+// closed, it consumes all the rest and sets s.unclosedLine.
+func (s *scanner) nextQuoted() (text string, ok bool) {
 	inner, ok := strings.CutPrefix(s.skipSpaces(s.rest), `"`)
 	if !ok {
 		return "", false
 	}
-	astray := false
+	sawStrayQuote := false
 	for n := 0; ; {
 		i := strings.IndexByte(inner[n:], '"')
-		broken := i < 0 || strings.ContainsAny(inner[n:n+i], "\r\n")
-		if astray && (broken || strings.IndexByte(inner[n:n+i], s.separator) >= 0) {
+		endsLine := i < 0 || strings.ContainsAny(inner[n:n+i], "\r\n")
+		if sawStrayQuote && (endsLine || strings.IndexByte(inner[n:n+i], s.separator) >= 0) {
 			return "", false
 		} else if i < 0 {
 			break
 		}
 		n += i + 1
 		after := s.skipSpaces(inner[n:])
-		closes := after == "" || s.ends(after[0])
+		closes := after == "" || s.endsField(after[0])
 		if strings.HasPrefix(inner[n:], `"`) {
 			n++
 			continue
@@ -263,11 +284,12 @@ func (s *scanner) quoted() (text string, ok bool) {
 			s.line += strings.Count(text, "\n") + strings.Count(text, "\r") - strings.Count(text, "\r\n")
 			return strings.ReplaceAll(text, `""`, `"`), true
 		}
-		if !astray && strings.ContainsAny(text, "\r\n") {
+		if !sawStrayQuote && strings.ContainsAny(text, "\r\n") {
 			break
 		}
-		astray = true
+		sawStrayQuote = true
 	}
-	s.unclosed, s.rest = max(s.line, 1), ""
+	s.unclosedLine = max(s.line, 1)
+	s.rest = ""
 	return "", true
 }

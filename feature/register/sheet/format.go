@@ -16,15 +16,16 @@ type format struct {
 	date, clock, percent, scientific bool
 	// mask is a pattern of digits such as 000000 or "INV-"0000, with a zero byte for each digit.
 	mask string
-	// decimals are those that are shown even as zeros, as in the version 17.10.
+	// decimals is the number of decimal places that are shown even as zeros, as in the version
+	// 17.10.
 	decimals int
 	// currency is a code or a sign, and unit the other words beside the number.
 	currency, unit string
 }
 
-// builtIn gives a code of the same meaning as a format that workbooks name only by its number
-// (ECMA-376, part 1, 18.8.30).
-func builtIn(id int) string {
+// builtInFormat returns a format code with the same meaning as a built-in format, which workbooks
+// name only by its ID (ECMA-376, part 1, 18.8.30).
+func builtInFormat(id int) string {
 	switch {
 	case id == 2 || id == 4:
 		return "0.00"
@@ -40,12 +41,16 @@ func builtIn(id int) string {
 	return ""
 }
 
-// parseFormat reads the part of a code that is for positive numbers.
+// parseFormat reads a format code. It looks only at the first section, which is for positive
+// numbers.
 func parseFormat(code string) *format {
+	// symbols collects the placeholders, such as 0 and yyyy, and literal the text that is shown as it is.
 	var symbols, literal, mask strings.Builder
 	for rest := code[:min(len(code), 255)]; rest != "" && rest[0] != ';'; {
-		c, text := rest[0], ""
-		switch rest = rest[1:]; {
+		c := rest[0]
+		text := ""
+		rest = rest[1:]
+		switch {
 		case c == '"':
 			text, rest, _ = strings.Cut(rest, `"`)
 		case c == '[': // a colour, a condition, hours that have passed, or [$€-407]
@@ -71,22 +76,27 @@ func parseFormat(code string) *format {
 		literal.WriteString(text)
 		mask.WriteString(text)
 	}
-	f, s := new(format), strings.ToLower(symbols.String())
-	if before, _, _ := strings.Cut(s, "s."); !strings.ContainsAny(before, "0#?") && !strings.Contains(s, "general") && s != "standard" {
-		f.clock = strings.ContainsAny(s, "hs:")
-		f.date = strings.ContainsAny(s, "yd") || !f.clock && strings.Contains(s, "m")
+	f := new(format)
+	pattern := strings.ToLower(symbols.String())
+	// The zeros in ss.00 are fractions of a second, and do not make the format a number's.
+	beforeFraction, _, _ := strings.Cut(pattern, "s.")
+	isNumber := strings.ContainsAny(beforeFraction, "0#?") || strings.Contains(pattern, "general") || pattern == "standard"
+	if !isNumber {
+		f.clock = strings.ContainsAny(pattern, "hs:")
+		f.date = strings.ContainsAny(pattern, "yd") || !f.clock && strings.Contains(pattern, "m")
 		return f
 	}
-	f.percent, f.scientific = strings.Contains(s, "%"), strings.Contains(s, "e+")
+	f.percent = strings.Contains(pattern, "%")
+	f.scientific = strings.Contains(pattern, "e+")
 	if !f.scientific {
-		_, after, _ := strings.Cut(s, ".")
+		_, after, _ := strings.Cut(pattern, ".")
 		f.decimals = min(len(after)-len(strings.TrimLeft(after, "0")), 15)
 	}
 	f.currency, f.unit = splitLiteral(strings.ToValidUTF8(literal.String(), ""))
 	switch {
-	case strings.HasSuffix(s, ","): // it shows thousands, so a unit such as "k" is not that of the stored number
+	case strings.HasSuffix(pattern, ","): // the format divides by 1,000, so a unit such as "k" does not apply to the stored number
 		f.unit = ""
-	case f.currency == "" && len(s) > 1 && strings.Trim(s, "0") == "" && strings.HasSuffix(mask.String(), "\x00"):
+	case f.currency == "" && len(pattern) > 1 && strings.Trim(pattern, "0") == "" && strings.HasSuffix(mask.String(), "\x00"):
 		f.mask = strings.ToValidUTF8(mask.String(), "")
 		f.unit = ""
 	}
@@ -97,14 +107,14 @@ func parseFormat(code string) *format {
 func splitLiteral(text string) (currency, unit string) {
 	var others []string
 	for word := range strings.FieldsSeq(strings.ReplaceAll(text, "/", " / ")) {
-		core := strings.Trim(word, "-()")
-		code := value.Currency(core)
+		bare := strings.Trim(word, "-()")
+		code := value.Currency(bare)
 		switch {
-		case core == "":
-		case currency == "" && code != "" && (others == nil || core == strings.ToUpper(core)):
+		case bare == "":
+		case currency == "" && code != "" && (others == nil || bare == strings.ToUpper(bare)):
 			currency = code
-		case currency == "" && slices.Contains([]string{"$", "¥", "￥", "kr", "kr.", "Fr."}, core):
-			currency = core
+		case currency == "" && slices.Contains([]string{"$", "¥", "￥", "kr", "kr.", "Fr."}, bare):
+			currency = bare
 		default:
 			others = append(others, word)
 		}
@@ -115,8 +125,9 @@ func splitLiteral(text string) (currency, unit string) {
 	return currency, unit
 }
 
-// cell gives a stored number its meaning. A nil format is the general one.
-func (f *format) cell(stored string, epoch1904 bool) (_ Cell, ok bool) {
+// numberCell returns the cell for a number that a workbook stores in this format. A nil format is
+// the general one. ok is false if stored is not a finite number.
+func (f *format) numberCell(stored string, epoch1904 bool) (_ Cell, ok bool) {
 	n, err := strconv.ParseFloat(stored, 64)
 	if err != nil || math.IsNaN(n) || math.IsInf(n, 0) {
 		return Cell{}, false
@@ -130,30 +141,32 @@ func (f *format) cell(stored string, epoch1904 bool) (_ Cell, ok bool) {
 	case f.date && day != 0 && math.Mod(seconds, secondsInDay) == 0:
 		return Cell{Text: day.String(), Kind: Date}, true
 	case f.date && day != 0:
-		return Cell{Text: day.String() + " " + clock(math.Mod(seconds, secondsInDay)), Kind: Date}, true
+		return Cell{Text: day.String() + " " + formatClock(math.Mod(seconds, secondsInDay)), Kind: Date}, true
 	case f.clock && !f.date && n >= 0 && n < 1e6:
-		return Cell{Text: clock(seconds)}, true
+		return Cell{Text: formatClock(seconds)}, true
 	case f.percent && math.Abs(n) < 1e12:
-		return Cell{Text: decimal(n*100) + "%"}, true
-	case math.Abs(n) >= 1e15, f.scientific && n >= 1e11 && len(strings.TrimRight(decimal(n), "0")) <= 6:
-		// The second is 1.23E+11 from a CSV file, which a spreadsheet has filled up with zeros.
+		return Cell{Text: formatDecimal(n*100) + "%"}, true
+	case math.Abs(n) >= 1e15, f.scientific && n >= 1e11 && len(strings.TrimRight(formatDecimal(n), "0")) <= 6:
+		// The second case is 1.23E+11 from a CSV file, which a spreadsheet has filled up with
+		// zeros.
 		return Cell{Text: strconv.FormatFloat(n, 'E', -1, 64), Kind: Rounded}, true
 	}
-	c := Cell{Text: decimal(n), Kind: Number, epoch1904: epoch1904, format: f}
+	c := Cell{Text: formatDecimal(n), Kind: Number, epoch1904: epoch1904, format: f}
 	whole, fraction, _ := strings.Cut(c.Text, ".")
 	if len(fraction) < f.decimals {
 		c.Text = whole + "." + fraction + strings.Repeat("0", f.decimals-len(fraction))
 	} else if f.mask != "" && allDigits(c.Text) {
-		if c.Text = tidy(fill(f.mask, c.Text)); !allDigits(c.Text) {
+		if c.Text = tidy(fillMask(f.mask, c.Text)); !allDigits(c.Text) {
 			c.Kind = Text
 		}
 	}
 	return c, true
 }
 
-// decimal keeps the 15 digits that a spreadsheet shows, so that 1188.8100000000002 is 1188.81.
-func decimal(n float64) string {
-	if math.Abs(n) < 1e-12 { // what is left of a sum that should be zero
+// formatDecimal writes n with the 15 digits that a spreadsheet shows, so that 1188.8100000000002
+// becomes 1188.81.
+func formatDecimal(n float64) string {
+	if math.Abs(n) < 1e-12 { // the rounding error of a sum that should be zero
 		return "0"
 	}
 	if n != math.Trunc(n) {
@@ -162,12 +175,13 @@ func decimal(n float64) string {
 	return strconv.FormatFloat(n, 'f', -1, 64)
 }
 
-func clock(seconds float64) string {
+func formatClock(seconds float64) string {
 	return fmt.Sprintf("%02d:%02d", int(seconds/3600), int(seconds/60)%60)
 }
 
-// fill writes digits into a mask. Its first place takes those for which it has no room.
-func fill(mask, digits string) string {
+// fillMask writes digits into a mask. If there are too many, the mask's first place takes the
+// surplus.
+func fillMask(mask, digits string) string {
 	places := strings.Count(mask, "\x00")
 	digits = strings.Repeat("0", max(0, places-len(digits))) + digits
 	var b strings.Builder

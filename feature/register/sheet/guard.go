@@ -9,13 +9,14 @@ import (
 // one. An apostrophe before it prevents that. So that a reader can take exactly that apostrophe
 // away again, text that already has apostrophes in such a place gets one more.
 
-// guard gives text as a CSV file must have it. unguard(guard(text)) is text.
+// guard returns text with the apostrophes that it needs in a CSV file. unguard(guard(text)) is
+// text.
 func guard(text string) string {
-	if bare := strings.TrimLeft(text, "'"); misread(bare) && (bare != text || !survives(text)) {
+	if bare := strings.TrimLeft(text, "'"); mayBeMisread(bare) && (bare != text || !survivesAsNumber(text)) {
 		return "'" + text
 	}
-	return eachPiece(text, func(piece string) string {
-		if formula(strings.TrimLeft(piece, "'")) {
+	return replacePieces(text, func(piece string) string {
+		if looksLikeFormula(strings.TrimLeft(piece, "'")) {
 			return "'" + piece
 		}
 		return piece
@@ -26,20 +27,20 @@ func unguard(text string) string {
 	if !strings.Contains(text, "'") {
 		return text
 	}
-	if text[0] == '\'' && misread(strings.TrimLeft(text, "'")) {
+	if text[0] == '\'' && mayBeMisread(strings.TrimLeft(text, "'")) {
 		return text[1:]
 	}
-	return eachPiece(text, func(piece string) string {
-		if formula(strings.TrimLeft(piece, "'")) {
+	return replacePieces(text, func(piece string) string {
+		if looksLikeFormula(strings.TrimLeft(piece, "'")) {
 			return strings.TrimPrefix(piece, "'")
 		}
 		return piece
 	})
 }
 
-// eachPiece replaces the parts of a cell that become cells of their own in a spreadsheet which
-// expects another separator, as a German one does.
-func eachPiece(text string, replace func(string) string) string {
+// replacePieces applies replace to each piece of a cell that would become a cell of its own in a
+// spreadsheet that expects another separator, as a German one does.
+func replacePieces(text string, replace func(string) string) string {
 	var b strings.Builder
 	for {
 		i := strings.IndexAny(text, ";\t\n")
@@ -54,18 +55,22 @@ func eachPiece(text string, replace func(string) string) string {
 	}
 }
 
-func formula(text string) bool {
+func looksLikeFormula(text string) bool {
 	text = strings.TrimLeftFunc(text, func(r rune) bool { return r == '"' || unicode.IsSpace(r) })
 	return strings.IndexAny(text, "=+-@＝＋－＠") == 0 && text != "-"
 }
 
-// misread tells whether a spreadsheet in some language may take text for a number, a date, a
+// mayBeMisread reports whether a spreadsheet in some language may take text for a number, a date, a
 // time or an error.
-func misread(text string) bool {
-	return isError(text) || strings.ContainsAny(text, "0123456789") && strings.Trim(text, "0123456789 .,:/%()+-eE") == "" && text[0]|0x20 != 'e'
+func mayBeMisread(text string) bool {
+	if isError(text) {
+		return true
+	}
+	onlyNumeric := strings.ContainsAny(text, "0123456789") && strings.Trim(text, "0123456789 .,:/%()+-eE") == ""
+	return onlyNumeric && text[0]|0x20 != 'e'
 }
 
-// survives knows the numbers that a spreadsheet shows and saves as they were.
-func survives(text string) bool {
+// survivesAsNumber reports whether text is a number that a spreadsheet shows and saves unchanged.
+func survivesAsNumber(text string) bool {
 	return allDigits(text) && len(text) < 12 && (text[0] != '0' || text == "0")
 }

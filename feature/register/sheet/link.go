@@ -22,7 +22,9 @@ func JoinLinks(links []Link) string {
 func SplitLinks(text string) (links []Link) {
 	for word := range strings.SplitSeq(text, ";") {
 		l := Link{Name: strings.TrimSpace(word)}
-		if i := len(l.Name) - len("[r0123456789abcdef]"); i >= 0 && l.Name[i:i+2] == "[r" && strings.TrimLeft(l.Name[i+2:], "0123456789abcdef") == "]" {
+		i := len(l.Name) - len("[r0123456789abcdef]")
+		endsWithID := i >= 0 && l.Name[i:i+2] == "[r" && strings.TrimLeft(l.Name[i+2:], "0123456789abcdef") == "]"
+		if endsWithID {
 			l = Link{strings.TrimSpace(l.Name[:i]), l.Name[i+1 : len(l.Name)-1]}
 		}
 		if l != (Link{}) {

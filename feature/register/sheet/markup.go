@@ -9,72 +9,82 @@ import (
 	"strings"
 )
 
-// maxToken bounds a tag with the text before it. A cell of Excel has at most 32,767 characters.
+// maxToken bounds the bytes of a tag together with the text before it. A cell of Excel has at most
+// 32,767 characters.
 const maxToken = 1 << 20
 
-// tag is a start or an end of an XML element. Its slices last until the next tag.
+// tag is the start or the end of an XML element. Its slices are valid only until the next tag is
+// read.
 type tag struct {
 	// name has no namespace prefix, so transitional and strict OOXML read alike.
 	name []byte
 	end  bool
 
+	// attributes is the rest of the tag after its name, and before is the text since the previous
+	// tag.
 	attributes, before []byte
 }
 
-// walk visits the tags of an XML document; an empty element is a start and an end. It takes the
-// place of encoding/xml, which is several times slower, and holds text of any length in memory.
-// It expands no entities of the document's own, and checks only that all elements are closed.
-func walk(r io.Reader, visit func(*tag) error) error {
+// walkXML calls visit for each tag of an XML document; an empty element is visited as a start and
+// an end. It takes the place of encoding/xml, which is several times slower and would hold text of
+// any length in memory. It expands no entities that the document defines, and checks only that all
+// elements are closed.
+func walkXML(r io.Reader, visit func(*tag) error) error {
 	s := bufio.NewScanner(r)
 	s.Buffer(make([]byte, 32<<10), maxToken)
-	var opens int
+	var tagStart int
 	s.Split(func(data []byte, _ bool) (n int, token []byte, _ error) {
-		if opens, n = nextTag(data); n == 0 {
+		if tagStart, n = nextTag(data); n == 0 {
 			return 0, nil, nil
 		}
 		return n, data[:n], nil
 	})
 	var t tag
-	depth, seen := 0, false
+	depth := 0
+	sawTag := false
 	for s.Scan() {
 		token := s.Bytes()
-		inner := token[opens+1 : len(token)-1]
+		inner := token[tagStart+1 : len(token)-1]
 		if len(inner) == 0 || inner[0] == '?' || inner[0] == '!' {
 			continue
 		}
 		empty := inner[len(inner)-1] == '/'
-		if t.end = inner[0] == '/'; t.end {
-			inner, empty = inner[1:], false
+		t.end = inner[0] == '/'
+		if t.end {
+			inner = inner[1:]
+			empty = false
 			depth--
 		} else if !empty {
 			depth++
 		}
-		from, to := 0, 0
-		for ; to < len(inner) && inner[to] > ' ' && inner[to] != '/'; to++ {
-			if inner[to] == ':' {
-				from = to + 1
+		nameStart, nameEnd := 0, 0
+		for ; nameEnd < len(inner) && inner[nameEnd] > ' ' && inner[nameEnd] != '/'; nameEnd++ {
+			if inner[nameEnd] == ':' {
+				nameStart = nameEnd + 1
 			}
 		}
-		t.name = inner[from:to]
-		t.attributes = inner[to:]
-		t.before = token[:opens]
-		seen = true
+		t.name = inner[nameStart:nameEnd]
+		t.attributes = inner[nameEnd:]
+		t.before = token[:tagStart]
+		sawTag = true
 		err := visit(&t)
 		if empty && err == nil {
-			t.end, t.before = true, nil
+			t.end = true
+			t.before = nil
 			err = visit(&t)
 		}
 		if err != nil {
 			return err
 		}
 	}
-	if s.Err() == nil && (depth != 0 || !seen) {
+	if s.Err() == nil && (depth != 0 || !sawTag) {
 		return errors.New("its XML is incomplete")
 	}
 	return s.Err()
 }
 
-// nextTag gives where the first tag starts and ends, or zeros. Comments and CDATA count as text.
+// nextTag returns the offsets at which the first complete tag in data starts and ends, or zeros if
+// there is none. Comments and CDATA count as text.
 func nextTag(data []byte) (start, end int) {
 	for {
 		i := bytes.IndexByte(data[start:], '<')
@@ -111,8 +121,8 @@ func nextTag(data []byte) (start, end int) {
 	return 0, 0
 }
 
-// text is that which precedes the tag: at the end of an element without children, its content.
-// Its line ends are line feeds (XML 1.0, section 2.11).
+// text returns the decoded text before the tag. For the end of an element without children, that is
+// the element's content. Its line ends are line feeds (XML 1.0, section 2.11).
 func (t *tag) text() string {
 	var b strings.Builder
 	for rest := withLineFeeds(string(t.before)); ; {
@@ -133,8 +143,9 @@ func (t *tag) text() string {
 	}
 }
 
-// raw is the value of an attribute as it is written, by its name without a prefix.
-func (t *tag) raw(name string) []byte {
+// rawAttribute returns the value of an attribute as it is written, or nil. name has no namespace
+// prefix.
+func (t *tag) rawAttribute(name string) []byte {
 	for rest := t.attributes; ; {
 		equals := bytes.IndexByte(rest, '=')
 		if equals < 0 {
@@ -152,15 +163,15 @@ func (t *tag) raw(name string) []byte {
 	}
 }
 
-func (t *tag) attribute(name string) string { return html.UnescapeString(string(t.raw(name))) }
+func (t *tag) attribute(name string) string { return html.UnescapeString(string(t.rawAttribute(name))) }
 
-func (t *tag) flag(name string) bool {
-	text := t.raw(name)
+func (t *tag) boolAttribute(name string) bool {
+	text := t.rawAttribute(name)
 	return string(text) == "1" || string(text) == "true"
 }
 
-// natural is the value of up to nine digits, or -1.
-func natural(text []byte) (n int) {
+// parseDigits returns the value of one to nine digits, or -1 for any other text.
+func parseDigits(text []byte) (n int) {
 	for _, c := range text {
 		if c < '0' || c > '9' {
 			return -1

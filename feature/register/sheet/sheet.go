@@ -14,17 +14,17 @@ import (
 const (
 	// MaxBytes bounds a file.
 	MaxBytes = 64 << 20
-	// MaxLines bounds the lines that hold something, in all sheets together.
+	// MaxLines bounds the lines that are not empty, in all sheets together.
 	MaxLines = 250_000
-	// MaxColumns bounds the last column that holds something.
+	// MaxColumns bounds the number of the last column that is not empty.
 	MaxColumns = 1_000
-	// MaxCells bounds the cells of all lines, each up to its last that holds something.
+	// MaxCells bounds the cells of all lines together. A line counts up to its last cell with text.
 	MaxCells = 4_000_000
 	// MaxUnpacked bounds the parts of a workbook that are read, and the text of all its cells.
 	MaxUnpacked = 256 << 20
 )
 
-// File is what Read has found.
+// File is the content of a CSV file or a workbook.
 type File struct {
 	// Format is "csv" or "xlsx".
 	Format string
@@ -36,7 +36,7 @@ type File struct {
 	Sheets []Sheet
 }
 
-// Sheet has the lines that hold something, in their order.
+// Sheet has the lines of one sheet that are not empty, in their order.
 type Sheet struct {
 	Name   string
 	Hidden bool
@@ -45,16 +45,17 @@ type Sheet struct {
 
 // Line is a row of a workbook or a record of a CSV file.
 type Line struct {
-	// Number counts from 1. A record of several lines has the number of its first.
+	// Number counts from 1. A record that spans several lines has the number of its first line.
 	Number int
 	Hidden bool
-	// Cells end with the last that holds something.
+	// Cells end with the last cell that has text.
 	Cells []Cell
 	// Width counts the fields of a CSV record, with the empty ones at its end. It is 0 in a workbook.
 	Width int
 }
 
-// Cell gives an empty cell beyond the end of the line.
+// Cell returns the cell in a column, which counts from 0. Outside the line it returns an empty
+// cell.
 func (l Line) Cell(column int) Cell {
 	if column < 0 || column >= len(l.Cells) {
 		return Cell{}
@@ -66,11 +67,12 @@ func (l Line) Cell(column int) Cell {
 type Kind uint8
 
 const (
-	// Text is as somebody wrote it. All that a CSV file holds is Text, Rounded or Error.
+	// Text is as somebody wrote it. A CSV file has only the kinds Text, Rounded and Error.
 	Text Kind = iota
-	// Number has a decimal point, no thousands, and the leading zeros of its format.
+	// Number is written with a decimal point, without separators for thousands, and with the
+	// leading zeros of its format.
 	Number
-	// Date is such as 2026-04-03, and may have a time after it.
+	// Date is written as 2026-04-03, and may have a time after it.
 	Date
 	// Rounded has lost digits in a spreadsheet: 1.23E+11, or a number of more than 15 digits.
 	Rounded
@@ -79,17 +81,18 @@ const (
 	Error
 )
 
-// Cell is trimmed and in Unicode NFC, without an apostrophe that only guards it.
+// Cell is one cell. Its text is trimmed, in Unicode NFC, and without the apostrophes that guard
+// adds.
 type Cell struct {
 	Text string
 	Kind Kind
 	// Merged says that the cell repeats the one above it, with which it is merged.
 	Merged bool
-	// Wide says that the cell is merged with those to its right, which are empty.
+	// Wide says that the cell is merged with the cells to its right, which are empty.
 	Wide bool
 
 	epoch1904 bool
-	// format is that of a Number, and otherwise nil.
+	// format is the number format of a Number, and nil for other kinds.
 	format *format
 }
 
@@ -105,7 +108,7 @@ func (c Cell) Money(n value.Notation) (value.Money, error) { return c.notation(n
 // Number reads the cell as a whole number.
 func (c Cell) Number(n value.Notation) (int, error) { return c.notation(n).Number(c.Text) }
 
-// Amount is the text, with the currency that the format of a Number shows.
+// Amount returns the text, after the currency that the format of a Number shows, if any.
 func (c Cell) Amount() string {
 	if c.format == nil || c.format.currency == "" {
 		return c.Text
@@ -113,7 +116,8 @@ func (c Cell) Amount() string {
 	return c.format.currency + " " + c.Text
 }
 
-// Unit is what the format of a Number shows apart from a currency, such as "years" or "/ month".
+// Unit returns the words that the format of a Number shows apart from a currency, such as "years"
+// or "/ month".
 func (c Cell) Unit() string {
 	if c.format == nil {
 		return ""
@@ -121,7 +125,7 @@ func (c Cell) Unit() string {
 	return c.format.unit
 }
 
-// WithUnit is the text, followed by its Unit.
+// WithUnit returns the text, followed by its Unit.
 func (c Cell) WithUnit() string {
 	if c.Unit() == "" {
 		return c.Text
@@ -129,6 +133,7 @@ func (c Cell) WithUnit() string {
 	return c.Text + " " + c.Unit()
 }
 
+// notation adapts a column's notation to the cell: a Number always has a decimal point.
 func (c Cell) notation(n value.Notation) value.Notation {
 	if c.Kind == Number {
 		n.Decimal = '.'
@@ -151,16 +156,17 @@ func tooLarge(limit string, n int) error {
 	return fault.New(fault.Invalid, "the file has more than "+limit, n).Try("split it, or copy only the list into a new file")
 }
 
-// budget counts what a file has used of the limits.
+// budget counts how much of each limit a file has used.
 type budget struct{ lines, cells, text int }
 
-// place puts a cell that holds something into a line.
-func (b *budget) place(l *Line, column int, c Cell) error {
+// addCell puts a cell with text into a column of a line, and returns an error if that exceeds a
+// limit.
+func (b *budget) addCell(l *Line, column int, c Cell) error {
 	if len(l.Cells) == 0 {
 		b.lines++
 	}
-	more := max(0, column+1-len(l.Cells))
-	b.cells += more
+	added := max(0, column+1-len(l.Cells))
+	b.cells += added
 	b.text += len(c.Text)
 	switch {
 	case column >= MaxColumns:
@@ -172,11 +178,12 @@ func (b *budget) place(l *Line, column int, c Cell) error {
 	case b.text > MaxUnpacked:
 		return tooLarge("%d MB of text", MaxUnpacked>>20)
 	}
-	l.Cells = append(l.Cells, make([]Cell, more)...)
+	l.Cells = append(l.Cells, make([]Cell, added)...)
 	l.Cells[column] = c
 	return nil
 }
 
+// tidy returns text trimmed, in Unicode NFC, and with line feeds as its line ends.
 func tidy(text string) string { return norm.NFC.String(strings.TrimSpace(withLineFeeds(text))) }
 
 func withLineFeeds(text string) string {
@@ -186,8 +193,9 @@ func withLineFeeds(text string) string {
 	return strings.ReplaceAll(strings.ReplaceAll(text, "\r\n", "\n"), "\r", "\n")
 }
 
-// written is the cell for a text that a person or a program has written.
-func written(text string) Cell {
+// textCell returns the cell for a text that a person or a program has written. It recognises error
+// values and rounded numbers, and removes guarding apostrophes.
+func textCell(text string) Cell {
 	text = tidy(text)
 	switch {
 	case isError(text):
@@ -206,7 +214,8 @@ func isError(text string) bool {
 	return len(text) >= 3 && strings.Trim(text, "#") == ""
 }
 
-// isRounded knows 1.23E+11 and 1,23E+11. The serial number 12E4567 has no plus sign.
+// isRounded reports whether text is a number such as 1.23E+11 or 1,23E+11. A serial number such as
+// 12E4567 is not, because it has no plus sign.
 func isRounded(text string) bool {
 	i := strings.IndexAny(text, "Ee")
 	if i < 1 || len(text) < i+3 || text[i+1] != '+' || !allDigits(text[:1]) || !allDigits(text[i+2:]) {

@@ -18,15 +18,15 @@ const maxParts, maxStyles = 10_000, 200_000
 
 // workbook reads SpreadsheetML (ECMA-376, part 1, section 18).
 type workbook struct {
-	parts     map[string]*zip.File
-	unpacked  uint64
-	used      budget
-	epoch1904 bool
-	shared    []string
-	styles    []style
+	parts         map[string]*zip.File
+	unpackedBytes uint64
+	used          budget
+	epoch1904     bool
+	sharedStrings []string
+	styles        []style
 }
 
-// style is what matters here of a cell's format.
+// style is the part of a cell's style that affects the cell's value.
 type style struct {
 	*format
 	// literal says that the text was entered after an apostrophe, which is not part of it.
@@ -61,23 +61,23 @@ func (w *workbook) read(data []byte) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := &File{Format: "xlsx"}
-	var parts []string
-	err = w.walk(main, func(t *tag) error {
+	file := &File{Format: "xlsx"}
+	var sheetParts []string
+	err = w.walkPart(main, func(t *tag) error {
 		switch {
 		case t.end:
 		case string(t.name) == "workbookPr":
-			w.epoch1904 = w.epoch1904 || t.flag("date1904")
-		case string(t.name) == "sheet" && len(parts) == maxParts:
+			w.epoch1904 = w.epoch1904 || t.boolAttribute("date1904")
+		case string(t.name) == "sheet" && len(sheetParts) == maxParts:
 			return tooLarge("%d sheets", maxParts)
 		case string(t.name) == "sheet":
 			hidden := strings.HasSuffix(t.attribute("state"), "idden") // or veryHidden
-			out.Sheets = append(out.Sheets, Sheet{Name: tidy(unescape(t.attribute("name"))), Hidden: hidden})
-			parts = append(parts, byID[t.attribute("id")])
+			file.Sheets = append(file.Sheets, Sheet{Name: tidy(unescape(t.attribute("name"))), Hidden: hidden})
+			sheetParts = append(sheetParts, byID[t.attribute("id")])
 		}
 		return nil
 	})
-	if err == nil && len(parts) == 0 {
+	if err == nil && len(sheetParts) == 0 {
 		return nil, fault.New(fault.Invalid, "the file is a document of Office, but no workbook").Try("copy the list into a spreadsheet")
 	}
 	if name := byType["styles"]; err == nil && w.parts[name] != nil {
@@ -86,16 +86,17 @@ func (w *workbook) read(data []byte) (*File, error) {
 	if name := byType["sharedStrings"]; err == nil && w.parts[name] != nil {
 		err = w.readStrings(name)
 	}
-	for i := 0; i < len(parts) && err == nil; i++ {
-		out.Sheets[i].Lines, err = w.readSheet(parts[i])
+	for i := 0; i < len(sheetParts) && err == nil; i++ {
+		file.Sheets[i].Lines, err = w.readSheet(sheetParts[i])
 	}
 	if err != nil {
 		return nil, err
 	}
-	return out, nil
+	return file, nil
 }
 
-// mainPart finds the list of sheets, or says what else the archive is.
+// mainPart returns the name of the part that lists the sheets. If the archive is no workbook, the
+// error says what it is instead.
 func (w *workbook) mainPart() (string, error) {
 	switch {
 	case w.parts["mimetype"] != nil:
@@ -111,7 +112,7 @@ func (w *workbook) mainPart() (string, error) {
 	return byType["officeDocument"], err
 }
 
-// partName is the key in parts of a name that may be relative to a folder.
+// partName returns the key in workbook.parts for a name, which may be relative to a folder.
 func partName(folder, name string) string {
 	if name = strings.ReplaceAll(name, `\`, "/"); strings.HasPrefix(name, "/") {
 		folder = ""
@@ -119,43 +120,49 @@ func partName(folder, name string) string {
 	return strings.ToLower(path.Join("/", folder, name)[1:])
 }
 
-// relations gives the parts that a part refers to.
+// relations returns the names of the parts that a part refers to, by the ID and by the type of the
+// relationship.
 func (w *workbook) relations(part string) (byID, byType map[string]string, _ error) {
 	folder, file := path.Split(part)
-	byID, byType = map[string]string{}, map[string]string{}
-	return byID, byType, w.walk(folder+"_rels/"+file+".rels", func(t *tag) error {
+	byID = map[string]string{}
+	byType = map[string]string{}
+	err := w.walkPart(folder+"_rels/"+file+".rels", func(t *tag) error {
 		if !t.end && string(t.name) == "Relationship" {
 			target := partName(folder, t.attribute("Target"))
-			byID[t.attribute("Id")], byType[path.Base(t.attribute("Type"))] = target, target
+			byID[t.attribute("Id")] = target
+			byType[path.Base(t.attribute("Type"))] = target
 		}
 		if len(byID)+len(byType) > 2*maxParts {
 			return tooLarge("%d parts", maxParts)
 		}
 		return nil
 	})
+	return byID, byType, err
 }
 
-// walk goes by the size that a part declares; archive/zip gives no more than that.
-func (w *workbook) walk(part string, visit func(*tag) error) error {
+// walkPart calls visit for each tag of a part. It counts the size that the part declares against
+// MaxUnpacked; archive/zip reads no more than that size.
+func (w *workbook) walkPart(part string, visit func(*tag) error) error {
 	f := w.parts[part]
 	if f == nil {
 		return fmt.Errorf("it lacks the part %.60q", part)
 	}
-	if f.UncompressedSize64 > MaxUnpacked-w.unpacked {
+	if f.UncompressedSize64 > MaxUnpacked-w.unpackedBytes {
 		return tooLarge("%d MB once it is unpacked", MaxUnpacked>>20)
 	}
-	w.unpacked += f.UncompressedSize64
+	w.unpackedBytes += f.UncompressedSize64
 	r, err := f.Open()
 	if err != nil {
 		return err
 	}
 	defer r.Close()
-	return walk(r, visit)
+	return walkXML(r, visit)
 }
 
 func (w *workbook) readStyles(part string) error {
-	formats, within := map[int]*format{}, ""
-	return w.walk(part, func(t *tag) error {
+	formats := map[int]*format{}
+	within := "" // the list whose elements are being read
+	return w.walkPart(part, func(t *tag) error {
 		switch name := string(t.name); {
 		case name == "numFmts" || name == "cellXfs":
 			within = name
@@ -166,13 +173,13 @@ func (w *workbook) readStyles(part string) error {
 		case len(formats)+len(w.styles) > maxStyles:
 			return tooLarge("%d formats", maxStyles)
 		case name == "numFmt" && within == "numFmts":
-			formats[natural(t.raw("numFmtId"))] = parseFormat(t.attribute("formatCode"))
+			formats[parseDigits(t.rawAttribute("numFmtId"))] = parseFormat(t.attribute("formatCode"))
 		case name == "xf" && within == "cellXfs":
-			id := natural(t.raw("numFmtId"))
+			id := parseDigits(t.rawAttribute("numFmtId"))
 			if formats[id] == nil {
-				formats[id] = parseFormat(builtIn(id))
+				formats[id] = parseFormat(builtInFormat(id))
 			}
-			w.styles = append(w.styles, style{formats[id], t.flag("quotePrefix")})
+			w.styles = append(w.styles, style{formats[id], t.boolAttribute("quotePrefix")})
 		}
 		return nil
 	})
@@ -180,18 +187,20 @@ func (w *workbook) readStyles(part string) error {
 
 func (w *workbook) readStrings(part string) error {
 	var text richText
-	return w.walk(part, func(t *tag) error {
+	return w.walkPart(part, func(t *tag) error {
 		if !t.end || string(t.name) != "si" {
 			return text.visit(t)
 		}
-		if w.shared = append(w.shared, text.take()); len(w.shared) > MaxCells {
+		w.sharedStrings = append(w.sharedStrings, text.take())
+		if len(w.sharedStrings) > MaxCells {
 			return tooLarge("%d cells", MaxCells)
 		}
 		return nil
 	})
 }
 
-// richText joins the runs of a string, without the reading aids of Japanese.
+// richText joins the runs of a formatted string. It leaves out phonetic runs, which are reading
+// aids in Japanese.
 type richText struct {
 	runs     []byte
 	phonetic bool
@@ -209,32 +218,38 @@ func (r *richText) visit(t *tag) error {
 	return nil
 }
 
+// take returns the text that was collected, and resets r for the next string.
 func (r *richText) take() string {
 	text := string(r.runs)
 	r.runs = r.runs[:0]
 	return tidy(unescape(text))
 }
 
-// unescape reads _x000D_, as a workbook writes the characters that XML does not allow.
+// unescape decodes escapes such as _x000D_, with which a workbook writes the characters that XML
+// does not allow.
 func unescape(text string) string {
 	if !strings.Contains(text, "_x") {
 		return strings.ToValidUTF8(text, "\ufffd")
 	}
 	var units []uint16
-	for skip, i := 0, 0; i < len(text); i += skip {
-		if unit, ok := escapeAt(text[i:]); ok {
+	for text != "" {
+		if unit, ok := escapeAt(text); ok {
 			units = append(units, unit)
-			skip = len("_x000D_")
+			text = text[len("_x000D_"):]
 			continue
 		}
-		if skip = strings.IndexByte(text[i+1:], '_') + 1; skip == 0 {
-			skip = len(text) - i
+		// The plain text runs up to the next underscore, where an escape may begin.
+		plainLen := strings.IndexByte(text[1:], '_') + 1
+		if plainLen == 0 {
+			plainLen = len(text)
 		}
-		units = append(units, utf16.Encode([]rune(text[i:i+skip]))...)
+		units = append(units, utf16.Encode([]rune(text[:plainLen]))...)
+		text = text[plainLen:]
 	}
 	return string(utf16.Decode(units))
 }
 
+// escapeAt returns the UTF-16 code unit of the escape at the start of text, if there is one.
 func escapeAt(text string) (unit uint16, ok bool) {
 	if len(text) < len("_x000D_") || text[:2] != "_x" || text[6] != '_' {
 		return 0, false

@@ -107,7 +107,7 @@ func TestNumberFormats(t *testing.T) {
 		{"yyyy-mm-dd", "0", "0<n>"},
 		{"[h]:mm", "1.5", "36:00"},
 	} {
-		if got, _ := parseFormat(c[0]).cell(c[1], false); shown(Sheet{Lines: []Line{{Cells: []Cell{got}}}}) != "0:"+c[2] {
+		if got, _ := parseFormat(c[0]).numberCell(c[1], false); shown(Sheet{Lines: []Line{{Cells: []Cell{got}}}}) != "0:"+c[2] {
 			t.Errorf("%s as %s is %+v, want %s", c[1], c[0], got, c[2])
 		}
 	}
@@ -125,7 +125,7 @@ func TestUnitsInNumberFormats(t *testing.T) {
 		`_("$"* #,##0_);_("$"* \(#,##0\)`: "$ 3|",
 		`"INV-"000`:                       "INV-003|",
 	} {
-		if c, _ := parseFormat(code).cell("3", false); c.Amount()+"|"+c.Unit() != want {
+		if c, _ := parseFormat(code).numberCell("3", false); c.Amount()+"|"+c.Unit() != want {
 			t.Errorf("3 as %s is %q with the unit %q, want %s", code, c.Amount(), c.Unit(), want)
 		}
 	}
